@@ -1,7 +1,7 @@
 //! `holdfastd export-branch` and `holdfastd set-aside`: the offline steps of `holdfast cluster rejoin`.
 
-use crate::{Failure, failed, offline, runtime, say, usage};
-use node::boot::Ambient;
+use crate::{Failure, failed, prepare_offline, print_line, runtime, usage};
+use node::boot::Platform;
 use node::restore::{OldNode, export_branch, set_aside};
 use std::path::PathBuf;
 
@@ -29,15 +29,17 @@ pub(crate) struct ExportBranch {
 
 impl ExportBranch {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        if self.forks.iter().any(|one| self.forks.iter().any(|other| one.0 == other.0 && one.1 != other.1)) {
+        if self.forks.iter().any(|fork| self.forks.iter().any(|other| fork.0 == other.0 && fork.1 != other.1)) {
             return Err(usage("--after gives one epoch two records. Name each epoch once"));
         }
         let succession = std::fs::read(&self.succession);
         let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
-        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
-        let exported = export_branch(&config, &ambient, texts, (&succession, &self.forks, !self.or_fence), &self.out);
+        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
+        let exported = export_branch(&config, &platform, shares, (&succession, &self.forks, !self.or_fence), &self.out);
         let branch = runtime()?.block_on(exported).map_err(failed)?;
-        say(&serde_json::json!({ "node": branch.node, "epoch": branch.epoch, "last": branch.head.revision.0 }).to_string());
+        print_line(
+            &serde_json::json!({ "node": branch.node, "epoch": branch.epoch, "last": branch.head.revision.0 }).to_string(),
+        );
         Ok(())
     }
 }
@@ -54,11 +56,11 @@ pub(crate) struct SetAside {
 
 impl SetAside {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let (config, _) = offline(&self.config, false)?;
+        let (config, _) = prepare_offline(&self.config, false)?;
         if let Some(epoch) = self.epoch {
-            set_aside(&config, &*Ambient::real().disk, epoch).map_err(failed)?;
+            set_aside(&config, &*Platform::real().disk, epoch).map_err(failed)?;
         }
-        say(&serde_json::to_string(&OldNode::of(&config)).map_err(failed)?);
+        print_line(&serde_json::to_string(&OldNode::from_config(&config)).map_err(failed)?);
         Ok(())
     }
 }

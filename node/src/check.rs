@@ -5,14 +5,14 @@
 mod members;
 mod owner;
 
-use node_core::certificates::{Certificates, Left, Lifetimes, covers, lacking_purpose};
+use node_core::certificates::{Certificates, Lifetimes, Validity, covers, missing_key_usage};
 use node_core::config::Config;
 use node_core::network::{self, check_address};
-use node_core::platform::{self, Ambient};
-use node_core::seal::manager::own_seal;
+use node_core::platform::{self, Platform};
+use node_core::seal::manager::load_node_seal;
 use node_core::seal::unseal::open_by_key_file;
 use node_services::file_limit;
-use node_services::health::{Grade, disk_space::Room, file_permissions};
+use node_services::health::{Grade, disk_space::DiskSpace, file_permissions};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::fmt;
@@ -29,33 +29,33 @@ pub enum Verdict {
     /// It works; somebody should look.
     Warning,
     /// The node does not start or does not work.
-    Wrong,
+    Failed,
 }
 
 /// One thing that was looked at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// What it is about: `disk`, `clock`.
-    pub about: &'static str,
+    pub subject: &'static str,
     /// How it is.
     pub verdict: Verdict,
     /// What was found.
-    pub says: String,
+    pub message: String,
     /// What mends it; empty where nothing is to be done.
-    pub mend: String,
+    pub fix: String,
 }
 
 impl Finding {
-    fn good(about: &'static str, says: impl Into<String>) -> Finding {
-        Finding { about, verdict: Verdict::Good, says: says.into(), mend: String::new() }
+    fn good(subject: &'static str, message: impl Into<String>) -> Finding {
+        Finding { subject, verdict: Verdict::Good, message: message.into(), fix: String::new() }
     }
 
-    fn warning(about: &'static str, says: impl Into<String>, mend: impl Into<String>) -> Finding {
-        Finding { about, verdict: Verdict::Warning, says: says.into(), mend: mend.into() }
+    fn warning(subject: &'static str, message: impl Into<String>, fix: impl Into<String>) -> Finding {
+        Finding { subject, verdict: Verdict::Warning, message: message.into(), fix: fix.into() }
     }
 
-    fn wrong(about: &'static str, says: impl Into<String>, mend: impl Into<String>) -> Finding {
-        Finding { about, verdict: Verdict::Wrong, says: says.into(), mend: mend.into() }
+    fn failed(subject: &'static str, message: impl Into<String>, fix: impl Into<String>) -> Finding {
+        Finding { subject, verdict: Verdict::Failed, message: message.into(), fix: fix.into() }
     }
 
     /// Whether it belongs to why a node did not start. The port for clients is the first that it takes: once it has it, that port and those that
@@ -63,8 +63,8 @@ impl Finding {
     #[must_use]
     pub fn explains(&self, why: &str) -> bool {
         let is_own_port =
-            self.about.starts_with("listen") && !["listen.client", self.about].iter().any(|port| why.contains(port));
-        self.verdict == Verdict::Wrong && !is_own_port
+            self.subject.starts_with("listen") && !["listen.client", self.subject].iter().any(|port| why.contains(port));
+        self.verdict == Verdict::Failed && !is_own_port
     }
 }
 
@@ -73,90 +73,96 @@ impl fmt::Display for Finding {
         let word = match self.verdict {
             Verdict::Good => "good",
             Verdict::Warning => "warning",
-            Verdict::Wrong => "WRONG",
+            Verdict::Failed => "WRONG",
         };
-        write!(formatter, "{word:8} {:21} {}", self.about, self.says)?;
-        if self.mend.is_empty() { Ok(()) } else { write!(formatter, "\n{:30} -> {}", "", self.mend) }
+        write!(formatter, "{word:8} {:21} {}", self.subject, self.message)?;
+        if self.fix.is_empty() { Ok(()) } else { write!(formatter, "\n{:30} -> {}", "", self.fix) }
     }
 }
 
 /// Looks at the node itself: its files, its machine, its ports.
 #[must_use]
-pub fn node(config: &Config, ambient: &Ambient) -> Vec<Finding> {
-    let runs = DataDirLock::is_held(&config.node.data);
+pub fn node(config: &Config, platform: &Platform) -> Vec<Finding> {
+    let is_running = DataDirLock::is_held(&config.node.data);
     if config.scaling.is_read_node() {
-        return read_node(config, ambient, runs);
+        return read_node(config, platform, is_running);
     }
-    let mut found = vec![
-        data(config, &*ambient.disk, runs),
-        room(&config.node.data),
-        seal(config, &*ambient.disk),
-        rights(config),
-        owner::files(config),
+    let mut findings = vec![
+        check_data_dir(config, &*platform.disk, is_running),
+        check_disk_space(&config.node.data),
+        check_seal(config, &*platform.disk),
+        check_permissions(config),
+        owner::check_files(config),
     ];
-    found.extend(certificates(config, ambient));
+    findings.extend(certificates(config, platform));
     // A fenced node keeps its ports, but not the lock.
     let is_fenced = node_core::fencing::check_marker(&config.node.data).is_err();
-    found.extend(if runs || is_fenced { Vec::new() } else { ports(config) });
-    found.extend(advertised(config).into_iter().chain(certificate_names(config)));
-    found.extend([open_files(config), locked_memory(), snapshots(config)]);
-    found
+    findings.extend(if is_running || is_fenced { Vec::new() } else { ports(config) });
+    findings.extend(check_advertised(config).into_iter().chain(certificate_names(config)));
+    findings.extend([open_files(config), locked_memory(), snapshots(config)]);
+    findings
 }
 
 /// A read node has no data and no id until it starts, and finds its own address.
-fn read_node(config: &Config, ambient: &Ambient, runs: bool) -> Vec<Finding> {
+fn read_node(config: &Config, platform: &Platform, is_running: bool) -> Vec<Finding> {
     let mut config = config.clone();
     config.node.id = raft::READ_NODE_IDS.start;
-    let mut found = vec![seal(&config, &*ambient.disk), rights(&config), open_files(&config), locked_memory()];
-    found.extend(certificates(&config, ambient));
-    found.extend(if runs { Vec::new() } else { ports(&config) });
-    found
+    let mut findings =
+        vec![check_seal(&config, &*platform.disk), check_permissions(&config), open_files(&config), locked_memory()];
+    findings.extend(certificates(&config, platform));
+    findings.extend(if is_running { Vec::new() } else { ports(&config) });
+    findings
 }
 
 /// Looks for the other members, from this machine, and compares clocks with them.
-pub async fn members(config: &Config, ambient: &Ambient) -> Vec<Finding> {
-    if config.scaling.is_read_node() { Vec::new() } else { members::look(config, ambient).await }
+pub async fn members(config: &Config, platform: &Platform) -> Vec<Finding> {
+    if config.scaling.is_read_node() { Vec::new() } else { members::check_all(config, platform).await }
 }
 
-fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {
-    let place = config.node.data.display();
-    let good = |says: String| match rustix::fs::statfs(&config.node.data).ok().and_then(|found| lost_with(found.f_type as u32)) {
-        Some(what) => Finding::warning("data", format!("{place} will be lost {what}"), "put it on a persistent volume or disk"),
-        None => Finding::good("data", says),
+fn check_data_dir(config: &Config, disk: &dyn Disk, is_running: bool) -> Finding {
+    let directory = config.node.data.display();
+    let good = |message: String| match rustix::fs::statfs(&config.node.data)
+        .ok()
+        .and_then(|stat| ephemeral_reason(stat.f_type as u32))
+    {
+        Some(what) => {
+            Finding::warning("data", format!("{directory} will be lost {what}"), "put it on a persistent volume or disk")
+        }
+        None => Finding::good("data", message),
     };
     if let Ok(Some(marker)) = node_core::fencing::Marker::read(&config.node.data) {
-        return Finding::wrong("data", marker.reason, "let the machine rejoin the live cluster, or undo the fence");
+        return Finding::failed("data", marker.reason, "let the machine rejoin the live cluster, or undo the fence");
     }
-    if runs {
-        return good(format!("a running node is using {place}"));
+    if is_running {
+        return good(format!("a running node is using {directory}"));
     }
     match Identity::exists(disk, &config.node.data) {
         Ok(true) => {}
         // A node of a kit without keys gets its identity with them.
         Ok(false) if config.node.data.join(node_core::seal::PLAN_FILE).exists() => {
-            return Finding::good("data", format!("{place} belongs to a new node that is not initialized yet"));
+            return Finding::good("data", format!("{directory} belongs to a new node that is not initialized yet"));
         }
         Ok(false) => {
-            let mend = "check that its volume is mounted. For a new node, copy data/ of its kit there. If the data is elsewhere, \
+            let fix = "check that its volume is mounted. For a new node, copy data/ of its kit there. If the data is elsewhere, \
                  correct node.data or the variable HOLDFAST_NODE_DATA, which overrides it. A node that has lost its data must \
                  rejoin under a new node id";
-            return Finding::wrong("data", format!("{place} is not the data directory of a node"), mend);
+            return Finding::failed("data", format!("{directory} is not the data directory of a node"), fix);
         }
         Err(error) => {
-            return Finding::wrong("data", error.to_string(), "make the user who runs the node the owner of the directory");
+            return Finding::failed("data", error.to_string(), "make the user who runs the node the owner of the directory");
         }
     }
     match tempfile::tempfile_in(&config.node.data) {
-        Ok(_) => good(format!("{place} can be written")),
+        Ok(_) => good(format!("{directory} can be written")),
         Err(error) => {
-            let mend = format!("make the node's user its owner (chown -R holdfast: {place}), or mount its disk read-write");
-            Finding::wrong("data", format!("{place} cannot be written: {error}"), mend)
+            let fix = format!("make the node's user its owner (chown -R holdfast: {directory}), or mount its disk read-write");
+            Finding::failed("data", format!("{directory} cannot be written: {error}"), fix)
         }
     }
 }
 
 /// With what the files of a file system go that does not last, by its kind as Linux numbers it.
-fn lost_with(kind: u32) -> Option<&'static str> {
+fn ephemeral_reason(kind: u32) -> Option<&'static str> {
     match kind {
         // tmpfs and ramfs.
         0x0102_1994 | 0x8584_58F6 => Some("when this machine stops: it is on an in-memory file system"),
@@ -166,23 +172,23 @@ fn lost_with(kind: u32) -> Option<&'static str> {
     }
 }
 
-fn room(data: &Path) -> Finding {
-    let Ok(room) = Room::of(data) else {
-        return Finding::wrong("disk", format!("{} cannot be accessed", data.display()), "is its disk mounted?");
+fn check_disk_space(data: &Path) -> Finding {
+    let Ok(space) = DiskSpace::measure(data) else {
+        return Finding::failed("disk", format!("{} cannot be accessed", data.display()), "is its disk mounted?");
     };
-    let says = format!("{} MiB are free below {}{}", room.free >> 20, data.display(), room.for_files());
-    let mend = "free up space or enlarge the volume: a node cannot work with a full disk";
-    match room.grade() {
-        Grade::Fail => Finding::wrong("disk", says, mend),
-        Grade::Warn => Finding::warning("disk", says, mend),
-        Grade::Pass => Finding::good("disk", says),
+    let message = format!("{} MiB are free below {}{}", space.free >> 20, data.display(), space.inode_warning());
+    let fix = "free up space or enlarge the volume: a node cannot work with a full disk";
+    match space.grade() {
+        Grade::Fail => Finding::failed("disk", message, fix),
+        Grade::Warn => Finding::warning("disk", message, fix),
+        Grade::Pass => Finding::good("disk", message),
     }
 }
 
-fn seal(config: &Config, disk: &dyn Disk) -> Finding {
+fn check_seal(config: &Config, disk: &dyn Disk) -> Finding {
     let key = &config.seal.key_file;
-    match own_seal(config) {
-        Err(error) => Finding::wrong("seal", error, "copy seal.json from another node: it is the same on all nodes"),
+    match load_node_seal(config) {
+        Err(error) => Finding::failed("seal", error, "copy seal.json from another node: it is the same on all nodes"),
         Ok(None) => Finding::warning(
             "seal",
             format!("{} is not there: the node is not initialized yet", config.seal.file.display()),
@@ -190,15 +196,16 @@ fn seal(config: &Config, disk: &dyn Disk) -> Finding {
         ),
         Ok(Some(file)) => match (file.kind(), std::fs::read(key).map(zeroize::Zeroizing::new)) {
             (SealKind::KeyFile, Ok(_)) if file.has_kms() && open_by_key_file(key, &file).is_err() => {
-                let says = format!("{} does not open the seal, so the node depends on its KMS keys", key.display());
-                Finding::warning("seal", says, "put the key of the current seal there, or delete the file")
+                let message = format!("{} does not open the seal, so the node depends on its KMS keys", key.display());
+                Finding::warning("seal", message, "put the key of the current seal there, or delete the file")
             }
             (SealKind::KeyFile, Err(error)) if !file.has_kms() => {
-                let says = format!("its key file {} cannot be read: {error}", key.display());
-                let mend = mend(&[key], "put the key file there, or unseal the node with holdfast operator unseal < seal.key");
-                Finding::wrong("seal", says, mend)
+                let message = format!("its key file {} cannot be read: {error}", key.display());
+                let fix =
+                    file_advice(&[key], "put the key file there, or unseal the node with holdfast operator unseal < seal.key");
+                Finding::failed("seal", message, fix)
             }
-            (SealKind::KeyFile, Ok(_)) => seal_with_key(config, disk, &file),
+            (SealKind::KeyFile, Ok(_)) => check_key_file(config, disk, &file),
             _ if file.has_kms() => {
                 let kinds: Vec<_> = file.kinds().map(SealKind::name).collect();
                 Finding::good("seal", format!("kind {}: unseals automatically", kinds.join("+")))
@@ -209,75 +216,75 @@ fn seal(config: &Config, disk: &dyn Disk) -> Finding {
 }
 
 /// Opens a seal by its key file, and the node's identity by that, as a start does.
-fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
+fn check_key_file(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
     let unsealed = match open_by_key_file(&config.seal.key_file, file) {
         Ok(unsealed) => unsealed,
         Err(why) => {
-            let mend =
+            let fix =
                 "put the key of the current seal there: after holdfast operator rekey --key-file, every node needs the new one";
-            return Finding::wrong("seal", why.to_string(), mend);
+            return Finding::failed("seal", why.to_string(), fix);
         }
     };
     let (data, id) = (&config.node.data, config.node.id);
-    match Identity::open(disk, data, unsealed.ring.identity(), Some(&file.cluster())) {
+    match Identity::open(disk, data, unsealed.keyring.identity(), Some(&file.cluster())) {
         Ok(identity) if identity.node != id => {
-            let says = format!("{} is the data of node {}, not of node {id}", data.display(), identity.node);
-            Finding::wrong("seal", says, "correct node.id or node.data")
+            let message = format!("{} is the data of node {}, not of node {id}", data.display(), identity.node);
+            Finding::failed("seal", message, "correct node.id or node.data")
         }
         Err(error @ (IdentityError::OtherCluster { .. } | IdentityError::WrongKey { .. })) => {
-            Finding::wrong("seal", error.to_string(), "put seal.json and the key of another node of this cluster there")
+            Finding::failed("seal", error.to_string(), "put seal.json and the key of another node of this cluster there")
         }
         Err(error @ (IdentityError::Damaged { .. } | IdentityError::Newer { .. })) => {
-            Finding::wrong("seal", error.to_string(), "where that cannot be done, replace the node: holdfast cluster replace")
+            Finding::failed("seal", error.to_string(), "where that cannot be done, replace the node: holdfast cluster replace")
         }
         // Data that is missing or does not read has a finding of its own.
         _ => Finding::good("seal", format!("kind {}: unseals automatically", file.kind())),
     }
 }
 
-fn rights(config: &Config) -> Finding {
-    let open = file_permissions::private_paths(config).into_iter().filter(|path| file_permissions::is_open_to_all(path));
-    let open: Vec<String> = open.map(|path| path.display().to_string()).collect();
-    if open.is_empty() {
+fn check_permissions(config: &Config) -> Finding {
+    let exposed = file_permissions::private_paths(config).into_iter().filter(|path| file_permissions::is_world_readable(path));
+    let exposed: Vec<String> = exposed.map(|path| path.display().to_string()).collect();
+    if exposed.is_empty() {
         return Finding::good("rights", "the keys, seal and data are not world-readable");
     }
-    let open = open.join(" ");
-    Finding::warning("rights", format!("every user of this machine may read {open}"), format!("chmod o-rwx {open}"))
+    let exposed = exposed.join(" ");
+    Finding::warning("rights", format!("every user of this machine may read {exposed}"), format!("chmod o-rwx {exposed}"))
 }
 
-fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
+fn certificates(config: &Config, platform: &Platform) -> Vec<Finding> {
     let loaded = match Certificates::load(&config.tls, config.node.id) {
         Ok(loaded) => loaded,
         Err(error) => {
-            let (says, tls) = (error.to_string(), &config.tls);
+            let (message, tls) = (error.to_string(), &config.tls);
             let public = tls.public_files();
-            let own = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key];
-            let files: Vec<_> = own.into_iter().chain(public.iter().flatten()).map(|file| file.as_path()).collect();
-            let advice = match says.contains("tls.public_certificate") {
+            let configured = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key];
+            let files: Vec<_> = configured.into_iter().chain(public.iter().flatten()).map(|file| file.as_path()).collect();
+            let advice = match message.contains("tls.public_certificate") {
                 true => "install the public certificate and its own key, as unencrypted PEM with the server's certificate first",
                 false => "copy tls/ of the node's kit here, all files together",
             };
-            let mend = mend(&files, advice);
-            return vec![Finding::wrong("certificates", says, mend)];
+            let fix = file_advice(&files, advice);
+            return vec![Finding::failed("certificates", message, fix)];
         }
     };
-    let Lifetimes { certificates, renewal, .. } = loaded.lifetimes(&*ambient.clock);
-    let judge = |(name, left): (&'static str, Left)| {
+    let Lifetimes { certificates, renewal, .. } = loaded.lifetimes(&*platform.clock);
+    let evaluate = |(name, remaining): (&'static str, Validity)| {
         let command = renewal.command(name).unwrap_or_else(|| "renew it with the CA that issued it".to_owned());
-        let (says, renew) =
-            (renewal.describe(name, left), format!("{command}, then copy the node's tls/ here; no restart is needed"));
-        match left.days {
-            days if days < 0.0 => Finding::wrong(name, says, format!("if this machine's date is correct: {renew}")),
-            _ if renewal.is_due(name, left) => Finding::warning(name, says, renew),
-            _ => Finding::good(name, says),
+        let (message, renew) =
+            (renewal.describe(name, remaining), format!("{command}, then copy the node's tls/ here; no restart is needed"));
+        match remaining.days {
+            days if days < 0.0 => Finding::failed(name, message, format!("if this machine's date is correct: {renew}")),
+            _ if renewal.is_due(name, remaining) => Finding::warning(name, message, renew),
+            _ => Finding::good(name, message),
         }
     };
-    let peer = platform::read("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
-    let lacking = lacking_purpose(&peer).map(|purpose| {
-        let says = format!("the certificate is not valid for {purpose}: other nodes refuse it");
-        Finding::warning("certificate-peer", says, "have your CA issue it for serverAuth and clientAuth")
+    let peer = platform::read_setting_file("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
+    let missing_usage = missing_key_usage(&peer).map(|purpose| {
+        let message = format!("the certificate is not valid for {purpose}: other nodes refuse it");
+        Finding::warning("certificate-peer", message, "have your CA issue it for serverAuth and clientAuth")
     });
-    certificates.into_iter().map(judge).chain(lacking).collect()
+    certificates.into_iter().map(evaluate).chain(missing_usage).collect()
 }
 
 /// Warns where the certificate for clients does not name the host that this node advertises. After a move it may still name the old one.
@@ -285,36 +292,36 @@ fn certificate_names(config: &Config) -> Option<Finding> {
     let address = config.member().client_address;
     check_address(&address).ok()?;
     let host = address.rsplit_once(':')?.0.trim_matches(['[', ']']);
-    let pem = platform::read("tls.client_certificate", &config.tls.client_certificate).ok()?;
+    let pem = platform::read_setting_file("tls.client_certificate", &config.tls.client_certificate).ok()?;
     if covers(&CertificateDer::from_pem_slice(&pem).ok()?, host) {
         return None;
     }
-    let says = format!("clients that connect to {host} refuse the node: its certificate is for other names");
-    let mend = format!("holdfastd kit --out kit --renew --id {} --name {host}, then copy the node's tls/ here", config.node.id);
-    Some(Finding::warning("certificate names", says, mend))
+    let message = format!("clients that connect to {host} refuse the node: its certificate is for other names");
+    let fix = format!("holdfastd kit --out kit --renew --id {} --name {host}, then copy the node's tls/ here", config.node.id);
+    Some(Finding::warning("certificate names", message, fix))
 }
 
 fn ports(config: &Config) -> Vec<Finding> {
     let listen = &config.listen;
     let health = listen.health.iter().map(|address| ("listen.health", address));
     let all = [("listen.client", &listen.client), ("listen.peer", &listen.peer)].into_iter().chain(health);
-    let look = |(setting, address): (&'static str, &String)| match network::listen(address) {
+    let probe = |(setting, address): (&'static str, &String)| match network::listen(address) {
         Ok(_) => Finding::good(setting, format!("{address} is free")),
         Err(error) => {
-            let mend = match error.kind() {
+            let fix = match error.kind() {
                 std::io::ErrorKind::AddrInUse => "`ss -ltnp` shows which process listens there: stop it, or choose another port",
                 std::io::ErrorKind::AddrNotAvailable => "this machine has no such address: `ip address` shows those that it has",
                 std::io::ErrorKind::PermissionDenied => "choose a port of 1024 or higher",
                 _ => "choose another address",
             };
-            Finding::wrong(setting, format!("cannot listen on {address}: {error}"), mend)
+            Finding::failed(setting, format!("cannot listen on {address}: {error}"), fix)
         }
     };
-    all.map(look).collect()
+    all.map(probe).collect()
 }
 
 /// Warns of advertised addresses at which nobody can reach this node.
-fn advertised(config: &Config) -> Vec<Finding> {
+fn check_advertised(config: &Config) -> Vec<Finding> {
     let settings = [("advertise.client", &config.advertise.client), ("advertise.peer", &config.advertise.peer)];
     let wrong = settings.into_iter().filter_map(|(setting, address)| Some((setting, check_address(address.as_ref()?).err()?)));
     wrong
@@ -323,12 +330,12 @@ fn advertised(config: &Config) -> Vec<Finding> {
 }
 
 fn open_files(config: &Config) -> Finding {
-    let (wanted, room) = (config.limits.connections_max, file_limit::connections_for(config.limits.connections_max));
-    if room >= wanted as usize {
+    let (wanted, allowed) = (config.limits.connections_max, file_limit::connections_for(config.limits.connections_max));
+    if allowed >= wanted as usize {
         return Finding::good("open files", format!("enough for {wanted} connections"));
     }
-    let says = format!("the open-file limit allows {room} connections, but limits.connections_max is {wanted}");
-    Finding::warning("open files", says, "set LimitNOFILE=65536 in the systemd unit, or raise ulimit -n")
+    let message = format!("the open-file limit allows {allowed} connections, but limits.connections_max is {wanted}");
+    Finding::warning("open files", message, "set LimitNOFILE=65536 in the systemd unit, or raise ulimit -n")
 }
 
 fn locked_memory() -> Finding {
@@ -347,10 +354,10 @@ fn snapshots(config: &Config) -> Finding {
         );
     };
     let directory = Some(to.strip_prefix("file://").unwrap_or(to)).filter(|to| !to.contains("://")).map(Path::new);
-    match directory.map(|directory| owner::may_write(directory, config)) {
+    match directory.map(|directory| owner::check_writable(directory, config)) {
         Some(Err(why)) => {
-            let mend = "is its volume mounted, and does it belong to the user who runs the node?";
-            Finding::warning("snapshots", format!("snapshots cannot be saved to {to}: {why}"), mend)
+            let fix = "is its volume mounted, and does it belong to the user who runs the node?";
+            Finding::warning("snapshots", format!("snapshots cannot be saved to {to}: {why}"), fix)
         }
         Some(Ok(())) if directory.is_some_and(|directory| directory.starts_with(&config.node.data)) => Finding::warning(
             "snapshots",
@@ -374,21 +381,21 @@ fn snapshots(config: &Config) -> Finding {
 }
 
 /// The advice when one of these files cannot be used.
-fn mend(files: &[&Path], otherwise: &str) -> String {
-    let is_closed = files
+fn file_advice(files: &[&Path], otherwise: &str) -> String {
+    let is_denied = files
         .iter()
         .any(|file| std::fs::File::open(file).is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied));
-    if is_closed { "make the user who runs the node its owner".to_owned() } else { otherwise.to_owned() }
+    if is_denied { "make the user who runs the node its owner".to_owned() } else { otherwise.to_owned() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use node_core::kit::{self, NodePlan};
-    use node_core::seal::SealDesk;
+    use node_core::seal::SealManager;
 
     fn found(config: &Config, about: &str) -> Finding {
-        node(config, &Ambient::real()).into_iter().find(|finding| finding.about == about).unwrap()
+        node(config, &Platform::real()).into_iter().find(|finding| finding.subject == about).unwrap()
     }
 
     #[test]
@@ -399,15 +406,15 @@ mod tests {
         kit::create(&kit, &[plan]).unwrap();
         let file = kit::node_directory(&kit, 1).join("holdfast.toml");
         let config = Config::load(&file, std::iter::empty(), &[]).unwrap();
-        let all = node(&config, &Ambient::real());
-        assert!(all.iter().all(|finding| finding.verdict != Verdict::Wrong), "{all:?}");
+        let all = node(&config, &Platform::real());
+        assert!(all.iter().all(|finding| finding.verdict != Verdict::Failed), "{all:?}");
 
         let mut moved = config.clone();
         moved.advertise.client = Some("[fd00::7]:7100".to_owned());
         let other = found(&moved, "certificate names");
-        assert!(other.verdict == Verdict::Warning && other.mend.contains("--id 1 --name fd00::7,"), "{other}");
+        assert!(other.verdict == Verdict::Warning && other.fix.contains("--id 1 --name fd00::7,"), "{other}");
         moved.advertise.client = Some("localhost:7100".to_owned());
-        assert!(node(&moved, &Ambient::real()).iter().all(|finding| finding.about != "certificate names"));
+        assert!(node(&moved, &Platform::real()).iter().all(|finding| finding.subject != "certificate names"));
 
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let mut broken = config.clone();
@@ -417,7 +424,7 @@ mod tests {
         std::fs::remove_file(&broken.tls.peer_key).unwrap();
         broken.advertise.client = Some("https://secrets.example.com".to_owned());
         let advertised = found(&broken, "advertise.client");
-        assert!(advertised.verdict == Verdict::Warning && advertised.says.contains("must not be a URL"), "{advertised}");
+        assert!(advertised.verdict == Verdict::Warning && advertised.message.contains("must not be a URL"), "{advertised}");
         for (about, mend) in [
             ("listen.client", "ss -ltnp"),
             ("data", "HOLDFAST_NODE_DATA"),
@@ -425,13 +432,13 @@ mod tests {
             ("certificates", "copy tls/"),
         ] {
             let finding = found(&broken, about);
-            assert!(finding.verdict == Verdict::Wrong && finding.mend.contains(mend), "{finding}");
+            assert!(finding.verdict == Verdict::Failed && finding.fix.contains(mend), "{finding}");
         }
 
         std::fs::remove_file(&config.seal.file).unwrap();
         let lost = found(&config, "seal");
-        assert!(lost.verdict == Verdict::Wrong && lost.mend.contains("from another node"), "{lost}");
-        assert!(SealDesk::new(&config, &Ambient::real(), None).is_err(), "data without its seal waits for no first keys");
+        assert!(lost.verdict == Verdict::Failed && lost.fix.contains("from another node"), "{lost}");
+        assert!(SealManager::new(&config, &Platform::real(), None).is_err(), "data without its seal waits for no first keys");
     }
 
     #[test]
@@ -449,16 +456,16 @@ mod tests {
         with_id.node.id = 2;
         for (config, says) in [(with_key, "seal key"), (with_seal, "belongs to cluster"), (with_id, "is the data of node 1")] {
             let finding = found(&config, "seal");
-            assert!(finding.verdict == Verdict::Wrong && finding.says.contains(says), "{finding}");
+            assert!(finding.verdict == Verdict::Failed && finding.message.contains(says), "{finding}");
         }
         std::fs::write(own.node.data.join("identity.json"), "{").unwrap();
         let finding = found(&own, "seal");
-        assert!(finding.verdict == Verdict::Wrong && finding.says.contains("is damaged"), "{finding}");
+        assert!(finding.verdict == Verdict::Failed && finding.message.contains("is damaged"), "{finding}");
     }
 
     #[test]
     fn a_port_that_the_node_has_itself_is_no_reason_why_it_does_not_start() {
-        let explains = |about, why: &str| Finding::wrong(about, "in use", "").explains(why);
+        let explains = |about, why: &str| Finding::failed(about, "in use", "").explains(why);
         let taken = "setting listen.peer: listen on 10.0.0.1:7200: Address already in use";
         assert!(explains("listen.peer", taken) && explains("data", taken) && !explains("listen.client", taken));
         assert!(explains("listen.peer", &taken.replace("peer", "client")));
@@ -467,8 +474,8 @@ mod tests {
 
     #[test]
     fn data_in_memory_does_not_last() {
-        assert!(lost_with(0x0102_1994).unwrap().contains("memory"));
-        assert_eq!(lost_with(0xEF53), None, "ext4");
+        assert!(ephemeral_reason(0x0102_1994).unwrap().contains("memory"));
+        assert_eq!(ephemeral_reason(0xEF53), None, "ext4");
     }
 
     #[test]

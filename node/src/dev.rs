@@ -8,7 +8,7 @@ use crate::disk_full::DiskSpace;
 use crate::run::{ServerError, pause};
 use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
-use node_core::platform::{Ambient, BootError};
+use node_core::platform::{BootError, Platform};
 use proto_time::Backoff;
 use rest::RestClient;
 use std::path::{Path, PathBuf};
@@ -17,9 +17,9 @@ use std::time::Duration;
 /// How many nodes a development cluster has.
 pub const NODES: u64 = 3;
 /// How long the cluster may take until every node knows its founding.
-const READY: Duration = Duration::from_secs(120);
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Delay before the first node starts an election again while there is no leader.
-const ELECT_AGAIN: Backoff = Backoff::from_millis(250, 64_000);
+const ELECTION_RETRY: Backoff = Backoff::from_millis(250, 64_000);
 /// How long the login link for the web UI is valid.
 const LINK_TTL_MS: u64 = 60 * 60 * 1000;
 
@@ -58,7 +58,7 @@ pub enum DevError {
         cause: BootError,
     },
     /// The nodes started and no cluster came of it.
-    #[error("the nodes found no leader within {READY:?}")]
+    #[error("the nodes found no leader within {READY_TIMEOUT:?}")]
     NoLeader,
     /// A request of the example data failed.
     #[error("cannot add the example data: {0}")]
@@ -93,21 +93,21 @@ impl DevCluster {
         node_core::unauthenticated::threads::keep_normal_priority();
         let (mut nodes, mut has_ui) = (Vec::new(), false);
         for id in 1..=NODES {
-            let mut config = config_of(directory, id)?;
+            let mut config = load_config(directory, id)?;
             // A development cluster holds nothing that needs a strong password.
             config.login.weak_passwords = true;
             config.replication = with_long_timeouts(config.replication);
             has_ui |= id == 1 && config.ui.enabled;
-            nodes.push(Node::boot(config, Ambient::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
+            nodes.push(Node::boot(config, Platform::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
         }
         let cluster = DevCluster { directory: directory.to_owned(), port, nodes, is_new, has_ui };
-        cluster.ready().await?;
+        cluster.wait_until_ready().await?;
         Ok(cluster)
     }
 
-    async fn ready(&self) -> Result<(), DevError> {
-        let deadline = tokio::time::Instant::now() + READY;
-        let (mut next_election, mut backoff) = (tokio::time::Instant::now(), ELECT_AGAIN);
+    async fn wait_until_ready(&self) -> Result<(), DevError> {
+        let deadline = tokio::time::Instant::now() + READY_TIMEOUT;
+        let (mut next_election, mut backoff) = (tokio::time::Instant::now(), ELECTION_RETRY);
         for node in &self.nodes {
             while !node.is_ready() {
                 // The start does not wait for the long election timeout.
@@ -133,7 +133,7 @@ impl DevCluster {
 
     /// How to talk to it.
     #[must_use]
-    pub fn greeting(&self) -> String {
+    pub fn banner(&self) -> String {
         let directory = self.directory.display();
         let addresses: Vec<String> = self.nodes.iter().map(|node| format!("https://{}", node.client_address())).collect();
         format!(
@@ -159,7 +159,7 @@ impl DevCluster {
     }
 
     /// How to open the web UI.
-    pub async fn web_greeting(&self) -> String {
+    pub async fn web_banner(&self) -> String {
         if !self.has_ui {
             return "The web UI is disabled (setting ui.enabled).\n".to_owned();
         }
@@ -193,13 +193,13 @@ impl DevCluster {
     ///
     /// # Errors
     /// When a node fails for another reason, or cannot be opened again.
-    pub async fn run(mut self, stop: impl Future<Output = ()>, say: impl Fn(&str)) -> Result<(), DevError> {
+    pub async fn run(mut self, stop: impl Future<Output = ()>, notify: impl Fn(&str)) -> Result<(), DevError> {
         let mut stop = std::pin::pin!(stop);
-        let mut disk = DiskSpace::of(&config_of(&self.directory, 1)?).shared_by(NODES);
+        let mut disk = DiskSpace::new(&load_config(&self.directory, 1)?).shared_by(NODES);
         loop {
             let failure = tokio::select! {
                 () = &mut stop => None,
-                reason = self.failed() => Some(reason),
+                reason = self.wait_for_failure() => Some(reason),
             };
             if !failure.as_ref().is_some_and(|reason| self.nodes.iter().any(|node| node.ran_out_of_space(reason))) {
                 self.shutdown().await;
@@ -207,7 +207,7 @@ impl DevCluster {
             }
             let message = format!("the cluster is {}", disk.pause_message());
             tracing::error!(reason = failure.as_deref(), "{message}");
-            say(&message);
+            notify(&message);
             let DevCluster { directory, port, nodes, .. } = self;
             if !pause(None, nodes, &mut disk, &mut stop).await? {
                 return Ok(());
@@ -216,15 +216,15 @@ impl DevCluster {
                 () = &mut stop => return Ok(()),
                 started = DevCluster::start(&directory, port) => started?,
             };
-            say("the disk has space again: the cluster has resumed");
+            notify("the disk has space again: the cluster has resumed");
         }
     }
 
     /// Waits until a node ends by itself, and says which and why.
-    async fn failed(&mut self) -> String {
+    async fn wait_for_failure(&mut self) -> String {
         let waits = self.nodes.iter_mut().map(|node| {
             let id = node.id();
-            Box::pin(async move { format!("node {id}: {}", node.failed().await) })
+            Box::pin(async move { format!("node {id}: {}", node.wait_for_failure().await) })
         });
         futures::future::select_all(waits).await.0
     }
@@ -237,7 +237,7 @@ impl DevCluster {
     }
 }
 
-fn config_of(directory: &Path, id: u64) -> Result<Config, DevError> {
+fn load_config(directory: &Path, id: u64) -> Result<Config, DevError> {
     Ok(Config::load(&kit::node_directory(directory, id).join("holdfast.toml"), std::iter::empty(), &[])?)
 }
 

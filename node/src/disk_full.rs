@@ -19,9 +19,9 @@ const FULL_BYTES: u64 = 1 << 20;
 /// Time between two attempts to archive, unless the first has freed space.
 const ARCHIVE_RETRY: Duration = Duration::from_secs(3);
 /// Time between two checks of the free space.
-const CHECK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A node that pauses again within the longest delay needs more space than was free, so it waits longer each time.
-const RESUME: Backoff = Backoff::from_millis(500, 60_000);
+const RESUME_BACKOFF: Backoff = Backoff::from_millis(500, 60_000);
 
 /// The disk of one node's data directory.
 pub(crate) struct DiskSpace {
@@ -32,9 +32,9 @@ pub(crate) struct DiskSpace {
 }
 
 impl DiskSpace {
-    pub(crate) fn of(config: &Config) -> DiskSpace {
+    pub(crate) fn new(config: &Config) -> DiskSpace {
         let needed_bytes = resume_bytes(config.storage.segment_bytes);
-        DiskSpace { directory: config.node.data.clone(), needed_bytes, backoff: RESUME, resumed: None }
+        DiskSpace { directory: config.node.data.clone(), needed_bytes, backoff: RESUME_BACKOFF, resumed: None }
     }
 
     /// The same disk, for this many nodes that share it.
@@ -71,8 +71,8 @@ impl DiskSpace {
     }
 
     async fn poll_space(&mut self) {
-        if self.resumed.is_none_or(|resumed| resumed.elapsed() >= RESUME.max()) {
-            self.backoff = RESUME;
+        if self.resumed.is_none_or(|resumed| resumed.elapsed() >= RESUME_BACKOFF.max()) {
+            self.backoff = RESUME_BACKOFF;
         }
         tokio::time::sleep(self.backoff.next_delay()).await;
         loop {
@@ -81,7 +81,7 @@ impl DiskSpace {
                 self.resumed = Some(Instant::now());
                 return;
             }
-            tokio::time::sleep(CHECK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

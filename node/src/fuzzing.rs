@@ -26,9 +26,9 @@ pub use node_services::authn::aws_iam::fuzzing as aws_login;
 pub use node_services::connections::proxy_protocol;
 pub use node_services::connections::reverse_proxy::ReverseProxy;
 pub use node_services::request::json_limits::JsonLimits;
-pub use node_services::rotation::fuzzing::{keys_in_reply, rotated};
+pub use node_services::rotation::fuzzing::{keys_in_reply, rotate};
 pub use node_services::{
-    pki::certificate as pem_certificate, ssh::PublicKey as SshPublicKey, transit::Backup as TransitBackup,
+    pki::parse_certificate as pem_certificate, ssh::PublicKey as SshPublicKey, transit::Backup as TransitBackup,
     vault_policy::duration::parse_ms as parse_duration_ms,
 };
 
@@ -38,41 +38,41 @@ pub use node_doors::vault::{check_identity_template, is_ldap_filter};
 ///
 /// # Errors
 /// As the service refuses them.
-pub fn policy_rules(asked: &[v1::Rule]) -> Result<(Vec<Rule>, Vec<v1::Rule>), Rejection> {
-    let rules = policy_rules::parse(asked)?;
-    let shown = rules.iter().map(policy_rules::show_rule).collect();
-    Ok((rules, shown))
+pub fn policy_rules(request: &[v1::Rule]) -> Result<(Vec<Rule>, Vec<v1::Rule>), Rejection> {
+    let rules = policy_rules::parse(request)?;
+    let message = rules.iter().map(policy_rules::rule_to_proto).collect();
+    Ok((rules, message))
 }
 
 /// A rule for values as it is asked for, and as it is shown again.
 ///
 /// # Errors
 /// As the service refuses it.
-pub fn value_rule(asked: &v1::ValueRule) -> Result<(ValueRule, v1::ValueRule), Rejection> {
-    let rule = value_rules::parse(asked)?;
-    let shown = value_rules::show(&rule);
-    Ok((rule, shown))
+pub fn value_rule(request: &v1::ValueRule) -> Result<(ValueRule, v1::ValueRule), Rejection> {
+    let rule = value_rules::parse(request)?;
+    let message = value_rules::to_proto(&rule);
+    Ok((rule, message))
 }
 
 /// What of a rule a value breaks.
 #[must_use]
-pub fn broken_by(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
-    rules::broken_by(rule, plaintext, structured)
+pub fn rule_violation(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
+    rules::violation(rule, plaintext, structured)
 }
 
 /// Where alerts are sent, as it is asked for: what is told of it.
 ///
 /// # Errors
 /// As the service refuses it.
-pub fn sink(asked: &v1::PutSinkRequest) -> Result<String, Rejection> {
-    Target::parse(asked.to.as_ref()).map(|(_, _, place)| place)
+pub fn parse_sink(request: &v1::PutSinkRequest) -> Result<String, Rejection> {
+    Target::parse(request.to.as_ref()).map(|(_, _, destination)| destination)
 }
 
 /// Who a token of another issuer is about.
 ///
 /// # Errors
 /// Why it does not count.
-pub fn signed_token(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stamp) -> Result<String, String> {
+pub fn verify_jwt(token: &str, keys: &[u8], claim: &str, wanted: &str, now: Stamp) -> Result<String, String> {
     let keys = key_sets::parse(keys)?;
     let issuer = Issuer {
         name: IdentityName::parse("fuzz").map_err(|bad: BadName| bad.to_string())?,
@@ -96,7 +96,7 @@ pub fn signed_token(token: &str, keys: &[u8], claim: &str, wanted: &str, now: St
 
 /// Whether the keys of an issuer may be fetched from an address.
 #[must_use]
-pub fn is_address_of_keys(url: &str) -> bool {
+pub fn is_jwks_url(url: &str) -> bool {
     key_sets::check_address(url).is_ok()
 }
 
@@ -105,18 +105,18 @@ pub fn is_address_of_keys(url: &str) -> bool {
 /// # Errors
 /// When it does not read.
 pub fn names_in_certificate(der: &[u8]) -> Result<Vec<String>, String> {
-    certificate::login(der, None, [0; 32]).map(|login| login.names)
+    certificate::parse_login(der, None, [0; 32]).map(|login| login.names)
 }
 
 /// A record of a snapshot, decoded and encoded again; nothing where it is none.
 #[must_use]
-pub fn snapshot_record_again(bytes: &[u8]) -> Option<Vec<u8>> {
-    codec::decode::<Record>(Kind::StatePiece, bytes).ok().map(|record| record.encode())
+pub fn reencode_snapshot_record(bytes: &[u8]) -> Option<Vec<u8>> {
+    codec::decode::<Record>(Kind::StateRow, bytes).ok().map(|record| record.encode())
 }
 
 /// A leader's answer, decoded and encoded again; nothing where it is none.
 #[must_use]
-pub fn outcome_again(bytes: &[u8]) -> Option<Vec<u8>> {
+pub fn reencode_outcome(bytes: &[u8]) -> Option<Vec<u8>> {
     let outcome: Outcome = codec::decode(Kind::Outcome, bytes).ok()?;
     Some(codec::encode(Kind::Outcome, &outcome))
 }

@@ -1,10 +1,10 @@
 //! `holdfastd kit`.
 
-use crate::{Failure, KitSeal, failed, say};
+use crate::{Failure, KitSeal, failed, print_line};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use node::boot::Ambient;
+use node::boot::Platform;
 use node::kit::{self, NodePlan};
-use node_core::certificates::{CaStep, expires};
+use node_core::certificates::{CaStep, describe_expiry};
 use std::path::{Path, PathBuf};
 
 pub(crate) const KIT_EXAMPLES: &str = "Examples:
@@ -66,7 +66,7 @@ impl PublicFiles {
             public.install(out, ids).map_err(failed)?;
         }
         for note in ids.iter().flat_map(|id| kit::certificate_notes(out, *id)) {
-            say(&format!("# {note}"));
+            print_line(&format!("# {note}"));
         }
         Ok(())
     }
@@ -79,31 +79,31 @@ fn parse_step(text: &str) -> Result<CaStep, &'static str> {
         .ok_or("use prepare, switch or finish")
 }
 
-pub(crate) fn make_kit(
+pub(crate) fn create_kit(
     out: &Path,
     nodes: &[NodePlan],
     add: bool,
-    around: Option<(&Path, Option<&Path>)>,
+    restore_from: Option<(&Path, Option<&Path>)>,
     seal: KitSeal,
 ) -> Result<(), Failure> {
     if add {
         nodes.iter().try_for_each(|node| kit::add_node(out, node)).map_err(failed)?;
-    } else if let Some((seal, like)) = around {
-        kit::create_around(out, nodes, seal, like, &*Ambient::real().entropy).map_err(failed)?;
-        say_how_to_restore(out, nodes);
+    } else if let Some((seal, old_kit)) = restore_from {
+        kit::create_from_seal(out, nodes, seal, old_kit, &*Platform::real().entropy).map_err(failed)?;
+        print_restore_steps(out, nodes);
     } else if seal == KitSeal::KeyFile {
         kit::create(out, nodes).map_err(failed)?;
     } else {
         kit::create_without_keys(out, nodes).map_err(failed)?;
     }
     for node in nodes {
-        say(&format!("holdfastd server --config {}/holdfast.toml", kit::node_directory(out, node.id).display()));
+        print_line(&format!("holdfastd server --config {}/holdfast.toml", kit::node_directory(out, node.id).display()));
     }
-    say(
+    print_line(
         "# To run a node on another machine, copy its directory there. With the package, run `holdfast install --from DIRECTORY`.",
     );
-    if !add && around.is_none() {
-        say(match seal {
+    if !add && restore_from.is_none() {
+        print_line(match seal {
             KitSeal::KeyFile => {
                 "# Keep a copy of one node's seal.json and seal.key elsewhere: no backup can be restored without them."
             }
@@ -111,84 +111,89 @@ pub(crate) fn make_kit(
         });
     }
     if !add {
-        say(&format!("export HOLDFAST_CONFIG={}/client.toml", out.display()));
+        print_line(&format!("export HOLDFAST_CONFIG={}/client.toml", out.display()));
     }
     Ok(())
 }
 
 pub(crate) fn add_invited_nodes(out: &Path, nodes: &[NodePlan], export: &Path) -> Result<(), Failure> {
     for node in nodes {
-        kit::add_invited_node(out, node, export).map_err(failed)?.iter().for_each(|note| say(&format!("# {note}")));
+        kit::add_invited_node(out, node, export).map_err(failed)?.iter().for_each(|note| print_line(&format!("# {note}")));
     }
     Ok(())
 }
 
 /// The node with the lowest id is restored, because `--kit` makes those with higher ids its members.
-fn say_how_to_restore(out: &Path, nodes: &[NodePlan]) {
+fn print_restore_steps(out: &Path, nodes: &[NodePlan]) {
     let Some(first) = nodes.iter().map(|node| node.id).min() else { return };
-    let home = kit::node_directory(out, first);
-    let unseal = if home.join("seal.key").exists() { "" } else { " With unseal shares or a passphrase, add --unseal-stdin." };
-    let (home, out) = (home.display(), out.display());
-    say(&format!("# Restore before you start a node. The node ids must be new to the old cluster.{unseal}"));
-    say("# BACKUPS is the location of the snapshots.");
-    say(&format!("holdfastd restore --config {home}/holdfast.toml --kit {out} --token-file {out}/root-token --from BACKUPS"));
+    let node_dir = kit::node_directory(out, first);
+    let unseal = if node_dir.join("seal.key").exists() { "" } else { " With unseal shares or a passphrase, add --unseal-stdin." };
+    let (node_dir, out) = (node_dir.display(), out.display());
+    print_line(&format!("# Restore before you start a node. The node ids must be new to the old cluster.{unseal}"));
+    print_line("# BACKUPS is the location of the snapshots.");
+    print_line(&format!(
+        "holdfastd restore --config {node_dir}/holdfast.toml --kit {out} --token-file {out}/root-token --from BACKUPS"
+    ));
 }
 
 pub(crate) fn renew_kit(out: &Path, ids: &[u64], names: &[String], automatic: Option<bool>) -> Result<(), Failure> {
     let renewed = kit::renew_for(out, ids, names, automatic).map_err(failed)?;
-    say_what_to_copy(out, &renewed.ids, "was renewed");
+    print_copy_steps(out, &renewed.ids, "was renewed");
     for path in &renewed.foreign {
-        say(&format!("# {} is from another CA, and was not changed.", path.display()));
+        print_line(&format!("# {} is from another CA, and was not changed.", path.display()));
     }
     if renewed.is_automatic {
-        say("# The new certificates renew themselves.");
+        print_line("# The new certificates renew themselves.");
     } else {
-        say("# The new certificates expire in a year. With --auto-renew on, they renew themselves.");
+        print_line("# The new certificates expire in a year. With --auto-renew on, they renew themselves.");
     }
     if renewed.ca_days < 365 {
-        say(&format!("# The cluster's CA {}, and --renew does not extend it. Replace it:", expires(renewed.ca_days as f64)));
-        say(&format!("holdfastd kit --out {} --replace-ca prepare", out.display()));
+        print_line(&format!(
+            "# The cluster's CA {}, and --renew does not extend it. Replace it:",
+            describe_expiry(renewed.ca_days as f64)
+        ));
+        print_line(&format!("holdfastd kit --out {} --replace-ca prepare", out.display()));
     }
     Ok(())
 }
 
 pub(crate) fn replace_ca(out: &Path, step: CaStep) -> Result<(), Failure> {
-    say_what_to_copy(
+    print_copy_steps(
         out,
-        &kit::replace_ca(out, step, &*node_core::platform::Ambient::real().entropy).map_err(failed)?,
+        &kit::replace_ca(out, step, &*node_core::platform::Platform::real().entropy).map_err(failed)?,
         "has changed",
     );
     let out = out.display();
     let next = match step {
         CaStep::Prepare => {
-            say(&format!(
+            print_line(&format!(
                 "# Give every client {out}/ca.pem, which has the old and the new CA. A client without it fails after the next step."
             ));
             CaStep::Switch
         }
         CaStep::Switch => CaStep::Finish,
         CaStep::Finish => {
-            say(&format!("# {out}/ca.pem no longer has the old CA. Give it to the clients, and back up the kit again."));
-            say("# If a key was stolen, restart the nodes one at a time: open connections are not checked again.");
+            print_line(&format!("# {out}/ca.pem no longer has the old CA. Give it to the clients, and back up the kit again."));
+            print_line("# If a key was stolen, restart the nodes one at a time: open connections are not checked again.");
             return Ok(());
         }
     };
-    say(&format!("# Continue when `holdfast cluster health` shows the step {} for every node:", step.name()));
-    say(&format!("holdfastd kit --out {out} --replace-ca {}", next.name()));
+    print_line(&format!("# Continue when `holdfast cluster health` shows the step {} for every node:", step.name()));
+    print_line(&format!("holdfastd kit --out {out} --replace-ca {}", next.name()));
     Ok(())
 }
 
-fn say_what_to_copy(out: &Path, ids: &[u64], change: &str) {
+fn print_copy_steps(out: &Path, ids: &[u64], change: &str) {
     for &id in ids {
         let node = if raft::is_read_node(id) { "each read node".to_owned() } else { format!("node {id}") };
-        let home = kit::node_directory(out, id);
-        say(&format!("{}/tls {change}: copy it to {node}, which loads it within seconds", home.display()));
+        let node_dir = kit::node_directory(out, id);
+        print_line(&format!("{}/tls {change}: copy it to {node}, which loads it within seconds", node_dir.display()));
     }
 }
 
 pub(crate) fn add_read_nodes(out: &Path, names: &[String]) -> Result<(), Failure> {
-    let home = kit::add_read_nodes(out, names).map_err(failed)?;
-    say(&format!("# Put a token with the cluster capability into {}/token. Then, on each read node:", home.display()));
-    say(&format!("holdfastd server --config {}/holdfast.toml", home.display()));
+    let node_dir = kit::add_read_nodes(out, names).map_err(failed)?;
+    print_line(&format!("# Put a token with the cluster capability into {}/token. Then, on each read node:", node_dir.display()));
+    print_line(&format!("holdfastd server --config {}/holdfast.toml", node_dir.display()));
     Ok(())
 }

@@ -77,7 +77,7 @@ fn needs_token(method: &Method, path: &str) -> bool {
 
 impl Node {
     fn hint(&self) -> Option<HeaderValue> {
-        if self.replica.leads() {
+        if self.replica.is_leader() {
             return Some(HeaderValue::from_static(if self.in_flight.load(Ordering::Relaxed) > CALLS_MAX {
                 "busy"
             } else {

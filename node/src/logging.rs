@@ -3,7 +3,7 @@
 mod queue;
 
 use node_core::config::{LogConfig, LogFormat, check_level};
-pub use queue::Outlet;
+pub use queue::LineQueue;
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -12,47 +12,47 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::{EnvFilter, reload};
 
 /// How long a process that ends waits for whoever reads its last lines.
-const LAST_LINES: Duration = Duration::from_secs(1);
+const EXIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a thread that panics waits for its line: the process may abort right after.
-const PANIC_LINE: Duration = Duration::from_millis(50);
+const PANIC_FLUSH_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Where all lines go, once logging has started.
-static LINES: OnceLock<Outlet> = OnceLock::new();
+static QUEUE: OnceLock<LineQueue> = OnceLock::new();
 /// Set where lines are JSON.
-static FOR_PROGRAMS: OnceLock<()> = OnceLock::new();
+static IS_JSON: OnceLock<()> = OnceLock::new();
 /// Replaces the filter of log lines. Set once logging has started.
-static CHANGE: OnceLock<Box<Change>> = OnceLock::new();
+static RELOAD_FILTER: OnceLock<Box<ReloadFilter>> = OnceLock::new();
 
-type Change = dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync;
+type ReloadFilter = dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync;
 
 /// Makes a writer for each line, which adds the line's priority where journald reads it.
-struct Reader {
-    outlet: &'static Outlet,
+struct WriterFactory {
+    queue: &'static LineQueue,
     is_journald: bool,
 }
 
 /// Puts a line into the queue.
-struct Queued {
-    outlet: Outlet,
+struct QueueWriter {
+    queue: LineQueue,
     priority: &'static str,
 }
 
-impl<'a> MakeWriter<'a> for Reader {
-    type Writer = Queued;
+impl<'a> MakeWriter<'a> for WriterFactory {
+    type Writer = QueueWriter;
 
-    fn make_writer(&'a self) -> Queued {
-        Queued { outlet: self.outlet.clone(), priority: "" }
+    fn make_writer(&'a self) -> QueueWriter {
+        QueueWriter { queue: self.queue.clone(), priority: "" }
     }
 
-    fn make_writer_for(&'a self, about: &Metadata<'_>) -> Queued {
-        let priority = if self.is_journald { priority(*about.level()) } else { "" };
-        Queued { priority, ..self.make_writer() }
+    fn make_writer_for(&'a self, metadata: &Metadata<'_>) -> QueueWriter {
+        let priority = if self.is_journald { priority(*metadata.level()) } else { "" };
+        QueueWriter { priority, ..self.make_writer() }
     }
 }
 
-impl Write for Queued {
+impl Write for QueueWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.outlet.put(marked(self.priority, line));
+        self.queue.push(with_priority(self.priority, line));
         Ok(line.len())
     }
 
@@ -66,27 +66,27 @@ impl Write for Queued {
 /// # Errors
 /// When the level is none, or logging has started already.
 pub fn start(config: &LogConfig) -> Result<(), String> {
-    let (filter, outlet) = (filter(&config.level)?, LINES.get_or_init(Outlet::to_stderr));
-    let reader = Reader { outlet, is_journald: is_read_by_journald() };
-    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(reader).with_ansi(has_colors());
+    let (filter, queue) = (parse_filter(&config.level)?, QUEUE.get_or_init(LineQueue::stderr));
+    let writer = WriterFactory { queue, is_journald: is_read_by_journald() };
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer).with_ansi(has_colors());
     let started = match config.format {
         LogFormat::Text => {
-            let lines = lines.with_filter_reloading();
-            let handle = lines.reload_handle();
-            lines.try_init().map(|()| keep(handle))
+            let builder = builder.with_filter_reloading();
+            let handle = builder.reload_handle();
+            builder.try_init().map(|()| store_reload_handle(handle))
         }
         LogFormat::Json => {
-            FOR_PROGRAMS.get_or_init(|| ());
-            let lines = lines.json().with_filter_reloading();
-            let handle = lines.reload_handle();
-            lines.try_init().map(|()| keep(handle))
+            IS_JSON.get_or_init(|| ());
+            let builder = builder.json().with_filter_reloading();
+            let handle = builder.reload_handle();
+            builder.try_init().map(|()| store_reload_handle(handle))
         }
     };
     started.map_err(|error| error.to_string())
 }
 
-fn keep<S: 'static>(handle: reload::Handle<EnvFilter, S>) {
-    CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(filter)));
+fn store_reload_handle<S: 'static>(handle: reload::Handle<EnvFilter, S>) {
+    RELOAD_FILTER.get_or_init(|| Box::new(move |filter| handle.reload(filter)));
 }
 
 /// Changes the level from which lines are written.
@@ -94,45 +94,45 @@ fn keep<S: 'static>(handle: reload::Handle<EnvFilter, S>) {
 /// # Errors
 /// When `level` is not valid, or logging has not started.
 pub fn change_level(level: &str) -> Result<(), String> {
-    let (filter, change) = (filter(level)?, CHANGE.get().ok_or("logging has not started")?);
+    let (filter, change) = (parse_filter(level)?, RELOAD_FILTER.get().ok_or("logging has not started")?);
     change(filter).map_err(|error| error.to_string())
 }
 
-fn filter(level: &str) -> Result<EnvFilter, String> {
-    let made = check_level(level).and_then(|()| EnvFilter::try_new(directives(level)).map_err(|error| error.to_string()));
-    made.map_err(|error| format!("setting log.level: {error}"))
+fn parse_filter(level: &str) -> Result<EnvFilter, String> {
+    let parsed = check_level(level).and_then(|()| EnvFilter::try_new(directives(level)).map_err(|error| error.to_string()));
+    parsed.map_err(|error| format!("setting log.level: {error}"))
 }
 
 /// Has panics logged like everything else: standard error may be a pipe that nobody reads, and whoever wrote there would wait for ever.
-pub fn take_panics() {
+pub fn set_panic_hook() {
     std::panic::set_hook(Box::new(|panic| {
         let thread = std::thread::current();
         tracing::error!("thread '{}' {panic}", thread.name().unwrap_or("without a name"));
-        if let Some(lines) = LINES.get() {
-            lines.finish(PANIC_LINE);
+        if let Some(queue) = QUEUE.get() {
+            queue.flush(PANIC_FLUSH_TIMEOUT);
         }
     }));
 }
 
 /// Writes why this process has failed, if it has, after all other lines, and does not wait for ever. Programs that read the log get it as
 /// they get the rest.
-pub fn end(why: Option<&str>) {
-    let lines = LINES.get_or_init(Outlet::to_stderr);
+pub fn shutdown(why: Option<&str>) {
+    let queue = QUEUE.get_or_init(LineQueue::stderr);
     match why {
-        Some(why) if FOR_PROGRAMS.get().is_some() && tracing::enabled!(tracing::Level::ERROR) => tracing::error!("{why}"),
+        Some(why) if IS_JSON.get().is_some() && tracing::enabled!(tracing::Level::ERROR) => tracing::error!("{why}"),
         Some(why) => {
             let priority = if is_read_by_journald() { priority(Level::ERROR) } else { "" };
-            lines.put(marked(priority, format!("error: {why}\n").as_bytes()));
+            queue.push(with_priority(priority, format!("error: {why}\n").as_bytes()));
         }
         None => {}
     }
-    lines.finish(LAST_LINES);
+    queue.flush(EXIT_FLUSH_TIMEOUT);
 }
 
 /// Whether journald reads standard error: then `JOURNAL_STREAM` names the device and the inode of standard error.
 fn is_read_by_journald() -> bool {
-    let own = rustix::fs::fstat(io::stderr()).ok().map(|found| format!("{}:{}", found.st_dev, found.st_ino));
-    own.is_some() && own == std::env::var("JOURNAL_STREAM").ok()
+    let stream = rustix::fs::fstat(io::stderr()).ok().map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
+    stream.is_some() && stream == std::env::var("JOURNAL_STREAM").ok()
 }
 
 /// The prefix that tells journald the level of a line, so that `journalctl -p warning` finds it.
@@ -146,7 +146,7 @@ fn priority(level: Level) -> &'static str {
 }
 
 /// Text with its priority before each line.
-fn marked(priority: &str, text: &[u8]) -> Vec<u8> {
+fn with_priority(priority: &str, text: &[u8]) -> Vec<u8> {
     if priority.is_empty() {
         return text.to_vec();
     }
@@ -155,8 +155,8 @@ fn marked(priority: &str, text: &[u8]) -> Vec<u8> {
 
 /// Colors are for terminals: in a file or a journal they are noise that no search finds its way through.
 fn has_colors() -> bool {
-    let refused = std::env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
-    !refused && std::io::stderr().is_terminal()
+    let disabled = std::env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
+    !disabled && std::io::stderr().is_terminal()
 }
 
 /// openraft tells every message at `info`, and each failure to reach a node many times a second; that a node is away, and back, is said
@@ -170,7 +170,7 @@ fn directives(level: &str) -> String {
         openraft::core::raft_core=error,openraft::engine::handler::replication_handler=error,openraft::raft::raft_inner=off";
     const SILENT: &str = "tokio_postgres=info,tokio_postgres::simple_query=info,ldap3_proto=off";
     // The library would take `info` with a blank beside it for the name of a module, and log only that.
-    let level = in_every_crate(&level.split_whitespace().collect::<String>());
+    let level = expand_targets(&level.split_whitespace().collect::<String>());
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
 }
 
@@ -188,7 +188,7 @@ const MOVED: &[(&str, &str)] = &[
 ];
 
 /// `node::engine=debug` means that module in whichever crate of the server it is.
-fn in_every_crate(level: &str) -> String {
+fn expand_targets(level: &str) -> String {
     let mut directives: Vec<String> = level.split(',').map(str::to_owned).collect();
     for part in level.split(',').filter_map(|word| word.strip_prefix("node::")) {
         match part.strip_prefix("doors") {
@@ -199,14 +199,14 @@ fn in_every_crate(level: &str) -> String {
     // Of two directives for one target the last applies, so the more specific source has to come last.
     let mut sources = directives.clone();
     sources.sort_by_key(|directive| directive.split('=').next().map(str::len));
-    sources.iter().flat_map(|directive| after_move(directive)).chain(directives).collect::<Vec<_>>().join(",")
+    sources.iter().flat_map(|directive| moved_directives(directive)).chain(directives).collect::<Vec<_>>().join(",")
 }
 
 /// The same directive for the moved modules that it covered.
-fn after_move(directive: &str) -> impl Iterator<Item = String> {
+fn moved_directives(directive: &str) -> impl Iterator<Item = String> {
     let (target, level) = directive.split_at(directive.find('=').unwrap_or(directive.len()));
     MOVED.iter().filter_map(move |(old, new)| match target.strip_prefix(old) {
-        Some(below) => Some(format!("{new}{below}{level}")),
+        Some(suffix) => Some(format!("{new}{suffix}{level}")),
         None => (!target.is_empty() && old.starts_with(target) && !new.starts_with(target)).then(|| format!("{new}{level}")),
     })
 }
@@ -231,7 +231,7 @@ mod tests {
     fn a_part_of_the_node_is_found_in_whichever_crate_it_is() {
         use tracing_subscriber::layer::SubscriberExt;
         let told = |level| {
-            tracing::subscriber::with_default(tracing_subscriber::registry().with(filter(level).unwrap()), || {
+            tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
                 [
                     tracing::enabled!(target: "node_core::engine::fold", Level::DEBUG),
                     tracing::enabled!(target: "node_services::api", Level::DEBUG),
@@ -248,7 +248,7 @@ mod tests {
     fn a_released_filter_still_covers_a_module_that_has_moved() {
         use tracing_subscriber::layer::SubscriberExt;
         let enabled = |level| {
-            tracing::subscriber::with_default(tracing_subscriber::registry().with(filter(level).unwrap()), || {
+            tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
                 [
                     tracing::enabled!(target: "node_services::tasks::alerts", Level::DEBUG),
                     tracing::enabled!(target: "node_services::request::refusals", Level::DEBUG),
@@ -264,17 +264,17 @@ mod tests {
 
     #[test]
     fn each_line_that_journald_reads_has_its_priority() {
-        assert_eq!(marked(priority(Level::ERROR), b"error: no seal\nWRONG seal\n"), b"<3>error: no seal\n<3>WRONG seal\n");
-        assert_eq!(marked("", b"a\nb\n"), b"a\nb\n");
+        assert_eq!(with_priority(priority(Level::ERROR), b"error: no seal\nWRONG seal\n"), b"<3>error: no seal\n<3>WRONG seal\n");
+        assert_eq!(with_priority("", b"a\nb\n"), b"a\nb\n");
         assert!(!is_read_by_journald() || std::env::var_os("JOURNAL_STREAM").is_some());
     }
 
     #[test]
     fn programs_that_read_the_log_can_read_its_last_line() {
-        FOR_PROGRAMS.get_or_init(|| ());
+        IS_JSON.get_or_init(|| ());
         let file = Arc::new(tempfile::tempfile().unwrap());
         let lines = tracing_subscriber::fmt().json().with_writer(file.clone()).finish();
-        tracing::subscriber::with_default(lines, || end(Some("the seal: seal.json is missing\nWRONG seal")));
+        tracing::subscriber::with_default(lines, || shutdown(Some("the seal: seal.json is missing\nWRONG seal")));
         let (mut text, mut file): (String, &File) = (String::new(), &file);
         file.rewind().and_then(|()| file.read_to_string(&mut text)).unwrap();
         let line: serde_json::Value = serde_json::from_str(&text).unwrap();

@@ -6,19 +6,19 @@ mod restore_command;
 mod unfence_command;
 
 use clap::{Parser, Subcommand};
-use kit_command::{Lifecycle, PublicFiles, add_read_nodes, make_kit, renew_kit};
-use node::boot::Ambient;
+use kit_command::{Lifecycle, PublicFiles, add_read_nodes, create_kit, renew_kit};
+use node::boot::Platform;
 use node::check::Verdict;
 use node::config::{Config, LogConfig, LogFormat};
 use node::dev::{DevCluster, DevOptions};
 use node::kit::{self, NodePlan};
-use node::logging::Outlet;
+use node::logging::LineQueue;
 use node::members::moved;
 use node::restore;
-use node::run::{ServerError, run_again, serve};
+use node::run::{ServerError, reexec, serve};
 use node::runtime::Runtime;
 use node::service_manager::ServiceManager;
-use node::signals::{self, asked_to_stop};
+use node::signals::{self, wait_for_shutdown};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -182,14 +182,14 @@ fn main() -> ExitCode {
     node::memory::harden();
     storage::idle::set_hook(node::memory::trim_if_due);
     node::file_limit::raise_limit();
-    storage_backup::keep_scratch_on_disk();
+    storage_backup::use_disk_temp_dir();
     let arguments = Arguments::parse();
     if let Subcommands::Server { set, .. } | Subcommands::Check { set, .. } | Subcommands::Kit { set, .. } = &arguments.command {
         warn_of_overrides(set);
     }
-    let done = match arguments.command {
+    let result = match arguments.command {
         Subcommands::Moved { ref nodes, .. }
-            if nodes.iter().any(|one| nodes.iter().any(|other| one.0 == other.0 && one.1 != other.1)) =>
+            if nodes.iter().any(|entry| nodes.iter().any(|other| entry.0 == other.0 && entry.1 != other.1)) =>
         {
             Err(usage("--node gives one node two addresses. Name each node once"))
         }
@@ -200,7 +200,9 @@ fn main() -> ExitCode {
         Subcommands::Kit { out, renew: true, ids, names, lifecycle, public, set, .. } => public.install_after(&out, &ids, || {
             kit::apply_overrides(&out, &ids, &set).map_err(failed)?;
             if !set.is_empty() {
-                say("# The settings have changed only in the kit. Make the same change on installed nodes, and restart them.");
+                print_line(
+                    "# The settings have changed only in the kit. Make the same change on installed nodes, and restart them.",
+                );
             }
             renew_kit(&out, &ids, &names, lifecycle.auto_renew)
         }),
@@ -215,14 +217,14 @@ fn main() -> ExitCode {
                 kit::check_overrides(&nodes, &set).map_err(usage)?;
                 match &cluster_settings {
                     Some(export) => kit_command::add_invited_nodes(&out, &nodes, export)?,
-                    None => make_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?,
+                    None => create_kit(&out, &nodes, add, around.as_deref().map(|around| (around, like.as_deref())), seal)?,
                 }
                 kit::apply_overrides(&out, &ids, &set).and_then(|()| kit::cover_public_url(&out, &ids)).map_err(failed)?;
                 kit::add_names(&out, &ids, &names).map_err(failed)
             })
         }
         Subcommands::Check { config, set, offline } => check(&config, &set, offline),
-        Subcommands::Moved { config, nodes } => tell_moved(&config, nodes),
+        Subcommands::Moved { config, nodes } => record_moved(&config, nodes),
         Subcommands::SealKey { config, seal_file } => show_seal_key(&config, seal_file),
         Subcommands::Inspect { config, unseal_stdin } => inspect(&config, unseal_stdin),
         Subcommands::Recover(command) => command.run(),
@@ -230,8 +232,8 @@ fn main() -> ExitCode {
         Subcommands::RestoreKit(command) => command.run(),
         Subcommands::SetAside(command) => command.run(),
     };
-    node::logging::end(done.as_ref().err().map(|failure| failure.what.as_str()));
-    done.map_or_else(|failure| ExitCode::from(failure.code), |()| ExitCode::SUCCESS)
+    node::logging::shutdown(result.as_ref().err().map(|failure| failure.message.as_str()));
+    result.map_or_else(|failure| ExitCode::from(failure.code), |()| ExitCode::SUCCESS)
 }
 
 /// The last `--set` of a setting applies. That is no error, because a node must start with the arguments that a deployment appends.
@@ -244,18 +246,18 @@ fn warn_of_overrides(set: &[String]) {
 
 struct Failure {
     code: u8,
-    what: String,
+    message: String,
 }
 
-fn usage(what: impl std::fmt::Display) -> Failure {
-    Failure { code: USAGE, what: what.to_string() }
+fn usage(message: impl std::fmt::Display) -> Failure {
+    Failure { code: USAGE, message: message.to_string() }
 }
 
-fn failed(what: impl std::fmt::Display) -> Failure {
-    Failure { code: FAILED, what: what.to_string() }
+fn failed(message: impl std::fmt::Display) -> Failure {
+    Failure { code: FAILED, message: message.to_string() }
 }
 
-fn say(text: &str) {
+fn print_line(text: &str) {
     let mut out = std::io::stdout().lock();
     let _ = writeln!(out, "{text}").and_then(|()| out.flush());
 }
@@ -265,7 +267,7 @@ fn runtime() -> Result<Runtime, Failure> {
 }
 
 /// Variables of this process; those of others may be no text. A key that systemd hands over is used where no variable names another.
-fn variables() -> impl Iterator<Item = (String, String)> {
+fn env_vars() -> impl Iterator<Item = (String, String)> {
     let key = std::env::var_os("CREDENTIALS_DIRECTORY").map(|directory| PathBuf::from(directory).join("seal.key"));
     let key = key.filter(|key| key.exists()).map(|key| ("HOLDFAST_SEAL_KEY_FILE".into(), key.into_os_string()));
     key.into_iter()
@@ -274,106 +276,107 @@ fn variables() -> impl Iterator<Item = (String, String)> {
 }
 
 fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
-    let config = Config::load(path, variables(), set).map_err(usage)?;
+    let config = Config::load(path, env_vars(), set).map_err(usage)?;
     if check {
-        say(&format!("{} can be used", path.display()));
+        print_line(&format!("{} can be used", path.display()));
         return Ok(());
     }
-    storage_backup::keep_scratch_beside(&config.node.data);
+    storage_backup::set_fallback_temp_dir(&config.node.data);
     node::logging::start(&config.log).map_err(usage)?;
-    node::logging::take_panics();
-    let (runtime, out, manager) = (runtime()?, Outlet::to_stdout(), ServiceManager::of_environment());
-    let (place, flags) = (path.to_owned(), set.to_vec());
-    runtime.spawn(signals::go_on(config.clone(), move || Config::load(&place, variables(), &flags)));
+    node::logging::set_panic_hook();
+    let (runtime, out, manager) = (runtime()?, LineQueue::stdout(), ServiceManager::from_env());
+    let (config_path, flags) = (path.to_owned(), set.to_vec());
+    runtime.spawn(signals::watch_nonfatal(config.clone(), move || Config::load(&config_path, env_vars(), &flags)));
     runtime.spawn(manager.clone().keep_alive());
-    let say = |text: &str| {
-        manager.started(text);
-        out.say(text);
+    let notify = |text: &str| {
+        manager.notify_ready(text);
+        out.print_line(text);
     };
     let stop = async {
-        asked_to_stop().await;
-        manager.stopping();
+        wait_for_shutdown().await;
+        manager.notify_stopping();
     };
-    let ended = runtime.block_on(serve(config.clone(), Ambient::real(), stop, say));
+    let result = runtime.block_on(serve(config.clone(), Platform::real(), stop, notify));
     // What a start that was cut off has left reading a disk, or asking others, ends with the process.
     runtime.shutdown_background();
     // Root may have started the node to see what ails it. What cannot be given to its user is named by `holdfastd check`.
-    let _ = node::ownership::give_to_owner(&config.node.data);
-    ended.map_err(|error| match error {
-        ServerError::Boot(_) => not_started(&error.to_string(), &config),
+    let _ = node::ownership::chown_to_owner(&config.node.data);
+    result.map_err(|error| match error {
+        ServerError::Boot(_) => startup_failure(&error.to_string(), &config),
         ServerError::Stopped(_) => failed(error),
         ServerError::NeedsNewProcess | ServerError::FenceChanged => {
-            failed(format!("{error}, and the program cannot be run again: {}", run_again()))
+            failed(format!("{error}, and the program cannot be run again: {}", reexec()))
         }
     })
 }
 
 /// Why a node did not start, with all that is wrong around it.
-fn not_started(why: &str, config: &Config) -> Failure {
-    let found = node::check::node(config, &Ambient::real());
-    let found: String = found.iter().filter(|finding| finding.explains(why)).map(|finding| format!("\n{finding}")).collect();
-    failed(format!("{why}{found}"))
+fn startup_failure(why: &str, config: &Config) -> Failure {
+    let findings = node::check::node(config, &Platform::real());
+    let findings: String =
+        findings.iter().filter(|finding| finding.explains(why)).map(|finding| format!("\n{finding}")).collect();
+    failed(format!("{why}{findings}"))
 }
 
 fn check(path: &Path, set: &[String], offline: bool) -> Result<(), Failure> {
-    let config = Config::load(path, variables(), set).map_err(usage)?;
-    let ambient = Ambient::real();
-    let mut found = node::check::node(&config, &ambient);
+    let config = Config::load(path, env_vars(), set).map_err(usage)?;
+    let platform = Platform::real();
+    let mut findings = node::check::node(&config, &platform);
     if !offline {
-        found.extend(runtime()?.block_on(node::check::members(&config, &ambient)));
+        findings.extend(runtime()?.block_on(node::check::members(&config, &platform)));
     }
-    found.iter().for_each(|finding| say(&finding.to_string()));
-    match found.iter().filter(|finding| finding.verdict == Verdict::Wrong).count() {
+    findings.iter().for_each(|finding| print_line(&finding.to_string()));
+    match findings.iter().filter(|finding| finding.verdict == Verdict::Failed).count() {
         0 => Ok(()),
-        wrong => Err(failed(format!("{wrong} of {} checks failed", found.len()))),
+        failures => Err(failed(format!("{failures} of {} checks failed", findings.len()))),
     }
 }
 
-fn offline(path: &Path, unseal_stdin: bool) -> Result<(Config, Vec<zeroize::Zeroizing<String>>), Failure> {
-    let config = Config::load(path, variables(), &[]).map_err(usage)?;
-    storage_backup::keep_scratch_beside(&config.node.data);
+fn prepare_offline(path: &Path, unseal_stdin: bool) -> Result<(Config, Vec<zeroize::Zeroizing<String>>), Failure> {
+    let config = Config::load(path, env_vars(), &[]).map_err(usage)?;
+    storage_backup::set_fallback_temp_dir(&config.node.data);
     // People read this, whoever reads the node's log.
     node::logging::start(&LogConfig { format: LogFormat::Text, ..config.log.clone() }).map_err(usage)?;
-    Ok((config, if unseal_stdin { read_texts()? } else { Vec::new() }))
+    Ok((config, if unseal_stdin { read_unseal_input()? } else { Vec::new() }))
 }
 
-fn tell_moved(path: &Path, nodes: Vec<(u64, String)>) -> Result<(), Failure> {
-    let config = Config::load(path, variables(), &[]).map_err(usage)?;
-    let disk = Ambient::real().disk;
+fn record_moved(path: &Path, nodes: Vec<(u64, String)>) -> Result<(), Failure> {
+    let config = Config::load(path, env_vars(), &[]).map_err(usage)?;
+    let disk = Platform::real().disk;
     if !storage::Identity::exists(&*disk, &config.node.data).map_err(failed)? {
-        let place = config.node.data.display();
-        return Err(failed(format!("{place} is not the data directory of a node: correct node.data or HOLDFAST_NODE_DATA")));
+        let directory = config.node.data.display();
+        return Err(failed(format!("{directory} is not the data directory of a node: correct node.data or HOLDFAST_NODE_DATA")));
     }
-    moved::tell(&*disk, &config.node.data, &nodes.into_iter().collect())
+    moved::write(&*disk, &config.node.data, &nodes.into_iter().collect())
         .map_err(|error| failed(format!("cannot write next to {}: {error}", config.node.data.display())))?;
     let id = config.node.id;
-    say(&format!("node {id} tries these addresses while it has no leader; watch `holdfast cluster status`"));
+    print_line(&format!("node {id} tries these addresses while it has no leader; watch `holdfast cluster status`"));
     Ok(())
 }
 
 fn show_seal_key(path: &Path, seal_file: Option<PathBuf>) -> Result<(), Failure> {
     let mut config = if seal_file.is_some() && path == Path::new(SETTINGS) && !path.exists() {
-        node_core::config::SealConfig::from_variables(variables()).map_err(usage)?
+        node_core::config::SealConfig::from_variables(env_vars()).map_err(usage)?
     } else {
-        offline(path, false)?.0.seal
+        prepare_offline(path, false)?.0.seal
     };
     config.file = seal_file.unwrap_or(config.file);
-    let ambient = Ambient::real();
-    let key = runtime()?.block_on(node::seal::unseal::decrypt_seal_key(&config, &ambient)).map_err(failed)?;
-    say(&key);
+    let platform = Platform::real();
+    let key = runtime()?.block_on(node::seal::unseal::decrypt_seal_key(&config, &platform)).map_err(failed)?;
+    print_line(&key);
     Ok(())
 }
 
 fn inspect(path: &Path, unseal_stdin: bool) -> Result<(), Failure> {
-    let (config, texts) = offline(path, unseal_stdin)?;
-    let ambient = Ambient::real();
-    let holding = runtime()?.block_on(restore::inspect(&config, &ambient, texts)).map_err(failed)?;
-    say(&serde_json::to_string_pretty(&holding).map_err(failed)?);
+    let (config, shares) = prepare_offline(path, unseal_stdin)?;
+    let platform = Platform::real();
+    let summary = runtime()?.block_on(restore::inspect(&config, &platform, shares)).map_err(failed)?;
+    print_line(&serde_json::to_string_pretty(&summary).map_err(failed)?);
     Ok(())
 }
 
 /// Shares or a passphrase, one a line.
-fn read_texts() -> Result<Vec<zeroize::Zeroizing<String>>, Failure> {
+fn read_unseal_input() -> Result<Vec<zeroize::Zeroizing<String>>, Failure> {
     let lines = std::io::stdin().lines().map(|line| line.map(|line| zeroize::Zeroizing::new(line.trim().to_owned())));
     let lines: Result<Vec<_>, _> = lines.collect();
     Ok(lines.map_err(failed)?.into_iter().filter(|line| !line.is_empty()).collect())
@@ -385,19 +388,19 @@ fn dev(options: DevOptions) -> Result<(), Failure> {
     let temporary = tempfile::tempdir().map_err(failed)?;
     let directory = data.as_deref().unwrap_or_else(|| temporary.path());
     runtime()?.block_on(async {
-        let mut stop = std::pin::pin!(asked_to_stop());
+        let mut stop = std::pin::pin!(wait_for_shutdown());
         let cluster = tokio::select! {
             // Polled first, so that no signal ends the process before the temporary directory is removed.
             biased;
             () = &mut stop => return Ok(()),
             started = DevCluster::start(directory, port) => started.map_err(failed)?,
         };
-        say(&cluster.greeting());
+        print_line(&cluster.banner());
         if sample {
-            say(&cluster.add_sample().await.map_err(failed)?);
+            print_line(&cluster.add_sample().await.map_err(failed)?);
         }
-        say(&cluster.web_greeting().await);
-        say("ready");
-        cluster.run(stop, say).await.map_err(failed)
+        print_line(&cluster.web_banner().await);
+        print_line("ready");
+        cluster.run(stop, print_line).await.map_err(failed)
     })
 }

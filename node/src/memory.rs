@@ -13,7 +13,7 @@ pub use trim::trim_if_due;
 
 /// How long an idle thread for blocking work waits before it ends. Idle threads take jobs in turn, so with the usual 10 s all threads of a
 /// burst would stay. Each holds megabytes that it has freed.
-pub const IDLE_THREAD: Duration = Duration::from_secs(1);
+pub const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// The allocator itself, to be named as `#[global_allocator]`.
 pub const ALLOCATOR: Allocator = Allocator;

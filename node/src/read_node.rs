@@ -6,7 +6,7 @@ mod cluster_api;
 
 use cluster_api::ClusterApi;
 use node_core::config::Config;
-use node_core::platform::{Ambient, BootError, failed};
+use node_core::platform::{BootError, Platform, boot_error};
 use node_core::seal::manager::FIRST_START;
 use proto_time::Backoff;
 use raft::{Member, READ_NODE_IDS, Replica};
@@ -36,17 +36,17 @@ pub(crate) struct ReadNode {
 
 impl ReadNode {
     /// If `config` is a read node's, gives it a new id and an empty data directory.
-    pub(crate) fn prepare(config: &mut Config, ambient: &Ambient) -> Result<Option<ReadNode>, BootError> {
-        let Some(api) = ClusterApi::of(config) else { return Ok(None) };
-        api.check_files().map_err(failed("prepare the read node"))?;
+    pub(crate) fn prepare(config: &mut Config, platform: &Platform) -> Result<Option<ReadNode>, BootError> {
+        let Some(api) = ClusterApi::from_config(config) else { return Ok(None) };
+        api.check_files().map_err(boot_error("prepare the read node"))?;
         if !config.seal.file.exists() {
             let cause = format!("{} is missing: copy seal.json from a voter", config.seal.file.display());
-            return Err(BootError { doing: "setting seal.file".into(), cause });
+            return Err(BootError { action: "setting seal.file".into(), cause });
         }
-        let lock = DataDirLock::acquire(&config.node.data).map_err(failed("lock the data directory"))?;
+        let lock = DataDirLock::acquire(&config.node.data).map_err(boot_error("lock the data directory"))?;
         config.node.data.push(DIRECTORY);
-        empty(&config.node.data).map_err(failed(format!("empty {}", config.node.data.display())))?;
-        let offset = u64::from_le_bytes(random(&*ambient.entropy)) % (READ_NODE_IDS.end - READ_NODE_IDS.start);
+        reset_data_dir(&config.node.data).map_err(boot_error(format!("empty {}", config.node.data.display())))?;
+        let offset = u64::from_le_bytes(random(&*platform.entropy)) % (READ_NODE_IDS.end - READ_NODE_IDS.start);
         config.node.id = READ_NODE_IDS.start + offset;
         Ok(Some(ReadNode { id: config.node.id, member: config.member(), api, has_joined: AtomicBool::new(false), _lock: lock }))
     }
@@ -60,7 +60,7 @@ impl ReadNode {
         }
         loop {
             tokio::time::sleep(SILENCE_MAX).await;
-            let hears_leader = replica.silence().await.is_some_and(|silence| silence < SILENCE_MAX);
+            let hears_leader = replica.since_last_contact().await.is_some_and(|silence| silence < SILENCE_MAX);
             if !hears_leader && self.api.is_member(self.id).await == Ok(false) {
                 let address = &self.member.peer_address;
                 return format!(
@@ -88,7 +88,7 @@ impl ReadNode {
 }
 
 /// Leaves only the marker that lets a node create its identity.
-fn empty(data: &Path) -> io::Result<()> {
+fn reset_data_dir(data: &Path) -> io::Result<()> {
     if data.exists() {
         std::fs::remove_dir_all(data)?;
     }
@@ -96,10 +96,10 @@ fn empty(data: &Path) -> io::Result<()> {
     std::fs::write(data.join(FIRST_START), "")
 }
 
-async fn retry<F: Future<Output = Result<(), String>>>(doing: &str, attempt: impl Fn() -> F) {
+async fn retry<F: Future<Output = Result<(), String>>>(action: &str, attempt: impl Fn() -> F) {
     let mut backoff = RETRY;
     while let Err(why) = attempt().await {
-        tracing::warn!(why, "could not {doing}; retrying");
+        tracing::warn!(why, "could not {action}; retrying");
         tokio::time::sleep(backoff.next_delay()).await;
     }
 }

@@ -1,10 +1,10 @@
 //! `holdfastd restore`, `restore-kit` and `holdfastd recover`.
 
-use crate::{Failure, failed, offline, read_texts, runtime, say, usage, variables};
-use node::boot::Ambient;
+use crate::{Failure, env_vars, failed, prepare_offline, print_line, read_unseal_input, runtime, usage};
+use node::boot::Platform;
 use node::kit::NodePlan;
-use node::restore::{self, Holding, Intent, NewKit, Point, RecoverOptions, Wish};
-use node::restore_summary::{activation, describe};
+use node::restore::{self, Intent, NewKit, NodeSummary, RecoverOptions, RestoreOptions, RestorePoint};
+use node::restore_summary::{activation_hint, describe};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use tokio::time::Instant;
@@ -129,8 +129,8 @@ impl Role {
 }
 
 impl Source {
-    fn wish(&self, token_file: PathBuf) -> Result<Wish, Failure> {
-        Ok(Wish {
+    fn to_options(&self, token_file: PathBuf) -> Result<RestoreOptions, Failure> {
+        Ok(RestoreOptions {
             from: self.from.clone(),
             at: parse_point(self.at_revision, self.at_time.as_deref())?,
             name: self.name.clone(),
@@ -148,8 +148,8 @@ impl Source {
 impl Restore {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let token_file = self.token_file.unwrap_or_else(|| self.config.with_file_name("root-token"));
-        let wish = Wish { others: self.nodes, kit: self.kit, ..self.source.wish(token_file)? };
-        run_restore(&self.config, &wish, self.source.unseal_stdin, self.json)
+        let options = RestoreOptions { others: self.nodes, kit: self.kit, ..self.source.to_options(token_file)? };
+        run_restore(&self.config, &options, self.source.unseal_stdin, self.json)
     }
 }
 
@@ -157,33 +157,37 @@ impl RestoreKit {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let RestoreKit { source, kit, work, node, set, settings_directory, allow_earlier_seal } = self;
         let (out, started) = (work.join("kit"), Instant::now());
-        let (wish, texts) = (source.wish(out.join("root-token"))?, if source.unseal_stdin { read_texts()? } else { Vec::new() });
+        let (options, shares) =
+            (source.to_options(out.join("root-token"))?, if source.unseal_stdin { read_unseal_input()? } else { Vec::new() });
         // The process of a killed `holdfast install` may still be writing here.
         let _lock = std::fs::File::create(work.join("lock")).and_then(|file| file.lock().map(|()| file)).map_err(failed)?;
         if out.exists() {
             std::fs::remove_dir_all(&out).map_err(failed)?;
         }
         let new =
-            NewKit { kit, out, node, overrides: set, variables: variables().collect(), settings_directory, allow_earlier_seal };
-        let (mut report, notes) = block_on(new.restore(&Ambient::real(), texts, wish, &mut |_, _, _| ()))?.map_err(failed)?;
+            NewKit { kit, out, node, overrides: set, variables: env_vars().collect(), settings_directory, allow_earlier_seal };
+        let (mut report, notes) =
+            block_on(new.restore(&Platform::real(), shares, options, &mut |_, _, _| ()))?.map_err(failed)?;
         // The kit is still to be moved.
         report.token_file = None;
         let summary = describe(&report, started.elapsed().as_secs_f64());
-        say(&serde_json::json!({ "node_id": report.members.first(), "report": report, "summary": summary, "notes": notes })
-            .to_string());
+        print_line(
+            &serde_json::json!({ "node_id": report.members.first(), "report": report, "summary": summary, "notes": notes })
+                .to_string(),
+        );
         Ok(())
     }
 }
 
 impl Recover {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let survivors = self.survivors.iter().map(|file| read_holding(file)).collect::<Result<Vec<Holding>, Failure>>()?;
+        let survivors = self.survivors.iter().map(|file| read_survivor(file)).collect::<Result<Vec<NodeSummary>, Failure>>()?;
         let dry_run = self.dry_run || !self.i_accept_loss;
         let options = RecoverOptions { others: self.nodes, survivors, intent: self.role.intent(), dry_run };
-        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
+        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
         let mut progress = |_: &str, _: u64, _: u64| ();
-        let report = block_on(restore::recover(&config, &ambient, texts, &options, &mut progress))?.map_err(failed)?;
-        say(&serde_json::to_string_pretty(&report).map_err(failed)?);
+        let report = block_on(restore::recover(&config, &platform, shares, &options, &mut progress))?.map_err(failed)?;
+        print_line(&serde_json::to_string_pretty(&report).map_err(failed)?);
         warn_of_test_copy(report.live_owner.as_deref());
         Ok(())
     }
@@ -200,43 +204,43 @@ fn block_on<T>(work: impl Future<Output = T>) -> Result<T, Failure> {
 /// A script that reads the JSON may expect a live cluster.
 fn warn_of_test_copy(live_owner: Option<&str>) {
     if let Some(owner) = live_owner {
-        let _ = writeln!(std::io::stderr(), "warning: {}", activation(owner));
+        let _ = writeln!(std::io::stderr(), "warning: {}", activation_hint(owner));
     }
 }
 
 /// As of when to restore.
-fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<Point, Failure> {
-    let Some(time) = at_time else { return Ok(at_revision.map_or(Point::Newest, Point::Revision)) };
+fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<RestorePoint, Failure> {
+    let Some(time) = at_time else { return Ok(at_revision.map_or(RestorePoint::Newest, RestorePoint::Revision)) };
     let time: jiff::Timestamp =
         time.parse().map_err(|_| usage(format!("invalid --at-time {time:?}: write it as 2026-11-22T10:00:00Z")))?;
-    Ok(Point::Time(u64::try_from(time.as_microsecond()).unwrap_or(0)))
+    Ok(RestorePoint::Time(u64::try_from(time.as_microsecond()).unwrap_or(0)))
 }
 
-fn read_holding(file: &Path) -> Result<Holding, Failure> {
+fn read_survivor(file: &Path) -> Result<NodeSummary, Failure> {
     let bytes = std::fs::read(file).map_err(|error| usage(format!("--survivor {}: {error}", file.display())))?;
     serde_json::from_slice(&bytes)
         .map_err(|error| usage(format!("--survivor {} is not from holdfastd inspect: {error}", file.display())))
 }
 
-fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Result<(), Failure> {
-    let (config, texts) = offline(path, unseal_stdin)?;
+fn run_restore(path: &Path, options: &RestoreOptions, unseal_stdin: bool, json: bool) -> Result<(), Failure> {
+    let (config, shares) = prepare_offline(path, unseal_stdin)?;
     let started = Instant::now();
     let mut last = (String::new(), 0);
-    let mut progress = |doing: &str, done: u64, total: u64| {
+    let mut progress = |phase: &str, done: u64, total: u64| {
         let percent = done.saturating_mul(100) / total.max(1);
-        if (last.0.as_str(), last.1) != (doing, percent / 10) {
-            last = (doing.to_owned(), percent / 10);
-            let _ = writeln!(std::io::stderr(), "{doing}: {percent} %");
+        if (last.0.as_str(), last.1) != (phase, percent / 10) {
+            last = (phase.to_owned(), percent / 10);
+            let _ = writeln!(std::io::stderr(), "{phase}: {percent} %");
         }
     };
-    let ambient = Ambient::real();
-    let restored = restore::restore(&config, &ambient, texts, wish, &mut progress);
+    let platform = Platform::real();
+    let restored = restore::restore(&config, &platform, shares, options, &mut progress);
     let report = block_on(restored)?.map_err(failed)?;
     if json {
-        say(&serde_json::to_string_pretty(&report).map_err(failed)?);
+        print_line(&serde_json::to_string_pretty(&report).map_err(failed)?);
         warn_of_test_copy(report.live_owner.as_deref());
     } else {
-        say(&describe(&report, started.elapsed().as_secs_f64()));
+        print_line(&describe(&report, started.elapsed().as_secs_f64()));
     }
     Ok(())
 }

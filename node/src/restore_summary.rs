@@ -43,7 +43,7 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
         }
         None => "\nthis location has no audit backup: the journal starts anew, unless backup.to has one".to_owned(),
     });
-    for line in loss(&report.later).into_iter().chain([String::new()]).chain(role(report)) {
+    for line in loss_lines(&report.later).into_iter().chain([String::new()]).chain(role_lines(report)) {
         text.push_str(&format!("\n{line}"));
     }
     if let Some(file) = &report.token_file {
@@ -53,17 +53,17 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
 }
 
 /// Why the result is a test copy although none was asked for, and how to get a live cluster.
-pub fn activation(live_owner: &str) -> String {
+pub fn activation_hint(live_owner: &str) -> String {
     format!(
         "the result is a test copy, because a running cluster owns the backup location: {live_owner}. To activate it and fence that \
          cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
     )
 }
 
-fn role(report: &RestoreReport) -> Vec<String> {
+fn role_lines(report: &RestoreReport) -> Vec<String> {
     if report.role == TimelineRole::TestCopy.word() {
         let limits = "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams";
-        return std::iter::once(limits.to_owned()).chain(report.live_owner.as_deref().map(activation)).collect();
+        return std::iter::once(limits.to_owned()).chain(report.live_owner.as_deref().map(activation_hint)).collect();
     }
     let mut lines = vec![
         "this cluster replaces the old one: keep the old nodes stopped. For a trial, restore with --test-copy instead".to_owned(),
@@ -76,29 +76,29 @@ fn role(report: &RestoreReport) -> Vec<String> {
     lines
 }
 
-fn loss(loss: &Loss) -> Vec<String> {
-    let mut lines = vec![match jiff::Timestamp::from_microsecond(loss.newest_us.cast_signed()) {
-        Ok(newest) if loss.records > 0 => {
-            format!("this location shows {} later records, until {newest:.0}; anything after them is unknown", loss.records)
+fn loss_lines(later: &Loss) -> Vec<String> {
+    let mut lines = vec![match jiff::Timestamp::from_microsecond(later.newest_us.cast_signed()) {
+        Ok(newest) if later.records > 0 => {
+            format!("this location shows {} later records, until {newest:.0}; anything after them is unknown", later.records)
         }
         _ => "this location shows no later records: what happened after the restore point is unknown".to_owned(),
     }];
-    if loss.unreadable_records > 0 {
+    if later.unreadable_records > 0 {
         lines.push(format!(
             "warning: {} later records are in no readable file; their changes are neither reapplied nor listed",
-            loss.unreadable_records
+            later.unreadable_records
         ));
     }
-    lines.extend(list("revocations and destructions reapplied (unless --no-reapply)", &loss.reapplied));
-    lines.extend(list("changes NOT or only partly in effect, to review before clients connect", &loss.to_review));
-    lines.extend(list("other lost changes", &loss.lost));
-    if loss.reserved > 0 {
-        lines.push(format!("{} secrets and transit keys skip their lost version numbers", loss.reserved));
+    lines.extend(list("revocations and destructions reapplied (unless --no-reapply)", &later.reapplied));
+    lines.extend(list("changes NOT or only partly in effect, to review before clients connect", &later.to_review));
+    lines.extend(list("other lost changes", &later.lost));
+    if later.reserved > 0 {
+        lines.push(format!("{} secrets and transit keys skip their lost version numbers", later.reserved));
     }
-    if loss.over_limit > 0 {
+    if later.over_limit > 0 {
         lines.push(format!(
             "warning: {} revocations and version numbers exceed the limit of one restore, and are not carried over",
-            loss.over_limit
+            later.over_limit
         ));
     }
     lines
@@ -108,10 +108,10 @@ fn list(title: &str, list: &ChangeList) -> Vec<String> {
     if list.count == 0 {
         return Vec::new();
     }
-    let shown = || list.changes().take(LINES_MAX);
-    let more = list.count - shown().map(|change| change.count).sum::<u64>();
+    let listed = || list.changes().take(LINES_MAX);
+    let more = list.count - listed().map(|change| change.count).sum::<u64>();
     let more = (more > 0).then(|| format!("  and {more} more: see --dry-run --json, or `holdfast audit query --unrestored`"));
-    std::iter::once(format!("{title}: {}", list.count)).chain(shown().map(line)).chain(more).collect()
+    std::iter::once(format!("{title}: {}", list.count)).chain(listed().map(line)).chain(more).collect()
 }
 
 fn line(change: &LostChange) -> String {

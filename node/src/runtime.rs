@@ -3,7 +3,7 @@
 //! Tokio wakes another worker whenever two tasks are ready. A single request passes through dozens of short tasks, and those wake-ups cost
 //! more than the tasks. A suspended worker blocks inside a task, so Tokio regards it as busy and does not wake it.
 
-use crate::memory::{IDLE_THREAD, trim_if_due};
+use crate::memory::{THREAD_KEEP_ALIVE, trim_if_due};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::io;
@@ -17,14 +17,14 @@ use tokio::runtime::{Builder, Handle};
 use tokio::time::Instant;
 
 /// How often the load is measured while workers are suspended. A long task delays others by about twice this.
-const CHECK: Duration = Duration::from_millis(25);
+const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// All workers resume when, on average, fewer than this many were idle during one check.
 const IDLE_MIN: f64 = 0.1;
 /// One worker is suspended when, on average, more than this many were idle during [`CALM`].
 const IDLE_MAX: f64 = 1.15;
-const CALM: Duration = Duration::from_millis(100);
+const IDLE_WINDOW: Duration = Duration::from_millis(100);
 /// How often a suspended worker wakes to return freed memory.
-const TRIM: Duration = Duration::from_secs(3);
+const TRIM_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Blocks a thread at the other end of its channel until it is dropped.
 type Hold = Sender<Infallible>;
@@ -42,14 +42,14 @@ impl Runtime {
     /// # Errors
     /// When the system has no thread or file descriptor left.
     pub fn start() -> io::Result<Runtime> {
-        Runtime::from_builder(&mut Builder::new_multi_thread(), &Arc::new(Mutex::new(Idle::new())))
+        Runtime::from_builder(&mut Builder::new_multi_thread(), &Arc::new(Mutex::new(IdleTime::new())))
     }
 
-    fn from_builder(builder: &mut Builder, idle: &Arc<Mutex<Idle>>) -> io::Result<Runtime> {
+    fn from_builder(builder: &mut Builder, idle: &Arc<Mutex<IdleTime>>) -> io::Result<Runtime> {
         let [parked, unparked, measured] = [idle; 3].map(Arc::clone);
         let tokio = builder
             .enable_all()
-            .thread_keep_alive(IDLE_THREAD)
+            .thread_keep_alive(THREAD_KEEP_ALIVE)
             .on_thread_park(move || {
                 trim_if_due();
                 parked.lock().advance().workers += 1;
@@ -77,40 +77,40 @@ impl Deref for Runtime {
 
 /// The workers that wait for tasks. Suspended ones do not count.
 #[derive(Clone, Copy)]
-struct Idle {
+struct IdleTime {
     workers: u32,
     /// The sum of all workers' waiting times until `at`.
     total: Duration,
     at: Instant,
 }
 
-impl Idle {
-    fn new() -> Idle {
-        Idle { workers: 0, total: Duration::ZERO, at: Instant::now() }
+impl IdleTime {
+    fn new() -> IdleTime {
+        IdleTime { workers: 0, total: Duration::ZERO, at: Instant::now() }
     }
 
-    fn advance(&mut self) -> &mut Idle {
+    fn advance(&mut self) -> &mut IdleTime {
         let now = Instant::now();
         self.total += (now - self.at) * self.workers;
         self.at = now;
         self
     }
 
-    fn average_since(&self, earlier: &Idle) -> f64 {
+    fn average_since(&self, earlier: &IdleTime) -> f64 {
         self.total.saturating_sub(earlier.total).div_duration_f64(self.at - earlier.at)
     }
 }
 
-fn supervise(runtime: &Handle, idle: &Mutex<Idle>, stop: &Receiver<Infallible>) {
+fn supervise(runtime: &Handle, idle: &Mutex<IdleTime>, stop: &Receiver<Infallible>) {
     let measure = || *idle.lock().advance();
     let mut suspended: Vec<Hold> = Vec::new();
     let [mut checked, mut decided] = [measure(); 2];
-    while is_held_for(stop, if suspended.is_empty() { CALM } else { CHECK }) {
+    while is_held_for(stop, if suspended.is_empty() { IDLE_WINDOW } else { CHECK_INTERVAL }) {
         let now = measure();
         if now.average_since(&checked) < IDLE_MIN {
             suspended.clear();
             decided = now;
-        } else if now.at - decided.at >= CALM {
+        } else if now.at - decided.at >= IDLE_WINDOW {
             if now.average_since(&decided) > IDLE_MAX {
                 suspended.extend(suspend_one(runtime));
             }
@@ -127,12 +127,12 @@ fn suspend_one(runtime: &Handle) -> Option<Hold> {
         // Moves the tasks that only this worker could run to where others can steal them. The worker may move to another thread meanwhile.
         tokio::task::block_in_place(|| ());
         if is_worker() && confirm.send(()).is_ok() {
-            while is_held_for(&held, TRIM) {
+            while is_held_for(&held, TRIM_INTERVAL) {
                 trim_if_due();
             }
         }
     });
-    confirmed.recv_timeout(CHECK).ok()?;
+    confirmed.recv_timeout(CHECK_INTERVAL).ok()?;
     // Wakes another worker, which steals those tasks and then waits for sockets and timers.
     runtime.spawn(async {});
     Some(hold)
@@ -167,11 +167,11 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(60);
 
     /// Returns when only one worker is left, and it is idle.
-    fn wait_until_suspended(idle: &Mutex<Idle>) {
+    fn wait_until_suspended(idle: &Mutex<IdleTime>) {
         let began = Instant::now();
         loop {
             let before = *idle.lock().advance();
-            thread::sleep(CALM);
+            thread::sleep(IDLE_WINDOW);
             if (idle.lock().advance().average_since(&before) - 1.0).abs() < 0.001 {
                 return;
             }
@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn workers_are_suspended_while_idle_and_all_resume_when_tasks_block() {
-        let idle = Arc::new(Mutex::new(Idle::new()));
+        let idle = Arc::new(Mutex::new(IdleTime::new()));
         let runtime = Runtime::from_builder(Builder::new_multi_thread().worker_threads(WORKERS), &idle).unwrap();
         for _ in 0..2 {
             wait_until_suspended(&idle);

@@ -7,18 +7,18 @@ use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
 use node_core::config::{Config, HttpConfig, UiConfig, VaultConfig};
 use node_core::failover::Promoter;
-use node_doors::in_process::Inside;
+use node_doors::in_process::InProcess;
 use node_doors::vault::{self, Vault};
-use node_doors::{Doors, edits, http};
+use node_doors::{ProtocolRouter, edits, http};
 use node_services::api::Services;
 use node_services::api::seal::SealService;
-use node_services::connections::Doorway;
-use node_services::connections::admission::Received;
-use node_services::connections::forwarding::Forwarding;
+use node_services::connections::ConnectionLimiter;
+use node_services::connections::admission::Admission;
+use node_services::connections::forwarding::ForwardService;
 use node_services::connections::reverse_proxy::ReverseProxy;
 use node_services::file_limit;
 use node_services::health::Health;
-use node_services::health::endpoints::Board;
+use node_services::health::endpoints::HealthState;
 use node_services::member_list::MemberList;
 use node_services::request::ServiceContext;
 use std::sync::{Arc, LazyLock};
@@ -38,24 +38,25 @@ const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 /// Connections at a time to a node that is not unsealed.
 const SEALED_CONNECTIONS_MAX: u32 = 1024;
 /// How long calls under way may take when the port is to end.
-pub(crate) const DRAIN: Duration = Duration::from_secs(10);
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// As `DRAIN`, for a node that is not unsealed.
 const SEALED_DRAIN: Duration = Duration::from_millis(1500);
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// How often gRPC's health service learns how the node is.
-const PROBE: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 /// The services that answer while the node is ready; the empty name is the node as a whole.
-const PROBED: [&str; 5] = ["", "holdfast.v1.Secrets", "holdfast.v1.Login", "holdfast.v1.Audit", "holdfast.v1.Environments"];
+const PROBED_SERVICES: [&str; 5] =
+    ["", "holdfast.v1.Secrets", "holdfast.v1.Login", "holdfast.v1.Audit", "holdfast.v1.Environments"];
 const WINDOW_BYTES: u32 = 4 << 20;
 
 /// How the port for clients is served.
-pub(crate) struct Serving {
+pub(crate) struct ClientApi {
     pub(crate) routes: Routes,
-    pub(crate) door: Arc<ServiceContext>,
+    pub(crate) ctx: Arc<ServiceContext>,
     pub(crate) features: Arc<Features>,
     pub(crate) health: Arc<Health>,
     /// Health for callers of plain HTTP.
-    pub(crate) board: Board,
+    pub(crate) health_state: HealthState,
     /// Connections at a time.
     pub(crate) connections_max: u32,
     pub(crate) seal: SealService,
@@ -63,25 +64,25 @@ pub(crate) struct Serving {
     pub(crate) replica: raft::Replica,
 }
 
-impl Serving {
+impl ClientApi {
     /// These services, and what plain HTTP needs beside them.
     pub(crate) fn new(
         services: Services,
         promoter: &Arc<Promoter>,
         features: Arc<Features>,
         config: &Config,
-        board: Board,
-    ) -> Serving {
-        let (door, health, seal) = (services.door.clone(), services.health.clone(), services.seal.clone());
+        health_state: HealthState,
+    ) -> ClientApi {
+        let (ctx, health, seal) = (services.context.clone(), services.health.clone(), services.seal.clone());
         let (connections_max, vault) = (config.limits.connections_max, config.vault);
         let replica = services.replica.clone();
-        board.set(Some(health.clone()));
-        Serving {
-            routes: edits::with_edits(features.grpc_routes(services.routes(promoter.clone())), &door, node_areas::OBJECT_CATALOG),
-            door,
+        health_state.set(Some(health.clone()));
+        ClientApi {
+            routes: edits::with_edits(features.grpc_routes(services.routes(promoter.clone())), &ctx, node_areas::OBJECT_CATALOG),
+            ctx,
             features,
             health,
-            board,
+            health_state,
             connections_max,
             seal,
             vault,
@@ -94,60 +95,63 @@ impl Serving {
 pub(crate) async fn clients(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    serving: Serving,
+    api: ClientApi,
     stop: CancellationToken,
 ) -> Result<(), String> {
-    let Serving { routes, door, features, health, board, connections_max, seal, vault: of_vault, replica } = serving;
-    let inside = Inside::new(routes.clone(), Some(door.clone()));
+    let ClientApi { routes, ctx, features, health, health_state, connections_max, seal, vault: vault_config, replica } = api;
+    let local = InProcess::new(routes.clone(), Some(ctx.clone()));
     let (members, member_tls) = (seal.members.clone(), tls.clone());
-    let others = Vault::new(inside.clone(), door.clone(), seal, of_vault.unauthenticated_shares);
-    let others = vault::running(others).merge(features.http_routes());
-    let plain = http::running(inside, board, door.clone(), others);
+    let extra_routes = Vault::new(local.clone(), ctx.clone(), seal, vault_config.unauthenticated_shares);
+    let extra_routes = vault::running_routes(extra_routes).merge(features.http_routes());
+    let http_routes = http::running_service(local, health_state, ctx.clone(), extra_routes);
     let (reporter, probes) = tonic_health::server::health_reporter();
-    let routes = reflected(routes.add_service(probes));
-    let watching = tokio::spawn(report_health(reporter, health.clone()));
-    let doorway = Arc::new(Doorway::new(file_limit::room(connections_max)));
-    let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
-    let incoming = doorway.open(listener, tls, door.http.proxy_protocol_networks());
-    let proxy = ReverseProxy::new(&door.http);
-    let services = TimelineHeader { inner: Doors::new(routes, plain), engine: door.engine.clone() };
-    let services = Forwarding::new(services, members, member_tls, Some(&*door));
-    let services = LeaderHint::new(Received::new(services, Some(door)), replica);
+    let routes = with_reflection(routes.add_service(probes));
+    let health_task = tokio::spawn(report_health(reporter, health.clone()));
+    let acceptor = Arc::new(ConnectionLimiter::new(file_limit::connection_limits(connections_max)));
+    let drain_task = tokio::spawn(acceptor.clone().close(stop.clone(), DRAIN_TIMEOUT));
+    let incoming = acceptor.open(listener, tls, ctx.http.proxy_protocol_networks());
+    let proxy = ReverseProxy::new(&ctx.http);
+    let services = TimelineHeader { inner: ProtocolRouter::new(routes, http_routes), engine: ctx.engine.clone() };
+    let services = ForwardService::new(services, members, member_tls, Some(&*ctx));
+    let services = LeaderHint::new(Admission::new(services, Some(ctx)), replica);
     let services = tower::ServiceExt::map_request(services, move |mut request: Request<Body>| {
         features.authenticate(request.headers_mut());
         proxy.resolve(request)
     });
-    let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
-    watching.abort();
-    closing.abort();
-    served.map_err(|error| format!("cannot serve clients: {error:?}"))
+    let result = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
+    health_task.abort();
+    drain_task.abort();
+    result.map_err(|error| format!("cannot serve clients: {error:?}"))
 }
 
 /// Serves a node that is not unsealed, until `stop`: health, reflection and `routes`.
 pub(crate) async fn sealed(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    (routes, board, clock, members): (Routes, Board, Arc<dyn Clock>, Arc<MemberList>),
-    (ui, public): (UiConfig, HttpConfig),
+    (routes, health_state, clock, members): (Routes, HealthState, Arc<dyn Clock>, Arc<MemberList>),
+    (ui, http_config): (UiConfig, HttpConfig),
     stop: CancellationToken,
 ) -> Result<(), String> {
-    let inside = Inside::new(routes.clone(), None);
-    let plain =
-        http::sealed(inside.clone(), board, vault::sealed(inside, clock).merge(node_areas::web::sealed_routes(ui, &public)));
+    let local = InProcess::new(routes.clone(), None);
+    let http_routes = http::sealed_service(
+        local.clone(),
+        health_state,
+        vault::sealed_routes(local, clock).merge(node_areas::web::sealed_routes(ui, &http_config)),
+    );
     let (reporter, health) = tonic_health::server::health_reporter();
-    for service in PROBED {
+    for service in PROBED_SERVICES {
         reporter.set_service_status(service, ServingStatus::NotServing).await;
     }
-    let routes = reflected(routes.add_service(health));
-    let doorway = Arc::new(Doorway::of_strangers(file_limit::room(SEALED_CONNECTIONS_MAX)));
-    let closing = tokio::spawn(doorway.clone().close(stop.clone(), SEALED_DRAIN));
-    let incoming = doorway.open(listener, tls.clone(), public.proxy_protocol_networks());
-    let services = Received::new(Forwarding::new(Doors::new(routes, plain), members, tls, None), None);
-    let proxy = ReverseProxy::new(&public);
+    let routes = with_reflection(routes.add_service(health));
+    let acceptor = Arc::new(ConnectionLimiter::without_rate_limit(file_limit::connection_limits(SEALED_CONNECTIONS_MAX)));
+    let drain_task = tokio::spawn(acceptor.clone().close(stop.clone(), SEALED_DRAIN));
+    let incoming = acceptor.open(listener, tls.clone(), http_config.proxy_protocol_networks());
+    let services = Admission::new(ForwardService::new(ProtocolRouter::new(routes, http_routes), members, tls, None), None);
+    let proxy = ReverseProxy::new(&http_config);
     let services = tower::ServiceExt::map_request(services, move |request: Request<Body>| proxy.resolve(request));
-    let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
-    closing.abort();
-    served.map_err(|error| format!("cannot serve clients: {error:?}"))
+    let result = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
+    drain_task.abort();
+    result.map_err(|error| format!("cannot serve clients: {error:?}"))
 }
 
 fn server() -> Server {
@@ -162,16 +166,16 @@ fn server() -> Server {
 }
 
 /// Adds the reflection services. They take megabytes and few clusters use them, so the first request builds them.
-fn reflected(routes: Routes) -> Routes {
+fn with_reflection(routes: Routes) -> Routes {
     static REFLECTION: LazyLock<Routes> = LazyLock::new(|| {
-        let described = || {
+        let builder = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(proto::DESCRIPTORS)
                 .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         };
-        let current = described().build_v1().expect("the contract was compiled");
+        let current = builder().build_v1().expect("the contract was compiled");
         // Older tools know only this one.
-        let older = described().build_v1alpha().expect("the contract was compiled");
+        let older = builder().build_v1alpha().expect("the contract was compiled");
         Routes::new(current).add_service(older)
     });
     let mut router = routes.into_axum_router();
@@ -185,13 +189,13 @@ fn reflected(routes: Routes) -> Routes {
 /// What gRPC's own health service says of each service, kept as the node is. The cluster's service answers as long as the node runs; the
 /// others only while it is ready.
 async fn report_health(reporter: tonic_health::server::HealthReporter, health: Arc<Health>) {
-    let mut look = tokio::time::interval(PROBE);
-    look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut ticker = tokio::time::interval(PROBE_INTERVAL);
+    ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     reporter.set_service_status("holdfast.v1.Cluster", ServingStatus::Serving).await;
     loop {
-        look.tick().await;
+        ticker.tick().await;
         let status = if health.report().await.ready { ServingStatus::Serving } else { ServingStatus::NotServing };
-        for service in PROBED {
+        for service in PROBED_SERVICES {
             reporter.set_service_status(service, status).await;
         }
     }

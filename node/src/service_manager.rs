@@ -14,47 +14,47 @@ pub struct ServiceManager(Option<SocketAddr>);
 impl ServiceManager {
     /// As the environment says.
     #[must_use]
-    pub fn of_environment() -> ServiceManager {
-        ServiceManager(std::env::var_os("NOTIFY_SOCKET").and_then(|place| address(&place).ok()))
+    pub fn from_env() -> ServiceManager {
+        ServiceManager(std::env::var_os("NOTIFY_SOCKET").and_then(|path| address(&path).ok()))
     }
 
     /// The node has started, and is so now. It may wait for people: it answers them.
-    pub fn started(&self, status: &str) {
-        self.tell(&format!("READY=1\nSTATUS={}", status.replace('\n', " ")));
+    pub fn notify_ready(&self, status: &str) {
+        self.send(&format!("READY=1\nSTATUS={}", status.replace('\n', " ")));
     }
 
     /// The node stops.
-    pub fn stopping(&self) {
-        self.tell("STOPPING=1");
+    pub fn notify_stopping(&self) {
+        self.send("STOPPING=1");
     }
 
     /// Says again and again that this runtime still works, twice in the time that was asked for. Never ends.
     pub async fn keep_alive(self) {
-        let asked = std::env::var("WATCHDOG_USEC").ok().and_then(|us| us.parse().ok()).map(Duration::from_micros);
-        let Some(every) = asked.filter(|asked| !asked.is_zero()) else { return std::future::pending().await };
+        let timeout = std::env::var("WATCHDOG_USEC").ok().and_then(|us| us.parse().ok()).map(Duration::from_micros);
+        let Some(period) = timeout.filter(|timeout| !timeout.is_zero()) else { return std::future::pending().await };
         loop {
-            self.tell("WATCHDOG=1");
-            tokio::time::sleep(every / 2).await;
+            self.send("WATCHDOG=1");
+            tokio::time::sleep(period / 2).await;
         }
     }
 
     /// Nobody is held up by a manager that does not listen.
-    fn tell(&self, news: &str) {
+    fn send(&self, message: &str) {
         let Some(manager) = &self.0 else { return };
-        let told = UnixDatagram::unbound().and_then(|socket| {
+        let result = UnixDatagram::unbound().and_then(|socket| {
             socket.set_nonblocking(true)?;
-            socket.send_to_addr(news.as_bytes(), manager)
+            socket.send_to_addr(message.as_bytes(), manager)
         });
-        if let Err(error) = told {
+        if let Err(error) = result {
             tracing::debug!(%error, "the service manager (systemd) could not be notified");
         }
     }
 }
 
-fn address(place: &OsStr) -> io::Result<SocketAddr> {
-    match place.as_bytes().strip_prefix(b"@") {
+fn address(path: &OsStr) -> io::Result<SocketAddr> {
+    match path.as_bytes().strip_prefix(b"@") {
         Some(name) => SocketAddr::from_abstract_name(name),
-        None => SocketAddr::from_pathname(place),
+        None => SocketAddr::from_pathname(path),
     }
 }
 
@@ -67,10 +67,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let place = directory.path().join("notify");
         let manager = UnixDatagram::bind(&place).unwrap();
-        ServiceManager(Some(address(place.as_os_str()).unwrap())).started("node 1 answers");
+        ServiceManager(Some(address(place.as_os_str()).unwrap())).notify_ready("node 1 answers");
         let mut heard = [0; 100];
         let length = manager.recv(&mut heard).unwrap();
         assert_eq!(&heard[..length], b"READY=1\nSTATUS=node 1 answers");
-        ServiceManager(None).stopping();
+        ServiceManager(None).notify_stopping();
     }
 }

@@ -6,7 +6,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Either, ready};
 use node_core::engine::Engine;
 use node_core::status::{Refused, problem};
-use node_domain::recovery::FOUNDING_EPOCH;
+use node_domain::recovery::BOOTSTRAP_EPOCH;
 use node_domain::state::State;
 use node_services::connections::admission::Protocol;
 use proto::{TIMELINE_METADATA, Timeline};
@@ -45,11 +45,11 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let view = self.engine.view();
         if let Some(status) = refusal(&view.state, &request) {
-            let response = if Protocol::of(&request) == Protocol::Grpc { status.into_http() } else { problem(&status) };
+            let response = if Protocol::detect(&request) == Protocol::Grpc { status.into_http() } else { problem(&status) };
             return Either::Right(ready(Ok(response)).boxed());
         }
         let response = self.inner.call(request);
-        if view.state.epoch() == FOUNDING_EPOCH {
+        if view.state.epoch() == BOOTSTRAP_EPOCH {
             return Either::Left(response);
         }
         let engine = self.engine.clone();
@@ -77,7 +77,7 @@ fn refusal(state: &State, request: &Request<Body>) -> Option<Status> {
     let mut used = request.headers().get(HEADER)?.to_str().ok()?.split(',').filter_map(Timeline::parse);
     let successor = used.find(|used| used.cluster == *state.cluster() && used.superseded_epoch >= state.epoch())?;
     let is_exempt = EXEMPT_SERVICES.iter().any(|service| request.uri().path().starts_with(service));
-    if is_exempt || !state.is_founded() || state.recovery().is_test_copy() {
+    if is_exempt || !state.is_initialized() || state.recovery().is_test_copy() {
         return None;
     }
     let message = format!(
@@ -86,5 +86,5 @@ fn refusal(state: &State, request: &Request<Body>) -> Option<Status> {
         state.epoch(),
         successor.epoch
     );
-    Some(Refused::Elsewhere(message).into())
+    Some(Refused::TryOtherNode(message).into())
 }

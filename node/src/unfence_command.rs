@@ -1,7 +1,7 @@
 //! `holdfastd unfence`.
 
-use crate::{Failure, SETTINGS, failed, offline, runtime, say};
-use node::boot::Ambient;
+use crate::{Failure, SETTINGS, failed, prepare_offline, print_line, runtime};
+use node::boot::Platform;
 use node_core::fencing::{Unfenced, unfence};
 use std::path::PathBuf;
 
@@ -23,10 +23,10 @@ pub(crate) struct Unfence {
 
 impl Unfence {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
+        let ((config, shares), platform) = (prepare_offline(&self.config, self.unseal_stdin)?, Platform::real());
         let Unfenced { epoch, location } =
-            runtime()?.block_on(unfence(&config, &ambient, texts, self.epoch, self.force)).map_err(failed)?;
-        say(&match location {
+            runtime()?.block_on(unfence(&config, &platform, shares, self.epoch, self.force)).map_err(failed)?;
+        print_line(&match location {
             Some(location) => format!(
                 "Epoch {epoch} is revoked, and restores ignore it. Fenced nodes that read {location} restart within seconds; run this \
                  command on any others too."

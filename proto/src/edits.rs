@@ -65,7 +65,7 @@ impl ObjectMethods {
     /// The kind that this method edits.
     #[must_use]
     pub fn edited_by(method: &str) -> Option<&'static ObjectMethods> {
-        OBJECTS.iter().find(|object| object.edits().any(|own| own == method))
+        OBJECTS.iter().find(|object| object.edits().any(|edit| edit == method))
     }
 
     /// All methods that change it.

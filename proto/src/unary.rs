@@ -35,12 +35,12 @@ impl<T: Message> Outgoing for T {
     }
 }
 
-fn outgoing<T: Message + 'static>(message: T) -> Box<dyn Outgoing> {
+fn erase<T: Message + 'static>(message: T) -> Box<dyn Outgoing> {
     Box::new(message)
 }
 
 /// Bytes that are not the message are an internal error, as the [codes of gRPC](https://grpc.io/docs/guides/status-codes/) have it.
-fn decoded<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
+fn decode_message<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
     match T::decode(bytes) {
         Ok(message) => Ok(message),
         Err(error) => Err(Status::internal(error.to_string())),
@@ -107,21 +107,21 @@ where
     A: Message + Default,
 {
     let (metadata, extensions, message) = request.into_parts();
-    let request = Request::from_parts(metadata, extensions, outgoing(message));
+    let request = Request::from_parts(metadata, extensions, erase(message));
     let (metadata, bytes, extensions) = grpc.unary(request, path, codec).await?.into_parts();
-    Ok(Response::from_parts(metadata, decoded(bytes)?, extensions))
+    Ok(Response::from_parts(metadata, decode_message(bytes)?, extensions))
 }
 
-type Answering = BoxFuture<Response<Box<dyn Outgoing>>, Status>;
+type ResponseFuture = BoxFuture<Response<Box<dyn Outgoing>>, Status>;
 
 /// A method of a service, without the types of its messages.
-struct Method(Box<dyn FnMut(Request<Bytes>) -> Result<Answering, Status> + Send>);
+struct Method(Box<dyn FnMut(Request<Bytes>) -> Result<ResponseFuture, Status> + Send>);
 
 impl UnaryService<Bytes> for Method {
     type Response = Box<dyn Outgoing>;
-    type Future = Answering;
+    type Future = ResponseFuture;
 
-    fn call(&mut self, request: Request<Bytes>) -> Answering {
+    fn call(&mut self, request: Request<Bytes>) -> ResponseFuture {
         (self.0)(request).unwrap_or_else(|status| Box::pin(std::future::ready(Err(status))))
     }
 }
@@ -140,10 +140,10 @@ where
 {
     let method = Method(Box::new(move |request| {
         let (metadata, extensions, bytes) = request.into_parts();
-        let answering = method.call(Request::from_parts(metadata, extensions, decoded(bytes)?));
+        let future = method.call(Request::from_parts(metadata, extensions, decode_message(bytes)?));
         Ok(Box::pin(async move {
-            let (metadata, message, extensions) = answering.await?.into_parts();
-            Ok(Response::from_parts(metadata, outgoing(message), extensions))
+            let (metadata, message, extensions) = future.await?.into_parts();
+            Ok(Response::from_parts(metadata, erase(message), extensions))
         }))
     }));
     grpc.unary(method, request).await

@@ -73,14 +73,14 @@ impl Compaction {
             tokio::select! {
                 () = &mut stopped => return,
                 request = requests.recv() => {
-                    let Some(answer) = request else { return };
+                    let Some(reply) = request else { return };
                     self.startup_checks = 0;
                     // The asker may have gone.
-                    let _ = answer.send(self.take().await);
+                    let _ = reply.send(self.take_snapshot().await);
                 }
                 _ = checks.tick() => {
                     let applied = *applied.borrow();
-                    if self.is_due(applied) && let Err(error) = self.take().await {
+                    if self.is_due(applied) && let Err(error) = self.take_snapshot().await {
                         tracing::error!(%error, "snapshot failed; the log is not compacted until one succeeds");
                     }
                     self.purge().await;
@@ -96,7 +96,7 @@ impl Compaction {
     }
 
     /// This node's position among the members: voters first, then by id.
-    fn turn(&self) -> u64 {
+    fn member_rank(&self) -> u64 {
         let receiver = self.raft.metrics();
         let metrics = receiver.borrow_watched();
         let members = metrics.membership_config.membership();
@@ -109,13 +109,13 @@ impl Compaction {
         let entries = applied.saturating_sub(snapshot);
         let bytes = self.wal.bytes_after(snapshot).saturating_sub(self.wal.bytes_after(applied));
         let bytes_max = self.config.snapshot_bytes.min(self.config.log_growth_bytes_max());
-        let is_wanted = self.machine.wants_snapshot(self.turn());
+        let is_wanted = self.machine.wants_snapshot(self.member_rank());
         // Without a single entry a new snapshot would free nothing.
         entries > 0 && (is_wanted || entries >= self.config.snapshot_entries || bytes >= bytes_max)
     }
 
     /// Captures between two entries, writes beside the task that applies, then lets openraft pick up the file and purge.
-    async fn take(&mut self) -> io::Result<Option<u64>> {
+    async fn take_snapshot(&mut self) -> io::Result<Option<u64>> {
         let mut tries = 1;
         let (position, path) = loop {
             let capture = self.raft.with_state_machine(|machine: &mut StateMachine| {
@@ -138,8 +138,8 @@ impl Compaction {
         });
         offer.await.map_err(io::Error::other)?;
         self.raft.trigger().snapshot().await.map_err(io::Error::other)?;
-        let known = |metrics: &openraft::RaftMetrics<_>| metrics.snapshot.is_some_and(|log_id| log_id.index >= index);
-        let picked_up = self.raft.wait(Some(PICK_UP_TIMEOUT)).metrics(known, "snapshot picked up").await;
+        let has_snapshot = |metrics: &openraft::RaftMetrics<_>| metrics.snapshot.is_some_and(|log_id| log_id.index >= index);
+        let picked_up = self.raft.wait(Some(PICK_UP_TIMEOUT)).metrics(has_snapshot, "snapshot picked up").await;
         picked_up.map_err(io::Error::other)?;
         self.purge().await;
         Ok(Some(index))
@@ -160,9 +160,9 @@ impl Compaction {
     async fn purge(&mut self) {
         let snapshot = self.snapshot_index();
         let kept_bytes = self.wal.bytes_after(snapshot).saturating_add(self.config.kept_bytes_max());
-        let unneeded = snapshot.saturating_sub(self.config.entries_kept).max(self.wal.last_beyond(kept_bytes).unwrap_or(0));
+        let unneeded = snapshot.saturating_sub(self.config.entries_kept).max(self.wal.purge_index_for(kept_bytes).unwrap_or(0));
         let held = if self.startup_checks > 0 { 0 } else { self.held.load(Ordering::Acquire) };
-        let excess = self.wal.last_beyond(self.config.held_bytes_max()).unwrap_or(0);
+        let excess = self.wal.purge_index_for(self.config.held_bytes_max()).unwrap_or(0);
         let upto = unneeded.min(held.saturating_sub(1)).max(excess).min(snapshot);
         if upto <= self.purged {
             return;

@@ -17,7 +17,7 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 const APPEND_ENTRIES_MAX: u64 = 1024;
 
 /// Entries folded between two publications of the state.
-pub(crate) const APPLY_RUN_MAX: usize = 1024;
+pub(crate) const APPLY_BATCH_MAX: usize = 1024;
 
 /// One piece of a snapshot on the wire.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
@@ -39,7 +39,7 @@ pub(crate) const ACCEPTED_KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 /// How long the answer to a ping may take on a connection that carries much: it waits behind everything that is on its way, a second of
 /// it on a link of 2 Mbit/s. Votes and heartbeats have a connection of their own, so nobody waits for this to elect a leader.
-pub(crate) const BULK_ANSWER: Duration = Duration::from_secs(5);
+pub(crate) const BULK_PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first answer on a new append stream may take, a connection and a TLS handshake included.
 pub(crate) const STREAM_SETUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -140,7 +140,7 @@ impl ReplicaConfig {
         self.log_bytes_max / 16
     }
 
-    pub(crate) fn openraft(&self) -> Result<Arc<openraft::Config>, openraft::ConfigError> {
+    pub(crate) fn to_openraft(&self) -> Result<Arc<openraft::Config>, openraft::ConfigError> {
         let config = openraft::Config {
             cluster_name: self.cluster.clone(),
             heartbeat_interval: millis(self.heartbeat),
@@ -176,12 +176,12 @@ mod tests {
 
     #[test]
     fn the_defaults_are_accepted() {
-        ReplicaConfig::default().openraft().unwrap();
+        ReplicaConfig::default().to_openraft().unwrap();
     }
 
     #[test]
     fn an_election_timeout_within_a_heartbeat_is_refused() {
         let config = ReplicaConfig { election_min: Duration::from_millis(50), ..ReplicaConfig::default() };
-        assert!(config.openraft().is_err());
+        assert!(config.to_openraft().is_err());
     }
 }

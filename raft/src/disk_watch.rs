@@ -14,7 +14,7 @@ use crate::{handle::Raft, role::Role, status};
 use openraft::async_runtime::watch::WatchReceiver;
 
 /// A stalled writer is checked this many times per limit, to notice soon when it recovers.
-const LOOKS: u32 = 20;
+const CHECKS_PER_LIMIT: u32 = 20;
 
 pub(crate) struct DiskWatch {
     pub(crate) raft: Raft,
@@ -29,17 +29,17 @@ impl DiskWatch {
         loop {
             let pause = next_check(self.limit, self.wal.stalled_for(), *self.stalled.borrow());
             tokio::select! {
-                () = time::sleep(pause) => self.look().await,
+                () = time::sleep(pause) => self.check().await,
                 changed = role.changed() => if changed.is_err() || matches!(*role.borrow(), Role::Stopped { .. }) { return },
             }
         }
     }
 
-    async fn look(&self) {
-        let under_way = self.wal.stalled_for().filter(|taken| *taken > self.limit);
-        let was = *self.stalled.borrow();
-        match under_way {
-            Some(taken) if !was => {
+    async fn check(&self) {
+        let overdue = self.wal.stalled_for().filter(|taken| *taken > self.limit);
+        let was_stalled = *self.stalled.borrow();
+        match overdue {
+            Some(taken) if !was_stalled => {
                 tracing::error!(
                     ?taken,
                     "the disk of the log stalls: this node will not be the leader until writes succeed again"
@@ -48,9 +48,9 @@ impl DiskWatch {
                 // Its vote would be stored only when the disk recovers, and could then depose the new leader.
                 self.raft.runtime_config().elect(false);
                 self.stalled.send_replace(true);
-                self.hand_over().await;
+                self.transfer_leadership().await;
             }
-            None if was => {
+            None if was_stalled => {
                 tracing::info!("writes to the log's disk succeed again");
                 self.raft.runtime_config().heartbeat(true);
                 self.raft.runtime_config().elect(true);
@@ -61,12 +61,12 @@ impl DiskWatch {
     }
 
     /// Asks the voter that lacks the least to take over; does not wait, because nothing that this node writes would end.
-    async fn hand_over(&self) {
+    async fn transfer_leadership(&self) {
         let next = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
             let voters: Vec<u64> = metrics.membership_config.membership().voter_ids().collect();
-            status::of(&metrics).nearest_of(|id| voters.contains(&id))
+            status::from_metrics(&metrics).best_successor(|id| voters.contains(&id))
         };
         let Some(next) = next else { return };
         match self.raft.trigger().transfer_leader(next).await {
@@ -77,8 +77,12 @@ impl DiskWatch {
 }
 
 /// The time until a write can first exceed `limit`: the one that is `under_way`, or one that begins now.
-fn next_check(limit: Duration, under_way: Option<Duration>, is_stalled: bool) -> Duration {
-    if is_stalled { limit / LOOKS } else { limit.saturating_sub(under_way.unwrap_or_default()) + Duration::from_millis(1) }
+fn next_check(limit: Duration, elapsed: Option<Duration>, is_stalled: bool) -> Duration {
+    if is_stalled {
+        limit / CHECKS_PER_LIMIT
+    } else {
+        limit.saturating_sub(elapsed.unwrap_or_default()) + Duration::from_millis(1)
+    }
 }
 
 #[cfg(test)]

@@ -31,15 +31,15 @@ impl Epoch {
     ///
     /// # Errors
     /// The refusal, in words for the operator of whichever of the two was left behind.
-    pub fn admit(&self, sender: u64, theirs: u32) -> Result<(), String> {
-        let ours = self.get();
-        if ours == 0 || theirs == 0 || ours == theirs {
+    pub fn check_peer(&self, sender: u64, remote: u32) -> Result<(), String> {
+        let local = self.get();
+        if local == 0 || remote == 0 || local == remote {
             return Ok(());
         }
-        let (left_behind, older, newer) =
-            if theirs < ours { (format!("node {sender}"), theirs, ours) } else { ("this node".to_owned(), ours, theirs) };
+        let (outdated, older, newer) =
+            if remote < local { (format!("node {sender}"), remote, local) } else { ("this node".to_owned(), local, remote) };
         Err(format!(
-            "{left_behind} holds data of epoch {older}, but the cluster was restored since and is at epoch {newer}; move that \
+            "{outdated} holds data of epoch {older}, but the cluster was restored since and is at epoch {newer}; move that \
              data aside and let the node join under a new node id"
         ))
     }
@@ -53,13 +53,13 @@ mod tests {
     fn data_of_two_epochs_does_not_mix_and_who_has_none_belongs_everywhere() {
         let epoch = Epoch::new(2);
         for welcome in [0, 2] {
-            epoch.admit(3, welcome).unwrap();
+            epoch.check_peer(3, welcome).unwrap();
         }
-        assert!(epoch.admit(3, 1).unwrap_err().starts_with("node 3 holds data of epoch 1"));
-        assert!(epoch.admit(3, 4).unwrap_err().starts_with("this node holds data of epoch 2"));
+        assert!(epoch.check_peer(3, 1).unwrap_err().starts_with("node 3 holds data of epoch 1"));
+        assert!(epoch.check_peer(3, 4).unwrap_err().starts_with("this node holds data of epoch 2"));
         let empty = Epoch::default();
-        empty.admit(3, 7).unwrap();
+        empty.check_peer(3, 7).unwrap();
         empty.set(7);
-        assert!(empty.admit(3, 6).is_err());
+        assert!(empty.check_peer(3, 6).is_err());
     }
 }

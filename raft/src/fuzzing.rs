@@ -16,35 +16,35 @@ use crate::{
 
 /// A record of the log, decoded and encoded again; nothing where it is none.
 #[must_use]
-pub fn entry_again(record: &[u8]) -> Option<Vec<u8>> {
+pub fn roundtrip_entry(record: &[u8]) -> Option<Vec<u8>> {
     let entry = entry::decode(&Bytes::copy_from_slice(record)).ok()?;
     Some(entry::encode(&entry).to_vec())
 }
 
 /// A vote as the log keeps it, decoded and encoded again; nothing where it is none.
 #[must_use]
-pub fn vote_again(bytes: &[u8]) -> Option<Vec<u8>> {
+pub fn roundtrip_vote(bytes: &[u8]) -> Option<Vec<u8>> {
     let vote: Vote = codec::decode(Kind::RaftVote, bytes).ok()?;
     Some(codec::encode(Kind::RaftVote, &vote))
 }
 
 /// A place in the log, decoded and encoded again; nothing where it is none.
 #[must_use]
-pub fn log_id_again(bytes: &[u8]) -> Option<Vec<u8>> {
-    let place: LogId = codec::decode(Kind::RaftLogId, bytes).ok()?;
-    Some(codec::encode(Kind::RaftLogId, &place))
+pub fn roundtrip_log_id(bytes: &[u8]) -> Option<Vec<u8>> {
+    let log_id: LogId = codec::decode(Kind::RaftLogId, bytes).ok()?;
+    Some(codec::encode(Kind::RaftLogId, &log_id))
 }
 
 /// How many entries another node's message holds, or nothing where it does not read.
 #[must_use]
-pub fn append(message: RaftAppend) -> Option<usize> {
+pub fn count_append_entries(message: RaftAppend) -> Option<usize> {
     decode_append(message).ok().map(|append| append.entries.len())
 }
 
 /// A message of another node that is no append: as how many of the messages that there are it reads.
 #[must_use]
-pub fn messages(message: &RaftMessage) -> usize {
-    let read = [
+pub fn count_decodable(message: &RaftMessage) -> usize {
+    let decoded = [
         decode::<WireVoteRequest>(message).is_ok(),
         decode::<VoteResponse<TypeConfig>>(message).is_ok(),
         decode::<WireAppendResponse>(message).is_ok(),
@@ -53,5 +53,5 @@ pub fn messages(message: &RaftMessage) -> usize {
         decode::<TransferLeaderRequest<TypeConfig>>(message).is_ok(),
         decode::<(Vote, SnapshotMeta)>(message).is_ok(),
     ];
-    read.into_iter().filter(|read| *read).count()
+    decoded.into_iter().filter(|decoded| *decoded).count()
 }

@@ -38,10 +38,10 @@ mod types;
 
 pub use config::{PAYLOAD_BYTES_MAX, ReplicaConfig};
 pub use epoch::Epoch;
-pub use machine::{Machine, Reply, SnapshotWrite, StoredSnapshot, Unfit};
+pub use machine::{ApplyError, Machine, Reply, SnapshotWrite, StoredSnapshot};
 pub use membership::{MemberState, MembershipError};
 pub use offload::offload;
-pub use position::{fit_log, snapshot_index, snapshot_members};
+pub use position::{reconcile_log, snapshot_index, snapshot_members};
 pub use proposal::{Proposal, ProposeError};
 pub use read_node::{READ_NODE_IDS, is_read_node};
 pub use replica::{ReadError, Replica, StartError};

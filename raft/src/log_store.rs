@@ -19,7 +19,7 @@ use openraft::{
     storage::{IOFlushed, RaftLogStorage},
 };
 use proto_record::codec::{self, Kind};
-use storage::wal::{Done, Wal};
+use storage::wal::{Completion, Wal};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -50,7 +50,7 @@ impl LogStore {
     }
 
     /// The indexes of `range` that the log has.
-    fn present(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
+    fn clamp_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
             Bound::Included(index) => *index,
             Bound::Excluded(index) => index.saturating_add(1),
@@ -76,9 +76,9 @@ impl LogStore {
     }
 
     /// Waits until the log has done what `request` asked for.
-    async fn durably(&self, request: impl FnOnce(&Wal, Done)) -> io::Result<()> {
+    async fn write_durably(&self, request: impl FnOnce(&Wal, Completion)) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
-        let done = Done::new(move |result| {
+        let done = Completion::new(move |result| {
             // Whoever asked may be gone when the node shuts down.
             let _ = sender.send(result);
         });
@@ -92,7 +92,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (from, to) = self.present(&range);
+        let (from, to) = self.clamp_range(&range);
         self.read(from, to, usize::MAX)
     }
 
@@ -105,8 +105,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (from, to) = self.present(&range);
-        let pieces = stream::unfold((self.clone(), Some(from)), move |(log, from)| async move {
+        let (from, to) = self.clamp_range(&range);
+        let batches = stream::unfold((self.clone(), Some(from)), move |(log, from)| async move {
             let from = from.filter(|from| *from < to)?;
             match log.read(from, to, APPEND_BYTES_MAX) {
                 Ok(entries) => {
@@ -116,11 +116,11 @@ impl RaftLogReader<TypeConfig> for LogStore {
                 Err(error) => Some((vec![Err(error)], (log, None))),
             }
         });
-        pieces.flat_map(stream::iter).boxed()
+        batches.flat_map(stream::iter).boxed()
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let (from, to) = self.present(&(start..end));
+        let (from, to) = self.clamp_range(&(start..end));
         self.read(from, to, APPEND_BYTES_MAX)
     }
 }
@@ -139,7 +139,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = Bytes::from(codec::encode(Kind::RaftVote, vote));
-        self.durably(|wal, done| wal.save_vote(vote, done)).await
+        self.write_durably(|wal, done| wal.save_vote(vote, done)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -159,17 +159,17 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let records = entries.into_iter().map(|entry| (entry.index(), entry::encode(&entry))).collect();
-        self.wal.append(records, Done::new(move |result| callback.io_completed(result)));
+        self.wal.append(records, Completion::new(move |result| callback.io_completed(result)));
         Ok(())
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> io::Result<()> {
         let from = last_log_id.map_or(0, |log_id| log_id.index + 1);
-        self.durably(|wal, done| wal.truncate_from(from, done)).await
+        self.write_durably(|wal, done| wal.truncate_from(from, done)).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         let meta = Bytes::from(codec::encode(Kind::RaftLogId, &log_id));
-        self.durably(|wal, done| wal.purge_through(log_id.index, meta, done)).await
+        self.write_durably(|wal, done| wal.purge_through(log_id.index, meta, done)).await
     }
 }

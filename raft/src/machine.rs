@@ -22,11 +22,11 @@ pub trait Machine: Send + Sync + 'static {
     /// # Errors
     /// Only when the payload cannot belong to this state, which no peer and no user can cause: the node stops rather than
     /// diverge from the others.
-    fn apply(&self, index: u64, payload: &Bytes) -> Result<Reply, Unfit>;
+    fn apply(&self, index: u64, payload: &Bytes) -> Result<Reply, ApplyError>;
 
     /// A run of entries ending with `last_index` has been applied; answers to their proposers leave after this returns. Here
     /// views are published and waiters woken, once a run.
-    fn applied(&self, last_index: u64);
+    fn on_applied(&self, last_index: u64);
 
     /// Captures the state as it is now, cheaply, on the task that applies. The returned function streams it to a file whose
     /// header carries `position`, and returns when the file can no longer be lost; it runs on a blocking thread, while later
@@ -106,4 +106,4 @@ pub enum Reply {
 /// A committed payload that does not fit the state: a bug, or a state that has diverged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("entry does not fit the state: {0}")]
-pub struct Unfit(pub String);
+pub struct ApplyError(pub String);

@@ -25,7 +25,7 @@ pub enum MembershipError {
     },
     /// The cluster has been founded already, or this node has data.
     #[error("this node already belongs to a cluster")]
-    AlreadyFounded,
+    AlreadyInitialized,
     /// A node with this id is a member; ids are never used twice.
     #[error("node {0} is a member already")]
     AlreadyMember(u64),
@@ -72,7 +72,7 @@ pub struct MemberState {
     pub voter: bool,
 }
 
-fn states(membership: &Membership) -> BTreeMap<u64, MemberState> {
+fn member_states(membership: &Membership) -> BTreeMap<u64, MemberState> {
     let voters: BTreeSet<u64> = membership.voter_ids().collect();
     let states = membership.nodes().map(|(id, member)| {
         let state = MemberState { id: *id, member: member.clone(), voter: voters.contains(id) };
@@ -86,7 +86,7 @@ fn check_may_vote(id: u64) -> Result<(), MembershipError> {
 }
 
 /// Makes `change` also finish a change of voters whose leader was lost halfway. Otherwise two majorities would stay required.
-fn ending_joint_consensus(change: ChangeMembers<u64, Member>) -> ChangeMembers<u64, Member> {
+fn leave_joint_consensus(change: ChangeMembers<u64, Member>) -> ChangeMembers<u64, Member> {
     ChangeMembers::Batch(vec![change, ChangeMembers::AddVoterIds(BTreeSet::new())])
 }
 
@@ -94,7 +94,7 @@ impl Replica {
     /// Every member by id, as the newest membership in the log has it: another leader may still take that one back.
     #[must_use]
     pub fn members(&self) -> BTreeMap<u64, MemberState> {
-        states(self.raft().server_metrics().borrow_watched().membership_config.membership())
+        member_states(self.raft().server_metrics().borrow_watched().membership_config.membership())
     }
 
     /// Ids of the members that vote, as [`members`](Replica::members) has them.
@@ -105,11 +105,11 @@ impl Replica {
 
     /// Every member by id, once this node knows that the newest membership in its log is committed; none before.
     #[must_use]
-    pub fn agreed_members(&self) -> Option<BTreeMap<u64, MemberState>> {
+    pub fn committed_members(&self) -> Option<BTreeMap<u64, MemberState>> {
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
-        let is_agreed = *metrics.membership_config.log_id() <= metrics.local_committed;
-        is_agreed.then(|| states(metrics.membership_config.membership()))
+        let is_committed = *metrics.membership_config.log_id() <= metrics.local_committed;
+        is_committed.then(|| member_states(metrics.membership_config.membership()))
     }
 
     /// Founds a cluster of `members`, all voters. Once in its life, on one node, which must be among them. It stands for election at once:
@@ -119,13 +119,13 @@ impl Replica {
     /// When this node has a log or a vote already, or is not among them.
     pub async fn initialize(&self, members: BTreeMap<u64, Member>) -> Result<(), MembershipError> {
         let raft = self.raft().clone();
-        let founded = self.uncancelled(async move {
+        let initialized = self.run_to_completion(async move {
             raft.initialize(members).await?;
             // Where too few answer yet, nothing comes of it, and the next election has its usual time.
             raft.trigger().elect(true).await.map_err(RaftError::<TypeConfig, InitializeError<TypeConfig>>::Fatal)
         });
-        founded.await.map_err(MembershipError::Stopped)?.map_err(|error| match error {
-            RaftError::APIError(InitializeError::NotAllowed(_)) => MembershipError::AlreadyFounded,
+        initialized.await.map_err(MembershipError::Stopped)?.map_err(|error| match error {
+            RaftError::APIError(InitializeError::NotAllowed(_)) => MembershipError::AlreadyInitialized,
             RaftError::APIError(other) => MembershipError::Refused(other.to_string()),
             RaftError::Fatal(fatal) => MembershipError::Stopped(fatal.to_string()),
         })
@@ -154,10 +154,10 @@ impl Replica {
     ///
     /// # Errors
     /// When this node does not lead, the node is unknown, or a change is in progress.
-    pub async fn relocate(&self, id: u64, member: Member) -> Result<(), MembershipError> {
+    pub async fn update_member(&self, id: u64, member: Member) -> Result<(), MembershipError> {
         match self.members().get(&id) {
             None => Err(MembershipError::NotMember(id)),
-            Some(known) if known.member == member => Ok(()),
+            Some(existing) if existing.member == member => Ok(()),
             Some(_) => self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, member)])), true).await,
         }
     }
@@ -223,14 +223,14 @@ impl Replica {
     /// # Errors
     /// When this node does not lead, one of them is unknown, `by` lacks too many entries, or a change is in progress. When only the removal
     /// failed, `old` has no vote any more.
-    pub async fn replace(&self, old: u64, by: u64) -> Result<(), MembershipError> {
+    pub async fn replace(&self, old: u64, successor: u64) -> Result<(), MembershipError> {
         let members = self.members();
-        let gone = members.get(&old).ok_or(MembershipError::NotMember(old))?;
-        let new = members.get(&by).ok_or(MembershipError::NotMember(by))?;
-        if gone.voter && !new.voter {
-            self.check_caught_up(by)?;
+        let outgoing = members.get(&old).ok_or(MembershipError::NotMember(old))?;
+        let incoming = members.get(&successor).ok_or(MembershipError::NotMember(successor))?;
+        if outgoing.voter && !incoming.voter {
+            self.check_caught_up(successor)?;
             let others = members.values().filter(|member| member.voter && member.id != old).map(|member| member.id);
-            self.change_voters(others.chain([by]).collect()).await?;
+            self.change_voters(others.chain([successor]).collect()).await?;
         }
         self.remove(old).await
     }
@@ -262,10 +262,11 @@ impl Replica {
             return Err(MembershipError::NotMember(to));
         }
         // A target that cannot win leaves the cluster without a leader for as long as an ordinary election.
-        let patience = self.config().election_max * 4;
+        let timeout = self.config().election_max * 4;
         self.raft().trigger().transfer_leader(to).await.map_err(|fatal| MembershipError::Stopped(fatal.to_string()))?;
-        let led = self.raft().wait(Some(patience)).metrics(|metrics| metrics.current_leader == Some(to), "handed over").await;
-        led.map(drop).map_err(|_| MembershipError::NotTransferred { to, waited_ms: patience.as_millis() as u64 })
+        let transferred =
+            self.raft().wait(Some(timeout)).metrics(|metrics| metrics.current_leader == Some(to), "handed over").await;
+        transferred.map(drop).map_err(|_| MembershipError::NotTransferred { to, waited_ms: timeout.as_millis() as u64 })
     }
 
     /// Whether this node leads, but has not committed an entry of its own yet.
@@ -282,7 +283,8 @@ impl Replica {
             let _ = self.read_barrier().await;
         }
         let raft = self.raft().clone();
-        let changed = self.uncancelled(async move { raft.change_membership(ending_joint_consensus(change), retain).await }).await;
+        let changed =
+            self.run_to_completion(async move { raft.change_membership(leave_joint_consensus(change), retain).await }).await;
         match changed.map_err(MembershipError::Stopped)? {
             Ok(_) => Ok(()),
             Err(RaftError::Fatal(fatal)) => Err(MembershipError::Stopped(fatal.to_string())),
@@ -303,7 +305,7 @@ mod tests {
     #[test]
     fn adding_a_learner_finishes_an_interrupted_change_of_voters() {
         let joint = Membership::new_with_defaults(vec![[1, 2, 3].into(), [1, 2, 4].into()], []);
-        let change = ending_joint_consensus(ChangeMembers::AddNodes([(5, Member::default())].into()));
+        let change = leave_joint_consensus(ChangeMembers::AddNodes([(5, Member::default())].into()));
         assert_eq!(change.apply(&joint, true).unwrap(), Membership::new_with_defaults(vec![[1, 2, 4].into()], [3, 5]));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io};
 
-use storage::wal::{Done, Wal};
+use storage::wal::{Completion, Wal};
 
 use crate::{entry, state_machine::decode_position, types::Member};
 
@@ -28,15 +28,15 @@ pub fn snapshot_members(position: &[u8]) -> io::Result<BTreeMap<u64, Member>> {
 ///
 /// # Errors
 /// When the log does not read, or does not take the change.
-pub fn fit_log(wal: &Wal, position: &[u8]) -> io::Result<()> {
-    let Some(held) = decode_position(position)?.last_log_id else { return Ok(()) };
-    let Some(first) = wal.first_index().filter(|first| *first <= held.index) else { return Ok(()) };
-    let Some((_, record)) = wal.read(held.index, held.index + 1, usize::MAX)?.pop() else { return Ok(()) };
-    if entry::decode(&record)?.log_id == held {
+pub fn reconcile_log(wal: &Wal, position: &[u8]) -> io::Result<()> {
+    let Some(last) = decode_position(position)?.last_log_id else { return Ok(()) };
+    let Some(first) = wal.first_index().filter(|first| *first <= last.index) else { return Ok(()) };
+    let Some((_, record)) = wal.read(last.index, last.index + 1, usize::MAX)?.pop() else { return Ok(()) };
+    if entry::decode(&record)?.log_id == last {
         return Ok(());
     }
-    tracing::warn!(index = held.index, "this node's log diverged from the cluster's: removing entries that were never committed");
-    let (done, answer) = Done::channel();
+    tracing::warn!(index = last.index, "this node's log diverged from the cluster's: removing entries that were never committed");
+    let (done, receiver) = Completion::channel();
     wal.truncate_from(first, done);
-    answer.recv().map_err(io::Error::other)?
+    receiver.recv().map_err(io::Error::other)?
 }

@@ -31,7 +31,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// It did not enter the log: another node leads.
-    #[error("this node is not the leader{}", of_leader(*leader))]
+    #[error("this node is not the leader{}", leader_hint(*leader))]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,
@@ -56,7 +56,7 @@ pub enum ProposeError {
     Stopped(String),
 }
 
-fn of_leader(leader: Option<u64>) -> String {
+fn leader_hint(leader: Option<u64>) -> String {
     leader.map_or_else(|| " and knows no leader".to_owned(), |id| format!(", node {id} is"))
 }
 
@@ -65,10 +65,10 @@ pub struct Proposal(State);
 
 enum State {
     Refused(Option<ProposeError>),
-    Entered(AnswerReceiver, Raft),
+    Queued(ReplyReceiver, Raft),
 }
 
-type AnswerReceiver = openraft::alias::OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>;
+type ReplyReceiver = openraft::alias::OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>;
 
 impl Proposal {
     fn refused(error: ProposeError) -> Proposal {
@@ -80,7 +80,7 @@ impl fmt::Debug for Proposal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             State::Refused(error) => write!(formatter, "Proposal(refused: {error:?})"),
-            State::Entered(..) => write!(formatter, "Proposal(waiting)"),
+            State::Queued(..) => write!(formatter, "Proposal(waiting)"),
         }
     }
 }
@@ -93,16 +93,16 @@ impl Future for Proposal {
             State::Refused(error) => Poll::Ready(Err(error
                 .take()
                 .unwrap_or_else(|| ProposeError::Unknown("the request was already answered".to_owned())))),
-            State::Entered(answer, raft) => Pin::new(answer).poll(context).map(|answer| match answer {
+            State::Queued(reply, raft) => Pin::new(reply).poll(context).map(|reply| match reply {
                 Ok(Ok(response)) => Ok((response.log_id.index, response.data)),
-                Ok(Err(error)) => Err(refusal(error)),
+                Ok(Err(error)) => Err(to_propose_error(error)),
                 Err(_) => Err(ProposeError::Unknown(format!("the node stopped: {}", role::stop_reason(raft)))),
             }),
         }
     }
 }
 
-fn refusal(error: ClientWriteError<TypeConfig>) -> ProposeError {
+fn to_propose_error(error: ClientWriteError<TypeConfig>) -> ProposeError {
     match error {
         ClientWriteError::ForwardToLeader(ForwardToLeader { reason: ForwardReason::LeaseExpired, .. }) => ProposeError::NoQuorum,
         ClientWriteError::ForwardToLeader(ForwardToLeader { leader_id, .. }) => ProposeError::NotLeader { leader: leader_id },
@@ -115,12 +115,12 @@ fn refusal(error: ClientWriteError<TypeConfig>) -> ProposeError {
 pub(crate) struct Proposer {
     raft: Raft,
     /// Set while one payload waits for room in raft's queue; later ones are refused so that none overtakes it.
-    clogged: Arc<AtomicBool>,
+    queue_full: Arc<AtomicBool>,
 }
 
 impl Proposer {
     pub(crate) fn new(raft: Raft) -> Proposer {
-        Proposer { raft, clogged: Arc::default() }
+        Proposer { raft, queue_full: Arc::default() }
     }
 
     /// Queues `payload` before it returns, so that two calls in order enter the log in order.
@@ -129,35 +129,35 @@ impl Proposer {
         if payload.len() > PAYLOAD_BYTES_MAX {
             return Proposal::refused(ProposeError::TooLarge { bytes: payload.len() });
         }
-        if self.clogged.load(Ordering::Acquire) {
+        if self.queue_full.load(Ordering::Acquire) {
             return Proposal::refused(ProposeError::Busy);
         }
         if role::is_stopped(&self.raft) {
             return Proposal::refused(ProposeError::Stopped(role::stop_reason(&self.raft)));
         }
-        let (responder, answer) = ProgressResponder::complete_only();
+        let (responder, reply) = ProgressResponder::complete_only();
         let raft = self.raft.clone();
         // Without `unconstrained` a task that has used up its budget would be told to wait though there is room.
-        let mut queueing = Box::pin(coop::unconstrained(async move {
+        let mut enqueue = Box::pin(coop::unconstrained(async move {
             let mut write = raft.write(Payload(payload)).responder(responder);
             if let Some(vote) = vote {
                 write = write.with_leader(vote.leader_id);
             }
             write.await
         }));
-        match queueing.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Ok(())) => Proposal(State::Entered(answer, self.raft.clone())),
+        match enqueue.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(Ok(())) => Proposal(State::Queued(reply, self.raft.clone())),
             Poll::Ready(Err(fatal)) => Proposal::refused(ProposeError::Stopped(fatal.to_string())),
             Poll::Pending => {
                 // The queue is full, or raft is just stopping. The payload keeps its place, even if the proposal is dropped.
-                self.clogged.store(true, Ordering::Release);
-                let clogged = Arc::clone(&self.clogged);
+                self.queue_full.store(true, Ordering::Release);
+                let queue_full = Arc::clone(&self.queue_full);
                 tokio::spawn(async move {
-                    if queueing.await.is_ok() {
-                        clogged.store(false, Ordering::Release);
+                    if enqueue.await.is_ok() {
+                        queue_full.store(false, Ordering::Release);
                     }
                 });
-                Proposal(State::Entered(answer, self.raft.clone()))
+                Proposal(State::Queued(reply, self.raft.clone()))
             }
         }
     }

@@ -44,7 +44,7 @@ use crate::{
 };
 
 /// How long the log may take to be purged.
-const PURGE_PATIENCE: Duration = Duration::from_secs(10);
+const PURGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The handle to this node's replica. Clones share it.
 #[derive(Clone)]
@@ -61,9 +61,9 @@ struct Inner {
     wal: Wal,
     role: watch::Receiver<Role>,
     applied: watch::Receiver<Option<u64>>,
-    newest: Arc<Mutex<Option<LogId>>>,
+    last_applied: Arc<Mutex<Option<LogId>>>,
     snapshots: mpsc::Sender<Request>,
-    lost: Arc<watch::Sender<Option<LostLog>>>,
+    lost_log: Arc<watch::Sender<Option<LostLog>>>,
     stalled: watch::Receiver<bool>,
     held: Arc<AtomicU64>,
     tasks: Mutex<JoinSet<()>>,
@@ -134,29 +134,43 @@ impl Replica {
         T: RaftNetworkFactory<TypeConfig>,
         T::Network: NetSnapshot<TypeConfig, SnapshotData = SnapshotFile>,
     {
-        let settings = config.openraft()?;
+        let settings = config.to_openraft()?;
         let state_machine = StateMachine::new(Arc::clone(&machine)).map_err(StartError::Snapshot)?;
-        let (applied, newest) = (state_machine.watch_applied(), state_machine.newest());
+        let (applied, last_applied) = (state_machine.watch_applied(), state_machine.last_applied());
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
         // Raft publishes where it stands before it answers anything.
         raft.with_raft_state(|_| ()).await.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
 
-        let (role_sender, role) = watch::channel(role::of(&raft.server_metrics().borrow_watched()));
+        let (role_sender, role) = watch::channel(role::from_metrics(&raft.server_metrics().borrow_watched()));
         let (snapshots, requests) = mpsc::channel(1);
         let held = Arc::new(AtomicU64::new(u64::MAX));
         let compaction = Compaction::new(raft.clone(), wal.clone(), Arc::clone(&machine), config.clone(), held.clone());
         let mut tasks = JoinSet::new();
-        tasks.spawn(role::follow(raft.clone(), role_sender));
+        tasks.spawn(role::track(raft.clone(), role_sender));
         tasks.spawn(compaction.run(requests, role.clone(), applied.clone()));
-        let (stalls, stalled) = watch::channel(false);
-        let disk_watch = DiskWatch { raft: raft.clone(), wal: wal.clone(), limit: config.disk_stall, stalled: stalls };
+        let (stall_sender, stalled) = watch::channel(false);
+        let disk_watch = DiskWatch { raft: raft.clone(), wal: wal.clone(), limit: config.disk_stall, stalled: stall_sender };
         tasks.spawn(disk_watch.run(role.clone()));
         let (proposer, tasks) = (Proposer::new(raft.clone()), Mutex::new(tasks));
-        let lost = Arc::default();
-        let inner =
-            Inner { id, config, raft, proposer, machine, wal, role, applied, newest, snapshots, lost, stalled, held, tasks };
+        let lost_log = Arc::default();
+        let inner = Inner {
+            id,
+            config,
+            raft,
+            proposer,
+            machine,
+            wal,
+            role,
+            applied,
+            last_applied,
+            snapshots,
+            lost_log,
+            stalled,
+            held,
+            tasks,
+        };
         Ok(Replica { inner: Arc::new(inner) })
     }
 
@@ -204,8 +218,8 @@ impl Replica {
 
     /// Whether this node leads, as far as it knows.
     #[must_use]
-    pub fn leads(&self) -> bool {
-        self.inner.role.borrow().leads()
+    pub fn is_leader(&self) -> bool {
+        self.inner.role.borrow().is_leader()
     }
 
     /// Confirms with a quorum that this node leads, and waits until it has applied all that was committed when it asked.
@@ -244,17 +258,17 @@ impl Replica {
     /// A node that hears it takes it for a heartbeat, and starts no election for a while. So only a leader that has just heard from a quorum may
     /// send it. A leader whose disk stalls, or that hands over, has to be silent.
     #[must_use]
-    pub fn commit_news(&self) -> Bytes {
-        let newest = *self.inner.newest.lock();
-        newest.map_or_else(Bytes::new, |newest| codec::encode(Kind::RaftLogId, &newest).into())
+    pub fn commit_notice(&self) -> Bytes {
+        let log_id = *self.inner.last_applied.lock();
+        log_id.map_or_else(Bytes::new, |log_id| codec::encode(Kind::RaftLogId, &log_id).into())
     }
 
     /// Takes in [`commit_news`](Replica::commit_news) of node `leader`, so that raft need not send it in a message of its own. News of another
     /// node's lead is ignored, as is what cannot be read. Nothing is lost by that: raft tells what has committed, too, a little later.
-    pub fn hear_commit(&self, leader: u64, news: &[u8]) {
-        let committed = codec::decode::<LogId>(Kind::RaftLogId, news).ok();
+    pub fn apply_commit_notice(&self, leader: u64, notice: &[u8]) {
+        let committed = codec::decode::<LogId>(Kind::RaftLogId, notice).ok();
         let Some(committed) = committed.filter(|committed| committed.leader_id.node_id == leader) else { return };
-        if self.inner.lost.borrow().is_some() || role::is_stopped(self.raft()) {
+        if self.inner.lost_log.borrow().is_some() || role::is_stopped(self.raft()) {
             return;
         }
         // An append of nothing, as heartbeats are.
@@ -280,10 +294,10 @@ impl Replica {
     /// # Errors
     /// When it could not be written; the node goes on with its longer log.
     pub async fn trigger_snapshot(&self) -> io::Result<Option<u64>> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let stopped = || io::Error::other("this node has stopped");
         self.inner.snapshots.send(sender).await.map_err(|_| stopped())?;
-        answer.await.map_err(|_| stopped())?
+        receiver.await.map_err(|_| stopped())?
     }
 
     /// Removes the log up to an entry that the newest snapshot holds, though others may want it still: they get the snapshot. Returns when
@@ -294,8 +308,8 @@ impl Replica {
     pub async fn purge_through(&self, index: u64) -> Result<(), String> {
         let raft = self.raft();
         raft.trigger().purge_log(index).await.map_err(|fatal| fatal.to_string())?;
-        let gone = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|purged| purged.index >= index);
-        raft.wait(Some(PURGE_PATIENCE)).metrics(gone, "purged").await.map(drop).map_err(|error| error.to_string())
+        let is_purged = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|purged| purged.index >= index);
+        raft.wait(Some(PURGE_TIMEOUT)).metrics(is_purged, "purged").await.map(drop).map_err(|error| error.to_string())
     }
 
     /// Where this node stands now, as a snapshot of its state would say.
@@ -312,48 +326,48 @@ impl Replica {
     /// Where replication stands.
     #[must_use]
     pub fn status(&self) -> ReplicaStatus {
-        status::of(&self.raft().metrics().borrow_watched())
+        status::from_metrics(&self.raft().metrics().borrow_watched())
     }
 
     /// How long the cluster has been silent for this node: since a quorum answered it, where it leads; since it heard the leader, where it
     /// does not. None where it has heard of no leader yet, or has stopped.
-    pub async fn silence(&self) -> Option<Duration> {
+    pub async fn since_last_contact(&self) -> Option<Duration> {
         let status = self.status();
         if status.leader == Some(self.id()) {
             return if self.voters().len() == 1 { Some(Duration::ZERO) } else { status.quorum_acknowledged };
         }
         status.leader?;
-        let heard = self.raft().with_raft_state(|state| state.vote_last_modified()).await;
-        heard.ok()?.map(|instant| instant.elapsed())
+        let last_contact = self.raft().with_raft_state(|state| state.vote_last_modified()).await;
+        last_contact.ok()?.map(|instant| instant.elapsed())
     }
 
     /// Waits until replication stands as wanted, and returns where it stands.
     ///
     /// # Errors
     /// When the node stops first.
-    pub async fn wait_for_status(&self, wanted: impl Fn(&ReplicaStatus) -> bool + Send) -> Result<ReplicaStatus, String> {
-        let reached = self.raft().wait(None).metrics(move |metrics| wanted(&status::of(metrics)), "a status").await;
-        reached.map(|metrics| status::of(&metrics)).map_err(|_| role::stop_reason(self.raft()))
+    pub async fn wait_for_status(&self, predicate: impl Fn(&ReplicaStatus) -> bool + Send) -> Result<ReplicaStatus, String> {
+        let reached = self.raft().wait(None).metrics(move |metrics| predicate(&status::from_metrics(metrics)), "a status").await;
+        reached.map(|metrics| status::from_metrics(&metrics)).map_err(|_| role::stop_reason(self.raft()))
     }
 
     /// The receiving half, for a transport to hand messages to.
     #[must_use]
     pub fn inbox(&self) -> Inbox {
-        let Inner { id, machine, wal, lost, stalled, .. } = &*self.inner;
-        Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost), stalled.clone())
+        let Inner { id, machine, wal, lost_log, stalled, .. } = &*self.inner;
+        Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost_log), stalled.clone())
     }
 
     /// Whether a leader told this node that its log ends before what it had acknowledged. The node takes nothing from that leader any
     /// more, and is to stop for good.
     #[must_use]
     pub fn watch_lost_log(&self) -> watch::Receiver<Option<LostLog>> {
-        self.inner.lost.subscribe()
+        self.inner.lost_log.subscribe()
     }
 
     /// The first error of the write-ahead log, after which nothing is acknowledged any more.
     #[must_use]
     pub fn log_failure(&self) -> Option<String> {
-        self.inner.wal.failed()
+        self.inner.wal.failure()
     }
 
     /// Whether the disk of its log stalls, as it changes: a node that leads should then decide nothing more.
@@ -368,8 +382,8 @@ impl Replica {
             tracing::warn!(%reason, "raft did not stop cleanly");
         }
         let mut tasks = std::mem::take(&mut *self.inner.tasks.lock());
-        while let Some(ended) = tasks.join_next().await {
-            if let Err(error) = ended {
+        while let Some(result) = tasks.join_next().await {
+            if let Err(error) = result {
                 tracing::warn!(%error, "a task of the replica did not end cleanly");
             }
         }
@@ -380,7 +394,7 @@ impl Replica {
     }
 
     /// Finishes an operation of several steps even if the caller goes away. A cancelled change of voters would stay in joint consensus.
-    pub(crate) async fn uncancelled<T: Send + 'static>(
+    pub(crate) async fn run_to_completion<T: Send + 'static>(
         &self,
         call: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, String> {

@@ -42,7 +42,7 @@ pub enum Role {
 impl Role {
     /// Whether it is that of the leader.
     #[must_use]
-    pub fn leads(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         matches!(self, Role::Leader { .. })
     }
 }
@@ -58,7 +58,7 @@ pub struct Leader {
     pub term: u64,
 }
 
-pub(crate) fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Role {
+pub(crate) fn from_metrics(metrics: &RaftServerMetrics<TypeConfig>) -> Role {
     let leader = metrics.current_leader;
     match metrics.state {
         // Openraft publishes the vote when it is durable, and the term in it is the one it leads in only from then on.
@@ -77,7 +77,7 @@ pub(crate) fn leader(metrics: &RaftMetrics<TypeConfig>) -> Option<Leader> {
 }
 
 /// Keeps `role` current until raft stops, and then says why it did.
-pub(crate) async fn follow(raft: Raft, role: watch::Sender<Role>) {
+pub(crate) async fn track(raft: Raft, role: watch::Sender<Role>) {
     publish(raft.server_metrics(), raft.metrics(), &role).await;
     set(&role, Role::Stopped { reason: stop_reason(&raft) });
 }
@@ -92,7 +92,10 @@ async fn publish(
     loop {
         let (current, is_behind) = {
             let (full, server) = (full.borrow_and_update(), server.borrow_and_update());
-            (of(&server), (full.state, full.vote, full.current_leader) != (server.state, server.vote, server.current_leader))
+            (
+                from_metrics(&server),
+                (full.state, full.vote, full.current_leader) != (server.state, server.vote, server.current_leader),
+            )
         };
         // Raft publishes that it stops before it publishes why.
         if !is_behind && !matches!(current, Role::Stopped { .. }) {
@@ -110,9 +113,9 @@ async fn publish(
 }
 
 fn set(role: &watch::Sender<Role>, current: Role) {
-    role.send_if_modified(|known| {
-        let changed = *known != current;
-        *known = current;
+    role.send_if_modified(|previous| {
+        let changed = *previous != current;
+        *previous = current;
         changed
     });
 }

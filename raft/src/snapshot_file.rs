@@ -24,9 +24,10 @@ impl SnapshotFile {
     /// When it is not there or cannot be read.
     pub fn open(disk: &dyn Disk, path: impl Into<PathBuf>) -> io::Result<SnapshotFile> {
         let path = path.into();
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("cannot open snapshot {}: {error}", path.display()));
-        let file = disk.open(&path).map_err(named)?;
-        let length = file.len().map_err(named)?;
+        let with_path =
+            |error: io::Error| io::Error::new(error.kind(), format!("cannot open snapshot {}: {error}", path.display()));
+        let file = disk.open(&path).map_err(with_path)?;
+        let length = file.len().map_err(with_path)?;
         Ok(SnapshotFile { path, file, length })
     }
 

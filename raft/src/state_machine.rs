@@ -13,7 +13,7 @@ use proto_record::codec::{self, Kind};
 use tokio::{sync::watch, task};
 
 use crate::{
-    config::APPLY_RUN_MAX,
+    config::APPLY_BATCH_MAX,
     machine::{Machine, Reply, SnapshotWrite},
     offload::offload,
     snapshot_file::SnapshotFile,
@@ -27,7 +27,7 @@ pub struct StateMachine {
     position: SnapshotMeta,
     applied: watch::Sender<Option<u64>>,
     /// The same, for news to other nodes.
-    newest: Arc<Mutex<Option<LogId>>>,
+    last_applied: Arc<Mutex<Option<LogId>>>,
     /// A snapshot that has been written and that openraft has yet to hear of.
     offered: Option<(SnapshotMeta, PathBuf)>,
 }
@@ -43,8 +43,8 @@ impl StateMachine {
             None => SnapshotMeta::default(),
         };
         let (applied, _) = watch::channel(position.last_log_id.map(|log_id| log_id.index));
-        let newest = Arc::new(Mutex::new(position.last_log_id));
-        Ok(StateMachine { machine, position, applied, newest, offered: None })
+        let last_applied = Arc::new(Mutex::new(position.last_log_id));
+        Ok(StateMachine { machine, position, applied, last_applied, offered: None })
     }
 
     /// The index applied last, as it moves.
@@ -54,8 +54,8 @@ impl StateMachine {
     }
 
     /// The entry applied last. An answer to its proposer leaves after this has changed.
-    pub(crate) fn newest(&self) -> Arc<Mutex<Option<LogId>>> {
-        Arc::clone(&self.newest)
+    pub(crate) fn last_applied(&self) -> Arc<Mutex<Option<LogId>>> {
+        Arc::clone(&self.last_applied)
     }
 
     /// Captures the state where it stands; none where nothing has been applied.
@@ -75,15 +75,15 @@ impl StateMachine {
     }
 
     /// Folds a run of entries and publishes it; answers leave after that.
-    fn apply_run(&mut self, run: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
-        if run.is_empty() {
+    fn apply_batch(&mut self, batch: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
+        if batch.is_empty() {
             return Ok(());
         }
-        let mut answers = Vec::with_capacity(run.len());
+        let mut replies = Vec::with_capacity(batch.len());
         let mut result = Ok(());
-        for (entry, responder) in run {
+        for (entry, responder) in batch {
             match self.apply_entry(entry) {
-                Ok(reply) => answers.extend(responder.map(|responder| (responder, reply))),
+                Ok(reply) => replies.extend(responder.map(|responder| (responder, reply))),
                 Err(error) => {
                     result = Err(error);
                     break;
@@ -91,7 +91,7 @@ impl StateMachine {
             }
         }
         self.publish();
-        answers.into_iter().for_each(|(responder, reply): (ApplyResponder<TypeConfig>, Reply)| responder.send(reply));
+        replies.into_iter().for_each(|(responder, reply): (ApplyResponder<TypeConfig>, Reply)| responder.send(reply));
         result
     }
 
@@ -99,8 +99,8 @@ impl StateMachine {
         let reply = match entry.payload {
             EntryPayload::Blank => Reply::Nothing,
             EntryPayload::Normal(Payload(payload)) => {
-                let fitted = self.machine.apply(entry.log_id.index, &payload);
-                fitted.map_err(|unfit| io::Error::other(format!("apply entry {}: {unfit}", entry.log_id)))?
+                let result = self.machine.apply(entry.log_id.index, &payload);
+                result.map_err(|error| io::Error::other(format!("apply entry {}: {error}", entry.log_id)))?
             }
             EntryPayload::Membership(membership) => {
                 self.position.last_membership = StoredMembership::new(Some(entry.log_id), membership);
@@ -112,10 +112,10 @@ impl StateMachine {
     }
 
     fn publish(&self) {
-        let Some(newest) = self.position.last_log_id else { return };
-        self.machine.applied(newest.index);
-        *self.newest.lock() = Some(newest);
-        self.applied.send_replace(Some(newest.index));
+        let Some(last_applied) = self.position.last_log_id else { return };
+        self.machine.on_applied(last_applied.index);
+        *self.last_applied.lock() = Some(last_applied);
+        self.applied.send_replace(Some(last_applied.index));
     }
 }
 
@@ -131,16 +131,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
-        let mut run = Vec::new();
+        let mut batch = Vec::new();
         while let Some(entry) = entries.try_next().await? {
-            run.push(entry);
-            if run.len() == APPLY_RUN_MAX {
-                self.apply_run(std::mem::take(&mut run))?;
+            batch.push(entry);
+            if batch.len() == APPLY_BATCH_MAX {
+                self.apply_batch(std::mem::take(&mut batch))?;
                 // A node that catches up must still hear its leader.
                 task::yield_now().await;
             }
         }
-        self.apply_run(run)
+        self.apply_batch(batch)
     }
 
     /// Gives the snapshot that `compaction` has written; none otherwise. `force` is openraft's at the start, when the log is
@@ -211,6 +211,6 @@ pub(crate) fn encode_position(position: &SnapshotMeta) -> Vec<u8> {
 }
 
 pub(crate) fn decode_position(bytes: &[u8]) -> io::Result<SnapshotMeta> {
-    let named = |error| io::Error::new(io::ErrorKind::InvalidData, format!("position of a snapshot: {error}"));
-    codec::decode(Kind::RaftPosition, bytes).map_err(named)
+    let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, format!("position of a snapshot: {error}"));
+    codec::decode(Kind::RaftPosition, bytes).map_err(invalid)
 }

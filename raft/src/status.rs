@@ -36,8 +36,8 @@ pub struct ReplicaStatus {
 impl ReplicaStatus {
     /// On a leader: of those that `may`, the other member that lacks the least, and answered it last.
     #[must_use]
-    pub fn nearest_of(&self, may: impl Fn(u64) -> bool) -> Option<u64> {
-        let candidates = self.followers.iter().filter(|follower| may(follower.id) && follower.acknowledged.is_some());
+    pub fn best_successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
+        let candidates = self.followers.iter().filter(|follower| is_eligible(follower.id) && follower.acknowledged.is_some());
         candidates.min_by_key(|follower| (follower.lag, follower.acknowledged)).map(|follower| follower.id)
     }
 }
@@ -55,7 +55,7 @@ pub struct FollowerStatus {
     pub acknowledged: Option<Duration>,
 }
 
-pub(crate) fn of(metrics: &RaftMetrics<TypeConfig>) -> ReplicaStatus {
+pub(crate) fn from_metrics(metrics: &RaftMetrics<TypeConfig>) -> ReplicaStatus {
     ReplicaStatus {
         id: metrics.id,
         term: metrics.current_term,

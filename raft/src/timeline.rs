@@ -15,7 +15,7 @@ use std::{
 use bytes::Bytes;
 use openraft::{EntryPayload, vote::RaftLeaderId};
 use proto_record::codec::{self, Kind};
-use storage::wal::{Done, Wal};
+use storage::wal::{Completion, Wal};
 
 use crate::{
     entry,
@@ -27,7 +27,7 @@ type LeaderId = <TypeConfig as openraft::RaftTypeConfig>::LeaderId;
 
 /// What a position says.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PositionAbout {
+pub struct LogPosition {
     /// Term of the last entry.
     pub term: u64,
     /// The leader that wrote it. Of two leaders in one term, the higher id is the later one.
@@ -44,13 +44,13 @@ pub struct PositionAbout {
 ///
 /// # Errors
 /// When it is not one.
-pub fn read_position(position: &[u8]) -> io::Result<PositionAbout> {
+pub fn read_position(position: &[u8]) -> io::Result<LogPosition> {
     let meta = decode_position(position)?;
     let (term, index) = meta.last_log_id.map_or((0, 0), |log_id| (log_id.committed_leader_id().term(), log_id.index));
     let membership = meta.last_membership.membership();
     let members = membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
     let leader = meta.last_log_id.map_or(0, |log_id| *log_id.committed_leader_id().node_id());
-    Ok(PositionAbout { term, leader, index, members, voters: membership.voter_ids().collect() })
+    Ok(LogPosition { term, leader, index, members, voters: membership.voter_ids().collect() })
 }
 
 /// The position that a timeline starts at: one entry and one term after `before`, with `members`, of which only node `id` votes.
@@ -80,7 +80,7 @@ pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
     let entries = (log_id.index + 1..).zip([EntryPayload::Normal(Payload(payload)), EntryPayload::Membership(all_vote)]);
     let entries = entries.map(|(index, payload)| (index, entry::encode(&Entry { log_id: LogId::new(leader, index), payload })));
     start_after(wal, log_id)?;
-    durably(|done| wal.append(entries.collect(), done))
+    write_durably(|done| wal.append(entries.collect(), done))
 }
 
 /// Prepares an empty log for a node that has copied the timeline's snapshot at `position`. Blocking; durable on return.
@@ -98,18 +98,18 @@ fn start_after(wal: &Wal, log_id: LogId) -> io::Result<()> {
     let leader = *log_id.committed_leader_id();
     let purged = Bytes::from(codec::encode(Kind::RaftLogId, &log_id));
     let vote = Bytes::from(codec::encode(Kind::RaftVote, &Vote::new(leader.term(), *leader.node_id())));
-    durably(|done| wal.save_vote(vote, done))?;
-    durably(|done| wal.purge_through(log_id.index, purged, done))
+    write_durably(|done| wal.save_vote(vote, done))?;
+    write_durably(|done| wal.purge_through(log_id.index, purged, done))
 }
 
 fn no_entry() -> io::Error {
     io::Error::other("the position is before every entry")
 }
 
-fn durably(request: impl FnOnce(Done)) -> io::Result<()> {
-    let (done, answer) = Done::channel();
+fn write_durably(request: impl FnOnce(Completion)) -> io::Result<()> {
+    let (done, receiver) = Completion::channel();
     request(done);
-    answer.recv().map_err(|_| io::Error::other("the write-ahead log has stopped"))?
+    receiver.recv().map_err(|_| io::Error::other("the write-ahead log has stopped"))?
 }
 
 /// Index of the last entry that a log says is committed; it may have been more.
@@ -155,7 +155,7 @@ pub struct LogPayloads {
 pub enum LogPayloadsError {
     /// It is not there any more.
     #[error("the log starts at entry {first}, entry {wanted} is gone")]
-    Gone {
+    Purged {
         /// The first entry that is there.
         first: u64,
         /// The one that was asked for.
@@ -184,11 +184,11 @@ impl LogPayloads {
     ///
     /// # Errors
     /// When they are gone, or cannot be read.
-    pub fn after(&self, after: u64, bytes_max: usize) -> Result<Vec<(u64, Option<Bytes>)>, LogPayloadsError> {
+    pub fn read_after(&self, after: u64, bytes_max: usize) -> Result<Vec<(u64, Option<Bytes>)>, LogPayloadsError> {
         let wanted = after + 1;
         let (Some(first), Some(last)) = (self.wal.first_index(), self.last_index()) else { return Ok(Vec::new()) };
         if wanted < first {
-            return Err(LogPayloadsError::Gone { first, wanted });
+            return Err(LogPayloadsError::Purged { first, wanted });
         }
         if wanted > last {
             return Ok(Vec::new());

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use storage::journal_index::{CHAPTER_RECORDS, IndexOptions, JournalIndex, Search, Subject, Wanted};
+use storage::journal_index::{CHAPTER_RECORDS, IndexOptions, JournalIndex, RecordFilter, Search, Subject};
 use storage::{Block, Journal, JournalOptions, Owner, RealDisk};
 use storage_crypto::{Key, SeededEntropy, entropy::random};
 
@@ -81,13 +81,13 @@ fn main() -> ExitCode {
         if first <= records / 3 {
             asked = Leaf::decode(&leaves[0]).unwrap().request;
         }
-        journal.append(Block::following(first, head.chain, leaves)).unwrap();
+        journal.append(Block::new(first, head.chain, leaves)).unwrap();
         let began = cpu();
-        index.work();
+        index.step();
         following += cpu() - began;
     }
     let began = cpu();
-    while index.work() {}
+    while index.step() {}
     following += cpu() - began;
     journal.sync_blocking().unwrap();
     println!("followed {records} records: {:.2} us of CPU each", following.as_secs_f64() * 1e6 / records as f64);
@@ -99,14 +99,14 @@ fn main() -> ExitCode {
     let (journal, _) = open().unwrap();
     let index = Arc::new(JournalIndex::new(journal.clone(), options()));
     let began = Instant::now();
-    while index.work() {}
+    while index.step() {}
     println!("taken up again after a start in {:.0} ms", began.elapsed().as_secs_f64() * 1e3);
     slowest = slowest.max(ask("after a start", &index, &journal, asked));
     drop(index);
     std::fs::remove_dir_all(place.path().join("index")).unwrap();
     let index = Arc::new(JournalIndex::new(journal.clone(), options()));
     let (began, began_cpu) = (Instant::now(), cpu());
-    while index.work() {}
+    while index.step() {}
     let (took, used) = (began.elapsed().as_secs_f64(), (cpu() - began_cpu).as_secs_f64());
     println!("built from the journal in {took:.1} s, {:.2} us of CPU a record", used * 1e6 / records as f64);
     println!("the slowest first page took {:.1} ms, and may take {} ms", slowest.as_secs_f64() * 1e3, FIRST_PAGE.as_millis());
@@ -116,20 +116,23 @@ fn main() -> ExitCode {
 /// Asks by each key, and returns how long the slowest first page took.
 fn ask(when: &str, index: &Arc<JournalIndex>, journal: &Journal, request: [u8; 16]) -> Duration {
     println!("{when}:");
-    let path = |text: &str| Some(Subject::Is(text.to_owned()));
-    let wanted = Wanted::default;
+    let path = |text: &str| Some(Subject::Exact(text.to_owned()));
+    let wanted = RecordFilter::default;
     let questions = [
-        ("a busy secret", Wanted { subject: path("team-1/service/41/password"), ..wanted() }),
-        ("a secret that is seldom read", Wanted { subject: path("team-0/service/9000/password"), ..wanted() }),
-        ("a secret by its id", Wanted { secret: Some(9001), ..wanted() }),
-        ("a folder", Wanted { subject: Some(Subject::Begins("team-7/service/15".to_owned())), ..wanted() }),
-        ("a principal that asks seldom", Wanted { actor: Some("service-777".to_owned()), ..wanted() }),
-        ("an operation", Wanted { operation: Some(10), ..wanted() }),
-        ("an operation that never was", Wanted { operation: Some(99), ..wanted() }),
-        ("refusals", Wanted { outcome: Some(Outcome::Denied), ..wanted() }),
-        ("refusals of a principal", Wanted { outcome: Some(Outcome::Denied), actor: Some("service-3".to_owned()), ..wanted() }),
-        ("a token", Wanted { accessor: Some(std::array::from_fn(|at| 9u8.wrapping_mul(at as u8 + 1))), ..wanted() }),
-        ("a request", Wanted { request: Some(request), ..wanted() }),
+        ("a busy secret", RecordFilter { subject: path("team-1/service/41/password"), ..wanted() }),
+        ("a secret that is seldom read", RecordFilter { subject: path("team-0/service/9000/password"), ..wanted() }),
+        ("a secret by its id", RecordFilter { secret: Some(9001), ..wanted() }),
+        ("a folder", RecordFilter { subject: Some(Subject::Prefix("team-7/service/15".to_owned())), ..wanted() }),
+        ("a principal that asks seldom", RecordFilter { actor: Some("service-777".to_owned()), ..wanted() }),
+        ("an operation", RecordFilter { operation: Some(10), ..wanted() }),
+        ("an operation that never was", RecordFilter { operation: Some(99), ..wanted() }),
+        ("refusals", RecordFilter { outcome: Some(Outcome::Denied), ..wanted() }),
+        (
+            "refusals of a principal",
+            RecordFilter { outcome: Some(Outcome::Denied), actor: Some("service-3".to_owned()), ..wanted() },
+        ),
+        ("a token", RecordFilter { accessor: Some(std::array::from_fn(|at| 9u8.wrapping_mul(at as u8 + 1))), ..wanted() }),
+        ("a request", RecordFilter { request: Some(request), ..wanted() }),
     ];
     let (next, mut slowest) = (journal.head().next_seq, Duration::ZERO);
     for (what, wanted) in questions {
@@ -154,7 +157,7 @@ fn ask(when: &str, index: &Arc<JournalIndex>, journal: &Journal, request: [u8; 1
     }
     let began = Instant::now();
     let first = index.first_since(stamp_us(next / 3)).unwrap();
-    let found = first_page(Search::new(index.clone(), Wanted::default(), first..next, true));
+    let found = first_page(Search::new(index.clone(), RecordFilter::default(), first..next, true));
     println!("  {:7.1} ms  {found} records since a time", began.elapsed().as_secs_f64() * 1e3);
     assert_eq!(first, next / 3);
     slowest.max(began.elapsed())

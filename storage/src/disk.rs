@@ -16,12 +16,12 @@ use std::{
 const EIO: i32 = 5;
 /// What a system says of a disk that does not give back, or did not keep, what was written. The last two are EBADMSG and EUCLEAN: the file
 /// system finds its own structures damaged.
-const FAILURES: [i32; 3] = [EIO, 74, 117];
+const FAILURE_ERRNOS: [i32; 3] = [EIO, 74, 117];
 
 /// Whether an error says that the disk has failed over some bytes, rather than that a file is not there or that there is no room.
 #[must_use]
 pub fn is_disk_failure(error: &io::Error) -> bool {
-    error.raw_os_error().is_some_and(|code| FAILURES.contains(&code))
+    error.raw_os_error().is_some_and(|code| FAILURE_ERRNOS.contains(&code))
 }
 
 /// Bytes that an unprivileged process can still write to the file system of `path`. `None` if the file system does not report its size.
@@ -187,11 +187,11 @@ impl Disk for RealDisk {
         }
         // A parent that was there need not be readable, and its own name is durable.
         let is_new = |parent: &Path| !parent.as_os_str().is_empty() && !parent.is_dir();
-        let holders: Vec<&Path> = dir.ancestors().take_while(|made| is_new(made)).filter_map(Path::parent).collect();
+        let parents: Vec<&Path> = dir.ancestors().take_while(|ancestor| is_new(ancestor)).filter_map(Path::parent).collect();
         create_private_dirs(dir)?;
-        holders
+        parents
             .into_iter()
-            .try_for_each(|holder| self.sync_dir(if holder.as_os_str().is_empty() { Path::new(".") } else { holder }))
+            .try_for_each(|parent| self.sync_dir(if parent.as_os_str().is_empty() { Path::new(".") } else { parent }))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {

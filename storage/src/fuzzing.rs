@@ -27,13 +27,13 @@ pub struct SealedFrame<'a> {
 
 /// The records of the body of a frame of the log, encoded again; nothing where it holds none.
 #[must_use]
-pub fn log_body_again(body: &[u8]) -> Option<Vec<u8>> {
-    wal::body_again(Bytes::copy_from_slice(body))
+pub fn reencode_log_body(body: &[u8]) -> Option<Vec<u8>> {
+    wal::roundtrip_body(Bytes::copy_from_slice(body))
 }
 
 /// The block in the body of a frame of the journal; nothing where it is none.
 #[must_use]
-pub fn block_of(first_seq: u64, count: u32, body: &[u8]) -> Option<Block> {
+pub fn decode_block(first_seq: u64, count: u32, body: &[u8]) -> Option<Block> {
     let block = Block::decode(first_seq, count, body).ok()?;
     // Whether the links fit is another question; asking it must not fail either.
     drop(block.records());
@@ -42,7 +42,7 @@ pub fn block_of(first_seq: u64, count: u32, body: &[u8]) -> Option<Block> {
 
 /// The body of the frame that holds a block.
 #[must_use]
-pub fn body_of(block: &Block) -> Vec<u8> {
+pub fn encode_block(block: &Block) -> Vec<u8> {
     block.encode()
 }
 
@@ -56,7 +56,7 @@ pub fn segment(
     entropy: &dyn Entropy,
 ) -> Vec<u8> {
     let codec = FrameCodec::new(key.duplicate(), owner, if is_log { Stream::Log } else { Stream::Journal });
-    let start = |capacity: usize| SegmentStart { capacity: capacity as u64, carried }.encode();
+    let start = |capacity: usize| SegmentStart { capacity: capacity as u64, carryover: carried }.encode();
     let first = frame_bytes(start(0).len());
     let capacity = first + frames.iter().map(|frame| frame_bytes(frame.body.len())).sum::<usize>() + HEADER_BYTES;
     let start = start(capacity);

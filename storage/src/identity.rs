@@ -80,10 +80,10 @@ pub enum IdentityError {
         path: PathBuf,
     },
     /// The disk refused.
-    #[error("{doing} {path}: {source}", path = path.display())]
+    #[error("{action} {path}: {source}", path = path.display())]
     Io {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// On which file or directory.
         path: PathBuf,
         /// What the operating system said.
@@ -91,9 +91,9 @@ pub enum IdentityError {
     },
 }
 
-fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IdentityError + use<> {
+fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IdentityError + use<> {
     let path = path.to_owned();
-    move |source| IdentityError::Io { doing, path, source }
+    move |source| IdentityError::Io { action, path, source }
 }
 
 /// Who a node is.
@@ -172,14 +172,14 @@ impl Identity {
         identity_key: &Key,
         expected_cluster: Option<&[u8; 16]>,
     ) -> Result<Identity, IdentityError> {
-        Identity::read(&dir.join(FILE), &Identity::sealed(disk, dir)?, identity_key, expected_cluster)
+        Identity::parse(&dir.join(FILE), &Identity::read_raw(disk, dir)?, identity_key, expected_cluster)
     }
 
     /// The identity as it lies in `dir`, for whoever has the identity key and is to read what this node has written.
     ///
     /// # Errors
     /// When there is none, or the disk refuses.
-    pub fn sealed(disk: &dyn Disk, dir: &Path) -> Result<Vec<u8>, IdentityError> {
+    pub fn read_raw(disk: &dyn Disk, dir: &Path) -> Result<Vec<u8>, IdentityError> {
         let path = dir.join(FILE);
         if !disk.exists(&path).map_err(io_error("looking for", &path))? {
             return Err(IdentityError::Missing { path });
@@ -192,7 +192,7 @@ impl Identity {
     ///
     /// # Errors
     /// As [`open`](Identity::open).
-    pub fn read(
+    pub fn parse(
         path: &Path,
         json: &[u8],
         identity_key: &Key,
@@ -231,9 +231,9 @@ impl IdentityFile {
     /// The format is looked at first, so that a newer file is named as such whatever else it holds.
     fn parse(path: &Path, json: &[u8]) -> Result<IdentityFile, IdentityError> {
         let damaged = |why: String| IdentityError::Damaged { path: path.to_owned(), why };
-        let any: serde_json::Value = serde_json::from_slice(json).map_err(|error| damaged(error.to_string()))?;
-        match any.get("format").and_then(serde_json::Value::as_u64) {
-            Some(FORMAT) => serde_json::from_value(any).map_err(|error| damaged(error.to_string())),
+        let value: serde_json::Value = serde_json::from_slice(json).map_err(|error| damaged(error.to_string()))?;
+        match value.get("format").and_then(serde_json::Value::as_u64) {
+            Some(FORMAT) => serde_json::from_value(value).map_err(|error| damaged(error.to_string())),
             Some(format) if format > FORMAT => Err(IdentityError::Newer { path: path.to_owned(), format }),
             _ => Err(damaged("it names no known format".to_owned())),
         }
@@ -270,17 +270,17 @@ impl DataDirLock {
         let path = dir.join(LOCK);
         disk::create_private_dirs(dir).map_err(io_error("creating", dir))?;
         let file = OpenOptions::new().create(true).truncate(false).write(true).open(&path).map_err(io_error("opening", &path))?;
-        file.try_lock().map_err(|refused| not_locked(refused, dir))?;
+        file.try_lock().map_err(|error| lock_error(error, dir))?;
         Ok(DataDirLock { _file: file })
     }
 }
 
-fn not_locked(refused: TryLockError, dir: &Path) -> IdentityError {
-    match refused {
+fn lock_error(error: TryLockError, dir: &Path) -> IdentityError {
+    match error {
         TryLockError::WouldBlock => IdentityError::InUse { path: dir.to_owned() },
         TryLockError::Error(source) => {
             let why = format!("{source}; is it on a network file system? A node needs a disk of its own machine");
-            IdentityError::Io { doing: "locking", path: dir.join(LOCK), source: io::Error::new(source.kind(), why) }
+            IdentityError::Io { action: "locking", path: dir.join(LOCK), source: io::Error::new(source.kind(), why) }
         }
     }
 }
@@ -362,7 +362,7 @@ mod tests {
         assert!(refusal.contains("is in use by another process"), "{refusal}");
         drop(lock);
         DataDirLock::acquire(dir.path()).unwrap();
-        let without_locks = not_locked(TryLockError::Error(io::ErrorKind::Unsupported.into()), dir.path()).to_string();
+        let without_locks = lock_error(TryLockError::Error(io::ErrorKind::Unsupported.into()), dir.path()).to_string();
         assert!(without_locks.contains("a disk of its own machine"), "{without_locks}");
     }
 }

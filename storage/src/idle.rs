@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 /// A thread is idle after this long without work.
-const IDLE: Duration = Duration::from_secs(1);
+const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 static HOOK: OnceLock<fn()> = OnceLock::new();
 
@@ -24,7 +24,7 @@ pub(crate) fn run_hook() {
 
 /// As [`Condvar::wait_while`]. If the wait is long, it runs the hook once, without the lock.
 pub(crate) fn wait_while<T>(work: &Condvar, guard: &mut MutexGuard<'_, T>, is_idle: fn(&mut T) -> bool) {
-    if work.wait_while_for(guard, is_idle, IDLE).timed_out() {
+    if work.wait_while_for(guard, is_idle, IDLE_AFTER).timed_out() {
         MutexGuard::unlocked(guard, run_hook);
         work.wait_while(guard, is_idle);
     }

@@ -19,16 +19,16 @@ use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
 use bytes::Bytes;
 use storage_crypto::{Entropy, Key, OsEntropy};
 
-pub use self::archive::{CopiedSegment, CopyError, OpenCopy};
+pub use self::archive::{CopiedSegment, CopyError, CopyReader};
 pub use self::block::{Block, StoredRecord};
-pub use self::lookup::Landmark;
-pub use self::quarantine::set_aside;
-pub use self::repair::{Checked, JournalSpan};
+pub use self::lookup::SeekPoint;
+pub use self::quarantine::quarantine_damaged;
+pub use self::repair::{CheckedSegment, JournalSpan};
 use self::{block::ChainError, handle::Inner};
 use crate::{
     disk::Disk,
     segment::{Owner, SEGMENT_BYTES, SegmentError},
-    wal::Done,
+    wal::Completion,
 };
 
 /// How the journal is kept.
@@ -41,7 +41,7 @@ pub struct JournalOptions {
     /// Leaf bytes that may wait for the writer before [`Journal::append`] blocks its caller.
     pub queue_bytes_max: usize,
     /// How long the writer waits for more blocks to write with the first; zero: not at all, and each block is written by itself.
-    pub gathering: Duration,
+    pub batch_delay: Duration,
     /// Where nonces come from.
     pub entropy: Arc<dyn Entropy>,
 }
@@ -52,7 +52,7 @@ impl Default for JournalOptions {
             segment_bytes: SEGMENT_BYTES,
             cache_bytes: 8 * 1024 * 1024,
             queue_bytes_max: 64 * 1024 * 1024,
-            gathering: Duration::from_millis(100),
+            batch_delay: Duration::from_millis(100),
             entropy: Arc::new(OsEntropy),
         }
     }
@@ -138,7 +138,7 @@ pub enum JournalError {
 impl JournalError {
     /// The file that is damaged, where that is what is wrong.
     #[must_use]
-    pub fn damaged(&self) -> Option<&Path> {
+    pub fn damaged_path(&self) -> Option<&Path> {
         match self {
             JournalError::Segment(SegmentError::Corrupt { path, .. }) | JournalError::Corrupt { path, .. } => Some(path),
             _ => None,
@@ -188,7 +188,7 @@ impl Journal {
     }
 
     /// Calls `done` when everything appended so far is durable.
-    pub fn sync(&self, done: Done) {
+    pub fn sync(&self, done: Completion) {
         self.0.sync(done);
     }
 
@@ -197,9 +197,9 @@ impl Journal {
     /// # Errors
     /// When a write or sync failed, now or before.
     pub fn sync_blocking(&self) -> Result<(), JournalError> {
-        let (done, answer) = Done::channel();
+        let (done, receiver) = Completion::channel();
         self.sync(done);
-        match answer.recv() {
+        match receiver.recv() {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(JournalError::Failed(error.to_string())),
             Err(_) => Err(JournalError::Failed("the journal writer has stopped".to_owned())),
@@ -236,8 +236,8 @@ impl Journal {
 
     /// The first error of a write or sync. Once there is one, nothing is written any more.
     #[must_use]
-    pub fn failed(&self) -> Option<String> {
-        self.0.failed()
+    pub fn failure(&self) -> Option<String> {
+        self.0.failure()
     }
 
     /// Discards every record, as after the installation of a snapshot on a node whose journal is empty or went another way. The next

@@ -20,24 +20,24 @@ mod rows;
 mod search;
 mod stored_chapter;
 
-pub use activity::{Deed, Subject, Wanted};
-pub use aggregate::Times;
-pub use indexer::{IndexError, IndexKeeper};
+pub use activity::{Activity, RecordFilter, Subject};
+pub use aggregate::Occurrences;
+pub use indexer::{IndexError, Indexer};
 pub use search::{Page, Search};
 
 use crate::journal::{Journal, JournalError, JournalHead};
 use crate::segment::Owner;
-use activity::Done;
-use catalog::{Found, Shelf};
-use indexer::Building;
-use memory_chapter::Gathered;
+use activity::IndexEntry;
+use catalog::{Catalog, CatalogEntry};
+use indexer::BuildState;
+use memory_chapter::MemoryChapter;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use proto_record::leaf::LeafError;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage_crypto::Key;
-use stored_chapter::Chapter;
+use stored_chapter::StoredChapter;
 
 /// Records of a chapter. Places in it are numbers of 16 bits.
 pub const CHAPTER_RECORDS: u64 = 1 << 16;
@@ -61,36 +61,36 @@ pub struct JournalIndex {
     journal: Journal,
     chapter_records: u64,
     cache: Arc<crate::PageCache>,
-    newest: Mutex<Newest>,
-    shelf: Mutex<Shelf>,
-    building: Mutex<Building>,
-    ended: Mutex<bool>,
-    ending: Condvar,
+    newest: Mutex<NewestChapter>,
+    catalog: Mutex<Catalog>,
+    build_state: Mutex<BuildState>,
+    stopped: Mutex<bool>,
+    stop_signal: Condvar,
 }
 
 /// The chapter that the next record belongs to.
-struct Newest {
+struct NewestChapter {
     /// See [`Journal::standing`]: after a reset everything is gathered anew.
     resets: Option<u64>,
-    gathered: Gathered,
+    chapter: MemoryChapter,
 }
 
 /// How far the index has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Reach {
+pub struct IndexProgress {
     /// Records that the journal holds.
     pub records: u64,
     /// Those of them that are indexed; never more than `records`.
     pub indexed: u64,
     /// How often rows were found to be lost, damaged or wrong, since the node started.
-    pub damages: u64,
+    pub corruptions: u64,
 }
 
 /// A chapter that can be asked.
 enum Source<'a> {
-    Newest(MutexGuard<'a, Newest>),
-    Gathered(Arc<Gathered>),
-    Stored(Box<Chapter>),
+    Newest(MutexGuard<'a, NewestChapter>),
+    Pending(Arc<MemoryChapter>),
+    Stored(Box<StoredChapter>),
 }
 
 impl JournalIndex {
@@ -102,34 +102,36 @@ impl JournalIndex {
             journal,
             chapter_records: chapter_records.clamp(1, CHAPTER_RECORDS),
             cache,
-            newest: Mutex::new(Newest { resets: None, gathered: Gathered::new(0, 0, 0) }),
-            shelf: Mutex::new(Shelf::new(directory, key, owner)),
-            building: Mutex::default(),
-            ended: Mutex::new(false),
-            ending: Condvar::new(),
+            newest: Mutex::new(NewestChapter { resets: None, chapter: MemoryChapter::new(0, 0, 0) }),
+            catalog: Mutex::new(Catalog::new(directory, key, owner)),
+            build_state: Mutex::default(),
+            stopped: Mutex::new(false),
+            stop_signal: Condvar::new(),
         }
     }
 
     /// How far it has come.
     #[must_use]
-    pub fn reach(&self) -> Reach {
+    pub fn progress(&self) -> IndexProgress {
         let newest = {
             let newest = self.newest.lock();
-            newest.resets.map(|resets| (resets, newest.gathered.span.clone()))
+            newest.resets.map(|resets| (resets, newest.chapter.span.clone()))
         };
-        let (resets, head) = self.journal.standing();
-        let shelf = self.shelf.lock();
+        let (resets, head) = self.journal.resets_and_head();
+        let catalog = self.catalog.lock();
         // Each chapter counts once: when following falls behind, its chapter is also built as an older one.
-        let indexed_of = |number: u64| {
+        let indexed_in = |number: u64| {
             let span = self.span(number, &head);
-            if shelf.find(number, resets, &span).is_some() {
+            if catalog.find(number, resets, &span).is_some() {
                 return span.end - span.start;
             }
-            let followed = newest.as_ref().filter(|(of, part)| *of == resets && part.start == span.start && part.end <= span.end);
-            followed.map_or(0, |(_, part)| part.end - part.start)
+            let in_memory = newest
+                .as_ref()
+                .filter(|(built_at, part)| *built_at == resets && part.start == span.start && part.end <= span.end);
+            in_memory.map_or(0, |(_, part)| part.end - part.start)
         };
-        let indexed = self.chapters(&head).map(indexed_of).sum();
-        Reach { records: head.next_seq - head.first_seq, indexed, damages: shelf.damages }
+        let indexed = self.chapters(&head).map(indexed_in).sum();
+        IndexProgress { records: head.next_seq - head.first_seq, indexed, corruptions: catalog.corruptions }
     }
 
     /// The chapters that a journal has records of. The last one may have none yet.
@@ -147,93 +149,94 @@ impl JournalIndex {
     fn source(&self, number: u64) -> Option<Source<'_>> {
         if number == self.journal.head().next_seq / self.chapter_records {
             let newest =
-                self.followed().inspect_err(|error| tracing::debug!(%error, "the newest records are not indexed")).ok()?;
+                self.catch_up().inspect_err(|error| tracing::debug!(%error, "the newest records are not indexed")).ok()?;
             // Unless it was filled just now.
-            if newest.gathered.number == number {
+            if newest.chapter.number == number {
                 return Some(Source::Newest(newest));
             }
         }
-        let (resets, head) = self.journal.standing();
-        let found = self.shelf.lock().find(number, resets, &self.span(number, &head));
+        let (resets, head) = self.journal.resets_and_head();
+        let found = self.catalog.lock().find(number, resets, &self.span(number, &head));
         match found? {
-            Found::Gathered(gathered) => Some(Source::Gathered(gathered)),
-            Found::Stored(database, head, Some(contents)) => {
-                Some(Source::Stored(Box::new(Chapter::known(database, head, contents))))
+            CatalogEntry::Pending(chapter) => Some(Source::Pending(chapter)),
+            CatalogEntry::Stored(database, head, Some(contents)) => {
+                Some(Source::Stored(Box::new(StoredChapter::new(database, head, contents))))
             }
-            Found::Stored(database, head, None) => {
-                let opened = Chapter::open(database, &head).map_err(|why| self.distrust(number, &why)).ok()?;
+            CatalogEntry::Stored(database, head, None) => {
+                let opened = StoredChapter::open(database, &head).map_err(|why| self.mark_corrupt(number, &why)).ok()?;
                 Some(Source::Stored(Box::new(opened)))
             }
         }
     }
 
     /// The newest chapter, brought to the head of the journal.
-    fn followed(&self) -> Result<MutexGuard<'_, Newest>, JournalError> {
+    fn catch_up(&self) -> Result<MutexGuard<'_, NewestChapter>, JournalError> {
         let mut newest = self.newest.lock();
-        while self.follow(&mut newest)? {}
+        while self.index_next_block(&mut newest)? {}
         Ok(newest)
     }
 
     /// Gathers the records of one more block; whether there was one.
-    fn follow(&self, newest: &mut Newest) -> Result<bool, JournalError> {
-        let (resets, head) = self.journal.standing();
+    fn index_next_block(&self, newest: &mut NewestChapter) -> Result<bool, JournalError> {
+        let (resets, head) = self.journal.resets_and_head();
         let number = head.next_seq / self.chapter_records;
-        let gathered = &newest.gathered;
-        let goes_on = newest.resets == Some(resets)
-            && gathered.number + 1 >= number
-            && gathered.span.start == self.span(gathered.number, &head).start
-            && gathered.span.end <= head.next_seq;
-        if !goes_on {
+        let chapter = &newest.chapter;
+        let is_current = newest.resets == Some(resets)
+            && chapter.number + 1 >= number
+            && chapter.span.start == self.span(chapter.number, &head).start
+            && chapter.span.end <= head.next_seq;
+        if !is_current {
             let start = self.span(number, &head).start;
-            *newest = Newest { resets: Some(resets), gathered: Gathered::new(number, number * self.chapter_records, start) };
+            *newest =
+                NewestChapter { resets: Some(resets), chapter: MemoryChapter::new(number, number * self.chapter_records, start) };
         }
-        let next = newest.gathered.span.end;
+        let next = newest.chapter.span.end;
         let Some(block) = (next < head.next_seq).then(|| self.journal.block(next)).transpose()?.flatten() else {
             return Ok(false);
         };
-        let end = (newest.gathered.number + 1) * self.chapter_records;
-        self.gather(&mut newest.gathered, &block, end)?;
-        if newest.gathered.span.end == end {
-            let following = Gathered::new(newest.gathered.number + 1, end, end);
-            let full = std::mem::replace(&mut newest.gathered, following);
-            self.shelf.lock().wait(full, resets);
+        let end = (newest.chapter.number + 1) * self.chapter_records;
+        self.add_block(&mut newest.chapter, &block, end)?;
+        if newest.chapter.span.end == end {
+            let next_chapter = MemoryChapter::new(newest.chapter.number + 1, end, end);
+            let full = std::mem::replace(&mut newest.chapter, next_chapter);
+            self.catalog.lock().enqueue(full, resets);
         }
         Ok(true)
     }
 
     /// Adds the records of a block that come next in a chapter, up to its end.
-    fn gather(&self, gathered: &mut Gathered, block: &crate::Block, end: u64) -> Result<(), JournalError> {
-        let next = gathered.span.end;
+    fn add_block(&self, chapter: &mut MemoryChapter, block: &crate::Block, end: u64) -> Result<(), JournalError> {
+        let next = chapter.span.end;
         let leaves = (block.first_seq..end).zip(&block.leaves).skip_while(|(seq, _)| *seq < next);
         for (seq, leaf) in leaves {
-            gathered.add(leaf).map_err(|error| self.unreadable(seq, &error))?;
+            chapter.add(leaf).map_err(|error| self.decode_error(seq, &error))?;
         }
         Ok(())
     }
 
     /// Rows of a chapter are not what they should be: it is read from the journal until it is built anew.
-    fn distrust(&self, number: u64, why: &str) {
+    fn mark_corrupt(&self, number: u64, why: &str) {
         if number < self.journal.first_seq() / self.chapter_records {
             // Its rows were removed together with its records.
             return;
         }
         tracing::error!(chapter = number, why, "the journal index is damaged; rebuilding the damaged part");
-        self.shelf.lock().distrust(number);
+        self.catalog.lock().mark_corrupt(number);
     }
 
     /// A record that cannot be read as one.
-    fn unreadable(&self, seq: u64, error: &LeafError) -> JournalError {
-        JournalError::Corrupt { seq, path: self.shelf.lock().directory.clone(), why: error.to_string() }
+    fn decode_error(&self, seq: u64, error: &LeafError) -> JournalError {
+        JournalError::Corrupt { seq, path: self.catalog.lock().directory.clone(), why: error.to_string() }
     }
 }
 
 impl Source<'_> {
     /// Visits each deed that fits, unless rows are not what they should be: then it visits none.
-    fn each(&self, wanted: &Wanted, visit: impl FnMut(Done<'_>)) -> Result<(), String> {
+    fn for_each_match(&self, filter: &RecordFilter, visit: impl FnMut(IndexEntry<'_>)) -> Result<(), String> {
         match self {
-            Source::Newest(newest) => newest.gathered.each(wanted, visit),
-            Source::Gathered(gathered) => gathered.each(wanted, visit),
-            Source::Stored(chapter) => return chapter.each(wanted, visit),
+            Source::Newest(newest) => newest.chapter.for_each_match(filter, visit),
+            Source::Pending(chapter) => chapter.for_each_match(filter, visit),
+            Source::Stored(chapter) => return chapter.for_each_match(filter, visit),
         }
         Ok(())
     }

@@ -22,48 +22,48 @@ const KEY_CONTEXT: &str = "holdfast/v1/materialized keys";
 const ROW_CONTEXT: &str = "holdfast/v1/materialized rows";
 
 /// Where a row lies.
-pub(crate) type Place = [u8; KEY_BYTES];
+pub(crate) type SledKey = [u8; KEY_BYTES];
 
 /// The keys of one database, and how its rows are bound.
 pub(crate) struct Keyspace {
-    hashing: Key,
-    sealing: Key,
+    hash_key: Key,
+    row_key: Key,
     owner: Owner,
     name: String,
 }
 
 impl Keyspace {
     pub(crate) fn new(key: &Key, owner: Owner, name: &str) -> Keyspace {
-        let (hashing, sealing) = (key.derive(KEY_CONTEXT, name.as_bytes()), key.derive(ROW_CONTEXT, name.as_bytes()));
-        Keyspace { hashing, sealing, owner, name: name.to_owned() }
+        let (hash_key, row_key) = (key.derive(KEY_CONTEXT, name.as_bytes()), key.derive(ROW_CONTEXT, name.as_bytes()));
+        Keyspace { hash_key, row_key, owner, name: name.to_owned() }
     }
 
     /// Where the row with this key lies. The first byte is the table, and stays in the clear; an empty key is in table 0.
-    pub(crate) fn place(&self, key: &[u8]) -> Place {
-        let mut place = [0; KEY_BYTES];
-        place[0] = key.first().copied().unwrap_or(0);
-        place[1..].copy_from_slice(&self.hashing.keyed_hash(key)[..HASH_BYTES]);
-        place
+    pub(crate) fn sled_key(&self, key: &[u8]) -> SledKey {
+        let mut sled_key = [0; KEY_BYTES];
+        sled_key[0] = key.first().copied().unwrap_or(0);
+        sled_key[1..].copy_from_slice(&self.hash_key.keyed_hash(key)[..HASH_BYTES]);
+        sled_key
     }
 
-    pub(crate) fn seal_row(&self, place: &[u8], key: &[u8], value: &[u8], entropy: &dyn Entropy) -> Vec<u8> {
+    pub(crate) fn seal_row(&self, sled_key: &[u8], key: &[u8], value: &[u8], entropy: &dyn Entropy) -> Vec<u8> {
         let mut blob = Vec::new();
-        self.seal_row_into(place, key, value, entropy, &mut blob);
+        self.seal_row_into(sled_key, key, value, entropy, &mut blob);
         blob
     }
 
     /// Seals a row at the end of `blob`.
-    pub(crate) fn seal_row_into(&self, place: &[u8], key: &[u8], value: &[u8], entropy: &dyn Entropy, blob: &mut Vec<u8>) {
+    pub(crate) fn seal_row_into(&self, sled_key: &[u8], key: &[u8], value: &[u8], entropy: &dyn Entropy, blob: &mut Vec<u8>) {
         let mut row = Vec::with_capacity(4 + key.len() + value.len());
         row.extend_from_slice(&u32::try_from(key.len()).expect("keys are names, far below 4 GiB").to_be_bytes());
         row.extend_from_slice(key);
         row.extend_from_slice(value);
-        sealed::seal_into(&self.sealing, 1, &self.binding(place), &row, entropy, blob);
+        sealed::seal_into(&self.row_key, 1, &self.binding(sled_key), &row, entropy, blob);
     }
 
     /// The key and the value of the row at `place`.
-    pub(crate) fn open_row(&self, place: &[u8], blob: &[u8]) -> Result<(Vec<u8>, Vec<u8>), OpenError> {
-        let mut key = sealed::open_bulk(&self.sealing, &self.binding(place), blob)?;
+    pub(crate) fn open_row(&self, sled_key: &[u8], blob: &[u8]) -> Result<(Vec<u8>, Vec<u8>), OpenError> {
+        let mut key = sealed::open_bulk(&self.row_key, &self.binding(sled_key), blob)?;
         let (len, _) = key.split_first_chunk().ok_or(OpenError::DamagedOrMoved)?;
         let len = u32::from_be_bytes(*len) as usize;
         if key.len() < 4 + len {
@@ -75,21 +75,21 @@ impl Keyspace {
     }
 
     pub(crate) fn seal_marker(&self, marker: u64, entropy: &dyn Entropy) -> Vec<u8> {
-        sealed::seal(&self.sealing, 1, &self.binding(&MARKER_KEY), &marker.to_be_bytes(), entropy)
+        sealed::seal(&self.row_key, 1, &self.binding(&MARKER_KEY), &marker.to_be_bytes(), entropy)
     }
 
     pub(crate) fn open_marker(&self, blob: &[u8]) -> Result<u64, OpenError> {
-        let bytes = sealed::open_bulk(&self.sealing, &self.binding(&MARKER_KEY), blob)?;
+        let bytes = sealed::open_bulk(&self.row_key, &self.binding(&MARKER_KEY), blob)?;
         bytes.try_into().map(u64::from_be_bytes).map_err(|_| OpenError::DamagedOrMoved)
     }
 
     /// Whether a sled key is a row's, and not a reserved one.
-    pub(crate) fn is_row(place: &[u8]) -> bool {
-        place.len() == KEY_BYTES
+    pub(crate) fn is_row(sled_key: &[u8]) -> bool {
+        sled_key.len() == KEY_BYTES
     }
 
-    fn binding(&self, place: &[u8]) -> Binding {
-        Binding::new(Purpose::Row).bytes(&self.owner.cluster).u64(self.owner.node).bytes(self.name.as_bytes()).bytes(place)
+    fn binding(&self, sled_key: &[u8]) -> Binding {
+        Binding::new(Purpose::Row).bytes(&self.owner.cluster).u64(self.owner.node).bytes(self.name.as_bytes()).bytes(sled_key)
     }
 }
 
@@ -106,18 +106,18 @@ mod tests {
     #[test]
     fn a_row_opens_in_its_place_in_its_database_only() {
         let (rows, entropy) = (keyspace("system"), SeededEntropy::new(1));
-        let place = rows.place(b"\x01db/password");
+        let place = rows.sled_key(b"\x01db/password");
         let blob = rows.seal_row(&place, b"\x01db/password", b"value", &entropy);
         assert_eq!(rows.open_row(&place, &blob).unwrap(), (b"\x01db/password".to_vec(), b"value".to_vec()));
-        assert!(rows.open_row(&rows.place(b"\x01db/other"), &blob).is_err());
+        assert!(rows.open_row(&rows.sled_key(b"\x01db/other"), &blob).is_err());
         assert!(keyspace("other").open_row(&place, &blob).is_err());
-        assert_ne!(place, keyspace("other").place(b"\x01db/password"));
+        assert_ne!(place, keyspace("other").sled_key(b"\x01db/password"));
     }
 
     #[test]
     fn nothing_readable_is_left_of_a_key_but_its_table() {
         let rows = keyspace("system");
-        let place = rows.place(b"\x07production");
+        let place = rows.sled_key(b"\x07production");
         assert_eq!(place[0], 7);
         assert!(!place[1..].windows(4).any(|window| b"production".windows(4).any(|part| part == window)));
     }

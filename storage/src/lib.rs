@@ -25,11 +25,11 @@ pub mod wal;
 mod work_queue;
 pub mod workers;
 
-pub use disk::{Disk, DiskFile, RealDisk, memory::MemoryDisk, throttled::Pace, throttled::UnhurriedDisk};
+pub use disk::{Disk, DiskFile, RealDisk, memory::MemoryDisk, throttled::ReadThrottle, throttled::ThrottledDisk};
 pub use identity::{DataDirLock, Identity, IdentityError};
 pub use journal::{Block, Journal, JournalError, JournalHead, JournalOptions, JournalSpan, JournalStats, StoredRecord};
 pub use materialized::{Database, DatabaseOptions, MaterializedError, PageCache, RowOp};
 pub use segment::{Owner, SegmentError};
 pub use snapshot::{Contents, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotSummary, SnapshotWriter, StatePoint};
 pub use storage_crypto::injected_bugs;
-pub use wal::{Done, Recovered, Wal, WalDriver, WalError, WalOptions, WalStats};
+pub use wal::{Completion, Recovered, Wal, WalDriver, WalError, WalOptions, WalStats};

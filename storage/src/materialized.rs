@@ -25,8 +25,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use backend::{Lying, Shelf};
-pub use bulk_load::Filling;
+use backend::{Backend, StoredRow};
+pub use bulk_load::BulkLoader;
 use handle::Handle;
 pub use page_cache::{PageCache, PageCacheStats};
 use parking_lot::Mutex;
@@ -35,15 +35,15 @@ use storage_crypto::{Entropy, Key, OsEntropy};
 
 use crate::{
     disk::is_disk_failure,
-    keyspace::{FORMAT, FORMAT_KEY, Keyspace, MARKER_KEY, Place},
+    keyspace::{FORMAT, FORMAT_KEY, Keyspace, MARKER_KEY, SledKey},
     segment::Owner,
 };
 
 /// How long a database may be held by what is left of the one before it, and how often that is looked at.
-const LET_GO: Duration = Duration::from_secs(5);
-const LET_GO_LOOK: Duration = Duration::from_millis(5);
+const UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const UNLOCK_POLL: Duration = Duration::from_millis(5);
 /// How long a database may take to close: what sled has not written yet is in the log, too.
-const CLOSE: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Whether a database did not close in that time. What all databases of a process share in sled is locked from then on.
 static IS_STUCK: AtomicBool = AtomicBool::new(false);
 
@@ -102,10 +102,10 @@ pub enum MaterializedError {
         format: u32,
     },
     /// The disk refused.
-    #[error("{doing} {path}: {source}", path = path.display())]
+    #[error("{action} {path}: {source}", path = path.display())]
     Io {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// On which file or directory.
         path: PathBuf,
         /// What the operating system said.
@@ -115,7 +115,7 @@ pub enum MaterializedError {
 
 /// One sled database in a directory of its own, or one in memory.
 pub struct Database {
-    shelf: Shelf,
+    backend: Backend,
     dir: PathBuf,
     keyspace: Keyspace,
     entropy: Arc<dyn Entropy>,
@@ -135,13 +135,13 @@ impl Database {
         name: &str,
         options: DatabaseOptions,
     ) -> Result<Database, MaterializedError> {
-        let shelf = if options.in_memory {
-            Shelf::Memory(Mutex::default())
+        let backend = if options.in_memory {
+            Backend::Memory(Mutex::default())
         } else {
-            Shelf::Sled(guard(dir, || Handle::open(dir, options.cache))?)
+            Backend::Sled(catch_sled_errors(dir, || Handle::open(dir, options.cache))?)
         };
         let database = Database {
-            shelf,
+            backend,
             dir: dir.to_owned(),
             keyspace: Keyspace::new(key, owner, name),
             entropy: options.entropy,
@@ -153,8 +153,8 @@ impl Database {
     }
 
     fn check_format(&self) -> Result<(), MaterializedError> {
-        match self.guarded(|| self.shelf.get(&FORMAT_KEY))? {
-            None => self.guarded(|| self.shelf.set(&FORMAT_KEY, Some(IVec::from(&FORMAT.to_be_bytes())), 1)),
+        match self.catch_errors(|| self.backend.get(&FORMAT_KEY))? {
+            None => self.catch_errors(|| self.backend.set(&FORMAT_KEY, Some(IVec::from(&FORMAT.to_be_bytes())), 1)),
             Some(stored) => match stored.as_ref().try_into().map(u32::from_be_bytes) {
                 Ok(FORMAT) => Ok(()),
                 Ok(format) if format > FORMAT => Err(MaterializedError::Newer { path: self.dir.clone(), format }),
@@ -172,11 +172,11 @@ impl Database {
         if ops.is_empty() && self.is_evicted() && self.marker() == Some(marker) {
             return Ok(());
         }
-        let mut rows: Vec<_> = ops.into_iter().map(|op| self.lying(self.keyspace.place(&op.key), op)).collect();
+        let mut rows: Vec<_> = ops.into_iter().map(|op| self.seal_op(self.keyspace.sled_key(&op.key), op)).collect();
         rows.push((IVec::from(&MARKER_KEY), Some(self.keyspace.seal_marker(marker, &*self.entropy).into())));
         self.check_free_space(rows.iter().map(|(_, blob)| blob.as_ref().map_or(0, |blob| blob.len())).sum())?;
         let mut applied = self.applied.lock();
-        self.guarded(|| self.shelf.apply(rows))?;
+        self.catch_errors(|| self.backend.apply(rows))?;
         *applied = Some(marker);
         Ok(())
     }
@@ -188,20 +188,20 @@ impl Database {
     /// When sled fails; the database has to be rebuilt then.
     pub fn apply_in_order(&self, ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         self.check_free_space(ops.iter().map(|op| op.value.as_ref().map_or(0, |value| value.len())).sum())?;
-        let mut ops: Vec<(Place, RowOp)> = ops.into_iter().map(|op| (self.keyspace.place(&op.key), op)).collect();
-        ops.sort_by_key(|(place, _)| *place);
+        let mut ops: Vec<(SledKey, RowOp)> = ops.into_iter().map(|op| (self.keyspace.sled_key(&op.key), op)).collect();
+        ops.sort_by_key(|(sled_key, _)| *sled_key);
         let rows = ops.len();
-        for (place, op) in ops {
-            let (place, blob) = self.lying(place, op);
-            self.guarded(|| self.shelf.set(&place, blob, rows))?;
+        for (sled_key, op) in ops {
+            let (sled_key, blob) = self.seal_op(sled_key, op);
+            self.catch_errors(|| self.backend.set(&sled_key, blob, rows))?;
         }
         self.apply(Vec::new(), marker)
     }
 
     /// Lays one sealed row down, and leaves the marker as it is.
-    fn insert(&self, place: &Place, blob: &[u8]) -> Result<(), MaterializedError> {
+    fn insert(&self, sled_key: &SledKey, blob: &[u8]) -> Result<(), MaterializedError> {
         // All rows of the database come in order.
-        self.guarded(|| self.shelf.set(place, Some(blob.into()), usize::MAX))
+        self.catch_errors(|| self.backend.set(sled_key, Some(blob.into()), usize::MAX))
     }
 
     /// The value of the row with this key.
@@ -209,35 +209,35 @@ impl Database {
     /// # Errors
     /// When sled fails, or the row is not what was written.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, MaterializedError> {
-        let place = self.keyspace.place(key);
-        let Some(blob) = self.guarded(|| self.shelf.get(&place))? else { return Ok(None) };
-        let (stored, value) = self.open_row(&place, &blob)?;
+        let sled_key = self.keyspace.sled_key(key);
+        let Some(blob) = self.catch_errors(|| self.backend.get(&sled_key))? else { return Ok(None) };
+        let (stored, value) = self.open_row(&sled_key, &blob)?;
         if stored == key { Ok(Some(value)) } else { Err(self.damaged("two keys map to the same row")) }
     }
 
     /// Every row, in no useful order.
     pub fn iter(&self) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), MaterializedError>> + '_ {
-        self.rows(self.shelf.scan(&[]))
+        self.rows(self.backend.scan(&[]))
     }
 
     /// Every row of one table, in no useful order.
     pub fn iter_table(&self, table: u8) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), MaterializedError>> + '_ {
-        self.rows(self.shelf.scan(&[table]))
+        self.rows(self.backend.scan(&[table]))
     }
 
     fn rows<'a>(
         &'a self,
-        mut stored: impl Iterator<Item = sled::Result<Lying>> + 'a,
+        mut stored: impl Iterator<Item = sled::Result<StoredRow>> + 'a,
     ) -> impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), MaterializedError>> + 'a {
         std::iter::from_fn(move || {
             loop {
-                let next = self.guarded(|| stored.next().transpose());
-                let (place, blob) = match next {
+                let next = self.catch_errors(|| stored.next().transpose());
+                let (sled_key, blob) = match next {
                     Ok(row) => row?,
                     Err(error) => return Some(Err(error)),
                 };
-                if Keyspace::is_row(&place) {
-                    return Some(self.open_row(&place, &blob));
+                if Keyspace::is_row(&sled_key) {
+                    return Some(self.open_row(&sled_key, &blob));
                 }
             }
         })
@@ -259,8 +259,8 @@ impl Database {
         if self.is_evicted() {
             return Ok(*applied);
         }
-        self.guarded(|| self.shelf.flush())?;
-        if let Shelf::Sled(_) = self.shelf {
+        self.catch_errors(|| self.backend.flush())?;
+        if let Backend::Sled(_) = self.backend {
             files::sync(&self.dir)?;
         }
         let stored = self.stored_marker()?;
@@ -273,31 +273,31 @@ impl Database {
 
     /// Whether the page cache has closed it, which makes it durable.
     fn is_evicted(&self) -> bool {
-        matches!(&self.shelf, Shelf::Sled(handle) if handle.is_evicted())
+        matches!(&self.backend, Backend::Sled(handle) if handle.is_evicted())
     }
 
     fn check_free_space(&self, bytes: usize) -> Result<(), MaterializedError> {
-        let Shelf::Sled(_) = self.shelf else { return Ok(()) };
+        let Backend::Sled(_) = self.backend else { return Ok(()) };
         files::check_free_space(&self.dir, bytes)
     }
 
     fn stored_marker(&self) -> Result<Option<u64>, MaterializedError> {
-        let Some(blob) = self.guarded(|| self.shelf.get(&MARKER_KEY))? else { return Ok(None) };
+        let Some(blob) = self.catch_errors(|| self.backend.get(&MARKER_KEY))? else { return Ok(None) };
         self.keyspace.open_marker(&blob).map(Some).map_err(|error| self.damaged(&error.to_string()))
     }
 
     /// A change as it lies.
-    fn lying(&self, place: Place, op: RowOp) -> (IVec, Option<IVec>) {
-        let blob = op.value.map(|value| self.keyspace.seal_row(&place, &op.key, &value, &*self.entropy).into());
-        (IVec::from(&place), blob)
+    fn seal_op(&self, sled_key: SledKey, op: RowOp) -> (IVec, Option<IVec>) {
+        let blob = op.value.map(|value| self.keyspace.seal_row(&sled_key, &op.key, &value, &*self.entropy).into());
+        (IVec::from(&sled_key), blob)
     }
 
-    fn open_row(&self, place: &[u8], blob: &[u8]) -> Result<(Vec<u8>, Vec<u8>), MaterializedError> {
-        self.keyspace.open_row(place, blob).map_err(|error| self.damaged(&error.to_string()))
+    fn open_row(&self, sled_key: &[u8], blob: &[u8]) -> Result<(Vec<u8>, Vec<u8>), MaterializedError> {
+        self.keyspace.open_row(sled_key, blob).map_err(|error| self.damaged(&error.to_string()))
     }
 
-    fn guarded<T>(&self, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
-        guard(&self.dir, work)
+    fn catch_errors<T>(&self, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
+        catch_sled_errors(&self.dir, work)
     }
 
     fn unusable(&self, why: &str) -> MaterializedError {
@@ -312,16 +312,16 @@ impl Database {
 impl Drop for Database {
     /// Where the disk is full, sled waits for ever to write what is left. A node that ends must not wait with it.
     fn drop(&mut self) {
-        let Shelf::Sled(handle) = std::mem::replace(&mut self.shelf, Shelf::Memory(Mutex::default())) else { return };
-        let (closed, waiting) = mpsc::channel::<()>();
+        let Backend::Sled(handle) = std::mem::replace(&mut self.backend, Backend::Memory(Mutex::default())) else { return };
+        let (closed, receiver) = mpsc::channel::<()>();
         // Where there is no thread to be had, it is closed here.
         let _ = thread::Builder::new().name("close".to_owned()).spawn(move || {
             handle.close();
             drop(closed);
         });
         // The thread says so by its end, also where sled panics. Behind one that is stuck, no other closes.
-        let patience = if IS_STUCK.load(Relaxed) { Duration::ZERO } else { CLOSE };
-        if waiting.recv_timeout(patience) == Err(mpsc::RecvTimeoutError::Timeout) {
+        let timeout = if IS_STUCK.load(Relaxed) { Duration::ZERO } else { CLOSE_TIMEOUT };
+        if receiver.recv_timeout(timeout) == Err(mpsc::RecvTimeoutError::Timeout) {
             IS_STUCK.store(true, Relaxed);
             tracing::error!(dir = %self.dir.display(), "the state database could not be closed; it will be recovered from the Raft log");
         }
@@ -335,30 +335,30 @@ pub fn is_stuck() -> bool {
 }
 
 /// Whether something on the disk is not what was written. Where there is no space, or no handle, all that was there still is.
-fn is_loss(error: &io::Error) -> bool {
+fn is_data_loss(error: &io::Error) -> bool {
     is_disk_failure(error) || matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 
 /// Threads of sled hold its file for a moment after it was closed: a node that starts again in the same process would take its own
 /// database for somebody else's. Whoever else holds it shows when it is opened.
-fn wait_until_let_go(dir: &Path) {
-    let deadline = Instant::now() + LET_GO;
+fn wait_for_unlock(dir: &Path) {
+    let deadline = Instant::now() + UNLOCK_TIMEOUT;
     while Instant::now() < deadline {
         // What cannot be opened is for sled to name.
         let Ok(file) = File::open(dir.join("db")) else { return };
         match file.try_lock() {
-            Err(TryLockError::WouldBlock) => thread::sleep(LET_GO_LOOK),
+            Err(TryLockError::WouldBlock) => thread::sleep(UNLOCK_POLL),
             _ => return,
         }
     }
 }
 
 /// sled panics where a file is not what it expects, most of all after a power cut.
-fn guard<T>(dir: &Path, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
+fn catch_sled_errors<T>(dir: &Path, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
     let unusable = |why| MaterializedError::Unusable { path: dir.to_owned(), why };
     match catch_unwind(AssertUnwindSafe(work)) {
-        Ok(Err(sled::Error::Io(source))) if !is_loss(&source) => {
-            Err(MaterializedError::Io { doing: "using database", path: dir.to_owned(), source })
+        Ok(Err(sled::Error::Io(source))) if !is_data_loss(&source) => {
+            Err(MaterializedError::Io { action: "using database", path: dir.to_owned(), source })
         }
         Ok(result) => result.map_err(|error| unusable(error.to_string())),
         Err(panic) => {

@@ -17,7 +17,7 @@ mod durable_ranges;
 pub(crate) mod frame;
 pub(crate) mod recovery;
 
-pub use durable_ranges::vouched;
+pub use durable_ranges::durable_ranges;
 
 use std::{
     io,
@@ -40,7 +40,7 @@ pub const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 pub(crate) const FIRST_SEGMENT: u64 = 1;
 
 const EXTENSION: &str = ".seg";
-const MAKING_EXTENSION: &str = ".making";
+const TEMP_EXTENSION: &str = ".making";
 
 /// No segment, frame, entry or record has a higher number: at a million in a second it takes 146,000 years to get there. What says so was not
 /// written by a log, and counting on from it must not fail.
@@ -53,10 +53,10 @@ pub const FORMAT: u8 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentError {
     /// The disk refused.
-    #[error("{doing} {path}: {source}", path = path.display())]
+    #[error("{action} {path}: {source}", path = path.display())]
     Io {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// On which file or directory.
         path: PathBuf,
         /// What the operating system said.
@@ -93,9 +93,9 @@ pub enum SegmentError {
 }
 
 impl SegmentError {
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SegmentError + use<> {
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SegmentError + use<> {
         let path = path.to_owned();
-        move |source| SegmentError::Io { doing, path, source }
+        move |source| SegmentError::Io { action, path, source }
     }
 
     pub(crate) fn corrupt(path: &Path, offset: u64, why: impl Into<String>) -> SegmentError {
@@ -107,8 +107,8 @@ pub(crate) fn segment_path(dir: &Path, id: u64) -> PathBuf {
     dir.join(format!("{id:016x}{EXTENSION}"))
 }
 
-pub(crate) fn making_path(dir: &Path, id: u64) -> PathBuf {
-    dir.join(format!("{id:016x}{MAKING_EXTENSION}"))
+pub(crate) fn temp_path(dir: &Path, id: u64) -> PathBuf {
+    dir.join(format!("{id:016x}{TEMP_EXTENSION}"))
 }
 
 /// The number in the name of a segment. A name with a number that no log gets to is another file's.
@@ -123,15 +123,15 @@ pub(crate) struct SegmentStart<'a> {
     /// The length that the file was made with; it is never shorter later.
     pub(crate) capacity: u64,
     /// What the log or the journal carries over.
-    pub(crate) carried: &'a [u8],
+    pub(crate) carryover: &'a [u8],
 }
 
 impl SegmentStart<'_> {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(9 + self.carried.len());
+        let mut body = Vec::with_capacity(9 + self.carryover.len());
         body.push(FORMAT);
         body.extend_from_slice(&self.capacity.to_be_bytes());
-        body.extend_from_slice(self.carried);
+        body.extend_from_slice(self.carryover);
         body
     }
 }
@@ -140,9 +140,9 @@ impl<'a> SegmentStart<'a> {
     pub(crate) fn decode(path: &Path, body: &'a [u8]) -> Result<SegmentStart<'a>, SegmentError> {
         match body.split_first() {
             Some((&FORMAT, rest)) => {
-                let (capacity, carried) =
+                let (capacity, carryover) =
                     rest.split_first_chunk().ok_or_else(|| SegmentError::corrupt(path, 0, "its first frame is cut short"))?;
-                Ok(SegmentStart { capacity: u64::from_be_bytes(*capacity), carried })
+                Ok(SegmentStart { capacity: u64::from_be_bytes(*capacity), carryover })
             }
             Some((&format, _)) if format > FORMAT => Err(SegmentError::Newer { path: path.to_owned(), format }),
             _ => Err(SegmentError::corrupt(path, 0, "its first frame names no known format")),

@@ -28,7 +28,7 @@ use storage_crypto::{Binding, Key, PublicKey, Purpose};
 pub use self::{
     header::{Contents, SnapshotHeader, StatePoint},
     reader::{Records, SnapshotReader},
-    sections::{Checked, check},
+    sections::{CheckedSnapshot, check},
     writer::SnapshotWriter,
 };
 use crate::disk::{self, Disk, DiskFile};
@@ -59,9 +59,9 @@ const RECORDS: u8 = 1;
 const END: u8 = 2;
 const SIGNATURE: u8 = 3;
 /// Kind and length.
-const PART_HEAD_BYTES: usize = 5;
+const SECTION_HEADER_BYTES: usize = 5;
 /// Kind, length and checksum.
-const PART_OVERHEAD_BYTES: usize = PART_HEAD_BYTES + 4;
+const SECTION_OVERHEAD_BYTES: usize = SECTION_HEADER_BYTES + 4;
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/snapshot signature";
 const KEY_CONTEXT: &str = "holdfast/v1/snapshot chunks";
 
@@ -105,7 +105,7 @@ pub enum SnapshotError {
     },
     /// The file ends before the snapshot does.
     #[error("snapshot {path} is cut short at byte {offset}: use another snapshot", path = path.display())]
-    CutShort {
+    Truncated {
         /// The file.
         path: PathBuf,
         /// Where something is missing.
@@ -131,10 +131,10 @@ pub enum SnapshotError {
     #[error("a record of {0} bytes does not fit a snapshot, at most {RECORD_BYTES_MAX} are allowed")]
     RecordTooLong(usize),
     /// The disk refused.
-    #[error("{doing} snapshot {path}: {source}", path = path.display())]
+    #[error("{action} snapshot {path}: {source}", path = path.display())]
     Io {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// The file.
         path: PathBuf,
         /// What the operating system said.
@@ -143,9 +143,9 @@ pub enum SnapshotError {
 }
 
 impl SnapshotError {
-    fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SnapshotError + use<> {
+    fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SnapshotError + use<> {
         let path = path.to_owned();
-        move |source| SnapshotError::Io { doing, path, source }
+        move |source| SnapshotError::Io { action, path, source }
     }
 
     fn damaged(path: &Path, offset: u64, why: impl Into<String>) -> SnapshotError {
@@ -163,15 +163,15 @@ pub fn read_header(disk: &dyn Disk, path: &Path) -> Result<SnapshotHeader, Snaps
 }
 
 /// What the writer and the reader seal and open chunks with.
-struct ChunkSeal {
+struct ChunkCipher {
     key: Key,
     header_hash: [u8; 32],
 }
 
-impl ChunkSeal {
-    fn new(key: &Key, header: &[u8]) -> ChunkSeal {
+impl ChunkCipher {
+    fn new(key: &Key, header: &[u8]) -> ChunkCipher {
         let header_hash = *blake3::hash(header).as_bytes();
-        ChunkSeal { key: key.derive(KEY_CONTEXT, &header_hash), header_hash }
+        ChunkCipher { key: key.derive(KEY_CONTEXT, &header_hash), header_hash }
     }
 
     fn binding(&self, number: u64, kind: u8) -> Binding {
@@ -180,18 +180,18 @@ impl ChunkSeal {
 }
 
 /// Replaces whatever is at `path` with the finished file at `partial`, durably.
-fn put_in_place(disk: &dyn Disk, partial: &Path, path: &Path) -> io::Result<()> {
+fn rename_durably(disk: &dyn Disk, partial: &Path, path: &Path) -> io::Result<()> {
     disk.rename(partial, path)?;
     disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
-fn cut_short(path: &Path, offset: u64) -> SnapshotError {
-    SnapshotError::CutShort { path: path.to_owned(), offset }
+fn truncated(path: &Path, offset: u64) -> SnapshotError {
+    SnapshotError::Truncated { path: path.to_owned(), offset }
 }
 
 fn read_exact(file: &dyn DiskFile, path: &Path, bytes: &mut [u8], offset: u64) -> Result<(), SnapshotError> {
     match disk::read_exact_at(file, bytes, offset) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(cut_short(path, offset)),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(truncated(path, offset)),
         result => result.map_err(SnapshotError::io("reading", path)),
     }
 }

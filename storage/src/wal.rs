@@ -19,7 +19,7 @@ use bytes::Bytes;
 use storage_crypto::{Entropy, Key, OsEntropy};
 
 pub use self::writer::WalDriver;
-use self::{core::Work, shared::Shared, writer::Inner};
+use self::{core::Operation, shared::Shared, writer::Inner};
 pub use crate::segment::SegmentError as WalError;
 use crate::{
     disk::Disk,
@@ -95,28 +95,28 @@ pub struct WalStats {
 /// What happens when a request is durable, or is not going to be.
 ///
 /// It is called exactly once: a request that is dropped unanswered is answered with an error.
-pub struct Done(Option<Callback>);
+pub struct Completion(Option<Callback>);
 
 type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-impl Done {
+impl Completion {
     /// Calls `callback` on the log's thread; it must be short and must not wait for the log.
-    pub fn new(callback: impl FnOnce(io::Result<()>) + Send + 'static) -> Done {
-        Done(Some(Box::new(callback)))
+    pub fn new(callback: impl FnOnce(io::Result<()>) + Send + 'static) -> Completion {
+        Completion(Some(Box::new(callback)))
     }
 
     /// For a request whose durability nobody waits for.
     #[must_use]
-    pub fn ignore() -> Done {
-        Done::new(|_| ())
+    pub fn ignore() -> Completion {
+        Completion::new(|_| ())
     }
 
     /// A request and the channel on which its answer arrives.
     #[must_use]
-    pub fn channel() -> (Done, std::sync::mpsc::Receiver<io::Result<()>>) {
+    pub fn channel() -> (Completion, std::sync::mpsc::Receiver<io::Result<()>>) {
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         // A receiver that is gone does not want the answer.
-        (Done::new(move |result| drop(sender.send(result))), receiver)
+        (Completion::new(move |result| drop(sender.send(result))), receiver)
     }
 
     /// Answers the request.
@@ -127,7 +127,7 @@ impl Done {
     }
 }
 
-impl Drop for Done {
+impl Drop for Completion {
     fn drop(&mut self) {
         if let Some(callback) = self.0.take() {
             callback(Err(io::Error::other("write-ahead log dropped the request")));
@@ -135,17 +135,17 @@ impl Drop for Done {
     }
 }
 
-impl std::fmt::Debug for Done {
+impl std::fmt::Debug for Completion {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str("Done(..)")
     }
 }
 
 /// The records of a frame's body, encoded again.
-pub(crate) fn body_again(body: Bytes) -> Option<Vec<u8>> {
-    let mut again = Vec::new();
-    records::Record::decode_all(body)?.iter().for_each(|record| record.encode(&mut again));
-    Some(again)
+pub(crate) fn roundtrip_body(body: Bytes) -> Option<Vec<u8>> {
+    let mut encoded = Vec::new();
+    records::Record::decode_all(body)?.iter().for_each(|record| record.encode(&mut encoded));
+    Some(encoded)
 }
 
 /// The write-ahead log of one node. Clones are the same log.
@@ -167,7 +167,7 @@ impl Wal {
     ) -> Result<(Wal, Recovered), WalError> {
         if workers::are_simulated() {
             let (driver, recovered) = recovery::recover(disk, dir, key, owner, &options, false)?;
-            return Ok((Wal(Arc::new(Inner::driven(driver, &options))), recovered));
+            return Ok((Wal(Arc::new(Inner::simulated(driver, &options))), recovered));
         }
         let (driver, recovered) = recovery::recover(disk, dir, key, owner, &options, true)?;
         let inner = Inner::start(driver, &options).map_err(WalError::io("starting the writer of", dir))?;
@@ -192,31 +192,31 @@ impl Wal {
     /// Appends entries, which must follow the last one without a hole. They can be read at once; `done` is called when they are durable.
     ///
     /// Blocks the caller while more than `queue_bytes_max` wait to be written.
-    pub fn append(&self, entries: Vec<(u64, Bytes)>, done: Done) {
-        self.0.wait_for_room();
-        self.shared().submit(Work::Append(entries), done);
+    pub fn append(&self, entries: Vec<(u64, Bytes)>, done: Completion) {
+        self.0.wait_for_space();
+        self.shared().submit(Operation::Append(entries), done);
     }
 
     /// Saves Raft's vote; durable when `done` is called.
-    pub fn save_vote(&self, vote: Bytes, done: Done) {
-        self.shared().submit(Work::Vote(vote), done);
+    pub fn save_vote(&self, vote: Bytes, done: Completion) {
+        self.shared().submit(Operation::Vote(vote), done);
     }
 
     /// Saves the committed position; it is written with the next request, or when the log has been idle for a while, and becomes
     /// durable with the next request that does.
     pub fn save_committed(&self, committed: Bytes) {
-        self.shared().submit(Work::Committed(committed), Done::ignore());
+        self.shared().submit(Operation::Committed(committed), Completion::ignore());
     }
 
     /// Removes the entries at `index` and above.
-    pub fn truncate_from(&self, index: u64, done: Done) {
-        self.shared().submit(Work::Truncate(index), done);
+    pub fn truncate_from(&self, index: u64, done: Completion) {
+        self.shared().submit(Operation::Truncate(index), done);
     }
 
     /// Removes the entries up to and including `index`, which may lie beyond the last one, and saves `meta` with that. Files are
     /// removed in the background after `done`.
-    pub fn purge_through(&self, index: u64, meta: Bytes, done: Done) {
-        self.shared().submit(Work::Purge(index, meta), done);
+    pub fn purge_through(&self, index: u64, meta: Bytes, done: Completion) {
+        self.shared().submit(Operation::Purge(index, meta), done);
     }
 
     /// Entries from `from` on, below `to_exclusive`, without a hole, until `max_bytes` of payload are reached; at least one
@@ -266,20 +266,20 @@ impl Wal {
 
     /// The first error of a write or sync. Once there is one, nothing is written any more.
     #[must_use]
-    pub fn failed(&self) -> Option<String> {
-        self.shared().state.lock().failed.clone()
+    pub fn failure(&self) -> Option<String> {
+        self.shared().state.lock().failure.clone()
     }
 
     /// How long the write that is under way has taken so far, none where the disk has nothing to do. When it grows, the disk hangs.
     #[must_use]
     pub fn stalled_for(&self) -> Option<Duration> {
-        self.shared().watch().running()
+        self.shared().stopwatch().elapsed()
     }
 
     /// The longest write since this was asked last, the one under way included; zero where there was none.
     #[must_use]
     pub fn slowest_write(&self) -> Duration {
-        self.shared().watch().take_longest()
+        self.shared().stopwatch().take_longest()
     }
 
     /// Disk space from the frame with the first entry after `index` to the end of the newest written entry.
@@ -290,8 +290,8 @@ impl Wal {
 
     /// The entry through which the log must be purged so that the rest takes at most `bytes`. `None` if it already does.
     #[must_use]
-    pub fn last_beyond(&self, bytes: u64) -> Option<u64> {
-        self.shared().state.lock().view.last_beyond(bytes)
+    pub fn purge_index_for(&self, bytes: u64) -> Option<u64> {
+        self.shared().state.lock().view.purge_index_for(bytes)
     }
 
     /// Counters and sizes.

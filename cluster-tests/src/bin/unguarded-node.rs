@@ -3,7 +3,7 @@
 //! It is put together by the same [`Node::boot`] and frees memory by the same allocator. What is asked of it can then be searched for in
 //! the core file. `--marker HEX` has it hold the bytes that HEX stands for, reversed, so that the search is known to find something.
 
-use node::boot::{Ambient, Node};
+use node::boot::{Node, Platform};
 use node::config::Config;
 use std::path::PathBuf;
 
@@ -27,8 +27,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let config = Config::load(&config, std::env::vars(), &set)?;
     node::logging::start(&config.log)?;
     tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
-        let mut node = Node::boot(config, Ambient::real()).await?;
-        let reason = node.failed().await;
+        let mut node = Node::boot(config, Platform::real()).await?;
+        let reason = node.wait_for_failure().await;
         drop(marker);
         Err(reason.into())
     })

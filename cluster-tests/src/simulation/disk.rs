@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use storage::workers::{Drive, Step, Wake};
+use storage::workers::{Scheduler, Step, Wake};
 use storage::{Disk, DiskFile, MemoryDisk};
 use tokio::sync::mpsc;
 
@@ -38,7 +38,7 @@ impl Pace {
 }
 
 /// Takes the steps of logs and journals, each some time after it was woken.
-pub(super) fn drive() -> Drive {
+pub(super) fn drive() -> Scheduler {
     Rc::new(|mut step: Step| -> Wake {
         let pace = LAST_USED.with_borrow(Clone::clone);
         let (sender, mut wakes) = mpsc::unbounded_channel::<()>();
@@ -143,7 +143,7 @@ impl Rotten {
         let (mut files, mut places) = (Vec::new(), Vec::new());
         for path in disk.list(log)?.into_iter().map(|name| log.join(name)) {
             let bytes = storage::disk::read_all(&*disk.open(&path)?, 1 << 30)?;
-            let frames = storage::segment::vouched(&path, &bytes);
+            let frames = storage::segment::durable_ranges(&path, &bytes);
             // Behind the last of them stands what vouches for it.
             let end = frames.last().map_or(0, |frame| frame.end);
             places.extend(frames.into_iter().map(|frame| (files.len(), frame.start, frame.end)));

@@ -149,7 +149,7 @@ async fn equal(walk: &mut Walk) -> Result<Vec<Standing>, String> {
     loop {
         let hex = |bytes: [u8; 32]| storage_crypto::hex::encode(&bytes);
         let standings = walk.world.up().into_iter().map(|(id, node)| {
-            let (seq, chain, digest) = node.standing();
+            let (seq, chain, digest) = node.applied_state();
             Standing { node: id, seq, chain: hex(chain), digest: hex(digest) }
         });
         let standings: Vec<Standing> = standings.collect();

@@ -6,7 +6,7 @@
 use super::clients::{ENVIRONMENT, PATIENCE};
 use super::walk::Walk;
 use super::{chance, ending};
-use node_adapters::fake::{Trouble, Twin};
+use node_adapters::fake::{FakeTarget, InjectedFault};
 use proto::v1;
 use proto::v1::connections_client::ConnectionsClient;
 use proto::v1::credentials_client::CredentialsClient;
@@ -44,14 +44,14 @@ const SELDOM: Duration = Duration::from_secs(5);
 const LEAP_MS: std::ops::RangeInclusive<u64> = 8_000..=20_000;
 
 /// The database, and the callers that rotate its passwords and ask for temporary users.
-pub(super) struct Outsiders(Twin);
+pub(super) struct Outsiders(FakeTarget);
 
 impl Outsiders {
     /// Makes the users, and says how they change.
     pub(super) async fn settle(walk: &mut Walk) -> Result<Outsiders, String> {
         let database = walk.world.outside.clone();
         let (administrator, password) = ADMINISTRATOR;
-        database.add(administrator, password);
+        database.add_user(administrator, password);
         database.grant(RIGHTS, "orders");
         put(walk, "outside/admin", ADMINISTRATOR).await?;
         let connection = v1::Connection {
@@ -65,7 +65,7 @@ impl Outsiders {
         };
         insist(walk, async |routes, asked| ConnectionsClient::new(routes).put(asked).await, connection).await?;
         for (user, takes_turns) in USERS {
-            database.add(user, BY_HAND);
+            database.add_user(user, BY_HAND);
             put(walk, &path(user), (user, BY_HAND)).await?;
             let schedule = v1::Schedule {
                 environment: ENVIRONMENT.into(),
@@ -115,10 +115,10 @@ impl Outsiders {
                 None
             }
             17..=19 => {
-                self.0.trouble([match chance::of(1..=3) {
-                    1 => Trouble::Lost,
-                    2 => Trouble::Unanswered,
-                    _ => Trouble::Refused("not now".to_owned()),
+                self.0.inject_faults([match chance::of(1..=3) {
+                    1 => InjectedFault::RequestLost,
+                    2 => InjectedFault::ResponseLost,
+                    _ => InjectedFault::Refused("not now".to_owned()),
                 }]);
                 Some("troubles of the database")
             }
@@ -157,7 +157,7 @@ impl Outsiders {
 
     /// Heals, waits until nothing is under way, and holds the values against the database.
     pub(super) async fn judge(&self, walk: &mut Walk) -> Result<(), String> {
-        self.0.mend();
+        self.0.clear_faults();
         ending::heal(walk)?;
         if let Err(late) = ending::alive(walk).await {
             walk.findings.push(late);
@@ -186,7 +186,7 @@ impl Outsiders {
 
     async fn differences(&self, walk: &mut Walk) -> Result<Vec<String>, String> {
         let mut found = Vec::new();
-        let mut open: BTreeMap<String, String> = self.0.open_logins().into_iter().collect();
+        let mut open: BTreeMap<String, String> = self.0.active_logins().into_iter().collect();
         for (user, _) in USERS {
             let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: path(user), version: 0 };
             let told = insist(walk, async |routes, asked| SecretsClient::new(routes).get(asked).await, get).await?;

@@ -38,7 +38,7 @@ impl Watch {
     /// Looks at everything that is up; `understands` says which feature level a node's build does.
     pub(super) fn look(&mut self, up: &[(u64, &Node)], understands: impl Fn(u64) -> u32) {
         for (id, node) in up {
-            let (revision, chain, digest) = node.standing();
+            let (revision, chain, digest) = node.applied_state();
             self.state_is_one(*id, revision, chain, digest);
             self.nobody_goes_back(*id, revision);
             self.no_vote_is_forgotten(*id, node.replica().status().term);

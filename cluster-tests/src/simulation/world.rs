@@ -4,13 +4,13 @@ use super::chance::WorldEntropy;
 use super::disk::{Decay, LifeDisk, Pace, Rotten, lay_down};
 use super::network::{Life, Net};
 use futures::FutureExt;
-use node::boot::{Ambient, BootError, Node};
+use node::boot::{BootError, Node, Platform};
 use node::clock::Clock;
 use node::config::Config;
 use node::kit::{self, NodePlan};
-use node::rotation_targets::OutsideSystems;
-use node_adapters::fake::Twin;
-use node_adapters::{Login, Outside, Place, Webhooks};
+use node::rotation_targets::TargetConnector;
+use node_adapters::fake::FakeTarget;
+use node_adapters::{Endpoint, HttpContext, Login, RotationTarget};
 use node_domain::ids::ClockTime;
 use node_domain::members::Build;
 use parking_lot::Mutex;
@@ -56,7 +56,7 @@ pub(super) struct World {
     pub(super) doors: Doors,
     pub(super) token: String,
     /// The database that all connections lead to.
-    pub(super) outside: Twin,
+    pub(super) outside: FakeTarget,
     seats: BTreeMap<u64, Seat>,
     /// The highest number that a node has had.
     newest: u64,
@@ -110,10 +110,10 @@ pub(super) struct Ended {
     pub(super) out_of_power: bool,
 }
 
-struct Database(Twin);
+struct Database(FakeTarget);
 
-impl OutsideSystems for Database {
-    fn connect(&self, _: Place, administrator: Login, _: Webhooks) -> Box<dyn Outside> {
+impl TargetConnector for Database {
+    fn connect(&self, _: Endpoint, administrator: Login, _: HttpContext) -> Box<dyn RotationTarget> {
         self.0.connect(administrator)
     }
 }
@@ -133,7 +133,7 @@ impl Clock for NodeClock {
 
 impl Seat {
     fn of(disk: MemoryDisk, level: u32) -> Seat {
-        let (booted, pace, clock, life) = (disk.booted(), Pace::default(), Arc::default(), Life::default());
+        let (booted, pace, clock, life) = (disk.boot(), Pace::default(), Arc::default(), Life::default());
         Seat { disk, booted, pace, spoiled: false, leaves: false, rotten: None, clock, level, lives: 0, life, state: State::Down }
     }
 }
@@ -147,7 +147,7 @@ impl World {
         kit::create(&kit, &NodePlan::local(nodes, PORT)).map_err(|error| error.to_string())?;
         let token = std::fs::read_to_string(kit.join("root-token")).map_err(laying_out)?.trim().to_owned();
         let (net, doors, seats) = (Net::new(), Doors::default(), BTreeMap::new());
-        let mut world = World { home, net, doors, token, outside: Twin::default(), seats, newest: nodes, released: level };
+        let mut world = World { home, net, doors, token, outside: FakeTarget::default(), seats, newest: nodes, released: level };
         (1..=nodes).try_for_each(|id| world.seat(id, level))?;
         Ok(world)
     }
@@ -220,7 +220,7 @@ impl World {
         seat.life = Life::default();
         seat.disk.set_faults(Faults::default());
         seat.spoiled = false;
-        seat.booted = seat.disk.booted();
+        seat.booted = seat.disk.boot();
         let data = place.join(format!("life{}", seat.lives));
         let failed = |error: std::io::Error| format!("make a directory for a life of node {id}: {error}");
         std::fs::create_dir_all(&data).map_err(failed)?;
@@ -232,13 +232,13 @@ impl World {
         settings.push(format!("node.data={}", data.display()));
         let config =
             Config::load(&place.join("holdfast.toml"), std::iter::empty(), &settings).map_err(|error| error.to_string())?;
-        let ambient = Ambient {
+        let ambient = Platform {
             disk: Arc::new(LifeDisk::new(seat.booted.clone(), &data, seat.pace.clone())),
             clock: Arc::new(NodeClock { began, offset_ms: seat.clock.clone() }),
             build: Build { level: seat.level, version: format!("simulated {}", seat.level) },
             peers: net.of(id, &seat.life),
-            outside: Arc::new(Database(self.outside.clone())),
-            ..Ambient::real()
+            targets: Arc::new(Database(self.outside.clone())),
+            ..Platform::real()
         };
         seat.state = State::Starting(tokio::spawn(Node::boot(config, ambient)));
         Ok(())
@@ -321,7 +321,7 @@ impl World {
                 _ if out_of_power => Some("its power was cut within a write".to_owned()),
                 State::Up(node) => match stopped(node) {
                     Some(why) => Some(why),
-                    None => node.failed().now_or_never(),
+                    None => node.wait_for_failure().now_or_never(),
                 },
                 _ => None,
             };

@@ -3,14 +3,14 @@
 use crate::seal::{get, init, initialized_with, put, reaches, standing, stranger, strangers, unseal_all};
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::waiting::until;
-use node::boot::Ambient;
+use node::boot::Platform;
 use node::config::Config;
 use node::key_services::KeyServices;
 use node::kit::{self, NodePlan};
 use node::run::serve;
-use node::seal::unseal::shown_seal_key;
+use node::seal::unseal::export_seal_key;
 use node_kms::memory::MemoryKms;
-use node_kms::{Answer, AwsSettings, Kms};
+use node_kms::{AwsSettings, Kms, KmsFuture};
 use proto::v1;
 use proto_client::{Client, Token};
 use std::path::Path;
@@ -71,7 +71,7 @@ async fn a_node_without_keys_takes_them_from_nobody_who_does_not_show_its_setup_
 struct One(Arc<MemoryKms>);
 
 impl KeyServices for One {
-    fn connect<'a>(&'a self, _settings: &'a AwsSettings) -> Answer<'a, Arc<dyn Kms>> {
+    fn connect<'a>(&'a self, _settings: &'a AwsSettings) -> KmsFuture<'a, Arc<dyn Kms>> {
         Box::pin(async move { Ok(self.0.clone() as Arc<dyn Kms>) })
     }
 }
@@ -92,7 +92,7 @@ async fn the_capability_keys_does_not_lead_to_root_where_a_service_keeps_the_sea
     let cluster = ProcessCluster::prepare_without_keys(directory.path(), 1);
     let config = Config::load(&cluster.home(0).join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
     let service = Arc::new(One(Arc::new(MemoryKms::new("the key", Arc::new(OsEntropy)))));
-    let ambient = Ambient { kms: service, ..Ambient::real() };
+    let ambient = Platform { kms: service, ..Platform::real() };
     let walk = async {
         init(&cluster, v1::InitRequest { kms: "aws:alias/holdfast".into(), ..Default::default() }).await;
         let node = stranger(&cluster, 0).await;
@@ -118,7 +118,7 @@ async fn the_capability_keys_does_not_lead_to_root_where_a_service_keeps_the_sea
         root.tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
         let asked = |text: String| v1::RootTokenRequest { current: vec![text], ttl_ms: 60_000 };
         assert!(node.seal().root_token(asked("0".repeat(64))).await.is_err());
-        let shown = shown_seal_key(&config, &ambient).await.unwrap();
+        let shown = export_seal_key(&config, &ambient).await.unwrap();
         let made = node.seal().root_token(asked(shown.to_string())).await.unwrap();
         let root = node.with_token(&Token::parse(made.token).unwrap()).unwrap();
         assert_eq!(get(&root, "a").await, b"value");

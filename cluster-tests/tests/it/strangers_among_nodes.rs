@@ -4,9 +4,9 @@ use crate::seal::put;
 use cluster_tests::processes::{ProcessCluster, learner};
 use cluster_tests::waiting::until;
 use futures::TryStreamExt;
-use node_domain::command::Upkeep;
-use node_domain::keys::KeysUpkeep;
-use node_domain::{Ask, Command};
+use node_domain::command::SystemCommand;
+use node_domain::keys::KeysSystemCommand;
+use node_domain::{Command, RequestMeta};
 use proto::peer::v1 as peer;
 use proto::v1;
 use proto_client::Client;
@@ -14,14 +14,14 @@ use proto_record::codec::{self, Kind};
 use raft::transport::grpc::{Challenge, PeerChannels, PeerCredentials, PeerTls, PeerTrust, Proof, TcpDial};
 use std::path::Path;
 use std::sync::Arc;
-use storage_crypto::{OsEntropy, Ring, SealFile, SealKey};
+use storage_crypto::{Keyring, OsEntropy, SealFile, SealKey};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 /// Somebody who holds a ring, this cluster's or another.
 struct Holder {
     cluster: [u8; 16],
-    ring: Ring,
+    ring: Keyring,
 }
 
 impl Proof for Holder {
@@ -29,11 +29,11 @@ impl Proof for Holder {
         self.ring.prove_membership(&self.cluster, challenge)
     }
 
-    fn check(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
+    fn verify(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
         Ok(())
     }
 
-    fn required(&self) -> Option<&'static str> {
+    fn why_required(&self) -> Option<&'static str> {
         None
     }
 }
@@ -52,17 +52,18 @@ fn reached_with(cluster: &ProcessCluster, id: u64, holder: Option<Holder>) -> Ch
     let credentials = PeerCredentials { ca_pem: read("ca.pem"), cert_pem: read("peer.pem"), key_pem: read("peer.key") };
     let tls = Arc::new(PeerTls::new(id, &credentials).unwrap());
     let trust = match holder {
-        Some(holder) => PeerTrust::of_proofs(tls, Arc::new(holder)),
-        None => PeerTrust::of_certificates(tls),
+        Some(holder) => PeerTrust::with_proof(tls, Arc::new(holder)),
+        None => PeerTrust::certificates_only(tls),
     };
     PeerChannels::new(trust, Arc::new(TcpDial::default())).connect(1, &cluster.peer_address(0))
 }
 
 /// Asks for a token that may everything, as a node does whose operator has shown what opens the seal.
 async fn mint_root(node: Channel, id: u64) -> Result<(), Status> {
-    let mint = KeysUpkeep::MintRoot { token: [9; 32], ttl_ms: 0 };
-    let command = Command::Upkeep(Box::new(Upkeep::Keys(mint)));
-    let ask = Ask { credential: None, request: [id as u8; 16], fingerprint: 0, source: format!("{id}/seal"), address: None };
+    let mint = KeysSystemCommand::MintRoot { token: [9; 32], ttl_ms: 0 };
+    let command = Command::System(Box::new(SystemCommand::Keys(mint)));
+    let ask =
+        RequestMeta { credential: None, request: [id as u8; 16], fingerprint: 0, source: format!("{id}/seal"), address: None };
     let command = peer::ForwardedCommand { id: 1, command: codec::encode(Kind::Command, &(ask, command)).into() };
     let bundle = futures::stream::iter([peer::CommandBundle { commands: vec![command], ..Default::default() }]);
     let outcomes = peer::forward_client::ForwardClient::new(node).commands(bundle).await?;
@@ -109,7 +110,7 @@ async fn a_stolen_certificate_opens_nothing_without_the_ring_that_the_cluster_ho
     cluster.lay_out_node();
 
     assert_nothing_is_heard(reached_with(&cluster, 2, None), 2, "a certificate alone").await;
-    let stranger = Holder { cluster: ring_in(&cluster.home(0)).cluster, ring: Ring::generate(&OsEntropy) };
+    let stranger = Holder { cluster: ring_in(&cluster.home(0)).cluster, ring: Keyring::generate(&OsEntropy) };
     assert_nothing_is_heard(reached_with(&cluster, 2, Some(stranger)), 2, "another ring").await;
 
     // The ring opens the door: to members all of it, to others only replication's.
@@ -135,8 +136,9 @@ async fn a_stolen_certificate_opens_nothing_without_the_ring_that_the_cluster_ho
     let member = reached_with(&cluster, 2, Some(ring_in(&cluster.home(0))));
     let handed = peer::keys_client::KeysClient::new(member).fetch(peer::FetchRequest {}).await.unwrap().into_inner();
     let file = SealFile::parse(&handed.seal_file).unwrap();
-    let opens =
-        |ring: &Ring| SealKey::take_over(&handed.handover, ring, &file.cluster(), file.generation(), file.sealed_with()).is_ok();
+    let opens = |ring: &Keyring| {
+        SealKey::unwrap_from_peer(&handed.handover, ring, &file.cluster(), file.generation(), file.sealed_with()).is_ok()
+    };
     assert!(opens(&ring_in(&cluster.home(0)).ring) && !opens(&former().ring));
     assert_eq!(root_tokens(&client).await, 0);
 }

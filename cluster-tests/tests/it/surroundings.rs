@@ -131,7 +131,7 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
     (0..3).for_each(|node| cluster.move_to_new_addresses(node));
     cluster.start_all();
     let others = [1, 2].map(|node| (node as u64 + 1, cluster.peer_address(node)));
-    moved::tell(&storage::RealDisk, &cluster.home(0).join("data"), &others.into()).unwrap();
+    moved::write(&storage::RealDisk, &cluster.home(0).join("data"), &others.into()).unwrap();
     cluster.ready().await;
     assert_eq!(get(&cluster.client(None).await, "app/key").await, b"kept");
     // Whichever of them leads has moved, too.

@@ -1,157 +1,163 @@
 //! What holds for every outside system: a limit of time, input that makes sense, and no way for Holdfast to lock itself out.
 
 use crate::generate::PasswordPolicy;
-use crate::{Answer, Fault, Login, Outside, Rights, panics};
+use crate::{Login, Privileges, RotationTarget, TargetError, TargetFuture, panics};
 
 /// Shorter passwords are not looked for in errors: they would be found in any text.
-pub(crate) const QUOTED_MIN: usize = 6;
+pub(crate) const REDACT_BYTES_MIN: usize = 6;
 
 /// An outside system behind the rules that all have in common.
-pub(crate) struct Bounded {
-    outside: Result<Box<dyn Outside>, Fault>,
+pub(crate) struct BoundedTarget {
+    target: Result<Box<dyn RotationTarget>, TargetError>,
     /// Its name in errors.
     server: String,
     /// Its administrator. Empty where it has none.
     administrator: String,
 }
 
-impl Bounded {
-    pub(crate) fn new(outside: Result<Box<dyn Outside>, Fault>, server: String, administrator: String) -> Bounded {
-        Bounded { outside, server, administrator }
+impl BoundedTarget {
+    pub(crate) fn new(
+        target: Result<Box<dyn RotationTarget>, TargetError>,
+        server: String,
+        administrator: String,
+    ) -> BoundedTarget {
+        BoundedTarget { target, server, administrator }
     }
 
-    fn outside(&self) -> Result<&dyn Outside, Fault> {
-        self.outside.as_deref().map_err(Clone::clone)
+    fn target(&self) -> Result<&dyn RotationTarget, TargetError> {
+        self.target.as_deref().map_err(Clone::clone)
     }
 
-    async fn within<T>(&self, answer: Answer<'_, T>) -> Result<T, Fault> {
-        within(&self.server, answer).await
+    async fn timed<T>(&self, future: TargetFuture<'_, T>) -> Result<T, TargetError> {
+        with_timeout(&self.server, future).await
     }
 
     /// A user that may be locked or removed: the administrator is not one.
-    fn other<'u>(&self, user: &'u str) -> Result<&'u str, Fault> {
+    fn check_not_admin<'u>(&self, user: &'u str) -> Result<&'u str, TargetError> {
         if !user.is_empty() && user == self.administrator {
-            return Err(Fault::Refused(format!(
+            return Err(TargetError::Refused(format!(
                 "cannot lock out {user}: Holdfast itself logs in to {} as that user",
                 self.server
             )));
         }
-        named(user)
+        validate_user(user)
     }
 }
 
-impl Outside for Bounded {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
+impl RotationTarget for BoundedTarget {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
         Box::pin(async move {
-            users.iter().try_for_each(|user| named(user).map(drop))?;
-            self.within(self.outside()?.check(users)).await
+            users.iter().try_for_each(|user| validate_user(user).map(drop))?;
+            self.timed(self.target()?.check(users)).await
         })
     }
 
-    fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
-        Box::pin(async move { self.within(self.outside()?.missing_privileges()).await })
+    fn missing_privileges(&self) -> TargetFuture<'_, Vec<String>> {
+        Box::pin(async move { self.timed(self.target()?.missing_privileges()).await })
     }
 
-    fn password_policy(&self) -> Answer<'_, Option<PasswordPolicy>> {
-        Box::pin(async move { self.within(self.outside()?.password_policy()).await })
+    fn password_policy(&self) -> TargetFuture<'_, Option<PasswordPolicy>> {
+        Box::pin(async move { self.timed(self.target()?.password_policy()).await })
     }
 
-    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
-        Box::pin(async move { self.within(self.outside()?.exists(named(user)?)).await })
+    fn exists<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<bool>> {
+        Box::pin(async move { self.timed(self.target()?.exists(validate_user(user)?)).await })
     }
 
-    fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
+    fn set_password<'a>(&'a self, login: &'a Login, template: Option<&'a str>) -> TargetFuture<'a, ()> {
         Box::pin(async move {
-            sound(login)?;
-            let like = like.filter(|like| *like != login.user).map(named).transpose()?;
-            let outside = self.outside()?;
+            validate_login(login)?;
+            let template = template.filter(|template| *template != login.user).map(validate_user).transpose()?;
+            let target = self.target()?;
             let set = async {
-                let refused = match outside.set(login, like).await {
-                    Err(Fault::Refused(refused)) if login.user == self.administrator => refused,
-                    done => return done,
+                let refused = match target.set_password(login, template).await {
+                    Err(TargetError::Refused(refused)) if login.user == self.administrator => refused,
+                    result => return result,
                 };
                 // An administrator whose own password has changed already cannot log in with the old one to change it again.
-                if outside.test(login).await == Ok(true) { Ok(()) } else { Err(Fault::Refused(refused)) }
+                if target.test(login).await == Ok(true) { Ok(()) } else { Err(TargetError::Refused(refused)) }
             };
-            self.within(Box::pin(set)).await.map_err(|fault| unquoted(fault, login))
+            self.timed(Box::pin(set)).await.map_err(|error| redact(error, login))
         })
     }
 
-    fn asks_password<'a>(&'a self, user: &'a str) -> Answer<'a, bool> {
-        Box::pin(async move { self.within(self.outside()?.asks_password(named(user)?)).await })
+    fn requires_password<'a>(&'a self, user: &'a str) -> TargetFuture<'a, bool> {
+        Box::pin(async move { self.timed(self.target()?.requires_password(validate_user(user)?)).await })
     }
 
-    fn takes_turns<'a>(&'a self, user: &'a str, other: &'a str) -> Answer<'a, Option<bool>> {
-        Box::pin(async move { self.within(self.outside()?.takes_turns(named(user)?, named(other)?)).await })
+    fn can_alternate<'a>(&'a self, user: &'a str, other: &'a str) -> TargetFuture<'a, Option<bool>> {
+        Box::pin(async move { self.timed(self.target()?.can_alternate(validate_user(user)?, validate_user(other)?)).await })
     }
 
-    fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
+    fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
         Box::pin(async move {
-            sound(login)?;
-            self.within(self.outside()?.test(login)).await.map_err(|fault| unquoted(fault, login))
+            validate_login(login)?;
+            self.timed(self.target()?.test(login)).await.map_err(|error| redact(error, login))
         })
     }
 
-    fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
-        Box::pin(async move { self.within(self.outside()?.shut_out(self.other(user)?)).await })
+    fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>> {
+        Box::pin(async move { self.timed(self.target()?.lock_user(self.check_not_admin(user)?)).await })
     }
 
-    fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.within(self.outside()?.end_sessions(named(user)?)).await })
+    fn end_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.timed(self.target()?.end_sessions(validate_user(user)?)).await })
     }
 
-    fn end_replica_sessions<'a>(&'a self, user: &'a str, current: Option<&'a Login>) -> Answer<'a, ()> {
+    fn end_replica_sessions<'a>(&'a self, user: &'a str, current: Option<&'a Login>) -> TargetFuture<'a, ()> {
         Box::pin(async move {
-            let ended = self.within(self.outside()?.end_replica_sessions(named(user)?, current)).await;
-            ended.map_err(|fault| current.into_iter().fold(fault, unquoted))
+            let result = self.timed(self.target()?.end_replica_sessions(validate_user(user)?, current)).await;
+            result.map_err(|error| current.into_iter().fold(error, redact))
         })
     }
 
-    fn replica_problems(&self) -> Answer<'_, Vec<String>> {
-        Box::pin(async move { self.within(self.outside()?.replica_problems()).await })
+    fn replica_problems(&self) -> TargetFuture<'_, Vec<String>> {
+        Box::pin(async move { self.timed(self.target()?.replica_problems()).await })
     }
 
-    fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
+    fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, until_unix: u64) -> TargetFuture<'a, ()> {
         Box::pin(async move {
-            sound(login)?;
-            self.other(&login.user)?;
-            named(&rights.role)?;
-            self.within(self.outside()?.create(login, rights, until_unix)).await.map_err(|fault| unquoted(fault, login))
+            validate_login(login)?;
+            self.check_not_admin(&login.user)?;
+            validate_user(&privileges.role)?;
+            self.timed(self.target()?.create(login, privileges, until_unix)).await.map_err(|error| redact(error, login))
         })
     }
 
-    fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.within(self.outside()?.remove(self.other(user)?)).await })
+    fn remove<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.timed(self.target()?.remove(self.check_not_admin(user)?)).await })
     }
 }
 
 /// The answer of `server`, unless it takes too long or its driver panics.
-pub(crate) async fn within<T>(server: &str, answer: Answer<'_, T>) -> Result<T, Fault> {
-    let late = || {
-        let seconds = Fault::LIMIT.as_secs();
-        Fault::Away(format!(
+pub(crate) async fn with_timeout<T>(server: &str, future: TargetFuture<'_, T>) -> Result<T, TargetError> {
+    let timed_out = || {
+        let seconds = TargetError::TIMEOUT.as_secs();
+        TargetError::Unavailable(format!(
             "{server} did not answer within {seconds} seconds: check that it is not overloaded, and that no firewall is in between"
         ))
     };
-    let answered = tokio::time::timeout(Fault::LIMIT, panics::catch(answer)).await.map_err(|_| late())?;
-    answered.unwrap_or_else(|_| {
-        Err(Fault::Away(format!("the driver for {server} panicked, so the outcome is unknown; the node's log has the details")))
+    let result = tokio::time::timeout(TargetError::TIMEOUT, panics::catch(future)).await.map_err(|_| timed_out())?;
+    result.unwrap_or_else(|_| {
+        Err(TargetError::Unavailable(format!(
+            "the driver for {server} panicked, so the outcome is unknown; the node's log has the details"
+        )))
     })
 }
 
-fn named(user: &str) -> Result<&str, Fault> {
+fn validate_user(user: &str) -> Result<&str, TargetError> {
     if user.is_empty() || user.chars().any(char::is_control) {
-        return Err(Fault::Refused(format!("invalid user name {user:?}: it is empty or contains control characters")));
+        return Err(TargetError::Refused(format!("invalid user name {user:?}: it is empty or contains control characters")));
     }
     Ok(user)
 }
 
 /// Refuses a password that is empty or holds a zero byte: some systems take the first for no password, and cut the second short.
-fn sound(login: &Login) -> Result<(), Fault> {
-    named(&login.user)?;
+fn validate_login(login: &Login) -> Result<(), TargetError> {
+    validate_user(&login.user)?;
     let password = login.password.expose();
     if password.is_empty() || password.contains(&0) || std::str::from_utf8(password).is_err() {
-        return Err(Fault::Refused(format!(
+        return Err(TargetError::Refused(format!(
             "the password for {} is empty or binary: databases accept only text passwords",
             login.user
         )));
@@ -160,12 +166,12 @@ fn sound(login: &Login) -> Result<(), Fault> {
 }
 
 /// The fault without the password, should the system have quoted it.
-fn unquoted(fault: Fault, login: &Login) -> Fault {
+fn redact(error: TargetError, login: &Login) -> TargetError {
     let password = String::from_utf8_lossy(login.password.expose());
-    let cut = |text: String| if password.len() >= QUOTED_MIN { text.replace(&*password, "…") } else { text };
-    match fault {
-        Fault::Refused(text) => Fault::Refused(cut(text)),
-        Fault::Away(text) => Fault::Away(cut(text)),
+    let mask = |text: String| if password.len() >= REDACT_BYTES_MIN { text.replace(&*password, "…") } else { text };
+    match error {
+        TargetError::Refused(text) => TargetError::Refused(mask(text)),
+        TargetError::Unavailable(text) => TargetError::Unavailable(mask(text)),
     }
 }
 
@@ -175,12 +181,15 @@ mod tests {
 
     #[tokio::test]
     async fn a_panic_in_a_driver_fails_the_call_and_is_not_quoted() {
-        let bounded = Bounded::new(Err(Fault::Refused(String::new())), "db:5432".to_owned(), String::new());
-        let panicking: Answer<'_, ()> = Box::pin(async {
+        let bounded = BoundedTarget::new(Err(TargetError::Refused(String::new())), "db:5432".to_owned(), String::new());
+        let panicking: TargetFuture<'_, ()> = Box::pin(async {
             tokio::task::yield_now().await;
             panic!("unexpected packet: hunter2")
         });
-        let fault = bounded.within(panicking).await.unwrap_err();
-        assert!(matches!(&fault, Fault::Away(why) if why.contains("db:5432") && !why.contains("hunter2")), "{fault:?}");
+        let fault = bounded.timed(panicking).await.unwrap_err();
+        assert!(
+            matches!(&fault, TargetError::Unavailable(why) if why.contains("db:5432") && !why.contains("hunter2")),
+            "{fault:?}"
+        );
     }
 }

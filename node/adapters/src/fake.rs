@@ -6,21 +6,21 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use storage_crypto::SecretBytes;
 
-use crate::bounded::Bounded;
-use crate::login_error::{NoEntry, works};
-use crate::{Answer, Fault, Login, Outside, Rights};
+use crate::bounded::BoundedTarget;
+use crate::login_error::{LoginError, is_accepted};
+use crate::{Login, Privileges, RotationTarget, TargetError, TargetFuture};
 
 /// What everybody sees of one system. Clones are the same system.
 #[derive(Clone, Default)]
-pub struct Twin(Arc<Mutex<System>>);
+pub struct FakeTarget(Arc<Mutex<System>>);
 
 /// What happens to a call instead of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum InjectedFault {
     /// The call does not arrive.
-    Lost,
+    RequestLost,
     /// The call is carried out, and nobody hears of it.
-    Unanswered,
+    ResponseLost,
     /// The system says no, with this text.
     Refused(String),
 }
@@ -29,7 +29,7 @@ pub enum Trouble {
 struct System {
     users: BTreeMap<String, User>,
     is_stopped: bool,
-    troubles: VecDeque<Trouble>,
+    faults: VecDeque<InjectedFault>,
     calls: Vec<String>,
 }
 
@@ -39,59 +39,59 @@ struct User {
     password: Option<SecretBytes>,
     is_locked: bool,
     sessions: u32,
-    rights: BTreeSet<String>,
+    privileges: BTreeSet<String>,
     /// Another user whose rights it has, too.
-    like: Option<String>,
+    parent: Option<String>,
     until_unix: Option<u64>,
 }
 
 /// The system as one administrator sees it.
-struct Entrance {
-    twin: Twin,
+struct FakeClient {
+    fake: FakeTarget,
     administrator: Login,
 }
 
-impl Twin {
+impl FakeTarget {
     /// A system with an administrator.
     #[must_use]
-    pub fn new(administrator: &str, password: &str) -> Twin {
-        let twin = Twin::default();
-        twin.add(administrator, password);
-        twin
+    pub fn new(administrator: &str, password: &str) -> FakeTarget {
+        let fake = FakeTarget::default();
+        fake.add_user(administrator, password);
+        fake
     }
 
     /// As [`crate::connect`] for a real one.
     #[must_use]
-    pub fn connect(&self, administrator: Login) -> Box<dyn Outside> {
+    pub fn connect(&self, administrator: Login) -> Box<dyn RotationTarget> {
         let user = administrator.user.clone();
-        let entrance: Box<dyn Outside> = Box::new(Entrance { twin: self.clone(), administrator });
-        Box::new(Bounded::new(Ok(entrance), "the twin".to_owned(), user))
+        let client: Box<dyn RotationTarget> = Box::new(FakeClient { fake: self.clone(), administrator });
+        Box::new(BoundedTarget::new(Ok(client), "the twin".to_owned(), user))
     }
 
     /// Somebody makes a user by hand.
-    pub fn add(&self, user: &str, password: &str) {
+    pub fn add_user(&self, user: &str, password: &str) {
         let password = Some(SecretBytes::from(password.to_owned()));
         self.0.lock().users.insert(user.to_owned(), User { password, ..User::default() });
     }
 
     /// Somebody gives a user a right by hand. Makes a role where there is no such user.
-    pub fn grant(&self, user: &str, right: &str) {
-        self.0.lock().users.entry(user.to_owned()).or_default().rights.insert(right.to_owned());
+    pub fn grant(&self, user: &str, privilege: &str) {
+        self.0.lock().users.entry(user.to_owned()).or_default().privileges.insert(privilege.to_owned());
     }
 
     /// An application logs in and stays. Answers whether it got in and has this right.
-    pub fn work(&self, user: &str, password: &str, right: &str) -> bool {
+    pub fn open_session(&self, user: &str, password: &str, privilege: &str) -> bool {
         let mut system = self.0.lock();
-        if system.is_stopped || system.enter(user, password.as_bytes()).is_err() {
+        if system.is_stopped || system.authenticate(user, password.as_bytes()).is_err() {
             return false;
         }
         let mut next = Some(user.to_owned());
-        while let Some(known) = next.take().and_then(|name| system.users.get(&name)) {
-            if known.rights.contains(right) {
+        while let Some(existing) = next.take().and_then(|name| system.users.get(&name)) {
+            if existing.privileges.contains(privilege) {
                 system.users.entry(user.to_owned()).or_default().sessions += 1;
                 return true;
             }
-            next.clone_from(&known.like);
+            next.clone_from(&existing.parent);
         }
         false
     }
@@ -104,7 +104,7 @@ impl Twin {
 
     /// Every user that can log in now, with its password: in the end of a rotation there is to be one.
     #[must_use]
-    pub fn open_logins(&self) -> Vec<(String, String)> {
+    pub fn active_logins(&self) -> Vec<(String, String)> {
         let system = self.0.lock();
         let open = system.users.iter().filter(|(_, user)| !user.is_locked);
         open.filter_map(|(name, user)| {
@@ -130,15 +130,15 @@ impl Twin {
     }
 
     /// The system answers again, and nothing more goes wrong.
-    pub fn mend(&self) {
+    pub fn clear_faults(&self) {
         let mut system = self.0.lock();
         system.is_stopped = false;
-        system.troubles.clear();
+        system.faults.clear();
     }
 
     /// What happens to the next calls, one each.
-    pub fn trouble(&self, troubles: impl IntoIterator<Item = Trouble>) {
-        self.0.lock().troubles.extend(troubles);
+    pub fn inject_faults(&self, faults: impl IntoIterator<Item = InjectedFault>) {
+        self.0.lock().faults.extend(faults);
     }
 
     /// Steps and users of all calls that arrived, such as `set app`.
@@ -149,19 +149,19 @@ impl Twin {
 }
 
 impl System {
-    fn enter(&mut self, user: &str, password: &[u8]) -> Result<(), NoEntry> {
-        let known = self.users.get(user).filter(|user| !user.is_locked);
-        let is_right = known.and_then(|user| user.password.as_ref()).is_some_and(|kept| kept.expose() == password);
-        if is_right { Ok(()) } else { Err(NoEntry::Denied("wrong password".to_owned())) }
+    fn authenticate(&mut self, user: &str, password: &[u8]) -> Result<(), LoginError> {
+        let existing = self.users.get(user).filter(|user| !user.is_locked);
+        let is_valid = existing.and_then(|user| user.password.as_ref()).is_some_and(|stored| stored.expose() == password);
+        if is_valid { Ok(()) } else { Err(LoginError::Denied("wrong password".to_owned())) }
     }
 
-    fn set(&mut self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
-        let refused = |user: &str| Fault::Refused(format!("there is no user {user}"));
-        if let Some(like) = like {
-            let leads = self.users.get(like).ok_or_else(|| refused(like))?.like.as_ref() == Some(&login.user);
+    fn set_password(&mut self, login: &Login, template: Option<&str>) -> Result<(), TargetError> {
+        let refused = |user: &str| TargetError::Refused(format!("there is no user {user}"));
+        if let Some(template) = template {
+            let is_parent = self.users.get(template).ok_or_else(|| refused(template))?.parent.as_ref() == Some(&login.user);
             let user = self.users.entry(login.user.clone()).or_default();
-            if !leads {
-                user.like = Some(like.to_owned());
+            if !is_parent {
+                user.parent = Some(template.to_owned());
             }
         }
         let user = self.users.get_mut(&login.user).ok_or_else(|| refused(&login.user))?;
@@ -171,101 +171,101 @@ impl System {
     }
 }
 
-impl Entrance {
+impl FakeClient {
     /// One call, with what is to go wrong.
-    fn call<T>(&self, step: &str, user: &str, act: impl FnOnce(&mut System) -> Result<T, Fault>) -> Result<T, Fault> {
-        let mut system = self.twin.0.lock();
-        let away = || Err(Fault::Away("the twin does not answer: start it".to_owned()));
-        let trouble = system.troubles.pop_front();
-        if system.is_stopped || trouble == Some(Trouble::Lost) {
-            return away();
+    fn call<T>(&self, step: &str, user: &str, act: impl FnOnce(&mut System) -> Result<T, TargetError>) -> Result<T, TargetError> {
+        let mut system = self.fake.0.lock();
+        let unavailable = || Err(TargetError::Unavailable("the twin does not answer: start it".to_owned()));
+        let fault = system.faults.pop_front();
+        if system.is_stopped || fault == Some(InjectedFault::RequestLost) {
+            return unavailable();
         }
         system.calls.push(format!("{step} {user}").trim_end().to_owned());
-        if let Some(Trouble::Refused(why)) = trouble {
-            return Err(Fault::Refused(why));
+        if let Some(InjectedFault::Refused(why)) = fault {
+            return Err(TargetError::Refused(why));
         }
         if step != "test" {
             let Login { user, password } = &self.administrator;
-            system.enter(user, password.expose()).map_err(|no_entry| no_entry.of_administrator(user, &"the twin"))?;
+            system.authenticate(user, password.expose()).map_err(|error| error.into_admin_error(user, &"the twin"))?;
         }
-        let done = act(&mut system);
-        if trouble == Some(Trouble::Unanswered) { away() } else { done }
+        let result = act(&mut system);
+        if fault == Some(InjectedFault::ResponseLost) { unavailable() } else { result }
     }
 }
 
-impl Outside for Entrance {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
-        let checked = async move {
+impl RotationTarget for FakeClient {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
+        let future = async move {
             self.call("check", users.first().unwrap_or(&""), |system| {
                 let missing = users.first().filter(|first| !system.users.contains_key(**first));
                 Ok(missing.map(|first| format!("there is no user {first}: make it")).into_iter().collect())
             })
         };
-        Box::pin(checked)
+        Box::pin(future)
     }
 
-    fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
-        Box::pin(async move { self.call("set", &login.user, |system| system.set(login, like)) })
+    fn set_password<'a>(&'a self, login: &'a Login, template: Option<&'a str>) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.call("set", &login.user, |system| system.set_password(login, template)) })
     }
 
-    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+    fn exists<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async move { self.call("exists", user, |system| Ok(Some(system.users.contains_key(user)))) })
     }
 
-    fn takes_turns<'a>(&'a self, user: &'a str, _other: &'a str) -> Answer<'a, Option<bool>> {
-        let asked = async move {
-            self.call("takes_turns", user, |system| Ok(Some(system.users.get(user).is_none_or(|known| known.is_locked))))
+    fn can_alternate<'a>(&'a self, user: &'a str, _other: &'a str) -> TargetFuture<'a, Option<bool>> {
+        let future = async move {
+            self.call("takes_turns", user, |system| Ok(Some(system.users.get(user).is_none_or(|existing| existing.is_locked))))
         };
-        Box::pin(asked)
+        Box::pin(future)
     }
 
-    fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
-        Box::pin(
-            async move { self.call("test", &login.user, |system| works(system.enter(&login.user, login.password.expose()))) },
-        )
+    fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
+        Box::pin(async move {
+            self.call("test", &login.user, |system| is_accepted(system.authenticate(&login.user, login.password.expose())))
+        })
     }
 
-    fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
-        let shut = async move {
+    fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>> {
+        let future = async move {
             self.call("shut_out", user, |system| {
-                let known = system.users.get_mut(user).map(|user| {
+                let sessions = system.users.get_mut(user).map(|user| {
                     user.is_locked = true;
                     user.sessions
                 });
-                Ok(Some(known.unwrap_or(0)))
+                Ok(Some(sessions.unwrap_or(0)))
             })
         };
-        Box::pin(shut)
+        Box::pin(future)
     }
 
-    fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        let ended = async move {
+    fn end_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        let future = async move {
             self.call("end_sessions", user, |system| {
                 system.users.get_mut(user).into_iter().for_each(|user| user.sessions = 0);
                 Ok(())
             })
         };
-        Box::pin(ended)
+        Box::pin(future)
     }
 
-    fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
-        let created = async move {
+    fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, until_unix: u64) -> TargetFuture<'a, ()> {
+        let future = async move {
             self.call("create", &login.user, |system| {
-                system.set(login, Some(&rights.role))?;
+                system.set_password(login, Some(&privileges.role))?;
                 system.users.entry(login.user.clone()).or_default().until_unix = Some(until_unix);
                 Ok(())
             })
         };
-        Box::pin(created)
+        Box::pin(future)
     }
 
-    fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        let removed = async move {
+    fn remove<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        let future = async move {
             self.call("remove", user, |system| {
                 system.users.remove(user);
                 Ok(())
             })
         };
-        Box::pin(removed)
+        Box::pin(future)
     }
 }

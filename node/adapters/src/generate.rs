@@ -61,21 +61,21 @@ impl Password {
     ///
     /// # Errors
     /// When nothing can be made by these rules.
-    pub fn make(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
-        self.with_each(1, entropy)
+    pub fn generate(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+        self.generate_with_min(1, entropy)
     }
 
     /// A password with at least `count` characters of each class.
-    fn with_each(&self, count: usize, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+    fn generate_with_min(&self, count: usize, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
         check_length(self.length)?;
         let usable = |class: &Class| -> String {
             class.characters().chars().filter(|character| self.look_alikes || !LOOK_ALIKES.contains(*character)).collect()
         };
         let classes: Vec<String> = self.classes.iter().map(usable).collect();
-        let alphabet: Vec<u8> = alphabet_of(&classes)?;
+        let alphabet: Vec<u8> = build_alphabet(&classes)?;
         // Whole passwords are thrown away until one has all classes: putting them in by hand would make some passwords likelier than others.
         loop {
-            let password = draw(&alphabet, self.length, entropy);
+            let password = random_chars(&alphabet, self.length, entropy);
             if classes.iter().all(|class| password.iter().filter(|byte| class.as_bytes().contains(byte)).count() >= count) {
                 return Ok(SecretBytes::from(password.to_vec()));
             }
@@ -100,11 +100,11 @@ impl PasswordPolicy {
     ///
     /// # Errors
     /// When that would be longer than any password that Holdfast generates.
-    pub fn make(self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
-        let usual = Password::default();
-        let length = usual.length.max(self.length_min).max(self.per_class_min.saturating_mul(Self::LENGTH_PER_REQUIRED));
+    pub fn generate(self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+        let default = Password::default();
+        let length = default.length.max(self.length_min).max(self.per_class_min.saturating_mul(Self::LENGTH_PER_REQUIRED));
         let classes = vec![Class::Lower, Class::Upper, Class::Digits, Class::Symbols];
-        Password { length, classes, ..usual }.with_each(self.per_class_min.max(1), entropy)
+        Password { length, classes, ..default }.generate_with_min(self.per_class_min.max(1), entropy)
     }
 }
 
@@ -142,14 +142,14 @@ impl Token {
     ///
     /// # Errors
     /// When the length is out of bounds.
-    pub fn make(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+    pub fn generate(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
         check_length(self.length)?;
         let classes: &[&str] = match self.alphabet {
             Alphabet::Hex => &["0123456789abcdef"],
             Alphabet::Letters => &[LOWER, UPPER, DIGITS],
             Alphabet::Url => &[LOWER, UPPER, DIGITS, "-_"],
         };
-        let token = draw(classes.concat().as_bytes(), self.length, entropy);
+        let token = random_chars(classes.concat().as_bytes(), self.length, entropy);
         Ok(SecretBytes::from([self.prefix.as_bytes(), &token].concat()))
     }
 }
@@ -162,7 +162,7 @@ fn check_length(length: usize) -> Result<(), String> {
 }
 
 /// All characters of the classes, each once.
-fn alphabet_of(classes: &[String]) -> Result<Vec<u8>, String> {
+fn build_alphabet(classes: &[String]) -> Result<Vec<u8>, String> {
     let mut alphabet = classes.concat().into_bytes();
     alphabet.sort_unstable();
     alphabet.dedup();
@@ -170,17 +170,17 @@ fn alphabet_of(classes: &[String]) -> Result<Vec<u8>, String> {
 }
 
 /// Characters by chance, each as likely as any other.
-fn draw(alphabet: &[u8], length: usize, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
+fn random_chars(alphabet: &[u8], length: usize, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
     // Bytes beyond the last full round of the alphabet would favour its beginning.
-    let fair = 256 - 256 % alphabet.len();
-    let mut drawn = Zeroizing::new(Vec::with_capacity(length));
-    while drawn.len() < length {
+    let unbiased = 256 - 256 % alphabet.len();
+    let mut output = Zeroizing::new(Vec::with_capacity(length));
+    while output.len() < length {
         let bytes = Zeroizing::new(random::<64>(entropy));
-        let missing = length - drawn.len();
-        let fair = bytes.iter().map(|byte| usize::from(*byte)).filter(|byte| *byte < fair);
-        drawn.extend(fair.map(|byte| alphabet[byte % alphabet.len()]).take(missing));
+        let missing = length - output.len();
+        let unbiased = bytes.iter().map(|byte| usize::from(*byte)).filter(|byte| *byte < unbiased);
+        output.extend(unbiased.map(|byte| alphabet[byte % alphabet.len()]).take(missing));
     }
-    drawn
+    output
 }
 
 #[cfg(test)]
@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     fn made(rules: &Password, entropy: &SeededEntropy) -> String {
-        String::from_utf8(rules.make(entropy).unwrap().expose().to_vec()).unwrap()
+        String::from_utf8(rules.generate(entropy).unwrap().expose().to_vec()).unwrap()
     }
 
     #[test]
@@ -212,7 +212,7 @@ mod tests {
     fn no_character_is_likelier_than_another() {
         let (entropy, mut counts) = (SeededEntropy::new(2), [0_u32; 256]);
         for _ in 0..200 {
-            draw(b"0123456789", 4000, &entropy).iter().for_each(|byte| counts[usize::from(*byte)] += 1);
+            random_chars(b"0123456789", 4000, &entropy).iter().for_each(|byte| counts[usize::from(*byte)] += 1);
         }
         // 80,000 of each are expected, and one in a million runs is 1,300 away. A remainder of 256 by 10 would put six of them 3,000 too high.
         assert!((b'0'..=b'9').all(|digit| counts[usize::from(digit)].abs_diff(80_000) < 1_400), "{:?}", &counts[48..58]);
@@ -221,7 +221,7 @@ mod tests {
     #[test]
     fn a_token_is_known_by_its_beginning() {
         let token = Token { prefix: "shop_".to_owned(), length: 20, alphabet: Alphabet::Hex };
-        let token = token.make(&SeededEntropy::new(3)).unwrap();
+        let token = token.generate(&SeededEntropy::new(3)).unwrap();
         let text = std::str::from_utf8(token.expose()).unwrap();
         assert!(
             text.strip_prefix("shop_").is_some_and(|rest| rest.len() == 20 && rest.bytes().all(|byte| byte.is_ascii_hexdigit()))
@@ -231,11 +231,11 @@ mod tests {
     #[test]
     fn rules_that_allow_nothing_are_refused() {
         let entropy = SeededEntropy::new(4);
-        assert!(Password { classes: Vec::new(), ..Password::default() }.make(&entropy).is_err());
+        assert!(Password { classes: Vec::new(), ..Password::default() }.generate(&entropy).is_err());
         assert_eq!(
-            Password { length: 3, ..Password::default() }.make(&entropy).unwrap_err(),
+            Password { length: 3, ..Password::default() }.generate(&entropy).unwrap_err(),
             "cannot generate a password of 3 characters: use a length of 8 to 4096"
         );
-        assert!(Token { length: 1 << 20, ..Token::default() }.make(&entropy).is_err());
+        assert!(Token { length: 1 << 20, ..Token::default() }.generate(&entropy).is_err());
     }
 }

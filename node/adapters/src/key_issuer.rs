@@ -2,8 +2,8 @@
 
 use storage_crypto::SecretBytes;
 
-use crate::bounded::{QUOTED_MIN, within};
-use crate::{Answer, Fault};
+use crate::bounded::{REDACT_BYTES_MIN, with_timeout};
+use crate::{TargetError, TargetFuture};
 
 /// Most keys of one user. Their ids are recorded before each request.
 const KEYS_MAX: usize = 256;
@@ -15,19 +15,19 @@ const SECRET_BYTES_MAX: usize = 16 << 10;
 /// A system that issues keys. Every call ends within [`Fault::LIMIT`], and all but `issue` may be repeated.
 pub trait KeyIssuer: Send + Sync {
     /// Authenticates as the administrator, and answers with what is missing to rotate the keys of `users`.
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>>;
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>>;
 
     /// All keys of `user`, whoever created them.
-    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList>;
+    fn list<'a>(&'a self, user: &'a str) -> TargetFuture<'a, KeyList>;
 
     /// Creates a key, with `label` if the system keeps labels. After any fault, the key may exist.
-    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> Answer<'a, Key>;
+    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> TargetFuture<'a, Key>;
 
     /// The id of `key` if it works now. Its own `id` is empty unless the system needs that to authenticate.
-    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> Answer<'a, Option<String>>;
+    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>>;
 
     /// Deletes a key. It succeeds if there is no such key.
-    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()>;
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> TargetFuture<'a, ()>;
 }
 
 /// A key with its value.
@@ -55,7 +55,7 @@ pub struct KeyList {
 
 impl Key {
     /// Refuses what cannot be stored, or would put the value into the audit log. The text quotes nothing.
-    pub(crate) fn checked(self) -> Result<Key, String> {
+    pub(crate) fn validate(self) -> Result<Key, String> {
         if self.secret.expose().trim_ascii().is_empty() {
             return Err("an empty key".to_owned());
         }
@@ -70,7 +70,7 @@ impl Key {
     pub(crate) fn check_name(&self, id: &str) -> Result<(), String> {
         check_id(id)?;
         let secret = String::from_utf8_lossy(self.secret.expose());
-        if id == secret || (secret.len() >= QUOTED_MIN && id.contains(&*secret)) {
+        if id == secret || (secret.len() >= REDACT_BYTES_MIN && id.contains(&*secret)) {
             return Err("an id that contains the key, which would be recorded in the audit log".to_owned());
         }
         Ok(())
@@ -79,7 +79,7 @@ impl Key {
 
 impl KeyList {
     /// Refuses what cannot be recorded. The text quotes nothing.
-    pub(crate) fn checked(self) -> Result<KeyList, String> {
+    pub(crate) fn validate(self) -> Result<KeyList, String> {
         if self.keys.len() > KEYS_MAX {
             return Err(format!("more than {KEYS_MAX} keys"));
         }
@@ -103,28 +103,28 @@ pub(crate) struct BoundedIssuer<T> {
 }
 
 impl<T: KeyIssuer> KeyIssuer for BoundedIssuer<T> {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
-        Box::pin(within(self.server, self.issuer.check(users)))
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
+        Box::pin(with_timeout(self.server, self.issuer.check(users)))
     }
 
-    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList> {
-        Box::pin(within(self.server, self.issuer.list(user)))
+    fn list<'a>(&'a self, user: &'a str) -> TargetFuture<'a, KeyList> {
+        Box::pin(with_timeout(self.server, self.issuer.list(user)))
     }
 
-    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> Answer<'a, Key> {
-        Box::pin(within(self.server, self.issuer.issue(user, label)))
+    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> TargetFuture<'a, Key> {
+        Box::pin(with_timeout(self.server, self.issuer.issue(user, label)))
     }
 
-    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> Answer<'a, Option<String>> {
-        Box::pin(within(self.server, self.issuer.test(user, key)))
+    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>> {
+        Box::pin(with_timeout(self.server, self.issuer.test(user, key)))
     }
 
-    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()> {
-        Box::pin(within(self.server, self.issuer.revoke(user, id)))
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(with_timeout(self.server, self.issuer.revoke(user, id)))
     }
 }
 
 /// The fault for a successful reply that is of no use. The reply may contain a key, so `what` never quotes it.
-pub(crate) fn malformed(server: &str, step: &str, what: &str) -> Fault {
-    Fault::Refused(format!("{server} answered {step} with {what}"))
+pub(crate) fn malformed(server: &str, step: &str, what: &str) -> TargetError {
+    TargetError::Refused(format!("{server} answered {step} with {what}"))
 }

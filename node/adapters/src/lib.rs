@@ -29,37 +29,42 @@ mod target;
 pub mod tls;
 mod webhook;
 
-use bounded::Bounded;
+use bounded::BoundedTarget;
 use key_issuer::BoundedIssuer;
 
 pub use key_issuer::{Key, KeyIssuer, KeyList};
 pub use proto_cloud::http_client;
-pub use target::{Answer, Fault, Kind, Login, Outside, Place, Rights, Tls};
-pub use webhook::Webhooks;
+pub use target::{Endpoint, Kind, Login, Privileges, RotationTarget, TargetError, TargetFuture, Tls};
+pub use webhook::HttpContext;
 
 /// The system at `place`, asked as its `administrator`. Nothing is opened yet: each call opens what it needs, and closes it.
 ///
 /// A place that cannot be used at all is refused by each call, with the reason.
 #[must_use]
-pub fn connect(place: Place, administrator: Login, webhooks: Webhooks) -> Box<dyn Outside> {
-    let user = if place.kind == Kind::Webhook { String::new() } else { administrator.user.clone() };
-    let (server, made) = match place.kind {
-        Kind::Postgres => (place.address.clone(), postgres::Postgres::new(&place, administrator).map(boxed)),
-        Kind::Mysql => (place.address.clone(), mysql::Mysql::new(&place, administrator).map(boxed)),
-        Kind::Redis => (place.address.clone(), redis::Redis::new(&place, administrator).map(boxed)),
+pub fn connect(endpoint: Endpoint, administrator: Login, context: HttpContext) -> Box<dyn RotationTarget> {
+    let user = if endpoint.kind == Kind::Webhook { String::new() } else { administrator.user.clone() };
+    let (server, target) = match endpoint.kind {
+        Kind::Postgres => (endpoint.address.clone(), postgres::Postgres::new(&endpoint, administrator).map(boxed)),
+        Kind::Mysql => (endpoint.address.clone(), mysql::Mysql::new(&endpoint, administrator).map(boxed)),
+        Kind::Redis => (endpoint.address.clone(), redis::Redis::new(&endpoint, administrator).map(boxed)),
         // The address of a webhook may hold a secret.
-        Kind::Webhook => ("the webhook".to_owned(), webhook::Webhook::new(&place, administrator, webhooks).map(boxed)),
+        Kind::Webhook => ("the webhook".to_owned(), webhook::Webhook::new(&endpoint, administrator, context).map(boxed)),
     };
-    Box::new(Bounded::new(made, server, user))
+    Box::new(BoundedTarget::new(target, server, user))
 }
 
 /// A webhook that issues keys. The password of `signing` signs the requests.
 ///
 /// # Errors
 /// When the address or the CA certificate cannot be used.
-pub fn connect_key_webhook(address: &str, tls: Tls, signing: Login, webhooks: Webhooks) -> Result<Box<dyn KeyIssuer>, Fault> {
-    let place = Place { kind: Kind::Webhook, address: address.to_owned(), database: String::new(), tls };
-    let issuer = webhook::keys::KeyWebhook(webhook::Webhook::new(&place, signing, webhooks)?);
+pub fn connect_key_webhook(
+    address: &str,
+    tls: Tls,
+    signer: Login,
+    context: HttpContext,
+) -> Result<Box<dyn KeyIssuer>, TargetError> {
+    let endpoint = Endpoint { kind: Kind::Webhook, address: address.to_owned(), database: String::new(), tls };
+    let issuer = webhook::keys::KeyWebhook(webhook::Webhook::new(&endpoint, signer, context)?);
     Ok(Box::new(BoundedIssuer { issuer, server: "the webhook" }))
 }
 
@@ -67,8 +72,13 @@ pub fn connect_key_webhook(address: &str, tls: Tls, signing: Login, webhooks: We
 ///
 /// # Errors
 /// When the address or the CA certificate cannot be used.
-pub fn connect_aws_iam(address: &str, tls: &Tls, administrator: &Login, node: Webhooks) -> Result<Box<dyn KeyIssuer>, Fault> {
-    let context = stores::StoreContext::new(webhook::trusting(node.http, tls)?, node.now_ms);
+pub fn connect_aws_iam(
+    address: &str,
+    tls: &Tls,
+    administrator: &Login,
+    http_context: HttpContext,
+) -> Result<Box<dyn KeyIssuer>, TargetError> {
+    let context = stores::StoreContext::new(webhook::with_custom_ca(http_context.http, tls)?, http_context.now_ms);
     Ok(Box::new(BoundedIssuer { issuer: stores::iam::Iam::new(address, administrator, context)?, server: stores::iam::NAME }))
 }
 
@@ -77,13 +87,13 @@ pub fn connect_aws_iam(address: &str, tls: &Tls, administrator: &Login, node: We
 #[must_use]
 pub fn keys_in_reply(reply: &[u8]) -> (Vec<Key>, Vec<String>) {
     let xml = String::from_utf8_lossy(reply);
-    let keys: Vec<Key> = [webhook::keys::issued(reply), stores::iam::issued(&xml)].into_iter().flatten().collect();
-    let lists = [webhook::keys::listed(reply), stores::iam::listed(&xml)].into_iter().flatten();
-    let tested = keys.iter().filter_map(|key| webhook::keys::tested(reply, key).ok().flatten());
+    let keys: Vec<Key> = [webhook::keys::parse_key(reply), stores::iam::parse_key(&xml)].into_iter().flatten().collect();
+    let lists = [webhook::keys::parse_key_list(reply), stores::iam::parse_key_list(&xml)].into_iter().flatten();
+    let tested = keys.iter().filter_map(|key| webhook::keys::parse_test_result(reply, key).ok().flatten());
     let ids = lists.flat_map(|list| list.keys).map(|(id, _)| id).chain(tested).collect();
     (keys, ids)
 }
 
-fn boxed(outside: impl Outside + 'static) -> Box<dyn Outside> {
-    Box::new(outside)
+fn boxed(target: impl RotationTarget + 'static) -> Box<dyn RotationTarget> {
+    Box::new(target)
 }

@@ -2,40 +2,40 @@
 
 use std::fmt::Display;
 
-use crate::Fault;
+use crate::TargetError;
 
 /// A login that did not get in.
 #[derive(Debug)]
-pub(crate) enum NoEntry {
+pub(crate) enum LoginError {
     /// The password is wrong, or the user is shut out or does not exist. The text is the server's.
     Denied(String),
     /// Anything else.
-    Fault(Fault),
+    Other(TargetError),
 }
 
-impl From<Fault> for NoEntry {
-    fn from(fault: Fault) -> NoEntry {
-        NoEntry::Fault(fault)
+impl From<TargetError> for LoginError {
+    fn from(error: TargetError) -> LoginError {
+        LoginError::Other(error)
     }
 }
 
-impl NoEntry {
+impl LoginError {
     /// What it means where `user` is the administrator.
-    pub(crate) fn of_administrator(self, user: &str, server: &impl Display) -> Fault {
+    pub(crate) fn into_admin_error(self, user: &str, server: &impl Display) -> TargetError {
         match self {
-            NoEntry::Denied(said) => Fault::Refused(format!(
-                "{server} rejected the login of the admin user {user} ({said}): correct the admin secret of this connection"
+            LoginError::Denied(message) => TargetError::Refused(format!(
+                "{server} rejected the login of the admin user {user} ({message}): correct the admin secret of this connection"
             )),
-            NoEntry::Fault(fault) => fault,
+            LoginError::Other(error) => error,
         }
     }
 }
 
 /// Whether a login works, by how it went.
-pub(crate) fn works<T>(entry: Result<T, NoEntry>) -> Result<bool, Fault> {
-    match entry {
+pub(crate) fn is_accepted<T>(result: Result<T, LoginError>) -> Result<bool, TargetError> {
+    match result {
         Ok(_) => Ok(true),
-        Err(NoEntry::Denied(_)) => Ok(false),
-        Err(NoEntry::Fault(fault)) => Err(fault),
+        Err(LoginError::Denied(_)) => Ok(false),
+        Err(LoginError::Other(error)) => Err(error),
     }
 }

@@ -9,41 +9,42 @@ mod topology;
 
 use std::time::Duration;
 
-use crate::dialer::Wire;
-use crate::login_error::works;
-use crate::{Answer, Fault, Login, Outside, Place, Rights};
+use crate::dialer::Dialer;
+use crate::login_error::is_accepted;
+use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use session::Session;
-use topology::Position;
+use topology::ServerRole;
 
 const PORT: u16 = 6379;
 /// How long each of several servers may take to say whether it would refuse a password.
-const CHECKED_WITHIN: Duration = Duration::from_secs(1);
+const PRECHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Servers of Redis that share their users.
 pub(crate) struct Redis {
-    servers: Vec<Wire>,
+    servers: Vec<Dialer>,
     administrator: Login,
 }
 
 impl Redis {
-    pub(crate) fn new(place: &Place, administrator: Login) -> Result<Redis, Fault> {
-        let servers = place.address.split(',').map(|address| Wire::new(address, PORT, &place.tls)).collect::<Result<_, _>>()?;
+    pub(crate) fn new(endpoint: &Endpoint, administrator: Login) -> Result<Redis, TargetError> {
+        let servers =
+            endpoint.address.split(',').map(|address| Dialer::new(address, PORT, &endpoint.tls)).collect::<Result<_, _>>()?;
         Ok(Redis { servers, administrator })
     }
 
-    async fn enter(&self, wire: &Wire) -> Result<Session, Fault> {
-        let session = Session::open(wire, &self.administrator).await;
-        session.map_err(|no_entry| no_entry.of_administrator(&self.administrator.user, wire))
+    async fn connect(&self, dialer: &Dialer) -> Result<Session, TargetError> {
+        let session = Session::open(dialer, &self.administrator).await;
+        session.map_err(|error| error.into_admin_error(&self.administrator.user, dialer))
     }
 
     /// Does the same on every server. Once one has changed, no refusal leaves everything as it was.
-    async fn on_each(&self, change: &Change<'_>) -> Result<u32, Fault> {
+    async fn apply_to_all(&self, change: &Change<'_>) -> Result<u32, TargetError> {
         let (mut sessions, mut changed, mut failed) = (0, 0, None);
-        for wire in &self.servers {
-            match self.in_turn(wire, self.on_one(wire, change)).await {
+        for dialer in &self.servers {
+            match self.with_timeout(dialer, self.apply(dialer, change)).await {
                 Ok(count) => (sessions, changed) = (sessions + count, changed + 1),
-                Err(fault) => {
-                    failed.get_or_insert(fault);
+                Err(error) => {
+                    failed.get_or_insert(error);
                     // What ends, ends wherever it can. A new password goes to no further server.
                     if matches!(change, Change::Set(..)) {
                         break;
@@ -53,66 +54,71 @@ impl Redis {
         }
         match failed {
             None => Ok(sessions),
-            Some(Fault::Refused(why)) if changed > 0 => {
-                Err(Fault::Away(format!("only {changed} of {} Redis servers were updated: {why}", self.servers.len())))
-            }
-            Some(fault) => Err(fault),
+            Some(TargetError::Refused(why)) if changed > 0 => Err(TargetError::Unavailable(format!(
+                "only {changed} of {} Redis servers were updated: {why}",
+                self.servers.len()
+            ))),
+            Some(error) => Err(error),
         }
     }
 
-    async fn on_one(&self, wire: &Wire, change: &Change<'_>) -> Result<u32, Fault> {
-        let mut session = self.enter(wire).await?;
+    async fn apply(&self, dialer: &Dialer, change: &Change<'_>) -> Result<u32, TargetError> {
+        let mut session = self.connect(dialer).await?;
         match *change {
-            Change::Set(login, like) => session.set(login, like).await.map(|()| 0),
-            Change::ShutOut(user) => session.shut_out(user).await,
+            Change::Set(login, template) => session.set_password(login, template).await.map(|()| 0),
+            Change::Lock(user) => session.lock_user(user).await,
             Change::EndSessions(user) => session.end_sessions(user).await.map(|()| 0),
             Change::Remove(user) => session.remove(user).await.map(|()| 0),
         }
     }
 
     /// Gives one server its share of the time of a call, so that one that is away holds up no other.
-    async fn in_turn<T>(&self, wire: &Wire, asked: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
-        let share = Fault::LIMIT / u32::try_from(self.servers.len()).unwrap_or(u32::MAX);
-        tokio::time::timeout(share, asked).await.unwrap_or_else(|_| Err(wire.away(&"no answer in time")))
+    async fn with_timeout<T>(
+        &self,
+        dialer: &Dialer,
+        call: impl Future<Output = Result<T, TargetError>>,
+    ) -> Result<T, TargetError> {
+        let share = TargetError::TIMEOUT / u32::try_from(self.servers.len()).unwrap_or(u32::MAX);
+        tokio::time::timeout(share, call).await.unwrap_or_else(|_| Err(dialer.unavailable(&"no answer in time")))
     }
 
     /// What is wrong if the connection leaves out a server. While one does not answer, that cannot be known.
     async fn topology_problem(&self) -> Option<String> {
         let mut positions = Vec::new();
-        for wire in &self.servers {
-            let asked = async { Position::of(&mut self.enter(wire).await?).await };
-            positions.push(tokio::time::timeout(CHECKED_WITHIN, asked).await.ok()?.ok()?);
+        for dialer in &self.servers {
+            let call = async { ServerRole::query(&mut self.connect(dialer).await?).await };
+            positions.push(tokio::time::timeout(PRECHECK_TIMEOUT, call).await.ok()?.ok()?);
         }
         topology::problem(&positions)
     }
 
     /// Gives a user a password on every server. A server that refuses it is found before another one has it: readers would be shut out there.
-    async fn set_on_each(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
-        for wire in self.servers.iter().skip(1) {
-            let checked = async { self.enter(wire).await?.check_set(login, like).await };
+    async fn set_on_all(&self, login: &Login, template: Option<&str>) -> Result<(), TargetError> {
+        for dialer in self.servers.iter().skip(1) {
+            let check = async { self.connect(dialer).await?.check_set(login, template).await };
             // One that is away keeps no other from getting an old password back.
-            if let Ok(Err(refused @ Fault::Refused(_))) = tokio::time::timeout(CHECKED_WITHIN, checked).await {
+            if let Ok(Err(refused @ TargetError::Refused(_))) = tokio::time::timeout(PRECHECK_TIMEOUT, check).await {
                 return Err(refused);
             }
         }
-        self.on_each(&Change::Set(login, like)).await.map(drop)
+        self.apply_to_all(&Change::Set(login, template)).await.map(drop)
     }
 }
 
 /// One thing that is done on every server.
 enum Change<'a> {
     Set(&'a Login, Option<&'a str>),
-    ShutOut(&'a str),
+    Lock(&'a str),
     EndSessions(&'a str),
     Remove(&'a str),
 }
 
-impl Outside for Redis {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
+impl RotationTarget for Redis {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
         Box::pin(async move {
             let mut missing = Vec::new();
-            for wire in &self.servers {
-                missing.extend(self.enter(wire).await?.missing(&self.administrator.user, users).await?);
+            for dialer in &self.servers {
+                missing.extend(self.connect(dialer).await?.rotation_problems(&self.administrator.user, users).await?);
             }
             // A lease on a single server of a set leaves no old password behind.
             if !users.is_empty() {
@@ -122,19 +128,19 @@ impl Outside for Redis {
         })
     }
 
-    fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
+    fn set_password<'a>(&'a self, login: &'a Login, template: Option<&'a str>) -> TargetFuture<'a, ()> {
         Box::pin(async move {
             match self.topology_problem().await {
-                Some(problem) => Err(Fault::Refused(problem)),
-                None => self.set_on_each(login, like).await,
+                Some(problem) => Err(TargetError::Refused(problem)),
+                None => self.set_on_all(login, template).await,
             }
         })
     }
 
-    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+    fn exists<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async move {
-            for wire in &self.servers {
-                if self.enter(wire).await?.exists(user).await? {
+            for dialer in &self.servers {
+                if self.connect(dialer).await?.exists(user).await? {
                     return Ok(Some(true));
                 }
             }
@@ -142,10 +148,10 @@ impl Outside for Redis {
         })
     }
 
-    fn takes_turns<'a>(&'a self, user: &'a str, _other: &'a str) -> Answer<'a, Option<bool>> {
+    fn can_alternate<'a>(&'a self, user: &'a str, _other: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async move {
-            for wire in &self.servers {
-                if self.enter(wire).await?.is_on(user).await? {
+            for dialer in &self.servers {
+                if self.connect(dialer).await?.is_enabled(user).await? {
                     return Ok(Some(false));
                 }
             }
@@ -153,10 +159,10 @@ impl Outside for Redis {
         })
     }
 
-    fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
+    fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
         Box::pin(async move {
-            for wire in &self.servers {
-                if !works(Session::open(wire, login).await)? {
+            for dialer in &self.servers {
+                if !is_accepted(Session::open(dialer, login).await)? {
                     return Ok(false);
                 }
             }
@@ -164,20 +170,20 @@ impl Outside for Redis {
         })
     }
 
-    fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
-        Box::pin(async move { self.on_each(&Change::ShutOut(user)).await.map(Some) })
+    fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>> {
+        Box::pin(async move { self.apply_to_all(&Change::Lock(user)).await.map(Some) })
     }
 
-    fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.on_each(&Change::EndSessions(user)).await.map(drop) })
+    fn end_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.apply_to_all(&Change::EndSessions(user)).await.map(drop) })
     }
 
     /// Redis knows no end of a user: only `remove` ends it.
-    fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, _until_unix: u64) -> Answer<'a, ()> {
-        Box::pin(self.set_on_each(login, Some(&rights.role)))
+    fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, _until_unix: u64) -> TargetFuture<'a, ()> {
+        Box::pin(self.set_on_all(login, Some(&privileges.role)))
     }
 
-    fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.on_each(&Change::Remove(user)).await.map(drop) })
+    fn remove<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.apply_to_all(&Change::Remove(user)).await.map(drop) })
     }
 }

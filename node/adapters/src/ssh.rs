@@ -24,9 +24,9 @@ pub fn key_pair(comment: &str, entropy: &dyn Entropy) -> Result<KeyPair, String>
     }
     let seed = Zeroizing::new(random::<32>(entropy));
     let keys = KeypairData::from(Ed25519Keypair::from_seed(&seed));
-    let written =
+    let encoded =
         PrivateKey::new(keys, comment).and_then(|key| Ok((key.to_openssh(LineEnding::LF)?, key.public_key().to_openssh()?)));
-    let (private_key, public_key) = written.map_err(|error| format!("cannot encode the key in OpenSSH format: {error}"))?;
+    let (private_key, public_key) = encoded.map_err(|error| format!("cannot encode the key in OpenSSH format: {error}"))?;
     Ok(KeyPair { private_key: SecretBytes::from(private_key.as_bytes().to_vec()), public_key })
 }
 

@@ -34,7 +34,7 @@ pub use login::StoreLogin;
 pub use proto_cloud::{ErrorKind, REQUEST_TIMEOUT, Reply, StoreContext, StoreError};
 pub use remote::{Attributes, Metadata, Origin, RemoteState, Version};
 pub use settings::{OPTIONS, StoreSettings};
-pub use store::{Access, DeniedFolder, Entry, Page, Permissions, Secret, SecretStore, Write, Written};
+pub use store::{Access, DeniedFolder, Entry, Page, Permissions, Secret, SecretStore, Write, WriteResult};
 pub use vault::TransitClient;
 
 /// The client of a store. It sends nothing yet. Keep it: it holds the open connections and the login token.
@@ -65,8 +65,8 @@ pub async fn list_all(store: &dyn SecretStore, prefix: &str) -> Result<Page, Sto
         entries.extend(page.entries);
         denied.extend(page.denied);
         if page.next.is_none() {
-            entries.sort_by(|one, other| one.name.cmp(&other.name));
-            entries.dedup_by(|one, other| one.name == other.name);
+            entries.sort_by(|left, right| left.name.cmp(&right.name));
+            entries.dedup_by(|left, right| left.name == right.name);
             return Ok(Page { entries, denied, next: None });
         }
         if entries.len() + denied.len() > limits::LIST_ENTRIES_MAX || page.next == next {

@@ -9,16 +9,16 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::dialer::{Duplex, Wire};
-use crate::{Fault, Tls};
+use crate::dialer::{Dialer, Duplex};
+use crate::{TargetError, Tls};
 
-const USUAL_PORT: u16 = 6514;
+const DEFAULT_PORT: u16 = 6514;
 /// How long a receiver must outlive the last message, so that it has left the receiver's memory.
-const SETTLE: Duration = Duration::from_secs(1);
+const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// A syslog receiver. After an error, it may lack any message since the last confirmation.
 pub struct Syslog {
-    wire: Wire,
+    dialer: Dialer,
     connection: Option<Box<dyn Duplex>>,
 }
 
@@ -27,42 +27,42 @@ impl Syslog {
     ///
     /// # Errors
     /// When the address, a certificate or the key cannot be used.
-    pub fn new(address: &str, ca_pem: Option<String>, identity: Option<(&str, &str)>) -> Result<Syslog, Fault> {
-        let has_own_trust = ca_pem.is_some();
-        let mut wire = Wire::new(address, USUAL_PORT, &Tls::Verified { ca_pem })?;
-        if has_own_trust {
-            wire.accept_pinned()?;
+    pub fn new(address: &str, ca_pem: Option<String>, identity: Option<(&str, &str)>) -> Result<Syslog, TargetError> {
+        let has_custom_ca = ca_pem.is_some();
+        let mut dialer = Dialer::new(address, DEFAULT_PORT, &Tls::Verified { ca_pem })?;
+        if has_custom_ca {
+            dialer.accept_pinned()?;
         }
         if let Some((certificate, key)) = identity {
-            wire.present(certificate, key)?;
+            dialer.set_client_cert(certificate, key)?;
         }
-        Ok(Syslog { wire, connection: None })
+        Ok(Syslog { dialer, connection: None })
     }
 
     /// The receiver's `host:port`.
     #[must_use]
     pub fn address(&self) -> String {
-        self.wire.to_string()
+        self.dialer.to_string()
     }
 
     /// Sends messages in the format of RFC 5424.
     ///
     /// # Errors
     /// When the receiver cannot be reached, or does not take them within [`Fault::LIMIT`].
-    pub async fn send(&mut self, messages: &[String]) -> Result<(), Fault> {
+    pub async fn send(&mut self, messages: &[String]) -> Result<(), TargetError> {
         let frames: String = messages.iter().map(|message| format!("{} {message}", message.len())).collect();
-        let (wire, open) = (&self.wire, self.connection.take());
-        let sending = async move {
+        let (dialer, open) = (&self.dialer, self.connection.take());
+        let send = async move {
             let mut connection = match open {
                 Some(connection) => connection,
                 // What an abandoned connection has not sent must not arrive between the messages of the next one.
-                None => wire.secure(wire.dial_for_now().await?).await?,
+                None => dialer.wrap_tls(dialer.dial_no_linger().await?).await?,
             };
-            connection.write_all(frames.as_bytes()).await.map_err(|error| broken(wire, &error))?;
-            connection.flush().await.map_err(|error| broken(wire, &error))?;
-            Ok::<_, Fault>(connection)
+            connection.write_all(frames.as_bytes()).await.map_err(|error| connection_error(dialer, &error))?;
+            connection.flush().await.map_err(|error| connection_error(dialer, &error))?;
+            Ok::<_, TargetError>(connection)
         };
-        self.connection = Some(timeout(Fault::LIMIT, sending).await.map_err(|_| wire.away(&"timed out"))??);
+        self.connection = Some(timeout(TargetError::TIMEOUT, send).await.map_err(|_| dialer.unavailable(&"timed out"))??);
         Ok(())
     }
 
@@ -70,27 +70,27 @@ impl Syslog {
     ///
     /// # Errors
     /// When the receiver closed the connection first, reset it, or does not answer.
-    pub async fn confirm(&mut self) -> Result<(), Fault> {
+    pub async fn confirm(&mut self) -> Result<(), TargetError> {
         let Some(mut connection) = self.connection.take() else { return Ok(()) };
-        let (wire, mut byte) = (&self.wire, [0]);
-        match timeout(SETTLE, connection.read(&mut byte)).await {
+        let (dialer, mut byte) = (&self.dialer, [0]);
+        match timeout(SETTLE_TIME, connection.read(&mut byte)).await {
             Err(_still_open) => {}
-            Ok(Ok(0)) => return Err(wire.away(&"it closed the connection")),
-            Ok(Ok(_)) => return Err(Fault::Refused(format!("{wire} sent a response, so it is not a syslog receiver"))),
-            Ok(Err(error)) => return Err(broken(wire, &error)),
+            Ok(Ok(0)) => return Err(dialer.unavailable(&"it closed the connection")),
+            Ok(Ok(_)) => return Err(TargetError::Refused(format!("{dialer} sent a response, so it is not a syslog receiver"))),
+            Ok(Err(error)) => return Err(connection_error(dialer, &error)),
         }
-        let closing = async {
+        let close = async {
             connection.shutdown().await?;
             connection.read(&mut byte).await
         };
-        match timeout(Fault::LIMIT, closing).await.map_err(|_| wire.away(&"it did not close the connection"))? {
+        match timeout(TargetError::TIMEOUT, close).await.map_err(|_| dialer.unavailable(&"it did not close the connection"))? {
             // Many receivers close without the TLS alert.
-            Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(broken(wire, &error)),
+            Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(connection_error(dialer, &error)),
             _ => Ok(()),
         }
     }
 }
 
-fn broken(wire: &Wire, error: &io::Error) -> Fault {
-    wire.insecure(error).unwrap_or_else(|| wire.away(&error.kind()))
+fn connection_error(dialer: &Dialer, error: &io::Error) -> TargetError {
+    dialer.tls_error(error).unwrap_or_else(|| dialer.unavailable(&error.kind()))
 }

@@ -11,7 +11,7 @@ use x509_parser::pem::parse_x509_pem;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Clocks of others may be behind.
-const BEGINS_BEFORE_SECONDS: u64 = 60 * 60;
+const BACKDATE_SECONDS: u64 = 60 * 60;
 
 /// Who signs certificates.
 pub struct Authority {
@@ -22,7 +22,7 @@ pub struct Authority {
 }
 
 /// A key with its certificate.
-pub struct Issued {
+pub struct IssuedCertificate {
     /// As PEM, in PKCS#8.
     pub private_key: SecretBytes,
     /// As PEM.
@@ -36,30 +36,30 @@ pub struct Issued {
 ///
 /// # Errors
 /// When the authority cannot be used, or would end before the certificate.
-pub fn certificate(
+pub fn issue_certificate(
     authority: &Authority,
     names: &[String],
     days: u32,
     (from_unix, now_unix): (u64, u64),
-) -> Result<Issued, String> {
+) -> Result<IssuedCertificate, String> {
     let (Some(first), true) = (names.first(), days > 0) else {
         return Err("a certificate needs at least one name and a validity of at least one day".to_owned());
     };
     let until = now_unix + u64::from(days) * DAY_SECONDS;
-    let issuer = issuer(authority, until)?;
+    let issuer = load_issuer(authority, until)?;
     let mut params = CertificateParams::new(names.to_vec()).map_err(|error| format!("invalid certificate names: {error}"))?;
     params.distinguished_name.push(DnType::CommonName, first);
     params.is_ca = IsCa::NoCa;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let moment = |unix: u64| date_time_ymd(1970, 1, 1) + Duration::from_secs(unix);
-    params.not_before = moment(from_unix.saturating_sub(BEGINS_BEFORE_SECONDS));
-    params.not_after = moment(until);
+    let to_time = |unix: u64| date_time_ymd(1970, 1, 1) + Duration::from_secs(unix);
+    params.not_before = to_time(from_unix.saturating_sub(BACKDATE_SECONDS));
+    params.not_after = to_time(until);
     let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
     let (certificate, key) = signed.map_err(|error| format!("cannot sign the certificate: {error}"))?;
     check_issuer_name(certificate.der(), &authority.certificate_pem)?;
-    Ok(Issued {
+    Ok(IssuedCertificate {
         private_key: key.serialize_pem().into(),
         certificate: certificate.pem(),
         ca: certificates_in(&authority.certificate_pem),
@@ -89,23 +89,23 @@ fn certificates_in(pem: &str) -> String {
     bodies.map(|body| [BEGIN, body, END, "\n"].concat()).collect()
 }
 
-fn issuer(authority: &Authority, until_unix: u64) -> Result<Issuer<'static, KeyPair>, String> {
-    let wrong = |why: &str| format!("the certificate authority {why}");
+fn load_issuer(authority: &Authority, until_unix: u64) -> Result<Issuer<'static, KeyPair>, String> {
+    let invalid = |why: &str| format!("the certificate authority {why}");
     let key = std::str::from_utf8(authority.key_pem.expose()).ok().and_then(|pem| KeyPair::from_pem(pem).ok());
-    let key = key.ok_or_else(|| wrong("has no private key that can be read: give it as PEM, without a passphrase"))?;
+    let key = key.ok_or_else(|| invalid("has no private key that can be read: give it as PEM, without a passphrase"))?;
     let (_, pem) =
-        parse_x509_pem(authority.certificate_pem.as_bytes()).map_err(|_| wrong("has no certificate that can be read"))?;
-    let certificate = pem.parse_x509().map_err(|_| wrong("has no certificate that can be read"))?;
+        parse_x509_pem(authority.certificate_pem.as_bytes()).map_err(|_| invalid("has no certificate that can be read"))?;
+    let certificate = pem.parse_x509().map_err(|_| invalid("has no certificate that can be read"))?;
     if !certificate.is_ca() {
-        return Err(wrong("cannot sign: its certificate is not a CA certificate"));
+        return Err(invalid("cannot sign: its certificate is not a CA certificate"));
     }
     if certificate.public_key().raw != key.subject_public_key_info() {
-        return Err(wrong("has a certificate and a private key that do not belong together"));
+        return Err(invalid("has a certificate and a private key that do not belong together"));
     }
     if certificate.validity().not_after.timestamp() < i64::try_from(until_unix).unwrap_or(i64::MAX) {
-        return Err(wrong("expires before the new certificate would: renew it first, or ask for fewer days"));
+        return Err(invalid("expires before the new certificate would: renew it first, or ask for fewer days"));
     }
-    Issuer::from_ca_cert_pem(&authority.certificate_pem, key).map_err(|error| wrong(&format!("cannot be used: {error}")))
+    Issuer::from_ca_cert_pem(&authority.certificate_pem, key).map_err(|error| invalid(&format!("cannot be used: {error}")))
 }
 
 #[cfg(test)]
@@ -128,7 +128,8 @@ mod tests {
     #[test]
     fn a_certificate_is_signed_for_its_names_and_its_time() {
         let authority = authority(IsCa::Ca(BasicConstraints::Constrained(0)));
-        let issued = certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, (NOW, NOW)).unwrap();
+        let issued =
+            issue_certificate(&authority, &["db.example.com".to_owned(), "10.0.0.1".to_owned()], 30, (NOW, NOW)).unwrap();
         let (_, pem) = parse_x509_pem(issued.certificate.as_bytes()).unwrap();
         let (_, ca) = parse_x509_pem(issued.ca.as_bytes()).unwrap();
         let (read, ca) = (pem.parse_x509().unwrap(), ca.parse_x509().unwrap());
@@ -148,7 +149,7 @@ mod tests {
             assert!(openssl.arg("-keyout").arg(&key).arg("-out").arg(&pem).output().unwrap().status.success());
             let read = |path| std::fs::read_to_string(path).unwrap();
             let authority = Authority { certificate_pem: read(&pem), key_pem: read(&key).into() };
-            let refusal = certificate(&authority, &["db".to_owned()], 1, (0, 0)).err();
+            let refusal = issue_certificate(&authority, &["db".to_owned()], 1, (0, 0)).err();
             assert_eq!(
                 refusal.as_ref().map(|why| why.contains("repeats an attribute")),
                 (!is_issued).then_some(true),
@@ -162,14 +163,14 @@ mod tests {
         let apart = authority(IsCa::Ca(BasicConstraints::Unconstrained));
         let certificate_pem = format!("{}{}", apart.certificate_pem, String::from_utf8_lossy(apart.key_pem.expose()));
         let together = Authority { certificate_pem, key_pem: apart.key_pem };
-        assert_eq!(certificate(&together, &["db".to_owned()], 1, (NOW, NOW)).unwrap().ca, apart.certificate_pem);
+        assert_eq!(issue_certificate(&together, &["db".to_owned()], 1, (NOW, NOW)).unwrap().ca, apart.certificate_pem);
     }
 
     #[test]
     fn an_authority_that_cannot_sign_this_is_refused() {
         let name = ["db".to_owned()];
         let good = authority(IsCa::Ca(BasicConstraints::Unconstrained));
-        let why = |authority: &Authority, days| certificate(authority, &name, days, (NOW, NOW)).err().unwrap_or_default();
+        let why = |authority: &Authority, days| issue_certificate(authority, &name, days, (NOW, NOW)).err().unwrap_or_default();
         assert!(why(&good, 400).contains("renew it first"));
         assert!(why(&authority(IsCa::NoCa), 1).contains("cannot sign"));
         let other = authority(IsCa::Ca(BasicConstraints::Unconstrained));

@@ -15,7 +15,7 @@ use sha2::Sha256;
 use zeroize::Zeroizing;
 
 use crate::http_client::chain;
-use crate::{Answer, Fault, Login, Outside, Place, Rights, Tls};
+use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture, Tls};
 
 const SCHEMA: &str = "holdfast/v1/credentials";
 /// When the body was signed, in milliseconds since 1970.
@@ -25,10 +25,10 @@ const SIGNATURE: &str = "x-holdfast-signature";
 /// The same for every try of the same request.
 const DELIVERY: &str = "x-holdfast-delivery";
 /// Longest answer that is read.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+const REPLY_BYTES_MAX: usize = 64 << 10;
 
 /// What only webhooks need: the way to them by the node's settings, and the time for signatures.
-pub struct Webhooks {
+pub struct HttpContext {
     /// With the node's proxy and authorities.
     /// It must come from [`http_client::builder`](crate::http_client::builder).
     pub http: ClientBuilder,
@@ -47,7 +47,7 @@ pub(crate) struct Webhook {
 
 /// What may be answered. Everything may be left out that the step does not ask for.
 #[derive(Default, Deserialize)]
-struct Answered {
+struct WebhookReply {
     works: Option<bool>,
     sessions: Option<u32>,
     #[serde(default)]
@@ -56,21 +56,22 @@ struct Answered {
 }
 
 impl Webhook {
-    pub(crate) fn new(place: &Place, key: Login, webhooks: Webhooks) -> Result<Webhook, Fault> {
-        let wrong = |why: &str| Fault::Refused(format!("the webhook URL {why}"));
-        let url = Url::parse(&place.address).map_err(|_| wrong("is invalid: write it like https://rotate.example.com/app"))?;
-        match (url.scheme(), &place.tls) {
+    pub(crate) fn new(endpoint: &Endpoint, key: Login, context: HttpContext) -> Result<Webhook, TargetError> {
+        let invalid = |why: &str| TargetError::Refused(format!("the webhook URL {why}"));
+        let url =
+            Url::parse(&endpoint.address).map_err(|_| invalid("is invalid: write it like https://rotate.example.com/app"))?;
+        match (url.scheme(), &endpoint.tls) {
             ("https", _) | ("http", Tls::Off) => {}
             ("http", _) => {
-                return Err(wrong(
+                return Err(invalid(
                     "uses http, which would send passwords unencrypted: use https, or disable TLS for this connection",
                 ));
             }
-            _ => return Err(wrong("uses https, but TLS is disabled for this connection")),
+            _ => return Err(invalid("uses https, but TLS is disabled for this connection")),
         }
-        let http = trusting(webhooks.http.timeout(Fault::LIMIT), &place.tls)?;
-        let http = http.build().map_err(|error| Fault::Refused(format!("cannot set up the HTTP client: {error}")))?;
-        Ok(Webhook { url, http, now_ms: webhooks.now_ms, key })
+        let http = with_custom_ca(context.http.timeout(TargetError::TIMEOUT), &endpoint.tls)?;
+        let http = http.build().map_err(|error| TargetError::Refused(format!("cannot set up the HTTP client: {error}")))?;
+        Ok(Webhook { url, http, now_ms: context.now_ms, key })
     }
 
     /// Scheme and host: the rest of an address is often secret.
@@ -78,17 +79,17 @@ impl Webhook {
         format!("the webhook at {}", self.url.host_str().unwrap_or_default())
     }
 
-    fn signed(&self, text: &str) -> String {
+    fn sign(&self, text: &str) -> String {
         let mut mac = Hmac::<Sha256>::new_from_slice(self.key.password.expose()).expect("a key of any length makes an HMAC");
         mac.update(text.as_bytes());
         HEXLOWER.encode(&mac.finalize().into_bytes())
     }
 
-    async fn ask(&self, step: &str, user: &str, request: Value) -> Result<Answered, Fault> {
-        let (status, answer) = self.post((SCHEMA, step, user), request).await?;
-        let answered: Option<Answered> =
-            if answer.is_empty() { Some(Answered::default()) } else { serde_json::from_slice(&answer).ok() };
-        self.judge(step, status, answered)
+    async fn call(&self, step: &str, user: &str, request: Value) -> Result<WebhookReply, TargetError> {
+        let (status, bytes) = self.post((SCHEMA, step, user), request).await?;
+        let reply: Option<WebhookReply> =
+            if bytes.is_empty() { Some(WebhookReply::default()) } else { serde_json::from_slice(&bytes).ok() };
+        self.check_reply(step, status, reply)
     }
 
     /// Sends a signed request, and reads a bounded reply.
@@ -96,14 +97,14 @@ impl Webhook {
         &self,
         (schema, step, user): (&str, &str, &str),
         mut request: Value,
-    ) -> Result<(StatusCode, Zeroizing<Vec<u8>>), Fault> {
+    ) -> Result<(StatusCode, Zeroizing<Vec<u8>>), TargetError> {
         request["schema"] = schema.into();
         request["step"] = step.into();
         request["user"] = user.into();
         let (body, now) = (request.to_string(), (self.now_ms)());
-        let away = |error: reqwest::Error| {
+        let unavailable = |error: reqwest::Error| {
             let cause = chain(&error.without_url());
-            Fault::Away(format!(
+            TargetError::Unavailable(format!(
                 "{} did not answer ({cause}): check that it is running and that its certificate is trusted",
                 self.name()
             ))
@@ -112,82 +113,88 @@ impl Webhook {
             .http
             .post(self.url.clone())
             .header("content-type", "application/json")
-            .header(DELIVERY, self.signed(&body))
+            .header(DELIVERY, self.sign(&body))
             .header(TIMESTAMP, now)
-            .header(SIGNATURE, format!("v1={}", self.signed(&format!("{now}.{body}"))));
-        let mut response = request.body(body).send().await.map_err(away)?;
-        let (status, mut answer) = (response.status(), Zeroizing::new(Vec::new()));
-        while let Some(part) = response.chunk().await.map_err(away)? {
-            answer.extend_from_slice(&part);
-            if answer.len() > ANSWER_BYTES_MAX {
-                return Err(Fault::Refused(format!("{} answered with more than {} KiB", self.name(), ANSWER_BYTES_MAX >> 10)));
+            .header(SIGNATURE, format!("v1={}", self.sign(&format!("{now}.{body}"))));
+        let mut response = request.body(body).send().await.map_err(unavailable)?;
+        let (status, mut bytes) = (response.status(), Zeroizing::new(Vec::new()));
+        while let Some(part) = response.chunk().await.map_err(unavailable)? {
+            bytes.extend_from_slice(&part);
+            if bytes.len() > REPLY_BYTES_MAX {
+                return Err(TargetError::Refused(format!(
+                    "{} answered with more than {} KiB",
+                    self.name(),
+                    REPLY_BYTES_MAX >> 10
+                )));
             }
         }
-        Ok((status, answer))
+        Ok((status, bytes))
     }
 
-    fn judge(&self, step: &str, status: StatusCode, answered: Option<Answered>) -> Result<Answered, Fault> {
-        let is_passing = status.is_server_error() || matches!(status.as_u16(), 408 | 425 | 429);
-        let said = answered.as_ref().and_then(|answered| answered.error.clone());
-        match answered {
-            Some(answered) if status.is_success() => Ok(answered),
+    fn check_reply(&self, step: &str, status: StatusCode, reply: Option<WebhookReply>) -> Result<WebhookReply, TargetError> {
+        let is_transient = status.is_server_error() || matches!(status.as_u16(), 408 | 425 | 429);
+        let detail = reply.as_ref().and_then(|reply| reply.error.clone());
+        match reply {
+            Some(reply) if status.is_success() => Ok(reply),
             _ if status.is_success() => {
-                Err(Fault::Refused(format!("{} answered the step {step} with a body that is not JSON", self.name())))
+                Err(TargetError::Refused(format!("{} answered the step {step} with a body that is not JSON", self.name())))
             }
             _ => {
-                let said = said.map(|said| format!(": {said}")).unwrap_or_default();
-                let text = format!("{} answered {step} with {status}{said}", self.name());
-                Err(if is_passing { Fault::Away(text) } else { Fault::Refused(text) })
+                let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+                let text = format!("{} answered {step} with {status}{detail}", self.name());
+                Err(if is_transient { TargetError::Unavailable(text) } else { TargetError::Refused(text) })
             }
         }
     }
 }
 
 /// The client, with the connection's own CAs if it has any.
-pub(crate) fn trusting(http: ClientBuilder, tls: &Tls) -> Result<ClientBuilder, Fault> {
+pub(crate) fn with_custom_ca(http: ClientBuilder, tls: &Tls) -> Result<ClientBuilder, TargetError> {
     let Tls::Verified { ca_pem: Some(pem) } = tls else { return Ok(http) };
-    let unreadable = || Fault::Refused("the CA certificate of this connection cannot be read: give it as PEM".to_owned());
-    let authorities = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
-    Ok(http.tls_certs_only(authorities.ok_or_else(unreadable)?))
+    let unreadable = || TargetError::Refused("the CA certificate of this connection cannot be read: give it as PEM".to_owned());
+    let roots = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
+    Ok(http.tls_certs_only(roots.ok_or_else(unreadable)?))
 }
 
 /// The password as JSON has it.
-fn text(login: &Login) -> Value {
+fn password_json(login: &Login) -> Value {
     String::from_utf8_lossy(login.password.expose()).into()
 }
 
-impl Outside for Webhook {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
-        Box::pin(async move { Ok(self.ask("check", users.first().unwrap_or(&""), json!({ "users": users })).await?.missing) })
+impl RotationTarget for Webhook {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
+        Box::pin(async move { Ok(self.call("check", users.first().unwrap_or(&""), json!({ "users": users })).await?.missing) })
     }
 
-    fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
-        Box::pin(async move { self.ask("set", &login.user, json!({ "password": text(login), "like": like })).await.map(drop) })
-    }
-
-    fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
+    fn set_password<'a>(&'a self, login: &'a Login, template: Option<&'a str>) -> TargetFuture<'a, ()> {
         Box::pin(async move {
-            let works = self.ask("test", &login.user, json!({ "password": text(login) })).await?.works;
+            self.call("set", &login.user, json!({ "password": password_json(login), "like": template })).await.map(drop)
+        })
+    }
+
+    fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
+        Box::pin(async move {
+            let works = self.call("test", &login.user, json!({ "password": password_json(login) })).await?.works;
             works.ok_or_else(|| {
-                Fault::Refused(format!("{} must answer the step test with {{\"works\": true}} or false", self.name()))
+                TargetError::Refused(format!("{} must answer the step test with {{\"works\": true}} or false", self.name()))
             })
         })
     }
 
-    fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
-        Box::pin(async move { Ok(self.ask("shut_out", user, json!({})).await?.sessions) })
+    fn lock_user<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<u32>> {
+        Box::pin(async move { Ok(self.call("shut_out", user, json!({})).await?.sessions) })
     }
 
-    fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.ask("end_sessions", user, json!({})).await.map(drop) })
+    fn end_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.call("end_sessions", user, json!({})).await.map(drop) })
     }
 
-    fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
-        let more = json!({ "password": text(login), "role": rights.role, "until_unix": until_unix });
-        Box::pin(async move { self.ask("create", &login.user, more).await.map(drop) })
+    fn create<'a>(&'a self, login: &'a Login, privileges: &'a Privileges, until_unix: u64) -> TargetFuture<'a, ()> {
+        let fields = json!({ "password": password_json(login), "role": privileges.role, "until_unix": until_unix });
+        Box::pin(async move { self.call("create", &login.user, fields).await.map(drop) })
     }
 
-    fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.ask("remove", user, json!({})).await.map(drop) })
+    fn remove<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.call("remove", user, json!({})).await.map(drop) })
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
-use node_domain::areas::administration::{AdministrationCommand, AdministrationUpkeep, GrantRecord, Term};
-use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::areas::administration::{AdministrationCommand, AdministrationSystemCommand, GrantRecord, GrantTerms};
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
@@ -32,14 +32,14 @@ impl Feature for Administration {
 
     fn tasks(&self) -> Vec<BackgroundTask> {
         let clock = self.0.clock.clone();
-        let plan = move |_: &Engine, view: &View| expired(&view.state, clock.log_time(&view.state));
+        let plan = move |_: &Engine, view: &View| expiry_commands(&view.state, clock.log_time(&view.state));
         vec![Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), EXPIRY, plan))]
     }
 }
 
-fn expired(state: &State, now: Stamp) -> Vec<AreaUpkeep> {
+fn expiry_commands(state: &State, now: Stamp) -> Vec<AreaSystemCommand> {
     let due = state.due_grants(now).into_iter().take(STEPS_MAX);
-    due.map(|record| AreaUpkeep::Administration(AdministrationUpkeep::Expire(Box::new(record.clone())))).collect()
+    due.map(|record| AreaSystemCommand::Administration(AdministrationSystemCommand::Expire(Box::new(record.clone())))).collect()
 }
 
 struct AdministrationService(Arc<ServiceContext>);
@@ -56,16 +56,17 @@ impl AdministrationService {
     async fn grant(&self, call: Call<v1::GrantPoliciesRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyGrant);
         let grantee = admin_requests::resolve_grantee(&self.0, &caller, &message.grantee).await;
-        let grant = grantee.and_then(|grantee| admin_requests::grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }));
+        let grant =
+            grantee.and_then(|grantee| admin_requests::parse_grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }));
         let parsed = grant.map(AdministrationCommand::Grant);
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
 
     async fn list_grants(&self, call: Call<v1::ListPolicyGrantsRequest>) -> Reply<v1::ListPolicyGrantsResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyGrantList);
-        let done = self.0.submit(&caller, &message, Ok(command(AdministrationCommand::ListGrants))).await?;
-        let grants = done.view.state.areas().administration.grants().filter_map(listed).collect();
-        Ok(v1::ListPolicyGrantsResponse { grants, index: done.index })
+        let committed = self.0.submit(&caller, &message, Ok(command(AdministrationCommand::ListGrants))).await?;
+        let grants = committed.view.state.areas().administration.grants().filter_map(to_proto).collect();
+        Ok(v1::ListPolicyGrantsResponse { grants, index: committed.index })
     }
 
     async fn confirm_user(&self, call: Call<v1::ConfirmUserRequest>) -> Reply<v1::AdministrationResponse> {
@@ -79,8 +80,8 @@ fn command(command: AdministrationCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Administration(command)))
 }
 
-fn listed(record: &GrantRecord) -> Option<v1::ExpiringGrant> {
-    let kind = if matches!(record.term, Term::Temporary { .. }) { "temporary" } else { "delegation" };
+fn to_proto(record: &GrantRecord) -> Option<v1::ExpiringGrant> {
+    let kind = if matches!(record.term, GrantTerms::Temporary { .. }) { "temporary" } else { "delegation" };
     Some(v1::ExpiringGrant {
         grantee: record.to.to_string(),
         policy: record.policy.to_string(),

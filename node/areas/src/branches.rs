@@ -6,10 +6,10 @@ use node_core::fencing::signed_succession;
 use node_core::repair::records::missing_before;
 use node_core::restore::{ChangeList, Loss};
 use node_core::status::Refused;
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
-use node_domain::recovery::{BRANCHES, Failback, RecoveryCommand, RecoveryUpkeep};
+use node_domain::recovery::{BRANCHES, Failback, RecoveryCommand, RecoverySystemCommand};
 use node_domain::{Command, State};
 use node_services::health::Indicator;
 use node_services::health::indicators::warn;
@@ -38,7 +38,7 @@ impl Feature for Branches {
 
     fn indicators(&self, state: &State, _now: Stamp) -> Vec<Indicator> {
         let text = "the old primary may still run: use `holdfast cluster rejoin` on its machines, or close its branch";
-        let is_open = state.recovery().failbacks().iter().any(|failback| failback.ended().is_none());
+        let is_open = state.recovery().failbacks().iter().any(|failback| failback.stopped_at().is_none());
         is_open.then(|| warn("failback", text.to_owned())).into_iter().collect()
     }
 }
@@ -62,12 +62,12 @@ impl BranchesService {
     async fn list(&self, call: Call<v1::ListBranchesRequest>) -> Reply<v1::ListBranchesResponse> {
         let (caller, message) = self.services.receive(call, Operation::AuditHead);
         let command = Command::Audit { operation: caller.operation, subject: BRANCHES.to_owned() };
-        let done = self.services.submit(&caller, &message, Ok(command)).await?;
-        let succession = signed_succession(self.services.conduit.published(), &self.services.sealing).into();
+        let committed = self.services.submit(&caller, &message, Ok(command)).await?;
+        let succession = signed_succession(self.services.forwarder.published(), &self.services.barrier).into();
         let mut branches: Vec<v1::Branch> =
-            done.view.state.recovery().failbacks().iter().map(|failback| show(failback)).collect();
+            committed.view.state.recovery().failbacks().iter().map(|failback| to_proto(failback)).collect();
         // The standbys may have been promoted before they had fetched the journal. The old nodes then have the only copies.
-        if let Some(missing) = missing_before(self.services.journal.first_seq(), &done.view.state) {
+        if let Some(missing) = missing_before(self.services.journal.first_seq(), &committed.view.state) {
             for branch in &mut branches {
                 branch.export_after = branch.export_after.min(missing.start - 1);
             }
@@ -87,12 +87,14 @@ impl BranchesService {
             self.services.archive.put_branch_file(message.node_id, &message.file, message.backup).await?;
             return Ok(v1::UploadBranchResponse { branch: None });
         }
-        let _turn = self.verifying.lock().await;
+        let _guard = self.verifying.lock().await;
         let branch = self.services.archive.check_branch(message.node_id, &message.backup).await?;
-        let (epoch, keep) = (branch.epoch, Command::Upkeep(Box::new(Upkeep::Recovery(RecoveryUpkeep::KeepBranch(branch)))));
-        let (decided, view) = self.services.engine.submit_own("failback", keep, RECORD_TIMEOUT).await.map_err(Refused::Lost)?;
+        let (epoch, keep) =
+            (branch.epoch, Command::System(Box::new(SystemCommand::Recovery(RecoverySystemCommand::KeepBranch(branch)))));
+        let (decided, view) =
+            self.services.engine.submit_system("failback", keep, RECORD_TIMEOUT).await.map_err(Refused::Submit)?;
         decided.answer?;
-        Ok(v1::UploadBranchResponse { branch: Some(show(find(&view.state, epoch)?)) })
+        Ok(v1::UploadBranchResponse { branch: Some(to_proto(find(&view.state, epoch)?)) })
     }
 
     async fn verify(&self, call: Call<v1::BranchRequest>) -> Reply<v1::VerifyBranchResponse> {
@@ -101,7 +103,7 @@ impl BranchesService {
         let view = self.services.submit(&caller, &message, Ok(command)).await?.view;
         let (failback, mut loss) = (find(&view.state, message.epoch)?, Loss::default());
         if let Some(branch) = &failback.branch {
-            let _turn = self.verifying.lock().await;
+            let _guard = self.verifying.lock().await;
             let mut reader = BranchReader::new(&self.services.archive, &failback.failover, branch).await?;
             while let Some(block) = reader.next().await? {
                 let view = view.clone();
@@ -115,14 +117,14 @@ impl BranchesService {
         let (revocations, writes) = (changes(&loss.to_review), changes(&loss.lost));
         let listed: u64 = revocations.iter().chain(&writes).map(|change| change.count).sum();
         let unlisted = loss.to_review.count + loss.lost.count + loss.unreadable_records - listed;
-        Ok(v1::VerifyBranchResponse { branch: Some(show(failback)), revocations, writes, unlisted })
+        Ok(v1::VerifyBranchResponse { branch: Some(to_proto(failback)), revocations, writes, unlisted })
     }
 
     async fn close(&self, call: Call<v1::BranchRequest>) -> Reply<v1::Branch> {
         let (caller, message) = self.services.receive_change(call, Operation::BranchClose);
         let command = Command::Recovery(Box::new(RecoveryCommand::CloseBranch { epoch: message.epoch }));
-        let done = self.services.submit(&caller, &message, Ok(command)).await?;
-        find(&done.view.state, message.epoch).map(show)
+        let committed = self.services.submit(&caller, &message, Ok(command)).await?;
+        find(&committed.view.state, message.epoch).map(to_proto)
     }
 }
 
@@ -130,7 +132,7 @@ fn find(state: &State, epoch: u32) -> Reply<&Failback> {
     state.recovery().failback_from(epoch).ok_or_else(|| Refused::not_found(format!("no promotion has replaced epoch {epoch}")))
 }
 
-fn show(failback: &Failback) -> v1::Branch {
+fn to_proto(failback: &Failback) -> v1::Branch {
     let (failover, branch) = (&failback.failover, failback.branch.as_ref());
     v1::Branch {
         epoch: failover.parent,
@@ -153,7 +155,7 @@ fn show(failback: &Failback) -> v1::Branch {
 }
 
 fn changes(list: &ChangeList) -> Vec<v1::BranchChange> {
-    let shown = list.changes().map(|change| v1::BranchChange {
+    let converted = list.changes().map(|change| v1::BranchChange {
         operation: change.operation.to_owned(),
         environment: change.environment.clone(),
         subject: change.subject.clone(),
@@ -162,5 +164,5 @@ fn changes(list: &ChangeList) -> Vec<v1::BranchChange> {
         seq: change.seq,
         stamp_ms: change.stamp_us / 1000,
     });
-    shown.collect()
+    converted.collect()
 }

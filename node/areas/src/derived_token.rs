@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 /// The token that follows from the cluster's lookup key and `context`, which must contain a secret of the caller that is never stored.
 pub(crate) fn derived_token(services: &ServiceContext, context: &str) -> Zeroizing<String> {
-    new_token(&Seed(Zeroizing::new(services.sealing.token_hash(context))))
+    new_token(&Seed(Zeroizing::new(services.barrier.token_hash(context))))
 }
 
 /// Expands a secret key into the bytes of one token.

@@ -3,10 +3,10 @@
 use axum::Router;
 use axum::http::HeaderMap;
 use futures::future::BoxFuture;
-use node_core::backups::Saving;
+use node_core::backups::BackupManager;
 use node_core::clock::Clock;
 use node_core::config::{BackupConfig, CheckpointsConfig, UiConfig};
-use node_core::seal::SealDesk;
+use node_core::seal::SealManager;
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::health::{Health, Indicator};
@@ -46,13 +46,13 @@ pub struct NodeParts {
     /// This node's health.
     pub health: Weak<Health>,
     /// Saves snapshots to `backup.to`.
-    pub saving: Weak<Saving>,
+    pub snapshots: Weak<BackupManager>,
     /// The settings of snapshots.
     pub backup: BackupConfig,
     /// The directory of `seal.json`.
     pub seal_directory: PathBuf,
     /// This node's seal.
-    pub seal: Weak<SealDesk>,
+    pub seal: Weak<SealManager>,
 }
 
 /// One feature of the server. It owns its runtime state, and implements only the methods that it needs.

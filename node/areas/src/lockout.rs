@@ -6,7 +6,7 @@ use node_domain::areas::lockout::LockoutCommand;
 use node_domain::operation::Operation;
 use node_domain::{Command, limits};
 use node_services::request::grpc::Routes;
-use node_services::request::{Call, Done, Reply, ServiceContext, gated, served};
+use node_services::request::{Call, Committed, Reply, ServiceContext, gated, served};
 use proto::v1;
 use proto::v1::lockout_server::LockoutServer;
 use std::sync::Arc;
@@ -36,13 +36,13 @@ served! {
 impl LockoutService {
     async fn get(&self, call: Call<v1::GetLockoutRequest>) -> Reply<v1::LockoutSettings> {
         let (caller, message) = self.0.receive(call, Operation::LockoutRead);
-        Ok(show(&self.0.submit(&caller, &message, Ok(lockout(LockoutCommand::Read))).await?))
+        Ok(to_proto(&self.0.submit(&caller, &message, Ok(lockout(LockoutCommand::Read))).await?))
     }
 
     async fn set(&self, call: Call<v1::SetLockoutRequest>) -> Reply<v1::LockoutSettings> {
         let (caller, message) = self.0.receive_change(call, Operation::LockoutSet);
         let command = lockout(LockoutCommand::Set { period_ms: message.period_ms });
-        Ok(show(&self.0.submit(&caller, &message, Ok(command)).await?))
+        Ok(to_proto(&self.0.submit(&caller, &message, Ok(command)).await?))
     }
 }
 
@@ -50,11 +50,11 @@ fn lockout(command: LockoutCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Lockout(command)))
 }
 
-fn show(done: &Done) -> v1::LockoutSettings {
+fn to_proto(committed: &Committed) -> v1::LockoutSettings {
     v1::LockoutSettings {
-        period_ms: done.view.state.areas().lockout.period_ms(),
+        period_ms: committed.view.state.areas().lockout.period_ms(),
         attempts: limits::LOGIN_FAILURES_MAX as u32,
         window_ms: limits::LOGIN_FAILURES_WINDOW_US / 1000,
-        index: done.index,
+        index: committed.index,
     }
 }

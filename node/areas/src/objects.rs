@@ -17,50 +17,50 @@ fn find(services: &ServiceContext, state: &State, kind: ObjectKind, key: &Object
     use ObjectKind as K;
     let areas = state.areas();
     Some(match kind {
-        K::Policy => StoredObject::of(&objects::policy(state, key)?),
-        K::Role => StoredObject::of(&objects::role(state, key)?),
-        K::User => StoredObject::of(&objects::user(state, key)?),
-        K::Machine => StoredObject::of(&objects::machine(state, key)?),
-        K::CertRole => StoredObject::of(&objects::cert_role(state, key)?),
-        K::Issuer => StoredObject::of(&objects::issuer(state, key)?),
-        K::Environment => StoredObject::of(&objects::environment(state, key)?),
-        K::ValueRule => StoredObject::of(&objects::value_rule(state, key)?),
-        K::AlertSink => StoredObject::of(&objects::alert_sink(services, state, key)?),
-        K::Connection => StoredObject::of(&objects::connection(state, key)?),
-        K::Schedule => StoredObject::of(&objects::schedule(state, key)?),
-        K::CredentialRole => StoredObject::of(&objects::credential_role(state, key)?),
-        K::PkiRole => StoredObject::of(&objects::pki_role(state, key)?),
-        K::PkiAuthority => StoredObject::of(&objects::pki_authority(state, key)?),
-        K::TransitKey => StoredObject::of(&objects::transit_key(state, key)?),
-        K::Entity => StoredObject::of(&entity(state, key)?),
-        K::Group => StoredObject::of(&group(state, key)?),
-        K::Pipeline => StoredObject::of(&pipelines::definitions::show(state, areas.pipelines.get(&key.identity()?)?)),
-        K::BreakGlassProfile => StoredObject::of(&break_glass_profile(state, key)?),
+        K::Policy => StoredObject::encode(&objects::policy(state, key)?),
+        K::Role => StoredObject::encode(&objects::role(state, key)?),
+        K::User => StoredObject::encode(&objects::user(state, key)?),
+        K::Machine => StoredObject::encode(&objects::machine(state, key)?),
+        K::CertRole => StoredObject::encode(&objects::cert_role(state, key)?),
+        K::Issuer => StoredObject::encode(&objects::issuer(state, key)?),
+        K::Environment => StoredObject::encode(&objects::environment(state, key)?),
+        K::ValueRule => StoredObject::encode(&objects::value_rule(state, key)?),
+        K::AlertSink => StoredObject::encode(&objects::alert_sink(services, state, key)?),
+        K::Connection => StoredObject::encode(&objects::connection(state, key)?),
+        K::Schedule => StoredObject::encode(&objects::schedule(state, key)?),
+        K::CredentialRole => StoredObject::encode(&objects::credential_role(state, key)?),
+        K::PkiRole => StoredObject::encode(&objects::pki_role(state, key)?),
+        K::PkiAuthority => StoredObject::encode(&objects::pki_authority(state, key)?),
+        K::TransitKey => StoredObject::encode(&objects::transit_key(state, key)?),
+        K::Entity => StoredObject::encode(&entity(state, key)?),
+        K::Group => StoredObject::encode(&group(state, key)?),
+        K::Pipeline => StoredObject::encode(&pipelines::definitions::to_proto(state, areas.pipelines.get(&key.identity()?)?)),
+        K::BreakGlassProfile => StoredObject::encode(&break_glass_profile(state, key)?),
         K::AuditStream => {
-            StoredObject::of(&audit_streams::target::request_of(services, areas.audit_streams.get(key.get("name"))?))
+            StoredObject::encode(&audit_streams::target::to_request(services, areas.audit_streams.get(key.get("name"))?))
         }
-        K::AuditRetention => StoredObject::of(&audit_retention(state, key)?),
-        K::Store => StoredObject::of(&store(state, key)?),
-        K::Route => StoredObject::of(&route(state, key)?),
-        K::SshRole => StoredObject::of(&ssh_role(state, key)?),
-        K::DetectionRule => StoredObject::of(&detection_rule(state, key)?),
-        K::Lockout => StoredObject::of(&v1::SetLockoutRequest { period_ms: areas.lockout.period_ms() }),
-        K::Expiry => StoredObject::of(&expiry(state, key)),
-        K::Pdca => StoredObject::of(&v1::PdcaSettings { next_at_ms: 0, ..posture::pdca::views::settings(state) }),
+        K::AuditRetention => StoredObject::encode(&audit_retention(state, key)?),
+        K::Store => StoredObject::encode(&store(state, key)?),
+        K::Route => StoredObject::encode(&route(state, key)?),
+        K::SshRole => StoredObject::encode(&ssh_role(state, key)?),
+        K::DetectionRule => StoredObject::encode(&detection_rule(state, key)?),
+        K::Lockout => StoredObject::encode(&v1::SetLockoutRequest { period_ms: areas.lockout.period_ms() }),
+        K::Expiry => StoredObject::encode(&expiry(state, key)),
+        K::Pdca => StoredObject::encode(&v1::PdcaSettings { next_at_ms: 0, ..posture::pdca::views::settings(state) }),
         // These have no fields to edit: their report has only the change of access.
         K::Token | K::Person => return None,
     })
 }
 
 fn entity(state: &State, key: &ObjectKey) -> Option<v1::Entity> {
-    let entry = state.areas().entities.named(false, key.get("name"))?;
-    let v1::Entity { policies, disabled, metadata, aliases, groups, .. } = entities::views::Views::of(state).entity(entry)?;
+    let entry = state.areas().entities.find(false, key.get("name"))?;
+    let v1::Entity { policies, disabled, metadata, aliases, groups, .. } = entities::views::Views::new(state).entity(entry)?;
     Some(v1::Entity { policies, disabled, metadata, aliases, groups, ..Default::default() })
 }
 
 fn group(state: &State, key: &ObjectKey) -> Option<v1::Group> {
-    let entry = state.areas().entities.named(true, key.get("name"))?;
-    let mut group = v1::Group { member_count: 0, ..entities::views::Views::of(state).group(entry)? };
+    let entry = state.areas().entities.find(true, key.get("name"))?;
+    let mut group = v1::Group { member_count: 0, ..entities::views::Views::new(state).group(entry)? };
     // The identity provider sets them.
     if group.external {
         group.members.clear();
@@ -72,8 +72,8 @@ fn group(state: &State, key: &ObjectKey) -> Option<v1::Group> {
 }
 
 fn break_glass_profile(state: &State, key: &ObjectKey) -> Option<v1::BreakGlassProfile> {
-    let shown = break_glass::profiles::show(state, state.areas().break_glass.profile(&key.identity()?)?);
-    Some(v1::BreakGlassProfile { display_names: Default::default(), providers_needed: Vec::new(), ..shown })
+    let message = break_glass::profiles::to_proto(state, state.areas().break_glass.profile(&key.identity()?)?);
+    Some(v1::BreakGlassProfile { display_names: Default::default(), providers_needed: Vec::new(), ..message })
 }
 
 fn audit_retention(state: &State, key: &ObjectKey) -> Option<v1::SetAuditRetentionRequest> {
@@ -84,43 +84,44 @@ fn audit_retention(state: &State, key: &ObjectKey) -> Option<v1::SetAuditRetenti
 
 fn store(state: &State, key: &ObjectKey) -> Option<v1::PutStoreRequest> {
     let (environment, name) = (key.environment()?, key.identity()?);
-    let home = state.areas().stores.of(&environment);
+    let env = state.areas().stores.of(&environment);
     let v1::Store { environment, name, kind, endpoint, credential, node_identity, options, .. } =
-        stores::handlers::views::store(state, &environment, home, home.stores.get(&name)?);
+        stores::handlers::views::store(state, &environment, env, env.stores.get(&name)?);
     Some(v1::PutStoreRequest { environment, name, kind, endpoint, credential, node_identity, options })
 }
 
 fn route(state: &State, key: &ObjectKey) -> Option<v1::PutRouteRequest> {
     let environment = key.environment()?;
     let route = state.areas().stores.of(&environment).routes.get(&key.identity()?).filter(|route| !route.status.is_removing)?;
-    let shown = stores::handlers::views::route(state, &environment, route, 0);
-    let (to, from) = if route.direction == Direction::Push { (shown.store, String::new()) } else { (String::new(), shown.store) };
+    let message = stores::handlers::views::route(state, &environment, route, 0);
+    let (to, from) =
+        if route.direction == Direction::Push { (message.store, String::new()) } else { (String::new(), message.store) };
     Some(v1::PutRouteRequest {
-        environment: shown.environment,
-        name: shown.name,
+        environment: message.environment,
+        name: message.name,
         to,
         from,
-        backup: shown.backup,
-        prefix: shown.prefix,
-        r#type: shown.r#type,
-        tags: shown.tags,
-        remote_prefix: shown.remote_prefix,
-        field: shown.field,
-        every_ms: shown.every_ms,
-        stale_max_ms: shown.stale_max_ms,
-        on_drift: shown.on_drift,
-        on_delete: shown.on_delete,
+        backup: message.backup,
+        prefix: message.prefix,
+        r#type: message.r#type,
+        tags: message.tags,
+        remote_prefix: message.remote_prefix,
+        field: message.field,
+        every_ms: message.every_ms,
+        stale_max_ms: message.stale_max_ms,
+        on_drift: message.on_drift,
+        on_delete: message.on_delete,
     })
 }
 
 fn ssh_role(state: &State, key: &ObjectKey) -> Option<v1::SshRole> {
     let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
-    Some(ssh::handlers::roles::shown(&environment, &name, state.areas().ssh.role(&environment, &name)?))
+    Some(ssh::handlers::roles::to_proto(&environment, &name, state.areas().ssh.role(&environment, &name)?))
 }
 
 fn detection_rule(state: &State, key: &ObjectKey) -> Option<v1::DetectionRule> {
-    let shown = protection::rules::show_rule(state.areas().protection.rule(RuleKind::parse(key.get("name")).ok()?));
-    Some(v1::DetectionRule { description: String::new(), ..shown })
+    let message = protection::rules::rule_to_proto(state.areas().protection.rule(RuleKind::parse(key.get("name")).ok()?));
+    Some(v1::DetectionRule { description: String::new(), ..message })
 }
 
 fn expiry(state: &State, key: &ObjectKey) -> v1::SetExpiryRequest {

@@ -2,16 +2,16 @@
 
 use crate::engine::Engine;
 use node_domain::Command;
-use node_domain::command::Upkeep;
-use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
+use node_domain::command::SystemCommand;
+use node_domain::guard::{AlertKind, GuardSystemCommand, Severity};
 use std::time::Duration;
 
 /// How long an alert may take to commit.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An alert before it is raised.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Concern {
+pub struct NodeAlert {
     pub kind: AlertKind,
     pub severity: Severity,
     pub subject: String,
@@ -20,18 +20,18 @@ pub struct Concern {
     pub manual: &'static str,
 }
 
-impl Concern {
+impl NodeAlert {
     /// Has the cluster raise the alert. Returns whether it was recorded. `who` is the part of this node that the record names as its source.
-    pub async fn raise(self, engine: &Engine, who: &str) -> bool {
+    pub async fn raise(self, engine: &Engine, source: &str) -> bool {
         let subject = self.subject.clone();
-        let raised = engine.submit_own(who, self.command(), PATIENCE).await;
+        let raised = engine.submit_system(source, self.command(), TIMEOUT).await;
         raised.inspect_err(|lost| tracing::warn!(%lost, subject, "could not raise an alert; retrying")).is_ok()
     }
 
     /// The command that raises the alert.
     pub fn command(self) -> Command {
-        let Concern { kind, severity, subject, text, manual } = self;
+        let NodeAlert { kind, severity, subject, text, manual } = self;
         let text = node_domain::guard::with_manual(&text, &format!("operate/{manual}"));
-        Command::Upkeep(Box::new(Upkeep::Guard(GuardUpkeep::Raise { kind, severity, subject, text })))
+        Command::System(Box::new(SystemCommand::Guard(GuardSystemCommand::Raise { kind, severity, subject, text })))
     }
 }

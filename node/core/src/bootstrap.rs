@@ -1,6 +1,6 @@
 //! Founding a cluster: one node of a new kit carries a sealed file that says with whom and with what, and uses it up.
 
-use node_domain::command::Founding;
+use node_domain::command::BootstrapSpec;
 use node_domain::ids::ClusterId;
 use proto_record::codec::{self, Kind};
 use raft::Member;
@@ -20,7 +20,7 @@ pub struct Bootstrap {
     /// All members of the first day.
     pub members: BTreeMap<u64, Member>,
     /// Environments and the first token.
-    pub founding: Founding,
+    pub founding: BootstrapSpec,
 }
 
 fn binding(cluster: &ClusterId) -> Binding {
@@ -48,7 +48,7 @@ impl Bootstrap {
     }
 
     /// The cluster is founded: the file has done its work.
-    pub fn use_up(disk: &dyn Disk, directory: &Path) -> std::io::Result<()> {
+    pub fn remove(disk: &dyn Disk, directory: &Path) -> std::io::Result<()> {
         disk.remove(&directory.join(FILE))?;
         disk.sync_dir(directory)
     }

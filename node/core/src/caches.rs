@@ -1,7 +1,7 @@
 //! The background task that keeps a node's caches within their budget, shrinks idle ones, and reports their sizes.
 
 use crate::config::{CacheBudget, Config};
-use crate::data_dir::Opened;
+use crate::data_dir::NodeStores;
 use crate::engine::Values;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub struct CacheTask {
 }
 
 impl CacheTask {
-    pub fn new(config: &Config, opened: &Opened) -> CacheTask {
+    pub fn new(config: &Config, opened: &NodeStores) -> CacheTask {
         let (values, pages) = (opened.values.clone(), opened.pages.clone());
         CacheTask {
             budget: config.storage.cache_budget(),

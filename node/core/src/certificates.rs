@@ -13,19 +13,19 @@ mod resolver;
 pub(crate) mod successors;
 mod validation;
 
-pub use alerts::{Left, REVOCATIONS, expires, outdated};
+pub use alerts::{REVOCATIONS, Validity, describe_expiry, describe_outdated_crl};
 pub use forwarding::FORWARDING_PROTOCOL;
 pub use member::member_tls;
 pub use public::PublicCertificate;
 pub use renewal::{CaStep, Renewal};
 pub use resolver::covers;
-pub use validation::lacking_purpose;
+pub use validation::missing_key_usage;
 
 use crate::clock::Clock;
 use crate::config::TlsConfig;
-use crate::platform::{self, BootError, failed};
+use crate::platform::{self, BootError, boot_error};
 use arc_swap::ArcSwap;
-use client_auth::Clients;
+use client_auth::ClientTrust;
 use parking_lot::Mutex;
 use proto_text::pem;
 use raft::transport::grpc::{PeerCredentials, PeerTls};
@@ -43,66 +43,66 @@ use x509_parser::prelude::FromDer;
 use zeroize::Zeroizing;
 
 /// How often the files are looked at.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const DAY: f64 = 86_400.0;
 /// The certificates of a running node.
 pub struct Certificates {
     files: TlsConfig,
     peer: Arc<PeerTls>,
     client: Arc<ClientTls>,
-    standing: Mutex<Standing>,
+    status: Mutex<Status>,
 }
 
 /// When each certificate ends and when it began, in seconds since 1970, by its name.
-type Lives = Vec<(&'static str, (i64, i64))>;
+type ValidityPeriods = Vec<(&'static str, (i64, i64))>;
 
 /// What is in use, and why what lies in the files is not.
-struct Standing {
+struct Status {
     /// Of the files that are in use.
     fingerprint: blake3::Hash,
     /// The day for which certificates were selected from them.
     day: i64,
     renewal: Renewal,
     /// Of the certificates in use.
-    ends: Lives,
+    validity: ValidityPeriods,
     /// The same of the revocation list that is outdated first.
-    lists_end: Option<i64>,
-    refused: Option<String>,
+    crl_expiry: Option<i64>,
+    reload_error: Option<String>,
 }
 
 /// How long what is in use is still good.
 pub struct Lifetimes {
     /// Each certificate.
-    pub certificates: Vec<(&'static str, Left)>,
+    pub certificates: Vec<(&'static str, Validity)>,
     /// Days until the first revocation list is outdated, negative once one is; nothing where there are no lists.
     pub revocations: Option<f64>,
     /// Why newer files are not in use.
-    pub refused: Option<String>,
+    pub reload_error: Option<String>,
     /// Who renews each certificate.
     pub renewal: Renewal,
 }
 
 /// What a node shows clients, and whose certificates they may show.
 pub struct ClientTls {
-    current: ArcSwap<Shown>,
+    current: ArcSwap<ListenerTls>,
     peer: Arc<PeerTls>,
 }
 
-struct Shown {
+struct ListenerTls {
     config: Arc<ServerConfig>,
     /// Nothing where clients show no certificates.
-    clients: Option<Arc<dyn ClientCertVerifier>>,
+    client_verifier: Option<Arc<dyn ClientCertVerifier>>,
     /// Whose certificates they may show.
     authorities: Vec<CertificateDer<'static>>,
 }
 
 /// The files as they lay there at one moment.
-struct Read {
+struct TlsFiles {
     peer: PeerCredentials,
     client_certificate: Vec<u8>,
     client_key: Zeroizing<Vec<u8>>,
     public: Option<PublicCertificate>,
-    clients: Option<Clients>,
+    client_trust: Option<ClientTrust>,
 }
 
 impl ClientTls {
@@ -121,9 +121,9 @@ impl ClientTls {
     /// # Errors
     /// When it has expired or was revoked since, or its authority is trusted no more.
     pub fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        let shown = self.current.load();
-        let clients = shown.clients.as_ref().ok_or(rustls::Error::NoCertificatesPresented)?;
-        client_auth::check(&**clients, chain)
+        let tls = self.current.load();
+        let verifier = tls.client_verifier.as_ref().ok_or(rustls::Error::NoCertificatesPresented)?;
+        client_auth::check(&**verifier, chain)
     }
 }
 
@@ -133,11 +133,11 @@ impl Certificates {
     /// # Errors
     /// When a file is missing or damaged, the parts do not belong together, or a certificate is another node's.
     pub fn load(files: &TlsConfig, id: u64) -> Result<Certificates, BootError> {
-        let mut read = Read::new(files)?;
-        let standing = read.select(today())?;
-        let peer = Arc::new(PeerTls::new(id, &read.peer).map_err(failed("certificates between nodes"))?);
-        let client = ClientTls { current: ArcSwap::from_pointee(read.shown()?), peer: peer.clone() };
-        Ok(Certificates { files: files.clone(), peer, client: Arc::new(client), standing: Mutex::new(standing) })
+        let mut contents = TlsFiles::new(files)?;
+        let status = contents.select(today())?;
+        let peer = Arc::new(PeerTls::new(id, &contents.peer).map_err(boot_error("certificates between nodes"))?);
+        let client = ClientTls { current: ArcSwap::from_pointee(contents.listener_tls()?), peer: peer.clone() };
+        Ok(Certificates { files: files.clone(), peer, client: Arc::new(client), status: Mutex::new(status) })
     }
 
     /// What is shown to other nodes.
@@ -154,86 +154,87 @@ impl Certificates {
     pub fn lifetimes(&self, clock: &dyn Clock) -> Lifetimes {
         let now = clock.now().0 as f64 / 1e6;
         let days = |end: i64| (end as f64 - now) / DAY;
-        let left = |(end, begin): (i64, i64)| Left { days: days(end), life: end.saturating_sub(begin) as f64 / DAY };
-        let standing = self.standing.lock();
+        let left = |(end, begin): (i64, i64)| Validity { days: days(end), total_days: end.saturating_sub(begin) as f64 / DAY };
+        let status = self.status.lock();
         // After a clock jump, the successor takes over at the next look. That moment must raise no alert.
-        let is_catching_up = standing.day != today() && standing.refused.is_none();
-        let is_settled = |name: &str, left: Left| !(is_catching_up && standing.renewal.is_automatic(name) && left.is_short());
+        let is_catching_up = status.day != today() && status.reload_error.is_none();
+        let is_settled =
+            |name: &str, left: Validity| !(is_catching_up && status.renewal.is_automatic(name) && left.expires_soon());
         Lifetimes {
-            certificates: standing
-                .ends
+            certificates: status
+                .validity
                 .iter()
-                .map(|(name, ends)| (*name, left(*ends)))
+                .map(|(name, period)| (*name, left(*period)))
                 .filter(|(name, left)| is_settled(name, *left))
                 .collect(),
-            revocations: standing.lists_end.map(days),
-            refused: standing.refused.clone(),
-            renewal: standing.renewal.clone(),
+            revocations: status.crl_expiry.map(days),
+            reload_error: status.reload_error.clone(),
+            renewal: status.renewal.clone(),
         }
     }
 
     /// Looks at the files again and again.
-    pub async fn keep_fresh(self: Arc<Self>) {
-        let mut next = tokio::time::interval(LOOK);
-        next.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    pub async fn watch_files(self: Arc<Self>) {
+        let mut interval = tokio::time::interval(POLL_INTERVAL);
+        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            next.tick().await;
-            let own = Arc::clone(&self);
-            if let Err(error) = raft::offload(move || own.look()).await {
+            interval.tick().await;
+            let this = Arc::clone(&self);
+            if let Err(error) = raft::offload(move || this.reload()).await {
                 tracing::error!(%error, "the TLS certificates could not be checked for changes");
             }
         }
     }
 
     /// Takes what lies in the files, where it is new and good.
-    fn look(&self) {
-        let tried = Read::new(&self.files).and_then(|mut read| {
-            let (is_same, day) = (self.standing.lock().fingerprint == read.fingerprint(), today());
-            if is_same && self.standing.lock().day == day {
+    fn reload(&self) {
+        let result = TlsFiles::new(&self.files).and_then(|mut contents| {
+            let (is_same, day) = (self.status.lock().fingerprint == contents.fingerprint(), today());
+            if is_same && self.status.lock().day == day {
                 return Ok(None);
             }
-            let standing = read.select(day)?;
-            if is_same && self.standing.lock().ends == standing.ends {
-                *self.standing.lock() = standing;
+            let status = contents.select(day)?;
+            if is_same && self.status.lock().validity == status.validity {
+                *self.status.lock() = status;
                 return Ok(None);
             }
             // Everything is tried before anything is replaced.
-            let shown = read.shown()?;
-            self.peer.replace(&read.peer).map_err(failed("certificates between nodes"))?;
-            self.client.current.store(Arc::new(shown));
-            Ok(Some(standing))
+            let tls = contents.listener_tls()?;
+            self.peer.replace(&contents.peer).map_err(boot_error("certificates between nodes"))?;
+            self.client.current.store(Arc::new(tls));
+            Ok(Some(status))
         });
-        let mut standing = self.standing.lock();
-        match tried {
-            Ok(None) => standing.refused = None,
+        let mut status = self.status.lock();
+        match result {
+            Ok(None) => status.reload_error = None,
             Ok(Some(new)) => {
-                *standing = new;
+                *status = new;
                 tracing::info!("certificates were replaced: connections made from now on use the new ones");
             }
-            Err(refused) => {
-                let refused = refused.to_string();
-                if standing.refused.as_ref() != Some(&refused) {
-                    tracing::warn!(reason = refused, "new certificates are not used; the ones before stay in use");
-                    standing.refused = Some(refused);
+            Err(error) => {
+                let error = error.to_string();
+                if status.reload_error.as_ref() != Some(&error) {
+                    tracing::warn!(reason = error, "new certificates are not used; the ones before stay in use");
+                    status.reload_error = Some(error);
                 }
             }
         }
     }
 }
 
-impl Read {
-    fn new(files: &TlsConfig) -> Result<Read, BootError> {
+impl TlsFiles {
+    fn new(files: &TlsConfig) -> Result<TlsFiles, BootError> {
         let peer = PeerCredentials {
-            ca_pem: platform::read("tls.ca", &files.ca)?,
-            cert_pem: platform::read("tls.peer_certificate", &files.peer_certificate)?,
-            key_pem: platform::read("tls.peer_key", &files.peer_key)?,
+            ca_pem: platform::read_setting_file("tls.ca", &files.ca)?,
+            cert_pem: platform::read_setting_file("tls.peer_certificate", &files.peer_certificate)?,
+            key_pem: platform::read_setting_file("tls.peer_key", &files.peer_key)?,
         };
-        Ok(Read {
+        Ok(TlsFiles {
             peer,
-            client_certificate: platform::read("tls.client_certificate", &files.client_certificate)?,
-            client_key: Zeroizing::new(platform::read("tls.client_key", &files.client_key)?),
+            client_certificate: platform::read_setting_file("tls.client_certificate", &files.client_certificate)?,
+            client_key: Zeroizing::new(platform::read_setting_file("tls.client_key", &files.client_key)?),
             public: files.public_files().map(|[chain, key]| PublicCertificate::read_unchecked(&chain, &key)).transpose()?,
-            clients: Clients::read(files)?,
+            client_trust: ClientTrust::read(files)?,
         })
     }
 
@@ -245,8 +246,8 @@ impl Read {
 
     fn fingerprint(&self) -> blake3::Hash {
         let PeerCredentials { ca_pem, cert_pem, key_pem } = &self.peer;
-        let authorities = self.clients.as_ref().map_or(&[][..], |clients| &clients.authorities);
-        let revoked = self.clients.as_ref().and_then(|clients| clients.revoked.as_deref()).unwrap_or_default();
+        let authorities = self.client_trust.as_ref().map_or(&[][..], |clients| &clients.authorities);
+        let revoked = self.client_trust.as_ref().and_then(|clients| clients.crl_file.as_deref()).unwrap_or_default();
         let mut hasher = blake3::Hasher::new();
         let parts: [&[u8]; 7] = [ca_pem, cert_pem, key_pem, &self.client_certificate, &self.client_key, authorities, revoked];
         let public = self.public.iter().flat_map(|public| [public.chain.as_slice(), public.key.as_slice()]);
@@ -257,33 +258,33 @@ impl Read {
     }
 
     /// When each certificate ends and when it began; of several in one file, the first that ends.
-    fn ends(&self) -> Result<Lives, BootError> {
+    fn validity(&self) -> Result<ValidityPeriods, BootError> {
         let files = [
             (renewal::PEER, "tls.peer_certificate", &self.peer.cert_pem),
             (renewal::CLIENT, "tls.client_certificate", &self.client_certificate),
             (renewal::CA, "tls.ca", &self.peer.ca_pem),
         ];
-        let public = self.public.as_ref().map(|own| (renewal::PUBLIC, public::CERTIFICATE_SETTING, &own.chain));
-        files.into_iter().chain(public).map(|(name, key, pem)| Ok((name, first_end(key, pem)?))).collect()
+        let public = self.public.as_ref().map(|certificate| (renewal::PUBLIC, public::CERTIFICATE_SETTING, &certificate.chain));
+        files.into_iter().chain(public).map(|(name, key, pem)| Ok((name, earliest_expiry(key, pem)?))).collect()
     }
 
     /// Keeps the certificates to serve on `day`, and describes them.
-    fn select(&mut self, day: i64) -> Result<Standing, BootError> {
+    fn select(&mut self, day: i64) -> Result<Status, BootError> {
         let fingerprint = self.fingerprint();
         let peer = successors::select(&mut self.peer.cert_pem, &mut self.peer.key_pem, day).then_some(renewal::PEER);
         let client = successors::select(&mut self.client_certificate, &mut self.client_key, day).then_some(renewal::CLIENT);
         self.check()?;
         let automatic = peer.into_iter().chain(client).collect();
         let renewal = Renewal::new(&self.peer.ca_pem, &self.peer.cert_pem, &self.client_certificate, automatic);
-        let lists_end = self.clients.as_ref().map_or(Ok(None), Clients::lists_end)?;
-        Ok(Standing { fingerprint, day, renewal, ends: self.ends()?, lists_end, refused: None })
+        let crl_expiry = self.client_trust.as_ref().map_or(Ok(None), ClientTrust::crl_expiry)?;
+        Ok(Status { fingerprint, day, renewal, validity: self.validity()?, crl_expiry, reload_error: None })
     }
 
-    fn shown(&self) -> Result<Shown, BootError> {
+    fn listener_tls(&self) -> Result<ListenerTls, BootError> {
         let builder = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
-        let builder = builder.with_safe_default_protocol_versions().map_err(failed("tls for clients"))?;
-        let clients = self.clients.as_ref().map(Clients::verifier).transpose()?;
-        let builder = match &clients {
+        let builder = builder.with_safe_default_protocol_versions().map_err(boot_error("tls for clients"))?;
+        let client_verifier = self.client_trust.as_ref().map(ClientTrust::verifier).transpose()?;
+        let builder = match &client_verifier {
             None => builder.with_no_client_auth(),
             Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
         };
@@ -295,8 +296,12 @@ impl Read {
             peer: certified_key(("tls.peer_certificate", cert_pem.as_slice()), ("tls.peer_key", key_pem.as_slice()))?,
         }));
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let authorities = self.clients.as_ref().map(|clients| certificates("tls.client_ca", &clients.authorities)).transpose()?;
-        Ok(Shown { config: Arc::new(config), clients, authorities: authorities.unwrap_or_default() })
+        let authorities = self
+            .client_trust
+            .as_ref()
+            .map(|client_verifier| certificates("tls.client_ca", &client_verifier.authorities))
+            .transpose()?;
+        Ok(ListenerTls { config: Arc::new(config), client_verifier, authorities: authorities.unwrap_or_default() })
     }
 }
 
@@ -308,10 +313,10 @@ pub(crate) fn today() -> i64 {
 /// At least one certificate.
 fn certificates(key: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, BootError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let read = read.map_err(|error| failed(format!("setting {key}: read a certificate"))(pem::flaw(&error)))?;
+    let read = read.map_err(|error| boot_error(format!("setting {key}: read a certificate"))(pem::describe_error(&error)))?;
     if read.is_empty() {
         let why = "there is no certificate in the file: a PEM certificate begins with -----BEGIN CERTIFICATE-----";
-        return Err(failed(format!("setting {key}"))(why));
+        return Err(boot_error(format!("setting {key}"))(why));
     }
     Ok(read)
 }
@@ -319,28 +324,28 @@ fn certificates(key: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, B
 /// The first private key in a file.
 fn private_key(key: &str, pem: &[u8]) -> Result<PrivateKeyDer<'static>, BootError> {
     let read = PrivateKeyDer::from_pem_slice(pem);
-    read.map_err(|error| failed(format!("setting {key}: read the private key"))(pem::flaw(&error)))
+    read.map_err(|error| boot_error(format!("setting {key}: read the private key"))(pem::describe_error(&error)))
 }
 
 /// The authorities in a file.
 fn roots(key: &str, pem: &[u8]) -> Result<Arc<RootCertStore>, BootError> {
     let mut roots = RootCertStore::empty();
     for authority in certificates(key, pem)? {
-        roots.add(authority).map_err(failed(format!("setting {key}")))?;
+        roots.add(authority).map_err(boot_error(format!("setting {key}")))?;
     }
     Ok(Arc::new(roots))
 }
 
 /// When the certificate ends that does so first, and when it began.
-fn first_end(key: &str, pem: &[u8]) -> Result<(i64, i64), BootError> {
-    let end = |certificate: CertificateDer<'_>| {
+fn earliest_expiry(key: &str, pem: &[u8]) -> Result<(i64, i64), BootError> {
+    let period = |certificate: CertificateDer<'_>| {
         let (_, parsed) =
-            X509Certificate::from_der(&certificate).map_err(failed(format!("setting {key}: read a certificate")))?;
+            X509Certificate::from_der(&certificate).map_err(boot_error(format!("setting {key}: read a certificate")))?;
         Ok((parsed.validity().not_after.timestamp(), parsed.validity().not_before.timestamp()))
     };
-    let ends: Result<Vec<(i64, i64)>, BootError> = certificates(key, pem)?.into_iter().map(end).collect();
+    let periods: Result<Vec<(i64, i64)>, BootError> = certificates(key, pem)?.into_iter().map(period).collect();
     // There is at least one.
-    Ok(ends?.into_iter().min().unwrap_or((i64::MIN, i64::MIN)))
+    Ok(periods?.into_iter().min().unwrap_or((i64::MIN, i64::MIN)))
 }
 
 #[cfg(test)]
@@ -358,10 +363,10 @@ mod tests {
             params.not_after = date_time_ymd(year, 1, 1);
             params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem()
         };
-        let year_of = |pem: String| 1970 + first_end("tls.ca", pem.as_bytes()).unwrap().0 / 31_556_952;
+        let year_of = |pem: String| 1970 + earliest_expiry("tls.ca", pem.as_bytes()).unwrap().0 / 31_556_952;
         assert_eq!(year_of(until(2200) + &until(2101)), 2101);
         assert_eq!(year_of(until(2200)), 2200);
-        assert!(first_end("tls.ca", b"none").unwrap_err().to_string().contains("tls.ca: there is no certificate"));
+        assert!(earliest_expiry("tls.ca", b"none").unwrap_err().to_string().contains("tls.ca: there is no certificate"));
     }
 
     #[test]
@@ -373,7 +378,7 @@ mod tests {
         let config = crate::config::Config::load(&home.join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
         for file in ["client.key", "peer.key"].map(|name| home.join("tls").join(name)) {
             let key = std::fs::read_to_string(&file).unwrap();
-            for bytes in proto_text::samples::saved(&key) {
+            for bytes in proto_text::samples::encodings(&key) {
                 std::fs::write(&file, bytes).unwrap();
                 assert!(Certificates::load(&config.tls, 1).is_ok());
             }
@@ -404,28 +409,28 @@ mod tests {
         let config = crate::config::Config::load(&home.join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
         let certificates = Certificates::load(&config.tls, 1).unwrap();
         let shown = || (Arc::as_ptr(&certificates.client.current.load_full()), Arc::as_ptr(&certificates.peer.server_config()));
-        let refused = || certificates.lifetimes(&SystemClock).refused;
+        let refused = || certificates.lifetimes(&SystemClock).reload_error;
         let before = shown();
-        certificates.look();
+        certificates.reload();
         assert_eq!((shown(), refused()), (before, None), "nothing is new");
 
         let new = kit::node_directory(&other, 1);
         lay_over(&new, &home, &["peer.pem", "client.pem", "ca.pem"]);
-        certificates.look();
+        certificates.reload();
         assert_eq!(shown(), before);
         assert!(refused().unwrap().contains("do not fit together"), "{:?}", refused());
         lay_over(&new, &home, &["peer.key", "client.key"]);
-        certificates.look();
+        certificates.reload();
         assert_eq!(refused(), None);
         assert!(shown().0 != before.0 && shown().1 != before.1);
 
         let before = shown();
         lay_over(&kit::node_directory(&other, 2), &home, &["peer.pem", "peer.key"]);
-        certificates.look();
+        certificates.reload();
         assert_eq!(shown(), before);
         assert!(refused().unwrap().contains("certificate is for node 2"), "{:?}", refused());
         std::fs::remove_file(home.join("tls/ca.pem")).unwrap();
-        certificates.look();
+        certificates.reload();
         assert!(refused().unwrap().contains("tls.ca"), "{:?}", refused());
     }
 }

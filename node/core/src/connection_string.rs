@@ -10,14 +10,14 @@ use zeroize::Zeroizing;
 const BYTES_MAX: usize = 8 << 10;
 /// All but the unreserved characters of RFC 3986.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-const KEYS: [(&str, Part); 7] = [
-    ("password", Part::Password),
-    ("pwd", Part::Password),
-    ("pass", Part::Password),
-    ("user", Part::User),
-    ("username", Part::User),
-    ("user id", Part::User),
-    ("uid", Part::User),
+const KEYS: [(&str, CredentialPart); 7] = [
+    ("password", CredentialPart::Password),
+    ("pwd", CredentialPart::Password),
+    ("pass", CredentialPart::Password),
+    ("user", CredentialPart::User),
+    ("username", CredentialPart::User),
+    ("user id", CredentialPart::User),
+    ("uid", CredentialPart::User),
 ];
 
 /// A text with at least one user or password in it.
@@ -28,16 +28,16 @@ pub struct ConnectionString<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum CredentialPart {
     User,
     Password,
 }
 
 struct Span {
-    part: Part,
+    part: CredentialPart,
     range: Range<usize>,
     /// The characters that would end the value. `None`: it is percent-encoded.
-    ends: Option<&'static str>,
+    terminators: Option<&'static str>,
 }
 
 impl<'a> ConnectionString<'a> {
@@ -47,11 +47,11 @@ impl<'a> ConnectionString<'a> {
         if line.len() > BYTES_MAX || line.contains('\n') || line.starts_with(['{', '[']) {
             return None;
         }
-        let mut found: Vec<Span> = line.match_indices("://").flat_map(|(at, mark)| of_url(line, at + mark.len())).collect();
+        let mut found: Vec<Span> = line.match_indices("://").flat_map(|(at, mark)| url_spans(line, at + mark.len())).collect();
         if let (false, Some(end)) = (line.contains("://"), line.rfind("@tcp(").or_else(|| line.rfind("@unix("))) {
             found.extend(user_and_password(line, 0..end, Some("")));
         }
-        found.extend(line.match_indices('=').filter_map(|(at, _)| of_parameter(line, at)));
+        found.extend(line.match_indices('=').filter_map(|(at, _)| parameter_span(line, at)));
         found.sort_by_key(|span| span.range.start);
         let mut spans: Vec<Span> = Vec::new();
         for span in found {
@@ -63,7 +63,7 @@ impl<'a> ConnectionString<'a> {
     }
 
     /// The users or the passwords in it, decoded.
-    pub fn values(&self, part: Part) -> impl Iterator<Item = Zeroizing<String>> {
+    pub fn values(&self, part: CredentialPart) -> impl Iterator<Item = Zeroizing<String>> {
         self.spans.iter().filter(move |span| span.part == part).map(|span| self.value(span))
     }
 
@@ -71,18 +71,18 @@ impl<'a> ConnectionString<'a> {
     ///
     /// # Errors
     /// When a new value contains a character that this form cannot hold.
-    pub fn replace(&self, changes: &[(Part, &str, &str)]) -> Result<Zeroizing<String>, String> {
-        let room: usize = changes.iter().map(|(_, _, new)| 3 * new.len() * self.spans.len()).sum();
-        let (mut text, mut done) = (Zeroizing::new(String::with_capacity(self.text.len() + room)), 0);
+    pub fn replace(&self, changes: &[(CredentialPart, &str, &str)]) -> Result<Zeroizing<String>, String> {
+        let extra: usize = changes.iter().map(|(_, _, new)| 3 * new.len() * self.spans.len()).sum();
+        let (mut text, mut done) = (Zeroizing::new(String::with_capacity(self.text.len() + extra)), 0);
         for span in &self.spans {
             let value = self.value(span);
             let Some((_, _, new)) = changes.iter().find(|(part, old, _)| *part == span.part && *old == *value) else { continue };
             text.push_str(&self.text[done..span.range.start]);
-            match span.ends {
+            match span.terminators {
                 None => text.extend(utf8_percent_encode(new, ENCODED)),
-                Some(ends) if new.contains(|character| ends.contains(character)) => {
+                Some(terminators) if new.contains(|character| terminators.contains(character)) => {
                     return Err(format!(
-                        "the connection string cannot hold any of {ends:?}: schedule it with `--classes lower,upper,digit`"
+                        "the connection string cannot hold any of {terminators:?}: schedule it with `--classes lower,upper,digit`"
                     ));
                 }
                 Some(_) => text.push_str(new),
@@ -95,7 +95,7 @@ impl<'a> ConnectionString<'a> {
 
     fn value(&self, span: &Span) -> Zeroizing<String> {
         let raw = &self.text[span.range.clone()];
-        Zeroizing::new(if span.ends.is_some() {
+        Zeroizing::new(if span.terminators.is_some() {
             raw.to_owned()
         } else {
             percent_decode_str(raw).decode_utf8_lossy().into_owned()
@@ -104,22 +104,22 @@ impl<'a> ConnectionString<'a> {
 }
 
 /// The user information of the URL whose authority starts at `start`.
-fn of_url(line: &str, start: usize) -> Vec<Span> {
+fn url_spans(line: &str, start: usize) -> Vec<Span> {
     let authority = line[start..].split(['/', '?', '#', ' ']).next().unwrap_or_default();
     // In `sqlserver://host;user=a@b`, the `@` belongs to a parameter.
     let end = authority.rfind('@').filter(|end| authority[..*end].split_once(';').is_none_or(|(_, rest)| !rest.contains('=')));
     end.map_or_else(Vec::new, |end| user_and_password(line, start..start + end, None))
 }
 
-fn user_and_password(line: &str, range: Range<usize>, ends: Option<&'static str>) -> Vec<Span> {
+fn user_and_password(line: &str, range: Range<usize>, terminators: Option<&'static str>) -> Vec<Span> {
     let colon = line[range.clone()].find(':').map(|at| range.start + at);
-    let user = Span { part: Part::User, range: range.start..colon.unwrap_or(range.end), ends };
-    let password = colon.map(|colon| Span { part: Part::Password, range: colon + 1..range.end, ends });
+    let user = Span { part: CredentialPart::User, range: range.start..colon.unwrap_or(range.end), terminators };
+    let password = colon.map(|colon| Span { part: CredentialPart::Password, range: colon + 1..range.end, terminators });
     Some(user).filter(|user| !user.range.is_empty()).into_iter().chain(password).collect()
 }
 
 /// The value after the `=` at `equals`, if its key names a user or a password.
-fn of_parameter(line: &str, equals: usize) -> Option<Span> {
+fn parameter_span(line: &str, equals: usize) -> Option<Span> {
     let before = line[..equals].trim_end();
     let (part, separator) = KEYS.iter().find_map(|(key, part)| {
         let (rest, found) = before.split_at_checked(before.len().checked_sub(key.len())?)?;
@@ -130,21 +130,21 @@ fn of_parameter(line: &str, equals: usize) -> Option<Span> {
     let value = line[equals + 1..].trim_start();
     let start = line.len() - value.len();
     let quotes = [('\'', "'\\"), ('"', "\"\\"), ('{', "}")];
-    if let Some((_, ends)) = quotes.into_iter().find(|(open, _)| value.starts_with(*open)) {
-        let length = value[1..].find(|character| ends.contains(character))?;
+    if let Some((_, terminators)) = quotes.into_iter().find(|(open, _)| value.starts_with(*open)) {
+        let length = value[1..].find(|character| terminators.contains(character))?;
         // An escape or a doubled quote: drivers disagree on what those mean.
-        let (close, after) = (&ends[..1], &value[1 + length..]);
+        let (close, after) = (&terminators[..1], &value[1 + length..]);
         after.strip_prefix(close).filter(|rest| !rest.starts_with(close))?;
-        return Some(Span { part, range: start + 1..start + 1 + length, ends: Some(ends) });
+        return Some(Span { part, range: start + 1..start + 1 + length, terminators: Some(terminators) });
     }
-    let (ends, is_encoded) = match separator {
+    let (terminators, is_encoded) = match separator {
         Some('?' | '&') => ("&#", true),
         Some(',') => (",", false),
         _ if separator.is_some() || line.contains(';') => (";", false),
         _ => (" ", false),
     };
-    let length = value.find(|character| ends.contains(character)).unwrap_or(value.len());
-    Some(Span { part, range: start..start + value[..length].trim_end().len(), ends: (!is_encoded).then_some(ends) })
+    let length = value.find(|character| terminators.contains(character)).unwrap_or(value.len());
+    Some(Span { part, range: start..start + value[..length].trim_end().len(), terminators: (!is_encoded).then_some(terminators) })
 }
 
 #[cfg(test)]
@@ -172,8 +172,9 @@ mod tests {
         for form in FORMS {
             let filled = |user, password| form.replace("USER", user).replace("SECRET", password);
             let text = filled("app", "old");
-            let changed =
-                ConnectionString::parse(&text).unwrap().replace(&[(Part::User, "app", "next"), (Part::Password, "old", "new")]);
+            let changed = ConnectionString::parse(&text)
+                .unwrap()
+                .replace(&[(CredentialPart::User, "app", "next"), (CredentialPart::Password, "old", "new")]);
             assert_eq!(*changed.unwrap(), filled("next", "new"));
         }
         for other in ["old", "https://example.com/a@b", "bypass=old", "password='it\\'s'", "{\"url\": \"a://b:c@d\"}"] {
@@ -188,9 +189,13 @@ mod tests {
             let new: String =
                 random::<9>(&entropy).iter().map(|byte| char::from(b"aZ09*+,-.=_~"[usize::from(*byte) % 12])).collect();
             let text = form.replace("SECRET", "old");
-            match ConnectionString::parse(&text).unwrap().replace(&[(Part::Password, "old", &new)]) {
+            match ConnectionString::parse(&text).unwrap().replace(&[(CredentialPart::Password, "old", &new)]) {
                 Ok(text) => {
-                    assert_eq!(*ConnectionString::parse(&text).unwrap().values(Part::Password).next().unwrap(), new, "{form}")
+                    assert_eq!(
+                        *ConnectionString::parse(&text).unwrap().values(CredentialPart::Password).next().unwrap(),
+                        new,
+                        "{form}"
+                    )
                 }
                 Err(_) => assert!(new.contains(',') && form.contains(",password"), "{form} {new}"),
             }
@@ -204,9 +209,9 @@ mod tests {
         for _ in 0..20_000 {
             let text: String = random::<10>(&entropy).iter().map(|byte| pieces[usize::from(*byte) % pieces.len()]).collect();
             let Some(parsed) = ConnectionString::parse(&text) else { continue };
-            assert_eq!(*parsed.replace(&[(Part::Password, "absent", "new")]).unwrap(), text);
-            let password = parsed.values(Part::Password).next().unwrap_or_default();
-            parsed.replace(&[(Part::Password, &password, "new")]).unwrap();
+            assert_eq!(*parsed.replace(&[(CredentialPart::Password, "absent", "new")]).unwrap(), text);
+            let password = parsed.values(CredentialPart::Password).next().unwrap_or_default();
+            parsed.replace(&[(CredentialPart::Password, &password, "new")]).unwrap();
         }
     }
 }

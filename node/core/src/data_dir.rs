@@ -3,26 +3,26 @@
 pub mod startup_repair;
 
 use crate::config::Config;
-use crate::engine::applied_state::Standing;
+use crate::engine::applied_state::AppliedState;
 use crate::engine::digests::Digests;
 use crate::engine::fold::Fold;
 use crate::engine::materializer::Materializer;
-use crate::engine::snapshots::{Restored, Snapshots};
+use crate::engine::snapshots::{RestoreOutcome, Snapshots};
 use crate::engine::stores::Stores;
-use crate::engine::{Published, Sealing, Values, View};
+use crate::engine::{Barrier, PublishedView, Values, View};
 use crate::lost_log;
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::Repairs;
 use crate::seal::manager::FIRST_START;
-use crate::seal::{Custody, Unsealed};
+use crate::seal::{SealStore, Unsealed};
 use node_domain::State;
 use node_domain::repair::RepairPart;
 use raft::Epoch;
-use startup_repair::Rescue;
+use startup_repair::StartupRepair;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use storage::journal::{Journal, JournalError, JournalOptions};
-use storage::journal_index::{CHAPTER_RECORDS, IndexKeeper, IndexOptions, JournalIndex};
+use storage::journal_index::{CHAPTER_RECORDS, IndexOptions, Indexer, JournalIndex};
 use storage::wal::{Wal, WalOptions};
 use storage::{DataDirLock, Identity, Owner, PageCache, Recovered};
 use storage_crypto::key::Key;
@@ -32,17 +32,17 @@ use storage_crypto::signing::Signer;
 pub(crate) const PINNED_EPOCH: &str = "rejoined-epoch";
 
 /// What belongs to this node before it talks to anybody.
-pub struct Local {
+pub struct LocalNode {
     pub(crate) identity: Identity,
     pub lock: DataDirLock,
     pub owner: Owner,
-    pub sealing: Arc<Sealing>,
+    pub barrier: Arc<Barrier>,
     pub identity_key: Key,
     pub(crate) storage_key: Key,
-    pub custody: Arc<Custody>,
+    pub seal_store: Arc<SealStore>,
 }
 
-impl Local {
+impl LocalNode {
     /// The key with which this node signs checkpoints. It is derived from the node's storage key, so it is in no snapshot or backup.
     pub fn checkpoint_signer(&self) -> Signer {
         Signer::derive(&self.storage_key, "holdfast/v1/journal/checkpoint", &self.owner.cluster)
@@ -50,14 +50,14 @@ impl Local {
 }
 
 /// The opened stores of a node, at the state of its newest snapshot.
-pub struct Opened {
+pub struct NodeStores {
     pub wal: Wal,
     pub journal: Journal,
-    pub index: IndexKeeper,
+    pub index: Indexer,
     pub values: Arc<Values>,
     pub pages: Arc<PageCache>,
     pub materializer: Arc<Materializer>,
-    pub published: Arc<Published>,
+    pub published: Arc<PublishedView>,
     pub fold: Arc<Fold>,
     pub snapshots: Arc<Snapshots>,
     pub stores: Weak<Stores>,
@@ -67,65 +67,65 @@ pub struct Opened {
 }
 
 /// What an opened seal and the data directory say of this node. Everything that belongs to somebody else is found here.
-pub fn open_local(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Result<Local, BootError> {
+pub fn open_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Result<LocalNode, BootError> {
     let cluster = unsealed.file.cluster();
-    let lock = DataDirLock::acquire(&config.node.data).map_err(failed("lock the data directory"))?;
-    lost_log::check(&config.node.data).map_err(failed("this node's data directory is an outdated copy"))?;
+    let lock = DataDirLock::acquire(&config.node.data).map_err(boot_error("lock the data directory"))?;
+    lost_log::check(&config.node.data).map_err(boot_error("this node's data directory is an outdated copy"))?;
     let owner = Owner { cluster, node: config.node.id };
-    identify(config, ambient, &unsealed, owner)?;
-    let identity = Identity::open(&*ambient.disk, &config.node.data, unsealed.ring.identity(), Some(&cluster));
-    let identity = identity.map_err(failed("identity of this node"))?;
+    ensure_identity(config, platform, &unsealed, owner)?;
+    let identity = Identity::open(&*platform.disk, &config.node.data, unsealed.keyring.identity(), Some(&cluster));
+    let identity = identity.map_err(boot_error("identity of this node"))?;
     if identity.node != config.node.id {
         let cause =
             format!("{} is the data of node {}, not of node {}", config.node.data.display(), identity.node, config.node.id);
-        return Err(BootError { doing: "setting node.id".into(), cause });
+        return Err(BootError { action: "setting node.id".into(), cause });
     }
-    let identity_key = unsealed.ring.identity().duplicate();
-    let sealing = Arc::new(Sealing::new(cluster, unsealed.ring.duplicate(), ambient.entropy.clone()));
-    let custody = Custody::new(ambient.disk.clone(), &config.seal, ambient.entropy.clone(), sealing.clone(), unsealed);
+    let identity_key = unsealed.keyring.identity().duplicate();
+    let barrier = Arc::new(Barrier::new(cluster, unsealed.keyring.duplicate(), platform.entropy.clone()));
+    let seal_store = SealStore::new(platform.disk.clone(), &config.seal, platform.entropy.clone(), barrier.clone(), unsealed);
     let storage_key = identity.storage_key.duplicate();
-    Ok(Local { identity, lock, owner, sealing, identity_key, storage_key, custody: Arc::new(custody) })
+    Ok(LocalNode { identity, lock, owner, barrier, identity_key, storage_key, seal_store: Arc::new(seal_store) })
 }
 
 /// A node that has never started gets its identity now: the marker says so, and goes with it. Without the marker a missing identity is
 /// a lost one, and a node without its data must not come back under its old number.
-fn identify(config: &Config, ambient: &Ambient, unsealed: &Unsealed, owner: Owner) -> Result<(), BootError> {
+fn ensure_identity(config: &Config, platform: &Platform, unsealed: &Unsealed, owner: Owner) -> Result<(), BootError> {
     let marker = config.node.data.join(FIRST_START);
-    let there = ambient.disk.exists(&marker).map_err(failed("look for the marker of a first start"))?;
-    if !there {
+    let exists = platform.disk.exists(&marker).map_err(boot_error("look for the marker of a first start"))?;
+    if !exists {
         return Ok(());
     }
-    if !Identity::exists(&*ambient.disk, &config.node.data).map_err(failed("identity of this node"))? {
-        let key = unsealed.ring.identity();
-        let made = Identity::create(&*ambient.disk, &config.node.data, owner, &config.node.zone, key, &*ambient.entropy);
-        made.map_err(failed("make the identity of this node"))?;
+    if !Identity::exists(&*platform.disk, &config.node.data).map_err(boot_error("identity of this node"))? {
+        let key = unsealed.keyring.identity();
+        let created = Identity::create(&*platform.disk, &config.node.data, owner, &config.node.zone, key, &*platform.entropy);
+        created.map_err(boot_error("make the identity of this node"))?;
     }
-    let removed = ambient.disk.remove(&marker).and_then(|()| ambient.disk.sync_dir(&config.node.data));
-    removed.map_err(failed("remove the marker of a first start"))
+    let removed = platform.disk.remove(&marker).and_then(|()| platform.disk.sync_dir(&config.node.data));
+    removed.map_err(boot_error("remove the marker of a first start"))
 }
 
 /// Opens the write-ahead log of a node.
-pub(crate) fn open_wal(config: &Config, ambient: &Ambient, local: &Local) -> Result<(Wal, Recovered), BootError> {
+pub(crate) fn open_wal(config: &Config, platform: &Platform, local: &LocalNode) -> Result<(Wal, Recovered), BootError> {
     let key = local.storage_key.derive("holdfast/v1/storage/wal", &local.owner.cluster);
-    let (segment_bytes, entropy) = (config.replication.log_segment_bytes(config.storage.segment_bytes), ambient.entropy.clone());
+    let (segment_bytes, entropy) = (config.replication.log_segment_bytes(config.storage.segment_bytes), platform.entropy.clone());
     let cache_bytes = config.storage.cache_budget().log as usize;
     let options = WalOptions { segment_bytes, cache_bytes, entropy, ..WalOptions::default() };
-    let opened = Wal::open(ambient.disk.clone(), &config.node.data.join("wal"), key, local.owner, options);
-    opened.map_err(failed("open the write-ahead log"))
+    let opened = Wal::open(platform.disk.clone(), &config.node.data.join("wal"), key, local.owner, options);
+    opened.map_err(boot_error("open the write-ahead log"))
 }
 
 /// Opens the journal of a node.
-pub(crate) fn open_journal(config: &Config, ambient: &Ambient, local: &Local) -> Result<Journal, JournalError> {
+pub(crate) fn open_journal(config: &Config, platform: &Platform, local: &LocalNode) -> Result<Journal, JournalError> {
     let key = local.identity.journal_key();
-    let (segment_bytes, entropy) = (config.storage.segment_bytes, ambient.entropy.clone());
+    let (segment_bytes, entropy) = (config.storage.segment_bytes, platform.entropy.clone());
     let cache_bytes = config.storage.cache_budget().journal as usize;
     let options = JournalOptions { segment_bytes, cache_bytes, entropy, ..JournalOptions::default() };
-    let opened = Journal::open(ambient.disk.clone(), &config.node.data.join("journal"), key, local.owner, options);
+    let opened = Journal::open(platform.disk.clone(), &config.node.data.join("journal"), key, local.owner, options);
     opened.map(|(journal, _)| journal)
 }
 
 /// The index of a node's journal, with the thread that works on it.
-fn index_journal(config: &Config, local: &Local, journal: &Journal, cache: Arc<PageCache>) -> Result<IndexKeeper, BootError> {
+fn index_journal(config: &Config, local: &LocalNode, journal: &Journal, cache: Arc<PageCache>) -> Result<Indexer, BootError> {
     let options = IndexOptions {
         directory: config.node.data.join("index"),
         key: local.storage_key.derive("holdfast/v1/storage/index", &local.owner.cluster),
@@ -134,38 +134,38 @@ fn index_journal(config: &Config, local: &Local, journal: &Journal, cache: Arc<P
         cache,
     };
     let index = JournalIndex::new(journal.clone(), options);
-    IndexKeeper::start(Arc::new(index)).map_err(failed("start the thread that indexes the journal"))
+    Indexer::start(Arc::new(index)).map_err(boot_error("start the thread that indexes the journal"))
 }
 
 /// What a node promised to others stands in its log. Without it, it would promise something else under the same number.
-fn log_is_gone(place: &Path, node: u64) -> BootError {
+fn lost_log_error(path: &Path, node: u64) -> BootError {
     let cause = format!(
         "{} is empty, although this node has records and snapshots: its log is lost, so it must not rejoin under the same node \
          id; keep its directory, remove node {node} from the cluster (holdfast cluster remove {node}) and add a node with an \
          empty directory and a new id (holdfastd kit --add, holdfast cluster add-learner)",
-        place.display()
+        path.display()
     );
-    BootError { doing: "open the write-ahead log".into(), cause }
+    BootError { action: "open the write-ahead log".into(), cause }
 }
 
 /// The state that the node goes on from: that of its newest snapshot, or another member's where there is none, or none to be believed.
-fn restored(
-    rescue: &Rescue,
+fn load_state(
+    startup: &StartupRepair,
     snapshots: &Snapshots,
     (wal, purged): (&Wal, Option<u64>),
     materializer: &Materializer,
     values: &Values,
-) -> Result<Option<Standing>, BootError> {
+) -> Result<Option<AppliedState>, BootError> {
     let install = |path: &Path| snapshots.install(path, materializer, values);
-    if let Some(mark) = rescue.came_apart()? {
-        return rescue.replace_state(&mark, snapshots, wal, purged, install).map(Some);
+    if let Some(marker) = startup.check_divergence()? {
+        return startup.replace_state(&marker, snapshots, wal, purged, install).map(Some);
     }
-    let found = |why| rescue.repairs.began(RepairPart::Snapshot, why);
-    let restored = snapshots.restore_newest(materializer, values, purged, found);
-    Ok(match restored.map_err(failed("restore the newest snapshot"))? {
-        Restored::Standing(standing) => Some(*standing),
-        Restored::Beginning => None,
-        Restored::Lost { index_min } => Some(rescue.fetch_state(snapshots, wal, index_min, install)?),
+    let on_damage = |why| startup.repairs.begin(RepairPart::Snapshot, why);
+    let restored = snapshots.restore_newest(materializer, values, purged, on_damage);
+    Ok(match restored.map_err(boot_error("restore the newest snapshot"))? {
+        RestoreOutcome::State(applied) => Some(*applied),
+        RestoreOutcome::Empty => None,
+        RestoreOutcome::Lost { index_min } => Some(startup.fetch_state(snapshots, wal, index_min, install)?),
     })
 }
 
@@ -174,27 +174,33 @@ pub(crate) fn pinned_epoch(data: &Path) -> u32 {
     std::fs::read_to_string(data.join(PINNED_EPOCH)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
-pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &Rescue) -> Result<Opened, BootError> {
+pub fn open_stores(
+    config: &Config,
+    platform: &Platform,
+    local: &LocalNode,
+    startup: &StartupRepair,
+) -> Result<NodeStores, BootError> {
     let data = &config.node.data;
-    crate::restore_markers::check_finished(data).map_err(failed("open the data directory"))?;
-    let (wal, recovered) = open_wal(config, ambient, local)?;
-    let journal = rescue.open_journal(|| open_journal(config, ambient, local))?;
+    crate::restore_markers::check_finished(data).map_err(boot_error("open the data directory"))?;
+    let (wal, recovered) = open_wal(config, platform, local)?;
+    let journal = startup.open_journal(|| open_journal(config, platform, local))?;
     let key = local.storage_key.derive("holdfast/v1/storage/state", &local.owner.cluster);
     let budget = config.storage.cache_budget();
     let pages = Arc::new(PageCache::new(budget.pages));
     let stores = Arc::new(Stores::new(data.join("state"), key, local.owner).with_cache(pages.clone()));
     let values = Arc::new(Values::new(stores.clone(), budget.values));
-    let materializer = Arc::new(Materializer::start(stores.clone(), values.clone()).map_err(failed("start the materializer"))?);
-    let snapshots = Snapshots::open(ambient, data.join("snapshots"), local.sealing.clone(), local.owner, stores.clone())
-        .map_err(failed("open the snapshots"))?;
+    let materializer =
+        Arc::new(Materializer::start(stores.clone(), values.clone()).map_err(boot_error("start the materializer"))?);
+    let snapshots = Snapshots::open(platform, data.join("snapshots"), local.barrier.clone(), local.owner, stores.clone())
+        .map_err(boot_error("open the snapshots"))?;
     let snapshots = Arc::new(snapshots);
     let log_is_new = recovered == Recovered::default();
-    if log_is_new && (!journal.head().is_empty() || snapshots.newest().map_err(failed("open the snapshots"))?.is_some()) {
-        return Err(log_is_gone(&data.join("wal"), local.owner.node));
+    if log_is_new && (!journal.head().is_empty() || snapshots.newest().map_err(boot_error("open the snapshots"))?.is_some()) {
+        return Err(lost_log_error(&data.join("wal"), local.owner.node));
     }
     let purged = recovered.purged.as_ref().map(|(index, _)| *index);
-    let standing = restored(rescue, &snapshots, (&wal, purged), &materializer, &values)?;
-    let Standing { state, chain } = standing.unwrap_or_else(|| Standing::before_everything(State::empty(local.owner.cluster)));
+    let applied = load_state(startup, &snapshots, (&wal, purged), &materializer, &values)?;
+    let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
     let head = journal.head();
     if head.next_seq == 0 || head.next_seq <= state.revision().0 {
         if state.revision().0 > 0 && !crate::repair::records::awaits_timeline(&state) {
@@ -205,20 +211,35 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
                 "the journal ends before the snapshot: continuing it from the snapshot"
             );
         }
-        journal.reset(state.revision().0 + 1, chain).map_err(failed("start the journal"))?;
+        journal.reset(state.revision().0 + 1, chain).map_err(boot_error("start the journal"))?;
     }
     let view = View { state, chain };
-    crate::feature_level::check_level(&ambient.build, view.state.members().level()).map_err(failed("read the state"))?;
-    local.sealing.learn(&view.state);
-    local.sealing.check(&view).map_err(failed("unseal"))?;
+    crate::feature_level::check_level(&platform.build, view.state.members().level()).map_err(boot_error("read the state"))?;
+    local.barrier.sync_keys(&view.state);
+    local.barrier.check(&view).map_err(boot_error("unseal"))?;
     let epoch =
         Epoch::new(if view.state.revision().0 == 0 && wal.last().is_none() { pinned_epoch(data) } else { view.state.epoch() });
-    let published = Arc::new(Published::new(view.clone()));
-    let sealing = local.sealing.clone();
-    let behind = (journal.clone(), values.clone(), materializer.clone(), snapshots.clone());
-    let digests = Arc::new(Digests::new(ambient.disk.clone(), data.clone()));
-    let fold = Fold::new(view, published.clone(), behind, sealing, digests.clone(), (epoch.clone(), ambient.build.clone()));
+    let published = Arc::new(PublishedView::new(view.clone()));
+    let barrier = local.barrier.clone();
+    let parts = (journal.clone(), values.clone(), materializer.clone(), snapshots.clone());
+    let digests = Arc::new(Digests::new(platform.disk.clone(), data.clone()));
+    let fold = Fold::new(view, published.clone(), parts, barrier, digests.clone(), (epoch.clone(), platform.build.clone()));
     let stores = Arc::downgrade(&stores);
-    let (fold, repairs, index) = (Arc::new(fold), rescue.repairs.clone(), index_journal(config, local, &journal, pages.clone())?);
-    Ok(Opened { wal, journal, index, values, pages, materializer, published, fold, snapshots, stores, repairs, digests, epoch })
+    let (fold, repairs, index) =
+        (Arc::new(fold), startup.repairs.clone(), index_journal(config, local, &journal, pages.clone())?);
+    Ok(NodeStores {
+        wal,
+        journal,
+        index,
+        values,
+        pages,
+        materializer,
+        published,
+        fold,
+        snapshots,
+        stores,
+        repairs,
+        digests,
+        epoch,
+    })
 }

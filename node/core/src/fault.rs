@@ -9,7 +9,7 @@ use std::time::Duration;
 static WRITTEN: Mutex<BTreeSet<Vec<u8>>> = Mutex::new(BTreeSet::new());
 const ROWS_AT_REST: &str = "stores: rows at rest are damaged";
 /// How often whoever is held looks whether it may go on.
-const HELD_LOOK: Duration = Duration::from_millis(10);
+const HOLD_POLL_EVERY: Duration = Duration::from_millis(10);
 
 /// Whether a test wants a row to read as damaged: every row always, or each until this process has written it.
 pub(crate) fn is_damaged_row(key: &[u8]) -> bool {
@@ -34,7 +34,7 @@ pub fn point(name: &str) {
 /// Waits here for as long as a test holds this point, which may kill the process, or end what it is about to ask.
 ///
 /// `HOLDFAST_HOLD` names a folder. Its file `point` says which point is held, and whoever comes there leaves a file with the process in it.
-pub async fn hold(name: &str, who: &str) {
+pub async fn hold(name: &str, label: &str) {
     if !cfg!(debug_assertions) {
         return;
     }
@@ -44,12 +44,12 @@ pub async fn hold(name: &str, who: &str) {
     if !is_held() {
         return;
     }
-    let sign = folder.join(who.replace('/', "-"));
-    if let Err(error) = std::fs::write(&sign, std::process::id().to_string()) {
+    let pid_file = folder.join(label.replace('/', "-"));
+    if let Err(error) = std::fs::write(&pid_file, std::process::id().to_string()) {
         tracing::error!(%error, name, "a test does not hear who is held");
     }
     while is_held() {
-        tokio::time::sleep(HELD_LOOK).await;
+        tokio::time::sleep(HOLD_POLL_EVERY).await;
     }
 }
 

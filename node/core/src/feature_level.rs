@@ -36,13 +36,13 @@ const _: () = assert!(LEVEL == NEWEST_LEVEL);
 
 /// What this program is. A test may have it understand more or less.
 pub(crate) fn build() -> Build {
-    let pretended = cfg!(debug_assertions).then(|| std::env::var("HOLDFAST_FEATURE_LEVEL").ok()?.parse().ok()).flatten();
-    Build { level: pretended.unwrap_or(LEVEL), version: env!("CARGO_PKG_VERSION").to_owned() }
+    let test_level = cfg!(debug_assertions).then(|| std::env::var("HOLDFAST_FEATURE_LEVEL").ok()?.parse().ok()).flatten();
+    Build { level: test_level.unwrap_or(LEVEL), version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
 /// Refuses a state that has gone beyond what a build understands.
 pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
-    if own.level >= needed || injected_bugs::is_back("level-not-checked") {
+    if own.level >= needed || injected_bugs::is_active("level-not-checked") {
         return Ok(());
     }
     Err(format!(
@@ -61,7 +61,7 @@ pub(crate) fn snapshot_format(state: &State) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::unasked;
+    use crate::testing::system_decision;
     use node_domain::Event;
     use node_domain::ids::Stamp;
     use node_domain::members::MembersEvent;
@@ -70,7 +70,7 @@ mod tests {
     fn a_snapshot_has_the_format_that_the_oldest_member_reads() {
         let format = |level| {
             let mut state = State::empty([7; 16]);
-            state.apply(&unasked(Stamp(1), Event::Members(MembersEvent::LevelRaised { level }))).unwrap();
+            state.apply(&system_decision(Stamp(1), Event::Members(MembersEvent::LevelRaised { level }))).unwrap();
             snapshot_format(&state)
         };
         assert_eq!(

@@ -82,15 +82,15 @@ impl Gate {
     }
 
     /// What a caller is told who has to go on to another node.
-    pub fn elsewhere(&self) -> Refused {
+    pub fn refusal(&self) -> Refused {
         let node = self.node;
-        Refused::Elsewhere(format!("node {node} is draining or stopping and accepts no requests: use another node"))
+        Refused::TryOtherNode(format!("node {node} is draining or stopping and accepts no requests: use another node"))
     }
 }
 
 impl Interceptor for Gate {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        if self.is_closed() { Err(self.elsewhere().into()) } else { Ok(request) }
+        if self.is_closed() { Err(self.refusal().into()) } else { Ok(request) }
     }
 }
 

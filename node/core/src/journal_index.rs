@@ -1,7 +1,7 @@
 //! Who has read what: questions that people, rotation and reports ask the journal, answered by its index.
 
 use crate::engine::{Engine, View};
-use crate::repair::records::is_beginning;
+use crate::repair::records::starts_timeline;
 use node_domain::areas::exposures::{Access, VersionId};
 use node_domain::ids::{Accessor, BadName, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use node_domain::operation::{Effect, Operation};
@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::JournalError;
-use storage::journal_index::{Deed, JournalIndex, Subject, Times, Wanted};
+use storage::journal_index::{Activity, JournalIndex, Occurrences, RecordFilter, Subject};
 
 /// How often it is told how far the index has come.
-const TELLING: Duration = Duration::from_secs(5);
+const METRICS_EVERY: Duration = Duration::from_secs(5);
 
 /// Somebody who has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Reader {
 
 /// A version of a secret that somebody has read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct ReadVersion {
     pub environment: EnvironmentName,
     pub secret: SecretId,
     pub version: u64,
@@ -51,7 +51,7 @@ pub struct Totals {
 
 /// Why there is no answer. None of these means that nobody has read anything.
 #[derive(Debug, thiserror::Error)]
-pub enum Unanswered {
+pub enum QueryError {
     /// This node has yet to fetch older records from other members.
     #[error(
         "this node's journal starts at record {0}, and older records are still being fetched: use another node, or try again \
@@ -69,22 +69,22 @@ pub enum Unanswered {
     #[error("an audit record contains an invalid value: {0}")]
     Name(#[from] BadName),
     #[error("the query was cancelled: {0}")]
-    GivenUp(#[from] tokio::task::JoinError),
+    Cancelled(#[from] tokio::task::JoinError),
 }
 
 /// Who has read a secret from then to the record `last`, wherever it stood: each principal with each version once.
 ///
 /// # Errors
 /// When that cannot be said here.
-pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, Unanswered> {
-    let wanted = Wanted { secret: Some(secret.0), ..reads() };
+pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, QueryError> {
+    let filter = RecordFilter { secret: Some(secret.0), ..reads() };
     let period = (since, Some(last));
-    let mut all = disclosures(engine, wanted, period, |deed| (deed.actor.to_owned(), deed.version)).await?;
-    let viewed = Wanted { secret: Some(secret.0), ..seen_in_requests() };
-    for (key, times) in counted(engine, viewed, period, |deed| (deed.subject.to_owned(), deed.version)).await? {
-        all.entry(key).or_default().add(times);
+    let mut all = disclosures(engine, filter, period, |entry| (entry.actor.to_owned(), entry.version)).await?;
+    let viewed = RecordFilter { secret: Some(secret.0), ..approver_views() };
+    for (key, tally) in count_by(engine, viewed, period, |entry| (entry.subject.to_owned(), entry.version)).await? {
+        all.entry(key).or_default().merge(tally);
     }
-    let reader = |((principal, version), Times { count, last_us }): ((String, u64), Times)| {
+    let reader = |((principal, version), Occurrences { count, last_us }): ((String, u64), Occurrences)| {
         Ok(Reader { principal: PrincipalName::parse(&principal)?, version, last: Stamp(last_us), count })
     };
     all.into_iter().map(reader).collect()
@@ -101,32 +101,34 @@ pub async fn reads_by_token(
     engine: &Engine,
     secret: SecretId,
     since: Stamp,
-    matters: impl Fn(&Accessor) -> bool + Send + 'static,
-) -> Result<BTreeSet<ReadBy>, Unanswered> {
-    let wanted = Wanted { secret: Some(secret.0), ..reads() };
-    let of = move |deed: &Deed<&str>| (deed.actor.to_owned(), deed.version, Some(Accessor(deed.accessor)).filter(&matters));
-    let counted = counted(engine, wanted, (since, None), of).await?;
-    counted.into_keys().map(|(principal, version, token)| Ok((PrincipalName::parse(&principal)?, version, token))).collect()
+    is_relevant: impl Fn(&Accessor) -> bool + Send + 'static,
+) -> Result<BTreeSet<ReadBy>, QueryError> {
+    let filter = RecordFilter { secret: Some(secret.0), ..reads() };
+    let key_of = move |entry: &Activity<&str>| {
+        (entry.actor.to_owned(), entry.version, Some(Accessor(entry.accessor)).filter(&is_relevant))
+    };
+    let counts = count_by(engine, filter, (since, None), key_of).await?;
+    counts.into_keys().map(|(principal, version, token)| Ok((PrincipalName::parse(&principal)?, version, token))).collect()
 }
 
 /// Which versions of which secrets a principal has read since then: each once.
 ///
 /// # Errors
 /// When that cannot be said here.
-pub async fn seen_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<Seen>, Unanswered> {
-    let wanted = Wanted { actor: Some(principal.to_string()), ..reads() };
-    let of = |deed: &Deed<&str>| (deed.environment.to_owned(), deed.secret, deed.version, deed.subject.to_owned());
-    let mut all = disclosures(engine, wanted, (since, None), of).await?;
-    let viewed = Wanted { subject: Some(Subject::Is(principal.to_string())), ..seen_in_requests() };
-    for ((environment, secret, version, _), times) in counted(engine, viewed, (since, None), of).await? {
+pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
+    let filter = RecordFilter { actor: Some(principal.to_string()), ..reads() };
+    let key_of = |entry: &Activity<&str>| (entry.environment.to_owned(), entry.secret, entry.version, entry.subject.to_owned());
+    let mut all = disclosures(engine, filter, (since, None), key_of).await?;
+    let viewed = RecordFilter { subject: Some(Subject::Exact(principal.to_string())), ..approver_views() };
+    for ((environment, secret, version, _), tally) in count_by(engine, viewed, (since, None), key_of).await? {
         let (view, name) = (engine.view(), EnvironmentName::parse(&environment)?);
-        let Some(found) = view.state.environment(&name).ok().and_then(|home| home.secret_by_id(SecretId(secret))) else {
+        let Some(found) = view.state.environment(&name).ok().and_then(|env| env.secret_by_id(SecretId(secret))) else {
             continue;
         };
-        all.entry((environment, secret, version, found.path.to_string())).or_default().add(times);
+        all.entry((environment, secret, version, found.path.to_string())).or_default().merge(tally);
     }
-    let mut seen: Vec<Seen> = Vec::new();
-    for ((environment, secret, version, path), Times { count, last_us }) in all {
+    let mut seen: Vec<ReadVersion> = Vec::new();
+    for ((environment, secret, version, path), Occurrences { count, last_us }) in all {
         let (environment, path) = (EnvironmentName::parse(&environment)?, SecretPath::parse(&path)?);
         let (secret, last) = (SecretId(secret), Stamp(last_us));
         match seen
@@ -140,7 +142,7 @@ pub async fn seen_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
                     (before.path, before.last) = (path, last);
                 }
             }
-            None => seen.push(Seen { environment, secret, version, path, last, count }),
+            None => seen.push(ReadVersion { environment, secret, version, path, last, count }),
         }
     }
     Ok(seen)
@@ -150,22 +152,27 @@ pub async fn seen_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
 ///
 /// # Errors
 /// When that cannot be said here.
-pub async fn known_to(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<(VersionId, Access)>, Unanswered> {
-    let wanted = Wanted { actor: Some(principal.to_string()), outcome: Some(Outcome::Done), ..Wanted::default() };
-    let of = |deed: &Deed<&str>| {
-        Access::of(deed.operation).map(|access| (VersionId { secret: SecretId(deed.secret), number: deed.version }, access))
+pub async fn accessed_by(
+    engine: &Engine,
+    principal: &PrincipalName,
+    since: Stamp,
+) -> Result<Vec<(VersionId, Access)>, QueryError> {
+    let filter = RecordFilter { actor: Some(principal.to_string()), outcome: Some(Outcome::Done), ..RecordFilter::default() };
+    let key_of = |entry: &Activity<&str>| {
+        Access::from_operation(entry.operation)
+            .map(|access| (VersionId { secret: SecretId(entry.secret), number: entry.version }, access))
     };
-    Ok(counted(engine, wanted, (since, None), of).await?.into_keys().flatten().collect())
+    Ok(count_by(engine, filter, (since, None), key_of).await?.into_keys().flatten().collect())
 }
 
 /// The names of the tokens that a principal has created since then.
 ///
 /// # Errors
 /// When that cannot be said here.
-pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp) -> Result<Vec<PrincipalName>, Unanswered> {
+pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp) -> Result<Vec<PrincipalName>, QueryError> {
     let (actor, operation) = (Some(creator.to_string()), Some(Operation::TokenCreate as u16));
-    let wanted = Wanted { actor, operation, outcome: Some(Outcome::Done), ..Wanted::default() };
-    let names = counted(engine, wanted, (since, None), |deed| PrincipalName::parse(deed.subject).ok()).await?;
+    let filter = RecordFilter { actor, operation, outcome: Some(Outcome::Done), ..RecordFilter::default() };
+    let names = count_by(engine, filter, (since, None), |entry| PrincipalName::parse(entry.subject).ok()).await?;
     Ok(names.into_keys().flatten().collect())
 }
 
@@ -173,27 +180,28 @@ pub async fn token_names(engine: &Engine, creator: &PrincipalName, since: Stamp)
 ///
 /// # Errors
 /// While it is fetching older ones from other members.
-pub fn check_fetched(engine: &Engine) -> Result<(), Unanswered> {
-    check_held((engine.journal.first_seq(), 0), Stamp(u64::MAX), &engine.view())
+pub fn check_fetched(engine: &Engine) -> Result<(), QueryError> {
+    check_available((engine.journal.first_seq(), 0), Stamp(u64::MAX), &engine.view())
 }
 
 /// Who was refused at a path since then, `-` where no valid token was shown.
 ///
 /// # Errors
 /// When that cannot be said here.
-pub async fn refused_at(
+pub async fn refusals_at(
     engine: &Engine,
     (environment, path): (&EnvironmentName, &SecretPath),
     since: Stamp,
-) -> Result<BTreeMap<String, Times>, Unanswered> {
-    let subject = Some(Subject::Is(path.to_string()));
-    let wanted = Wanted { subject, environment: Some(environment.to_string()), ..Wanted::default() };
-    let counted = counted(engine, wanted, (since, None), |deed| (deed.actor.to_owned(), deed.operation, deed.outcome)).await?;
-    let mut refused = BTreeMap::<String, Times>::new();
-    for ((principal, operation, outcome), times) in counted {
+) -> Result<BTreeMap<String, Occurrences>, QueryError> {
+    let subject = Some(Subject::Exact(path.to_string()));
+    let filter = RecordFilter { subject, environment: Some(environment.to_string()), ..RecordFilter::default() };
+    let counts =
+        count_by(engine, filter, (since, None), |entry| (entry.actor.to_owned(), entry.operation, entry.outcome)).await?;
+    let mut refused = BTreeMap::<String, Occurrences>::new();
+    for ((principal, operation, outcome), tally) in counts {
         // Whoever asked for its readers in vain asked nothing of the secret.
-        if outcome != Outcome::Done && is_about_secrets(operation) {
-            refused.entry(principal).or_default().add(times);
+        if outcome != Outcome::Done && targets_secret(operation) {
+            refused.entry(principal).or_default().merge(tally);
         }
     }
     Ok(refused)
@@ -208,28 +216,28 @@ pub async fn totals(
     environment: &EnvironmentName,
     folder: &str,
     since: Stamp,
-) -> Result<BTreeMap<String, Totals>, Unanswered> {
-    let subject = (!folder.is_empty()).then(|| Subject::Begins(folder.to_owned()));
-    let wanted = Wanted { subject, environment: Some(environment.to_string()), ..Wanted::default() };
-    let of = |deed: &Deed<&str>| (deed.subject.to_owned(), deed.operation, deed.outcome, deed.secret > 0);
+) -> Result<BTreeMap<String, Totals>, QueryError> {
+    let subject = (!folder.is_empty()).then(|| Subject::Prefix(folder.to_owned()));
+    let filter = RecordFilter { subject, environment: Some(environment.to_string()), ..RecordFilter::default() };
+    let key_of = |entry: &Activity<&str>| (entry.subject.to_owned(), entry.operation, entry.outcome, entry.secret > 0);
     let mut totals = BTreeMap::<String, Totals>::new();
-    for ((path, operation, outcome, is_secret), times) in counted(engine, wanted, (since, None), of).await? {
+    for ((path, operation, outcome, is_secret), tally) in count_by(engine, filter, (since, None), key_of).await? {
         let total = match outcome {
             Outcome::Done => match Operation::from_number(operation).filter(|_| is_secret).map(Operation::effect) {
                 Some(Effect::Disclosure) => &mut totals.entry(path).or_default().read,
                 Some(Effect::SecretChange) => &mut totals.entry(path).or_default().changed,
                 _ => continue,
             },
-            _ if is_about_secrets(operation) => &mut totals.entry(path).or_default().refused,
+            _ if targets_secret(operation) => &mut totals.entry(path).or_default().refused,
             _ => continue,
         };
-        *total += times.count;
+        *total += tally.count;
     }
     Ok(totals)
 }
 
 /// Whether something is asked of a secret, rather than of a folder or the journal.
-fn is_about_secrets(operation: u16) -> bool {
+fn targets_secret(operation: u16) -> bool {
     use Capability::{Delete, Destroy, Metadata, Read, Update};
     let needed = Operation::from_number(operation).and_then(Operation::capability);
     matches!(needed, Some(Read | Update | Metadata | Delete | Destroy))
@@ -237,7 +245,7 @@ fn is_about_secrets(operation: u16) -> bool {
 
 /// Whose last use is asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum UsageKey {
     Token(Accessor),
     /// Any token in its name.
     Principal(String),
@@ -245,93 +253,93 @@ pub enum Whose {
 
 /// When each of these was used last, as far as the journal of this node reaches; `None` where it was not since then. A list is not refused for
 /// it: what cannot be said is left out.
-pub async fn last_uses(engine: &Engine, whose: Vec<Whose>, since: Stamp) -> Vec<Option<Stamp>> {
-    let (index, asked) = (engine.index.clone(), whose.len());
-    let wanted = |whose| match whose {
-        Whose::Token(accessor) => Wanted { accessor: Some(accessor.0), ..Wanted::default() },
-        Whose::Principal(name) => Wanted { actor: Some(name), ..Wanted::default() },
+pub async fn last_uses(engine: &Engine, usage: Vec<UsageKey>, since: Stamp) -> Vec<Option<Stamp>> {
+    let (index, count) = (engine.index.clone(), usage.len());
+    let filter = |usage| match usage {
+        UsageKey::Token(accessor) => RecordFilter { accessor: Some(accessor.0), ..RecordFilter::default() },
+        UsageKey::Principal(name) => RecordFilter { actor: Some(name), ..RecordFilter::default() },
     };
     let found = raft::offload(move || {
         let from = index.first_since(since.0)?;
-        index.last(&whose.into_iter().map(wanted).collect::<Vec<_>>(), from)
+        index.last(&usage.into_iter().map(filter).collect::<Vec<_>>(), from)
     });
-    match found.await.map_err(Unanswered::from).and_then(|found| Ok(found?)) {
+    match found.await.map_err(QueryError::from).and_then(|found| Ok(found?)) {
         Ok(found) => found.into_iter().map(|last| last.map(Stamp)).collect(),
         Err(error) => {
             tracing::warn!(%error, "the last use of tokens could not be looked up");
-            vec![None; asked]
+            vec![None; count]
         }
     }
 }
 
 /// Every read that was allowed.
-fn reads() -> Wanted {
-    Wanted { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..Wanted::default() }
+fn reads() -> RecordFilter {
+    RecordFilter { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..RecordFilter::default() }
 }
 
 /// The versions that approvers saw before they were written. The subject of these records is the approver.
-fn seen_in_requests() -> Wanted {
-    Wanted { operation: Some(Operation::ChangeSeen as u16), ..reads() }
+fn approver_views() -> RecordFilter {
+    RecordFilter { operation: Some(Operation::ChangeSeen as u16), ..reads() }
 }
 
 /// As `counted`, for reads together with the changes that sent a secret to a store or connection.
 async fn disclosures<K: Ord + Send + 'static>(
     engine: &Engine,
-    reads: Wanted,
+    reads: RecordFilter,
     period: (Stamp, Option<Revision>),
-    of: impl Fn(&Deed<&str>) -> K + Copy + Send + 'static,
-) -> Result<BTreeMap<K, Times>, Unanswered> {
-    let forwarded = Wanted { operation: Some(Operation::SecretForward as u16), ..reads.clone() };
-    let mut all = counted(engine, reads, period, of).await?;
-    for (key, times) in counted(engine, forwarded, period, of).await? {
-        all.entry(key).or_default().add(times);
+    key_of: impl Fn(&Activity<&str>) -> K + Copy + Send + 'static,
+) -> Result<BTreeMap<K, Occurrences>, QueryError> {
+    let forwarded = RecordFilter { operation: Some(Operation::SecretForward as u16), ..reads.clone() };
+    let mut all = count_by(engine, reads, period, key_of).await?;
+    for (key, tally) in count_by(engine, forwarded, period, key_of).await? {
+        all.entry(key).or_default().merge(tally);
     }
     Ok(all)
 }
 
 /// Counts what fits since then, by what `of` makes of it.
-async fn counted<K: Ord + Send + 'static>(
+async fn count_by<K: Ord + Send + 'static>(
     engine: &Engine,
-    wanted: Wanted,
+    filter: RecordFilter,
     (since, last): (Stamp, Option<Revision>),
-    of: impl Fn(&Deed<&str>) -> K + Send + 'static,
-) -> Result<BTreeMap<K, Times>, Unanswered> {
+    key_of: impl Fn(&Activity<&str>) -> K + Send + 'static,
+) -> Result<BTreeMap<K, Occurrences>, QueryError> {
     let (index, view) = (engine.index.clone(), engine.view());
     let first = engine.journal.first_seq();
-    let (from, counted) = raft::offload(move || {
+    let (from, counts) = raft::offload(move || {
         let from = index.first_since(since.0)?;
-        check_held((first, from), since, &view)?;
-        let mut counted = BTreeMap::<K, Times>::new();
+        check_available((first, from), since, &view)?;
+        let mut counts = BTreeMap::<K, Occurrences>::new();
         let records = from..last.map_or(u64::MAX, |last| last.0 + 1);
-        index.count_within(&wanted, records, |deed, times| counted.entry(of(&deed)).or_default().add(times))?;
-        Ok::<_, Unanswered>((from, counted))
+        index.count_within(&filter, records, |entry, tally| counts.entry(key_of(&entry)).or_default().merge(tally))?;
+        Ok::<_, QueryError>((from, counts))
     })
     .await??;
     // Without a pin, records may have left the disk before the count began.
-    check_held((engine.journal.first_seq(), from), since, &engine.view())?;
-    Ok(counted)
+    check_available((engine.journal.first_seq(), from), since, &engine.view())?;
+    Ok(counts)
 }
 
 /// Refuses a question that reaches back behind the first record here, where there was one before.
-fn check_held((first, from): (u64, u64), since: Stamp, view: &View) -> Result<(), Unanswered> {
-    if from > first || is_beginning(first, view.state.recovery().timelines()) {
+fn check_available((first, from): (u64, u64), since: Stamp, view: &View) -> Result<(), QueryError> {
+    if from > first || starts_timeline(first, view.state.recovery().timelines()) {
         return Ok(());
     }
     match archived_before(first, view) {
         Some(last) if last < since => Ok(()),
-        Some(_) => Err(Unanswered::Archived(first)),
-        None => Err(Unanswered::Missing(first)),
+        Some(_) => Err(QueryError::Archived(first)),
+        None => Err(QueryError::Missing(first)),
     }
 }
 
 /// A time after which no record is missing here, where the record before the first that is here lies in the store.
 fn archived_before(first: u64, view: &View) -> Option<Stamp> {
     let before = Revision(first.checked_sub(1)?);
-    view.state.areas().archive.holding(before).map(|segment| segment.stamp)
+    view.state.areas().archive.segment_of(before).map(|segment| segment.stamp)
 }
 
 /// The part of a time for which requests can be counted here: all of it, but for what lies in the store.
-pub fn countable(engine: &Engine, since: Stamp) -> Stamp {
+pub fn countable_since(engine: &Engine, since: Stamp) -> Stamp {
     let archived = archived_before(engine.journal.first_seq(), &engine.view());
     archived.map_or(since, |last| since.max(Stamp(last.0 + 1)))
 }
@@ -339,17 +347,17 @@ pub fn countable(engine: &Engine, since: Stamp) -> Stamp {
 /// Runs `count` with the [`countable`] start of a period, whose records stay on the disk meanwhile.
 pub async fn count_since<F: Future>(engine: &Engine, since: Stamp, count: impl FnOnce(Stamp) -> F) -> F::Output {
     let _pin = engine.journal_pins.pin().await;
-    count(countable(engine, since)).await
+    count(countable_since(engine, since)).await
 }
 
 /// Tells how far the index has come, for as long as the node runs.
-pub async fn tell(index: Arc<JournalIndex>) {
+pub async fn report_lag(index: Arc<JournalIndex>) {
     loop {
         // It waits for a lock that the low-priority indexing thread holds.
         let index = index.clone();
-        if let Ok(reach) = raft::offload(move || index.reach()).await {
-            metrics::gauge!("holdfast_journal_unindexed_records").set((reach.records - reach.indexed) as f64);
+        if let Ok(progress) = raft::offload(move || index.progress()).await {
+            metrics::gauge!("holdfast_journal_unindexed_records").set((progress.records - progress.indexed) as f64);
         }
-        tokio::time::sleep(TELLING).await;
+        tokio::time::sleep(METRICS_EVERY).await;
     }
 }

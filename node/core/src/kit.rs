@@ -18,24 +18,24 @@ mod shared_settings;
 pub use crate::certificates::PublicCertificate;
 pub use ca::replace_ca;
 pub use invitation::add_invited_node;
-pub use issue::{Renewed, add_names, renew, renew_for};
+pub use issue::{RenewalReport, add_names, renew, renew_for};
 pub use overrides::{apply_overrides, check_overrides, cover_public_url};
 pub use plan::NodePlan;
 pub use public_certificate::certificate_notes;
 pub use read_nodes::add_read_nodes;
-pub use restore::create_around;
+pub use restore::create_from_seal;
 pub(crate) use restore::create_restored;
 pub(crate) use seal_copies::SealCopies;
-pub(crate) use shared_settings::settings_there;
+pub(crate) use shared_settings::first_settings;
 
 use crate::bootstrap::{self, Bootstrap};
 use crate::config::{CommonSettings, Config};
-use crate::engine::Sealing;
+use crate::engine::Barrier;
 use crate::engine::barrier::new_token;
 use crate::seal::setup_code::{self, SETUP_CODE_FILE};
-use crate::seal::store::about;
-use crate::seal::{PLAN_FILE, Unsealed, founding};
-use issue::{Issued, authority, issuer_of};
+use crate::seal::store::seal_metadata;
+use crate::seal::{PLAN_FILE, Unsealed, initial_state};
+use issue::{NodeCertificates, load_issuer, new_ca};
 use node_config::{client_settings, settings};
 use node_domain::ids::ClusterId;
 use plan::{check, members};
@@ -49,7 +49,7 @@ use storage::disk::create_private_dirs;
 use storage::{Identity, Owner, RealDisk};
 use storage_crypto::entropy::{Entropy, OsEntropy, random};
 use storage_crypto::key::Key;
-use storage_crypto::root_keyring::Ring;
+use storage_crypto::root_keyring::Keyring;
 use storage_crypto::seal_file::{SealFile, SealFileError};
 use storage_crypto::seal_key::SealKey;
 
@@ -57,10 +57,10 @@ use storage_crypto::seal_key::SealKey;
 #[derive(Debug, thiserror::Error)]
 pub enum KitError {
     /// A file or directory is in the way, or cannot be written.
-    #[error("{doing} {}: {cause}", path.display())]
+    #[error("{action} {}: {cause}", path.display())]
     File {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// On what.
         path: PathBuf,
         /// What the system says.
@@ -83,21 +83,21 @@ pub enum KitError {
 /// When the plan cannot be right or something cannot be written. Nothing that exists is overwritten.
 pub fn create(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
     check(nodes)?;
-    make_directory(directory)?;
+    create_empty_dir(directory)?;
     let entropy = Arc::new(OsEntropy);
     let cluster: ClusterId = random(&*entropy);
-    let ring = Ring::generate(&*entropy);
-    let identity_key = ring.identity().duplicate();
+    let keyring = Keyring::generate(&*entropy);
+    let identity_key = keyring.identity().duplicate();
     let seal_text = SealKey::generate_key_file(&*entropy);
-    let unusable = |error: SealFileError| KitError::Plan(format!("the kit's seal: {error}"));
-    let seal_key = SealKey::from_key_file(&seal_text).map_err(unusable)?;
-    let file = SealFile::create(&seal_key, &cluster, &ring, 1, &*entropy).map_err(unusable)?;
-    let sealing = Sealing::new(cluster, ring, entropy.clone());
+    let seal_error = |error: SealFileError| KitError::Plan(format!("the kit's seal: {error}"));
+    let seal_key = SealKey::from_key_file(&seal_text).map_err(seal_error)?;
+    let file = SealFile::create(&seal_key, &cluster, &keyring, 1, &*entropy).map_err(seal_error)?;
+    let barrier = Barrier::new(cluster, keyring, entropy.clone());
     let token = new_token(&*entropy);
-    let founding = founding(&sealing, &token, about(&file)).map_err(|bad| KitError::Plan(bad.to_string()))?;
+    let founding = initial_state(&barrier, &token, seal_metadata(&file)).map_err(|bad| KitError::Plan(bad.to_string()))?;
     let bootstrap = Bootstrap { members: members(nodes), founding };
 
-    let authority = write_authority(directory)?;
+    let authority = write_ca(directory)?;
     write_private(&directory.join("root-token"), token.as_bytes())?;
     write_public(&directory.join("client.toml"), client_settings(nodes, "token_file = \"root-token\"\n").as_bytes())?;
     let keys = Keys {
@@ -108,8 +108,8 @@ pub fn create(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
         entropy: &*entropy,
     };
     for node in nodes {
-        lay_out(directory, node, &authority, &authority.as_ref().pem())?;
-        seal_node(directory, node, &keys)?;
+        write_node(directory, node, &authority, &authority.as_ref().pem())?;
+        write_keys(directory, node, &keys)?;
     }
     let first = nodes.iter().min_by_key(|node| node.id).map(|node| node.id).unwrap_or(1);
     let data = node_directory(directory, first).join("data");
@@ -123,30 +123,30 @@ pub fn create(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
 /// As [`create`].
 pub fn create_without_keys(directory: &Path, nodes: &[NodePlan]) -> Result<(), KitError> {
     check(nodes)?;
-    make_directory(directory)?;
-    let authority = write_authority(directory)?;
+    create_empty_dir(directory)?;
+    let authority = write_ca(directory)?;
     write_public(&directory.join("client.toml"), client_settings(nodes, "").as_bytes())?;
     let plan = serde_json::to_vec_pretty(&members(nodes)).map_err(|error| KitError::Plan(error.to_string()))?;
     for node in nodes {
-        lay_out(directory, node, &authority, &authority.as_ref().pem())?;
+        write_node(directory, node, &authority, &authority.as_ref().pem())?;
         write_private(&node_directory(directory, node.id).join("data").join(PLAN_FILE), &plan)?;
-        give_setup_code(directory, node)?;
+        write_setup_code(directory, node)?;
     }
     Ok(())
 }
 
 /// Has a node ask for the kit's setup code, which is made with the first of them.
-fn give_setup_code(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
-    let own = directory.join(SETUP_CODE_FILE);
-    if !own.exists() {
-        write_private(&own, setup_code::new(&OsEntropy).as_bytes())?;
+fn write_setup_code(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
+    let path = directory.join(SETUP_CODE_FILE);
+    if !path.exists() {
+        write_private(&path, setup_code::generate(&OsEntropy).as_bytes())?;
     }
-    let code = zeroize::Zeroizing::new(read(own)?);
+    let code = zeroize::Zeroizing::new(read(path)?);
     write_private(&node_directory(directory, node.id).join("data").join(SETUP_CODE_FILE), &code)
 }
 
-fn write_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
-    let authority = authority()?;
+fn write_ca(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
+    let authority = new_ca()?;
     write_public(&directory.join("ca.pem"), authority.as_ref().pem().as_bytes())?;
     write_private(&directory.join("ca.key"), authority.key().serialize_pem().as_bytes())?;
     Ok(authority)
@@ -158,64 +158,66 @@ fn write_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>
 /// # Errors
 /// When the kit is not whole, or the node's directory exists.
 pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
-    lay_out_added(directory, node)?;
+    write_added_node(directory, node)?;
     // Without a key file here the node comes by the cluster's seal file from another node: holdfast operator adopt.
-    let Some(sealed) = newest_seal(directory)? else { return give_setup_code(directory, node) };
-    let seal_text = zeroize::Zeroizing::new(read(sealed.join("seal.key"))?);
-    let seal_file = read(sealed.join("seal.json"))?;
-    let unusable = |error: SealFileError| KitError::Plan(format!("the kit's seal: {error}"));
-    let seal_key = SealKey::from_key_file(&String::from_utf8_lossy(&seal_text)).map_err(unusable)?;
-    let file = SealFile::parse(&seal_file).map_err(unusable)?;
-    let (cluster, ring) = (file.cluster(), file.open(&seal_key).map_err(unusable)?);
-    let keys = Keys { cluster, seal_text: &seal_text, identity_key: ring.identity(), seal_file: &seal_file, entropy: &OsEntropy };
-    seal_node(directory, node, &keys)
+    let Some(seal_dir) = newest_seal(directory)? else { return write_setup_code(directory, node) };
+    let seal_text = zeroize::Zeroizing::new(read(seal_dir.join("seal.key"))?);
+    let seal_file = read(seal_dir.join("seal.json"))?;
+    let seal_error = |error: SealFileError| KitError::Plan(format!("the kit's seal: {error}"));
+    let seal_key = SealKey::from_key_file(&String::from_utf8_lossy(&seal_text)).map_err(seal_error)?;
+    let file = SealFile::parse(&seal_file).map_err(seal_error)?;
+    let (cluster, keyring) = (file.cluster(), file.open(&seal_key).map_err(seal_error)?);
+    let keys =
+        Keys { cluster, seal_text: &seal_text, identity_key: keyring.identity(), seal_file: &seal_file, entropy: &OsEntropy };
+    write_keys(directory, node, &keys)
 }
 
 /// The settings and certificates of an added node.
-fn lay_out_added(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
+fn write_added_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     check(std::slice::from_ref(node))?;
-    let (issuer, ca_pem) = issuer_of(directory)?;
-    let own = settings(node);
-    let model = shared_settings::settings_there(directory);
-    let own = model.clone().map_or(own.clone(), |other| shared_settings::alike(own, other));
-    lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
-    if let Some(model) = &model {
-        public_certificate::carry_over(directory, model, &node_directory(directory, node.id))?;
+    let (issuer, ca_pem) = load_issuer(directory)?;
+    let config = settings(node);
+    let template = shared_settings::first_settings(directory);
+    let config = template.clone().map_or(config.clone(), |other| shared_settings::inherit(config, other));
+    write_node_with(directory, node, &issuer, &ca_pem, &config)?;
+    if let Some(template) = &template {
+        public_certificate::copy_certificates(directory, template, &node_directory(directory, node.id))?;
     }
     let client = directory.join("client.toml");
-    shared_settings::add_address(&client, node).map_err(|cause| KitError::File { doing: "write", path: client, cause })
+    shared_settings::add_address(&client, node).map_err(|cause| KitError::File { action: "write", path: client, cause })
 }
 
 /// Replaces the common settings of the node in `home`.
-fn take_common(home: &Path, common: &CommonSettings) -> Result<(), KitError> {
-    let config = public_certificate::settings_in(home)?.with_common(common).map_err(|error| KitError::Plan(error.to_string()))?;
-    issue::replace(&home.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
+fn set_common(node_dir: &Path, common: &CommonSettings) -> Result<(), KitError> {
+    let config =
+        public_certificate::read_settings(node_dir)?.with_common(common).map_err(|error| KitError::Plan(error.to_string()))?;
+    issue::replace(&node_dir.join("holdfast.toml"), config.to_toml().as_bytes(), 0o644)
 }
 
 /// Gives a node an opened seal of the kind `key-file`, and its identity.
-fn give_seal(directory: &Path, node: &NodePlan, Unsealed { file, key, ring }: &Unsealed) -> Result<(), KitError> {
+fn write_seal(directory: &Path, node: &NodePlan, Unsealed { file, key, keyring }: &Unsealed) -> Result<(), KitError> {
     let seal_text = zeroize::Zeroizing::new(storage_crypto::hex::encode(key.key().expose()));
     let (cluster, seal_text) = (file.cluster(), seal_text.as_bytes());
-    seal_node(
+    write_keys(
         directory,
         node,
-        &Keys { cluster, seal_text, identity_key: ring.identity(), seal_file: &file.to_json(), entropy: &OsEntropy },
+        &Keys { cluster, seal_text, identity_key: keyring.identity(), seal_file: &file.to_json(), entropy: &OsEntropy },
     )
 }
 
 /// The node directory with the newest seal file and its key file, if the kit has keys.
 fn newest_seal(directory: &Path) -> Result<Option<PathBuf>, KitError> {
     let entries =
-        std::fs::read_dir(directory).map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?;
-    let homes = entries.filter_map(Result::ok).map(|entry| entry.path());
-    Ok(homes
+        std::fs::read_dir(directory).map_err(|cause| KitError::File { action: "read", path: directory.to_owned(), cause })?;
+    let node_dirs = entries.filter_map(Result::ok).map(|entry| entry.path());
+    Ok(node_dirs
         .filter(|path| path.join("seal.json").exists() && path.join("seal.key").exists())
         .max_by_key(|path| seal_generation(path)))
 }
 
 /// How often the seal in a node's directory has changed. After new keys, an operator may have brought only one of them up to date.
-fn seal_generation(home: &Path) -> Option<u64> {
-    Some(SealFile::parse(&read(home.join("seal.json")).ok()?).ok()?.generation())
+fn seal_generation(node_dir: &Path) -> Option<u64> {
+    Some(SealFile::parse(&read(node_dir.join("seal.json")).ok()?).ok()?.generation())
 }
 
 /// What the nodes of a kit with keys share.
@@ -227,12 +229,12 @@ struct Keys<'a> {
     entropy: &'a dyn Entropy,
 }
 
-fn seal_node(directory: &Path, node: &NodePlan, keys: &Keys<'_>) -> Result<(), KitError> {
-    let home = node_directory(directory, node.id);
-    write_private(&home.join("seal.key"), keys.seal_text)?;
-    write_private(&home.join("seal.json"), keys.seal_file)?;
+fn write_keys(directory: &Path, node: &NodePlan, keys: &Keys<'_>) -> Result<(), KitError> {
+    let node_dir = node_directory(directory, node.id);
+    write_private(&node_dir.join("seal.key"), keys.seal_text)?;
+    write_private(&node_dir.join("seal.json"), keys.seal_file)?;
     let owner = Owner { cluster: keys.cluster, node: node.id };
-    Identity::create(&RealDisk, &home.join("data"), owner, &node.zone, keys.identity_key, keys.entropy)?;
+    Identity::create(&RealDisk, &node_dir.join("data"), owner, &node.zone, keys.identity_key, keys.entropy)?;
     Ok(())
 }
 
@@ -242,39 +244,41 @@ pub fn node_directory(directory: &Path, id: u64) -> PathBuf {
     if raft::is_read_node(id) { directory.join("read-nodes") } else { directory.join(format!("node{id}")) }
 }
 
-fn lay_out(directory: &Path, node: &NodePlan, authority: &Issuer<'_, KeyPair>, ca_pem: &str) -> Result<(), KitError> {
-    lay_out_with(directory, node, authority, ca_pem, &settings(node))
+fn write_node(directory: &Path, node: &NodePlan, authority: &Issuer<'_, KeyPair>, ca_pem: &str) -> Result<(), KitError> {
+    write_node_with(directory, node, authority, ca_pem, &settings(node))
 }
 
-fn lay_out_with(
+fn write_node_with(
     directory: &Path,
     node: &NodePlan,
     authority: &Issuer<'_, KeyPair>,
     ca_pem: &str,
     settings: &Config,
 ) -> Result<(), KitError> {
-    let home = node_directory(directory, node.id);
-    for directory in [home.clone(), home.join("tls"), home.join("data")] {
-        let made = DirBuilder::new().mode(0o700).create(&directory);
-        made.map_err(|cause| KitError::File { doing: "make directory", path: directory, cause })?;
+    let node_dir = node_directory(directory, node.id);
+    for directory in [node_dir.clone(), node_dir.join("tls"), node_dir.join("data")] {
+        let created = DirBuilder::new().mode(0o700).create(&directory);
+        created.map_err(|cause| KitError::File { action: "make directory", path: directory, cause })?;
     }
-    let tls = home.join("tls");
+    let tls = node_dir.join("tls");
     let host = node.client.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']).to_owned();
     let mut names = vec!["localhost".to_owned(), "127.0.0.1".to_owned(), "::1".to_owned()];
     if !names.contains(&host) {
         names.push(host);
     }
     write_public(&tls.join("ca.pem"), ca_pem.as_bytes())?;
-    for (name, mode, contents) in Issued::new(node.id, &names, authority, issue::days_to_cover(directory, None)?)?.files() {
+    for (name, mode, contents) in
+        NodeCertificates::new(node.id, &names, authority, issue::days_to_cover(directory, None)?)?.files()
+    {
         write(&tls.join(name), contents.as_bytes(), mode)?;
     }
-    write_public(&home.join("holdfast.toml"), settings.to_toml().as_bytes())
+    write_public(&node_dir.join("holdfast.toml"), settings.to_toml().as_bytes())
 }
 
-fn make_directory(directory: &Path) -> Result<(), KitError> {
-    let in_the_way = |cause| KitError::File { doing: "make kit in", path: directory.to_owned(), cause };
-    create_private_dirs(directory).map_err(in_the_way)?;
-    let mut entries = std::fs::read_dir(directory).map_err(in_the_way)?;
+fn create_empty_dir(directory: &Path) -> Result<(), KitError> {
+    let file_error = |cause| KitError::File { action: "make kit in", path: directory.to_owned(), cause };
+    create_private_dirs(directory).map_err(file_error)?;
+    let mut entries = std::fs::read_dir(directory).map_err(file_error)?;
     if entries.next().is_some() {
         return Err(KitError::Plan(format!("{} is not empty: name a new directory", directory.display())));
     }
@@ -291,7 +295,7 @@ fn write_private(path: &Path, contents: &[u8]) -> Result<(), KitError> {
 }
 
 fn read(path: PathBuf) -> Result<Vec<u8>, KitError> {
-    std::fs::read(&path).map_err(|cause| KitError::File { doing: "read", path, cause })
+    std::fs::read(&path).map_err(|cause| KitError::File { action: "read", path, cause })
 }
 
 fn write(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
@@ -299,7 +303,7 @@ fn write(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
         file.write_all(contents)?;
         file.sync_all()
     });
-    written.map_err(|cause| KitError::File { doing: "write", path: path.to_owned(), cause })
+    written.map_err(|cause| KitError::File { action: "write", path: path.to_owned(), cause })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Who should lead: not a node that is being drained or stopped, as long as another can.
 
-use crate::clock::agreed::{AgreedClock, wrong_in_words};
+use crate::clock::agreed::{AgreedClock, describe_skew};
 use crate::gate::Gate;
 use crate::members::placement;
 use raft::{MemberState, MembershipError, Replica};
@@ -9,42 +9,42 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a node that leads tries to hand over.
-const HAND_OVER: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long it waits before it tries again.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a node whose clock is wrong may lead.
 const CLOCK_WRONG_MAX: Duration = Duration::from_secs(5);
 /// How long it keeps leadership that comes back to it then: each handover costs an election.
-const CLOCK_WRONG_AGAIN: Duration = Duration::from_secs(60);
+const CLOCK_COOLDOWN: Duration = Duration::from_secs(60);
 /// How often a leader looks how the nodes of its zone are.
-const ZONE_LOOK: Duration = Duration::from_secs(10);
+const ZONE_CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Hands leadership to the voter that lacks the least, in a zone that is whole where there is one, and says to whom.
 ///
 /// # Errors
 /// When this node does not lead, nobody else votes and answers, or nobody took over in time.
-pub async fn hand_over(replica: &Replica) -> Result<u64, MembershipError> {
-    hand_over_to_one_of(replica.members().into_values().collect(), replica).await
+pub async fn transfer(replica: &Replica) -> Result<u64, MembershipError> {
+    transfer_among(replica.members().into_values().collect(), replica).await
 }
 
-async fn hand_over_to_one_of(members: Vec<MemberState>, replica: &Replica) -> Result<u64, MembershipError> {
-    if !replica.leads() {
+async fn transfer_among(members: Vec<MemberState>, replica: &Replica) -> Result<u64, MembershipError> {
+    if !replica.is_leader() {
         return Err(MembershipError::NotLeader { leader: replica.leader().map(|leader| leader.id) });
     }
-    let nobody = || MembershipError::Refused("no other voter is reachable".to_owned());
-    let to = placement::successor(&members, &replica.status()).ok_or_else(nobody)?;
-    match tokio::time::timeout(HAND_OVER, replica.transfer_leader(to)).await {
+    let no_candidate = || MembershipError::Refused("no other voter is reachable".to_owned());
+    let to = placement::successor(&members, &replica.status()).ok_or_else(no_candidate)?;
+    match tokio::time::timeout(TRANSFER_TIMEOUT, replica.transfer_leader(to)).await {
         Ok(done) => done.map(|()| to),
-        Err(_) => Err(MembershipError::NotTransferred { to, waited_ms: HAND_OVER.as_millis() as u64 }),
+        Err(_) => Err(MembershipError::NotTransferred { to, waited_ms: TRANSFER_TIMEOUT.as_millis() as u64 }),
     }
 }
 
 /// As [`hand_over`], for who goes on in any case.
-pub async fn let_go(replica: &Replica) {
-    if !replica.leads() {
+pub async fn step_down(replica: &Replica) {
+    if !replica.is_leader() {
         return;
     }
-    match hand_over(replica).await {
+    match transfer(replica).await {
         Ok(to) => tracing::info!(to, "handed leadership over"),
         Err(error) => tracing::warn!(%error, "could not hand leadership over"),
     }
@@ -52,29 +52,29 @@ pub async fn let_go(replica: &Replica) {
 
 /// Says so when this node's clock is wrong, and hands over to one whose clock is right: its stamps are right all the same, so it may lead
 /// for a while, or when nobody else can.
-pub async fn step_aside_with_a_wrong_clock(replica: Replica, clock: Arc<AgreedClock>) {
+pub async fn step_down_on_clock_skew(replica: Replica, clock: Arc<AgreedClock>) {
     let (mut since, mut next) = (None, Instant::now());
     loop {
-        tokio::time::sleep(AGAIN).await;
-        let Some(ahead_s) = clock.wrong_by() else {
+        tokio::time::sleep(RETRY_DELAY).await;
+        let Some(ahead_s) = clock.skew_seconds() else {
             if since.take().is_some() {
                 tracing::info!("this node's clock agrees with the other members' again");
             }
             continue;
         };
         if since.is_none() {
-            let words = wrong_in_words(ahead_s);
-            tracing::error!("{words}: set it (NTP); until then this node uses their time and avoids being the leader");
+            let skew = describe_skew(ahead_s);
+            tracing::error!("{skew}: set it (NTP); until then this node uses their time and avoids being the leader");
         }
         let is_due = since.get_or_insert_with(Instant::now).elapsed() >= CLOCK_WRONG_MAX && Instant::now() >= next;
-        if is_due && replica.leads() {
-            let right = replica.members().into_values().filter(|member| clock.is_right(member.id)).collect();
-            let handed = hand_over_to_one_of(right, &replica).await;
+        if is_due && replica.is_leader() {
+            let candidates = replica.members().into_values().filter(|member| clock.is_in_sync(member.id)).collect();
+            let result = transfer_among(candidates, &replica).await;
             // Where nobody could be asked, nothing has happened.
-            if !matches!(handed, Err(MembershipError::Refused(_))) {
-                next = Instant::now() + CLOCK_WRONG_AGAIN;
+            if !matches!(result, Err(MembershipError::Refused(_))) {
+                next = Instant::now() + CLOCK_COOLDOWN;
             }
-            match handed {
+            match result {
                 Ok(to) => tracing::info!(to, "handed leadership over: this node's clock is wrong"),
                 Err(error) => tracing::debug!(%error, "this node's clock is wrong, but no other node can take over as leader"),
             }
@@ -83,12 +83,12 @@ pub async fn step_aside_with_a_wrong_clock(replica: Replica, clock: Arc<AgreedCl
 }
 
 /// Hands over whenever this node leads although its gate is closed: it may have been elected because nobody else could be.
-pub async fn keep_away(replica: Replica, gate: Gate) {
+pub async fn step_down_while_closed(replica: Replica, gate: Gate) {
     let (mut role, mut closed) = (replica.watch_role(), gate.watch());
     loop {
-        let must_go = gate.is_closed() && role.borrow_and_update().leads();
-        if must_go {
-            let_go(&replica).await;
+        let must_leave = gate.is_closed() && role.borrow_and_update().is_leader();
+        if must_leave {
+            step_down(&replica).await;
         }
         let changed = async {
             tokio::select! {
@@ -97,8 +97,9 @@ pub async fn keep_away(replica: Replica, gate: Gate) {
             }
         };
         // While it still leads it looks again without waiting for a change.
-        let goes_on = if must_go { tokio::time::timeout(AGAIN, changed).await.unwrap_or(true) } else { changed.await };
-        if !goes_on {
+        let is_running =
+            if must_leave { tokio::time::timeout(RETRY_DELAY, changed).await.unwrap_or(true) } else { changed.await };
+        if !is_running {
             return;
         }
     }
@@ -108,9 +109,9 @@ pub async fn keep_away(replica: Replica, gate: Gate) {
 pub async fn prefer_healthy_zone(replica: Replica) {
     let mut before = None;
     loop {
-        tokio::time::sleep(ZONE_LOOK).await;
+        tokio::time::sleep(ZONE_CHECK_EVERY).await;
         let members: Vec<_> = replica.members().into_values().collect();
-        let better = if replica.leads() { placement::healthier(&members, &replica.status()) } else { None };
+        let better = if replica.is_leader() { placement::healthier_leader(&members, &replica.status()) } else { None };
         // Twice in a row: one node that restarts is no sick zone.
         if let (Some(_), Some(to)) = (before, better) {
             match replica.transfer_leader(to).await {

@@ -3,11 +3,11 @@
 //! The leader that it had acknowledged it to tells the node, which stops, and leaves a marker beside its data: the next leader does not
 //! remember, and must not take such a node for one that holds what a quorum counted on.
 
-use crate::alert::Concern;
+use crate::alert::NodeAlert;
 use crate::engine::Engine;
 use node_domain::guard::{AlertKind, Severity};
 use raft::Replica;
-use raft::transport::{Acknowledged, LostLog};
+use raft::transport::{AckTracker, LostLog};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use storage::Disk;
 /// Beside the data of a node that may not come back.
 const MARKER: &str = "lost-log";
 /// How soon one that did not commit is tried again.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a node that ends goes on saying why to whoever asks, so that the leader hears of it: it raises the alert.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const STOP_DELAY: Duration = Duration::from_secs(2);
 
 /// Refuses data that was found to be an older state of itself.
 pub fn check(data: &Path) -> Result<(), String> {
@@ -33,26 +33,26 @@ pub fn check(data: &Path) -> Result<(), String> {
 pub async fn watch_own(replica: Replica, disk: Arc<dyn Disk>, data: PathBuf) -> Result<(), String> {
     let mut lost = replica.watch_lost_log();
     let Ok(found) = lost.wait_for(Option::is_some).await.map(|found| found.clone()) else { return Ok(()) };
-    let words = found.map(|found| found.to_string()).unwrap_or_default();
-    tracing::error!("{words}");
-    let (place, text) = (data.join(MARKER), format!("{words}\n"));
-    let written = raft::offload(move || storage::disk::replace(&*disk, &place, text.as_bytes())).await;
+    let reason = found.map(|found| found.to_string()).unwrap_or_default();
+    tracing::error!("{reason}");
+    let (path, text) = (data.join(MARKER), format!("{reason}\n"));
+    let written = raft::offload(move || storage::disk::replace(&*disk, &path, text.as_bytes())).await;
     if let Err(error) = written.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
         tracing::error!(%error, "the lost-log marker file could not be written: do not start this node again");
     }
-    tokio::time::sleep(LAST_WORDS).await;
-    Err(words)
+    tokio::time::sleep(STOP_DELAY).await;
+    Err(reason)
 }
 
 /// Raises an alert for every other node whose log was found to be an older one.
-pub async fn raise_others(acknowledged: Acknowledged, engine: Arc<Engine>) {
+pub async fn alert_on_peers(acknowledged: AckTracker, engine: Arc<Engine>) {
     let mut lost = acknowledged.watch_lost();
     let mut raised = Vec::new();
     loop {
         let found: Vec<LostLog> = lost.borrow_and_update().values().filter(|found| !raised.contains(*found)).cloned().collect();
         for found in found {
             while !raise(&engine, &found).await {
-                tokio::time::sleep(AGAIN).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             raised.push(found);
         }
@@ -64,14 +64,14 @@ pub async fn raise_others(acknowledged: Acknowledged, engine: Arc<Engine>) {
 
 /// Whether the alert is in the state.
 async fn raise(engine: &Engine, found: &LostLog) -> bool {
-    let concern = Concern {
+    let alert = NodeAlert {
         kind: AlertKind::Node,
         severity: Severity::Critical,
         subject: format!("the log of node {}", found.node),
         text: found.to_string(),
         manual: "self-repair.md#nodes-that-refuse-to-start",
     };
-    concern.raise(engine, "replication").await
+    alert.raise(engine, "replication").await
 }
 
 #[cfg(test)]

@@ -20,11 +20,11 @@ const ADDRESS_BYTES_MAX: usize = 262;
 /// IPv6, all of IPv4.
 pub fn listen(address: &str) -> io::Result<Listener> {
     let listener = match address.parse::<SocketAddr>() {
-        Ok(all) if all.ip() == Ipv6Addr::UNSPECIFIED => {
+        Ok(wildcard) if wildcard.ip() == Ipv6Addr::UNSPECIFIED => {
             let ipv4 = |error: io::Error| {
-                if lacks_ipv6(&error) { Listener::bind((Ipv4Addr::UNSPECIFIED, all.port())) } else { Err(error) }
+                if lacks_ipv6(&error) { Listener::bind((Ipv4Addr::UNSPECIFIED, wildcard.port())) } else { Err(error) }
             };
-            listen_everywhere(all).or_else(ipv4)
+            listen_dual_stack(wildcard).or_else(ipv4)
         }
         _ => Listener::bind(address),
     }?;
@@ -32,22 +32,22 @@ pub fn listen(address: &str) -> io::Result<Listener> {
     Ok(listener)
 }
 
-fn listen_everywhere(all: SocketAddr) -> io::Result<Listener> {
+fn listen_dual_stack(wildcard: SocketAddr) -> io::Result<Listener> {
     let socket = Socket::new(Domain::IPV6, Type::STREAM, None)?;
     socket.set_only_v6(false)?;
     socket.set_reuse_address(true)?;
-    socket.bind(&all.into())?;
+    socket.bind(&wildcard.into())?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())
 }
 
 /// Whether a machine that refuses to listen at `[::]` has no IPv6, or has it switched off.
 fn lacks_ipv6(error: &io::Error) -> bool {
-    [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL].iter().any(|lacking| error.raw_os_error() == Some(lacking.raw_os_error()))
+    [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL].iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
 /// What this machine calls itself. Asked of the system: a service with `ProcSubset=pid` does not find it below `/proc`.
-pub fn machine_name() -> String {
+pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
@@ -63,15 +63,15 @@ pub(crate) fn is_address(text: &str) -> bool {
 /// # Errors
 /// What is wrong with it, and how it is written.
 pub fn check_address(text: &str) -> Result<(), String> {
-    let place = text.parse::<SocketAddr>().ok();
+    let socket = text.parse::<SocketAddr>().ok();
     let host = text.rsplit_once(':').map_or("", |(host, _)| host);
     let why = if text.contains('/') {
         "it must not be a URL"
-    } else if host.contains(':') && place.is_none() {
+    } else if host.contains(':') && socket.is_none() {
         "an IPv6 address must be in brackets, followed by the port"
     } else if !is_address(text) {
         "it has no host or no port"
-    } else if place.is_some_and(|place| place.ip().is_unspecified()) {
+    } else if socket.is_some_and(|socket| socket.ip().is_unspecified()) {
         "it is a wildcard address"
     } else {
         return Ok(());
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn this_machine_has_the_name_that_the_system_gave_it() {
         let expected = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
-        assert_eq!(machine_name(), expected.trim_end());
+        assert_eq!(host_name(), expected.trim_end());
     }
 
     #[test]

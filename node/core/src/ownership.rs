@@ -12,20 +12,20 @@ use std::path::Path;
 ///
 /// # Errors
 /// When something cannot be looked at or given away.
-pub fn give_to_owner(directory: &Path) -> io::Result<()> {
+pub fn chown_to_owner(directory: &Path) -> io::Result<()> {
     if !geteuid().is_root() {
         return Ok(());
     }
     let opened = openat(CWD, directory, OFlags::DIRECTORY | OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
-    let mut found = fstat(&opened)?;
-    if found.st_uid == 0 {
+    let mut stat = fstat(&opened)?;
+    if stat.st_uid == 0 {
         // The service uses root's volume through its group, but files are private. The node's identity shows who runs it.
-        found = statat(&opened, "identity.json", AtFlags::SYMLINK_NOFOLLOW).unwrap_or(found);
+        stat = statat(&opened, "identity.json", AtFlags::SYMLINK_NOFOLLOW).unwrap_or(stat);
     }
-    if found.st_uid == 0 { Ok(()) } else { give(&opened, found.st_uid, found.st_gid) }
+    if stat.st_uid == 0 { Ok(()) } else { chown_tree(&opened, stat.st_uid, stat.st_gid) }
 }
 
-fn give(directory: &OwnedFd, uid: u32, gid: u32) -> io::Result<()> {
+fn chown_tree(directory: &OwnedFd, uid: u32, gid: u32) -> io::Result<()> {
     for entry in Dir::read_from(directory)? {
         let entry = entry?;
         let name = entry.file_name();
@@ -33,23 +33,23 @@ fn give(directory: &OwnedFd, uid: u32, gid: u32) -> io::Result<()> {
         if matches!(name.to_bytes(), b"." | b".." | b"lost+found") {
             continue;
         }
-        match give_entry(directory, name, uid, gid) {
+        match chown_entry(directory, name, uid, gid) {
             // A running node deletes files.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            given => given?,
+            result => result?,
         }
     }
     Ok(())
 }
 
-fn give_entry(directory: &OwnedFd, name: &CStr, uid: u32, gid: u32) -> io::Result<()> {
-    let found = statat(directory, name, AtFlags::SYMLINK_NOFOLLOW)?;
-    if found.st_uid != uid {
+fn chown_entry(directory: &OwnedFd, name: &CStr, uid: u32, gid: u32) -> io::Result<()> {
+    let stat = statat(directory, name, AtFlags::SYMLINK_NOFOLLOW)?;
+    if stat.st_uid != uid {
         chownat(directory, name, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)), AtFlags::SYMLINK_NOFOLLOW)?;
     }
-    if FileType::from_raw_mode(found.st_mode) == FileType::Directory {
+    if FileType::from_raw_mode(stat.st_mode) == FileType::Directory {
         let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::RDONLY | OFlags::CLOEXEC;
-        give(&openat(directory, name, flags, Mode::empty())?, uid, gid)?;
+        chown_tree(&openat(directory, name, flags, Mode::empty())?, uid, gid)?;
     }
     Ok(())
 }
@@ -73,7 +73,7 @@ mod tests {
         let owner = if own == 0 { 12_345 } else { own };
         chown(&data, Some(owner), None).unwrap();
         lchown(data.join("link"), Some(own), None).unwrap();
-        give_to_owner(&data).unwrap();
+        chown_to_owner(&data).unwrap();
         for path in ["wal", "wal/old", "wal/old/segment", "link"] {
             assert_eq!(std::fs::symlink_metadata(data.join(path)).unwrap().uid(), owner, "{path}");
         }
@@ -81,7 +81,7 @@ mod tests {
         chown(data.join("identity.json"), Some(owner), None).unwrap();
         chown(&data, Some(own), None).unwrap();
         std::fs::write(data.join("note"), "x").unwrap();
-        give_to_owner(&data).unwrap();
+        chown_to_owner(&data).unwrap();
         assert_eq!(std::fs::metadata(data.join("note")).unwrap().uid(), owner, "on a volume that belongs to root");
         for path in [outside, data.join("lost+found")] {
             assert_eq!(std::fs::metadata(&path).unwrap().uid(), own, "{}", path.display());

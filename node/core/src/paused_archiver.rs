@@ -3,10 +3,10 @@
 //! It needs no quorum and no free space, because all nodes may be paused together. The node commits the segments after it has resumed.
 
 use crate::archive::{PendingSegment, describe_segment, read_stamp, shares_file_system};
-use crate::backups::Place;
+use crate::backups::BackupLocation;
 use crate::config::Config;
 use crate::data_dir::{open_journal, open_local};
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use crate::restore::{is_test_copy, undo_promotion};
 use crate::restore_markers::check_finished;
 use crate::seal::Unsealed;
@@ -18,9 +18,9 @@ const SEGMENTS_KEPT: usize = 2;
 /// Archives the journal of a paused node.
 pub struct PausedArchiver {
     config: Config,
-    ambient: Ambient,
+    platform: Platform,
     journal: Journal,
-    place: Place,
+    location: BackupLocation,
     /// Held if the journal was opened only for archiving.
     lock: Option<DataDirLock>,
 }
@@ -32,23 +32,25 @@ impl PausedArchiver {
     }
 
     /// For a node whose journal is open. `None` unless it may archive.
-    pub fn new(config: &Config, ambient: &Ambient, journal: Journal) -> Option<PausedArchiver> {
-        Self::is_enabled(config).then(|| Self::with_lock(config, ambient, journal, None))
+    pub fn new(config: &Config, platform: &Platform, journal: Journal) -> Option<PausedArchiver> {
+        Self::is_enabled(config).then(|| Self::with_lock(config, platform, journal, None))
     }
 
     /// For a node that could not start. `None` unless it may archive and has a journal. It blocks.
     ///
     /// # Errors
     /// When the data directory or the journal cannot be opened.
-    pub fn open(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Result<Option<PausedArchiver>, BootError> {
+    pub fn open(config: &Config, platform: &Platform, unsealed: Unsealed) -> Result<Option<PausedArchiver>, BootError> {
         let data = &config.node.data;
         if !Self::is_enabled(config) || !data.join("journal").exists() {
             return Ok(None);
         }
-        let local = open_local(config, ambient, unsealed)?;
-        undo_promotion(&*ambient.disk, data).and_then(|()| check_finished(data)).map_err(failed("open the data directory"))?;
-        let journal = open_journal(config, ambient, &local).map_err(failed("open the journal"))?;
-        Ok(Some(Self::with_lock(config, ambient, journal, Some(local.lock))))
+        let local = open_local(config, platform, unsealed)?;
+        undo_promotion(&*platform.disk, data)
+            .and_then(|()| check_finished(data))
+            .map_err(boot_error("open the data directory"))?;
+        let journal = open_journal(config, platform, &local).map_err(boot_error("open the journal"))?;
+        Ok(Some(Self::with_lock(config, platform, journal, Some(local.lock))))
     }
 
     /// Moves the oldest segment to the backup store. It can be cancelled at any time.
@@ -65,14 +67,14 @@ impl PausedArchiver {
             self.upload(oldest, next - 1).await?;
         }
         // Not offloaded: a removal must not outlive a cancellation, after which the journal is opened again.
-        self.journal.let_go_before(next).map_err(text)?;
+        self.journal.remove_oldest_before(next).map_err(text)?;
         tracing::info!(first = oldest.first_seq, next, "audit records were moved to the backup store to free disk space");
         Ok(())
     }
 
     async fn upload(&self, span: &JournalSpan, last: u64) -> Result<(), String> {
         let (settings, data) = (&self.config.journal, &self.config.node.data);
-        let store = self.place.store().await.map_err(text)?;
+        let store = self.location.store().await.map_err(text)?;
         if shares_file_system(&store, data).await {
             return Err(
                 "backup.to is on the same file system: move the backups to other storage, or enlarge the volume".to_owned()
@@ -80,12 +82,12 @@ impl PausedArchiver {
         }
         let journal = self.journal.clone();
         let stamp = raft::offload(move || read_stamp(&journal, last)).await.map_err(text)?.map_err(text)?;
-        if !settings.archives_on_low_space() && stamp.plus_ms(settings.keep_ms) > self.ambient.clock.now().as_stamp() {
+        if !settings.archives_on_low_space() && stamp.plus_ms(settings.keep_ms) > self.platform.clock.now().as_stamp() {
             return Err(
                 "its records are younger than journal.keep_ms: set journal.archive_on_low_space = true and restart".to_owned()
             );
         }
-        let identity = Identity::sealed(&*self.ambient.disk, data).map_err(text)?;
+        let identity = Identity::read_raw(&*self.platform.disk, data).map_err(text)?;
         let (journal, number) = (self.journal.clone(), span.segment);
         let (copied, contents) =
             raft::offload(move || journal.copy_to_memory(number, &identity)).await.map_err(text)?.map_err(text)?;
@@ -93,12 +95,12 @@ impl PausedArchiver {
         pending.upload(&store, self.config.node.id, &contents).await
     }
 
-    fn with_lock(config: &Config, ambient: &Ambient, journal: Journal, lock: Option<DataDirLock>) -> PausedArchiver {
+    fn with_lock(config: &Config, platform: &Platform, journal: Journal, lock: Option<DataDirLock>) -> PausedArchiver {
         PausedArchiver {
             config: config.clone(),
-            ambient: ambient.clone(),
+            platform: platform.clone(),
             journal,
-            place: Place::new(config.backup.to.clone()),
+            location: BackupLocation::new(config.backup.to.clone()),
             lock,
         }
     }

@@ -1,19 +1,19 @@
 //! How a node comes by outside systems that hold credentials.
 
-use node_adapters::{Login, Outside, Place, Webhooks};
+use node_adapters::{Endpoint, HttpContext, Login, RotationTarget};
 
 /// How a node comes by databases and webhooks: the real ones, or a test's.
-pub trait OutsideSystems: Send + Sync {
+pub trait TargetConnector: Send + Sync {
     /// The system at `place`, asked as its `administrator`. Nothing is opened yet.
-    fn connect(&self, place: Place, administrator: Login, webhooks: Webhooks) -> Box<dyn Outside>;
+    fn connect(&self, endpoint: Endpoint, administrator: Login, webhooks: HttpContext) -> Box<dyn RotationTarget>;
 }
 
 /// Those that are reached over the network.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct RealOutsideSystems;
+pub struct RealTargetConnector;
 
-impl OutsideSystems for RealOutsideSystems {
-    fn connect(&self, place: Place, administrator: Login, webhooks: Webhooks) -> Box<dyn Outside> {
-        node_adapters::connect(place, administrator, webhooks)
+impl TargetConnector for RealTargetConnector {
+    fn connect(&self, endpoint: Endpoint, administrator: Login, webhooks: HttpContext) -> Box<dyn RotationTarget> {
+        node_adapters::connect(endpoint, administrator, webhooks)
     }
 }

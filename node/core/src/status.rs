@@ -9,7 +9,7 @@ pub use case::name_missing_environment;
 pub use problem::{http_status, problem, problem_text, problem_with};
 pub use refused::{Code, Refused};
 
-use crate::engine::Lost;
+use crate::engine::SubmitError;
 use node_domain::Rejection;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -36,32 +36,32 @@ pub const MISSING_POLICY: &str = "missing-policy";
 /// An unseal share was submitted before.
 pub const REPEATED_SHARE: &str = "repeated-share";
 /// Clients that reach this node by a balancer's address make another connection when an answer says this.
-const ELSEWHERE: &str = "holdfast-elsewhere";
-const REPLAYED: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
+const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
+const REPLAY_HINT: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
 
 impl From<Refused> for Status {
     fn from(refused: Refused) -> Status {
         let mut status = Status::new(tonic::Code::from_i32(refused.code() as i32), refused.to_string());
         let metadata = status.metadata_mut();
         match &refused {
-            Refused::Rejected(rejection) => say_why(metadata, rejection),
+            Refused::Rejected(rejection) => insert_rejection(metadata, rejection),
             Refused::Final { rejection, request, is_replay } => {
-                say_why(metadata, rejection);
+                insert_rejection(metadata, rejection);
                 metadata.insert(proto::FINAL_METADATA, request.to_string().parse().expect("a UUID is ASCII"));
-                let hint =
-                    message::hint(rejection).map_or(REPLAYED.to_owned(), |hint| format!("{REPLAYED}. If it fails again, {hint}"));
+                let hint = message::hint(rejection)
+                    .map_or(REPLAY_HINT.to_owned(), |hint| format!("{REPLAY_HINT}. If it fails again, {hint}"));
                 if let Some(hint) = hint.parse().ok().filter(|_| *is_replay) {
                     metadata.insert(HINT, hint);
                 }
             }
-            Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),
-            Refused::Elsewhere(_) => say(metadata, ELSEWHERE, "true"),
-            Refused::Later(_) => {
-                say(metadata, RETRY, "later");
-                say(metadata, CASE, "external-system");
+            Refused::Submit(SubmitError::Unknown(_)) => insert_static(metadata, OUTCOME, "unknown"),
+            Refused::TryOtherNode(_) => insert_static(metadata, TRY_OTHER_NODE, "true"),
+            Refused::RetryLater(_) => {
+                insert_static(metadata, RETRY, "later");
+                insert_static(metadata, CASE, "external-system");
             }
-            Refused::RepeatedShare(_) => say(metadata, CASE, REPEATED_SHARE),
-            Refused::Lost(Lost::Unavailable(_)) | Refused::Plain(..) => {}
+            Refused::RepeatedShare(_) => insert_static(metadata, CASE, REPEATED_SHARE),
+            Refused::Submit(SubmitError::Unavailable(_)) | Refused::Plain(..) => {}
         }
         status
     }
@@ -72,16 +72,16 @@ pub fn is_case(status: &Status, case: &str) -> bool {
     status.metadata().get(CASE).is_some_and(|found| found.as_bytes() == case.as_bytes())
 }
 
-fn say(metadata: &mut MetadataMap, key: &'static str, word: &'static str) {
-    metadata.insert(key, MetadataValue::from_static(word));
+fn insert_static(metadata: &mut MetadataMap, key: &'static str, value: &'static str) {
+    metadata.insert(key, MetadataValue::from_static(value));
 }
 
-fn say_why(metadata: &mut MetadataMap, rejection: &Rejection) {
-    say(metadata, REASON, refused::kind(rejection).1);
+fn insert_rejection(metadata: &mut MetadataMap, rejection: &Rejection) {
+    insert_static(metadata, REASON, refused::kind(rejection).1);
     if let Some(hint) = message::hint(rejection).and_then(|hint| hint.parse().ok()) {
         metadata.insert(HINT, hint);
     }
-    if let Some(case) = case::of(rejection).and_then(|case| case.parse().ok()) {
+    if let Some(case) = case::classify(rejection).and_then(|case| case.parse().ok()) {
         metadata.insert(CASE, case);
     }
     if let Rejection::Throttled { retry_ms, .. } = rejection {
@@ -113,16 +113,16 @@ mod tests {
     fn clients_are_told_what_to_do_next() {
         let said = |refused: Refused| {
             let status = Status::from(refused);
-            let keys = [REASON, OUTCOME, ELSEWHERE, RETRY].into_iter();
+            let keys = [REASON, OUTCOME, TRY_OTHER_NODE, RETRY].into_iter();
             let told = keys.filter_map(|key| Some(format!("{key}: {}", status.metadata().get(key)?.to_str().ok()?)));
             (status.code(), status.message().to_owned(), told.collect::<Vec<_>>().join(", "))
         };
         let unavailable = |message: &str, told: &str| (tonic::Code::Unavailable, message.to_owned(), told.to_owned());
-        assert_eq!(said(Refused::Elsewhere("drained".into())), unavailable("drained", "holdfast-elsewhere: true"));
-        assert_eq!(said(Refused::Later("no store".into())), unavailable("no store", "holdfast-retry: later"));
+        assert_eq!(said(Refused::TryOtherNode("drained".into())), unavailable("drained", "holdfast-elsewhere: true"));
+        assert_eq!(said(Refused::RetryLater("no store".into())), unavailable("no store", "holdfast-retry: later"));
         assert_eq!(said(Refused::unavailable("starting")), unavailable("starting", ""));
-        assert_eq!(said(Lost::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
-        assert_eq!(said(Lost::Unavailable("no leader".into()).into()).2, "");
+        assert_eq!(said(SubmitError::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
+        assert_eq!(said(SubmitError::Unavailable("no leader".into()).into()).2, "");
         let (code, message, told) = said(Rejection::not_found("secret", "db/a").into());
         assert_eq!((code, message.as_str()), (tonic::Code::NotFound, "secret db/a does not exist"));
         assert_eq!(told, "holdfast-reason: not-found");

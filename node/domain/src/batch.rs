@@ -60,11 +60,11 @@ impl Decision {
 
     /// The canonical journal leaf of the event at `at`, which is record `seq`.
     #[must_use]
-    pub fn leaf(&self, at: usize, seq: Revision, cluster: &ClusterId, epoch: u32) -> Vec<u8> {
+    pub fn leaf(&self, index: usize, seq: Revision, cluster: &ClusterId, epoch: u32) -> Vec<u8> {
         let unflagged = self.source.strip_prefix(role_ids::FLAG);
-        let masked = unflagged.and_then(|_| role_ids::masked(&self.events[at]));
-        let event = masked.as_ref().unwrap_or(&self.events[at]);
-        let what = event.about_what();
+        let masked = unflagged.and_then(|_| role_ids::masked(&self.events[index]));
+        let event = masked.as_ref().unwrap_or(&self.events[index]);
+        let target = event.audit_target();
         let (outcome, reason) = match event {
             Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, rejection.to_string()),
             Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, rejection.to_string()),
@@ -75,18 +75,18 @@ impl Decision {
             cluster: *cluster,
             epoch,
             seq: seq.0,
-            stamp_us: self.stamp.0 + at as u64,
+            stamp_us: self.stamp.0 + index as u64,
             operation: event.operation() as u16,
             outcome,
-            version: what.version,
-            secret: what.secret,
+            version: target.version,
+            secret: target.secret,
             policies: self.policies.0,
             accessor: self.accessor.map_or([0; 12], |accessor| accessor.0),
             request: self.request,
             actor: self.actor.as_ref().map_or("-", PrincipalName::as_str),
             source: unflagged.unwrap_or(&self.source),
-            environment: what.environment,
-            subject: what.subject,
+            environment: target.environment,
+            subject: target.subject,
             reason: &reason,
             detail: &[],
         };

@@ -1,26 +1,26 @@
 //! What can be asked, after parsing and sealing at the door. Commands travel from the node that took them to the leader.
 
-use crate::areas::{AreaCommand, AreaUpkeep};
-use crate::guard::{GuardCommand, GuardUpkeep};
-use crate::identity::{IdentityCommand, IdentityUpkeep, LoginCommand};
+use crate::areas::{AreaCommand, AreaSystemCommand};
+use crate::guard::{GuardCommand, GuardSystemCommand};
+use crate::identity::{IdentityCommand, IdentitySystemCommand, LoginCommand};
 use crate::ids::{Accessor, EnvironmentId, EnvironmentName, PolicyName, RoleName, SecretPath, TokenHash};
-use crate::keys::{FoundingKeys, KeysCommand, KeysUpkeep};
-use crate::members::MembersUpkeep;
+use crate::keys::{BootstrapKeys, KeysCommand, KeysSystemCommand};
+use crate::members::MembersSystemCommand;
 use crate::operation::Operation;
 use crate::policy::acl::AclRequest;
-use crate::policy::{Question, Rule};
-use crate::recovery::{RecoveryCommand, RecoveryUpkeep};
+use crate::policy::{AccessRequest, Rule};
+use crate::recovery::{RecoveryCommand, RecoverySystemCommand};
 use crate::rejection::Rejection;
-use crate::repair::RepairUpkeep;
-use crate::rotation::{RotationCommand, RotationUpkeep};
-use crate::sealed::{Held, Sealed};
-use crate::secret::AboutChange;
+use crate::repair::RepairSystemCommand;
+use crate::rotation::{RotationCommand, RotationSystemCommand};
+use crate::sealed::{Sealed, StoredValueCheck};
+use crate::secret::MetadataPatch;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 pub use crate::secret::{Expectation, Selection};
-pub use crate::token::TokenWish;
+pub use crate::token::TokenSpec;
 
 /// One request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub enum Command {
         path: SecretPath,
         sealed: Sealed,
         expect: Option<Expectation>,
-        about: AboutChange,
+        about: MetadataPatch,
         patch: bool,
     },
     Read {
@@ -49,8 +49,8 @@ pub enum Command {
     SetMetadata {
         environment: EnvironmentName,
         path: SecretPath,
-        about: AboutChange,
-        held: Option<Box<Held>>,
+        about: MetadataPatch,
+        held: Option<Box<StoredValueCheck>>,
     },
     List {
         environment: EnvironmentName,
@@ -100,7 +100,7 @@ pub enum Command {
         environment: EnvironmentName,
         from: SecretPath,
         to: SecretPath,
-        held: Option<Box<Held>>,
+        held: Option<Box<StoredValueCheck>>,
     },
     Transact {
         environment: EnvironmentName,
@@ -119,7 +119,7 @@ pub enum Command {
         description: String,
         wrapped_key: Bytes,
     },
-    CreateToken(Box<TokenWish>),
+    CreateToken(Box<TokenSpec>),
     LookupSelf,
     ListTokens,
     RevokeToken {
@@ -154,14 +154,14 @@ pub enum Command {
         rejection: Rejection,
     },
     /// What a new cluster starts from; only where nothing is yet.
-    Found(Box<Founding>),
+    Found(Box<BootstrapSpec>),
     Keys(Box<KeysCommand>),
     Identity(Box<IdentityCommand>),
     Guard(Box<GuardCommand>),
     /// Comes without a token.
     Login(Box<LoginCommand>),
     /// What the cluster asks of itself. No door makes one: it comes from a manager of the node that leads.
-    Upkeep(Box<Upkeep>),
+    System(Box<SystemCommand>),
     PutRole {
         name: RoleName,
         description: String,
@@ -175,7 +175,7 @@ pub enum Command {
         name: RoleName,
     },
     /// Whether somebody may do something, and why.
-    TestPolicy(Box<Question>),
+    TestPolicy(Box<AccessRequest>),
     /// What these rules would have made of past requests.
     SimulatePolicy {
         name: PolicyName,
@@ -212,7 +212,7 @@ pub enum Command {
     },
     /// As `Found`, and the cluster starts at this feature level. Only older releases still send `Found`, which starts at level 0.
     FoundAtLevel {
-        founding: Box<Founding>,
+        founding: Box<BootstrapSpec>,
         level: u32,
     },
     /// A command that is not simply the client's request. It needs `FINAL_ANSWERS_LEVEL`.
@@ -235,16 +235,16 @@ pub enum Command {
 /// What the cluster asks of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Upkeep {
-    Keys(KeysUpkeep),
-    Identity(IdentityUpkeep),
-    Guard(GuardUpkeep),
-    Recovery(RecoveryUpkeep),
-    Repair(RepairUpkeep),
-    Members(MembersUpkeep),
-    Rotation(Box<RotationUpkeep>),
+pub enum SystemCommand {
+    Keys(KeysSystemCommand),
+    Identity(IdentitySystemCommand),
+    Guard(GuardSystemCommand),
+    Recovery(RecoverySystemCommand),
+    Repair(RepairSystemCommand),
+    Members(MembersSystemCommand),
+    Rotation(Box<RotationSystemCommand>),
     /// Every area that came later.
-    Area(AreaUpkeep),
+    Area(AreaSystemCommand),
 }
 
 /// One change of a transaction.
@@ -263,7 +263,7 @@ impl TransactItem {
     #[must_use]
     pub fn bytes(&self) -> usize {
         match &self.change {
-            TransactChange::Put { sealed, about } => sealed.payload_bytes() + about.size_hint(),
+            TransactChange::Put { sealed, about: metadata } => sealed.payload_bytes() + metadata.size_hint(),
             TransactChange::Delete | TransactChange::Check => 0,
         }
     }
@@ -277,7 +277,7 @@ pub enum TransactChange {
         /// Its value.
         sealed: Box<Sealed>,
         /// What changes besides.
-        about: Box<AboutChange>,
+        about: Box<MetadataPatch>,
     },
     /// Hides the newest version.
     Delete,
@@ -287,13 +287,13 @@ pub enum TransactChange {
 
 /// A new cluster: its environments, each with its first key, and the first token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founding {
+pub struct BootstrapSpec {
     /// Name, id, wrapped key of each environment.
     pub environments: Vec<(EnvironmentName, EnvironmentId, Bytes)>,
     /// Hash of the token that has the policy `root`.
     pub root_token: TokenHash,
     /// The system's own key, and what holds the root key; none where a test needs none.
-    pub keys: Option<FoundingKeys>,
+    pub keys: Option<BootstrapKeys>,
 }
 
 /// How a command relates to the client's request, if the node does more than pass that on.

@@ -135,9 +135,9 @@ impl<K: Ord + Clone, T: Keyed<K> + Clone> CompactTree<K, T> {
 /// Takes linear time if the items are sorted. Of several with one key, the first is kept.
 impl<K: Ord + Clone, T: Keyed<K> + Clone> From<Vec<T>> for CompactTree<K, T> {
     fn from(mut items: Vec<T>) -> Self {
-        if !items.is_sorted_by(|one, next| T::key(one) < T::key(next)) {
+        if !items.is_sorted_by(|prev, next| T::key(prev) < T::key(next)) {
             items.sort_by_cached_key(|item| T::key(item).clone());
-            items.dedup_by(|next, one| T::key(one) == T::key(next));
+            items.dedup_by(|next, prev| T::key(prev) == T::key(next));
         }
         let len = items.len();
         let mut level: Vec<Child<K, T>> = groups(items).map(|items| Node::<K, T>::Leaf(items).into_child()).collect();

@@ -12,13 +12,13 @@ use crate::limits;
 use crate::members::MembersEvent;
 use crate::operation::Operation;
 use crate::policy::Rule;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::recovery::RecoveryEvent;
 use crate::rejection::Rejection;
 use crate::repair::RepairEvent;
 use crate::rotation::RotationEvent;
 use crate::sealed::Sealed;
-use crate::secret::AboutChange;
+use crate::secret::MetadataPatch;
 use crate::token::Token;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -50,14 +50,14 @@ pub enum Event {
         sealed: Sealed,
         expires: Option<Stamp>,
         oldest_kept: u64,
-        about: AboutChange,
+        about: MetadataPatch,
         cause: Cause,
     },
     SecretMetadataChanged {
         environment: EnvironmentName,
         path: SecretPath,
         secret: SecretId,
-        about: AboutChange,
+        about: MetadataPatch,
     },
     SecretVersionsDeleted {
         environment: EnvironmentName,
@@ -274,7 +274,7 @@ impl Event {
     /// Whether somebody logged in by it, without showing another token.
     #[must_use]
     pub fn is_login(&self) -> bool {
-        self.new_token().is_some_and(|token| token.login.is_of_its_own())
+        self.new_token().is_some_and(|token| token.login.is_auth_method())
     }
 
     /// The token that the event makes, if it makes one.
@@ -288,18 +288,18 @@ impl Event {
 
     /// Whether it only accompanies a request: a counted use of the token, a new address, an alert.
     pub(crate) fn is_accompanying(&self) -> bool {
-        self.is_aside() || matches!(self, Event::Identity(IdentityEvent::TokenUsed { .. }))
+        self.is_side_effect() || matches!(self, Event::Identity(IdentityEvent::TokenUsed { .. }))
     }
 
     /// Whether it goes along with what was asked rather than being it: a receipt does not answer with it, and a request that led to
     /// nothing else may be asked again.
     #[must_use]
-    pub fn is_aside(&self) -> bool {
+    pub fn is_side_effect(&self) -> bool {
         match self {
             Event::Observed { operation, .. } => operation.is_vault_setting(),
-            Event::Guard(event) => event.is_aside(),
-            Event::Rotation(event) => event.is_aside(),
-            Event::Area(event) => event.recorded().is_aside(),
+            Event::Guard(event) => event.is_side_effect(),
+            Event::Rotation(event) => event.is_side_effect(),
+            Event::Area(event) => event.recorded().is_side_effect(),
             _ => false,
         }
     }
@@ -310,10 +310,10 @@ impl Event {
         /// Names, numbers and lengths of any event.
         const FIXED: usize = 1536;
         let varying = match self {
-            Event::SecretVersionAdded { sealed, about, .. } => {
-                sealed.payload_bytes() + sealed.reuse.size_hint() + about.size_hint()
+            Event::SecretVersionAdded { sealed, about: metadata, .. } => {
+                sealed.payload_bytes() + sealed.reuse.size_hint() + metadata.size_hint()
             }
-            Event::SecretMetadataChanged { about, .. } => about.size_hint(),
+            Event::SecretMetadataChanged { about: metadata, .. } => metadata.size_hint(),
             Event::EnvironmentCreated { description, wrapped_key, .. } => description.len() + wrapped_key.len(),
             Event::TokenCreated { token } => token.varying_bytes(),
             Event::RolePut { description, policies, .. } => description.len() + policies.len() * (limits::NAME_BYTES_MAX + 2),
@@ -340,21 +340,27 @@ impl Event {
     #[must_use]
     pub fn without_payload(&self) -> std::borrow::Cow<'_, Event> {
         match self {
-            Event::SecretVersionAdded { sealed, environment, path, secret, version, expires, oldest_kept, about, cause }
-                if sealed.payload.is_some() =>
-            {
-                std::borrow::Cow::Owned(Event::SecretVersionAdded {
-                    environment: environment.clone(),
-                    path: path.clone(),
-                    secret: *secret,
-                    version: *version,
-                    sealed: Sealed { payload: None, reuse: Default::default(), checked: None, seal: sealed.seal.clone() },
-                    expires: *expires,
-                    oldest_kept: *oldest_kept,
-                    about: about.clone(),
-                    cause: cause.clone(),
-                })
-            }
+            Event::SecretVersionAdded {
+                sealed,
+                environment,
+                path,
+                secret,
+                version,
+                expires,
+                oldest_kept,
+                about: metadata,
+                cause,
+            } if sealed.payload.is_some() => std::borrow::Cow::Owned(Event::SecretVersionAdded {
+                environment: environment.clone(),
+                path: path.clone(),
+                secret: *secret,
+                version: *version,
+                sealed: Sealed { payload: None, reuse: Default::default(), checked: None, seal: sealed.seal.clone() },
+                expires: *expires,
+                oldest_kept: *oldest_kept,
+                about: metadata.clone(),
+                cause: cause.clone(),
+            }),
             Event::EnvironmentCreated { name, id, description, wrapped_key, key_digest } if !wrapped_key.is_empty() => {
                 std::borrow::Cow::Owned(Event::EnvironmentCreated {
                     name: name.clone(),
@@ -364,14 +370,14 @@ impl Event {
                     key_digest: *key_digest,
                 })
             }
-            Event::Keys(event) => shortened(self, event.without_payload().map(Event::Keys)),
-            Event::Identity(event) => shortened(self, event.without_payload().map(Event::Identity)),
-            Event::Guard(event) => shortened(self, event.without_payload().map(Event::Guard)),
-            Event::Rotation(event) => shortened(self, event.without_payload().map(Event::Rotation)),
+            Event::Keys(event) => stripped_or(self, event.without_payload().map(Event::Keys)),
+            Event::Identity(event) => stripped_or(self, event.without_payload().map(Event::Identity)),
+            Event::Guard(event) => stripped_or(self, event.without_payload().map(Event::Guard)),
+            Event::Rotation(event) => stripped_or(self, event.without_payload().map(Event::Rotation)),
             Event::Area(event) => {
-                let mut shorter = event.clone();
-                let is_shorter = shorter.recorded_mut().drop_payload();
-                shortened(self, is_shorter.then_some(Event::Area(shorter)))
+                let mut stripped = event.clone();
+                let is_stripped = stripped.recorded_mut().drop_payload();
+                stripped_or(self, is_stripped.then_some(Event::Area(stripped)))
             }
             event => std::borrow::Cow::Borrowed(event),
         }
@@ -379,44 +385,47 @@ impl Event {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            Event::ClusterFounded { .. } => What::system(""),
-            Event::EnvironmentCreated { name, .. } => What { environment: name.as_str(), ..What::system("") },
+            Event::ClusterFounded { .. } => AuditTarget::system(""),
+            Event::EnvironmentCreated { name, .. } => AuditTarget { environment: name.as_str(), ..AuditTarget::system("") },
             Event::SecretVersionAdded { environment, path, secret, version, .. }
             | Event::SecretForwarded { environment, path, secret, version, .. }
-            | Event::SecretRead { environment, path, secret, version } => What::secret(environment, path, *secret, *version),
-            Event::SecretMetadataChanged { environment, path, secret, .. } => What::secret(environment, path, *secret, 0),
+            | Event::SecretRead { environment, path, secret, version } => {
+                AuditTarget::secret(environment, path, *secret, *version)
+            }
+            Event::SecretMetadataChanged { environment, path, secret, .. } => AuditTarget::secret(environment, path, *secret, 0),
             Event::SecretVersionsDeleted { environment, path, secret, versions }
             | Event::SecretVersionsUndeleted { environment, path, secret, versions }
             | Event::SecretVersionsDestroyed { environment, path, secret, versions } => {
-                What::secret(environment, path, *secret, versions.last().copied().unwrap_or(0))
+                AuditTarget::secret(environment, path, *secret, versions.last().copied().unwrap_or(0))
             }
             Event::SecretMoved { environment, from, secret, .. } | Event::SecretRenamed { environment, from, secret, .. } => {
-                What::secret(environment, from, *secret, 0)
+                AuditTarget::secret(environment, from, *secret, 0)
             }
-            Event::TokenCreated { token } => What::system(token.principal.as_str()),
-            Event::TokenRevoked { principal, .. } => What::system(principal.as_str()),
-            Event::RolePut { name, .. } | Event::RoleDeleted { name } => What::system(name.as_str()),
-            Event::Keys(event) => event.about_what(),
-            Event::Identity(event) => event.about_what(),
-            Event::Guard(event) => event.about_what(),
-            Event::Recovery(event) => event.about_what(),
-            Event::Repair(event) => event.about_what(),
-            Event::Members(event) => event.about_what(),
-            Event::Area(event) => event.recorded().about_what(),
-            Event::Rotation(event) => event.about_what(),
-            Event::PolicyPut { name, .. } | Event::PolicyDeleted { name } => What::system(name.as_str()),
-            Event::Observed { environment, subject, .. } => {
-                What { environment: environment.as_ref().map_or("", EnvironmentName::as_str), ..What::system(subject) }
-            }
+            Event::TokenCreated { token } => AuditTarget::system(token.principal.as_str()),
+            Event::TokenRevoked { principal, .. } => AuditTarget::system(principal.as_str()),
+            Event::RolePut { name, .. } | Event::RoleDeleted { name } => AuditTarget::system(name.as_str()),
+            Event::Keys(event) => event.audit_target(),
+            Event::Identity(event) => event.audit_target(),
+            Event::Guard(event) => event.audit_target(),
+            Event::Recovery(event) => event.audit_target(),
+            Event::Repair(event) => event.audit_target(),
+            Event::Members(event) => event.audit_target(),
+            Event::Area(event) => event.recorded().audit_target(),
+            Event::Rotation(event) => event.audit_target(),
+            Event::PolicyPut { name, .. } | Event::PolicyDeleted { name } => AuditTarget::system(name.as_str()),
+            Event::Observed { environment, subject, .. } => AuditTarget {
+                environment: environment.as_ref().map_or("", EnvironmentName::as_str),
+                ..AuditTarget::system(subject)
+            },
             Event::AnsweredAgain { environment, subject, .. } | Event::Refused { environment, subject, .. } => {
-                What { environment, ..What::system(subject) }
+                AuditTarget { environment, ..AuditTarget::system(subject) }
             }
         }
     }
 }
 
-fn shortened(event: &Event, shorter: Option<Event>) -> std::borrow::Cow<'_, Event> {
-    shorter.map_or(std::borrow::Cow::Borrowed(event), std::borrow::Cow::Owned)
+fn stripped_or(event: &Event, stripped: Option<Event>) -> std::borrow::Cow<'_, Event> {
+    stripped.map_or(std::borrow::Cow::Borrowed(event), std::borrow::Cow::Owned)
 }

@@ -19,13 +19,13 @@ impl Folder {
         let name = text.strip_suffix('/').unwrap_or(text);
         let path = SecretPath::parse(name);
         let path =
-            path.map_err(|bad| BadName { kind: "folder".into(), why: advice(name).map_or(bad.why, str::to_owned), ..bad })?;
+            path.map_err(|bad| BadName { kind: "folder".into(), why: hint(name).map_or(bad.why, str::to_owned), ..bad })?;
         Ok(Folder(format!("{path}/")))
     }
 
     /// Whether `path` is below it.
     #[must_use]
-    pub fn holds(&self, path: &str) -> bool {
+    pub fn contains(&self, path: &str) -> bool {
         path.starts_with(&self.0)
     }
 
@@ -43,7 +43,7 @@ impl From<Folder> for String {
 }
 
 /// What people type who come from patterns or from file systems.
-fn advice(name: &str) -> Option<&'static str> {
+fn hint(name: &str) -> Option<&'static str> {
     match name {
         "" => Some("omit the folder to select the whole environment"),
         name if name.ends_with('*') => Some("leave the * out: a folder includes everything below it"),

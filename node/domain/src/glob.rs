@@ -2,7 +2,7 @@
 
 /// Whether the whole of `text` fits the pattern.
 #[must_use]
-pub fn fits(pattern: &str, text: &str) -> bool {
+pub fn is_match(pattern: &str, text: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == text };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
     let Some(between) = text.strip_prefix(start).and_then(|left| left.strip_suffix(end)) else { return false };

@@ -1,13 +1,14 @@
 //! The head: the committed state and all that the leader has decided since. Decisions are made here, one after the other.
 
-use crate::areas::AreaUpkeep;
+use crate::areas::AreaSystemCommand;
 use crate::batch::Decision;
-use crate::command::{Attempt, Command, Upkeep};
+use crate::command::{Attempt, Command, SystemCommand};
 use crate::decide::areas::break_glass;
 use crate::decide::concurrent_edits::{self, LastWrites};
-use crate::decide::guard::alerts::Recent;
+use crate::decide::guard::alerts::RecentDenials;
 use crate::decide::{
-    Answer, Context, FOUNDER, authenticate, check_size, decide_as, disclosure, guard, identity, is_a_use, refusal, vault_actions,
+    CommandReply, Context, SYSTEM_PRINCIPAL, authenticate, check_size, decide_as, disclosure, guard, identity, is_token_use,
+    refusal, vault_actions,
 };
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
@@ -16,14 +17,14 @@ use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::role_ids;
-use crate::state::{FinalAnswer, Misfit, State};
+use crate::state::{ApplyError, FinalAnswer, State};
 use crate::token::Token;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// Who asks, as the door found out: what does not depend on the state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ask {
+pub struct RequestMeta {
     /// Keyed hash of the token shown.
     pub credential: Option<TokenHash>,
     /// The caller's request id.
@@ -36,12 +37,12 @@ pub struct Ask {
     pub address: Option<IpAddr>,
 }
 
-impl Ask {
+impl RequestMeta {
     /// What is known of the request when it is decided at this time.
     #[must_use]
-    pub fn at(&self, times: Times) -> Context {
+    pub fn context_at(&self, times: Times) -> Context {
         let Times { log: stamp, clock, retention } = times;
-        let Ask { credential, request, fingerprint, address, .. } = *self;
+        let RequestMeta { credential, request, fingerprint, address, .. } = *self;
         Context { clock, retention, credential, address, request, fingerprint, ..Context::at(stamp) }
     }
 }
@@ -49,15 +50,15 @@ impl Ask {
 impl State {
     /// The answer to this request, if it changed nothing and never will.
     #[must_use]
-    pub fn final_answer(&self, ask: &Ask, attempt: Attempt) -> Option<&FinalAnswer> {
-        let context = Context { attempt, ..ask.at(Times::at(self.stamp())) };
+    pub fn final_answer(&self, meta: &RequestMeta, attempt: Attempt) -> Option<&FinalAnswer> {
+        let context = Context { attempt, ..meta.context_at(Times::at(self.stamp())) };
         self.final_answers.find(context.answer_key()?, self.stamp())
     }
 
     /// Whether the request would be answered from a receipt or a final answer. It searches all receipts.
     #[must_use]
-    pub fn has_answered(&self, ask: &Ask) -> bool {
-        self.final_answer(ask, Attempt::default()).is_some() || self.receipts.find(&ask.request).is_some()
+    pub fn has_answered(&self, meta: &RequestMeta) -> bool {
+        self.final_answer(meta, Attempt::default()).is_some() || self.receipts.find(&meta.request).is_some()
     }
 }
 
@@ -65,7 +66,7 @@ impl State {
 #[derive(Clone, Debug)]
 pub struct Head {
     pub(crate) state: State,
-    recent: Recent,
+    recent: RecentDenials,
     last_writes: LastWrites,
 }
 
@@ -74,9 +75,9 @@ impl Head {
     #[must_use]
     pub fn new(committed: State) -> Head {
         // Nobody asks for its digest, which costs each change two hashes; and each request looks for a receipt.
-        let (digest, receipts) = (Digest::idle(), committed.receipts.clone().with_places());
+        let (digest, receipts) = (Digest::disabled(), committed.receipts.clone().with_index());
         let last_writes = LastWrites::starting_at(committed.revision());
-        Head { state: State { digest, receipts, ..committed }, recent: Recent::default(), last_writes }
+        Head { state: State { digest, receipts, ..committed }, recent: RecentDenials::default(), last_writes }
     }
 
     /// The state that its decisions would lead to. It has no digest.
@@ -98,12 +99,12 @@ impl Head {
     /// there to the head's newest record.
     #[must_use]
     pub fn rebase<'a>(&mut self, committed: &State, pending: impl IntoIterator<Item = &'a Decision>) -> bool {
-        let mut state = State { digest: Digest::idle(), ..committed.clone() };
-        let fits = pending.into_iter().all(|decision| state.apply(decision).is_ok());
-        if !fits || (state.revision, state.stamp) != (self.state.revision, self.state.stamp) {
+        let mut state = State { digest: Digest::disabled(), ..committed.clone() };
+        let applied = pending.into_iter().all(|decision| state.apply(decision).is_ok());
+        if !applied || (state.revision, state.stamp) != (self.state.revision, self.state.stamp) {
             return false;
         }
-        state.receipts.take_places(&mut self.state.receipts);
+        state.receipts.take_index(&mut self.state.receipts);
         self.state = state;
         true
     }
@@ -112,8 +113,13 @@ impl Head {
     ///
     /// # Errors
     /// The same.
-    pub fn decide(&mut self, log: Stamp, ask: Ask, command: Command) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
-        self.decide_at(Times::at(log.max(Stamp(self.state.stamp().0 + 1))), ask, command)
+    pub fn decide(
+        &mut self,
+        log: Stamp,
+        meta: RequestMeta,
+        command: Command,
+    ) -> Result<(Decision, Result<CommandReply, Rejection>), ApplyError> {
+        self.decide_at(Times::at(log.max(Stamp(self.state.stamp().0 + 1))), meta, command)
     }
 
     /// Decides one request and moves on by what was decided; a refusal is decided and moved on by too.
@@ -125,33 +131,33 @@ impl Head {
     pub fn decide_at(
         &mut self,
         times: Times,
-        ask: Ask,
+        meta: RequestMeta,
         command: Command,
-    ) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
+    ) -> Result<(Decision, Result<CommandReply, Rejection>), ApplyError> {
         let stamp = times.log.max(Stamp(self.state.stamp().0 + 1));
-        let (context, command) = ask.at(Times { log: stamp, ..times }).of(command);
+        let (context, command) = meta.context_at(Times { log: stamp, ..times }).unwrap_command(command);
         let (read, command) = concurrent_edits::split_condition(&self.state, command);
-        let shown = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
+        let presented = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
         let token = authenticate(&self.state, &context, &command).ok().cloned();
         // A refusal quotes the command, so keep what it needs; cloning costs reference counts, not payloads.
-        let quoted = command.clone();
+        let original = command.clone();
         let decided = decide_as(&self.state, &context, token.as_ref(), command).and_then(check_size);
-        let decided = decided.and_then(|decided| self.last_writes.check(read, &quoted, &decided.0).map(|()| decided));
-        let (mut events, answer) = match decided.map_err(Rejection::quotable) {
-            Ok((events, answer)) => (events, Ok(answer)),
-            Err(rejection) => (self.refused(&context, &quoted, &rejection), Err(rejection)),
+        let decided = decided.and_then(|decided| self.last_writes.check(read, &original, &decided.0).map(|()| decided));
+        let (mut events, reply) = match decided.map_err(Rejection::sanitize) {
+            Ok((events, reply)) => (events, Ok(reply)),
+            Err(rejection) => (self.refusal_events(&context, &original, &rejection), Err(rejection)),
         };
         // Whatever led here, a record quotes no token: neither of a part that was refused, nor of an alert somebody wrote.
-        events.iter_mut().for_each(Event::make_quotable);
+        events.iter_mut().for_each(Event::redact_tokens);
         if let Some(token) = &token {
             disclosure::consequences(&self.state, &context, token, &mut events);
         }
         events.extend(vault_actions::records(&self.state, &events));
-        let counted = token.as_deref().filter(|_| is_a_use(&quoted, answer.as_ref().err()));
-        events.extend(counted.and_then(identity::login::used));
-        events.extend(guard::alerts::of_decision(&self.state, &context, token.as_deref(), &mut self.recent, &events));
-        let actor = actor(&quoted, token.as_deref(), &events);
-        let mut source = break_glass::tagged_source(&self.state, shown.as_deref(), ask.source);
+        let used_token = token.as_deref().filter(|_| is_token_use(&original, reply.as_ref().err()));
+        events.extend(used_token.and_then(identity::login::token_use_event));
+        events.extend(guard::alerts::follow_up_events(&self.state, &context, token.as_deref(), &mut self.recent, &events));
+        let actor = actor(&original, token.as_deref(), &events);
+        let mut source = break_glass::tagged_source(&self.state, presented.as_deref(), meta.source);
         if self.state.members().level() >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
             source.insert(0, role_ids::FLAG);
         }
@@ -159,20 +165,20 @@ impl Head {
             stamp,
             actor,
             // A token that has ended, or is shown from where it does not count, is named all the same.
-            accessor: made(&events).or_else(|| shown.map(|token| token.accessor)),
+            accessor: login_accessor(&events).or_else(|| presented.map(|token| token.accessor)),
             policies: self.state.policies_changed(),
-            request: ask.request,
+            request: meta.request,
             fingerprint: context.recorded_fingerprint(&self.state, token.is_some(), &events),
             source,
             events,
         };
         self.state.apply(&decision)?;
-        self.last_writes.note(&decision.events, self.state.revision());
-        Ok((decision, answer))
+        self.last_writes.record(&decision.events, self.state.revision());
+        Ok((decision, reply))
     }
 
     /// The record of a refusal, and what goes with it.
-    fn refused(&self, context: &Context, command: &Command, rejection: &Rejection) -> Vec<Event> {
+    fn refusal_events(&self, context: &Context, command: &Command, rejection: &Rejection) -> Vec<Event> {
         let mut events = vec![refusal(command, rejection)];
         if let Event::Refused { operation, subject, .. } = &mut events[0] {
             if let Command::Login(login) = command
@@ -181,36 +187,36 @@ impl Head {
                 *subject = machine.to_string();
             }
             // Members of an older release read the record, too.
-            *operation = operation.as_known_at(self.state.members().level());
+            *operation = operation.for_level(self.state.members().level());
         }
         if matches!(rejection, Rejection::AgainstRule { .. }) {
-            events.extend(guard::inspection::looked_into(&self.state, command, rejection));
+            events.extend(guard::inspection::inspection_reads(&self.state, command, rejection));
         }
         if let Command::Login(login) = command {
-            events.extend(identity::login::refused(&self.state, context, login));
+            events.extend(identity::login::failure_events(&self.state, context, login));
         }
         events
     }
 }
 
 /// The token that was made by logging in just now.
-fn made(events: &[Event]) -> Option<Accessor> {
+fn login_accessor(events: &[Event]) -> Option<Accessor> {
     events.iter().filter(|event| event.is_login()).find_map(Event::new_token).map(|token| token.accessor)
 }
 
 /// The actor of the record: a store or webhook, the cluster itself, the principal that just logged in, or the owner of the token.
 fn actor(command: &Command, token: Option<&Token>, events: &[Event]) -> Option<PrincipalName> {
-    if let Command::Upkeep(upkeep) = command
-        && let Some(integration) = match &**upkeep {
-            Upkeep::Area(AreaUpkeep::Stores(upkeep)) => upkeep.actor(),
-            Upkeep::Rotation(upkeep) => upkeep.actor(),
+    if let Command::System(system) = command
+        && let Some(integration) = match &**system {
+            SystemCommand::Area(AreaSystemCommand::Stores(system)) => system.actor(),
+            SystemCommand::Rotation(system) => system.actor(),
             _ => None,
         }
     {
         return Some(integration);
     }
     match command {
-        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Upkeep(_) => PrincipalName::parse(FOUNDER).ok(),
+        Command::Found(_) | Command::FoundAtLevel { .. } | Command::System(_) => PrincipalName::parse(SYSTEM_PRINCIPAL).ok(),
         Command::Login(_) => events.iter().find_map(|event| match event {
             // An invitation was accepted.
             Event::Identity(IdentityEvent::UserPasswordSet { name, .. }) => Some(user_principal(name)),

@@ -40,7 +40,7 @@ pub struct BadName {
     pub why: String,
 }
 
-fn bad(kind: &'static str, text: &str, why: &str) -> BadName {
+fn bad_name(kind: &'static str, text: &str, why: &str) -> BadName {
     let mut end = text.len().min(limits::QUOTE_BYTES_MAX);
     while !text.is_char_boundary(end) {
         end -= 1;
@@ -49,7 +49,7 @@ fn bad(kind: &'static str, text: &str, why: &str) -> BadName {
 }
 
 /// As `bad`, for the places where people paste secrets by mistake.
-pub(crate) fn bad_unquoted(kind: &'static str, text: &str, why: &str) -> BadName {
+pub(crate) fn bad_name_redacted(kind: &'static str, text: &str, why: &str) -> BadName {
     BadName { kind: kind.into(), quoted: format!("of length {}", text.len()), why: why.into() }
 }
 
@@ -72,14 +72,14 @@ impl<T> serde::de::Visitor<'_> for NameVisitor<T> {
 type SharedText = Arc<Box<str>>;
 
 /// Shares the text with an equal name that this thread parsed recently. Every version and receipt names its principal, and most name the same few.
-fn interned(text: &str) -> SharedText {
+fn intern(text: &str) -> SharedText {
     const SLOTS: usize = 64;
     thread_local! {
         static RECENT: [Cell<Option<SharedText>>; SLOTS] = const { [const { Cell::new(None) }; SLOTS] };
     }
     let slot = text.bytes().fold(0_usize, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into())) % SLOTS;
     let shared = RECENT.try_with(|recent| {
-        let shared = recent[slot].take().filter(|known| ***known == *text).unwrap_or_else(|| Arc::new(text.into()));
+        let shared = recent[slot].take().filter(|cached| ***cached == *text).unwrap_or_else(|| Arc::new(text.into()));
         recent[slot].set(Some(shared.clone()));
         shared
     });
@@ -143,7 +143,7 @@ name!(
     EnvironmentName,
     check_environment,
     SharedText,
-    interned
+    intern
 );
 name!(
     /// Where a secret stands in its environment: `db/primary/password`.
@@ -180,7 +180,7 @@ name!(
     PrincipalName,
     check_principal,
     SharedText,
-    interned
+    intern
 );
 
 name!(
@@ -225,20 +225,24 @@ impl LeaseName {
 }
 
 fn check_environment(text: &str) -> Result<(), BadName> {
-    let fits = text.len() <= limits::NAME_BYTES_MAX
+    let is_valid = text.len() <= limits::NAME_BYTES_MAX
         && text.starts_with(|first: char| first.is_ascii_lowercase())
         && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    if fits { Ok(()) } else { Err(bad_unquoted("environment", text, "use 1 to 63 of a-z, 0-9 and -, starting with a letter")) }
+    if is_valid {
+        Ok(())
+    } else {
+        Err(bad_name_redacted("environment", text, "use 1 to 63 of a-z, 0-9 and -, starting with a letter"))
+    }
 }
 
 fn check_name(kind: &'static str, text: &str) -> Result<(), BadName> {
-    let fits = (1..=limits::NAME_BYTES_MAX).contains(&text.len())
+    let is_valid = (1..=limits::NAME_BYTES_MAX).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@:/".contains(&byte));
-    if fits {
+    if is_valid {
         Ok(())
     } else {
-        Err(bad(kind, text, "use 1 to 63 ASCII letters, digits and -_.@:/, starting with a letter or digit"))
+        Err(bad_name(kind, text, "use 1 to 63 ASCII letters, digits and -_.@:/, starting with a letter or digit"))
     }
 }
 
@@ -276,48 +280,56 @@ fn check_creds_role(text: &str) -> Result<(), BadName> {
 }
 
 fn check_plain(text: &str, bytes_max: usize) -> Result<(), BadName> {
-    let fits = (1..=bytes_max).contains(&text.len())
+    let is_valid = (1..=bytes_max).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
-    if fits {
+    if is_valid {
         Ok(())
     } else {
-        Err(bad("name", text, &format!("use 1 to {bytes_max} ASCII letters, digits and -_.@, starting with a letter or digit")))
+        Err(bad_name(
+            "name",
+            text,
+            &format!("use 1 to {bytes_max} ASCII letters, digits and -_.@, starting with a letter or digit"),
+        ))
     }
 }
 
 fn check_lease(text: &str) -> Result<(), BadName> {
     let parts = text.split_once('/').filter(|(role, _)| check_creds_role(role).is_ok());
     let is_number = |number: &str| (1..=20).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit());
-    let fits = parts.is_some_and(|(_, number)| is_number(number));
-    if fits { Ok(()) } else { Err(bad("lease", text, "use a role and a number, such as orders-db/1842")) }
+    let is_valid = parts.is_some_and(|(_, number)| is_number(number));
+    if is_valid { Ok(()) } else { Err(bad_name("lease", text, "use a role and a number, such as orders-db/1842")) }
 }
 
 fn check_pki(text: &str) -> Result<(), BadName> {
     if text.len() > limits::PKI_NAME_BYTES_MAX {
-        return Err(bad("name", text, "use 1 to 128 bytes"));
+        return Err(bad_name("name", text, "use 1 to 128 bytes"));
     }
-    check_segment(text).map_err(|why| bad("name", text, why))
+    check_segment(text).map_err(|why| bad_name("name", text, why))
 }
 
 fn check_serial(text: &str) -> Result<(), BadName> {
     let is_byte =
         |pair: &str| pair.len() == 2 && pair.bytes().all(|digit| digit.is_ascii_digit() || (b'a'..=b'f').contains(&digit));
-    let fits = text.len() <= limits::SERIAL_BYTES_MAX && text.split(':').all(is_byte);
-    if fits { Ok(()) } else { Err(bad("serial number", text, "use bytes in hexadecimal with colons, such as 39:dd:2e:90")) }
+    let is_valid = text.len() <= limits::SERIAL_BYTES_MAX && text.split(':').all(is_byte);
+    if is_valid {
+        Ok(())
+    } else {
+        Err(bad_name("serial number", text, "use bytes in hexadecimal with colons, such as 39:dd:2e:90"))
+    }
 }
 
 fn check_path(text: &str) -> Result<(), BadName> {
     if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
-        return Err(bad_unquoted("path", text, "use 1 to 512 bytes"));
+        return Err(bad_name_redacted("path", text, "use 1 to 512 bytes"));
     }
     let mut segments = 0;
     for segment in text.split('/') {
         segments += 1;
-        check_segment(segment).map_err(|why| bad_unquoted("path", text, why))?;
+        check_segment(segment).map_err(|why| bad_name_redacted("path", text, why))?;
     }
     if segments > limits::PATH_SEGMENTS_MAX {
-        return Err(bad_unquoted("path", text, "use at most 32 segments"));
+        return Err(bad_name_redacted("path", text, "use at most 32 segments"));
     }
     Ok(())
 }
@@ -344,7 +356,7 @@ pub struct Accessor(pub [u8; 12]);
 impl Accessor {
     /// The accessor of the token with this hash.
     #[must_use]
-    pub fn of(hash: &TokenHash) -> Accessor {
+    pub fn from_hash(hash: &TokenHash) -> Accessor {
         let derived = blake3::derive_key("holdfast/v1/accessor", hash);
         let mut bytes = [0; 12];
         bytes.copy_from_slice(&derived[..12]);
@@ -357,13 +369,13 @@ impl Accessor {
     /// When the text is anything else.
     pub fn parse(text: &str) -> Result<Accessor, BadName> {
         // It is not quoted: what stands where an accessor belongs is often the token itself.
-        let wrong = || BadName {
+        let invalid = || BadName {
             kind: "accessor".into(),
             quoted: format!("of {} bytes", text.len()),
             why: "use the 24 hexadecimal digits that `token list` shows, never the token itself".into(),
         };
-        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| wrong())?;
-        bytes.try_into().map(Accessor).map_err(|_| wrong())
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| invalid())?;
+        bytes.try_into().map(Accessor).map_err(|_| invalid())
     }
 }
 

@@ -50,9 +50,9 @@ mod words;
 
 pub use batch::{Batch, Decision};
 pub use command::Command;
-pub use decide::{Answer, Context, decide};
+pub use decide::{CommandReply, Context, decide};
 pub use event::Event;
-pub use head::{Ask, Head};
+pub use head::{Head, RequestMeta};
 pub use rejection::Rejection;
 pub use secret::sealed;
 pub use state::State;

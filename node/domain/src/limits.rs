@@ -64,7 +64,7 @@ pub const VERSIONS_MAX: u32 = 100;
 /// A version that was the current one for so long was in use, in milliseconds: one hour.
 pub const IN_USE_MS_MIN: u64 = 60 * 60 * 1000;
 /// How long after that nobody pushes it out who may not destroy, in milliseconds: a weekend.
-pub const SPARED_MS: u64 = 3 * 24 * 60 * 60 * 1000;
+pub const PRUNE_GRACE_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 /// Most secrets read by one call.
 pub const READ_MANY_MAX: usize = 256;
 /// Most secrets that one watch names.
@@ -74,7 +74,7 @@ pub const TRANSACTION_ITEMS_MAX: usize = 128;
 /// Most sealed bytes in one transaction: it must fit a batch.
 pub const TRANSACTION_BYTES_MAX: usize = 4 << 20;
 /// Most paths of one environment that secrets were moved away from and where nothing was put since.
-pub const PATHS_LEFT_MAX: usize = 100_000;
+pub const VACATED_PATHS_MAX: usize = 100_000;
 /// Most environments.
 pub const ENVIRONMENTS_MAX: usize = 256;
 /// Most deleted environments whose names are remembered. The oldest is forgotten first.
@@ -114,11 +114,11 @@ pub const WRAPPED_KEY_BYTES_MAX: usize = 256;
 /// Most values rewrapped by one record.
 pub const REWRAP_ITEMS_MAX: usize = 256;
 /// Most names that one token is held to be in the hands of.
-pub const HANDS_MAX: usize = 10_000;
+pub const CONTROLLERS_MAX: usize = 10_000;
 /// Most live tokens.
 pub const TOKENS_MAX: usize = 1_000_000;
 /// How long after its last use a token may still have the answer to that wrapped, in milliseconds.
-pub const ANSWER_MS_MAX: u64 = 60 * 1000;
+pub const LAST_USE_GRACE_MS: u64 = 60 * 1000;
 /// Most live tokens that came of logins of one principal.
 pub const OWN_LOGINS_MAX: usize = 10_000;
 /// Most tokens that have ended which one new token takes away.
@@ -225,7 +225,7 @@ pub const TOTP_STEP_US: u64 = 30 * 1_000_000;
 /// How many steps a code may be early or late.
 pub const TOTP_WINDOW: u64 = 1;
 /// Steps that a door may find to fit one code: it looks further around than counts.
-pub const TOTP_STEPS_FITTING_MAX: usize = 8;
+pub const TOTP_MATCHING_STEPS_MAX: usize = 8;
 /// Most members of a cluster, learners included.
 pub const MEMBERS_MAX: usize = 64;
 /// Read nodes among them. The leader sends its log to each.
@@ -241,7 +241,7 @@ pub const ALL_SECRET_IDS_MAX: usize = 100_000;
 /// Largest payload that is wrapped for hand-over, sealed, in bytes.
 pub const WRAPPED_BYTES_MAX: usize = 64 << 10;
 /// Most bytes of his own that somebody may wrap.
-pub const WRAPPED_GIVEN_BYTES_MAX: usize = 60 << 10;
+pub const WRAP_INPUT_BYTES_MAX: usize = 60 << 10;
 /// Most sealed bytes that wait for their hand-over, all together.
 pub const ALL_WRAPPED_BYTES_MAX: usize = 64 << 20;
 /// Most wrappings that are remembered, used ones included until they end.
@@ -267,11 +267,11 @@ pub const TOKEN_METADATA_MAX: usize = 16;
 /// Most bytes of them all. Whoever may make tokens may make very many.
 pub const TOKEN_METADATA_BYTES_MAX: usize = 1 << 10;
 /// Most names that are written down of who led to a token without a parent.
-pub const TOKEN_MAKERS_MAX: usize = 64;
+pub const TOKEN_CREATORS_MAX: usize = 64;
 /// Longest time that a wrapping waits, in milliseconds: 7 days.
 pub const WRAP_TTL_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 /// Ended rows of one kind that one request takes away.
-pub const ENDED_SWEPT_MAX: usize = 16;
+pub const EXPIRED_SWEPT_MAX: usize = 16;
 /// Names that a certificate role may match, and that one certificate may show.
 pub const CERTIFICATE_NAMES_MAX: usize = 64;
 /// Longest such name, in bytes.
@@ -296,7 +296,7 @@ pub const CREDS_ROLE_NAME_BYTES_MAX: usize = 128;
 /// Longest statements that give such a user its rights, in bytes.
 pub const STATEMENTS_BYTES_MAX: usize = 2048;
 /// Largest certificates of the authorities of an outside system, in bytes.
-pub const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
+pub const CA_BUNDLE_BYTES_MAX: usize = 64 << 10;
 /// Longest cron expression or name of a time zone, in bytes.
 pub const CRON_BYTES_MAX: usize = 256;
 /// Shortest time between two rotations of a secret, in milliseconds: one minute.
@@ -306,11 +306,11 @@ pub const ROTATION_MS_MAX: u64 = 3653 * 24 * 60 * 60 * 1000;
 /// How long an old value goes on at most where nothing else is said, in milliseconds: one day.
 pub const GRACE_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
 /// Fewest and most characters of a value that is drawn, without its prefix.
-pub const DRAWN_CHARS_MIN: u32 = 8;
+pub const GENERATED_CHARS_MIN: u32 = 8;
 /// See [`DRAWN_CHARS_MIN`].
-pub const DRAWN_CHARS_MAX: u32 = 1024;
+pub const GENERATED_CHARS_MAX: u32 = 1024;
 /// Most names in a certificate that is drawn.
-pub const DRAWN_NAMES_MAX: usize = 64;
+pub const GENERATED_NAMES_MAX: usize = 64;
 /// Secrets that one request has changed.
 pub const ROTATE_NOW_MAX: usize = 1_000;
 /// Emergencies of one environment that wait for approvals.
@@ -324,9 +324,9 @@ pub const CANDIDATE_BYTES_MAX: usize = 64 << 10;
 /// Most rotations of one environment that readers do not have the value of yet.
 pub const UNFINISHED_RUNS_MAX: usize = 1_000;
 /// How far rotations that somebody has requested may exceed `UNFINISHED_RUNS_MAX`.
-pub const ASKED_RUNS_MAX: usize = 1_000;
+pub const REQUESTED_RUNS_MAX: usize = 1_000;
 /// How long a rotation waits after its first failure while an outside system may have either value, in milliseconds …
-pub const DOUBT_WAIT_MS_MIN: u64 = 5 * 1000;
+pub const IN_DOUBT_WAIT_MS_MIN: u64 = 5 * 1000;
 /// … and while it has the current one. Both double with each failure.
 pub const FAILURE_WAIT_MS_MIN: u64 = 60 * 1000;
 /// How long a rotation waits after many failures, in milliseconds: one hour.
@@ -343,7 +343,7 @@ const _: () = {
     assert!(CANDIDATE_BYTES_MAX < TRANSACTION_BYTES_MAX, "a new value fits a batch");
     assert!(ROTATE_NOW_MAX * (PATH_BYTES_MAX + 4) < DECISION_BYTES_MAX, "one record holds all paths of an emergency");
     assert!(OWN_EMERGENCIES_MAX < EMERGENCIES_MAX, "nobody uses up what is there for all");
-    assert!(DOUBT_WAIT_MS_MIN <= FAILURE_WAIT_MS_MIN && FAILURE_WAIT_MS_MIN <= FAILURE_WAIT_MS_MAX);
+    assert!(IN_DOUBT_WAIT_MS_MIN <= FAILURE_WAIT_MS_MIN && FAILURE_WAIT_MS_MIN <= FAILURE_WAIT_MS_MAX);
     assert!(GRACE_MS_DEFAULT <= ROTATION_MS_MAX && ROTATION_MS_MIN < ROTATION_MS_MAX);
 };
 
@@ -351,7 +351,7 @@ const _: () = {
     assert!(LOCKOUT_MS * 1000 >= LOGIN_FAILURES_WINDOW_US, "a lock outlasts the failures that led to it");
     assert!(IDENTITY_NAME_BYTES_MAX + "machine/".len() <= NAME_BYTES_MAX, "a machine's name fits a principal");
     assert!(WRAPPED_BYTES_MAX < TRANSACTION_BYTES_MAX, "a wrapping fits a batch");
-    assert!(WRAPPED_GIVEN_BYTES_MAX + 1024 <= WRAPPED_BYTES_MAX, "what sealing adds fits, too");
+    assert!(WRAP_INPUT_BYTES_MAX + 1024 <= WRAPPED_BYTES_MAX, "what sealing adds fits, too");
     assert!(OWN_WRAPPED_BYTES_MAX >= WRAPPED_BYTES_MAX && OWN_WRAPPED_BYTES_MAX < ALL_WRAPPED_BYTES_MAX);
     assert!(OWN_WRAPPED_MAX < WRAPPED_MAX && OWN_LOGINS_MAX < TOKENS_MAX, "nobody uses up what is there for all");
     assert!(OWN_CUBBYHOLES_MAX < CUBBYHOLES_MAX && OWN_CUBBYHOLE_BYTES_MAX < ALL_CUBBYHOLE_BYTES_MAX);
@@ -368,7 +368,7 @@ const _: () = {
         "every key wrapped anew must fit a batch"
     );
     assert!(VERSIONS_DEFAULT <= VERSIONS_MAX);
-    assert!(SPARED_MS / IN_USE_MS_MIN + 2 < VERSIONS_MAX as u64, "what was in use finds room beside the newest version");
+    assert!(PRUNE_GRACE_MS / IN_USE_MS_MIN + 2 < VERSIONS_MAX as u64, "what was in use finds room beside the newest version");
     assert!(PAGE_ENTRIES_DEFAULT <= PAGE_ENTRIES_MAX);
     assert!(POLICY_RULES_MAX <= COMPILED_RULES_MAX, "one largest policy must be ready to be asked");
 };
@@ -381,7 +381,7 @@ pub const fn unreserved(total: usize) -> usize {
 
 /// The start of `text` that is no longer than `bytes_max`, cut between characters.
 #[must_use]
-pub fn cut(mut text: String, bytes_max: usize) -> String {
+pub fn truncate(mut text: String, bytes_max: usize) -> String {
     text.truncate(text.floor_char_boundary(bytes_max));
     text
 }

@@ -4,22 +4,22 @@
 use crate::ids::Stamp;
 use crate::limits;
 use crate::operation::{ACL_LEVEL, Operation};
-use crate::record::What;
-use crate::record::{At, Digest};
+use crate::record::AuditTarget;
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
 /// Kinds of rows in the digest: 120 to 127 are of members.
 mod row {
-    pub(super) const PIECE: u8 = 120;
+    pub(super) const MEMBERS: u8 = 120;
 }
 
 /// From this feature level on, versions that were in use lately are spared. Older builds know no gaps between versions.
-pub const SPARING_LEVEL: u32 = 2;
+pub const PRUNE_GRACE_LEVEL: u32 = 2;
 
 /// From this feature level on, whatever was wrapped of an environment waits while that is sealed. Older builds know that of secrets alone.
-pub const WRAPPED_PLACES_LEVEL: u32 = 5;
+pub const WRAP_SOURCES_LEVEL: u32 = 5;
 
 /// From this feature level on, the journal is asked who has read what under words of their own. Below it such a question is recorded as any
 /// other search of the journal.
@@ -36,7 +36,7 @@ pub const READ_NODES_LEVEL: u32 = ACL_LEVEL;
 #[allow(missing_docs)]
 pub enum MembersEvent {
     /// The cluster agreed that a node belongs to it, or that it votes from now on or no longer.
-    MemberSeen { node: NodeName, seat: Seat },
+    MemberSeen { node: NodeName, seat: Placement },
     /// The cluster agreed that a node does not belong to it any more. Only a node of an earlier epoch can use its number again.
     MemberLeft { node: NodeName },
     /// A node says what it understands.
@@ -58,19 +58,19 @@ pub struct NodeName(String);
 impl NodeName {
     /// The name of the node with this number.
     #[must_use]
-    pub fn of(node: u64) -> NodeName {
+    pub fn from_id(node: u64) -> NodeName {
         NodeName(format!("node-{node}"))
     }
 
     /// Its number; none where a record names something else.
-    fn number(&self) -> Option<u64> {
+    fn id(&self) -> Option<u64> {
         self.0.strip_prefix("node-")?.parse().ok()
     }
 }
 
 /// Where a member stands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seat {
+pub struct Placement {
     /// Two nodes of one zone may fail together.
     pub zone: String,
     /// Whether it votes; a learner only follows.
@@ -89,10 +89,10 @@ pub struct Build {
 /// What nodes say of themselves and of each other, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum MembersUpkeep {
+pub enum MembersSystemCommand {
     /// All members, as replication has them.
     See {
-        members: Vec<(u64, Seat)>,
+        members: Vec<(u64, Placement)>,
     },
     Announce {
         node: u64,
@@ -113,7 +113,7 @@ pub enum MembersUpkeep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Where it stands.
-    pub seat: Seat,
+    pub placement: Placement,
     /// What it runs, where it has said so.
     pub build: Option<Build>,
     /// Since when it has been a member.
@@ -125,7 +125,7 @@ pub struct Member {
 pub struct MembersState {
     pub(crate) members: OrdMap<u64, Member>,
     /// Numbers of nodes that left. Invariant: none of them is in `members`.
-    pub(crate) gone: OrdSet<u64>,
+    pub(crate) removed: OrdSet<u64>,
     /// What a node says before it is reported as a member.
     pub(crate) announced: OrdMap<u64, Build>,
     /// The feature level of the cluster; 0 before anybody has said anything.
@@ -141,7 +141,7 @@ pub struct MembersState {
 /// One piece of it in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum MembersPiece {
+pub enum MembersRow {
     Member(u64, Member),
     Gone(u64),
     Announced(u64, Build),
@@ -170,7 +170,7 @@ impl MembersEvent {
     #[must_use]
     pub fn varying_bytes(&self) -> usize {
         match self {
-            MembersEvent::MemberSeen { node, seat } => node.0.len() + seat.zone.len(),
+            MembersEvent::MemberSeen { node, seat: placement } => node.0.len() + placement.zone.len(),
             MembersEvent::MemberAnnounced { node, build } => node.0.len() + build.version.len(),
             MembersEvent::MemberLeft { node }
             | MembersEvent::StandbyMarked { node }
@@ -182,29 +182,29 @@ impl MembersEvent {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
             MembersEvent::MemberSeen { node, .. }
             | MembersEvent::MemberLeft { node }
             | MembersEvent::StandbyMarked { node }
             | MembersEvent::StandbyUnmarked { node }
             | MembersEvent::AutoPromotionRequested { node }
-            | MembersEvent::MemberAnnounced { node, .. } => What::system(&node.0),
-            MembersEvent::LevelRaised { level } => What { version: u64::from(*level), ..What::system("features") },
+            | MembersEvent::MemberAnnounced { node, .. } => AuditTarget::system(&node.0),
+            MembersEvent::LevelRaised { level } => AuditTarget { version: u64::from(*level), ..AuditTarget::system("features") },
         }
     }
 }
 
-impl MembersUpkeep {
+impl MembersSystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let operation = match self {
-            MembersUpkeep::See { .. } => Operation::MemberSeen,
-            MembersUpkeep::Announce { .. } => Operation::MemberAnnounced,
-            MembersUpkeep::MarkStandbys { is_marked: true, .. } => Operation::StandbyMarked,
-            MembersUpkeep::MarkStandbys { is_marked: false, .. } => Operation::StandbyUnmarked,
-            MembersUpkeep::AutoPromote { .. } => Operation::MemberAutoPromote,
+            MembersSystemCommand::See { .. } => Operation::MemberSeen,
+            MembersSystemCommand::Announce { .. } => Operation::MemberAnnounced,
+            MembersSystemCommand::MarkStandbys { is_marked: true, .. } => Operation::StandbyMarked,
+            MembersSystemCommand::MarkStandbys { is_marked: false, .. } => Operation::StandbyUnmarked,
+            MembersSystemCommand::AutoPromote { .. } => Operation::MemberAutoPromote,
         };
         (operation, String::new(), "members".to_owned())
     }
@@ -225,7 +225,7 @@ impl MembersState {
     /// Whether a node is a standby: it has the mark, and no vote.
     #[must_use]
     pub fn is_standby(&self, node: u64) -> bool {
-        self.is_marked_standby(node) && self.members.get(&node).is_some_and(|member| !member.seat.voter)
+        self.is_marked_standby(node) && self.members.get(&node).is_some_and(|member| !member.placement.voter)
     }
 
     /// The ids of all standbys.
@@ -241,7 +241,7 @@ impl MembersState {
     /// Whether a node was a member and is none any more.
     #[must_use]
     pub fn has_left(&self, node: u64) -> bool {
-        self.gone.contains(&node)
+        self.removed.contains(&node)
     }
 
     /// Whether a node may join again under its id. It has never voted in this epoch, so it cannot contradict itself.
@@ -276,16 +276,18 @@ impl MembersState {
 
     /// The lowest number that no node has had.
     #[must_use]
-    pub fn next_number(&self) -> u64 {
-        let newest = self.members.keys().rfind(|node| !READ_NODE_IDS.contains(node)).max(self.gone.iter().next_back());
+    pub fn next_id(&self) -> u64 {
+        let newest = self.members.keys().rfind(|node| !READ_NODE_IDS.contains(node)).max(self.removed.iter().next_back());
         newest.map_or(1, |newest| newest + 1)
     }
 
     /// Whether these are the members that the state has already.
     #[must_use]
-    pub fn are(&self, seen: &[(u64, Seat)]) -> bool {
-        seen.len() == self.members.len()
-            && seen.iter().all(|(node, seat)| self.members.get(node).is_some_and(|member| member.seat == *seat))
+    pub fn matches(&self, reported: &[(u64, Placement)]) -> bool {
+        reported.len() == self.members.len()
+            && reported
+                .iter()
+                .all(|(node, placement)| self.members.get(node).is_some_and(|member| member.placement == *placement))
     }
 
     /// What all members have said that they understand, where all of them have.
@@ -293,35 +295,35 @@ impl MembersState {
         self.members.values().map(|member| member.build.as_ref().map_or(0, |build| build.level)).min().filter(|level| *level > 0)
     }
 
-    pub(crate) fn fold(&mut self, event: &MembersEvent, at: &At<'_>) -> Result<(), &'static str> {
-        let number = |node: &NodeName| node.number().ok_or("it names no node");
+    pub(crate) fn fold(&mut self, event: &MembersEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
+        let id = |node: &NodeName| node.id().ok_or("it names no node");
         match event {
-            MembersEvent::MemberSeen { node, seat } => {
-                let node = number(node)?;
-                self.gone.remove(&node);
+            MembersEvent::MemberSeen { node, seat: placement } => {
+                let node = id(node)?;
+                self.removed.remove(&node);
                 self.left_behind.remove(&node);
-                if seat.voter {
+                if placement.voter {
                     self.auto_promoted.remove(&node);
                 }
                 let announced = self.announced.remove(&node);
-                let known = self.members.get(&node);
-                let build = known.and_then(|member| member.build.clone()).or(announced);
-                let since = known.map_or(at.stamp, |member| member.since);
-                self.members.insert(node, Member { seat: seat.clone(), build, since });
+                let existing = self.members.get(&node);
+                let build = existing.and_then(|member| member.build.clone()).or(announced);
+                let since = existing.map_or(ctx.stamp, |member| member.since);
+                self.members.insert(node, Member { placement: placement.clone(), build, since });
             }
             MembersEvent::MemberLeft { node } => {
-                let node = number(node)?;
+                let node = id(node)?;
                 self.members.remove(&node);
                 self.marked_standbys.remove(&node);
                 self.auto_promoted.remove(&node);
                 self.announced.remove(&node);
                 // Autoscaling would make this set grow without a bound.
-                if at.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
-                    self.gone.insert(node);
+                if ctx.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
+                    self.removed.insert(node);
                 }
             }
             MembersEvent::MemberAnnounced { node, build } => {
-                let node = number(node)?;
+                let node = id(node)?;
                 if let Some(member) = self.members.get_mut(&node) {
                     member.build = Some(build.clone());
                     return Ok(());
@@ -335,7 +337,7 @@ impl MembersState {
             MembersEvent::LevelRaised { level } if *level <= self.level => return Err("a feature level never goes back"),
             MembersEvent::LevelRaised { level } => self.level = *level,
             MembersEvent::StandbyMarked { node } => {
-                let node = number(node)?;
+                let node = id(node)?;
                 if !self.members.contains_key(&node) || READ_NODE_IDS.contains(&node) {
                     return Err("only a member that is not a read node can be a standby");
                 }
@@ -343,49 +345,49 @@ impl MembersState {
                 self.auto_promoted.remove(&node);
             }
             MembersEvent::AutoPromotionRequested { node } => {
-                let node = number(node)?;
-                let is_learner = self.members.get(&node).is_some_and(|member| !member.seat.voter);
+                let node = id(node)?;
+                let is_learner = self.members.get(&node).is_some_and(|member| !member.placement.voter);
                 if !is_learner || READ_NODE_IDS.contains(&node) || self.is_marked_standby(node) {
                     return Err("only a learner that is neither a read node nor a standby can be promoted automatically");
                 }
                 self.auto_promoted.insert(node);
             }
-            MembersEvent::StandbyUnmarked { node } => drop(self.marked_standbys.remove(&number(node)?)),
+            MembersEvent::StandbyUnmarked { node } => drop(self.marked_standbys.remove(&id(node)?)),
         }
         Ok(())
     }
 
     /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = MembersPiece> + '_ {
-        let members = self.members.iter().map(|(node, member)| MembersPiece::Member(*node, member.clone()));
+    pub(crate) fn rows(&self) -> impl Iterator<Item = MembersRow> + '_ {
+        let members = self.members.iter().map(|(node, member)| MembersRow::Member(*node, member.clone()));
         members
-            .chain(self.gone.iter().copied().map(MembersPiece::Gone))
-            .chain(self.announced.iter().map(|(node, build)| MembersPiece::Announced(*node, build.clone())))
-            .chain((self.level > 0).then_some(MembersPiece::Level(self.level)))
-            .chain(self.marked_standbys.iter().copied().map(MembersPiece::Standby))
-            .chain(self.left_behind.iter().copied().map(MembersPiece::LeftBehind))
-            .chain(self.auto_promoted.iter().copied().map(MembersPiece::AutoPromoted))
+            .chain(self.removed.iter().copied().map(MembersRow::Gone))
+            .chain(self.announced.iter().map(|(node, build)| MembersRow::Announced(*node, build.clone())))
+            .chain((self.level > 0).then_some(MembersRow::Level(self.level)))
+            .chain(self.marked_standbys.iter().copied().map(MembersRow::Standby))
+            .chain(self.left_behind.iter().copied().map(MembersRow::LeftBehind))
+            .chain(self.auto_promoted.iter().copied().map(MembersRow::AutoPromoted))
     }
 
     /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: MembersPiece) {
-        match piece {
-            MembersPiece::Member(node, member) => drop(self.members.insert(node, member)),
-            MembersPiece::Gone(node) => drop(self.gone.insert(node)),
-            MembersPiece::Announced(node, build) => drop(self.announced.insert(node, build)),
-            MembersPiece::Level(level) => self.level = level,
-            MembersPiece::LeftBehind(node) => drop(self.left_behind.insert(node)),
-            MembersPiece::AutoPromoted(node) => drop(self.auto_promoted.insert(node)),
-            MembersPiece::Standby(node) => drop(self.marked_standbys.insert(node)),
+    pub(crate) fn load_row(&mut self, row: MembersRow) {
+        match row {
+            MembersRow::Member(node, member) => drop(self.members.insert(node, member)),
+            MembersRow::Gone(node) => drop(self.removed.insert(node)),
+            MembersRow::Announced(node, build) => drop(self.announced.insert(node, build)),
+            MembersRow::Level(level) => self.level = level,
+            MembersRow::LeftBehind(node) => drop(self.left_behind.insert(node)),
+            MembersRow::AutoPromoted(node) => drop(self.auto_promoted.insert(node)),
+            MembersRow::Standby(node) => drop(self.marked_standbys.insert(node)),
         }
     }
 
     /// Adds all rows to a digest that is computed anew.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
-        self.pieces().for_each(|piece| digest.add(row::PIECE, &piece));
+        self.rows().for_each(|row| digest.add(row::MEMBERS, &row));
     }
 
     pub(crate) fn subtract_rows(&self, digest: &mut Digest) {
-        self.pieces().for_each(|piece| digest.subtract(row::PIECE, &piece));
+        self.rows().for_each(|row| digest.subtract(row::MEMBERS, &row));
     }
 }

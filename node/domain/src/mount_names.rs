@@ -6,7 +6,7 @@
 use crate::limits::IDENTITY_NAME_BYTES_MAX;
 
 /// The longest that [`short_start`] is.
-const START_BYTES_MAX: usize = 20;
+const PREFIX_BYTES_MAX: usize = 20;
 /// Hexadecimal digits of the hash in a shortened path, and in a shortened name.
 const PATH_DIGITS: usize = 12;
 const NAME_DIGITS: usize = 16;
@@ -20,42 +20,42 @@ pub const BUILT_IN: [&str; 6] = ["token", APPROLE, USERPASS, "jwt", "kubernetes"
 
 /// How the names of the mount at this path begin.
 #[must_use]
-pub fn start_of_names(path: &str) -> String {
+pub fn name_prefix(path: &str) -> String {
     format!("{}.", path.replace('/', "."))
 }
 
 /// As [`start_of_names`], shortened if that leaves too little room for a name.
 #[must_use]
-pub fn short_start(path: &str) -> String {
-    let start = start_of_names(path);
-    if start.len() <= START_BYTES_MAX {
-        return start;
+pub fn short_prefix(path: &str) -> String {
+    let prefix = name_prefix(path);
+    if prefix.len() <= PREFIX_BYTES_MAX {
+        return prefix;
     }
-    let kept = &start[..start.floor_char_boundary(START_BYTES_MAX - PATH_DIGITS - 2)];
-    format!("{}@{}.", kept.replace('.', "-"), &blake3::hash(start.as_bytes()).to_hex()[..PATH_DIGITS])
+    let head = &prefix[..prefix.floor_char_boundary(PREFIX_BYTES_MAX - PATH_DIGITS - 2)];
+    format!("{}@{}.", head.replace('.', "-"), &blake3::hash(prefix.as_bytes()).to_hex()[..PATH_DIGITS])
 }
 
 /// The name in Holdfast of what the mount at `path` stores as `name`.
 #[must_use]
 pub fn identity_in_mount(path: &str, name: &str) -> String {
-    let whole = format!("{}{name}", start_of_names(path));
-    if whole.len() <= IDENTITY_NAME_BYTES_MAX { whole } else { format!("{}{name}", short_start(path)) }
+    let whole = format!("{}{name}", name_prefix(path));
+    if whole.len() <= IDENTITY_NAME_BYTES_MAX { whole } else { format!("{}{name}", short_prefix(path)) }
 }
 
 /// The opposite of [`identity_in_mount`]. `None` for a name of another mount.
 #[must_use]
 pub fn name_in_mount<'a>(path: &str, identity: &'a str) -> Option<&'a str> {
     // The hash is computed only where it can match.
-    let shortened = || identity.contains('@').then(|| identity.strip_prefix(&short_start(path))).flatten();
-    identity.strip_prefix(&start_of_names(path)).or_else(shortened)
+    let shortened = || identity.contains('@').then(|| identity.strip_prefix(&short_prefix(path))).flatten();
+    identity.strip_prefix(&name_prefix(path)).or_else(shortened)
 }
 
 /// A name that no other name and no other mount has. It fits after `start_bytes` bytes.
 #[must_use]
-pub fn hashed_name(path: &str, name: &str, start_bytes: usize) -> String {
-    let room = IDENTITY_NAME_BYTES_MAX.saturating_sub(start_bytes + NAME_DIGITS + 1);
+pub fn hashed_name(path: &str, name: &str, prefix_bytes: usize) -> String {
+    let bytes_max = IDENTITY_NAME_BYTES_MAX.saturating_sub(prefix_bytes + NAME_DIGITS + 1);
     let hash = blake3::hash(format!("{path} {name}").as_bytes()).to_hex();
-    format!("{}@{}", &name[..name.floor_char_boundary(room)], &hash[..NAME_DIGITS])
+    format!("{}@{}", &name[..name.floor_char_boundary(bytes_max)], &hash[..NAME_DIGITS])
 }
 
 /// Whether a name has the form of a [`hashed_name`].
@@ -66,8 +66,8 @@ pub fn is_hashed(name: &str) -> bool {
 
 /// Whether a path or a name of one mount could also be one of the other mount.
 #[must_use]
-pub fn names_overlap(one: &str, other: &str) -> bool {
-    let starts = |path: &str| [start_of_names(path), short_start(path)];
-    let others = starts(other);
-    starts(one).iter().any(|one| others.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
+pub fn names_overlap(first: &str, other: &str) -> bool {
+    let prefixes = |path: &str| [name_prefix(path), short_prefix(path)];
+    let others = prefixes(other);
+    prefixes(first).iter().any(|first| others.iter().any(|other| first.starts_with(other) || other.starts_with(first)))
 }

@@ -14,7 +14,7 @@ use crate::ids::EnvironmentName;
 use crate::limits;
 use crate::recovery::RecoveryEvent;
 use crate::rejection::Rejection;
-pub use crate::token_text::{holds_token, without_tokens};
+pub use crate::token_text::{contains_token, mask_tokens};
 use crate::vault_paths::folder_to_holdfast;
 
 /// Replaces text that does not parse. No path or name begins like this.
@@ -55,9 +55,9 @@ pub fn prefix_or_placeholder(text: &str) -> Result<String, Rejection> {
 impl Rejection {
     /// The refusal as it is told and recorded: none of its texts is long, and none holds a token.
     #[must_use]
-    pub fn quotable(mut self) -> Rejection {
+    pub fn sanitize(mut self) -> Rejection {
         for text in self.texts() {
-            *text = limits::cut(without_tokens(std::mem::take(text)), limits::REFUSAL_TEXT_BYTES_MAX);
+            *text = limits::truncate(mask_tokens(std::mem::take(text)), limits::REFUSAL_TEXT_BYTES_MAX);
         }
         self
     }
@@ -65,8 +65,8 @@ impl Rejection {
 
 impl Event {
     /// The event as it is recorded: nothing in it that somebody typed looks like a token.
-    pub(crate) fn make_quotable(&mut self) {
-        let clean = |text: &mut String| *text = without_tokens(std::mem::take(text));
+    pub(crate) fn redact_tokens(&mut self) {
+        let clean = |text: &mut String| *text = mask_tokens(std::mem::take(text));
         match self {
             Event::Refused { environment, subject, rejection, .. } => {
                 [environment, subject].into_iter().chain(rejection.texts()).for_each(clean);

@@ -181,10 +181,10 @@ impl Rejection {
 
     /// A denial with more to say about why; anything else as it is.
     #[must_use]
-    pub(crate) fn because(self, more: &str) -> Rejection {
+    pub(crate) fn with_detail(self, detail: &str) -> Rejection {
         match self {
             Rejection::Denied { principal, capability, subject, environment, why } => {
-                Rejection::Denied { principal, capability, subject, environment, why: format!("{why}{more}") }
+                Rejection::Denied { principal, capability, subject, environment, why: format!("{why}{detail}") }
             }
             other => other,
         }

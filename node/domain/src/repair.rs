@@ -3,7 +3,7 @@
 use crate::ids::Revision;
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
 /// What of a node's disk is repaired. New parts are added at the end.
@@ -88,7 +88,7 @@ pub enum RepairEvent {
 /// What nodes ask of the cluster about themselves, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum RepairUpkeep {
+pub enum RepairSystemCommand {
     Report { node: u64, part: RepairPart, step: RepairStep },
     CheckState { revision: Revision, digest: [u8; 32] },
 }
@@ -114,10 +114,10 @@ impl RepairEvent {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            RepairEvent::Repair { node, .. } => What::system(node),
-            RepairEvent::StateChecked { revision, .. } => What { version: revision.0, ..What::system("state") },
+            RepairEvent::Repair { node, .. } => AuditTarget::system(node),
+            RepairEvent::StateChecked { revision, .. } => AuditTarget { version: revision.0, ..AuditTarget::system("state") },
         }
     }
 }
@@ -131,23 +131,23 @@ impl RepairStep {
         }
     }
 
-    pub(crate) fn bounded(self) -> RepairStep {
-        let cut = |text| limits::cut(text, limits::ALERT_TEXT_BYTES_MAX);
+    pub(crate) fn truncate(self) -> RepairStep {
+        let truncate = |text| limits::truncate(text, limits::ALERT_TEXT_BYTES_MAX);
         match self {
-            RepairStep::Began { found } => RepairStep::Began { found: cut(found) },
-            RepairStep::Failed { why } => RepairStep::Failed { why: cut(why) },
+            RepairStep::Began { found } => RepairStep::Began { found: truncate(found) },
+            RepairStep::Failed { why } => RepairStep::Failed { why: truncate(why) },
             RepairStep::Done => RepairStep::Done,
         }
     }
 }
 
-impl RepairUpkeep {
+impl RepairSystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {
-            RepairUpkeep::Report { node, step, .. } => (step.operation(), String::new(), format!("node-{node}")),
-            RepairUpkeep::CheckState { .. } => (Operation::StateCheck, String::new(), "state".to_owned()),
+            RepairSystemCommand::Report { node, step, .. } => (step.operation(), String::new(), format!("node-{node}")),
+            RepairSystemCommand::CheckState { .. } => (Operation::StateCheck, String::new(), "state".to_owned()),
         }
     }
 }

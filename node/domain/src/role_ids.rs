@@ -5,15 +5,15 @@
 //! all members understand the flag. What [`masked`] returns for an event is part of the stored format and must not change.
 
 use crate::areas::AreaEvent;
-use crate::areas::entities::{About, Change, EntitiesEvent};
+use crate::areas::entities::{Change, EntitiesEvent, EntryBody};
 use crate::event::Event;
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::Capability;
-use crate::policy::vault_settings::{HOME, MACHINES, ROLE_ID, ROLE_IDS};
+use crate::policy::vault_settings::{MACHINES, ROLE_ID, ROLE_IDS, VAULT_ENV};
 use crate::rejection::ALSO_NEEDS;
-use crate::secret::AboutChange;
+use crate::secret::MetadataPatch;
 use std::sync::Arc;
 
 /// Starts the `source` of a decision whose events are masked in the journal. A stored struct cannot get a field for it.
@@ -27,7 +27,7 @@ const RANDOM_BYTES: usize = 12;
 
 /// A role id that [`is_unrecorded`] recognizes, for a machine whose creation will be masked.
 #[must_use]
-pub fn unrecorded(mut random: [u8; 16]) -> [u8; 16] {
+pub fn mark_unrecorded(mut random: [u8; 16]) -> [u8; 16] {
     let checksum = blake3::derive_key("holdfast/v1/unrecorded-role-id", &random[..RANDOM_BYTES]);
     random[RANDOM_BYTES..].copy_from_slice(&checksum[..16 - RANDOM_BYTES]);
     random
@@ -36,20 +36,20 @@ pub fn unrecorded(mut random: [u8; 16]) -> [u8; 16] {
 /// Whether a generated role id was created after the journal stopped recording them. One older id in 2^32 passes by chance.
 #[must_use]
 pub fn is_unrecorded(role_id: &[u8; 16]) -> bool {
-    unrecorded(*role_id) == *role_id
+    mark_unrecorded(*role_id) == *role_id
 }
 
 /// The event without its role ids, or `None` if it has none.
 #[must_use]
 pub fn masked(event: &Event) -> Option<Event> {
-    if !may_contain_one(event) {
+    if !may_contain_role_id(event) {
         return None;
     }
     let mut masked = event.clone();
     match &mut masked {
-        Event::SecretVersionAdded { path, about, .. } | Event::SecretMetadataChanged { path, about, .. } => {
+        Event::SecretVersionAdded { path, about: metadata, .. } | Event::SecretMetadataChanged { path, about: metadata, .. } => {
             mask_path(path);
-            mask_metadata(about);
+            mask_metadata(metadata);
         }
         Event::SecretVersionsDeleted { path, .. }
         | Event::SecretVersionsUndeleted { path, .. }
@@ -69,9 +69,9 @@ pub fn masked(event: &Event) -> Option<Event> {
 }
 
 /// A quick test that spares most events the copy.
-fn may_contain_one(event: &Event) -> bool {
+fn may_contain_role_id(event: &Event) -> bool {
     let is_setting = |environment: &EnvironmentName, path: &SecretPath| {
-        environment.as_str() == HOME && [ROLE_IDS, MACHINES].iter().any(|folder| path.as_str().starts_with(folder))
+        environment.as_str() == VAULT_ENV && [ROLE_IDS, MACHINES].iter().any(|folder| path.as_str().starts_with(folder))
     };
     match event {
         Event::SecretVersionAdded { environment, path, .. }
@@ -85,10 +85,10 @@ fn may_contain_one(event: &Event) -> bool {
             is_setting(environment, from) || is_setting(environment, to)
         }
         Event::Refused { environment, subject, .. } | Event::AnsweredAgain { environment, subject, .. } => {
-            environment == HOME && subject.contains(ROLE_IDS)
+            environment == VAULT_ENV && subject.contains(ROLE_IDS)
         }
         Event::Observed { environment, subject, .. } => {
-            environment.as_ref().is_some_and(|name| name.as_str() == HOME) && subject.contains(ROLE_IDS)
+            environment.as_ref().is_some_and(|name| name.as_str() == VAULT_ENV) && subject.contains(ROLE_IDS)
         }
         Event::Guard(GuardEvent::AlertRaised { text, .. }) => text.contains(ROLE_IDS),
         Event::Identity(IdentityEvent::MachineCreated { .. }) | Event::Area(AreaEvent::Entities(_)) => true,
@@ -102,8 +102,8 @@ fn mask_path(path: &mut SecretPath) {
     }
 }
 
-fn mask_metadata(about: &mut AboutChange) {
-    if let Some(role_id) = about.custom.as_mut().and_then(|custom| custom.get_mut(ROLE_ID)) {
+fn mask_metadata(metadata: &mut MetadataPatch) {
+    if let Some(role_id) = metadata.custom.as_mut().and_then(|custom| custom.get_mut(ROLE_ID)) {
         MASK.clone_into(role_id);
     }
 }
@@ -123,7 +123,7 @@ fn mask_text(text: &mut String) {
 
 fn mask_alias(change: &mut Change) {
     if let Change::Put(entry) = change
-        && let About::Alias(alias) = &mut Arc::make_mut(entry).about
+        && let EntryBody::Alias(alias) = &mut Arc::make_mut(entry).about
         && alias.mount.starts_with(APPROLE_ACCESSOR)
     {
         MASK.clone_into(&mut alias.name);

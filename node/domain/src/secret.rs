@@ -8,14 +8,14 @@ mod stored_metadata;
 mod version;
 
 pub use selection::{Expectation, Selection};
-pub use stored_metadata::StoredAbout;
+pub use stored_metadata::StoredMetadata;
 pub use version::{OptionalStamp, Version, VersionState};
 
 use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::LIFECYCLE_LEVEL;
-use crate::record::Summand;
+use crate::record::RowHash;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ pub struct Secret {
     /// Where it stands.
     pub path: SecretPath,
     /// What people wrote about it.
-    pub about: StoredAbout,
+    pub about: StoredMetadata,
     /// When it was created.
     pub created: Stamp,
     /// When a version or the metadata last changed.
@@ -43,7 +43,7 @@ pub struct Secret {
     pub versions: Box<[Version]>,
     /// What the secret has added to the digest of the state. Invariant: unknown, or computed from the secret as it is now.
     #[serde(skip)]
-    pub summand: Summand,
+    pub summand: RowHash,
 }
 
 impl Keyed<SecretPath> for Arc<Secret> {
@@ -60,7 +60,7 @@ impl Keyed<SecretId> for Arc<Secret> {
 
 /// What is known of a secret besides its value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct About {
+pub struct SecretMetadata {
     /// Free text.
     pub description: String,
     /// Who answers for it.
@@ -148,7 +148,7 @@ impl SecretType {
 /// A change of metadata: what is `None` stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub struct AboutChange {
+pub struct MetadataPatch {
     pub description: Option<String>,
     pub owner: Option<String>,
     pub kind: Option<SecretType>,
@@ -158,25 +158,25 @@ pub struct AboutChange {
     pub ttl_ms: Option<u64>,
 }
 
-impl AboutChange {
+impl MetadataPatch {
     /// Says all of a new secret that is said of this one.
     #[must_use]
-    pub fn all_of(about: &About) -> AboutChange {
-        AboutChange {
-            description: Some(about.description.clone()),
-            owner: Some(about.owner.clone()),
-            kind: Some(about.kind),
-            tags: Some(about.tags.clone()),
-            custom: Some(about.custom.clone()),
+    pub fn from_metadata(metadata: &SecretMetadata) -> MetadataPatch {
+        MetadataPatch {
+            description: Some(metadata.description.clone()),
+            owner: Some(metadata.owner.clone()),
+            kind: Some(metadata.kind),
+            tags: Some(metadata.tags.clone()),
+            custom: Some(metadata.custom.clone()),
             max_versions: None,
-            ttl_ms: about.ttl_ms,
+            ttl_ms: metadata.ttl_ms,
         }
     }
 
     /// Whether nothing would change.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        *self == AboutChange::default()
+        *self == MetadataPatch::default()
     }
 
     /// About how many bytes the change takes.
@@ -192,7 +192,7 @@ impl AboutChange {
     ///
     /// # Errors
     /// When a text is too long or there are too many; the error names which.
-    pub fn normalized(mut self) -> Result<AboutChange, Rejection> {
+    pub fn normalized(mut self) -> Result<MetadataPatch, Rejection> {
         for (name, text) in [("description", &self.description), ("owner", &self.owner)] {
             if text.as_ref().is_some_and(|text| text.len() > limits::TEXT_BYTES_MAX) {
                 return Err(Rejection::invalid(format!("{name} is longer than {} bytes", limits::TEXT_BYTES_MAX)));
@@ -210,10 +210,10 @@ impl AboutChange {
             }
         }
         if let Some(custom) = &self.custom {
-            let fits = |(key, value): (&String, &String)| {
+            let is_valid = |(key, value): (&String, &String)| {
                 !key.is_empty() && key.len() <= limits::TAG_BYTES_MAX && value.len() <= limits::CUSTOM_VALUE_BYTES_MAX
             };
-            if custom.len() > limits::CUSTOM_ENTRIES_MAX || !custom.iter().all(fits) {
+            if custom.len() > limits::CUSTOM_ENTRIES_MAX || !custom.iter().all(is_valid) {
                 return Err(Rejection::invalid(format!(
                     "at most {} custom entries, keys of 1 to {} bytes, values up to {}",
                     limits::CUSTOM_ENTRIES_MAX,
@@ -229,9 +229,9 @@ impl AboutChange {
     }
 }
 
-impl About {
+impl SecretMetadata {
     /// Folds a change in.
-    pub fn change(&mut self, change: &AboutChange) {
+    pub fn apply(&mut self, change: &MetadataPatch) {
         fn set<T: Clone>(slot: &mut T, new: &Option<T>) {
             if let Some(new) = new {
                 slot.clone_from(new);
@@ -259,7 +259,7 @@ impl About {
     pub fn expiry(&self, now: Stamp) -> Option<Stamp> {
         match self.ttl_ms {
             Some(0) => None,
-            Some(ms) if is_validity_of_type(ms) => Some(Stamp(now.plus_ms(ms).0 + CHOSEN_US)),
+            Some(ms) if is_type_period(ms) => Some(Stamp(now.plus_ms(ms).0 + EXPLICIT_TTL_US)),
             Some(ms) => Some(now.plus_ms(ms)),
             None => self.kind.validity_ms().map(|ms| now.plus_ms(ms)),
         }
@@ -267,42 +267,42 @@ impl About {
 }
 
 /// So much later ends a version whose length somebody chose and a type has, too: what is chosen later does not make one the other.
-const CHOSEN_US: u64 = 999;
+const EXPLICIT_TTL_US: u64 = 999;
 
 /// A due date is moved to this much before the end of its period when the secret gets a TTL of the same length. No decision has enough
 /// records to produce that distance by itself.
 const DUE_ONLY_US: u64 = 999;
 
-fn is_validity_of_type(ms: u64) -> bool {
+fn is_type_period(ms: u64) -> bool {
     SecretType::ALL.iter().any(|kind| kind.validity_ms() == Some(ms))
 }
 
 impl Secret {
     /// When a version stops being readable: only where somebody said how long it lasts.
     #[must_use]
-    pub fn end_of(&self, version: &Version) -> Option<Stamp> {
+    pub fn expires_at(&self, version: &Version) -> Option<Stamp> {
         version.expires.get().filter(|_| !self.is_due_only(version))
     }
 
     /// When a version is due for rotation by its type; it stays readable.
     #[must_use]
-    pub fn due_of(&self, version: &Version) -> Option<Stamp> {
+    pub fn due_at(&self, version: &Version) -> Option<Stamp> {
         version.expires.get().filter(|_| self.is_due_only(version))
     }
 
     /// Whether `expires` came from a type. Without a length of its own a secret has never had another end. With one, the versions from
     /// before are those that last exactly as long as a type says: their record came less than a millisecond after their decision.
     fn is_due_only(&self, version: &Version) -> bool {
-        let (Some(expires), Some(chosen_ms)) = (version.expires.get(), self.about.ttl_ms) else { return true };
-        let lasts_us = expires.0.saturating_sub(version.created.0);
-        let lasts_ms = lasts_us.div_ceil(1000);
+        let (Some(expires), Some(ttl_ms)) = (version.expires.get(), self.about.ttl_ms) else { return true };
+        let lifetime_us = expires.0.saturating_sub(version.created.0);
+        let lifetime_ms = lifetime_us.div_ceil(1000);
         // The earliest builds stored a TTL without `CHOSEN_US`, so an unmarked version of exactly that length expires.
-        is_validity_of_type(lasts_ms) && (lasts_ms != chosen_ms || lasts_us + DUE_ONLY_US == lasts_ms * 1000)
+        is_type_period(lifetime_ms) && (lifetime_ms != ttl_ms || lifetime_us + DUE_ONLY_US == lifetime_ms * 1000)
     }
 
     /// Changes the metadata, at the cluster's feature level. A new TTL does not turn the due dates of existing versions into expiry dates.
-    pub(crate) fn change_metadata(&mut self, change: &AboutChange, level: u32) {
-        let is_ambiguous = |ms: &u64| level >= LIFECYCLE_LEVEL && is_validity_of_type(*ms) && self.about.ttl_ms != Some(*ms);
+    pub(crate) fn change_metadata(&mut self, change: &MetadataPatch, level: u32) {
+        let is_ambiguous = |ms: &u64| level >= LIFECYCLE_LEVEL && is_type_period(*ms) && self.about.ttl_ms != Some(*ms);
         if let Some(ttl_ms) = change.ttl_ms.filter(is_ambiguous) {
             for version in &mut self.versions {
                 let end = version.created.plus_ms(ttl_ms);
@@ -312,7 +312,7 @@ impl Secret {
                 }
             }
         }
-        self.about.change(change);
+        self.about.apply(change);
     }
 
     pub(crate) fn push_version(&mut self, version: Version) {

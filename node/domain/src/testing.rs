@@ -1,15 +1,15 @@
 //! Ways in for the tests of this crate (`tests/it`) and of the engine, and for nobody else: what stands behind a decision, and parts of the state by themselves.
 
-use crate::decide::{self, Answer};
+use crate::decide::{self, CommandReply};
 use crate::event::Event;
 use crate::head;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::policy::Capability;
 use crate::policy::acl::{AclCapability, AclRule};
-use crate::policy::vault_settings::{self, Place};
+use crate::policy::vault_settings::{self, MountLocation};
 use crate::rejection::Rejection;
-use crate::rotation::{Asked, Beginning, Run, RunStep};
-use crate::state::acl::{Acl, Matched};
+use crate::rotation::{RotationCause, Run, RunStart, RunStep};
+use crate::state::acl::{Acl, MatchedRule};
 use crate::state::{Receipt, Receipts, State};
 use std::collections::BTreeMap;
 
@@ -18,32 +18,36 @@ use std::collections::BTreeMap;
 /// # Errors
 /// When they are too large; the refusal says how large they may be.
 pub fn check_size(events: Vec<Event>) -> Result<(), Rejection> {
-    decide::check_size((events, Answer::Done)).map(drop)
+    decide::check_size((events, CommandReply::Done)).map(drop)
 }
 
 /// What it takes besides to use `capability` on a setting of clients of Vault: one of these rights, over what is called so. Nothing is said of other
 /// settings.
 #[must_use]
-pub fn besides(capability: Capability, environment: &EnvironmentName, path: &str) -> Option<(&'static [Capability], String)> {
-    vault_settings::besides(capability, environment, path, |_| None).map(|besides| (besides.any_of, besides.subject))
+pub fn extra_permission(
+    capability: Capability,
+    environment: &EnvironmentName,
+    path: &str,
+) -> Option<(&'static [Capability], String)> {
+    vault_settings::extra_permission(capability, environment, path, |_| None).map(|extra| (extra.any_of, extra.subject))
 }
 
 /// The rights that it takes besides to use `capability` on everything below `prefix`.
 #[must_use]
-pub fn besides_below(capability: Capability, environment: &EnvironmentName, prefix: &str) -> &'static [Capability] {
-    vault_settings::besides_below(capability, environment, prefix)
+pub fn extra_permissions_below(capability: Capability, environment: &EnvironmentName, prefix: &str) -> &'static [Capability] {
+    vault_settings::extra_capabilities_under(capability, environment, prefix)
 }
 
 /// What gives other rights once somebody uses `capability` on a setting of clients of Vault, as it is printed.
 #[must_use]
-pub fn giving_by(capability: Capability, environment: &EnvironmentName, path: &str) -> Option<String> {
-    vault_settings::giving_by(capability, environment, path).map(|giving| format!("{giving:?}"))
+pub fn affected_grant(capability: Capability, environment: &EnvironmentName, path: &str) -> Option<String> {
+    vault_settings::grant_source(capability, environment, path).map(|source| format!("{source:?}"))
 }
 
 /// Whether the folder that is said of a mount is one that a mount with this path can have.
 #[must_use]
-pub fn has_own_folder(said: &BTreeMap<String, String>, path: &str) -> bool {
-    Place::of(said).is_own(path)
+pub fn has_own_folder(settings: &BTreeMap<String, String>, path: &str) -> bool {
+    MountLocation::from_settings(settings).is_valid_for(path)
 }
 
 /// A Vault rule with the name of its policy, and whether that is the built-in `default`.
@@ -52,12 +56,12 @@ pub type FoundRule = (String, AclRule, bool);
 /// The rule that decides about `path`, the first rule below it that has `operation`, and the rule whose template would get a wildcard.
 #[must_use]
 pub fn acl_rules_at(acl: &Acl<'_>, path: &str, operation: AclCapability) -> [Option<FoundRule>; 3] {
-    let shown = |Matched { policy, pattern, capabilities, constraints, is_built_in }| {
+    let to_rule = |MatchedRule { policy, pattern, capabilities, constraints, is_built_in }| {
         (policy.to_string(), AclRule { pattern, capabilities, constraints }, is_built_in)
     };
     let rules = &acl.rules;
-    [rules.lookup(path, operation.is_listing()), rules.below(path, |has| has.has(operation)), rules.poisoned()]
-        .map(|found| found.map(shown))
+    [rules.lookup(path, operation.is_listing()), rules.find_below(path, |has| has.has(operation)), rules.poisoned_rule()]
+        .map(|found| found.map(to_rule))
 }
 
 /// How many rules are compared with this path.
@@ -68,18 +72,18 @@ pub fn acl_rules_compared(acl: &Acl<'_>, path: &str) -> usize {
 
 /// A rotation that begins.
 #[must_use]
-pub fn begin(id: u64, secret: SecretId, beginning: Beginning, now: Stamp) -> Run {
+pub fn start_run(id: u64, secret: SecretId, beginning: RunStart, now: Stamp) -> Run {
     Run::new(id, secret, beginning, now)
 }
 
 /// Folds a step of a rotation; whether the rotation is still there after it.
-pub fn follow(run: &mut Run, step: &RunStep, now: Stamp) -> bool {
-    run.follow(step, now)
+pub fn apply_step(run: &mut Run, step: &RunStep, now: Stamp) -> bool {
+    run.apply(step, now)
 }
 
 /// Somebody cannot wait for a rotation.
-pub fn hurry(run: &mut Run, asked: Asked, now: Stamp) {
-    run.hurry(asked, now);
+pub fn expedite(run: &mut Run, cause: RotationCause, now: Stamp) {
+    run.expedite(cause, now);
 }
 
 /// Remembers a receipt, and forgets those beyond the bounds.
@@ -89,8 +93,8 @@ pub fn remember(receipts: &mut Receipts, receipt: Receipt) {
 
 /// The same receipts, as a head has them.
 #[must_use]
-pub fn with_places(receipts: Receipts) -> Receipts {
-    receipts.with_places()
+pub fn with_index(receipts: Receipts) -> Receipts {
+    receipts.with_index()
 }
 
 /// The state that a head decides on.

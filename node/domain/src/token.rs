@@ -31,7 +31,7 @@ pub struct Token {
     /// When it ends, by the stamps of the log alone.
     pub expires: Option<Stamp>,
     /// Terms that most tokens do not have.
-    pub terms: Terms,
+    pub terms: TokenLimits,
 }
 
 /// How the holder of a token proved who it is.
@@ -54,7 +54,7 @@ pub enum Login {
 
 /// How long, how often, from where and for what a token counts, beyond its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct TokenLimits {
     /// How long one renewal lasts; 0 where it cannot be renewed.
     pub renewal_ms: u64,
     /// No renewal goes beyond this.
@@ -71,7 +71,7 @@ pub struct Terms {
 
 /// A token that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokenWish {
+pub struct TokenSpec {
     /// Keyed hash of the text that the door drew.
     pub hash: TokenHash,
     /// The name that the journal shows for requests with it.
@@ -112,7 +112,7 @@ impl Login {
 
     /// Whether its holder came without another token.
     #[must_use]
-    pub fn is_of_its_own(self) -> bool {
+    pub fn is_auth_method(self) -> bool {
         !matches!(self, Login::Token | Login::Founding)
     }
 }
@@ -120,14 +120,14 @@ impl Login {
 impl Token {
     /// Whether it counts when it is shown from `address`. One that is bound to networks counts from nowhere that is not known.
     #[must_use]
-    pub fn counts_from(&self, address: Option<IpAddr>) -> bool {
+    pub fn allows_address(&self, address: Option<IpAddr>) -> bool {
         is_within(&self.terms.networks, address)
     }
 
     /// Whether it counts when it is shown from `address` at `now`.
     #[must_use]
-    pub fn counts_at(&self, address: Option<IpAddr>, now: Stamp) -> bool {
-        self.is_valid_at(now) && self.counts_from(address)
+    pub fn is_usable(&self, address: Option<IpAddr>, now: Stamp) -> bool {
+        self.is_valid_at(now) && self.allows_address(address)
     }
 
     /// About how many bytes of varying size it takes.
@@ -143,11 +143,11 @@ impl Token {
     }
 }
 
-impl TokenWish {
+impl TokenSpec {
     /// A token without special terms.
     #[must_use]
-    pub fn plain(hash: TokenHash, principal: PrincipalName, policies: Vec<PolicyName>, ttl_ms: u64) -> TokenWish {
-        TokenWish {
+    pub fn plain(hash: TokenHash, principal: PrincipalName, policies: Vec<PolicyName>, ttl_ms: u64) -> TokenSpec {
+        TokenSpec {
             hash,
             principal,
             policies,
@@ -170,7 +170,7 @@ pub fn is_within(networks: &[IpNet], address: Option<IpAddr>) -> bool {
 }
 
 /// A token that nobody holds. Its accessor is that of no text.
-pub(crate) fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
+pub(crate) fn synthetic_token(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
     Ok(Token {
         hash: [0; 32],
         accessor: Accessor([0; 12]),
@@ -182,6 +182,6 @@ pub(crate) fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp
         login: Login::Token,
         mfa: false,
         expires: None,
-        terms: Terms::default(),
+        terms: TokenLimits::default(),
     })
 }

@@ -5,37 +5,37 @@ const PREFIXES: [&str; 3] = ["hf_", "hfs_", "hfw_"];
 /// So many hexadecimal digits behind it are no word any more.
 const DIGITS_MIN: usize = 16;
 /// What stands in the place of one.
-const BLANK: &str = "[a token]";
+const MASK: &str = "[a token]";
 
 /// Whether any piece of `text` looks like a token, a wrapping token or a secret id.
 #[must_use]
-pub fn holds_token(text: &str) -> bool {
-    found(text).is_some()
+pub fn contains_token(text: &str) -> bool {
+    find_token(text).is_some()
 }
 
 /// `text`, with everything blanked that looks like a token.
 #[must_use]
-pub fn without_tokens(text: String) -> String {
-    let Some(first) = found(&text) else { return text };
+pub fn mask_tokens(text: String) -> String {
+    let Some(first) = find_token(&text) else { return text };
     let mut clean = String::with_capacity(text.len());
     let (mut rest, mut next) = (text.as_str(), Some(first));
     while let Some((start, end)) = next {
         clean.push_str(&rest[..start]);
-        clean.push_str(BLANK);
+        clean.push_str(MASK);
         rest = &rest[end..];
-        next = found(rest);
+        next = find_token(rest);
     }
     clean.push_str(rest);
     clean
 }
 
 /// Where the first token starts and ends.
-fn found(text: &str) -> Option<(usize, usize)> {
+fn find_token(text: &str) -> Option<(usize, usize)> {
     let mut starts = text.match_indices("hf").map(|(start, _)| start);
     starts.find_map(|start| {
-        let piece = &text[start..];
-        let prefix = PREFIXES.iter().find(|prefix| piece.starts_with(**prefix))?;
-        let digits = piece[prefix.len()..].bytes().take_while(u8::is_ascii_hexdigit).count();
+        let rest = &text[start..];
+        let prefix = PREFIXES.iter().find(|prefix| rest.starts_with(**prefix))?;
+        let digits = rest[prefix.len()..].bytes().take_while(u8::is_ascii_hexdigit).count();
         (digits >= DIGITS_MIN).then_some((start, start + prefix.len() + digits))
     })
 }

@@ -3,7 +3,7 @@
 /// The path in Holdfast.
 #[must_use]
 pub fn to_holdfast(path: &str) -> String {
-    path.split('/').map(segment).collect::<Vec<_>>().join("/")
+    path.split('/').map(escape_segment).collect::<Vec<_>>().join("/")
 }
 
 /// The folder in Holdfast for a path that names one, with a slash at its end or without. Empty, or ends in `/`.
@@ -15,30 +15,30 @@ pub fn folder_to_holdfast(path: &str) -> String {
     }
 }
 
-fn segment(text: &str) -> String {
+fn escape_segment(text: &str) -> String {
     match text {
         "" => return "~".into(),
-        "~" | "." | ".." | "+" => return text.bytes().map(code).collect(),
+        "~" | "." | ".." | "+" => return text.bytes().map(escape_byte).collect(),
         _ => {}
     }
-    let mut written = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for (at, byte) in text.bytes().enumerate() {
         let is_plain = byte.is_ascii_alphanumeric() || b"-_.@:=,+".contains(&byte);
-        if is_plain || (byte == b'~' && coded(&text.as_bytes()[at + 1..]).is_none()) {
-            written.push(char::from(byte));
+        if is_plain || (byte == b'~' && parse_hex_byte(&text.as_bytes()[at + 1..]).is_none()) {
+            escaped.push(char::from(byte));
         } else {
-            written.push_str(&code(byte));
+            escaped.push_str(&escape_byte(byte));
         }
     }
-    written
+    escaped
 }
 
-fn code(byte: u8) -> String {
+fn escape_byte(byte: u8) -> String {
     format!("~{byte:02X}")
 }
 
 /// The byte whose code these begin with.
-fn coded(bytes: &[u8]) -> Option<u8> {
+fn parse_hex_byte(bytes: &[u8]) -> Option<u8> {
     let digit = |byte: u8| match byte {
         b'0'..=b'9' => Some(byte - b'0'),
         b'A'..=b'F' => Some(byte - b'A' + 10),
@@ -54,13 +54,13 @@ pub fn to_vault(path: &str) -> String {
         if segment == "~" {
             return String::new();
         }
-        let (mut bytes, mut read) = (segment.as_bytes(), Vec::with_capacity(segment.len()));
+        let (mut bytes, mut decoded) = (segment.as_bytes(), Vec::with_capacity(segment.len()));
         while let Some((first, rest)) = bytes.split_first() {
-            let found = (*first == b'~').then(|| coded(rest)).flatten();
-            read.push(found.unwrap_or(*first));
+            let found = (*first == b'~').then(|| parse_hex_byte(rest)).flatten();
+            decoded.push(found.unwrap_or(*first));
             bytes = if found.is_some() { &rest[2..] } else { rest };
         }
-        String::from_utf8(read).unwrap_or_else(|_| segment.to_owned())
+        String::from_utf8(decoded).unwrap_or_else(|_| segment.to_owned())
     });
     segments.collect::<Vec<_>>().join("/")
 }
@@ -68,6 +68,6 @@ pub fn to_vault(path: &str) -> String {
 /// As [`to_vault`], but `None` for a path that [`to_holdfast`] never writes. Otherwise two paths would share a name, and write
 /// permission on one would cover the other.
 #[must_use]
-pub fn name_at(path: &str) -> Option<String> {
+pub fn to_vault_strict(path: &str) -> Option<String> {
     Some(to_vault(path)).filter(|name| to_holdfast(name) == path)
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use node_domain::event::Cause;
 use node_domain::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use node_domain::sealed::{Fingerprints, SealRef, Sealed};
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use node_domain::{Decision, Event, State};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -74,7 +74,7 @@ fn added(id: u64, version: u64) -> Event {
         sealed: Sealed { seal, payload: None, reuse: Fingerprints::Unparsed(*digest.first_chunk().unwrap()), checked: None },
         expires: None,
         oldest_kept: 1,
-        about: AboutChange::default(),
+        about: MetadataPatch::default(),
         cause: Cause::Put,
     }
 }
@@ -100,10 +100,10 @@ fn values_whose_shortened_fingerprints_collide_are_not_reported_as_reused() {
     let mut state = empty_production();
     apply(&mut state, vec![added(1, 1)]);
     let staging = EnvironmentName::parse("staging").unwrap();
-    let mut version = state.held_version(&production(), SecretId(1), 1).unwrap().clone();
-    assert_eq!(state.reused_elsewhere(&staging, &version), Some(&production()));
+    let mut version = state.stored_version(&production(), SecretId(1), 1).unwrap().clone();
+    assert_eq!(state.reused_in(&staging, &version), Some(&production()));
     let mut other = version.reuse.whole().unwrap();
     other[15] ^= 1;
     version.reuse = Fingerprints::Unparsed(other);
-    assert_eq!(state.reused_elsewhere(&staging, &version), None);
+    assert_eq!(state.reused_in(&staging, &version), None);
 }

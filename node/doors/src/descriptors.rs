@@ -11,20 +11,20 @@ pub(crate) const PACKAGE: &str = "holdfast.v1";
 
 /// Without source locations: a pool keeps two copies of them, which would double its size.
 static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    let mut descriptors = descriptors();
+    let mut descriptors = descriptor_set();
     descriptors.file.iter_mut().for_each(|file| file.source_code_info = None);
     DescriptorPool::from_file_descriptor_set(descriptors).expect("the contract was compiled")
 });
 
 /// What stands before each part, by its file and its place there.
 static COMMENTS: LazyLock<HashMap<(String, Vec<i32>), String>> = LazyLock::new(|| {
-    let files = descriptors().file;
-    let places = files.iter().flat_map(|file| {
+    let files = descriptor_set().file;
+    let comments = files.iter().flat_map(|file| {
         let locations = file.source_code_info.iter().flat_map(|info| &info.location);
-        locations.map(move |place| (file.name().to_owned(), place.path.clone(), place.leading_comments()))
+        locations.map(move |location| (file.name().to_owned(), location.path.clone(), location.leading_comments()))
     });
-    let said = places.filter(|(_, _, comment)| !comment.is_empty());
-    said.map(|(file, path, comment)| ((file, path), comment.split_whitespace().collect::<Vec<_>>().join(" "))).collect()
+    let non_empty = comments.filter(|(_, _, comment)| !comment.is_empty());
+    non_empty.map(|(file, path, comment)| ((file, path), comment.split_whitespace().collect::<Vec<_>>().join(" "))).collect()
 });
 
 pub(crate) fn services() -> impl Iterator<Item = prost_reflect::ServiceDescriptor> {
@@ -50,6 +50,6 @@ pub(crate) fn comment(file: &str, path: &[i32]) -> Option<&'static str> {
     COMMENTS.get(&(file.to_owned(), path.to_vec())).map(String::as_str)
 }
 
-fn descriptors() -> FileDescriptorSet {
+fn descriptor_set() -> FileDescriptorSet {
     FileDescriptorSet::decode(proto::DESCRIPTORS).expect("the contract was compiled")
 }

@@ -20,8 +20,8 @@ use node_domain::command::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::policy::acl::AclRequest;
 use node_services::api::secrets::SecretsService;
-use node_services::connections::{Visitor, admission};
-use node_services::request::{Call, Edit, OneAddress, Oversized, ServiceContext, Shown};
+use node_services::connections::{ClientState, admission};
+use node_services::request::{Call, Edit, OneAddress, Oversized, ServiceContext, TokenStatus};
 use node_services::traces::TRACEPARENT;
 use parking_lot::Mutex;
 use proto::v1;
@@ -43,35 +43,35 @@ const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// A generated client that calls this node's own service for an [`Asker`].
 macro_rules! client {
-    ($asker:expr, $module:ident::$client:ident) => {
+    ($requester:expr, $module:ident::$client:ident) => {
         // The service bounds what it answers.
-        proto::v1::$module::$client::new($asker.clone()).max_decoding_message_size(usize::MAX)
+        proto::v1::$module::$client::new($requester.clone()).max_decoding_message_size(usize::MAX)
     };
 }
 pub(crate) use client;
 
 /// The services, for callers in this process.
 #[derive(Clone)]
-pub struct Inside {
+pub struct InProcess {
     routes: Routes,
     /// `None` on a node that is not unsealed.
-    door: Option<Arc<ServiceContext>>,
+    services: Option<Arc<ServiceContext>>,
 }
 
-impl Inside {
-    pub fn new(routes: Routes, door: Option<Arc<ServiceContext>>) -> Inside {
-        Inside { routes: routes.prepare(), door }
+impl InProcess {
+    pub fn new(routes: Routes, services: Option<Arc<ServiceContext>>) -> InProcess {
+        InProcess { routes: routes.prepare(), services }
     }
 
     /// Calls on behalf of whoever sent this request.
-    pub(crate) fn asked_by(&self, request: &Parts) -> Asker {
+    pub(crate) fn requester(&self, request: &Parts) -> Requester {
         let header = |name: &HeaderName| request.headers.get(name).cloned();
-        Asker {
-            inside: self.clone(),
+        Requester {
+            in_process: self.clone(),
             connection: request.extensions.get().cloned(),
             forwarded: request.extensions.get().cloned(),
-            shown: request.extensions.get().copied(),
-            visitor: request.extensions.get().cloned(),
+            token_lookup: request.extensions.get().copied(),
+            connection_auth: request.extensions.get().cloned(),
             token: header(&AUTHORIZATION),
             request_id: header(&REQUEST_ID),
             trace: header(&TRACEPARENT),
@@ -90,14 +90,14 @@ impl Inside {
 /// Whose calls they are. Clones are the same caller, with the same request id: that in `x-request-id`, as gRPC has it. Proxies may send one
 /// id with several requests, so a door for programs that stand behind them gives ids of its own.
 #[derive(Clone)]
-pub(crate) struct Asker {
-    inside: Inside,
+pub(crate) struct Requester {
+    in_process: InProcess,
     connection: Option<TlsConnectInfo<TcpConnectInfo>>,
     /// Replaces `connection` if another member has forwarded the request.
     forwarded: Option<TcpConnectInfo>,
     /// Its token, looked up already.
-    shown: Option<Shown>,
-    visitor: Option<Arc<Visitor>>,
+    token_lookup: Option<TokenStatus>,
+    connection_auth: Option<Arc<ClientState>>,
     token: Option<HeaderValue>,
     request_id: Option<HeaderValue>,
     trace: Option<HeaderValue>,
@@ -113,89 +113,89 @@ pub(crate) struct Asker {
     last_refused: Arc<Mutex<Option<Uri>>>,
 }
 
-impl Asker {
+impl Requester {
     /// The same caller with another token.
     ///
     /// # Errors
     /// When it cannot be a token.
-    pub(crate) fn with_token(&self, token: &str) -> Result<Asker, Status> {
+    pub(crate) fn with_token(&self, token: &str) -> Result<Requester, Status> {
         let header = HeaderValue::try_from(format!("Bearer {token}"));
         let mut header = header.map_err(|_| Status::unauthenticated("the token contains invalid characters"))?;
         header.set_sensitive(true);
-        Ok(Asker { token: Some(header), shown: None, vault: None, ..self.clone() })
+        Ok(Requester { token: Some(header), token_lookup: None, vault: None, ..self.clone() })
     }
 
     /// The id of a request that this caller gave a name. A UUID is the id; any other text leads to one of the caller's own, so that nobody
     /// takes the names of others.
-    pub(crate) fn id_of(&self, key: &[u8]) -> uuid::Uuid {
+    pub(crate) fn idempotent_id(&self, key: &[u8]) -> uuid::Uuid {
         let text = std::str::from_utf8(key).ok().map(|text| text.trim_matches('"'));
         text.and_then(|text| uuid::Uuid::try_parse(text).ok()).unwrap_or_else(|| {
-            let credential = self.shown.and_then(|shown| shown.credential).unwrap_or_default();
+            let credential = self.token_lookup.and_then(|lookup| lookup.credential).unwrap_or_default();
             let digest = blake3::derive_key("holdfast 2026 idempotency key", &[&credential[..], key].concat());
             uuid::Builder::from_custom_bytes(std::array::from_fn(|at| digest[at])).into_uuid()
         })
     }
 
     /// The token that the caller shows, and where it comes from.
-    pub(crate) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
+    pub(crate) fn token_and_ip(&self) -> (Option<TokenHash>, Option<IpAddr>) {
         let connection = self.connection.as_ref().map(TlsConnectInfo::get_ref).or(self.forwarded.as_ref());
         let address = connection.and_then(TcpConnectInfo::remote_addr);
-        (self.shown.and_then(|shown| shown.credential), address.map(|address| address.ip().to_canonical()))
+        (self.token_lookup.and_then(|lookup| lookup.credential), address.map(|address| address.ip().to_canonical()))
     }
 
     /// The newest version of a secret that is not deleted, as far as this node knows. No permission is checked: never show it to the caller.
     pub(crate) fn live_version(&self, environment: &str, path: &str) -> Option<u64> {
-        let view = self.inside.door.as_ref()?.view();
+        let view = self.in_process.services.as_ref()?.view();
         let environment = view.state.environment(&node_domain::ids::EnvironmentName::parse(environment).ok()?).ok()?;
         environment.secrets.get(path).filter(|secret| secret.live().is_some()).map(|secret| secret.newest)
     }
 
     /// As `live_version`, for a policy.
     pub(crate) fn policy_version(&self, name: &str) -> Option<u64> {
-        let view = self.inside.door.as_ref()?.view();
+        let view = self.in_process.services.as_ref()?.view();
         Some(view.state.policy(&node_domain::ids::PolicyName::parse(name).ok()?)?.for_display().version)
     }
 
     /// As `live_version`, for a role.
     pub(crate) fn role_version(&self, name: &str) -> Option<u64> {
-        let view = self.inside.door.as_ref()?.view();
+        let view = self.in_process.services.as_ref()?.view();
         Some(view.state.role(&node_domain::ids::RoleName::parse(name).ok()?)?.version)
     }
 
     /// The same caller with another request id.
-    pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
-        Asker { request_id: Some(id_as_header(id)), ..self }
+    pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Requester {
+        Requester { request_id: Some(id_as_header(id)), ..self }
     }
 
     /// The same caller, whose messages depend on this node's state. `request` is what the client sent, which all its attempts share.
-    pub(crate) fn identified_by(mut self, request: &[&[u8]]) -> Asker {
+    pub(crate) fn with_request_hash(mut self, request: &[&[u8]]) -> Requester {
         // It may contain a password. The token's text is stored nowhere, so a hash that includes it reveals nothing.
-        if let (Some(services), Some(id), Some(token)) = (&self.inside.door, &self.request_id, &self.token) {
-            let whole = zeroize::Zeroizing::new([&[id.as_bytes(), token.as_bytes()][..], request].concat().join(&0));
-            self.attempt.request_hash = Some(services.sealing.fingerprint(&whole));
+        if let (Some(services), Some(id), Some(token)) = (&self.in_process.services, &self.request_id, &self.token) {
+            let input = zeroize::Zeroizing::new([&[id.as_bytes(), token.as_bytes()][..], request].concat().join(&0));
+            self.attempt.request_hash = Some(services.barrier.fingerprint(&input));
         }
         self
     }
 
     /// The same caller. If `will_retry`, another call follows a conflict, so that must not be final.
-    pub(crate) fn retrying_conflicts(self, will_retry: bool) -> Asker {
-        Asker { attempt: Attempt { retries_conflict: will_retry, ..self.attempt }, ..self }
+    pub(crate) fn with_conflict_retry(self, will_retry: bool) -> Requester {
+        Requester { attempt: Attempt { retries_conflict: will_retry, ..self.attempt }, ..self }
     }
 
     /// The same caller, whose call the service refuses and records because its body was too large to parse.
-    pub(crate) fn oversized(self, rejection: Rejection) -> Asker {
-        Asker { oversized: Some(Oversized(Box::new(rejection))), ..self }
+    pub(crate) fn with_rejection(self, rejection: Rejection) -> Requester {
+        Requester { oversized: Some(Oversized(Box::new(rejection))), ..self }
     }
 
     /// The same caller, who wants the effect of the call's command.
-    pub(crate) fn editing(self, edit: Arc<Edit>) -> Asker {
-        Asker { edit: Some(edit), ..self }
+    pub(crate) fn with_edit(self, edit: Arc<Edit>) -> Requester {
+        Requester { edit: Some(edit), ..self }
     }
 
     /// The same caller, with the time limits of the gRPC request that it passes on.
-    pub(crate) fn relaying(self, request: &Parts) -> Asker {
+    pub(crate) fn with_timeouts_of(self, request: &Parts) -> Requester {
         let has_one_address = request.extensions.get::<OneAddress>().is_some();
-        Asker { timeout: request.headers.get(TIMEOUT).cloned(), has_one_address, ..self }
+        Requester { timeout: request.headers.get(TIMEOUT).cloned(), has_one_address, ..self }
     }
 
     /// The name of the method that was refused last, such as `ListRoles`. Its service has recorded that.
@@ -205,38 +205,40 @@ impl Asker {
 
     /// After a login that no gRPC service has handled: the connection no longer counts against the limits for unauthenticated clients.
     pub(crate) fn mark_logged_in(&self) {
-        if let Some(visitor) = &self.visitor {
-            visitor.is_known_now();
+        if let Some(auth) = &self.connection_auth {
+            auth.mark_authenticated();
         }
     }
 
     /// A call of this caller for the request context itself, without a service.
-    pub(crate) fn direct<T>(&self, message: T) -> Call<T> {
+    pub(crate) fn direct_call<T>(&self, message: T) -> Call<T> {
         let mut headers = HeaderMap::new();
         self.add_headers(&mut headers);
-        Call::handed_on(headers, self.shown, self.introduction().1, message).during(self.vault.clone())
+        Call::from_http(headers, self.token_lookup, self.token_and_ip().1, message).with_vault_request(self.vault.clone())
     }
 
     /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
     pub(crate) async fn read(self, message: v1::GetRequest) -> Result<v1::GetResponse, Status> {
-        let (mut headers, (_, address)) = (HeaderMap::new(), self.introduction());
+        let (mut headers, (_, address)) = (HeaderMap::new(), self.token_and_ip());
         self.add_headers(&mut headers);
-        let door = self.inside.door.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
-        if door.gate.is_closed() {
-            return Err(door.gate.elsewhere().into());
+        let services = self.in_process.services.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
+        if services.gate.is_closed() {
+            return Err(services.gate.refusal().into());
         }
-        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message).during(self.vault)).await?)
+        Ok(SecretsService(services)
+            .get(Call::from_http(headers, self.token_lookup, address, message).with_vault_request(self.vault))
+            .await?)
     }
 
     fn add_headers(&self, headers: &mut HeaderMap) {
-        let own = [
+        let forwarded = [
             (AUTHORIZATION, &self.token),
             (REQUEST_ID, &self.request_id),
             (TIMEOUT, &self.timeout),
             (TRACEPARENT, &self.trace),
             (USER_AGENT, &self.user_agent),
         ];
-        for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
+        for (name, value) in forwarded.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
             headers.insert(name, value);
         }
     }
@@ -246,18 +248,18 @@ pub(crate) fn id_as_header(id: uuid::Uuid) -> HeaderValue {
     HeaderValue::from_str(id.hyphenated().encode_lower(&mut uuid::Uuid::encode_buffer())).expect("a UUID is digits and hyphens")
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Asker
+impl<S: Send + Sync> FromRequestParts<S> for Requester
 where
-    Inside: FromRef<S>,
+    InProcess: FromRef<S>,
 {
     type Rejection = Infallible;
 
-    async fn from_request_parts(request: &mut Parts, state: &S) -> Result<Asker, Infallible> {
-        Ok(Inside::from_ref(state).asked_by(request))
+    async fn from_request_parts(request: &mut Parts, state: &S) -> Result<Requester, Infallible> {
+        Ok(InProcess::from_ref(state).requester(request))
     }
 }
 
-impl Service<Request<Body>> for Asker {
+impl Service<Request<Body>> for Requester {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
@@ -285,8 +287,8 @@ impl Service<Request<Body>> for Asker {
         if let Some(forwarded) = self.forwarded.clone() {
             extensions.insert(forwarded);
         }
-        if let Some(shown) = self.shown {
-            extensions.insert(shown);
+        if let Some(lookup) = self.token_lookup {
+            extensions.insert(lookup);
         }
         if let Some(oversized) = self.oversized.clone() {
             extensions.insert(oversized);
@@ -294,18 +296,18 @@ impl Service<Request<Body>> for Asker {
         if let Some(vault) = self.vault.clone() {
             extensions.insert(vault);
         }
-        let introduced = self.visitor.clone().filter(|_| admission::introduces(request.uri().path()));
+        let pending_login = self.connection_auth.clone().filter(|_| admission::is_login_path(request.uri().path()));
         let (uri, last_refused) = (request.uri().clone(), self.last_refused.clone());
-        let answering = crate::limits::grpc::serve(self.inside.routes.clone(), request);
+        let future = crate::limits::grpc::serve(self.in_process.routes.clone(), request);
         Box::pin(async move {
-            let answer = answering.await;
-            if !admission::is_success(&answer) {
+            let response = future.await;
+            if !admission::is_success(&response) {
                 *last_refused.lock() = Some(uri);
             }
-            if let Some(visitor) = introduced.filter(|_| admission::is_success(&answer)) {
-                visitor.is_known_now();
+            if let Some(auth) = pending_login.filter(|_| admission::is_success(&response)) {
+                auth.mark_authenticated();
             }
-            Ok(answer)
+            Ok(response)
         })
     }
 }

@@ -27,18 +27,18 @@ use tonic::service::Routes;
 
 /// The services of one port, by what a request speaks.
 #[derive(Clone)]
-pub struct Doors {
+pub struct ProtocolRouter {
     grpc: Routes,
-    http: http::Plain,
+    http: http::HttpService,
 }
 
-impl Doors {
-    pub fn new(grpc: Routes, http: http::Plain) -> Doors {
-        Doors { grpc: grpc.prepare(), http }
+impl ProtocolRouter {
+    pub fn new(grpc: Routes, http: http::HttpService) -> ProtocolRouter {
+        ProtocolRouter { grpc: grpc.prepare(), http }
     }
 }
 
-impl Service<Request<Body>> for Doors {
+impl Service<Request<Body>> for ProtocolRouter {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
@@ -49,9 +49,9 @@ impl Service<Request<Body>> for Doors {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        match Protocol::of(&request) {
+        match Protocol::detect(&request) {
             Protocol::Grpc => Box::pin(limits::grpc::serve(self.grpc.clone(), request).map(Ok)),
-            Protocol::Http(_) => Box::pin(self.http.clone().answer(request).map(Ok)),
+            Protocol::Http(_) => Box::pin(self.http.clone().serve(request).map(Ok)),
         }
     }
 }

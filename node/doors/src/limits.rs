@@ -11,7 +11,7 @@ pub use grpc::scan;
 
 use node_domain::Rejection;
 use node_domain::limits::{
-    GROUP_MEMBERS_MAX, SSH_TEXT_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSIT_TEXTS_MAX, VALUE_BYTES_MAX, VALUE_DEPTH_MAX,
+    GROUP_MEMBERS_MAX, SSH_TEXT_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSIT_BATCH_MAX, VALUE_BYTES_MAX, VALUE_DEPTH_MAX,
     VALUE_ELEMENTS_MAX, VALUE_OBJECTS_MAX,
 };
 use node_services::request::grpc::RECEIVE_BYTES_MAX;
@@ -59,8 +59,8 @@ pub const TRANSACTIONS: JsonLimits = JsonLimits { depth: TRANSACTION.depth + 2, 
 pub const BATCH: JsonLimits = JsonLimits {
     bytes: BODY_BYTES_MAX,
     values: VALUE_ELEMENTS_MAX,
-    objects: TRANSIT_TEXTS_MAX + ENVELOPE,
-    items: TRANSIT_TEXTS_MAX,
+    objects: TRANSIT_BATCH_MAX + ENVELOPE,
+    items: TRANSIT_BATCH_MAX,
     ..SETTINGS
 };
 
@@ -68,7 +68,7 @@ pub const BATCH: JsonLimits = JsonLimits {
 #[must_use]
 pub fn items_max(field: &FieldDescriptor) -> usize {
     match (field.parent_message().name(), field.name()) {
-        ("EncryptRequest" | "DecryptRequest" | "SignRequest", "items") => TRANSIT_TEXTS_MAX,
+        ("EncryptRequest" | "DecryptRequest" | "SignRequest", "items") => TRANSIT_BATCH_MAX,
         ("Fields", "json") | ("PatchRequest" | "ProposedPatch", "remove") => VALUE_OBJECTS_MAX,
         // An SSH role is limited by the total size of its names.
         ("SshRole" | "SshCertificateTerms" | "SshPasswordTerms", _) => SSH_TEXT_BYTES_MAX / 4,

@@ -10,13 +10,13 @@ use storage_crypto::Key;
 use tokio::time::{sleep, timeout};
 use zeroize::Zeroizing;
 
-use crate::{Answer, AwsSettings, Context, Kms, KmsError, Patience};
+use crate::{AwsSettings, Context, Kms, KmsError, KmsFuture, Timeouts};
 
 /// Tries for one request, the first among them.
-const TRIES: u32 = 3;
+const ATTEMPTS_MAX: u32 = 3;
 const RETRY: Backoff = Backoff::from_millis(200, 1000);
 /// How much of what the service says is repeated in an error, in characters.
-const SAID_MAX: usize = 300;
+const DETAIL_CHARS_MAX: usize = 300;
 /// Advice for stores, and what applies to a seal.
 const ADVICE: [(&str, &str); 3] =
     [("--ca-cert", "SSL_CERT_FILE"), ("the store's credential or ", ""), (". Run `holdfast store check`", "")];
@@ -25,7 +25,7 @@ const ADVICE: [(&str, &str); 3] =
 pub struct AwsKms {
     client: KmsClient,
     key_id: String,
-    patience: Patience,
+    timeouts: Timeouts,
 }
 
 impl AwsKms {
@@ -38,55 +38,57 @@ impl AwsKms {
         let client = client.map_err(|error| KmsError::Settings(error.message))?;
         // A region refuses the ARNs of another, even for a key of which it has a replica.
         let key_id = replica_in(&settings.key_id, client.region()).unwrap_or_else(|| settings.key_id.clone());
-        Ok(AwsKms { client, key_id, patience: settings.patience })
+        Ok(AwsKms { client, key_id, timeouts: settings.timeouts })
     }
 
     /// Sends a request, again after a temporary failure, and decodes one field of the result.
     async fn call(&self, action: &'static str, request: &Value, field: &str) -> Result<Vec<u8>, KmsError> {
-        let timed_out = || KmsError::TimedOut { endpoint: self.client.address().to_owned(), after: self.patience.operation };
+        let timed_out = || KmsError::TimedOut { endpoint: self.client.address().to_owned(), after: self.timeouts.operation };
         let tries = async {
             let mut retries = 0;
             loop {
                 let error =
-                    match timeout(self.patience.attempt, self.client.call(action.trim_start_matches("kms:"), request)).await {
+                    match timeout(self.timeouts.attempt, self.client.call(action.trim_start_matches("kms:"), request)).await {
                         Ok(Ok(Ok(result))) => return Ok(result),
-                        Ok(Ok(Err((code, message)))) => self.refused(action, &code, quote(&message, request)),
-                        Ok(Err(error)) => self.failed(&error, quote(&error.message, request)),
+                        Ok(Ok(Err((code, message)))) => self.map_code(action, &code, sanitize(&message, request)),
+                        Ok(Err(error)) => self.map_error(&error, sanitize(&error.message, request)),
                         Err(_) => timed_out(),
                     };
-                if retries + 1 == TRIES || !error.is_passing() {
+                if retries + 1 == ATTEMPTS_MAX || !error.is_transient() {
                     return Err(error);
                 }
                 sleep(RETRY.delay(retries)).await;
                 retries += 1;
             }
         };
-        let result = timeout(self.patience.operation, tries).await.map_err(|_| timed_out())??;
+        let result = timeout(self.timeouts.operation, tries).await.map_err(|_| timed_out())??;
         let bytes = result[field].as_str().and_then(|text| BASE64.decode(text.as_bytes()).ok());
         bytes.filter(|bytes| !bytes.is_empty()).ok_or_else(|| KmsError::Other(format!("its response has no {field}")))
     }
 
-    fn failed(&self, error: &StoreError, said: String) -> KmsError {
+    fn map_error(&self, error: &StoreError, detail: String) -> KmsError {
         match error.kind {
-            ErrorKind::Unauthenticated => KmsError::Credentials(said),
-            ErrorKind::Misconfigured => KmsError::Settings(said),
-            ErrorKind::Throttled | ErrorKind::Unavailable if error.message.contains("(HTTP ") => KmsError::Busy(said),
-            ErrorKind::Unavailable => KmsError::Unreachable { endpoint: self.client.address().to_owned(), said },
-            _ => KmsError::Other(said),
+            ErrorKind::Unauthenticated => KmsError::Credentials(detail),
+            ErrorKind::Misconfigured => KmsError::Settings(detail),
+            ErrorKind::Throttled | ErrorKind::Unavailable if error.message.contains("(HTTP ") => KmsError::Busy(detail),
+            ErrorKind::Unavailable => KmsError::Unreachable { endpoint: self.client.address().to_owned(), message: detail },
+            _ => KmsError::Other(detail),
         }
     }
 
     /// By the service's own codes: <https://docs.aws.amazon.com/kms/latest/APIReference/CommonErrors.html> and those of the operations.
-    fn refused(&self, action: &'static str, code: &str, said: String) -> KmsError {
+    fn map_code(&self, action: &'static str, code: &str, detail: String) -> KmsError {
         let key = self.key_id.clone();
         match code {
-            "AccessDeniedException" | "NotAuthorized" | "OptInRequired" => KmsError::NotAllowed { key, action, said },
-            "MissingAuthenticationToken" => KmsError::Credentials(said),
-            "NotFoundException" => KmsError::UnknownKey { key, said },
-            "DisabledException" | "KMSInvalidStateException" | "InvalidKeyUsageException" => KmsError::UnusableKey { key, said },
+            "AccessDeniedException" | "NotAuthorized" | "OptInRequired" => KmsError::NotAllowed { key, action, message: detail },
+            "MissingAuthenticationToken" => KmsError::Credentials(detail),
+            "NotFoundException" => KmsError::UnknownKey { key, message: detail },
+            "DisabledException" | "KMSInvalidStateException" | "InvalidKeyUsageException" => {
+                KmsError::UnusableKey { key, message: detail }
+            }
             "InvalidCiphertextException" | "IncorrectKeyException" => KmsError::Mismatch { key },
-            "LimitExceededException" => KmsError::Busy(said),
-            _ => KmsError::Other(said),
+            "LimitExceededException" => KmsError::Busy(detail),
+            _ => KmsError::Other(detail),
         }
     }
 }
@@ -105,10 +107,10 @@ fn is_alias(key_id: &str) -> bool {
 }
 
 /// An error message of bounded length, without the seal key: a gateway may quote the request.
-fn quote(message: &str, request: &Value) -> String {
+fn sanitize(message: &str, request: &Value) -> String {
     let edits = request["Plaintext"].as_str().map(|key| (key, "[redacted]")).into_iter().chain(ADVICE);
     let message = edits.fold(message.to_owned(), |message, (old, new)| message.replace(old, new));
-    message.chars().filter(|letter| !letter.is_control()).take(SAID_MAX).collect()
+    message.chars().filter(|character| !character.is_control()).take(DETAIL_CHARS_MAX).collect()
 }
 
 fn request(key_id: Option<&str>, field: &str, bytes: &[u8], context: &Context) -> Value {
@@ -120,26 +122,26 @@ fn request(key_id: Option<&str>, field: &str, bytes: &[u8], context: &Context) -
 }
 
 impl Kms for AwsKms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         let request = request(Some(&self.key_id), "Plaintext", seal_key.expose(), context);
         Box::pin(async move { self.call("kms:Encrypt", &request, "CiphertextBlob").await })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
-            let with = |key_id: Option<&str>| request(key_id, "CiphertextBlob", encrypted_seal_key, context);
-            let mut answer = self.call("kms:Decrypt", &with(Some(&self.key_id)), "Plaintext").await;
+            let request_for = |key_id: Option<&str>| request(key_id, "CiphertextBlob", encrypted_seal_key, context);
+            let mut result = self.call("kms:Decrypt", &request_for(Some(&self.key_id)), "Plaintext").await;
             // An alias may lead to another key by now. The ciphertext says by which it was made, and the context binds it to the cluster.
-            if is_alias(&self.key_id) && matches!(answer, Err(KmsError::Mismatch { .. })) {
-                answer = self.call("kms:Decrypt", &with(None), "Plaintext").await;
+            if is_alias(&self.key_id) && matches!(result, Err(KmsError::Mismatch { .. })) {
+                result = self.call("kms:Decrypt", &request_for(None), "Plaintext").await;
             }
             // Authentic, and not 32 bytes: somebody used the same key and context for something else.
-            Key::from_slice(&Zeroizing::new(answer?)).ok_or_else(|| KmsError::Mismatch { key: self.key_id.clone() })
+            Key::from_slice(&Zeroizing::new(result?)).ok_or_else(|| KmsError::Mismatch { key: self.key_id.clone() })
         })
     }
 
     /// AWS keeps all material of a key for as long as the key. Only an alias that was moved leaves something to retire.
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move {
             if !is_alias(&self.key_id) {
                 return Ok(false);
@@ -147,7 +149,7 @@ impl Kms for AwsKms {
             let request = request(Some(&self.key_id), "CiphertextBlob", encrypted_seal_key, context);
             match self.call("kms:Decrypt", &request, "Plaintext").await.map(Zeroizing::new) {
                 Err(KmsError::Mismatch { .. } | KmsError::UnusableKey { .. }) => Ok(true),
-                answer => answer.map(|_| false),
+                result => result.map(|_| false),
             }
         })
     }

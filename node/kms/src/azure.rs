@@ -8,8 +8,8 @@ use std::time::Duration;
 use node_adapters::stores::{KeyVaultKey, StoreContext, StoreError, StoreKind, StoreSettings};
 use storage_crypto::Key;
 
-use crate::remote::{RemoteKey, SettingNames, cloud_login, in_seal_terms};
-use crate::{Answer, CloudAccess, Context, Kms, KmsError};
+use crate::remote::{RemoteKey, SettingNames, cloud_login, seal_message};
+use crate::{CloudAccess, Context, Kms, KmsError, KmsFuture};
 
 const CREDENTIAL: &str = "seal.azure_credential_file";
 const SETTING_NAMES: SettingNames = &[
@@ -34,7 +34,7 @@ impl AzureKms {
         let (vault, name) =
             split_key_id(key_id).ok_or_else(|| KmsError::Settings("name the key as azure:VAULT/KEY".to_owned()))?;
         let endpoint = access.endpoint.as_deref().unwrap_or("https://{vault}.vault.azure.net").replace("{vault}", vault);
-        let misconfigured = |error: StoreError| KmsError::Settings(in_seal_terms(&error, SETTING_NAMES));
+        let misconfigured = |error: StoreError| KmsError::Settings(seal_message(&error, SETTING_NAMES));
         let settings =
             StoreSettings::parse(StoreKind::Azure, &[("endpoint".to_owned(), endpoint)].into()).map_err(misconfigured)?;
         let client = KeyVaultKey::new(&settings, name, cloud_login(access, CREDENTIAL)?, context).map_err(misconfigured)?;
@@ -51,24 +51,24 @@ pub fn split_key_id(key_id: &str) -> Option<(&str, &str)> {
 }
 
 impl Kms for AzureKms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
             let plaintext = context.prepend_to(seal_key);
-            Ok(self.remote.in_time("get or wrapKey", self.client.wrap_key(&plaintext)).await?.into_bytes())
+            Ok(self.remote.call("get or wrapKey", self.client.wrap_key(&plaintext)).await?.into_bytes())
         })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
             let wrapped = String::from_utf8_lossy(encrypted_seal_key);
-            let plaintext = self.remote.in_time("unwrapKey", self.client.unwrap_key(&wrapped)).await?;
+            let plaintext = self.remote.call("unwrapKey", self.client.unwrap_key(&wrapped)).await?;
             context.strip_from(&plaintext).ok_or_else(|| self.remote.mismatch())
         })
     }
 
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], _context: &'a Context) -> Answer<'a, bool> {
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], _context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move {
-            let version = self.remote.in_time("get", self.client.current_version()).await?;
+            let version = self.remote.call("get", self.client.current_version()).await?;
             Ok(!encrypted_seal_key.starts_with(format!("{version}:").as_bytes()))
         })
     }

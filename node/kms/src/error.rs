@@ -17,30 +17,30 @@ pub enum KmsError {
     #[error("this node cannot log in to the key management service: {0}")]
     Login(String),
     /// The service knows who asks, and does not allow it.
-    #[error("{key} may not be used for {action} by this node's identity ({said}): allow it in the key's policy or the role's")]
+    #[error("{key} may not be used for {action} by this node's identity ({message}): allow it in the key's policy or the role's")]
     NotAllowed {
         /// The service's key.
         key: String,
         /// What was asked for, by the service's name of it.
         action: &'static str,
         /// What the service said.
-        said: String,
+        message: String,
     },
     /// There is no such key where it was looked for.
-    #[error("the key management service has no key {key} ({said}): check the key's id, the account and the region")]
+    #[error("the key management service has no key {key} ({message}): check the key's id, the account and the region")]
     UnknownKey {
         /// The service's key.
         key: String,
         /// What the service said.
-        said: String,
+        message: String,
     },
     /// The key is there, and cannot be used now.
-    #[error("{key} cannot be used ({said}): enable it, or cancel its deletion; without it the cluster cannot be unsealed")]
+    #[error("{key} cannot be used ({message}): enable it, or cancel its deletion; without it the cluster cannot be unsealed")]
     UnusableKey {
         /// The service's key.
         key: String,
         /// What the service said.
-        said: String,
+        message: String,
     },
     /// The ciphertext is not this key's, not this cluster's, or not whole.
     #[error(
@@ -51,12 +51,12 @@ pub enum KmsError {
         key: String,
     },
     /// No answer came from the address.
-    #[error("{endpoint} was not reached ({said}): check the network, the region and a proxy or firewall on the way")]
+    #[error("{endpoint} was not reached ({message}): check the network, the region and a proxy or firewall on the way")]
     Unreachable {
         /// Where the service should be.
         endpoint: String,
         /// What went wrong.
-        said: String,
+        message: String,
     },
     /// The answer took too long.
     #[error("{endpoint} did not answer within {after:?}: check the network on the way")]
@@ -77,7 +77,7 @@ pub enum KmsError {
 impl KmsError {
     /// The same for somebody who is not known: no key, region, address, nor word of the service.
     #[must_use]
-    pub fn briefly(&self) -> &'static str {
+    pub fn public_message(&self) -> &'static str {
         match self {
             KmsError::Settings(_) => "the key management service is not configured",
             KmsError::Credentials(_) | KmsError::Login(_) => "this node has no usable credentials for the key management service",
@@ -94,7 +94,7 @@ impl KmsError {
 
     /// Whether asking again later may help without anybody doing anything.
     #[must_use]
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         matches!(self, KmsError::Unreachable { .. } | KmsError::TimedOut { .. } | KmsError::Busy(_))
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use node_adapters::stores::{CloudKmsKey, StoreContext, StoreError, StoreKind, StoreSettings};
 use storage_crypto::Key;
 
-use crate::remote::{RemoteKey, SettingNames, cloud_login, in_seal_terms};
-use crate::{Answer, CloudAccess, Context, Kms, KmsError};
+use crate::remote::{RemoteKey, SettingNames, cloud_login, seal_message};
+use crate::{CloudAccess, Context, Kms, KmsError, KmsFuture};
 
 const CREDENTIAL: &str = "seal.gcp_credential_file";
 const SETTING_NAMES: SettingNames = &[("--endpoint", "seal.gcp_endpoint"), ("the store's credential", CREDENTIAL)];
@@ -29,7 +29,7 @@ impl GcpKms {
             return Err(KmsError::Settings("name the key as gcp:projects/P/locations/L/keyRings/R/cryptoKeys/KEY".to_owned()));
         }
         let endpoint = access.endpoint.as_deref().unwrap_or("https://cloudkms.googleapis.com").to_owned();
-        let misconfigured = |error: StoreError| KmsError::Settings(in_seal_terms(&error, SETTING_NAMES));
+        let misconfigured = |error: StoreError| KmsError::Settings(seal_message(&error, SETTING_NAMES));
         let settings =
             StoreSettings::parse(StoreKind::Gcp, &[("endpoint".to_owned(), endpoint)].into()).map_err(misconfigured)?;
         let client = CloudKmsKey::new(&settings, key_id, cloud_login(access, CREDENTIAL)?, context).map_err(misconfigured)?;
@@ -51,25 +51,24 @@ pub fn is_key_id(key_id: &str) -> bool {
 }
 
 impl Kms for GcpKms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
-        Box::pin(async move { self.remote.in_time("encrypt", self.client.encrypt(seal_key.expose(), &context.header())).await })
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
+        Box::pin(async move { self.remote.call("encrypt", self.client.encrypt(seal_key.expose(), &context.header())).await })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
-            let plaintext = self.remote.in_time("decrypt", self.client.decrypt(encrypted_seal_key, &context.header())).await?;
+            let plaintext = self.remote.call("decrypt", self.client.decrypt(encrypted_seal_key, &context.header())).await?;
             Key::from_slice(plaintext.expose()).ok_or_else(|| self.remote.mismatch())
         })
     }
 
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move {
-            let used_primary =
-                self.remote.in_time("decrypt", self.client.uses_primary(encrypted_seal_key, &context.header())).await;
+            let used_primary = self.remote.call("decrypt", self.client.uses_primary(encrypted_seal_key, &context.header())).await;
             match used_primary {
                 // The old version may be disabled already.
                 Err(KmsError::UnusableKey { .. }) => Ok(true),
-                answer => answer.map(|is_primary| !is_primary),
+                result => result.map(|is_primary| !is_primary),
             }
         })
     }

@@ -27,10 +27,10 @@ use std::pin::Pin;
 use storage_crypto::{Key, SecretBytes, hex};
 
 pub use error::KmsError;
-pub use settings::{AwsSettings, CloudAccess, Patience};
+pub use settings::{AwsSettings, CloudAccess, Timeouts};
 
 /// The answer of a service, on its way.
-pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, KmsError>> + Send + 'a>>;
+pub type KmsFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, KmsError>> + Send + 'a>>;
 
 /// A service that encrypts and decrypts seal keys with one key of its own.
 ///
@@ -41,19 +41,19 @@ pub trait Kms: Send + Sync {
     ///
     /// # Errors
     /// See [`KmsError`].
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>>;
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>>;
 
     /// The seal key that the service encrypted for the same `context`.
     ///
     /// # Errors
     /// See [`KmsError`]; [`KmsError::Mismatch`] where it was another context, another key, or the ciphertext has changed.
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key>;
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key>;
 
     /// Whether the key has been rotated since it encrypted this, so that the ciphertext depends on an older version that can be retired.
     ///
     /// # Errors
     /// See [`KmsError`].
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool>;
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool>;
 }
 
 /// What a seal key is encrypted for. Not secret: the service writes it into its own audit trail.
@@ -65,7 +65,7 @@ pub struct Context {
 impl Context {
     /// The seal key of `cluster`.
     #[must_use]
-    pub fn of_cluster(cluster: [u8; 16]) -> Context {
+    pub fn for_cluster(cluster: [u8; 16]) -> Context {
         Context { cluster }
     }
 

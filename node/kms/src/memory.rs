@@ -5,21 +5,21 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use storage_crypto::{Binding, Entropy, Key, Purpose, open, seal};
 
-use crate::{Answer, Context, Kms, KmsError};
+use crate::{Context, Kms, KmsError, KmsFuture};
 
 const KEY_VERSION: u32 = 1;
 const ENDPOINT: &str = "memory";
 
 /// How the service behaves from now on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
+pub enum KmsMode {
     /// It answers.
     #[default]
-    Willing,
+    Available,
     /// Its key is disabled.
     Disabled,
     /// Its key is gone for good.
-    Forgotten,
+    Deleted,
     /// Nobody reaches it.
     Unreachable,
 }
@@ -29,28 +29,28 @@ pub struct MemoryKms {
     name: String,
     key: Key,
     entropy: Arc<dyn Entropy>,
-    mood: Mutex<Mood>,
+    mode: Mutex<KmsMode>,
 }
 
 impl MemoryKms {
     /// A service whose key has this name.
     #[must_use]
     pub fn new(name: &str, entropy: Arc<dyn Entropy>) -> MemoryKms {
-        MemoryKms { name: name.to_owned(), key: Key::generate(&*entropy), entropy, mood: Mutex::default() }
+        MemoryKms { name: name.to_owned(), key: Key::generate(&*entropy), entropy, mode: Mutex::default() }
     }
 
     /// Behaves like this from now on.
-    pub fn be(&self, mood: Mood) {
-        *self.mood.lock() = mood;
+    pub fn set_mode(&self, mode: KmsMode) {
+        *self.mode.lock() = mode;
     }
 
-    fn willing(&self) -> Result<(), KmsError> {
-        let (key, said) = (self.name.clone(), "by the test".to_owned());
-        match *self.mood.lock() {
-            Mood::Willing => Ok(()),
-            Mood::Disabled => Err(KmsError::UnusableKey { key, said }),
-            Mood::Forgotten => Err(KmsError::UnknownKey { key, said }),
-            Mood::Unreachable => Err(KmsError::Unreachable { endpoint: ENDPOINT.to_owned(), said }),
+    fn check_available(&self) -> Result<(), KmsError> {
+        let (key, detail) = (self.name.clone(), "by the test".to_owned());
+        match *self.mode.lock() {
+            KmsMode::Available => Ok(()),
+            KmsMode::Disabled => Err(KmsError::UnusableKey { key, message: detail }),
+            KmsMode::Deleted => Err(KmsError::UnknownKey { key, message: detail }),
+            KmsMode::Unreachable => Err(KmsError::Unreachable { endpoint: ENDPOINT.to_owned(), message: detail }),
         }
     }
 }
@@ -61,23 +61,23 @@ fn binding(context: &Context) -> Binding {
 }
 
 impl Kms for MemoryKms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
-            self.willing()?;
+            self.check_available()?;
             Ok(seal(&self.key, KEY_VERSION, &binding(context), seal_key.expose(), &*self.entropy))
         })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
-            self.willing()?;
+            self.check_available()?;
             let opened = open(&self.key, &binding(context), encrypted_seal_key).ok();
             let key = opened.and_then(|bytes| Key::from_slice(bytes.expose()));
             key.ok_or_else(|| KmsError::Mismatch { key: self.name.clone() })
         })
     }
 
-    fn is_rotated<'a>(&'a self, _encrypted_seal_key: &'a [u8], _context: &'a Context) -> Answer<'a, bool> {
-        Box::pin(async move { self.willing().map(|()| false) })
+    fn is_rotated<'a>(&'a self, _encrypted_seal_key: &'a [u8], _context: &'a Context) -> KmsFuture<'a, bool> {
+        Box::pin(async move { self.check_available().map(|()| false) })
     }
 }

@@ -21,7 +21,7 @@ use storage_crypto::{Entropy, Key, SecretBytes};
 use zeroize::Zeroizing;
 
 use crate::remote::read;
-use crate::{Answer, Context, Kms, KmsError};
+use crate::{Context, Kms, KmsError, KmsFuture};
 
 const IV_BYTES: usize = 12;
 const TAG_BITS: std::ffi::c_ulong = 128;
@@ -86,7 +86,7 @@ impl Pkcs11Kms {
         let mismatch = || KmsError::Mismatch { key: self.key_id() };
         let (iv, ciphertext) = encrypted_seal_key.split_first_chunk::<IV_BYTES>().ok_or_else(mismatch)?;
         let (iv, ciphertext, header, prefix) = (*iv, ciphertext.to_vec(), context.header(), format!("{}.", self.label));
-        let decrypted = self.in_time(move |session, current| {
+        let decrypted = self.with_session(move |session, current| {
             let decrypt = |key: ObjectHandle| -> Result<SecretBytes, Error> {
                 let mut iv = iv;
                 let mechanism = Mechanism::AesGcm(GcmParams::new(&mut iv, &header, TAG_BITS.into())?);
@@ -102,7 +102,7 @@ impl Pkcs11Kms {
     }
 
     /// A call into a module cannot be cancelled. It gets its own thread, so that one that hangs does not keep the process from ending.
-    async fn in_time<T: Send + 'static>(
+    async fn with_session<T: Send + 'static>(
         &self,
         operation: impl FnOnce(&Session, ObjectHandle) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, KmsError> {
@@ -147,7 +147,7 @@ impl Pkcs11Kms {
         slots.retain(|slot| module.library.get_token_info(*slot).is_ok_and(|info| info.label() == token.as_str()));
         let slot = match slots[..] {
             [slot] => slot,
-            [] => return Err(KmsError::Unreachable { endpoint: self.endpoint(), said: "no token has this label".to_owned() }),
+            [] => return Err(KmsError::Unreachable { endpoint: self.endpoint(), message: "no token has this label".to_owned() }),
             _ => return Err(KmsError::Settings(format!("several tokens have the label {token}"))),
         };
         let session = module.library.open_ro_session(slot).map_err(|error| self.classify(&error))?;
@@ -169,23 +169,23 @@ impl Pkcs11Kms {
         ];
         match session.find_objects(&template).map_err(|error| self.classify(&error))?[..] {
             [key] => Ok(key),
-            [] => Err(KmsError::UnknownKey { key: self.key_id(), said: "no AES key in the token has this label".to_owned() }),
+            [] => Err(KmsError::UnknownKey { key: self.key_id(), message: "no AES key in the token has this label".to_owned() }),
             _ => Err(KmsError::Settings(format!("several keys in token {} have the label {}", self.token, self.label))),
         }
     }
 
     fn classify(&self, error: &Error) -> KmsError {
         let Error::Pkcs11(code, function) = error else { return KmsError::Other(error.to_string()) };
-        let (key, said) = (self.key_id(), format!("C_{function:?} returned {code:?}"));
+        let (key, detail) = (self.key_id(), format!("C_{function:?} returned {code:?}"));
         match (code, function) {
             (RvError::DeviceError | RvError::DeviceRemoved | RvError::TokenNotPresent, _) => {
-                KmsError::Unreachable { endpoint: self.endpoint(), said }
+                KmsError::Unreachable { endpoint: self.endpoint(), message: detail }
             }
-            (RvError::KeyFunctionNotPermitted, _) => KmsError::UnusableKey { key, said },
-            (_, Function::Login) => KmsError::Login(said),
+            (RvError::KeyFunctionNotPermitted, _) => KmsError::UnusableKey { key, message: detail },
+            (_, Function::Login) => KmsError::Login(detail),
             // Modules differ in the code for a wrong tag.
             (_, Function::Decrypt) => KmsError::Mismatch { key },
-            _ => KmsError::Other(said),
+            _ => KmsError::Other(detail),
         }
     }
 
@@ -219,11 +219,11 @@ pub fn split_key_id(key_id: &str) -> Option<(&str, &str)> {
 }
 
 impl Kms for Pkcs11Kms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
             let (seal_key, header, mut iv) = (seal_key.duplicate(), context.header(), [0_u8; IV_BYTES]);
             self.entropy.fill(&mut iv);
-            let encrypted = self.in_time(move |session, key| {
+            let encrypted = self.with_session(move |session, key| {
                 let mechanism = Mechanism::AesGcm(GcmParams::new(&mut iv, &header, TAG_BITS.into())?);
                 let ciphertext = session.encrypt(&mechanism, key, seal_key.expose())?;
                 Ok([iv.as_slice(), ciphertext.as_slice()].concat())
@@ -232,11 +232,11 @@ impl Kms for Pkcs11Kms {
         })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move { Ok(self.decrypt_with_any(encrypted_seal_key, context).await?.0) })
     }
 
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move { Ok(self.decrypt_with_any(encrypted_seal_key, context).await?.1) })
     }
 }

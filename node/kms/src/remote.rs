@@ -27,7 +27,7 @@ impl RemoteKey {
         KmsError::Mismatch { key: self.key_id.clone() }
     }
 
-    pub(crate) async fn in_time<T>(
+    pub(crate) async fn call<T>(
         &self,
         action: &'static str,
         call: impl Future<Output = Result<T, StoreError>>,
@@ -38,22 +38,24 @@ impl RemoteKey {
 
     fn classify(&self, action: &'static str, error: &StoreError) -> KmsError {
         let key = self.key_id.clone();
-        let said: String =
-            in_seal_terms(error, self.setting_names).chars().filter(|letter| !letter.is_control()).take(400).collect();
+        let detail: String =
+            seal_message(error, self.setting_names).chars().filter(|character| !character.is_control()).take(400).collect();
         let mentions = |words: &[&str]| words.iter().any(|word| error.message.contains(word));
         match error.kind {
-            _ if mentions(&["soft-deleted", "too old", "key not usable"]) => KmsError::UnusableKey { key, said },
-            ErrorKind::Throttled => KmsError::Busy(said),
-            ErrorKind::Unavailable | ErrorKind::UnknownOutcome if mentions(&["(HTTP "]) => KmsError::Busy(said),
-            ErrorKind::Unavailable | ErrorKind::UnknownOutcome => KmsError::Unreachable { endpoint: self.address.clone(), said },
-            ErrorKind::Unauthenticated | ErrorKind::Blocked => KmsError::Login(said),
+            _ if mentions(&["soft-deleted", "too old", "key not usable"]) => KmsError::UnusableKey { key, message: detail },
+            ErrorKind::Throttled => KmsError::Busy(detail),
+            ErrorKind::Unavailable | ErrorKind::UnknownOutcome if mentions(&["(HTTP "]) => KmsError::Busy(detail),
+            ErrorKind::Unavailable | ErrorKind::UnknownOutcome => {
+                KmsError::Unreachable { endpoint: self.address.clone(), message: detail }
+            }
+            ErrorKind::Unauthenticated | ErrorKind::Blocked => KmsError::Login(detail),
             // Key Vault answers 403 outside a key's validity period, which no permission changes.
-            ErrorKind::Denied if mentions(&["expired key", "not yet valid"]) => KmsError::Other(said),
-            ErrorKind::Denied => KmsError::NotAllowed { key, action, said },
-            ErrorKind::Misconfigured => KmsError::Settings(said),
-            _ if mentions(&["key not found"]) => KmsError::UnknownKey { key, said },
+            ErrorKind::Denied if mentions(&["expired key", "not yet valid"]) => KmsError::Other(detail),
+            ErrorKind::Denied => KmsError::NotAllowed { key, action, message: detail },
+            ErrorKind::Misconfigured => KmsError::Settings(detail),
+            _ if mentions(&["key not found"]) => KmsError::UnknownKey { key, message: detail },
             _ if matches!(action, "decrypt" | "unwrapKey") && !mentions(&["not supported"]) => KmsError::Mismatch { key },
-            _ => KmsError::Other(said),
+            _ => KmsError::Other(detail),
         }
     }
 }
@@ -67,6 +69,6 @@ pub(crate) fn read(setting: &str, path: &Path) -> Result<Vec<u8>, KmsError> {
     std::fs::read(path).map_err(|error| KmsError::Settings(format!("{setting}: cannot read {}: {error}", path.display())))
 }
 
-pub(crate) fn in_seal_terms(error: &StoreError, names: SettingNames) -> String {
+pub(crate) fn seal_message(error: &StoreError, names: SettingNames) -> String {
     names.iter().chain(COMMON_NAMES).fold(error.message.clone(), |message, (option, setting)| message.replace(option, setting))
 }

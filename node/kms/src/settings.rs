@@ -15,7 +15,7 @@ pub struct AwsSettings {
     /// Another address than the region's own.
     pub endpoint: Option<String>,
     /// How long anything may take.
-    pub patience: Patience,
+    pub timeouts: Timeouts,
 }
 
 /// How a node reaches Azure or Google. It comes from the node's own settings, never from the seal file.
@@ -29,22 +29,22 @@ pub struct CloudAccess {
 
 /// How long a request may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Patience {
+pub struct Timeouts {
     /// One try, answer included.
     pub attempt: Duration,
     /// All tries together, credentials included.
     pub operation: Duration,
 }
 
-impl Default for Patience {
-    fn default() -> Patience {
-        Patience { attempt: Duration::from_secs(5), operation: Duration::from_secs(20) }
+impl Default for Timeouts {
+    fn default() -> Timeouts {
+        Timeouts { attempt: Duration::from_secs(5), operation: Duration::from_secs(20) }
     }
 }
 
 impl From<&KmsReference> for AwsSettings {
     fn from(reference: &KmsReference) -> AwsSettings {
         let KmsReference { key_id, region, endpoint, .. } = reference;
-        AwsSettings { key_id: key_id.clone(), region: region.clone(), endpoint: endpoint.clone(), patience: Patience::default() }
+        AwsSettings { key_id: key_id.clone(), region: region.clone(), endpoint: endpoint.clone(), timeouts: Timeouts::default() }
     }
 }

@@ -11,8 +11,8 @@ use std::time::Duration;
 use node_adapters::stores::{StoreContext, StoreError, StoreKind, StoreLogin, StoreSettings, TransitClient};
 use storage_crypto::Key;
 
-use crate::remote::{RemoteKey, SettingNames, in_seal_terms, read};
-use crate::{Answer, Context, Kms, KmsError};
+use crate::remote::{RemoteKey, SettingNames, read, seal_message};
+use crate::{Context, Kms, KmsError, KmsFuture};
 
 /// The options of a Vault store, and the settings that stand for them here.
 const SETTING_NAMES: SettingNames = &[
@@ -70,7 +70,7 @@ impl TransitKms {
             ("auth-mount", access.auth_mount.clone()),
         ];
         let options: BTreeMap<_, _> = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
-        let misconfigured = |error: StoreError| KmsError::Settings(in_seal_terms(&error, SETTING_NAMES));
+        let misconfigured = |error: StoreError| KmsError::Settings(seal_message(&error, SETTING_NAMES));
         let settings = StoreSettings::parse(StoreKind::Vault, &options).map_err(misconfigured)?;
         // The transit engine never needs the time.
         let context = StoreContext::new(node_adapters::http_client::builder(), Arc::new(|| 0));
@@ -107,29 +107,29 @@ fn variable(name: &str) -> Option<String> {
 }
 
 impl Kms for TransitKms {
-    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> KmsFuture<'a, Vec<u8>> {
         Box::pin(async move {
             let header = context.header();
             // Encrypting with a misspelled name would create that key, if the token may.
-            match self.remote.in_time("decrypt", self.client.decrypt(PROBE, &header)).await {
+            match self.remote.call("decrypt", self.client.decrypt(PROBE, &header)).await {
                 Ok(_) | Err(KmsError::Mismatch { .. } | KmsError::UnusableKey { .. }) => {}
                 Err(error) => return Err(error),
             }
             let plaintext = context.prepend_to(seal_key);
-            Ok(self.remote.in_time("encrypt", self.client.encrypt(&plaintext, &header)).await?.into_bytes())
+            Ok(self.remote.call("encrypt", self.client.encrypt(&plaintext, &header)).await?.into_bytes())
         })
     }
 
-    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, Key> {
         Box::pin(async move {
             let (header, ciphertext) = (context.header(), String::from_utf8_lossy(encrypted_seal_key));
-            let plaintext = self.remote.in_time("decrypt", self.client.decrypt(&ciphertext, &header)).await?;
+            let plaintext = self.remote.call("decrypt", self.client.decrypt(&ciphertext, &header)).await?;
             context.strip_from(&plaintext).ok_or_else(|| self.remote.mismatch())
         })
     }
 
     /// A ciphertext names its version, so this needs no permission to read the key.
-    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, bool> {
+    fn is_rotated<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> KmsFuture<'a, bool> {
         Box::pin(async move {
             let newest = self.encrypt(&Key::from_bytes([0; 32]), context).await?;
             Ok(key_version(&newest) > key_version(encrypted_seal_key))

@@ -6,14 +6,14 @@ use raft::{Replica, Role};
 use tokio::sync::watch;
 
 /// Changes of the state and of this node's role. Create it before the task first reads either, so that none is missed.
-pub struct Changes {
+pub struct ChangeWatcher {
     revision: Subscription,
     role: watch::Receiver<Role>,
 }
 
-impl Changes {
-    pub fn new(engine: &Engine, replica: &Replica) -> Changes {
-        Changes { revision: engine.conduit.published().follow_control(), role: replica.watch_role() }
+impl ChangeWatcher {
+    pub fn new(engine: &Engine, replica: &Replica) -> ChangeWatcher {
+        ChangeWatcher { revision: engine.forwarder.published().follow_control(), role: replica.watch_role() }
     }
 
     /// Waits until either has changed since this last returned. Reads and writes of secrets are reported late. Other requests are not,

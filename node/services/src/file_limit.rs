@@ -4,7 +4,7 @@ use node_core::unauthenticated::WAITING_MAX;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Files for everything but clients: logs, databases, snapshots, other nodes.
-const OTHERS: usize = 256;
+const RESERVED_FILES: usize = 256;
 
 /// Takes all open files that the system allows. Services usually start with 1,024 and may have half a million.
 pub fn raise_limit() {
@@ -15,37 +15,37 @@ pub fn raise_limit() {
 
 /// How many connections of clients there is room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct ConnectionLimits {
     pub connections: usize,
     /// Beside those, while they wait to be let in.
     pub(crate) waiting: usize,
 }
 
 /// Room for `wanted` connections, or for as many as this process may have open files for.
-pub fn room(wanted: u32) -> Room {
+pub fn connection_limits(wanted: u32) -> ConnectionLimits {
     let files = getrlimit(Resource::Nofile).current;
-    let room = room_in(files, wanted);
-    if room.connections < wanted as usize {
+    let limits = limits_for(files, wanted);
+    if limits.connections < wanted as usize {
         tracing::warn!(
             files,
             "limits.connections_max is {wanted}, but only {} connections are let in at a time: raise the open-file limit \
              (ulimit -n, LimitNOFILE)",
-            room.connections
+            limits.connections
         );
     }
-    room
+    limits
 }
 
 /// How many of `wanted` connections this process may have open files for.
 pub fn connections_for(wanted: u32) -> usize {
-    room_in(getrlimit(Resource::Nofile).current, wanted).connections
+    limits_for(getrlimit(Resource::Nofile).current, wanted).connections
 }
 
-fn room_in(files: Option<u64>, wanted: u32) -> Room {
+fn limits_for(files: Option<u64>, wanted: u32) -> ConnectionLimits {
     let files = usize::try_from(files.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-    let room = files - OTHERS.min(files / 2);
-    let connections = (room / 8 * 7).clamp(1, (wanted as usize).max(1));
-    Room { connections, waiting: room.saturating_sub(connections).clamp(1, WAITING_MAX) }
+    let available = files - RESERVED_FILES.min(files / 2);
+    let connections = (available / 8 * 7).clamp(1, (wanted as usize).max(1));
+    ConnectionLimits { connections, waiting: available.saturating_sub(connections).clamp(1, WAITING_MAX) }
 }
 
 #[cfg(test)]
@@ -54,15 +54,15 @@ mod tests {
 
     #[test]
     fn connections_leave_files_for_everything_else() {
-        let room = |files| room_in(files, 10_000);
-        assert_eq!(room(Some(524_288)), Room { connections: 10_000, waiting: WAITING_MAX });
+        let room = |files| limits_for(files, 10_000);
+        assert_eq!(room(Some(524_288)), ConnectionLimits { connections: 10_000, waiting: WAITING_MAX });
         assert_eq!(room(None), room(Some(524_288)));
-        assert_eq!(room(Some(1024)), Room { connections: 672, waiting: 96 });
-        assert_eq!(room(Some(256)), Room { connections: 112, waiting: 16 });
-        assert_eq!(room(Some(0)), Room { connections: 1, waiting: 1 });
+        assert_eq!(room(Some(1024)), ConnectionLimits { connections: 672, waiting: 96 });
+        assert_eq!(room(Some(256)), ConnectionLimits { connections: 112, waiting: 16 });
+        assert_eq!(room(Some(0)), ConnectionLimits { connections: 1, waiting: 1 });
         for files in 300..3000 {
-            let Room { connections, waiting } = room(Some(files));
-            assert!(connections + waiting + OTHERS.min(files as usize / 2) <= files as usize);
+            let ConnectionLimits { connections, waiting } = room(Some(files));
+            assert!(connections + waiting + RESERVED_FILES.min(files as usize / 2) <= files as usize);
         }
     }
 }

@@ -3,17 +3,17 @@
 //! What is to be done follows from the state alone, so that a new leader goes on where the last one was. That a lease is over is recorded
 //! before its user is removed. Removing a user that is gone is no error, so that it may be done twice.
 
-use crate::changes::Changes;
+use crate::changes::ChangeWatcher;
 use crate::outgoing::Outgoing;
-use crate::rotation::target::reach;
+use crate::rotation::target::open_target;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_core::fault;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::leases::{Lease, LeasesUpkeep, System};
-use node_domain::command::Upkeep;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::leases::{ExternalSystem, Lease, LeasesSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{EnvironmentName, LeaseName, Stamp};
 use node_domain::{Command, State};
 use raft::{Replica, Role};
@@ -24,23 +24,23 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// How often it is looked whether a removal is due.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often all leases are looked at: one ends with its token, too.
-const ROUND: Duration = Duration::from_secs(1);
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// Ends that one round records, and how many at a time.
-const ENDS_MAX: usize = 1_000;
-const ENDS_AT_ONCE: usize = 16;
+const EXPIRIES_MAX: usize = 1_000;
+const EXPIRY_CONCURRENCY: usize = 16;
 /// Users that are removed at a time, and how many of them from one outside system: one that is away holds up no other.
-const AT_ONCE: usize = 16;
-const AT_ONCE_EACH: usize = 4;
+const REMOVALS_MAX: usize = 16;
+const PER_SYSTEM_MAX: usize = 4;
 /// How long a record may take to commit.
-const PATIENCE: Duration = Duration::from_secs(10);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where a lease is.
-type Place = (EnvironmentName, LeaseName);
+type LeaseKey = (EnvironmentName, LeaseName);
 
 /// What ends leases while this node leads.
-pub(crate) struct Ender {
+pub(crate) struct LeaseRevoker {
     engine: Arc<Engine>,
     replica: Replica,
     clock: Arc<dyn Clock>,
@@ -48,20 +48,20 @@ pub(crate) struct Ender {
 }
 
 /// What nodes say of leases by themselves, as a command.
-pub(crate) fn upkeep(upkeep: LeasesUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Leases(upkeep))))
+pub(crate) fn system_command(command: LeasesSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(command))))
 }
 
-impl Ender {
-    pub(crate) fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing) -> Ender {
-        Ender { engine, replica, clock, outgoing }
+impl LeaseRevoker {
+    pub(crate) fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing) -> LeaseRevoker {
+        LeaseRevoker { engine, replica, clock, outgoing }
     }
 
     /// Works for as long as the node runs.
     pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
-            if role.borrow_and_update().leads() {
+            if role.borrow_and_update().is_leader() {
                 self.lead(&mut role).await;
             }
             if role.changed().await.is_err() {
@@ -72,80 +72,81 @@ impl Ender {
 
     /// Works until another node leads. What is under way then is dropped: the next leader does it again.
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
-        let (mut busy, mut under_way) = (HashSet::new(), FuturesUnordered::new());
-        let mut next_round = Instant::now();
-        let mut changes = Changes::new(&self.engine, &self.replica);
-        while role.borrow().leads() {
-            if under_way.is_empty() && self.engine.view().state.areas().leases.count() == 0 {
-                tokio::time::sleep(LOOK).await;
+        let (mut busy, mut in_flight) = (HashSet::new(), FuturesUnordered::new());
+        let mut next_scan = Instant::now();
+        let mut changes = ChangeWatcher::new(&self.engine, &self.replica);
+        while role.borrow().is_leader() {
+            if in_flight.is_empty() && self.engine.view().state.areas().leases.count() == 0 {
+                tokio::time::sleep(POLL_INTERVAL).await;
                 changes.next().await;
                 continue;
             }
-            if Instant::now() >= next_round {
-                self.end_what_is_over().await;
-                next_round = Instant::now() + ROUND;
+            if Instant::now() >= next_scan {
+                self.expire_leases().await;
+                next_scan = Instant::now() + SCAN_INTERVAL;
             }
             let view = self.engine.view();
-            let (looked_at, now, taken) = (view.clone(), self.clock.log_time(&view.state), busy.clone());
-            let Ok(found) = raft::offload(move || removable(&looked_at.state, now, &taken)).await else { return };
+            let (snapshot, now, busy_keys) = (view.clone(), self.clock.log_time(&view.state), busy.clone());
+            let Ok(found) = raft::offload(move || find_removable(&snapshot.state, now, &busy_keys)).await else { return };
             for lease in found {
-                busy.insert(place(&lease));
-                under_way.push(self.remove(view.clone(), lease));
+                busy.insert(lease_key(&lease));
+                in_flight.push(self.revoke(view.clone(), lease));
             }
             tokio::select! {
-                Some(done) = under_way.next() => { busy.remove(&done); }
-                () = tokio::time::sleep(LOOK) => {}
+                Some(done) = in_flight.next() => { busy.remove(&done); }
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
                 changed = role.changed() => if changed.is_err() { return },
             }
         }
     }
 
     /// Records the end of leases whose time is up or whose token has ended, those first that ended first.
-    async fn end_what_is_over(&self) {
+    async fn expire_leases(&self) {
         let view = self.engine.view();
         let now = self.clock.log_time(&view.state);
         if view.state.areas().leases.count() == 0 {
             return;
         }
-        let Ok(over) = raft::offload(move || over(&view.state, now)).await else { return };
-        let ends = over.into_iter().map(|(environment, lease)| self.record(LeasesUpkeep::Expire { environment, lease }));
-        futures::stream::iter(ends).buffer_unordered(ENDS_AT_ONCE).for_each(|_| async {}).await;
+        let Ok(expired) = raft::offload(move || find_expired(&view.state, now)).await else { return };
+        let commits =
+            expired.into_iter().map(|(environment, lease)| self.record(LeasesSystemCommand::Expire { environment, lease }));
+        futures::stream::iter(commits).buffer_unordered(EXPIRY_CONCURRENCY).for_each(|_| async {}).await;
     }
 
     /// Removes the user of a lease that ends, and records how that went.
-    async fn remove(&self, view: Arc<View>, lease: Arc<Lease>) -> Place {
-        let (environment, name) = place(&lease);
-        let removed = self.removed(&view, &lease).await;
+    async fn revoke(&self, view: Arc<View>, lease: Arc<Lease>) -> LeaseKey {
+        let (environment, name) = lease_key(&lease);
+        let removed = self.remove_user(&view, &lease).await;
         fault::hold("lease: user removed", lease.name.as_str()).await;
-        let upkeep = match removed {
-            Ok(()) => LeasesUpkeep::End { environment, lease: name },
+        let command = match removed {
+            Ok(()) => LeasesSystemCommand::End { environment, lease: name },
             Err(why) => {
                 tracing::warn!(%environment, lease = %name, why, "the user of a lease that ends is still there: removing it from the database will be retried");
-                LeasesUpkeep::Fail { environment, lease: name, failures: lease.failures, why }
+                LeasesSystemCommand::Fail { environment, lease: name, failures: lease.failures, why }
             }
         };
-        let outcome = if matches!(upkeep, LeasesUpkeep::End { .. }) { "ended" } else { "failed" };
+        let outcome = if matches!(command, LeasesSystemCommand::End { .. }) { "ended" } else { "failed" };
         metrics::counter!("holdfast_leases_total", "outcome" => outcome).increment(1);
-        if !self.record(upkeep).await {
+        if !self.record(command).await {
             // A leader whose disk stalls refuses records at once. Without a pause the outside system would be asked again and again.
-            tokio::time::sleep(ROUND).await;
+            tokio::time::sleep(SCAN_INTERVAL).await;
         }
-        place(&lease)
+        lease_key(&lease)
     }
 
-    async fn removed(&self, view: &Arc<View>, lease: &Lease) -> Result<(), String> {
-        let connections = &view.state.rotation().of(&lease.environment).connections;
+    async fn remove_user(&self, view: &Arc<View>, lease: &Lease) -> Result<(), String> {
+        let connections = &view.state.rotation().environment(&lease.environment).connections;
         let name = &lease.beginning.connection;
         let connection = connections.get(name).ok_or_else(|| format!("connection {name} does not exist"))?;
         let system = (&lease.environment, &**connection);
-        let outside = reach(&self.engine, view, system, &self.outgoing, &self.clock).await?;
-        outside.remove(&lease.beginning.user).await.map_err(|fault| fault.to_string())
+        let target = open_target(&self.engine, view, system, &self.outgoing, &self.clock).await?;
+        target.remove(&lease.beginning.user).await.map_err(|error| error.to_string())
     }
 
     /// Has the cluster record something, if this node leads still. Returns whether this node has applied the record. What is not recorded is
     /// looked at again.
-    async fn record(&self, said: LeasesUpkeep) -> bool {
-        match self.engine.submit_here("leases", upkeep(said), PATIENCE).await {
+    async fn record(&self, command: LeasesSystemCommand) -> bool {
+        match self.engine.submit_local("leases", system_command(command), COMMIT_TIMEOUT).await {
             Ok((decided, _)) => {
                 if let Err(rejection) = &decided.answer {
                     tracing::debug!(%rejection, "a step of a lease was outdated; the lease will be checked again");
@@ -160,39 +161,39 @@ impl Ender {
     }
 }
 
-fn place(lease: &Lease) -> Place {
+fn lease_key(lease: &Lease) -> LeaseKey {
     (lease.environment.clone(), lease.name.clone())
 }
 
 /// Leases that have not ended and are over.
-fn over(state: &State, now: Stamp) -> Vec<Place> {
+fn find_expired(state: &State, now: Stamp) -> Vec<LeaseKey> {
     let leases = state.areas().leases.all();
-    let mut over: Vec<_> = leases.filter(|lease| state.is_over(lease, now).is_some()).collect();
-    over.sort_by_key(|lease| lease.due());
-    over.into_iter().take(ENDS_MAX).map(|lease| place(lease)).collect()
+    let mut expired: Vec<_> = leases.filter(|lease| state.revocation_reason(lease, now).is_some()).collect();
+    expired.sort_by_key(|lease| lease.due());
+    expired.into_iter().take(EXPIRIES_MAX).map(|lease| lease_key(lease)).collect()
 }
 
 /// Leases whose users can be removed now, in the order in which they are due: as many as there is room for beside those that are `busy`.
-fn removable(state: &State, now: Stamp, busy: &HashSet<Place>) -> Vec<Arc<Lease>> {
+fn find_removable(state: &State, now: Stamp, busy: &HashSet<LeaseKey>) -> Vec<Arc<Lease>> {
     let leases = &state.areas().leases;
-    let mut working: HashMap<System, usize> = HashMap::new();
+    let mut active: HashMap<ExternalSystem, usize> = HashMap::new();
     for lease in busy.iter().filter_map(|(environment, name)| leases.lease(environment, name)) {
-        *working.entry(lease.system()).or_default() += 1;
+        *active.entry(lease.system()).or_default() += 1;
     }
     let mut found: Vec<Arc<Lease>> = Vec::new();
     // A hundred thousand may wait for one system: only those are looked at that there is room for.
-    for system in leases.ending_systems().filter(|system| is_ready(state, system)) {
-        let room = AT_ONCE_EACH.saturating_sub(working.get(system).copied().unwrap_or_default());
-        let free = leases.ending(system, now).filter(|lease| !busy.contains(&place(lease)));
-        found.extend(free.take(room).cloned());
+    for system in leases.systems_with_removals().filter(|system| is_ready(state, system)) {
+        let capacity = PER_SYSTEM_MAX.saturating_sub(active.get(system).copied().unwrap_or_default());
+        let free = leases.due_removals(system, now).filter(|lease| !busy.contains(&lease_key(lease)));
+        found.extend(free.take(capacity).cloned());
     }
     found.sort_by_key(|lease| lease.due());
-    found.truncate(AT_ONCE.saturating_sub(busy.len()));
+    found.truncate(REMOVALS_MAX.saturating_sub(busy.len()));
     found
 }
 
 /// Whether something outside may be changed: not by a copy of the cluster, and not while the administrator's password is sealed.
-fn is_ready(state: &State, (environment, connection): &System) -> bool {
-    let connection = state.rotation().of(environment).connections.get(connection);
+fn is_ready(state: &State, (environment, connection): &ExternalSystem) -> bool {
+    let connection = state.rotation().environment(environment).connections.get(connection);
     state.keys().sealed(environment).is_none() && connection.is_none_or(|connection| !connection.is_paused)
 }

@@ -37,7 +37,7 @@ impl MemberList {
     }
 
     /// The current list, for the time after the node has stopped. The file may be a second behind.
-    pub fn frozen(&self) -> Arc<MemberList> {
+    pub fn snapshot(&self) -> Arc<MemberList> {
         Arc::new(MemberList {
             own_id: self.own_id,
             listen_address: self.listen_address.clone(),
@@ -58,7 +58,7 @@ impl MemberList {
 
     pub(crate) async fn is_current(&self) -> bool {
         let Some(replica) = &self.replica else { return false };
-        replica.silence().await.is_some_and(|silence| silence <= SILENCE_MAX)
+        replica.since_last_contact().await.is_some_and(|silence| silence <= SILENCE_MAX)
     }
 
     /// Unauthenticated clients may ask, so addresses are confirmed but never listed.

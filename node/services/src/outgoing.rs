@@ -1,16 +1,16 @@
 //! How this node asks servers that are not of the cluster: through a proxy or not, and whose certificates it believes.
 
-use node_adapters::{Login, Outside, Place, Webhooks, http_client};
+use node_adapters::{Endpoint, HttpContext, Login, RotationTarget, http_client};
 use node_core::config::OutgoingConfig;
-use node_core::engine::Published;
+use node_core::engine::PublishedView;
 use node_core::platform;
-use node_core::rotation_targets::{OutsideSystems, RealOutsideSystems};
+use node_core::rotation_targets::{RealTargetConnector, TargetConnector};
 use reqwest::{Certificate, Client, ClientBuilder, NoProxy, Proxy};
 use std::fmt::Display;
 use std::sync::Arc;
 
 /// Reached without any proxy.
-const HERE: &str = "localhost,127.0.0.0/8,::1";
+const LOOPBACK_HOSTS: &str = "localhost,127.0.0.0/8,::1";
 
 type PrivateCas = (Vec<u8>, Vec<Certificate>);
 
@@ -18,9 +18,9 @@ type PrivateCas = (Vec<u8>, Vec<Certificate>);
 #[derive(Clone)]
 pub struct Outgoing {
     config: OutgoingConfig,
-    systems: Arc<dyn OutsideSystems>,
+    connector: Arc<dyn TargetConnector>,
     /// Absent for clients that change nothing, such as those that fetch the keys of an issuer.
-    timeline: Option<Arc<Published>>,
+    timeline: Option<Arc<PublishedView>>,
 }
 
 impl Default for Outgoing {
@@ -31,22 +31,22 @@ impl Default for Outgoing {
 
 impl Outgoing {
     pub fn new(config: &OutgoingConfig) -> Outgoing {
-        Outgoing { config: config.clone(), systems: Arc::new(RealOutsideSystems), timeline: None }
+        Outgoing { config: config.clone(), connector: Arc::new(RealTargetConnector), timeline: None }
     }
 
     /// The same, with these systems that hold credentials.
-    pub fn with(self, systems: Arc<dyn OutsideSystems>) -> Outgoing {
-        Outgoing { systems, ..self }
+    pub fn with_connector(self, connector: Arc<dyn TargetConnector>) -> Outgoing {
+        Outgoing { connector, ..self }
     }
 
     /// The same, but it makes no client unless this node's timeline is live.
-    pub fn while_live(self, published: Arc<Published>) -> Outgoing {
+    pub fn require_live(self, published: Arc<PublishedView>) -> Outgoing {
         Outgoing { timeline: Some(published), ..self }
     }
 
     /// An outside system that holds credentials. Nothing is opened yet.
-    pub fn system(&self, place: Place, administrator: Login, webhooks: Webhooks) -> Box<dyn Outside> {
-        self.systems.connect(place, administrator, webhooks)
+    pub fn target(&self, endpoint: Endpoint, administrator: Login, webhooks: HttpContext) -> Box<dyn RotationTarget> {
+        self.connector.connect(endpoint, administrator, webhooks)
     }
 
     /// A client that follows no redirect: whoever answers for an address could send it anywhere.
@@ -56,7 +56,7 @@ impl Outgoing {
     pub fn client(&self, adapt: impl FnOnce(ClientBuilder) -> ClientBuilder) -> Result<Client, String> {
         adapt(self.builder()?)
             .build()
-            .map_err(|error| format!("cannot create the client for outgoing requests: {}", chain(&error)))
+            .map_err(|error| format!("cannot create the client for outgoing requests: {}", error_chain(&error)))
     }
 
     /// The same settings without `outgoing.ca`, for a server whose CAs are configured elsewhere.
@@ -75,7 +75,7 @@ impl Outgoing {
         let OutgoingConfig { proxy, no_proxy, .. } = &self.config;
         let mut builder = http_client::builder().no_proxy();
         if let Some(proxy) = proxy {
-            let direct = NoProxy::from_string(&format!("{HERE},{}", no_proxy.as_deref().unwrap_or_default()));
+            let direct = NoProxy::from_string(&format!("{LOOPBACK_HOSTS},{}", no_proxy.as_deref().unwrap_or_default()));
             // The error may quote the address, and that a password.
             let proxy = Proxy::all(proxy).map_err(|_| "setting outgoing.proxy: invalid proxy URL".to_owned())?;
             builder = builder.proxy(proxy.no_proxy(direct));
@@ -89,7 +89,8 @@ impl Outgoing {
     /// A hash of what the file of `outgoing.ca` contains now.
     pub(crate) async fn ca_digest(&self) -> Result<Option<blake3::Hash>, String> {
         let Some(path) = self.config.ca.clone() else { return Ok(None) };
-        let read = raft::offload(move || platform::read("outgoing.ca", &path).map_err(|error| error.to_string())).await;
+        let read =
+            raft::offload(move || platform::read_setting_file("outgoing.ca", &path).map_err(|error| error.to_string())).await;
         let pem = read.map_err(|error| error.to_string())??;
         Ok(Some(blake3::hash(&pem)))
     }
@@ -97,18 +98,18 @@ impl Outgoing {
     /// The file of `outgoing.ca`, and its certificates.
     pub(crate) fn private_cas(&self) -> Result<Option<PrivateCas>, String> {
         let Some(path) = &self.config.ca else { return Ok(None) };
-        let wrong = |cause: &dyn Display| format!("setting outgoing.ca: read {}: {cause}", path.display());
-        let pem = platform::read("outgoing.ca", path).map_err(|error| error.to_string())?;
-        let authorities = Certificate::from_pem_bundle(&pem).map_err(|error| wrong(&error))?;
+        let read_error = |cause: &dyn Display| format!("setting outgoing.ca: read {}: {cause}", path.display());
+        let pem = platform::read_setting_file("outgoing.ca", path).map_err(|error| error.to_string())?;
+        let authorities = Certificate::from_pem_bundle(&pem).map_err(|error| read_error(&error))?;
         if authorities.is_empty() {
-            return Err(wrong(&"there is no certificate in the file"));
+            return Err(read_error(&"there is no certificate in the file"));
         }
         Ok(Some((pem[..].to_vec(), authorities)))
     }
 }
 
 /// An error with its causes: the outermost alone says little.
-pub fn chain(error: &dyn std::error::Error) -> String {
+pub fn error_chain(error: &dyn std::error::Error) -> String {
     // What the library calls a tunnel is the way through the proxy.
     http_client::chain(error).replace("tunnel error", "the proxy (setting outgoing.proxy)")
 }
@@ -178,7 +179,7 @@ mod tests {
         assert_eq!(serving.await.unwrap(), (lines.0.into(), lines.1.into(), lines.2.into()));
         // The proxy has ended.
         let client = Outgoing::new(&config).client(|builder| builder).unwrap();
-        let away = chain(&client.get(format!("https://{OUTSIDE}/keys")).send().await.unwrap_err());
+        let away = error_chain(&client.get(format!("https://{OUTSIDE}/keys")).send().await.unwrap_err());
         assert!(away.contains("the proxy (setting outgoing.proxy)"), "{away}");
 
         std::fs::write(&ca, "none").unwrap();
@@ -197,6 +198,6 @@ mod tests {
         let config = OutgoingConfig { ca: Some(ca), proxy: None, no_proxy: None };
         let client = Outgoing::new(&config).client(|builder| builder.resolve(OUTSIDE, at)).unwrap();
         let refused = client.get(format!("https://{OUTSIDE}:{}/keys", at.port())).send().await.unwrap_err();
-        assert!(chain(&refused).contains("certificate"), "{}", chain(&refused));
+        assert!(error_chain(&refused).contains("certificate"), "{}", error_chain(&refused));
     }
 }

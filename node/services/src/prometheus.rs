@@ -5,18 +5,18 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 /// How often what was timed is put into its buckets: until then it takes memory.
-const UPKEEP: Duration = Duration::from_secs(5);
+const DRAIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Seconds that an operation takes: from one on a fast disk to one that waits for an election.
-const SECONDS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
+const LATENCY_BUCKETS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
 /// Seconds that a rotation is late: from one that is done at once to one that is late for a day.
-const LATE_SECONDS: [f64; 8] = [1.0, 5.0, 30.0, 60.0, 300.0, 3600.0, 21_600.0, 86_400.0];
-const DECISIONS: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
+const LATENESS_BUCKETS: [f64; 8] = [1.0, 5.0, 30.0, 60.0, 300.0, 3600.0, 21_600.0, 86_400.0];
+const BATCH_BUCKETS: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 
 /// The description of one metric.
 pub struct Metric {
     name: &'static str,
     labels: &'static str,
-    about: &'static str,
+    help: &'static str,
     kind: Kind,
 }
 
@@ -26,16 +26,16 @@ enum Kind {
     Histogram(&'static [f64]),
 }
 
-pub const fn counter(name: &'static str, labels: &'static str, about: &'static str) -> Metric {
-    Metric { name, labels, about, kind: Kind::Counter }
+pub const fn counter(name: &'static str, labels: &'static str, help: &'static str) -> Metric {
+    Metric { name, labels, help, kind: Kind::Counter }
 }
 
-pub const fn gauge(name: &'static str, labels: &'static str, about: &'static str) -> Metric {
-    Metric { name, labels, about, kind: Kind::Gauge }
+pub const fn gauge(name: &'static str, labels: &'static str, help: &'static str) -> Metric {
+    Metric { name, labels, help, kind: Kind::Gauge }
 }
 
-pub const fn histogram(name: &'static str, labels: &'static str, about: &'static str, buckets: &'static [f64]) -> Metric {
-    Metric { name, labels, about, kind: Kind::Histogram(buckets) }
+pub const fn histogram(name: &'static str, labels: &'static str, help: &'static str, buckets: &'static [f64]) -> Metric {
+    Metric { name, labels, help, kind: Kind::Histogram(buckets) }
 }
 
 /// Name, labels and meaning of each. `ops/docs/reference/metrics.md` is made from them, and `cargo xtask verify` finds numbers that are
@@ -47,7 +47,7 @@ const METRICS: &[Metric] = &[
         "holdfast_operation_seconds",
         "operation",
         "Time from submitting a request until its outcome is committed",
-        &SECONDS,
+        &LATENCY_BUCKETS,
     ),
     counter("holdfast_operations_lost_total", "operation", "Requests without an outcome: no leader, or none in time"),
     counter("holdfast_http_requests_total", "code", "Answers to requests over plain HTTP, by status code"),
@@ -58,7 +58,7 @@ const METRICS: &[Metric] = &[
     counter("holdfast_requests_forwarded_total", "outcome", "Requests for another member's client port: sent or unreachable"),
     counter("holdfast_handshakes_failed_total", "", "Connections of clients whose TLS handshake failed"),
     counter("holdfast_streams_refused_total", "", "Streams refused because too many were open"),
-    histogram("holdfast_batch_decisions", "", "Requests per Raft log entry", &DECISIONS),
+    histogram("holdfast_batch_decisions", "", "Requests per Raft log entry", &BATCH_BUCKETS),
     gauge(
         "holdfast_backup_unsaved_seconds",
         "",
@@ -76,7 +76,7 @@ const METRICS: &[Metric] = &[
         "holdfast_rotation_lateness_seconds",
         "",
         "Time from when a rotation was due until readers got the new value",
-        &LATE_SECONDS,
+        &LATENESS_BUCKETS,
     ),
     counter(
         "holdfast_leases_total",
@@ -132,18 +132,18 @@ const METRICS: &[Metric] = &[
     counter("process_cpu_seconds_total", "", "CPU time that this process has used, in seconds"),
 ];
 
-static RECORDED: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+static EXPORTER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
 /// Starts recording the metrics above and those of the features. Only the first call in a process has an effect.
-pub fn install(of_features: &[&'static Metric]) {
-    RECORDED.get_or_init(|| recorder(&METRICS.iter().chain(of_features.iter().copied()).collect::<Vec<_>>()));
+pub fn install(feature_metrics: &[&'static Metric]) {
+    EXPORTER.get_or_init(|| install_recorder(&METRICS.iter().chain(feature_metrics.iter().copied()).collect::<Vec<_>>()));
 }
 
-pub(crate) fn recorded() -> Option<&'static PrometheusHandle> {
-    RECORDED.get()?.as_ref()
+pub(crate) fn exporter() -> Option<&'static PrometheusHandle> {
+    EXPORTER.get()?.as_ref()
 }
 
-fn recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
+fn install_recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
     let mut builder = PrometheusBuilder::new();
     for Metric { name, kind, .. } in all {
         if let Kind::Histogram(buckets) = kind {
@@ -153,34 +153,34 @@ fn recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
     let recorder = builder.build_recorder();
     let handle = recorder.handle();
     metrics::set_global_recorder(recorder).ok()?;
-    for Metric { name, labels, about, kind } in all {
+    for Metric { name, labels, help, kind } in all {
         match kind {
             Kind::Counter => {
-                metrics::describe_counter!(*name, *about);
+                metrics::describe_counter!(*name, *help);
                 // Prometheus sees the first event as a rise only where there was a 0 before it.
                 if labels.is_empty() {
                     metrics::counter!(*name).absolute(0);
                 }
             }
-            Kind::Gauge => metrics::describe_gauge!(*name, *about),
-            Kind::Histogram(_) => metrics::describe_histogram!(*name, *about),
+            Kind::Gauge => metrics::describe_gauge!(*name, *help),
+            Kind::Histogram(_) => metrics::describe_histogram!(*name, *help),
         }
     }
     Some(handle)
 }
 
 /// Counts from now on, until this is dropped; nodes of one process count together.
-pub async fn keep_counting() {
-    let Some(recorded) = recorded() else { return std::future::pending().await };
+pub async fn run_maintenance() {
+    let Some(exporter) = exporter() else { return std::future::pending().await };
     loop {
-        tokio::time::sleep(UPKEEP).await;
-        recorded.run_upkeep();
+        tokio::time::sleep(DRAIN_INTERVAL).await;
+        exporter.run_upkeep();
     }
 }
 
 /// All numbers, in the text format of Prometheus.
-pub(crate) fn text() -> String {
-    recorded().map(PrometheusHandle::render).unwrap_or_default()
+pub(crate) fn render() -> String {
+    exporter().map(PrometheusHandle::render).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -192,7 +192,7 @@ mod tests {
         install(&[]);
         metrics::counter!("holdfast_throttled_total").increment(2);
         metrics::histogram!("holdfast_operation_seconds", "operation" => "secret.read").record(0.002);
-        let text = text();
+        let text = render();
         assert!(text.contains("# TYPE holdfast_throttled_total counter"), "{text}");
         assert!(text.contains("\nholdfast_streams_refused_total 0"), "{text}");
         assert!(text.contains("holdfast_operation_seconds_bucket{operation=\"secret.read\",le=\"0.0025\"} 1"), "{text}");

@@ -7,7 +7,7 @@
 
 mod otlp;
 
-use crate::outgoing::{Outgoing, chain};
+use crate::outgoing::{Outgoing, error_chain};
 use node_core::config::TelemetryConfig;
 use node_domain::ids::ClockTime;
 use parking_lot::Mutex;
@@ -17,11 +17,11 @@ use tokio::time::Instant;
 use tonic::codegen::http::{HeaderMap, HeaderName};
 
 /// Traces that wait at most, and how often they are sent.
-const WAITING_MAX: usize = 2048;
-const EVERY: Duration = Duration::from_secs(1);
+const PENDING_MAX: usize = 2048;
+const SEND_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the collector may take, and is left alone when it took nothing.
-const TIME: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_secs(30);
+const SEND_TIMEOUT: Duration = Duration::from_secs(5);
+const FAILURE_BACKOFF: Duration = Duration::from_secs(30);
 
 /// The header in which a caller says which trace a request belongs to.
 pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
@@ -29,15 +29,15 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 /// What waits to be sent. Without a collector that is nothing, ever.
 pub struct Traces {
     collector: Option<String>,
-    waiting: Mutex<Vec<Trace>>,
+    pending: Mutex<Vec<Trace>>,
 }
 
 /// A request that is traced.
 #[derive(Clone, Copy, Debug)]
-pub struct Traced {
+pub struct ActiveTrace {
     /// The caller's trace, and the span in it that led here.
     parent: Option<([u8; 16], [u8; 8])>,
-    began: Instant,
+    started: Instant,
 }
 
 /// What came of a request.
@@ -57,69 +57,69 @@ struct Trace {
     operation: &'static str,
     outcome: Outcome,
     ended: ClockTime,
-    took: Duration,
+    duration: Duration,
     /// How much of that the record took.
-    recorded: Duration,
+    commit_duration: Duration,
 }
 
 impl Traces {
     pub fn new(config: &TelemetryConfig) -> Traces {
         let collector = config.otlp.as_ref().map(|address| format!("{}/v1/traces", address.trim_end_matches('/')));
-        Traces { collector, waiting: Mutex::default() }
+        Traces { collector, pending: Mutex::default() }
     }
 
     /// Begins the trace of a request that has just come in; `None` where nobody wants it.
-    pub(crate) fn begin(&self, headers: &HeaderMap) -> Option<Traced> {
+    pub(crate) fn begin(&self, headers: &HeaderMap) -> Option<ActiveTrace> {
         self.collector.as_ref()?;
-        let parent = headers.get(TRACEPARENT).and_then(|header| parent(header.to_str().ok()?));
+        let parent = headers.get(TRACEPARENT).and_then(|header| parse_traceparent(header.to_str().ok()?));
         // The caller has decided that this trace is not kept.
-        if parent.is_some_and(|(.., is_kept)| !is_kept) {
+        if parent.is_some_and(|(.., is_sampled)| !is_sampled) {
             return None;
         }
-        Some(Traced { parent: parent.map(|(trace, span, _)| (trace, span)), began: Instant::now() })
+        Some(ActiveTrace { parent: parent.map(|(trace, span, _)| (trace, span)), started: Instant::now() })
     }
 
     /// Ends it, now that the request with this id has its outcome. Its record was asked for at `submitted`.
     pub fn end(
         &self,
-        traced: Traced,
+        active: ActiveTrace,
         request: [u8; 16],
         (operation, outcome): (&'static str, Outcome),
         (submitted, ended): (Instant, ClockTime),
     ) {
         let trace = Trace {
-            parent: traced.parent,
+            parent: active.parent,
             request,
             operation,
             outcome,
             ended,
-            took: traced.began.elapsed(),
-            recorded: submitted.elapsed(),
+            duration: active.started.elapsed(),
+            commit_duration: submitted.elapsed(),
         };
-        let mut waiting = self.waiting.lock();
-        if waiting.len() < WAITING_MAX {
-            waiting.push(trace);
+        let mut pending = self.pending.lock();
+        if pending.len() < PENDING_MAX {
+            pending.push(trace);
         }
     }
 
     /// Sends what waits, again and again.
     pub async fn send(&self, outgoing: Outgoing, node: u64) {
         let Some(collector) = &self.collector else { return };
-        let mut is_away = false;
+        let mut is_failing = false;
         loop {
-            tokio::time::sleep(EVERY).await;
-            let traces = std::mem::take(&mut *self.waiting.lock());
+            tokio::time::sleep(SEND_INTERVAL).await;
+            let traces = std::mem::take(&mut *self.pending.lock());
             if traces.is_empty() {
                 continue;
             }
             match post(&outgoing, collector, otlp::body(node, &traces)).await {
-                Ok(()) => is_away = false,
+                Ok(()) => is_failing = false,
                 Err(why) => {
-                    if !is_away {
+                    if !is_failing {
                         tracing::warn!(why, "the trace collector is not accepting traces: they are dropped until it does");
                     }
-                    is_away = true;
-                    tokio::time::sleep(PAUSE).await;
+                    is_failing = true;
+                    tokio::time::sleep(FAILURE_BACKOFF).await;
                 }
             }
         }
@@ -129,15 +129,15 @@ impl Traces {
 async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(), String> {
     // Authorities are read from files: that does not belong on the threads that serve.
     let outgoing = outgoing.clone();
-    let client = raft::offload(move || outgoing.client(|builder| builder.timeout(TIME))).await;
+    let client = raft::offload(move || outgoing.client(|builder| builder.timeout(SEND_TIMEOUT))).await;
     let client = client.map_err(|error| error.to_string())??;
-    let sending = client.post(collector).header("content-type", "application/json").body(body).send();
-    let answer = sending.await.map_err(|error| chain(&error))?;
-    if answer.status().is_success() { Ok(()) } else { Err(format!("the server answered {}", answer.status())) }
+    let request = client.post(collector).header("content-type", "application/json").body(body).send();
+    let response = request.await.map_err(|error| error_chain(&error))?;
+    if response.status().is_success() { Ok(()) } else { Err(format!("the server answered {}", response.status())) }
 }
 
 /// The trace, the span and whether it is kept, as W3C's Trace Context has them: `00-TRACE-SPAN-FLAGS`.
-fn parent(text: &str) -> Option<([u8; 16], [u8; 8], bool)> {
+fn parse_traceparent(text: &str) -> Option<([u8; 16], [u8; 8], bool)> {
     let mut parts = text.trim().split('-');
     let mut next = |digits: usize| hex::decode(parts.next().filter(|part| part.len() == digits)?).ok();
     let (version, trace, span, flags) = (next(2)?, next(32)?, next(16)?, next(2)?);
@@ -157,10 +157,10 @@ mod tests {
 
     #[test]
     fn a_caller_says_which_trace_it_is_and_whether_it_is_kept() {
-        let (trace, span, is_kept) = parent(PARENT).unwrap();
+        let (trace, span, is_kept) = parse_traceparent(PARENT).unwrap();
         assert_eq!((trace[0], span[7], is_kept), (0x0a, 0x31, true));
         for bad in ["", "00", &PARENT[..54], &PARENT.replace("0af7", "0ag7"), &PARENT.replace("00-0a", "ff-0a")] {
-            assert!(parent(bad).is_none(), "{bad}");
+            assert!(parse_traceparent(bad).is_none(), "{bad}");
         }
         let sent = |text: &str| HeaderMap::from_iter([(TRACEPARENT, text.parse().unwrap())]);
         let traces = traces("http://127.0.0.1:1");
@@ -172,10 +172,10 @@ mod tests {
     #[test]
     fn what_nobody_takes_has_a_bound() {
         let traces = traces("http://127.0.0.1:1");
-        for _ in 0..2 * WAITING_MAX {
+        for _ in 0..2 * PENDING_MAX {
             let traced = traces.begin(&HeaderMap::new()).unwrap();
             traces.end(traced, [1; 16], ("secret.read", Outcome::Done), (Instant::now(), ClockTime(1)));
         }
-        assert_eq!(traces.waiting.lock().len(), WAITING_MAX);
+        assert_eq!(traces.pending.lock().len(), PENDING_MAX);
     }
 }

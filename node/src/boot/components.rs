@@ -2,40 +2,40 @@
 
 use node_areas::{Features, NodeParts};
 use node_core::archive::Archive;
-use node_core::backups::{BackupTracker, Backups, Place, Saving, SettingsBackup, backup_service};
+use node_core::backups::{BackupLocation, BackupManager, BackupTracker, Backups, SettingsBackup, backup_service};
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::Config;
-use node_core::data_dir::{Local, Opened};
+use node_core::data_dir::{LocalNode, NodeStores};
 use node_core::engine::contact::Contact;
-use node_core::engine::forward_stream::{Forwarder, forward_service};
+use node_core::engine::forward_stream::{LeaderClient, forward_service};
 use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
-use node_core::engine::{Conduit, Engine, Published};
+use node_core::engine::{Engine, Forwarder, PublishedView};
 use node_core::failover::{Promoter, failover_service};
 use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
 use node_core::members::AdmittedPeers;
 use node_core::members::greetings::{Greetings, greetings_service};
 use node_core::members::standby::{Standbys, lag_service};
-use node_core::platform::{Ambient, BootError, failed};
+use node_core::platform::{BootError, Platform, boot_error};
 use node_core::repair::peers::RepairPeers;
 use node_core::repair::service::repair_service;
 use node_core::repair::values::ValueRepair;
-use node_core::seal::SealDesk;
-use node_core::seal::kms::Keeper;
-use node_core::seal::peers::{Holdings, keys_service};
+use node_core::seal::SealManager;
+use node_core::seal::kms::SealKms;
+use node_core::seal::peers::{NodeKeys, keys_service};
 use node_core::unauthenticated::threads;
 use node_services::api::seal::SealService;
 use node_services::authn::Authn;
-use node_services::health::{Health, Watched};
+use node_services::health::{Health, HealthSources};
 use node_services::member_list::MemberList;
 use node_services::outgoing::Outgoing;
-use node_services::pki::Lists;
+use node_services::pki::CrlCache;
 use node_services::request::ServiceContext;
 use node_services::request::UnwrapLocks;
 use node_services::request::rate_limit::Throttle;
-use node_services::request::refusals::Refusals;
+use node_services::request::refusals::RefusalLimiter;
 use node_services::request::streams::Streams;
 use node_services::traces::Traces;
 use raft::Replica;
@@ -48,10 +48,10 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::interceptor::InterceptedService;
 
 /// What answers other nodes that ask for this node's seal file and the keys in it.
-pub(super) fn holdings(local: &Local, opened: &Opened) -> Holdings {
-    Holdings {
-        custody: local.custody.clone(),
-        sealing: local.sealing.clone(),
+pub(super) fn node_keys(local: &LocalNode, opened: &NodeStores) -> NodeKeys {
+    NodeKeys {
+        seal_store: local.seal_store.clone(),
+        barrier: local.barrier.clone(),
         snapshots: opened.snapshots.clone(),
         published: opened.published.clone(),
     }
@@ -60,80 +60,91 @@ pub(super) fn holdings(local: &Local, opened: &Opened) -> Holdings {
 /// The directory in which snapshots are made before they are saved elsewhere.
 pub(super) fn open_backups(
     config: &Config,
-    ambient: &Ambient,
-    local: &Local,
-    opened: &Opened,
+    platform: &Platform,
+    local: &LocalNode,
+    opened: &NodeStores,
     replica: &Replica,
     channels: &PeerChannels,
 ) -> Result<Arc<Backups>, BootError> {
-    let made_from = (opened.published.clone(), local.sealing.clone(), LogPayloads::new(opened.wal.clone()));
-    let place = config.node.data.join("backups");
+    let sources = (opened.published.clone(), local.barrier.clone(), LogPayloads::new(opened.wal.clone()));
+    let location = config.node.data.join("backups");
     let tracker = BackupTracker::new(config.backup.clone(), replica.clone(), channels.clone(), opened.published.clone());
-    let backups = Backups::new(ambient, place, replica.clone(), opened.snapshots.clone(), made_from, Arc::new(tracker));
-    backups.map(Arc::new).map_err(failed("open the directory of backups"))
+    let backups = Backups::new(platform, location, replica.clone(), opened.snapshots.clone(), sources, Arc::new(tracker));
+    backups.map(Arc::new).map_err(boot_error("open the directory of backups"))
 }
 
 /// Saves snapshots and settings to the backup location.
-pub(super) fn open_saving(config: &Config, local: &Local, backups: Arc<Backups>, door: &ServiceContext) -> Arc<Saving> {
-    let settings = Arc::new(SettingsBackup::new(config, local.custody.clone()));
-    Arc::new(Saving::new(backups, door.engine.clone(), door.archive.place(), door.archive.clone(), settings))
+pub(super) fn backup_manager(
+    config: &Config,
+    local: &LocalNode,
+    backups: Arc<Backups>,
+    services: &ServiceContext,
+) -> Arc<BackupManager> {
+    let settings = Arc::new(SettingsBackup::new(config, local.seal_store.clone()));
+    Arc::new(BackupManager::new(
+        backups,
+        services.engine.clone(),
+        services.archive.location(),
+        services.archive.clone(),
+        settings,
+    ))
 }
 
 /// What brings commands to the leader.
-pub(super) fn open_conduit(
+pub(super) fn forwarder(
     replica: &Replica,
     channels: &PeerChannels,
-    published: &Arc<Published>,
-    desk: mpsc::Sender<Submission>,
+    published: &Arc<PublishedView>,
+    queue: mpsc::Sender<Submission>,
     contact: Arc<Contact>,
-) -> Conduit {
-    let forwarder = Forwarder::new(channels.clone(), replica.clone());
-    Conduit::new(replica.clone(), published.clone(), desk, forwarder, contact)
+) -> Forwarder {
+    let client = LeaderClient::new(channels.clone(), replica.clone());
+    Forwarder::new(replica.clone(), published.clone(), queue, client, contact)
 }
 
 /// The parts that all services for clients share.
-pub(super) fn open_door(
+pub(super) fn service_context(
     config: &Config,
-    ambient: &Ambient,
-    local: &Local,
-    opened: &Opened,
-    (conduit, peers): (Conduit, RepairPeers),
+    platform: &Platform,
+    local: &LocalNode,
+    opened: &NodeStores,
+    (forwarder, peers): (Forwarder, RepairPeers),
     gate: &Gate,
     backups: &Backups,
 ) -> Arc<ServiceContext> {
     let engine = Arc::new(Engine {
         node_id: local.owner.node,
-        conduit,
-        sealing: local.sealing.clone(),
+        forwarder,
+        barrier: local.barrier.clone(),
         values: opened.values.clone(),
         journal: opened.journal.clone(),
         journal_pins: Default::default(),
         index: opened.index.index().clone(),
         backup: backups.tracker.clone(),
     });
-    let (place, files) =
-        (Arc::new(Place::of_node(config, ambient.clock.clone())), (ambient.disk.clone(), config.node.data.clone()));
-    let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config);
+    let (location, files) =
+        (Arc::new(BackupLocation::for_node(config, platform.clock.clone())), (platform.disk.clone(), config.node.data.clone()));
+    let archive = Archive::new(engine.clone(), location, files, local.identity_key.duplicate(), config);
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
-        mending: Arc::new(ValueRepair {
+        value_repair: Arc::new(ValueRepair {
             engine: engine.clone(),
             peers,
             fold: opened.fold.clone(),
             repairs: opened.repairs.clone(),
         }),
         engine,
-        authn: Authn::new(&config.login, Outgoing::new(&config.outgoing), ambient.clock.clone()),
-        outgoing: Outgoing::new(&config.outgoing).with(ambient.outside.clone()).while_live(opened.published.clone()),
+        authn: Authn::new(&config.login, Outgoing::new(&config.outgoing), platform.clock.clone()),
+        outgoing: Outgoing::new(&config.outgoing).with_connector(platform.targets.clone()).require_live(opened.published.clone()),
         rotation: Arc::default(),
         rules: RuleChecker::default(),
         throttle: Throttle::new(&config.limits),
         streams: Streams::new(&config.limits),
-        refusals: Refusals::default(),
+        refusals: RefusalLimiter::default(),
         unwrap_locks: UnwrapLocks::default(),
         traces: Traces::new(&config.telemetry),
         gate: gate.clone(),
-        lists: Lists::default(),
+        crls: CrlCache::default(),
         http: config.http.clone(),
         report_access: node_areas::OBJECT_CATALOG.report_access,
     })
@@ -142,13 +153,13 @@ pub(super) fn open_door(
 /// This node's part in a promotion of the standbys.
 pub(super) fn promoter(
     config: &Config,
-    ambient: &Ambient,
-    opened: &Opened,
+    platform: &Platform,
+    opened: &NodeStores,
     replica: &Replica,
     channels: &PeerChannels,
     gate: &Gate,
 ) -> Arc<Promoter> {
-    let files = (ambient.disk.clone(), config.node.data.clone());
+    let files = (platform.disk.clone(), config.node.data.clone());
     Arc::new(Promoter::new(
         (replica.clone(), channels.clone(), gate.clone()),
         opened.published.clone(),
@@ -159,120 +170,129 @@ pub(super) fn promoter(
 
 /// Fails if this node is superseded, and otherwise watches for that from now on.
 pub(super) async fn start_fencing(
-    (config, ambient): (&Config, &Ambient),
-    (opened, door): (&Opened, &ServiceContext),
+    (config, platform): (&Config, &Platform),
+    (opened, services): (&NodeStores, &ServiceContext),
     (replica, channels, promoter): (&Replica, &PeerChannels, &Arc<Promoter>),
     tasks: &mut JoinSet<Result<(), String>>,
 ) -> Result<(), BootError> {
-    let started_at = ambient.clock.log_time(&opened.published.view().state);
+    let started_at = platform.clock.log_time(&opened.published.view().state);
     let fence = Fence {
         promoter: promoter.clone(),
         stopped: tokio::sync::OnceCell::new(),
-        announcer: Announcer { published: opened.published.clone(), sealing: door.sealing.clone() },
-        engine: door.engine.clone(),
+        announcer: Announcer { published: opened.published.clone(), barrier: services.barrier.clone() },
+        engine: services.engine.clone(),
         replica: replica.clone(),
         channels: channels.clone(),
-        place: door.archive.place(),
-        gate: door.gate.clone(),
-        disk: ambient.disk.clone(),
+        location: services.archive.location(),
+        gate: services.gate.clone(),
+        disk: platform.disk.clone(),
         data: config.node.data.clone(),
         revoked: revoked_epochs(&config.node.data),
         started_at,
     };
     match fence.start().await {
-        Ok(watching) => drop(tasks.spawn(watching)),
+        Ok(task) => drop(tasks.spawn(task)),
         Err(reason) => {
             replica.shutdown().await;
-            return Err(failed("this node is superseded")(reason));
+            return Err(boot_error("this node is superseded")(reason));
         }
     }
     Ok(())
 }
 
 /// The health checks of this node.
-pub(super) fn open_health(
+pub(super) fn health_checks(
     (config, clock): (&Config, &Arc<AgreedClock>),
-    opened: &Opened,
-    (door, features): (&ServiceContext, &Arc<Features>),
-    (greetings, standbys, saving): (&Greetings, &Arc<Standbys>, &Saving),
+    opened: &NodeStores,
+    (services, features): (&ServiceContext, &Arc<Features>),
+    (greetings, standbys, backup): (&Greetings, &Arc<Standbys>, &BackupManager),
     certificates: &Arc<Certificates>,
 ) -> Arc<Health> {
-    let watched = Watched {
-        engine: door.engine.clone(),
+    let sources = HealthSources {
+        engine: services.engine.clone(),
         replica: greetings.replica().clone(),
         member_settings: greetings.settings.clone(),
-        settings_backup: saving.settings.clone(),
+        settings_backup: backup.settings.clone(),
         wal: opened.wal.clone(),
         clock: clock.clone(),
-        gate: door.gate.clone(),
-        repairs: door.mending.repairs.clone(),
+        gate: services.gate.clone(),
+        repairs: services.value_repair.repairs.clone(),
         certificates: certificates.clone(),
-        rotation: door.rotation.clone(),
-        archive: door.archive.clone(),
+        rotation: services.rotation.clone(),
+        archive: services.archive.clone(),
         standbys: standbys.clone(),
         features: features.clone(),
     };
-    Arc::new(Health::new(watched, config))
+    Arc::new(Health::new(sources, config))
 }
 
 /// The seal's service of an unsealed node.
 pub(super) fn seal_service(
-    (config, ambient): (&Config, &Ambient),
-    desk: &Arc<SealDesk>,
-    door: &Arc<ServiceContext>,
+    (config, platform): (&Config, &Platform),
+    seal: &Arc<SealManager>,
+    services: &Arc<ServiceContext>,
     replica: &Replica,
 ) -> SealService {
-    SealService { desk: desk.clone(), door: Some(door.clone()), members: MemberList::new(config, &*ambient.disk, Some(replica)) }
+    SealService {
+        manager: seal.clone(),
+        services: Some(services.clone()),
+        members: MemberList::new(config, &*platform.disk, Some(replica)),
+    }
 }
 
 /// What features get once the rest of the node exists.
-pub(super) fn for_features(config: &Config, health: &Arc<Health>, saving: &Arc<Saving>, desk: &Arc<SealDesk>) -> NodeParts {
+pub(super) fn for_features(
+    config: &Config,
+    health: &Arc<Health>,
+    backup: &Arc<BackupManager>,
+    manager: &Arc<SealManager>,
+) -> NodeParts {
     let seal = std::path::absolute(&config.seal.file).unwrap_or_else(|_| config.seal.file.clone());
     let seal_directory = seal.parent().map(ToOwned::to_owned).unwrap_or_default();
     NodeParts {
         health: Arc::downgrade(health),
-        saving: Arc::downgrade(saving),
+        snapshots: Arc::downgrade(backup),
         backup: config.backup.clone(),
         seal_directory,
-        seal: Arc::downgrade(desk),
+        seal: Arc::downgrade(manager),
     }
 }
 
 /// The services for other nodes: replication, commands for the leader, seal files, repair, greetings and fencing.
 pub(super) fn peer_routes(
     (greetings, standbys): (&Greetings, &Arc<Standbys>),
-    desk: &mpsc::Sender<Submission>,
-    (holdings, keeper): (&Holdings, &Keeper),
-    opened: &Opened,
+    queue: &mpsc::Sender<Submission>,
+    (keys, kms): (&NodeKeys, &SealKms),
+    opened: &NodeStores,
     backups: &Backups,
     promoter: &Arc<Promoter>,
 ) -> tonic::service::Routes {
-    let Opened { journal, values, snapshots, epoch, digests, published, .. } = opened;
+    let NodeStores { journal, values, snapshots, epoch, digests, published, .. } = opened;
     let replica = greetings.replica();
-    let (all, members) = (AdmittedPeers::all_but_gone(published), AdmittedPeers::members(published, replica));
-    let forward = forward_service(desk.clone(), published.clone(), replica.clone());
+    let (all, members) = (AdmittedPeers::for_replication(published), AdmittedPeers::members(published, replica));
+    let forward = forward_service(queue.clone(), published.clone(), replica.clone());
     let repair = repair_service(journal.clone(), values.clone(), snapshots.clone(), replica.clone(), digests.clone());
     tonic::service::Routes::new(InterceptedService::new(raft_service(replica.inbox(), epoch.clone()), all))
         .add_service(InterceptedService::new(forward, members.clone()))
-        .add_service(InterceptedService::new(keys_service(holdings.clone(), keeper.clone()), members.clone()))
+        .add_service(InterceptedService::new(keys_service(keys.clone(), kms.clone()), members.clone()))
         .add_service(InterceptedService::new(lag_service(standbys.clone()), members.clone()))
         .add_service(InterceptedService::new(backup_service(backups.tracker.clone()), members.clone()))
         .add_service(InterceptedService::new(repair, members.clone()))
         .add_service(InterceptedService::new(greetings_service(greetings.clone()), members))
         .add_service(failover_service(promoter.clone()))
-        .add_service(timelines_service(Announcer { published: published.clone(), sealing: holdings.sealing.clone() }))
+        .add_service(timelines_service(Announcer { published: published.clone(), barrier: keys.barrier.clone() }))
 }
 
 /// Serves other nodes until `stop`.
-pub(super) fn serve_others(
-    others: &mut JoinSet<Result<(), String>>,
+pub(super) fn serve_peers(
+    tasks: &mut JoinSet<Result<(), String>>,
     listener: PeerListener,
     trust: PeerTrust,
     routes: tonic::service::Routes,
     stop: CancellationToken,
 ) {
-    others.spawn(async move {
-        let served = serve_peer(listener, trust, routes, threads::handle().cloned(), stop.cancelled_owned()).await;
-        served.map_err(|error| format!("cannot serve the peer port: {error}"))
+    tasks.spawn(async move {
+        let result = serve_peer(listener, trust, routes, threads::handle().cloned(), stop.cancelled_owned()).await;
+        result.map_err(|error| format!("cannot serve the peer port: {error}"))
     });
 }

@@ -2,12 +2,12 @@
 
 use node_areas::{FeatureContext, Features};
 use node_core::archive;
-use node_core::backups::Saving;
+use node_core::backups::BackupManager;
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::clock::jump_file::JumpFile;
 use node_core::config::Config;
-use node_core::data_dir::Local;
+use node_core::data_dir::LocalNode;
 use node_core::engine::Engine;
 use node_core::engine::contact::Contact;
 use node_core::engine::materializer::Materializer;
@@ -16,14 +16,14 @@ use node_core::engine::stores::Stores;
 use node_core::journal_index;
 use node_core::leadership;
 use node_core::lost_log;
-use node_core::members::{self, greetings::Greetings, liveness::Silence, standby::Standbys};
-use node_core::platform::Ambient;
+use node_core::members::{self, greetings::Greetings, liveness::Outages, standby::Standbys};
+use node_core::platform::Platform;
 use node_services::health::Health;
 use node_services::prometheus;
 use node_services::request::{ServiceContext, refusals};
-use node_services::tasks::{Areas, health_alerts, snapshots, until};
+use node_services::tasks::{AreaTasks, health_alerts, snapshots, spawn_until};
 use raft::Replica;
-use raft::transport::{Acknowledged, AwaitedCommits};
+use raft::transport::{AckTracker, AwaitedCommits};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -31,10 +31,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// Ends the node when its materialized state cannot be written, or not be read.
-pub(super) fn watch(others: &mut JoinSet<Result<(), String>>, materializer: &Materializer, stores: &Weak<Stores>) {
-    let failures = [Some(materializer.watch_failure()), stores.upgrade().map(|stores| stores.watch_lost())];
+pub(super) fn watch_storage(tasks: &mut JoinSet<Result<(), String>>, materializer: &Materializer, stores: &Weak<Stores>) {
+    let failures = [Some(materializer.watch_failure()), stores.upgrade().map(|stores| stores.watch_unusable())];
     for mut failure in failures.into_iter().flatten() {
-        others.spawn(async move {
+        tasks.spawn(async move {
             let failed = failure.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
             Err(failed.unwrap_or_else(|_| "the state database writer stopped".to_owned()))
         });
@@ -44,20 +44,20 @@ pub(super) fn watch(others: &mut JoinSet<Result<(), String>>, materializer: &Mat
 /// Ends the node when its own log is an older one, and has others know when another's is.
 pub(super) fn watch_logs(
     config: &Config,
-    ambient: &Ambient,
+    platform: &Platform,
     replica: &Replica,
-    (acknowledged, engine): (Acknowledged, Arc<Engine>),
-    others: &mut JoinSet<Result<(), String>>,
+    (ack_tracker, engine): (AckTracker, Arc<Engine>),
+    tasks: &mut JoinSet<Result<(), String>>,
 ) {
-    others.spawn(lost_log::watch_own(replica.clone(), ambient.disk.clone(), config.node.data.clone()));
-    others.spawn(async move {
-        lost_log::raise_others(acknowledged, engine).await;
+    tasks.spawn(lost_log::watch_own(replica.clone(), platform.disk.clone(), config.node.data.clone()));
+    tasks.spawn(async move {
+        lost_log::alert_on_peers(ack_tracker, engine).await;
         Ok(())
     });
 }
 
 /// The leader's desk, which works while this node leads.
-pub(super) fn decide_while_leading(
+pub(super) fn start_proposer(
     proposer: Proposer,
     submissions: mpsc::Receiver<Submission>,
     tasks: &mut JoinSet<Result<(), String>>,
@@ -69,111 +69,111 @@ pub(super) fn decide_while_leading(
 }
 
 /// Notes whether this node hears its cluster.
-pub(super) fn keep_contact(replica: &Replica, tasks: &mut JoinSet<Result<(), String>>) -> Arc<Contact> {
+pub(super) fn track_contact(replica: &Replica, tasks: &mut JoinSet<Result<(), String>>) -> Arc<Contact> {
     let contact = Arc::<Contact>::default();
-    let following = contact.clone().follow(replica.clone());
+    let monitor = contact.clone().monitor(replica.clone());
     tasks.spawn(async move {
-        following.await;
+        monitor.await;
         Ok(())
     });
     contact
 }
 
 /// Saves snapshots while this node leads, where the settings say where.
-pub(super) fn save_by_itself(
+pub(super) fn start_backups(
     config: &Config,
-    ambient: &Ambient,
-    saving: &Arc<Saving>,
+    platform: &Platform,
+    backup: &Arc<BackupManager>,
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
     (stop, stop_last): (&CancellationToken, &CancellationToken),
 ) {
     // It goes on while the last requests are answered.
-    until(stop_last, tasks, saving.clone().back_up_continuously());
-    until(stop, tasks, saving.clone().keep_ownership());
-    until(stop, tasks, saving.clone().keep_settings_saved());
-    until(stop, tasks, saving.clone().alert_on_failure());
-    until(stop, tasks, saving.clone().verify_regularly());
-    until(stop, tasks, saving.engine.backup.clone().run());
-    let (saving, replica, clock) = (saving.clone(), replica.clone(), ambient.clock.clone());
-    let manager = snapshots::Snapshots { saving, replica, clock, config: config.backup.clone() };
-    until(stop, tasks, snapshots::run(manager));
+    spawn_until(stop_last, tasks, backup.clone().back_up_continuously());
+    spawn_until(stop, tasks, backup.clone().keep_ownership());
+    spawn_until(stop, tasks, backup.clone().keep_settings_saved());
+    spawn_until(stop, tasks, backup.clone().alert_on_failure());
+    spawn_until(stop, tasks, backup.clone().verify_regularly());
+    spawn_until(stop, tasks, backup.engine.backup.clone().run());
+    let (backup, replica, clock) = (backup.clone(), replica.clone(), platform.clock.clone());
+    let manager = snapshots::SnapshotTask { backups: backup, replica, clock, config: config.backup.clone() };
+    spawn_until(stop, tasks, snapshots::run(manager));
 }
 
 /// Tells the others where this node is, goes by their time, and removes read nodes that have vanished.
-pub(super) fn keep_time_and_places(
+pub(super) fn start_peer_sync(
     config: &Config,
-    ambient: &Ambient,
+    platform: &Platform,
     greetings: Greetings,
     clock: &Arc<AgreedClock>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    until(stop, tasks, leadership::step_aside_with_a_wrong_clock(greetings.replica().clone(), clock.clone()));
+    spawn_until(stop, tasks, leadership::step_down_on_clock_skew(greetings.replica().clone(), clock.clone()));
     let timeout = Duration::from_millis(config.scaling.remove_after_ms);
-    until(stop, tasks, members::read_nodes::remove_silent(greetings.replica().clone(), timeout));
-    until(stop, tasks, greetings.keep_up());
-    until(stop, tasks, JumpFile::new(&ambient.disk, &config.node.data).maintain(clock.clone()));
+    spawn_until(stop, tasks, members::read_nodes::remove_silent(greetings.replica().clone(), timeout));
+    spawn_until(stop, tasks, greetings.run());
+    spawn_until(stop, tasks, JumpFile::new(&platform.disk, &config.node.data).maintain(clock.clone()));
 }
 
 /// Measures the lag of the standbys, and finishes interrupted switches.
 pub(super) fn watch_standbys(
     standbys: &Arc<Standbys>,
-    transport: AwaitedCommits,
+    awaited_commits: AwaitedCommits,
     engine: &Arc<Engine>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    until(stop, tasks, standbys.clone().monitor(transport));
-    until(stop, tasks, standbys.clone().check_journals(engine.clone()));
-    until(stop, tasks, standbys.clone().finish_switches(engine.clone()));
-    until(stop, tasks, members::auto_promotion::run(engine.clone(), standbys.clone()));
+    spawn_until(stop, tasks, standbys.clone().monitor(awaited_commits));
+    spawn_until(stop, tasks, standbys.clone().check_journals(engine.clone()));
+    spawn_until(stop, tasks, standbys.clone().finish_switches(engine.clone()));
+    spawn_until(stop, tasks, members::auto_promotion::run(engine.clone(), standbys.clone()));
 }
 
 /// Has people know before it hurts.
-pub(super) fn watch_concerns(
-    (health, saving): (&Arc<Health>, &Arc<Saving>),
+pub(super) fn watch_health(
+    (health, backup): (&Arc<Health>, &Arc<BackupManager>),
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    let watch = health_alerts::Watch { health: health.clone(), saving: saving.clone(), replica: replica.clone() };
-    until(stop, tasks, health_alerts::watch(watch));
+    let watch = health_alerts::HealthMonitor { health: health.clone(), backups: backup.clone(), replica: replica.clone() };
+    spawn_until(stop, tasks, health_alerts::run(watch));
 }
 
 /// What the node does by itself, most of it while it leads.
-pub(super) fn start_managers(
-    ambient: &Ambient,
+pub(super) fn start_maintenance(
+    platform: &Platform,
     replica: &Replica,
-    door: &Arc<ServiceContext>,
-    (health, silence): (&Arc<Health>, &Arc<Silence>),
+    services: &Arc<ServiceContext>,
+    (health, outages): (&Arc<Health>, &Arc<Outages>),
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
     // A node whose gate is closed does not lead for long.
-    until(stop, tasks, leadership::keep_away(replica.clone(), door.gate.clone()));
-    until(stop, tasks, leadership::prefer_healthy_zone(replica.clone()));
-    until(stop, tasks, members::liveness::watch(silence.clone(), door.engine.clone(), replica.clone()));
-    until(stop, tasks, members::keep_told(door.engine.clone(), replica.clone(), ambient.build.clone()));
-    until(stop, tasks, health.clone().look_around(ambient.disk.clone()));
-    until(stop, tasks, refusals::tell(door.clone()));
-    let traced = door.clone();
-    until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });
+    spawn_until(stop, tasks, leadership::step_down_while_closed(replica.clone(), services.gate.clone()));
+    spawn_until(stop, tasks, leadership::prefer_healthy_zone(replica.clone()));
+    spawn_until(stop, tasks, members::liveness::watch(outages.clone(), services.engine.clone(), replica.clone()));
+    spawn_until(stop, tasks, members::record_changes(services.engine.clone(), replica.clone(), platform.build.clone()));
+    spawn_until(stop, tasks, health.clone().monitor_disks(platform.disk.clone()));
+    spawn_until(stop, tasks, refusals::record_summaries(services.clone()));
+    let traced = services.clone();
+    spawn_until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });
     prometheus::install(&node_areas::metrics());
-    until(stop, tasks, prometheus::keep_counting());
-    until(stop, tasks, journal_index::tell(door.index.clone()));
-    until(stop, tasks, archive::keep_moving(door.archive.clone(), replica.clone()));
-    until(stop, tasks, archive::keep_checking(door.archive.clone()));
-    until(stop, tasks, archive::keep_scrubbing(door.archive.clone()));
-    until(stop, tasks, archive::keep_copying(door.archive.clone(), replica.clone()));
-    let (engine, clock) = (door.engine.clone(), ambient.clock.clone());
-    let areas = Areas {
+    spawn_until(stop, tasks, prometheus::run_maintenance());
+    spawn_until(stop, tasks, journal_index::report_lag(services.index.clone()));
+    spawn_until(stop, tasks, archive::run_archiver(services.archive.clone(), replica.clone()));
+    spawn_until(stop, tasks, archive::run_segment_checks(services.archive.clone()));
+    spawn_until(stop, tasks, archive::run_scrub(services.archive.clone()));
+    spawn_until(stop, tasks, archive::run_audit_backup(services.archive.clone(), replica.clone()));
+    let (engine, clock) = (services.engine.clone(), platform.clock.clone());
+    let areas = AreaTasks {
         engine,
         replica: replica.clone(),
         clock,
-        outgoing: door.outgoing.clone(),
-        http: door.http.clone(),
-        pulse: door.rotation.clone(),
+        outgoing: services.outgoing.clone(),
+        http: services.http.clone(),
+        heartbeat: services.rotation.clone(),
     };
     areas.start(tasks, stop);
 }
@@ -181,7 +181,7 @@ pub(super) fn start_managers(
 /// Creates the features of `node-areas`, and starts their background tasks.
 pub(super) fn start_features(
     config: &Config,
-    (ambient, local): (&Ambient, &Local),
+    (platform, local): (&Platform, &LocalNode),
     replica: &Replica,
     services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
@@ -190,7 +190,7 @@ pub(super) fn start_features(
     let context = FeatureContext {
         services: services.clone(),
         replica: replica.clone(),
-        clock: ambient.clock.clone(),
+        clock: platform.clock.clone(),
         checkpoints: config.checkpoints.clone(),
         checkpoint_signer: Arc::new(local.checkpoint_signer()),
         witnesses: node_areas::load_witnesses(&config.checkpoints)?,
@@ -198,19 +198,19 @@ pub(super) fn start_features(
     };
     let features = Features::new(&context);
     for task in features.tasks() {
-        until(stop, tasks, task);
+        spawn_until(stop, tasks, task);
     }
     Ok(Arc::new(features))
 }
 
 /// Takes new certificates as they come, and has people know before one expires.
-pub(super) fn keep_certificates(
+pub(super) fn watch_certificates(
     certificates: &Arc<Certificates>,
-    ambient: &Ambient,
-    door: &Arc<ServiceContext>,
+    platform: &Platform,
+    services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
-    until(stop, tasks, certificates.clone().keep_fresh());
-    until(stop, tasks, certificates.clone().watch_expiry(door.engine.clone(), ambient.clock.clone()));
+    spawn_until(stop, tasks, certificates.clone().watch_files());
+    spawn_until(stop, tasks, certificates.clone().watch_expiry(services.engine.clone(), platform.clock.clone()));
 }

@@ -11,75 +11,75 @@ use std::path::{Path, PathBuf};
 /// Folders below the data directory that people put back by hand: `data/wal`, `data/state/production`.
 const DEPTH: u32 = 2;
 /// So many files are named.
-const NAMED_MAX: usize = 4;
+const LISTED_MAX: usize = 4;
 
 /// Who is to use the files.
 #[derive(Clone, Copy)]
 enum User {
     /// The user who runs this program.
-    Own,
+    Current,
     /// This one, who owns the data: root runs this program, and may read everything.
-    Other(u32),
+    Owner(u32),
 }
 
 /// The node's user; none where nobody can tell. A volume that belongs to root is opened to others by its group.
-fn user(data: &Path) -> Option<User> {
+fn node_user(data: &Path) -> Option<User> {
     if !rustix::process::geteuid().is_root() {
-        return Some(User::Own);
+        return Some(User::Current);
     }
-    data.metadata().ok().map(|found| found.uid()).filter(|owner| *owner != 0).map(User::Other)
+    data.metadata().ok().map(|metadata| metadata.uid()).filter(|owner| *owner != 0).map(User::Owner)
 }
 
 /// Whether the node's user can read its files.
-pub(super) fn files(config: &Config) -> Finding {
+pub(super) fn check_files(config: &Config) -> Finding {
     let data = &config.node.data;
-    let Some(user) = user(data) else { return Finding::good("owner", "the data belongs to root") };
+    let Some(user) = node_user(data) else { return Finding::good("owner", "the data belongs to root") };
     let files = file_permissions::private_paths(config);
     let folders = files.iter().filter(|file| *file != data).filter_map(|file| file.parent()).map(Path::to_owned);
-    let mut closed: Vec<PathBuf> = folders.chain(files.iter().cloned()).filter(|path| is_closed(path, user)).collect();
-    add_closed(data, user, DEPTH, &mut closed);
-    closed.sort();
-    closed.dedup();
-    if closed.is_empty() {
+    let mut unreadable: Vec<PathBuf> = folders.chain(files.iter().cloned()).filter(|path| is_unreadable(path, user)).collect();
+    find_unreadable(data, user, DEPTH, &mut unreadable);
+    unreadable.sort();
+    unreadable.dedup();
+    if unreadable.is_empty() {
         return Finding::good("owner", "the node's user can read its files");
     }
-    let named: Vec<String> = closed.iter().take(NAMED_MAX).map(|path| path.display().to_string()).collect();
-    let (more, named) = (closed.len() - named.len(), named.join(" "));
+    let listed: Vec<String> = unreadable.iter().take(LISTED_MAX).map(|path| path.display().to_string()).collect();
+    let (more, listed) = (unreadable.len() - listed.len(), listed.join(" "));
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
-    let mend = format!("as root: chown -R --reference={} {named}", data.display());
-    Finding::wrong("owner", format!("the node's user cannot read {named}{more}"), mend)
+    let fix = format!("as root: chown -R --reference={} {listed}", data.display());
+    Finding::failed("owner", format!("the node's user cannot read {listed}{more}"), fix)
 }
 
 /// Whether the node's user can write files into a directory.
-pub(super) fn may_write(directory: &Path, config: &Config) -> Result<(), String> {
-    match user(&config.node.data) {
-        Some(User::Other(owner)) => {
-            let found = directory.metadata().map_err(|error| error.to_string())?;
-            let is_open = found.uid() == owner || found.mode() & 0o022 != 0;
-            if is_open { Ok(()) } else { Err("it belongs to another user".to_owned()) }
+pub(super) fn check_writable(directory: &Path, config: &Config) -> Result<(), String> {
+    match node_user(&config.node.data) {
+        Some(User::Owner(owner)) => {
+            let metadata = directory.metadata().map_err(|error| error.to_string())?;
+            let is_writable = metadata.uid() == owner || metadata.mode() & 0o022 != 0;
+            if is_writable { Ok(()) } else { Err("it belongs to another user".to_owned()) }
         }
         _ => tempfile::tempfile_in(directory).map(drop).map_err(|error| error.to_string()),
     }
 }
 
-fn is_closed(path: &Path, user: User) -> bool {
+fn is_unreadable(path: &Path, user: User) -> bool {
     match user {
-        User::Own => access(path, Access::READ_OK) == Err(Errno::ACCESS),
-        User::Other(owner) => path.metadata().is_ok_and(|found| found.uid() != owner && found.mode() & 0o044 == 0),
+        User::Current => access(path, Access::READ_OK) == Err(Errno::ACCESS),
+        User::Owner(owner) => path.metadata().is_ok_and(|metadata| metadata.uid() != owner && metadata.mode() & 0o044 == 0),
     }
 }
 
-fn add_closed(directory: &Path, user: User, depth: u32, closed: &mut Vec<PathBuf>) {
+fn find_unreadable(directory: &Path, user: User, depth: u32, unreadable: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(directory).into_iter().flatten().filter_map(Result::ok) {
         let path = entry.path();
         // A volume's own folder is always root's.
         if entry.file_name() == "lost+found" {
             continue;
         }
-        if is_closed(&path, user) {
-            closed.push(path);
+        if is_unreadable(&path, user) {
+            unreadable.push(path);
         } else if depth > 0 && path.is_dir() {
-            add_closed(&path, user, depth - 1, closed);
+            find_unreadable(&path, user, depth - 1, unreadable);
         }
     }
 }
@@ -102,7 +102,7 @@ mod tests {
         let found = |mode, user| {
             std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).unwrap();
             let mut closed = Vec::new();
-            add_closed(top.path(), User::Other(user), DEPTH, &mut closed);
+            find_unreadable(top.path(), User::Owner(user), DEPTH, &mut closed);
             closed
         };
         assert_eq!(found(0o600, own + 1), std::slice::from_ref(&file));

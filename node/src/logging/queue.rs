@@ -9,13 +9,13 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_cha
 use std::time::Duration;
 
 /// Lines that may wait; what comes on top is counted and left out.
-const WAITING_MAX: usize = 4096;
+const QUEUE_MAX: usize = 4096;
 /// How often it is looked whether there is room for the last lines.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Takes lines, and never waits for whoever reads them.
 #[derive(Clone)]
-pub struct Outlet {
+pub struct LineQueue {
     queue: SyncSender<Job>,
     lost: Arc<AtomicU64>,
 }
@@ -23,85 +23,86 @@ pub struct Outlet {
 enum Job {
     Line(Vec<u8>),
     /// Answered when everything before it was written, or could not be.
-    Tell(SyncSender<()>),
+    Flush(SyncSender<()>),
 }
 
-impl Outlet {
+impl LineQueue {
     /// Leads to standard output.
     #[must_use]
-    pub fn to_stdout() -> Outlet {
-        Outlet::to_file(io::stdout().as_fd(), |_| ())
+    pub fn stdout() -> LineQueue {
+        LineQueue::from_fd(io::stdout().as_fd(), |_| ())
     }
 
     /// Leads to standard error. How many lines were left out is logged once there is room again.
     #[must_use]
-    pub(super) fn to_stderr() -> Outlet {
-        let tell = |lost| tracing::warn!(lost, "log lines were dropped here because the log's reader did not keep up");
-        Outlet::to_file(io::stderr().as_fd(), tell)
+    pub(super) fn stderr() -> LineQueue {
+        let report = |lost| tracing::warn!(lost, "log lines were dropped here because the log's reader did not keep up");
+        LineQueue::from_fd(io::stderr().as_fd(), report)
     }
 
     /// By a descriptor of its own: the standard library's has a lock, which a write that hangs would keep from everybody else.
-    fn to_file(file: impl AsFd, tell_lost: impl Fn(u64) + Send + 'static) -> Outlet {
+    fn from_fd(file: impl AsFd, report_lost: impl Fn(u64) + Send + 'static) -> LineQueue {
         match file.as_fd().try_clone_to_owned() {
-            Ok(own) => Outlet::to(File::from(own), tell_lost),
-            Err(_) => Outlet::to(io::sink(), tell_lost),
+            Ok(fd) => LineQueue::spawn(File::from(fd), report_lost),
+            Err(_) => LineQueue::spawn(io::sink(), report_lost),
         }
     }
 
-    fn to(place: impl Write + Send + 'static, tell_lost: impl Fn(u64) + Send + 'static) -> Outlet {
-        let ((queue, jobs), lost) = (sync_channel(WAITING_MAX), Arc::<AtomicU64>::default());
-        let counted = lost.clone();
+    fn spawn(writer: impl Write + Send + 'static, report_lost: impl Fn(u64) + Send + 'static) -> LineQueue {
+        let ((queue, jobs), lost) = (sync_channel(QUEUE_MAX), Arc::<AtomicU64>::default());
+        let counter = lost.clone();
         // Without the thread every line is counted as lost, and the process goes on.
-        let _ = std::thread::Builder::new().name("log".to_owned()).spawn(move || write(place, &jobs, &counted, tell_lost));
-        Outlet { queue, lost }
+        let _ =
+            std::thread::Builder::new().name("log".to_owned()).spawn(move || write_loop(writer, &jobs, &counter, report_lost));
+        LineQueue { queue, lost }
     }
 
     /// Writes a line for people, soon.
-    pub fn say(&self, text: &str) {
-        self.put(format!("{text}\n").into_bytes());
+    pub fn print_line(&self, text: &str) {
+        self.push(format!("{text}\n").into_bytes());
     }
 
-    pub(super) fn put(&self, line: Vec<u8>) {
+    pub(super) fn push(&self, line: Vec<u8>) {
         if self.queue.try_send(Job::Line(line)).is_err() {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     /// Waits until everything is written, about `patience` at most for room and for the writing each.
-    pub fn finish(&self, patience: Duration) {
-        let (told, done) = sync_channel(1);
-        let mut job = Job::Tell(told);
-        for _ in 0..patience.as_millis() / LOOK.as_millis() {
+    pub fn flush(&self, timeout: Duration) {
+        let (ack, done) = sync_channel(1);
+        let mut job = Job::Flush(ack);
+        for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
             match self.queue.try_send(job) {
-                Err(TrySendError::Full(back)) => job = back,
+                Err(TrySendError::Full(unsent)) => job = unsent,
                 // It is told, or there is nobody to tell any more.
                 _ => {
-                    let _ = done.recv_timeout(patience);
+                    let _ = done.recv_timeout(timeout);
                     return;
                 }
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 /// Writes what comes until nobody can send any more. What cannot be written is gone: a log ends no node.
-fn write(mut place: impl Write, jobs: &Receiver<Job>, lost: &AtomicU64, tell_lost: impl Fn(u64)) {
+fn write_loop(mut writer: impl Write, jobs: &Receiver<Job>, lost: &AtomicU64, report_lost: impl Fn(u64)) {
     loop {
         let job = match jobs.try_recv() {
             Err(TryRecvError::Empty) => {
                 // There is room now, for this line as well.
                 match lost.swap(0, Ordering::Relaxed) {
                     0 => {}
-                    lost => tell_lost(lost),
+                    lost => report_lost(lost),
                 }
                 jobs.recv().ok()
             }
             job => job.ok(),
         };
         match job {
-            Some(Job::Line(line)) => drop(place.write_all(&line)),
-            Some(Job::Tell(told)) => drop(told.send(())),
+            Some(Job::Line(line)) => drop(writer.write_all(&line)),
+            Some(Job::Flush(ack)) => drop(ack.send(())),
             None => return,
         }
     }
@@ -117,19 +118,19 @@ mod tests {
     fn a_pipe_that_nobody_reads_holds_nobody_up_and_what_was_left_out_is_counted() {
         let (mut reader, writer) = io::pipe().unwrap();
         let (tell, told) = channel();
-        let outlet = Outlet::to(writer, move |lost| tell.send(lost).unwrap());
+        let outlet = LineQueue::spawn(writer, move |lost| tell.send(lost).unwrap());
         // Far more than a pipe and the queue hold.
-        let (line, count) = ("x".repeat(99), 20 * WAITING_MAX);
-        (0..count).for_each(|_| outlet.say(&line));
-        outlet.finish(Duration::from_millis(20));
+        let (line, count) = ("x".repeat(99), 20 * QUEUE_MAX);
+        (0..count).for_each(|_| outlet.print_line(&line));
+        outlet.flush(Duration::from_millis(20));
         let reading = std::thread::spawn(move || {
             let mut read = Vec::new();
             reader.read_to_end(&mut read).unwrap();
             read.len() / 100
         });
         let lost = told.recv_timeout(Duration::from_secs(20)).unwrap();
-        outlet.say(&line);
-        outlet.finish(Duration::from_secs(20));
+        outlet.print_line(&line);
+        outlet.flush(Duration::from_secs(20));
         drop(outlet);
         assert!(lost > 0);
         assert_eq!(reading.join().unwrap() + usize::try_from(lost).unwrap(), count + 1);

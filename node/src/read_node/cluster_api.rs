@@ -29,7 +29,7 @@ struct Connection {
 
 impl ClusterApi {
     /// `None` unless `config` is a read node's.
-    pub(super) fn of(config: &Config) -> Option<ClusterApi> {
+    pub(super) fn from_config(config: &Config) -> Option<ClusterApi> {
         let addresses = config.scaling.addresses().map(str::to_owned).collect();
         Some(ClusterApi { addresses, ca_file: config.tls.ca.clone(), token_file: config.scaling.token_file.clone()? })
     }
@@ -49,7 +49,7 @@ impl ClusterApi {
         if find(&status, id).is_some() {
             return Ok(());
         }
-        let peer_address = advertised(&member.peer_address, &leader.address).await?;
+        let peer_address = advertised_address(&member.peer_address, &leader.address).await?;
         // Until the leader removed it, it would block key rotation, and a crash loop would use up the limit on read nodes.
         for crashed in read_nodes_at(&status, &peer_address) {
             leader.send(Method::DELETE, &format!("/cluster/members/{crashed}"), None).await?;
@@ -58,7 +58,7 @@ impl ClusterApi {
             "node_id": id,
             "zone": member.zone,
             "peer_address": peer_address,
-            "client_address": advertised(&member.client_address, &leader.address).await?,
+            "client_address": advertised_address(&member.client_address, &leader.address).await?,
         });
         leader.send(Method::POST, "/cluster/members", Some(body)).await.map(drop)
     }
@@ -147,12 +147,12 @@ fn find(status: &Value, id: u64) -> Option<&Value> {
 }
 
 fn read_nodes_at(status: &Value, peer_address: &str) -> Vec<u64> {
-    let there = members(status).filter(|member| member["read_node"] == true && member["peer_address"] == peer_address);
-    there.filter_map(|member| member["node_id"].as_u64()).collect()
+    let matches = members(status).filter(|member| member["read_node"] == true && member["peer_address"] == peer_address);
+    matches.filter_map(|member| member["node_id"].as_u64()).collect()
 }
 
 /// A node that listens on all interfaces is reached at the IP address from which it reaches the leader.
-async fn advertised(address: &str, leader: &str) -> Result<String, String> {
+async fn advertised_address(address: &str, leader: &str) -> Result<String, String> {
     match address.parse::<SocketAddr>() {
         Ok(own) if own.ip().is_unspecified() => Ok(SocketAddr::new(source_address(leader).await?, own.port()).to_string()),
         _ => Ok(address.to_owned()),
@@ -161,7 +161,7 @@ async fn advertised(address: &str, leader: &str) -> Result<String, String> {
 
 async fn source_address(leader: &str) -> Result<IpAddr, String> {
     let connected = tokio::time::timeout(CONNECT_TIMEOUT, tokio::net::TcpStream::connect(leader)).await;
-    let local = connected.unwrap_or_else(|late| Err(late.into())).and_then(|stream| stream.local_addr());
+    let local = connected.unwrap_or_else(|elapsed| Err(elapsed.into())).and_then(|stream| stream.local_addr());
     local.map(|local| local.ip().to_canonical()).map_err(|error| format!("{leader}: {error}"))
 }
 

@@ -2,7 +2,7 @@
 
 use proto_client::{Client, v1};
 
-use crate::exit::{Doing, Exit, Failure};
+use crate::exit::{ErrorContext, Exit, Failure};
 
 /// What tokens, secret ids and wrapping tokens start with.
 const PREFIXES: [&str; 3] = ["hf_", "hfs_", "hfw_"];
@@ -11,7 +11,7 @@ const PREFIXES: [&str; 3] = ["hf_", "hfs_", "hfw_"];
 ///
 /// # Errors
 /// When it starts as a token, a secret id or a wrapping token does. It is not quoted.
-fn checked(text: &str) -> Result<&str, Failure> {
+fn reject_credential(text: &str) -> Result<&str, Failure> {
     if !PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {
         return Ok(text);
     }
@@ -22,7 +22,7 @@ fn checked(text: &str) -> Result<&str, Failure> {
     ))
 }
 
-const LIST: &str = "`holdfast token list` shows each token's accessor";
+const LIST_HINT: &str = "`holdfast token list` shows each token's accessor";
 
 /// Hexadecimal digits of a whole accessor.
 const DIGITS: usize = 24;
@@ -33,30 +33,31 @@ const DIGITS_MIN: usize = 4;
 ///
 /// # Errors
 /// When it is a token itself, or several accessors begin so.
-pub(crate) async fn of_token(client: &Client, text: &str) -> Result<String, Failure> {
-    checked(text)?;
-    if !text.is_empty() && text.len() != DIGITS && !is_start(text) {
+pub(crate) async fn resolve_token(client: &Client, text: &str) -> Result<String, Failure> {
+    reject_credential(text)?;
+    if !text.is_empty() && text.len() != DIGITS && !is_prefix(text) {
         return Err(not_an_accessor(client, text).await);
     }
-    if !is_start(text) {
+    if !is_prefix(text) {
         return Ok(text.to_owned());
     }
-    let tokens = client.tokens().list(v1::ListTokensRequest {}).await.doing(|| format!("look for the token {text}"))?.tokens;
-    only(text, tokens.into_iter().map(|token| token.accessor)).map_err(|failure| failure.or_next(Some(LIST.to_owned())))
+    let tokens = client.tokens().list(v1::ListTokensRequest {}).await.context(|| format!("look for the token {text}"))?.tokens;
+    unique_match(text, tokens.into_iter().map(|token| token.accessor))
+        .map_err(|failure| failure.or_hint(Some(LIST_HINT.to_owned())))
 }
 
 /// As `of_token`, for a secret id of a machine.
 ///
 /// # Errors
 /// When it is a secret id itself, or several accessors begin so.
-pub(crate) async fn of_secret_id(client: &Client, machine: &str, text: &str) -> Result<String, Failure> {
-    checked(text)?;
-    if !is_start(text) {
+pub(crate) async fn resolve_secret_id(client: &Client, machine: &str, text: &str) -> Result<String, Failure> {
+    reject_credential(text)?;
+    if !is_prefix(text) {
         return Ok(text.to_owned());
     }
     let found = client.machines().list_secret_ids(v1::MachineRequest { name: machine.to_owned() }).await;
-    let found = found.doing(|| format!("look for the secret id {text} of {machine}"))?;
-    only(text, found.secret_ids.into_iter().map(|secret_id| secret_id.accessor))
+    let found = found.context(|| format!("look for the secret id {text} of {machine}"))?;
+    unique_match(text, found.secret_ids.into_iter().map(|secret_id| secret_id.accessor))
 }
 
 /// People try the token's name. Any other text may be a secret, and is not quoted.
@@ -65,24 +66,24 @@ async fn not_an_accessor(client: &Client, text: &str) -> Failure {
     let named: Vec<&str> = tokens.iter().filter(|token| token.principal == text).map(|token| token.accessor.as_str()).collect();
     let next = match named.as_slice() {
         [only] => format!("use {only}, the accessor of the token of {text}"),
-        _ => LIST.to_owned(),
+        _ => LIST_HINT.to_owned(),
     };
     let why = format!("a token is identified by its accessor: {DIGITS} hexadecimal digits, or at least the first {DIGITS_MIN}");
     Failure::usage("cannot use that argument", why, next)
 }
 
-fn is_start(text: &str) -> bool {
+fn is_prefix(text: &str) -> bool {
     (DIGITS_MIN..DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-fn only(text: &str, accessors: impl Iterator<Item = String>) -> Result<String, Failure> {
-    let mut fitting: Vec<_> = accessors.filter(|accessor| accessor.starts_with(&text.to_ascii_lowercase())).collect();
-    match fitting.len() {
-        1 => Ok(fitting.remove(0)),
+fn unique_match(text: &str, accessors: impl Iterator<Item = String>) -> Result<String, Failure> {
+    let mut matching: Vec<_> = accessors.filter(|accessor| accessor.starts_with(&text.to_ascii_lowercase())).collect();
+    match matching.len() {
+        1 => Ok(matching.remove(0)),
         0 => Err(Failure::new(Exit::NotFound, format!("there is no accessor {text}"), "no accessor starts with these digits")),
         _ => Err(Failure::usage(
             format!("{text} is ambiguous"),
-            format!("it matches {}", fitting.join(" and ")),
+            format!("it matches {}", matching.join(" and ")),
             "give more digits",
         )),
     }
@@ -95,18 +96,18 @@ mod tests {
     #[test]
     fn a_token_in_the_place_of_its_accessor_is_refused_and_not_quoted() {
         for text in ["hf_0123456789", "hfs_0123456789", "hfw_0123456789"] {
-            let failure = checked(text).err().unwrap();
+            let failure = reject_credential(text).err().unwrap();
             assert!(!failure.to_string().contains("0123456789"), "{failure}");
         }
-        assert_eq!(checked("0198f2c1").ok(), Some("0198f2c1"));
+        assert_eq!(reject_credential("0198f2c1").ok(), Some("0198f2c1"));
     }
 
     #[test]
     fn the_first_digits_are_enough_where_they_are_clear() {
         let known = || ["0198f2c17d1f700080000123", "0198aaaa7d1f700080000123"].map(str::to_owned).into_iter();
-        assert_eq!(only("0198F2C1", known()).unwrap(), "0198f2c17d1f700080000123");
-        assert_eq!(only("0198", known()).unwrap_err().exit, Exit::Usage);
-        assert_eq!(only("ffff", known()).unwrap_err().exit, Exit::NotFound);
-        assert!(is_start("0198") && !is_start("019") && !is_start("0198f2c17d1f700080000123") && !is_start("ana-0198"));
+        assert_eq!(unique_match("0198F2C1", known()).unwrap(), "0198f2c17d1f700080000123");
+        assert_eq!(unique_match("0198", known()).unwrap_err().exit, Exit::Usage);
+        assert_eq!(unique_match("ffff", known()).unwrap_err().exit, Exit::NotFound);
+        assert!(is_prefix("0198") && !is_prefix("019") && !is_prefix("0198f2c17d1f700080000123") && !is_prefix("ana-0198"));
     }
 }

@@ -20,7 +20,7 @@ pub(crate) async fn complete(failure: Failure, session: &Session) -> Failure {
         Cause::MissingEnvironment(name) => environments::advice_if_missing(session, name).await,
         _ => None,
     };
-    failure.or_next(advice)
+    failure.or_hint(advice)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use rustix::process::Signal;
 
 pub(crate) use self::config::Config;
 use crate::{
-    delivery::{Interest, Leases, RETRY, Reader, TokenSource, Watcher},
+    delivery::{Leases, RETRY, ReadSet, Reader, TokenSource, Watcher},
     exit::{Exit, Failure},
     output::time,
     process::{Signals, is_stop},
@@ -107,7 +107,7 @@ impl Agent {
         backoff: &mut Backoff,
     ) -> Result<Wake, Failure> {
         let client = self.tokens.client(&self.settings).await?;
-        let (interest, failures) = self.round(&client).await;
+        let (read_set, failures) = self.round(&client).await;
         let has_failed = !failures.is_empty();
         for failure in failures {
             if failure.exit == Exit::NotAuthenticated {
@@ -116,8 +116,8 @@ impl Agent {
             self.warn(&failure);
         }
         let out = self.settings.out.clone();
-        let mut changed = pin!(watcher.wait(&client, &interest, has_failed, &out));
-        let (is_watching, mut retry_ms) = (!interest.first_index.is_empty(), 0);
+        let mut changed = pin!(watcher.wait(&client, &read_set, has_failed, &out));
+        let (is_watching, mut retry_ms) = (!read_set.first_index.is_empty(), 0);
         *backoff = RETRY;
         loop {
             tokio::select! {
@@ -142,7 +142,7 @@ impl Agent {
         }
     }
 
-    async fn round(&mut self, client: &Client) -> (Interest, Vec<Failure>) {
+    async fn round(&mut self, client: &Client) -> (ReadSet, Vec<Failure>) {
         let (mut reader, mut failures, mut written) = (Reader::online(&self.settings, client), Vec::new(), Vec::new());
         for group in groups(&self.templates) {
             let rendered = Template::render_all(&group, &mut reader, &mut self.leases).await;
@@ -164,7 +164,7 @@ impl Agent {
         for group in written {
             failures.extend(self.writer.run_pending(&group, &self.settings).await.err());
         }
-        (reader.interest, failures)
+        (reader.read_set, failures)
     }
 
     /// Leases end with their token, so the next login needs new ones.

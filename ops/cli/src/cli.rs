@@ -12,8 +12,8 @@ use clap::{
     builder::{PathBufValueParser, StringValueParser, TypedValueParser},
     error::ErrorKind,
 };
-use proto_text::at_home;
-use storage_backup::bare_value;
+use proto_text::expand_home;
+use storage_backup::trim_value;
 
 use crate::{
     advice,
@@ -21,9 +21,9 @@ use crate::{
     exit::{Exit, Failure},
     flag_rules::Invocation,
     help,
-    output::{self, entry::Entry},
-    settings::{Bare, Globals, Session, variable},
-    spelling::{self, Named, Translation},
+    output::{self, entry::EntrySelector},
+    settings::{Globals, Session, Unquoted, variable},
+    spelling::{self, CommandPath, Translation},
     suggestions,
 };
 
@@ -51,25 +51,25 @@ pub(crate) struct Cli {
     has_environment_flag: bool,
     /// What `get` shows of a list.
     #[arg(skip)]
-    entry: Option<Entry>,
+    entry: Option<EntrySelector>,
     #[arg(skip)]
     edit_mode: Option<output::edits::Mode>,
 }
 
 /// The tree as it is declared, which parses every command line in the end.
 pub(crate) fn command() -> clap::Command {
-    extended(Cli::command())
+    extend(Cli::command())
 }
 
 /// The part of [`command`] that these arguments name. Building the whole tree takes longer than most commands do.
-fn named_part(arguments: &[OsString]) -> clap::Command {
+fn partial_command(arguments: &[OsString]) -> clap::Command {
     let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
     let root = Globals::augment_args(clap::Command::new("holdfast")).subcommand_required(true);
-    extended(commands::with_named(root, &words))
+    extend(commands::with_named(root, &words))
 }
 
-fn extended(derived: clap::Command) -> clap::Command {
-    spelling::with_standard_flags(as_people_write(edits::extend(derived)))
+fn extend(derived: clap::Command) -> clap::Command {
+    spelling::with_standard_flags(with_lenient_values(edits::extend(derived)))
 }
 
 /// The tree that help and completion show.
@@ -84,35 +84,35 @@ pub(crate) fn manual_command() -> clap::Command {
 
 /// Files and folders may begin with `~`: a shell does not put the home directory there behind `=`, and a folder called `~` is hard to remove.
 /// In a list a blank may stand behind each comma: `--tag 'billing, critical'`.
-fn as_people_write(command: clap::Command) -> clap::Command {
-    let written = |argument: Arg| {
-        let is_nothing = |text: String| bare_value(&text).is_empty();
-        let argument = without_empty(argument, |name| std::env::var(name).is_ok_and(is_nothing));
+fn with_lenient_values(command: clap::Command) -> clap::Command {
+    let adapt = |argument: Arg| {
+        let is_empty = |text: String| trim_value(&text).is_empty();
+        let argument = ignore_empty_env(argument, |name| std::env::var(name).is_ok_and(is_empty));
         let (kind, has_variable) = (argument.get_value_parser().type_id(), argument.get_env().is_some());
         if kind == TypeId::of::<PathBuf>() {
-            let path = PathBufValueParser::new().map(|path| at_home(&path));
-            if has_variable { argument.value_parser(Bare(path)) } else { argument.value_parser(path) }
+            let path = PathBufValueParser::new().map(|path| expand_home(&path));
+            if has_variable { argument.value_parser(Unquoted(path)) } else { argument.value_parser(path) }
         } else if kind == TypeId::of::<String>() && argument.get_value_delimiter().is_some() {
             // A list is divided before it is read: quotes around all of it stand at its first and last part.
-            let around: &[char] = if has_variable { &['"', '\''] } else { &[] };
-            argument.value_parser(StringValueParser::new().map(move |text| text.trim().trim_matches(around).to_owned()))
+            let quotes: &[char] = if has_variable { &['"', '\''] } else { &[] };
+            argument.value_parser(StringValueParser::new().map(move |text| text.trim().trim_matches(quotes).to_owned()))
         } else {
             argument
         }
     };
-    command.mut_args(written).mut_subcommands(as_people_write)
+    command.mut_args(adapt).mut_subcommands(with_lenient_values)
 }
 
 /// A variable that is set to nothing counts as not set, as Compose (`${X:-}`) and CI mean it.
-fn without_empty(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
+fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
     if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
 }
 
 /// The command line, and which noun or verb it begins with.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
-    let arguments = commands::import::name_a_file(arguments.into_iter().collect());
-    suggestions::misdashed(&arguments, command).map_or(Ok(()), Err)?;
-    let mut line = Translation { tree: named_part(&arguments), arguments, entry: None };
+    let arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
+    suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
+    let mut line = Translation { tree: partial_command(&arguments), arguments, entry: None };
     // Aliases, help and errors need the whole tree.
     let parsed = line.tree.try_get_matches_from_mut(&line.arguments).or_else(|_| {
         line.tree = command();
@@ -126,10 +126,10 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
             line.tree.try_get_matches_from_mut(&line.arguments)?
         }
     };
-    let invocation = Invocation::of(&line.tree, &matches);
-    invocation.check(&line.arguments, || named_part(&line.arguments))?;
+    let invocation = Invocation::new(&line.tree, &matches);
+    invocation.check(&line.arguments, || partial_command(&line.arguments))?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
-    let mut command = match edits::Update::of(&invocation.path, invocation.command, invocation.matches) {
+    let mut command = match edits::Update::from_matches(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),
         None => Command::from_arg_matches(&matches)?,
     };
@@ -143,34 +143,34 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
 /// Reads a command line in the standard spellings, after the declared tree has answered it with `declared_error`.
 fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Translation, clap::Error> {
     let tree = standard_command();
-    let named = Named::find(&tree, arguments);
+    let named = CommandPath::find(&tree, arguments);
     let matches = tree.clone().try_get_matches_from(arguments).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             let is_full = arguments.iter().any(|argument| argument == "--help" || argument == "help");
-            let tree = if is_full { help::shortened(tree) } else { help::summarized(tree) };
+            let tree = if is_full { help::for_help(tree) } else { help::for_summary(tree) };
             tree.try_get_matches_from(arguments).err().unwrap_or(error)
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
-        ErrorKind::MissingSubcommand => help_of(arguments, tree).unwrap_or(error),
-        _ if named.is_former_command() => suggestions::explained(declared_error, &command()),
-        _ => suggestions::explained(error, &tree),
+        ErrorKind::MissingSubcommand => subcommand_help(arguments, tree).unwrap_or(error),
+        _ if named.is_former_command() => suggestions::with_suggestion(declared_error, &command()),
+        _ => suggestions::with_suggestion(error, &tree),
     })?;
     Ok(named.translate(arguments, &matches, command()))
 }
 
 /// The help of the command that lacks a subcommand, as clap shows it when no argument is given.
-fn help_of(arguments: &[OsString], tree: clap::Command) -> Option<clap::Error> {
+fn subcommand_help(arguments: &[OsString], tree: clap::Command) -> Option<clap::Error> {
     let matches = tree.clone().ignore_errors(true).try_get_matches_from(arguments).ok()?;
     let named = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand()).map(|(name, _)| name);
-    let bare = help::summarized(tree.mut_args(|argument| argument.env(None::<&'static str>)));
-    let shown = bare.try_get_matches_from(std::iter::once("holdfast").chain(named)).err();
-    shown.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
+    let bare = help::for_summary(tree.mut_args(|argument| argument.env(None::<&'static str>)));
+    let result = bare.try_get_matches_from(std::iter::once("holdfast").chain(named)).err();
+    result.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
 }
 
 /// Says what is wrong with the arguments, or shows the help that was asked for.
-pub(crate) fn explain(error: &clap::Error) -> ExitCode {
+pub(crate) fn print_error(error: &clap::Error) -> ExitCode {
     if error.use_stderr() {
-        output::to_stderr(in_plain_words(error.render().ansi().to_string()).trim_end());
+        output::to_stderr(reword_errors(error.render().ansi().to_string()).trim_end());
     } else {
         // Its reader may have gone.
         let _ = error.print();
@@ -179,7 +179,7 @@ pub(crate) fn explain(error: &clap::Error) -> ExitCode {
 }
 
 /// What the parser of numbers says is for programmers.
-fn in_plain_words(text: String) -> String {
+fn reword_errors(text: String) -> String {
     [
         ("invalid digit found in string", "write a whole number"),
         ("cannot parse integer from empty string", "write a whole number"),
@@ -187,7 +187,7 @@ fn in_plain_words(text: String) -> String {
         ("number too small to fit in target type", "the number is too small"),
     ]
     .iter()
-    .fold(text, |text, (theirs, ours)| text.replace(theirs, ours))
+    .fold(text, |text, (from, to)| text.replace(from, to))
 }
 
 /// Does what the command line asks for; `noun` is what it is about.
@@ -196,14 +196,14 @@ pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     // Some CI runners give their jobs a terminal, at which nobody answers.
     let is_unattended = session.yes || crate::settings::is_ci();
     session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, is_unattended, commands::is_confirmed).into());
-    let done = commands::dispatch(cli.command, &session, manual_command).await;
-    let done = done.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.declined()).unwrap_or(failure));
-    if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
+    let result = commands::dispatch(cli.command, &session, manual_command).await;
+    let result = result.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.declined()).unwrap_or(failure));
+    if result.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
         let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
         let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };
         session.out.warn(&format!("--env had no effect on this command{advice}"));
     }
-    let Err(failure) = done else { return Ok(()) };
+    let Err(failure) = result else { return Ok(()) };
     Err(advice::complete(failure, &session).await)
 }
 
@@ -222,7 +222,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         _ => Session::new(Globals { has_environment_flag: cli.has_environment_flag, ..cli.globals.clone() }, &variable)?,
     };
     session.out.entry.clone_from(&cli.entry);
-    if let Some(environment) = session.out.entry.as_mut().and_then(Entry::take_environment) {
+    if let Some(environment) = session.out.entry.as_mut().and_then(EntrySelector::take_environment) {
         session = session.with_environment(&environment);
     }
     Ok(session)

@@ -18,7 +18,7 @@ fn a_command_is_the_same_alone_as_in_the_whole_tree() {
         own.chain(command.get_subcommands().flat_map(described)).collect()
     }
     for whole in command().get_subcommands() {
-        let part = named_part(&["holdfast".into(), whole.get_name().into()]);
+        let part = partial_command(&["holdfast".into(), whole.get_name().into()]);
         assert_eq!(part.find_subcommand(whole.get_name()).map(described), Some(described(whole)));
         // The commands about the program itself are declared together.
         let is_grouped = <crate::commands::program::Command as clap::Subcommand>::has_subcommand(whole.get_name());
@@ -50,12 +50,12 @@ fn commands() -> Vec<(String, clap::Command)> {
 }
 
 fn examples(command: &clap::Command) -> Vec<String> {
-    help::AfterHelp::of(command).examples.into_iter().map(|(line, _)| line).collect()
+    help::AfterHelp::from_command(command).examples.into_iter().map(|(line, _)| line).collect()
 }
 
 /// Renders the `--help` of a command, by its full name, for a terminal of this width.
 fn help_at(width: usize) -> impl Fn(&str) -> String {
-    let mut root = help::shortened(standard_command()).term_width(width);
+    let mut root = help::for_help(standard_command()).term_width(width);
     root.build();
     move |name| {
         let command = name.split(' ').skip(1).fold(&root, |command, word| command.find_subcommand(word).unwrap());
@@ -242,7 +242,7 @@ fn a_blank_behind_a_comma_is_no_part_of_what_follows() {
 #[test]
 fn a_variable_that_is_set_to_nothing_counts_as_not_set() {
     for is_empty in [true, false] {
-        let argument = without_empty(Arg::new("a").env("HOLDFAST_A"), |name| name == "HOLDFAST_A" && is_empty);
+        let argument = ignore_empty_env(Arg::new("a").env("HOLDFAST_A"), |name| name == "HOLDFAST_A" && is_empty);
         assert_eq!(argument.get_env().is_none(), is_empty);
     }
 }

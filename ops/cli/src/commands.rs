@@ -70,9 +70,9 @@ use clap::Subcommand;
 use proto_client::{Client, v1};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output,
-    resolver::{folder_of, located, with_environment, within},
+    resolver::{resolve_existing, resolve_in, resolve_prefix, split_environment},
     secret_path::folder,
     settings::Session,
 };
@@ -365,7 +365,7 @@ pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
 }
 
 /// So many secrets, in words.
-fn secrets(count: usize) -> String {
+fn count_secrets(count: usize) -> String {
     format!("{count} {}", if count == 1 { "secret" } else { "secrets" })
 }
 
@@ -396,7 +396,7 @@ async fn list_below<T>(
     select: impl Fn(v1::ListEntry) -> Option<T>,
 ) -> Result<Vec<T>, Failure> {
     let request = v1::ListRequest { environment: environment.to_owned(), prefix: folder(prefix), recursive: true, ..options };
-    let listed = client.secrets().list_all(request).await.doing(|| format!("list the secrets of {environment}"))?;
+    let listed = client.secrets().list_all(request).await.context(|| format!("list the secrets of {environment}"))?;
     Ok(listed.entries.into_iter().filter_map(select).collect())
 }
 

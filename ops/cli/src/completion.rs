@@ -16,33 +16,36 @@ use proto_client::{Client, v1};
 
 use crate::{
     cli,
-    commands::program::COMPLETING,
+    commands::program::COMPLETE_VARIABLE,
     resolver::{self, Purpose},
     settings::{Globals, Session, variable},
     spelling,
 };
 
 /// The longest that a shell waits for an answer.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const TIMEOUT: Duration = Duration::from_millis(1500);
 /// Most candidates that are offered.
 const CANDIDATES_MAX: u32 = 200;
 
 /// Answers a shell that asks, and ends; does nothing where none does.
-pub(crate) fn answer() {
-    CompleteEnv::with_factory(|| spelling::standard_tree(taught(cli::command()))).var(COMPLETING).bin("holdfast").complete();
+pub(crate) fn complete_if_requested() {
+    CompleteEnv::with_factory(|| spelling::standard_tree(with_completers(cli::command())))
+        .var(COMPLETE_VARIABLE)
+        .bin("holdfast")
+        .complete();
 }
 
 /// The tree, each argument with what completes it.
-fn taught(root: clap::Command) -> clap::Command {
-    let root = root.mut_args(|argument| argument_of("", argument));
+fn with_completers(root: clap::Command) -> clap::Command {
+    let root = root.mut_args(|argument| with_completer("", argument));
     root.mut_subcommands(|noun| {
         let name = noun.get_name().to_owned();
-        noun.mut_args(|argument| argument_of(&name, argument))
-            .mut_subcommands(|verb| verb.mut_args(|argument| argument_of(&name, argument)))
+        noun.mut_args(|argument| with_completer(&name, argument))
+            .mut_subcommands(|verb| verb.mut_args(|argument| with_completer(&name, argument)))
     })
 }
 
-fn argument_of(noun: &str, argument: Arg) -> Arg {
+fn with_completer(noun: &str, argument: Arg) -> Arg {
     match (noun, argument.get_id().as_str()) {
         (_, "environment" | "environments" | "to_env") | ("env", "name") | ("promote", "from" | "to") => {
             argument.add(ArgValueCompleter::new(environments))
@@ -61,12 +64,12 @@ fn argument_of(noun: &str, argument: Arg) -> Arg {
         }
         ("secret" | "put", "sources") | ("rule", "json_schema") => argument.add(ArgValueCompleter::new(sources)),
         ("run", "command") => argument.add(ArgValueCompleter::new(programs)),
-        _ if names_a_file(&argument) => argument.value_hint(ValueHint::AnyPath),
+        _ if is_file_argument(&argument) => argument.value_hint(ValueHint::AnyPath),
         _ => argument,
     }
 }
 
-fn names_a_file(argument: &Arg) -> bool {
+fn is_file_argument(argument: &Arg) -> bool {
     argument.get_value_names().is_some_and(|names| names.iter().any(|name| *name == "FILE"))
 }
 
@@ -103,11 +106,11 @@ fn programs(current: &OsStr) -> Vec<CompletionCandidate> {
 }
 
 fn environments(current: &OsStr) -> Vec<CompletionCandidate> {
-    let names = ask(async |client, _| {
-        let answer = client.environments().list(v1::ListEnvironmentsRequest {}).await.ok()?;
-        Some(answer.environments.into_iter().map(|environment| environment.name).collect())
+    let names = query_cluster(async |client, _| {
+        let response = client.environments().list(v1::ListEnvironmentsRequest {}).await.ok()?;
+        Some(response.environments.into_iter().map(|environment| environment.name).collect())
     });
-    offered(names, current)
+    matching_candidates(names, current)
 }
 
 fn paths(current: &OsStr) -> Vec<CompletionCandidate> {
@@ -117,51 +120,53 @@ fn paths(current: &OsStr) -> Vec<CompletionCandidate> {
         && session().is_some_and(|session| matches!(session.project_folder(), Ok(Some(_))))
     {
         names.retain(|name| name.ends_with('/'));
-        let own = entries(OsStr::new("./"));
-        names.extend(own.iter().filter(|name| !name.ends_with('/')).map(|name| name.trim_start_matches("./").to_owned()));
+        let project_names = entries(OsStr::new("./"));
+        names.extend(
+            project_names.iter().filter(|name| !name.ends_with('/')).map(|name| name.trim_start_matches("./").to_owned()),
+        );
     }
-    offered(names, current)
+    matching_candidates(names, current)
 }
 
 fn folders(current: &OsStr) -> Vec<CompletionCandidate> {
-    offered(entries(current).into_iter().filter(|path| path.ends_with('/')).collect(), current)
+    matching_candidates(entries(current).into_iter().filter(|path| path.ends_with('/')).collect(), current)
 }
 
 fn keys(current: &OsStr) -> Vec<CompletionCandidate> {
     let prefix = current.to_string_lossy().into_owned();
-    let names = ask(async |client, environment| {
+    let names = query_cluster(async |client, environment| {
         let request = v1::ListTransitKeysRequest { environment: environment?, prefix };
-        let answer = client.transit().list(request).await.ok()?;
-        Some(answer.names.into_iter().take(CANDIDATES_MAX as usize).collect())
+        let response = client.transit().list(request).await.ok()?;
+        Some(response.names.into_iter().take(CANDIDATES_MAX as usize).collect())
     });
-    offered(names, current)
+    matching_candidates(names, current)
 }
 
 fn leases(current: &OsStr) -> Vec<CompletionCandidate> {
     let prefix = current.to_string_lossy().into_owned();
-    let names = ask(async |client, environment| {
+    let names = query_cluster(async |client, environment| {
         let limit = CANDIDATES_MAX;
         let request = v1::ListLeasesRequest { environment: environment?, prefix, limit, ..Default::default() };
-        let answer = client.leases().list(request).await.ok()?;
-        Some(answer.leases.into_iter().map(|lease| lease.name).collect())
+        let response = client.leases().list(request).await.ok()?;
+        Some(response.leases.into_iter().map(|lease| lease.name).collect())
     });
-    offered(names, current)
+    matching_candidates(names, current)
 }
 
 /// What is in the folder that is being typed.
 fn entries(current: &OsStr) -> Vec<String> {
     let typed = current.to_string_lossy();
     let folder = typed.rfind('/').map_or("", |end| &typed[..=end]).to_owned();
-    ask(async |client, environment| {
+    query_cluster(async |client, environment| {
         let full = resolver::full_path(&session()?, &folder, Purpose::Folder).ok()?;
         let (prefix, limit) = (full.clone(), CANDIDATES_MAX);
         let request = v1::ListRequest { environment: environment?, prefix, limit, names_only: true, ..Default::default() };
-        let answer = client.secrets().list(request).await.ok()?;
-        Some(answer.entries.into_iter().map(|entry| entry.path.replacen(&full, &folder, 1)).collect())
+        let response = client.secrets().list(request).await.ok()?;
+        Some(response.entries.into_iter().map(|entry| entry.path.replacen(&full, &folder, 1)).collect())
     })
 }
 
-fn offered(names: Vec<String>, current: &OsStr) -> Vec<CompletionCandidate> {
+fn matching_candidates(names: Vec<String>, current: &OsStr) -> Vec<CompletionCandidate> {
     let typed = current.to_string_lossy();
     names.into_iter().filter(|name| name.starts_with(&*typed)).map(CompletionCandidate::new).collect()
 }
@@ -176,14 +181,14 @@ fn session() -> Option<Session> {
     let parse =
         || Globals::from_arg_matches(&cli::standard_command().ignore_errors(true).try_get_matches_from(words()).ok()?).ok();
     let globals = GLOBALS.get_or_init(parse).clone()?;
-    Session::new(Globals { timeout: Some(PATIENCE), quiet: true, ..globals }, &variable).ok()
+    Session::new(Globals { timeout: Some(TIMEOUT), quiet: true, ..globals }, &variable).ok()
 }
 
 /// Asks the cluster that the words on the command line so far, the variables and the profile name. Nothing where it does not answer: a
 /// shell has no place for errors.
-fn ask(question: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>) -> Vec<String> {
+fn query_cluster(query: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>) -> Vec<String> {
     let Some(session) = session() else { return Vec::new() };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
-    let answer = runtime.block_on(async { question(session.client().await.ok()?, session.environment().ok()).await });
-    answer.unwrap_or_default()
+    let response = runtime.block_on(async { query(session.client().await.ok()?, session.environment().ok()).await });
+    response.unwrap_or_default()
 }

@@ -11,11 +11,11 @@ mod snapshot;
 mod token_source;
 mod watch;
 
-pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, Staged, write_private};
+pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
 pub(crate) use leases::Leases;
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
-pub(crate) use selection::{Selected, Selection, is_protected, no_secrets};
-pub(crate) use snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot};
+pub(crate) use selection::{SelectedVariables, Selection, empty_folder_message, is_protected};
+pub(crate) use snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot};
 pub(crate) use token_source::{Method, TokenSource};
 pub(crate) use watch::{RETRY, Watcher};

@@ -17,10 +17,10 @@ mod project;
 mod reports;
 mod store;
 
-pub(crate) use access::{Access, SessionFlags};
+pub(crate) use access::{SecretAccess, SessionFlags};
 pub(crate) use cache::load as load_cache;
 pub(crate) use files::{locate as locate_files, show_deferred_warnings};
-pub(crate) use lifecycle::{begin, follow, settle, settle_all, wipe_expired};
+pub(crate) use lifecycle::{begin, finalize, finalize_all, monitor, wipe_expired};
 pub(crate) use project::{Project, parse_ttl};
 pub(crate) use reports::{offline_at_ms, pending as pending_reports, record as record_offline_reads};
 pub(crate) use store::DevSession;

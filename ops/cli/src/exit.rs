@@ -57,7 +57,7 @@ What the exit code of every command means:
   127  there is no such program for `holdfast run`";
 
 impl Exit {
-    fn of(code: Code) -> Exit {
+    fn from_code(code: Code) -> Exit {
         match code {
             Code::NotFound => Exit::NotFound,
             Code::PermissionDenied => Exit::Denied,
@@ -74,7 +74,7 @@ impl Exit {
     }
 
     /// A path that cannot be used is the user's to correct. A disk that fails or is full is not.
-    pub(crate) fn of_io(error: &io::Error) -> Exit {
+    pub(crate) fn from_io(error: &io::Error) -> Exit {
         use io::ErrorKind as Kind;
         match error.kind() {
             Kind::NotFound | Kind::PermissionDenied | Kind::AlreadyExists | Kind::DirectoryNotEmpty => Exit::Usage,
@@ -93,30 +93,30 @@ pub(crate) struct Failure {
     why: String,
     cause: Cause,
     /// Advice that is more specific than that of the cause.
-    next: Option<String>,
+    hint: Option<String>,
     /// Nothing is left to tell, or whoever read the output went away.
     silent: bool,
 }
 
 impl Failure {
     pub(crate) fn new(exit: Exit, what: impl Into<String>, why: impl Into<String>) -> Failure {
-        Failure { exit, what: what.into(), why: why.into(), cause: Cause::Other, next: None, silent: false }
+        Failure { exit, what: what.into(), why: why.into(), cause: Cause::Other, hint: None, silent: false }
     }
 
     /// The command line or a setting is wrong.
-    pub(crate) fn usage(what: impl Into<String>, why: impl Into<String>, next: impl Into<String>) -> Failure {
-        Failure::new(Exit::Usage, what, why).next(next)
+    pub(crate) fn usage(what: impl Into<String>, why: impl Into<String>, hint: impl Into<String>) -> Failure {
+        Failure::new(Exit::Usage, what, why).hint(hint)
     }
 
     /// The answer itself said all; only the exit code is left to say.
-    pub(crate) fn told(exit: Exit) -> Failure {
+    pub(crate) fn silent(exit: Exit) -> Failure {
         Failure { silent: true, ..Failure::new(exit, "", "") }
     }
 
     /// A file or a stream of this machine.
     pub(crate) fn io(what: impl Into<String>, error: &io::Error) -> Failure {
-        let (why, next) = io_words(error);
-        Failure::new(Exit::of_io(error), what, why).next(next)
+        let (why, hint) = describe_io_error(error);
+        Failure::new(Exit::from_io(error), what, why).hint(hint)
     }
 
     /// The reason alone, for a row of a table.
@@ -133,28 +133,28 @@ impl Failure {
     }
 
     /// The command's own advice, unless the cause [overrides it](Cause::overrides_command).
-    pub(crate) fn next(mut self, next: impl Into<String>) -> Failure {
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Failure {
         if !self.cause.overrides_command() {
-            self.next = Some(next.into());
+            self.hint = Some(hint.into());
         }
         self
     }
 
     /// The command's own advice for one cause.
-    pub(crate) fn next_for(self, cause: &Cause, next: impl Into<String>) -> Failure {
-        if self.cause == *cause { self.next(next) } else { self }
+    pub(crate) fn hint_for(self, cause: &Cause, hint: impl Into<String>) -> Failure {
+        if self.cause == *cause { self.hint(hint) } else { self }
     }
 
     /// Advice that applies unless the command gave its own.
-    pub(crate) fn or_next(self, next: Option<String>) -> Failure {
-        Failure { next: self.next.or(next), ..self }
+    pub(crate) fn or_hint(self, hint: Option<String>) -> Failure {
+        Failure { hint: self.hint.or(hint), ..self }
     }
 }
 
 /// What is wrong with a file, and what helps: the system's own words are for programmers.
-fn io_words(error: &io::Error) -> (String, &'static str) {
+fn describe_io_error(error: &io::Error) -> (String, &'static str) {
     use io::ErrorKind as Kind;
-    let (why, next) = match error.kind() {
+    let (why, hint) = match error.kind() {
         Kind::NotFound => ("it does not exist", "check the path"),
         Kind::PermissionDenied => ("permission denied for this user", "check who owns it and its permissions"),
         Kind::AlreadyExists if error.get_ref().is_some() => {
@@ -168,7 +168,7 @@ fn io_words(error: &io::Error) -> (String, &'static str) {
         Kind::InvalidData => ("it is not text", "check that it is the file that you mean"),
         _ => return (error.to_string(), "check the path, its permissions and the space left"),
     };
-    (why.to_owned(), next)
+    (why.to_owned(), hint)
 }
 
 /// Two lines and any advice; in the alternate form one, without advice.
@@ -181,7 +181,7 @@ impl fmt::Display for Failure {
             return write!(formatter, "{}: {}", self.what, self.why);
         }
         write!(formatter, "error: {}\n  why: {}", self.what, self.why)?;
-        self.next.clone().or_else(|| self.cause.advice()).map_or(Ok(()), |next| write!(formatter, "\n next: {next}"))
+        self.hint.clone().or_else(|| self.cause.advice()).map_or(Ok(()), |hint| write!(formatter, "\n next: {hint}"))
     }
 }
 
@@ -196,34 +196,34 @@ impl From<io::Error> for Failure {
 
 impl From<ConfigError> for Failure {
     fn from(error: ConfigError) -> Failure {
-        let next = match &error {
+        let hint = match &error {
             ConfigError::NoCa(_) => {
                 "set HOLDFAST_CONFIG to the client.toml that `holdfastd dev` or `holdfastd kit` wrote, or give --ca-file"
             }
             ConfigError::Token => "`holdfast login` gets a token",
             _ => "check --addr, HOLDFAST_ADDR and the profile",
         };
-        Failure::usage("cannot use the connection settings", error.to_string(), next)
+        Failure::usage("cannot use the connection settings", error.to_string(), hint)
     }
 }
 
 /// Says what was being tried when a call failed.
-pub(crate) trait Doing<T> {
+pub(crate) trait ErrorContext<T> {
     /// `what` completes "error: cannot …".
-    fn doing(self, what: impl FnOnce() -> String) -> Result<T, Failure>;
+    fn context(self, what: impl FnOnce() -> String) -> Result<T, Failure>;
 }
 
-impl<T> Doing<T> for Result<T, ClientError> {
-    fn doing(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
-        self.map_err(|error| Failure::of_call(&what(), &error))
+impl<T> ErrorContext<T> for Result<T, ClientError> {
+    fn context(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
+        self.map_err(|error| Failure::from_rpc(&what(), &error))
     }
 }
 
-impl<T> Doing<T> for Result<T, CloudLoginError> {
-    fn doing(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
+impl<T> ErrorContext<T> for Result<T, CloudLoginError> {
+    fn context(self, what: impl FnOnce() -> String) -> Result<T, Failure> {
         self.map_err(|error| {
             let (exit, why) = match error {
-                CloudLoginError::Cluster(error) => return Failure::of_call(&what(), &error),
+                CloudLoginError::Cluster(error) => return Failure::from_rpc(&what(), &error),
                 CloudLoginError::Identity(IdentityError::Misconfigured(why)) => (Exit::Usage, why),
                 CloudLoginError::Identity(IdentityError::Refused(why)) => (Exit::NotAuthenticated, why),
                 CloudLoginError::Identity(IdentityError::Unavailable(why)) => (Exit::Unavailable, why),
@@ -234,20 +234,20 @@ impl<T> Doing<T> for Result<T, CloudLoginError> {
 }
 
 impl Failure {
-    pub(crate) fn of_call(what: &str, error: &ClientError) -> Failure {
-        let exit = Exit::of(error.code);
+    pub(crate) fn from_rpc(what: &str, error: &ClientError) -> Failure {
+        let exit = Exit::from_code(error.code);
         let why = format!("{} (request {}, node {})", error.message, error.request_id, error.endpoint);
-        let failure = Failure::new(exit, format!("cannot {what}"), why).caused_by(Cause::of_call(error));
+        let failure = Failure::new(exit, format!("cannot {what}"), why).caused_by(Cause::from_rpc(error));
         match &error.hint {
-            Some(hint) => failure.next(hint.clone()),
+            Some(hint) => failure.hint(hint.clone()),
             None => failure,
         }
     }
 }
 
 /// A refusal of one item among many, as a failure of its own.
-pub(crate) fn refused(what: &str, code: i32, message: &str) -> Failure {
-    Failure::new(Exit::of(Code::from(code)), format!("cannot {what}"), message)
+pub(crate) fn item_failure(what: &str, code: i32, message: &str) -> Failure {
+    Failure::new(Exit::from_code(Code::from(code)), format!("cannot {what}"), message)
 }
 
 #[cfg(test)]
@@ -274,7 +274,7 @@ mod tests {
             (Code::DataLoss, 8),
         ];
         for (code, number) in table {
-            assert_eq!(Exit::of(code) as u8, number, "{code:?}");
+            assert_eq!(Exit::from_code(code) as u8, number, "{code:?}");
         }
         for number in 0..=12 {
             assert!(TABLE.contains(&format!("\n  {number}  ")), "{number} is not in the table");
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn an_error_with_advice_is_three_lines() {
-        let text = Failure::new(Exit::Denied, "cannot read db/password", "no rule allows read").next("ask").to_string();
+        let text = Failure::new(Exit::Denied, "cannot read db/password", "no rule allows read").hint("ask").to_string();
         assert_eq!(text.lines().count(), 3);
         assert!(text.starts_with("error: cannot read db/password\n  why: no rule allows read\n next: "));
     }

@@ -144,7 +144,7 @@ pub(crate) struct Invocation<'a> {
 
 impl<'a> Invocation<'a> {
     /// `tree` has parsed the command line into `matches`.
-    pub(crate) fn of(tree: &'a Command, matches: &'a ArgMatches) -> Invocation<'a> {
+    pub(crate) fn new(tree: &'a Command, matches: &'a ArgMatches) -> Invocation<'a> {
         let mut found = Invocation { path: Vec::new(), command: tree, matches };
         while let Some((name, matches)) = found.matches.subcommand()
             && let Some(command) = found.command.find_subcommand(name)
@@ -171,8 +171,9 @@ impl<'a> Invocation<'a> {
             return Some("--key-file has no effect without --cert-file".to_owned());
         }
         let command = self.path.join(" ");
-        let mut unmet =
-            DEPENDENCIES.iter().filter(|rule| rule.command == command && !rule.any_of.iter().any(|one| self.holds(one)));
+        let mut unmet = DEPENDENCIES
+            .iter()
+            .filter(|rule| rule.command == command && !rule.any_of.iter().any(|condition| self.holds(condition)));
         unmet.find_map(|rule| {
             let flag = rule.flags.iter().find(|flag| self.source(flag) == Some(ValueSource::CommandLine))?;
             let flag = crate::spelling::standard_flag(&command, flag).unwrap_or(flag);
@@ -198,7 +199,7 @@ impl<'a> Invocation<'a> {
         arguments.iter().skip(1).take(self.path.len()).find(|argument| argument.as_encoded_bytes().starts_with(b"-"))?;
         let root = tree().mut_args(|argument| argument.global(false)).ignore_errors(true);
         let globals: Vec<Arg> = root.get_arguments().cloned().collect();
-        let matches = with_copies(root, &globals).try_get_matches_from(arguments).ok()?;
+        let matches = copy_globals(root, &globals).try_get_matches_from(arguments).ok()?;
         globals.iter().find_map(|global| {
             let id = global.get_id().as_str();
             let levels = std::iter::successors(Some(&matches), |level| Some(level.subcommand()?.1));
@@ -240,10 +241,10 @@ fn takes_pairs(argument: &Arg) -> bool {
     argument.get_value_names().unwrap_or_default().iter().any(|name| name.starts_with("NAME=") || name.starts_with("KEY="))
 }
 
-fn with_copies(command: Command, globals: &[Arg]) -> Command {
-    command.mut_subcommands(|below| {
-        let is_free = |global: &&Arg| below.get_arguments().all(|own| own.get_id() != global.get_id());
+fn copy_globals(command: Command, globals: &[Arg]) -> Command {
+    command.mut_subcommands(|subcommand| {
+        let is_free = |global: &&Arg| subcommand.get_arguments().all(|own| own.get_id() != global.get_id());
         let copies: Vec<Arg> = globals.iter().filter(is_free).cloned().collect();
-        with_copies(below.args(copies), globals)
+        copy_globals(subcommand.args(copies), globals)
     })
 }

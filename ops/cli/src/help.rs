@@ -49,19 +49,19 @@ Commands:
 `holdfast --help` lists all commands, and `holdfast COMMAND -h` explains one.";
 
 /// As [`shortened`], but the program's own help has only the everyday commands.
-pub(crate) fn summarized(root: Command) -> Command {
-    shortened(root).help_template(SUMMARY)
+pub(crate) fn for_summary(root: Command) -> Command {
+    for_help(root).help_template(SUMMARY)
 }
 
 /// The same tree, laid out for man pages.
 pub(crate) fn for_manual(command: Command) -> Command {
-    let after = AfterHelp::of(&command);
+    let after = AfterHelp::from_command(&command);
     let text = format!("{}\n\n{}", after.examples_block(), after.notes);
     with_after_help(command, text.trim()).mut_subcommands(for_manual)
 }
 
 /// The same tree, laid out for showing help. `holdfast --help` still explains every global option.
-pub(crate) fn shortened(root: Command) -> Command {
+pub(crate) fn for_help(root: Command) -> Command {
     let globals: Vec<Arg> = root.get_arguments().filter(|argument| argument.is_global_set()).cloned().collect();
     let names: Vec<String> =
         globals.iter().filter(|global| is_connection(global)).filter_map(Arg::get_long).map(|name| format!("--{name}")).collect();
@@ -71,11 +71,11 @@ pub(crate) fn shortened(root: Command) -> Command {
         names.join(", ")
     );
     // A command's own argument takes the place of the global one with the same id, there and in its subcommands.
-    grouped(root).mut_subcommands(|command| with_template(globals.iter().fold(command, with_short_form), &template))
+    group_commands(root).mut_subcommands(|command| with_template(globals.iter().fold(command, with_short_form), &template))
 }
 
 /// clap has only one heading for subcommands, so each group is rendered as a command of its own.
-fn grouped(root: Command) -> Command {
+fn group_commands(root: Command) -> Command {
     let section = |(title, names): (&str, &str)| {
         let members = names.split(' ').filter_map(|name| root.find_subcommand(name));
         let members = members.enumerate().map(|(order, member)| member.clone().display_order(order));
@@ -104,12 +104,12 @@ fn with_short_form(command: Command, global: &Arg) -> Command {
 }
 
 fn with_template(command: Command, template: &str) -> Command {
-    with_examples(command, template).mut_subcommands(|below| with_template(below, template))
+    with_examples(command, template).mut_subcommands(|subcommand| with_template(subcommand, template))
 }
 
 /// clap wraps the text after the options at the terminal's width, but never its template. So the examples go there.
 fn with_examples(command: Command, template: &str) -> Command {
-    let after = AfterHelp::of(&command);
+    let after = AfterHelp::from_command(&command);
     with_after_help(command, &after.notes).help_template(format!("{template}{}{{after-help}}", after.examples_block()))
 }
 

@@ -15,32 +15,32 @@ use proto_record::chain::Link;
 
 /// A record as it was handed over.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Item {
+pub(crate) struct RawRecord {
     /// The number that the bundle or the node gives it.
     pub(crate) seq: u64,
     pub(crate) leaf: Vec<u8>,
     pub(crate) chain: Link,
     /// Where it stands: a byte of a bundle, or a position in a stream.
-    pub(crate) place: u64,
+    pub(crate) position: u64,
 }
 
 /// What is known of the records before the first is seen. What is not known is taken from the records, and not checked.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Origin {
+pub(crate) struct ChainContext {
     pub(crate) cluster: Option<[u8; 16]>,
     /// The epoch of the last record: those before it are of the same or of earlier ones.
     pub(crate) epoch: Option<u32>,
     pub(crate) first_seq: Option<u64>,
     pub(crate) last_seq: Option<u64>,
     /// The link before the first record.
-    pub(crate) before: Option<Link>,
+    pub(crate) prev_link: Option<Link>,
 }
 
-impl Origin {
+impl ChainContext {
     /// The first link of a journal follows from the cluster alone.
-    pub(crate) fn with_genesis(mut self) -> Origin {
+    pub(crate) fn with_genesis(mut self) -> ChainContext {
         if let (Some(1), Some(cluster)) = (self.first_seq, self.cluster) {
-            self.before = Some(proto_record::chain::genesis(&cluster));
+            self.prev_link = Some(proto_record::chain::genesis(&cluster));
         }
         self
     }

@@ -55,20 +55,20 @@ fn main() -> ExitCode {
     if arguments.iter().take_while(|argument| *argument != "--").any(|argument| argument == "--no-color") {
         anstream::ColorChoice::Never.write_global();
     }
-    completion::answer();
-    storage_backup::keep_scratch_on_disk();
+    completion::complete_if_requested();
+    storage_backup::use_disk_temp_dir();
     let (cli, noun) = match cli::parse(arguments) {
         Ok(parsed) => parsed,
-        Err(error) => return cli::explain(&error),
+        Err(error) => return cli::print_error(&error),
     };
     // Audit commands print while they receive. A second thread answers the server's pings while a pager blocks the output.
     let mut builder = if noun == "audit" { Builder::new_multi_thread() } else { Builder::new_current_thread() };
     let runtime = builder.worker_threads(1).enable_all().build();
-    let ran = match runtime {
+    let result = match runtime {
         Ok(runtime) => runtime.block_on(cli::run(cli, &noun)),
         Err(error) => Err(exit::Failure::io("cannot start", &error)),
     };
-    match ran {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             let text = failure.to_string();

@@ -18,7 +18,7 @@ mod values;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 pub(crate) use self::{
-    encodings::VALUE_BYTES_MIN, line_masks::line_masks, masker::Masker, patterns::Patterns, values::values_of,
+    encodings::VALUE_BYTES_MIN, line_masks::line_masks, masker::Masker, patterns::Patterns, values::values_to_mask,
 };
 use crate::output::Output;
 

@@ -29,9 +29,9 @@ pub(crate) const PUBLIC_CERTIFICATE: &str = "tls/public-certificate.pem";
 pub(crate) const DIRECTORIES: [&str; 2] = ["tls", "data"];
 
 /// A file that `holdfastd kit --add` makes: its name, its mode, and whether there is no node without it.
-type Place = (&'static str, u32, bool);
+type FileSpec = (&'static str, u32, bool);
 
-const PLACES: [Place; 12] = [
+const FILES: [FileSpec; 12] = [
     (SETTINGS, 0o644, true),
     (SEAL, 0o600, false),
     ("seal.key", 0o600, false),
@@ -47,7 +47,7 @@ const PLACES: [Place; 12] = [
 ];
 
 /// Files that a kit gives to those who found a cluster.
-const FOUNDING: [&str; 2] = ["data/bootstrap.sealed", "data/plan.json"];
+const BOOTSTRAP_FILES: [&str; 2] = ["data/bootstrap.sealed", "data/plan.json"];
 
 /// The files of one node. Not printable.
 pub(crate) struct NodeFiles(BTreeMap<&'static str, Zeroizing<Vec<u8>>>);
@@ -57,21 +57,25 @@ impl NodeFiles {
     ///
     /// # Errors
     /// When it is none as `holdfastd kit --add` makes it: in words that go on from "cannot invite the node in DIR: ".
-    pub(crate) fn read(home: &Path) -> Result<NodeFiles, String> {
-        let kind = std::fs::symlink_metadata(home).map_err(|error| error.to_string())?.file_type();
+    pub(crate) fn read(node_dir: &Path) -> Result<NodeFiles, String> {
+        let kind = std::fs::symlink_metadata(node_dir).map_err(|error| error.to_string())?.file_type();
         if !kind.is_dir() {
             return Err("it is not a directory".into());
         }
         let mut found = BTreeMap::new();
         for directory in ["", DIRECTORIES[0], DIRECTORIES[1]] {
-            for name in plain_files(home, directory)? {
-                let known = expected(&name).ok_or_else(|| stranger(&name))?;
-                found.insert(known, read(&home.join(known)).map_err(|error| format!("{name}: {error}"))?);
+            for name in list_files(node_dir, directory)? {
+                let known = known_name(&name).ok_or_else(|| unexpected_file(&name))?;
+                found.insert(known, read(&node_dir.join(known)).map_err(|error| format!("{name}: {error}"))?);
             }
         }
-        let files = NodeFiles::of(found)?;
-        let (bytes, most) = (files.packed_len(), PACKAGE_BYTES_MAX);
-        if bytes > most { Err(format!("its files have {bytes} bytes, but a ticket can carry at most {most}")) } else { Ok(files) }
+        let files = NodeFiles::from_files(found)?;
+        let (bytes, limit) = (files.packed_len(), PACKAGE_BYTES_MAX);
+        if bytes > limit {
+            Err(format!("its files have {bytes} bytes, but a ticket can carry at most {limit}"))
+        } else {
+            Ok(files)
+        }
     }
 
     /// The opposite of [`pack`](NodeFiles::pack).
@@ -88,18 +92,18 @@ impl NodeFiles {
         for _ in 0..count {
             let length = take(&mut rest, 1)?[0];
             let name = std::str::from_utf8(take(&mut rest, length.into())?).ok();
-            let known = name.and_then(expected).ok_or("it contains a file that does not belong to a new node")?;
+            let known = name.and_then(known_name).ok_or("it contains a file that does not belong to a new node")?;
             let length = u32::from_be_bytes(take(&mut rest, 4)?.try_into().expect("four bytes are four"));
             let contents = take(&mut rest, usize::try_from(length).unwrap_or(usize::MAX))?.to_vec();
             if found.insert(known, Zeroizing::new(contents)).is_some() {
                 return Err(format!("{known} appears twice"));
             }
         }
-        if rest.is_empty() { NodeFiles::of(found) } else { Err("there is extra data after its files".into()) }
+        if rest.is_empty() { NodeFiles::from_files(found) } else { Err("there is extra data after its files".into()) }
     }
 
-    fn of(found: BTreeMap<&'static str, Zeroizing<Vec<u8>>>) -> Result<NodeFiles, String> {
-        let missing = PLACES.iter().find(|(name, _, needed)| *needed && !found.contains_key(name));
+    fn from_files(found: BTreeMap<&'static str, Zeroizing<Vec<u8>>>) -> Result<NodeFiles, String> {
+        let missing = FILES.iter().find(|(name, _, required)| *required && !found.contains_key(name));
         missing.map_or(Ok(NodeFiles(found)), |(name, ..)| Err(format!("{name} is missing")))
     }
 
@@ -128,16 +132,16 @@ impl NodeFiles {
     }
 
     /// Writes them where [`make_room`] made room for them, and makes them durable.
-    pub(crate) fn write(&self, home: &Path) -> io::Result<()> {
-        for (name, mode, _) in PLACES {
+    pub(crate) fn write(&self, node_dir: &Path) -> io::Result<()> {
+        for (name, mode, _) in FILES {
             let Some(contents) = self.0.get(name) else { continue };
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(home.join(name))?;
+            let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(node_dir.join(name))?;
             file.write_all(contents)?;
             file.sync_all()?;
         }
-        DIRECTORIES.iter().try_for_each(|directory| File::open(home.join(directory))?.sync_all())?;
-        File::open(home)?.sync_all()?;
-        let parent = home.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        DIRECTORIES.iter().try_for_each(|directory| File::open(node_dir.join(directory))?.sync_all())?;
+        File::open(node_dir)?.sync_all()?;
+        let parent = node_dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         File::open(parent)?.sync_all()
     }
 }
@@ -146,68 +150,68 @@ impl NodeFiles {
 ///
 /// # Errors
 /// When something is in the way, or nothing can be written there. Nothing new is left then.
-pub(crate) fn make_room(home: &Path) -> io::Result<bool> {
-    let is_new = match private_directory(home) {
+pub(crate) fn prepare_dirs(node_dir: &Path) -> io::Result<bool> {
+    let is_new = match create_private_dir(node_dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => false,
-        made => made.map(|()| true)?,
+        created => created.map(|()| true)?,
     };
-    if !is_new && std::fs::read_dir(home)?.next().is_some() {
+    if !is_new && std::fs::read_dir(node_dir)?.next().is_some() {
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, "it is not empty"));
     }
-    let tried = DIRECTORIES.iter().try_for_each(|directory| private_directory(&home.join(directory))).and_then(|()| {
-        let trial = home.join("trial");
-        let written = File::create_new(&trial).and_then(|mut file| {
+    let result = DIRECTORIES.iter().try_for_each(|directory| create_private_dir(&node_dir.join(directory))).and_then(|()| {
+        let probe = node_dir.join("trial");
+        let written = File::create_new(&probe).and_then(|mut file| {
             file.write_all(&[0; PACKAGE_BYTES_MAX])?;
             file.sync_all()
         });
-        let removed = std::fs::remove_file(&trial);
+        let removed = std::fs::remove_file(&probe);
         written.and(removed)
     });
-    tried.inspect_err(|_| give_back(home, is_new)).map(|()| is_new)
+    result.inspect_err(|_| remove_dirs(node_dir, is_new)).map(|()| is_new)
 }
 
 /// Takes away what [`make_room`] made.
-pub(crate) fn give_back(home: &Path, is_new: bool) {
+pub(crate) fn remove_dirs(node_dir: &Path, is_new: bool) {
     // Only what is empty goes; what cannot go is seen by whoever tries again.
     for directory in DIRECTORIES {
-        let _ = std::fs::remove_dir(home.join(directory));
+        let _ = std::fs::remove_dir(node_dir.join(directory));
     }
     if is_new {
-        let _ = std::fs::remove_dir(home);
+        let _ = std::fs::remove_dir(node_dir);
     }
 }
 
-fn private_directory(path: &Path) -> io::Result<()> {
+fn create_private_dir(path: &Path) -> io::Result<()> {
     std::os::unix::fs::DirBuilderExt::mode(&mut std::fs::DirBuilder::new(), 0o700).create(path)
 }
 
 /// The name, where a new node has such a file.
-fn expected(name: &str) -> Option<&'static str> {
-    PLACES.iter().map(|(known, ..)| *known).find(|known| *known == name)
+fn known_name(name: &str) -> Option<&'static str> {
+    FILES.iter().map(|(known, ..)| *known).find(|known| *known == name)
 }
 
 /// Names of the files of one directory, below the node's own; the known directories are no files.
-fn plain_files(home: &Path, directory: &str) -> Result<Vec<String>, String> {
-    let unread = |error: io::Error| if directory.is_empty() { error.to_string() } else { format!("{directory}: {error}") };
+fn list_files(node_dir: &Path, directory: &str) -> Result<Vec<String>, String> {
+    let read_error = |error: io::Error| if directory.is_empty() { error.to_string() } else { format!("{directory}: {error}") };
     let mut names = Vec::new();
-    for entry in std::fs::read_dir(home.join(directory)).map_err(unread)? {
-        let entry = entry.map_err(unread)?;
+    for entry in std::fs::read_dir(node_dir.join(directory)).map_err(read_error)? {
+        let entry = entry.map_err(read_error)?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let name = if directory.is_empty() { name } else { format!("{directory}/{name}") };
-        let kind = entry.file_type().map_err(unread)?;
+        let kind = entry.file_type().map_err(read_error)?;
         match kind {
             kind if kind.is_symlink() => return Err(format!("{name} is a symbolic link")),
             kind if kind.is_file() => names.push(name),
             kind if kind.is_dir() && DIRECTORIES.contains(&name.as_str()) => {}
-            _ => return Err(stranger(&name)),
+            _ => return Err(unexpected_file(&name)),
         }
     }
     Ok(names)
 }
 
 /// What a file means that `holdfastd kit --add` does not make.
-fn stranger(name: &str) -> String {
-    if FOUNDING.contains(&name) {
+fn unexpected_file(name: &str) -> String {
+    if BOOTSTRAP_FILES.contains(&name) {
         return format!("{name} exists: this node initializes a cluster and cannot join one");
     }
     if name.starts_with("data/") {

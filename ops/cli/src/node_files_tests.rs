@@ -8,7 +8,7 @@ use super::*;
 fn kit() -> tempfile::TempDir {
     let home = tempfile::tempdir().unwrap();
     DIRECTORIES.iter().for_each(|directory| std::fs::create_dir(home.path().join(directory)).unwrap());
-    for (name, ..) in PLACES {
+    for (name, ..) in FILES {
         std::fs::write(home.path().join(name), format!("contents of {name}")).unwrap();
     }
     home
@@ -35,16 +35,16 @@ fn files_arrive_as_they_were_and_private_ones_stay_private() {
     let (kit, new) = (kit(), tempfile::tempdir().unwrap());
     let home = new.path().join("node4");
     let packed = NodeFiles::read(kit.path()).unwrap().pack();
-    assert!(make_room(&home).unwrap());
+    assert!(prepare_dirs(&home).unwrap());
     NodeFiles::parse(&packed).unwrap().write(&home).unwrap();
-    for (name, mode, _) in PLACES {
+    for (name, mode, _) in FILES {
         assert_eq!(std::fs::read(home.join(name)).unwrap(), std::fs::read(kit.path().join(name)).unwrap());
         let found = std::fs::metadata(home.join(name)).unwrap().permissions().mode() & 0o777;
         assert_eq!(found & !mode, 0, "{name} has mode {found:o}");
         assert_eq!(found & 0o600, 0o600, "{name} has mode {found:o}");
     }
     assert_eq!(std::fs::metadata(&home).unwrap().permissions().mode() & 0o777, 0o700);
-    assert_eq!(make_room(&home).unwrap_err().to_string(), "it is not empty");
+    assert_eq!(prepare_dirs(&home).unwrap_err().to_string(), "it is not empty");
 }
 
 #[test]
@@ -130,11 +130,11 @@ fn a_package_is_whole_or_refused() {
 fn room_that_was_not_needed_is_given_back() {
     let parent = tempfile::tempdir().unwrap();
     let home = parent.path().join("node4");
-    let is_new = make_room(&home).unwrap();
-    give_back(&home, is_new);
+    let is_new = prepare_dirs(&home).unwrap();
+    remove_dirs(&home, is_new);
     assert!(!home.exists());
-    assert!(!make_room(parent.path()).unwrap(), "an empty directory serves");
-    give_back(parent.path(), false);
+    assert!(!prepare_dirs(parent.path()).unwrap(), "an empty directory serves");
+    remove_dirs(parent.path(), false);
     assert_eq!(std::fs::read_dir(parent.path()).unwrap().count(), 0);
-    assert!(make_room(&parent.path().join("a/b")).is_err());
+    assert!(prepare_dirs(&parent.path().join("a/b")).is_err());
 }

@@ -6,7 +6,7 @@ use std::{convert::Infallible, fmt, str::FromStr};
 
 use proto_client::{Client, ClientError, v1};
 
-use self::discovery::Survey;
+use self::discovery::Discovery;
 use crate::{
     exit::{Exit, Failure},
     numbers,
@@ -24,7 +24,7 @@ impl FromStr for NodeName {
     type Err = Infallible;
 
     fn from_str(text: &str) -> Result<NodeName, Infallible> {
-        Ok(numbers::id(text).map_or_else(|_| NodeName::Address(text.to_owned()), NodeName::Id))
+        Ok(numbers::parse_id(text).map_or_else(|_| NodeName::Address(text.to_owned()), NodeName::Id))
     }
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Node {
 impl Node {
     /// A client whose calls go to this node.
     pub(crate) fn client(&self) -> Result<&Client, Failure> {
-        self.client.as_ref().map_err(|error| Failure::of_call(&format!("reach {self}"), error))
+        self.client.as_ref().map_err(|error| Failure::from_rpc(&format!("reach {self}"), error))
     }
 
     /// Nodes of older releases do not forward, so behind a load balancer any of them may have answered.
@@ -78,77 +78,77 @@ const UNLISTED: &str = "no node has listed the members (older releases need a qu
 
 /// Every member. The second value is an error if there may be more: a command returns it after acting on those that were found.
 pub(crate) async fn all(session: &Session) -> Result<(Vec<Node>, Result<(), Failure>), Failure> {
-    let mut survey = Survey::start(session, None).await?;
-    survey.wait_for_any().await;
-    survey.add_other_members().await?;
+    let mut discovery = Discovery::start(session, None).await?;
+    discovery.wait_for_any().await;
+    discovery.add_other_members().await?;
     let unlisted =
-        Failure::new(Exit::Partial, format!("the cluster may have more nodes than {}", names(&survey.nodes)), UNLISTED)
-            .next("check that --addr has the address of every node, not that of a load balancer");
-    Ok((survey.nodes, if survey.members.is_empty() { Err(unlisted) } else { Ok(()) }))
+        Failure::new(Exit::Partial, format!("the cluster may have more nodes than {}", names(&discovery.nodes)), UNLISTED)
+            .hint("check that --addr has the address of every node, not that of a load balancer");
+    Ok((discovery.nodes, if discovery.members.is_empty() { Err(unlisted) } else { Ok(()) }))
 }
 
 /// The node that `--node` names, or else every member. If `--addr` has only nodes' own addresses, it selects these nodes: probes
 /// and scripts on a node's machine rely on that.
-pub(crate) async fn selected(session: &Session, only: Option<&NodeName>) -> Result<Vec<Node>, Failure> {
+pub(crate) async fn select(session: &Session, only: Option<&NodeName>) -> Result<Vec<Node>, Failure> {
     if let Some(name) = only {
-        return Ok(vec![named(session, name).await?]);
+        return Ok(vec![find(session, name).await?]);
     }
-    let mut survey = Survey::start(session, None).await?;
-    if session.has_address_flag() && survey.nodes.iter().all(|node| node.has_own_address) {
-        let others: Vec<String> = survey.missing().iter().map(|id| format!("node {id}")).collect();
+    let mut discovery = Discovery::start(session, None).await?;
+    if session.has_address_flag() && discovery.nodes.iter().all(|node| node.has_own_address) {
+        let others: Vec<String> = discovery.missing().iter().map(|id| format!("node {id}")).collect();
         if !others.is_empty() {
             session.out.note(&format!("not included, because --addr names single nodes: {}", others.join(", ")));
         }
-        return Ok(survey.nodes);
+        return Ok(discovery.nodes);
     }
-    survey.add_other_members().await?;
-    if survey.members.is_empty() && survey.nodes.iter().any(|node| node.id.is_some()) {
+    discovery.add_other_members().await?;
+    if discovery.members.is_empty() && discovery.nodes.iter().any(|node| node.id.is_some()) {
         session.out.warn(&format!("the cluster may have more nodes than these: {UNLISTED}"));
     }
-    Ok(survey.nodes)
+    Ok(discovery.nodes)
 }
 
 /// One node, by its id, its own address or a configured address.
-pub(crate) async fn named(session: &Session, name: &NodeName) -> Result<Node, Failure> {
+pub(crate) async fn find(session: &Session, name: &NodeName) -> Result<Node, Failure> {
     let address = match name {
         NodeName::Id(_) => None,
         NodeName::Address(address) => Some(address.as_str()),
     };
-    let mut survey = Survey::start(session, address).await?;
-    survey.wait_for_any().await;
-    if let Some(node) = address.and_then(|address| survey.at(address)) {
+    let mut discovery = Discovery::start(session, address).await?;
+    discovery.wait_for_any().await;
+    if let Some(node) = address.and_then(|address| discovery.node_at(address)) {
         return Ok(node.clone());
     }
-    survey.add_other_members().await?;
+    discovery.add_other_members().await?;
     let (id, what) = match name {
         NodeName::Id(id) => (Some(*id), format!("node {id} is not a member")),
-        NodeName::Address(address) => (survey.id_at(address), format!("{address} is not one of the configured nodes")),
+        NodeName::Address(address) => (discovery.id_at(address), format!("{address} is not one of the configured nodes")),
     };
-    let Some(node) = survey.nodes.iter().find(|node| id.is_some() && node.id == id) else {
-        survey.nodes.iter().try_for_each(|node| node.client().map(drop))?;
+    let Some(node) = discovery.nodes.iter().find(|node| id.is_some() && node.id == id) else {
+        discovery.nodes.iter().try_for_each(|node| node.client().map(drop))?;
         return Err(Failure::usage(
             what,
-            format!("found only {}", names(&survey.nodes)),
+            format!("found only {}", names(&discovery.nodes)),
             "give one of their ids, or give --addr",
         ));
     };
-    if !node.has_own_address && survey.has_older_release().await {
+    if !node.has_own_address && discovery.has_older_release().await {
         let why = "some nodes run an older release, and would handle the request themselves instead of forwarding it";
         return Err(Failure::new(Exit::Conflict, format!("cannot reach {node} through {}", node.address), why)
-            .next("give the node's own address as both --addr and --node"));
+            .hint("give the node's own address as both --addr and --node"));
     }
     Ok(node.clone())
 }
 
 /// A client whose calls all go to node `id`, if the nodes can forward to it.
-pub(crate) async fn pinned(client: Client, id: u64) -> Client {
+pub(crate) async fn pin_client(client: Client, id: u64) -> Client {
     let pinned = client.for_node(id);
-    if discovery::ask_members(pinned.clone()).await.is_ok() { pinned } else { client }
+    if discovery::fetch_members(pinned.clone()).await.is_ok() { pinned } else { client }
 }
 
 /// The id of the member whose own address this is, if any node says so.
 pub(crate) async fn member_at(client: &Client, address: &str) -> Option<u64> {
     let request = v1::MembersRequest { addresses: vec![discovery::host_and_port(address)] };
-    let answer = client.with_timeout(discovery::TIMEOUT).seal().members(request).await.ok()?;
-    answer.address_ids.first().copied().filter(|id| *id != 0)
+    let response = client.with_timeout(discovery::TIMEOUT).seal().members(request).await.ok()?;
+    response.address_ids.first().copied().filter(|id| *id != 0)
 }

@@ -39,18 +39,18 @@ pub(crate) enum Format {
 /// Where the answer goes, and in what form.
 #[derive(Clone)]
 pub(crate) struct Output {
-    chosen: Option<Format>,
+    format: Option<Format>,
     quiet: bool,
     pub(crate) is_terminal: bool,
     /// Narrows the answer, which is a list, to one entry.
-    pub(crate) entry: Option<entry::Entry>,
+    pub(crate) entry: Option<entry::EntrySelector>,
     /// Set for a command that edits objects.
     pub(crate) edits: Option<std::sync::Arc<edits::EditLog>>,
 }
 
 impl Output {
-    pub(crate) fn new(chosen: Option<Format>, quiet: bool) -> Output {
-        Output { chosen, quiet, is_terminal: io::stdout().is_terminal(), entry: None, edits: None }
+    pub(crate) fn new(format: Option<Format>, quiet: bool) -> Output {
+        Output { format, quiet, is_terminal: io::stdout().is_terminal(), entry: None, edits: None }
     }
 
     /// Whether the command's edits are only previewed.
@@ -60,41 +60,45 @@ impl Output {
 
     /// The form asked for, or a table.
     pub(crate) fn format(&self) -> Format {
-        self.chosen.unwrap_or(Format::Table)
+        self.format.unwrap_or(Format::Table)
     }
 
     /// The form asked for; for a single value a pipe gets its bytes.
-    pub(crate) fn format_of_value(&self) -> Format {
-        self.chosen.unwrap_or(if self.is_terminal { Format::Table } else { Format::Raw })
+    pub(crate) fn value_format(&self) -> Format {
+        self.format.unwrap_or(if self.is_terminal { Format::Table } else { Format::Raw })
     }
 
     /// Whether no form was asked for.
-    pub(crate) fn is_open(&self) -> bool {
-        self.chosen.is_none()
+    pub(crate) fn is_default_format(&self) -> bool {
+        self.format.is_none()
     }
 
     /// Prints `answer` as a document, or calls `people` to write it for people.
     pub(crate) fn show(
         &self,
-        answer: &impl Serialize,
-        people: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+        result: &impl Serialize,
+        write_text: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> Result<(), Failure> {
         if let Some(entry) = &self.entry {
-            return entry.show(self, &serde_json::json!(answer));
+            return entry.show(self, &serde_json::json!(result));
         }
         let reports = self.edits.as_ref().map(|log| log.take()).unwrap_or_default();
-        let answer = &document::WithEdits { answer, edits: reports.iter().map(edits::document).collect() };
-        let people = |out: &mut dyn Write| {
-            people(out)?;
+        let result = &document::ResultWithEdits { answer: result, edits: reports.iter().map(edits::to_json).collect() };
+        let write_text = |out: &mut dyn Write| {
+            write_text(out)?;
             self.edits.iter().filter(|_| !self.quiet || self.is_dry_run()).try_for_each(|log| log.write(out, &reports))
         };
-        self.write(people, |is_yaml| if is_yaml { document::yaml(answer) } else { document::json(answer) + "\n" })
+        self.write(write_text, |is_yaml| if is_yaml { document::yaml(result) } else { document::json(result) + "\n" })
     }
 
     /// As `show`, for an answer that holds values.
-    pub(crate) fn show_values(&self, answer: Node, people: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), Failure> {
-        self.write(people, |is_yaml| {
-            let document = document::of_values(answer);
+    pub(crate) fn show_values(
+        &self,
+        result: Node,
+        write_text: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> Result<(), Failure> {
+        self.write(write_text, |is_yaml| {
+            let document = document::with_schema(result);
             if is_yaml { yaml_writer::write(&document) } else { document.pretty_json() + "\n" }
         })
     }
@@ -102,18 +106,18 @@ impl Output {
     /// Writes for people, or the text of a document in YAML or JSON.
     fn write(
         &self,
-        people: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-        document: impl FnOnce(bool) -> String,
+        write_text: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+        serialize: impl FnOnce(bool) -> String,
     ) -> Result<(), Failure> {
         let mut out = anstream::stdout().lock();
         match self.format() {
             Format::Table => {
                 table::fit_to_terminal();
-                people(&mut out)?;
+                write_text(&mut out)?;
             }
-            Format::Json => out.write_all(document(false).as_bytes())?,
-            Format::Yaml => out.write_all(document(true).as_bytes())?,
-            Format::Raw | Format::Env => return Err(not_a_value()),
+            Format::Json => out.write_all(serialize(false).as_bytes())?,
+            Format::Yaml => out.write_all(serialize(true).as_bytes())?,
+            Format::Raw | Format::Env => return Err(unsupported_format()),
         }
         Ok(out.flush()?)
     }
@@ -125,15 +129,15 @@ impl Output {
             Format::Table => writeln!(out, "{line}")?,
             Format::Json => writeln!(out, "{}", document::json_line(item))?,
             Format::Yaml => write!(out, "---\n{}", document::yaml(item))?,
-            Format::Raw | Format::Env => return Err(not_a_value()),
+            Format::Raw | Format::Env => return Err(unsupported_format()),
         }
         Ok(out.flush()?)
     }
 
     /// Says that something was done: a sentence for people, a document for programs.
-    pub(crate) fn done(&self, answer: &impl Serialize, sentence: &str) -> Result<(), Failure> {
-        self.show(answer, |out| {
-            if self.quiet || self.is_dry_run() { Ok(()) } else { writeln!(out, "{}", mask::harmless_lines(sentence)) }
+    pub(crate) fn done(&self, result: &impl Serialize, message: &str) -> Result<(), Failure> {
+        self.show(result, |out| {
+            if self.quiet || self.is_dry_run() { Ok(()) } else { writeln!(out, "{}", mask::sanitize_lines(message)) }
         })
     }
 
@@ -152,13 +156,13 @@ impl Output {
     /// A remark beside the answer, for people.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            to_stderr(&format!("note: {}", mask::harmless_lines(text)));
+            to_stderr(&format!("note: {}", mask::sanitize_lines(text)));
         }
     }
 
     /// A remark that `--quiet` does not silence.
     pub(crate) fn warn(&self, text: &str) {
-        to_stderr(&format!("warning: {}", mask::harmless_lines(text)));
+        to_stderr(&format!("warning: {}", mask::sanitize_lines(text)));
     }
 
     /// A bar for work that takes long, seen on a terminal only.
@@ -174,7 +178,7 @@ impl Output {
     }
 }
 
-fn not_a_value() -> Failure {
+fn unsupported_format() -> Failure {
     Failure::usage("cannot print this as raw or env", "these formats are only for secret values", "use -o table, json or yaml")
 }
 

@@ -61,10 +61,10 @@ pub(crate) fn stdout_readers() -> Vec<String> {
 pub(crate) fn account_id(kind: &str, name: &str) -> io::Result<Option<u32>> {
     let (database, label) = if kind == "user" { ("passwd", "uid: ") } else { ("group", "gid: ") };
     if cfg!(target_os = "macos") {
-        let entry = output_of(Command::new("dscacheutil").args(["-q", kind, "-a", "name", name]))?;
+        let entry = capture_stdout(Command::new("dscacheutil").args(["-q", kind, "-a", "name", name]))?;
         return Ok(entry.lines().find_map(|line| line.strip_prefix(label)?.parse().ok()));
     }
-    let entry = output_of(Command::new("getent").args([database, "--", name]))?;
+    let entry = capture_stdout(Command::new("getent").args([database, "--", name]))?;
     Ok(entry.split(':').nth(2).and_then(|id| id.parse().ok()))
 }
 
@@ -108,7 +108,7 @@ fn from_ps(only: Option<u32>) -> io::Result<Vec<ProcessInfo>> {
             started: fields.collect(),
         })
     };
-    let mut rows: Vec<ProcessInfo> = output_of(&mut ps)?.lines().filter_map(row).collect();
+    let mut rows: Vec<ProcessInfo> = capture_stdout(&mut ps)?.lines().filter_map(row).collect();
     if rows.is_empty() {
         return Err(io::Error::other("/bin/ps listed no process"));
     }
@@ -130,7 +130,7 @@ fn survived_signals(setup: &str) -> io::Result<Vec<i32>> {
     Ok(survived)
 }
 
-fn output_of(command: &mut Command) -> io::Result<String> {
+fn capture_stdout(command: &mut Command) -> io::Result<String> {
     let output = command.output().map_err(|error| io::Error::other(format!("{}: {error}", command.get_program().display())))?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -29,9 +29,9 @@ const CREDENTIAL_VARIABLES: [&str; 4] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"
 
 /// Removes the caller's credentials from the environment of `command`, including copies of the token such as `VAULT_TOKEN`.
 pub(crate) fn withhold_credentials(command: &mut Command, token: Option<&Token>) {
-    let ambient = std::env::var("HOLDFAST_TOKEN").ok().and_then(|text| Token::parse(text).ok());
+    let env_token = std::env::var("HOLDFAST_TOKEN").ok().and_then(|text| Token::parse(text).ok());
     let is_token =
-        |value: &OsString| token.into_iter().chain(&ambient).any(|token| value.to_string_lossy().trim() == token.expose());
+        |value: &OsString| token.into_iter().chain(&env_token).any(|token| value.to_string_lossy().trim() == token.expose());
     let copies = std::env::vars_os().filter(|(_, value)| is_token(value)).map(|(name, _)| name);
     for name in copies.chain(CREDENTIAL_VARIABLES.map(OsString::from)) {
         command.env_remove(name);
@@ -81,7 +81,7 @@ impl Child {
     /// Passes on a signal that this process received, unless the terminal has sent it to the program as well.
     pub(crate) fn forward(&mut self, signal: Signal) {
         if is_stop(signal) {
-            self.note_descendants();
+            self.record_descendants();
         }
         if !([Signal::INT, Signal::QUIT].contains(&signal) && tree::is_in_foreground()) {
             self.signal(signal);
@@ -115,12 +115,12 @@ impl Child {
 
     /// A shell or `npm` does not pass a signal on, and the server below it would keep its port.
     fn signal_all(&mut self, signal: Signal) {
-        self.note_descendants();
+        self.record_descendants();
         self.signal(signal);
         self.descendants.iter().for_each(|process| process.signal(signal));
     }
 
-    fn note_descendants(&mut self) {
+    fn record_descendants(&mut self) {
         let current = self.pid().map(tree::descendants).unwrap_or_default();
         self.descendants.retain(|process| process.is_running() && !current.contains(process));
         self.descendants.extend(current);

@@ -94,7 +94,7 @@ fn section(name: &str, command: &clap::Command, printed: &mut Printed) -> String
     let mut text = format!("{}.\n", about.trim_end_matches('.'));
     let is_own = |argument: &&Arg| !argument.is_global_set() && !argument.is_hide_set() && argument.get_id() != "help";
     let own: Vec<_> = command.get_arguments().filter(is_own).collect();
-    let AfterHelp { mut examples, notes } = AfterHelp::of(command);
+    let AfterHelp { mut examples, notes } = AfterHelp::from_command(command);
     let whole = format!("{examples:?}{}", own.iter().copied().map(item).collect::<String>());
     if let Some(link) = printed.earlier(&whole, name).filter(|_| !examples.is_empty()) {
         return format!("The same as {link}.\n");

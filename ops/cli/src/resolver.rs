@@ -10,9 +10,9 @@ mod mistakes;
 use proto_client::{Client, v1};
 use tokio::sync::OnceCell;
 
-pub(crate) use self::mistakes::{check_text, near_miss, value_as_path};
+pub(crate) use self::mistakes::{check_text, suggest_environment, value_as_path};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     secret_path::{folder, may_be_environment, relative},
     settings::{PROJECT_FILE, Session},
 };
@@ -60,12 +60,12 @@ pub(crate) async fn resolve(
 }
 
 /// Resolves the path of something that exists.
-pub(crate) async fn located(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
+pub(crate) async fn resolve_existing(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
     resolve(session, client, text, Purpose::Lookup).await
 }
 
 /// Resolves the target of a copy or move, which is in `environment` unless it names another.
-pub(crate) async fn target(
+pub(crate) async fn resolve_target(
     session: &Session,
     client: &Client,
     environment: &str,
@@ -75,7 +75,7 @@ pub(crate) async fn target(
 }
 
 /// Resolves a path that must be in `environment`.
-pub(crate) async fn within(
+pub(crate) async fn resolve_in(
     session: &Session,
     client: &Client,
     environment: &str,
@@ -91,7 +91,11 @@ pub(crate) async fn within(
 }
 
 /// Resolves `--prefix`. Without one: the project's folder, or else the whole environment.
-pub(crate) async fn folder_of(session: &Session, client: &Client, prefix: Option<&str>) -> Result<(String, String), Failure> {
+pub(crate) async fn resolve_prefix(
+    session: &Session,
+    client: &Client,
+    prefix: Option<&str>,
+) -> Result<(String, String), Failure> {
     let Some(prefix) = prefix else { return default_folder(session, "--prefix ") };
     let (environment, path) = resolve(session, client, prefix, Purpose::Folder).await?;
     // Most often that is an unset variable: `--prefix "$APP"`, or `--prefix "production:$APP"`.
@@ -103,15 +107,15 @@ pub(crate) async fn folder_of(session: &Session, client: &Client, prefix: Option
 
 /// The environment and the folder of a command without a path. `flag` is what precedes a folder on its command line.
 pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, String), Failure> {
-    let (environment, own) = (session.environment()?, session.project_folder()?);
-    if own.is_none()
+    let (environment, project_dir) = (session.environment()?, session.project_folder()?);
+    if project_dir.is_none()
         && let Some(last) = session.project_prefixes().last()
     {
         session.out.note(&format!(
             "using all of {environment}, because the prefixes of {PROJECT_FILE} apply only to `run`; add {flag}{last} for that folder"
         ));
     }
-    Ok((environment, own.unwrap_or_default()))
+    Ok((environment, project_dir.unwrap_or_default()))
 }
 
 /// Points out that a new secret is where `run` does not look.
@@ -135,7 +139,7 @@ pub(crate) fn full_path(session: &Session, typed: &str, purpose: Purpose) -> Res
     };
     Ok(match session.project_folder()? {
         // `ls shop` means the project itself.
-        Some(own) if own != folder(typed) => format!("{own}{below}"),
+        Some(project_dir) if project_dir != folder(typed) => format!("{project_dir}{below}"),
         _ => typed.to_owned(),
     })
 }
@@ -147,7 +151,7 @@ pub(crate) fn as_argument(session: &Session, path: &str) -> String {
 }
 
 /// Splits off the environment, if the text names one. The rest is not resolved.
-pub(crate) async fn with_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
+pub(crate) async fn split_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
     Ok(split(client, text).await?.map(|(name, rest)| (name.to_owned(), relative(rest).to_owned())))
 }
 
@@ -155,8 +159,8 @@ pub(crate) async fn with_environment(client: &Client, text: &str) -> Result<Opti
 pub(crate) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
     static LISTED: OnceCell<Vec<v1::Environment>> = OnceCell::const_new();
     let list = || async move {
-        let answer = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-        answer.map(|answer| answer.environments).doing(|| "list the environments".to_owned())
+        let response = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+        response.map(|response| response.environments).context(|| "list the environments".to_owned())
     };
     LISTED.get_or_try_init(list).await.cloned()
 }

@@ -47,7 +47,7 @@ impl Destination {
     }
 
     /// Does everything but the final rename. `previous` is the record of the last write to this path.
-    pub(crate) fn stage(&self, contents: &[u8], previous: Option<&FileRecord>) -> Result<Staged, Failure> {
+    pub(crate) fn stage(&self, contents: &[u8], previous: Option<&FileRecord>) -> Result<StagedFile, Failure> {
         let what = || format!("cannot write {}", self.path.display());
         let found = fs::symlink_metadata(&self.path).ok();
         // A rename would replace the link or the device itself.
@@ -57,16 +57,16 @@ impl Destination {
         self.stage_over(found.as_ref(), contents, previous).map_err(|error| Failure::io(what(), &error))
     }
 
-    fn stage_over(&self, found: Option<&Metadata>, contents: &[u8], previous: Option<&FileRecord>) -> io::Result<Staged> {
-        let own = found.zip(previous).filter(|(found, record)| FileId::of(found) == record.id);
+    fn stage_over(&self, found: Option<&Metadata>, contents: &[u8], previous: Option<&FileRecord>) -> io::Result<StagedFile> {
+        let own = found.zip(previous).filter(|(found, record)| FileId::from_metadata(found) == record.id);
         // A later `chmod` of a written file stays in effect, except for what it grants to everyone.
         let kept_mode = own.filter(|(_, record)| !record.has_configured_mode).map(|(found, _)| found.mode() & 0o770);
         let mode = self.mode.or(kept_mode).unwrap_or(MODE_DEFAULT);
         let record_of = |metadata: &Metadata| FileRecord::new(&self.path, metadata, contents, self.mode.is_some());
-        if let Some(found) = found.filter(|found| self.fits(found, mode) && self.contains(contents)) {
-            return Ok(Staged { file: None, record: record_of(found), warnings: Vec::new() });
+        if let Some(found) = found.filter(|found| self.has_access_settings(found, mode) && self.contains(contents)) {
+            return Ok(StagedFile { file: None, record: record_of(found), warnings: Vec::new() });
         }
-        let folder = folder_of(&self.path);
+        let folder = parent_dir(&self.path);
         fs::create_dir_all(folder)?;
         // In a folder such as /tmp, another user could create the file first in order to be given the secret.
         let is_shared = fs::metadata(folder)?.mode() & SHARED_FOLDER_BITS != 0;
@@ -85,14 +85,14 @@ impl Destination {
         if let Some(old) = found.map(|found| found.mode() & 0o777).filter(|old| self.mode.is_none() && *old != mode) {
             warnings.push(format!("the mode of {path} changes from {old:04o} to {mode:04o}; set a mode to choose another"));
         }
-        Ok(Staged { file: Some(file), record, warnings })
+        Ok(StagedFile { file: Some(file), record, warnings })
     }
 
     pub(crate) fn contains(&self, contents: &[u8]) -> bool {
         fs::read(&self.path).is_ok_and(|old| old == contents)
     }
 
-    fn fits(&self, found: &Metadata, mode: u32) -> bool {
+    fn has_access_settings(&self, found: &Metadata, mode: u32) -> bool {
         found.mode() & 0o7777 == mode
             && self.owner.is_none_or(|owner| owner == found.uid())
             && self.group.is_none_or(|group| group == found.gid())
@@ -101,23 +101,23 @@ impl Destination {
     /// An owner or group that is not configured is that of `old`, if this user may set it.
     fn set_access(&self, file: &File, mode: u32, old: Option<&Metadata>) -> io::Result<()> {
         // The group first, so that the mode never applies to another one; the owner last, who alone may change the mode after that.
-        let grouped = fchown(file, None, self.group.or(old.map(Metadata::gid)));
-        self.group.map_or(Ok(()), |_| grouped)?;
+        let chgrp_result = fchown(file, None, self.group.or(old.map(Metadata::gid)));
+        self.group.map_or(Ok(()), |_| chgrp_result)?;
         file.set_permissions(Permissions::from_mode(mode))?;
-        let owned = fchown(file, self.owner.or(old.map(Metadata::uid)), None);
-        self.owner.map_or(Ok(()), |_| owned)
+        let chown_result = fchown(file, self.owner.or(old.map(Metadata::uid)), None);
+        self.owner.map_or(Ok(()), |_| chown_result)
     }
 }
 
 /// A complete new file beside its destination. Dropping it leaves the old file in place.
-pub(crate) struct Staged {
+pub(crate) struct StagedFile {
     /// None if the destination is up to date.
     file: Option<NamedTempFile>,
     pub(crate) record: FileRecord,
     pub(crate) warnings: Vec<String>,
 }
 
-impl Staged {
+impl StagedFile {
     pub(crate) fn is_change(&self) -> bool {
         self.file.is_some()
     }
@@ -125,12 +125,12 @@ impl Staged {
     /// Puts the file in place, and returns whether that changed anything.
     pub(crate) fn commit(self) -> Result<bool, Failure> {
         let (Some(file), path) = (self.file, &self.record.path) else { return Ok(false) };
-        let renamed = file.persist(path).map_err(io::Error::from).and_then(|_| File::open(folder_of(path))?.sync_all());
+        let renamed = file.persist(path).map_err(io::Error::from).and_then(|_| File::open(parent_dir(path))?.sync_all());
         renamed.map(|()| true).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))
     }
 }
 
-fn folder_of(path: &Path) -> &Path {
+fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 

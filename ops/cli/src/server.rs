@@ -8,13 +8,13 @@ use std::{
 use crate::exit::{Exit, Failure};
 
 /// The program that was named, or the one beside this program, or the one that the shell finds.
-pub(crate) fn program(named: Option<PathBuf>) -> Result<PathBuf, Failure> {
-    if let Some(named) = named {
-        return Ok(named);
+pub(crate) fn program(explicit: Option<PathBuf>) -> Result<PathBuf, Failure> {
+    if let Some(explicit) = explicit {
+        return Ok(explicit);
     }
-    let own = std::env::current_exe().map_err(|error| Failure::io("cannot find the path of this program", &error))?;
-    let beside = own.with_file_name("holdfastd");
-    Ok(if beside.exists() { beside } else { PathBuf::from("holdfastd") })
+    let current = std::env::current_exe().map_err(|error| Failure::io("cannot find the path of this program", &error))?;
+    let sibling = current.with_file_name("holdfastd");
+    Ok(if sibling.exists() { sibling } else { PathBuf::from("holdfastd") })
 }
 
 /// What a program says on standard output when it succeeds.
@@ -24,17 +24,18 @@ pub(crate) fn program(named: Option<PathBuf>) -> Result<PathBuf, Failure> {
 pub(crate) fn run(command: &mut Command, exit: Exit) -> Result<Vec<u8>, Failure> {
     let program = Path::new(command.get_program()).to_owned();
     let output = command.output().map_err(|error| Failure::io(format!("cannot run {}", program.display()), &error))?;
-    outcome(command, output, exit)
+    check_output(command, output, exit)
 }
 
 /// As [`run`], for a program that has ended.
-pub(crate) fn outcome(command: &Command, output: Output, exit: Exit) -> Result<Vec<u8>, Failure> {
-    let (program, what) = (Path::new(command.get_program()), command.get_args().next().unwrap_or_default().to_string_lossy());
+pub(crate) fn check_output(command: &Command, output: Output, exit: Exit) -> Result<Vec<u8>, Failure> {
+    let (program, subcommand) =
+        (Path::new(command.get_program()), command.get_args().next().unwrap_or_default().to_string_lossy());
     if output.status.success() {
         return Ok(output.stdout);
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    let errors: Vec<&str> = said.lines().filter_map(|line| line.strip_prefix("error: ")).collect();
-    let why = if errors.is_empty() { said.trim().to_owned() } else { errors.join("; ") };
-    Err(Failure::new(exit, format!("{} {what} failed", program.display()), why))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let errors: Vec<&str> = stderr.lines().filter_map(|line| line.strip_prefix("error: ")).collect();
+    let why = if errors.is_empty() { stderr.trim().to_owned() } else { errors.join("; ") };
+    Err(Failure::new(exit, format!("{} {subcommand} failed", program.display()), why))
 }

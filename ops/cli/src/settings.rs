@@ -27,13 +27,13 @@ use std::{
 use proto_client::Token;
 
 pub(crate) use self::client::LONG_TIMEOUT;
-use self::credentials::{TokenFrom, login_name, read_token, write_private};
+use self::credentials::{TokenOrigin, login_name, read_token, write_private};
 pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
     globals::Globals,
     project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig},
-    unquoted::Bare,
+    unquoted::Unquoted,
 };
 use crate::{exit::Failure, output::Output};
 
@@ -43,7 +43,7 @@ const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
 #[derive(Clone)]
 pub(crate) struct Session {
     /// What flags and variables said, before the profile filled in the rest.
-    given: Globals,
+    flags: Globals,
     pub(crate) out: Output,
     pub(crate) yes: bool,
     pub(crate) addresses: Vec<String>,
@@ -64,7 +64,7 @@ pub(crate) struct Session {
     pub(crate) server_name: Option<String>,
     token: Option<Token>,
     /// Where that token came from.
-    token_from: TokenFrom,
+    token_origin: TokenOrigin,
     /// The setup code of the kit that the profile is from, where it has one.
     pub(crate) setup_code_file: Option<PathBuf>,
     /// Where the token of a login to this cluster is kept.
@@ -76,11 +76,11 @@ pub(crate) struct Session {
 }
 
 /// Reads a variable of the environment; a test gives its own.
-pub(crate) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub(crate) type EnvLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A variable of this process's environment, without quotes around it.
 pub(crate) fn variable(name: &str) -> Option<String> {
-    Some(storage_backup::bare_value(&std::env::var(name).ok()?).to_owned())
+    Some(storage_backup::trim_value(&std::env::var(name).ok()?).to_owned())
 }
 
 /// CI services set `CI` to `true`, `1` or their own name.
@@ -91,7 +91,7 @@ pub(crate) fn is_ci() -> bool {
 impl Session {
     /// What helps when the cluster does not take the token in use.
     pub(crate) fn token_advice(&self) -> String {
-        self.token_from.advice()
+        self.token_origin.advice()
     }
 
     /// The cluster's addresses as a file name.
@@ -100,7 +100,7 @@ impl Session {
     }
 
     /// Keeps the token of a login to this cluster, instead of the one before; where it is kept.
-    pub(crate) fn keep_login(&self, text: &str) -> Result<PathBuf, Failure> {
+    pub(crate) fn save_login(&self, text: &str) -> Result<PathBuf, Failure> {
         let path = self.login_file.clone().ok_or_else(|| {
             let why = "neither XDG_STATE_HOME nor HOME is set";
             Failure::usage("there is no place to store the token", why, "give --out FILE, or -o raw to print it")
@@ -112,15 +112,15 @@ impl Session {
                 .map_err(failed)?;
         }
         // Written aside and moved: who reads meanwhile has the old one or the new one, and nobody else reads either.
-        let aside = path.with_extension(format!("new-{}", std::process::id()));
-        write_private(&aside, text).and_then(|()| std::fs::rename(&aside, &path)).map_err(failed)?;
+        let temporary = path.with_extension(format!("new-{}", std::process::id()));
+        write_private(&temporary, text).and_then(|()| std::fs::rename(&temporary, &path)).map_err(failed)?;
         Ok(path)
     }
 
     /// The token of the last login to this cluster, and where it is kept.
-    pub(crate) fn kept_login(&self) -> Result<(PathBuf, Token), Failure> {
-        let kept = self.login_file.clone().filter(|path| path.is_file());
-        let path = kept.ok_or_else(|| {
+    pub(crate) fn load_login(&self) -> Result<(PathBuf, Token), Failure> {
+        let stored = self.login_file.clone().filter(|path| path.is_file());
+        let path = stored.ok_or_else(|| {
             Failure::usage("nobody is logged in", "no login token is stored for this cluster", "run `holdfast login` first")
         })?;
         let token = read_token(&path, &self.out)?;
@@ -129,8 +129,9 @@ impl Session {
 }
 
 /// `$XDG_…_HOME/holdfast`, or below the home directory where it is not set.
-fn home(variables: Variables<'_>, name: &str, below_home: &str) -> Option<PathBuf> {
-    let set = variables(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-    let base = set.or_else(|| variables("HOME").filter(|home| !home.is_empty()).map(|home| Path::new(&home).join(below_home)))?;
+fn xdg_dir(variables: EnvLookup<'_>, name: &str, fallback: &str) -> Option<PathBuf> {
+    let configured = variables(name).filter(|path| !path.is_empty()).map(PathBuf::from);
+    let base =
+        configured.or_else(|| variables("HOME").filter(|home| !home.is_empty()).map(|home| Path::new(&home).join(fallback)))?;
     Some(base.join("holdfast"))
 }

@@ -17,13 +17,13 @@ use clap::{Arg, ArgMatches, Command};
 
 use self::tables::{FLAGS, GETTERS, RENAMED, SHORTCUTS};
 pub(crate) use self::tree::{manual_tree, standard_tree, with_standard_flags};
-use crate::output::entry::Entry;
+use crate::output::entry::EntrySelector;
 
 /// The id of the argument that `get` has in addition to those of its `list`.
 const ENTRY: &str = "entry";
 
 /// The command that a command line names in the standard tree.
-pub(crate) struct Named {
+pub(crate) struct CommandPath {
     /// With aliases resolved, such as `alert sink list`.
     path: String,
     /// Where its words are among the arguments.
@@ -36,17 +36,17 @@ pub(crate) struct Translation {
     /// The tree that parses them.
     pub(crate) tree: Command,
     /// What `get` shows of the list.
-    pub(crate) entry: Option<Entry>,
+    pub(crate) entry: Option<EntrySelector>,
 }
 
-impl Named {
-    pub(crate) fn find(standard: &Command, arguments: &[OsString]) -> Named {
+impl CommandPath {
+    pub(crate) fn find(standard: &Command, arguments: &[OsString]) -> CommandPath {
         let (mut command, mut names, mut positions) = (standard, Vec::new(), Vec::new());
         let mut words = arguments.iter().map(|word| word.to_string_lossy()).enumerate().skip(1);
         while let Some((position, word)) = words.next() {
-            if let Some(below) = command.find_subcommand(&*word) {
-                command = below;
-                names.push(below.get_name());
+            if let Some(subcommand) = command.find_subcommand(&*word) {
+                command = subcommand;
+                names.push(subcommand.get_name());
                 positions.push(position);
             } else if word == "--" || !word.starts_with('-') {
                 break;
@@ -54,7 +54,7 @@ impl Named {
                 words.next();
             }
         }
-        Named { path: names.join(" "), positions }
+        CommandPath { path: names.join(" "), positions }
     }
 
     /// Whether it was released as a command and is now a group of commands, as `rotate schedule` is.
@@ -64,14 +64,14 @@ impl Named {
 
     /// `matches` are the `arguments` as the standard tree has parsed them.
     pub(crate) fn translate(&self, arguments: &[OsString], matches: &ArgMatches, mut declared: Command) -> Translation {
-        let own = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1)).last().unwrap_or(matches);
-        let text = |id: &str| own.try_get_one::<String>(id).ok().flatten().cloned();
+        let leaf = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1)).last().unwrap_or(matches);
+        let text = |id: &str| leaf.try_get_one::<String>(id).ok().flatten().cloned();
         let (mut path, mut entry) = (self.path.clone(), None);
         let (group, _) = tree::split(&self.path);
         if let Some((getter, name)) = GETTERS.iter().find(|getter| getter.group == group).zip(text(ENTRY)) {
             path = format!("{group} list");
             declared = tree::edit(declared, declared_path(&path), &|list| list.arg(Arg::new(ENTRY)));
-            entry = Some(Entry { group: getter.group, noun: getter.noun, keys: getter.keys, name });
+            entry = Some(EntrySelector { group: getter.group, noun: getter.noun, keys: getter.keys, name });
         }
         let path = declared_path(&path);
         let mut translated = Vec::new();

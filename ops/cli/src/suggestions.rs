@@ -6,10 +6,10 @@ use clap::{
     builder::StyledStr,
     error::{ContextKind, ContextValue, ErrorKind},
 };
-use proto_text::mistyped;
+use proto_text::correct_typo;
 
 /// Words that are no commands here, because they are ambiguous or a wrong guess would do harm, and what may be meant.
-const WORDS: &[(&[&str], &str)] = &[
+const COMMAND_TIPS: &[(&[&str], &str)] = &[
     (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: paths have no mount or item prefix"),
     (&["reveal"], "`holdfast get PATH --reveal`"),
     (&["update"], "`holdfast put PATH` for a value, or `holdfast secret metadata PATH`"),
@@ -33,7 +33,7 @@ const VERBS: [(&[&str], &[&str]); 5] = [
 ];
 
 /// Flags that these commands (or, without any, all commands) do not have, and what is meant.
-const FLAGS: &[(&[&str], &[&str], &str)] = &[
+const FLAG_TIPS: &[(&[&str], &[&str], &str)] = &[
     (&["import", "export"], &["json", "yaml", "dotenv"], "--format"),
     (&[], &["json", "yaml", "format"], "`-o json` or `-o yaml`"),
     (
@@ -74,7 +74,7 @@ const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
 ];
 
 /// Replaces clap's tips for an unknown flag or command, which name whatever shares a few letters with it.
-pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::Error {
+pub(crate) fn with_suggestion(mut error: clap::Error, root: &clap::Command) -> clap::Error {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let [usage, flag, word] = [ContextKind::Usage, ContextKind::InvalidArg, ContextKind::InvalidSubcommand].map(context);
     let (mut command, mut names) = (root, Vec::new());
@@ -85,8 +85,8 @@ pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::E
     }
     let path = names.strip_prefix(&["secret"]).unwrap_or(names.as_slice()).join(" ");
     let tip = match error.kind() {
-        ErrorKind::UnknownArgument if flag.starts_with('-') => flag_tip(&normalized(&flag), &path, command, root),
-        ErrorKind::InvalidSubcommand => command_tip(&normalized(&word), &path, command),
+        ErrorKind::UnknownArgument if flag.starts_with('-') => flag_tip(&normalize(&flag), &path, command, root),
+        ErrorKind::InvalidSubcommand => command_tip(&normalize(&word), &path, command),
         _ => return error,
     };
     if error.remove(ContextKind::SuggestedArg).is_some() {
@@ -101,44 +101,46 @@ pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::E
     error
 }
 
-fn normalized(word: &str) -> String {
+fn normalize(word: &str) -> String {
     word.trim_start_matches('-').to_lowercase().replace('_', "-")
 }
 
 fn flag_tip(flag: &str, path: &str, command: &clap::Command, root: &clap::Command) -> Option<String> {
     let applies = |paths: &[&str]| paths.is_empty() || paths.contains(&path);
-    if let Some((_, _, ours)) = FLAGS.iter().find(|(paths, theirs, _)| applies(paths) && theirs.contains(&flag)) {
-        return Some(format!("in holdfast, use {ours}"));
+    if let Some((_, _, suggestion)) = FLAG_TIPS.iter().find(|(paths, aliases, _)| applies(paths) && aliases.contains(&flag)) {
+        return Some(format!("in holdfast, use {suggestion}"));
     }
     let visible = command.get_arguments().filter(|known| !known.is_hide_set() && !known.is_global_set());
     let own: Vec<&str> = visible.filter_map(clap::Arg::get_long).collect();
     let all: Vec<&str> =
         root.get_arguments().filter_map(clap::Arg::get_long).chain(own.iter().copied()).chain(["help"]).collect();
-    let synonym = FLAG_SYNONYMS.iter().find(|(ours, theirs)| theirs.contains(&flag) && all.contains(ours));
-    match synonym.map(|(ours, _)| *ours).or_else(|| mistyped(flag, all)).or_else(|| variant(flag, &own)) {
-        Some(meant) => Some(format!("did you mean --{meant}?")),
+    let synonym = FLAG_SYNONYMS.iter().find(|(suggestion, aliases)| aliases.contains(&flag) && all.contains(suggestion));
+    match synonym.map(|(suggestion, _)| *suggestion).or_else(|| correct_typo(flag, all)).or_else(|| find_variant(flag, &own)) {
+        Some(closest) => Some(format!("did you mean --{closest}?")),
         None => (command.is_subcommand_required_set() && has_flag(command, flag))
             .then(|| format!("write --{flag} after the command that takes it")),
     }
 }
 
 fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
-    if let Some(ours) = equivalent(word, path, noun) {
-        return Some(format!("in holdfast, use {ours}"));
+    if let Some(suggestion) = equivalent(word, path, noun) {
+        return Some(format!("in holdfast, use {suggestion}"));
     }
     let names: Vec<&str> = noun.get_subcommands().flat_map(clap::Command::get_name_and_visible_aliases).collect();
-    let meant = mistyped(word, names.iter().copied()).or_else(|| variant(word, &names))?;
-    Some(format!("did you mean `{meant}`?"))
+    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names))?;
+    Some(format!("did you mean `{closest}`?"))
 }
 
 /// What does here what the word does elsewhere.
 fn equivalent(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
     match (path, word.contains(['/', ':'])) {
-        ("", _) => WORDS.iter().find(|(theirs, _)| theirs.contains(&word)).map(|(_, ours)| (*ours).to_owned()),
+        ("", _) => {
+            COMMAND_TIPS.iter().find(|(aliases, _)| aliases.contains(&word)).map(|(_, suggestion)| (*suggestion).to_owned())
+        }
         ("audit", true) => Some("`holdfast secret readers PATH`, or `holdfast audit query` for all records".to_owned()),
         ("rotate", true) => Some("`holdfast rotate now PATH`".to_owned()),
         _ => {
-            let (_, verbs) = VERBS.iter().find(|(theirs, _)| theirs.contains(&word))?;
+            let (_, verbs) = VERBS.iter().find(|(aliases, _)| aliases.contains(&word))?;
             let verb = verbs.iter().find_map(|verb| noun.find_subcommand(verb))?;
             Some(format!("`holdfast {path} {}`", verb.get_name()))
         }
@@ -146,7 +148,7 @@ fn equivalent(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
 }
 
 /// The only name that is a longer or shorter form of the word: `desc` of `description`, `ttl` of `max-ttl`, `policies` of `policy`.
-fn variant<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
+fn find_variant<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
     let stem = word.strip_suffix("ies").unwrap_or(word);
     let is_form =
         |name: &&str| name.starts_with(stem) || name.ends_with(&format!("-{word}")) || word.starts_with(&format!("{name}-"));
@@ -156,17 +158,17 @@ fn variant<'a>(word: &str, names: &[&'a str]) -> Option<&'a str> {
 
 /// Refuses a long flag with one dash: `-field`, as `vault` and `terraform` have them, or `—field`, as word processors and chats write two
 /// dashes. It would be read as several short flags, or as a path.
-pub(crate) fn misdashed(arguments: &[OsString], root: impl Fn() -> clap::Command) -> Option<clap::Error> {
+pub(crate) fn single_dash_error(arguments: &[OsString], root: impl Fn() -> clap::Command) -> Option<clap::Error> {
     // Behind `run`, flags may belong to the program that is started.
     let words = arguments.iter().skip(1).take_while(|word| *word != "--" && *word != "run" && *word != "exec");
-    let mut flags = words.filter_map(|word| behind_one_dash(word.to_str()?)).peekable();
+    let mut flags = words.filter_map(|word| strip_single_dash(word.to_str()?)).peekable();
     flags.peek()?;
     let mut root = root();
     let name = flags.find(|name| has_flag(&root, name))?;
     Some(root.error(ErrorKind::UnknownArgument, format!("`{name}` needs two dashes: write --{name}")))
 }
 
-fn behind_one_dash(word: &str) -> Option<&str> {
+fn strip_single_dash(word: &str) -> Option<&str> {
     let is_short = |rest: &&str| !rest.starts_with('-');
     let bare = word.strip_prefix(['–', '—']).or_else(|| word.strip_prefix('-').filter(is_short))?;
     bare.split('=').next().filter(|name| name.len() > 2)
@@ -176,7 +178,7 @@ fn has_flag(command: &clap::Command, name: &str) -> bool {
     command
         .get_arguments()
         .any(|argument| argument.get_long() == Some(name) || argument.get_all_aliases().unwrap_or_default().contains(&name))
-        || command.get_subcommands().any(|below| has_flag(below, name))
+        || command.get_subcommands().any(|subcommand| has_flag(subcommand, name))
 }
 
 #[cfg(test)]
@@ -249,7 +251,7 @@ mod tests {
     #[test]
     fn no_word_is_a_command_here_and_every_command_that_is_named_is_one() {
         let root = cli::standard_command();
-        for &(theirs, ours) in WORDS {
+        for &(theirs, ours) in COMMAND_TIPS {
             for word in theirs {
                 assert!(root.find_subcommand(word).is_none(), "{word} is a command");
             }

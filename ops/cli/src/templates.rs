@@ -9,7 +9,7 @@ mod writer;
 
 use std::path::{Path, PathBuf};
 
-use proto_text::at_home;
+use proto_text::expand_home;
 
 pub(crate) use self::{
     hook::Hook,
@@ -50,19 +50,19 @@ impl Body {
         Ok(Body::Jinja { name, text: text.to_owned() })
     }
 
-    fn certain_lookups(&self) -> Vec<&str> {
+    fn unconditional_lookups(&self) -> Vec<&str> {
         match self {
-            Body::Jinja { text, .. } => prefetch::certain_lookups(text),
+            Body::Jinja { text, .. } => prefetch::unconditional_lookups(text),
             Body::Value(text) => vec![text.as_str()],
         }
     }
 
     pub(crate) async fn render(&self, reader: &mut Reader, leases: &mut Leases) -> Result<Rendered, Failure> {
-        engine::load(reader, &self.certain_lookups()).await?;
+        engine::load(reader, &self.unconditional_lookups()).await?;
         match self {
             Body::Jinja { name, text } => engine::render(name, text, reader, leases).await,
             Body::Value(text) => {
-                let reference = engine::reference(reader, text).await?;
+                let reference = engine::parse_reference(reader, text).await?;
                 let null = || Failure::new(Exit::NotFound, format!("cannot use {text}"), "the field is null");
                 Ok(Rendered { contents: reader.resolve(&reference).await?.ok_or_else(null)?, folders: FolderContents::new() })
             }
@@ -91,7 +91,7 @@ impl Template {
         reader: &mut Reader,
         leases: &mut Leases,
     ) -> Result<Vec<Rendered>, Failure> {
-        let lookups: Vec<&str> = group.iter().flat_map(|template| template.body.certain_lookups()).collect();
+        let lookups: Vec<&str> = group.iter().flat_map(|template| template.body.unconditional_lookups()).collect();
         engine::load(reader, &lookups).await?;
         let mut rendered = Vec::new();
         for template in group {
@@ -101,11 +101,11 @@ impl Template {
     }
 
     fn load(table: TemplateConfig, config: &Path) -> Result<Template, Failure> {
-        let path = beside(config, &table.destination);
+        let path = resolve_path(config, &table.destination);
         let invalid = |why: &str| invalid(config, &path, why);
-        let body = match (table.source.map(|source| beside(config, &source)), table.contents, table.secret) {
+        let body = match (table.source.map(|source| resolve_path(config, &source)), table.contents, table.secret) {
             (Some(source), None, None) if is_same_file(&source, &path) => return Err(invalid("it would overwrite its source")),
-            (Some(source), None, None) => Body::jinja(source.display().to_string(), &input::text_of(&source)?)?,
+            (Some(source), None, None) => Body::jinja(source.display().to_string(), &input::read_text_file(&source)?)?,
             (None, Some(contents), None) => Body::jinja(format!("the contents of {}", path.display()), &contents)?,
             (None, None, Some(secret)) => Body::Value(secret),
             _ => return Err(invalid("give exactly one of source, contents and secret")),
@@ -121,12 +121,12 @@ impl Template {
 }
 
 /// Where a path is that a configuration file names.
-pub(crate) fn beside(config: &Path, path: &Path) -> PathBuf {
-    config.parent().unwrap_or(Path::new("")).join(at_home(path))
+pub(crate) fn resolve_path(config: &Path, path: &Path) -> PathBuf {
+    config.parent().unwrap_or(Path::new("")).join(expand_home(path))
 }
 
-pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
-    one.canonicalize().is_ok_and(|one| other.canonicalize().is_ok_and(|other| one == other))
+pub(crate) fn is_same_file(left: &Path, right: &Path) -> bool {
+    left.canonicalize().is_ok_and(|left| right.canonicalize().is_ok_and(|right| left == right))
 }
 
 fn invalid(config: &Path, destination: &Path, why: &str) -> Failure {

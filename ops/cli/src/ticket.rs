@@ -37,7 +37,7 @@ pub(crate) struct Ticket {
 
 impl Ticket {
     /// The line of text.
-    pub(crate) fn text(&self) -> Zeroizing<String> {
+    pub(crate) fn encode(&self) -> Zeroizing<String> {
         let json = Zeroizing::new(serde_json::to_vec(self).expect("texts always serialize"));
         let prefix = match (self.has_public_certificate, self.has_setup_code) {
             (true, _) => PREFIX_WITH_PUBLIC_CERTIFICATE,
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_ticket_is_one_line_and_is_read_back() {
-        let text = ticket("https://a:1").text();
+        let text = ticket("https://a:1").encode();
         assert!(text.starts_with("hfj1.") && text.bytes().all(|byte| byte.is_ascii_graphic()), "{}", text.as_str());
         let read = Ticket::parse(&format!(" {}\n", text.as_str())).unwrap_or_else(|why| panic!("{why}"));
         assert_eq!((read.addresses, read.token.as_str()), (vec!["https://a:1".to_owned()], "hfw_topsecret"));
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_ticket_that_brings_a_setup_code_is_refused_by_programs_that_know_none() {
-        let text = Ticket { has_setup_code: true, ..ticket("https://a:1") }.text();
+        let text = Ticket { has_setup_code: true, ..ticket("https://a:1") }.encode();
         assert!(text.starts_with("hfj2.") && Ticket::parse(&text).is_ok(), "{}", text.as_str());
     }
 
@@ -110,7 +110,7 @@ mod tests {
         assert!(refused("hfj9.topsecret").contains("another version"));
         assert_eq!(refused("topsecret"), "it does not begin with hfj1.");
         assert_eq!(refused("hfj1.top secret"), "it is damaged or cut off");
-        let text = ticket("https://a:1").text();
+        let text = ticket("https://a:1").encode();
         for length in PREFIX.len()..text.len() {
             assert_eq!(refused(&text[..length]), "it is damaged or cut off", "{length}");
         }
@@ -118,8 +118,8 @@ mod tests {
 
     #[test]
     fn a_ticket_names_nodes_and_all_of_them_by_https() {
-        assert!(refused(&ticket("http://a:1").text()).contains("without https"));
+        assert!(refused(&ticket("http://a:1").encode()).contains("without https"));
         let nowhere = Ticket { addresses: Vec::new(), ..ticket("") };
-        assert!(refused(&nowhere.text()).contains("lists no nodes"));
+        assert!(refused(&nowhere.encode()).contains("lists no nodes"));
     }
 }

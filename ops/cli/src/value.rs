@@ -12,7 +12,7 @@ use crate::documents::{
 };
 
 /// In JSON and YAML, bytes that are not text stand below this name.
-const BYTES: &str = "$base64";
+const BASE64_KEY: &str = "$base64";
 
 /// A value as it came, or as it will be sent. Not printable.
 #[derive(Clone, PartialEq, Eq)]
@@ -45,15 +45,15 @@ impl Plain {
     /// When it says that there is no value, or holds damaged base64.
     pub(crate) fn from_node(node: &Node) -> Result<Plain, String> {
         Ok(match &node.kind {
-            Kind::Members(members) => match members.as_slice() {
-                [Member { name, value, .. }] if name == BYTES && value.text().is_some() => {
-                    let packed = value.text().unwrap_or_default();
-                    STANDARD.decode(packed).map(Plain::bytes).map_err(|error| format!("{BYTES}: {error}"))?
+            Kind::Object(members) => match members.as_slice() {
+                [Member { name, value, .. }] if name == BASE64_KEY && value.text().is_some() => {
+                    let encoded = value.text().unwrap_or_default();
+                    STANDARD.decode(encoded).map(Plain::bytes).map_err(|error| format!("{BASE64_KEY}: {error}"))?
                 }
                 members => Plain::fields(members),
             },
             Kind::Null => return Err("null is not a value: write \"\" for an empty value, or \"null\" for the word".to_owned()),
-            Kind::Nothing => Plain::bytes(Vec::new()),
+            Kind::Empty => Plain::bytes(Vec::new()),
             Kind::Plain(text) | Kind::Text(text) => Plain::bytes(text.as_bytes()),
             Kind::Bytes(bytes) => Plain::bytes(bytes.as_slice()),
             Kind::List(_) => Plain::bytes(node.json()),
@@ -61,26 +61,26 @@ impl Plain {
     }
 
     /// The opposite of [`Plain::from_node`].
-    pub(crate) fn node(&self) -> Node {
+    pub(crate) fn to_node(&self) -> Node {
         match self {
             Plain::Bytes(bytes) => match std::str::from_utf8(bytes) {
                 Ok(text) => text.into(),
-                Err(_) => [(BYTES.to_owned(), Node::from(STANDARD.encode(bytes).as_str()))].into_iter().collect(),
+                Err(_) => [(BASE64_KEY.to_owned(), Node::from(STANDARD.encode(bytes).as_str()))].into_iter().collect(),
             },
-            Plain::Fields(fields) => fields.iter().map(|(name, json)| (name.clone(), field(json))).collect(),
+            Plain::Fields(fields) => fields.iter().map(|(name, json)| (name.clone(), parse_field(json))).collect(),
         }
     }
 
     /// Whether a document shows these fields as something else, so that they do not read back the same.
     pub(crate) fn is_mistaken_for_bytes(&self) -> bool {
-        matches!(self, Plain::Fields(fields) if fields.len() == 1 && fields.get(BYTES).is_some_and(|json| json.starts_with('"')))
+        matches!(self, Plain::Fields(fields) if fields.len() == 1 && fields.get(BASE64_KEY).is_some_and(|json| json.starts_with('"')))
     }
 
     /// The bytes that a pipe gets: a structured value is a JSON object.
     pub(crate) fn raw(&self) -> Zeroizing<Vec<u8>> {
         match self {
             Plain::Bytes(bytes) => bytes.clone(),
-            Plain::Fields(_) => Zeroizing::new(self.node().json().into_bytes()),
+            Plain::Fields(_) => Zeroizing::new(self.to_node().json().into_bytes()),
         }
     }
 
@@ -124,25 +124,25 @@ impl Plain {
     }
 
     /// What a person sees who asked to see it.
-    pub(crate) fn readable(&self) -> String {
+    pub(crate) fn display_text(&self) -> String {
         match self {
             Plain::Bytes(bytes) => match std::str::from_utf8(bytes) {
                 Ok(text) => text.to_owned(),
                 Err(_) => format!("base64:{}", STANDARD.encode(bytes)),
             },
-            Plain::Fields(_) => self.node().json(),
+            Plain::Fields(_) => self.to_node().json(),
         }
     }
 }
 
 /// The value of a field; text that is no JSON (from a foreign client) stays text.
-fn field(json: &str) -> Node {
+fn parse_field(json: &str) -> Node {
     json::read(json).map_or_else(|_| json.into(), Node::sorted)
 }
 
 /// The text of a field as people read it: that of a JSON string, nothing for null, the JSON of all else.
 pub(crate) fn field_text(json: &str) -> String {
-    match field(json) {
+    match parse_field(json) {
         Node { kind: Kind::Text(text), .. } => text,
         Node { kind: Kind::Null, .. } => String::new(),
         other => other.json(),
@@ -189,7 +189,7 @@ mod tests {
     fn a_document_gives_back_what_it_took() {
         for value in [json!("text"), json!({ "user": "ana", "port": 5432, "tls": { "on": true } }), json!({ "$base64": "/w==" })]
         {
-            assert_eq!(plain(&value).node().json(), value.to_string());
+            assert_eq!(plain(&value).to_node().json(), value.to_string());
         }
         assert_eq!(plain(&json!(5432)).raw().as_slice(), b"5432");
         assert_eq!(plain(&json!(["a", 1])).raw().as_slice(), b"[\"a\",1]");

@@ -10,17 +10,17 @@ use zeroize::Zeroizing;
 use crate::{exit::Failure, value::Plain};
 
 /// A name that every shell takes.
-pub(crate) fn variable(name: &str) -> String {
+pub(crate) fn variable_name(name: &str) -> String {
     identifier(name).to_ascii_uppercase()
 }
 
 fn identifier(name: &str) -> String {
-    let text: String = name.chars().map(|sign| if sign.is_ascii_alphanumeric() { sign } else { '_' }).collect();
-    if text.starts_with(|sign: char| sign.is_ascii_digit()) { format!("_{text}") } else { text }
+    let text: String = name.chars().map(|ch| if ch.is_ascii_alphanumeric() { ch } else { '_' }).collect();
+    if text.starts_with(|ch: char| ch.is_ascii_digit()) { format!("_{text}") } else { text }
 }
 
 /// Variables from which interpreters and `make` take code or options, whatever program they were started for.
-const ORDERS: [&str; 16] = [
+const INTERPRETER_VARIABLES: [&str; 16] = [
     "BASH_ENV",
     "BUN_OPTIONS",
     "DOTNET_STARTUP_HOOKS",
@@ -40,41 +40,41 @@ const ORDERS: [&str; 16] = [
 ];
 
 /// How more such names begin. The setting `NPM_CONFIG_NODE_OPTIONS` of npm, for one, becomes `NODE_OPTIONS` for what it starts.
-const STARTS: [&str; 5] = ["LD_", "DYLD_", "LUA_INIT", "NPM_CONFIG_", "PNPM_CONFIG_"];
+const SYSTEM_PREFIXES: [&str; 5] = ["LD_", "DYLD_", "LUA_INIT", "NPM_CONFIG_", "PNPM_CONFIG_"];
 
 /// Whether the machine finds, loads or starts programs by this variable.
-pub(crate) fn is_of_the_machine(name: &str) -> bool {
+pub(crate) fn is_system_variable(name: &str) -> bool {
     ["PATH", "HOME", "SHELL", "IFS"].contains(&name)
-        || ORDERS.contains(&name)
-        || STARTS.iter().any(|start| name.starts_with(start))
+        || INTERPRETER_VARIABLES.contains(&name)
+        || SYSTEM_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
         // Options of Erlang, such as `ERL_AFLAGS`.
         || (name.starts_with("ERL_") && name.ends_with("FLAGS"))
 }
 
 /// What a variable is set to: nothing where a field is null.
-type Setting = Option<Zeroizing<Vec<u8>>>;
+type VariableValue = Option<Zeroizing<Vec<u8>>>;
 
 /// Variables by name, each with the secret that it comes from.
 #[derive(Default)]
-pub(crate) struct Variables(BTreeMap<String, (String, Setting)>, Case);
+pub(crate) struct Variables(BTreeMap<String, (String, VariableValue)>, Case);
 
 /// The case of the letters in a variable's name.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Case {
     #[default]
     Upper,
-    Kept,
+    Preserved,
 }
 
 impl Variables {
     /// No variables yet. With `keep_case`, letters in their names stay as they are in the path.
     pub(crate) fn with_case(keep_case: bool) -> Variables {
-        Variables(BTreeMap::new(), if keep_case { Case::Kept } else { Case::Upper })
+        Variables(BTreeMap::new(), if keep_case { Case::Preserved } else { Case::Upper })
     }
 
     /// The name of the variable for a path or field.
     pub(crate) fn name(&self, name: &str) -> String {
-        if self.1 == Case::Upper { variable(name) } else { identifier(name) }
+        if self.1 == Case::Upper { variable_name(name) } else { identifier(name) }
     }
 
     /// Adds `other`, whose variables override those of the same name.
@@ -83,7 +83,7 @@ impl Variables {
     }
 
     /// Sets or overrides the variable with exactly this name.
-    pub(crate) fn set(&mut self, name: &str, value: Setting) {
+    pub(crate) fn set(&mut self, name: &str, value: VariableValue) {
         self.0.insert(name.to_owned(), (name.to_owned(), value));
     }
 
@@ -105,20 +105,20 @@ impl Variables {
     ///
     /// # Errors
     /// As `add`.
-    pub(crate) fn add_fields(&mut self, path: &str, start: &str, plain: &Plain) -> Result<(), Failure> {
+    pub(crate) fn add_fields(&mut self, path: &str, prefix: &str, plain: &Plain) -> Result<(), Failure> {
         for field in plain.field_names() {
             let value = plain.field(field).filter(|_| !plain.is_null(field));
-            self.insert(self.name(&format!("{start}{field}")), format!("{path} ({field})"), value)?;
+            self.insert(self.name(&format!("{prefix}{field}")), format!("{path} ({field})"), value)?;
         }
         Ok(())
     }
 
-    fn insert(&mut self, name: String, from: String, value: Setting) -> Result<(), Failure> {
+    fn insert(&mut self, name: String, source: String, value: VariableValue) -> Result<(), Failure> {
         if let Some((other, _)) = self.0.get(&name) {
-            let why = format!("{other} and {from} would both be {name}");
+            let why = format!("{other} and {source} would both be {name}");
             return Err(Failure::usage("cannot name the variables", why, "give a narrower folder, or move one of them"));
         }
-        self.0.insert(name, (from, value));
+        self.0.insert(name, (source, value));
         Ok(())
     }
 
@@ -126,19 +126,19 @@ impl Variables {
     ///
     /// # Errors
     /// When one of them is not there; the error lists those that are.
-    pub(crate) fn keep(&mut self, names: &[String], unread: &[String]) -> Result<(), Failure> {
+    pub(crate) fn retain_only(&mut self, names: &[String], unread: &[String]) -> Result<(), Failure> {
         const SHOWN: usize = 20;
         if let Some(missing) = names.iter().find(|name| !self.0.contains_key(*name)) {
             let mut known: Vec<_> = self.0.keys().chain(unread).map(String::as_str).collect();
             known.sort_unstable();
-            let why = match variable(missing) {
+            let why = match variable_name(missing) {
                 name if name != *missing && known.contains(&name.as_str()) => format!("variables are named as {name} is"),
                 _ if known.is_empty() => "there is none".to_owned(),
                 _ if known.len() > SHOWN => format!("there are {} and {} more", known[..SHOWN].join(", "), known.len() - SHOWN),
                 _ => format!("there are {}", known.join(", ")),
             };
-            let next = "name variables that exist: `holdfast ls` shows the secrets that they come from";
-            return Err(Failure::usage(format!("there is no variable {missing}"), why, next));
+            let hint = "name variables that exist: `holdfast ls` shows the secrets that they come from";
+            return Err(Failure::usage(format!("there is no variable {missing}"), why, hint));
         }
         self.0.retain(|name, _| names.contains(name));
         Ok(())
@@ -146,8 +146,8 @@ impl Variables {
 
     /// Takes away those that are the machine's own: with another PATH no program is found, and whoever writes a secret `ld-preload` would
     /// run his own. Their names.
-    pub(crate) fn spare_the_machine(&mut self) -> Vec<String> {
-        self.remove_if(is_of_the_machine)
+    pub(crate) fn remove_system_variables(&mut self) -> Vec<String> {
+        self.remove_if(is_system_variable)
     }
 
     /// Names and values, by name.
@@ -172,8 +172,8 @@ mod tests {
 
     #[test]
     fn names_of_variables_are_what_shells_take() {
-        assert_eq!(variable("api-key.v2"), "API_KEY_V2");
-        assert_eq!(variable("2fa"), "_2FA");
+        assert_eq!(variable_name("api-key.v2"), "API_KEY_V2");
+        assert_eq!(variable_name("2fa"), "_2FA");
     }
 
     #[test]
@@ -186,9 +186,9 @@ mod tests {
             names(&variables),
             ["DB_API_KEY=k", r#"LOGIN={"port":5432,"user":"ana"}"#, "LOGIN_PORT=5432", "LOGIN_USER=ana"]
         );
-        let said = variables.keep(&["NONE".into()], &["HOST".into()]).unwrap_err().to_string();
+        let said = variables.retain_only(&["NONE".into()], &["HOST".into()]).unwrap_err().to_string();
         assert!(said.contains("DB_API_KEY, HOST, LOGIN, LOGIN_PORT, LOGIN_USER"), "{said}");
-        variables.keep(&["LOGIN_USER".into()], &[]).unwrap();
+        variables.retain_only(&["LOGIN_USER".into()], &[]).unwrap();
         assert_eq!(names(&variables), ["LOGIN_USER=ana"]);
     }
 
@@ -198,7 +198,7 @@ mod tests {
         variables.add("login", "login", &crate::value::plain(&json!({ "user": "ana", "password": null }))).unwrap();
         assert_eq!(names(&variables), [r#"LOGIN={"password":null,"user":"ana"}"#, "LOGIN_USER=ana"]);
         assert_eq!(variables.without_value(), ["LOGIN_PASSWORD"]);
-        variables.keep(&["LOGIN_PASSWORD".into()], &[]).unwrap();
+        variables.retain_only(&["LOGIN_PASSWORD".into()], &[]).unwrap();
         assert_eq!((names(&variables).len(), variables.without_value().len()), (0, 1));
     }
 
@@ -220,7 +220,7 @@ mod tests {
             variables.add(name, name, &Plain::bytes("x")).unwrap_or_else(|failure| panic!("{failure}"));
         }
         let spared = ["ERL_AFLAGS", "HOME", "LD_PRELOAD", "MAKEFLAGS", "NODE_OPTIONS", "NPM_CONFIG_NODE_OPTIONS", "PATH"];
-        assert_eq!(variables.spare_the_machine(), spared);
+        assert_eq!(variables.remove_system_variables(), spared);
         assert_eq!(variables.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["DB_PATH", "OLD_HOME"]);
     }
 }

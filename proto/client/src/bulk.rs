@@ -68,11 +68,11 @@ impl Secrets<'_> {
         requests: &[v1::PutRequest],
         progress: impl Fn(usize),
     ) -> Vec<Result<v1::PutResponse, ClientError>> {
-        let usual = write_concurrency(requests.iter().map(Message::encoded_len));
+        let initial = write_concurrency(requests.iter().map(Message::encoded_len));
         let mean_bytes = requests.iter().map(Message::encoded_len).sum::<usize>() / requests.len().max(1);
-        let widest = (SMALL_WRITES_BYTES / mean_bytes.max(1)).clamp(usual, SMALL_WRITES_IN_FLIGHT);
+        let maximum = (SMALL_WRITES_BYTES / mean_bytes.max(1)).clamp(initial, SMALL_WRITES_IN_FLIGHT);
         let rate_limited = Semaphore::new(CALLS_IN_FLIGHT);
-        let (mut calls, mut in_flight) = (stream::FuturesOrdered::new(), usual);
+        let (mut calls, mut in_flight) = (stream::FuturesOrdered::new(), initial);
         let mut results = Vec::with_capacity(requests.len());
         loop {
             for request in requests[results.len() + calls.len()..].iter().take(in_flight - calls.len()) {
@@ -81,8 +81,8 @@ impl Secrets<'_> {
             let Some(result) = calls.next().await else { return results };
             // A node closes a connection that has many calls without a valid token.
             let is_authenticated = result.as_ref().err().is_none_or(|error| error.code == Code::FailedPrecondition);
-            if is_authenticated && usual == CALLS_IN_FLIGHT {
-                in_flight = widest;
+            if is_authenticated && initial == CALLS_IN_FLIGHT {
+                in_flight = maximum;
             }
             progress(1);
             results.push(result);
@@ -128,7 +128,7 @@ impl Secrets<'_> {
         let client = self.0.with_request_id(Uuid::now_v7());
         let without_wait = client.with_rate_limit_timeout(Duration::ZERO);
         let first = match without_wait.secrets().put(request.clone()).await {
-            Err(error) if error.code == Code::ResourceExhausted && retry::names_rate_limit(&error.message) => error,
+            Err(error) if error.code == Code::ResourceExhausted && retry::is_rate_limit(&error.message) => error,
             result => return result,
         };
         let _permit = rate_limited.acquire().await;
@@ -146,7 +146,7 @@ pub fn write_concurrency(sizes_bytes: impl Iterator<Item = usize>) -> usize {
 /// Whether the values exceed one response, or what a slow link carries before the deadline.
 fn is_too_large(error: &ClientError, count: usize) -> bool {
     match error.code {
-        Code::ResourceExhausted => count > 1 && error.message.contains("fewer") && !retry::names_rate_limit(&error.message),
+        Code::ResourceExhausted => count > 1 && error.message.contains("fewer") && !retry::is_rate_limit(&error.message),
         Code::DeadlineExceeded => count > BATCH_ITEMS_MAX / BATCH_PARTS,
         _ => false,
     }

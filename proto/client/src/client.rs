@@ -22,7 +22,7 @@ use uuid::Uuid;
 pub use self::edits::EditObserver;
 use crate::{
     config::{BULK_BYTES, ClientConfig, ConfigError, Token},
-    connection::{Link, Way},
+    connection::{Link, TlsDialer},
     error::ClientError,
     error_text,
     gateway::GatewayFilter,
@@ -65,36 +65,36 @@ type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
 struct Node {
     address: String,
     endpoint: Endpoint,
-    way: Option<Way>,
+    dialer: Option<TlsDialer>,
     links: Arc<Mutex<Links>>,
 }
 
 struct Links {
-    usual: Link,
+    regular: Link,
     /// For large messages and long calls. It connects when the first one is sent.
     bulk: Link,
 }
 
 impl Links {
-    fn new(endpoint: &Endpoint, way: Option<&Way>) -> Links {
-        Links { usual: Link::new(endpoint, way, PING_TIMEOUT_MIN), bulk: Link::new(endpoint, way, PING_TIMEOUT_MAX) }
+    fn new(endpoint: &Endpoint, dialer: Option<&TlsDialer>) -> Links {
+        Links { regular: Link::new(endpoint, dialer, PING_TIMEOUT_MIN), bulk: Link::new(endpoint, dialer, PING_TIMEOUT_MAX) }
     }
 }
 
 impl Node {
-    fn new(address: &str, endpoint: Endpoint, way: Option<Way>) -> Node {
-        let links = Arc::new(Mutex::new(Links::new(&endpoint, way.as_ref())));
-        Node { address: address.to_owned(), endpoint, way, links }
+    fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>) -> Node {
+        let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref())));
+        Node { address: address.to_owned(), endpoint, dialer, links }
     }
 
     fn link(&self, is_bulk: bool) -> Link {
         let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        if is_bulk { links.bulk.clone() } else { links.usual.clone() }
+        if is_bulk { links.bulk.clone() } else { links.regular.clone() }
     }
 
     /// The next call makes a connection of its own: behind a balancer's address it leads to another node.
-    fn connect_anew(&self) {
-        *self.links.lock().unwrap_or_else(PoisonError::into_inner) = Links::new(&self.endpoint, self.way.as_ref());
+    fn reconnect(&self) {
+        *self.links.lock().unwrap_or_else(PoisonError::into_inner) = Links::new(&self.endpoint, self.dialer.as_ref());
     }
 }
 
@@ -107,11 +107,11 @@ impl Client {
     pub async fn connect(config: ClientConfig) -> Result<Client, ConfigError> {
         let endpoints = config.endpoints()?;
         let nodes = config.endpoints.iter().zip(endpoints);
-        let nodes = nodes.map(|(address, (endpoint, way))| Node::new(address, endpoint, way));
+        let nodes = nodes.map(|(address, (endpoint, dialer))| Node::new(address, endpoint, dialer));
         Ok(Client {
             nodes: nodes.collect(),
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),
-            credentials: Credentials::of(config.token.as_ref(), KnownTimelines::default())?,
+            credentials: Credentials::build(config.token.as_ref(), KnownTimelines::default())?,
             timeout: config.timeout,
             attempt_timeout: Duration::ZERO,
             rate_limit_timeout: Duration::ZERO,
@@ -127,7 +127,7 @@ impl Client {
     /// # Errors
     /// When the token cannot stand in a header.
     pub fn with_token(&self, token: &Token) -> Result<Client, ConfigError> {
-        Ok(Client { credentials: Credentials::of(Some(token), self.credentials.timelines.clone())?, ..self.clone() })
+        Ok(Client { credentials: Credentials::build(Some(token), self.credentials.timelines.clone())?, ..self.clone() })
     }
 
     /// The same client with another time limit for each call.
@@ -180,11 +180,11 @@ impl Client {
     /// One client for each address. A load balancer's address leads to several nodes: see [`for_node`](Client::for_node).
     #[must_use]
     pub fn each_node(&self) -> Vec<(String, Client)> {
-        let alone = |node: &Node| {
+        let single = |node: &Node| {
             let client = Client { nodes: Arc::new([node.clone()]), choice: Arc::new(NodeChoice::new(1)), ..self.clone() };
             (node.address.clone(), client)
         };
-        self.nodes.iter().map(alone).collect()
+        self.nodes.iter().map(single).collect()
     }
 
     /// The connection that the next call would use, for the generated clients of [`crate::v1`]. It carries the token and a
@@ -213,64 +213,69 @@ impl Client {
         let bytes = message.encoded_len();
         // Long work is not given up, and repeated at another node, for one late ping.
         let is_bulk = bytes >= BULK_BYTES || !self.attempt_timeout.is_zero();
-        let mut call = Typed { message: || message.clone(), send, answer: None };
-        self.attempts((Limit::WholeCall, is_bulk, bytes), &mut call).await?;
-        Ok(call.answer())
+        let mut call = TypedCall { message: || message.clone(), send, response: None };
+        self.send_with_failover((TimeoutScope::WholeCall, is_bulk, bytes), &mut call).await?;
+        Ok(call.into_response())
     }
 
     /// Opens a stream of answers; the time limit holds for the opening alone.
-    pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<Opened<A>, ClientError>
+    pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<OpenStream<A>, ClientError>
     where
         A: Send,
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
-        let mut call = Typed { message, send, answer: None };
-        let known = self.credentials.timelines.clone();
-        let generation = known.generation();
-        let (request_id, address, own) = self.attempts((Limit::Opening, false, 0), &mut call).await?;
-        Ok(Opened { answer: call.answer(), request_id, address, timeline: StreamTimeline { known, generation, own } })
+        let mut call = TypedCall { message, send, response: None };
+        let timelines = self.credentials.timelines.clone();
+        let generation = timelines.generation();
+        let (request_id, address, own) = self.send_with_failover((TimeoutScope::StreamOpen, false, 0), &mut call).await?;
+        Ok(OpenStream {
+            response: call.into_response(),
+            request_id,
+            address,
+            timeline: StreamTimeline { known: timelines, generation, own },
+        })
     }
 
     /// Asks the nodes in turn. It returns the request id, and the address and timeline of the node that answered.
-    async fn attempts(
+    async fn send_with_failover(
         &self,
-        (limit, is_bulk, bytes): (Limit, bool, usize),
+        (scope, is_bulk, bytes): (TimeoutScope, bool, usize),
         call: &mut dyn Call,
     ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let began = Instant::now();
         let mut deadline = began + self.timeout;
-        let mut failed: Option<Failure> = None;
+        let mut last_failure: Option<Failure> = None;
         let choice = self.choice.begin();
         for attempt in 0_u32.. {
             let index = (choice.first + attempt as usize) % self.nodes.len();
             let node = &self.nodes[index];
-            let answer_by = deadline.max(Instant::now() + self.attempt_timeout);
-            let (request, Link { channel, contact, speed }) = (request(request_id, limit, answer_by), node.link(is_bulk));
+            let attempt_deadline = deadline.max(Instant::now() + self.attempt_timeout);
+            let (request, Link { channel, state, speed }) = (request(request_id, scope, attempt_deadline), node.link(is_bulk));
             let (service, upload) = (self.with_credentials(GatewayFilter(channel)), speed.begin_upload(bytes));
             // The last node is waited for: there is no other to ask instead.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
                 biased;
-                answered = tokio::time::timeout_at(answer_by, call.send(service, request)) => match answered {
+                result = tokio::time::timeout_at(attempt_deadline, call.send(service, request)) => match result {
                     Ok(Ok(headers)) if self.target.is_some() && !headers.contains_key(proto::NODE_METADATA) => {
                         Status::unimplemented("a node of an older release handled the request instead of forwarding it")
                     }
                     Ok(Ok(headers)) => {
-                        upload.answered();
-                        choice.answered(index, Hint::of(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
+                        upload.record_response();
+                        choice.record_success(index, Hint::parse(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
                         if let Some(handler) = &self.on_warning {
                             proto::warnings_in(&headers).iter().for_each(|warning| handler(warning));
                         }
                         return Ok((request_id, node.address.clone(), self.credentials.timelines.observe(&headers)));
                     }
-                    Ok(Err(status)) if !retry::is_out_of_time(&status) => status,
+                    Ok(Err(status)) if !retry::is_timeout(&status) => status,
                     Ok(Err(_)) | Err(_) => {
                         Status::deadline_exceeded(format!("no answer within {:?}", self.timeout.max(self.attempt_timeout)))
                     }
                 },
-                () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
+                () = state.overdue(), if has_others && !state.is_connected() => state.overdue_status(),
             };
             drop(upload);
             self.credentials.timelines.observe(status.metadata());
@@ -281,22 +286,22 @@ impl Client {
                 deadline = Instant::now() + self.timeout;
                 continue;
             }
-            if retry::may_help(&status) || status.code() == Code::DeadlineExceeded {
-                choice.failed(index);
+            if retry::is_retryable(&status) || status.code() == Code::DeadlineExceeded {
+                choice.record_failure(index);
             }
             let mut error = ClientError::from_status(&status, request_id, &node.address, attempt + 1);
             // What one attempt left open, only a final refusal closes.
             let is_final = status.metadata().get(proto::FINAL_METADATA).is_some_and(|id| *id == request_id.to_string());
-            error.outcome_unknown |= !is_final && failed.as_ref().is_some_and(|before| before.error.outcome_unknown);
-            let failure = Failure::new(&status, error).after(failed);
-            let resume = Instant::now() + retry::wait(attempt + 1);
-            if !retry::may_help(&status) || resume >= deadline {
+            error.outcome_unknown |= !is_final && last_failure.as_ref().is_some_and(|earlier| earlier.error.outcome_unknown);
+            let failure = Failure::new(&status, error).merge(last_failure);
+            let resume = Instant::now() + retry::delay(attempt + 1);
+            if !retry::is_retryable(&status) || resume >= deadline {
                 return Err(failure.error);
             }
-            if retry::sends_elsewhere(&status) {
-                node.connect_anew();
+            if retry::is_redirect(&status) {
+                node.reconnect();
             }
-            failed = Some(failure);
+            last_failure = Some(failure);
             tokio::time::sleep_until(resume).await;
         }
         unreachable!("attempts end by an answer, a refusal or the deadline")
@@ -309,19 +314,19 @@ trait Call: Send {
     fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
 }
 
-struct Typed<M, F, A> {
+struct TypedCall<M, F, A> {
     message: M,
     send: F,
-    answer: Option<A>,
+    response: Option<A>,
 }
 
-impl<M, F, A> Typed<M, F, A> {
-    fn answer(self) -> A {
-        self.answer.expect("an attempt that succeeds keeps its answer")
+impl<M, F, A> TypedCall<M, F, A> {
+    fn into_response(self) -> A {
+        self.response.expect("an attempt that succeeds keeps its answer")
     }
 }
 
-impl<Q, A, M, F, S> Call for Typed<M, F, A>
+impl<Q, A, M, F, S> Call for TypedCall<M, F, A>
 where
     A: Send,
     M: Fn() -> Q + Send,
@@ -329,10 +334,10 @@ where
     S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
 {
     fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
-        let answered = (self.send)(service, request.map(|()| (self.message)()));
+        let pending = (self.send)(service, request.map(|()| (self.message)()));
         Box::pin(async move {
-            let (headers, answer, _) = answered.await?.into_parts();
-            self.answer = Some(answer);
+            let (headers, response, _) = pending.await?.into_parts();
+            self.response = Some(response);
             Ok(headers)
         })
     }
@@ -340,41 +345,41 @@ where
 
 /// How much a failure says.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Says {
+enum FailureKind {
     /// The time ran out while asking.
-    Nothing,
+    Timeout,
     /// That one node is not there; the others may have said why they cannot help.
-    NotThere,
+    Unreachable,
     /// That a node is there, but it or the client does not trust the other's certificate.
-    NoTrust,
+    Certificate,
     /// What a node answered.
-    Why,
+    Refused,
 }
 
 struct Failure {
     error: ClientError,
-    says: Says,
+    kind: FailureKind,
 }
 
 impl Failure {
     fn new(status: &Status, error: ClientError) -> Failure {
-        let says = match status.code() {
-            Code::DeadlineExceeded => Says::Nothing,
+        let kind = match status.code() {
+            Code::DeadlineExceeded => FailureKind::Timeout,
             _ => match std::error::Error::source(status) {
-                None => Says::Why,
-                Some(cause) if error_text::is_of_trust(cause) => Says::NoTrust,
-                Some(_) => Says::NotThere,
+                None => FailureKind::Refused,
+                Some(cause) if error_text::is_certificate_error(cause) => FailureKind::Certificate,
+                Some(_) => FailureKind::Unreachable,
             },
         };
-        Failure { error, says }
+        Failure { error, kind }
     }
 
     /// The newer of two failures, unless the one before says more.
-    fn after(self, before: Option<Failure>) -> Failure {
-        match before {
-            Some(before) if before.says > self.says => {
+    fn merge(self, earlier: Option<Failure>) -> Failure {
+        match earlier {
+            Some(earlier) if earlier.kind > self.kind => {
                 let (attempts, outcome_unknown) = (self.error.attempts, self.error.outcome_unknown);
-                Failure { error: ClientError { attempts, outcome_unknown, ..before.error }, says: before.says }
+                Failure { error: ClientError { attempts, outcome_unknown, ..earlier.error }, kind: earlier.kind }
             }
             _ => self,
         }
@@ -382,23 +387,23 @@ impl Failure {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Limit {
+enum TimeoutScope {
     WholeCall,
-    Opening,
+    StreamOpen,
 }
 
 /// A stream that was opened, and where.
-pub(crate) struct Opened<A> {
-    pub(crate) answer: A,
+pub(crate) struct OpenStream<A> {
+    pub(crate) response: A,
     pub(crate) request_id: Uuid,
     pub(crate) address: String,
     pub(crate) timeline: StreamTimeline,
 }
 
-fn request(request_id: Uuid, limit: Limit, deadline: Instant) -> Request<()> {
+fn request(request_id: Uuid, scope: TimeoutScope, deadline: Instant) -> Request<()> {
     let mut request = Request::new(());
     request.metadata_mut().insert(REQUEST_ID, ascii(&request_id.to_string()));
-    if limit == Limit::WholeCall {
+    if scope == TimeoutScope::WholeCall {
         request.set_timeout(deadline.saturating_duration_since(Instant::now()));
     }
     request
@@ -417,7 +422,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    fn of(token: Option<&Token>, timelines: KnownTimelines) -> Result<Credentials, ConfigError> {
+    fn build(token: Option<&Token>, timelines: KnownTimelines) -> Result<Credentials, ConfigError> {
         let bearer = token.map(|token| {
             let text = zeroize::Zeroizing::new(format!("Bearer {}", token.expose()));
             let mut value: MetadataValue<Ascii> = text.parse().map_err(|_| ConfigError::Token)?;

@@ -6,7 +6,7 @@ use tonic::transport::{Endpoint, Uri};
 use zeroize::Zeroizing;
 
 use crate::{
-    connection::{REACH_MAX, Way, has_system_roots},
+    connection::{TCP_TIMEOUT, TlsDialer, has_system_roots},
     ping_timeout::{PING_INTERVAL, PING_TIMEOUT_MAX},
 };
 
@@ -50,7 +50,7 @@ impl ClientConfig {
     }
 
     /// For each node how it is reached.
-    pub(crate) fn endpoints(&self) -> Result<Vec<(Endpoint, Option<Way>)>, ConfigError> {
+    pub(crate) fn endpoints(&self) -> Result<Vec<(Endpoint, Option<TlsDialer>)>, ConfigError> {
         if self.endpoints.is_empty() {
             return Err(ConfigError::NoEndpoint);
         }
@@ -58,44 +58,45 @@ impl ClientConfig {
     }
 
     /// How long connecting to one node may take, so that a call can try each of them.
-    fn connect_limit(&self) -> Duration {
+    fn connect_timeout(&self) -> Duration {
         let shares = u32::try_from(self.endpoints.len()).map_or(u32::MAX, |nodes| nodes.saturating_add(1));
         (self.timeout / shares).min(CONNECT_MAX)
     }
 
-    fn endpoint(&self, address: &str) -> Result<(Endpoint, Option<Way>), ConfigError> {
+    fn endpoint(&self, address: &str) -> Result<(Endpoint, Option<TlsDialer>), ConfigError> {
         let bad = |reason: String| ConfigError::Endpoint { endpoint: address.to_owned(), reason };
         let uri: Uri = address.parse().map_err(|_| bad("write https://HOST:PORT".into()))?;
         let host = uri.host().ok_or_else(|| bad("it has no host".into()))?;
-        let way = match uri.scheme_str() {
+        let dialer = match uri.scheme_str() {
             Some("https") => {
                 let ca = self.ca_pem.as_deref();
                 if ca.is_none() && !has_system_roots() {
                     return Err(ConfigError::NoCa(address.to_owned()));
                 }
                 let name = self.server_name.as_deref().unwrap_or(host);
-                let own = self.identity.as_ref().map(|own| (own.certificate_pem.as_slice(), own.key_pem.as_slice()));
-                Some(Way::new(ca, own, name, self.connect_limit()).map_err(bad)?)
+                let identity =
+                    self.identity.as_ref().map(|identity| (identity.certificate_pem.as_slice(), identity.key_pem.as_slice()));
+                Some(TlsDialer::new(ca, identity, name, self.connect_timeout()).map_err(bad)?)
             }
             Some("http") if self.token.is_none() || is_loopback(host) => None,
             Some("http") => return Err(bad("the token would be sent unencrypted: use https".into())),
             _ => return Err(bad("it must start with https://".into())),
         };
         // The connection brings its own TLS: below it this is plain HTTP to the same place, and the calls name the true one.
-        let port = uri.port_u16().unwrap_or(if way.is_some() { 443 } else { 80 });
-        let place = Endpoint::from_shared(format!("http://{host}:{port}")).map_err(|error| bad(chain(&error)))?;
+        let port = uri.port_u16().unwrap_or(if dialer.is_some() { 443 } else { 80 });
+        let base = Endpoint::from_shared(format!("http://{host}:{port}")).map_err(|error| bad(error_chain(&error)))?;
         // Over TLS the way has its own limit. The one here would say the same less well.
-        let place = if way.is_some() { place } else { place.connect_timeout(self.connect_limit().min(REACH_MAX)) };
-        let endpoint = place
+        let base = if dialer.is_some() { base } else { base.connect_timeout(self.connect_timeout().min(TCP_TIMEOUT)) };
+        let endpoint = base
             .user_agent(user_agent())
-            .map_err(|error| bad(chain(&error)))?
+            .map_err(|error| bad(error_chain(&error)))?
             .origin(uri)
             .tcp_nodelay(true)
             .http2_keep_alive_interval(PING_INTERVAL)
             .keep_alive_timeout(PING_TIMEOUT_MAX)
             .initial_connection_window_size(8 << 20)
             .initial_stream_window_size(2 << 20);
-        Ok((endpoint, way))
+        Ok((endpoint, dialer))
     }
 }
 
@@ -117,13 +118,13 @@ impl fmt::Debug for ClientConfig {
 }
 
 /// An error with everything below it, each cause once: tonic's own text says only "transport error".
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
+pub(crate) fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = String::new();
     let mut next = Some(error);
     while let Some(cause) = next {
-        let words = cause.to_string();
-        if words != "transport error" && !text.contains(&words) {
-            text = if text.is_empty() { words } else { format!("{text}: {words}") };
+        let message = cause.to_string();
+        if message != "transport error" && !text.contains(&message) {
+            text = if text.is_empty() { message } else { format!("{text}: {message}") };
         }
         next = cause.source();
     }

@@ -38,9 +38,9 @@ use crate::{
 };
 
 /// A machine that is there takes a connection in this time. The handshake may take longer: a proxy or a busy node is behind it.
-pub(crate) const REACH_MAX: Duration = Duration::from_secs(2);
+pub(crate) const TCP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum time for the handshake while there are other nodes: after it the next one is asked.
-const SOON: Duration = Duration::from_millis(500);
+const FAILOVER_DELAY: Duration = Duration::from_millis(500);
 /// A firewall may drop direct connections silently. Without a TCP connection after this time, the proxy is tried too (RFC 8305).
 const DIRECT_HEAD_START: Duration = Duration::from_millis(250);
 
@@ -57,14 +57,14 @@ pub(crate) fn has_system_roots() -> bool {
 
 /// How a node is reached over TLS.
 #[derive(Clone)]
-pub(crate) struct Way {
+pub(crate) struct TlsDialer {
     tls: TlsConnector,
     name: ServerName<'static>,
-    limit: Duration,
+    timeout: Duration,
     uses_system_roots: bool,
 }
 
-impl Way {
+impl TlsDialer {
     /// The node's certificate must lead to one of `ca_pem`, or else to the system's trust store, and be for `name`. The client shows its
     /// own, where `identity` has one with its key, both as PEM.
     ///
@@ -74,11 +74,11 @@ impl Way {
         ca_pem: Option<&[u8]>,
         identity: Option<(&[u8], &[u8])>,
         name: &str,
-        limit: Duration,
-    ) -> Result<Way, String> {
+        timeout: Duration,
+    ) -> Result<TlsDialer, String> {
         let certificates = |pem: &[u8]| {
             let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-            read.map_err(|error| pem::flaw(&error))
+            read.map_err(|error| pem::describe_error(&error))
         };
         let roots = match ca_pem {
             None => SYSTEM_ROOTS.clone(),
@@ -86,7 +86,7 @@ impl Way {
                 let mut roots = RootCertStore::empty();
                 // Bundles of many authorities hold old ones that no library reads.
                 roots.add_parsable_certificates(
-                    certificates(ca_pem).map_err(|flaw| format!("the CA file cannot be read: {flaw}"))?,
+                    certificates(ca_pem).map_err(|reason| format!("the CA file cannot be read: {reason}"))?,
                 );
                 if roots.is_empty() {
                     return Err("the CA file holds no certificate that can be used".to_owned());
@@ -101,9 +101,10 @@ impl Way {
         let mut config = match identity {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let chain = certificates(certificate).map_err(|flaw| format!("the client certificate cannot be read: {flaw}"))?;
+                let chain =
+                    certificates(certificate).map_err(|reason| format!("the client certificate cannot be read: {reason}"))?;
                 let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|error| format!("the client key cannot be read: {}", pem::flaw(&error)))?;
+                    .map_err(|error| format!("the client key cannot be read: {}", pem::describe_error(&error)))?;
                 config.with_client_auth_cert(chain, key).map_err(|error| match error {
                     rustls::Error::InconsistentKeys(_) => "the client key does not match the client certificate",
                     _ => "the client certificate or its key is damaged, or of a kind that is not known",
@@ -114,25 +115,25 @@ impl Way {
         config.alpn_protocols.extend(hint);
         let bare = name.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
-        Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit, uses_system_roots: ca_pem.is_none() })
+        Ok(TlsDialer { tls: TlsConnector::from(Arc::new(config)), name, timeout, uses_system_roots: ca_pem.is_none() })
     }
 
     fn connector(&self) -> HttpConnector<Names> {
-        let mut http = HttpConnector::new_with_resolver(Names::new(self.limit / 10 * 9));
+        let mut http = HttpConnector::new_with_resolver(Names::new(self.timeout / 10 * 9));
         http.enforce_http(false);
         http.set_nodelay(true);
-        http.set_connect_timeout(Some(self.limit.min(REACH_MAX)));
+        http.set_connect_timeout(Some(self.timeout.min(TCP_TIMEOUT)));
         http
     }
 
     async fn connect(self, http: HttpConnector<Names>, proxy: Option<Proxy>, to: Uri) -> Result<Connection, BoxError> {
-        let deadline = Instant::now() + self.limit;
+        let deadline = Instant::now() + self.timeout;
         let is_reached = AtomicBool::new(false);
         let tcp = dial(http, to.clone()).inspect(|stream| is_reached.store(stream.is_ok(), Ordering::Relaxed));
-        let direct = self.secure(tcp.boxed(), deadline);
+        let direct = self.handshake(tcp.boxed(), deadline);
         let Some(proxy) = &proxy else { return direct.await.map_err(|failed| failed.0) };
-        let proxied = self.secure(proxy.tunnel(to).boxed(), deadline);
-        let fallback_delay = tokio::time::sleep(REACH_MAX.min(self.limit / 2));
+        let proxied = self.handshake(proxy.tunnel(to).boxed(), deadline);
+        let fallback_delay = tokio::time::sleep(TCP_TIMEOUT.min(self.timeout / 2));
         let connected = if proxy.is_preferred {
             with_fallback(proxied, fallback_delay, direct).await
         } else {
@@ -148,14 +149,18 @@ impl Way {
     }
 
     /// Waits for the TCP connection, and makes the TLS handshake on it.
-    async fn secure(&self, tcp: BoxFuture<'_, Result<TcpStream, BoxError>>, deadline: Instant) -> Result<Connection, RouteError> {
+    async fn handshake(
+        &self,
+        tcp: BoxFuture<'_, Result<TcpStream, BoxError>>,
+        deadline: Instant,
+    ) -> Result<Connection, RouteError> {
         let began = Instant::now();
-        let stream = timeout_at(deadline, tcp).await.map_err(|_| RouteError(too_late().into()))?.map_err(RouteError)?;
+        let stream = timeout_at(deadline, tcp).await.map_err(|_| RouteError(timeout_error().into()))?.map_err(RouteError)?;
         // The handshake needs another round trip, which on a slow link may exceed this node's share of the time.
         let reached = Instant::now();
-        let deadline = deadline.max(reached + ((reached - began) * 2).min(REACH_MAX));
+        let deadline = deadline.max(reached + ((reached - began) * 2).min(TCP_TIMEOUT));
         let stream = match timeout_at(deadline, self.tls.connect(self.name.clone(), stream)).await {
-            Err(_) => return Err(RouteError(too_late().into())),
+            Err(_) => return Err(RouteError(timeout_error().into())),
             Ok(Err(error)) if self.uses_system_roots && is_unknown_issuer(&error) => {
                 return Err(RouteError("the server's certificate is not signed by a CA in the system's trust store".into()));
             }
@@ -196,67 +201,67 @@ fn is_unknown_issuer(error: &io::Error) -> bool {
 #[derive(Clone)]
 pub(crate) struct Link {
     pub(crate) channel: Channel,
-    pub(crate) contact: Contact,
+    pub(crate) state: ConnectState,
     pub(crate) speed: Arc<LinkSpeed>,
 }
 
 /// Whether a node has taken the connection, which may have broken since. Without TLS nobody knows, and it counts as taken.
 #[derive(Clone, Default)]
-pub(crate) struct Contact(Option<Arc<AtomicBool>>);
+pub(crate) struct ConnectState(Option<Arc<AtomicBool>>);
 
 impl Link {
-    pub(crate) fn new(endpoint: &Endpoint, way: Option<&Way>, ping_timeout_min: Duration) -> Link {
+    pub(crate) fn new(endpoint: &Endpoint, dialer: Option<&TlsDialer>, ping_timeout_min: Duration) -> Link {
         let speed = Arc::new(LinkSpeed::new(ping_timeout_min));
-        let Some(way) = way.cloned() else {
+        let Some(dialer) = dialer.cloned() else {
             // Tokens are sent without TLS only on loopback, which is fast.
             let channel = endpoint.clone().keep_alive_timeout(ping_timeout_min).connect_lazy();
-            return Link { channel, contact: Contact::default(), speed };
+            return Link { channel, state: ConnectState::default(), speed };
         };
-        let (http, proxy) = (way.connector(), Proxy::from_environment(endpoint.uri(), way.connector()));
-        let is_made = Arc::<AtomicBool>::default();
-        let contact = Contact(Some(is_made.clone()));
+        let (http, proxy) = (dialer.connector(), Proxy::from_environment(endpoint.uri(), dialer.connector()));
+        let is_connected = Arc::<AtomicBool>::default();
+        let state = ConnectState(Some(is_connected.clone()));
         let shared_speed = speed.clone();
         let connect = tower::service_fn(move |to: Uri| {
-            let (connecting, is_made) = (way.clone().connect(http.clone(), proxy.clone(), to), is_made.clone());
+            let (connecting, is_connected) = (dialer.clone().connect(http.clone(), proxy.clone(), to), is_connected.clone());
             let speed = shared_speed.clone();
             async move {
-                is_made.store(false, Ordering::SeqCst);
+                is_connected.store(false, Ordering::SeqCst);
                 let connected = connecting.await;
-                is_made.store(connected.is_ok(), Ordering::SeqCst);
+                is_connected.store(connected.is_ok(), Ordering::SeqCst);
                 connected.map(|connection| {
                     speed.reset(connection.round_trip);
                     TokioIo::new(PingTimeout::new(connection.stream, speed))
                 })
             }
         });
-        Link { channel: endpoint.connect_with_connector_lazy(connect), contact, speed }
+        Link { channel: endpoint.connect_with_connector_lazy(connect), state, speed }
     }
 }
 
-impl Contact {
-    pub(crate) fn is_made(&self) -> bool {
-        self.0.as_ref().is_none_or(|is_made| is_made.load(Ordering::SeqCst))
+impl ConnectState {
+    pub(crate) fn is_connected(&self) -> bool {
+        self.0.as_ref().is_none_or(|is_connected| is_connected.load(Ordering::SeqCst))
     }
 
     /// Completes when the node has not taken the connection after [`SOON`], and never if it has.
-    pub(crate) async fn is_late(&self) {
-        tokio::time::sleep(SOON).await;
-        if self.is_made() {
+    pub(crate) async fn overdue(&self) {
+        tokio::time::sleep(FAILOVER_DELAY).await;
+        if self.is_connected() {
             std::future::pending::<()>().await;
         }
     }
 
     /// What is said of a node that was given up because it was late.
-    pub(crate) fn given_up(&self) -> Status {
-        if self.is_made() {
+    pub(crate) fn overdue_status(&self) -> Status {
+        if self.is_connected() {
             // The connection was made at the last moment: the call may have been sent.
             return Status::unknown("the node was slow to accept the connection, so another node was used");
         }
-        Status::from_error(Box::new(tonic::ConnectError(Box::new(too_late()))))
+        Status::from_error(Box::new(tonic::ConnectError(Box::new(timeout_error()))))
     }
 }
 
 /// Why a connection was given up. `words.rs` knows this text, and says it in plain words.
-fn too_late() -> io::Error {
+fn timeout_error() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "deadline has elapsed")
 }

@@ -19,48 +19,48 @@ use tokio::time::Instant;
 use tower::Service;
 
 /// What was asked so long ago is asked again.
-const FRESH: Duration = Duration::from_secs(30);
+const LOOKUP_AGE_MAX: Duration = Duration::from_secs(30);
 /// `words.rs` knows this text, and says it in plain words.
-const UNANSWERED: &str = "the lookup of the name got no answer";
+const LOOKUP_TIMED_OUT: &str = "the lookup of the name got no answer";
 
 /// How the addresses of a name are found.
 pub type LookUp = fn(Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
-type Question = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, Arc<io::Error>>>>;
+type SharedLookup = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, Arc<io::Error>>>>;
 
 /// The addresses of one node.
 #[derive(Clone)]
 pub struct Names {
     look_up: LookUp,
     /// The newest question whose answer nobody has used yet, and when it was asked.
-    asked: Arc<Mutex<Option<(Instant, Question)>>>,
-    limit: Duration,
+    pending: Arc<Mutex<Option<(Instant, SharedLookup)>>>,
+    timeout: Duration,
 }
 
 impl Names {
     /// Whoever connects waits no longer than `limit` for an answer.
-    pub(crate) fn new(limit: Duration) -> Names {
-        Names::found_by(ask_the_system, limit)
+    pub(crate) fn new(timeout: Duration) -> Names {
+        Names::found_by(system_lookup, timeout)
     }
 
     /// As `new`, with another way to look names up.
     #[must_use]
-    pub fn found_by(look_up: LookUp, limit: Duration) -> Names {
-        Names { look_up, asked: Arc::default(), limit }
+    pub fn found_by(look_up: LookUp, timeout: Duration) -> Names {
+        Names { look_up, pending: Arc::default(), timeout }
     }
 
-    fn question(&self, name: Name) -> Question {
-        let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, question)) = asked.as_ref().filter(|(since, _)| since.elapsed() < FRESH) {
-            return question.clone();
+    fn join_lookup(&self, name: Name) -> SharedLookup {
+        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, lookup)) = pending.as_ref().filter(|(since, _)| since.elapsed() < LOOKUP_AGE_MAX) {
+            return lookup.clone();
         }
-        let question: Question = (self.look_up)(name).map_err(Arc::new).boxed().shared();
-        *asked = Some((Instant::now(), question.clone()));
-        question
+        let lookup: SharedLookup = (self.look_up)(name).map_err(Arc::new).boxed().shared();
+        *pending = Some((Instant::now(), lookup.clone()));
+        lookup
     }
 }
 
-fn ask_the_system(name: Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
+fn system_lookup(name: Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
     GaiResolver::new().call(name).map_ok(|found| found.collect::<Vec<_>>()).boxed()
 }
 
@@ -74,14 +74,14 @@ impl Service<Name> for Names {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let (question, asked, limit) = (self.question(name), Arc::clone(&self.asked), self.limit);
-        let answer = async move {
-            let answer = tokio::time::timeout(limit, question).await;
-            let answer = answer.map_err(|_| Arc::new(io::Error::new(io::ErrorKind::TimedOut, UNANSWERED)))?;
+        let (lookup, pending, timeout) = (self.join_lookup(name), Arc::clone(&self.pending), self.timeout);
+        let result = async move {
+            let result = tokio::time::timeout(timeout, lookup).await;
+            let result = result.map_err(|_| Arc::new(io::Error::new(io::ErrorKind::TimedOut, LOOKUP_TIMED_OUT)))?;
             // The next connection asks anew: the node may have moved by then.
-            drop(asked.lock().unwrap_or_else(PoisonError::into_inner).take());
-            answer.map(Vec::into_iter)
+            drop(pending.lock().unwrap_or_else(PoisonError::into_inner).take());
+            result.map(Vec::into_iter)
         };
-        answer.boxed()
+        result.boxed()
     }
 }

@@ -45,22 +45,24 @@ impl ClientError {
         };
         let case = match cause {
             Some(_) if error_text::is_unknown_ca(&message) => Some("unknown-ca".to_owned()),
-            Some(cause) => error_text::is_of_trust(cause).then(|| "certificate".to_owned()),
-            None => text_of(status.metadata(), "holdfast-case").or_else(|| text_of(status.metadata(), "holdfast-reason")),
+            Some(cause) => error_text::is_certificate_error(cause).then(|| "certificate".to_owned()),
+            None => {
+                metadata_text(status.metadata(), "holdfast-case").or_else(|| metadata_text(status.metadata(), "holdfast-reason"))
+            }
         };
         ClientError {
             code,
             message,
-            hint: text_of(status.metadata(), "holdfast-hint"),
+            hint: metadata_text(status.metadata(), "holdfast-hint"),
             case: case.map(Box::from),
             request_id,
             endpoint: endpoint.to_owned(),
             attempts,
-            outcome_unknown: retry::leaves_outcome_unknown(status),
+            outcome_unknown: retry::is_outcome_unknown(status),
         }
     }
 }
 
-fn text_of(metadata: &MetadataMap, name: &str) -> Option<String> {
+fn metadata_text(metadata: &MetadataMap, name: &str) -> Option<String> {
     metadata.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned)
 }

@@ -2,14 +2,14 @@
 
 use std::error::Error;
 
-use crate::{config::chain, ping_timeout::SILENT};
+use crate::{config::error_chain, ping_timeout::UNRESPONSIVE};
 
 /// Begins the message of a failure with two causes, which are in plain words already.
 pub(crate) const THROUGH_PROXY: &str = "through the proxy in";
 
 /// What is said of a cause whose text holds one of these pieces, in lower case; the first that fits.
 const CAUSES: [(&[&str], &str); 19] = [
-    (&[SILENT, "keep-alive timed out"], SILENT),
+    (&[UNRESPONSIVE, "keep-alive timed out"], UNRESPONSIVE),
     (&["proxy authorization required"], "it requires a valid login, as in http://USER:PASSWORD@HOST:PORT"),
     (&["tunnel error: unsuccessful"], "it refused or failed to connect to this host and port"),
     (&["alert: certificateexpired"], "the server rejected the client certificate because it has expired"),
@@ -39,22 +39,24 @@ const CAUSES: [(&[&str], &str); 19] = [
 /// Why a request to `endpoint` has failed below gRPC or HTTP, in plain words.
 #[must_use]
 pub fn of(cause: &dyn Error, endpoint: &str) -> String {
-    let theirs = chain(cause);
-    let lower = theirs.to_ascii_lowercase();
-    let known = CAUSES.iter().find(|(pieces, _)| pieces.iter().any(|piece| lower.contains(piece)));
+    let original = error_chain(cause);
+    let lower = original.to_ascii_lowercase();
+    let known = CAUSES.iter().find(|(patterns, _)| patterns.iter().any(|pattern| lower.contains(pattern)));
     match known {
-        _ if theirs.contains(THROUGH_PROXY) => theirs,
-        Some((pieces, ours)) if !endpoint.starts_with("http://") || pieces[0] == "connection refused" => (*ours).to_owned(),
+        _ if original.contains(THROUGH_PROXY) => original,
+        Some((patterns, message)) if !endpoint.starts_with("http://") || patterns[0] == "connection refused" => {
+            (*message).to_owned()
+        }
         // A node that is spoken to without TLS answers with an alert, which is no HTTP, or with nothing.
         _ if endpoint.starts_with("http://") => "it does not speak plain HTTP: write https:// instead of http://".to_owned(),
-        _ => theirs,
+        _ => original,
     }
 }
 
 /// Whether the connection failed because one side does not trust the other's certificate.
-pub(crate) fn is_of_trust(cause: &dyn Error) -> bool {
-    let theirs = chain(cause).to_ascii_lowercase();
-    ["certificate", "alert: unknownca"].iter().any(|piece| theirs.contains(piece))
+pub(crate) fn is_certificate_error(cause: &dyn Error) -> bool {
+    let original = error_chain(cause).to_ascii_lowercase();
+    ["certificate", "alert: unknownca"].iter().any(|pattern| original.contains(pattern))
 }
 
 /// Whether this crate's description of a failed connection is that of an unknown CA.

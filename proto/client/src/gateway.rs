@@ -15,7 +15,7 @@ use tonic::{
 };
 use tower::Service;
 
-use crate::retry::OUTCOME;
+use crate::retry::OUTCOME_UNKNOWN;
 
 /// The methods that keep an application supplied. Every release has them, and denies them with a `holdfast-reason`.
 const DELIVERY_METHODS: [&str; 11] = [
@@ -69,7 +69,7 @@ fn map_page(response: Response<Body>) -> Response<Body> {
     };
     if !code.is_client_error() {
         // The node may have failed after it received the call.
-        status.metadata_mut().insert(OUTCOME.0, MetadataValue::from_static(OUTCOME.1));
+        status.metadata_mut().insert(OUTCOME_UNKNOWN.0, MetadataValue::from_static(OUTCOME_UNKNOWN.1));
     }
     status.into_http()
 }

@@ -71,7 +71,7 @@ impl LinkSpeed {
 
 impl Upload<'_> {
     /// A quick answer shows a fast link. A late one shows nothing, because the node may have been slow.
-    pub(crate) fn answered(&self) {
+    pub(crate) fn record_response(&self) {
         let (elapsed, mut state) = (self.began.elapsed(), self.speed.state());
         state.round_trip = state.round_trip.min(elapsed);
         if elapsed < self.speed.ping_timeout_min {

@@ -34,7 +34,7 @@ pub(crate) enum Hint {
 
 impl Hint {
     /// Reads the header of a response from `node`.
-    pub(crate) fn of<'a>(headers: &MetadataMap, node: usize, mut urls: impl Iterator<Item = &'a str>) -> Option<Hint> {
+    pub(crate) fn parse<'a>(headers: &MetadataMap, node: usize, mut urls: impl Iterator<Item = &'a str>) -> Option<Hint> {
         Some(match headers.get("holdfast-leader")?.to_str().ok()? {
             "self" => Hint::Leader(node),
             "busy" => Hint::Busy,
@@ -53,7 +53,7 @@ struct State {
     in_flight: usize,
     hints: u32,
     /// The node that got the last spread call.
-    turn: usize,
+    round_robin: usize,
     /// Until when each node gets no spread calls and is not moved to.
     failed_until: Vec<Option<Instant>>,
     busy_until: Option<Instant>,
@@ -61,7 +61,7 @@ struct State {
 
 /// One call in flight.
 pub(crate) struct Choice<'a> {
-    all: &'a NodeChoice,
+    shared: &'a NodeChoice,
     /// The node to ask first.
     pub(crate) first: usize,
 }
@@ -72,7 +72,7 @@ impl NodeChoice {
             preferred: 0,
             in_flight: 0,
             hints: 0,
-            turn: 0,
+            round_robin: 0,
             failed_until: vec![None; nodes],
             busy_until: None,
         }))
@@ -86,9 +86,9 @@ impl NodeChoice {
         let mut state = self.state();
         state.in_flight += 1;
         let spreads = state.in_flight > FEW_CALLS && state.hints >= HINTS_MIN;
-        let next = if spreads { state.next_working(state.turn) } else { None };
-        state.turn = next.unwrap_or(state.turn);
-        Choice { all: self, first: next.unwrap_or(state.preferred) }
+        let next = if spreads { state.next_working(state.round_robin) } else { None };
+        state.round_robin = next.unwrap_or(state.round_robin);
+        Choice { shared: self, first: next.unwrap_or(state.preferred) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -97,12 +97,12 @@ impl NodeChoice {
 }
 
 impl Choice<'_> {
-    pub(crate) fn failed(&self, node: usize) {
-        self.all.state().failed_until[node] = Some(Instant::now() + FAILED_PAUSE);
+    pub(crate) fn record_failure(&self, node: usize) {
+        self.shared.state().failed_until[node] = Some(Instant::now() + FAILED_PAUSE);
     }
 
-    pub(crate) fn answered(&self, node: usize, hint: Option<Hint>) {
-        let mut state = self.all.state();
+    pub(crate) fn record_success(&self, node: usize, hint: Option<Hint>) {
+        let mut state = self.shared.state();
         state.failed_until[node] = None;
         if node != self.first {
             state.preferred = node;
@@ -111,11 +111,11 @@ impl Choice<'_> {
         state.hints = state.hints.saturating_add(1);
         match hint {
             Hint::Leader(leader)
-                if state.hints >= HINTS_MIN && is_over(state.busy_until) && is_over(state.failed_until[leader]) =>
+                if state.hints >= HINTS_MIN && has_passed(state.busy_until) && has_passed(state.failed_until[leader]) =>
             {
                 state.preferred = leader;
             }
-            Hint::Busy if is_over(state.busy_until) => {
+            Hint::Busy if has_passed(state.busy_until) => {
                 state.busy_until = Some(Instant::now() + BUSY_PAUSE);
                 // At random, or all clients of a busy leader would move to the same node.
                 let after = usize::from(uuid::Uuid::new_v4().as_bytes()[0]);
@@ -128,17 +128,17 @@ impl Choice<'_> {
 
 impl Drop for Choice<'_> {
     fn drop(&mut self) {
-        self.all.state().in_flight -= 1;
+        self.shared.state().in_flight -= 1;
     }
 }
 
 impl State {
     fn next_working(&self, after: usize) -> Option<usize> {
         let count = self.failed_until.len();
-        (1..=count).map(|step| (after + step) % count).find(|node| is_over(self.failed_until[*node]))
+        (1..=count).map(|step| (after + step) % count).find(|node| has_passed(self.failed_until[*node]))
     }
 }
 
-fn is_over(until: Option<Instant>) -> bool {
+fn has_passed(until: Option<Instant>) -> bool {
     until.is_none_or(|until| Instant::now() >= until)
 }

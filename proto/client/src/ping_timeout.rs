@@ -24,7 +24,7 @@ pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(400);
 pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(400);
 /// Large messages and long calls always get this much. A link of 2 Mbit/s takes four seconds for 1 MiB.
 pub(crate) const PING_TIMEOUT_MAX: Duration = Duration::from_secs(10);
-pub(crate) const SILENT: &str = "the node stopped responding";
+pub(crate) const UNRESPONSIVE: &str = "the node stopped responding";
 
 // RFC 9113, sections 3.4, 4.1 and 6.7.
 const PREFACE_BYTES: usize = 24;
@@ -75,7 +75,7 @@ impl<S> PingTimeout<S> {
         // Any data shows that the node is alive: the acknowledgement may be queued behind a large response.
         self.timer.as_mut().reset(wait.began.max(self.last_read + PING_INTERVAL) + wait.timeout);
         ready!(self.timer.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, SILENT)))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, UNRESPONSIVE)))
     }
 
     fn limit_write<T>(&mut self, context: &mut Context<'_>, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {

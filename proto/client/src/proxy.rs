@@ -28,7 +28,7 @@ pub(crate) struct Proxy {
 impl Proxy {
     /// `None` if `node` is reached directly. `connector` connects to the proxy.
     pub(crate) fn from_environment(node: &Uri, connector: HttpConnector<Names>) -> Option<Proxy> {
-        let (intercept, is_preferred) = configured(node)?;
+        let (intercept, is_preferred) = proxy_for(node)?;
         Some(Proxy { intercept, connector, is_preferred })
     }
 
@@ -54,7 +54,7 @@ impl Proxy {
 }
 
 /// The proxy for `node`, and whether it is preferred.
-fn configured(node: &Uri) -> Option<(Intercept, bool)> {
+fn proxy_for(node: &Uri) -> Option<(Intercept, bool)> {
     let variable = |names: &[&str]| names.iter().flat_map(std::env::var).find(|value| !value.trim().is_empty());
     let exceptions = variable(&["no_proxy", "NO_PROXY"]).unwrap_or_default();
     let intercept = choose(node, &variable(&["HOLDFAST_PROXY", "https_proxy", "HTTPS_PROXY"])?, &exceptions)?;
@@ -64,7 +64,7 @@ fn configured(node: &Uri) -> Option<(Intercept, bool)> {
 /// Whether `HTTPS_PROXY` applies to this address, but only if a direct connection fails.
 #[must_use]
 pub fn has_fallback_proxy(address: &str) -> bool {
-    address.parse().ok().and_then(|node| configured(&node)).is_some_and(|(_, is_preferred)| !is_preferred)
+    address.parse().ok().and_then(|node| proxy_for(&node)).is_some_and(|(_, is_preferred)| !is_preferred)
 }
 
 /// The first success, or both errors. `fallback` starts when `preferred` has failed, or `head_start` has ended.

@@ -10,16 +10,16 @@ use tonic::{Code, Status, TimeoutExpired};
 use uuid::Uuid;
 
 /// The cluster says with this that the call may be sent again as it is.
-const AGAIN: (&str, &str) = ("holdfast-retry", "same-request-id");
+const RETRY_SAME_ID: (&str, &str) = ("holdfast-retry", "same-request-id");
 /// The cluster says with this that asking again at once would only repeat what failed.
-const LATER: (&str, &str) = (AGAIN.0, "later");
+const RETRY_LATER: (&str, &str) = (RETRY_SAME_ID.0, "later");
 /// The cluster says with this that it does not know whether the call was done.
-pub(crate) const OUTCOME: (&str, &str) = ("holdfast-outcome", "unknown");
+pub(crate) const OUTCOME_UNKNOWN: (&str, &str) = ("holdfast-outcome", "unknown");
 /// A node says with this that it takes no calls, and another one does.
-const ELSEWHERE: &str = "holdfast-elsewhere";
+const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const RETRY_AFTER: &str = "retry-after-ms";
 /// Limits on failed logins have the same status as most of these. Only older releases send the last one.
-const OVERLOAD: [&str; 4] = [
+const OVERLOAD_MESSAGES: [&str; 4] = [
     "too busy to verify the login",
     "too many passwords at once",
     "too many unauthenticated requests are in progress",
@@ -51,20 +51,20 @@ pub async fn with_retries<T, F: Future<Output = Attempt<T>>>(attempts_max: u32, 
 }
 
 /// Whether another node, or the same one later, may give the answer.
-pub(crate) fn may_help(status: &Status) -> bool {
+pub(crate) fn is_retryable(status: &Status) -> bool {
     match status.code() {
-        Code::Unavailable | Code::Unknown => !says(status, LATER),
+        Code::Unavailable | Code::Unknown => !has_metadata(status, RETRY_LATER),
         // A connection that breaks in the middle of a call surfaces as either, with the cause below it.
         Code::Internal | Code::Cancelled => status.source().is_some() || is_truncated(status),
         Code::ResourceExhausted if names_overload(status.message()) => true,
-        _ => says(status, AGAIN),
+        _ => has_metadata(status, RETRY_SAME_ID),
     }
 }
 
 /// Whether an error says that a node or an identity provider was too busy for a login. Unlike a failed login, that is safe to repeat.
 #[must_use]
 pub fn names_overload(message: &str) -> bool {
-    OVERLOAD.iter().any(|words| message.contains(words))
+    OVERLOAD_MESSAGES.iter().any(|text| message.contains(text))
 }
 
 /// The wait before attempt `attempt`, if the call exceeded a request rate limit. The backoff spreads out concurrent calls.
@@ -73,10 +73,10 @@ pub fn names_overload(message: &str) -> bool {
 /// which is the same in every release, tells them apart.
 pub(crate) fn rate_limit_wait(status: &Status, attempt: u32) -> Option<Duration> {
     let milliseconds = status.metadata().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
-    names_rate_limit(status.message()).then(|| Duration::from_millis(milliseconds) + wait(attempt))
+    is_rate_limit(status.message()).then(|| Duration::from_millis(milliseconds) + delay(attempt))
 }
 
-pub(crate) fn names_rate_limit(message: &str) -> bool {
+pub(crate) fn is_rate_limit(message: &str) -> bool {
     message.contains("the rate limit")
 }
 
@@ -87,24 +87,24 @@ pub(crate) fn is_truncated(status: &Status) -> bool {
 }
 
 /// Whether the node sends its callers to another one.
-pub(crate) fn sends_elsewhere(status: &Status) -> bool {
-    status.metadata().contains_key(ELSEWHERE)
+pub(crate) fn is_redirect(status: &Status) -> bool {
+    status.metadata().contains_key(TRY_OTHER_NODE)
 }
 
 /// Whether the limit that was sent along cut the call off, here or at the node: gRPC's library calls that cancelled.
-pub(crate) fn is_out_of_time(status: &Status) -> bool {
+pub(crate) fn is_timeout(status: &Status) -> bool {
     status.code() == Code::Cancelled && status.message() == TimeoutExpired(()).to_string()
 }
 
 /// Whether the call may have been done, or may yet be, in spite of this status.
-pub(crate) fn leaves_outcome_unknown(status: &Status) -> bool {
-    let said = says(status, OUTCOME);
+pub(crate) fn is_outcome_unknown(status: &Status) -> bool {
+    let is_flagged = has_metadata(status, OUTCOME_UNKNOWN);
     let node_answered = status.source().is_none();
     match status.code() {
         Code::DeadlineExceeded | Code::Unknown => true,
         // A node that answers so says itself whether the call may have happened; a broken connection cannot.
-        Code::Unavailable | Code::ResourceExhausted if node_answered => said,
-        _ => said || (may_help(status) && !was_never_sent(status)),
+        Code::Unavailable | Code::ResourceExhausted if node_answered => is_flagged,
+        _ => is_flagged || (is_retryable(status) && !was_never_sent(status)),
     }
 }
 
@@ -120,11 +120,11 @@ fn was_never_sent(status: &Status) -> bool {
     false
 }
 
-fn says(status: &Status, (name, word): (&str, &str)) -> bool {
-    status.metadata().get(name).is_some_and(|value| value == word)
+fn has_metadata(status: &Status, (name, expected): (&str, &str)) -> bool {
+    status.metadata().get(name).is_some_and(|value| value == expected)
 }
 
 /// The wait before attempt `attempt` (the first retry is 1): between half and all of 20 ms, 40 ms … 500 ms.
-pub(crate) fn wait(attempt: u32) -> Duration {
+pub(crate) fn delay(attempt: u32) -> Duration {
     RETRY.delay(attempt.saturating_sub(1))
 }

@@ -23,7 +23,7 @@ use tonic::{Code, Status, Streaming};
 use uuid::Uuid;
 
 use crate::{
-    client::{Client, GrpcService, Opened},
+    client::{Client, GrpcService, OpenStream},
     error::ClientError,
     timelines::StreamTimeline,
 };
@@ -37,8 +37,8 @@ pub struct Answers<T> {
 }
 
 impl<T> Answers<T> {
-    pub(crate) fn new(opened: Opened<Streaming<T>>) -> Answers<T> {
-        Answers { messages: opened.answer, request_id: opened.request_id, address: opened.address, timeline: opened.timeline }
+    pub(crate) fn new(opened: OpenStream<Streaming<T>>) -> Answers<T> {
+        Answers { messages: opened.response, request_id: opened.request_id, address: opened.address, timeline: opened.timeline }
     }
 
     /// The timeline that the records of this stream belong to. `None` for a cluster's first timeline, and for a test copy.
@@ -59,8 +59,8 @@ impl<T> Stream for Answers<T> {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let polled = self.messages.poll_next_unpin(context);
-        let named = |status: Status| ClientError::from_status(&status, self.request_id, &self.address, 1);
-        polled.map(|message| message.map(|message| self.timeline.check().and(message).map_err(named)))
+        let to_error = |status: Status| ClientError::from_status(&status, self.request_id, &self.address, 1);
+        polled.map(|message| message.map(|message| self.timeline.check().and(message).map_err(to_error)))
     }
 }
 
@@ -74,7 +74,7 @@ impl<T> fmt::Debug for Answers<T> {
 /// `UNAVAILABLE`, and so does every later one: open another.
 pub struct ReadStream {
     requests: mpsc::Sender<v1::GetStreamRequest>,
-    waiting: Arc<Waiting>,
+    pending: Arc<PendingReads>,
     permits: Semaphore,
     reader: JoinHandle<()>,
     timeout: Duration,
@@ -83,14 +83,14 @@ pub struct ReadStream {
     timeline: StreamTimeline,
 }
 
-type Answered = Result<v1::GetResponse, Status>;
+type ReadResult = Result<v1::GetResponse, Status>;
 
 /// Reads that wait for their answer.
-struct Waiting(Mutex<State>);
+struct PendingReads(Mutex<State>);
 
 struct State {
     next_id: u64,
-    reads: HashMap<u64, oneshot::Sender<Answered>>,
+    reads: HashMap<u64, oneshot::Sender<ReadResult>>,
     /// Why the stream has ended, once it has.
     ended: Option<Status>,
 }
@@ -112,11 +112,11 @@ impl ReadStream {
         let send = |service, request| async move { generated(service).get_stream(request).await };
         let opened = client.open(message, send).await?;
         let requests = sender.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let waiting = Arc::new(Waiting::new());
-        let reader = tokio::spawn(deliver(opened.answer, Arc::clone(&waiting)));
+        let pending = Arc::new(PendingReads::new());
+        let reader = tokio::spawn(deliver(opened.response, Arc::clone(&pending)));
         Ok(ReadStream {
             requests: requests.expect("an attempt that succeeded has made its message"),
-            waiting,
+            pending,
             permits: Semaphore::new(window),
             reader,
             timeout: client.timeout(),
@@ -131,20 +131,19 @@ impl ReadStream {
     /// # Errors
     /// When the cluster refuses this read, or the stream has ended.
     pub async fn read(&self, request: v1::GetRequest) -> Result<v1::GetResponse, ClientError> {
-        let answered = tokio::time::timeout(self.timeout, self.answer_to(request)).await;
-        let answered =
-            answered.unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {:?}", self.timeout))));
-        answered.map_err(|status| ClientError::from_status(&status, self.request_id, &self.address, 1))
+        let result = tokio::time::timeout(self.timeout, self.send_read(request)).await;
+        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded(format!("no answer within {:?}", self.timeout))));
+        result.map_err(|status| ClientError::from_status(&status, self.request_id, &self.address, 1))
     }
 
-    async fn answer_to(&self, request: v1::GetRequest) -> Answered {
-        let _permit = self.permits.acquire().await.map_err(|_| broken())?;
+    async fn send_read(&self, request: v1::GetRequest) -> ReadResult {
+        let _permit = self.permits.acquire().await.map_err(|_| stream_ended())?;
         self.timeline.check()?;
-        let (id, answer) = self.waiting.register()?;
-        let _forget = Forget { waiting: &self.waiting, id };
+        let (id, receiver) = self.pending.register()?;
+        let _guard = ReadGuard { pending: &self.pending, id };
         let sent = self.requests.send(v1::GetStreamRequest { id, get: Some(request) }).await;
-        sent.map_err(|_| broken())?;
-        answer.await.map_err(|_| broken())?
+        sent.map_err(|_| stream_ended())?;
+        receiver.await.map_err(|_| stream_ended())?
     }
 }
 
@@ -161,47 +160,47 @@ impl fmt::Debug for ReadStream {
 }
 
 /// A read that is no longer awaited leaves nothing behind.
-struct Forget<'a> {
-    waiting: &'a Waiting,
+struct ReadGuard<'a> {
+    pending: &'a PendingReads,
     id: u64,
 }
 
-impl Drop for Forget<'_> {
+impl Drop for ReadGuard<'_> {
     fn drop(&mut self) {
-        self.waiting.state().reads.remove(&self.id);
+        self.pending.state().reads.remove(&self.id);
     }
 }
 
-impl Waiting {
-    fn new() -> Waiting {
-        Waiting(Mutex::new(State { next_id: 1, reads: HashMap::new(), ended: None }))
+impl PendingReads {
+    fn new() -> PendingReads {
+        PendingReads(Mutex::new(State { next_id: 1, reads: HashMap::new(), ended: None }))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn register(&self) -> Result<(u64, oneshot::Receiver<Answered>), Status> {
+    fn register(&self) -> Result<(u64, oneshot::Receiver<ReadResult>), Status> {
         let mut state = self.state();
         if let Some(status) = &state.ended {
             return Err(status.clone());
         }
         let id = state.next_id;
         state.next_id += 1;
-        let (answer, answered) = oneshot::channel();
-        state.reads.insert(id, answer);
-        Ok((id, answered))
+        let (sender, receiver) = oneshot::channel();
+        state.reads.insert(id, sender);
+        Ok((id, receiver))
     }
 
-    fn answer(&self, message: v1::GetStreamResponse) {
+    fn complete(&self, message: v1::GetStreamResponse) {
         let read = self.state().reads.remove(&message.id);
         if let Some(read) = read {
             // Nobody waits any more when the read was given up.
-            let _ = read.send(outcome(message.result));
+            let _ = read.send(into_result(message.result));
         }
     }
 
-    fn end(&self, status: &Status) {
+    fn fail_all(&self, status: &Status) {
         let mut state = self.state();
         state.ended = Some(status.clone());
         for (_, read) in state.reads.drain() {
@@ -210,18 +209,18 @@ impl Waiting {
     }
 }
 
-async fn deliver(mut messages: Streaming<v1::GetStreamResponse>, waiting: Arc<Waiting>) {
+async fn deliver(mut messages: Streaming<v1::GetStreamResponse>, pending: Arc<PendingReads>) {
     let end = loop {
         match messages.next().await {
-            Some(Ok(message)) => waiting.answer(message),
+            Some(Ok(message)) => pending.complete(message),
             Some(Err(status)) => break status,
-            None => break broken(),
+            None => break stream_ended(),
         }
     };
-    waiting.end(&end);
+    pending.fail_all(&end);
 }
 
-fn outcome(result: Option<v1::GetManyResult>) -> Answered {
+fn into_result(result: Option<v1::GetManyResult>) -> ReadResult {
     match result.and_then(|result| result.result) {
         Some(get_many_result::Result::Found(found)) => Ok(found),
         Some(get_many_result::Result::Refused(refusal)) => Err(Status::new(Code::from(refusal.code), refusal.message)),
@@ -229,6 +228,6 @@ fn outcome(result: Option<v1::GetManyResult>) -> Answered {
     }
 }
 
-fn broken() -> Status {
+fn stream_ended() -> Status {
     Status::unavailable("the stream of reads has ended")
 }

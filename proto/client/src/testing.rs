@@ -16,25 +16,25 @@ pub fn uses_proxy(node: &Uri, exceptions: &str) -> bool {
 /// Whether another node, or the same one later, may give the answer.
 #[must_use]
 pub fn may_help(status: &Status) -> bool {
-    retry::may_help(status)
+    retry::is_retryable(status)
 }
 
 /// Whether the limit that was sent along cut the call off.
 #[must_use]
 pub fn is_out_of_time(status: &Status) -> bool {
-    retry::is_out_of_time(status)
+    retry::is_timeout(status)
 }
 
 /// Whether the call may have been done, or may yet be, in spite of this status.
 #[must_use]
 pub fn leaves_outcome_unknown(status: &Status) -> bool {
-    retry::leaves_outcome_unknown(status)
+    retry::is_outcome_unknown(status)
 }
 
 /// The wait before an attempt.
 #[must_use]
 pub fn wait(attempt: u32) -> Duration {
-    retry::wait(attempt)
+    retry::delay(attempt)
 }
 
 /// Why a call to `endpoint` has failed below gRPC.

@@ -72,9 +72,9 @@ pub fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Response>
             StoreError::misconfigured("cannot build the request: an address or a credential contains an invalid character")
         })?;
         let server = request.url().origin().ascii_serialization();
-        let lost = if effect == Effect::Changes { ErrorKind::UnknownOutcome } else { ErrorKind::Unavailable };
+        let failure_kind = if effect == Effect::Changes { ErrorKind::UnknownOutcome } else { ErrorKind::Unavailable };
         let failed = |error: reqwest::Error| {
-            let kind = if error.is_connect() { ErrorKind::Unavailable } else { lost };
+            let kind = if error.is_connect() { ErrorKind::Unavailable } else { failure_kind };
             let cause = chain(&error.without_url());
             let advice = if cause.contains("certificate") { "its certificate, or set --ca-cert" } else { "that it is reachable" };
             StoreError::new(kind, format!("{server} did not answer. Check {advice} ({cause})"))
@@ -85,19 +85,19 @@ pub fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Response>
         let mut bytes = Zeroizing::new(Vec::new());
         while let Some(chunk) = incoming.chunk().await.map_err(failed)? {
             if bytes.len() + chunk.len() > RESPONSE_BYTES_MAX {
-                return Err(StoreError::new(lost, format!("{server} sent more than {} MiB", RESPONSE_BYTES_MAX >> 20)));
+                return Err(StoreError::new(failure_kind, format!("{server} sent more than {} MiB", RESPONSE_BYTES_MAX >> 20)));
             }
             bytes.extend_from_slice(&chunk);
         }
         let body = serde_json::from_slice(&bytes).unwrap_or_default();
         let headers = std::mem::take(incoming.headers_mut());
-        let response = Response { status: incoming.status().as_u16(), headers, body, bytes, server, retry_after, lost };
+        let response = Response { status: incoming.status().as_u16(), headers, body, bytes, server, retry_after, failure_kind };
         match response.status {
             300..=399 => {
                 Err(response.error(ErrorKind::Misconfigured, "sent a redirect, which is never followed. Set the final address"))
             }
             429 => Err(response.error(ErrorKind::Throttled, "is throttling requests")),
-            408 | 500.. => Err(response.error(lost, "failed")),
+            408 | 500.. => Err(response.error(failure_kind, "failed")),
             _ => Ok(response),
         }
     })
@@ -112,7 +112,7 @@ pub struct Response {
     bytes: Zeroizing<Vec<u8>>,
     server: String,
     retry_after: Option<Duration>,
-    lost: ErrorKind,
+    failure_kind: ErrorKind,
 }
 
 impl Response {
@@ -139,7 +139,7 @@ impl Response {
         let is_api = self.body.is_object();
         Err(match self.status {
             200..=299 if is_api || self.status == 204 => return Ok(self.body),
-            200..=299 => self.error(self.lost, "did not answer with JSON. Check the endpoint"),
+            200..=299 => self.error(self.failure_kind, "did not answer with JSON. Check the endpoint"),
             401 => self.error(ErrorKind::Unauthenticated, "refused the login. Check the store's credential"),
             403 => denial::classify(&self),
             413 => self.error(ErrorKind::Invalid, "refused the value as too large"),

@@ -32,6 +32,6 @@ pub fn is_loopback(url: &Url) -> bool {
 
 /// Whether text can be put into a host name or a path segment as it is.
 pub fn is_identifier(text: &str) -> bool {
-    text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
-        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.:".contains(letter))
+    text.starts_with(|character: char| character.is_ascii_alphanumeric())
+        && text.chars().all(|character| character.is_ascii_alphanumeric() || "-_.:".contains(character))
 }

@@ -124,7 +124,7 @@ pub(crate) fn key_id(name: &str, signature_type: u8, public: &[u8; 32]) -> [u8; 
 }
 
 /// The node in the name of a key.
-pub(crate) fn node_of(name: &str) -> Result<u64, Invalid> {
+pub(crate) fn parse_node_id(name: &str) -> Result<u64, Invalid> {
     text::number(name.rsplit_once("/node-").map_or("", |(_, node)| node), "the node in the name of a key")
 }
 
@@ -165,13 +165,13 @@ impl Checkpoint {
     /// # Errors
     /// When the text is not a checkpoint of Holdfast.
     pub fn parse(text: &str) -> Result<Checkpoint, Invalid> {
-        match text::normalized(text).split("\n\n").collect::<Vec<_>>()[..] {
-            [head, signatures] => Checkpoint::of_parts(head, signatures),
+        match text::normalize(text).split("\n\n").collect::<Vec<_>>()[..] {
+            [head, signatures] => Checkpoint::from_parts(head, signatures),
             _ => Err(invalid("it is not a checkpoint, which has three lines, an empty line, and signatures")),
         }
     }
 
-    pub(crate) fn of_parts(head: &str, signatures: &str) -> Result<Checkpoint, Invalid> {
+    pub(crate) fn from_parts(head: &str, signatures: &str) -> Result<Checkpoint, Invalid> {
         let [origin, size, root] = head.split('\n').collect::<Vec<_>>()[..] else {
             return Err(invalid("the checkpoint does not have three lines before its signatures"));
         };

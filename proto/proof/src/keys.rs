@@ -1,6 +1,6 @@
 //! The key file: which keys an auditor trusts, and how many of them must sign.
 
-use crate::checkpoint::{Checkpoint, ED25519, NodePublicKey, node_of};
+use crate::checkpoint::{Checkpoint, ED25519, NodePublicKey, parse_node_id};
 use crate::text::{self, Invalid, invalid};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -64,7 +64,7 @@ impl KeyFile {
     /// # Errors
     /// When a line is malformed; the error names it.
     pub fn parse(text: &str) -> Result<KeyFile, Invalid> {
-        let text = text::normalized(text);
+        let text = text::normalize(text);
         let mut lines = text.split('\n');
         let header = lines.next().filter(|line| *line == FORMAT).and(lines.next()).and_then(|line| line.strip_prefix("cluster "));
         let header =
@@ -123,7 +123,7 @@ fn parse_key(cluster: [u8; 16], text: &str) -> Result<NodePublicKey, Invalid> {
     let [name, _id, encoded] = text.splitn(3, '+').collect::<Vec<_>>()[..] else { return Err(wrong()) };
     let bytes = text::decode(encoded, "the key")?;
     let public = bytes.strip_prefix(&[ED25519]).and_then(|public| public.try_into().ok()).ok_or_else(wrong)?;
-    Some(NodePublicKey { cluster, node: node_of(name)?, public }).filter(|key| key.to_string() == text).ok_or_else(wrong)
+    Some(NodePublicKey { cluster, node: parse_node_id(name)?, public }).filter(|key| key.to_string() == text).ok_or_else(wrong)
 }
 
 impl fmt::Display for KeyFile {

@@ -3,7 +3,7 @@
 //! The `extra` line holds the number of signing nodes, the public key of each, and for an inclusion proof the record. These keys show that
 //! the file is undamaged. Only a [`KeyFile`] shows who signed it.
 
-use crate::checkpoint::{Checkpoint, NodePublicKey, node_of};
+use crate::checkpoint::{Checkpoint, NodePublicKey, parse_node_id};
 use crate::keys::KeyFile;
 use crate::merkle::{self, Hash};
 use crate::text::{self, Invalid, invalid};
@@ -55,14 +55,14 @@ impl Proof {
     /// # Errors
     /// When it is malformed.
     pub fn parse(text: &str) -> Result<Proof, Invalid> {
-        let text = text::normalized(text);
+        let text = text::normalize(text);
         let parts: Vec<&str> = text.split("\n\n").collect();
         let lines: Vec<&str> = parts[0].split('\n').collect();
         match (&lines[..], &parts[1..]) {
             ([INCLUSION, extra, index, path @ ..], [head, signatures]) => {
                 let (keys, leaf) = parse_extra(extra)?;
                 let index = text::number(index.strip_prefix("index ").unwrap_or_default(), "the index")?;
-                let checkpoint = Checkpoint::of_parts(head, signatures)?;
+                let checkpoint = Checkpoint::from_parts(head, signatures)?;
                 Ok(Proof::Inclusion(Inclusion { leaf, index, path: parse_path(path)?, checkpoint, keys }))
             }
             ([CONSISTENCY, extra, path @ ..], [old_head, old_signatures, new_head, new_signatures]) => {
@@ -71,7 +71,7 @@ impl Proof {
                     return Err(invalid("the extra line has data after its keys"));
                 }
                 let (old, new) =
-                    (Checkpoint::of_parts(old_head, old_signatures)?, Checkpoint::of_parts(new_head, new_signatures)?);
+                    (Checkpoint::from_parts(old_head, old_signatures)?, Checkpoint::from_parts(new_head, new_signatures)?);
                 Ok(Proof::Consistency(Consistency { path: parse_path(path)?, old, new, keys }))
             }
             ([INCLUSION | CONSISTENCY, ..], _) => Err(invalid("the proof is truncated, or has lines that do not belong to it")),
@@ -126,7 +126,7 @@ fn verify_signatures(checkpoints: &[&Checkpoint], keys: &[[u8; 32]], trusted: Op
     for Checkpoint { head, signatures } in checkpoints {
         let before = used;
         for signature in signatures {
-            let next = node_of(&signature.name).ok().zip(keys.get(used));
+            let next = parse_node_id(&signature.name).ok().zip(keys.get(used));
             let next = next.map(|(node, public)| NodePublicKey { cluster: head.origin.cluster, node, public: *public });
             if let Some(key) = next.filter(|key| key.is_named_by(signature)) {
                 key.verify(signature, head)?;

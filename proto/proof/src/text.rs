@@ -21,7 +21,7 @@ pub(crate) fn invalid(why: impl Into<String>) -> Invalid {
 }
 
 /// The text without what editors and mail programs change: CRLF line ends, and white space at its end.
-pub(crate) fn normalized(text: &str) -> String {
+pub(crate) fn normalize(text: &str) -> String {
     text.replace("\r\n", "\n").trim_end_matches([' ', '\t', '\r', '\n']).to_owned()
 }
 

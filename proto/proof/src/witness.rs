@@ -52,10 +52,10 @@ impl Witness {
     /// # Errors
     /// When the answer has no valid one.
     pub fn read_answer(&self, body: &str, head: &TreeHead) -> Result<Signature, Invalid> {
-        let own = body.lines().filter_map(|line| Signature::parse(line).ok()).find(|line| self.is_named_by(line));
-        let own = own.ok_or_else(|| invalid("its answer has no cosignature by the key in the witness policy"))?;
-        self.verify(&own, head)?;
-        Ok(own)
+        let cosignature = body.lines().filter_map(|line| Signature::parse(line).ok()).find(|line| self.is_named_by(line));
+        let cosignature = cosignature.ok_or_else(|| invalid("its answer has no cosignature by the key in the witness policy"))?;
+        self.verify(&cosignature, head)?;
+        Ok(cosignature)
     }
 
     pub(crate) fn is_named_by(&self, signature: &Signature) -> bool {

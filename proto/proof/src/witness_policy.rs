@@ -63,21 +63,22 @@ impl WitnessPolicy {
     /// # Errors
     /// When a cosignature of a known witness is wrong.
     pub fn verify(&self, checkpoint: &Checkpoint) -> Result<Option<Witnessed>, Invalid> {
-        let (mut reached, mut witnesses) = (Vec::<Option<u64>>::new(), Vec::new());
+        let (mut reached_at, mut witnesses) = (Vec::<Option<u64>>::new(), Vec::new());
         for (_, entry) in &self.entries {
             let (needed, mut times): (usize, Vec<u64>) = match entry {
                 Entry::Witness(witness) => {
-                    let own = checkpoint.signatures.iter().filter(|line| witness.is_named_by(line));
-                    let times: Vec<u64> = own.map(|line| witness.verify(line, &checkpoint.head)).collect::<Result<_, _>>()?;
+                    let cosignatures = checkpoint.signatures.iter().filter(|line| witness.is_named_by(line));
+                    let times: Vec<u64> =
+                        cosignatures.map(|line| witness.verify(line, &checkpoint.head)).collect::<Result<_, _>>()?;
                     witnesses.extend(times.first().map(|_| witness.name.clone()));
                     (1, times)
                 }
-                Entry::Group { needed, members } => (*needed, members.iter().filter_map(|member| reached[*member]).collect()),
+                Entry::Group { needed, members } => (*needed, members.iter().filter_map(|member| reached_at[*member]).collect()),
             };
             times.sort_unstable();
-            reached.push(times.get(needed - 1).copied());
+            reached_at.push(times.get(needed - 1).copied());
         }
-        Ok(reached[self.quorum].map(|time_s| Witnessed { witnesses, time_s }))
+        Ok(reached_at[self.quorum].map(|time_s| Witnessed { witnesses, time_s }))
     }
 
     fn add_line(&mut self, words: &[&str]) -> Result<(), Invalid> {

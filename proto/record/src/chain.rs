@@ -9,14 +9,14 @@ const CONTEXT: &str = "holdfast/v1/journal/chain";
 const GENESIS_CONTEXT: &str = "holdfast/v1/journal/genesis";
 
 /// The epoch in which every cluster is founded. Later ones go on with the chain that they begin from.
-const FOUNDING_EPOCH: u32 = 1;
+const INITIAL_EPOCH: u32 = 1;
 
 /// The link before the first leaf of `cluster`.
 #[must_use]
 pub fn genesis(cluster: &[u8; 16]) -> Link {
     let mut hasher = blake3::Hasher::new_derive_key(GENESIS_CONTEXT);
     hasher.update(cluster);
-    hasher.update(&FOUNDING_EPOCH.to_be_bytes());
+    hasher.update(&INITIAL_EPOCH.to_be_bytes());
     *hasher.finalize().as_bytes()
 }
 

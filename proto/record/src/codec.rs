@@ -29,7 +29,7 @@ pub enum Kind {
     /// A row of materialized state.
     Row = 8,
     /// A piece of state inside a snapshot.
-    StatePiece = 9,
+    StateRow = 9,
     /// A command travelling from the node that took it to the leader.
     Command = 10,
     /// The leader's answer to a command.
@@ -87,7 +87,7 @@ pub fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
         return scratch;
     }
     let bytes = scratch.clone();
-    keep_scratch(scratch);
+    recycle_scratch(scratch);
     bytes
 }
 
@@ -95,7 +95,7 @@ pub fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
 pub fn with_encoded<T: Serialize, R>(kind: Kind, value: &T, read: impl FnOnce(&[u8]) -> R) -> R {
     let scratch = encode_in_scratch(kind, value);
     let result = read(&scratch);
-    keep_scratch(scratch);
+    recycle_scratch(scratch);
     result
 }
 
@@ -108,12 +108,12 @@ fn encode_in_scratch<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
 }
 
 /// A record may contain a key, and this buffer is not freed, so the allocator does not zero it.
-fn keep_scratch(mut scratch: Vec<u8>) {
+fn recycle_scratch(mut scratch: Vec<u8>) {
     if scratch.capacity() <= SCRATCH_BYTES_MAX {
         scratch.fill(0);
         std::hint::black_box(&mut scratch).clear();
         // A thread that is ending keeps nothing.
-        let _ = SCRATCH.try_with(|kept| kept.set(scratch));
+        let _ = SCRATCH.try_with(|cell| cell.set(scratch));
     }
 }
 
@@ -147,7 +147,7 @@ pub fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecE
     if *version > VERSION {
         return Err(CodecError::Newer(*version));
     }
-    let (value, used) = bounded(body).map_err(|error| CodecError::Body(error.to_string()))?;
+    let (value, used) = decode_bounded(body).map_err(|error| CodecError::Body(error.to_string()))?;
     if used != body.len() {
         return Err(CodecError::Body(format!("{} bytes left over", body.len() - used)));
     }
@@ -159,7 +159,7 @@ const CLAIM_BYTES_MAX: usize = 64 << 20;
 
 /// The limit keeps a damaged length prefix from asking for more memory than a record of so many bytes may need: one byte stands for at most
 /// 16 (a number of 128 bits).
-fn bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), DecodeError> {
+fn decode_bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), DecodeError> {
     let limit = match body.len() {
         0..=0x1000 => 64 << 10,
         0x1001..=0x1_0000 => 1 << 20,

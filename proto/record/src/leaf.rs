@@ -126,14 +126,14 @@ impl Leaf<'_> {
         bytes.extend_from_slice(&self.accessor);
         bytes.extend_from_slice(&self.request);
         for text in texts {
-            put(&mut bytes, text.as_bytes());
+            write_prefixed(&mut bytes, text.as_bytes());
         }
-        put(&mut bytes, self.detail);
+        write_prefixed(&mut bytes, self.detail);
         bytes
     }
 }
 
-fn put(bytes: &mut Vec<u8>, part: &[u8]) {
+fn write_prefixed(bytes: &mut Vec<u8>, part: &[u8]) {
     bytes.extend_from_slice(&(part.len() as u32).to_be_bytes());
     bytes.extend_from_slice(part);
 }
@@ -144,36 +144,36 @@ impl<'a> Leaf<'a> {
     /// # Errors
     /// When the bytes are not exactly one leaf.
     pub fn decode(bytes: &'a [u8]) -> Result<Leaf<'a>, LeafError> {
-        let mut rest = Rest(bytes);
-        if rest.take(4, "magic").map_err(|_| LeafError::Magic)? != MAGIC {
+        let mut reader = Reader(bytes);
+        if reader.take(4, "magic").map_err(|_| LeafError::Magic)? != MAGIC {
             return Err(LeafError::Magic);
         }
         let leaf = Leaf {
-            cluster: rest.array("cluster")?,
-            epoch: u32::from_be_bytes(rest.array("epoch")?),
-            seq: u64::from_be_bytes(rest.array("seq")?),
-            stamp_us: u64::from_be_bytes(rest.array("stamp")?),
-            operation: u16::from_be_bytes(rest.array("operation")?),
-            outcome: Outcome::from_number(u16::from_be_bytes(rest.array("outcome")?)).ok_or(LeafError::Bad("outcome"))?,
-            version: u64::from_be_bytes(rest.array("version")?),
-            secret: u64::from_be_bytes(rest.array("secret")?),
-            policies: u64::from_be_bytes(rest.array("policies")?),
-            accessor: rest.array("accessor")?,
-            request: rest.array("request")?,
-            actor: rest.text("actor")?,
-            source: rest.text("source")?,
-            environment: rest.text("environment")?,
-            subject: rest.text("subject")?,
-            reason: rest.text("reason")?,
-            detail: rest.part("detail")?,
+            cluster: reader.array("cluster")?,
+            epoch: u32::from_be_bytes(reader.array("epoch")?),
+            seq: u64::from_be_bytes(reader.array("seq")?),
+            stamp_us: u64::from_be_bytes(reader.array("stamp")?),
+            operation: u16::from_be_bytes(reader.array("operation")?),
+            outcome: Outcome::from_number(u16::from_be_bytes(reader.array("outcome")?)).ok_or(LeafError::Bad("outcome"))?,
+            version: u64::from_be_bytes(reader.array("version")?),
+            secret: u64::from_be_bytes(reader.array("secret")?),
+            policies: u64::from_be_bytes(reader.array("policies")?),
+            accessor: reader.array("accessor")?,
+            request: reader.array("request")?,
+            actor: reader.text("actor")?,
+            source: reader.text("source")?,
+            environment: reader.text("environment")?,
+            subject: reader.text("subject")?,
+            reason: reader.text("reason")?,
+            detail: reader.prefixed("detail")?,
         };
-        if rest.0.is_empty() { Ok(leaf) } else { Err(LeafError::Bad("end: bytes are left over")) }
+        if reader.0.is_empty() { Ok(leaf) } else { Err(LeafError::Bad("end: bytes are left over")) }
     }
 }
 
-struct Rest<'a>(&'a [u8]);
+struct Reader<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> Reader<'a> {
     fn take(&mut self, count: usize, field: &'static str) -> Result<&'a [u8], LeafError> {
         let (part, rest) = self.0.split_at_checked(count).ok_or(LeafError::Short(field))?;
         self.0 = rest;
@@ -184,12 +184,12 @@ impl<'a> Rest<'a> {
         self.take(N, field)?.try_into().map_err(|_| LeafError::Short(field))
     }
 
-    fn part(&mut self, field: &'static str) -> Result<&'a [u8], LeafError> {
+    fn prefixed(&mut self, field: &'static str) -> Result<&'a [u8], LeafError> {
         let length = u32::from_be_bytes(self.array(field)?);
         self.take(length as usize, field)
     }
 
     fn text(&mut self, field: &'static str) -> Result<&'a str, LeafError> {
-        std::str::from_utf8(self.part(field)?).map_err(|_| LeafError::Bad(field))
+        std::str::from_utf8(self.prefixed(field)?).map_err(|_| LeafError::Bad(field))
     }
 }

@@ -6,8 +6,8 @@
 use std::fmt;
 use std::net::IpAddr;
 
-const PROGRAM_MARK: &str = " program=";
-const GRANT_MARK: &str = " break-glass:";
+const PROGRAM_PREFIX: &str = " program=";
+const GRANT_PREFIX: &str = " break-glass:";
 /// Most bytes of a program's name. With the longest address and a grant, the source stays within its limit.
 const PROGRAM_BYTES_MAX: usize = 40;
 
@@ -33,7 +33,7 @@ impl<'a> Source<'a> {
 
     /// The stored source of a client's request.
     #[must_use]
-    pub fn of_client(node: u64, address: Option<IpAddr>, user_agent: &str) -> String {
+    pub fn for_client(node: u64, address: Option<IpAddr>, user_agent: &str) -> String {
         let origin = address.map_or_else(|| "unknown".to_owned(), |address| address.to_string());
         Source { program: user_agent, ..Source::new(node, &origin) }.to_string()
     }
@@ -41,13 +41,13 @@ impl<'a> Source<'a> {
     /// Reads the stored form. Whatever is not recognized stays in `origin`.
     #[must_use]
     pub fn parse(text: &'a str) -> Source<'a> {
-        let last_word = |text: &'a str, mark: &str| {
+        let last_word = |text: &'a str, prefix: &str| {
             let (before, word) = text.split_at(text.rfind(' ')?);
-            Some((before, word.strip_prefix(mark)?))
+            Some((before, word.strip_prefix(prefix)?))
         };
-        let granted = last_word(text, GRANT_MARK).and_then(|(before, id)| Some((before, Some(id.parse().ok()?))));
+        let granted = last_word(text, GRANT_PREFIX).and_then(|(before, id)| Some((before, Some(id.parse().ok()?))));
         let (text, grant) = granted.unwrap_or((text, None));
-        let (text, program) = last_word(text, PROGRAM_MARK).unwrap_or((text, ""));
+        let (text, program) = last_word(text, PROGRAM_PREFIX).unwrap_or((text, ""));
         let received = text.split_once('/').and_then(|(node, origin)| Some((Some(node.parse().ok()?), origin)));
         let (node, origin) = received.unwrap_or((None, text));
         Source { node, origin, program, grant }
@@ -68,9 +68,9 @@ impl fmt::Display for Source<'_> {
         out.write_str(self.origin)?;
         let program = program_of(self.program);
         if !program.is_empty() {
-            write!(out, "{PROGRAM_MARK}{program:.PROGRAM_BYTES_MAX$}")?;
+            write!(out, "{PROGRAM_PREFIX}{program:.PROGRAM_BYTES_MAX$}")?;
         }
-        self.grant.map_or(Ok(()), |id| write!(out, "{GRANT_MARK}{id}"))
+        self.grant.map_or(Ok(()), |id| write!(out, "{GRANT_PREFIX}{id}"))
     }
 }
 

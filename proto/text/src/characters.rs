@@ -7,12 +7,12 @@
 /// - those that terminals take for commands,
 /// - a blank at either end, where the text is a single line.
 #[must_use]
-pub fn unseen(text: &str) -> Option<char> {
-    let mut signs = text.chars().peekable();
-    while let Some(sign) = signs.next() {
-        let is_unseen = match sign {
+pub fn find_invisible(text: &str) -> Option<char> {
+    let mut characters = text.chars().peekable();
+    while let Some(character) = characters.next() {
+        let is_invisible = match character {
             '\n' | '\t' => false,
-            '\r' => signs.peek() != Some(&'\n'),
+            '\r' => characters.peek() != Some(&'\n'),
             '\u{a0}'
             | '\u{ad}'
             | '\u{2000}'..='\u{200b}'
@@ -21,41 +21,41 @@ pub fn unseen(text: &str) -> Option<char> {
             | '\u{2060}'
             | '\u{2066}'..='\u{2069}'
             | '\u{feff}' => true,
-            _ => sign.is_control(),
+            _ => character.is_control(),
         };
-        if is_unseen {
-            return Some(sign);
+        if is_invisible {
+            return Some(character);
         }
     }
     let ends = [text.chars().next(), text.chars().next_back()];
-    ends.into_iter().flatten().find(|sign| matches!(sign, ' ' | '\t') && !text.contains('\n'))
+    ends.into_iter().flatten().find(|character| matches!(character, ' ' | '\t') && !text.contains('\n'))
 }
 
 /// An invisible character by its code point, and by a name where people know one.
 #[must_use]
-pub fn called(sign: char) -> String {
-    let name = match sign {
+pub fn describe_invisible(character: char) -> String {
+    let name = match character {
         ' ' | '\t' => ", a leading or trailing space",
         '\r' => ", from a Windows line ending",
         '\u{a0}' => ", a no-break space",
         _ => "",
     };
-    format!("U+{:04X}{name}", u32::from(sign))
+    format!("U+{:04X}{name}", u32::from(character))
 }
 
 /// Whether this is a typographic quote. Word processors write them, and no file format takes them for quotes.
 #[must_use]
-pub fn is_typographic_quote(sign: char) -> bool {
-    matches!(sign, '“' | '”' | '„' | '‘' | '’')
+pub fn is_typographic_quote(character: char) -> bool {
+    matches!(character, '“' | '”' | '„' | '‘' | '’')
 }
 
 /// Why a document cannot be read that looks right: word processors, chats and web pages change its quotes and blanks. `here` is the text from
 /// the place where reading failed. `None`: the cause is another.
 #[must_use]
-pub fn strange(here: &str) -> Option<&'static str> {
-    let first = here.chars().next().filter(|first| !first.is_ascii())?;
+pub fn character_hint(rest: &str) -> Option<&'static str> {
+    let first = rest.chars().next().filter(|first| !first.is_ascii())?;
     if is_typographic_quote(first) {
         return Some("found a typographic quote: write ' or \" instead");
     }
-    unseen(&here[..first.len_utf8()]).map(|_| "found an invisible character, such as a no-break space: retype this line")
+    find_invisible(&rest[..first.len_utf8()]).map(|_| "found an invisible character, such as a no-break space: retype this line")
 }

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 #[must_use]
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     /// From 0 to 1; `denied` is as near to `deny` as 0.87, and `when` to `name` as 0.5.
-    const NEAR: f64 = 0.8;
-    let plain = |text: &str| text.to_lowercase().replace(['-', ' '], "_");
-    let likeness = |known: &str| strsim::jaro_winkler(&plain(name), &plain(known));
-    let near = known.into_iter().map(|known| (likeness(known), known)).max_by(|one, other| one.0.total_cmp(&other.0))?;
-    (near.0 >= NEAR).then_some(near.1)
+    const SIMILARITY_MIN: f64 = 0.8;
+    let normalize = |text: &str| text.to_lowercase().replace(['-', ' '], "_");
+    let similarity = |known: &str| strsim::jaro_winkler(&normalize(name), &normalize(known));
+    let best = known.into_iter().map(|known| (similarity(known), known)).max_by(|left, right| left.0.total_cmp(&right.0))?;
+    (best.0 >= SIMILARITY_MIN).then_some(best.1)
 }
 
 /// The known name that differs only by a typo. It is stricter than [`nearest`], for long lists, in which some name always looks similar.
 #[must_use]
-pub fn mistyped<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn correct_typo<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let edits_max = match name.len() {
         0..=2 => 0,
         3..=7 => 1,
@@ -23,22 +23,23 @@ pub fn mistyped<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
     };
     // Another first letter usually makes another word: `host` is not `post`.
     let starts_alike = |known: &&str| name.chars().take(2).any(|letter| known.starts_with(letter)) || known.ends_with(name);
-    let (edits, meant) = known.into_iter().filter(starts_alike).map(|known| (strsim::osa_distance(name, known), known)).min()?;
-    (edits <= edits_max).then_some(meant)
+    let (edits, suggestion) =
+        known.into_iter().filter(starts_alike).map(|known| (strsim::osa_distance(name, known), known)).min()?;
+    (edits <= edits_max).then_some(suggestion)
 }
 
 /// What is said of a name that is not known: the one that was probably meant, or all that there are.
 #[must_use]
-pub fn unknown(name: &str, known: &[&str]) -> String {
+pub fn unknown_name(name: &str, known: &[&str]) -> String {
     match nearest(name, known.iter().copied()) {
-        Some(meant) => format!("{name} is unknown here: did you mean {meant}?"),
+        Some(suggestion) => format!("{name} is unknown here: did you mean {suggestion}?"),
         None => format!("{name} is unknown here: use one of {}", known.join(", ")),
     }
 }
 
 /// The path with the home directory for `~`: a shell does not put it there behind `@` or `=`, nor in a file.
 #[must_use]
-pub fn at_home(path: &Path) -> PathBuf {
-    let below = path.strip_prefix("~").ok().zip(std::env::home_dir());
-    below.map_or_else(|| path.to_owned(), |(below, home)| home.join(below))
+pub fn expand_home(path: &Path) -> PathBuf {
+    let relative = path.strip_prefix("~").ok().zip(std::env::home_dir());
+    relative.map_or_else(|| path.to_owned(), |(relative, home)| home.join(relative))
 }

@@ -4,7 +4,7 @@ use rustls_pki_types::pem::Error;
 
 /// In plain words, and without anything of the file.
 #[must_use]
-pub fn flaw(error: &Error) -> &'static str {
+pub fn describe_error(error: &Error) -> &'static str {
     match error {
         Error::MissingSectionEnd { .. } | Error::IllegalSectionStart { .. } => {
             "its line breaks were lost, or a line is missing: -----BEGIN …----- and -----END …----- must be on lines of their own"

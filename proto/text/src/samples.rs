@@ -2,23 +2,23 @@
 
 /// The same text as editors and shells save it, in each encoding.
 #[must_use]
-pub fn saved(text: &str) -> Vec<Vec<u8>> {
-    let units = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<_>>();
-    let wide = |order: fn(u32) -> [u8; 4]| text.chars().flat_map(|sign| order(sign.into())).collect::<Vec<_>>();
+pub fn encodings(text: &str) -> Vec<Vec<u8>> {
+    let utf16 = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<_>>();
+    let utf32 = |order: fn(u32) -> [u8; 4]| text.chars().flat_map(|character| order(character.into())).collect::<Vec<_>>();
     vec![
         text.as_bytes().to_vec(),
         [&b"\xef\xbb\xbf"[..], text.as_bytes()].concat(),
-        [&b"\xff\xfe"[..], &units(u16::to_le_bytes)].concat(),
-        [&b"\xfe\xff"[..], &units(u16::to_be_bytes)].concat(),
-        [&b"\xff\xfe\0\0"[..], &wide(u32::to_le_bytes)].concat(),
-        [&b"\0\0\xfe\xff"[..], &wide(u32::to_be_bytes)].concat(),
+        [&b"\xff\xfe"[..], &utf16(u16::to_le_bytes)].concat(),
+        [&b"\xfe\xff"[..], &utf16(u16::to_be_bytes)].concat(),
+        [&b"\xff\xfe\0\0"[..], &utf32(u32::to_le_bytes)].concat(),
+        [&b"\0\0\xfe\xff"[..], &utf32(u32::to_be_bytes)].concat(),
     ]
 }
 
 /// The same document as people, Windows and old Macs write it again: with other line ends, with blanks and empty lines where they mean
 /// nothing, in each encoding.
 #[must_use]
-pub fn rewritten(text: &str) -> Vec<Vec<u8>> {
+pub fn variants(text: &str) -> Vec<Vec<u8>> {
     let layouts = [
         text.to_owned(),
         text.trim_end().to_owned(),
@@ -27,11 +27,11 @@ pub fn rewritten(text: &str) -> Vec<Vec<u8>> {
         text.replace('\n', "  \n"),
         text.replace('\n', "\n\n"),
     ];
-    let ended = layouts.iter().flat_map(|layout| ["\n", "\r\n", "\r"].map(|end| layout.replace('\n', end)));
-    ended.flat_map(|text| saved(&text).into_iter().chain(without_a_mark(&text))).collect()
+    let texts = layouts.iter().flat_map(|layout| ["\n", "\r\n", "\r"].map(|end| layout.replace('\n', end)));
+    texts.flat_map(|text| encodings(&text).into_iter().chain(utf16_without_bom(&text))).collect()
 }
 
 /// UTF-16 that does not tell itself: text that begins with a letter is known all the same.
-fn without_a_mark(text: &str) -> [Vec<u8>; 2] {
+fn utf16_without_bom(text: &str) -> [Vec<u8>; 2] {
     [u16::to_le_bytes, u16::to_be_bytes].map(|order| text.encode_utf16().flat_map(order).collect())
 }

@@ -1,11 +1,11 @@
 //! What is wrong with a TOML file, in plain words.
 
-use crate::strange;
+use crate::character_hint;
 
 const BACKSLASH: &str = "this backslash is not a valid escape in double quotes: use single quotes to keep it";
 
 /// Words of the library, and what is to be done about that line.
-const WORDS: [(&str, &str); 6] = [
+const HINTS: [(&str, &str); 6] = [
     ("string values must be quoted", "strings must be in quotes, with only spaces around `=`"),
     ("key with no value", "this line is not a setting: write NAME = VALUE"),
     ("duplicate key", "this name appears twice in its table"),
@@ -16,9 +16,9 @@ const WORDS: [(&str, &str); 6] = [
 
 /// What is to be done about a line that the library refuses as no TOML, by what the library says of it. `here` begins at that place.
 #[must_use]
-pub fn not_toml(said: &str, here: &str) -> &'static str {
-    let known = WORDS.iter().find(|(theirs, _)| said.starts_with(theirs)).map(|(_, ours)| *ours);
-    strange(here).or(known).unwrap_or(
+pub fn toml_hint(message: &str, rest: &str) -> &'static str {
+    let known = HINTS.iter().find(|(prefix, _)| message.starts_with(prefix)).map(|(_, hint)| *hint);
+    character_hint(rest).or(known).unwrap_or(
         "invalid TOML: put strings in quotes and lists in [ ], write numbers, true and false without quotes, and close \
              every quote and bracket",
     )

@@ -48,14 +48,14 @@ const PEERS_MAX: usize = 1024;
 
 /// What the other nodes have acknowledged to this one. Clones share it.
 #[derive(Clone, Default)]
-pub struct Acknowledged {
-    peers: Arc<Mutex<BTreeMap<u64, Known>>>,
+pub struct AckTracker {
+    peers: Arc<Mutex<BTreeMap<u64, PeerAcks>>>,
     lost: Arc<watch::Sender<BTreeMap<u64, LostLog>>>,
 }
 
 /// Of one node. An entry that it acknowledged may go again when another leader overwrites it; one that is committed as well may not.
 #[derive(Clone, Copy)]
-struct Known {
+struct PeerAcks {
     /// Under whose lead.
     vote: Vote,
     /// The index after the last one that it acknowledged to this lead, or that is in `committed`.
@@ -66,14 +66,14 @@ struct Known {
 
 /// One stream of appends to one node.
 #[derive(Clone)]
-pub(crate) struct Conversation {
-    all: Acknowledged,
+pub(crate) struct AckSession {
+    tracker: AckTracker,
     node: u64,
     /// A stream belongs to one lead.
     vote: Arc<OnceLock<Vote>>,
 }
 
-impl Acknowledged {
+impl AckTracker {
     /// The nodes that lost what they had acknowledged, as they are found.
     #[must_use]
     pub fn watch_lost(&self) -> watch::Receiver<BTreeMap<u64, LostLog>> {
@@ -81,56 +81,56 @@ impl Acknowledged {
     }
 
     /// A conversation with one node.
-    pub(crate) fn converse(&self, node: u64) -> Conversation {
-        Conversation { all: self.clone(), node, vote: Arc::default() }
+    pub(crate) fn session(&self, node: u64) -> AckSession {
+        AckSession { tracker: self.clone(), node, vote: Arc::default() }
     }
 
     /// Makes it known that a node has lost what it had acknowledged.
-    fn found(&self, lost: &LostLog) {
-        let is_news = self.lost.send_if_modified(|known| known.insert(lost.node, lost.clone()).as_ref() != Some(lost));
-        if is_news {
+    fn report_lost(&self, lost: &LostLog) {
+        let is_new = self.lost.send_if_modified(|reported| reported.insert(lost.node, lost.clone()).as_ref() != Some(lost));
+        if is_new {
             tracing::error!(peer = lost.node, acknowledged = lost.acknowledged, "{lost}");
         }
     }
 }
 
-impl Conversation {
+impl AckSession {
     /// Another one with the same node, perhaps under another lead.
-    pub(crate) fn begin(&self) -> Conversation {
-        self.all.converse(self.node)
+    pub(crate) fn renew(&self) -> AckSession {
+        self.tracker.session(self.node)
     }
 
     /// Takes note of a request that is about to be sent; the index after the last one that the node has acknowledged, 0 for none.
-    pub(crate) fn asks(&self, request: &AppendEntriesRequest<TypeConfig>) -> u64 {
+    pub(crate) fn record_request(&self, request: &AppendEntriesRequest<TypeConfig>) -> u64 {
         let vote = *self.vote.get_or_init(|| request.vote);
         let committed = request.leader_commit.map_or(0, |log_id| log_id.index + 1);
-        let mut peers = self.all.peers.lock();
+        let mut peers = self.tracker.peers.lock();
         if peers.len() > PEERS_MAX {
             peers.retain(|node, _| !crate::is_read_node(*node));
         }
-        let known = peers.entry(self.node).or_insert(Known { vote, next: 0, committed: 0 });
-        if known.vote != vote {
-            *known = Known { vote, next: known.committed, committed: known.committed };
+        let acks = peers.entry(self.node).or_insert(PeerAcks { vote, next: 0, committed: 0 });
+        if acks.vote != vote {
+            *acks = PeerAcks { vote, next: acks.committed, committed: acks.committed };
         }
-        known.committed = known.committed.max(known.next.min(committed));
-        known.next
+        acks.committed = acks.committed.max(acks.next.min(committed));
+        acks.next
     }
 
     /// Takes note of an answer.
     ///
     /// # Errors
     /// When it says that the log ends before what was acknowledged: raft must not hear of it.
-    pub(crate) fn answered(&self, answer: &AppendResult<TypeConfig>) -> Result<(), LostLog> {
-        let mut peers = self.all.peers.lock();
-        let known = peers.get_mut(&self.node).filter(|known| Some(&known.vote) == self.vote.get());
+    pub(crate) fn record_response(&self, response: &AppendResult<TypeConfig>) -> Result<(), LostLog> {
+        let mut peers = self.tracker.peers.lock();
+        let acks = peers.get_mut(&self.node).filter(|acks| Some(&acks.vote) == self.vote.get());
         // An answer to an earlier lead says nothing.
-        let Some(known) = known else { return Ok(()) };
-        match answer {
-            Ok(Some(log_id)) => known.next = known.next.max(log_id.index + 1),
-            Err(AppendError::Conflict { log_id, .. }) if log_id.index < known.next => {
-                let lost = LostLog { node: self.node, acknowledged: known.next - 1, next_index: log_id.index };
+        let Some(acks) = acks else { return Ok(()) };
+        match response {
+            Ok(Some(log_id)) => acks.next = acks.next.max(log_id.index + 1),
+            Err(AppendError::Conflict { log_id, .. }) if log_id.index < acks.next => {
+                let lost = LostLog { node: self.node, acknowledged: acks.next - 1, next_index: log_id.index };
                 drop(peers);
-                self.all.found(&lost);
+                self.tracker.report_lost(&lost);
                 return Err(lost);
             }
             _ => {}
@@ -139,9 +139,9 @@ impl Conversation {
     }
 
     /// The node itself says that it has lost what it had acknowledged.
-    pub(crate) fn admitted(&self, next_index: u64) {
-        let acknowledged = self.all.peers.lock().get(&self.node).map_or(0, |known| known.next.saturating_sub(1));
-        self.all.found(&LostLog { node: self.node, acknowledged, next_index });
+    pub(crate) fn record_loss(&self, next_index: u64) {
+        let acknowledged = self.tracker.peers.lock().get(&self.node).map_or(0, |acks| acks.next.saturating_sub(1));
+        self.tracker.report_lost(&LostLog { node: self.node, acknowledged, next_index });
     }
 }
 
@@ -169,32 +169,32 @@ mod tests {
 
     #[test]
     fn a_log_that_ends_before_what_was_acknowledged_is_found_and_raft_does_not_hear_of_it() {
-        let all = Acknowledged::default();
-        let stream = all.converse(2);
-        assert_eq!(stream.asks(&request(1, None)), 0);
-        stream.answered(&conflict(7)).expect("a search for where the logs part is nothing unusual");
-        stream.answered(&Ok(Some(log_id(1, 9)))).unwrap();
-        assert_eq!(all.converse(2).asks(&request(1, None)), 10, "the next stream tells it");
-        assert_eq!(all.converse(3).asks(&request(1, None)), 0, "of another node nothing is known");
-        stream.answered(&conflict(10)).unwrap();
-        let lost = stream.answered(&conflict(9)).unwrap_err();
+        let all = AckTracker::default();
+        let stream = all.session(2);
+        assert_eq!(stream.record_request(&request(1, None)), 0);
+        stream.record_response(&conflict(7)).expect("a search for where the logs part is nothing unusual");
+        stream.record_response(&Ok(Some(log_id(1, 9)))).unwrap();
+        assert_eq!(all.session(2).record_request(&request(1, None)), 10, "the next stream tells it");
+        assert_eq!(all.session(3).record_request(&request(1, None)), 0, "of another node nothing is known");
+        stream.record_response(&conflict(10)).unwrap();
+        let lost = stream.record_response(&conflict(9)).unwrap_err();
         assert_eq!(lost, LostLog { node: 2, acknowledged: 9, next_index: 9 });
         assert_eq!(all.watch_lost().borrow().get(&2), Some(&lost));
     }
 
     #[test]
     fn what_another_leader_may_overwrite_is_not_held_against_a_node() {
-        let all = Acknowledged::default();
-        let (first, late) = (all.converse(2), all.converse(2));
-        first.asks(&request(1, None));
-        late.asks(&request(1, None));
-        first.answered(&Ok(Some(log_id(1, 9)))).unwrap();
-        first.asks(&request(1, Some(4)));
-        let second = all.converse(2);
-        assert_eq!(second.asks(&request(3, Some(4))), 5, "what was committed stays");
-        second.answered(&conflict(7)).expect("5 to 9 may have been overwritten");
-        late.answered(&Ok(Some(log_id(1, 9)))).unwrap();
-        assert_eq!(second.asks(&request(3, Some(4))), 5, "an answer to an earlier lead says nothing");
-        second.answered(&conflict(4)).unwrap_err();
+        let all = AckTracker::default();
+        let (first, late) = (all.session(2), all.session(2));
+        first.record_request(&request(1, None));
+        late.record_request(&request(1, None));
+        first.record_response(&Ok(Some(log_id(1, 9)))).unwrap();
+        first.record_request(&request(1, Some(4)));
+        let second = all.session(2);
+        assert_eq!(second.record_request(&request(3, Some(4))), 5, "what was committed stays");
+        second.record_response(&conflict(7)).expect("5 to 9 may have been overwritten");
+        late.record_response(&Ok(Some(log_id(1, 9)))).unwrap();
+        assert_eq!(second.record_request(&request(3, Some(4))), 5, "an answer to an earlier lead says nothing");
+        second.record_response(&conflict(4)).unwrap_err();
     }
 }

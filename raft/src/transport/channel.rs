@@ -26,7 +26,7 @@ use tokio::{
 };
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{Arriving, Inbox, unreachable};
+use super::{Inbox, IncomingSnapshot, unreachable};
 use crate::{
     config::SNAPSHOT_CHUNK_BYTES,
     snapshot_file::SnapshotFile,
@@ -104,7 +104,7 @@ impl Hub {
     }
 
     /// Takes a message over the link: its delay, then nothing more, or an error when it is lost.
-    async fn cross(&self, from: u64, to: u64) -> Result<(), RPCError<TypeConfig>> {
+    async fn transmit(&self, from: u64, to: u64) -> Result<(), RPCError<TypeConfig>> {
         let delay = self.net.borrow().delay.get(&(from, to)).copied();
         if let Some(delay) = delay {
             time::sleep(delay).await;
@@ -114,7 +114,7 @@ impl Hub {
     }
 
     /// Returns when the link from `a` to `b` is cut in one of its directions, or nobody is there any more.
-    async fn broken(&self, a: u64, b: u64) {
+    async fn wait_until_broken(&self, a: u64, b: u64) {
         let mut net = self.net.subscribe();
         let is_broken = |net: &Net| net.cut.contains(&(a, b)) || net.cut.contains(&(b, a)) || !net.inboxes.contains_key(&b);
         // The hub lives as long as this future, which borrows it: waiting cannot fail.
@@ -150,17 +150,17 @@ pub struct Link {
 
 impl Link {
     /// Request there, work, answer back.
-    async fn call<T, F>(&self, within: Duration, work: impl FnOnce(Inbox) -> F) -> Result<T, RPCError<TypeConfig>>
+    async fn call<T, F>(&self, timeout: Duration, work: impl FnOnce(Inbox) -> F) -> Result<T, RPCError<TypeConfig>>
     where
         F: Future<Output = io::Result<T>>,
     {
-        let round = async {
-            self.hub.cross(self.from, self.to).await?;
-            let answer = work(self.hub.inbox(self.to)?).await.map_err(unreachable)?;
-            self.hub.cross(self.to, self.from).await?;
-            Ok(answer)
+        let round_trip = async {
+            self.hub.transmit(self.from, self.to).await?;
+            let response = work(self.hub.inbox(self.to)?).await.map_err(unreachable)?;
+            self.hub.transmit(self.to, self.from).await?;
+            Ok(response)
         };
-        time::timeout(within, round).await.unwrap_or_else(|_| Err(unreachable(format!("node {} did not answer", self.to))))
+        time::timeout(timeout, round_trip).await.unwrap_or_else(|_| Err(unreachable(format!("node {} did not answer", self.to))))
     }
 }
 
@@ -185,11 +185,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
     {
         Box::pin(async move {
             let (sender, receiver) = mpsc::channel(STREAM_LENGTH);
-            let answers = self.hub.inbox(self.to)?.stream_append(ReceiverStream::new(receiver));
-            let outward = stream::once(outward(self.hub.clone(), self.from, self.to, requests, sender));
-            let failed = outward.filter_map(|sent| future::ready(sent.err().map(Err)));
-            let back = backward(self.hub.clone(), self.from, self.to, answers);
-            Ok(stream::select(back, failed).boxed())
+            let responses = self.hub.inbox(self.to)?.stream_append(ReceiverStream::new(receiver));
+            let outbound = stream::once(forward_requests(self.hub.clone(), self.from, self.to, requests, sender));
+            let failed = outbound.filter_map(|sent| future::ready(sent.err().map(Err)));
+            let inbound = forward_responses(self.hub.clone(), self.from, self.to, responses);
+            Ok(stream::select(inbound, failed).boxed())
         })
     }
 
@@ -225,9 +225,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let install = self.call(option.soft_ttl(), |inbox| async move {
-            let mut arriving = inbox.receive().await?;
-            copy(snapshot.snapshot, &mut arriving).await?;
-            inbox.install(vote, snapshot.meta, arriving).await
+            let mut incoming = inbox.receive_snapshot().await?;
+            copy(snapshot.snapshot, &mut incoming).await?;
+            inbox.install(vote, snapshot.meta, incoming).await
         });
         tokio::select! {
             installed = install => Ok(installed?),
@@ -238,7 +238,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
 
 /// Sends requests over one by one. It is polled with the answers and ends with them: raft does not let go of the requests of an
 /// old stream before it starts a new one.
-async fn outward(
+async fn forward_requests(
     hub: Hub,
     from: u64,
     to: u64,
@@ -246,7 +246,7 @@ async fn outward(
     sender: mpsc::Sender<AppendEntriesRequest<TypeConfig>>,
 ) -> Result<(), RPCError<TypeConfig>> {
     while let Some(request) = requests.next().await {
-        hub.cross(from, to).await?;
+        hub.transmit(from, to).await?;
         if sender.send(request).await.is_err() {
             break;
         }
@@ -256,31 +256,31 @@ async fn outward(
 
 /// Brings the answers back. Like a dead connection, a cut or the end of the other node ends the stream with an error though nothing is
 /// being sent: raft would wait for ever on one that merely ended.
-fn backward(
+fn forward_responses(
     hub: Hub,
     from: u64,
     to: u64,
-    answers: impl Stream<Item = Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>> + Send + 'static,
+    responses: impl Stream<Item = Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>> + Send + 'static,
 ) -> impl Stream<Item = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>> + Send + 'static {
-    stream::unfold(Some((Box::pin(answers), hub)), move |state| async move {
-        let (mut answers, hub) = state?;
-        let answer = tokio::select! {
-            answer = answers.next() => match answer {
-                Some(answer) => answer.map_err(unreachable),
+    stream::unfold(Some((Box::pin(responses), hub)), move |state| async move {
+        let (mut responses, hub) = state?;
+        let response = tokio::select! {
+            response = responses.next() => match response {
+                Some(response) => response.map_err(unreachable),
                 None => Err(unreachable(format!("node {to} ended"))),
             },
-            () = hub.broken(from, to) => Err(unreachable(format!("link between node {from} and node {to} broke"))),
+            () = hub.wait_until_broken(from, to) => Err(unreachable(format!("link between node {from} and node {to} broke"))),
         };
-        let crossed = match answer {
-            Ok(answer) => hub.cross(to, from).await.map(|()| answer),
+        let delivered = match response {
+            Ok(response) => hub.transmit(to, from).await.map(|()| response),
             Err(error) => Err(error),
         };
-        let next = crossed.is_ok().then_some((answers, hub));
-        Some((crossed, next))
+        let next = delivered.is_ok().then_some((responses, hub));
+        Some((delivered, next))
     })
 }
 
-async fn copy(source: SnapshotFile, target: &mut Arriving) -> io::Result<()> {
+async fn copy(source: SnapshotFile, target: &mut IncomingSnapshot) -> io::Result<()> {
     while target.length() < source.length() {
         let (source, offset) = (source.clone(), target.length());
         let chunk = blocking(move || source.read(offset, SNAPSHOT_CHUNK_BYTES)).await?;

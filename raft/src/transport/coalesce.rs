@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// How long news waits for entries to go along with.
-const NEWS_WAIT: Duration = Duration::from_millis(10);
+const COMMIT_WAIT: Duration = Duration::from_millis(10);
 /// The same for a change and its news. A caller who goes on writing is back before that.
 const CHANGE_WAIT: Duration = Duration::from_millis(2);
 /// How long entries for a read node wait for more.
@@ -42,7 +42,7 @@ const BYTES_MAX: usize = 256 << 10;
 
 /// The payloads that other nodes wait for. Clones share it.
 #[derive(Clone, Default)]
-pub struct AwaitedCommits(Arc<Mutex<Payloads>>);
+pub struct AwaitedCommits(Arc<Mutex<Interests>>);
 
 /// Which other nodes wait for a payload.
 #[derive(Clone, Debug, Default)]
@@ -50,27 +50,27 @@ pub struct Interest {
     /// It changes the state: all do.
     pub is_change: bool,
     /// Nodes whose callers wait for it.
-    pub asking: BTreeSet<u64>,
+    pub callers: BTreeSet<u64>,
     /// Of these, nodes that hear of its commit from raft alone.
-    pub listening: BTreeSet<u64>,
+    pub listeners: BTreeSet<u64>,
 }
 
 /// A payload on its way. Dropped, nobody waits for it any more.
 #[must_use]
 pub struct AwaitedCommit {
-    all: AwaitedCommits,
+    registry: AwaitedCommits,
     /// Nodes whose callers wait for it.
-    asking: BTreeSet<u64>,
+    callers: BTreeSet<u64>,
     /// Who waits for its commit.
-    listeners: Vec<Who>,
+    listeners: Vec<Audience>,
 }
 
 /// A node; all of them where none is named.
-type Who = Option<u64>;
+type Audience = Option<u64>;
 
 #[derive(Default)]
-struct Payloads {
-    awaited: BTreeMap<Who, Awaited>,
+struct Interests {
+    awaited: BTreeMap<Audience, Awaited>,
     standbys: BTreeSet<u64>,
 }
 
@@ -84,17 +84,17 @@ struct Awaited {
     /// Payloads under way whose commits it waits for.
     commits: usize,
     /// The newest entry whose commit was one of these.
-    newest: u64,
+    newest_commit: u64,
 }
 
 impl AwaitedCommits {
     /// Says who waits for the payload that is proposed next.
-    pub fn expect_next(&self, Interest { is_change, asking, listening }: Interest) -> AwaitedCommit {
-        let mut payloads = self.0.lock();
-        let listeners: Vec<Who> = listening.into_iter().map(Some).chain(is_change.then_some(None)).collect();
-        asking.iter().for_each(|node| payloads.of(Some(*node)).entries += 1);
-        listeners.iter().for_each(|who| payloads.of(*who).commits += 1);
-        AwaitedCommit { all: self.clone(), asking, listeners }
+    pub fn expect_next(&self, Interest { is_change, callers, listeners: nodes }: Interest) -> AwaitedCommit {
+        let mut interests = self.0.lock();
+        let listeners: Vec<Audience> = nodes.into_iter().map(Some).chain(is_change.then_some(None)).collect();
+        callers.iter().for_each(|node| interests.entry(Some(*node)).entries += 1);
+        listeners.iter().for_each(|audience| interests.entry(*audience).commits += 1);
+        AwaitedCommit { registry: self.clone(), callers, listeners }
     }
 
     /// Names the standbys, whose messages may wait longer.
@@ -105,35 +105,35 @@ impl AwaitedCommits {
 
 impl AwaitedCommit {
     /// The payload has committed as entry `index`. The news may have yet to be sent.
-    pub fn has_committed(self, index: u64) {
-        let mut payloads = self.all.0.lock();
-        for node in &self.asking {
-            let awaited = payloads.of(Some(*node));
+    pub fn mark_committed(self, index: u64) {
+        let mut interests = self.registry.0.lock();
+        for node in &self.callers {
+            let awaited = interests.entry(Some(*node));
             awaited.newest_entry = awaited.newest_entry.max(index);
         }
-        for who in &self.listeners {
-            let awaited = payloads.of(*who);
-            awaited.newest = awaited.newest.max(index);
+        for audience in &self.listeners {
+            let awaited = interests.entry(*audience);
+            awaited.newest_commit = awaited.newest_commit.max(index);
         }
     }
 }
 
 impl Drop for AwaitedCommit {
     fn drop(&mut self) {
-        let mut payloads = self.all.0.lock();
-        self.asking.iter().for_each(|node| payloads.of(Some(*node)).entries -= 1);
-        self.listeners.iter().for_each(|who| payloads.of(*who).commits -= 1);
+        let mut interests = self.registry.0.lock();
+        self.callers.iter().for_each(|node| interests.entry(Some(*node)).entries -= 1);
+        self.listeners.iter().for_each(|audience| interests.entry(*audience).commits -= 1);
     }
 }
 
-impl Payloads {
-    fn of(&mut self, who: Who) -> &mut Awaited {
-        self.awaited.entry(who).or_default()
+impl Interests {
+    fn entry(&mut self, audience: Audience) -> &mut Awaited {
+        self.awaited.entry(audience).or_default()
     }
 
     /// Whether the node, or all of them, waits for more than the commit of entry `told`.
-    fn is_commit_awaited(&self, who: Who, told: u64) -> bool {
-        self.awaited.get(&who).is_some_and(|awaited| awaited.commits > 0 || awaited.newest > told)
+    fn is_commit_awaited(&self, audience: Audience, sent_commit: u64) -> bool {
+        self.awaited.get(&audience).is_some_and(|awaited| awaited.commits > 0 || awaited.newest_commit > sent_commit)
     }
 
     /// Whether callers at `node` may be waiting for one of `entries`, or for a later one.
@@ -146,51 +146,51 @@ impl Payloads {
 type Request = AppendEntriesRequest<TypeConfig>;
 
 /// The requests of one stream of appends. One that may wait goes along with the next.
-pub(crate) struct Joined<S> {
+pub(crate) struct Coalescer<S> {
     requests: Fuse<S>,
     node: u64,
     awaited: AwaitedCommits,
     /// The newest entry that the node was told has committed.
-    told: u64,
+    sent_commit: u64,
     /// What waits, and until when.
     held: Option<(Instant, Request)>,
     timer: Pin<Box<Sleep>>,
 }
 
-impl<S: Stream<Item = Request>> Joined<S> {
+impl<S: Stream<Item = Request>> Coalescer<S> {
     /// Those for `node`.
-    pub(crate) fn new(requests: S, node: u64, awaited: AwaitedCommits) -> Joined<S> {
-        Joined { requests: requests.fuse(), node, awaited, told: 0, held: None, timer: Box::pin(sleep(NEWS_WAIT)) }
+    pub(crate) fn new(requests: S, node: u64, awaited: AwaitedCommits) -> Coalescer<S> {
+        Coalescer { requests: requests.fuse(), node, awaited, sent_commit: 0, held: None, timer: Box::pin(sleep(COMMIT_WAIT)) }
     }
 }
 
-impl<S> Joined<S> {
+impl<S> Coalescer<S> {
     fn send(&mut self, request: Request) -> Poll<Option<Request>> {
         self.held = None;
-        self.told = request.leader_commit.map_or(self.told, |log_id| log_id.index);
+        self.sent_commit = request.leader_commit.map_or(self.sent_commit, |log_id| log_id.index);
         Poll::Ready(Some(request))
     }
 
     /// How long a request may wait for others to go along with. `None`: it goes at once.
-    fn patience(&self, request: &Request) -> Option<Duration> {
+    fn max_delay(&self, request: &Request) -> Option<Duration> {
         let is_proposed = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
-        let payloads = self.awaited.0.lock();
-        if payloads.is_commit_awaited(Some(self.node), self.told) {
+        let interests = self.awaited.0.lock();
+        if interests.is_commit_awaited(Some(self.node), self.sent_commit) {
             return None;
         }
-        let may_wait = request.entries.iter().all(is_proposed) && !payloads.has_callers(self.node, &request.entries);
-        if may_wait && payloads.standbys.contains(&self.node) {
+        let may_wait = request.entries.iter().all(is_proposed) && !interests.has_callers(self.node, &request.entries);
+        if may_wait && interests.standbys.contains(&self.node) {
             return Some(STANDBY_WAIT);
         }
-        let news = if payloads.is_commit_awaited(None, self.told) { CHANGE_WAIT } else { NEWS_WAIT };
+        let commit_wait = if interests.is_commit_awaited(None, self.sent_commit) { CHANGE_WAIT } else { COMMIT_WAIT };
         if request.entries.is_empty() {
-            return Some(news);
+            return Some(commit_wait);
         }
-        (may_wait && is_read_node(self.node)).then_some(news.min(READ_NODE_WAIT))
+        (may_wait && is_read_node(self.node)).then_some(commit_wait.min(READ_NODE_WAIT))
     }
 
     /// Ready when the held request has waited long enough.
-    fn poll_waited(&mut self, until: Instant, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_deadline(&mut self, until: Instant, context: &mut Context<'_>) -> Poll<()> {
         if self.timer.deadline() != until {
             self.timer.as_mut().reset(until);
         }
@@ -198,16 +198,16 @@ impl<S> Joined<S> {
     }
 }
 
-impl<S: Stream<Item = Request> + Unpin> Stream for Joined<S> {
+impl<S: Stream<Item = Request> + Unpin> Stream for Coalescer<S> {
     type Item = Request;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Request>> {
         while let Poll::Ready(Some(request)) = self.requests.poll_next_unpin(context) {
-            let until = self.patience(&request).map(|patience| Instant::now() + patience);
+            let until = self.max_delay(&request).map(|delay| Instant::now() + delay);
             let held = self.held.take();
             let until = until.map(|until| held.as_ref().map_or(until, |(earlier, _)| until.min(*earlier)));
-            let request = join(held, request);
-            match until.filter(|_| !is_much(&request.entries)) {
+            let request = merge(held, request);
+            match until.filter(|_| !is_full_batch(&request.entries)) {
                 Some(until) => self.held = Some((until, request)),
                 None => return self.send(request),
             }
@@ -215,7 +215,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for Joined<S> {
         let Some((until, request)) = self.held.take() else {
             return if self.requests.is_terminated() { Poll::Ready(None) } else { Poll::Pending };
         };
-        if self.requests.is_terminated() || self.poll_waited(until, context).is_ready() {
+        if self.requests.is_terminated() || self.poll_deadline(until, context).is_ready() {
             return self.send(request);
         }
         self.held = Some((until, request));
@@ -224,7 +224,7 @@ impl<S: Stream<Item = Request> + Unpin> Stream for Joined<S> {
 }
 
 /// Two requests as one. In a stream, each goes on where the one before has ended.
-fn join(held: Option<(Instant, Request)>, next: Request) -> Request {
+fn merge(held: Option<(Instant, Request)>, next: Request) -> Request {
     match held {
         Some((_, mut held)) if !held.entries.is_empty() => {
             held.entries.extend(next.entries);
@@ -234,7 +234,7 @@ fn join(held: Option<(Instant, Request)>, next: Request) -> Request {
     }
 }
 
-fn is_much(entries: &[Entry]) -> bool {
+fn is_full_batch(entries: &[Entry]) -> bool {
     let bytes = |entry: &Entry| if let EntryPayload::Normal(Payload(bytes)) = &entry.payload { bytes.len() } else { 0 };
     entries.len() >= ENTRIES_MAX || entries.iter().map(bytes).sum::<usize>() >= BYTES_MAX
 }
@@ -255,12 +255,12 @@ mod tests {
 
     /// It is awaited by callers at a node, which hears of it from raft alone.
     fn asked_at(node: u64) -> Interest {
-        Interest { listening: BTreeSet::from([node]), ..heard_at(node) }
+        Interest { listeners: BTreeSet::from([node]), ..heard_at(node) }
     }
 
     /// It is awaited by callers at a node, which hears of it with their answers.
     fn heard_at(node: u64) -> Interest {
-        Interest { asking: BTreeSet::from([node]), ..Interest::default() }
+        Interest { callers: BTreeSet::from([node]), ..Interest::default() }
     }
 
     fn request(entries: &[u64], committed: u64) -> Request {
@@ -282,7 +282,7 @@ mod tests {
     #[tokio::test]
     async fn news_that_nobody_waits_for_goes_along_with_the_next_entries_or_after_a_while() {
         let (sender, requests) = mpsc::unbounded();
-        let mut joined = Joined::new(requests, 2, AwaitedCommits::default());
+        let mut joined = Coalescer::new(requests, 2, AwaitedCommits::default());
         let send = |request| sender.unbounded_send(request).unwrap();
         send(request(&[5], 4));
         assert_eq!(told(joined.next().await), Some((1, 4)));
@@ -293,7 +293,7 @@ mod tests {
         let began = Instant::now();
         send(request(&[], 6));
         assert_eq!(told(joined.next().await), Some((0, 6)));
-        assert!(began.elapsed() >= NEWS_WAIT, "{:?}", began.elapsed());
+        assert!(began.elapsed() >= COMMIT_WAIT, "{:?}", began.elapsed());
         send(request(&[], 7));
         drop(sender);
         assert_eq!(told(joined.next().await), Some((0, 7)), "nothing more comes to go along with");
@@ -304,7 +304,7 @@ mod tests {
     async fn news_that_callers_wait_for_goes_at_once_also_where_they_were_answered_meanwhile() {
         let awaited = AwaitedCommits::default();
         let (sender, requests) = mpsc::unbounded();
-        let mut joined = Joined::new(requests, 2, awaited.clone());
+        let mut joined = Coalescer::new(requests, 2, awaited.clone());
         let mut is_sent = |committed| {
             sender.unbounded_send(request(&[], committed)).unwrap();
             joined.next().now_or_never().is_some()
@@ -314,20 +314,20 @@ mod tests {
         let (first, second, refused) =
             (awaited.expect_next(asked_at(2)), awaited.expect_next(asked_at(2)), awaited.expect_next(asked_at(2)));
         assert!(is_sent(5));
-        first.has_committed(6);
-        second.has_committed(7);
+        first.mark_committed(6);
+        second.mark_committed(7);
         drop(refused);
         assert!(is_sent(6) && is_sent(7) && !is_sent(8));
-        awaited.expect_next(change()).has_committed(9);
-        assert_eq!(joined.patience(&request(&[], 9)), Some(CHANGE_WAIT));
-        joined.told = 9;
-        assert_eq!(joined.patience(&request(&[], 10)), Some(NEWS_WAIT));
+        awaited.expect_next(change()).mark_committed(9);
+        assert_eq!(joined.max_delay(&request(&[], 9)), Some(CHANGE_WAIT));
+        joined.sent_commit = 9;
+        assert_eq!(joined.max_delay(&request(&[], 10)), Some(COMMIT_WAIT));
     }
 
     #[tokio::test]
     async fn every_voter_gets_entries_at_once_and_a_read_node_soon() {
         let awaited = AwaitedCommits::default();
-        let patience = |node| Joined::new(futures::stream::empty(), node, awaited.clone()).patience(&request(&[5], 4));
+        let patience = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
         let nodes = [2, 3, READ_NODE_IDS.start];
         let _read = awaited.expect_next(heard_at(2));
         assert_eq!(nodes.map(patience), [None, None, Some(READ_NODE_WAIT)]);
@@ -339,7 +339,7 @@ mod tests {
     async fn a_standby_gets_changes_in_groups_unless_its_own_callers_wait() {
         let awaited = AwaitedCommits::default();
         awaited.set_standbys(BTreeSet::from([4]));
-        let patience = |node| Joined::new(futures::stream::empty(), node, awaited.clone()).patience(&request(&[5], 4));
+        let patience = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
         let _change = awaited.expect_next(change());
         assert_eq!([2, 4].map(patience), [None, Some(STANDBY_WAIT)]);
         let _own = awaited.expect_next(Interest { is_change: true, ..heard_at(4) });
@@ -350,7 +350,7 @@ mod tests {
     async fn a_read_node_gets_entries_in_groups_unless_its_own_callers_wait() {
         let (awaited, node) = (AwaitedCommits::default(), READ_NODE_IDS.start);
         let (sender, requests) = mpsc::unbounded();
-        let mut joined = Joined::new(requests, node, awaited.clone());
+        let mut joined = Coalescer::new(requests, node, awaited.clone());
         let send = |request| sender.unbounded_send(request).unwrap();
         send(request(&[5], 4));
         send(request(&[], 5));
@@ -365,7 +365,7 @@ mod tests {
             assert_eq!(joined.next().now_or_never().map(told), Some(Some((2, 7))));
             drop(awaited);
         }
-        awaited.expect_next(heard_at(node)).has_committed(10);
+        awaited.expect_next(heard_at(node)).mark_committed(10);
         send(request(&[10], 7));
         assert_eq!(joined.next().now_or_never().map(told), Some(Some((1, 7))), "it committed before it was sent");
     }

@@ -7,7 +7,7 @@ pub mod channel;
 mod coalesce;
 pub mod grpc;
 
-pub use ack_tracker::{Acknowledged, LostLog};
+pub use ack_tracker::{AckTracker, LostLog};
 pub use coalesce::{AwaitedCommit, AwaitedCommits, Interest};
 
 use std::{io, path::PathBuf, sync::Arc};
@@ -43,7 +43,7 @@ pub struct Inbox {
     raft: Raft,
     machine: Arc<dyn Machine>,
     wal: Wal,
-    lost: Arc<watch::Sender<Option<LostLog>>>,
+    lost_log: Arc<watch::Sender<Option<LostLog>>>,
     stalled: watch::Receiver<bool>,
 }
 
@@ -53,37 +53,37 @@ impl Inbox {
         raft: Raft,
         machine: Arc<dyn Machine>,
         wal: Wal,
-        lost: Arc<watch::Sender<Option<LostLog>>>,
+        lost_log: Arc<watch::Sender<Option<LostLog>>>,
         stalled: watch::Receiver<bool>,
     ) -> Inbox {
-        Inbox { id, raft, machine, wal, lost, stalled }
+        Inbox { id, raft, machine, wal, lost_log, stalled }
     }
 
     /// Nothing is promised any more by a node that was found to have lost what it had promised.
     ///
     /// # Errors
     /// When it was.
-    pub(crate) fn check_trusted(&self) -> Result<(), LostLog> {
-        self.lost.borrow().clone().map_or(Ok(()), Err)
+    pub(crate) fn check_log_intact(&self) -> Result<(), LostLog> {
+        self.lost_log.borrow().clone().map_or(Ok(()), Err)
     }
 
     /// Makes sure that this node still has what it has acknowledged to the leader that `vote` names: all before `acknowledged_to`.
     ///
     /// # Errors
     /// When it has not. The node is to stop: see [`Replica::watch_lost_log`](crate::Replica::watch_lost_log).
-    pub(crate) fn check_holds(&self, vote: &Vote, acknowledged_to: u64) -> Result<(), LostLog> {
+    pub(crate) fn check_acknowledged(&self, vote: &Vote, acknowledged_to: u64) -> Result<(), LostLog> {
         let next_index = self.wal.next_index().unwrap_or(0);
         if next_index >= acknowledged_to {
             return Ok(());
         }
         // A message of a deposed leader came late: what it was told may have been overwritten since. Asked after the log, because a
         // new leader's vote is kept before its first change of the log.
-        let own = self.wal.vote().and_then(|own| codec::decode::<Vote>(Kind::RaftVote, &own).ok());
-        if own.is_some_and(|own| own > *vote) {
+        let stored = self.wal.vote().and_then(|stored| codec::decode::<Vote>(Kind::RaftVote, &stored).ok());
+        if stored.is_some_and(|stored| stored > *vote) {
             return Ok(());
         }
         let lost = LostLog { node: self.id, acknowledged: acknowledged_to - 1, next_index };
-        self.lost.send_replace(Some(lost.clone()));
+        self.lost_log.send_replace(Some(lost.clone()));
         Err(lost)
     }
 
@@ -123,12 +123,12 @@ impl Inbox {
     }
 
     /// A fresh file for a snapshot that arrives.
-    pub(crate) async fn receive(&self) -> io::Result<Arriving> {
+    pub(crate) async fn receive_snapshot(&self) -> io::Result<IncomingSnapshot> {
         let machine = Arc::clone(&self.machine);
         blocking(move || {
             let (disk, path) = (machine.disk(), machine.receive_path()?);
             let file = disk.create_new(&path)?;
-            Ok(Arriving { disk, path, file, length: 0 })
+            Ok(IncomingSnapshot { disk, path, file, length: 0 })
         })
         .await
     }
@@ -139,25 +139,25 @@ impl Inbox {
         &self,
         vote: Vote,
         meta: SnapshotMeta,
-        arrived: Arriving,
+        incoming: IncomingSnapshot,
     ) -> io::Result<SnapshotResponse<TypeConfig>> {
         let machine = Arc::clone(&self.machine);
-        let path = arrived.path.clone();
+        let path = incoming.path.clone();
         let (position, snapshot) = blocking(move || {
             let position = decode_position(&machine.verify_snapshot(&path)?)?;
             Ok((position, SnapshotFile::open(&*machine.disk(), path)?))
         })
         .await?;
         if position != meta {
-            let both = format!("snapshot was announced at {meta}, but its header says {position}");
-            return Err(io::Error::new(io::ErrorKind::InvalidData, both));
+            let message = format!("snapshot was announced at {meta}, but its header says {position}");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
         }
         let raft = self.raft.clone();
         // On its own task, so that the file is not removed under Raft when the sender disconnects.
         tokio::spawn(async move {
             let response = raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
             // Raft may have had no use for it: then it is still here.
-            drop(arrived);
+            drop(incoming);
             response.map_err(io::Error::other)
         })
         .await?
@@ -165,14 +165,14 @@ impl Inbox {
 }
 
 /// A snapshot file that is being received. Dropped before it was installed, it removes what is there.
-pub(crate) struct Arriving {
+pub(crate) struct IncomingSnapshot {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     file: Arc<dyn DiskFile>,
     length: u64,
 }
 
-impl Arriving {
+impl IncomingSnapshot {
     pub(crate) fn length(&self) -> u64 {
         self.length
     }
@@ -191,7 +191,7 @@ impl Arriving {
     }
 }
 
-impl Drop for Arriving {
+impl Drop for IncomingSnapshot {
     fn drop(&mut self) {
         // An installed snapshot has been moved away from here.
         if let Err(error) = self.disk.remove(&self.path)
@@ -208,6 +208,6 @@ fn unreachable(reason: impl ToString) -> RPCError<TypeConfig> {
 }
 
 /// One message was lost or unreadable: raft tries again at once.
-fn garbled(reason: impl ToString) -> RPCError<TypeConfig> {
+fn network_error(reason: impl ToString) -> RPCError<TypeConfig> {
     RPCError::Network(NetworkError::from_string(reason))
 }

@@ -295,7 +295,7 @@ async fn a_member_that_a_quorum_has_not_agreed_on_is_no_news(net: Net) {
         }
     })
     .await;
-    assert_eq!(world.replica(old).agreed_members(), None, "another leader may take it back");
+    assert_eq!(world.replica(old).committed_members(), None, "another leader may take it back");
 
     let new = world.leader_among(&others).await;
     let last = world.write_at(new, "after").await;
@@ -303,7 +303,7 @@ async fn a_member_that_a_quorum_has_not_agreed_on_is_no_news(net: Net) {
     for id in world.ids().into_iter().filter(|id| *id != 4) {
         world.applied(id, last).await;
         soon("it to be taken back", async {
-            while world.replica(id).agreed_members().is_none_or(|agreed| agreed.contains_key(&4)) {
+            while world.replica(id).committed_members().is_none_or(|agreed| agreed.contains_key(&4)) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         })
@@ -322,11 +322,11 @@ async fn a_node_hears_from_its_leader_what_has_committed_also_beside_raft(net: N
     world.net.isolate(others[0], &[leader, others[1]]);
     let last = world.write_at(leader, "b").await;
 
-    let (away, news) = (world.replica(others[0]), world.replica(leader).commit_news());
-    away.hear_commit(others[1], &news);
-    away.hear_commit(leader, b"no news");
+    let (away, news) = (world.replica(others[0]), world.replica(leader).commit_notice());
+    away.apply_commit_notice(others[1], &news);
+    away.apply_commit_notice(leader, b"no news");
     assert!(away.status().cluster_committed < Some(last));
-    away.hear_commit(leader, &news);
+    away.apply_commit_notice(leader, &news);
     world.status(others[0], "the node to hear of it", |status| status.cluster_committed == Some(last)).await;
     assert_eq!(away.applied_index(), Some(first), "it does not have the entry yet");
     world.net.heal();

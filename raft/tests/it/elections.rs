@@ -109,7 +109,7 @@ async fn a_leader_can_change_the_membership_as_soon_as_it_is_elected() {
     let old = world.leader().await;
     let new = world.replica(world.others(old)[0]);
     let demote = async {
-        soon("the new leader", new.watch_role().wait_for(raft::Role::leads)).await.unwrap();
+        soon("the new leader", new.watch_role().wait_for(raft::Role::is_leader)).await.unwrap();
         new.demote(old).await
     };
     assert_eq!(tokio::join!(world.replica(old).transfer_leader(new.id()), demote), (Ok(()), Ok(())));
@@ -118,6 +118,6 @@ async fn a_leader_can_change_the_membership_as_soon_as_it_is_elected() {
 
 fn transport_of(id: u64, world: &World) -> GrpcTransport {
     let Net::Grpc { authority, links, .. } = &world.net else { unreachable!() };
-    let trust = PeerTrust::of_certificates(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
+    let trust = PeerTrust::certificates_only(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
     GrpcTransport::new(PeerChannels::new(trust, Arc::new(links.dial_from(id))), Epoch::default())
 }

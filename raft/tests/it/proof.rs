@@ -19,7 +19,7 @@ use raft::{
     },
 };
 use rustls::pki_types::ServerName;
-use storage_crypto::{Key, Ring, SeededEntropy};
+use storage_crypto::{Key, Keyring, SeededEntropy};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -41,7 +41,7 @@ const CLUSTER: [u8; 16] = [7; 16];
 
 /// A node's ring, and whether others must prove theirs.
 pub(crate) struct Rings {
-    ring: Ring,
+    ring: Keyring,
     required: AtomicBool,
 }
 
@@ -50,25 +50,25 @@ impl Proof for Rings {
         self.ring.prove_membership(&CLUSTER, challenge)
     }
 
-    fn check(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
+    fn verify(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
         self.ring.check_membership(&CLUSTER, challenge, shown).map(drop).map_err(|why| why.to_string())
     }
 
-    fn required(&self) -> Option<&'static str> {
+    fn why_required(&self) -> Option<&'static str> {
         self.required.load(Ordering::Relaxed).then_some("all members prove it")
     }
 }
 
-fn holder(ring: Ring, required: bool) -> Arc<Rings> {
+fn holder(ring: Keyring, required: bool) -> Arc<Rings> {
     Arc::new(Rings { ring, required: AtomicBool::new(required) })
 }
 
-fn ring() -> Ring {
-    Ring::generate(&SeededEntropy::new(1))
+fn ring() -> Keyring {
+    Keyring::generate(&SeededEntropy::new(1))
 }
 
 /// The ring after its root key was rotated and the old one dropped.
-fn rotated() -> Ring {
+fn rotated() -> Keyring {
     let mut ring = ring();
     ring.add_root(2, Key::from_bytes([2; 32])).unwrap();
     ring.make_current(2).unwrap();
@@ -124,8 +124,8 @@ impl Port {
 pub(crate) fn trust(authority: &Authority, id: u64, proof: Option<Arc<Rings>>) -> PeerTrust {
     let tls = Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap());
     match proof {
-        Some(proof) => PeerTrust::of_proofs(tls, proof),
-        None => PeerTrust::of_certificates(tls),
+        Some(proof) => PeerTrust::with_proof(tls, proof),
+        None => PeerTrust::certificates_only(tls),
     }
 }
 
@@ -150,7 +150,7 @@ async fn a_certificate_without_the_ring_is_worth_nothing() {
     port.ask(Some(holder(rotated(), true))).await.expect("a member is heard");
     let none = port.ask(None).await.unwrap_err();
     assert!(!is_not_accepted(&none), "an older release is not told why: {none:?}");
-    let other = Ring::generate(&SeededEntropy::new(9));
+    let other = Keyring::generate(&SeededEntropy::new(9));
     for stranger in [other, ring()] {
         let refused = port.ask(Some(holder(stranger, false))).await.unwrap_err();
         assert!(is_not_accepted(&refused), "{refused:?}");
@@ -183,11 +183,11 @@ impl Proof for Gullible {
         challenge.to_vec()
     }
 
-    fn check(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
+    fn verify(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
         Ok(())
     }
 
-    fn required(&self) -> Option<&'static str> {
+    fn why_required(&self) -> Option<&'static str> {
         None
     }
 }
@@ -198,7 +198,7 @@ async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let tls = Arc::new(PeerTls::new(1, &authority.credentials(1)).unwrap());
-    let server = PeerTrust::of_proofs(tls, Arc::new(Gullible));
+    let server = PeerTrust::with_proof(tls, Arc::new(Gullible));
     let serving = tokio::spawn(serve_peer(listener, server, Routes::default(), None, std::future::pending()));
     let channels = PeerChannels::new(trust(&authority, 2, Some(holder(ring(), true))), Arc::new(TcpDial::default()));
     let refused = heard(&mut RaftClient::new(channels.connect(1, &address))).await.unwrap_err();
@@ -266,11 +266,11 @@ async fn strangers_wait_for_a_thread_that_is_busy_and_nodes_do_not() {
     let port = Port::open_beside(Some(thread.handle().clone()), Some(holder(ring(), true))).await;
     let from = |dial: Arc<dyn Dial>| PeerChannels::new(trust(&port.authority, 2, Some(holder(ring(), true))), dial);
     let node = from(Arc::new(TcpDial::default()));
-    block_in_place(|| thread.block_on(node.find(1, &port.address))).expect("whoever comes first may be a stranger");
+    block_in_place(|| thread.block_on(node.probe(1, &port.address))).expect("whoever comes first may be a stranger");
     let moment = Duration::from_millis(300);
-    let again = async { while !matches!(timeout(moment, node.find(1, &port.address)).await, Ok(Ok(()))) {} };
+    let again = async { while !matches!(timeout(moment, node.probe(1, &port.address)).await, Ok(Ok(()))) {} };
     soon("a node to be let in where one was met", again).await;
-    let stranger = timeout(moment, from(Arc::new(Elsewhere)).find(1, &port.address)).await;
+    let stranger = timeout(moment, from(Arc::new(Elsewhere)).probe(1, &port.address)).await;
     assert!(stranger.is_err(), "nobody was there to shake hands: {stranger:?}");
     thread.shutdown_background();
     port.close().await;

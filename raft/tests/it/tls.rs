@@ -27,7 +27,7 @@ async fn link_to(
 ) -> <GrpcTransport as RaftNetworkFactory<TypeConfig>>::Network {
     let tls = Arc::new(PeerTls::new(id, credentials).unwrap());
     let mut transport =
-        GrpcTransport::new(PeerChannels::new(PeerTrust::of_certificates(tls), Arc::new(TcpDial::default())), Epoch::default());
+        GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
     transport.new_client(target, &world.member(target)).await
 }
 
@@ -102,7 +102,7 @@ async fn a_node_does_not_talk_to_a_server_that_is_another_node() {
     let credentials = authority(&world).credentials(2);
     let tls = Arc::new(PeerTls::new(2, &credentials).unwrap());
     let mut transport =
-        GrpcTransport::new(PeerChannels::new(PeerTrust::of_certificates(tls), Arc::new(TcpDial::default())), Epoch::default());
+        GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
     // Node 3 is said to be where node 1 is.
     let misled = Member { peer_address: world.member(1).peer_address, ..Member::default() };
     let mut link = transport.new_client(3, &misled).await;
@@ -152,7 +152,7 @@ async fn replaced_credentials_reach_new_connections_and_bad_ones_change_nothing(
     let (old, new) = (Authority::new(), authority(&world));
     let tls = Arc::new(PeerTls::new(2, &old.credentials(2)).unwrap());
     let mut transport = GrpcTransport::new(
-        PeerChannels::new(PeerTrust::of_certificates(tls.clone()), Arc::new(TcpDial::default())),
+        PeerChannels::new(PeerTrust::certificates_only(tls.clone()), Arc::new(TcpDial::default())),
         Epoch::default(),
     );
     let mut link = transport.new_client(1, &world.member(1)).await;

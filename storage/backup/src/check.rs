@@ -4,31 +4,31 @@ use crate::entry::{Entry, file_name};
 use std::path::Path;
 use storage::{
     Disk, RealDisk,
-    snapshot::{self, Checked, SnapshotError, SnapshotReader},
+    snapshot::{self, CheckedSnapshot, SnapshotError, SnapshotReader},
 };
 use storage_crypto::{Key, PublicKey, hex};
 
 /// The key of snapshots under a version of the root key, where it is at hand.
-pub type Keys<'a> = &'a dyn Fn(u32) -> Option<Key>;
+pub type KeyLookup<'a> = &'a dyn Fn(u32) -> Option<Key>;
 
 /// A file that is whole and is what its entry says.
 #[derive(Clone, Debug)]
 pub struct CheckedEntry {
     /// What was found without a key.
-    pub checked: Checked,
+    pub checked: CheckedSnapshot,
     /// Records in it, where it was opened.
     pub records: Option<u64>,
 }
 
 /// Why a file of a set cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum EntryFault {
+pub enum CheckError {
     /// It is damaged, or was sealed by another key.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     /// It is whole, and another one than its entry says.
     #[error("{file} does not match its manifest: {what} differs")]
-    Differs {
+    Mismatch {
         /// The file.
         file: String,
         /// In what.
@@ -58,7 +58,7 @@ pub enum EntryFault {
 ///
 /// # Errors
 /// When any byte is not as it was written.
-pub fn check_file(path: &Path, progress: impl FnMut(u64)) -> Result<Checked, SnapshotError> {
+pub fn check_file(path: &Path, progress: impl FnMut(u64)) -> Result<CheckedSnapshot, SnapshotError> {
     snapshot::check(&RealDisk, path, progress)
 }
 
@@ -72,30 +72,30 @@ pub fn check_entry(
     path: &Path,
     entry: &Entry,
     signer: Option<PublicKey>,
-    keys: Option<Keys<'_>>,
+    keys: Option<KeyLookup<'_>>,
     progress: impl FnMut(u64),
-) -> Result<CheckedEntry, EntryFault> {
+) -> Result<CheckedEntry, CheckError> {
     let checked = snapshot::check(disk, path, progress)?;
-    let differs = |what| EntryFault::Differs { file: entry.file.clone(), what };
-    let expected = Entry { is_continuous: entry.is_continuous, ..Entry::of(&checked, entry.log_index) };
+    let mismatch = |what| CheckError::Mismatch { file: entry.file.clone(), what };
+    let expected = Entry { is_continuous: entry.is_continuous, ..Entry::new(&checked, entry.log_index) };
     if (expected.kind, &expected.digest) != (entry.kind, &entry.digest) {
-        return Err(differs(if expected.kind == entry.kind { "its digest" } else { "its kind" }));
+        return Err(mismatch(if expected.kind == entry.kind { "its digest" } else { "its kind" }));
     }
     if file_name(&checked) != entry.file {
-        return Err(differs("its name"));
+        return Err(mismatch("its name"));
     }
     if expected != *entry {
-        return Err(differs("its state summary"));
+        return Err(mismatch("its state summary"));
     }
     if let Some(expected) = signer.filter(|expected| *expected != checked.signer) {
-        return Err(EntryFault::Signer { file: entry.file.clone(), found: checked.signer, expected });
+        return Err(CheckError::Signer { file: entry.file.clone(), found: checked.signer, expected });
     }
     let Some(keys) = keys else { return Ok(CheckedEntry { checked, records: None }) };
     let version = checked.header.key_version;
-    let key = keys(version).ok_or_else(|| EntryFault::NoKey { file: entry.file.clone(), version })?;
+    let key = keys(version).ok_or_else(|| CheckError::NoKey { file: entry.file.clone(), version })?;
     let summary = SnapshotReader::open(disk, path, &key)?.verify()?;
     if hex::encode(&summary.digest) != entry.digest {
-        return Err(differs("its digest"));
+        return Err(mismatch("its digest"));
     }
     Ok(CheckedEntry { checked, records: Some(summary.records) })
 }

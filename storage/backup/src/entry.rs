@@ -1,7 +1,7 @@
 //! What a set says of one of its files: a line of JSON, and a line with its signature.
 
 use serde::{Deserialize, Serialize};
-use storage::snapshot::{Checked, Contents};
+use storage::snapshot::{CheckedSnapshot, Contents};
 use storage_crypto::{PublicKey, Signer, hex, signing::SIGNATURE_BYTES};
 
 /// What stands behind a file's name in the name of its entry.
@@ -96,20 +96,20 @@ pub enum EntryError {
 
 /// The name of a file: names sort by where they lead to.
 #[must_use]
-pub fn file_name(checked: &Checked) -> String {
+pub fn file_name(checked: &CheckedSnapshot) -> String {
     let header = &checked.header;
-    let word = EntryKind::of(&header.contents).word();
-    format!("{:06}-{:020}-{}.{word}", header.epoch, header.at.revision, hex::encode(&checked.digest[..4]))
+    let extension = EntryKind::from_contents(&header.contents).word();
+    format!("{:06}-{:020}-{}.{extension}", header.epoch, header.at.revision, hex::encode(&checked.digest[..4]))
 }
 
 /// The epoch and the record in a path that ends with a [`file_name`].
-pub(crate) fn position_in(path: &str) -> Option<(u32, u64)> {
+pub(crate) fn parse_position(path: &str) -> Option<(u32, u64)> {
     let mut parts = path.rsplit('/').next()?.split('-');
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
 
 impl EntryKind {
-    fn of(contents: &Contents) -> EntryKind {
+    fn from_contents(contents: &Contents) -> EntryKind {
         match contents {
             Contents::Full => EntryKind::Full,
             Contents::Increment { .. } => EntryKind::Increment,
@@ -120,7 +120,7 @@ impl EntryKind {
 impl Entry {
     /// The entry of a file that was checked; `log_index` is where the log stood at the state that it leads to.
     #[must_use]
-    pub fn of(checked: &Checked, log_index: u64) -> Entry {
+    pub fn new(checked: &CheckedSnapshot, log_index: u64) -> Entry {
         let header = &checked.header;
         let (after_revision, after_chain) = match &header.contents {
             Contents::Full => (0, String::new()),
@@ -133,7 +133,7 @@ impl Entry {
             digest: hex::encode(&checked.digest),
             cluster: hex::encode(&header.cluster),
             epoch: header.epoch,
-            kind: EntryKind::of(&header.contents),
+            kind: EntryKind::from_contents(&header.contents),
             after_revision,
             after_chain,
             revision: header.at.revision,
@@ -178,11 +178,11 @@ impl Entry {
         let text = str::from_utf8(bytes).map_err(|_| malformed("it is not text"))?;
         let text = text.strip_suffix('\n').ok_or_else(|| malformed("it is cut short"))?;
         let (json, signature) = text.split_once('\n').ok_or_else(|| malformed("it has no signature"))?;
-        let any: serde_json::Value = serde_json::from_str(json).map_err(|error| malformed(&error.to_string()))?;
-        if let Some(format) = any.get("format").and_then(serde_json::Value::as_u64).filter(|format| *format > FORMAT.into()) {
+        let value: serde_json::Value = serde_json::from_str(json).map_err(|error| malformed(&error.to_string()))?;
+        if let Some(format) = value.get("format").and_then(serde_json::Value::as_u64).filter(|format| *format > FORMAT.into()) {
             return Err(EntryError::Newer(u32::try_from(format).unwrap_or(u32::MAX)));
         }
-        let entry: Entry = serde_json::from_value(any).map_err(|error| malformed(&error.to_string()))?;
+        let entry: Entry = serde_json::from_value(value).map_err(|error| malformed(&error.to_string()))?;
         let signature = hex::decode(signature).ok().and_then(|bytes| <[u8; SIGNATURE_BYTES]>::try_from(bytes).ok());
         let signer = PublicKey::parse(&entry.signer).ok_or_else(|| malformed("its signer is not a valid key"))?;
         match signature {
@@ -194,7 +194,7 @@ impl Entry {
 
     /// Whether `next` is an increment that starts where this one leads to.
     #[must_use]
-    pub fn joins(&self, next: &Entry) -> bool {
+    pub fn is_base_of(&self, next: &Entry) -> bool {
         next.kind == EntryKind::Increment
             && (self.revision, &self.chain) == (next.after_revision, &next.after_chain)
             && (&self.cluster, self.epoch) == (&next.cluster, next.epoch)

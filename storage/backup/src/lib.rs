@@ -24,18 +24,18 @@ mod store;
 mod succession;
 mod timelines;
 
-pub use check::{CheckedEntry, EntryFault, Keys, check_entry, check_file};
+pub use check::{CheckError, CheckedEntry, KeyLookup, check_entry, check_file};
 pub use entry::{ENTRY_EXTENSION, Entry, EntryError, EntryKind, file_name};
-pub use env_vars::{bare_value, is_of_a_service, is_store_variable};
+pub use env_vars::{is_service_link, is_store_variable, trim_value};
 pub use names::SnapshotName;
 pub use owner::{Liveness, Owner, OwnerLock};
 pub use restorable::Restorable;
-pub use retention::{Keep, doomed};
-pub use scratch::{keep_scratch_beside, keep_scratch_on_disk};
-pub use set::{BackupSet, Plan, PlanError, Wanted};
+pub use retention::{RetentionPolicy, select_expired};
+pub use scratch::{set_fallback_temp_dir, use_disk_temp_dir};
+pub use set::{BackupSet, PlanError, RestorePlan, RestoreTarget};
 pub use storage::{
     RealDisk,
-    snapshot::{Checked, Contents, SnapshotError, SnapshotHeader, StatePoint},
+    snapshot::{CheckedSnapshot, Contents, SnapshotError, SnapshotHeader, StatePoint},
 };
 pub use store::{Abandoned, CONTINUOUS_FILES_MAX, LocalCopy, ObjectVersion, Store, StoreError, without_credentials};
 pub use succession::{Revocation, Succession};

@@ -21,7 +21,7 @@ pub struct SnapshotName {
 impl SnapshotName {
     /// Whether it names this snapshot.
     #[must_use]
-    pub fn is_of(&self, entry: &Entry) -> bool {
+    pub fn refers_to(&self, entry: &Entry) -> bool {
         self.cluster == entry.cluster && self.file == entry.file
     }
 
@@ -70,7 +70,7 @@ impl Store {
     /// When the store cannot be read.
     pub async fn without_named(&self, mut entries: Vec<Entry>) -> Result<Vec<Entry>, StoreError> {
         let names = self.names().await?;
-        entries.retain(|entry| !names.iter().any(|name| name.is_of(entry)));
+        entries.retain(|entry| !names.iter().any(|name| name.refers_to(entry)));
         Ok(entries)
     }
 }

@@ -9,7 +9,7 @@
 //! Each record quotes the legacy object that its writer saw. If that object differs now, it is the newer of the two.
 //! Once no member runs 0.4.0, it becomes a marker with an endless lease, so that 0.4.0's tools never wait it out.
 
-use crate::set::time;
+use crate::set::format_time;
 use crate::signed;
 use crate::store::{OwnerObjects, Store, StoreError};
 use crate::succession::folder;
@@ -97,7 +97,7 @@ impl Owner {
 
 impl fmt::Display for Owner {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "node {} of epoch {}, at record {} ({})", self.node, self.epoch, self.revision, time(self.renewed_us))
+        write!(out, "node {} of epoch {}, at record {} ({})", self.node, self.epoch, self.revision, format_time(self.renewed_us))
     }
 }
 
@@ -108,11 +108,11 @@ impl Store {
     /// When the store cannot be read.
     pub async fn owner(&self, cluster: &str, signer: &str) -> Result<Option<Owner>, StoreError> {
         let mut seen = Box::pin(self.read_owner_objects(cluster)).await?;
-        if seen.number > 1 && record_in(&seen, cluster, signer).is_none() {
+        if seen.number > 1 && parse_record(&seen, cluster, signer).is_none() {
             // One damaged record must not hide a running owner.
             seen.record = self.read_owner_record(cluster, seen.number - 1).await?;
         }
-        Ok(newest_in(&seen, cluster, signer))
+        Ok(newest_owner(&seen, cluster, signer))
     }
 
     /// As [`owner`](Store::owner), for a caller that polls. It usually takes one request, and may lag behind a change of the owner.
@@ -121,14 +121,14 @@ impl Store {
     /// When the store cannot be read.
     pub async fn poll_owner(&self, cluster: &str, signer: &str) -> Result<Option<Owner>, StoreError> {
         let cursor = self.owner_cursor(cluster);
-        let known = newest_in(&cursor.seen, cluster, signer);
+        let cached = newest_owner(&cursor.seen, cluster, signer);
         // The reader keeps up, and the legacy object is not in use.
-        let is_steady = record_in(&cursor.seen, cluster, signer).is_some_and(|record| {
-            known.as_ref() == Some(&record.owner) && cursor.current_at.is_some_and(|at| at.elapsed() < record.owner.lease())
+        let is_steady = parse_record(&cursor.seen, cluster, signer).is_some_and(|record| {
+            cached.as_ref() == Some(&record.owner) && cursor.current_at.is_some_and(|at| at.elapsed() < record.owner.lease())
         });
         if is_steady {
             let seen = Box::pin(self.poll_owner_objects(cluster)).await?;
-            if let Some(owner) = newest_in(&seen, cluster, signer) {
+            if let Some(owner) = newest_owner(&seen, cluster, signer) {
                 return Ok(Some(owner));
             }
         }
@@ -142,7 +142,7 @@ impl Store {
     pub async fn put_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
         self.put_owner_record(owner, signer).await?;
         let seen = self.owner_cursor(&owner.cluster).seen;
-        let needs_marker = match legacy_in(&seen, &owner.cluster, &owner.signer) {
+        let needs_marker = match parse_legacy(&seen, &owner.cluster, &owner.signer) {
             // In a directory, 0.4.0 tests the lock instead of waiting. The marker must then say whose lock that is.
             Some(marker) if marker.is_marker() => {
                 marker.locked_on != owner.locked_on || (marker.locked_on.is_some() && marker.epoch != owner.epoch)
@@ -170,7 +170,7 @@ impl Store {
     }
 
     async fn put_owner_record(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
-        let legacy = legacy_in(&self.owner_cursor(&owner.cluster).seen, &owner.cluster, &owner.signer);
+        let legacy = parse_legacy(&self.owner_cursor(&owner.cluster).seen, &owner.cluster, &owner.signer);
         let record = Record { owner: owner.clone(), legacy: legacy.filter(|legacy| !legacy.is_marker()) };
         self.append_owner_record(&owner.cluster, signed::sign(&record, RECORD_CONTEXT, signer)).await
     }
@@ -182,8 +182,8 @@ impl Store {
     pub async fn liveness(&self, cluster: &str, signer: &str) -> Result<Liveness, StoreError> {
         self.expire_owner_cursor(cluster);
         let Some(first) = self.owner(cluster, signer).await? else { return Ok(Liveness::Gone(None)) };
-        if let Some(runs) = self.is_running(&first).await {
-            return Ok(if runs { Liveness::Alive(first) } else { Liveness::Gone(Some(first)) });
+        if let Some(is_running) = self.is_running(&first).await {
+            return Ok(if is_running { Liveness::Alive(first) } else { Liveness::Gone(Some(first)) });
         }
         let began = Instant::now();
         loop {
@@ -203,7 +203,7 @@ impl Store {
         if owner.is_released {
             return Some(false);
         }
-        let (path, locked_on) = (self.local(&lock_path(&owner.cluster))?, owner.locked_on.clone()?);
+        let (path, locked_on) = (self.local_path(&lock_path(&owner.cluster))?, owner.locked_on.clone()?);
         let probe = move || {
             // A network file system may not show one machine's locks to another.
             if boot_id()? != locked_on {
@@ -220,7 +220,7 @@ impl Store {
 
     /// Takes the lock. `None` in an object store, or if it is not available.
     pub async fn lock_as_owner(&self, cluster: &str) -> Option<OwnerLock> {
-        let path = self.local(&lock_path(cluster))?;
+        let path = self.local_path(&lock_path(cluster))?;
         let lock = move || {
             std::fs::create_dir_all(path.parent()?).ok()?;
             let file = File::options().create(true).append(true).open(path).ok()?;
@@ -231,20 +231,20 @@ impl Store {
     }
 }
 
-fn newest_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
-    let legacy = legacy_in(seen, cluster, signer).filter(|legacy| !legacy.is_marker());
-    match record_in(seen, cluster, signer) {
+fn newest_owner(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
+    let legacy = parse_legacy(seen, cluster, signer).filter(|legacy| !legacy.is_marker());
+    match parse_record(seen, cluster, signer) {
         Some(record) if legacy.is_none() || record.legacy == legacy => Some(record.owner),
         _ => legacy,
     }
 }
 
-fn record_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Record> {
+fn parse_record(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Record> {
     let record = signed::parse::<Record>(seen.record.as_deref()?, RECORD_CONTEXT, |record| record.owner.signer.as_str());
     record.filter(|record| record.owner.cluster == cluster && record.owner.signer == signer)
 }
 
-fn legacy_in(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
+fn parse_legacy(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
     let owner = signed::parse::<Owner>(seen.legacy.as_deref()?, SIGNED_CONTEXT, |owner| owner.signer.as_str());
     owner.filter(|owner| owner.cluster == cluster && owner.signer == signer)
 }
@@ -278,7 +278,7 @@ mod tests {
             }
             assert_eq!(store.owner("07", &key).await.unwrap(), Some(owner));
         }
-        let marker = legacy_in(&store.owner_cursor("07").seen, "07", &key).unwrap();
+        let marker = parse_legacy(&store.owner_cursor("07").seen, "07", &key).unwrap();
         assert_eq!((marker.node, marker.is_marker()), (5, true), "the marker is written once");
         store.append_owner_record("07", b"damaged".to_vec()).await.unwrap();
         assert_eq!(store.owner("07", &key).await.unwrap().unwrap().node, 6);

@@ -1,7 +1,7 @@
 //! What can be restored. Health, drills, verification, restores, pruning and the dropping of root keys all ask here.
 
-use crate::entry::{Entry, position_in};
-use crate::set::{ABANDONED_EXTENSION, BackupSet, Plan, PlanError, Wanted, time};
+use crate::entry::{Entry, parse_position};
+use crate::set::{ABANDONED_EXTENSION, BackupSet, PlanError, RestorePlan, RestoreTarget, format_time};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -29,7 +29,7 @@ impl Restorable {
 
     /// The same answer for a caller that knows of a later record.
     #[must_use]
-    pub fn knowing(self, revision: u64) -> Restorable {
+    pub fn with_known_revision(self, revision: u64) -> Restorable {
         Restorable { known_revision: self.known_revision.max(revision), ..self }
     }
 }
@@ -39,7 +39,7 @@ impl fmt::Display for Restorable {
         if self.revision == 0 {
             write!(out, "nothing can be restored")?;
         } else {
-            write!(out, "restorable up to record {} ({}), ", self.revision, time(self.stamp_us))?;
+            write!(out, "restorable up to record {} ({}), ", self.revision, format_time(self.stamp_us))?;
             match self.known_revision.saturating_sub(self.revision) {
                 0 => write!(out, "the newest known record")?,
                 behind => write!(out, "{behind} behind the newest known record")?,
@@ -71,24 +71,24 @@ impl BackupSet {
     ///
     /// # Errors
     /// When there are none, with the fault that is in the way.
-    pub fn usable_plan(&self, wanted: Wanted) -> Result<Plan, String> {
-        let intended = self.plan(wanted).map_err(|error| error.to_string())?;
+    pub fn usable_plan(&self, target: RestoreTarget) -> Result<RestorePlan, String> {
+        let intended = self.plan(target).map_err(|error| error.to_string())?;
         let Some(fault) = intended.files().find_map(|entry| self.faults.get(&entry.file)) else { return Ok(intended) };
         // Another epoch has other records under the same numbers.
         let same_epoch = self.usable().filtered(|entry| entry.epoch == intended.full.epoch);
-        same_epoch.plan(wanted).map_err(|_: PlanError| fault.clone())
+        same_epoch.plan(target).map_err(|_: PlanError| fault.clone())
     }
 
     /// What this set of one cluster restores, given the faults that are known.
     #[must_use]
     pub fn restorable(&self) -> Restorable {
-        let plan = match self.usable_plan(Wanted::Newest) {
+        let plan = match self.usable_plan(RestoreTarget::Newest) {
             Ok(plan) => plan,
             Err(why) => return Restorable::nothing(self.damaged_manifest_after((0, 0)).unwrap_or(why)),
         };
         let Entry { epoch, revision, stamp_us, .. } = *plan.last();
         // A file without a manifest shows that its records existed. It is no gap, because a crash during an upload leaves one.
-        let named = self.bad.iter().map(|(path, _)| path).chain(&self.strays).filter_map(|path| position_in(path));
+        let named = self.invalid.iter().map(|(path, _)| path).chain(&self.strays).filter_map(|path| parse_position(path));
         let known = self.entries.iter().map(|entry| (entry.epoch, entry.revision)).chain(named);
         let known_revision = known.filter(|known| known.0 == epoch).map(|known| known.1).max().unwrap_or(revision);
         let problem = self.damaged_manifest_after((epoch, revision)).or_else(|| self.gap_after((epoch, revision)));
@@ -96,8 +96,8 @@ impl BackupSet {
     }
 
     fn damaged_manifest_after(&self, point: (u32, u64)) -> Option<String> {
-        let mut manifests = self.bad.iter().filter(|(path, _)| !path.ends_with(ABANDONED_EXTENSION));
-        let (path, why) = manifests.find(|(path, _)| position_in(path).is_none_or(|position| position > point))?;
+        let mut manifests = self.invalid.iter().filter(|(path, _)| !path.ends_with(ABANDONED_EXTENSION));
+        let (path, why) = manifests.find(|(path, _)| parse_position(path).is_none_or(|position| position > point))?;
         Some(format!("{path} was changed or damaged, or is unreadable ({why}), and may describe the newest snapshot"))
     }
 

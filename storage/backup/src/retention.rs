@@ -2,13 +2,13 @@
 
 use crate::{
     entry::{Entry, EntryKind},
-    set::{BackupSet, Wanted},
+    set::{BackupSet, RestoreTarget},
 };
 use std::collections::BTreeSet;
 
 /// What stays of each cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keep {
+pub struct RetentionPolicy {
     /// So many of the newest full snapshots, with all that joins them. At least one always stays.
     pub fulls: usize,
     /// Everything made at or after this time stays besides, milliseconds since 1970.
@@ -18,42 +18,42 @@ pub struct Keep {
 /// The entries that go, those first that nothing else needs. A full snapshot goes only with every increment that needs it, and an
 /// increment that stays keeps its full snapshot. The newest restorable record stays restorable, and nothing goes if there is none.
 #[must_use]
-pub fn doomed(set: &BackupSet, keep: Keep) -> Vec<Entry> {
+pub fn select_expired(set: &BackupSet, policy: RetentionPolicy) -> Vec<Entry> {
     let clusters: BTreeSet<&str> = set.entries.iter().map(|entry| entry.cluster.as_str()).collect();
-    clusters.into_iter().flat_map(|cluster| doomed_of_one(&set.of_cluster(cluster), keep)).collect()
+    clusters.into_iter().flat_map(|cluster| expired_in_cluster(&set.for_cluster(cluster), policy)).collect()
 }
 
-fn doomed_of_one(set: &BackupSet, keep: Keep) -> Vec<Entry> {
-    let Ok(plan) = set.usable_plan(Wanted::Newest) else { return Vec::new() };
-    let old = |entry: &Entry| entry.created_ms < keep.since_ms;
+fn expired_in_cluster(set: &BackupSet, policy: RetentionPolicy) -> Vec<Entry> {
+    let Ok(plan) = set.usable_plan(RestoreTarget::Newest) else { return Vec::new() };
+    let is_old = |entry: &Entry| entry.created_ms < policy.since_ms;
     let fulls: Vec<&Entry> = set.fulls().collect();
     // Only usable snapshots count as kept.
     let usable = fulls.iter().enumerate().rev().filter(|(_, full)| !set.faults.contains_key(&full.file));
-    let newest = usable.take(keep.fulls.max(1)).last().map_or(0, |(at, _)| at);
-    let stays = |at: usize, full: &Entry| at >= newest || !old(full) || *full == plan.full;
+    let newest = usable.take(policy.fulls.max(1)).last().map_or(0, |(at, _)| at);
+    let is_retained = |at: usize, full: &Entry| at >= newest || !is_old(full) || *full == plan.full;
     let mut kept: BTreeSet<&str> = BTreeSet::new();
-    for (_, full) in fulls.iter().enumerate().filter(|(at, full)| stays(*at, full)) {
-        kept.extend(set.reach(full).iter().map(|entry| entry.file.as_str()));
+    for (_, full) in fulls.iter().enumerate().filter(|(at, full)| is_retained(*at, full)) {
+        kept.extend(set.reachable_from(full).iter().map(|entry| entry.file.as_str()));
     }
     // From the newest on: where several lead to one that stays, the nearest one is enough.
     for full in fulls.iter().rev().filter(|full| !kept.contains(full.file.as_str())).collect::<Vec<_>>() {
-        let reached = set.reach(full);
-        let needed = reached.iter().any(|entry| !old(entry) && !kept.contains(entry.file.as_str()));
+        let reached = set.reachable_from(full);
+        let needed = reached.iter().any(|entry| !is_old(entry) && !kept.contains(entry.file.as_str()));
         if needed {
             kept.extend(reached.iter().map(|entry| entry.file.as_str()));
         }
     }
     let orphaned: BTreeSet<&str> = set.orphans().iter().map(|entry| entry.file.as_str()).collect();
-    let goes = |entry: &&Entry| {
+    let is_expired = |entry: &&Entry| {
         let name = entry.file.as_str();
         // A file behind a gap becomes usable again when the missing one is found.
         let is_superseded = (entry.epoch, entry.revision) <= (plan.last().epoch, plan.last().revision);
-        is_superseded && !kept.contains(name) && (!orphaned.contains(name) || old(entry))
+        is_superseded && !kept.contains(name) && (!orphaned.contains(name) || is_old(entry))
     };
-    let mut doomed: Vec<Entry> = set.entries.iter().filter(goes).cloned().collect();
+    let mut expired: Vec<Entry> = set.entries.iter().filter(is_expired).cloned().collect();
     // Increments before what they need, the last ones first: whenever this stops, what is left is whole.
-    doomed.sort_by_key(|entry| (entry.kind == EntryKind::Full, std::cmp::Reverse(entry.revision)));
-    doomed
+    expired.sort_by_key(|entry| (entry.kind == EntryKind::Full, std::cmp::Reverse(entry.revision)));
+    expired
 }
 
 #[cfg(test)]
@@ -62,7 +62,7 @@ mod tests {
     use crate::entry::tests::{full, increment};
 
     fn names(set: &BackupSet, fulls: usize, since_ms: u64) -> Vec<String> {
-        doomed(set, Keep { fulls, since_ms }).into_iter().map(|entry| entry.file).collect()
+        select_expired(set, RetentionPolicy { fulls, since_ms }).into_iter().map(|entry| entry.file).collect()
     }
 
     #[test]

@@ -3,26 +3,26 @@
 use std::path::Path;
 
 /// Like `/tmp`, but on a disk where `/tmp` is memory, as on many systems today.
-const ON_DISK: &str = "/var/tmp";
+const DISK_TEMP_DIR: &str = "/var/tmp";
 
 /// Has this process keep its temporary files on a disk, unless `TMPDIR` says where. To be called first of all.
-pub fn keep_scratch_on_disk() {
-    if std::env::var_os("TMPDIR").is_none() && tempfile::tempfile_in(ON_DISK).is_ok() {
+pub fn use_disk_temp_dir() {
+    if std::env::var_os("TMPDIR").is_none() && tempfile::tempfile_in(DISK_TEMP_DIR).is_ok() {
         // Where files were made already, they go on lying where they do.
-        let _ = tempfile::env::override_temp_dir(Path::new(ON_DISK));
+        let _ = tempfile::env::override_temp_dir(Path::new(DISK_TEMP_DIR));
     }
 }
 
 /// Has this process keep its temporary files in a folder of `directory` where it cannot make them elsewhere: of many services only the data
 /// can be written.
-pub fn keep_scratch_beside(directory: &Path) {
+pub fn set_fallback_temp_dir(directory: &Path) {
     if tempfile::tempfile().is_ok() {
         return;
     }
-    let own = directory.join("scratch");
-    if std::fs::create_dir_all(&own).is_ok() {
+    let scratch = directory.join("scratch");
+    if std::fs::create_dir_all(&scratch).is_ok() {
         // Nothing was made elsewhere, so nobody has said where files go.
-        let _ = tempfile::env::override_temp_dir(&own);
+        let _ = tempfile::env::override_temp_dir(&scratch);
     }
 }
 
@@ -32,8 +32,8 @@ mod tests {
 
     #[test]
     fn what_is_fetched_lies_on_a_disk_unless_somebody_says_where() {
-        keep_scratch_on_disk();
-        let expected = std::env::var_os("TMPDIR").unwrap_or_else(|| ON_DISK.into());
+        use_disk_temp_dir();
+        let expected = std::env::var_os("TMPDIR").unwrap_or_else(|| DISK_TEMP_DIR.into());
         assert_eq!(tempfile::env::temp_dir(), Path::new(&expected));
         assert!(tempfile::tempdir().unwrap().path().starts_with(expected));
     }
@@ -43,8 +43,8 @@ mod tests {
     fn where_only_the_data_can_be_written_it_lies_beside_them() {
         const DATA: &str = "HOLDFAST_TEST_DATA";
         if let Some(data) = std::env::var_os(DATA) {
-            keep_scratch_on_disk();
-            keep_scratch_beside(Path::new(&data));
+            use_disk_temp_dir();
+            set_fallback_temp_dir(Path::new(&data));
             assert!(tempfile::tempdir().unwrap().path().starts_with(Path::new(&data).join("scratch")));
             return;
         }

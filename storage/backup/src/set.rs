@@ -12,7 +12,7 @@ pub struct BackupSet {
     /// Believed entries, by epoch, revision and name.
     pub entries: Vec<Entry>,
     /// Entries that are not believed: name and why.
-    pub bad: Vec<(String, String)>,
+    pub invalid: Vec<(String, String)>,
     /// Files without an entry: a backup that was cut short, or one that is being written.
     pub strays: Vec<String>,
     /// Why the files of some entries cannot be used, by file name.
@@ -21,7 +21,7 @@ pub struct BackupSet {
 
 /// Which state somebody wants back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum RestoreTarget {
     /// The newest there is.
     Newest,
     /// As of this record.
@@ -32,7 +32,7 @@ pub enum Wanted {
 
 /// The files that lead to a point, in the order of use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plan {
+pub struct RestorePlan {
     /// Where it starts.
     pub full: Entry,
     /// What is replayed on it.
@@ -46,7 +46,7 @@ pub enum PlanError {
     #[error("there is no full snapshot among {0} entries: is this the right place, and is its volume mounted?")]
     NoFull(usize),
     /// Before the oldest.
-    #[error("the oldest full snapshot is at record {revision} ({}): nothing before it can be restored", time(*.stamp_us))]
+    #[error("the oldest full snapshot is at record {revision} ({}): nothing before it can be restored", format_time(*.stamp_us))]
     TooEarly {
         /// Where it stands.
         revision: u64,
@@ -54,7 +54,7 @@ pub enum PlanError {
         stamp_us: u64,
     },
     /// After the newest.
-    #[error("the snapshots reach to record {revision} ({}) only{}", time(*.stamp_us), .gap.map(|at| format!("; incremental snapshots after record {at} cannot be used, because an earlier one is missing")).unwrap_or_default())]
+    #[error("the snapshots reach to record {revision} ({}) only{}", format_time(*.stamp_us), .gap.map(|at| format!("; incremental snapshots after record {at} cannot be used, because an earlier one is missing")).unwrap_or_default())]
     TooLate {
         /// Where the reachable ones end.
         revision: u64,
@@ -69,12 +69,12 @@ pub enum PlanError {
 }
 
 /// A stamp as people write times, and as `--at-time` takes it.
-pub(crate) fn time(stamp_us: u64) -> String {
+pub(crate) fn format_time(stamp_us: u64) -> String {
     let time = i64::try_from(stamp_us).ok().and_then(|us| jiff::Timestamp::from_microsecond(us).ok());
     time.map_or_else(|| format!("{stamp_us} µs"), |time| time.to_string())
 }
 
-impl Plan {
+impl RestorePlan {
     /// The last file used.
     #[must_use]
     pub fn last(&self) -> &Entry {
@@ -97,18 +97,18 @@ impl BackupSet {
     /// A set of these entries.
     #[must_use]
     pub fn new(mut entries: Vec<Entry>) -> BackupSet {
-        entries.sort_by(|one, other| (one.epoch, one.revision, &one.file).cmp(&(other.epoch, other.revision, &other.file)));
+        entries.sort_by(|left, right| (left.epoch, left.revision, &left.file).cmp(&(right.epoch, right.revision, &right.file)));
         BackupSet { entries, ..BackupSet::default() }
     }
 
     /// What one cluster has there: several may save to one place.
     #[must_use]
-    pub fn of_cluster(&self, cluster: &str) -> BackupSet {
-        let mut own = self.filtered(|entry| entry.cluster == cluster);
-        let may_be_own = |path: &str| !path.starts_with(CONTINUOUS_FOLDER) || path.contains(cluster);
-        own.bad.retain(|(path, _)| may_be_own(path));
-        own.strays.retain(|path| may_be_own(path));
-        own
+    pub fn for_cluster(&self, cluster: &str) -> BackupSet {
+        let mut subset = self.filtered(|entry| entry.cluster == cluster);
+        let may_belong = |path: &str| !path.starts_with(CONTINUOUS_FOLDER) || path.contains(cluster);
+        subset.invalid.retain(|(path, _)| may_belong(path));
+        subset.strays.retain(|path| may_belong(path));
+        subset
     }
 
     /// The same set with only some of its entries.
@@ -127,17 +127,17 @@ impl BackupSet {
     /// The newest state that a full snapshot and increments lead to, where the next increment may go on.
     #[must_use]
     pub fn newest(&self) -> Option<&Entry> {
-        self.fulls().flat_map(|full| self.reach(full)).max_by_key(|entry| (entry.epoch, entry.revision))
+        self.fulls().flat_map(|full| self.reachable_from(full)).max_by_key(|entry| (entry.epoch, entry.revision))
     }
 
     /// Everything that can be reached from a full snapshot, itself first.
     #[must_use]
-    pub fn reach<'a>(&'a self, full: &'a Entry) -> Vec<&'a Entry> {
+    pub fn reachable_from<'a>(&'a self, full: &'a Entry) -> Vec<&'a Entry> {
         let mut reached = vec![full];
         let mut names = BTreeSet::from([&full.file]);
         let mut at = 0;
         while let Some(from) = reached.get(at).copied() {
-            for next in self.entries.iter().filter(|next| from.joins(next)) {
+            for next in self.entries.iter().filter(|next| from.is_base_of(next)) {
                 if names.insert(&next.file) {
                     reached.push(next);
                 }
@@ -150,7 +150,8 @@ impl BackupSet {
     /// Increments that no full snapshot leads to.
     #[must_use]
     pub fn orphans(&self) -> Vec<&Entry> {
-        let reached: BTreeSet<&str> = self.fulls().flat_map(|full| self.reach(full)).map(|entry| entry.file.as_str()).collect();
+        let reached: BTreeSet<&str> =
+            self.fulls().flat_map(|full| self.reachable_from(full)).map(|entry| entry.file.as_str()).collect();
         // Files of the continuous backup are deleted one by one once they are merged.
         let is_merged = |entry: &Entry| {
             let covers = |other: &Entry| {
@@ -165,28 +166,28 @@ impl BackupSet {
     ///
     /// # Errors
     /// When nothing leads there.
-    pub fn plan(&self, wanted: Wanted) -> Result<Plan, PlanError> {
+    pub fn plan(&self, target: RestoreTarget) -> Result<RestorePlan, PlanError> {
         if self.entries.windows(2).any(|pair| pair[0].cluster != pair[1].cluster) {
             return Err(PlanError::Mixed);
         }
         let first = self.fulls().next().ok_or(PlanError::NoFull(self.entries.len()))?;
         let newest_epoch = self.fulls().map(|full| full.epoch).max().unwrap_or(first.epoch);
-        let before = |full: &&Entry| match wanted {
-            Wanted::Newest => full.epoch == newest_epoch,
-            Wanted::Revision(revision) => full.revision <= revision,
-            Wanted::Time(stamp_us) => full.stamp_us <= stamp_us,
+        let is_candidate = |full: &&Entry| match target {
+            RestoreTarget::Newest => full.epoch == newest_epoch,
+            RestoreTarget::Revision(revision) => full.revision <= revision,
+            RestoreTarget::Time(stamp_us) => full.stamp_us <= stamp_us,
         };
-        let fulls: Vec<&Entry> = self.fulls().filter(before).collect();
+        let fulls: Vec<&Entry> = self.fulls().filter(is_candidate).collect();
         if fulls.is_empty() {
             return Err(PlanError::TooEarly { revision: first.revision, stamp_us: first.stamp_us });
         }
-        let reaches = |entry: &Entry| match wanted {
-            Wanted::Newest => false,
-            Wanted::Revision(revision) => entry.revision >= revision,
-            Wanted::Time(stamp_us) => entry.stamp_us >= stamp_us,
+        let reaches = |entry: &Entry| match target {
+            RestoreTarget::Newest => false,
+            RestoreTarget::Revision(revision) => entry.revision >= revision,
+            RestoreTarget::Time(stamp_us) => entry.stamp_us >= stamp_us,
         };
-        let paths = || fulls.iter().rev().map(|full| self.path(full, reaches));
-        if wanted == Wanted::Newest {
+        let paths = || fulls.iter().rev().map(|full| self.shortest_chain(full, reaches));
+        if target == RestoreTarget::Newest {
             let best = paths().max_by_key(|plan| (plan.last().revision, plan.full.revision));
             return best.ok_or(PlanError::NoFull(self.entries.len()));
         }
@@ -200,7 +201,7 @@ impl BackupSet {
     }
 
     /// The shortest way from a full snapshot to what `reaches`, or to the furthest there is.
-    fn path(&self, full: &Entry, reaches: impl Fn(&Entry) -> bool) -> Plan {
+    fn shortest_chain(&self, full: &Entry, reaches: impl Fn(&Entry) -> bool) -> RestorePlan {
         let mut paths: Vec<Vec<&Entry>> = vec![vec![]];
         let mut seen = BTreeSet::from([&full.file]);
         let mut furthest: Vec<&Entry> = Vec::new();
@@ -214,14 +215,14 @@ impl BackupSet {
             if end.revision > furthest.last().map_or(full.revision, |entry| entry.revision) {
                 furthest.clone_from(&path);
             }
-            for next in self.entries.iter().filter(|next| end.joins(next)) {
+            for next in self.entries.iter().filter(|next| end.is_base_of(next)) {
                 if seen.insert(&next.file) {
                     paths.push([&path[..], &[next]].concat());
                 }
             }
             at += 1;
         }
-        Plan { full: full.clone(), increments: furthest.into_iter().cloned().collect() }
+        RestorePlan { full: full.clone(), increments: furthest.into_iter().cloned().collect() }
     }
 }
 
@@ -230,42 +231,42 @@ mod tests {
     use super::*;
     use crate::entry::tests::{full, increment};
 
-    fn names(plan: Plan) -> Vec<String> {
+    fn names(plan: RestorePlan) -> Vec<String> {
         plan.files().map(|entry| entry.file.clone()).collect()
     }
 
     #[test]
     fn a_point_is_reached_from_the_newest_full_snapshot_before_it() {
         let set = BackupSet::new(vec![full(10), increment(10, 20), increment(20, 30), full(25), increment(30, 40)]);
-        assert_eq!(names(set.plan(Wanted::Revision(10)).unwrap()), ["full-10"]);
-        assert_eq!(names(set.plan(Wanted::Revision(12)).unwrap()), ["full-10", "10-20"]);
-        assert_eq!(names(set.plan(Wanted::Revision(25)).unwrap()), ["full-25"]);
-        assert_eq!(names(set.plan(Wanted::Revision(28)).unwrap()), ["full-10", "10-20", "20-30"]);
-        assert_eq!(names(set.plan(Wanted::Time(35_000)).unwrap()), ["full-10", "10-20", "20-30", "30-40"]);
-        assert_eq!(names(set.plan(Wanted::Newest).unwrap()), ["full-10", "10-20", "20-30", "30-40"]);
+        assert_eq!(names(set.plan(RestoreTarget::Revision(10)).unwrap()), ["full-10"]);
+        assert_eq!(names(set.plan(RestoreTarget::Revision(12)).unwrap()), ["full-10", "10-20"]);
+        assert_eq!(names(set.plan(RestoreTarget::Revision(25)).unwrap()), ["full-25"]);
+        assert_eq!(names(set.plan(RestoreTarget::Revision(28)).unwrap()), ["full-10", "10-20", "20-30"]);
+        assert_eq!(names(set.plan(RestoreTarget::Time(35_000)).unwrap()), ["full-10", "10-20", "20-30", "30-40"]);
+        assert_eq!(names(set.plan(RestoreTarget::Newest).unwrap()), ["full-10", "10-20", "20-30", "30-40"]);
     }
 
     #[test]
     fn an_increment_that_leads_nowhere_does_not_hide_the_way() {
         let set = BackupSet::new(vec![full(0), increment(0, 10), increment(0, 8), increment(8, 20)]);
-        assert_eq!(names(set.plan(Wanted::Revision(15)).unwrap()), ["full-0", "0-8", "8-20"]);
+        assert_eq!(names(set.plan(RestoreTarget::Revision(15)).unwrap()), ["full-0", "0-8", "8-20"]);
     }
 
     #[test]
     fn what_is_missing_is_said() {
         let set = BackupSet::new(vec![full(10), increment(10, 20), increment(30, 40)]);
-        let early = set.plan(Wanted::Revision(9)).unwrap_err().to_string();
+        let early = set.plan(RestoreTarget::Revision(9)).unwrap_err().to_string();
         assert!(early.starts_with("the oldest full snapshot is at record 10 (1970-01-01T00:00:00.0"), "{early}");
-        let late = set.plan(Wanted::Revision(35)).unwrap_err().to_string();
+        let late = set.plan(RestoreTarget::Revision(35)).unwrap_err().to_string();
         assert!(
             late.contains("reach to record 20")
                 && late.contains("incremental snapshots after record 30 cannot be used, because an earlier"),
             "{late}"
         );
         assert_eq!(set.orphans().len(), 1);
-        assert_eq!(BackupSet::default().plan(Wanted::Newest), Err(PlanError::NoFull(0)));
+        assert_eq!(BackupSet::default().plan(RestoreTarget::Newest), Err(PlanError::NoFull(0)));
         let other = Entry { cluster: "other".into(), ..full(11) };
-        assert_eq!(BackupSet::new(vec![full(10), other]).plan(Wanted::Newest), Err(PlanError::Mixed));
+        assert_eq!(BackupSet::new(vec![full(10), other]).plan(RestoreTarget::Newest), Err(PlanError::Mixed));
     }
 
     #[test]
@@ -273,8 +274,8 @@ mod tests {
         let forked = Entry { after_chain: "another".into(), ..increment(10, 20) };
         let later = Entry { epoch: 2, ..increment(10, 20) };
         for stranger in [forked, later] {
-            assert!(!full(10).joins(&stranger));
+            assert!(!full(10).is_base_of(&stranger));
         }
-        assert!(full(10).joins(&increment(10, 20)));
+        assert!(full(10).is_base_of(&increment(10, 20)));
     }
 }

@@ -1,6 +1,6 @@
 //! Decides which timeline of a backup set is the live one.
 
-use crate::entry::{Entry, position_in};
+use crate::entry::{Entry, parse_position};
 use crate::set::BackupSet;
 use crate::store::{Store, StoreError};
 use crate::succession::{Succession, UnreadableRecord};
@@ -80,13 +80,13 @@ impl BackupSet {
                 let found = timelines.iter().find(|timeline| timeline.epoch == epoch);
                 found.ok_or_else(|| TimelineError::Unknown(epoch, choices(timelines.iter())))?
             }
-            None => live(&timelines)?,
+            None => live_timeline(&timelines)?,
         };
         followed.entries.retain(|entry| head.includes(entry.epoch));
         // A bad manifest of any other epoch may be all that shows the live timeline.
         let is_revoked = |epoch: u32| timelines.iter().any(|timeline| timeline.epoch == epoch && timeline.is_revoked());
         let may_matter = |epoch: u32| head.includes(epoch) || (chosen.is_none() && !is_revoked(epoch));
-        followed.bad.retain(|(path, _)| position_in(path).is_none_or(|(epoch, _)| may_matter(epoch)));
+        followed.invalid.retain(|(path, _)| parse_position(path).is_none_or(|(epoch, _)| may_matter(epoch)));
         Ok(followed)
     }
 
@@ -104,7 +104,7 @@ impl BackupSet {
 }
 
 /// A timeline that saved nothing is no candidate: there is nothing of it to restore. Nor is a revoked one, if there is another.
-fn live<'a, 'b>(timelines: &'a [Timeline<'b>]) -> Result<&'a Timeline<'b>, TimelineError> {
+fn live_timeline<'a, 'b>(timelines: &'a [Timeline<'b>]) -> Result<&'a Timeline<'b>, TimelineError> {
     let has_valid = timelines.iter().any(|timeline| !timeline.entries.is_empty() && !timeline.is_revoked());
     let saved = || timelines.iter().filter(|timeline| !(timeline.entries.is_empty() || (has_valid && timeline.is_revoked())));
     let heads: Vec<_> = saved().filter(|timeline| !saved().any(|later| later.replaces(timeline))).collect();
@@ -217,7 +217,8 @@ mod tests {
 
     #[test]
     fn an_unreadable_manifest_of_a_later_epoch_matters_unless_that_is_ruled_out() {
-        let set = BackupSet { bad: vec![("7-2-ab.full.entry".into(), "archived".into())], ..BackupSet::new(vec![saved(1, 1)]) };
+        let set =
+            BackupSet { invalid: vec![("7-2-ab.full.entry".into(), "archived".into())], ..BackupSet::new(vec![saved(1, 1)]) };
         for (is_revoked, chosen, matters) in [(false, None, true), (true, None, false), (false, Some(1), false)] {
             let records = [Succession { is_revoked, ..child_of_first(7, &[1]) }];
             assert_eq!(set.follow(&records, chosen).unwrap().restorable().problem.is_some(), matters);

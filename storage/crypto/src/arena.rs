@@ -37,7 +37,7 @@ pub struct Protection {
     /// No key is in a core dump.
     pub excluded_from_dumps: bool,
     /// No key is in the memory of a child process.
-    pub kept_from_children: bool,
+    pub excluded_from_forks: bool,
 }
 
 /// How the keys of this process are protected so far. A server says so at its start, and warns where it is less than it should be.
@@ -56,31 +56,31 @@ fn arena() -> MutexGuard<'static, Arena> {
 }
 
 /// Room for one key: zero when taken, and zeroed when dropped.
-pub(crate) struct Slot(Place);
+pub(crate) struct Slot(Memory);
 
-enum Place {
+enum Memory {
     /// Invariant: 32 bytes long, but for the moment of being dropped.
     Page(&'static mut [u8]),
     Heap(Box<[u8; KEY_BYTES]>),
 }
 
 impl Slot {
-    pub(crate) fn take() -> Slot {
-        let page = arena().take();
-        Slot(page.map_or_else(|| Place::Heap(Box::new([0; KEY_BYTES])), Place::Page))
+    pub(crate) fn allocate() -> Slot {
+        let page = arena().allocate();
+        Slot(page.map_or_else(|| Memory::Heap(Box::new([0; KEY_BYTES])), Memory::Page))
     }
 
     pub(crate) fn bytes(&self) -> &[u8; KEY_BYTES] {
         match &self.0 {
-            Place::Page(bytes) => (&**bytes).try_into().expect("a slot is as long as a key"),
-            Place::Heap(bytes) => bytes,
+            Memory::Page(bytes) => (&**bytes).try_into().expect("a slot is as long as a key"),
+            Memory::Heap(bytes) => bytes,
         }
     }
 
     pub(crate) fn bytes_mut(&mut self) -> &mut [u8; KEY_BYTES] {
         match &mut self.0 {
-            Place::Page(bytes) => (&mut **bytes).try_into().expect("a slot is as long as a key"),
-            Place::Heap(bytes) => bytes,
+            Memory::Page(bytes) => (&mut **bytes).try_into().expect("a slot is as long as a key"),
+            Memory::Heap(bytes) => bytes,
         }
     }
 }
@@ -88,11 +88,11 @@ impl Slot {
 impl Drop for Slot {
     fn drop(&mut self) {
         match &mut self.0 {
-            Place::Page(bytes) => {
+            Memory::Page(bytes) => {
                 bytes.zeroize();
                 arena().free.push(std::mem::take(bytes));
             }
-            Place::Heap(bytes) => bytes.zeroize(),
+            Memory::Heap(bytes) => bytes.zeroize(),
         }
     }
 }
@@ -108,12 +108,12 @@ struct Arena {
 
 impl Arena {
     const fn new(chunks_max: usize, lock: fn(&MmapMut) -> io::Result<()>) -> Arena {
-        let protection = Protection { locked: true, excluded_from_dumps: true, kept_from_children: true };
+        let protection = Protection { locked: true, excluded_from_dumps: true, excluded_from_forks: true };
         Arena { free: Vec::new(), chunks: 0, chunks_max, protection, lock }
     }
 
     /// A slot in a page, or nothing where there can be no more pages.
-    fn take(&mut self) -> Option<&'static mut [u8]> {
+    fn allocate(&mut self) -> Option<&'static mut [u8]> {
         if self.free.is_empty() {
             self.grow();
         }
@@ -124,7 +124,7 @@ impl Arena {
         let mapped = if self.chunks < self.chunks_max { MmapMut::map_anon(CHUNK_BYTES).ok() } else { None };
         let Some(map) = mapped else {
             // The next key lies on the heap, where none of this holds.
-            self.protection = Protection { locked: false, excluded_from_dumps: false, kept_from_children: false };
+            self.protection = Protection { locked: false, excluded_from_dumps: false, excluded_from_forks: false };
             return;
         };
         self.protection.locked &= (self.lock)(&map).is_ok();
@@ -133,7 +133,7 @@ impl Arena {
         #[cfg(not(target_os = "linux"))]
         let [no_dump, no_fork] = [false; 2];
         self.protection.excluded_from_dumps &= no_dump;
-        self.protection.kept_from_children &= no_fork;
+        self.protection.excluded_from_forks &= no_fork;
         self.chunks += 1;
         let bytes: &'static mut MmapMut = Box::leak(Box::new(map));
         self.free.extend(bytes.chunks_exact_mut(KEY_BYTES));
@@ -177,12 +177,12 @@ mod tests {
 
     #[test]
     fn the_kernel_keeps_for_a_key_what_is_reported_of_it() {
-        let slot = Slot::take();
+        let slot = Slot::allocate();
         let flags = kernel_flags(address_of(&slot));
         let has = |flag: &str| flags.iter().any(|found| found == flag);
-        let kept = Protection { locked: has("lo"), excluded_from_dumps: has("dd"), kept_from_children: has("dc") };
+        let kept = Protection { locked: has("lo"), excluded_from_dumps: has("dd"), excluded_from_forks: has("dc") };
         assert_eq!(kept, memory_protection());
-        assert!(kept.excluded_from_dumps && kept.kept_from_children, "{flags:?}");
+        assert!(kept.excluded_from_dumps && kept.excluded_from_forks, "{flags:?}");
         let heap = Box::new([1_u8; KEY_BYTES]);
         let flags = kernel_flags(heap.as_ptr() as usize);
         assert!(!flags.iter().any(|flag| flag == "dd"), "the heap is dumped: the check above can fail");
@@ -197,7 +197,7 @@ mod tests {
             memory.read_exact_at(&mut bytes, address as u64).unwrap();
             bytes
         };
-        let mut slot = Slot::take();
+        let mut slot = Slot::allocate();
         slot.bytes_mut().copy_from_slice(&planted);
         let address = address_of(&slot);
         assert_eq!(read_at(address), planted);
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_slot_is_zero_when_taken_and_no_two_share_a_byte() {
-        let mut slots: Vec<Slot> = (0..2 * KEYS_PER_CHUNK + 1).map(|_| Slot::take()).collect();
+        let mut slots: Vec<Slot> = (0..2 * KEYS_PER_CHUNK + 1).map(|_| Slot::allocate()).collect();
         let mut addresses: Vec<usize> = slots.iter().map(address_of).collect();
         addresses.sort_unstable();
         assert!(addresses.windows(2).all(|pair| pair[1] - pair[0] >= KEY_BYTES));
@@ -217,25 +217,25 @@ mod tests {
             slot.bytes_mut().fill(0xff);
         }
         drop(slots);
-        let again: Vec<Slot> = (0..2 * KEYS_PER_CHUNK + 1).map(|_| Slot::take()).collect();
+        let again: Vec<Slot> = (0..2 * KEYS_PER_CHUNK + 1).map(|_| Slot::allocate()).collect();
         assert!(again.iter().all(|slot| *slot.bytes() == [0; KEY_BYTES]));
     }
 
     #[test]
     fn past_the_bound_there_are_no_more_pages_and_the_report_says_so() {
         let mut arena = Arena::new(1, |_| Ok(()));
-        let taken: Vec<_> = (0..KEYS_PER_CHUNK).map(|_| arena.take().unwrap()).collect();
+        let taken: Vec<_> = (0..KEYS_PER_CHUNK).map(|_| arena.allocate().unwrap()).collect();
         assert!(arena.protection.locked && arena.protection.excluded_from_dumps);
-        assert!(arena.take().is_none());
-        let nothing = Protection { locked: false, excluded_from_dumps: false, kept_from_children: false };
+        assert!(arena.allocate().is_none());
+        let nothing = Protection { locked: false, excluded_from_dumps: false, excluded_from_forks: false };
         assert_eq!((taken.len(), arena.protection), (KEYS_PER_CHUNK, nothing));
     }
 
     #[test]
     fn a_page_that_cannot_be_locked_is_used_and_reported() {
         let mut arena = Arena::new(1, |_| Err(io::Error::from(io::ErrorKind::OutOfMemory)));
-        assert!(arena.take().is_some());
-        assert_eq!(arena.protection, Protection { locked: false, excluded_from_dumps: true, kept_from_children: true });
+        assert!(arena.allocate().is_some());
+        assert_eq!(arena.protection, Protection { locked: false, excluded_from_dumps: true, excluded_from_forks: true });
     }
 
     #[test]
@@ -244,7 +244,7 @@ mod tests {
             .map(|mark| {
                 std::thread::spawn(move || {
                     for _ in 0..2_000 {
-                        let mut slots: Vec<Slot> = (0..3).map(|_| Slot::take()).collect();
+                        let mut slots: Vec<Slot> = (0..3).map(|_| Slot::allocate()).collect();
                         slots.iter_mut().for_each(|slot| slot.bytes_mut().fill(mark));
                         assert!(slots.iter().all(|slot| *slot.bytes() == [mark; KEY_BYTES]));
                     }

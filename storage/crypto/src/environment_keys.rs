@@ -78,16 +78,16 @@ fn binding(scope: &ValueScope, version: u32) -> Binding {
 ///
 /// Invariant: the current version is present.
 #[derive(Debug)]
-pub struct Keyring {
+pub struct VersionedKey {
     versions: BTreeMap<u32, Key>,
     current: u32,
 }
 
-impl Keyring {
+impl VersionedKey {
     /// A ring with one key, which is current.
     #[must_use]
-    pub fn new(version: u32, key: Key) -> Keyring {
-        Keyring { versions: BTreeMap::from([(version, key)]), current: version }
+    pub fn new(version: u32, key: Key) -> VersionedKey {
+        VersionedKey { versions: BTreeMap::from([(version, key)]), current: version }
     }
 
     /// Adds a version; the highest version is current.
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn the_highest_version_is_current_and_cannot_be_retired() {
-        let mut ring = Keyring::new(2, Key::from_bytes([2; 32]));
+        let mut ring = VersionedKey::new(2, Key::from_bytes([2; 32]));
         ring.add(3, Key::from_bytes([3; 32]));
         ring.add(1, Key::from_bytes([1; 32]));
         assert_eq!(ring.current(), (3, &Key::from_bytes([3; 32])));

@@ -33,12 +33,12 @@ pub const BUGS: [(&str, &str); 25] = [
 
 /// Whether a bug was put back.
 #[must_use]
-pub fn is_back(name: &str) -> bool {
-    static WANTED: OnceLock<Option<String>> = OnceLock::new();
+pub fn is_active(name: &str) -> bool {
+    static SELECTED: OnceLock<Option<String>> = OnceLock::new();
     if !cfg!(debug_assertions) {
         return false;
     }
     debug_assert!(BUGS.iter().any(|(known, _)| *known == name), "{name} is no bug of the list");
-    let wanted = WANTED.get_or_init(|| std::env::var("HOLDFAST_FAULT").ok()?.strip_prefix("bug:").map(str::to_owned));
-    wanted.as_deref() == Some(name)
+    let selected = SELECTED.get_or_init(|| std::env::var("HOLDFAST_FAULT").ok()?.strip_prefix("bug:").map(str::to_owned));
+    selected.as_deref() == Some(name)
 }

@@ -81,13 +81,13 @@ impl Kdf {
     pub fn check(&self) -> Result<(), SealFileError> {
         match self {
             Kdf::Argon2id { memory_kib, passes, lanes, .. } => {
-                within("memory in KiB", *memory_kib, 19 * 1024, ARGON2_KIB_MAX)?;
-                within("number of passes", *passes, 1, 16)?;
-                within("number of lanes", *lanes, 1, 16)?;
-                within("memory times passes in KiB", memory_kib.saturating_mul(*passes), 2 * 19 * 1024, u32::MAX)
+                check_range("memory in KiB", *memory_kib, 19 * 1024, ARGON2_KIB_MAX)?;
+                check_range("number of passes", *passes, 1, 16)?;
+                check_range("number of lanes", *lanes, 1, 16)?;
+                check_range("memory times passes in KiB", memory_kib.saturating_mul(*passes), 2 * 19 * 1024, u32::MAX)
             }
             Kdf::Pbkdf2 { iterations, .. } => {
-                within("number of iterations", *iterations, PBKDF2_ITERATIONS_TO_OPEN, PBKDF2_ITERATIONS_MAX)
+                check_range("number of iterations", *iterations, PBKDF2_ITERATIONS_TO_OPEN, PBKDF2_ITERATIONS_MAX)
             }
         }
     }
@@ -101,7 +101,7 @@ impl Kdf {
         match self {
             Kdf::Argon2id { .. } => Ok(()),
             Kdf::Pbkdf2 { iterations, .. } => {
-                within("number of iterations for a new seal", *iterations, PBKDF2_ITERATIONS, PBKDF2_ITERATIONS_MAX)
+                check_range("number of iterations for a new seal", *iterations, PBKDF2_ITERATIONS, PBKDF2_ITERATIONS_MAX)
             }
         }
     }
@@ -115,11 +115,11 @@ impl Kdf {
         let mut bytes = Zeroizing::new([0; KEY_BYTES]);
         match self {
             Kdf::Argon2id { memory_kib, passes, lanes, salt } => {
-                let refused = |error: argon2::Error| SealFileError::Parse(format!("key derivation: {error}"));
-                let params = Params::new(*memory_kib, *passes, *lanes, Some(KEY_BYTES)).map_err(refused)?;
+                let to_error = |error: argon2::Error| SealFileError::Parse(format!("key derivation: {error}"));
+                let params = Params::new(*memory_kib, *passes, *lanes, Some(KEY_BYTES)).map_err(to_error)?;
                 Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
                     .hash_password_into(passphrase.expose(), salt, &mut bytes[..])
-                    .map_err(refused)?;
+                    .map_err(to_error)?;
             }
             Kdf::Pbkdf2 { iterations, salt } => {
                 pbkdf2::pbkdf2_hmac::<Sha256>(passphrase.expose(), salt, *iterations, &mut bytes[..]);
@@ -139,11 +139,11 @@ impl Kdf {
     }
 }
 
-fn within(what: &'static str, found: u32, least: u32, most: u32) -> Result<(), SealFileError> {
-    if (least..=most).contains(&found) {
+fn check_range(what: &'static str, found: u32, min: u32, max: u32) -> Result<(), SealFileError> {
+    if (min..=max).contains(&found) {
         return Ok(());
     }
-    Err(SealFileError::KdfBounds { what, found: found.into(), least: least.into(), most: most.into() })
+    Err(SealFileError::KdfBounds { what, found: found.into(), min: min.into(), max: max.into() })
 }
 
 #[cfg(test)]

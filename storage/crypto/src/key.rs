@@ -17,7 +17,7 @@ impl Key {
     /// A fresh random key.
     #[must_use]
     pub fn generate(entropy: &dyn Entropy) -> Key {
-        let mut slot = Slot::take();
+        let mut slot = Slot::allocate();
         entropy.fill(slot.bytes_mut());
         Key(slot)
     }
@@ -25,7 +25,7 @@ impl Key {
     /// The key with exactly these bytes. The caller's array stays behind: [`Key::from_slice`] leaves no copy of its own.
     #[must_use]
     pub fn from_bytes(mut bytes: [u8; KEY_BYTES]) -> Key {
-        let mut slot = Slot::take();
+        let mut slot = Slot::allocate();
         slot.bytes_mut().copy_from_slice(&bytes);
         bytes.zeroize();
         Key(slot)
@@ -34,7 +34,7 @@ impl Key {
     /// The key with these bytes, if there are exactly 32.
     #[must_use]
     pub fn from_slice(bytes: &[u8]) -> Option<Key> {
-        let mut slot = Slot::take();
+        let mut slot = Slot::allocate();
         // Straight from the slice: an array on the way would leave a copy on the stack.
         (bytes.len() == KEY_BYTES).then(|| slot.bytes_mut().copy_from_slice(bytes))?;
         Some(Key(slot))
@@ -43,7 +43,7 @@ impl Key {
     /// A second owner of the same key. Explicit, so that a copy is a decision.
     #[must_use]
     pub fn duplicate(&self) -> Key {
-        let mut slot = Slot::take();
+        let mut slot = Slot::allocate();
         slot.bytes_mut().copy_from_slice(self.expose());
         Key(slot)
     }
@@ -59,7 +59,7 @@ impl Key {
     /// `context` is written in the source, globally unique and never built at run time; what varies goes into `info`.
     #[must_use]
     pub fn derive(&self, context: &'static str, info: &[u8]) -> Key {
-        let mut derived = Slot::take();
+        let mut derived = Slot::allocate();
         derive_into(context, &[self.expose(), info], derived.bytes_mut());
         Key(derived)
     }
@@ -100,8 +100,8 @@ fn hash_into(context: &'static str, parts: &[&[u8]], derived: &mut [u8]) {
 /// Overwrites what functions that have just returned left on the stack: BLAKE3 copies keys there, and a core file would show them.
 #[inline(never)]
 fn clear_stack() {
-    let mut left = [0_u64; 1024];
-    left.zeroize();
+    let mut buffer = [0_u64; 1024];
+    buffer.zeroize();
 }
 
 impl PartialEq for Key {

@@ -36,11 +36,11 @@ pub mod value;
 
 pub use arena::{Protection, memory_protection};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
-pub use environment_keys::{Keyring, WrappedKey, unwrap_environment_key, wrap_environment_key};
+pub use environment_keys::{VersionedKey, WrappedKey, unwrap_environment_key, wrap_environment_key};
 pub use kdf::Kdf;
 pub use key::Key;
-pub use membership::NotProven;
-pub use root_keyring::{Ring, RingError};
+pub use membership::InvalidProof;
+pub use root_keyring::{Keyring, KeyringError};
 pub use seal_file::{KmsReference, KmsSeal, SealFile, SealFileError, SealKind, SealedWith};
 pub use seal_key::SealKey;
 pub use sealed::{Binding, OpenError, Purpose, key_version, open, open_bulk, seal, seal_into};

@@ -11,7 +11,7 @@ use subtle::ConstantTimeEq as _;
 
 use crate::{
     key::Key,
-    root_keyring::{ROOTS_MAX, Ring},
+    root_keyring::{Keyring, ROOTS_MAX},
 };
 
 /// Bytes of a challenge.
@@ -25,7 +25,7 @@ const ENTRY_BYTES: usize = VERSION_BYTES + 32;
 
 /// Why what was shown does not prove that its sender holds the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotProven {
+pub enum InvalidProof {
     /// No proof at all.
     #[error("its proof of membership is malformed")]
     Malformed,
@@ -34,13 +34,13 @@ pub enum NotProven {
         "it shares no version of the root key with this node, whose newest is {0}: one of the two has an outdated seal file, or \
          another cluster's; copy the cluster's newest seal file there"
     )]
-    NothingInCommon(u32),
+    NoCommonVersion(u32),
     /// It says that it holds a version, and does not.
     #[error("it does not hold version {0} of the root key")]
     WrongKey(u32),
 }
 
-impl Ring {
+impl Keyring {
     /// What shows another node of `cluster` that this ring is held.
     #[must_use]
     pub fn prove_membership(&self, cluster: &[u8; 16], challenge: &[u8; CHALLENGE_BYTES]) -> Vec<u8> {
@@ -61,28 +61,28 @@ impl Ring {
         cluster: &[u8; 16],
         challenge: &[u8; CHALLENGE_BYTES],
         proof: &[u8],
-    ) -> Result<u32, NotProven> {
-        let mut shown = Vec::new();
+    ) -> Result<u32, InvalidProof> {
+        let mut entries = Vec::new();
         if proof.is_empty() || proof.len() > PROOF_BYTES_MAX {
-            return Err(NotProven::Malformed);
+            return Err(InvalidProof::Malformed);
         }
         for entry in proof.chunks(ENTRY_BYTES) {
-            let (version, mac) = entry.split_first_chunk::<VERSION_BYTES>().ok_or(NotProven::Malformed)?;
-            let (version, mac) = (u32::from_be_bytes(*version), <&[u8; 32]>::try_from(mac).map_err(|_| NotProven::Malformed)?);
-            if shown.last().is_some_and(|(last, _)| *last >= version) {
-                return Err(NotProven::Malformed);
+            let (version, mac) = entry.split_first_chunk::<VERSION_BYTES>().ok_or(InvalidProof::Malformed)?;
+            let (version, mac) = (u32::from_be_bytes(*version), <&[u8; 32]>::try_from(mac).map_err(|_| InvalidProof::Malformed)?);
+            if entries.last().is_some_and(|(last, _)| *last >= version) {
+                return Err(InvalidProof::Malformed);
             }
-            shown.push((version, mac));
+            entries.push((version, mac));
         }
         let newest = self.versions().last().unwrap_or(0);
         let common =
-            shown.into_iter().rev().find_map(|(version, mac)| Some((version, mac, self.membership_key(version, cluster)?)));
-        let (version, mac, key) = common.ok_or(NotProven::NothingInCommon(newest))?;
-        if key.keyed_hash(challenge).ct_eq(mac).into() { Ok(version) } else { Err(NotProven::WrongKey(version)) }
+            entries.into_iter().rev().find_map(|(version, mac)| Some((version, mac, self.membership_key(version, cluster)?)));
+        let (version, mac, key) = common.ok_or(InvalidProof::NoCommonVersion(newest))?;
+        if key.keyed_hash(challenge).ct_eq(mac).into() { Ok(version) } else { Err(InvalidProof::WrongKey(version)) }
     }
 
     fn membership_key(&self, version: u32, cluster: &[u8; 16]) -> Option<Key> {
-        self.members_key(CONTEXT, version, cluster)
+        self.peer_key(CONTEXT, version, cluster)
     }
 }
 
@@ -95,8 +95,8 @@ mod tests {
     const CHALLENGE: [u8; CHALLENGE_BYTES] = [2; CHALLENGE_BYTES];
 
     /// Rings of one cluster with these versions of the root key.
-    fn ring(versions: &[u32]) -> Ring {
-        let mut ring = Ring::generate(&SeededEntropy::new(1));
+    fn ring(versions: &[u32]) -> Keyring {
+        let mut ring = Keyring::generate(&SeededEntropy::new(1));
         for version in versions.iter().filter(|version| **version != 1) {
             ring.add_root(*version, Key::from_bytes([*version as u8; KEY_BYTES])).unwrap();
         }
@@ -107,7 +107,7 @@ mod tests {
         ring
     }
 
-    fn check(by: &Ring, shown: &Ring) -> Result<u32, NotProven> {
+    fn check(by: &Keyring, shown: &Keyring) -> Result<u32, InvalidProof> {
         by.check_membership(&CLUSTER, &CHALLENGE, &shown.prove_membership(&CLUSTER, &CHALLENGE))
     }
 
@@ -120,24 +120,24 @@ mod tests {
 
     #[test]
     fn who_held_the_ring_once_is_shut_out_when_its_root_keys_are_dropped() {
-        assert_eq!(check(&ring(&[2]), &ring(&[1])), Err(NotProven::NothingInCommon(2)));
-        assert_eq!(check(&ring(&[1]), &ring(&[2])), Err(NotProven::NothingInCommon(1)), "nor does it take a member for one");
+        assert_eq!(check(&ring(&[2]), &ring(&[1])), Err(InvalidProof::NoCommonVersion(2)));
+        assert_eq!(check(&ring(&[1]), &ring(&[2])), Err(InvalidProof::NoCommonVersion(1)), "nor does it take a member for one");
         // He knows that there is a version 2 and the identity key, and not version 2.
         let mut former = ring(&[1]);
         former.add_root(2, Key::from_bytes([9; KEY_BYTES])).unwrap();
-        assert_eq!(check(&ring(&[2]), &former), Err(NotProven::WrongKey(2)));
+        assert_eq!(check(&ring(&[2]), &former), Err(InvalidProof::WrongKey(2)));
         // The root keys alone are not enough either.
-        let mut other = Ring::generate(&SeededEntropy::new(5));
+        let mut other = Keyring::generate(&SeededEntropy::new(5));
         other.add_root(2, Key::from_bytes([2; KEY_BYTES])).unwrap();
-        assert_eq!(check(&ring(&[2]), &other), Err(NotProven::WrongKey(2)));
+        assert_eq!(check(&ring(&[2]), &other), Err(InvalidProof::WrongKey(2)));
     }
 
     #[test]
     fn a_proof_is_worth_nothing_for_another_challenge_or_cluster() {
         let ring = ring(&[1]);
         let proof = ring.prove_membership(&CLUSTER, &CHALLENGE);
-        assert_eq!(ring.check_membership(&CLUSTER, &[3; CHALLENGE_BYTES], &proof), Err(NotProven::WrongKey(1)));
-        assert_eq!(ring.check_membership(&[3; 16], &CHALLENGE, &proof), Err(NotProven::WrongKey(1)));
+        assert_eq!(ring.check_membership(&CLUSTER, &[3; CHALLENGE_BYTES], &proof), Err(InvalidProof::WrongKey(1)));
+        assert_eq!(ring.check_membership(&[3; 16], &CHALLENGE, &proof), Err(InvalidProof::WrongKey(1)));
     }
 
     #[test]
@@ -163,7 +163,7 @@ mod tests {
             let checked = ring.check_membership(&CLUSTER, &CHALLENGE, &changed);
             assert!(at < ENTRY_BYTES || checked != Ok(2), "{checked:?}");
             if cut != ENTRY_BYTES {
-                assert_eq!(ring.check_membership(&CLUSTER, &CHALLENGE, &proof[..cut]), Err(NotProven::Malformed));
+                assert_eq!(ring.check_membership(&CLUSTER, &CHALLENGE, &proof[..cut]), Err(InvalidProof::Malformed));
             }
         }
     }

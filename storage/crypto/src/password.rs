@@ -53,8 +53,8 @@ pub fn hash(password: &[u8], salt: &[u8; 16], costs: PasswordCosts) -> Result<[u
 
 /// Whether two hashes are the same, in a time that does not tell where they differ.
 #[must_use]
-pub fn same(one: &[u8; 32], other: &[u8; 32]) -> bool {
-    one.ct_eq(other).into()
+pub fn hashes_equal(left: &[u8; 32], right: &[u8; 32]) -> bool {
+    left.ct_eq(right).into()
 }
 
 #[cfg(test)]
@@ -66,10 +66,10 @@ mod tests {
     #[test]
     fn a_hash_depends_on_the_password_the_salt_and_the_costs() {
         let one = hash(b"correct horse", &[1; 16], CHEAP).unwrap();
-        assert!(same(&one, &hash(b"correct horse", &[1; 16], CHEAP).unwrap()));
-        assert!(!same(&one, &hash(b"correct horsf", &[1; 16], CHEAP).unwrap()));
-        assert!(!same(&one, &hash(b"correct horse", &[2; 16], CHEAP).unwrap()));
-        assert!(!same(&one, &hash(b"correct horse", &[1; 16], PasswordCosts { passes: 2, ..CHEAP }).unwrap()));
+        assert!(hashes_equal(&one, &hash(b"correct horse", &[1; 16], CHEAP).unwrap()));
+        assert!(!hashes_equal(&one, &hash(b"correct horsf", &[1; 16], CHEAP).unwrap()));
+        assert!(!hashes_equal(&one, &hash(b"correct horse", &[2; 16], CHEAP).unwrap()));
+        assert!(!hashes_equal(&one, &hash(b"correct horse", &[1; 16], PasswordCosts { passes: 2, ..CHEAP }).unwrap()));
     }
 
     #[test]

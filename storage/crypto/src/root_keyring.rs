@@ -26,7 +26,7 @@ const CHECK_CONTEXT: &str = "holdfast/v1/ring check value";
 
 /// Why a ring was not changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RingError {
+pub enum KeyringError {
     /// Another key has this version.
     #[error("the keyring already holds a different key as version {0} of the root key")]
     Taken(u32),
@@ -44,18 +44,18 @@ pub enum RingError {
 /// The keys above all others of one cluster.
 ///
 /// Invariant: the current version of the root key is held.
-pub struct Ring {
+pub struct Keyring {
     identity: Key,
     lookup: Key,
     roots: BTreeMap<u32, Key>,
     current: u32,
 }
 
-impl Ring {
+impl Keyring {
     /// The ring of a new cluster, with version 1 of the root key.
     #[must_use]
-    pub fn generate(entropy: &dyn Entropy) -> Ring {
-        Ring {
+    pub fn generate(entropy: &dyn Entropy) -> Keyring {
+        Keyring {
             identity: Key::generate(entropy),
             lookup: Key::generate(entropy),
             roots: BTreeMap::from([(FIRST_VERSION, Key::generate(entropy))]),
@@ -65,8 +65,8 @@ impl Ring {
 
     /// A second owner of the same keys. Explicit, so that a copy is a decision.
     #[must_use]
-    pub fn duplicate(&self) -> Ring {
-        Ring {
+    pub fn duplicate(&self) -> Keyring {
+        Keyring {
             identity: self.identity.duplicate(),
             lookup: self.lookup.duplicate(),
             roots: self.roots.iter().map(|(version, key)| (*version, key.duplicate())).collect(),
@@ -106,7 +106,7 @@ impl Ring {
 
     /// A key that nodes use among themselves: it takes the identity key *and* this version of the root key, so that whoever held the ring
     /// once has it no more when that version is dropped.
-    pub(crate) fn members_key(&self, context: &'static str, version: u32, cluster: &[u8; 16]) -> Option<Key> {
+    pub(crate) fn peer_key(&self, context: &'static str, version: u32, cluster: &[u8; 16]) -> Option<Key> {
         let root = self.root(version)?.derive(context, cluster);
         Some(self.identity.derive(context, root.expose()))
     }
@@ -126,12 +126,12 @@ impl Ring {
     ///
     /// # Errors
     /// When the version is 0 or has another key, or the ring is full.
-    pub fn add_root(&mut self, version: u32, key: Key) -> Result<(), RingError> {
+    pub fn add_root(&mut self, version: u32, key: Key) -> Result<(), KeyringError> {
         match self.roots.get(&version) {
-            Some(held) if *held == key => return Ok(()),
-            Some(_) => return Err(RingError::Taken(version)),
-            None if version == 0 => return Err(RingError::Zero),
-            None if self.roots.len() >= ROOTS_MAX => return Err(RingError::Full),
+            Some(existing) if *existing == key => return Ok(()),
+            Some(_) => return Err(KeyringError::Taken(version)),
+            None if version == 0 => return Err(KeyringError::Zero),
+            None if self.roots.len() >= ROOTS_MAX => return Err(KeyringError::Full),
             None => {}
         }
         self.roots.insert(version, key);
@@ -142,9 +142,9 @@ impl Ring {
     ///
     /// # Errors
     /// When the version is not held.
-    pub fn make_current(&mut self, version: u32) -> Result<(), RingError> {
+    pub fn make_current(&mut self, version: u32) -> Result<(), KeyringError> {
         if !self.roots.contains_key(&version) {
-            return Err(RingError::Unknown(version));
+            return Err(KeyringError::Unknown(version));
         }
         self.current = version;
         Ok(())
@@ -180,41 +180,41 @@ impl Ring {
     }
 
     /// The ring in `bytes`, unless they are anything but what [`Ring::encode`] gives.
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Ring> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Keyring> {
         let (header, rest) = bytes.split_at_checked(HEADER_BYTES)?;
         let (format, header) = header.split_first()?;
         let (identity, header) = header.split_at(KEY_BYTES);
         let (lookup, header) = header.split_at(KEY_BYTES);
-        let (current, count) = (number(&header[..4])?, number(&header[4..])?);
+        let (current, count) = (read_u32(&header[..4])?, read_u32(&header[4..])?);
         let count = usize::try_from(count).ok().filter(|count| (1..=ROOTS_MAX).contains(count))?;
         if *format != FORMAT || rest.len() != count * ROOT_BYTES {
             return None;
         }
         let mut roots = BTreeMap::new();
         for entry in rest.chunks_exact(ROOT_BYTES) {
-            let version = number(&entry[..4])?;
+            let version = read_u32(&entry[..4])?;
             // One ring has one form: ascending, from 1, each version once.
             let is_next = version > roots.last_key_value().map_or(0, |(last, _)| *last);
             roots.insert(version, Key::from_slice(&entry[4..]).filter(|_| is_next)?);
         }
         roots.contains_key(&current).then_some(())?;
-        Some(Ring { identity: Key::from_slice(identity)?, lookup: Key::from_slice(lookup)?, roots, current })
+        Some(Keyring { identity: Key::from_slice(identity)?, lookup: Key::from_slice(lookup)?, roots, current })
     }
 }
 
-fn number(bytes: &[u8]) -> Option<u32> {
+fn read_u32(bytes: &[u8]) -> Option<u32> {
     bytes.try_into().ok().map(u32::from_be_bytes)
 }
 
-impl PartialEq for Ring {
+impl PartialEq for Keyring {
     fn eq(&self, other: &Self) -> bool {
         (&self.identity, &self.lookup, &self.roots, self.current) == (&other.identity, &other.lookup, &other.roots, other.current)
     }
 }
 
-impl Eq for Ring {}
+impl Eq for Keyring {}
 
-impl std::fmt::Debug for Ring {
+impl std::fmt::Debug for Keyring {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let versions: Vec<u32> = self.versions().collect();
         write!(formatter, "Ring(root versions {versions:?}, current {})", self.current)
@@ -226,8 +226,8 @@ mod tests {
     use super::*;
     use crate::entropy::SeededEntropy;
 
-    fn ring() -> Ring {
-        Ring::generate(&SeededEntropy::new(1))
+    fn ring() -> Keyring {
+        Keyring::generate(&SeededEntropy::new(1))
     }
 
     fn key(byte: u8) -> Key {
@@ -251,17 +251,17 @@ mod tests {
     fn what_cannot_be_is_refused_and_changes_nothing() {
         let mut ring = ring();
         let before = ring.duplicate();
-        assert_eq!(ring.add_root(0, key(2)), Err(RingError::Zero));
-        assert_eq!(ring.add_root(1, key(2)), Err(RingError::Taken(1)));
-        assert_eq!(ring.make_current(2), Err(RingError::Unknown(2)));
+        assert_eq!(ring.add_root(0, key(2)), Err(KeyringError::Zero));
+        assert_eq!(ring.add_root(1, key(2)), Err(KeyringError::Taken(1)));
+        assert_eq!(ring.make_current(2), Err(KeyringError::Unknown(2)));
         assert_eq!(ring, before);
         ring.add_root(1, before.current().1.duplicate()).unwrap();
         assert_eq!(ring, before, "adding the same key again changes nothing");
         for version in 2..=u32::try_from(ROOTS_MAX).unwrap() {
             ring.add_root(version, key(2)).unwrap();
         }
-        assert_eq!(ring.add_root(1000, key(2)), Err(RingError::Full));
-        assert_eq!(Ring::decode(&ring.encode()).unwrap(), ring, "a full ring is read back");
+        assert_eq!(ring.add_root(1000, key(2)), Err(KeyringError::Full));
+        assert_eq!(Keyring::decode(&ring.encode()).unwrap(), ring, "a full ring is read back");
     }
 
     #[test]
@@ -271,14 +271,14 @@ mod tests {
         ring.make_current(7).unwrap();
         let bytes = ring.encode();
         assert_eq!(bytes.len(), bytes.capacity(), "a buffer that grew would leave keys behind");
-        assert_eq!(Ring::decode(&bytes).unwrap(), ring);
+        assert_eq!(Keyring::decode(&bytes).unwrap(), ring);
         for cut in 0..bytes.len() {
-            assert!(Ring::decode(&bytes[..cut]).is_none(), "{cut}");
+            assert!(Keyring::decode(&bytes[..cut]).is_none(), "{cut}");
         }
         let changed = |at: usize, byte: u8| {
             let mut bytes = bytes.to_vec();
             bytes[at] = byte;
-            Ring::decode(&bytes).is_none()
+            Keyring::decode(&bytes).is_none()
         };
         let (current, count, first) = (1 + 64 + 3, 1 + 64 + 7, HEADER_BYTES + 3);
         assert!(changed(0, 2) && changed(current, 6) && changed(count, 1) && changed(count, 3) && changed(first, 0));
@@ -290,9 +290,9 @@ mod tests {
         let ring = ring();
         assert_eq!(ring.check_value(), ring.duplicate().check_value());
         let others = [
-            Ring { identity: key(9), ..ring.duplicate() },
-            Ring { lookup: key(9), ..ring.duplicate() },
-            Ring { roots: BTreeMap::from([(1, key(9))]), ..ring.duplicate() },
+            Keyring { identity: key(9), ..ring.duplicate() },
+            Keyring { lookup: key(9), ..ring.duplicate() },
+            Keyring { roots: BTreeMap::from([(1, key(9))]), ..ring.duplicate() },
         ];
         for other in others {
             assert_ne!(other.check_value(), ring.check_value());

@@ -17,16 +17,16 @@ pub enum SealFileError {
     #[error("the passphrase is empty")]
     EmptyPassphrase,
     /// Key-derivation parameters that are too weak, or dangerously large.
-    #[error("the key derivation's {what} is {found}, allowed are {least} to {most}: the seal file was changed, or is not ours")]
+    #[error("the key derivation's {what} is {found}, allowed are {min} to {max}: the seal file was changed, or is not ours")]
     KdfBounds {
         /// Which parameter.
         what: &'static str,
         /// What was found.
         found: u64,
         /// The least that is safe.
-        least: u64,
+        min: u64,
         /// The most that is accepted.
-        most: u64,
+        max: u64,
     },
     /// The shares, or the set that the file names, cannot be used.
     #[error(transparent)]

@@ -13,7 +13,7 @@ use crate::{
     hex_field,
     kdf::Kdf,
     key::Key,
-    root_keyring::Ring,
+    root_keyring::Keyring,
     seal_error::EXTENDED_FORMAT,
     seal_key::SealKey,
     sealed::{self, Binding, OpenError, Purpose},
@@ -29,23 +29,23 @@ pub use crate::{
 /// Largest seal file that is read, in bytes: a full ring in hexadecimal and the longest reference to a service are a third of it.
 pub const SEAL_FILE_BYTES_MAX: usize = 64 * 1024;
 
-const RING_KEY_VERSION: u32 = 1;
+const KEYRING_KEY_VERSION: u32 = 1;
 
 /// The contents of `seal.json`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SealFile {
     cluster: [u8; 16],
-    with: SealedWith,
+    method: SealedWith,
     additional: Vec<KmsSeal>,
     generation: u64,
-    sealed_ring: Vec<u8>,
-    ring_check: [u8; 8],
+    sealed_keyring: Vec<u8>,
+    keyring_check: [u8; 8],
 }
 
 /// The JSON, field by field.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct SealFileJson {
     format: u32,
     #[serde(with = "hex_field")]
     cluster_id: [u8; 16],
@@ -73,12 +73,12 @@ impl SealFile {
     pub fn create(
         seal_key: &SealKey,
         cluster: &[u8; 16],
-        ring: &Ring,
+        keyring: &Keyring,
         generation: u64,
         entropy: &dyn Entropy,
     ) -> Result<SealFile, SealFileError> {
         seal_key.sealed_with().check_for_new_seal()?;
-        Ok(SealFile::seal(seal_key, *cluster, ring, generation, entropy))
+        Ok(SealFile::seal(seal_key, *cluster, keyring, generation, entropy))
     }
 
     /// The next generation of this file: another ring under the same seal, the same ring under another seal, or both. The additional seals
@@ -86,22 +86,28 @@ impl SealFile {
     ///
     /// # Errors
     /// When `seal_key` makes another seal and is too weak for a new one.
-    pub fn reseal(&self, seal_key: &SealKey, ring: &Ring, entropy: &dyn Entropy) -> Result<SealFile, SealFileError> {
-        if *seal_key.sealed_with() != self.with {
+    pub fn reseal(&self, seal_key: &SealKey, keyring: &Keyring, entropy: &dyn Entropy) -> Result<SealFile, SealFileError> {
+        if *seal_key.sealed_with() != self.method {
             seal_key.sealed_with().check_for_new_seal()?;
         }
         let mut seal_key = seal_key.duplicate();
         if seal_key.additional().is_empty() && self.open(&seal_key).is_ok() {
             seal_key = seal_key.with_additional(self.additional.clone())?;
         }
-        Ok(SealFile::seal(&seal_key, self.cluster, ring, self.generation.saturating_add(1), entropy))
+        Ok(SealFile::seal(&seal_key, self.cluster, keyring, self.generation.saturating_add(1), entropy))
     }
 
-    fn seal(seal_key: &SealKey, cluster: [u8; 16], ring: &Ring, generation: u64, entropy: &dyn Entropy) -> SealFile {
-        let (with, additional) = (seal_key.sealed_with().clone(), seal_key.additional().to_vec());
-        let mut file =
-            SealFile { cluster, with, additional, generation, sealed_ring: Vec::new(), ring_check: ring.check_value() };
-        file.sealed_ring = sealed::seal(seal_key.key(), RING_KEY_VERSION, &file.binding(), &ring.encode(), entropy);
+    fn seal(seal_key: &SealKey, cluster: [u8; 16], keyring: &Keyring, generation: u64, entropy: &dyn Entropy) -> SealFile {
+        let (method, additional) = (seal_key.sealed_with().clone(), seal_key.additional().to_vec());
+        let mut file = SealFile {
+            cluster,
+            method,
+            additional,
+            generation,
+            sealed_keyring: Vec::new(),
+            keyring_check: keyring.check_value(),
+        };
+        file.sealed_keyring = sealed::seal(seal_key.key(), KEYRING_KEY_VERSION, &file.binding(), &keyring.encode(), entropy);
         file
     }
 
@@ -112,28 +118,38 @@ impl SealFile {
     pub fn parse(json: &[u8]) -> Result<SealFile, SealFileError> {
         let parse = |error: serde_json::Error| SealFileError::Parse(error.to_string());
         if json.len() > SEAL_FILE_BYTES_MAX {
-            let what = format!("it has {} bytes, at most {SEAL_FILE_BYTES_MAX} are read", json.len());
-            return Err(SealFileError::Parse(what));
+            let message = format!("it has {} bytes, at most {SEAL_FILE_BYTES_MAX} are read", json.len());
+            return Err(SealFileError::Parse(message));
         }
-        let any: serde_json::Value = serde_json::from_slice(json).map_err(parse)?;
-        match any.get("format").and_then(serde_json::Value::as_u64) {
+        let value: serde_json::Value = serde_json::from_slice(json).map_err(parse)?;
+        match value.get("format").and_then(serde_json::Value::as_u64) {
             Some(format) if format > u64::from(EXTENDED_FORMAT) => return Err(SealFileError::Newer(format)),
             Some(format) if format >= u64::from(FORMAT) => {}
             Some(format @ 1) => return Err(SealFileError::Older(format)),
             _ => return Err(SealFileError::Parse("no known \"format\"".to_owned())),
         }
-        let Written { format, cluster_id, kind, kdf, shamir, kms, additional, generation, sealed_ring, ring_check } =
-            serde_json::from_value(any).map_err(parse)?;
-        let with = match (kind, kdf, shamir, kms) {
+        let SealFileJson {
+            format,
+            cluster_id,
+            kind,
+            kdf,
+            shamir,
+            kms,
+            additional,
+            generation,
+            sealed_ring: sealed_keyring,
+            ring_check: keyring_check,
+        } = serde_json::from_value(value).map_err(parse)?;
+        let method = match (kind, kdf, shamir, kms) {
             (SealKind::KeyFile, None, None, None) => SealedWith::KeyFile,
             (SealKind::Passphrase, Some(kdf), None, None) => SealedWith::Passphrase(kdf),
             (SealKind::Shamir, None, Some(set), None) => SealedWith::Shamir(set),
             (_, None, None, Some(kms)) if kind.service_prefix().is_some() => SealedWith::Kms(KmsSeal { kind, kms }),
             _ => return Err(SealFileError::Parse(format!("\"kdf\", \"shamir\" and \"kms\" do not fit the kind {kind}"))),
         };
-        with.check()?;
+        method.check()?;
         KmsSeal::check_additional(&additional)?;
-        let file = SealFile { cluster: cluster_id, with, additional, generation, sealed_ring, ring_check };
+        let file = SealFile { cluster: cluster_id, method, additional, generation, sealed_keyring, keyring_check };
         if format != file.format() {
             return Err(SealFileError::Parse(format!("its seals do not fit the format {format}")));
         }
@@ -143,7 +159,7 @@ impl SealFile {
     /// The JSON, for people to read.
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
-        let written = Written {
+        let fields = SealFileJson {
             format: self.format(),
             cluster_id: self.cluster,
             kind: self.kind(),
@@ -152,10 +168,10 @@ impl SealFile {
             kms: self.kms().cloned(),
             additional: self.additional.clone(),
             generation: self.generation,
-            sealed_ring: self.sealed_ring.clone(),
-            ring_check: self.ring_check,
+            sealed_ring: self.sealed_keyring.clone(),
+            ring_check: self.keyring_check,
         };
-        let mut json = serde_json::to_vec_pretty(&written).expect("strings and numbers always serialize");
+        let mut json = serde_json::to_vec_pretty(&fields).expect("strings and numbers always serialize");
         json.push(b'\n');
         json
     }
@@ -169,13 +185,13 @@ impl SealFile {
     /// Which kind of seal key opens it.
     #[must_use]
     pub fn kind(&self) -> SealKind {
-        self.with.kind()
+        self.method.kind()
     }
 
     /// What is needed to come by the seal key.
     #[must_use]
     pub fn sealed_with(&self) -> &SealedWith {
-        &self.with
+        &self.method
     }
 
     /// How often the file's contents have changed: by each new root key and each new seal. From 1.
@@ -186,26 +202,26 @@ impl SealFile {
 
     /// Equal in two files that hold the same ring, whatever their seals; says nothing else of it.
     #[must_use]
-    pub fn ring_check(&self) -> [u8; 8] {
-        self.ring_check
+    pub fn keyring_check(&self) -> [u8; 8] {
+        self.keyring_check
     }
 
     /// How a passphrase becomes the seal key, where it comes from one.
     #[must_use]
     pub fn kdf(&self) -> Option<&Kdf> {
-        if let SealedWith::Passphrase(kdf) = &self.with { Some(kdf) } else { None }
+        if let SealedWith::Passphrase(kdf) = &self.method { Some(kdf) } else { None }
     }
 
     /// Whose shares give the seal key, where there are shares.
     #[must_use]
     pub fn shamir(&self) -> Option<&ShareSet> {
-        if let SealedWith::Shamir(set) = &self.with { Some(set) } else { None }
+        if let SealedWith::Shamir(set) = &self.method { Some(set) } else { None }
     }
 
     /// Which service decrypts the seal key, where one does.
     #[must_use]
     pub fn kms(&self) -> Option<&KmsReference> {
-        self.with.kms()
+        self.method.kms()
     }
 
     /// The seals after the first, which [`sealed_with`](SealFile::sealed_with) describes.
@@ -217,7 +233,7 @@ impl SealFile {
     /// Every seal that a key management service opens.
     #[must_use]
     pub fn kms_seals(&self) -> Vec<&KmsSeal> {
-        let first = if let SealedWith::Kms(seal) = &self.with { Some(seal) } else { None };
+        let first = if let SealedWith::Kms(seal) = &self.method { Some(seal) } else { None };
         first.into_iter().chain(&self.additional).collect()
     }
 
@@ -235,23 +251,23 @@ impl SealFile {
     /// The seal key, from what any of the key management services decrypted. [`open`](SealFile::open) tells whether it is right.
     #[must_use]
     pub fn seal_key(&self, decrypted: Key) -> SealKey {
-        SealKey::new(decrypted, self.with.clone())
+        SealKey::new(decrypted, self.method.clone())
     }
 
     /// The ring.
     ///
     /// # Errors
     /// Says apart: another kind of seal key, the wrong seal key, and a damaged or changed file.
-    pub fn open(&self, seal_key: &SealKey) -> Result<Ring, SealFileError> {
+    pub fn open(&self, seal_key: &SealKey) -> Result<Keyring, SealFileError> {
         if self.kind() != seal_key.kind() {
             return Err(SealFileError::Kind { made: self.kind(), given: seal_key.kind() });
         }
-        let ring = sealed::open(seal_key.key(), &self.binding(), &self.sealed_ring).map_err(|error| match error {
+        let keyring = sealed::open(seal_key.key(), &self.binding(), &self.sealed_keyring).map_err(|error| match error {
             OpenError::WrongKey => SealFileError::WrongKey(self.kind()),
             _ => SealFileError::Damaged,
         })?;
-        let ring = Ring::decode(ring.expose()).ok_or(SealFileError::Damaged)?;
-        if ring.check_value() == self.ring_check { Ok(ring) } else { Err(SealFileError::Damaged) }
+        let keyring = Keyring::decode(keyring.expose()).ok_or(SealFileError::Damaged)?;
+        if keyring.check_value() == self.keyring_check { Ok(keyring) } else { Err(SealFileError::Damaged) }
     }
 
     /// The oldest format that can hold it, so that older nodes keep reading what they can open.
@@ -265,8 +281,8 @@ impl SealFile {
             .u64(u64::from(self.format()))
             .bytes(&self.cluster)
             .u64(self.generation)
-            .bytes(&self.ring_check);
-        self.additional.iter().fold(self.with.bind(binding), |binding, seal| seal.bind(binding))
+            .bytes(&self.keyring_check);
+        self.additional.iter().fold(self.method.bind(binding), |binding, seal| seal.bind(binding))
     }
 }
 

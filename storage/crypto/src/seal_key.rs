@@ -7,7 +7,7 @@ use crate::{
     hex::{self, HexError},
     kdf::Kdf,
     key::{KEY_BYTES, Key},
-    root_keyring::Ring,
+    root_keyring::Keyring,
     seal_error::SealFileError,
     seal_kind::SealKind,
     sealed::{self, Binding, OpenError, Purpose},
@@ -20,15 +20,15 @@ use crate::{
 /// Between members: one sealed blob for each version of the root key that the giver holds, so that the taker opens the newest that both do.
 const HANDOVER_CONTEXT: &str = "holdfast/v2/seal handover";
 /// Up to feature level 1: one blob, for whoever holds the identity key.
-const OLDER_HANDOVER_CONTEXT: &str = "holdfast/v1/seal handover";
-const OLDER_HANDOVER_VERSION: u32 = 1;
+const LEGACY_HANDOVER_CONTEXT: &str = "holdfast/v1/seal handover";
+const LEGACY_HANDOVER_VERSION: u32 = 1;
 /// Bytes of one such blob.
-const HANDED_BYTES: usize = KEY_BYTES + sealed::OVERHEAD_BYTES;
+const BLOB_BYTES: usize = KEY_BYTES + sealed::OVERHEAD_BYTES;
 
 /// The key that seals the ring, and how it is come by. It is never written as it is.
 pub struct SealKey {
     key: Key,
-    with: SealedWith,
+    method: SealedWith,
     /// Set only where seals are created or added.
     additional: Vec<KmsSeal>,
 }
@@ -110,11 +110,11 @@ impl SealKey {
     ///
     /// # Errors
     /// When `with` names no service, or its reference is invalid.
-    pub fn from_service(key: Key, with: SealedWith) -> Result<SealKey, SealFileError> {
-        let no_service = || SealFileError::Parse(format!("a seal of kind {} has no key management service", with.kind()));
-        with.kms().ok_or_else(no_service)?;
-        with.check()?;
-        Ok(SealKey::new(key, with))
+    pub fn from_service(key: Key, method: SealedWith) -> Result<SealKey, SealFileError> {
+        let no_service = || SealFileError::Parse(format!("a seal of kind {} has no key management service", method.kind()));
+        method.kms().ok_or_else(no_service)?;
+        method.check()?;
+        Ok(SealKey::new(key, method))
     }
 
     /// Adds copies of this key that key management services have encrypted. A file that is sealed with the result has exactly these.
@@ -130,22 +130,22 @@ impl SealKey {
     /// `ring` holds, and bound to the generation of the seal file that it opens. Whoever held the ring once does not open it any more
     /// when the versions that he has are dropped.
     #[must_use]
-    pub fn hand_over(&self, ring: &Ring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
-        let mut handed = Vec::new();
-        for version in ring.versions() {
-            if let Some(carrier) = ring.members_key(HANDOVER_CONTEXT, version, cluster) {
-                let place = handover(cluster, generation);
-                sealed::seal_into(&carrier, version, &place, self.key.expose(), entropy, &mut handed);
+    pub fn wrap_for_peer(&self, keyring: &Keyring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
+        let mut blobs = Vec::new();
+        for version in keyring.versions() {
+            if let Some(wrapping_key) = keyring.peer_key(HANDOVER_CONTEXT, version, cluster) {
+                let binding = handover_binding(cluster, generation);
+                sealed::seal_into(&wrapping_key, version, &binding, self.key.expose(), entropy, &mut blobs);
             }
         }
-        handed
+        blobs
     }
 
     /// As [`hand_over`](SealKey::hand_over), in the only form that releases of feature level 1 read: whoever ever held the ring opens it.
     #[must_use]
-    pub fn hand_over_to_older(&self, ring: &Ring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
-        let carrier = ring.identity().derive(OLDER_HANDOVER_CONTEXT, cluster);
-        sealed::seal(&carrier, OLDER_HANDOVER_VERSION, &handover(cluster, generation), self.key.expose(), entropy)
+    pub fn wrap_for_legacy_peer(&self, keyring: &Keyring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
+        let wrapping_key = keyring.identity().derive(LEGACY_HANDOVER_CONTEXT, cluster);
+        sealed::seal(&wrapping_key, LEGACY_HANDOVER_VERSION, &handover_binding(cluster, generation), self.key.expose(), entropy)
     }
 
     /// The key that another node handed over in either form, for the seal that `with` describes.
@@ -153,48 +153,48 @@ impl SealKey {
     /// # Errors
     /// When it comes from another cluster, belongs to another generation, was changed, or was handed over to members that hold a newer
     /// root key than any in `ring`.
-    pub fn take_over(
-        handed: &[u8],
-        ring: &Ring,
+    pub fn unwrap_from_peer(
+        blobs: &[u8],
+        keyring: &Keyring,
         cluster: &[u8; 16],
         generation: u64,
-        with: &SealedWith,
+        method: &SealedWith,
     ) -> Result<SealKey, OpenError> {
-        let place = handover(cluster, generation);
-        let open = |carrier: &Key, blob: &[u8]| sealed::open(carrier, &place, blob);
-        let known = handed.rchunks_exact(HANDED_BYTES).find_map(|blob| {
-            let carrier = ring.members_key(HANDOVER_CONTEXT, sealed::key_version(blob).ok()?, cluster)?;
-            Some(open(&carrier, blob))
+        let binding = handover_binding(cluster, generation);
+        let open = |wrapping_key: &Key, blob: &[u8]| sealed::open(wrapping_key, &binding, blob);
+        let opened = blobs.rchunks_exact(BLOB_BYTES).find_map(|blob| {
+            let wrapping_key = keyring.peer_key(HANDOVER_CONTEXT, sealed::key_version(blob).ok()?, cluster)?;
+            Some(open(&wrapping_key, blob))
         });
-        let key = match known {
+        let key = match opened {
             Some(Ok(key)) => key,
             Some(Err(error)) if error != OpenError::WrongKey => return Err(error),
-            _ => open(&ring.identity().derive(OLDER_HANDOVER_CONTEXT, cluster), handed)?,
+            _ => open(&keyring.identity().derive(LEGACY_HANDOVER_CONTEXT, cluster), blobs)?,
         };
         let key = Key::from_slice(key.expose()).ok_or(OpenError::DamagedOrMoved)?;
-        Ok(SealKey::new(key, with.clone()))
+        Ok(SealKey::new(key, method.clone()))
     }
 
     /// A second owner of the same key. Explicit, so that a copy is a decision.
     #[must_use]
     pub fn duplicate(&self) -> SealKey {
-        SealKey { key: self.key.duplicate(), with: self.with.clone(), additional: self.additional.clone() }
+        SealKey { key: self.key.duplicate(), method: self.method.clone(), additional: self.additional.clone() }
     }
 
     /// Where the key comes from.
     #[must_use]
     pub fn kind(&self) -> SealKind {
-        self.with.kind()
+        self.method.kind()
     }
 
     /// Where the key comes from, in full; what the seal file says of it.
     #[must_use]
     pub fn sealed_with(&self) -> &SealedWith {
-        &self.with
+        &self.method
     }
 
-    pub(crate) fn new(key: Key, with: SealedWith) -> SealKey {
-        SealKey { key, with, additional: Vec::new() }
+    pub(crate) fn new(key: Key, method: SealedWith) -> SealKey {
+        SealKey { key, method, additional: Vec::new() }
     }
 
     pub(crate) fn additional(&self) -> &[KmsSeal] {
@@ -208,7 +208,7 @@ impl SealKey {
     }
 }
 
-fn handover(cluster: &[u8; 16], generation: u64) -> Binding {
+fn handover_binding(cluster: &[u8; 16], generation: u64) -> Binding {
     Binding::new(Purpose::SealHandover).bytes(cluster).u64(generation)
 }
 
@@ -220,34 +220,34 @@ mod tests {
     #[test]
     fn a_key_is_handed_over_to_nodes_of_the_cluster_for_one_generation() {
         let entropy = SeededEntropy::new(7);
-        let (ring, other) = (Ring::generate(&entropy), Ring::generate(&entropy));
+        let (ring, other) = (Keyring::generate(&entropy), Keyring::generate(&entropy));
         let key = SealKey::from_key_file(&SealKey::generate_key_file(&entropy)).unwrap();
-        for handed in [key.hand_over(&ring, &[1; 16], 4, &entropy), key.hand_over_to_older(&ring, &[1; 16], 4, &entropy)] {
-            let taken = SealKey::take_over(&handed, &ring, &[1; 16], 4, key.sealed_with()).unwrap();
+        for handed in [key.wrap_for_peer(&ring, &[1; 16], 4, &entropy), key.wrap_for_legacy_peer(&ring, &[1; 16], 4, &entropy)] {
+            let taken = SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 4, key.sealed_with()).unwrap();
             assert_eq!((taken.key(), taken.kind()), (key.key(), key.kind()));
-            assert!(SealKey::take_over(&handed, &other, &[1; 16], 4, key.sealed_with()).is_err());
-            assert!(SealKey::take_over(&handed, &ring, &[2; 16], 4, key.sealed_with()).is_err());
-            assert!(SealKey::take_over(&handed, &ring, &[1; 16], 5, key.sealed_with()).is_err());
-            assert!(SealKey::take_over(&handed[1..], &ring, &[1; 16], 4, key.sealed_with()).is_err());
+            assert!(SealKey::unwrap_from_peer(&handed, &other, &[1; 16], 4, key.sealed_with()).is_err());
+            assert!(SealKey::unwrap_from_peer(&handed, &ring, &[2; 16], 4, key.sealed_with()).is_err());
+            assert!(SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 5, key.sealed_with()).is_err());
+            assert!(SealKey::unwrap_from_peer(&handed[1..], &ring, &[1; 16], 4, key.sealed_with()).is_err());
         }
     }
 
     #[test]
     fn who_held_the_ring_once_takes_no_key_over_after_his_root_keys_were_dropped() {
         let entropy = SeededEntropy::new(7);
-        let former = Ring::generate(&entropy);
+        let former = Keyring::generate(&entropy);
         let mut ring = former.duplicate();
         ring.add_root(2, Key::generate(&entropy)).unwrap();
         ring.make_current(2).unwrap();
         let key = SealKey::from_key_file(&SealKey::generate_key_file(&entropy)).unwrap();
-        let take = |handed: &[u8]| SealKey::take_over(handed, &former, &[1; 16], 4, key.sealed_with()).map(drop);
+        let take = |handed: &[u8]| SealKey::unwrap_from_peer(handed, &former, &[1; 16], 4, key.sealed_with()).map(drop);
         assert_eq!(
-            take(&key.hand_over(&ring, &[1; 16], 4, &entropy)),
+            take(&key.wrap_for_peer(&ring, &[1; 16], 4, &entropy)),
             Ok(()),
             "a member that the newer root key has yet to reach"
         );
         assert!(ring.drop_root(1));
-        assert_eq!(take(&key.hand_over(&ring, &[1; 16], 4, &entropy)), Err(OpenError::WrongKey));
+        assert_eq!(take(&key.wrap_for_peer(&ring, &[1; 16], 4, &entropy)), Err(OpenError::WrongKey));
     }
 
     #[test]

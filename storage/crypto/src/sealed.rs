@@ -172,7 +172,7 @@ pub fn open(key: &Key, binding: &Binding, blob: &[u8]) -> Result<SecretBytes, Op
 /// # Errors
 /// See [`OpenError`]; nothing is returned unless every byte is authentic.
 pub fn open_bulk(key: &Key, binding: &Binding, blob: &[u8]) -> Result<Vec<u8>, OpenError> {
-    let parts = Parts::of(blob)?;
+    let parts = Parts::parse(blob)?;
     let (encryption_key, commitment) = expand(key, binding.purpose, &parts.nonce);
     if !bool::from(commitment.ct_eq(parts.commitment)) {
         return Err(OpenError::WrongKey);
@@ -194,7 +194,7 @@ pub fn open_bulk(key: &Key, binding: &Binding, blob: &[u8]) -> Result<Vec<u8>, O
 /// # Errors
 /// When the blob is too short or of an unknown format.
 pub fn key_version(blob: &[u8]) -> Result<u32, OpenError> {
-    Parts::of(blob).map(|parts| parts.key_version)
+    Parts::parse(blob).map(|parts| parts.key_version)
 }
 
 struct Parts<'a> {
@@ -206,7 +206,7 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn of(blob: &'a [u8]) -> Result<Parts<'a>, OpenError> {
+    fn parse(blob: &'a [u8]) -> Result<Parts<'a>, OpenError> {
         if blob.len() < OVERHEAD_BYTES {
             return Err(OpenError::TooShort(blob.len()));
         }
@@ -232,12 +232,12 @@ fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
 }
 
 fn expand(key: &Key, purpose: Purpose, nonce: &[u8; NONCE_BYTES]) -> (Zeroizing<[u8; 32]>, [u8; COMMITMENT_BYTES]) {
-    let mut both = Zeroizing::new([0; 32 + COMMITMENT_BYTES]);
+    let mut output = Zeroizing::new([0; 32 + COMMITMENT_BYTES]);
     Hkdf::<Sha256>::from_prk(key.expose())
         .expect("a key is as long as SHA-256's output")
-        .expand_multi_info(&[HKDF_LABEL, &[purpose as u8], nonce], &mut both[..])
+        .expand_multi_info(&[HKDF_LABEL, &[purpose as u8], nonce], &mut output[..])
         .expect("64 bytes are within HKDF's limit");
-    (Zeroizing::new(array(&both[..32])), array(&both[32..]))
+    (Zeroizing::new(array(&output[..32])), array(&output[32..]))
 }
 
 fn cipher(key: &[u8; 32]) -> Aes256GcmSiv {

@@ -143,9 +143,9 @@ impl KmsReference {
         ];
         let texts = texts.into_iter().filter_map(|(name, length)| Some((name, length?, KMS_TEXT_BYTES_MAX)));
         let fields = texts.chain([("encrypted_seal_key", self.encrypted_seal_key.len(), KMS_CIPHERTEXT_BYTES_MAX)]);
-        for (name, length, most) in fields {
-            if !(1..=most).contains(&length) {
-                return Err(SealFileError::Parse(format!("\"kms\".\"{name}\" has {length} bytes, allowed are 1 to {most}")));
+        for (name, length, max) in fields {
+            if !(1..=max).contains(&length) {
+                return Err(SealFileError::Parse(format!("\"kms\".\"{name}\" has {length} bytes, allowed are 1 to {max}")));
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use crate::{
     entropy::{self, Entropy},
     hex,
     key::{KEY_BYTES, Key},
-    share::{Share, ShareError, ShareSet, check_shape},
+    share::{Share, ShareError, ShareSet, check_params},
 };
 
 /// Splits `key` into `shares` parts, any `threshold` of which give it back.
@@ -21,7 +21,7 @@ use crate::{
 /// # Errors
 /// When the numbers cannot be: 1 to [`SHARES_MAX`](crate::share::SHARES_MAX) shares, and one alone is enough only where there is only one.
 pub fn split(key: &Key, threshold: u8, shares: u8, entropy: &dyn Entropy) -> Result<(ShareSet, Vec<Share>), ShareError> {
-    check_shape(threshold, shares)?;
+    check_params(threshold, shares)?;
     let set = ShareSet { set_id: entropy::random(entropy), threshold, shares, key_check: key.check_value() };
     if threshold == 1 {
         // A polynomial of degree nought: the share is the key. The library starts at two.
@@ -58,14 +58,14 @@ impl Progress {
 /// Gathers shares of one set until there are enough. Dropping it zeroes them.
 pub struct Shares {
     set: ShareSet,
-    given: Vec<Share>,
+    collected: Vec<Share>,
 }
 
 impl Shares {
     /// Nothing gathered yet.
     #[must_use]
     pub fn new(set: &ShareSet) -> Shares {
-        Shares { set: set.clone(), given: Vec::with_capacity(set.shares.into()) }
+        Shares { set: set.clone(), collected: Vec::with_capacity(set.shares.into()) }
     }
 
     /// The set that is being gathered.
@@ -78,7 +78,7 @@ impl Shares {
     #[must_use]
     pub fn progress(&self) -> Progress {
         // At most one for each index, of which there are at most SHARES_MAX.
-        let have = u8::try_from(self.given.len()).unwrap_or(u8::MAX);
+        let have = u8::try_from(self.collected.len()).unwrap_or(u8::MAX);
         Progress { have, need: self.set.threshold }
     }
 
@@ -92,15 +92,15 @@ impl Shares {
         if share.set_id() != self.set.set_id {
             return Err(ShareError::OtherSet { index, found: share.set_id(), needed: self.set.set_id });
         }
-        let shape = (self.set.threshold, self.set.shares);
-        if share.shape() != shape {
-            return Err(ShareError::OtherShape { index, found: share.shape(), needed: shape });
+        let params = (self.set.threshold, self.set.shares);
+        if share.params() != params {
+            return Err(ShareError::ParamsMismatch { index, found: share.params(), needed: params });
         }
-        if self.given.iter().any(|given| given.index() == index) {
+        if self.collected.iter().any(|existing| existing.index() == index) {
             let Progress { have, need } = self.progress();
             return Err(ShareError::Duplicate { index, have, need });
         }
-        self.given.push(share);
+        self.collected.push(share);
         Ok(self.progress())
     }
 
@@ -113,7 +113,7 @@ impl Shares {
         if have < need {
             return Err(ShareError::TooFew { have, need });
         }
-        let combined = match self.given.as_slice() {
+        let combined = match self.collected.as_slice() {
             [only] => Zeroizing::new(only.expose().to_vec()),
             several => interpolate(several)?,
         };
@@ -266,7 +266,7 @@ mod tests {
         assert!(parts.iter().all(|part| part.expose() != key.expose()));
         for (threshold, shares) in [(0, 0), (0, 1), (2, 1), (1, 2), (4, 3), (2, 33), (255, 255)] {
             let refusal = split(&key, threshold, shares, &SeededEntropy::new(1)).map(|_| ()).unwrap_err();
-            assert!(matches!(refusal, ShareError::Shape { .. }), "{threshold} of {shares}");
+            assert!(matches!(refusal, ShareError::InvalidParams { .. }), "{threshold} of {shares}");
         }
     }
 }

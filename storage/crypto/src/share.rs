@@ -19,21 +19,21 @@ use crate::{
     key::{KEY_BYTES, Key, derive_into},
 };
 
-pub(crate) use set::check_shape;
+pub(crate) use set::check_params;
 pub use set::{SHARES_MAX, ShareError, ShareSet};
 
-const FAMILY: &str = "hfs";
+const PREFIX_STEM: &str = "hfs";
 const PREFIX: &str = "hfs1-";
 const BODY_BYTES: usize = 8 + 3 + KEY_BYTES;
 const CHECKSUM_BYTES: usize = 7;
 const SHARE_BYTES: usize = BODY_BYTES + CHECKSUM_BYTES;
-const GROUP: usize = 5;
+const GROUP_CHARACTERS: usize = 5;
 const CHECKSUM_CONTEXT: &str = "holdfast/v1/share checksum";
 
 /// Characters of a share behind its prefix, without separators.
 pub const SHARE_CHARACTERS: usize = SHARE_BYTES / 5 * 8;
 
-const _: () = assert!(SHARE_BYTES.is_multiple_of(5) && SHARE_CHARACTERS.is_multiple_of(GROUP), "groups come out even");
+const _: () = assert!(SHARE_BYTES.is_multiple_of(5) && SHARE_CHARACTERS.is_multiple_of(GROUP_CHARACTERS), "groups come out even");
 
 static CROCKFORD: LazyLock<Encoding> = LazyLock::new(|| {
     let specification = Specification {
@@ -67,22 +67,22 @@ impl Share {
     /// # Errors
     /// Says what is wrong with the text, never what the text is.
     pub fn parse(text: &str) -> Result<Share, ShareError> {
-        let characters = characters_of(text)?;
+        let characters = strip_format(text)?;
         let mut bytes = Zeroizing::new([0; SHARE_BYTES]);
         CROCKFORD.decode_mut(&characters[..], &mut bytes[..]).map_err(|partial| ShareError::Mistyped {
             what: format!("character {} after the prefix is not valid in a share", partial.error.position + 1),
         })?;
         let (body, checksum) = bytes.split_at(BODY_BYTES);
-        if checksum != checksum_of(body) {
+        if checksum != compute_checksum(body) {
             return Err(ShareError::Mistyped { what: "its checksum does not match".to_owned() });
         }
         let (set_id, rest) = body.split_at(8);
-        let (shape, part) = rest.split_at(3);
+        let (params, part) = rest.split_at(3);
         let set_id = set_id.try_into().expect("the slice was cut to eight bytes");
         let part = Key::from_slice(part).expect("what is left is as long as a key");
-        let share = Share { set_id, index: shape[0], threshold: shape[1], shares: shape[2], part };
-        let is_possible = (1..=share.shares).contains(&share.index) && (1..=share.shares).contains(&share.threshold);
-        if !is_possible {
+        let share = Share { set_id, index: params[0], threshold: params[1], shares: params[2], part };
+        let is_valid = (1..=share.shares).contains(&share.index) && (1..=share.shares).contains(&share.threshold);
+        if !is_valid {
             return Err(ShareError::Mistyped {
                 what: "its index or threshold is invalid, although its checksum matches".to_owned(),
             });
@@ -97,15 +97,16 @@ impl Share {
         bytes[..8].copy_from_slice(&self.set_id);
         bytes[8..11].copy_from_slice(&[self.index, self.threshold, self.shares]);
         bytes[11..BODY_BYTES].copy_from_slice(self.part.expose());
-        let checksum = checksum_of(&bytes[..BODY_BYTES]);
+        let checksum = compute_checksum(&bytes[..BODY_BYTES]);
         bytes[BODY_BYTES..].copy_from_slice(&checksum);
         let mut characters = Zeroizing::new([0; SHARE_CHARACTERS]);
         CROCKFORD.encode_mut(&bytes[..], &mut characters[..]);
         // Exactly as long as the text will be: a string that grew would leave copies behind.
-        let mut text = Zeroizing::new(String::with_capacity(PREFIX.len() + SHARE_CHARACTERS + SHARE_CHARACTERS / GROUP - 1));
+        let mut text =
+            Zeroizing::new(String::with_capacity(PREFIX.len() + SHARE_CHARACTERS + SHARE_CHARACTERS / GROUP_CHARACTERS - 1));
         text.push_str(PREFIX);
         for (position, character) in characters.iter().enumerate() {
-            if position > 0 && position.is_multiple_of(GROUP) {
+            if position > 0 && position.is_multiple_of(GROUP_CHARACTERS) {
                 text.push('-');
             }
             text.push(char::from(*character));
@@ -127,7 +128,7 @@ impl Share {
 
     /// How many shares of its set give the key, and how many there are.
     #[must_use]
-    pub fn shape(&self) -> (u8, u8) {
+    pub fn params(&self) -> (u8, u8) {
         (self.threshold, self.shares)
     }
 
@@ -142,33 +143,33 @@ impl std::fmt::Debug for Share {
     }
 }
 
-fn checksum_of(body: &[u8]) -> [u8; CHECKSUM_BYTES] {
+fn compute_checksum(body: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let mut checksum = [0; CHECKSUM_BYTES];
     derive_into(CHECKSUM_CONTEXT, &[body], &mut checksum);
     checksum
 }
 
 /// The characters behind the prefix, without what stands between them.
-fn characters_of(text: &str) -> Result<Zeroizing<[u8; SHARE_CHARACTERS]>, ShareError> {
+fn strip_format(text: &str) -> Result<Zeroizing<[u8; SHARE_CHARACTERS]>, ShareError> {
     let text = text.trim();
     let (prefix, rest) = text.split_once('-').ok_or(ShareError::NotAShare)?;
     if !prefix.eq_ignore_ascii_case(PREFIX.trim_end_matches('-')) {
-        let family = prefix.get(..FAMILY.len()).filter(|family| family.eq_ignore_ascii_case(FAMILY));
+        let family = prefix.get(..PREFIX_STEM.len()).filter(|family| family.eq_ignore_ascii_case(PREFIX_STEM));
         let version = family.and_then(|family| prefix[family.len()..].parse().ok());
         return Err(version.map_or(ShareError::NotAShare, ShareError::Newer));
     }
     let mut characters = Zeroizing::new([0; SHARE_CHARACTERS]);
-    let mut found = 0;
+    let mut count = 0;
     for character in rest.chars().filter(|character| *character != '-' && !character.is_whitespace()) {
-        if let Some(place) = characters.get_mut(found) {
-            *place = u8::try_from(character).ok().filter(u8::is_ascii_alphanumeric).ok_or_else(|| ShareError::Mistyped {
-                what: format!("character {} after the prefix is neither a letter nor a digit", found + 1),
+        if let Some(slot) = characters.get_mut(count) {
+            *slot = u8::try_from(character).ok().filter(u8::is_ascii_alphanumeric).ok_or_else(|| ShareError::Mistyped {
+                what: format!("character {} after the prefix is neither a letter nor a digit", count + 1),
             })?;
         }
-        found += 1;
+        count += 1;
     }
-    if found != SHARE_CHARACTERS {
-        return Err(ShareError::Mistyped { what: format!("it has {found} characters after the prefix, not {SHARE_CHARACTERS}") });
+    if count != SHARE_CHARACTERS {
+        return Err(ShareError::Mistyped { what: format!("it has {count} characters after the prefix, not {SHARE_CHARACTERS}") });
     }
     Ok(characters)
 }
@@ -196,7 +197,7 @@ mod tests {
         let confused = text.replace('0', "O").replace('1', "l").replacen("hfsl", "hfs1", 1);
         for typed in [text.to_string(), text.to_uppercase(), bare, spaced, confused] {
             let read = Share::parse(&typed).unwrap();
-            assert_eq!((read.index(), read.set_id(), read.shape()), (2, share().set_id(), (3, 5)));
+            assert_eq!((read.index(), read.set_id(), read.params()), (2, share().set_id(), (3, 5)));
             assert_eq!(read.expose(), share().expose());
         }
     }

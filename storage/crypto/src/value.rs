@@ -23,7 +23,7 @@ pub struct ValueScope {
 impl ValueScope {
     pub(crate) fn binding(&self, purpose: Purpose) -> Binding {
         let binding = Binding::new(purpose).bytes(&self.cluster);
-        if injected_bugs::is_back("environment-not-bound") { binding } else { binding.bytes(&self.environment) }
+        if injected_bugs::is_active("environment-not-bound") { binding } else { binding.bytes(&self.environment) }
     }
 }
 

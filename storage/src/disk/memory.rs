@@ -17,7 +17,7 @@ use super::{Disk, DiskFile, EIO};
 /// What the twin treats as one unit that reaches the platter whole or not at all.
 const SECTOR_BYTES: usize = 512;
 /// How often a sync that hangs looks whether it still does.
-const HANGING: Duration = Duration::from_millis(1);
+const HANG_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const ENOSPC: i32 = 28;
 
 /// A disk that lives in memory. Clones are the same disk, as the same process sees it.
@@ -31,13 +31,13 @@ struct State {
     faults: Faults,
     syncs: u64,
     generation: u64,
-    fuse: Option<Fuse>,
+    pending_cut: Option<PendingCut>,
 }
 
 /// A power cut that comes at an operation of the disk.
-struct Fuse {
+struct PendingCut {
     operations_left: u64,
-    chance: Arc<dyn Entropy>,
+    rng: Arc<dyn Entropy>,
 }
 
 /// What is to go wrong.
@@ -70,21 +70,25 @@ impl MemoryDisk {
 
     /// The disk as a process started now sees it: after the next power cut whatever is left of that process can do nothing more.
     #[must_use]
-    pub fn booted(&self) -> MemoryDisk {
+    pub fn boot(&self) -> MemoryDisk {
         let generation = self.0.lock().generation;
         MemoryDisk(self.0.clone(), Some(generation))
     }
 
     /// The state, for a process that still has power.
-    fn powered(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
+    fn lock_state(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
         let state = self.0.lock();
-        if self.1.is_none_or(|booted| booted == state.generation) { Ok(state) } else { Err(io::Error::from_raw_os_error(EIO)) }
+        if self.1.is_none_or(|generation| generation == state.generation) {
+            Ok(state)
+        } else {
+            Err(io::Error::from_raw_os_error(EIO))
+        }
     }
 
     /// Replaces the faults to inject; a power cut that was still to come is off.
     pub fn set_faults(&self, faults: Faults) {
         let mut state = self.0.lock();
-        (state.faults, state.fuse) = (faults, None);
+        (state.faults, state.pending_cut) = (faults, None);
     }
 
     /// How many syncs of files there were.
@@ -97,31 +101,31 @@ impl MemoryDisk {
     pub fn kill(&self) {
         let mut state = self.0.lock();
         state.generation += 1;
-        state.fuse = None;
+        state.pending_cut = None;
     }
 
     /// Cuts the power: names and bytes that were not synced are lost, or kept, by chance, sector by sector. Files that are still
     /// open belong to the time before the cut: using them fails.
-    pub fn cut_power(&self, chance: &dyn Entropy) {
-        self.0.lock().lose_power(chance);
+    pub fn cut_power(&self, rng: &dyn Entropy) {
+        self.0.lock().lose_power(rng);
     }
 
     /// Cuts the power within the operation after `operations` more that change bytes or names: at a place between two lines of whoever
     /// uses the disk. A write at that place may arrive in part.
-    pub fn cut_power_within(&self, operations: u64, chance: Arc<dyn Entropy>) {
-        self.0.lock().fuse = Some(Fuse { operations_left: operations, chance });
+    pub fn cut_power_within(&self, operations: u64, rng: Arc<dyn Entropy>) {
+        self.0.lock().pending_cut = Some(PendingCut { operations_left: operations, rng });
     }
 
     /// Whether the process that the disk was [booted](MemoryDisk::booted) for can use it still.
     #[must_use]
     pub fn has_power(&self) -> bool {
-        self.powered().is_ok()
+        self.lock_state().is_ok()
     }
 
     /// Bytes in all files.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        Self::used(&self.0.lock())
+        Self::used_bytes(&self.0.lock())
     }
 
     /// Changes the stored bytes of a file behind everybody's back.
@@ -137,13 +141,13 @@ impl MemoryDisk {
     }
 
     /// As [`powered`](MemoryDisk::powered), for an operation that changes something.
-    fn changing(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
-        let mut state = self.powered()?;
-        state.burn()?;
+    fn lock_for_write(&self) -> io::Result<parking_lot::MutexGuard<'_, State>> {
+        let mut state = self.lock_state()?;
+        state.count_operation()?;
         Ok(state)
     }
 
-    fn used(state: &State) -> u64 {
+    fn used_bytes(state: &State) -> u64 {
         state.names.values().map(|inode| inode.lock().current.len() as u64).sum()
     }
 
@@ -154,26 +158,26 @@ impl MemoryDisk {
 
 impl State {
     /// One more operation: the one at the end of the fuse finds no power.
-    fn burn(&mut self) -> io::Result<()> {
-        let Some(fuse) = &mut self.fuse else { return Ok(()) };
-        if fuse.operations_left > 0 {
-            fuse.operations_left -= 1;
+    fn count_operation(&mut self) -> io::Result<()> {
+        let Some(cut) = &mut self.pending_cut else { return Ok(()) };
+        if cut.operations_left > 0 {
+            cut.operations_left -= 1;
             return Ok(());
         }
-        let chance = Arc::clone(&fuse.chance);
-        self.lose_power(&*chance);
+        let rng = Arc::clone(&cut.rng);
+        self.lose_power(&*rng);
         Err(io::Error::from_raw_os_error(EIO))
     }
 
-    fn lose_power(&mut self, chance: &dyn Entropy) {
+    fn lose_power(&mut self, rng: &dyn Entropy) {
         self.generation += 1;
-        self.fuse = None;
-        let flip = || entropy::random::<1>(chance)[0] & 1 == 1;
+        self.pending_cut = None;
+        let coin_flip = || entropy::random::<1>(rng)[0] & 1 == 1;
         // One transaction of names reached the disk, or none did: a journaling file system keeps their order.
-        let survivors = if flip() { self.names.clone() } else { self.durable_names.clone() };
+        let survivors = if coin_flip() { self.names.clone() } else { self.durable_names.clone() };
         let mut names = BTreeMap::new();
         for (path, inode) in survivors {
-            let contents = inode.lock().after_power_cut(&flip);
+            let contents = inode.lock().after_power_cut(&coin_flip);
             names.insert(path, Arc::new(Mutex::new(contents)));
         }
         self.durable_names.clone_from(&names);
@@ -182,15 +186,15 @@ impl State {
 }
 
 impl Contents {
-    fn after_power_cut(&self, flip: &dyn Fn() -> bool) -> Contents {
+    fn after_power_cut(&self, coin_flip: &dyn Fn() -> bool) -> Contents {
         let mut survived = self.durable.clone();
-        if self.current.len() != survived.len() && flip() {
+        if self.current.len() != survived.len() && coin_flip() {
             survived.resize(self.current.len(), 0);
         }
         for range in &self.dirty {
             for sector in range.start / SECTOR_BYTES..=range.end.saturating_sub(1) / SECTOR_BYTES {
                 let bytes = sector * SECTOR_BYTES..((sector + 1) * SECTOR_BYTES).min(self.current.len()).min(survived.len());
-                if !bytes.is_empty() && flip() {
+                if !bytes.is_empty() && coin_flip() {
                     survived[bytes.clone()].copy_from_slice(&self.current[bytes]);
                 }
             }
@@ -205,19 +209,19 @@ impl Disk for MemoryDisk {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
-        let state = self.powered()?;
-        let inside = state.names.keys().filter(|path| path.parent() == Some(dir));
-        Ok(inside.filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect())
+        let state = self.lock_state()?;
+        let entries = state.names.keys().filter(|path| path.parent() == Some(dir));
+        Ok(entries.filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect())
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let state = self.powered()?;
+        let state = self.lock_state()?;
         let inode = state.names.get(path).ok_or(io::ErrorKind::NotFound)?.clone();
         Ok(self.file(inode, state.generation))
     }
 
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let mut state = self.changing()?;
+        let mut state = self.lock_for_write()?;
         if state.names.contains_key(path) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
@@ -227,31 +231,31 @@ impl Disk for MemoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut state = self.changing()?;
+        let mut state = self.lock_for_write()?;
         let inode = state.names.remove(from).ok_or(io::ErrorKind::NotFound)?;
         state.names.insert(to.to_owned(), inode);
         Ok(())
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.changing()?.names.remove(path).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
+        self.lock_for_write()?.names.remove(path).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.changing()?;
+        let mut state = self.lock_for_write()?;
         state.durable_names.retain(|path, _| path.parent() != Some(dir));
-        let inside: Vec<_> = state
+        let entries: Vec<_> = state
             .names
             .iter()
             .filter(|(path, _)| path.parent() == Some(dir))
             .map(|(path, inode)| (path.clone(), inode.clone()))
             .collect();
-        state.durable_names.extend(inside);
+        state.durable_names.extend(entries);
         Ok(())
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(self.powered()?.names.contains_key(path))
+        Ok(self.lock_state()?.names.contains_key(path))
     }
 }
 
@@ -282,8 +286,8 @@ impl DiskFile for MemoryFile {
         self.check_power(&state)?;
         let start = usize::try_from(offset).map_err(io::Error::other)?;
         let end = start + bytes.len();
-        let grows = end.saturating_sub(self.inode.lock().current.len()) as u64;
-        if grows > 0 && state.faults.capacity.is_some_and(|capacity| MemoryDisk::used(&state) + grows > capacity) {
+        let growth = end.saturating_sub(self.inode.lock().current.len()) as u64;
+        if growth > 0 && state.faults.capacity.is_some_and(|capacity| MemoryDisk::used_bytes(&state) + growth > capacity) {
             return Err(io::Error::from_raw_os_error(ENOSPC));
         }
         let mut contents = self.inode.lock();
@@ -293,18 +297,18 @@ impl DiskFile for MemoryFile {
         contents.current[start..end].copy_from_slice(bytes);
         contents.dirty.push(start..end);
         drop(contents);
-        state.burn()
+        state.count_operation()
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.0.lock();
         while state.faults.hang_syncs {
             drop(state);
-            std::thread::sleep(HANGING);
+            std::thread::sleep(HANG_POLL_INTERVAL);
             state = self.disk.0.lock();
         }
         self.check_power(&state)?;
-        state.burn()?;
+        state.count_operation()?;
         state.syncs += 1;
         if state.faults.fail_sync_from.is_some_and(|first| state.syncs >= first) {
             self.inode.lock().dirty.clear();
@@ -363,7 +367,7 @@ mod tests {
         let seeds = (0..8).map(|seed| Arc::new(SeededEntropy::new(seed)));
         for (operations, chance) in (0..8).zip(seeds) {
             let disk = MemoryDisk::new();
-            let before = disk.booted();
+            let before = disk.boot();
             before.cut_power_within(operations, chance);
             let done = (0..8).take_while(|_| {
                 let path = PathBuf::from("/file");
@@ -372,7 +376,7 @@ mod tests {
             });
             // The first makes the file and writes; each later one writes.
             assert_eq!(done.count() as u64, operations.saturating_sub(1));
-            assert!(!before.has_power() && disk.booted().has_power());
+            assert!(!before.has_power() && disk.boot().has_power());
         }
     }
 

@@ -12,88 +12,88 @@ use parking_lot::{Condvar, Mutex};
 use super::{Disk, DiskFile};
 
 /// Read at once, before it is looked whether that was too much.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 /// Reading that was not done is not made up for beyond this.
-const SAVED_UP: Duration = Duration::from_millis(100);
+const BURST_MAX: Duration = Duration::from_millis(100);
 
 /// So many bytes in one second, at most, over all that is read by it.
-pub struct Pace {
+pub struct ReadThrottle {
     bytes_per_second: u64,
-    clock: Mutex<Paced>,
-    ended: Condvar,
+    state: Mutex<ThrottleState>,
+    on_cancel: Condvar,
 }
 
-struct Paced {
+struct ThrottleState {
     /// Counted in all.
     bytes: u64,
     /// When as much will have been read as was read already.
     due: Instant,
-    ended: bool,
+    cancelled: bool,
 }
 
-impl Pace {
+impl ReadThrottle {
     /// A pace of `bytes_per_second`, 1 or more.
     #[must_use]
-    pub fn new(bytes_per_second: u64) -> Pace {
-        let clock = Mutex::new(Paced { bytes: 0, due: Instant::now(), ended: false });
-        Pace { bytes_per_second: bytes_per_second.max(1), clock, ended: Condvar::new() }
+    pub fn new(bytes_per_second: u64) -> ReadThrottle {
+        let state = Mutex::new(ThrottleState { bytes: 0, due: Instant::now(), cancelled: false });
+        ReadThrottle { bytes_per_second: bytes_per_second.max(1), state, on_cancel: Condvar::new() }
     }
 
     /// Counts bytes that were read, and waits until so many may have been.
     ///
     /// # Errors
     /// `Interrupted` once the pace has ended.
-    pub fn keep(&self, bytes: u64) -> io::Result<()> {
-        let mut clock = self.clock.lock();
-        clock.bytes += bytes;
+    pub fn consume(&self, bytes: u64) -> io::Result<()> {
+        let mut state = self.state.lock();
+        state.bytes += bytes;
         let now = Instant::now();
-        let from = clock.due.max(now.checked_sub(SAVED_UP).unwrap_or(now));
-        clock.due = from + Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
-        let due = clock.due;
-        while !clock.ended && !self.ended.wait_until(&mut clock, due).timed_out() {}
-        if clock.ended { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
+        let from = state.due.max(now.checked_sub(BURST_MAX).unwrap_or(now));
+        state.due = from + Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
+        let due = state.due;
+        while !state.cancelled && !self.on_cancel.wait_until(&mut state, due).timed_out() {}
+        if state.cancelled { Err(io::ErrorKind::Interrupted.into()) } else { Ok(()) }
     }
 
     /// Bytes that were read so far.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.clock.lock().bytes
+        self.state.lock().bytes
     }
 
     /// Waits as long, or until the pace has ended; whether it has.
-    pub fn rest(&self, time: Duration) -> bool {
+    pub fn sleep(&self, time: Duration) -> bool {
         let until = Instant::now() + time;
-        let mut clock = self.clock.lock();
-        while !clock.ended && !self.ended.wait_until(&mut clock, until).timed_out() {}
-        clock.ended
+        let mut state = self.state.lock();
+        while !state.cancelled && !self.on_cancel.wait_until(&mut state, until).timed_out() {}
+        state.cancelled
     }
 
     /// Nobody reads by this pace any more: whoever does, or waits, is told so.
-    pub fn end(&self) {
-        self.clock.lock().ended = true;
-        self.ended.notify_all();
+    pub fn cancel(&self) {
+        self.state.lock().cancelled = true;
+        self.on_cancel.notify_all();
     }
 }
 
 /// Another disk, from which whole files are read at a pace. What is not reading is done as it is there.
-pub struct UnhurriedDisk {
+pub struct ThrottledDisk {
     disk: Arc<dyn Disk>,
-    pace: Arc<Pace>,
+    throttle: Arc<ReadThrottle>,
 }
 
-impl UnhurriedDisk {
+impl ThrottledDisk {
     /// `disk`, read at `pace`.
     #[must_use]
-    pub fn new(disk: Arc<dyn Disk>, pace: Arc<Pace>) -> UnhurriedDisk {
-        UnhurriedDisk { disk, pace }
+    pub fn new(disk: Arc<dyn Disk>, throttle: Arc<ReadThrottle>) -> ThrottledDisk {
+        ThrottledDisk { disk, throttle }
     }
 
-    fn paced(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        Arc::new(UnhurriedFile { file, pace: self.pace.clone() })
+    fn wrap(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
+        Arc::new(ThrottledFile { file, throttle: self.throttle.clone() })
     }
 }
 
-impl Disk for UnhurriedDisk {
+impl Disk for ThrottledDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
         self.disk.create_dir_all(dir)
     }
@@ -103,11 +103,11 @@ impl Disk for UnhurriedDisk {
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.open(path).map(|file| self.paced(file))
+        self.disk.open(path).map(|file| self.wrap(file))
     }
 
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.create_new(path).map(|file| self.paced(file))
+        self.disk.create_new(path).map(|file| self.wrap(file))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -127,19 +127,19 @@ impl Disk for UnhurriedDisk {
     }
 }
 
-struct UnhurriedFile {
+struct ThrottledFile {
     file: Arc<dyn DiskFile>,
-    pace: Arc<Pace>,
+    throttle: Arc<ReadThrottle>,
 }
 
-impl DiskFile for UnhurriedFile {
+impl DiskFile for ThrottledFile {
     fn read_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut read = 0;
         while read < bytes.len() {
-            let end = bytes.len().min(read + PIECE_BYTES);
-            let got = self.file.read_at(&mut bytes[read..end], offset + read as u64)?;
-            self.pace.keep(got as u64)?;
-            read += got;
+            let end = bytes.len().min(read + CHUNK_BYTES);
+            let count = self.file.read_at(&mut bytes[read..end], offset + read as u64)?;
+            self.throttle.consume(count as u64)?;
+            read += count;
             if read < end {
                 break;
             }
@@ -170,17 +170,17 @@ mod tests {
     use crate::MemoryDisk;
     use crate::disk::read_all;
 
-    fn disk_with(bytes: &[u8], pace: &Arc<Pace>) -> (Arc<dyn Disk>, UnhurriedDisk) {
+    fn disk_with(bytes: &[u8], pace: &Arc<ReadThrottle>) -> (Arc<dyn Disk>, ThrottledDisk) {
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
         disk.create_dir_all(Path::new("/d")).unwrap();
         disk.create_new(Path::new("/d/file")).unwrap().write_all_at(bytes, 0).unwrap();
-        (disk.clone(), UnhurriedDisk::new(disk, pace.clone()))
+        (disk.clone(), ThrottledDisk::new(disk, pace.clone()))
     }
 
     #[test]
     fn a_file_reads_as_it_is_and_takes_its_time() {
-        let bytes: Vec<u8> = (0..3 * PIECE_BYTES + 17).map(|at| (at % 251) as u8).collect();
-        let pace = Arc::new(Pace::new(4 << 20));
+        let bytes: Vec<u8> = (0..3 * CHUNK_BYTES + 17).map(|at| (at % 251) as u8).collect();
+        let pace = Arc::new(ReadThrottle::new(4 << 20));
         let (_, unhurried) = disk_with(&bytes, &pace);
         let began = Instant::now();
         let read = read_all(&*unhurried.open(Path::new("/d/file")).unwrap(), u64::MAX).unwrap();
@@ -192,11 +192,11 @@ mod tests {
 
     #[test]
     fn whoever_waits_is_told_when_the_pace_ends() {
-        let pace = Arc::new(Pace::new(1));
+        let pace = Arc::new(ReadThrottle::new(1));
         let (_, unhurried) = disk_with(&[1; 4096], &pace);
         let reader = std::thread::spawn(move || read_all(&*unhurried.open(Path::new("/d/file")).unwrap(), u64::MAX).map(drop));
-        pace.end();
+        pace.cancel();
         assert_eq!(reader.join().unwrap().unwrap_err().kind(), io::ErrorKind::Interrupted);
-        assert!(pace.rest(Duration::from_secs(3600)));
+        assert!(pace.sleep(Duration::from_secs(3600)));
     }
 }

@@ -7,8 +7,8 @@
 
 use super::{
     Journal, JournalError, StoredRecord,
-    index::{BlockAt, Located, Start},
-    repair::Trail,
+    index::{BlockLocation, BlockPosition, SegmentMeta},
+    repair::SegmentVerifier,
     shared::read_block,
 };
 use crate::disk::{self, Disk};
@@ -24,7 +24,7 @@ use storage_crypto::Key;
 
 const MAGIC: &[u8; 4] = b"HFJA";
 /// The number of the segment, the length of the identity, and the magic.
-const END_BYTES: usize = 16;
+const TRAILER_BYTES: usize = 16;
 
 /// A segment that was copied out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl Journal {
     ///
     /// # Errors
     /// When the segment is not one of the older ones or is damaged, or the disk refuses.
-    pub fn copy_out(&self, segment: u64, identity: &[u8], to: &Path) -> Result<CopiedSegment, JournalError> {
+    pub fn copy_to_file(&self, segment: u64, identity: &[u8], to: &Path) -> Result<CopiedSegment, JournalError> {
         let (copied, copy) = self.copy_to_memory(segment, identity)?;
         let written = self.0.shared().disk.create_new(to).and_then(|file| file.write_all_at(&copy, 0));
         written.map_err(SegmentError::io("writing", to))?;
@@ -109,26 +109,26 @@ impl Journal {
     ///
     /// # Errors
     /// When the disk refuses. The segment may still be there then.
-    pub fn let_go_before(&self, seq: u64) -> Result<bool, JournalError> {
+    pub fn remove_oldest_before(&self, seq: u64) -> Result<bool, JournalError> {
         let shared = self.0.shared();
-        let _turn = shared.mending.lock();
-        let (gone, resets) = {
+        let _guard = shared.segments_lock.lock();
+        let (removed, resets) = {
             let mut state = shared.state.lock();
             let next = state.index.segments.get(1).map(|next| next.start.next_seq);
             let Some(next) = next.filter(|next| *next <= seq) else { return Ok(false) };
-            let gone = state.index.segments.remove(0);
-            state.index.forget(gone.id);
+            let removed = state.index.segments.remove(0);
+            state.index.invalidate(removed.id);
             state.head.first_seq = next;
-            (gone, state.resets)
+            (removed, state.resets)
         };
-        if let Err(source) = shared.disk.remove(&gone.path) {
+        if let Err(source) = shared.disk.remove(&removed.path) {
             // It must not stay behind a newer one that goes: a journal with a gap does not open.
             let mut state = shared.state.lock();
             if state.resets == resets {
-                state.head.first_seq = gone.start.next_seq;
-                state.index.put_first(gone.clone());
+                state.head.first_seq = removed.start.next_seq;
+                state.index.prepend(removed.clone());
             }
-            return Err(SegmentError::io("removing", &gone.path)(source).into());
+            return Err(SegmentError::io("removing", &removed.path)(source).into());
         }
         // One at a time: after a power cut the newer ones are there whenever an older one is.
         Ok(shared.disk.sync_dir(&shared.dir).map(|()| true).map_err(SegmentError::io("removing segments from", &shared.dir))?)
@@ -136,24 +136,24 @@ impl Journal {
 }
 
 /// A copy, opened: all of it was read, and its records lead from link to link.
-pub struct OpenCopy {
+pub struct CopyReader {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     codec: FrameCodec,
     segment: u64,
-    blocks: Vec<BlockAt>,
+    blocks: Vec<BlockPosition>,
     first_seq: u64,
     chain_before: [u8; 32],
     chain: [u8; 32],
 }
 
-impl OpenCopy {
+impl CopyReader {
     /// Opens the copy at `path`, which must have this digest.
     ///
     /// # Errors
     /// When it is another file, does not open or is damaged, or the disk refuses.
-    pub fn open(disk: Arc<dyn Disk>, path: &Path, digest: &[u8; 32], identity_key: &Key) -> Result<OpenCopy, CopyError> {
-        OpenCopy::open_any(disk, path, Some(digest), identity_key)
+    pub fn open(disk: Arc<dyn Disk>, path: &Path, digest: &[u8; 32], identity_key: &Key) -> Result<CopyReader, CopyError> {
+        CopyReader::open_any(disk, path, Some(digest), identity_key)
     }
 
     /// As [`open`](OpenCopy::open). Without a digest the copy may be truncated, so the caller must compare a chain hash.
@@ -165,23 +165,23 @@ impl OpenCopy {
         path: &Path,
         digest: Option<&[u8; 32]>,
         identity_key: &Key,
-    ) -> Result<OpenCopy, CopyError> {
+    ) -> Result<CopyReader, CopyError> {
         let file = disk.open(path)?;
         let bytes = disk::read_all(&*file, SEGMENT_BYTES_MAX)?;
         if digest.is_some_and(|digest| blake3::hash(&bytes) != *digest) {
             return Err(CopyError::Digest);
         }
-        let (identity, segment) = end_of(&bytes).ok_or_else(|| CopyError::Damaged("its trailer is missing".into()))?;
-        let identity = Identity::read(path, identity, identity_key, None)?;
+        let (identity, segment) = parse_trailer(&bytes).ok_or_else(|| CopyError::Damaged("its trailer is missing".into()))?;
+        let identity = Identity::parse(path, identity, identity_key, None)?;
         drop(bytes);
         let codec = FrameCodec::new(identity.journal_key(), identity.owner(), Stream::Journal);
-        let opened = recovery::opened(&*disk, &codec, segment, path)?;
+        let opened = recovery::load_segment(&*disk, &codec, segment, path)?;
         let opened = opened.ok_or_else(|| CopyError::Damaged("its first frame cannot be read".into()))?;
-        let start = Start::decode(&opened)?;
-        let mut trail = Trail::starting_at(start);
-        recovery::read_as_far_as_it_goes(&*disk, &opened, &mut |at, frame| trail.follow(&codec, at, frame))?;
-        let (blocks, chain) = (trail.blocks.found, trail.chain);
-        Ok(OpenCopy {
+        let start = SegmentMeta::decode(&opened)?;
+        let mut verifier = SegmentVerifier::starting_at(start);
+        recovery::read_valid_prefix(&*disk, &opened, &mut |at, frame| verifier.advance(&codec, at, frame))?;
+        let (blocks, chain) = (verifier.blocks.found, verifier.chain);
+        Ok(CopyReader {
             disk,
             path: path.to_owned(),
             codec,
@@ -208,7 +208,7 @@ impl OpenCopy {
     /// The record after its last.
     #[must_use]
     pub fn next_seq(&self) -> u64 {
-        self.blocks.last().map_or(self.first_seq, BlockAt::next_seq)
+        self.blocks.last().map_or(self.first_seq, BlockPosition::next_seq)
     }
 
     /// The link after its last record.
@@ -224,17 +224,17 @@ impl OpenCopy {
     pub fn records_around(&self, seq: u64) -> Result<Vec<StoredRecord>, JournalError> {
         let at = self.blocks.partition_point(|block| block.next_seq() <= seq);
         let Some(block) = self.blocks.get(at).filter(|block| block.first_seq <= seq) else { return Ok(Vec::new()) };
-        let located = Located { segment: self.segment, path: self.path.clone(), block: *block };
+        let located = BlockLocation { segment: self.segment, path: self.path.clone(), block: *block };
         let block = read_block(&*self.disk, &self.codec, &located)?;
         block.records().map_err(|error| super::corrupt(&self.path, error))
     }
 }
 
 /// The identity at the end of a copy, and the number of its segment.
-fn end_of(copy: &[u8]) -> Option<(&[u8], u64)> {
-    let (rest, end) = copy.split_at_checked(copy.len().checked_sub(END_BYTES)?)?;
-    let (segment, end) = end.split_first_chunk()?;
-    let (length, magic) = end.split_first_chunk()?;
+fn parse_trailer(copy: &[u8]) -> Option<(&[u8], u64)> {
+    let (rest, trailer) = copy.split_at_checked(copy.len().checked_sub(TRAILER_BYTES)?)?;
+    let (segment, trailer) = trailer.split_first_chunk()?;
+    let (length, magic) = trailer.split_first_chunk()?;
     let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
     let identity = rest.get(rest.len().checked_sub(length)?..)?;
     (magic == MAGIC).then_some((identity, u64::from_be_bytes(*segment)))

@@ -50,7 +50,7 @@ pub(crate) struct ChainError {
 impl Block {
     /// A block of `leaves` that follows the link `chain_before`.
     #[must_use]
-    pub fn following(first_seq: u64, chain_before: Link, leaves: Vec<Bytes>) -> Block {
+    pub fn new(first_seq: u64, chain_before: Link, leaves: Vec<Bytes>) -> Block {
         let chain_after = leaves.iter().fold(chain_before, |link, leaf| chain::next(&link, leaf));
         Block { first_seq, leaves, chain_before, chain_after }
     }
@@ -134,7 +134,7 @@ impl Block {
 }
 
 /// Whether a block may be appended: bounds what [`Block::encode`] takes for granted.
-pub(crate) fn fits(block: &Block) -> bool {
+pub(crate) fn is_within_limit(block: &Block) -> bool {
     super::leaf_bytes(&block.leaves) + 4 * block.leaves.len() + LINKS_BYTES <= BLOCK_BYTES_MAX
 }
 
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     fn block() -> Block {
-        Block::following(5, [1; 32], vec![Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")])
+        Block::new(5, [1; 32], vec![Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")])
     }
 
     #[test]
@@ -161,7 +161,7 @@ mod tests {
         body[..4].copy_from_slice(&(400u32 << 20).to_le_bytes());
         assert_eq!(Block::decode(5, 3, &body).unwrap_err().why, "its block claims to be impossibly long");
         assert!(Block::decode(u64::MAX, 3, &block().encode()).is_err(), "nothing can be counted on from there");
-        let zeros = Block::following(5, [1; 32], vec![Bytes::from(vec![0; 1 << 20])]);
+        let zeros = Block::new(5, [1; 32], vec![Bytes::from(vec![0; 1 << 20])]);
         assert_eq!(Block::decode(5, 1, &zeros.encode()).unwrap(), zeros, "what compresses best still reads");
     }
 

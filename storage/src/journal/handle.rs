@@ -12,14 +12,14 @@ use super::{
     Block, JournalError, JournalHead, JournalOptions, JournalStats, StoredRecord,
     block::{self, ChainError},
     corrupt,
-    index::Start,
+    index::SegmentMeta,
     leaf_bytes,
-    shared::{Cached, Shared, State, Task, usable},
-    writer::{Ending, Writer},
+    shared::{Cached, Shared, State, Task, check_usable},
+    writer::{ExitGuard, Writer},
 };
 use crate::{
     segment::appender::Appender,
-    wal::Done,
+    wal::Completion,
     workers::{self, Wake},
 };
 
@@ -27,50 +27,50 @@ use crate::{
 pub(crate) struct Inner {
     shared: Arc<Shared>,
     writer: Mutex<Option<JoinHandle<()>>>,
-    driven: Option<Driven>,
+    simulated: Option<SimulatedWriter>,
     queue_bytes_max: usize,
 }
 
 /// A writer that is no thread: the simulation of this one takes its steps, and whoever would wait for it.
-struct Driven {
+struct SimulatedWriter {
     writer: Arc<Mutex<Writer>>,
     wake: Wake,
 }
 
-impl Driven {
-    fn start(writer: Writer) -> Option<Driven> {
+impl SimulatedWriter {
+    fn start(writer: Writer) -> Option<SimulatedWriter> {
         let writer = Arc::new(Mutex::new(writer));
-        let own = Arc::downgrade(&writer);
+        let weak = Arc::downgrade(&writer);
         let step = move || {
-            if let Some(writer) = own.upgrade() {
+            if let Some(writer) = weak.upgrade() {
                 writer.lock().step();
             }
         };
-        workers::drive(Box::new(step)).map(|wake| Driven { writer, wake })
+        workers::register_step(Box::new(step)).map(|wake| SimulatedWriter { writer, wake })
     }
 }
 
 impl Inner {
     pub(crate) fn start(shared: Arc<Shared>, appender: Appender, options: &JournalOptions) -> io::Result<Inner> {
-        let mut writer = Writer { shared: Arc::clone(&shared), appender, gathering: options.gathering };
+        let mut writer = Writer { shared: Arc::clone(&shared), appender, batch_delay: options.batch_delay };
         let queue_bytes_max = options.queue_bytes_max;
         if workers::are_simulated() {
-            return Ok(Inner { shared, writer: Mutex::new(None), driven: Driven::start(writer), queue_bytes_max });
+            return Ok(Inner { shared, writer: Mutex::new(None), simulated: SimulatedWriter::start(writer), queue_bytes_max });
         }
-        let ending = Ending(Arc::clone(&shared));
+        let guard = ExitGuard(Arc::clone(&shared));
         let thread = thread::Builder::new().name("journal".to_owned()).spawn(move || {
-            let _ending = ending;
+            let _guard = guard;
             writer.run();
         })?;
-        Ok(Inner { shared, writer: Mutex::new(Some(thread)), driven: None, queue_bytes_max })
+        Ok(Inner { shared, writer: Mutex::new(Some(thread)), simulated: None, queue_bytes_max })
     }
 
     pub(crate) fn head(&self) -> JournalHead {
         self.shared.state.lock().head
     }
 
-    pub(crate) fn failed(&self) -> Option<String> {
-        self.shared.state.lock().failed.clone()
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.shared.state.lock().failure.clone()
     }
 
     pub(crate) fn stats(&self) -> JournalStats {
@@ -84,10 +84,10 @@ impl Inner {
 
     pub(crate) fn append(&self, block: Block) -> Result<(), JournalError> {
         let mut state = self.shared.state.lock();
-        while state.queued_bytes > self.queue_bytes_max && state.failed.is_none() && !state.closing && self.driven.is_none() {
-            self.shared.room.wait(&mut state);
+        while state.queued_bytes > self.queue_bytes_max && state.failure.is_none() && !state.closing && self.simulated.is_none() {
+            self.shared.queue_space.wait(&mut state);
         }
-        usable(&state)?;
+        check_usable(&state)?;
         let JournalHead { first_seq, next_seq, chain } = state.head;
         let fresh = next_seq == 0;
         let refuse = |why| Err(JournalError::NotNext { first_seq: block.first_seq, next_seq, why });
@@ -97,7 +97,7 @@ impl Inner {
         if !fresh && block.chain_before != chain {
             return refuse("it belongs to a different hash chain");
         }
-        if !block::fits(&block) || block.first_seq == 0 {
+        if !block::is_within_limit(&block) || block.first_seq == 0 {
             return refuse("a block must start at record 1 or later and be smaller than 512 MiB");
         }
         if block.leaves.is_empty() {
@@ -119,9 +119,9 @@ impl Inner {
         Ok(())
     }
 
-    pub(crate) fn sync(&self, done: Done) {
+    pub(crate) fn sync(&self, done: Completion) {
         let state = self.shared.state.lock();
-        match usable(&state) {
+        match check_usable(&state) {
             Ok(()) => self.queue(state, Task::Sync(done)),
             Err(error) => {
                 drop(state);
@@ -132,33 +132,33 @@ impl Inner {
 
     pub(crate) fn reset(&self, first_seq: u64, chain: [u8; 32]) -> Result<(), JournalError> {
         // The index lists the old segments until the writer has finished the reset. Other threads must not remove or add segments meanwhile.
-        let _turn = self.shared.mending.lock();
-        let (done, answer) = Done::channel();
+        let _guard = self.shared.segments_lock.lock();
+        let (done, receiver) = Completion::channel();
         {
             let mut state = self.shared.state.lock();
-            usable(&state)?;
+            check_usable(&state)?;
             state.head = JournalHead { first_seq, next_seq: first_seq, chain };
             state.resets += 1;
             state.cache.clear();
             state.cache_bytes = 0;
-            self.queue(state, Task::Reset(Start { reset: true, restored: false, next_seq: first_seq, chain }, done));
+            self.queue(state, Task::Reset(SegmentMeta { reset: true, restored: false, next_seq: first_seq, chain }, done));
         }
-        awaited(&answer)
+        wait_for_writer(&receiver)
     }
 
     /// Begins a new segment; the one that was written is an older one then.
-    pub(crate) fn turn(&self) -> Result<(), JournalError> {
-        let (done, answer) = Done::channel();
+    pub(crate) fn rotate(&self) -> Result<(), JournalError> {
+        let (done, receiver) = Completion::channel();
         {
             let state = self.shared.state.lock();
-            usable(&state)?;
+            check_usable(&state)?;
             let JournalHead { next_seq, chain, .. } = state.head;
             if next_seq == 0 {
                 return Ok(());
             }
-            self.queue(state, Task::Turn(Start { reset: false, restored: false, next_seq, chain }, done));
+            self.queue(state, Task::Rotate(SegmentMeta { reset: false, restored: false, next_seq, chain }, done));
         }
-        awaited(&answer)
+        wait_for_writer(&receiver)
     }
 
     pub(crate) fn shared(&self) -> &Arc<Shared> {
@@ -166,15 +166,15 @@ impl Inner {
     }
 
     fn queue(&self, mut state: MutexGuard<'_, State>, task: Task) {
-        let somebody_waits = !matches!(task, Task::Append(..));
+        let has_waiter = !matches!(task, Task::Append(..));
         state.queue.push(task);
-        let left_to_gather = state.gathering && state.may_gather();
+        let is_batching = state.is_batching && state.may_batch();
         drop(state);
-        if let Some(driven) = &self.driven {
-            return if somebody_waits { driven.writer.lock().step() } else { (driven.wake)() };
+        if let Some(simulated) = &self.simulated {
+            return if has_waiter { simulated.writer.lock().step() } else { (simulated.wake)() };
         }
-        if !left_to_gather {
-            self.shared.work.notify_one();
+        if !is_batching {
+            self.shared.work_ready.notify_one();
         }
     }
 
@@ -182,9 +182,9 @@ impl Inner {
         let mut records: Vec<StoredRecord> = Vec::new();
         let mut bytes = 0;
         let mut next = from;
-        while let Some((path, block)) = self.shared.block_with(next)? {
+        while let Some((path, block)) = self.shared.block_containing(next)? {
             let found = block.records().map_err(|error| corrupt(&path, error))?;
-            self.shared.check_link(&records, &block, &found, &path)?;
+            self.shared.check_chain(&records, &block, &found, &path)?;
             for record in found {
                 if record.seq < next {
                     continue;
@@ -208,9 +208,9 @@ impl Inner {
         let mut verified = JournalHead { first_seq, next_seq: first_seq, chain };
         let mut last: Vec<StoredRecord> = Vec::new();
         let mut newest = None;
-        while let Some((path, block)) = self.shared.block_with(verified.next_seq)? {
+        while let Some((path, block)) = self.shared.block_containing(verified.next_seq)? {
             let found = block.records().map_err(|error| corrupt(&path, error))?;
-            self.shared.check_link(&last, &block, &found, &path)?;
+            self.shared.check_chain(&last, &block, &found, &path)?;
             last = found;
             verified.next_seq = block.next_seq();
             verified.chain = block.chain_after;
@@ -227,7 +227,7 @@ impl Inner {
 
     pub(crate) fn close(&self) {
         self.shared.state.lock().closing = true;
-        self.shared.work.notify_all();
+        self.shared.work_ready.notify_all();
         let writer = self.writer.lock().take();
         if let Some(writer) = writer
             && writer.thread().id() != thread::current().id()
@@ -235,16 +235,16 @@ impl Inner {
             // A panic of the writer has been printed and latched.
             let _ = writer.join();
         }
-        if let Some(driven) = &self.driven {
-            let mut writer = driven.writer.lock();
+        if let Some(simulated) = &self.simulated {
+            let mut writer = simulated.writer.lock();
             writer.step();
             writer.finish();
         }
     }
 }
 
-fn awaited(answer: &std::sync::mpsc::Receiver<io::Result<()>>) -> Result<(), JournalError> {
-    match answer.recv() {
+fn wait_for_writer(receiver: &std::sync::mpsc::Receiver<io::Result<()>>) -> Result<(), JournalError> {
+    match receiver.recv() {
         Ok(result) => result.map_err(|error| JournalError::Failed(error.to_string())),
         Err(_) => Err(JournalError::Failed("the journal writer has stopped".to_owned())),
     }

@@ -12,17 +12,17 @@ use crate::{
 };
 
 /// Indexes of older segments that are kept in memory.
-const KEPT: usize = 8;
+const CACHED_SEGMENTS_MAX: usize = 8;
 
 /// A block within its segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BlockAt {
+pub(crate) struct BlockPosition {
     pub(crate) first_seq: u64,
     pub(crate) count: u32,
     pub(crate) offset: u64,
 }
 
-impl BlockAt {
+impl BlockPosition {
     pub(crate) fn next_seq(&self) -> u64 {
         self.first_seq + u64::from(self.count)
     }
@@ -30,7 +30,7 @@ impl BlockAt {
 
 /// What the first frame of a journal's segment carries over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Start {
+pub(crate) struct SegmentMeta {
     /// Everything in earlier segments was discarded, but for those that were put back since.
     pub(crate) reset: bool,
     /// It was put back, from another node's records or from what was set aside, before a segment that was there already.
@@ -41,26 +41,26 @@ pub(crate) struct Start {
     pub(crate) chain: [u8; 32],
 }
 
-impl Start {
+impl SegmentMeta {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut carried = vec![u8::from(self.reset) | u8::from(self.restored) << 1];
-        carried.extend_from_slice(&self.next_seq.to_be_bytes());
-        carried.extend_from_slice(&self.chain);
-        carried
+        let mut bytes = vec![u8::from(self.reset) | u8::from(self.restored) << 1];
+        bytes.extend_from_slice(&self.next_seq.to_be_bytes());
+        bytes.extend_from_slice(&self.chain);
+        bytes
     }
 
-    pub(crate) fn decode(segment: &Segment) -> Result<Start, SegmentError> {
-        Start::of(&segment.carried).ok_or_else(|| {
+    pub(crate) fn decode(segment: &Segment) -> Result<SegmentMeta, SegmentError> {
+        SegmentMeta::parse(&segment.carryover).ok_or_else(|| {
             SegmentError::corrupt(&segment.path, 0, "the data carried over from the previous segment cannot be decoded")
         })
     }
 
-    pub(crate) fn of(carried: &[u8]) -> Option<Start> {
-        let (flags, rest) = carried.split_first()?;
+    pub(crate) fn parse(bytes: &[u8]) -> Option<SegmentMeta> {
+        let (flags, rest) = bytes.split_first()?;
         let (seq, chain) = rest.split_first_chunk()?;
         let (reset, restored) = (flags & 1 != 0, flags & 2 != 0);
         let next_seq = Some(u64::from_be_bytes(*seq)).filter(|seq| *seq <= NUMBER_MAX)?;
-        Some(Start { reset, restored, next_seq, chain: chain.try_into().ok()? })
+        Some(SegmentMeta { reset, restored, next_seq, chain: chain.try_into().ok()? })
     }
 }
 
@@ -69,44 +69,44 @@ impl Start {
 pub(crate) struct JournalSegment {
     pub(crate) id: u64,
     pub(crate) path: PathBuf,
-    pub(crate) start: Start,
+    pub(crate) start: SegmentMeta,
     pub(crate) first_frame: Header,
 }
 
 impl JournalSegment {
-    pub(crate) fn of(segment: &Segment) -> Result<JournalSegment, SegmentError> {
-        let start = Start::decode(segment)?;
+    pub(crate) fn from_segment(segment: &Segment) -> Result<JournalSegment, SegmentError> {
+        let start = SegmentMeta::decode(segment)?;
         Ok(JournalSegment { id: segment.id, path: segment.path.clone(), start, first_frame: segment.start })
     }
 }
 
 /// Where a block is to be read.
-pub(crate) struct Located {
+pub(crate) struct BlockLocation {
     pub(crate) segment: u64,
     pub(crate) path: PathBuf,
-    pub(crate) block: BlockAt,
+    pub(crate) block: BlockPosition,
 }
 
 /// What the index knows of a record.
 pub(crate) enum Lookup {
-    Found(Located),
+    Found(BlockLocation),
     /// The headers of this segment, which the second one follows, have to be read first.
     NotLoaded(JournalSegment, JournalSegment),
-    Nothing,
+    NotFound,
 }
 
 /// All blocks that have been written.
 pub(crate) struct Index {
     /// Oldest first; the last one is being written.
     pub(crate) segments: Vec<JournalSegment>,
-    pub(crate) tail: Vec<BlockAt>,
-    older: VecDeque<(u64, Vec<BlockAt>)>,
+    pub(crate) tail: Vec<BlockPosition>,
+    cache: VecDeque<(u64, Vec<BlockPosition>)>,
 }
 
 impl Index {
     /// What recovery found: the segments, and the blocks of the last one.
-    pub(crate) fn recovered(segments: Vec<JournalSegment>, tail: Vec<BlockAt>) -> Index {
-        Index { segments, tail, older: VecDeque::new() }
+    pub(crate) fn new(segments: Vec<JournalSegment>, tail: Vec<BlockPosition>) -> Index {
+        Index { segments, tail, cache: VecDeque::new() }
     }
 
     /// The segment that was being written is now an older one.
@@ -114,58 +114,58 @@ impl Index {
         if let Some(written) = self.segments.last() {
             let id = written.id;
             let blocks = std::mem::take(&mut self.tail);
-            self.keep(id, blocks);
+            self.cache_blocks(id, blocks);
         }
         if segment.start.reset {
             self.segments.clear();
-            self.older.clear();
+            self.cache.clear();
         }
         self.tail.clear();
         self.segments.push(segment);
     }
 
     /// A segment comes before all others.
-    pub(crate) fn put_first(&mut self, segment: JournalSegment) {
+    pub(crate) fn prepend(&mut self, segment: JournalSegment) {
         self.segments.insert(0, segment);
     }
 
     /// What is remembered of a segment is not so any more.
-    pub(crate) fn forget(&mut self, id: u64) {
-        self.older.retain(|(known, _)| *known != id);
+    pub(crate) fn invalidate(&mut self, id: u64) {
+        self.cache.retain(|(cached, _)| *cached != id);
     }
 
     /// Whether it is remembered where the blocks of an older segment stand.
-    pub(crate) fn knows(&self, id: u64) -> bool {
-        self.older.iter().any(|(known, _)| *known == id)
+    pub(crate) fn is_cached(&self, id: u64) -> bool {
+        self.cache.iter().any(|(cached, _)| *cached == id)
     }
 
     /// Remembers where the blocks of an older segment stand.
-    pub(crate) fn keep(&mut self, id: u64, blocks: Vec<BlockAt>) {
-        self.older.push_back((id, blocks));
-        if self.older.len() > KEPT {
-            self.older.pop_front();
+    pub(crate) fn cache_blocks(&mut self, id: u64, blocks: Vec<BlockPosition>) {
+        self.cache.push_back((id, blocks));
+        if self.cache.len() > CACHED_SEGMENTS_MAX {
+            self.cache.pop_front();
         }
     }
 
     /// The block that holds record `seq`, if it was written.
     pub(crate) fn lookup(&self, seq: u64) -> Lookup {
         let after = self.segments.partition_point(|segment| segment.start.next_seq <= seq);
-        let Some(segment) = after.checked_sub(1).map(|at| &self.segments[at]) else { return Lookup::Nothing };
+        let Some(segment) = after.checked_sub(1).map(|at| &self.segments[at]) else { return Lookup::NotFound };
         let blocks = match self.segments.get(after) {
             None => &self.tail,
-            Some(next) => match self.older.iter().find(|(id, _)| *id == segment.id) {
+            Some(next) => match self.cache.iter().find(|(id, _)| *id == segment.id) {
                 None => return Lookup::NotLoaded(segment.clone(), next.clone()),
                 Some((_, blocks)) => blocks,
             },
         };
         match find(blocks, seq) {
-            None => Lookup::Nothing,
-            Some(block) => Lookup::Found(Located { segment: segment.id, path: segment.path.clone(), block }),
+            None => Lookup::NotFound,
+            Some(block) => Lookup::Found(BlockLocation { segment: segment.id, path: segment.path.clone(), block }),
         }
     }
 }
 
-fn find(blocks: &[BlockAt], seq: u64) -> Option<BlockAt> {
+fn find(blocks: &[BlockPosition], seq: u64) -> Option<BlockPosition> {
     let at = blocks.partition_point(|block| block.next_seq() <= seq);
     blocks.get(at).filter(|block| block.first_seq <= seq).copied()
 }
@@ -176,9 +176,9 @@ pub(crate) fn read_blocks(
     codec: &FrameCodec,
     segment: &JournalSegment,
     next: &JournalSegment,
-) -> Result<Vec<BlockAt>, SegmentError> {
+) -> Result<Vec<BlockPosition>, SegmentError> {
     let mut blocks = Blocks::starting_at(segment.start.next_seq);
-    let opened = Segment { id: segment.id, path: segment.path.clone(), start: segment.first_frame, carried: Vec::new() };
+    let opened = Segment { id: segment.id, path: segment.path.clone(), start: segment.first_frame, carryover: Vec::new() };
     // A header is only believed if its body opens: the body is bound to it.
     recovery::read_closed(disk, &opened, next.first_frame.number, &mut |at, frame| {
         recovery::open_frame(codec, at.id, &at.path, frame)?;
@@ -193,7 +193,7 @@ pub(crate) fn read_blocks(
 
 /// Collects the blocks of one segment and checks that they follow each other.
 pub(crate) struct Blocks {
-    pub(crate) found: Vec<BlockAt>,
+    pub(crate) found: Vec<BlockPosition>,
     pub(crate) next_seq: u64,
 }
 
@@ -211,7 +211,7 @@ impl Blocks {
             let why = format!("found record {first} where record {} was expected", self.next_seq);
             return Err(SegmentError::corrupt(&segment.path, offset, why));
         }
-        self.found.push(BlockAt { first_seq: first, count, offset });
+        self.found.push(BlockPosition { first_seq: first, count, offset });
         self.next_seq = first + u64::from(count);
         Ok(())
     }

@@ -11,7 +11,7 @@ use storage_crypto::Key;
 use super::{
     JournalError, JournalHead, JournalOptions,
     handle::Inner,
-    index::{Blocks, Index, JournalSegment, Located, Start},
+    index::{BlockLocation, Blocks, Index, JournalSegment, SegmentMeta},
     quarantine,
     shared::{Shared, State, read_block},
 };
@@ -19,10 +19,10 @@ use crate::{
     disk::Disk,
     segment::{
         FIRST_SEGMENT, Owner, SegmentError,
-        allocator::Maker,
-        appender::{Appender, ROOM_SEGMENTS},
+        allocator::SegmentAllocator,
+        appender::{Appender, GAP_SEGMENTS},
         frame::{FrameCodec, Stream},
-        recovery::{self, Spare, Survey},
+        recovery::{self, SegmentList, Spare},
         segment_path,
     },
     workers,
@@ -37,67 +37,67 @@ pub(crate) fn open(
 ) -> Result<Inner, JournalError> {
     disk.create_dir_all(dir).map_err(SegmentError::io("creating", dir))?;
     let codec = Arc::new(FrameCodec::new(key, owner, Stream::Journal));
-    let mut survey = surveyed(&*disk, dir, &codec)?;
-    let mut segments = survey.segments.iter().map(JournalSegment::of).collect::<Result<Vec<_>, _>>()?;
+    let mut scan = scan_dir(&*disk, dir, &codec)?;
+    let mut segments = scan.segments.iter().map(JournalSegment::from_segment).collect::<Result<Vec<_>, _>>()?;
     // What was put back in front of a reset stays with it.
     let restored = |at: usize| segments[..at].iter().rev().take_while(|segment| segment.start.restored).count();
     let reset = segments.iter().rposition(|segment| segment.start.reset).map(|at| at - restored(at));
-    if let (Some(gap), None) = (survey.stale.last(), reset) {
+    if let (Some(gap), None) = (scan.stale.last(), reset) {
         return Err(SegmentError::corrupt(gap, 0, "the segment after it is missing").into());
     }
-    refuse_disorder(&segments[reset.unwrap_or(0)..])?;
+    check_order(&segments[reset.unwrap_or(0)..])?;
 
     let mut head = JournalHead::default();
     let mut tail = Vec::new();
-    if let Some(last) = survey.segments.last() {
-        let start = Start::decode(last)?;
+    if let Some(last) = scan.segments.last() {
+        let start = SegmentMeta::decode(last)?;
         head = JournalHead { first_seq: start.next_seq, next_seq: start.next_seq, chain: start.chain };
     }
     let mut blocks = Blocks::starting_at(head.next_seq);
-    let (resume, spare) = survey.settle(&*disk, &mut |segment, frame| blocks.add(segment, frame))?;
-    if let (Some(last), Some(segment)) = (blocks.found.last(), survey.segments.last()) {
-        let located = Located { segment: segment.id, path: segment.path.clone(), block: *last };
-        let block = read_block(&*disk, &codec, &located)?;
+    let (resume, spare) = scan.recover_tail(&*disk, &mut |segment, frame| blocks.add(segment, frame))?;
+    if let (Some(last), Some(segment)) = (blocks.found.last(), scan.segments.last()) {
+        let location = BlockLocation { segment: segment.id, path: segment.path.clone(), block: *last };
+        let block = read_block(&*disk, &codec, &location)?;
         head.next_seq = block.next_seq();
         head.chain = block.chain_after;
         tail = blocks.found;
     }
     let discarded = segments.drain(..reset.unwrap_or(0)).map(|segment| segment.path).collect::<Vec<_>>();
-    quarantine::supersede(&*disk, dir, &[std::mem::take(&mut survey.stale), discarded].concat())
+    quarantine::supersede(&*disk, dir, &[std::mem::take(&mut scan.stale), discarded].concat())
         .map_err(SegmentError::io("setting aside superseded segments in", dir))?;
     if let Some(oldest) = segments.first() {
         head.first_seq = oldest.start.next_seq;
     }
 
-    let maker = maker(&disk, dir, options.segment_bytes, &survey.surplus(), spare)?;
+    let allocator = start_allocator(&disk, dir, options.segment_bytes, &scan.surplus(), spare)?;
     // An empty journal is reset before it is used, and its first segment gets another number then.
     if resume.tail.is_some() {
-        maker.prepare(resume.next_segment);
+        allocator.prepare(resume.next_segment);
     }
-    let appender = Appender::new(Arc::clone(&codec), Arc::clone(&options.entropy), dir.to_owned(), maker, resume);
-    let state = State::opened(head, Index::recovered(segments, tail));
+    let appender = Appender::new(Arc::clone(&codec), Arc::clone(&options.entropy), dir.to_owned(), allocator, resume);
+    let state = State::new(head, Index::new(segments, tail));
     let shared = Arc::new(Shared {
         disk,
         dir: dir.to_owned(),
         codec,
         entropy: Arc::clone(&options.entropy),
-        mending: Mutex::new(()),
-        loading: Mutex::new(()),
-        aside: Mutex::default(),
+        segments_lock: Mutex::new(()),
+        load_lock: Mutex::new(()),
+        quarantined: Mutex::default(),
         cache_bytes_max: options.cache_bytes,
         state: Mutex::new(state),
-        work: Condvar::new(),
-        room: Condvar::new(),
+        work_ready: Condvar::new(),
+        queue_space: Condvar::new(),
     });
     Inner::start(shared, appender, &options).map_err(|source| SegmentError::io("starting the writer of", dir)(source).into())
 }
 
 /// A segment never starts before the one that it follows, whatever is or is not in that one.
-fn refuse_disorder(segments: &[JournalSegment]) -> Result<(), SegmentError> {
-    let starts = |segment: &JournalSegment| segment.start.next_seq;
-    match segments.windows(2).find(|pair| starts(&pair[0]) > starts(&pair[1])) {
+fn check_order(segments: &[JournalSegment]) -> Result<(), SegmentError> {
+    let first_seq = |segment: &JournalSegment| segment.start.next_seq;
+    match segments.windows(2).find(|pair| first_seq(&pair[0]) > first_seq(&pair[1])) {
         Some([before, segment]) => {
-            let why = format!("it starts at record {}, the segment before it at {}", starts(segment), starts(before));
+            let why = format!("it starts at record {}, the segment before it at {}", first_seq(segment), first_seq(before));
             Err(SegmentError::corrupt(&segment.path, 0, why))
         }
         _ => Ok(()),
@@ -105,33 +105,32 @@ fn refuse_disorder(segments: &[JournalSegment]) -> Result<(), SegmentError> {
 }
 
 /// Who makes the next segments: it takes the spare one, and removes those that are too many.
-fn maker(
+fn start_allocator(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     segment_bytes: u64,
     surplus: &[PathBuf],
     spare: Option<Spare>,
-) -> Result<Arc<Maker>, SegmentError> {
-    let maker = Maker::new(Arc::clone(disk), dir.to_owned(), segment_bytes, !workers::are_simulated());
-    let maker = maker.map_err(SegmentError::io("starting the helper of", dir))?;
-    maker.take_over(surplus, spare).map_err(SegmentError::io("syncing", dir))?;
-    Ok(Arc::new(maker))
+) -> Result<Arc<SegmentAllocator>, SegmentError> {
+    let allocator = SegmentAllocator::new(Arc::clone(disk), dir.to_owned(), segment_bytes, !workers::are_simulated());
+    let allocator = allocator.map_err(SegmentError::io("starting the helper of", dir))?;
+    allocator.finish_recovery(surplus, spare).map_err(SegmentError::io("syncing", dir))?;
+    Ok(Arc::new(allocator))
 }
 
 /// What the directory holds. A crash in the middle of a reset leaves a newest segment in which nothing can be read, behind a gap or
 /// all alone: it was never used, and goes.
-fn surveyed(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<Survey, SegmentError> {
-    let survey = recovery::survey(disk, dir, codec)?;
-    let is_first_reset = survey.unused().eq([&segment_path(dir, FIRST_SEGMENT + ROOM_SEGMENTS)]);
-    if !survey.segments.is_empty() || (survey.stale.is_empty() && !is_first_reset) || !survey.is_blank(disk)? {
-        return Ok(survey);
+fn scan_dir(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<SegmentList, SegmentError> {
+    let scan = recovery::list_segments(disk, dir, codec)?;
+    let is_first_reset = scan.unused().eq([&segment_path(dir, FIRST_SEGMENT + GAP_SEGMENTS)]);
+    if !scan.segments.is_empty() || (scan.stale.is_empty() && !is_first_reset) || !scan.is_blank(disk)? {
+        return Ok(scan);
     }
-    survey
-        .unused()
+    scan.unused()
         .try_for_each(|path| disk.remove(path))
         .and_then(|()| disk.sync_dir(dir))
         .map_err(SegmentError::io("removing a half made segment from", dir))?;
-    surveyed(disk, dir, codec)
+    scan_dir(disk, dir, codec)
 }
 
 #[cfg(test)]
@@ -150,7 +149,7 @@ mod tests {
         let (disk, dir) = (Arc::new(MemoryDisk::new()), Path::new("/journal"));
         let (key, owner) = (Key::from_bytes([5; 32]), Owner { cluster: [1; 16], node: 2 });
         for (id, next_seq) in (1..).zip(starts) {
-            let start = Start { reset: false, restored: false, next_seq, chain: [1; 32] };
+            let start = SegmentMeta { reset: false, restored: false, next_seq, chain: [1; 32] };
             let (number, entropy) = (id - 1, SeededEntropy::new(id));
             let bytes = segment(false, (&key, owner), (id, number), &start.encode(), &[], &entropy);
             disk.create_new(&segment_path(dir, id)).unwrap().write_all_at(&bytes, 0).unwrap();
@@ -162,7 +161,7 @@ mod tests {
 
     #[test]
     fn a_link_that_only_the_newest_segment_carries_is_held_against_the_records_before_it() {
-        let block = Block::following(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
+        let block = Block::new(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
         for (carried, is_sound) in [(block.chain_after, true), ([9; 32], false)] {
             let (disk, dir) = (Arc::new(MemoryDisk::new()), Path::new("/journal"));
             let (key, owner) = (Key::from_bytes([5; 32]), Owner { cluster: [1; 16], node: 2 });
@@ -170,7 +169,7 @@ mod tests {
             let frames = [SealedFrame { count: 2, first: 1, watermark: 0, body: &body }];
             let segments = [(1, 0, 1, [1; 32], &frames[..]), (2, 2, 3, carried, &[])];
             for (id, number, next_seq, chain, frames) in segments {
-                let start = Start { reset: false, restored: false, next_seq, chain }.encode();
+                let start = SegmentMeta { reset: false, restored: false, next_seq, chain }.encode();
                 let bytes = segment(false, (&key, owner), (id, number), &start, frames, &SeededEntropy::new(id));
                 disk.create_new(&segment_path(dir, id)).unwrap().write_all_at(&bytes, 0).unwrap();
             }

@@ -6,7 +6,7 @@
 use super::{
     Block, Journal, JournalError,
     block::ChainError,
-    index::{Blocks, Start},
+    index::{Blocks, SegmentMeta},
     shared::Shared,
 };
 use crate::disk::Disk;
@@ -27,7 +27,7 @@ const DAMAGED: &str = ".damaged";
 
 /// Gives segments that a reset has discarded another name: kept, but no part of the journal any more.
 pub(super) fn supersede(disk: &dyn Disk, dir: &Path, segments: &[PathBuf]) -> io::Result<()> {
-    if segments.is_empty() { Ok(()) } else { put_aside(disk, dir, segments, SUPERSEDED) }
+    if segments.is_empty() { Ok(()) } else { rename_all(disk, dir, segments, SUPERSEDED) }
 }
 
 /// Takes a damaged segment and all older ones out of a journal that is not open, and keeps them beside the others. What is left can be
@@ -35,47 +35,47 @@ pub(super) fn supersede(disk: &dyn Disk, dir: &Path, segments: &[PathBuf]) -> io
 ///
 /// # Errors
 /// As the operating system says.
-pub fn set_aside(disk: &dyn Disk, dir: &Path, damaged: &Path) -> io::Result<()> {
+pub fn quarantine_damaged(disk: &dyn Disk, dir: &Path, damaged: &Path) -> io::Result<()> {
     let last = damaged.file_name().and_then(|name| segment_id(&name.to_string_lossy()));
     let names = disk.list(dir)?.into_iter();
-    let lost = names.filter(|name| segment_id(name).is_some_and(|id| last.is_none_or(|last| id <= last)));
-    put_aside(disk, dir, &lost.map(|name| dir.join(name)).collect::<Vec<_>>(), DAMAGED)
+    let affected = names.filter(|name| segment_id(name).is_some_and(|id| last.is_none_or(|last| id <= last)));
+    rename_all(disk, dir, &affected.map(|name| dir.join(name)).collect::<Vec<_>>(), DAMAGED)
 }
 
-fn put_aside(disk: &dyn Disk, dir: &Path, segments: &[PathBuf], ending: &str) -> io::Result<()> {
+fn rename_all(disk: &dyn Disk, dir: &Path, segments: &[PathBuf], suffix: &str) -> io::Result<()> {
     for path in segments {
-        disk.rename(path, &free_name(disk, path, ending)?)?;
+        disk.rename(path, &free_name(disk, path, suffix)?)?;
     }
     disk.sync_dir(dir)
 }
 
 /// A segment of the same number may have been set aside before: its records are others.
-fn free_name(disk: &dyn Disk, path: &Path, ending: &str) -> io::Result<PathBuf> {
-    let named = |times: u64| {
-        let mut aside = path.as_os_str().to_owned();
-        aside.push(if times == 0 { ending.to_owned() } else { format!(".{times}{ending}") });
-        PathBuf::from(aside)
+fn free_name(disk: &dyn Disk, path: &Path, suffix: &str) -> io::Result<PathBuf> {
+    let candidate = |counter: u64| {
+        let mut name = path.as_os_str().to_owned();
+        name.push(if counter == 0 { suffix.to_owned() } else { format!(".{counter}{suffix}") });
+        PathBuf::from(name)
     };
-    let mut times = 0;
-    while disk.exists(&named(times))? {
-        times += 1;
+    let mut counter = 0;
+    while disk.exists(&candidate(counter))? {
+        counter += 1;
     }
-    Ok(named(times))
+    Ok(candidate(counter))
 }
 
 /// The number of the segment that was set aside under this name.
-fn segment_aside(name: &str) -> Option<u64> {
+fn quarantined_id(name: &str) -> Option<u64> {
     let name = name.strip_suffix(SUPERSEDED).or_else(|| name.strip_suffix(DAMAGED))?;
-    let times = |(_, times): &(&str, &str)| !times.is_empty() && times.bytes().all(|byte| byte.is_ascii_digit());
-    segment_id(name.rsplit_once('.').filter(times).map_or(name, |(name, _)| name))
+    let counter = |(_, counter): &(&str, &str)| !counter.is_empty() && counter.bytes().all(|byte| byte.is_ascii_digit());
+    segment_id(name.rsplit_once('.').filter(counter).map_or(name, |(name, _)| name))
 }
 
 /// A segment that was set aside, as far as it reads.
 #[derive(Clone)]
-pub(super) struct Aside {
+pub(super) struct Quarantined {
     id: u64,
     first_frame: Header,
-    start: Start,
+    start: SegmentMeta,
     /// The record after the last that reads.
     next_seq: u64,
 }
@@ -85,10 +85,10 @@ impl Journal {
     ///
     /// # Errors
     /// As the operating system says.
-    pub fn oldest_aside(&self) -> Result<u64, JournalError> {
-        let aside = self.aside()?;
+    pub fn oldest_quarantined(&self) -> Result<u64, JournalError> {
+        let quarantined = self.list_quarantined()?;
         let first = self.first_seq();
-        let starts = aside.values().flatten().map(|aside| aside.start.next_seq);
+        let starts = quarantined.values().flatten().map(|quarantined| quarantined.start.next_seq);
         Ok(starts.filter(|start| *start < first).min().unwrap_or(0))
     }
 
@@ -96,22 +96,23 @@ impl Journal {
     ///
     /// # Errors
     /// As the operating system says.
-    pub fn clear_aside(&self) -> Result<(), JournalError> {
+    pub fn prune_quarantine(&self) -> Result<(), JournalError> {
         let shared = self.0.shared();
-        let aside = self.aside()?;
+        let quarantined = self.list_quarantined()?;
         // After the listing: a reset says so here before it sets anything aside, and takes no name that exists.
         let head = self.head();
-        let is_back = |aside: &Option<Aside>| match aside {
-            Some(aside) => head.first_seq <= aside.start.next_seq && aside.next_seq <= head.next_seq,
+        let is_restored = |quarantined: &Option<Quarantined>| match quarantined {
+            Some(quarantined) => head.first_seq <= quarantined.start.next_seq && quarantined.next_seq <= head.next_seq,
             None => head.first_seq == 1 && !head.is_empty(),
         };
-        let back: Vec<&PathBuf> = aside.iter().filter(|(_, aside)| is_back(aside)).map(|(path, _)| path).collect();
-        if back.is_empty() {
+        let restored: Vec<&PathBuf> =
+            quarantined.iter().filter(|(_, quarantined)| is_restored(quarantined)).map(|(path, _)| path).collect();
+        if restored.is_empty() {
             return Ok(());
         }
-        let mut known = shared.aside.lock();
-        for path in back {
-            known.remove(path);
+        let mut cache = shared.quarantined.lock();
+        for path in restored {
+            cache.remove(path);
             shared.disk.remove(path).map_err(SegmentError::io("removing", path))?;
         }
         Ok(shared.disk.sync_dir(&shared.dir).map_err(SegmentError::io("removing segments from", &shared.dir))?)
@@ -122,7 +123,7 @@ impl Journal {
     ///
     /// # Errors
     /// When the disk refuses, or the journal is started anew meanwhile.
-    pub fn put_back(&self, most: u64) -> Result<u64, JournalError> {
+    pub fn restore_quarantined(&self, limit: u64) -> Result<u64, JournalError> {
         let first = {
             let state = self.0.shared().state.lock();
             let first = state.index.segments.first().map(|segment| segment.start);
@@ -130,15 +131,17 @@ impl Journal {
             first.filter(|first| first.next_seq == state.head.first_seq)
         };
         let Some(first) = first else { return Ok(0) };
-        for (path, aside) in self.aside()? {
-            let Some(aside) = aside.filter(|aside| (aside.start.next_seq + 1..=aside.next_seq).contains(&first.next_seq)) else {
+        for (path, segment) in self.list_quarantined()? {
+            let Some(segment) =
+                segment.filter(|segment| (segment.start.next_seq + 1..=segment.next_seq).contains(&first.next_seq))
+            else {
                 continue;
             };
-            let Ok(block) = self.records_aside(&path, &aside, first.next_seq.saturating_sub(most), first.next_seq) else {
+            let Ok(block) = self.read_quarantined(&path, &segment, first.next_seq.saturating_sub(limit), first.next_seq) else {
                 continue;
             };
             if block.next_seq() == first.next_seq && block.chain_after == first.chain && !block.leaves.is_empty() {
-                self.put_before(&block)?;
+                self.prepend(&block)?;
                 return Ok(block.leaves.len() as u64);
             }
         }
@@ -146,27 +149,28 @@ impl Journal {
     }
 
     /// What is set aside; nothing is known of a file whose first frame does not read. Each is read once while the journal is open.
-    fn aside(&self) -> Result<BTreeMap<PathBuf, Option<Aside>>, JournalError> {
+    fn list_quarantined(&self) -> Result<BTreeMap<PathBuf, Option<Quarantined>>, JournalError> {
         let shared = self.0.shared();
-        let mut known = shared.aside.lock();
+        let mut cache = shared.quarantined.lock();
         let names = shared.disk.list(&shared.dir).map_err(SegmentError::io("listing", &shared.dir))?;
-        let mut now = BTreeMap::new();
-        for (id, name) in names.iter().filter_map(|name| Some((segment_aside(name)?, name))) {
+        let mut current = BTreeMap::new();
+        for (id, name) in names.iter().filter_map(|name| Some((quarantined_id(name)?, name))) {
             let path = shared.dir.join(name);
-            let aside = known.remove(&path).unwrap_or_else(|| read_aside(shared, id, &path));
-            now.insert(path, aside);
+            let quarantined = cache.remove(&path).unwrap_or_else(|| scan_segment(shared, id, &path));
+            current.insert(path, quarantined);
         }
-        known.clone_from(&now);
-        Ok(now)
+        cache.clone_from(&current);
+        Ok(current)
     }
 
     /// Those of the records `from..to` that a segment holds, as far as it reads.
-    fn records_aside(&self, path: &Path, aside: &Aside, from: u64, to: u64) -> Result<Block, JournalError> {
+    fn read_quarantined(&self, path: &Path, quarantined: &Quarantined, from: u64, to: u64) -> Result<Block, JournalError> {
         let shared = self.0.shared();
-        let from = from.max(aside.start.next_seq);
-        let (mut chain_before, mut leaves) = (aside.start.chain, Vec::new());
-        let segment = Segment { id: aside.id, path: path.to_owned(), start: aside.first_frame, carried: Vec::new() };
-        recovery::read_as_far_as_it_goes(&*shared.disk, &segment, &mut |at, frame| {
+        let from = from.max(quarantined.start.next_seq);
+        let (mut chain_before, mut leaves) = (quarantined.start.chain, Vec::new());
+        let segment =
+            Segment { id: quarantined.id, path: path.to_owned(), start: quarantined.first_frame, carryover: Vec::new() };
+        recovery::read_valid_prefix(&*shared.disk, &segment, &mut |at, frame| {
             let Header { first, count, offset, .. } = frame.header;
             if count == 0 || first >= to || first + u64::from(count) <= from {
                 return Ok(());
@@ -186,17 +190,17 @@ impl Journal {
             }
             Ok(())
         })?;
-        Ok(Block::following(from, chain_before, leaves))
+        Ok(Block::new(from, chain_before, leaves))
     }
 }
 
-fn read_aside(shared: &Shared, id: u64, path: &Path) -> Option<Aside> {
-    let segment = recovery::opened(&*shared.disk, &shared.codec, id, path).ok().flatten()?;
-    let start = Start::of(&segment.carried)?;
+fn scan_segment(shared: &Shared, id: u64, path: &Path) -> Option<Quarantined> {
+    let segment = recovery::load_segment(&*shared.disk, &shared.codec, id, path).ok().flatten()?;
+    let start = SegmentMeta::parse(&segment.carryover)?;
     let mut blocks = Blocks::starting_at(start.next_seq);
     // What does not read any more ends it: the rest is as good as not there.
-    let _ = recovery::read_as_far_as_it_goes(&*shared.disk, &segment, &mut |at, frame| blocks.add(at, frame));
-    Some(Aside { id, first_frame: segment.start, start, next_seq: blocks.next_seq })
+    let _ = recovery::read_valid_prefix(&*shared.disk, &segment, &mut |at, frame| blocks.add(at, frame));
+    Some(Quarantined { id, first_frame: segment.start, start, next_seq: blocks.next_seq })
 }
 
 #[cfg(test)]
@@ -205,7 +209,7 @@ mod tests {
 
     #[test]
     fn names_of_what_was_set_aside() {
-        let number = |name: &str| segment_aside(&name.replace('#', "00000000000000a1.seg"));
+        let number = |name: &str| quarantined_id(&name.replace('#', "00000000000000a1.seg"));
         assert_eq!(number("#.superseded"), Some(0xa1));
         assert_eq!(number("#.12.superseded"), Some(0xa1));
         assert_eq!(number("#.damaged"), Some(0xa1));

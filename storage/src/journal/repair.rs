@@ -5,7 +5,7 @@
 
 use super::{
     Block, Journal, JournalError, JournalHead, corrupt,
-    index::{BlockAt, Blocks, JournalSegment, Located, Start},
+    index::{BlockLocation, BlockPosition, Blocks, JournalSegment, SegmentMeta},
     leaf_bytes,
     shared::{Shared, read_block},
 };
@@ -13,9 +13,8 @@ use crate::disk::Disk;
 use crate::segment::{
     SegmentError, SegmentStart,
     frame::{Frame, FrameCodec, Header, frame_bytes, sealed_len},
-    making_path,
     recovery::{self, Segment},
-    segment_path,
+    segment_path, temp_path,
 };
 use bytes::Bytes;
 use std::path::PathBuf;
@@ -40,7 +39,7 @@ pub struct JournalSpan {
 
 /// What was read of a segment, all of it as it was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Checked {
+pub struct CheckedSegment {
     /// Bytes of its frames.
     pub bytes: u64,
     /// The record after the last that was read.
@@ -68,12 +67,12 @@ impl Journal {
     ///
     /// # Errors
     /// When the record is not kept, or what is stored is not what was written.
-    pub fn link_before(&self, seq: u64) -> Result<[u8; 32], JournalError> {
+    pub fn chain_before(&self, seq: u64) -> Result<[u8; 32], JournalError> {
         let head = self.head();
         if seq == head.next_seq {
             return Ok(head.chain);
         }
-        let Some((path, block)) = self.0.shared().block_with(seq)? else {
+        let Some((path, block)) = self.0.shared().block_containing(seq)? else {
             return Err(JournalError::NotKept { seq, first_seq: head.first_seq });
         };
         if block.first_seq == seq {
@@ -86,7 +85,7 @@ impl Journal {
 
     /// How many times records can be [put in front](Journal::put_before): each time takes the number of a segment.
     #[must_use]
-    pub fn room_before(&self) -> u64 {
+    pub fn prepends_left(&self) -> u64 {
         let first = self.0.shared().state.lock().index.segments.first().map(|segment| segment.id);
         first.map_or(0, |id| id.saturating_sub(1))
     }
@@ -95,9 +94,9 @@ impl Journal {
     ///
     /// # Errors
     /// When they do not lead to the link that the first record stands behind, or the disk refuses.
-    pub fn put_before(&self, block: &Block) -> Result<(), JournalError> {
+    pub fn prepend(&self, block: &Block) -> Result<(), JournalError> {
         let shared = self.0.shared();
-        let _turn = shared.mending.lock();
+        let _guard = shared.segments_lock.lock();
         let (head, first, resets) = {
             let state = shared.state.lock();
             (state.head, state.index.segments.first().cloned(), state.resets)
@@ -110,19 +109,19 @@ impl Journal {
         if block.chain_after != first.start.chain || block.records().is_err() {
             return refuse("its final chain hash does not match the start of the journal");
         }
-        let bodies = bodies(block, usize::MAX);
+        let bodies = split_block(block, usize::MAX);
         let number = first.first_frame.number.checked_sub(1 + bodies.len() as u64);
         let (Some(id), Some(number)) = (first.id.checked_sub(1).filter(|id| *id > 0), number) else {
             return refuse("there is no room before the first segment");
         };
-        let start = Start { reset: false, restored: true, next_seq: block.first_seq, chain: block.chain_before };
+        let start = SegmentMeta { reset: false, restored: true, next_seq: block.first_seq, chain: block.chain_before };
         let written = shared.write_closed(id, number, start, &bodies, 0)?;
         let mut state = shared.state.lock();
         // A reset may have come in between: then the file is left over, before a gap, and is set aside at the next start.
-        if state.resets != resets || state.index.segments.first().is_none_or(|now| now.id != first.id) {
+        if state.resets != resets || state.index.segments.first().is_none_or(|current| current.id != first.id) {
             return refuse("the journal was reset in the meantime");
         }
-        state.index.put_first(written);
+        state.index.prepend(written);
         state.head.first_seq = block.first_seq;
         state.stats.segments = state.index.segments.len() as u64;
         Ok(())
@@ -132,21 +131,21 @@ impl Journal {
     ///
     /// # Errors
     /// At the first thing in it that is not what was written.
-    pub fn check(&self, segment: u64) -> Result<Checked, JournalError> {
-        self.check_by(segment, &*self.0.shared().disk)
+    pub fn check(&self, segment: u64) -> Result<CheckedSegment, JournalError> {
+        self.check_with(segment, &*self.0.shared().disk)
     }
 
     /// As [`check`](Journal::check), by another way to the same disk, such as a slow one.
     ///
     /// # Errors
     /// As [`check`](Journal::check).
-    pub fn check_by(&self, segment: u64, disk: &dyn Disk) -> Result<Checked, JournalError> {
+    pub fn check_with(&self, segment: u64, disk: &dyn Disk) -> Result<CheckedSegment, JournalError> {
         let shared = self.0.shared();
         let (found, next, tail, head) = {
             let state = shared.state.lock();
-            let at = state.index.segments.iter().position(|known| known.id == segment);
+            let at = state.index.segments.iter().position(|entry| entry.id == segment);
             // Gone since it was listed.
-            let Some(at) = at else { return Ok(Checked { bytes: 0, next_seq: 0 }) };
+            let Some(at) = at else { return Ok(CheckedSegment { bytes: 0, next_seq: 0 }) };
             let next = state.index.segments.get(at + 1).cloned();
             (state.index.segments[at].clone(), next, state.index.tail.clone(), state.head)
         };
@@ -160,8 +159,8 @@ impl Journal {
     ///
     /// # Errors
     /// When writing failed, now or before.
-    pub fn turn(&self) -> Result<(), JournalError> {
-        self.0.turn()
+    pub fn rotate(&self) -> Result<(), JournalError> {
+        self.0.rotate()
     }
 
     /// Replaces a damaged segment, which must not be the one being written, by these records. Durable on return.
@@ -170,32 +169,32 @@ impl Journal {
     /// When they are not exactly the records of the segment, proven by the links on both sides of it, or the disk refuses.
     pub fn replace(&self, segment: u64, leaves: Vec<Bytes>) -> Result<(), JournalError> {
         let shared = self.0.shared();
-        let _turn = shared.mending.lock();
+        let _guard = shared.segments_lock.lock();
         let both = {
             let state = shared.state.lock();
-            let at = state.index.segments.iter().position(|known| known.id == segment);
+            let at = state.index.segments.iter().position(|entry| entry.id == segment);
             at.and_then(|at| Some((state.index.segments[at].clone(), state.index.segments.get(at + 1)?.clone())))
         };
         let Some((old, next)) = both else {
             return Err(JournalError::Failed(format!("segment {segment} is not one of the journal's older ones")));
         };
-        let block = Block::following(old.start.next_seq, old.start.chain, leaves);
+        let block = Block::new(old.start.next_seq, old.start.chain, leaves);
         if block.next_seq() != next.start.next_seq || block.chain_after != next.start.chain {
             let why = "its final chain hash does not match the next segment";
             return Err(JournalError::NotNext { first_seq: block.first_seq, next_seq: next.start.next_seq, why });
         }
         // Frames are numbered without a gap: as many as there were, empty ones at the end.
         let frames = next.first_frame.number - old.first_frame.number - 1;
-        let bodies = bodies(&block, usize::try_from(frames).unwrap_or(usize::MAX));
+        let bodies = split_block(&block, usize::try_from(frames).unwrap_or(usize::MAX));
         let empty = frames - bodies.len() as u64;
         shared.write_closed(old.id, old.first_frame.number, old.start, &bodies, empty)?;
-        shared.state.lock().index.forget(old.id);
+        shared.state.lock().index.invalidate(old.id);
         Ok(())
     }
 }
 
 /// What was read of a segment so far, every record of which goes on from the one before.
-pub(super) struct Trail {
+pub(super) struct SegmentVerifier {
     pub(super) blocks: Blocks,
     /// The link after the last record.
     pub(super) chain: [u8; 32],
@@ -203,27 +202,27 @@ pub(super) struct Trail {
     bytes: u64,
 }
 
-impl Trail {
-    pub(super) fn starting_at(start: Start) -> Trail {
-        Trail { blocks: Blocks::starting_at(start.next_seq), chain: start.chain, bytes: 0 }
+impl SegmentVerifier {
+    pub(super) fn starting_at(start: SegmentMeta) -> SegmentVerifier {
+        SegmentVerifier { blocks: Blocks::starting_at(start.next_seq), chain: start.chain, bytes: 0 }
     }
 
     /// Goes on with the next frame, if its records do.
-    pub(super) fn follow(&mut self, codec: &FrameCodec, at: &Segment, frame: &Frame<'_>) -> Result<(), SegmentError> {
-        let body = recovery::open_frame(codec, at.id, &at.path, frame)?;
+    pub(super) fn advance(&mut self, codec: &FrameCodec, segment: &Segment, frame: &Frame<'_>) -> Result<(), SegmentError> {
+        let body = recovery::open_frame(codec, segment.id, &segment.path, frame)?;
         self.bytes += frame.header.frame_bytes() as u64;
         let Header { first, count, offset, .. } = frame.header;
         if count == 0 {
             return Ok(());
         }
-        let damaged = |why: &str| SegmentError::corrupt(&at.path, offset, why);
+        let damaged = |why: &str| SegmentError::corrupt(&segment.path, offset, why);
         let block = Block::decode(first, count, &body).map_err(|error| damaged(&error.why))?;
         block.records().map_err(|error| damaged(&error.why))?;
         if block.chain_before != self.chain {
             return Err(damaged("its block does not continue the hash chain"));
         }
         self.chain = block.chain_after;
-        self.blocks.add(at, frame)
+        self.blocks.add(segment, frame)
     }
 }
 
@@ -235,22 +234,22 @@ struct Body {
 }
 
 /// The block in pieces, at most `most` of them.
-fn bodies(block: &Block, most: usize) -> Vec<Body> {
-    let piece_bytes = BLOCK_BYTES.max(leaf_bytes(&block.leaves) / most.max(1) + 1);
+fn split_block(block: &Block, count_max: usize) -> Vec<Body> {
+    let chunk_bytes = BLOCK_BYTES.max(leaf_bytes(&block.leaves) / count_max.max(1) + 1);
     let mut bodies = Vec::new();
     let (mut first_seq, mut chain, mut rest) = (block.first_seq, block.chain_before, &block.leaves[..]);
     while !rest.is_empty() {
         let mut bytes = 0;
         let cut = rest.iter().position(|leaf| {
             bytes += leaf.len();
-            bytes >= piece_bytes
+            bytes >= chunk_bytes
         });
-        let last = bodies.len() + 1 >= most;
-        let (piece, after) = rest.split_at(cut.filter(|_| !last).map_or(rest.len(), |cut| cut + 1));
-        let piece = Block::following(first_seq, chain, piece.to_vec());
-        let count = u32::try_from(piece.leaves.len()).expect("a piece of a segment has fewer leaves than that");
-        bodies.push(Body { first_seq, count, bytes: piece.encode() });
-        (first_seq, chain, rest) = (piece.next_seq(), piece.chain_after, after);
+        let is_last = bodies.len() + 1 >= count_max;
+        let (chunk, after) = rest.split_at(cut.filter(|_| !is_last).map_or(rest.len(), |cut| cut + 1));
+        let chunk = Block::new(first_seq, chain, chunk.to_vec());
+        let count = u32::try_from(chunk.leaves.len()).expect("a piece of a segment has fewer leaves than that");
+        bodies.push(Body { first_seq, count, bytes: chunk.encode() });
+        (first_seq, chain, rest) = (chunk.next_seq(), chunk.chain_after, after);
     }
     bodies
 }
@@ -261,15 +260,15 @@ impl Shared {
         &self,
         id: u64,
         number: u64,
-        start: Start,
+        start: SegmentMeta,
         bodies: &[Body],
-        empty: u64,
+        empty_frames: u64,
     ) -> Result<JournalSegment, JournalError> {
         let carried = start.encode();
-        let start_len = SegmentStart { capacity: 0, carried: &carried }.encode().len();
+        let start_len = SegmentStart { capacity: 0, carryover: &carried }.encode().len();
         let blocks: usize = bodies.iter().map(|body| frame_bytes(body.bytes.len())).sum();
-        let marks = frame_bytes(0) as u64 * empty;
-        let capacity = (frame_bytes(start_len) + blocks) as u64 + marks;
+        let padding = frame_bytes(0) as u64 * empty_frames;
+        let capacity = (frame_bytes(start_len) + blocks) as u64 + padding;
         let mut bytes = Vec::with_capacity(usize::try_from(capacity).unwrap_or(0));
         let mut next = number;
         let mut stage = |first: u64, count: u32, body: &[u8], bytes: &mut Vec<u8>| {
@@ -279,39 +278,44 @@ impl Shared {
             next += 1;
             header
         };
-        let first_frame = stage(0, 0, &SegmentStart { capacity, carried: &carried }.encode(), &mut bytes);
+        let first_frame = stage(0, 0, &SegmentStart { capacity, carryover: &carried }.encode(), &mut bytes);
         for body in bodies {
             stage(body.first_seq, body.count, &body.bytes, &mut bytes);
         }
-        for _ in 0..empty {
+        for _ in 0..empty_frames {
             stage(0, 0, &[], &mut bytes);
         }
-        let (making, path) = (making_path(&self.dir, id), segment_path(&self.dir, id));
+        let (temp, path) = (temp_path(&self.dir, id), segment_path(&self.dir, id));
         let write = || {
-            if self.disk.exists(&making)? {
-                self.disk.remove(&making)?;
+            if self.disk.exists(&temp)? {
+                self.disk.remove(&temp)?;
             }
-            let file = self.disk.create_new(&making)?;
+            let file = self.disk.create_new(&temp)?;
             file.write_all_at(&bytes, 0)?;
             file.sync_data()?;
-            self.disk.rename(&making, &path)?;
+            self.disk.rename(&temp, &path)?;
             self.disk.sync_dir(&self.dir)
         };
         if let Err(source) = write() {
             // On a full disk it would stay in the way of whatever makes room. What cannot be removed is removed at the next start.
-            let _ = self.disk.remove(&making);
+            let _ = self.disk.remove(&temp);
             return Err(SegmentError::io("putting back", &path)(source).into());
         }
         Ok(JournalSegment { id, path, start, first_frame })
     }
 
-    fn check_closed(&self, disk: &dyn Disk, segment: &JournalSegment, next: &JournalSegment) -> Result<Checked, JournalError> {
+    fn check_closed(
+        &self,
+        disk: &dyn Disk,
+        segment: &JournalSegment,
+        next: &JournalSegment,
+    ) -> Result<CheckedSegment, JournalError> {
         let read = self.check_start(disk, segment)?;
-        let opened = Segment { id: segment.id, path: segment.path.clone(), start: segment.first_frame, carried: Vec::new() };
-        let mut trail = Trail::starting_at(segment.start);
-        recovery::read_closed(disk, &opened, next.first_frame.number, &mut |at, frame| trail.follow(&self.codec, at, frame))?;
-        if (trail.blocks.next_seq, trail.chain) == (next.start.next_seq, next.start.chain) {
-            return Ok(Checked { bytes: read + trail.bytes, next_seq: trail.blocks.next_seq });
+        let opened = Segment { id: segment.id, path: segment.path.clone(), start: segment.first_frame, carryover: Vec::new() };
+        let mut verifier = SegmentVerifier::starting_at(segment.start);
+        recovery::read_closed(disk, &opened, next.first_frame.number, &mut |at, frame| verifier.advance(&self.codec, at, frame))?;
+        if (verifier.blocks.next_seq, verifier.chain) == (next.start.next_seq, next.start.chain) {
+            return Ok(CheckedSegment { bytes: read + verifier.bytes, next_seq: verifier.blocks.next_seq });
         }
         Err(SegmentError::corrupt(&segment.path, 0, "its records do not connect to the next segment").into())
     }
@@ -321,13 +325,14 @@ impl Shared {
         &self,
         disk: &dyn Disk,
         segment: &JournalSegment,
-        blocks: &[BlockAt],
+        blocks: &[BlockPosition],
         head: JournalHead,
-    ) -> Result<Checked, JournalError> {
+    ) -> Result<CheckedSegment, JournalError> {
         let mut read = self.check_start(disk, segment)?;
         let mut chain = segment.start.chain;
         for at in blocks {
-            let block = read_block(disk, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block: *at })?;
+            let block =
+                read_block(disk, &self.codec, &BlockLocation { segment: segment.id, path: segment.path.clone(), block: *at })?;
             block.records().map_err(|error| corrupt(&segment.path, error))?;
             if block.chain_before != chain || block.next_seq() > head.next_seq {
                 return Err(SegmentError::corrupt(&segment.path, at.offset, "its block does not continue the hash chain").into());
@@ -335,7 +340,7 @@ impl Shared {
             chain = block.chain_after;
             read += leaf_bytes(&block.leaves) as u64;
         }
-        Ok(Checked { bytes: read, next_seq: blocks.last().map_or(segment.start.next_seq, BlockAt::next_seq) })
+        Ok(CheckedSegment { bytes: read, next_seq: blocks.last().map_or(segment.start.next_seq, BlockPosition::next_seq) })
     }
 
     /// The first frame is looked at only when the journal is opened: until then nobody would know.
@@ -343,10 +348,10 @@ impl Shared {
         let damaged = || SegmentError::corrupt(&segment.path, 0, "its first frame cannot be read");
         let file = disk.open(&segment.path).map_err(SegmentError::io("opening", &segment.path))?;
         let bytes = recovery::read_frame(&*file, &segment.path, 0)?.ok_or_else(damaged)?;
-        let frame = Frame::in_front_of(&bytes, segment.id, 0).ok_or_else(damaged)?;
+        let frame = Frame::parse(&bytes, segment.id, 0).ok_or_else(damaged)?;
         let body = recovery::open_frame(&self.codec, segment.id, &segment.path, &frame)?;
         let start = SegmentStart::decode(&segment.path, &body)?;
-        let same = frame.header == segment.first_frame && Start::of(start.carried) == Some(segment.start);
+        let same = frame.header == segment.first_frame && SegmentMeta::parse(start.carryover) == Some(segment.start);
         if same { Ok(bytes.len() as u64) } else { Err(damaged().into()) }
     }
 }

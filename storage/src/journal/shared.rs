@@ -11,9 +11,9 @@ use parking_lot::{Condvar, Mutex};
 use storage_crypto::Entropy;
 
 use super::{
-    Block, JournalError, JournalHead, JournalStats, Landmark, StoredRecord, corrupt,
-    index::{self, BlockAt, Index, JournalSegment, Located, Lookup, Start},
-    quarantine::Aside,
+    Block, JournalError, JournalHead, JournalStats, SeekPoint, StoredRecord, corrupt,
+    index::{self, BlockLocation, BlockPosition, Index, JournalSegment, Lookup, SegmentMeta},
+    quarantine::Quarantined,
 };
 use crate::{
     disk::Disk,
@@ -22,7 +22,7 @@ use crate::{
         frame::{Frame, FrameCodec, Header},
         recovery,
     },
-    wal::Done,
+    wal::Completion,
 };
 
 /// What callers and the writer share.
@@ -32,15 +32,15 @@ pub(crate) struct Shared {
     pub(crate) codec: Arc<FrameCodec>,
     pub(crate) entropy: Arc<dyn Entropy>,
     /// Segments are put back, replaced, let go of or set aside by one thread at a time.
-    pub(crate) mending: Mutex<()>,
+    pub(crate) segments_lock: Mutex<()>,
     /// Held while the headers of a segment are read: threads that need the same one read it once.
-    pub(crate) loading: Mutex<()>,
+    pub(crate) load_lock: Mutex<()>,
     /// What is known of the segments that were set aside.
-    pub(crate) aside: Mutex<BTreeMap<PathBuf, Option<Aside>>>,
+    pub(crate) quarantined: Mutex<BTreeMap<PathBuf, Option<Quarantined>>>,
     pub(crate) cache_bytes_max: usize,
     pub(crate) state: Mutex<State>,
-    pub(crate) work: Condvar,
-    pub(crate) room: Condvar,
+    pub(crate) work_ready: Condvar,
+    pub(crate) queue_space: Condvar,
 }
 
 /// Everything behind the one lock.
@@ -57,10 +57,10 @@ pub(crate) struct State {
     pub(crate) queue: Vec<Task>,
     pub(crate) queued_bytes: usize,
     pub(crate) next_op: u64,
-    pub(crate) failed: Option<String>,
+    pub(crate) failure: Option<String>,
     pub(crate) closing: bool,
     /// The writer is waiting for more blocks to write as one: another block need not wake it.
-    pub(crate) gathering: bool,
+    pub(crate) is_batching: bool,
     pub(crate) stats: JournalStats,
 }
 
@@ -73,18 +73,18 @@ pub(crate) struct Cached {
 /// What the writer is asked to do, in order.
 pub(crate) enum Task {
     Append(Arc<Block>, u64),
-    Sync(Done),
-    Reset(Start, Done),
+    Sync(Completion),
+    Reset(SegmentMeta, Completion),
     /// The rest goes into a new segment.
-    Turn(Start, Done),
+    Rotate(SegmentMeta, Completion),
 }
 
 /// Leaves that are worth a frame of their own: the writer waits no longer for more.
-const GATHERED_BYTES: usize = 256 * 1024;
+const BATCH_BYTES: usize = 256 * 1024;
 
 impl State {
     /// Of a journal that was just opened.
-    pub(crate) fn opened(head: JournalHead, index: Index) -> State {
+    pub(crate) fn new(head: JournalHead, index: Index) -> State {
         let stats = JournalStats { segments: index.segments.len() as u64, ..JournalStats::default() };
         State {
             head,
@@ -96,17 +96,17 @@ impl State {
             queue: Vec::new(),
             queued_bytes: 0,
             next_op: 1,
-            failed: None,
+            failure: None,
             closing: false,
-            gathering: false,
+            is_batching: false,
             stats,
         }
     }
 
     /// Whether the writer may wait for more blocks: nobody waits for those that are there, and they are few.
-    pub(crate) fn may_gather(&self) -> bool {
+    pub(crate) fn may_batch(&self) -> bool {
         let only_blocks = self.queue.iter().all(|task| matches!(task, Task::Append(..)));
-        !self.closing && only_blocks && self.queued_bytes < GATHERED_BYTES
+        !self.closing && only_blocks && self.queued_bytes < BATCH_BYTES
     }
 
     /// See [`super::Journal::shrink_cache`].
@@ -121,8 +121,8 @@ impl State {
 }
 
 /// Whether requests are still taken.
-pub(crate) fn usable(state: &State) -> Result<(), JournalError> {
-    match &state.failed {
+pub(crate) fn check_usable(state: &State) -> Result<(), JournalError> {
+    match &state.failure {
         Some(failure) => Err(JournalError::Failed(failure.clone())),
         None if state.closing => Err(JournalError::Failed("the journal is closed".to_owned())),
         None => Ok(()),
@@ -131,20 +131,20 @@ pub(crate) fn usable(state: &State) -> Result<(), JournalError> {
 
 impl Shared {
     /// The block that holds record `seq` and where it comes from, nothing at the head.
-    pub(crate) fn block_with(&self, seq: u64) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
+    pub(crate) fn block_containing(&self, seq: u64) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
         self.block_near(seq, None)
     }
 
     /// As [`block_with`](Shared::block_with). A landmark in the same segment spares reading all of that.
-    pub(crate) fn block_near(&self, seq: u64, near: Option<&Landmark>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
-        self.find_block(seq, near).map_err(|error| {
+    pub(crate) fn block_near(&self, seq: u64, hint: Option<&SeekPoint>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
+        self.find_block(seq, hint).map_err(|error| {
             // A segment that was removed after the lookup is not damaged.
             let first_seq = self.state.lock().head.first_seq;
             if seq < first_seq { JournalError::NotKept { seq, first_seq } } else { error }
         })
     }
 
-    fn find_block(&self, seq: u64, near: Option<&Landmark>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
+    fn find_block(&self, seq: u64, hint: Option<&SeekPoint>) -> Result<Option<(PathBuf, Arc<Block>)>, JournalError> {
         loop {
             let lookup = {
                 let state = self.state.lock();
@@ -162,15 +162,15 @@ impl Shared {
                 state.index.lookup(seq)
             };
             match lookup {
-                Lookup::Found(located) => {
-                    let block = read_block(&*self.disk, &self.codec, &located)?;
-                    return Ok(Some((located.path, Arc::new(block))));
+                Lookup::Found(location) => {
+                    let block = read_block(&*self.disk, &self.codec, &location)?;
+                    return Ok(Some((location.path, Arc::new(block))));
                 }
-                Lookup::NotLoaded(segment, next) => match near.and_then(|near| self.led_to(&segment, near, seq)) {
+                Lookup::NotLoaded(segment, next) => match hint.and_then(|hint| self.seek_from(&segment, hint, seq)) {
                     Some(block) => return Ok(Some((segment.path, Arc::new(block)))),
                     None => self.load(&segment, &next)?,
                 },
-                Lookup::Nothing => {
+                Lookup::NotFound => {
                     return Err(JournalError::Corrupt {
                         seq,
                         path: self.dir.clone(),
@@ -183,35 +183,35 @@ impl Shared {
 
     /// Learns where the blocks of an older segment stand. Outside the lock: the apply path must not wait for it to be read.
     pub(crate) fn load(&self, segment: &JournalSegment, next: &JournalSegment) -> Result<(), JournalError> {
-        let _turn = self.loading.lock();
-        if self.state.lock().index.knows(segment.id) {
+        let _guard = self.load_lock.lock();
+        if self.state.lock().index.is_cached(segment.id) {
             return Ok(());
         }
         let blocks = index::read_blocks(&*self.disk, &self.codec, segment, next)?;
-        self.state.lock().index.keep(segment.id, blocks);
+        self.state.lock().index.cache_blocks(segment.id, blocks);
         Ok(())
     }
 
     /// The block with record `seq`, by going on from a landmark; nothing where that does not lead there.
-    fn led_to(&self, segment: &JournalSegment, near: &Landmark, seq: u64) -> Option<Block> {
-        let file = self.disk.open(&segment.path).ok().filter(|_| near.segment == segment.id)?;
-        let (Header { first, count, offset, .. }, bytes) = recovery::seek(&*file, &segment.path, near.offset, seq)?;
-        let block = BlockAt { first_seq: first, count, offset };
-        block_of(&bytes, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block }).ok()
+    fn seek_from(&self, segment: &JournalSegment, hint: &SeekPoint, seq: u64) -> Option<Block> {
+        let file = self.disk.open(&segment.path).ok().filter(|_| hint.segment == segment.id)?;
+        let (Header { first, count, offset, .. }, bytes) = recovery::seek(&*file, &segment.path, hint.offset, seq)?;
+        let block = BlockPosition { first_seq: first, count, offset };
+        decode_frame(&bytes, &self.codec, &BlockLocation { segment: segment.id, path: segment.path.clone(), block }).ok()
     }
 
     /// A block goes on from the link of the record before. It may start earlier than that record: blocks that were appended by
     /// themselves, and read from memory, are written as one.
-    pub(crate) fn check_link(
+    pub(crate) fn check_chain(
         &self,
         before: &[StoredRecord],
         block: &Block,
         records: &[StoredRecord],
         path: &Path,
     ) -> Result<(), JournalError> {
-        let link_after = |seq| records.iter().find(|record| record.seq == seq).map_or(block.chain_before, |record| record.chain);
+        let chain_after = |seq| records.iter().find(|record| record.seq == seq).map_or(block.chain_before, |record| record.chain);
         match before.last() {
-            Some(last) if last.chain != link_after(last.seq) => {
+            Some(last) if last.chain != chain_after(last.seq) => {
                 let why = "its block does not continue the hash chain".to_owned();
                 Err(JournalError::Corrupt { seq: block.first_seq, path: path.to_owned(), why })
             }
@@ -219,30 +219,30 @@ impl Shared {
         }
     }
 
-    pub(crate) fn latch(&self, error: &io::Error) -> String {
+    pub(crate) fn record_failure(&self, error: &io::Error) -> String {
         let mut state = self.state.lock();
-        let failure = state.failed.get_or_insert_with(|| {
+        let failure = state.failure.get_or_insert_with(|| {
             tracing::error!(dir = %self.dir.display(), %error, "the journal failed, nothing is written any more");
             format!("journal in {} failed: {error}", self.dir.display())
         });
         let failure = failure.clone();
-        self.room.notify_all();
+        self.queue_space.notify_all();
         failure
     }
 }
 
 /// Reads one block from where the index says it stands.
-pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
-    let file = disk.open(&located.path).map_err(SegmentError::io("opening", &located.path))?;
-    let bytes = recovery::read_frame(&*file, &located.path, located.block.offset)?;
-    block_of(&bytes.unwrap_or_default(), codec, located)
+pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, location: &BlockLocation) -> Result<Block, JournalError> {
+    let file = disk.open(&location.path).map_err(SegmentError::io("opening", &location.path))?;
+    let bytes = recovery::read_frame(&*file, &location.path, location.block.offset)?;
+    decode_frame(&bytes.unwrap_or_default(), codec, location)
 }
 
 /// The block in the bytes of its frame.
-fn block_of(bytes: &[u8], codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
-    let Located { segment, path, block: BlockAt { first_seq, count, offset } } = located;
+fn decode_frame(bytes: &[u8], codec: &FrameCodec, location: &BlockLocation) -> Result<Block, JournalError> {
+    let BlockLocation { segment, path, block: BlockPosition { first_seq, count, offset } } = location;
     let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} cannot be read"));
-    let frame = Frame::in_front_of(bytes, *segment, *offset).ok_or_else(damaged)?;
+    let frame = Frame::parse(bytes, *segment, *offset).ok_or_else(damaged)?;
     if (frame.header.first, frame.header.count) != (*first_seq, *count) {
         return Err(damaged().into());
     }

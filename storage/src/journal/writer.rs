@@ -4,7 +4,7 @@ use std::{io, path::PathBuf, sync::Arc, thread, time::Duration};
 
 use super::{
     Block,
-    index::{BlockAt, JournalSegment, Start},
+    index::{BlockPosition, JournalSegment, SegmentMeta},
     leaf_bytes, quarantine,
     shared::{Shared, Task},
 };
@@ -12,19 +12,19 @@ use crate::idle;
 use crate::segment::appender::Appender;
 
 /// The queue outlives the writer: whatever ends the thread, a panic included, no caller is left waiting.
-pub(crate) struct Ending(pub(crate) Arc<Shared>);
+pub(crate) struct ExitGuard(pub(crate) Arc<Shared>);
 
-impl Drop for Ending {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
         if thread::panicking() {
-            self.0.latch(&io::Error::other("its writer panicked"));
+            self.0.record_failure(&io::Error::other("its writer panicked"));
         }
         let mut state = self.0.state.lock();
         state.closing = true;
         let queue = std::mem::take(&mut state.queue);
         drop(state);
         drop(queue);
-        self.0.room.notify_all();
+        self.0.queue_space.notify_all();
     }
 }
 
@@ -32,32 +32,32 @@ impl Drop for Ending {
 const FRAME_BYTES: usize = 8 * 1024;
 
 /// The same tasks, with blocks that follow one another as one: compressed, sealed and written once.
-fn gathered(tasks: Vec<Task>) -> Vec<Task> {
-    let mut gathered = Vec::with_capacity(tasks.len());
+fn coalesce(tasks: Vec<Task>) -> Vec<Task> {
+    let mut merged = Vec::with_capacity(tasks.len());
     let mut run: Vec<(Arc<Block>, u64)> = Vec::new();
     let mut run_bytes = 0;
     for task in tasks {
         match task {
             Task::Append(block, op) => {
-                let goes_on = run.last().is_none_or(|(last, _)| last.next_seq() == block.first_seq);
-                if !goes_on || run_bytes >= FRAME_BYTES {
-                    gathered.extend(as_one(&mut run));
+                let is_contiguous = run.last().is_none_or(|(last, _)| last.next_seq() == block.first_seq);
+                if !is_contiguous || run_bytes >= FRAME_BYTES {
+                    merged.extend(merge_run(&mut run));
                     run_bytes = 0;
                 }
                 run_bytes += leaf_bytes(&block.leaves);
                 run.push((block, op));
             }
             other => {
-                gathered.extend(as_one(&mut run));
-                gathered.push(other);
+                merged.extend(merge_run(&mut run));
+                merged.push(other);
             }
         }
     }
-    gathered.extend(as_one(&mut run));
-    gathered
+    merged.extend(merge_run(&mut run));
+    merged
 }
 
-fn as_one(run: &mut Vec<(Arc<Block>, u64)>) -> Option<Task> {
+fn merge_run(run: &mut Vec<(Arc<Block>, u64)>) -> Option<Task> {
     let run = std::mem::take(run);
     let (first, _) = run.first()?;
     let (last, op) = run.last()?;
@@ -74,7 +74,7 @@ pub(crate) struct Writer {
     pub(crate) shared: Arc<Shared>,
     pub(crate) appender: Appender,
     /// See [`super::JournalOptions::gathering`].
-    pub(crate) gathering: Duration,
+    pub(crate) batch_delay: Duration,
 }
 
 impl Writer {
@@ -98,55 +98,55 @@ impl Writer {
 
     /// A clean end leaves nothing that could pass for a torn write.
     pub(crate) fn finish(&mut self) {
-        if self.shared.state.lock().failed.is_none()
+        if self.shared.state.lock().failure.is_none()
             && let Err(error) = self.sync_and_mark().and_then(|()| self.appender.sync().map(drop))
         {
-            self.shared.latch(&error);
+            self.shared.record_failure(&error);
         }
     }
 
     fn write(&mut self, tasks: Vec<Task>) {
-        let tasks = if self.gathering.is_zero() { tasks } else { gathered(tasks) };
+        let tasks = if self.batch_delay.is_zero() { tasks } else { coalesce(tasks) };
         for task in tasks {
-            self.work(task);
+            self.run_task(task);
         }
         // Latched, if it failed: the next request is answered with it.
-        let _ = self.settle(|writer| writer.appender.flush());
+        let _ = self.try_io(|writer| writer.appender.flush());
     }
 
     /// Waits for something to do, and for more blocks to write with it: until a purge asks for a sync, blocks are durable in the log.
     fn wait_for_tasks(&self) -> Vec<Task> {
         let mut state = self.shared.state.lock();
-        idle::wait_while(&self.shared.work, &mut state, |state| state.queue.is_empty() && !state.closing);
-        if !self.gathering.is_zero() && state.may_gather() {
-            state.gathering = true;
-            self.shared.work.wait_for(&mut state, self.gathering);
-            state.gathering = false;
+        idle::wait_while(&self.shared.work_ready, &mut state, |state| state.queue.is_empty() && !state.closing);
+        if !self.batch_delay.is_zero() && state.may_batch() {
+            state.is_batching = true;
+            self.shared.work_ready.wait_for(&mut state, self.batch_delay);
+            state.is_batching = false;
         }
         std::mem::take(&mut state.queue)
     }
 
-    fn work(&mut self, task: Task) {
+    fn run_task(&mut self, task: Task) {
         match task {
             Task::Append(block, op) => {
                 // Latched, if it failed: the next request is answered with it.
-                let _ = self.settle(|writer| writer.append(&block, op));
+                let _ = self.try_io(|writer| writer.append(&block, op));
                 let mut state = self.shared.state.lock();
                 state.queued_bytes -= leaf_bytes(&block.leaves);
-                self.shared.room.notify_all();
+                self.shared.queue_space.notify_all();
             }
-            Task::Sync(done) => done.call(self.settle(Writer::sync_and_mark)),
-            Task::Reset(start, done) => done.call(self.settle(|writer| writer.reset(start))),
-            Task::Turn(start, done) => done.call(self.settle(|writer| writer.start_segment(start, 0))),
+            Task::Sync(done) => done.call(self.try_io(Writer::sync_and_mark)),
+            Task::Reset(start, done) => done.call(self.try_io(|writer| writer.reset(start))),
+            Task::Rotate(start, done) => done.call(self.try_io(|writer| writer.start_segment(start, 0))),
         }
     }
 
     /// Does `work` unless something failed before; keeps the first failure.
-    fn settle(&mut self, work: impl FnOnce(&mut Writer) -> io::Result<()>) -> io::Result<()> {
-        if let Some(failure) = self.shared.state.lock().failed.clone() {
+    fn try_io(&mut self, work: impl FnOnce(&mut Writer) -> io::Result<()>) -> io::Result<()> {
+        if let Some(failure) = self.shared.state.lock().failure.clone() {
             return Err(io::Error::other(failure));
         }
-        work(self).map_err(|error| io::Error::other(self.shared.latch(&error)))
+        work(self).map_err(|error| io::Error::other(self.shared.record_failure(&error)))
     }
 
     fn append(&mut self, block: &Arc<Block>, op: u64) -> io::Result<()> {
@@ -158,9 +158,9 @@ impl Writer {
             )));
         }
         let body = block.encode();
-        if !self.appender.fits(body.len()) {
+        if !self.appender.has_space_for(body.len()) {
             self.start_segment(
-                Start { reset: false, restored: false, next_seq: block.first_seq, chain: block.chain_before },
+                SegmentMeta { reset: false, restored: false, next_seq: block.first_seq, chain: block.chain_before },
                 body.len(),
             )?;
         }
@@ -169,7 +169,7 @@ impl Writer {
         // Bounds what is staged; readers find the block in the cache until it is in the index.
         self.appender.flush()?;
         let mut state = self.shared.state.lock();
-        state.index.tail.push(BlockAt { first_seq: block.first_seq, count, offset: position.offset });
+        state.index.tail.push(BlockPosition { first_seq: block.first_seq, count, offset: position.offset });
         state.stats.blocks += 1;
         state.stats.records += u64::from(count);
         state.stats.leaf_bytes += leaf_bytes(&block.leaves) as u64;
@@ -179,7 +179,7 @@ impl Writer {
         Ok(())
     }
 
-    fn start_segment(&mut self, start: Start, body_len: usize) -> io::Result<()> {
+    fn start_segment(&mut self, start: SegmentMeta, body_len: usize) -> io::Result<()> {
         let first_frame = self.appender.rotate(&start.encode(), body_len)?;
         let tail = self.appender.tail().expect("rotation starts a segment");
         let segment = JournalSegment { id: tail.id, path: self.appender.path(tail.id), start, first_frame };
@@ -191,14 +191,14 @@ impl Writer {
     fn sync_and_mark(&mut self) -> io::Result<()> {
         if self.appender.sync()? {
             self.shared.state.lock().stats.syncs += 1;
-            self.appender.mark()?;
+            self.appender.write_watermark()?;
         }
         Ok(())
     }
 
-    fn reset(&mut self, start: Start) -> io::Result<()> {
+    fn reset(&mut self, start: SegmentMeta) -> io::Result<()> {
         let before: Vec<PathBuf> = self.shared.state.lock().index.segments.iter().map(|segment| segment.path.clone()).collect();
-        self.appender.leave_room()?;
+        self.appender.reserve_gap()?;
         self.start_segment(start, 0)?;
         self.appender.sync()?;
         quarantine::supersede(&*self.shared.disk, &self.shared.dir, &before)

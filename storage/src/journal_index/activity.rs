@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Who did what to what, by which token, and how it ended. Deeds are in the order of their subjects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Deed<T> {
+pub struct Activity<T> {
     /// The path, token, policy or member concerned.
     pub subject: T,
     /// The environment concerned, empty where none.
@@ -26,17 +26,17 @@ pub struct Deed<T> {
 
 /// A deed, and when it was done in one chapter.
 #[derive(Clone, Copy)]
-pub(super) struct Done<'a> {
-    pub(super) deed: Deed<&'a str>,
+pub(super) struct IndexEntry<'a> {
+    pub(super) activity: Activity<&'a str>,
     /// The stamp of its last record.
     pub(super) last_us: u64,
     /// Its records, counted from the first that the chapter can have, ascending.
-    pub(super) places: &'a [u16],
+    pub(super) offsets: &'a [u16],
 }
 
 /// What records are asked for. What is left out fits every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct RecordFilter {
     /// What was it done to?
     pub subject: Option<Subject>,
     /// In which environment?
@@ -59,40 +59,40 @@ pub struct Wanted {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// Exactly this.
-    Is(String),
+    Exact(String),
     /// All that begin so.
-    Begins(String),
+    Prefix(String),
 }
 
 impl Subject {
-    fn fits(&self, subject: &str) -> bool {
+    fn matches(&self, subject: &str) -> bool {
         match self {
-            Subject::Is(text) => subject == text,
-            Subject::Begins(text) => subject.starts_with(text.as_str()),
+            Subject::Exact(text) => subject == text,
+            Subject::Prefix(text) => subject.starts_with(text.as_str()),
         }
     }
 }
 
-impl<T> Deed<T> {
+impl<T> Activity<T> {
     /// The same with this subject, environment and actor.
-    pub(super) fn with<U>(&self, [subject, environment, actor]: [U; 3]) -> Deed<U> {
-        let Deed { secret, version, operation, outcome, accessor, .. } = *self;
-        Deed { subject, environment, secret, version, operation, outcome, actor, accessor }
+    pub(super) fn with_texts<U>(&self, [subject, environment, actor]: [U; 3]) -> Activity<U> {
+        let Activity { secret, version, operation, outcome, accessor, .. } = *self;
+        Activity { subject, environment, secret, version, operation, outcome, actor, accessor }
     }
 }
 
-impl<'a> Deed<&'a str> {
+impl<'a> Activity<&'a str> {
     /// What a record says.
     #[must_use]
-    pub fn of(leaf: &Leaf<'a>) -> Deed<&'a str> {
+    pub fn from_leaf(leaf: &Leaf<'a>) -> Activity<&'a str> {
         let Leaf { subject, environment, secret, version, operation, outcome, actor, accessor, .. } = *leaf;
-        Deed { subject, environment, secret, version, operation, outcome, actor, accessor }
+        Activity { subject, environment, secret, version, operation, outcome, actor, accessor }
     }
 
     /// The same, to keep.
     #[must_use]
-    pub fn owned(self) -> Deed<String> {
-        self.with([self.subject, self.environment, self.actor].map(str::to_owned))
+    pub fn into_owned(self) -> Activity<String> {
+        self.with_texts([self.subject, self.environment, self.actor].map(str::to_owned))
     }
 
     /// Short numbers that stand for what most deeds are looked for by. Two texts may have the same.
@@ -108,33 +108,33 @@ impl<'a> Deed<&'a str> {
     }
 }
 
-impl Wanted {
+impl RecordFilter {
     /// Whether a record is what is asked for.
     #[must_use]
-    pub fn fits(&self, leaf: &Leaf<'_>) -> bool {
-        self.request.is_none_or(|request| request == leaf.request) && self.fits_deed(&Deed::of(leaf))
+    pub fn matches(&self, leaf: &Leaf<'_>) -> bool {
+        self.request.is_none_or(|request| request == leaf.request) && self.matches_activity(&Activity::from_leaf(leaf))
     }
 
     /// As [`fits`](Wanted::fits), whatever the request.
-    pub(super) fn fits_deed(&self, deed: &Deed<&str>) -> bool {
-        self.subject.as_ref().is_none_or(|subject| subject.fits(deed.subject))
-            && self.environment.as_ref().is_none_or(|environment| environment == deed.environment)
-            && self.secret.is_none_or(|secret| secret == deed.secret)
-            && self.operation.is_none_or(|operation| operation == deed.operation)
-            && self.outcome.is_none_or(|outcome| outcome == deed.outcome)
-            && self.actor.as_ref().is_none_or(|actor| actor == deed.actor)
-            && self.accessor.is_none_or(|accessor| accessor == deed.accessor)
+    pub(super) fn matches_activity(&self, activity: &Activity<&str>) -> bool {
+        self.subject.as_ref().is_none_or(|subject| subject.matches(activity.subject))
+            && self.environment.as_ref().is_none_or(|environment| environment == activity.environment)
+            && self.secret.is_none_or(|secret| secret == activity.secret)
+            && self.operation.is_none_or(|operation| operation == activity.operation)
+            && self.outcome.is_none_or(|outcome| outcome == activity.outcome)
+            && self.actor.as_ref().is_none_or(|actor| actor == activity.actor)
+            && self.accessor.is_none_or(|accessor| accessor == activity.accessor)
     }
 
     /// Whether a record has all [terms](Wanted::terms) of the question. It need not fit for that.
     pub(super) fn shares_terms_with(&self, leaf: &Leaf<'_>) -> bool {
-        let terms = Deed::of(leaf).terms();
+        let terms = Activity::from_leaf(leaf).terms();
         self.terms().iter().all(|term| terms.contains(term))
     }
 
     /// The [terms](Deed::terms) that every deed has which fits.
     pub(super) fn terms(&self) -> Vec<u32> {
-        let asked = Deed {
+        let template = Activity {
             subject: "",
             environment: self.environment.as_deref().unwrap_or_default(),
             secret: self.secret.unwrap_or_default(),
@@ -144,7 +144,7 @@ impl Wanted {
             actor: self.actor.as_deref().unwrap_or_default(),
             accessor: self.accessor.unwrap_or_default(),
         };
-        let is_asked = [
+        let is_set = [
             self.environment.is_some(),
             self.actor.is_some(),
             self.accessor.is_some(),
@@ -152,7 +152,7 @@ impl Wanted {
             self.operation.is_some(),
             self.outcome.is_some(),
         ];
-        asked.terms().into_iter().zip(is_asked).filter_map(|(term, is_asked)| is_asked.then_some(term)).collect()
+        template.terms().into_iter().zip(is_set).filter_map(|(term, is_set)| is_set.then_some(term)).collect()
     }
 }
 

@@ -1,26 +1,26 @@
 //! Questions that are answered without reading records: how often something was done, and when last.
 
-use super::activity::{Deed, Done, Wanted};
-use super::stored_chapter::Head;
+use super::activity::{Activity, IndexEntry, RecordFilter};
+use super::stored_chapter::ChapterHead;
 use super::{JournalIndex, Source};
-use crate::journal::{JournalError, Landmark};
+use crate::journal::{JournalError, SeekPoint};
 use proto_record::leaf::Leaf;
 use std::ops::Range;
 
 /// How often something was done, and when last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Times {
+pub struct Occurrences {
     /// How often.
     pub count: u64,
     /// Stamp of the last time.
     pub last_us: u64,
 }
 
-impl Times {
+impl Occurrences {
     /// Both together.
-    pub fn add(&mut self, more: Times) {
-        self.count += more.count;
-        self.last_us = self.last_us.max(more.last_us);
+    pub fn merge(&mut self, other: Occurrences) {
+        self.count += other.count;
+        self.last_us = self.last_us.max(other.last_us);
     }
 }
 
@@ -30,11 +30,11 @@ impl JournalIndex {
     /// # Errors
     /// When the journal does not read.
     pub fn first_since(&self, stamp_us: u64) -> Result<u64, JournalError> {
-        self.on_remaining_records(|| self.bisect(stamp_us))
+        self.retry_if_pruned(|| self.bisect(stamp_us))
     }
 
     /// Repeats a lookup that has failed because records were removed meanwhile.
-    fn on_remaining_records<T>(&self, lookup: impl Fn() -> Result<T, JournalError>) -> Result<T, JournalError> {
+    fn retry_if_pruned<T>(&self, lookup: impl Fn() -> Result<T, JournalError>) -> Result<T, JournalError> {
         loop {
             let first_seq = self.journal.first_seq();
             let found = lookup();
@@ -45,22 +45,22 @@ impl JournalIndex {
     }
 
     fn bisect(&self, stamp_us: u64) -> Result<u64, JournalError> {
-        self.keep_up();
-        let (resets, head) = self.journal.standing();
+        self.run_if_simulated();
+        let (resets, head) = self.journal.resets_and_head();
         let (mut low, mut high) = (head.first_seq, head.next_seq);
-        let is_held = |known: &&Head| known.span.start >= head.first_seq && known.span.end <= head.next_seq;
-        for known in self.shelf.lock().heads(resets).filter(is_held) {
-            if known.stamps_us[1] < stamp_us {
-                low = low.max(known.span.end);
-            } else if known.stamps_us[0] >= stamp_us {
-                high = high.min(known.span.start);
+        let is_retained = |chapter: &&ChapterHead| chapter.span.start >= head.first_seq && chapter.span.end <= head.next_seq;
+        for chapter in self.catalog.lock().heads(resets).filter(is_retained) {
+            if chapter.stamps_us[1] < stamp_us {
+                low = low.max(chapter.span.end);
+            } else if chapter.stamps_us[0] >= stamp_us {
+                high = high.min(chapter.span.start);
             }
         }
-        let landmarks = if low < high { self.landmarks_around(low) } else { Vec::new() };
+        let seek_points = if low < high { self.seek_points_near(low) } else { Vec::new() };
         while low < high {
             let middle = low + (high - low) / 2;
-            let (_, leaf) = self.journal.pick(&[middle], &landmarks)?.remove(0);
-            let leaf = Leaf::decode(&leaf).map_err(|error| self.unreadable(middle, &error))?;
+            let (_, leaf) = self.journal.read_leaves(&[middle], &seek_points)?.remove(0);
+            let leaf = Leaf::decode(&leaf).map_err(|error| self.decode_error(middle, &error))?;
             if leaf.stamp_us < stamp_us {
                 low = middle + 1;
             } else {
@@ -71,9 +71,9 @@ impl JournalIndex {
     }
 
     /// The landmarks of the chapter that holds record `seq`; none if that chapter is not stored.
-    pub(super) fn landmarks_around(&self, seq: u64) -> Vec<Landmark> {
+    pub(super) fn seek_points_near(&self, seq: u64) -> Vec<SeekPoint> {
         match self.source(seq / self.chapter_records) {
-            Some(Source::Stored(chapter)) => chapter.landmarks().to_vec(),
+            Some(Source::Stored(chapter)) => chapter.seek_points().to_vec(),
             _ => Vec::new(),
         }
     }
@@ -82,8 +82,13 @@ impl JournalIndex {
     ///
     /// # Errors
     /// When the journal does not read.
-    pub fn count(&self, wanted: &Wanted, from: u64, visit: impl FnMut(Deed<&str>, Times)) -> Result<(), JournalError> {
-        self.count_within(wanted, from..u64::MAX, visit)
+    pub fn count(
+        &self,
+        filter: &RecordFilter,
+        from: u64,
+        visit: impl FnMut(Activity<&str>, Occurrences),
+    ) -> Result<(), JournalError> {
+        self.count_within(filter, from..u64::MAX, visit)
     }
 
     /// As [`count`](JournalIndex::count), for exactly these records.
@@ -92,9 +97,9 @@ impl JournalIndex {
     /// When the journal cannot be read, or some of the records are removed from it during the count.
     pub fn count_within(
         &self,
-        wanted: &Wanted,
+        filter: &RecordFilter,
         records: Range<u64>,
-        mut visit: impl FnMut(Deed<&str>, Times),
+        mut visit: impl FnMut(Activity<&str>, Occurrences),
     ) -> Result<(), JournalError> {
         let head = self.journal.head();
         for number in self.chapters(&head) {
@@ -104,9 +109,9 @@ impl JournalIndex {
                 continue;
             }
             if records.end / self.chapter_records > number {
-                self.count_in(wanted, number, part, &mut visit)?;
+                self.count_in_chapter(filter, number, part, &mut visit)?;
             } else {
-                self.count_start_of(wanted, number, part, &mut visit)?;
+                self.count_partial(filter, number, part, &mut visit)?;
             }
         }
         // The index omits removed records without an error.
@@ -115,24 +120,29 @@ impl JournalIndex {
     }
 
     /// The index counts to the end of a chapter. If a later record matches too, the records themselves are read.
-    fn count_start_of(
+    fn count_partial(
         &self,
-        wanted: &Wanted,
+        filter: &RecordFilter,
         number: u64,
         part: Range<u64>,
-        visit: &mut impl FnMut(Deed<&str>, Times),
+        visit: &mut impl FnMut(Activity<&str>, Occurrences),
     ) -> Result<(), JournalError> {
         let (mut found, mut has_later) = (Vec::new(), false);
-        self.count_in(wanted, number, part.clone(), &mut |deed: Deed<&str>, times| found.push((deed.owned(), times)))?;
+        self.count_in_chapter(filter, number, part.clone(), &mut |activity: Activity<&str>, occurrences| {
+            found.push((activity.into_owned(), occurrences))
+        })?;
         let later = part.end..self.span(number, &self.journal.head()).end;
         if !later.is_empty() {
-            self.count_in(wanted, number, later, &mut |_: Deed<&str>, _| has_later = true)?;
+            self.count_in_chapter(filter, number, later, &mut |_: Activity<&str>, _| has_later = true)?;
         }
         if has_later {
-            return self.count_records(wanted, part, visit);
+            return self.count_records(filter, part, visit);
         }
-        for (deed, times) in found {
-            visit(deed.with([&deed.subject, &deed.environment, &deed.actor].map(String::as_str)), times);
+        for (activity, occurrences) in found {
+            visit(
+                activity.with_texts([&activity.subject, &activity.environment, &activity.actor].map(String::as_str)),
+                occurrences,
+            );
         }
         Ok(())
     }
@@ -141,98 +151,98 @@ impl JournalIndex {
     ///
     /// # Errors
     /// When the journal does not read.
-    pub fn last(&self, wanted: &[Wanted], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
-        self.on_remaining_records(|| self.find_last(wanted, from))
+    pub fn last(&self, filters: &[RecordFilter], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
+        self.retry_if_pruned(|| self.find_last(filters, from))
     }
 
-    fn find_last(&self, wanted: &[Wanted], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
+    fn find_last(&self, filters: &[RecordFilter], from: u64) -> Result<Vec<Option<u64>>, JournalError> {
         let head = self.journal.head();
-        let mut last = vec![None; wanted.len()];
-        let mut sought: Vec<usize> = (0..wanted.len()).collect();
+        let mut last = vec![None; filters.len()];
+        let mut pending: Vec<usize> = (0..filters.len()).collect();
         for number in self.chapters(&head).rev() {
             let span = self.span(number, &head);
             let part = span.start.max(from)..span.end;
-            if sought.is_empty() || span.end <= from {
+            if pending.is_empty() || span.end <= from {
                 break;
             }
-            self.last_in(wanted, &sought, number, part, &mut last)?;
-            sought.retain(|at| last[*at].is_none());
+            self.last_in_chapter(filters, &pending, number, part, &mut last)?;
+            pending.retain(|at| last[*at].is_none());
         }
         Ok(last)
     }
 
-    fn last_in(
+    fn last_in_chapter(
         &self,
-        wanted: &[Wanted],
-        sought: &[usize],
+        filters: &[RecordFilter],
+        pending: &[usize],
         number: u64,
         part: Range<u64>,
         last: &mut [Option<u64>],
     ) -> Result<(), JournalError> {
-        let first = self.place(number, part.start);
+        let first = self.offset(number, part.start);
         if let Some(source) = self.source(number) {
-            let found = sought.iter().try_for_each(|at| {
-                source.each(&wanted[*at], |done| {
-                    last[*at] = last[*at].max(times_since(done, first).map(|times| times.last_us));
+            let found = pending.iter().try_for_each(|at| {
+                source.for_each_match(&filters[*at], |entry| {
+                    last[*at] = last[*at].max(count_since(entry, first).map(|occurrences| occurrences.last_us));
                 })
             });
             drop(source);
             match found {
                 Ok(()) => return Ok(()),
-                Err(why) => self.distrust(number, &why),
+                Err(why) => self.mark_corrupt(number, &why),
             }
         }
-        self.walk(part, &[], |_, _, leaf| {
-            for at in sought.iter().filter(|at| wanted[**at].fits(leaf)) {
+        self.scan(part, &[], |_, _, leaf| {
+            for at in pending.iter().filter(|at| filters[**at].matches(leaf)) {
                 last[*at] = Some(leaf.stamp_us);
             }
         })
     }
 
-    fn count_in(
+    fn count_in_chapter(
         &self,
-        wanted: &Wanted,
+        filter: &RecordFilter,
         number: u64,
         part: Range<u64>,
-        visit: &mut impl FnMut(Deed<&str>, Times),
+        visit: &mut impl FnMut(Activity<&str>, Occurrences),
     ) -> Result<(), JournalError> {
-        let first = self.place(number, part.start);
+        let first = self.offset(number, part.start);
         if let Some(source) = self.source(number) {
-            let counted = source.each(wanted, |done| {
-                if let Some(times) = times_since(done, first) {
-                    visit(done.deed, times);
+            let counted = source.for_each_match(filter, |entry| {
+                if let Some(occurrences) = count_since(entry, first) {
+                    visit(entry.activity, occurrences);
                 }
             });
             drop(source);
             match counted {
                 Ok(()) => return Ok(()),
                 // Nothing was counted of it.
-                Err(why) => self.distrust(number, &why),
+                Err(why) => self.mark_corrupt(number, &why),
             }
         }
-        self.count_records(wanted, part, visit)
+        self.count_records(filter, part, visit)
     }
 
     fn count_records(
         &self,
-        wanted: &Wanted,
+        filter: &RecordFilter,
         part: Range<u64>,
-        visit: &mut impl FnMut(Deed<&str>, Times),
+        visit: &mut impl FnMut(Activity<&str>, Occurrences),
     ) -> Result<(), JournalError> {
-        self.walk(part, &[], |_, _, leaf| {
-            if wanted.fits(leaf) {
-                visit(Deed::of(leaf), Times { count: 1, last_us: leaf.stamp_us });
+        self.scan(part, &[], |_, _, leaf| {
+            if filter.matches(leaf) {
+                visit(Activity::from_leaf(leaf), Occurrences { count: 1, last_us: leaf.stamp_us });
             }
         })
     }
 
-    fn place(&self, number: u64, seq: u64) -> u16 {
+    fn offset(&self, number: u64, seq: u64) -> u16 {
         u16::try_from(seq - number * self.chapter_records).expect("a chapter ends before its places do")
     }
 }
 
 /// How often a deed was done from a place on.
-fn times_since(done: Done<'_>, first: u16) -> Option<Times> {
-    let count = done.places.len() - done.places.partition_point(|place| *place < first);
-    (count > 0).then_some(Times { count: count as u64, last_us: done.last_us })
+fn count_since(entry: IndexEntry<'_>, first: u16) -> Option<Occurrences> {
+    let count = entry.offsets.len() - entry.offsets.partition_point(|offset| *offset < first);
+    (count > 0).then_some(Occurrences { count: count as u64, last_us: entry.last_us })
 }

@@ -1,6 +1,6 @@
 //! A chapter in memory: its deeds, each with the places of its records.
 
-use super::activity::{Deed, Done, Wanted, request_term};
+use super::activity::{Activity, IndexEntry, RecordFilter, request_term};
 use bytes::Bytes;
 use proto_record::leaf::{Leaf, LeafError};
 use std::collections::hash_map::{Entry as Slot, RandomState};
@@ -11,50 +11,50 @@ use std::ops::Range;
 /// A deed and when it was done. Each write is a new deed, so an entry with one record needs no allocation of its own.
 struct Entry {
     /// Its texts are ranges of `Gathered::texts`.
-    deed: Deed<[u32; 2]>,
+    activity: Activity<[u32; 2]>,
     /// The stamp of its last record.
     last_us: u64,
     /// Its records, counted from the first that the chapter can have, ascending.
-    places: Numbers,
+    offsets: SmallList,
 }
 
 impl Entry {
-    fn resolve<'a>(&'a self, texts: &'a str) -> Done<'a> {
-        let ranges = [self.deed.subject, self.deed.environment, self.deed.actor];
-        let deed = self.deed.with(ranges.map(|[start, end]| &texts[start as usize..end as usize]));
-        Done { deed, last_us: self.last_us, places: self.places.as_slice() }
+    fn resolve<'a>(&'a self, texts: &'a str) -> IndexEntry<'a> {
+        let ranges = [self.activity.subject, self.activity.environment, self.activity.actor];
+        let activity = self.activity.with_texts(ranges.map(|[start, end]| &texts[start as usize..end as usize]));
+        IndexEntry { activity, last_us: self.last_us, offsets: self.offsets.as_slice() }
     }
 }
 
 /// A list that allocates only for its second number.
 #[derive(Default)]
-enum Numbers {
+enum SmallList {
     #[default]
     Empty,
     One(u16),
     Many(Vec<u16>),
 }
 
-impl Numbers {
+impl SmallList {
     fn push(&mut self, number: u16) {
         match self {
-            Numbers::Empty => *self = Numbers::One(number),
-            Numbers::One(first) => *self = Numbers::Many(vec![*first, number]),
-            Numbers::Many(all) => all.push(number),
+            SmallList::Empty => *self = SmallList::One(number),
+            SmallList::One(first) => *self = SmallList::Many(vec![*first, number]),
+            SmallList::Many(all) => all.push(number),
         }
     }
 
     fn as_slice(&self) -> &[u16] {
         match self {
-            Numbers::Empty => &[],
-            Numbers::One(only) => std::slice::from_ref(only),
-            Numbers::Many(all) => all,
+            SmallList::Empty => &[],
+            SmallList::One(only) => std::slice::from_ref(only),
+            SmallList::Many(all) => all,
         }
     }
 }
 
 /// The records of a chapter as far as they were gathered.
-pub(super) struct Gathered {
+pub(super) struct MemoryChapter {
     pub(super) number: u64,
     /// The first record that the chapter can have.
     base: u64,
@@ -70,14 +70,14 @@ pub(super) struct Gathered {
     /// Entries by the hash of their deed, or the next free number after it.
     slots: HashMap<u32, u16>,
     /// Entries by the terms of their deed.
-    terms: HashMap<u32, Numbers>,
+    terms: HashMap<u32, SmallList>,
     hasher: RandomState,
 }
 
-impl Gathered {
+impl MemoryChapter {
     /// A chapter that begins with record `base`, and of which the records from `start` on will be gathered.
-    pub(super) fn new(number: u64, base: u64, start: u64) -> Gathered {
-        Gathered {
+    pub(super) fn new(number: u64, base: u64, start: u64) -> MemoryChapter {
+        MemoryChapter {
             number,
             base,
             span: start..start,
@@ -92,22 +92,22 @@ impl Gathered {
     }
 
     /// Where the first record stands that was gathered.
-    pub(super) fn first_place(&self) -> u16 {
-        self.place(self.span.start)
+    pub(super) fn first_offset(&self) -> u16 {
+        self.offset(self.span.start)
     }
 
-    fn place(&self, seq: u64) -> u16 {
+    fn offset(&self, seq: u64) -> u16 {
         u16::try_from(seq - self.base).expect("a chapter ends before its places do")
     }
 
     /// Adds the record that comes next.
     pub(super) fn add(&mut self, leaf: &Bytes) -> Result<(), LeafError> {
         let leaf = Leaf::decode(leaf)?;
-        let place = self.place(self.span.end);
-        let at = self.entry(&Deed::of(&leaf));
+        let offset = self.offset(self.span.end);
+        let at = self.entry(&Activity::from_leaf(&leaf));
         let entry = &mut self.entries[usize::from(at)];
         entry.last_us = leaf.stamp_us;
-        entry.places.push(place);
+        entry.offsets.push(offset);
         if self.requests.is_empty() {
             self.stamps_us[0] = leaf.stamp_us;
         }
@@ -118,19 +118,20 @@ impl Gathered {
     }
 
     /// The entry of a deed, a new one where it was not done before.
-    fn entry(&mut self, deed: &Deed<&str>) -> u16 {
-        let mut hash = self.hasher.hash_one(deed) as u32;
+    fn entry(&mut self, activity: &Activity<&str>) -> u16 {
+        let mut hash = self.hasher.hash_one(activity) as u32;
         loop {
             match self.slots.entry(hash) {
-                Slot::Occupied(slot) if self.entries[usize::from(*slot.get())].resolve(&self.texts).deed == *deed => {
+                Slot::Occupied(slot) if self.entries[usize::from(*slot.get())].resolve(&self.texts).activity == *activity => {
                     return *slot.get();
                 }
                 Slot::Occupied(_) => hash = hash.wrapping_add(1),
                 Slot::Vacant(slot) => {
                     let at = *slot.insert(u16::try_from(self.entries.len()).expect("a chapter has no more deeds than places"));
-                    let ranges = [deed.subject, deed.environment, deed.actor].map(|text| append(&mut self.texts, text));
-                    self.entries.push(Entry { deed: deed.with(ranges), last_us: 0, places: Numbers::Empty });
-                    deed.terms().into_iter().for_each(|term| self.terms.entry(term).or_default().push(at));
+                    let ranges =
+                        [activity.subject, activity.environment, activity.actor].map(|text| append(&mut self.texts, text));
+                    self.entries.push(Entry { activity: activity.with_texts(ranges), last_us: 0, offsets: SmallList::Empty });
+                    activity.terms().into_iter().for_each(|term| self.terms.entry(term).or_default().push(at));
                     return at;
                 }
             }
@@ -138,42 +139,42 @@ impl Gathered {
     }
 
     /// Places of the records that may be of this request.
-    pub(super) fn asked(&self, request: &[u8; 16]) -> Vec<u16> {
-        let wanted = request_term(request);
-        let places = (self.first_place()..=u16::MAX).zip(&self.requests);
-        places.filter(|(_, term)| **term == wanted).map(|(place, _)| place).collect()
+    pub(super) fn find_by_request(&self, request: &[u8; 16]) -> Vec<u16> {
+        let hash = request_term(request);
+        let offsets = (self.first_offset()..=u16::MAX).zip(&self.requests);
+        offsets.filter(|(_, term)| **term == hash).map(|(offset, _)| offset).collect()
     }
 
     /// The places of the records with each term, ascending.
-    pub(super) fn places_by_term(&self) -> BTreeMap<u32, Vec<u16>> {
-        let places = |entries: &[u16]| {
-            let mut places: Vec<u16> =
-                entries.iter().flat_map(|at| self.entries[usize::from(*at)].places.as_slice()).copied().collect();
-            places.sort_unstable();
+    pub(super) fn offsets_by_term(&self) -> BTreeMap<u32, Vec<u16>> {
+        let offsets = |entries: &[u16]| {
+            let mut offsets: Vec<u16> =
+                entries.iter().flat_map(|at| self.entries[usize::from(*at)].offsets.as_slice()).copied().collect();
+            offsets.sort_unstable();
             // Two fields of a deed may have the same term.
-            places.dedup();
-            places
+            offsets.dedup();
+            offsets
         };
-        self.terms.iter().map(|(term, entries)| (*term, places(entries.as_slice()))).collect()
+        self.terms.iter().map(|(term, entries)| (*term, offsets(entries.as_slice()))).collect()
     }
 
     /// All deeds, in the order of their first records.
-    pub(super) fn deeds(&self) -> Vec<Done<'_>> {
+    pub(super) fn activities(&self) -> Vec<IndexEntry<'_>> {
         self.entries.iter().map(|entry| entry.resolve(&self.texts)).collect()
     }
 
     /// Visits each deed that fits.
-    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(Done<'_>)) {
-        let mut fitting = |entry: &Entry| {
-            let done = entry.resolve(&self.texts);
-            if wanted.fits_deed(&done.deed) {
-                visit(done);
+    pub(super) fn for_each_match(&self, filter: &RecordFilter, mut visit: impl FnMut(IndexEntry<'_>)) {
+        let mut visit_match = |entry: &Entry| {
+            let resolved = entry.resolve(&self.texts);
+            if filter.matches_activity(&resolved.activity) {
+                visit(resolved);
             }
         };
-        let with_term = |term: u32| self.terms.get(&term).map_or(&[][..], Numbers::as_slice);
-        match wanted.terms().into_iter().map(with_term).min_by_key(|entries| entries.len()) {
-            Some(entries) => entries.iter().for_each(|at| fitting(&self.entries[usize::from(*at)])),
-            None => self.entries.iter().for_each(fitting),
+        let with_term = |term: u32| self.terms.get(&term).map_or(&[][..], SmallList::as_slice);
+        match filter.terms().into_iter().map(with_term).min_by_key(|entries| entries.len()) {
+            Some(entries) => entries.iter().for_each(|at| visit_match(&self.entries[usize::from(*at)])),
+            None => self.entries.iter().for_each(visit_match),
         }
     }
 }

@@ -2,11 +2,11 @@
 //!
 //! A row holds the lists of many terms in two flat vectors, so that reading it takes two allocations however many terms it has.
 
-use super::rows::{cut, steps, sums};
+use super::rows::{delta_decode, delta_encode, split_rows};
 use serde::{Deserialize, Serialize};
 
 /// Terms and numbers of one row together. A longer list has the end of a row to itself.
-const ITEMS_IN_ROW: usize = 2048;
+const ITEMS_PER_ROW: usize = 2048;
 
 /// One row of posting lists.
 #[derive(Debug, Serialize, Deserialize)]
@@ -22,9 +22,9 @@ impl Postings {
     pub(super) fn rows(lists: impl IntoIterator<Item = (u32, Vec<u16>)>) -> Vec<Postings> {
         let row = |lists: Vec<(u32, Vec<u16>)>| Postings {
             terms: lists.iter().map(|(term, list)| (*term, list.len() as u32)).collect(),
-            steps: lists.iter().flat_map(|(_, list)| steps(list)).collect(),
+            steps: lists.iter().flat_map(|(_, list)| delta_encode(list)).collect(),
         };
-        cut(lists, ITEMS_IN_ROW, |(_, list)| 1 + list.len()).into_iter().map(row).collect()
+        split_rows(lists, ITEMS_PER_ROW, |(_, list)| 1 + list.len()).into_iter().map(row).collect()
     }
 
     /// The term that the row begins with.
@@ -41,7 +41,7 @@ impl Postings {
         let start: usize = self.terms[..at].iter().map(|(_, length)| *length as usize).sum();
         let list =
             self.steps.get(start..start + self.terms[at].1 as usize).ok_or("a posting list of the journal index is truncated")?;
-        Ok(sums(list).collect())
+        Ok(delta_decode(list).collect())
     }
 }
 

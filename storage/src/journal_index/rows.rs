@@ -32,7 +32,7 @@ pub(super) fn decompress(row: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 /// Cuts a list into rows: behind the entry that takes a row to this weight, another begins.
-pub(super) fn cut<T>(entries: impl IntoIterator<Item = T>, weight_max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+pub(super) fn split_rows<T>(entries: impl IntoIterator<Item = T>, weight_max: usize, weigh: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut rows: Vec<Vec<T>> = Vec::new();
     let mut weight = weight_max;
     for entry in entries {
@@ -48,26 +48,26 @@ pub(super) fn cut<T>(entries: impl IntoIterator<Item = T>, weight_max: usize, we
 
 /// The rows of a sorted list that may hold what is looked for. `firsts` are the first entries of the rows. What is looked for comes behind all
 /// entries that are `before` it, and in front of all that are `behind` it.
-pub(super) fn holding<T>(firsts: &[T], before: impl Fn(&T) -> bool, behind: impl Fn(&T) -> bool) -> Range<usize> {
-    let start = firsts.partition_point(before).saturating_sub(1);
-    start..firsts.partition_point(|first| !behind(first)).max(start)
+pub(super) fn candidate_rows<T>(firsts: &[T], is_before: impl Fn(&T) -> bool, is_after: impl Fn(&T) -> bool) -> Range<usize> {
+    let start = firsts.partition_point(is_before).saturating_sub(1);
+    start..firsts.partition_point(|first| !is_after(first)).max(start)
 }
 
 /// Ascending numbers as the steps between them, which are shorter.
-pub(super) fn steps<N: Copy + Default>(numbers: &[N]) -> impl Iterator<Item = N>
+pub(super) fn delta_encode<N: Copy + Default>(numbers: &[N]) -> impl Iterator<Item = N>
 where
     Wrapping<N>: Sub<Output = Wrapping<N>>,
 {
-    numbers.iter().scan(N::default(), |before, number| Some((Wrapping(*number) - Wrapping(std::mem::replace(before, *number))).0))
+    numbers.iter().scan(N::default(), |last, number| Some((Wrapping(*number) - Wrapping(std::mem::replace(last, *number))).0))
 }
 
 /// The numbers that [`steps`] were made of.
-pub(super) fn sums<N: Copy + Default>(steps: &[N]) -> impl Iterator<Item = N>
+pub(super) fn delta_decode<N: Copy + Default>(deltas: &[N]) -> impl Iterator<Item = N>
 where
     Wrapping<N>: AddAssign<N>,
 {
-    steps.iter().scan(Wrapping(N::default()), |sum, step| {
-        *sum += *step;
+    deltas.iter().scan(Wrapping(N::default()), |sum, delta| {
+        *sum += *delta;
         Some(sum.0)
     })
 }
@@ -117,20 +117,20 @@ mod tests {
     #[test]
     fn what_is_looked_for_is_in_the_rows_that_may_hold_it() {
         // 30 stands several times, at the end of one row and at the start of the next two.
-        let rows = cut([10, 20, 30, 30, 30, 30, 40], 3, |_| 1);
+        let rows = split_rows([10, 20, 30, 30, 30, 30, 40], 3, |_| 1);
         assert_eq!(rows, [vec![10, 20, 30], vec![30, 30, 30], vec![40]]);
         let firsts: Vec<u32> = rows.iter().map(|row| row[0]).collect();
-        let rows_with = |wanted: u32| holding(&firsts, |first| *first < wanted, |first| *first > wanted);
+        let rows_with = |wanted: u32| candidate_rows(&firsts, |first| *first < wanted, |first| *first > wanted);
         assert_eq!([5, 10, 20, 30, 35, 40, 50].map(rows_with), [0..0, 0..1, 0..1, 0..2, 1..2, 1..3, 2..3]);
-        assert_eq!(holding(&[] as &[u32], |_| true, |_| false), 0..0);
+        assert_eq!(candidate_rows(&[] as &[u32], |_| true, |_| false), 0..0);
     }
 
     #[test]
     fn steps_lead_back_to_their_numbers() {
         let numbers = [0_u16, 0, 7, 300, 65_535];
-        let stepped: Vec<_> = steps(&numbers).collect();
+        let stepped: Vec<_> = delta_encode(&numbers).collect();
         assert_eq!(stepped, [0, 0, 7, 293, 65_235]);
-        assert_eq!(sums(&stepped).collect::<Vec<_>>(), numbers);
+        assert_eq!(delta_decode(&stepped).collect::<Vec<_>>(), numbers);
     }
 
     #[test]

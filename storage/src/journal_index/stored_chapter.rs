@@ -10,12 +10,12 @@
 //! What is missing is damage: a question that finds no row never takes it for an empty one. Rows of a chapter that was built from other
 //! records have other keys.
 
-use super::activity::{Done, Subject, Wanted, request_term};
-use super::activity_row::DeedRow;
-use super::memory_chapter::Gathered;
+use super::activity::{IndexEntry, RecordFilter, Subject, request_term};
+use super::activity_row::ActivityRow;
+use super::memory_chapter::MemoryChapter;
 use super::postings::{Postings, intersect};
-use super::rows::{Texts, compress, cut, decode, decompress, encode, holding, steps, sums};
-use crate::journal::Landmark;
+use super::rows::{Texts, candidate_rows, compress, decode, decompress, delta_decode, delta_encode, encode, split_rows};
+use crate::journal::SeekPoint;
 use crate::materialized::{Database, RowOp};
 use proto_record::chain::Link;
 use serde::de::DeserializeOwned;
@@ -27,18 +27,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 pub(super) const HEADS: u8 = b'h';
-const DEEDS: u8 = b'd';
+const ACTIVITIES: u8 = b'd';
 const TERMS: u8 = b't';
-const PLACES: u8 = b'p';
+const OFFSETS: u8 = b'p';
 const REQUESTS: u8 = b'r';
 
 /// Bytes of a row of deeds, before it is compressed.
-const DEEDS_BYTES: usize = 8 * 1024;
-const REQUESTS_IN_ROW: usize = 2048;
+const ACTIVITY_ROW_BYTES: usize = 8 * 1024;
+const REQUESTS_PER_ROW: usize = 2048;
 
 /// Which records a chapter was built from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Head {
+pub(super) struct ChapterHead {
     pub(super) number: u64,
     pub(super) span: Range<u64>,
     /// Stamps of the first and the last record.
@@ -56,12 +56,12 @@ pub(super) struct Contents {
     terms: Vec<u32>,
     places: Vec<u32>,
     requests: Vec<u32>,
-    landmarks: Vec<Landmark>,
+    landmarks: Vec<SeekPoint>,
 }
 
 /// A chapter on its way into the database.
-pub(super) struct Laid {
-    pub(super) head: Head,
+pub(super) struct EncodedChapter {
+    pub(super) head: ChapterHead,
     pub(super) contents: Contents,
     pub(super) rows: Vec<RowOp>,
 }
@@ -73,15 +73,15 @@ impl Contents {
     /// Each table with its number of rows, in the order of the digest.
     fn tables(&self) -> [(u8, usize); 4] {
         [
-            (DEEDS, self.subjects.iter().count()),
+            (ACTIVITIES, self.subjects.iter().count()),
             (TERMS, self.terms.len()),
-            (PLACES, self.places.len()),
+            (OFFSETS, self.places.len()),
             (REQUESTS, self.requests.len()),
         ]
     }
 }
 
-impl Head {
+impl ChapterHead {
     fn key(&self, table: u8, row: usize) -> Vec<u8> {
         let row = u16::try_from(row).expect("a chapter has fewer rows than records");
         [&[table], &self.number.to_be_bytes()[..], &self.span.start.to_be_bytes(), &self.links[1][..8], &row.to_be_bytes()]
@@ -95,156 +95,160 @@ pub(super) fn head_key(number: u64) -> Vec<u8> {
 }
 
 /// Reads a chapter's first row.
-pub(super) fn read_head(row: &[u8]) -> Result<(Head, Contents), String> {
+pub(super) fn read_head(row: &[u8]) -> Result<(ChapterHead, Contents), String> {
     decode(&decompress(row)?)
 }
 
 /// Lays a chapter out that was gathered whole.
-pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Landmark>) -> Laid {
-    let all = gathered.deeds();
-    let mut order: Vec<&Done<'_>> = all.iter().collect();
-    order.sort_unstable_by(|one, other| one.deed.cmp(&other.deed));
-    let weigh = |entry: &&Done<'_>| {
-        let deed = &entry.deed;
-        deed.subject.len() + deed.environment.len() + deed.actor.len() + 40 + entry.places.len()
+pub(super) fn encode_chapter(chapter: &MemoryChapter, links: [Link; 2], seek_points: Vec<SeekPoint>) -> EncodedChapter {
+    let all = chapter.activities();
+    let mut sorted: Vec<&IndexEntry<'_>> = all.iter().collect();
+    sorted.sort_unstable_by(|left, right| left.activity.cmp(&right.activity));
+    let weigh = |entry: &&IndexEntry<'_>| {
+        let activity = &entry.activity;
+        activity.subject.len() + activity.environment.len() + activity.actor.len() + 40 + entry.offsets.len()
     };
-    let deeds = cut(order, DEEDS_BYTES, weigh);
-    let mut rows_of = BTreeMap::<u32, Vec<u16>>::new();
-    for (row, entries) in (0..).zip(&deeds) {
-        let terms = entries.iter().flat_map(|entry| entry.deed.terms());
+    let activities = split_rows(sorted, ACTIVITY_ROW_BYTES, weigh);
+    let mut rows_by_term = BTreeMap::<u32, Vec<u16>>::new();
+    for (row, entries) in (0..).zip(&activities) {
+        let terms = entries.iter().flat_map(|entry| entry.activity.terms());
         for term in terms {
-            let rows = rows_of.entry(term).or_default();
+            let rows = rows_by_term.entry(term).or_default();
             if rows.last() != Some(&row) {
                 rows.push(row);
             }
         }
     }
-    let (terms, places) = (Postings::rows(rows_of), Postings::rows(gathered.places_by_term()));
-    let mut requests: Vec<(u32, u16)> = gathered.requests.iter().copied().zip(gathered.first_place()..=u16::MAX).collect();
+    let (terms, offsets) = (Postings::rows(rows_by_term), Postings::rows(chapter.offsets_by_term()));
+    let mut requests: Vec<(u32, u16)> = chapter.requests.iter().copied().zip(chapter.first_offset()..=u16::MAX).collect();
     requests.sort_unstable();
-    let requests = cut(requests, REQUESTS_IN_ROW, |_| 1);
+    let requests = split_rows(requests, REQUESTS_PER_ROW, |_| 1);
 
     let contents = Contents {
-        subjects: deeds.iter().map(|row| row[0].deed.subject).collect(),
+        subjects: activities.iter().map(|row| row[0].activity.subject).collect(),
         terms: terms.iter().map(Postings::first).collect(),
-        places: places.iter().map(Postings::first).collect(),
+        places: offsets.iter().map(Postings::first).collect(),
         requests: requests.iter().map(|row| row[0].0).collect(),
-        landmarks,
+        landmarks: seek_points,
     };
-    let (number, span, stamps_us) = (gathered.number, gathered.span.clone(), gathered.stamps_us);
-    let mut laying = Laying {
-        laid: Laid { head: Head { number, span, stamps_us, links, digest: [0; 32] }, contents, rows: Vec::new() },
+    let (number, span, stamps_us) = (chapter.number, chapter.span.clone(), chapter.stamps_us);
+    let mut encoder = Encoder {
+        output: EncodedChapter {
+            head: ChapterHead { number, span, stamps_us, links, digest: [0; 32] },
+            contents,
+            rows: Vec::new(),
+        },
         hasher: blake3::Hasher::new(),
     };
-    laying.add(DEEDS, deeds.iter().map(|row| encode(&DeedRow::of(row))));
-    laying.add(TERMS, terms.iter().map(encode));
-    laying.add(PLACES, places.iter().map(encode));
-    let stepped = |row: Vec<(u32, u16)>| {
-        let (terms, places): RequestRow = row.into_iter().unzip();
-        encode::<RequestRow>(&(steps(&terms).collect(), places))
+    encoder.add(ACTIVITIES, activities.iter().map(|row| encode(&ActivityRow::new(row))));
+    encoder.add(TERMS, terms.iter().map(encode));
+    encoder.add(OFFSETS, offsets.iter().map(encode));
+    let encode_requests = |row: Vec<(u32, u16)>| {
+        let (terms, offsets): RequestRow = row.into_iter().unzip();
+        encode::<RequestRow>(&(delta_encode(&terms).collect(), offsets))
     };
-    laying.add(REQUESTS, requests.into_iter().map(stepped));
-    laying.finish()
+    encoder.add(REQUESTS, requests.into_iter().map(encode_requests));
+    encoder.finish()
 }
 
-struct Laying {
-    laid: Laid,
+struct Encoder {
+    output: EncodedChapter,
     hasher: blake3::Hasher,
 }
 
-impl Laying {
+impl Encoder {
     fn add(&mut self, table: u8, rows: impl Iterator<Item = Vec<u8>>) {
         for (at, row) in rows.enumerate() {
             self.hasher.update(&(row.len() as u64).to_be_bytes()).update(&row);
-            self.laid.rows.push(RowOp { key: self.laid.head.key(table, at), value: Some(compress(&row)) });
+            self.output.rows.push(RowOp { key: self.output.head.key(table, at), value: Some(compress(&row)) });
         }
     }
 
-    fn finish(mut self) -> Laid {
-        self.laid.head.digest = *self.hasher.finalize().as_bytes();
-        let head = compress(&encode(&(&self.laid.head, &self.laid.contents)));
-        self.laid.rows.push(RowOp { key: head_key(self.laid.head.number), value: Some(head) });
-        self.laid
+    fn finish(mut self) -> EncodedChapter {
+        self.output.head.digest = *self.hasher.finalize().as_bytes();
+        let head = compress(&encode(&(&self.output.head, &self.output.contents)));
+        self.output.rows.push(RowOp { key: head_key(self.output.head.number), value: Some(head) });
+        self.output
     }
 }
 
 /// A chapter to be asked. It keeps the rows that it has read.
-pub(super) struct Chapter {
+pub(super) struct StoredChapter {
     database: Arc<Database>,
-    pub(super) head: Head,
+    pub(super) head: ChapterHead,
     contents: Arc<Contents>,
-    deeds: Read<DeedRow>,
-    postings: Read<Postings>,
+    activities: RowCache<ActivityRow>,
+    postings: RowCache<Postings>,
 }
 
 /// Rows by their table and their number.
-type Read<T> = RefCell<BTreeMap<(u8, usize), Rc<T>>>;
+type RowCache<T> = RefCell<BTreeMap<(u8, usize), Rc<T>>>;
 
-impl Chapter {
+impl StoredChapter {
     /// Opens a chapter. `expected` is what is known of it.
-    pub(super) fn open(database: Arc<Database>, expected: &Head) -> Result<Chapter, String> {
+    pub(super) fn open(database: Arc<Database>, expected: &ChapterHead) -> Result<StoredChapter, String> {
         let row = database.get(&head_key(expected.number)).map_err(|error| error.to_string())?;
         let (head, contents) = read_head(&row.ok_or("its first row is missing")?)?;
         if head != *expected {
             return Err("its first row belongs to another part of the index".to_owned());
         }
-        Ok(Chapter::known(database, head, Arc::new(contents)))
+        Ok(StoredChapter::new(database, head, Arc::new(contents)))
     }
 
     /// A chapter whose first row is at hand.
-    pub(super) fn known(database: Arc<Database>, head: Head, contents: Arc<Contents>) -> Chapter {
-        Chapter { database, head, contents, deeds: Read::default(), postings: Read::default() }
+    pub(super) fn new(database: Arc<Database>, head: ChapterHead, contents: Arc<Contents>) -> StoredChapter {
+        StoredChapter { database, head, contents, activities: RowCache::default(), postings: RowCache::default() }
     }
 
-    pub(super) fn landmarks(&self) -> &[Landmark] {
+    pub(super) fn seek_points(&self) -> &[SeekPoint] {
         &self.contents.landmarks
     }
 
     /// Visits each deed that fits.
-    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(Done<'_>)) -> Result<(), String> {
-        let mut rows: Vec<u16> = self.rows_by_subject(wanted).filter_map(|row| row.try_into().ok()).collect();
-        for term in wanted.terms() {
-            intersect(&mut rows, &self.list(TERMS, &self.contents.terms, term)?);
+    pub(super) fn for_each_match(&self, filter: &RecordFilter, mut visit: impl FnMut(IndexEntry<'_>)) -> Result<(), String> {
+        let mut rows: Vec<u16> = self.rows_by_subject(filter).filter_map(|row| row.try_into().ok()).collect();
+        for term in filter.terms() {
+            intersect(&mut rows, &self.posting_list(TERMS, &self.contents.terms, term)?);
         }
         // All of them before the first visit: whoever counts must not count what is then read once more from the journal.
-        let rows = rows.into_iter().map(|row| self.deeds(row.into())).collect::<Result<Vec<_>, _>>()?;
-        rows.iter().for_each(|row| row.each(|deed| wanted.fits_deed(deed), &mut visit));
+        let rows = rows.into_iter().map(|row| self.activity_row(row.into())).collect::<Result<Vec<_>, _>>()?;
+        rows.iter().for_each(|row| row.for_each_match(|activity| filter.matches_activity(activity), &mut visit));
         Ok(())
     }
 
     /// Places of the records that have all terms of a question, ascending. `None` where its subject leads to them by reading less, or it has
     /// no terms.
-    pub(super) fn with_terms(&self, wanted: &Wanted) -> Result<Option<Vec<u16>>, String> {
-        let (terms, rows) = (wanted.terms(), self.rows_by_subject(wanted).len());
-        let has_subject = wanted.subject.is_some();
+    pub(super) fn find_by_terms(&self, filter: &RecordFilter) -> Result<Option<Vec<u16>>, String> {
+        let (terms, rows) = (filter.terms(), self.rows_by_subject(filter).len());
+        let has_subject = filter.subject.is_some();
         let Some((first, others)) = terms.split_first().filter(|_| !has_subject || rows > terms.len()) else { return Ok(None) };
-        let mut places = self.list(PLACES, &self.contents.places, *first)?;
+        let mut offsets = self.posting_list(OFFSETS, &self.contents.places, *first)?;
         for term in others {
-            if !places.is_empty() {
-                intersect(&mut places, &self.list(PLACES, &self.contents.places, *term)?);
+            if !offsets.is_empty() {
+                intersect(&mut offsets, &self.posting_list(OFFSETS, &self.contents.places, *term)?);
             }
         }
         // To read a record costs about as much as to read a row.
-        Ok(Some(places).filter(|places| !has_subject || places.len() <= rows))
+        Ok(Some(offsets).filter(|offsets| !has_subject || offsets.len() <= rows))
     }
 
     /// Places of the records that may be of this request.
-    pub(super) fn asked(&self, request: &[u8; 16]) -> Result<Vec<u16>, String> {
-        let wanted = request_term(request);
-        let mut places = Vec::new();
-        for row in holding(&self.contents.requests, |first| *first < wanted, |first| *first > wanted) {
-            let (terms, theirs): RequestRow = self.row(REQUESTS, row)?;
-            places.extend(sums(&terms).zip(theirs).filter(|(term, _)| *term == wanted).map(|(_, place)| place));
+    pub(super) fn find_by_request(&self, request: &[u8; 16]) -> Result<Vec<u16>, String> {
+        let hash = request_term(request);
+        let mut offsets = Vec::new();
+        for row in candidate_rows(&self.contents.requests, |first| *first < hash, |first| *first > hash) {
+            let (terms, row_offsets): RequestRow = self.row(REQUESTS, row)?;
+            offsets.extend(delta_decode(&terms).zip(row_offsets).filter(|(term, _)| *term == hash).map(|(_, offset)| offset));
         }
-        Ok(places)
+        Ok(offsets)
     }
 
     /// BLAKE3 over all rows as they are stored.
     pub(super) fn digest(&self) -> Result<[u8; 32], String> {
-        let (mut hasher, stored) = (blake3::Hasher::new(), Chapter::open(self.database.clone(), &self.head)?);
+        let (mut hasher, stored) = (blake3::Hasher::new(), StoredChapter::open(self.database.clone(), &self.head)?);
         for (table, rows) in stored.contents.tables() {
             for row in 0..rows {
-                let row = self.encoded(table, row)?;
+                let row = self.row_bytes(table, row)?;
                 hasher.update(&(row.len() as u64).to_be_bytes()).update(&row);
             }
         }
@@ -257,43 +261,43 @@ impl Chapter {
         rows.map(|(table, row)| self.head.key(table, row)).chain([head_key(self.head.number)]).collect()
     }
 
-    fn rows_by_subject(&self, wanted: &Wanted) -> Range<usize> {
+    fn rows_by_subject(&self, filter: &RecordFilter) -> Range<usize> {
         let subjects: Vec<&str> = self.contents.subjects.iter().collect();
-        match &wanted.subject {
+        match &filter.subject {
             None => 0..subjects.len(),
-            Some(Subject::Is(subject)) => holding(&subjects, |first| *first < &**subject, |first| *first > &**subject),
-            Some(Subject::Begins(with)) => {
-                holding(&subjects, |first| *first < &**with, |first| *first > &**with && !first.starts_with(&**with))
+            Some(Subject::Exact(subject)) => candidate_rows(&subjects, |first| *first < &**subject, |first| *first > &**subject),
+            Some(Subject::Prefix(prefix)) => {
+                candidate_rows(&subjects, |first| *first < &**prefix, |first| *first > &**prefix && !first.starts_with(&**prefix))
             }
         }
     }
 
     /// The posting list of a term in a table whose rows begin with `firsts`.
-    fn list(&self, table: u8, firsts: &[u32], term: u32) -> Result<Vec<u16>, String> {
+    fn posting_list(&self, table: u8, firsts: &[u32], term: u32) -> Result<Vec<u16>, String> {
         let Some(row) = firsts.partition_point(|first| *first <= term).checked_sub(1) else { return Ok(Vec::new()) };
-        kept(&self.postings, (table, row), || self.row(table, row))?.list(term)
+        load_cached(&self.postings, (table, row), || self.row(table, row))?.list(term)
     }
 
-    fn deeds(&self, row: usize) -> Result<Rc<DeedRow>, String> {
-        kept(&self.deeds, (DEEDS, row), || self.row::<DeedRow>(DEEDS, row)?.checked())
+    fn activity_row(&self, row: usize) -> Result<Rc<ActivityRow>, String> {
+        load_cached(&self.activities, (ACTIVITIES, row), || self.row::<ActivityRow>(ACTIVITIES, row)?.validate())
     }
 
     fn row<T: DeserializeOwned>(&self, table: u8, row: usize) -> Result<T, String> {
-        decode(&self.encoded(table, row)?)
+        decode(&self.row_bytes(table, row)?)
     }
 
-    fn encoded(&self, table: u8, row: usize) -> Result<Vec<u8>, String> {
+    fn row_bytes(&self, table: u8, row: usize) -> Result<Vec<u8>, String> {
         let found = self.database.get(&self.head.key(table, row)).map_err(|error| error.to_string())?;
         let found = found.ok_or_else(|| format!("row {row} of table {} is missing", char::from(table)))?;
         decompress(&found)
     }
 }
 
-fn kept<T>(read: &Read<T>, row: (u8, usize), fetch: impl FnOnce() -> Result<T, String>) -> Result<Rc<T>, String> {
-    if let Some(known) = read.borrow().get(&row) {
-        return Ok(known.clone());
+fn load_cached<T>(cache: &RowCache<T>, row: (u8, usize), fetch: impl FnOnce() -> Result<T, String>) -> Result<Rc<T>, String> {
+    if let Some(cached) = cache.borrow().get(&row) {
+        return Ok(cached.clone());
     }
     let fetched = Rc::new(fetch()?);
-    read.borrow_mut().insert(row, fetched.clone());
+    cache.borrow_mut().insert(row, fetched.clone());
     Ok(fetched)
 }

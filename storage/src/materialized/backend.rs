@@ -7,42 +7,42 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 /// A row as it lies: its place and its sealed bytes.
-pub(super) type Lying = (IVec, IVec);
+pub(super) type StoredRow = (IVec, IVec);
 
 /// Places and sealed bytes, in the order of places.
-pub(super) enum Shelf {
+pub(super) enum Backend {
     /// On a disk.
     Sled(Arc<Handle>),
     /// Gone with its owner, as what sled has not made durable may be.
     Memory(Mutex<BTreeMap<IVec, IVec>>),
 }
 
-impl Shelf {
-    pub(super) fn get(&self, place: &[u8]) -> DbResult<Option<IVec>> {
+impl Backend {
+    pub(super) fn get(&self, key: &[u8]) -> DbResult<Option<IVec>> {
         match self {
-            Shelf::Sled(db) => db.get(place),
-            Shelf::Memory(rows) => Ok(rows.lock().get(place).cloned()),
+            Backend::Sled(db) => db.get(key),
+            Backend::Memory(rows) => Ok(rows.lock().get(key).cloned()),
         }
     }
 
     /// Writes or removes one of `rows` rows that are written in the order of their places.
-    pub(super) fn set(&self, place: &[u8], blob: Option<IVec>, rows: usize) -> DbResult<()> {
+    pub(super) fn set(&self, key: &[u8], blob: Option<IVec>, rows: usize) -> DbResult<()> {
         match self {
-            Shelf::Sled(db) => db.set(place, blob, rows),
-            Shelf::Memory(_) => self.apply(vec![(place.into(), blob)]),
+            Backend::Sled(db) => db.set(key, blob, rows),
+            Backend::Memory(_) => self.apply(vec![(key.into(), blob)]),
         }
     }
 
     /// Lays rows down and takes others away, all or nothing.
     pub(super) fn apply(&self, rows: Vec<(IVec, Option<IVec>)>) -> DbResult<()> {
         match self {
-            Shelf::Sled(db) => db.apply(&rows),
-            Shelf::Memory(lying) => {
-                let mut lying = lying.lock();
-                for (place, blob) in rows {
+            Backend::Sled(db) => db.apply(&rows),
+            Backend::Memory(stored) => {
+                let mut stored = stored.lock();
+                for (key, blob) in rows {
                     match blob {
-                        Some(blob) => lying.insert(place, blob),
-                        None => lying.remove(&place),
+                        Some(blob) => stored.insert(key, blob),
+                        None => stored.remove(&key),
                     };
                 }
                 Ok(())
@@ -51,29 +51,29 @@ impl Shelf {
     }
 
     /// Everything whose place begins with `prefix`, while others may lay down more.
-    pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = DbResult<Lying>> + use<'_> {
+    pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = DbResult<StoredRow>> + use<'_> {
         let prefix = IVec::from(prefix);
         let mut from = Bound::Included(prefix.clone());
-        let mut read = Vec::new().into_iter();
+        let mut page = Vec::new().into_iter();
         std::iter::from_fn(move || {
-            if read.as_slice().is_empty() {
+            if page.as_slice().is_empty() {
                 match self.next_rows(&prefix, from.clone()) {
-                    Ok(rows) => read = rows.into_iter(),
+                    Ok(rows) => page = rows.into_iter(),
                     Err(error) => return Some(Err(error)),
                 }
             }
-            let (place, blob) = read.next()?;
-            from = Bound::Excluded(place.clone());
-            Some(Ok((place, blob)))
+            let (key, blob) = page.next()?;
+            from = Bound::Excluded(key.clone());
+            Some(Ok((key, blob)))
         })
     }
 
-    fn next_rows(&self, prefix: &[u8], from: Bound<IVec>) -> DbResult<Vec<Lying>> {
+    fn next_rows(&self, prefix: &[u8], from: Bound<IVec>) -> DbResult<Vec<StoredRow>> {
         match self {
-            Shelf::Sled(db) => db.scan(prefix, from),
-            Shelf::Memory(rows) => {
-                let next = rows.lock().range((from, Bound::Unbounded)).next().map(|(place, blob)| (place.clone(), blob.clone()));
-                Ok(Vec::from_iter(next.filter(|(place, _)| place.starts_with(prefix))))
+            Backend::Sled(db) => db.scan(prefix, from),
+            Backend::Memory(rows) => {
+                let next = rows.lock().range((from, Bound::Unbounded)).next().map(|(key, blob)| (key.clone(), blob.clone()));
+                Ok(Vec::from_iter(next.filter(|(key, _)| key.starts_with(prefix))))
             }
         }
     }
@@ -81,8 +81,8 @@ impl Shelf {
     /// Hands everything to the operating system.
     pub(super) fn flush(&self) -> DbResult<()> {
         match self {
-            Shelf::Sled(db) => db.flush(),
-            Shelf::Memory(_) => Ok(()),
+            Backend::Sled(db) => db.flush(),
+            Backend::Memory(_) => Ok(()),
         }
     }
 }

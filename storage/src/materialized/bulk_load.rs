@@ -10,8 +10,8 @@
 mod sorter;
 
 use super::{Database, MaterializedError};
-use crate::keyspace::Place;
-use crate::work_queue::Behind;
+use crate::keyspace::SledKey;
+use crate::work_queue::WorkQueue;
 use crate::workers;
 use sorter::Sorter;
 use std::io;
@@ -20,68 +20,69 @@ use std::sync::Arc;
 use std::thread;
 
 /// Bytes of sealed rows that are in memory at once.
-const GATHERED_BYTES: usize = 32 << 20;
+const BUFFER_BYTES: usize = 32 << 20;
 /// Who seals and sorts.
 const SORTERS: usize = 2;
 /// Rows go to a thread in bunches of so many bytes, and so many bunches may wait.
-const BUNCH_BYTES: usize = 64 << 10;
-const BUNCHES_AHEAD: usize = 4;
+const BATCH_BYTES: usize = 64 << 10;
+const QUEUED_BATCHES: usize = 4;
 
 /// Rows on their way into databases. Dropped before it is [finished](Filling::finish), it writes none.
-pub struct Filling {
+pub struct BulkLoader {
     directory: PathBuf,
     /// By the first bit of where a row lies in its table.
-    parts: [Part; SORTERS],
+    partitions: [Partition; SORTERS],
 }
 
 /// A row that has yet to be sealed.
 struct Row {
     database: Arc<Database>,
-    place: Place,
+    sled_key: SledKey,
     key: Vec<u8>,
     value: Vec<u8>,
 }
 
 /// Some of the rows, and who sorts them.
-struct Part {
-    bunch: Vec<Row>,
-    bunch_bytes: usize,
-    sorter: Behind<Vec<Row>, Sorter, MaterializedError>,
+struct Partition {
+    batch: Vec<Row>,
+    batch_bytes: usize,
+    sorter: WorkQueue<Vec<Row>, Sorter, MaterializedError>,
 }
 
-impl Filling {
+impl BulkLoader {
     /// Begins. `directory` is where rows may lie meanwhile.
     ///
     /// # Errors
     /// When there is no thread to be had.
-    pub fn new(directory: &Path) -> Result<Filling, MaterializedError> {
-        Filling::holding(directory, GATHERED_BYTES)
+    pub fn new(directory: &Path) -> Result<BulkLoader, MaterializedError> {
+        BulkLoader::with_buffer(directory, BUFFER_BYTES)
     }
 
     /// With room in memory for so many bytes of rows.
-    fn holding(directory: &Path, gathered_bytes: usize) -> Result<Filling, MaterializedError> {
-        let part = || {
-            let sorter = Sorter::new(directory, gathered_bytes / SORTERS);
-            let sorter = Behind::start("filling", BUNCHES_AHEAD, sorter, Sorter::take_all);
-            sorter.map(|sorter| Part { bunch: Vec::new(), bunch_bytes: 0, sorter })
+    fn with_buffer(directory: &Path, buffer_bytes: usize) -> Result<BulkLoader, MaterializedError> {
+        let partition = || {
+            let sorter = Sorter::new(directory, buffer_bytes / SORTERS);
+            let sorter = WorkQueue::start("filling", QUEUED_BATCHES, sorter, Sorter::push_all);
+            sorter.map(|sorter| Partition { batch: Vec::new(), batch_bytes: 0, sorter })
         };
-        let [first, second] = [part(), part()].map(|part| part.map_err(|source| no_thread(directory, source)));
-        Ok(Filling { directory: directory.to_owned(), parts: [first?, second?] })
+        let [first, second] =
+            [partition(), partition()].map(|partition| partition.map_err(|source| spawn_error(directory, source)));
+        Ok(BulkLoader { directory: directory.to_owned(), partitions: [first?, second?] })
     }
 
     /// Takes a row of a database. Of two with one key the later one counts.
     ///
     /// # Errors
     /// When what does not fit in memory cannot be laid on the disk.
-    pub fn take(&mut self, database: &Arc<Database>, key: Vec<u8>, value: Vec<u8>) -> Result<(), MaterializedError> {
-        let place = database.keyspace.place(&key);
-        let part = &mut self.parts[usize::from(place[1] >> 7)];
-        part.bunch_bytes += key.len() + value.len();
-        part.bunch.push(Row { database: database.clone(), place, key, value });
-        if part.bunch_bytes < BUNCH_BYTES {
+    pub fn push(&mut self, database: &Arc<Database>, key: Vec<u8>, value: Vec<u8>) -> Result<(), MaterializedError> {
+        let sled_key = database.keyspace.sled_key(&key);
+        let partition = &mut self.partitions[usize::from(sled_key[1] >> 7)];
+        partition.batch_bytes += key.len() + value.len();
+        partition.batch.push(Row { database: database.clone(), sled_key, key, value });
+        if partition.batch_bytes < BATCH_BYTES {
             return Ok(());
         }
-        part.hand_over().map_err(|failed| given_up(failed, &self.directory))
+        partition.send_batch().map_err(|error| sorter_error(error, &self.directory))
     }
 
     /// Writes everything, and leaves the databases' markers as they are: they are whole when somebody says so. Not durable before
@@ -91,9 +92,9 @@ impl Filling {
     /// When a database or the disk fails. Some of the rows are there then.
     pub fn finish(mut self) -> Result<(), MaterializedError> {
         let mut sorters = Vec::with_capacity(SORTERS);
-        for part in &mut self.parts {
-            let ended = part.hand_over().and_then(|()| part.sorter.end());
-            sorters.push(ended.map_err(|failed| given_up(failed, &self.directory))?);
+        for partition in &mut self.partitions {
+            let sorter = partition.send_batch().and_then(|()| partition.sorter.finish());
+            sorters.push(sorter.map_err(|error| sorter_error(error, &self.directory))?);
         }
         if workers::are_simulated() {
             return sorters.into_iter().try_for_each(Sorter::finish);
@@ -102,28 +103,28 @@ impl Filling {
         thread::scope(|scope| {
             let write =
                 |sorter: Sorter| thread::Builder::new().name("filling".to_owned()).spawn_scoped(scope, || sorter.finish());
-            let writing =
-                sorters.into_iter().map(write).collect::<Result<Vec<_>, _>>().map_err(|source| no_thread(directory, source))?;
+            let spawned =
+                sorters.into_iter().map(write).collect::<Result<Vec<_>, _>>().map_err(|source| spawn_error(directory, source))?;
             let mut written =
-                writing.into_iter().map(|writing| writing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+                spawned.into_iter().map(|spawned| spawned.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
             written.try_for_each(|written| written)
         })
     }
 }
 
-impl Part {
-    fn hand_over(&mut self) -> Result<(), Option<MaterializedError>> {
-        self.bunch_bytes = 0;
-        self.sorter.give(std::mem::take(&mut self.bunch))
+impl Partition {
+    fn send_batch(&mut self) -> Result<(), Option<MaterializedError>> {
+        self.batch_bytes = 0;
+        self.sorter.submit(std::mem::take(&mut self.batch))
     }
 }
 
-fn no_thread(directory: &Path, source: io::Error) -> MaterializedError {
-    MaterializedError::Io { doing: "starting a thread for", path: directory.to_owned(), source }
+fn spawn_error(directory: &Path, source: io::Error) -> MaterializedError {
+    MaterializedError::Io { action: "starting a thread for", path: directory.to_owned(), source }
 }
 
-fn given_up(failed: Option<MaterializedError>, directory: &Path) -> MaterializedError {
-    failed.unwrap_or_else(|| MaterializedError::Unusable {
+fn sorter_error(error: Option<MaterializedError>, directory: &Path) -> MaterializedError {
+    error.unwrap_or_else(|| MaterializedError::Unusable {
         path: directory.to_owned(),
         why: "building the database was cancelled".to_owned(),
     })
@@ -147,10 +148,10 @@ mod tests {
 
     #[test]
     fn what_comes_in_any_order_is_all_there_the_later_of_two_with_one_key_with_few_bytes_in_memory_and_with_many() {
-        for gathered_bytes in [1400, 40_000, GATHERED_BYTES] {
+        for gathered_bytes in [1400, 40_000, BUFFER_BYTES] {
             let dir = tempfile::tempdir().unwrap();
             let databases = databases(dir.path());
-            let mut filling = Filling::holding(dir.path(), gathered_bytes).unwrap();
+            let mut filling = BulkLoader::with_buffer(dir.path(), gathered_bytes).unwrap();
             let mut expected = [std::collections::BTreeMap::new(), std::collections::BTreeMap::new()];
             let chance = SeededEntropy::new(gathered_bytes as u64);
             for count in 0..3000 {
@@ -158,7 +159,7 @@ mod tests {
                 let (at, key) =
                     (usize::from(which % 2), format!("{}/{number}/{}", ["s", "v", "t"][usize::from(which) % 3], many % 8));
                 let value = format!("{count} of {key}").into_bytes();
-                filling.take(&databases[at], key.clone().into_bytes(), value.clone()).unwrap();
+                filling.push(&databases[at], key.clone().into_bytes(), value.clone()).unwrap();
                 expected[at].insert(key.into_bytes(), value);
             }
             filling.finish().unwrap();
@@ -177,8 +178,8 @@ mod tests {
     fn a_place_where_nothing_can_be_laid_is_named() {
         let dir = tempfile::tempdir().unwrap();
         let databases = databases(dir.path());
-        let mut filling = Filling::holding(&dir.path().join("gone"), 2).unwrap();
-        let taken = filling.take(&databases[1], b"skey".to_vec(), vec![1; BUNCH_BYTES]);
+        let mut filling = BulkLoader::with_buffer(&dir.path().join("gone"), 2).unwrap();
+        let taken = filling.push(&databases[1], b"skey".to_vec(), vec![1; BATCH_BYTES]);
         let refused = taken.and_then(|()| filling.finish()).unwrap_err();
         assert!(matches!(&refused, MaterializedError::Io { path, .. } if path.ends_with("gone")), "{refused}");
     }
@@ -187,9 +188,9 @@ mod tests {
     fn what_is_given_up_writes_nothing_and_holds_no_database() {
         let dir = tempfile::tempdir().unwrap();
         let databases = databases(dir.path());
-        let mut filling = Filling::new(dir.path()).unwrap();
+        let mut filling = BulkLoader::new(dir.path()).unwrap();
         for number in 0..4000 {
-            filling.take(&databases[1], format!("s{number}").into_bytes(), vec![1; 100]).unwrap();
+            filling.push(&databases[1], format!("s{number}").into_bytes(), vec![1; 100]).unwrap();
         }
         drop(filling);
         assert_eq!((databases[1].iter().count(), Arc::strong_count(&databases[1])), (0, 1));

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io, path::Path};
 
-use super::{MaterializedError, is_loss};
+use super::{MaterializedError, is_data_loss};
 
 /// Free bytes below which sled is given nothing to write: twice its write buffer.
 const FREE_BYTES_MIN: u64 = 1 << 20;
@@ -14,14 +14,14 @@ pub(super) fn check_free_space(dir: &Path, bytes: usize) -> Result<(), Materiali
     if crate::disk::free_bytes(dir).is_none_or(|free| free >= FREE_BYTES_MIN + bytes as u64) {
         return Ok(());
     }
-    Err(MaterializedError::Io { doing: "writing", path: dir.to_owned(), source: rustix::io::Errno::NOSPC.into() })
+    Err(MaterializedError::Io { action: "writing", path: dir.to_owned(), source: rustix::io::Errno::NOSPC.into() })
 }
 
 /// Makes the files of a database durable. sled's `flush` only hands them to the operating system.
 pub(super) fn sync(dir: &Path) -> Result<(), MaterializedError> {
     sync_all_files(dir).map_err(|error| match error {
         // If a file cannot be opened now, it was not synced, and nothing is lost.
-        MaterializedError::Io { doing: OPENING, .. } => error,
+        MaterializedError::Io { action: OPENING, .. } => error,
         // After a failed sync, the contents of the file are unknown.
         _ => MaterializedError::Unusable { path: dir.to_owned(), why: error.to_string() },
     })
@@ -43,7 +43,7 @@ fn sync_all_files(dir: &Path) -> Result<(), MaterializedError> {
 }
 
 fn sync_files_starting_with(dir: &Path, prefix: &str) -> Result<(), MaterializedError> {
-    let io = |source| unopened(dir, source);
+    let io = |source| open_error(dir, source);
     for entry in std::fs::read_dir(dir).map_err(io)? {
         let entry = entry.map_err(io)?;
         if entry.file_name().to_string_lossy().starts_with(prefix) {
@@ -57,13 +57,13 @@ fn sync_files_starting_with(dir: &Path, prefix: &str) -> Result<(), Materialized
 fn sync_file(path: &Path) -> Result<(), MaterializedError> {
     match File::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(unopened(path, error)),
-        Ok(file) => file.sync_all().map_err(|source| MaterializedError::Io { doing: "syncing", path: path.to_owned(), source }),
+        Err(error) => Err(open_error(path, error)),
+        Ok(file) => file.sync_all().map_err(|source| MaterializedError::Io { action: "syncing", path: path.to_owned(), source }),
     }
 }
 
 /// A file or folder that was to be synced and could not be opened.
-fn unopened(path: &Path, source: io::Error) -> MaterializedError {
-    let doing = if is_loss(&source) { "reading" } else { OPENING };
-    MaterializedError::Io { doing, path: path.to_owned(), source }
+fn open_error(path: &Path, source: io::Error) -> MaterializedError {
+    let action = if is_data_loss(&source) { "reading" } else { OPENING };
+    MaterializedError::Io { action, path: path.to_owned(), source }
 }

@@ -14,7 +14,7 @@ use sled::Db;
 pub(super) use sled::{IVec, Result as DbResult};
 
 use super::usage::{Access, Usage};
-use super::{MaterializedError, PageCache, files, guard, is_stuck, wait_until_let_go};
+use super::{MaterializedError, PageCache, catch_sled_errors, files, is_stuck, wait_for_unlock};
 use crate::keyspace::{Keyspace, MARKER_KEY};
 
 /// A scan reads this many bytes at a time. The database can be closed in between.
@@ -39,7 +39,7 @@ enum State {
         marker: Option<IVec>,
     },
     /// It cannot be used again, for this reason.
-    Ended(String),
+    Closed(String),
 }
 
 impl Handle {
@@ -67,7 +67,7 @@ impl Handle {
         let before = value.map_or_else(|| db.remove(key), |value| db.insert(key, value));
         self.writes.fetch_add(1, SeqCst);
         let before = length(&before?);
-        self.usage().resized(before, after);
+        self.usage().record_resize(before, after);
         self.charge(&db, key, after.or(before), Access::Keyed { rows })
     }
 
@@ -85,7 +85,7 @@ impl Handle {
         self.writes.fetch_add(1, SeqCst);
         applied?;
         for (key, value) in rows.iter().filter(|(key, _)| Keyspace::is_row(key)) {
-            self.usage().resized(None, length(value));
+            self.usage().record_resize(None, length(value));
             self.charge(&db, key, length(value), Access::Keyed { rows: rows.len() })?;
         }
         Ok(())
@@ -133,36 +133,38 @@ impl Handle {
                 _ => return false,
             },
             // The kernel reports a failed sync only once, so the next operation has to report it.
-            Err(MaterializedError::Unusable { why, .. }) => (self.state.write(), State::Ended(why)),
+            Err(MaterializedError::Unusable { why, .. }) => (self.state.write(), State::Closed(why)),
             Err(error) => {
                 tracing::debug!(%error, "a database stays open although the cache is full");
                 return false;
             }
         };
         let open = std::mem::replace(&mut *state, next);
-        self.usage().closed();
+        self.usage().record_close();
         // sled syncs once more, and panics if that fails.
-        let closed = guard(&self.dir, || {
+        let closed = catch_sled_errors(&self.dir, || {
             drop(open);
             Ok(())
         });
         if let Err(MaterializedError::Unusable { why, .. }) = closed {
-            *state = State::Ended(why);
+            *state = State::Closed(why);
         }
         true
     }
 
     /// Closes the database permanently.
     pub(super) fn close(&self) {
-        *self.state.write() = State::Ended("it was closed".to_owned());
-        self.usage().closed();
+        *self.state.write() = State::Closed("it was closed".to_owned());
+        self.usage().record_close();
     }
 
     fn sync(&self, db: &Db) -> Result<State, MaterializedError> {
         files::check_free_space(&self.dir, 0)?;
-        guard(&self.dir, || db.flush())?;
+        catch_sled_errors(&self.dir, || db.flush())?;
         files::sync(&self.dir)?;
-        guard(&self.dir, || Ok(State::Evicted { file: File::open(self.dir.join("db"))?, marker: db.get(MARKER_KEY)? }))
+        catch_sled_errors(&self.dir, || {
+            Ok(State::Evicted { file: File::open(self.dir.join("db"))?, marker: db.get(MARKER_KEY)? })
+        })
     }
 
     /// As [`db`](Handle::db), but makes room before it reopens. For background work, which goes through many databases between two ticks.
@@ -181,12 +183,12 @@ impl Handle {
             let mut exclusive = self.state.write();
             if let State::Evicted { file, marker } = &*exclusive {
                 *exclusive = State::Open(self.reopen(file, marker.as_ref())?);
-                self.usage().reopened();
+                self.usage().record_reopen();
             }
             state = RwLockWriteGuard::downgrade(exclusive);
         }
-        if let State::Ended(why) = &*state {
-            return Err(lost(why));
+        if let State::Closed(why) = &*state {
+            return Err(data_loss_error(why));
         }
         Ok(RwLockReadGuard::map(state, |state| match state {
             State::Open(db) => db,
@@ -196,23 +198,27 @@ impl Handle {
 
     fn reopen(&self, file: &File, marker: Option<&IVec>) -> sled::Result<Db> {
         // sled would create an empty database, or lock the one that has replaced this one.
-        let own = file.metadata()?;
+        let original = file.metadata()?;
         match self.dir.join("db").metadata() {
-            Ok(found) if (found.dev(), found.ino()) == (own.dev(), own.ino()) => {}
+            Ok(found) if (found.dev(), found.ino()) == (original.dev(), original.ino()) => {}
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            _ => return Err(lost("its files were removed or replaced")),
+            _ => return Err(data_loss_error("its files were removed or replaced")),
         }
         // Opening writes, too.
         if files::check_free_space(&self.dir, 0).is_err() {
             return Err(io::Error::from(rustix::io::Errno::NOSPC).into());
         }
         let db = open_sled(&self.dir, &self.cache)?;
-        if db.get(MARKER_KEY)?.as_ref() == marker { Ok(db) } else { Err(lost("its position marker changed while it was closed")) }
+        if db.get(MARKER_KEY)?.as_ref() == marker {
+            Ok(db)
+        } else {
+            Err(data_loss_error("its position marker changed while it was closed"))
+        }
     }
 
     /// Accounts for an access, and makes sled evict: see [`Usage::accessed`].
     fn charge(&self, db: &Db, key: &[u8], length: Option<usize>, access: Access) -> sled::Result<()> {
-        let lookups = if Keyspace::is_row(key) { self.usage().accessed(length, access) } else { 0 };
+        let lookups = if Keyspace::is_row(key) { self.usage().record_access(length, access) } else { 0 };
         (0..lookups).try_for_each(|_| db.get(key).map(drop))
     }
 }
@@ -230,7 +236,7 @@ fn open_sled(dir: &Path, cache: &PageCache) -> sled::Result<Db> {
         let cause = "the database could not be closed earlier because the disk was full: restart the node";
         return Err(io::Error::other(cause).into());
     }
-    wait_until_let_go(dir);
+    wait_for_unlock(dir);
     sled::Config::default().path(dir).flush_every_ms(None).cache_capacity(cache.capacity_bytes()).open()
 }
 
@@ -239,6 +245,6 @@ fn length(value: &Option<IVec>) -> Option<usize> {
 }
 
 /// An error that makes the owner rebuild the database.
-fn lost(why: &str) -> sled::Error {
+fn data_loss_error(why: &str) -> sled::Error {
     io::Error::new(io::ErrorKind::InvalidData, why).into()
 }

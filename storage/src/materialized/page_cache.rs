@@ -76,7 +76,7 @@ impl PageCache {
 
     pub(super) fn register(&self, handle: &Arc<Handle>) {
         let mut databases = self.databases.lock();
-        databases.retain(|known| known.strong_count() > 0);
+        databases.retain(|database| database.strong_count() > 0);
         databases.push(Arc::downgrade(handle));
     }
 

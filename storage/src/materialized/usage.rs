@@ -39,11 +39,11 @@ impl Usage {
         Usage { capacity_bytes, stored_bytes, visited_bytes: Some(0), rows: 0, row_bytes: 0, unused_ticks: u64::MAX }
     }
 
-    pub(super) fn closed(&mut self) {
+    pub(super) fn record_close(&mut self) {
         self.visited_bytes = None;
     }
 
-    pub(super) fn reopened(&mut self) {
+    pub(super) fn record_reopen(&mut self) {
         *self = Usage { visited_bytes: Some(0), rows: 0, row_bytes: 0, ..*self };
     }
 
@@ -56,21 +56,21 @@ impl Usage {
     }
 
     /// A row was added, replaced or removed. The arguments are the lengths of its value.
-    pub(super) fn resized(&mut self, before: Option<usize>, after: Option<usize>) {
+    pub(super) fn record_resize(&mut self, before: Option<usize>, after: Option<usize>) {
         self.stored_bytes = (self.stored_bytes + after.map_or(0, row_bytes)).saturating_sub(before.map_or(0, row_bytes));
     }
 
     /// Records an access to a row with a value of this length, or to a missing one. Returns how often the caller must look it up again, so
     /// that sled's queues, which are half full on average, hold no more than its capacity.
-    pub(super) fn accessed(&mut self, length: Option<usize>, access: Access) -> u64 {
+    pub(super) fn record_access(&mut self, length: Option<usize>, access: Access) -> u64 {
         self.rows += u64::from(length.is_some());
         self.row_bytes += length.map_or(0, row_bytes);
-        let own = length.map_or(0, row_bytes);
+        let row_size = length.map_or(0, row_bytes);
         let loaded = match access {
-            Access::Scan => own,
+            Access::Scan => row_size,
             Access::Keyed { rows } => {
                 self.unused_ticks = 0;
-                self.page_bytes().min(self.stored_bytes / rows.max(1) as u64).max(own)
+                self.page_bytes().min(self.stored_bytes / rows.max(1) as u64).max(row_size)
             }
         };
         let before = self.visited_bytes.unwrap_or(0);

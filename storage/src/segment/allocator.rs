@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::{Condvar, Mutex};
 
-use super::{making_path, recovery::Spare, segment_path};
+use super::{recovery::Spare, segment_path, temp_path};
 use crate::disk::{Disk, DiskFile};
 use crate::injected_bugs;
 
@@ -21,7 +21,7 @@ const FILL_BYTES: usize = 256 * 1024;
 const SYNC_EVERY_BYTES: u64 = 2 * 1024 * 1024;
 
 /// Makes and removes the segments of one directory.
-pub(crate) struct Maker {
+pub(crate) struct SegmentAllocator {
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
     threaded: bool,
@@ -37,17 +37,17 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    wanted: Option<u64>,
-    making: Option<u64>,
+    requested: Option<u64>,
+    in_progress: Option<u64>,
     ready: Option<(u64, Arc<dyn DiskFile>)>,
     failure: Option<String>,
     remove: Vec<PathBuf>,
     stop: bool,
 }
 
-impl Maker {
+impl SegmentAllocator {
     /// With `threaded`, work is done on a helper thread; without, when it is asked for (simulations).
-    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, segment_bytes: u64, threaded: bool) -> io::Result<Maker> {
+    pub(crate) fn new(disk: Arc<dyn Disk>, dir: PathBuf, segment_bytes: u64, threaded: bool) -> io::Result<SegmentAllocator> {
         let shared = Arc::new(Shared { disk, dir, segment_bytes, state: Mutex::default(), changed: Condvar::new() });
         let thread = if threaded {
             let shared = Arc::clone(&shared);
@@ -55,14 +55,14 @@ impl Maker {
         } else {
             None
         };
-        Ok(Maker { shared, thread: Mutex::new(thread), threaded })
+        Ok(SegmentAllocator { shared, thread: Mutex::new(thread), threaded })
     }
 
     /// Removes the surplus segments that recovery found, and keeps the spare one for the next rotation.
     ///
     /// The removal must not run in the background: these names are used again, and a late removal would delete the new segment. The
     /// directory is synced even if nothing was removed, because the last process may have ended before the spare's name was durable.
-    pub(crate) fn take_over(&self, surplus: &[PathBuf], spare: Option<Spare>) -> io::Result<()> {
+    pub(crate) fn finish_recovery(&self, surplus: &[PathBuf], spare: Option<Spare>) -> io::Result<()> {
         self.shared.unlink(surplus);
         self.shared.disk.sync_dir(&self.shared.dir)?;
         self.shared.state.lock().ready = spare;
@@ -73,7 +73,7 @@ impl Maker {
     pub(crate) fn prepare(&self, id: u64) {
         let mut state = self.shared.state.lock();
         if self.threaded && state.ready.as_ref().is_none_or(|(ready, _)| *ready != id) {
-            state.wanted = Some(id);
+            state.requested = Some(id);
             self.shared.changed.notify_all();
         }
     }
@@ -82,17 +82,17 @@ impl Maker {
     pub(crate) fn take(&self, id: u64, capacity: u64) -> io::Result<Arc<dyn DiskFile>> {
         let prepared = {
             let mut state = self.shared.state.lock();
-            while state.making == Some(id) && !state.stop {
+            while state.in_progress == Some(id) && !state.stop {
                 self.shared.changed.wait(&mut state);
             }
             // Whatever is still wanted is made here: the helper must not make it a second time.
-            state.wanted = None;
+            state.requested = None;
             state.ready.take_if(|(ready, _)| *ready == id)
         };
-        let Some((_, file)) = prepared else { return self.shared.make(id, capacity.max(self.shared.segment_bytes)) };
+        let Some((_, file)) = prepared else { return self.shared.create(id, capacity.max(self.shared.segment_bytes)) };
         let len = file.len()?;
         if len < capacity {
-            fill(&*file, len, capacity)?;
+            zero_fill(&*file, len, capacity)?;
         }
         Ok(file)
     }
@@ -108,7 +108,7 @@ impl Maker {
     }
 
     /// Whether the next segment is already made, and if its making failed, why.
-    pub(crate) fn spare(&self) -> (bool, Option<String>) {
+    pub(crate) fn spare_status(&self) -> (bool, Option<String>) {
         let state = self.shared.state.lock();
         (state.ready.is_some(), state.failure.clone())
     }
@@ -124,7 +124,7 @@ impl Maker {
     }
 }
 
-impl Drop for Maker {
+impl Drop for SegmentAllocator {
     fn drop(&mut self) {
         self.stop();
     }
@@ -134,13 +134,13 @@ impl Shared {
     fn run(&self) {
         let mut state = self.state.lock();
         loop {
-            if let Some(id) = state.wanted.take() {
-                state.making = Some(id);
+            if let Some(id) = state.requested.take() {
+                state.in_progress = Some(id);
                 drop(state);
-                let made = self.make(id, self.segment_bytes);
+                let result = self.create(id, self.segment_bytes);
                 state = self.state.lock();
-                state.making = None;
-                match made {
+                state.in_progress = None;
+                match result {
                     Ok(file) => (state.ready, state.failure) = (Some((id, file)), None),
                     // Not fatal yet: whoever needs the segment tries again and gets the error.
                     Err(error) => state.failure = Some(error.to_string()),
@@ -159,19 +159,19 @@ impl Shared {
         }
     }
 
-    fn make(&self, id: u64, capacity: u64) -> io::Result<Arc<dyn DiskFile>> {
-        let (making, place) = (making_path(&self.dir, id), segment_path(&self.dir, id));
-        if self.disk.exists(&making)? {
-            self.disk.remove(&making)?;
+    fn create(&self, id: u64, capacity: u64) -> io::Result<Arc<dyn DiskFile>> {
+        let (temp, path) = (temp_path(&self.dir, id), segment_path(&self.dir, id));
+        if self.disk.exists(&temp)? {
+            self.disk.remove(&temp)?;
         }
-        let file = self.disk.create_new(&making)?;
-        let filled = fill(&*file, 0, capacity).and_then(|()| self.disk.rename(&making, &place));
+        let file = self.disk.create_new(&temp)?;
+        let filled = zero_fill(&*file, 0, capacity).and_then(|()| self.disk.rename(&temp, &path));
         if let Err(error) = filled {
             // Gives a full disk its room back; the error that matters is the first.
-            let _ = self.disk.remove(&making);
+            let _ = self.disk.remove(&temp);
             return Err(error);
         }
-        if !injected_bugs::is_back("no-directory-sync") {
+        if !injected_bugs::is_active("no-directory-sync") {
             self.disk.sync_dir(&self.dir)?;
         }
         Ok(file)
@@ -198,16 +198,16 @@ impl Shared {
 }
 
 /// Writes zeros over `from..to`, and syncs them.
-pub(crate) fn fill(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
+pub(crate) fn zero_fill(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
     let zeros = vec![0; FILL_BYTES];
-    let (mut at, mut synced) = (from, from);
-    while at < to {
-        let count = (to - at).min(FILL_BYTES as u64);
-        file.write_all_at(&zeros[..usize::try_from(count).map_err(io::Error::other)?], at)?;
-        at += count;
-        if at - synced >= SYNC_EVERY_BYTES {
+    let (mut offset, mut synced) = (from, from);
+    while offset < to {
+        let count = (to - offset).min(FILL_BYTES as u64);
+        file.write_all_at(&zeros[..usize::try_from(count).map_err(io::Error::other)?], offset)?;
+        offset += count;
+        if offset - synced >= SYNC_EVERY_BYTES {
             file.sync_data()?;
-            synced = at;
+            synced = offset;
         }
     }
     file.sync_data()

@@ -6,8 +6,8 @@ use storage_crypto::Entropy;
 
 use super::{
     SegmentStart,
-    allocator::Maker,
-    frame::{FrameCodec, Header, MARK_ALIGNMENT, frame_bytes, sealed_len},
+    allocator::SegmentAllocator,
+    frame::{FrameCodec, Header, WATERMARK_ALIGNMENT, frame_bytes, sealed_len},
     segment_path,
 };
 use crate::disk::DiskFile;
@@ -30,7 +30,7 @@ pub(crate) struct Tail {
 }
 
 /// How far everything was durable when appending resumes.
-pub(crate) struct Resume {
+pub(crate) struct ResumePoint {
     pub(crate) tail: Option<Tail>,
     pub(crate) next_segment: u64,
     pub(crate) next_number: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Appender {
     codec: Arc<FrameCodec>,
     entropy: Arc<dyn Entropy>,
     dir: PathBuf,
-    maker: Arc<Maker>,
+    allocator: Arc<SegmentAllocator>,
     tail: Option<Tail>,
     next_segment: u64,
     next_number: u64,
@@ -56,30 +56,30 @@ impl Appender {
         codec: Arc<FrameCodec>,
         entropy: Arc<dyn Entropy>,
         dir: PathBuf,
-        maker: Arc<Maker>,
-        resume: Resume,
+        allocator: Arc<SegmentAllocator>,
+        resume: ResumePoint,
     ) -> Appender {
-        let Resume { tail, next_segment, next_number } = resume;
-        Appender { codec, entropy, dir, maker, tail, next_segment, next_number, watermark: next_number, staged: Vec::new() }
+        let ResumePoint { tail, next_segment, next_number } = resume;
+        Appender { codec, entropy, dir, allocator, tail, next_segment, next_number, watermark: next_number, staged: Vec::new() }
     }
 
     /// Whether a frame with a body of this length fits the current segment.
-    pub(crate) fn fits(&self, body_len: usize) -> bool {
+    pub(crate) fn has_space_for(&self, body_len: usize) -> bool {
         self.tail.as_ref().is_some_and(|tail| tail.end + frame_bytes(body_len) as u64 <= tail.capacity)
     }
 
     /// Starts a new segment that can hold a frame with a body of `body_len` bytes, after syncing the one before. Gives the header of
     /// its first frame.
-    pub(crate) fn rotate(&mut self, carried: &[u8], body_len: usize) -> io::Result<Header> {
+    pub(crate) fn rotate(&mut self, carryover: &[u8], body_len: usize) -> io::Result<Header> {
         self.sync()?;
-        let start_bytes = frame_bytes(SegmentStart { capacity: 0, carried }.encode().len());
+        let start_bytes = frame_bytes(SegmentStart { capacity: 0, carryover }.encode().len());
         let needed = (start_bytes + frame_bytes(body_len)) as u64;
         let id = self.next_segment;
-        let file = self.maker.take(id, needed)?;
+        let file = self.allocator.take(id, needed)?;
         let capacity = file.len()?;
         self.next_segment += 1;
         self.tail = Some(Tail { id, file, capacity, end: 0 });
-        let body = SegmentStart { capacity, carried }.encode();
+        let body = SegmentStart { capacity, carryover }.encode();
         let first = Header {
             len: sealed_len(body.len()),
             count: 0,
@@ -92,17 +92,17 @@ impl Appender {
         // Durable by itself, so that the next frame's watermark vouches for it.
         self.sync()?;
         // After the sync, so that a crash leaves at most one blank segment. Recovery relies on that to tell a first reset from damage.
-        self.maker.prepare(self.next_segment);
+        self.allocator.prepare(self.next_segment);
         Ok(first)
     }
 
     /// Leaves numbers free before the next segment, so that older segments can be put in front of it later.
-    pub(crate) fn leave_room(&mut self) -> io::Result<()> {
+    pub(crate) fn reserve_gap(&mut self) -> io::Result<()> {
         self.sync()?;
         // What was made ahead has a number that is skipped now.
-        self.maker.remove(vec![self.path(self.next_segment)]);
-        self.next_segment += ROOM_SEGMENTS;
-        self.next_number += ROOM_FRAMES;
+        self.allocator.remove(vec![self.path(self.next_segment)]);
+        self.next_segment += GAP_SEGMENTS;
+        self.next_number += GAP_FRAMES;
         self.watermark = self.next_number;
         Ok(())
     }
@@ -130,8 +130,8 @@ impl Appender {
         let tail = self.tail.as_ref().expect("frames are staged into a segment");
         tail.file.write_all_at(&self.staged, tail.end - self.staged.len() as u64)?;
         self.staged.clear();
-        if self.staged.capacity() > KEEP_BYTES {
-            self.staged = Vec::with_capacity(KEEP_BYTES);
+        if self.staged.capacity() > STAGED_CAPACITY_MAX {
+            self.staged = Vec::with_capacity(STAGED_CAPACITY_MAX);
         }
         Ok(())
     }
@@ -152,10 +152,10 @@ impl Appender {
     /// Writes a frame that says how far everything is durable, and nothing else. It is not synced: if it is lost, nothing is.
     ///
     /// It stands in a sector of its own: one damaged sector must not take both the last batch and the proof that there was one.
-    pub(crate) fn mark(&mut self) -> io::Result<()> {
+    pub(crate) fn write_watermark(&mut self) -> io::Result<()> {
         self.flush()?;
         let Some(tail) = &mut self.tail else { return Ok(()) };
-        let start = tail.end.next_multiple_of(MARK_ALIGNMENT as u64);
+        let start = tail.end.next_multiple_of(WATERMARK_ALIGNMENT as u64);
         if start + frame_bytes(0) as u64 <= tail.capacity {
             tail.end = start;
             self.stage(0, 0, &[]);
@@ -176,6 +176,6 @@ impl Appender {
 }
 
 /// Far more than a node writes in its life.
-pub(crate) const ROOM_SEGMENTS: u64 = 1 << 32;
-const ROOM_FRAMES: u64 = 1 << 48;
-const KEEP_BYTES: usize = 4 * 1024 * 1024;
+pub(crate) const GAP_SEGMENTS: u64 = 1 << 32;
+const GAP_FRAMES: u64 = 1 << 48;
+const STAGED_CAPACITY_MAX: usize = 4 * 1024 * 1024;

@@ -5,7 +5,7 @@ use storage_crypto::{Binding, Entropy, Key, OpenError, Purpose, sealed};
 use super::{NUMBER_MAX, Owner};
 
 const MAGIC: [u8; 4] = *b"HFF1";
-const CHECKED_FROM: usize = 8;
+const FIELDS_OFFSET: usize = 8;
 
 /// Bytes before the sealed body.
 pub(crate) const HEADER_BYTES: usize = 48;
@@ -14,7 +14,7 @@ pub(crate) const HEADER_BYTES: usize = 48;
 pub(crate) const ALIGNMENT: usize = 8;
 
 /// A frame that only carries a watermark starts on a multiple of this, a disk's sector, instead of right behind the one before.
-pub(crate) const MARK_ALIGNMENT: usize = 512;
+pub(crate) const WATERMARK_ALIGNMENT: usize = 512;
 
 /// Which kind of log a frame belongs to; a frame of one never opens in the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,8 +77,8 @@ impl FrameCodec {
         let fields = header.fields();
         out.extend_from_slice(&fields);
         sealed::seal_into(&self.key, 1, &self.binding(segment, &fields), body, entropy, out);
-        let crc = checksum(segment, &out[start + CHECKED_FROM..]);
-        out[start + 4..start + CHECKED_FROM].copy_from_slice(&crc.to_be_bytes());
+        let crc = checksum(segment, &out[start + FIELDS_OFFSET..]);
+        out[start + 4..start + FIELDS_OFFSET].copy_from_slice(&crc.to_be_bytes());
         out.resize(start + frame_bytes(body.len()), 0);
     }
 
@@ -97,8 +97,8 @@ impl FrameCodec {
 }
 
 impl Header {
-    fn fields(&self) -> [u8; HEADER_BYTES - CHECKED_FROM] {
-        let mut fields = [0; HEADER_BYTES - CHECKED_FROM];
+    fn fields(&self) -> [u8; HEADER_BYTES - FIELDS_OFFSET] {
+        let mut fields = [0; HEADER_BYTES - FIELDS_OFFSET];
         fields[0..4].copy_from_slice(&self.len.to_be_bytes());
         fields[4..8].copy_from_slice(&self.count.to_be_bytes());
         fields[8..16].copy_from_slice(&self.number.to_be_bytes());
@@ -108,14 +108,14 @@ impl Header {
         fields
     }
 
-    fn parse(fields: &[u8; HEADER_BYTES - CHECKED_FROM]) -> Header {
+    fn parse(fields: &[u8; HEADER_BYTES - FIELDS_OFFSET]) -> Header {
         Header {
-            len: u32::from_be_bytes(part(fields, 0)),
-            count: u32::from_be_bytes(part(fields, 4)),
-            number: u64::from_be_bytes(part(fields, 8)),
-            first: u64::from_be_bytes(part(fields, 16)),
-            offset: u64::from_be_bytes(part(fields, 24)),
-            watermark: u64::from_be_bytes(part(fields, 32)),
+            len: u32::from_be_bytes(array_at(fields, 0)),
+            count: u32::from_be_bytes(array_at(fields, 4)),
+            number: u64::from_be_bytes(array_at(fields, 8)),
+            first: u64::from_be_bytes(array_at(fields, 16)),
+            offset: u64::from_be_bytes(array_at(fields, 24)),
+            watermark: u64::from_be_bytes(array_at(fields, 32)),
         }
     }
 
@@ -127,45 +127,45 @@ impl Header {
 
 impl<'a> Frame<'a> {
     /// The frame that starts at `offset` of a segment's `bytes`, if there is one and its checksum is right.
-    pub(crate) fn at(bytes: &'a [u8], segment: u64, offset: usize) -> Option<Frame<'a>> {
-        Frame::in_front_of(bytes.get(offset..)?, segment, offset as u64)
+    pub(crate) fn parse_at(bytes: &'a [u8], segment: u64, offset: usize) -> Option<Frame<'a>> {
+        Frame::parse(bytes.get(offset..)?, segment, offset as u64)
     }
 
     /// The frame that `bytes` start with, read from `offset` of its segment.
-    pub(crate) fn in_front_of(bytes: &'a [u8], segment: u64, offset: u64) -> Option<Frame<'a>> {
+    pub(crate) fn parse(bytes: &'a [u8], segment: u64, offset: u64) -> Option<Frame<'a>> {
         let (head, rest) = bytes.split_at_checked(HEADER_BYTES)?;
         if head[..4] != MAGIC {
             return None;
         }
-        let fields = &head[CHECKED_FROM..];
+        let fields = &head[FIELDS_OFFSET..];
         let header = Header::parse(fields.try_into().ok()?);
-        let is_possible = [header.number, header.first, header.watermark].iter().all(|number| *number <= NUMBER_MAX);
-        if header.offset != offset || !is_possible {
+        let is_in_range = [header.number, header.first, header.watermark].iter().all(|number| *number <= NUMBER_MAX);
+        if header.offset != offset || !is_in_range {
             return None;
         }
         let sealed = rest.get(..header.len as usize)?;
-        let checked = bytes.get(CHECKED_FROM..HEADER_BYTES + sealed.len())?;
-        let crc = u32::from_be_bytes(part(head, 4));
-        (checksum(segment, checked) == crc).then_some(Frame { header, fields, sealed })
+        let covered = bytes.get(FIELDS_OFFSET..HEADER_BYTES + sealed.len())?;
+        let crc = u32::from_be_bytes(array_at(head, 4));
+        (checksum(segment, covered) == crc).then_some(Frame { header, fields, sealed })
     }
 }
 
 /// Reads only a header, unchecked: what the frame that starts here claims to be.
-pub(crate) fn claimed(head: &[u8; HEADER_BYTES]) -> Option<Header> {
+pub(crate) fn peek_header(head: &[u8; HEADER_BYTES]) -> Option<Header> {
     if head[..4] != MAGIC {
         return None;
     }
-    Some(Header::parse(head[CHECKED_FROM..].try_into().ok()?))
+    Some(Header::parse(head[FIELDS_OFFSET..].try_into().ok()?))
 }
 
-fn checksum(segment: u64, checked: &[u8]) -> u32 {
+fn checksum(segment: u64, covered: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
-    hasher.update(checked);
+    hasher.update(covered);
     hasher.update(&segment.to_be_bytes());
     hasher.finalize()
 }
 
-fn part<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
+fn array_at<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
     let mut part = [0; N];
     part.copy_from_slice(&bytes[start..start + N]);
     part
@@ -194,14 +194,14 @@ mod tests {
     fn a_frame_opens_in_its_place_and_nowhere_else() {
         let bytes = encoded();
         assert_eq!(bytes.len(), frame_bytes(4));
-        let frame = Frame::at(&bytes, 4, 0).unwrap();
+        let frame = Frame::parse_at(&bytes, 4, 0).unwrap();
         assert_eq!((frame.header.count, frame.header.number, frame.header.first, frame.header.watermark), (3, 9, 7, 8));
         assert_eq!(frame.header.frame_bytes(), bytes.len());
         assert_eq!(codec().open(4, &frame).unwrap(), b"body");
-        assert!(Frame::at(&bytes, 5, 0).is_none(), "another segment");
+        assert!(Frame::parse_at(&bytes, 5, 0).is_none(), "another segment");
         assert!(codec().open(5, &frame).is_err(), "another segment");
         let moved = [vec![0; 8], bytes.clone()].concat();
-        assert!(Frame::at(&moved, 4, 8).is_none(), "another offset");
+        assert!(Frame::parse_at(&moved, 4, 8).is_none(), "another offset");
         let journal = FrameCodec::new(Key::from_bytes([5; 32]), OWNER, Stream::Journal);
         assert_eq!(journal.open(4, &frame).unwrap_err(), OpenError::WrongKey);
     }
@@ -217,7 +217,7 @@ mod tests {
         ] {
             let mut bytes = Vec::new();
             codec().encode(4, header, b"body", &SeededEntropy::new(1), &mut bytes);
-            assert_eq!(Frame::at(&bytes, 4, 0).is_some(), reads, "{header:?}");
+            assert_eq!(Frame::parse_at(&bytes, 4, 0).is_some(), reads, "{header:?}");
         }
     }
 
@@ -228,7 +228,7 @@ mod tests {
         for bit in 0..covered * 8 {
             let mut damaged = bytes.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(Frame::at(&damaged, 4, 0).is_none(), "bit {bit} made no difference");
+            assert!(Frame::parse_at(&damaged, 4, 0).is_none(), "bit {bit} made no difference");
         }
     }
 
@@ -237,7 +237,7 @@ mod tests {
         fn no_bytes_make_a_frame_panic(bytes in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
             let mut with_magic = MAGIC.to_vec();
             with_magic.extend(&bytes);
-            assert!(Frame::at(&with_magic, 0, 0).is_none());
+            assert!(Frame::parse_at(&with_magic, 0, 0).is_none());
         }
     }
 }

@@ -15,8 +15,8 @@ use storage_crypto::OpenError;
 
 use super::{
     SegmentError, SegmentStart, allocator,
-    appender::{Resume, Tail},
-    frame::{ALIGNMENT, Frame, FrameCodec, HEADER_BYTES, Header, MARK_ALIGNMENT, claimed},
+    appender::{ResumePoint, Tail},
+    frame::{ALIGNMENT, Frame, FrameCodec, HEADER_BYTES, Header, WATERMARK_ALIGNMENT, peek_header},
     segment_id, segment_path,
 };
 use crate::disk::{Disk, DiskFile, read_all, read_exact_at};
@@ -26,7 +26,7 @@ use crate::injected_bugs;
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 1 << 31;
 
 /// Bytes that are read where a frame is looked for. Mostly they hold it whole, and the disk is asked once.
-const NEAR_BYTES: usize = 12 * 1024;
+const READ_AHEAD_BYTES: usize = 12 * 1024;
 
 /// Zeros that are compared at once.
 static ZEROS: [u8; 4096] = [0; 4096];
@@ -38,7 +38,7 @@ pub(crate) struct Segment {
     /// The header of its first frame.
     pub(crate) start: Header,
     /// What its first frame carries over.
-    pub(crate) carried: Vec<u8>,
+    pub(crate) carryover: Vec<u8>,
 }
 
 impl Segment {
@@ -48,55 +48,55 @@ impl Segment {
     }
 }
 
-struct Unused {
+struct UnusedSegment {
     id: u64,
     path: PathBuf,
 }
 
 /// What a directory holds.
-pub(crate) struct Survey {
+pub(crate) struct SegmentList {
     /// Segments in use, oldest first, without a gap. The last one is the tail.
     pub(crate) segments: Vec<Segment>,
     /// Segments before a gap: left over from a removal that a crash cut short.
     pub(crate) stale: Vec<PathBuf>,
-    unused: Vec<Unused>,
+    unused: Vec<UnusedSegment>,
 }
 
 /// Lists a directory and reads the first frame of each segment.
-pub(crate) fn survey(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<Survey, SegmentError> {
+pub(crate) fn list_segments(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<SegmentList, SegmentError> {
     let names = disk.list(dir).map_err(SegmentError::io("listing", dir))?;
-    for half_made in names.iter().filter(|name| name.ends_with(super::MAKING_EXTENSION)) {
-        let path = dir.join(half_made);
+    for temp_name in names.iter().filter(|name| name.ends_with(super::TEMP_EXTENSION)) {
+        let path = dir.join(temp_name);
         disk.remove(&path).map_err(SegmentError::io("removing", &path))?;
     }
     let ids: Vec<u64> = names.iter().filter_map(|name| segment_id(name)).collect();
-    let gap = ids.windows(2).rposition(|pair| pair[1] != pair[0] + 1).map_or(0, |at| at + 1);
+    let gap = ids.windows(2).rposition(|pair| pair[1] != pair[0] + 1).map_or(0, |index| index + 1);
     let stale = ids[..gap].iter().map(|id| segment_path(dir, *id)).collect();
     let (mut segments, mut unused) = (Vec::new(), Vec::new());
     for &id in ids[gap..].iter().rev() {
         let path = segment_path(dir, id);
         let file = disk.open(&path).map_err(SegmentError::io("opening", &path))?;
         match read_start(codec, id, &path, &*file)? {
-            Some((start, carried)) => segments.push(Segment { id, path, start, carried }),
-            None if segments.is_empty() => unused.push(Unused { id, path }),
+            Some((start, carryover)) => segments.push(Segment { id, path, start, carryover }),
+            None if segments.is_empty() => unused.push(UnusedSegment { id, path }),
             None => return Err(SegmentError::corrupt(&path, 0, "its first frame cannot be read, and later segments are in use")),
         }
     }
     segments.reverse();
     unused.reverse();
-    Ok(Survey { segments, stale, unused })
+    Ok(SegmentList { segments, stale, unused })
 }
 
 fn read_start(codec: &FrameCodec, id: u64, path: &Path, file: &dyn DiskFile) -> Result<Option<(Header, Vec<u8>)>, SegmentError> {
     let Some(bytes) = read_frame(file, path, 0)? else { return Ok(None) };
-    let Some(frame) = Frame::in_front_of(&bytes, id, 0) else { return Ok(None) };
+    let Some(frame) = Frame::parse(&bytes, id, 0) else { return Ok(None) };
     let body = open_frame(codec, id, path, &frame)?;
     let start = SegmentStart::decode(path, &body)?;
     let len = file.len().map_err(SegmentError::io("reading the length of", path))?;
     if len < start.capacity {
         return Err(SegmentError::corrupt(path, len, format!("it was created with a length of {} bytes", start.capacity)));
     }
-    Ok(Some((frame.header, start.carried.to_vec())))
+    Ok(Some((frame.header, start.carryover.to_vec())))
 }
 
 /// The bytes that the frame at `offset` claims; nothing where there is no frame.
@@ -106,10 +106,10 @@ pub(crate) fn read_frame(file: &dyn DiskFile, path: &Path, offset: u64) -> Resul
     if file.read_at(&mut head, offset).map_err(io)? < HEADER_BYTES {
         return Ok(None);
     }
-    let room = file.len().map_err(io)?.min(SEGMENT_BYTES_MAX).saturating_sub(offset);
-    let claimed = claimed(&head).map(|header| header.frame_bytes());
-    let Some(claimed) = claimed.filter(|claimed| *claimed as u64 <= room) else { return Ok(None) };
-    let mut bytes = vec![0; claimed];
+    let available = file.len().map_err(io)?.min(SEGMENT_BYTES_MAX).saturating_sub(offset);
+    let len = peek_header(&head).map(|header| header.frame_bytes());
+    let Some(len) = len.filter(|len| *len as u64 <= available) else { return Ok(None) };
+    let mut bytes = vec![0; len];
     read_exact_at(file, &mut bytes, offset).map_err(io)?;
     Ok(Some(bytes))
 }
@@ -117,26 +117,26 @@ pub(crate) fn read_frame(file: &dyn DiskFile, path: &Path, offset: u64) -> Resul
 /// Follows frame headers from offset `from` to the frame with record `seq`, and returns its header and bytes. The caller has to check the
 /// checksum and the seal. Returns `None` if the headers do not lead to that record.
 pub(crate) fn seek(file: &dyn DiskFile, path: &Path, from: u64, seq: u64) -> Option<(Header, Vec<u8>)> {
-    let mut near = vec![0; NEAR_BYTES];
-    let read = file.read_at(&mut near, from).ok()?;
-    let within = |offset: u64, bytes: usize| near[..read].get(usize::try_from(offset - from).ok()?..)?.get(..bytes);
-    let claimed_at = |offset: u64| {
+    let mut buffer = vec![0; READ_AHEAD_BYTES];
+    let read = file.read_at(&mut buffer, from).ok()?;
+    let buffered = |offset: u64, bytes: usize| buffer[..read].get(usize::try_from(offset - from).ok()?..)?.get(..bytes);
+    let header_at = |offset: u64| {
         let mut head = [0; HEADER_BYTES];
-        match within(offset, HEADER_BYTES) {
+        match buffered(offset, HEADER_BYTES) {
             Some(bytes) => head.copy_from_slice(bytes),
             None => read_exact_at(file, &mut head, offset).ok()?,
         }
-        claimed(&head).filter(|header| header.offset == offset)
+        peek_header(&head).filter(|header| header.offset == offset)
     };
     let mut offset = from;
     let header = loop {
-        let header = claimed_at(offset).or_else(|| claimed_at(offset.next_multiple_of(MARK_ALIGNMENT as u64)))?;
+        let header = header_at(offset).or_else(|| header_at(offset.next_multiple_of(WATERMARK_ALIGNMENT as u64)))?;
         if header.first.saturating_add(header.count.into()) > seq && header.count > 0 {
             break Some(header).filter(|header| header.first <= seq)?;
         }
         offset = header.offset + header.frame_bytes() as u64;
     };
-    let bytes = within(header.offset, header.frame_bytes()).map(<[u8]>::to_vec);
+    let bytes = buffered(header.offset, header.frame_bytes()).map(<[u8]>::to_vec);
     Some((header, bytes.or_else(|| read_frame(file, path, header.offset).ok()?)?))
 }
 
@@ -153,12 +153,12 @@ pub(crate) fn open_frame(codec: &FrameCodec, id: u64, path: &Path, frame: &Frame
 }
 
 /// What is called for each frame after the first of a segment.
-pub(crate) type Visit<'a> = &'a mut dyn FnMut(&Segment, &Frame<'_>) -> Result<(), SegmentError>;
+pub(crate) type FrameVisitor<'a> = &'a mut dyn FnMut(&Segment, &Frame<'_>) -> Result<(), SegmentError>;
 
 /// Reads a segment that has a successor: every frame up to number `end` has to be there.
-pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: Visit<'_>) -> Result<(), SegmentError> {
+pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: FrameVisitor<'_>) -> Result<(), SegmentError> {
     let bytes = read_segment(&segment.path, &*segment.open(disk)?)?;
-    let stop = walk(segment, &bytes, visit)?;
+    let stop = visit_frames(segment, &bytes, visit)?;
     if stop.number == end {
         return Ok(());
     }
@@ -167,60 +167,64 @@ pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: V
 }
 
 /// The segment in this file, wherever the file lies; nothing where its first frame does not read.
-pub(crate) fn opened(disk: &dyn Disk, codec: &FrameCodec, id: u64, path: &Path) -> Result<Option<Segment>, SegmentError> {
+pub(crate) fn load_segment(disk: &dyn Disk, codec: &FrameCodec, id: u64, path: &Path) -> Result<Option<Segment>, SegmentError> {
     let file = disk.open(path).map_err(SegmentError::io("opening", path))?;
     let start = read_start(codec, id, path, &*file)?;
-    Ok(start.map(|(start, carried)| Segment { id, path: path.to_owned(), start, carried }))
+    Ok(start.map(|(start, carryover)| Segment { id, path: path.to_owned(), start, carryover }))
 }
 
 /// Reads a segment until the first frame that does not read, wherever that is.
-pub(crate) fn read_as_far_as_it_goes(disk: &dyn Disk, segment: &Segment, visit: Visit<'_>) -> Result<(), SegmentError> {
+pub(crate) fn read_valid_prefix(disk: &dyn Disk, segment: &Segment, visit: FrameVisitor<'_>) -> Result<(), SegmentError> {
     let bytes = read_segment(&segment.path, &*segment.open(disk)?)?;
-    walk(segment, &bytes, visit).map(drop)
+    visit_frames(segment, &bytes, visit).map(drop)
 }
 
 /// Reads a segment that has a successor, from first frame to last: every frame has to be there and to open. Each is given by its number
 /// and path. Says how many bytes it read.
-pub(crate) fn check_closed(
+pub(crate) fn verify_closed(
     disk: &dyn Disk,
     codec: &FrameCodec,
     (id, path): (u64, &Path),
     (next_id, next_path): (u64, &Path),
 ) -> Result<u64, SegmentError> {
     let open = |path: &Path| disk.open(path).map_err(SegmentError::io("opening", path));
-    let unread = |path: &Path| SegmentError::corrupt(path, 0, "its first frame cannot be read");
-    let (start, carried) = read_start(codec, id, path, &*open(path)?)?.ok_or_else(|| unread(path))?;
-    let (next, _) = read_start(codec, next_id, next_path, &*open(next_path)?)?.ok_or_else(|| unread(next_path))?;
-    let segment = Segment { id, path: path.to_owned(), start, carried };
+    let unreadable = |path: &Path| SegmentError::corrupt(path, 0, "its first frame cannot be read");
+    let (start, carryover) = read_start(codec, id, path, &*open(path)?)?.ok_or_else(|| unreadable(path))?;
+    let (next, _) = read_start(codec, next_id, next_path, &*open(next_path)?)?.ok_or_else(|| unreadable(next_path))?;
+    let segment = Segment { id, path: path.to_owned(), start, carryover };
     let mut read = 0;
-    read_closed(disk, &segment, next.number, &mut |at, frame| {
+    read_closed(disk, &segment, next.number, &mut |segment, frame| {
         read += frame.header.frame_bytes() as u64;
-        open_frame(codec, at.id, &at.path, frame).map(drop)
+        open_frame(codec, segment.id, &segment.path, frame).map(drop)
     })?;
     Ok(read)
 }
 
-impl Survey {
+impl SegmentList {
     /// Reads the tail, finds where the log stops, refuses damage, and overwrites what was torn.
     ///
     /// Returns where appending resumes and, if there is one, a zeroed segment to append to next.
-    pub(crate) fn settle(&self, disk: &dyn Disk, visit: Visit<'_>) -> Result<(Resume, Option<Spare>), SegmentError> {
+    pub(crate) fn recover_tail(
+        &self,
+        disk: &dyn Disk,
+        visit: FrameVisitor<'_>,
+    ) -> Result<(ResumePoint, Option<Spare>), SegmentError> {
         let mut torn = Vec::new();
-        let mut resume = Resume { tail: None, next_segment: super::FIRST_SEGMENT, next_number: 0 };
+        let mut resume = ResumePoint { tail: None, next_segment: super::FIRST_SEGMENT, next_number: 0 };
         // Where damage is reported: the stop, wherever its proof was found.
         let mut stop_at = None;
         if let Some(segment) = self.segments.last() {
             let file = segment.open(disk)?;
             let bytes = read_segment(&segment.path, &*file)?;
-            let stop = walk(segment, &bytes, visit)?;
+            let stop = visit_frames(segment, &bytes, visit)?;
             let capacity = bytes.len() as u64;
             resume.tail = Some(Tail { id: segment.id, file: Arc::clone(&file), capacity, end: stop.offset });
             resume.next_segment = segment.id + 1;
             resume.next_number = stop.number;
             stop_at = Some((segment.path.clone(), stop.offset));
-            refuse_damage(&stop_at, stop.number, &segment.path, segment.id, &bytes, stop.offset)?;
-            let doubtful = first_not_vouched_for(segment.id, &bytes, stop.offset);
-            torn.push((&segment.path, file, bytes, doubtful, stop.offset));
+            detect_corruption(&stop_at, stop.number, &segment.path, segment.id, &bytes, stop.offset)?;
+            let unconfirmed = first_unconfirmed(segment.id, &bytes, stop.offset);
+            torn.push((&segment.path, file, bytes, unconfirmed, stop.offset));
         } else if let Some(first) = self.unused.first() {
             resume.next_segment = first.id;
         }
@@ -228,7 +232,7 @@ impl Survey {
         for unused in &self.unused {
             let file = disk.open(&unused.path).map_err(SegmentError::io("opening", &unused.path))?;
             let bytes = read_segment(&unused.path, &*file)?;
-            refuse_damage(&stop_at, resume.next_number, &unused.path, unused.id, &bytes, 0)?;
+            detect_corruption(&stop_at, resume.next_number, &unused.path, unused.id, &bytes, 0)?;
             spare.get_or_insert_with(|| (unused.id, Arc::clone(&file)));
             torn.push((&unused.path, file, bytes, 0, 0));
         }
@@ -240,8 +244,8 @@ impl Survey {
                 "no frame in the directory can be read, and it is not the first segment",
             ));
         }
-        for (path, file, bytes, doubtful, end) in torn {
-            write_again(path, &*file, &bytes, doubtful, end)?;
+        for (path, file, bytes, unconfirmed, end) in torn {
+            rewrite_tail(path, &*file, &bytes, unconfirmed, end)?;
             erase(path, &*file, &bytes, end)?;
         }
         Ok((resume, spare))
@@ -254,10 +258,10 @@ impl Survey {
 
     /// Whether no unused segment holds any frame at all.
     pub(crate) fn is_blank(&self, disk: &dyn Disk) -> Result<bool, SegmentError> {
-        for Unused { id, path } in &self.unused {
+        for UnusedSegment { id, path } in &self.unused {
             let file = disk.open(path).map_err(SegmentError::io("opening", path))?;
             let bytes = read_segment(path, &*file)?;
-            if (0..written_end(&bytes)).step_by(ALIGNMENT).any(|offset| Frame::at(&bytes, *id, offset).is_some()) {
+            if (0..written_end(&bytes)).step_by(ALIGNMENT).any(|offset| Frame::parse_at(&bytes, *id, offset).is_some()) {
                 return Ok(false);
             }
         }
@@ -277,17 +281,17 @@ fn read_segment(path: &Path, file: &dyn DiskFile) -> Result<Vec<u8>, SegmentErro
     read_all(file, SEGMENT_BYTES_MAX).map_err(SegmentError::io("reading", path))
 }
 
-struct Stop {
+struct LogEnd {
     offset: u64,
     number: u64,
 }
 
-fn walk(segment: &Segment, bytes: &[u8], visit: Visit<'_>) -> Result<Stop, SegmentError> {
+fn visit_frames(segment: &Segment, bytes: &[u8], visit: FrameVisitor<'_>) -> Result<LogEnd, SegmentError> {
     let mut offset = segment.start.frame_bytes();
     let mut number = segment.start.number + 1;
     let next = |offset: usize, number: u64| {
-        let places = [offset, offset.next_multiple_of(MARK_ALIGNMENT)];
-        places.into_iter().filter_map(|at| Frame::at(bytes, segment.id, at)).find(|frame| frame.header.number == number)
+        let candidates = [offset, offset.next_multiple_of(WATERMARK_ALIGNMENT)];
+        candidates.into_iter().filter_map(|at| Frame::parse_at(bytes, segment.id, at)).find(|frame| frame.header.number == number)
     };
     while let Some(frame) = next(offset, number) {
         visit(segment, &frame)?;
@@ -295,11 +299,11 @@ fn walk(segment: &Segment, bytes: &[u8], visit: Visit<'_>) -> Result<Stop, Segme
             usize::try_from(frame.header.offset).expect("a frame in memory has an offset in memory") + frame.header.frame_bytes();
         number += 1;
     }
-    Ok(Stop { offset: offset as u64, number })
+    Ok(LogEnd { offset: offset as u64, number })
 }
 
 /// Looks behind the stop for a frame that proves the one at the stop to have been durable.
-fn refuse_damage(
+fn detect_corruption(
     stop_at: &Option<(PathBuf, u64)>,
     stop: u64,
     path: &Path,
@@ -309,34 +313,34 @@ fn refuse_damage(
 ) -> Result<(), SegmentError> {
     let from = usize::try_from(from).expect("offsets lie within a segment in memory");
     for offset in (from..written_end(bytes)).step_by(ALIGNMENT) {
-        let Some(frame) = Frame::at(bytes, id, offset) else { continue };
+        let Some(frame) = Frame::parse_at(bytes, id, offset) else { continue };
         let Header { number, watermark, .. } = frame.header;
-        if watermark > stop && !injected_bugs::is_back("damage-cut-off") {
-            let (at, at_offset) = stop_at.clone().unwrap_or_else(|| (path.to_owned(), 0));
+        if watermark > stop && !injected_bugs::is_active("damage-cut-off") {
+            let (stop_path, stop_offset) = stop_at.clone().unwrap_or_else(|| (path.to_owned(), 0));
             let why = format!(
                 "frame {stop} cannot be read, but frame {number} at offset {offset} of {} says that all before {watermark} were \
                  durable",
                 path.display()
             );
-            return Err(SegmentError::corrupt(&at, at_offset, why));
+            return Err(SegmentError::corrupt(&stop_path, stop_offset, why));
         }
     }
     Ok(())
 }
 
 /// Where the first frame before `end` stands of which no later one says that it was durable.
-fn first_not_vouched_for(segment: u64, bytes: &[u8], end: u64) -> u64 {
+fn first_unconfirmed(segment: u64, bytes: &[u8], end: u64) -> u64 {
     let offsets = (0..usize::try_from(end).expect("offsets lie within a segment in memory")).step_by(ALIGNMENT);
-    let headers: Vec<Header> = offsets.filter_map(|offset| Some(Frame::at(bytes, segment, offset)?.header)).collect();
+    let headers: Vec<Header> = offsets.filter_map(|offset| Some(Frame::parse_at(bytes, segment, offset)?.header)).collect();
     let durable = headers.iter().map(|header| header.watermark).max().unwrap_or(0);
     headers.iter().find(|header| header.number >= durable).map_or(end, |header| header.offset)
 }
 
 /// Writes what stands at the end of the log once more, as it is. After a sync that failed the system takes for written what may stand in
 /// its memory alone: whoever reads it there, in a process started later, would call durable what no sync writes any more.
-fn write_again(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64, end: u64) -> Result<(), SegmentError> {
-    let place = |offset| usize::try_from(offset).expect("offsets lie within a segment in memory");
-    let written = &bytes[place(from)..place(end)];
+fn rewrite_tail(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64, end: u64) -> Result<(), SegmentError> {
+    let to_index = |offset| usize::try_from(offset).expect("offsets lie within a segment in memory");
+    let written = &bytes[to_index(from)..to_index(end)];
     if written.is_empty() { Ok(()) } else { file.write_all_at(written, from).map_err(SegmentError::io("writing again", path)) }
 }
 
@@ -349,7 +353,7 @@ fn erase(path: &Path, file: &dyn DiskFile, bytes: &[u8], from: u64) -> Result<()
         // What was read may still be only in the page cache, after a crash of the process alone.
         return file.sync_data().map_err(SegmentError::io("syncing", path));
     };
-    allocator::fill(file, (from + first) as u64, end as u64).map_err(SegmentError::io("erasing the torn tail of", path))
+    allocator::zero_fill(file, (from + first) as u64, end as u64).map_err(SegmentError::io("erasing the torn tail of", path))
 }
 
 /// Where the zeros begin that a segment ends with. Most of a segment that is being written is zeros, and a node that starts waits for this.

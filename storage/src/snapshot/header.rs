@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{FORMAT, FORMAT_MIN, MAGIC, PREFIX_BYTES, SnapshotError, cut_short};
+use super::{FORMAT, FORMAT_MIN, MAGIC, PREFIX_BYTES, SnapshotError, truncated};
 use crate::disk::DiskFile;
 
 pub(super) const HEADER_BYTES_MAX: usize = 1024 * 1024;
@@ -91,11 +91,11 @@ impl SnapshotHeader {
 
     fn decode(path: &Path, bytes: &[u8]) -> Result<SnapshotHeader, SnapshotError> {
         let damaged = || SnapshotError::damaged(path, 0, "its header cannot be read");
-        let (checked, crc) = bytes.split_last_chunk().ok_or_else(damaged)?;
-        if crc32fast::hash(checked) != u32::from_be_bytes(*crc) {
+        let (covered, crc) = bytes.split_last_chunk().ok_or_else(damaged)?;
+        if crc32fast::hash(covered) != u32::from_be_bytes(*crc) {
             return Err(SnapshotError::damaged(path, 0, "its header's checksum is wrong"));
         }
-        let mut rest = checked.get(PREFIX_BYTES..).ok_or_else(damaged)?;
+        let mut rest = covered.get(PREFIX_BYTES..).ok_or_else(damaged)?;
         match u32::from_be_bytes(take(&mut rest).ok_or_else(damaged)?) {
             format @ FORMAT_MIN..=FORMAT => SnapshotHeader::decode_rest(format, rest).ok_or_else(damaged),
             format if format > FORMAT => Err(SnapshotError::Newer { path: path.to_owned(), format }),
@@ -147,7 +147,7 @@ pub(super) fn read(file: &dyn DiskFile, path: &Path) -> Result<(SnapshotHeader, 
     }
     let len = u32::from_be_bytes(len.try_into().expect("four bytes are left of the prefix")) as usize;
     if read < PREFIX_BYTES {
-        return Err(cut_short(path, read as u64));
+        return Err(truncated(path, read as u64));
     }
     if len > HEADER_BYTES_MAX {
         return Err(SnapshotError::damaged(path, 0, "its header claims to be impossibly long"));
@@ -155,7 +155,7 @@ pub(super) fn read(file: &dyn DiskFile, path: &Path) -> Result<(SnapshotHeader, 
     let mut bytes = vec![0; PREFIX_BYTES + len];
     let read = file.read_at(&mut bytes, 0).map_err(io)?;
     if read < bytes.len() {
-        return Err(cut_short(path, read as u64));
+        return Err(truncated(path, read as u64));
     }
     let header = SnapshotHeader::decode(path, &bytes)?;
     Ok((header, bytes))

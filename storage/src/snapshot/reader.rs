@@ -9,8 +9,8 @@ use bytes::Bytes;
 use storage_crypto::{Key, OpenError, PublicKey, injected_bugs, sealed};
 
 use super::{
-    CHUNK_BYTES_MAX, ChunkSeal, END, RECORDS, SnapshotError, SnapshotHeader, SnapshotSummary, header,
-    sections::{Part, Parts},
+    CHUNK_BYTES_MAX, ChunkCipher, END, RECORDS, SnapshotError, SnapshotHeader, SnapshotSummary, header,
+    sections::{Section, SectionReader},
 };
 use crate::disk::{Disk, DiskFile};
 
@@ -20,7 +20,7 @@ pub struct SnapshotReader {
     path: PathBuf,
     header: SnapshotHeader,
     encoded_header: Vec<u8>,
-    seal: ChunkSeal,
+    cipher: ChunkCipher,
 }
 
 impl SnapshotReader {
@@ -31,8 +31,8 @@ impl SnapshotReader {
     pub fn open(disk: &dyn Disk, path: &Path, key: &Key) -> Result<SnapshotReader, SnapshotError> {
         let file = disk.open(path).map_err(SnapshotError::io("opening", path))?;
         let (header, encoded_header) = header::read(&*file, path)?;
-        let seal = ChunkSeal::new(key, &encoded_header);
-        Ok(SnapshotReader { file, path: path.to_owned(), header, encoded_header, seal })
+        let cipher = ChunkCipher::new(key, &encoded_header);
+        Ok(SnapshotReader { file, path: path.to_owned(), header, encoded_header, cipher })
     }
 
     /// What the snapshot says it is. Proven as soon as one chunk has opened.
@@ -49,8 +49,8 @@ impl SnapshotReader {
         let mut chunks = self.chunks();
         while let Some(chunk) = chunks.next()? {
             // Records are cut out to see that they can be.
-            for record in Cut(chunk) {
-                record.map_err(|why| chunks.parts.damaged(why))?;
+            for record in ChunkRecords(chunk) {
+                record.map_err(|why| chunks.sections.damaged(why))?;
                 chunks.records += 1;
             }
         }
@@ -60,19 +60,19 @@ impl SnapshotReader {
     /// Every record in order. The end is an error unless the snapshot was whole.
     #[must_use]
     pub fn records(&self) -> Records<'_> {
-        Records { chunks: self.chunks(), cut: Cut(Bytes::new()), ended: false }
+        Records { chunks: self.chunks(), current: ChunkRecords(Bytes::new()), ended: false }
     }
 
     fn chunks(&self) -> Chunks<'_> {
-        let parts = Parts::new(self.file.clone(), self.path.clone(), &self.encoded_header);
-        Chunks { seal: &self.seal, parts, records: 0, summary: None }
+        let sections = SectionReader::new(self.file.clone(), self.path.clone(), &self.encoded_header);
+        Chunks { cipher: &self.cipher, sections, records: 0, summary: None }
     }
 }
 
 /// Iterates over the records of a snapshot.
 pub struct Records<'a> {
     chunks: Chunks<'a>,
-    cut: Cut,
+    current: ChunkRecords,
     ended: bool,
 }
 
@@ -81,17 +81,17 @@ impl Iterator for Records<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         while !self.ended {
-            if let Some(record) = self.cut.next() {
+            if let Some(record) = self.current.next() {
                 self.chunks.records += 1;
                 self.ended = record.is_err();
-                return Some(record.map_err(|why| self.chunks.parts.damaged(why)));
+                return Some(record.map_err(|why| self.chunks.sections.damaged(why)));
             }
             let next = self.chunks.next().and_then(|chunk| match chunk {
                 Some(chunk) => Ok(Some(chunk)),
                 None => self.chunks.summary().map(|_| None),
             });
             match next {
-                Ok(Some(chunk)) => self.cut = Cut(chunk),
+                Ok(Some(chunk)) => self.current = ChunkRecords(chunk),
                 Ok(None) => self.ended = true,
                 Err(error) => {
                     self.ended = true;
@@ -104,8 +104,8 @@ impl Iterator for Records<'_> {
 }
 
 struct Chunks<'a> {
-    seal: &'a ChunkSeal,
-    parts: Parts,
+    cipher: &'a ChunkCipher,
+    sections: SectionReader,
     records: u64,
     summary: Option<SnapshotSummary>,
 }
@@ -113,59 +113,59 @@ struct Chunks<'a> {
 impl Chunks<'_> {
     /// The next chunk of records, decompressed; nothing once the end and the signature have been read and fit what was read.
     fn next(&mut self) -> Result<Option<Bytes>, SnapshotError> {
-        let (number, digest) = (self.parts.chunks, self.parts.hasher.clone());
-        let part = self.parts.next();
-        if part.is_err() && injected_bugs::is_back("half-snapshot-visible") {
-            let (records, bytes) = (self.records, self.parts.offset);
+        let (number, digest) = (self.sections.chunks, self.sections.hasher.clone());
+        let section = self.sections.next();
+        if section.is_err() && injected_bugs::is_active("half-snapshot-visible") {
+            let (records, bytes) = (self.records, self.sections.offset);
             self.summary = Some(SnapshotSummary { records, bytes, digest: [0; 32], signer: PublicKey([0; 32]) });
             return Ok(None);
         }
-        match part? {
-            Part::Records(sealed) => self.records_of(number, &sealed).map(Some),
-            Part::End(sealed) => {
+        match section? {
+            Section::Records(sealed) => self.decode_chunk(number, &sealed).map(Some),
+            Section::End(sealed) => {
                 let end = self.open(number, END, &sealed)?;
                 let digest = digest.finalize();
                 let expected = [&self.records.to_be_bytes()[..], &number.to_be_bytes(), digest.as_bytes()].concat();
                 if end != expected {
-                    return Err(self.parts.damaged("its trailer does not match its contents"));
+                    return Err(self.sections.damaged("its trailer does not match its contents"));
                 }
-                let Part::Signature { digest, signer } = self.parts.next()? else {
-                    return Err(self.parts.damaged("its signature is missing"));
+                let Section::Signature { digest, signer } = self.sections.next()? else {
+                    return Err(self.sections.damaged("its signature is missing"));
                 };
-                self.summary = Some(SnapshotSummary { records: self.records, bytes: self.parts.offset, digest, signer });
+                self.summary = Some(SnapshotSummary { records: self.records, bytes: self.sections.offset, digest, signer });
                 Ok(None)
             }
-            Part::Signature { .. } => Err(self.parts.damaged("its trailer is missing")),
+            Section::Signature { .. } => Err(self.sections.damaged("its trailer is missing")),
         }
     }
 
-    fn records_of(&self, number: u64, sealed: &[u8]) -> Result<Bytes, SnapshotError> {
+    fn decode_chunk(&self, number: u64, sealed: &[u8]) -> Result<Bytes, SnapshotError> {
         let body = self.open(number, RECORDS, sealed)?;
-        let (plain_len, _) = lz4_flex::block::uncompressed_size(&body).map_err(|_| self.parts.damaged("a chunk is empty"))?;
+        let (plain_len, _) = lz4_flex::block::uncompressed_size(&body).map_err(|_| self.sections.damaged("a chunk is empty"))?;
         if plain_len > CHUNK_BYTES_MAX {
-            return Err(self.parts.damaged("a chunk claims to be impossibly long"));
+            return Err(self.sections.damaged("a chunk claims to be impossibly long"));
         }
         let records = lz4_flex::block::decompress_size_prepended(&body);
-        records.map(Bytes::from).map_err(|_| self.parts.damaged("a chunk does not decompress"))
+        records.map(Bytes::from).map_err(|_| self.sections.damaged("a chunk does not decompress"))
     }
 
     fn open(&self, number: u64, kind: u8, sealed: &[u8]) -> Result<Vec<u8>, SnapshotError> {
-        sealed::open_bulk(&self.seal.key, &self.seal.binding(number, kind), sealed).map_err(|error| match error {
+        sealed::open_bulk(&self.cipher.key, &self.cipher.binding(number, kind), sealed).map_err(|error| match error {
             // Another key shows at the first chunk; later ones were opened before with this one.
-            OpenError::WrongKey if number == 0 => SnapshotError::WrongKey { path: self.parts.path.clone() },
-            other => self.parts.damaged(other.to_string()),
+            OpenError::WrongKey if number == 0 => SnapshotError::WrongKey { path: self.sections.path.clone() },
+            other => self.sections.damaged(other.to_string()),
         })
     }
 
     fn summary(&self) -> Result<SnapshotSummary, SnapshotError> {
-        self.summary.ok_or_else(|| self.parts.damaged("it was not read to its end"))
+        self.summary.ok_or_else(|| self.sections.damaged("it was not read to its end"))
     }
 }
 
 /// Cuts a chunk into its records.
-struct Cut(Bytes);
+struct ChunkRecords(Bytes);
 
-impl Iterator for Cut {
+impl Iterator for ChunkRecords {
     type Item = Result<Bytes, &'static str>;
 
     fn next(&mut self) -> Option<Self::Item> {

@@ -9,22 +9,22 @@ use std::{
 use storage_crypto::{Entropy, Key, PublicKey, Signer, sealed};
 
 use super::{
-    CHUNK_BYTES, ChunkSeal, END, PART_OVERHEAD_BYTES, RECORD_BYTES_MAX, RECORDS, SIGNATURE, SnapshotError, SnapshotHeader,
-    SnapshotSummary, put_in_place, sections::signed,
+    CHUNK_BYTES, ChunkCipher, END, RECORD_BYTES_MAX, RECORDS, SECTION_OVERHEAD_BYTES, SIGNATURE, SnapshotError, SnapshotHeader,
+    SnapshotSummary, rename_durably, sections::signed_message,
 };
 use crate::disk::{Disk, DiskFile};
 use crate::injected_bugs;
-use crate::work_queue::Behind;
+use crate::work_queue::WorkQueue;
 
 /// Chunks that may wait to be sealed and written.
-const CHUNKS_AHEAD: usize = 2;
+const QUEUED_CHUNKS: usize = 2;
 
 /// A snapshot that is being written. Dropped before [`SnapshotWriter::finish`], it leaves nothing behind.
 pub struct SnapshotWriter {
     path: PathBuf,
     chunk: Vec<u8>,
     records: u64,
-    parts: Behind<Vec<u8>, Parts, SnapshotError>,
+    sections: WorkQueue<Vec<u8>, SectionWriter, SnapshotError>,
 }
 
 impl SnapshotWriter {
@@ -41,7 +41,7 @@ impl SnapshotWriter {
         entropy: Arc<dyn Entropy>,
     ) -> Result<SnapshotWriter, SnapshotError> {
         let mut partial = path.to_owned().into_os_string();
-        if !injected_bugs::is_back("half-snapshot-visible") {
+        if !injected_bugs::is_active("half-snapshot-visible") {
             partial.push(".partial");
         }
         let partial = PathBuf::from(partial);
@@ -51,22 +51,22 @@ impl SnapshotWriter {
         }
         let file = disk.create_new(&partial).map_err(io)?;
         let header = header.encode();
-        let mut parts = Parts {
+        let mut sections = SectionWriter {
             disk,
             path: path.to_owned(),
             partial,
             file: Some(file),
-            seal: ChunkSeal::new(key, &header),
+            cipher: ChunkCipher::new(key, &header),
             entropy,
             hasher: blake3::Hasher::new(),
             offset: 0,
             chunks: 0,
         };
-        parts.write(&header)?;
+        sections.write(&header)?;
         // Chunks are compressed, sealed and written while the next is gathered.
-        let parts = Behind::start("snapshot-writer", CHUNKS_AHEAD, parts, Parts::write_records);
-        let parts = parts.map_err(SnapshotError::io("starting a thread for", path))?;
-        Ok(SnapshotWriter { path: path.to_owned(), chunk: Vec::new(), records: 0, parts })
+        let sections = WorkQueue::start("snapshot-writer", QUEUED_CHUNKS, sections, SectionWriter::write_records);
+        let sections = sections.map_err(SnapshotError::io("starting a thread for", path))?;
+        Ok(SnapshotWriter { path: path.to_owned(), chunk: Vec::new(), records: 0, sections })
     }
 
     /// Adds a record.
@@ -79,7 +79,7 @@ impl SnapshotWriter {
         self.chunk.extend_from_slice(&len.to_be_bytes());
         self.chunk.extend_from_slice(record);
         self.records += 1;
-        if self.chunk.len() >= CHUNK_BYTES { self.hand_over() } else { Ok(()) }
+        if self.chunk.len() >= CHUNK_BYTES { self.send_chunk() } else { Ok(()) }
     }
 
     /// Writes the end, signs, syncs the file and gives it its name. Durable on return.
@@ -88,59 +88,59 @@ impl SnapshotWriter {
     /// When the disk refuses; there is no snapshot then.
     pub fn finish(mut self, signer: &Signer) -> Result<SnapshotSummary, SnapshotError> {
         if !self.chunk.is_empty() {
-            self.hand_over()?;
+            self.send_chunk()?;
         }
-        let parts = self.parts.end().map_err(|failed| self.lost(failed))?;
-        parts.finish(self.records, signer)
+        let sections = self.sections.finish().map_err(|error| self.writer_error(error))?;
+        sections.finish(self.records, signer)
     }
 
-    fn hand_over(&mut self) -> Result<(), SnapshotError> {
+    fn send_chunk(&mut self) -> Result<(), SnapshotError> {
         let next = Vec::with_capacity(self.chunk.capacity());
-        self.parts.give(std::mem::replace(&mut self.chunk, next)).map_err(|failed| self.lost(failed))
+        self.sections.submit(std::mem::replace(&mut self.chunk, next)).map_err(|error| self.writer_error(error))
     }
 
-    fn lost(&self, failed: Option<SnapshotError>) -> SnapshotError {
-        failed.unwrap_or_else(|| SnapshotError::io("writing", &self.path)(io::Error::other("writing the snapshot was cancelled")))
+    fn writer_error(&self, error: Option<SnapshotError>) -> SnapshotError {
+        error.unwrap_or_else(|| SnapshotError::io("writing", &self.path)(io::Error::other("writing the snapshot was cancelled")))
     }
 }
 
 /// What is on the disk of it.
-struct Parts {
+struct SectionWriter {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     partial: PathBuf,
     file: Option<Arc<dyn DiskFile>>,
-    seal: ChunkSeal,
+    cipher: ChunkCipher,
     entropy: Arc<dyn Entropy>,
     hasher: blake3::Hasher,
     offset: u64,
     chunks: u64,
 }
 
-impl Parts {
+impl SectionWriter {
     fn finish(mut self, records: u64, signer: &Signer) -> Result<SnapshotSummary, SnapshotError> {
-        let before = *self.hasher.finalize().as_bytes();
-        let mut end = Vec::with_capacity(48);
-        end.extend_from_slice(&records.to_be_bytes());
-        end.extend_from_slice(&self.chunks.to_be_bytes());
-        end.extend_from_slice(&before);
-        self.write_chunk(END, &end)?;
+        let body_digest = *self.hasher.finalize().as_bytes();
+        let mut trailer = Vec::with_capacity(48);
+        trailer.extend_from_slice(&records.to_be_bytes());
+        trailer.extend_from_slice(&self.chunks.to_be_bytes());
+        trailer.extend_from_slice(&body_digest);
+        self.write_chunk(END, &trailer)?;
         let digest = *self.hasher.finalize().as_bytes();
         let signer = self.sign(signer, &digest)?;
-        if !injected_bugs::is_back("snapshot-not-synced") {
+        if !injected_bugs::is_active("snapshot-not-synced") {
             self.sync()?;
         }
-        put_in_place(&*self.disk, &self.partial, &self.path).map_err(SnapshotError::io("finishing", &self.path))?;
+        rename_durably(&*self.disk, &self.partial, &self.path).map_err(SnapshotError::io("finishing", &self.path))?;
         self.file = None;
         Ok(SnapshotSummary { records, bytes: self.offset, digest, signer })
     }
 
     fn sign(&mut self, signer: &Signer, digest: &[u8; 32]) -> Result<PublicKey, SnapshotError> {
         let public = signer.public();
-        let signature = signer.sign(&signed(digest));
-        self.write_part(SIGNATURE, signature.len() + public.0.len(), |part| {
-            part.extend_from_slice(&public.0);
-            part.extend_from_slice(&signature);
+        let signature = signer.sign(&signed_message(digest));
+        self.write_section(SIGNATURE, signature.len() + public.0.len(), |section| {
+            section.extend_from_slice(&public.0);
+            section.extend_from_slice(&signature);
         })?;
         Ok(public)
     }
@@ -153,23 +153,23 @@ impl Parts {
     }
 
     fn write_chunk(&mut self, kind: u8, body: &[u8]) -> Result<(), SnapshotError> {
-        let (entropy, binding) = (self.entropy.clone(), self.seal.binding(self.chunks, kind));
-        let key = self.seal.key.duplicate();
+        let (entropy, binding) = (self.entropy.clone(), self.cipher.binding(self.chunks, kind));
+        let key = self.cipher.key.duplicate();
         self.chunks += 1;
-        self.write_part(kind, body.len() + sealed::OVERHEAD_BYTES, |part| {
-            sealed::seal_into(&key, 1, &binding, body, &*entropy, part);
+        self.write_section(kind, body.len() + sealed::OVERHEAD_BYTES, |section| {
+            sealed::seal_into(&key, 1, &binding, body, &*entropy, section);
         })
     }
 
     /// Kind, length, what `fill` adds (`len` bytes), checksum.
-    fn write_part(&mut self, kind: u8, len: usize, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), SnapshotError> {
-        let mut part = Vec::with_capacity(len + PART_OVERHEAD_BYTES);
-        part.push(kind);
-        part.extend_from_slice(&u32::try_from(len).expect("a part is limited to a few mebibytes").to_be_bytes());
-        fill(&mut part);
-        let crc = crc32fast::hash(&part);
-        part.extend_from_slice(&crc.to_be_bytes());
-        self.write(&part)
+    fn write_section(&mut self, kind: u8, len: usize, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), SnapshotError> {
+        let mut section = Vec::with_capacity(len + SECTION_OVERHEAD_BYTES);
+        section.push(kind);
+        section.extend_from_slice(&u32::try_from(len).expect("a part is limited to a few mebibytes").to_be_bytes());
+        fill(&mut section);
+        let crc = crc32fast::hash(&section);
+        section.extend_from_slice(&crc.to_be_bytes());
+        self.write(&section)
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
@@ -186,7 +186,7 @@ impl Parts {
     }
 }
 
-impl Drop for Parts {
+impl Drop for SectionWriter {
     fn drop(&mut self) {
         if self.file.take().is_some() {
             // Best effort: the next snapshot at this path replaces it anyway.

@@ -5,14 +5,14 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 
 use super::{
-    Done,
+    Completion,
     records::Record,
     shared::Shared,
     view::{LiveSegment, WrittenRecord},
 };
 use crate::injected_bugs;
 use crate::segment::{
-    allocator::Maker,
+    allocator::SegmentAllocator,
     appender::{Appender, Position},
 };
 
@@ -21,7 +21,7 @@ const FRAME_BODY_BYTES: usize = 1024 * 1024;
 
 /// What a request asks for.
 #[derive(Debug)]
-pub(crate) enum Work {
+pub(crate) enum Operation {
     Append(Vec<(u64, Bytes)>),
     Vote(Bytes),
     Committed(Bytes),
@@ -29,16 +29,16 @@ pub(crate) enum Work {
     Purge(u64, Bytes),
 }
 
-impl Work {
+impl Operation {
     /// The records that stand for it, in order.
     pub(crate) fn into_records(self) -> Vec<Record> {
         match self {
-            Work::Append(entries) => entries.into_iter().map(|(index, payload)| Record::Entry(index, payload)).collect(),
-            Work::Vote(vote) => vec![Record::Vote(vote)],
-            Work::Committed(committed) => vec![Record::Committed(committed)],
-            Work::Truncate(_) if injected_bugs::is_back("truncation-forgotten") => Vec::new(),
-            Work::Truncate(from) => vec![Record::Truncate(from)],
-            Work::Purge(through, meta) => vec![Record::Purge(through, meta)],
+            Operation::Append(entries) => entries.into_iter().map(|(index, payload)| Record::Entry(index, payload)).collect(),
+            Operation::Vote(vote) => vec![Record::Vote(vote)],
+            Operation::Committed(committed) => vec![Record::Committed(committed)],
+            Operation::Truncate(_) if injected_bugs::is_active("truncation-forgotten") => Vec::new(),
+            Operation::Truncate(from) => vec![Record::Truncate(from)],
+            Operation::Purge(through, meta) => vec![Record::Purge(through, meta)],
         }
     }
 }
@@ -48,18 +48,18 @@ impl Work {
 pub(crate) struct Request {
     pub(crate) records: Vec<Record>,
     pub(crate) op: u64,
-    pub(crate) done: Done,
+    pub(crate) done: Completion,
 }
 
 /// What every new segment carries over, as of the last record that was staged.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Carried {
+pub(crate) struct Carryover {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
 }
 
-impl Carried {
+impl Carryover {
     pub(crate) fn apply(&mut self, record: &Record) {
         match record {
             Record::Vote(vote) => self.vote = Some(vote.clone()),
@@ -82,13 +82,13 @@ impl Carried {
 /// The synchronous heart of the log: owned by whoever writes.
 pub(crate) struct WalCore {
     pub(crate) appender: Appender,
-    pub(crate) maker: Arc<Maker>,
-    pub(crate) carried: Carried,
+    pub(crate) allocator: Arc<SegmentAllocator>,
+    pub(crate) carryover: Carryover,
 }
 
 /// What has been staged since the last sync, for the index of frames.
 #[derive(Default)]
-struct Written {
+struct WrittenBatch {
     records: Vec<(WrittenRecord, Position)>,
     segments: Vec<(u64, LiveSegment)>,
     purged: bool,
@@ -102,38 +102,38 @@ impl WalCore {
     pub(crate) fn write(&mut self, shared: &Shared, batch: Vec<Request>) {
         let Some(last) = batch.last().map(|request| request.op) else { return };
         let mut batch = batch;
-        if injected_bugs::is_back("committed-first") {
-            batch.iter_mut().for_each(|request| std::mem::replace(&mut request.done, Done::ignore()).call(Ok(())));
+        if injected_bugs::is_active("committed-first") {
+            batch.iter_mut().for_each(|request| std::mem::replace(&mut request.done, Completion::ignore()).call(Ok(())));
         }
-        let failed = shared.state.lock().failed.clone();
+        let failed = shared.state.lock().failure.clone();
         let outcome = match failed {
             Some(failure) => Err(io::Error::other(failure)),
-            None => shared.watch().time(|| self.write_records(&batch)),
+            None => shared.stopwatch().time(|| self.write_records(&batch)),
         };
         let result = match outcome {
             Ok(written) => {
                 self.publish(shared, written, last);
                 Ok(())
             }
-            Err(error) => Err(shared.latch(&error)),
+            Err(error) => Err(shared.record_failure(&error)),
         };
         let queued: usize = batch.iter().flat_map(|request| &request.records).map(Record::encoded_len).sum();
-        shared.wrote(batch.len() as u64, queued, result.is_ok());
+        shared.finish_batch(batch.len() as u64, queued, result.is_ok());
         for request in batch {
             request.done.call(result.clone().map_err(io::Error::other));
         }
     }
 
-    fn write_records(&mut self, batch: &[Request]) -> io::Result<Written> {
-        let mut written = Written::default();
+    fn write_records(&mut self, batch: &[Request]) -> io::Result<WrittenBatch> {
+        let mut written = WrittenBatch::default();
         let mut frame = Vec::new();
         let bytes: usize = batch.iter().flat_map(|request| &request.records).map(Record::encoded_len).sum();
         let mut body = Vec::with_capacity(bytes.min(FRAME_BODY_BYTES));
-        let mut durable = false;
+        let mut needs_sync = false;
         for record in batch.iter().flat_map(|request| &request.records) {
-            durable |= !matches!(record, Record::Committed(_));
-            if matches!(record, Record::Vote(_)) && injected_bugs::is_back("vote-not-synced") {
-                durable = false;
+            needs_sync |= !matches!(record, Record::Committed(_));
+            if matches!(record, Record::Vote(_)) && injected_bugs::is_active("vote-not-synced") {
+                needs_sync = false;
             }
             if !body.is_empty() && body.len() + record.encoded_len() > FRAME_BODY_BYTES {
                 self.stage(&mut frame, &mut body, &mut written)?;
@@ -142,9 +142,9 @@ impl WalCore {
             frame.push(record);
         }
         self.stage(&mut frame, &mut body, &mut written)?;
-        if durable && !injected_bugs::is_back("append-not-synced") {
+        if needs_sync && !injected_bugs::is_active("append-not-synced") {
             let synced = self.appender.sync();
-            let ignored = synced.is_err() && injected_bugs::is_back("failed-sync-ignored");
+            let ignored = synced.is_err() && injected_bugs::is_active("failed-sync-ignored");
             written.syncs += u64::from(if ignored { false } else { synced? });
         } else {
             self.appender.flush()?;
@@ -152,12 +152,12 @@ impl WalCore {
         Ok(written)
     }
 
-    fn stage(&mut self, frame: &mut Vec<&Record>, body: &mut Vec<u8>, written: &mut Written) -> io::Result<()> {
+    fn stage(&mut self, frame: &mut Vec<&Record>, body: &mut Vec<u8>, written: &mut WrittenBatch) -> io::Result<()> {
         if frame.is_empty() {
             return Ok(());
         }
-        if !self.appender.fits(body.len()) {
-            self.appender.rotate(&self.carried.encode(), body.len())?;
+        if !self.appender.has_space_for(body.len()) {
+            self.appender.rotate(&self.carryover.encode(), body.len())?;
             let tail = self.appender.tail().expect("rotation starts a segment");
             written.segments.push((tail.id, LiveSegment { file: Arc::clone(&tail.file), bytes: tail.capacity }));
         }
@@ -165,7 +165,7 @@ impl WalCore {
         let (first, count) = (entries.clone().next().unwrap_or(0), entries.count());
         let position = self.appender.stage(first, u32::try_from(count).expect("a frame is cut at a mebibyte"), body);
         for record in frame.drain(..) {
-            self.carried.apply(record);
+            self.carryover.apply(record);
             written.records.push((WrittenRecord::from(record), position));
             written.purged |= matches!(record, Record::Purge(..));
             if let Record::Entry(_, payload) = record {
@@ -177,39 +177,40 @@ impl WalCore {
         Ok(())
     }
 
-    fn publish(&self, shared: &Shared, written: Written, last_op: u64) {
-        shared.count(written.syncs, written.entries, written.bytes);
+    fn publish(&self, shared: &Shared, written: WrittenBatch, last_op: u64) {
+        shared.add_to_counters(written.syncs, written.entries, written.bytes);
         let released = {
             let mut state = shared.state.lock();
             let view = &mut state.view;
             view.segments.extend(written.segments);
             for (record, position) in &written.records {
-                view.written(record, *position);
+                view.index_record(record, *position);
             }
-            view.written_through(last_op);
-            let writing = self.appender.tail().map_or(0, |tail| tail.id);
-            if written.purged { view.release_segments(writing) } else { Vec::new() }
+            view.mark_written(last_op);
+            let tail_id = self.appender.tail().map_or(0, |tail| tail.id);
+            if written.purged { view.release_segments(tail_id) } else { Vec::new() }
         };
         if !released.is_empty() {
-            self.maker.remove(released.into_iter().map(|id| self.appender.path(id)).collect());
+            self.allocator.remove(released.into_iter().map(|id| self.appender.path(id)).collect());
         }
     }
 
     /// Writes a frame that only says how far the log is durable, so that damage to the last batch cannot pass for a torn write.
-    pub(crate) fn mark(&mut self, shared: &Shared) {
-        if shared.state.lock().failed.is_none()
-            && let Err(error) = shared.watch().time(|| self.appender.mark())
+    pub(crate) fn write_watermark(&mut self, shared: &Shared) {
+        if shared.state.lock().failure.is_none()
+            && let Err(error) = shared.stopwatch().time(|| self.appender.write_watermark())
         {
-            shared.latch(&error);
+            shared.record_failure(&error);
         }
     }
 
     /// Leaves nothing un-synced behind, on a clean end.
     pub(crate) fn finish(&mut self, shared: &Shared) {
-        if shared.state.lock().failed.is_none()
-            && let Err(error) = self.appender.sync().and_then(|_| self.appender.mark()).and_then(|()| self.appender.sync())
+        if shared.state.lock().failure.is_none()
+            && let Err(error) =
+                self.appender.sync().and_then(|_| self.appender.write_watermark()).and_then(|()| self.appender.sync())
         {
-            shared.latch(&error);
+            shared.record_failure(&error);
         }
     }
 }

@@ -7,7 +7,7 @@ use storage_crypto::Key;
 
 use super::{
     Recovered, WalError, WalOptions,
-    core::{Carried, WalCore},
+    core::{Carryover, WalCore},
     records::Record,
     shared::Shared,
     view::{LiveSegment, View, WrittenRecord},
@@ -17,7 +17,7 @@ use crate::{
     disk::Disk,
     segment::{
         FIRST_SEGMENT, Owner,
-        allocator::Maker,
+        allocator::SegmentAllocator,
         appender::{Appender, Position},
         frame::{Frame, FrameCodec, Stream},
         recovery::{self, Segment},
@@ -34,38 +34,38 @@ pub(crate) fn recover(
 ) -> Result<(WalDriver, Recovered), WalError> {
     disk.create_dir_all(dir).map_err(WalError::io("creating", dir))?;
     let codec = Arc::new(FrameCodec::new(key, owner, Stream::Log));
-    let survey = recovery::survey(&*disk, dir, &codec)?;
-    let mut replay = Replay { codec: &codec, view: View::new(options.cache_bytes), carried: Carried::default() };
-    if let Some(oldest) = survey.segments.first() {
+    let listed = recovery::list_segments(&*disk, dir, &codec)?;
+    let mut replay = Replay { codec: &codec, view: View::new(options.cache_bytes), carryover: Carryover::default() };
+    if let Some(oldest) = listed.segments.first() {
         replay.start(oldest)?;
     }
-    for pair in survey.segments.windows(2) {
-        recovery::read_closed(&*disk, &pair[0], pair[1].start.number, &mut |segment, frame| replay.frame(segment, frame))?;
+    for pair in listed.segments.windows(2) {
+        recovery::read_closed(&*disk, &pair[0], pair[1].start.number, &mut |segment, frame| replay.apply_frame(segment, frame))?;
     }
-    let (resume, spare) = survey.settle(&*disk, &mut |segment, frame| replay.frame(segment, frame))?;
-    if let Some(oldest) = survey.segments.first() {
-        replay.check(oldest)?;
+    let (resume, spare) = listed.recover_tail(&*disk, &mut |segment, frame| replay.apply_frame(segment, frame))?;
+    if let Some(oldest) = listed.segments.first() {
+        replay.verify_start(oldest)?;
     }
-    let Replay { mut view, carried, .. } = replay;
-    for segment in &survey.segments {
+    let Replay { mut view, carryover, .. } = replay;
+    for segment in &listed.segments {
         let file = segment.open(&*disk)?;
         let bytes = file.len().map_err(WalError::io("reading the length of", &segment.path))?;
         view.segments.insert(segment.id, LiveSegment { file, bytes });
     }
-    view.vote.clone_from(&carried.vote);
-    view.committed.clone_from(&carried.committed);
-    let maker = Maker::new(disk, dir.to_owned(), options.segment_bytes, threaded);
-    let maker = Arc::new(maker.map_err(WalError::io("starting the helper of", dir))?);
-    maker.take_over(&[survey.stale.clone(), survey.surplus()].concat(), spare).map_err(WalError::io("syncing", dir))?;
-    maker.prepare(resume.next_segment);
+    view.vote.clone_from(&carryover.vote);
+    view.committed.clone_from(&carryover.committed);
+    let allocator = SegmentAllocator::new(disk, dir.to_owned(), options.segment_bytes, threaded);
+    let allocator = Arc::new(allocator.map_err(WalError::io("starting the helper of", dir))?);
+    allocator.finish_recovery(&[listed.stale.clone(), listed.surplus()].concat(), spare).map_err(WalError::io("syncing", dir))?;
+    allocator.prepare(resume.next_segment);
     let entropy = Arc::clone(&options.entropy);
-    let appender = Appender::new(Arc::clone(&codec), entropy, dir.to_owned(), Arc::clone(&maker), resume);
-    let shared = Arc::new(Shared::new(view, codec, dir, Arc::clone(&maker)));
-    let recovered = recovered(&shared).map_err(WalError::io("reading the last entry from", dir))?;
-    Ok((WalDriver { core: WalCore { appender, maker, carried }, shared }, recovered))
+    let appender = Appender::new(Arc::clone(&codec), entropy, dir.to_owned(), Arc::clone(&allocator), resume);
+    let shared = Arc::new(Shared::new(view, codec, dir, Arc::clone(&allocator)));
+    let recovered = recovered_state(&shared).map_err(WalError::io("reading the last entry from", dir))?;
+    Ok((WalDriver { core: WalCore { appender, allocator, carryover }, shared }, recovered))
 }
 
-fn recovered(shared: &Shared) -> io::Result<Recovered> {
+fn recovered_state(shared: &Shared) -> io::Result<Recovered> {
     let mut state = shared.state.lock();
     shared.restore_last(&mut state)?;
     let view = &state.view;
@@ -81,20 +81,20 @@ fn recovered(shared: &Shared) -> io::Result<Recovered> {
 struct Replay<'a> {
     codec: &'a FrameCodec,
     view: View,
-    carried: Carried,
+    carryover: Carryover,
 }
 
 impl Replay<'_> {
     /// Only the oldest segment's carried state matters: the later ones repeat what the records before them said.
     fn start(&mut self, oldest: &Segment) -> Result<(), WalError> {
         let damaged = || WalError::corrupt(&oldest.path, 0, "the data carried over from the previous segment cannot be decoded");
-        for record in Record::decode_all(Bytes::copy_from_slice(&oldest.carried)).ok_or_else(damaged)? {
-            self.carried.apply(&record);
+        for record in Record::decode_all(Bytes::copy_from_slice(&oldest.carryover)).ok_or_else(damaged)? {
+            self.carryover.apply(&record);
         }
         Ok(())
     }
 
-    fn frame(&mut self, segment: &Segment, frame: &Frame<'_>) -> Result<(), WalError> {
+    fn apply_frame(&mut self, segment: &Segment, frame: &Frame<'_>) -> Result<(), WalError> {
         let header = frame.header;
         let damaged = |why: String| WalError::corrupt(&segment.path, header.offset, why);
         let body = recovery::open_frame(self.codec, segment.id, &segment.path, frame)?;
@@ -106,7 +106,7 @@ impl Replay<'_> {
             {
                 return Err(damaged(format!("found entry {index} where entry {next} was expected")));
             }
-            self.carried.apply(&record);
+            self.carryover.apply(&record);
             self.apply(record, position);
         }
         Ok(())
@@ -123,15 +123,15 @@ impl Replay<'_> {
             Record::Entry(index, payload) => Record::Entry(index, Bytes::copy_from_slice(&payload)),
             other => other,
         };
-        self.view.request(&record, 0);
-        self.view.written(&written, position);
-        self.view.written_through(0);
+        self.view.apply(&record, 0);
+        self.view.index_record(&written, position);
+        self.view.mark_written(0);
     }
 
     /// The oldest entry follows what was purged: no segment is missing at the front.
-    fn check(&mut self, oldest: &Segment) -> Result<(), WalError> {
+    fn verify_start(&mut self, oldest: &Segment) -> Result<(), WalError> {
         let first = self.view.start();
-        match (&self.carried.purged, first) {
+        match (&self.carryover.purged, first) {
             (None, _) if oldest.id != FIRST_SEGMENT => {
                 Err(WalError::corrupt(&oldest.path, 0, "segments before it are missing, and nothing was ever purged"))
             }
@@ -141,8 +141,8 @@ impl Replay<'_> {
                 Err(WalError::corrupt(&oldest.path, 0, why))
             }
             (Some((purged, meta)), _) => {
-                self.view.request(&Record::Purge(*purged, meta.clone()), 0);
-                self.view.written(&WrittenRecord::Purge(*purged), Position { segment: 0, offset: 0, bytes: 0 });
+                self.view.apply(&Record::Purge(*purged, meta.clone()), 0);
+                self.view.index_record(&WrittenRecord::Purge(*purged), Position { segment: 0, offset: 0, bytes: 0 });
                 Ok(())
             }
         }

@@ -11,7 +11,7 @@ use crate::{
 impl Wal {
     /// The segments that nothing is written to any more, oldest first.
     #[must_use]
-    pub fn older_segments(&self) -> Vec<u64> {
+    pub fn closed_segments(&self) -> Vec<u64> {
         let state = self.shared().state.lock();
         let mut segments: Vec<u64> = state.view.segments.keys().copied().collect();
         segments.pop();
@@ -23,20 +23,20 @@ impl Wal {
     ///
     /// # Errors
     /// At the first frame that is not what was written, or where the disk refuses.
-    pub fn check(&self, segment: u64, disk: &dyn Disk) -> Result<u64, WalError> {
+    pub fn verify_segment(&self, segment: u64, disk: &dyn Disk) -> Result<u64, WalError> {
         let shared = self.shared();
-        let is_older = || self.older_segments().contains(&segment);
+        let is_closed = || self.closed_segments().contains(&segment);
         let next = {
             let state = shared.state.lock();
             state.view.segments.range(segment + 1..).next().map(|(id, _)| *id)
         };
-        let Some(next) = next.filter(|_| is_older()) else { return Ok(0) };
+        let Some(next) = next.filter(|_| is_closed()) else { return Ok(0) };
         let (path, next_path) = (segment_path(&shared.dir, segment), segment_path(&shared.dir, next));
-        let checked = recovery::check_closed(disk, &shared.codec, (segment, &path), (next, &next_path));
-        match checked {
+        let result = recovery::verify_closed(disk, &shared.codec, (segment, &path), (next, &next_path));
+        match result {
             // Removed while it was looked at: nothing in it is needed.
-            Err(WalError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound && !is_older() => Ok(0),
-            checked => checked,
+            Err(WalError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound && !is_closed() => Ok(0),
+            result => result,
         }
     }
 }

@@ -14,14 +14,14 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 use super::{
-    Done, ENTRY_BYTES_MAX, WalStats,
-    core::{Request, Work},
+    Completion, ENTRY_BYTES_MAX, WalStats,
+    core::{Operation, Request},
     records::Record,
     stopwatch::Stopwatch,
     view::{LiveSegment, Run, View},
 };
 use crate::segment::{
-    allocator::Maker,
+    allocator::SegmentAllocator,
     frame::{Frame, FrameCodec},
     recovery, segment_path,
 };
@@ -32,19 +32,19 @@ pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
     pub(crate) codec: Arc<FrameCodec>,
     pub(crate) dir: PathBuf,
-    pub(crate) maker: Arc<Maker>,
-    pub(crate) work: Condvar,
-    pub(crate) room: Condvar,
+    pub(crate) allocator: Arc<SegmentAllocator>,
+    pub(crate) has_work: Condvar,
+    pub(crate) has_space: Condvar,
     /// Wakes whoever writes, where that is no thread.
     pub(crate) wake: OnceLock<Wake>,
     counters: Counters,
-    watch: Stopwatch,
+    stopwatch: Stopwatch,
 }
 
 /// Everything behind the one lock.
 pub(crate) struct State {
     pub(crate) view: View,
-    pub(crate) failed: Option<String>,
+    pub(crate) failure: Option<String>,
     pub(crate) queue: Vec<Request>,
     pub(crate) queued_bytes: usize,
     pub(crate) closing: bool,
@@ -60,33 +60,33 @@ struct Counters {
 }
 
 impl Shared {
-    pub(crate) fn new(view: View, codec: Arc<FrameCodec>, dir: &Path, maker: Arc<Maker>) -> Shared {
-        let state = State { view, failed: None, queue: Vec::new(), queued_bytes: 0, next_op: 1, closing: false };
+    pub(crate) fn new(view: View, codec: Arc<FrameCodec>, dir: &Path, allocator: Arc<SegmentAllocator>) -> Shared {
+        let state = State { view, failure: None, queue: Vec::new(), queued_bytes: 0, next_op: 1, closing: false };
         Shared {
             state: Mutex::new(state),
             codec,
             dir: dir.to_owned(),
-            maker,
-            work: Condvar::new(),
-            room: Condvar::new(),
+            allocator,
+            has_work: Condvar::new(),
+            has_space: Condvar::new(),
             wake: OnceLock::new(),
             counters: Counters::default(),
-            watch: Stopwatch::default(),
+            stopwatch: Stopwatch::default(),
         }
     }
 
     /// Checks a request against the log, lets it be seen, and queues it.
-    pub(crate) fn submit(&self, work: Work, done: Done) {
+    pub(crate) fn submit(&self, operation: Operation, done: Completion) {
         // A committed position is written with whatever comes next: nobody waits for it, and an older one is never wrong.
-        let waits_for_company = matches!(work, Work::Committed(_));
+        let is_deferred = matches!(operation, Operation::Committed(_));
         let mut state = self.state.lock();
-        match self.admit(&mut state, work) {
+        match self.admit(&mut state, operation) {
             Ok((records, op)) => {
                 state.queued_bytes += records.iter().map(Record::encoded_len).sum::<usize>();
                 state.queue.push(Request { records, op, done });
                 drop(state);
-                if !waits_for_company {
-                    self.work.notify_one();
+                if !is_deferred {
+                    self.has_work.notify_one();
                     if let Some(wake) = self.wake.get() {
                         wake();
                     }
@@ -99,25 +99,25 @@ impl Shared {
         }
     }
 
-    fn admit(&self, state: &mut State, work: Work) -> io::Result<(Vec<Record>, u64)> {
-        if let Some(failure) = &state.failed {
+    fn admit(&self, state: &mut State, operation: Operation) -> io::Result<(Vec<Record>, u64)> {
+        if let Some(failure) = &state.failure {
             return Err(io::Error::other(failure.clone()));
         }
         if state.closing {
             return Err(io::Error::other("write-ahead log is closed"));
         }
-        check(&state.view, &work)?;
+        validate(&state.view, &operation)?;
         let op = state.next_op;
         state.next_op += 1;
-        let records = work.into_records();
-        records.iter().for_each(|record| state.view.request(record, op));
-        self.restore_last(state).inspect_err(|error| state.failed = Some(error.to_string()))?;
+        let records = operation.into_records();
+        records.iter().for_each(|record| state.view.apply(record, op));
+        self.restore_last(state).inspect_err(|error| state.failure = Some(error.to_string()))?;
         Ok((records, op))
     }
 
     /// Reads the last entry back into the cache, where a truncation has taken everything that was there.
     pub(crate) fn restore_last(&self, state: &mut State) -> io::Result<()> {
-        let Some(last) = state.view.last_is_missing() else { return Ok(()) };
+        let Some(last) = state.view.uncached_last() else { return Ok(()) };
         let mut read = Vec::new();
         for (run, segment) in locate(&state.view, last, last + 1, usize::MAX) {
             self.read_run(run, &segment, last..last + 1, &mut read)?;
@@ -129,7 +129,7 @@ impl Shared {
 
     /// See [`super::Wal::read`].
     pub(crate) fn read(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<(u64, Bytes)>> {
-        let Some(plan) = Plan::of(&self.state.lock().view, from, to, max_bytes)? else { return Ok(Vec::new()) };
+        let Some(plan) = ReadPlan::build(&self.state.lock().view, from, to, max_bytes)? else { return Ok(Vec::new()) };
         let mut read: Vec<(u64, Bytes)> = Vec::new();
         let mut bytes = 0;
         let mut next = from;
@@ -145,7 +145,7 @@ impl Shared {
         if next >= plan.disk_end {
             read.extend(plan.cached);
         }
-        limit(&mut read, max_bytes);
+        truncate_to_bytes(&mut read, max_bytes);
         Ok(read)
     }
 
@@ -155,7 +155,7 @@ impl Shared {
         let path = segment_path(&self.dir, id);
         let damaged = || io::Error::other(format!("{} cannot be read back at offset {offset}", path.display()));
         let bytes = recovery::read_frame(&*segment.file, &path, offset).map_err(io::Error::other)?.ok_or_else(damaged)?;
-        let frame = Frame::in_front_of(&bytes, id, offset).ok_or_else(damaged)?;
+        let frame = Frame::parse(&bytes, id, offset).ok_or_else(damaged)?;
         let body = recovery::open_frame(&self.codec, id, &path, &frame).map_err(io::Error::other)?;
         let records = Record::decode_all(Bytes::from(body)).ok_or_else(damaged)?;
         let wanted = run.first.max(wanted.start)..run.end().min(wanted.end);
@@ -171,44 +171,44 @@ impl Shared {
                 _ => {}
             }
         }
-        let dense = read[before..].iter().map(|(index, _)| *index).eq(wanted);
-        if dense { Ok(()) } else { Err(damaged()) }
+        let is_contiguous = read[before..].iter().map(|(index, _)| *index).eq(wanted);
+        if is_contiguous { Ok(()) } else { Err(damaged()) }
     }
 
     /// Keeps the first error and answers with it.
-    pub(crate) fn latch(&self, error: &io::Error) -> String {
+    pub(crate) fn record_failure(&self, error: &io::Error) -> String {
         let mut state = self.state.lock();
-        let failure = state.failed.get_or_insert_with(|| {
+        let failure = state.failure.get_or_insert_with(|| {
             tracing::error!(dir = %self.dir.display(), %error, "the write-ahead log failed, nothing is written any more");
             format!("write-ahead log in {} failed: {error}", self.dir.display())
         });
         let failure = failure.clone();
-        self.room.notify_all();
+        self.has_space.notify_all();
         failure
     }
 
     /// See [`super::Wal::stalled_for`] and [`super::Wal::slowest_write`].
-    pub(crate) fn watch(&self) -> &Stopwatch {
-        &self.watch
+    pub(crate) fn stopwatch(&self) -> &Stopwatch {
+        &self.stopwatch
     }
 
-    pub(crate) fn count(&self, syncs: u64, entries: u64, bytes: u64) {
+    pub(crate) fn add_to_counters(&self, syncs: u64, entries: u64, bytes: u64) {
         self.counters.syncs.fetch_add(syncs, Relaxed);
         self.counters.entries.fetch_add(entries, Relaxed);
         self.counters.bytes.fetch_add(bytes, Relaxed);
     }
 
-    pub(crate) fn wrote(&self, requests: u64, queued_bytes: usize, durable: bool) {
+    pub(crate) fn finish_batch(&self, requests: u64, queued_bytes: usize, durable: bool) {
         if durable {
             self.counters.requests.fetch_add(requests, Relaxed);
         }
         self.state.lock().queued_bytes -= queued_bytes;
-        self.room.notify_all();
+        self.has_space.notify_all();
     }
 
     pub(crate) fn stats(&self) -> WalStats {
         let state = self.state.lock();
-        let (spare_ready, spare_failure) = self.maker.spare();
+        let (spare_ready, spare_failure) = self.allocator.spare_status();
         WalStats {
             syncs: self.counters.syncs.load(Relaxed),
             requests: self.counters.requests.load(Relaxed),
@@ -227,10 +227,10 @@ impl Shared {
     }
 }
 
-fn check(view: &View, work: &Work) -> io::Result<()> {
+fn validate(view: &View, operation: &Operation) -> io::Result<()> {
     let invalid = |message: String| Err(io::Error::new(io::ErrorKind::InvalidInput, message));
-    match work {
-        Work::Append(entries) => {
+    match operation {
+        Operation::Append(entries) => {
             let mut next = view.next_index();
             for (index, payload) in entries {
                 if let Some(next) = next.filter(|next| next != index) {
@@ -243,27 +243,27 @@ fn check(view: &View, work: &Work) -> io::Result<()> {
             }
             Ok(())
         }
-        Work::Truncate(from) => match view.start() {
+        Operation::Truncate(from) => match view.start() {
             Some(start) if *from < start => invalid(format!("entries from {from} were to be removed, the log starts at {start}")),
             _ => Ok(()),
         },
-        Work::Purge(through, _) => match &view.purged {
+        Operation::Purge(through, _) => match &view.purged {
             Some((purged, _)) if through < purged => invalid(format!("purge through {through} comes after one through {purged}")),
             _ => Ok(()),
         },
-        Work::Vote(_) | Work::Committed(_) => Ok(()),
+        Operation::Vote(_) | Operation::Committed(_) => Ok(()),
     }
 }
 
 /// What a read takes from where, all of one moment.
-struct Plan {
+struct ReadPlan {
     on_disk: Vec<(Run, LiveSegment)>,
     disk_end: u64,
     cached: Vec<(u64, Bytes)>,
 }
 
-impl Plan {
-    fn of(view: &View, from: u64, to: u64, max_bytes: usize) -> io::Result<Option<Plan>> {
+impl ReadPlan {
+    fn build(view: &View, from: u64, to: u64, max_bytes: usize) -> io::Result<Option<ReadPlan>> {
         let (Some(start), Some(next)) = (view.start(), view.next_index()) else { return Ok(None) };
         let to = to.min(next);
         if from >= to {
@@ -284,7 +284,7 @@ impl Plan {
                 break;
             }
         }
-        Ok(Some(Plan { on_disk: locate(view, from, disk_end, max_bytes), disk_end, cached }))
+        Ok(Some(ReadPlan { on_disk: locate(view, from, disk_end, max_bytes), disk_end, cached }))
     }
 }
 
@@ -303,7 +303,7 @@ fn locate(view: &View, from: u64, to: u64, max_bytes: usize) -> Vec<(Run, LiveSe
     located
 }
 
-fn limit(read: &mut Vec<(u64, Bytes)>, max_bytes: usize) {
+fn truncate_to_bytes(read: &mut Vec<(u64, Bytes)>, max_bytes: usize) {
     let mut bytes = 0;
     let kept = read.iter().take_while(|(_, payload)| {
         bytes += payload.len();

@@ -23,23 +23,23 @@ impl Stopwatch {
     /// Runs `write`, and times it.
     pub(crate) fn time<T>(&self, write: impl FnOnce() -> T) -> T {
         self.started_us.store(self.now_us() + 1, Relaxed);
-        let done = write();
-        let took = self.running().unwrap_or_default();
+        let result = write();
+        let elapsed = self.elapsed().unwrap_or_default();
         self.started_us.store(0, Relaxed);
-        self.longest_us.fetch_max(micros(took), Relaxed);
-        done
+        self.longest_us.fetch_max(micros(elapsed), Relaxed);
+        result
     }
 
     /// How long the write under way has taken so far.
-    pub(crate) fn running(&self) -> Option<Duration> {
+    pub(crate) fn elapsed(&self) -> Option<Duration> {
         let started = self.started_us.load(Relaxed).checked_sub(1)?;
         Some(Duration::from_micros(self.now_us().saturating_sub(started)))
     }
 
     /// The longest since this was asked last.
     pub(crate) fn take_longest(&self) -> Duration {
-        let ended = Duration::from_micros(self.longest_us.swap(0, Relaxed));
-        ended.max(self.running().unwrap_or_default())
+        let completed = Duration::from_micros(self.longest_us.swap(0, Relaxed));
+        completed.max(self.elapsed().unwrap_or_default())
     }
 
     fn now_us(&self) -> u64 {
@@ -58,13 +58,13 @@ mod tests {
     #[test]
     fn a_write_is_seen_while_it_goes_on_and_remembered_once() {
         let watch = Stopwatch::default();
-        assert_eq!((watch.running(), watch.take_longest()), (None, Duration::ZERO));
+        assert_eq!((watch.elapsed(), watch.take_longest()), (None, Duration::ZERO));
         watch.time(|| {
-            while watch.running().unwrap() < Duration::from_millis(2) {
+            while watch.elapsed().unwrap() < Duration::from_millis(2) {
                 std::hint::spin_loop();
             }
         });
-        assert_eq!(watch.running(), None);
+        assert_eq!(watch.elapsed(), None);
         assert!(watch.take_longest() >= Duration::from_millis(2));
         assert_eq!(watch.take_longest(), Duration::ZERO);
     }

@@ -27,7 +27,7 @@ impl Run {
     }
 }
 
-struct Cached {
+struct CachedEntry {
     payload: Bytes,
     /// The request that appended it.
     op: u64,
@@ -49,7 +49,7 @@ pub(crate) struct View {
     /// The entries there are, nothing until the first one fixes where numbering starts.
     entries: Option<std::ops::Range<u64>>,
     /// Invariant: holds the newest entries without a hole; the last entry is always among them.
-    cache: VecDeque<Cached>,
+    cache: VecDeque<CachedEntry>,
     cache_bytes: usize,
     cache_bytes_max: usize,
     /// Requests up to this one are reflected in `runs`.
@@ -104,14 +104,14 @@ impl View {
     }
 
     /// Changes what callers see, when request `op` is made. The record was checked to fit.
-    pub(crate) fn request(&mut self, record: &Record, op: u64) {
+    pub(crate) fn apply(&mut self, record: &Record, op: u64) {
         match record {
             Record::Entry(index, payload) => {
                 let entries = self.entries.get_or_insert(*index..*index);
                 assert_eq!(entries.end, *index, "an appended entry follows the last one");
                 entries.end += 1;
                 self.cache_bytes += payload.len();
-                self.cache.push_back(Cached { payload: payload.clone(), op });
+                self.cache.push_back(CachedEntry { payload: payload.clone(), op });
             }
             Record::Vote(vote) => self.vote = Some(vote.clone()),
             Record::Committed(committed) => self.committed = Some(committed.clone()),
@@ -148,17 +148,17 @@ impl View {
     pub(crate) fn restore_last(&mut self, payload: Bytes) {
         debug_assert!(self.cache.is_empty(), "only an empty cache misses the last entry");
         self.cache_bytes += payload.len();
-        self.cache.push_back(Cached { payload, op: self.written_op });
+        self.cache.push_back(CachedEntry { payload, op: self.written_op });
     }
 
     /// Whether the last entry is missing from the cache.
-    pub(crate) fn last_is_missing(&self) -> Option<u64> {
+    pub(crate) fn uncached_last(&self) -> Option<u64> {
         let entries = self.entries.as_ref().filter(|entries| !entries.is_empty() && self.cache.is_empty())?;
         Some(entries.end - 1)
     }
 
     /// Changes the index of frames, when a record of a frame has been written.
-    pub(crate) fn written(&mut self, record: &WrittenRecord, position: Position) {
+    pub(crate) fn index_record(&mut self, record: &WrittenRecord, position: Position) {
         match record {
             WrittenRecord::Entry(index) => match self.runs.back_mut() {
                 Some(run) if run.position == position && run.end() == *index => run.count += 1,
@@ -183,7 +183,7 @@ impl View {
     }
 
     /// Everything up to request `op` is reflected in the index of frames: older payloads may leave the memory.
-    pub(crate) fn written_through(&mut self, op: u64) {
+    pub(crate) fn mark_written(&mut self, op: u64) {
         self.written_op = op;
         self.shrink_cache(self.cache_bytes_max);
     }
@@ -217,7 +217,7 @@ impl View {
     }
 
     /// See [`super::Wal::last_beyond`].
-    pub(crate) fn last_beyond(&self, bytes: u64) -> Option<u64> {
+    pub(crate) fn purge_index_for(&self, bytes: u64) -> Option<u64> {
         let beyond = self.runs.partition_point(|run| self.bytes_from(run.position) > bytes);
         Some(self.runs[beyond.checked_sub(1)?].end() - 1)
     }
@@ -229,8 +229,8 @@ impl View {
     }
 
     /// Forgets the segments that hold no entry any more, the one being written excepted, and gives their numbers.
-    pub(crate) fn release_segments(&mut self, writing: u64) -> Vec<u64> {
-        let oldest = self.runs.front().map_or(writing, |run| run.position.segment.min(writing));
+    pub(crate) fn release_segments(&mut self, tail_id: u64) -> Vec<u64> {
+        let oldest = self.runs.front().map_or(tail_id, |run| run.position.segment.min(tail_id));
         let kept = self.segments.split_off(&oldest);
         std::mem::replace(&mut self.segments, kept).into_keys().collect()
     }

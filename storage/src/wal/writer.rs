@@ -13,7 +13,7 @@ use super::{WalOptions, core::WalCore, records::Record, shared::Shared};
 use crate::{idle, workers};
 
 /// After this long without a request, a frame that only carries the watermark is written.
-const IDLE: Duration = Duration::from_millis(50);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Drives a log that was opened without threads.
 pub struct WalDriver {
@@ -32,7 +32,7 @@ impl WalDriver {
 
     /// What the writer's thread does when the log has been idle for a while.
     pub fn idle(&mut self) {
-        self.core.mark(&self.shared);
+        self.core.write_watermark(&self.shared);
     }
 
     fn finish(&mut self) {
@@ -40,20 +40,20 @@ impl WalDriver {
     }
 
     fn run(&mut self) {
-        let mut mark_due = false;
+        let mut watermark_due = false;
         loop {
             let mut state = self.shared.state.lock();
             // A committed position that came during the last write waits for the next entries, as one that comes later does.
             if !state.closing && matches!(&state.queue[..], [only] if matches!(only.records[..], [Record::Committed(_)])) {
-                self.shared.work.wait_for(&mut state, IDLE);
+                self.shared.has_work.wait_for(&mut state, IDLE_TIMEOUT);
             }
             while state.queue.is_empty() && !state.closing {
-                if !mark_due {
-                    idle::wait_while(&self.shared.work, &mut state, |state| state.queue.is_empty() && !state.closing);
-                } else if self.shared.work.wait_for(&mut state, IDLE).timed_out() && state.queue.is_empty() {
-                    mark_due = false;
+                if !watermark_due {
+                    idle::wait_while(&self.shared.has_work, &mut state, |state| state.queue.is_empty() && !state.closing);
+                } else if self.shared.has_work.wait_for(&mut state, IDLE_TIMEOUT).timed_out() && state.queue.is_empty() {
+                    watermark_due = false;
                     drop(state);
-                    self.core.mark(&self.shared);
+                    self.core.write_watermark(&self.shared);
                     state = self.shared.state.lock();
                 }
             }
@@ -63,22 +63,22 @@ impl WalDriver {
                 return self.core.finish(&self.shared);
             }
             self.core.write(&self.shared, batch);
-            mark_due = true;
+            watermark_due = true;
         }
     }
 }
 
 /// The queue outlives the writer: whatever ends the thread, a panic included, no caller is left waiting.
-struct Ending(Arc<Shared>);
+struct ExitGuard(Arc<Shared>);
 
-impl Drop for Ending {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
         if thread::panicking() {
-            self.0.latch(&io::Error::other("its writer panicked"));
+            self.0.record_failure(&io::Error::other("its writer panicked"));
         }
         self.0.state.lock().closing = true;
         drop(self.0.take_queue());
-        self.0.room.notify_all();
+        self.0.has_space.notify_all();
     }
 }
 
@@ -86,9 +86,9 @@ impl Drop for Ending {
 enum Writer {
     Thread(JoinHandle<()>),
     /// The simulation of this thread, step by step.
-    Driven(Arc<Mutex<WalDriver>>),
+    Simulated(Arc<Mutex<WalDriver>>),
     /// Whoever holds the driver; or nobody any more.
-    Nobody,
+    Detached,
 }
 
 /// One log: dropped with its last handle, which ends the writer.
@@ -102,9 +102,9 @@ pub(crate) struct Inner {
 impl Inner {
     pub(crate) fn start(mut driver: WalDriver, options: &WalOptions) -> io::Result<Inner> {
         let shared = Arc::clone(&driver.shared);
-        let ending = Ending(Arc::clone(&shared));
+        let guard = ExitGuard(Arc::clone(&shared));
         let writer = thread::Builder::new().name("wal".to_owned()).spawn(move || {
-            let _ending = ending;
+            let _guard = guard;
             driver.run();
         })?;
         let writer = Mutex::new(Writer::Thread(writer));
@@ -112,26 +112,26 @@ impl Inner {
     }
 
     /// For the simulation of this thread to drive.
-    pub(crate) fn driven(driver: WalDriver, options: &WalOptions) -> Inner {
+    pub(crate) fn simulated(driver: WalDriver, options: &WalOptions) -> Inner {
         let shared = Arc::clone(&driver.shared);
         let driver = Arc::new(Mutex::new(driver));
-        let own = Arc::downgrade(&driver);
+        let weak = Arc::downgrade(&driver);
         let step = move || {
-            if let Some(driver) = own.upgrade() {
+            if let Some(driver) = weak.upgrade() {
                 driver.lock().step();
             }
         };
-        if let Some(wake) = workers::drive(Box::new(step)) {
+        if let Some(wake) = workers::register_step(Box::new(step)) {
             // The log was made just now: nobody else has set it.
             let _ = shared.wake.set(wake);
         }
-        let writer = Mutex::new(Writer::Driven(driver));
+        let writer = Mutex::new(Writer::Simulated(driver));
         Inner { shared, writer, queue_bytes_max: options.queue_bytes_max, threaded: false }
     }
 
     pub(crate) fn manual(driver: &WalDriver, options: &WalOptions) -> Inner {
         let shared = Arc::clone(&driver.shared);
-        Inner { shared, writer: Mutex::new(Writer::Nobody), queue_bytes_max: options.queue_bytes_max, threaded: false }
+        Inner { shared, writer: Mutex::new(Writer::Detached), queue_bytes_max: options.queue_bytes_max, threaded: false }
     }
 
     pub(crate) fn shared(&self) -> &Shared {
@@ -139,29 +139,29 @@ impl Inner {
     }
 
     /// Without a thread nobody would ever make room.
-    pub(crate) fn wait_for_room(&self) {
+    pub(crate) fn wait_for_space(&self) {
         let mut state = self.shared.state.lock();
-        while self.threaded && state.queued_bytes > self.queue_bytes_max && state.failed.is_none() && !state.closing {
-            self.shared.room.wait(&mut state);
+        while self.threaded && state.queued_bytes > self.queue_bytes_max && state.failure.is_none() && !state.closing {
+            self.shared.has_space.wait(&mut state);
         }
     }
 
     pub(crate) fn close(&self) {
         self.shared.state.lock().closing = true;
-        self.shared.work.notify_all();
-        let writer = std::mem::replace(&mut *self.writer.lock(), Writer::Nobody);
+        self.shared.has_work.notify_all();
+        let writer = std::mem::replace(&mut *self.writer.lock(), Writer::Detached);
         match writer {
             Writer::Thread(writer) if writer.thread().id() != thread::current().id() => {
                 // A panic of the writer has been printed and latched.
                 let _ = writer.join();
-                self.shared.maker.stop();
+                self.shared.allocator.stop();
             }
-            Writer::Driven(driver) => {
+            Writer::Simulated(driver) => {
                 let mut driver = driver.lock();
                 driver.step();
                 driver.finish();
             }
-            Writer::Thread(_) | Writer::Nobody => {}
+            Writer::Thread(_) | Writer::Detached => {}
         }
     }
 }

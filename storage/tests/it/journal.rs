@@ -9,7 +9,8 @@ use std::{
 use bytes::Bytes;
 use proto_record::chain;
 use storage::{
-    Block, Disk, Journal, JournalError, JournalHead, JournalOptions, MemoryDisk, disk::memory::Faults, journal::set_aside,
+    Block, Disk, Journal, JournalError, JournalHead, JournalOptions, MemoryDisk, disk::memory::Faults,
+    journal::quarantine_damaged,
 };
 use storage_crypto::SeededEntropy;
 
@@ -23,8 +24,9 @@ fn open_with(disk: &MemoryDisk, segment_bytes: u64) -> Result<(Journal, JournalH
 
 fn open_gathering(disk: &MemoryDisk, segment_bytes: u64, gathering: Duration) -> Result<(Journal, JournalHead), JournalError> {
     let entropy = Arc::new(SeededEntropy::new(1));
-    let options = JournalOptions { segment_bytes, cache_bytes: 500, gathering, entropy, ..JournalOptions::default() };
-    Journal::open(Arc::new(disk.booted()), Path::new(DIR), key(), OWNER, options)
+    let options =
+        JournalOptions { segment_bytes, cache_bytes: 500, batch_delay: gathering, entropy, ..JournalOptions::default() };
+    Journal::open(Arc::new(disk.boot()), Path::new(DIR), key(), OWNER, options)
 }
 
 fn open(disk: &MemoryDisk) -> (Journal, JournalHead) {
@@ -47,7 +49,7 @@ fn append_until(journal: &Journal, until: u64) {
         if first > until {
             return;
         }
-        journal.append(Block::following(first, link, (first..=first + first % 4).map(leaf).collect())).unwrap();
+        journal.append(Block::new(first, link, (first..=first + first % 4).map(leaf).collect())).unwrap();
     }
 }
 
@@ -136,9 +138,9 @@ fn a_block_that_does_not_follow_is_refused() {
     let (journal, _) = open(&MemoryDisk::new());
     append_until(&journal, 10);
     let head = journal.head();
-    let gap = Block::following(head.next_seq + 1, head.chain, vec![leaf(1)]);
+    let gap = Block::new(head.next_seq + 1, head.chain, vec![leaf(1)]);
     assert!(matches!(journal.append(gap), Err(JournalError::NotNext { .. })));
-    let other_chain = Block::following(head.next_seq, [9; 32], vec![leaf(1)]);
+    let other_chain = Block::new(head.next_seq, [9; 32], vec![leaf(1)]);
     let refusal = journal.append(other_chain).unwrap_err().to_string();
     assert!(refusal.contains("it belongs to a different hash chain"), "{refusal}");
     assert!(journal.read(head.next_seq, 1, 1).unwrap().is_empty());
@@ -148,7 +150,7 @@ fn a_block_that_does_not_follow_is_refused() {
 #[test]
 fn a_journal_may_start_anywhere_and_says_what_it_does_not_keep() {
     let (journal, _) = open(&MemoryDisk::new());
-    journal.append(Block::following(1000, [7; 32], vec![leaf(1000)])).unwrap();
+    journal.append(Block::new(1000, [7; 32], vec![leaf(1000)])).unwrap();
     assert_eq!(journal.first_seq(), 1000);
     let refusal = journal.read(999, 1, 1).unwrap_err().to_string();
     assert_eq!(refusal, "journal record 999 is not kept here, the journal starts at 1000");
@@ -158,12 +160,12 @@ fn a_journal_may_start_anywhere_and_says_what_it_does_not_keep() {
 fn a_block_with_wrong_links_never_becomes_durable() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
-    let mut block = Block::following(1, genesis(), vec![leaf(1)]);
+    let mut block = Block::new(1, genesis(), vec![leaf(1)]);
     block.chain_after[0] ^= 1;
     journal.append(block).unwrap();
     let refusal = journal.sync_blocking().unwrap_err().to_string();
     assert!(refusal.contains("block 1 was appended with wrong chain hashes"), "{refusal}");
-    assert!(journal.append(Block::following(2, [0; 32], vec![leaf(2)])).is_err());
+    assert!(journal.append(Block::new(2, [0; 32], vec![leaf(2)])).is_err());
     drop(journal);
     assert!(open(&disk).1.is_empty());
 }
@@ -233,7 +235,7 @@ fn a_reset_keeps_the_old_records_aside_and_starts_anew() {
     assert_eq!(journal.head(), JournalHead { first_seq: 5000, next_seq: 5000, chain: [9; 32] });
     assert_eq!(journal.verify().unwrap(), journal.head(), "what holds nothing ends where it starts");
     assert!(matches!(journal.read(50, 1, 1), Err(JournalError::NotKept { .. })));
-    journal.append(Block::following(5000, [9; 32], vec![leaf(5000)])).unwrap();
+    journal.append(Block::new(5000, [9; 32], vec![leaf(5000)])).unwrap();
     journal.close();
     disk.cut_power(&SeededEntropy::new(1));
     let (journal, head) = open(&disk);
@@ -249,7 +251,7 @@ fn reset_behind(disk: &MemoryDisk, behind: u64) -> (Journal, Vec<Bytes>) {
     let (journal, _) = open(disk);
     append_until(&journal, 100);
     journal.sync_blocking().unwrap();
-    journal.reset(behind + 1, Block::following(1, genesis(), leaves.clone()).chain_after).unwrap();
+    journal.reset(behind + 1, Block::new(1, genesis(), leaves.clone()).chain_after).unwrap();
     (journal, leaves)
 }
 
@@ -257,9 +259,9 @@ fn reset_behind(disk: &MemoryDisk, behind: u64) -> (Journal, Vec<Bytes>) {
 fn records_that_a_reset_set_aside_come_back_in_front_once_they_lead_to_the_first() {
     let disk = MemoryDisk::new();
     let (journal, leaves) = reset_behind(&disk, 130);
-    assert_eq!(journal.put_back(1000).unwrap(), 0, "records 104 to 130 are missing in between");
-    let link = Block::following(1, genesis(), leaves[..80].to_vec()).chain_after;
-    journal.put_before(&Block::following(81, link, leaves[80..].to_vec())).unwrap();
+    assert_eq!(journal.restore_quarantined(1000).unwrap(), 0, "records 104 to 130 are missing in between");
+    let link = Block::new(1, genesis(), leaves[..80].to_vec()).chain_after;
+    journal.prepend(&Block::new(81, link, leaves[80..].to_vec())).unwrap();
     journal.close();
     disk.cut_power(&SeededEntropy::new(1));
 
@@ -268,14 +270,14 @@ fn records_that_a_reset_set_aside_come_back_in_front_once_they_lead_to_the_first
     let mut pieces = Vec::new();
     while journal.first_seq() > 1 {
         let first = journal.first_seq();
-        let put = journal.put_back(30).unwrap();
+        let put = journal.restore_quarantined(30).unwrap();
         assert!(put > 0 && journal.first_seq() == first - put, "{put} before {first}");
         pieces.push(put);
     }
     assert!(pieces.iter().all(|put| *put <= 30) && pieces.len() >= 3, "{pieces:?}");
-    assert_eq!(journal.put_back(30).unwrap(), 0, "there is nothing before the first");
+    assert_eq!(journal.restore_quarantined(30).unwrap(), 0, "there is nothing before the first");
     assert_eq!(read_all(&journal).unwrap(), 131);
-    journal.clear_aside().unwrap();
+    journal.prune_quarantine().unwrap();
     journal.close();
     let (journal, head) = open(&disk);
     assert_eq!((head.first_seq, head.next_seq), (1, 131));
@@ -288,12 +290,12 @@ fn what_two_resets_set_aside_does_not_take_the_place_of_one_another() {
     let disk = MemoryDisk::new();
     let (journal, leaves) = reset_behind(&disk, 100);
     // Put back, the segments have numbers that were set aside already.
-    while journal.put_back(20).unwrap() > 0 {}
+    while journal.restore_quarantined(20).unwrap() > 0 {}
     assert_eq!(journal.first_seq(), 1);
     let aside = || disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".superseded")).count();
     let (before, segments) = (aside(), journal.spans().len());
     let leaves = leaves.into_iter().chain((101..=200).map(leaf)).collect();
-    journal.reset(201, Block::following(1, genesis(), leaves).chain_after).unwrap();
+    journal.reset(201, Block::new(1, genesis(), leaves).chain_after).unwrap();
     assert_eq!(aside(), before + segments);
 }
 
@@ -302,7 +304,7 @@ fn records_of_another_way_and_damaged_ones_are_not_put_back() {
     let disk = MemoryDisk::new();
     let (journal, _) = reset_behind(&disk, 100);
     journal.reset(101, [9; 32]).unwrap();
-    assert_eq!(journal.put_back(1000).unwrap(), 0, "they do not lead to this link");
+    assert_eq!(journal.restore_quarantined(1000).unwrap(), 0, "they do not lead to this link");
     journal.close();
 
     let disk = MemoryDisk::new();
@@ -315,7 +317,7 @@ fn records_of_another_way_and_damaged_ones_are_not_put_back() {
         }
     }
     let (journal, _) = open(&disk_of(&whole));
-    assert_eq!(journal.put_back(1000).unwrap(), 0);
+    assert_eq!(journal.restore_quarantined(1000).unwrap(), 0);
     assert_eq!(journal.first_seq(), 61);
 }
 
@@ -331,14 +333,14 @@ fn intact_segments_that_were_set_aside_with_a_damaged_one_come_back() {
     journal.close();
     // Twice, as where one after the other turns out to be damaged.
     for damaged in [1, 2] {
-        set_aside(&disk.booted(), Path::new(DIR), &spans[damaged].path).unwrap();
+        quarantine_damaged(&disk.boot(), Path::new(DIR), &spans[damaged].path).unwrap();
     }
     let (journal, head) = open(&disk);
     assert_eq!(head.first_seq, spans[3].first_seq);
     let ends = usize::try_from(spans[3].first_seq - spans[2].first_seq).unwrap();
     let leaves = block[..ends].iter().map(|record| record.leaf.clone()).collect();
-    journal.put_before(&Block::following(spans[2].first_seq, spans[2].chain_before, leaves)).unwrap();
-    while journal.put_back(10_000).unwrap() > 0 {}
+    journal.prepend(&Block::new(spans[2].first_seq, spans[2].chain_before, leaves)).unwrap();
+    while journal.restore_quarantined(10_000).unwrap() > 0 {}
     assert_eq!(journal.first_seq(), 1);
     assert_eq!(read_all(&journal).unwrap(), journal.head().next_seq);
 }
@@ -388,7 +390,7 @@ fn no_segment_is_let_go_of_while_a_reset_is_under_way() {
         while journal.first_seq() != 5000 {
             std::thread::yield_now();
         }
-        scope.spawn(|| journal.let_go_before(100).unwrap());
+        scope.spawn(|| journal.remove_oldest_before(100).unwrap());
         std::thread::sleep(Duration::from_millis(50));
         disk.set_faults(Faults::default());
     });
@@ -408,8 +410,8 @@ fn a_failed_sync_is_final() {
     let refusal = journal.sync_blocking().unwrap_err().to_string();
     assert!(refusal.starts_with("journal in /journal failed: "), "{refusal}");
     let head = journal.head();
-    assert!(journal.append(Block::following(head.next_seq, head.chain, vec![leaf(1)])).is_err());
-    assert!(journal.failed().is_some());
+    assert!(journal.append(Block::new(head.next_seq, head.chain, vec![leaf(1)])).is_err());
+    assert!(journal.failure().is_some());
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto_record::leaf::{Leaf, Outcome};
-use storage::journal_index::{Deed, IndexOptions, JournalIndex, Search, Subject, Times, Wanted};
+use storage::journal_index::{Activity, IndexOptions, JournalIndex, Occurrences, RecordFilter, Search, Subject};
 use storage::materialized::{Database, DatabaseOptions, RowOp};
 use storage::{Block, Journal, JournalOptions, MemoryDisk, PageCache};
 use storage_crypto::{SeededEntropy, entropy::random};
@@ -62,12 +62,12 @@ impl Chance {
         leaf.encode().into()
     }
 
-    fn wanted(&self) -> Wanted {
+    fn wanted(&self) -> RecordFilter {
         let is_asked = || self.below(4) == 0;
-        Wanted {
+        RecordFilter {
             subject: is_asked().then(|| {
                 let subject = self.one_of(&SUBJECTS).to_owned();
-                if self.below(2) == 0 { Subject::Is(subject) } else { Subject::Begins(subject) }
+                if self.below(2) == 0 { Subject::Exact(subject) } else { Subject::Prefix(subject) }
             }),
             environment: is_asked().then(|| self.one_of(&["production", "nowhere", ""]).to_owned()),
             secret: is_asked().then(|| self.below(6)),
@@ -93,11 +93,11 @@ fn journal(disk: &MemoryDisk) -> Journal {
     let options = JournalOptions {
         segment_bytes: 8192,
         cache_bytes: 2000,
-        gathering: Duration::ZERO,
+        batch_delay: Duration::ZERO,
         entropy,
         ..JournalOptions::default()
     };
-    Journal::open(Arc::new(disk.booted()), Path::new("/journal"), key(), OWNER, options).unwrap().0
+    Journal::open(Arc::new(disk.boot()), Path::new("/journal"), key(), OWNER, options).unwrap().0
 }
 
 fn index(journal: &Journal, directory: &Path) -> Arc<JournalIndex> {
@@ -127,12 +127,12 @@ impl World {
             let next = (first + 1 + self.chance.below(9)).min(until);
             let leaves: Vec<Bytes> = (first..next).map(|seq| self.chance.leaf(seq)).collect();
             self.leaves.extend((first..).zip(leaves.iter().cloned()));
-            self.journal.append(Block::following(first, head.chain, leaves)).unwrap();
+            self.journal.append(Block::new(first, head.chain, leaves)).unwrap();
         }
     }
 
     fn work(&self) {
-        while self.index.work() {}
+        while self.index.step() {}
     }
 
     /// The index as a node that starts again has it.
@@ -151,8 +151,8 @@ impl World {
         self.index = index(&self.journal, self.directory.path());
     }
 
-    fn expected(&self, wanted: &Wanted, range: &std::ops::Range<u64>, oldest_first: bool) -> Vec<u64> {
-        let fits = |leaf: &Bytes| wanted.fits(&Leaf::decode(leaf).unwrap());
+    fn expected(&self, wanted: &RecordFilter, range: &std::ops::Range<u64>, oldest_first: bool) -> Vec<u64> {
+        let fits = |leaf: &Bytes| wanted.matches(&Leaf::decode(leaf).unwrap());
         let found = self.leaves.range(range.clone()).filter(|(_, leaf)| fits(leaf)).map(|(seq, _)| *seq);
         if oldest_first { found.collect() } else { found.rev().collect() }
     }
@@ -173,30 +173,34 @@ impl World {
             }
         }
         assert_eq!(found, self.expected(&wanted, &range, oldest_first), "{wanted:?} in {range:?}");
-        let wanted = Wanted { request: None, ..wanted };
+        let wanted = RecordFilter { request: None, ..wanted };
         self.count(&wanted, start);
-        let mut within = Times::default();
-        self.index.count_within(&wanted, range.clone(), |_, times| within.add(times)).unwrap();
+        let mut within = Occurrences::default();
+        self.index.count_within(&wanted, range.clone(), |_, times| within.merge(times)).unwrap();
         let expected = self.expected(&wanted, &range, true);
         let last_us = expected.iter().map(|seq| Leaf::decode(&self.leaves[seq]).unwrap().stamp_us).max().unwrap_or(0);
-        assert_eq!(within, Times { count: expected.len() as u64, last_us }, "{wanted:?} in {range:?}");
+        assert_eq!(within, Occurrences { count: expected.len() as u64, last_us }, "{wanted:?} in {range:?}");
     }
 
-    fn count(&self, wanted: &Wanted, from: u64) {
-        let mut counted = BTreeMap::<Deed<String>, Times>::new();
-        self.index.count(wanted, from, |deed, times| counted.entry(deed.owned()).or_default().add(times)).unwrap();
-        let mut expected = BTreeMap::<Deed<String>, Times>::new();
+    fn count(&self, wanted: &RecordFilter, from: u64) {
+        let mut counted = BTreeMap::<Activity<String>, Occurrences>::new();
+        self.index.count(wanted, from, |deed, times| counted.entry(deed.into_owned()).or_default().merge(times)).unwrap();
+        let mut expected = BTreeMap::<Activity<String>, Occurrences>::new();
         for seq in self.expected(wanted, &(from..u64::MAX), true) {
             let leaf = Leaf::decode(&self.leaves[&seq]).unwrap();
-            expected.entry(Deed::of(&leaf).owned()).or_default().add(Times { count: 1, last_us: leaf.stamp_us });
+            expected
+                .entry(Activity::from_leaf(&leaf).into_owned())
+                .or_default()
+                .merge(Occurrences { count: 1, last_us: leaf.stamp_us });
         }
         assert_eq!(counted, expected, "{wanted:?} from {from}");
-        let last = self.index.last(&[wanted.clone(), Wanted { secret: Some(99), ..Wanted::default() }], from).unwrap();
+        let last =
+            self.index.last(&[wanted.clone(), RecordFilter { secret: Some(99), ..RecordFilter::default() }], from).unwrap();
         assert_eq!(last, [expected.values().map(|times| times.last_us).max(), None], "{wanted:?} from {from}");
     }
 
     fn unindexed(&self) -> u64 {
-        let reach = self.index.reach();
+        let reach = self.index.progress();
         reach.records - reach.indexed
     }
 
@@ -222,13 +226,13 @@ fn questions_are_answered_as_by_a_walk_while_the_index_grows() {
         for _ in 0..12 {
             world.append(world.chance.below(70));
             for _ in 0..world.chance.below(4) {
-                world.index.work();
+                world.index.step();
             }
             (0..8).for_each(|_| world.ask());
         }
         world.work();
         world.ask_often();
-        assert_eq!((world.unindexed(), world.index.reach().damages), (0, 0));
+        assert_eq!((world.unindexed(), world.index.progress().corruptions), (0, 0));
     }
 }
 
@@ -248,8 +252,8 @@ fn no_record_is_counted_twice_when_the_index_falls_behind_the_journal() {
         for _ in 0..8 {
             world.append(1 + world.chance.below(700));
             for _ in 0..world.chance.below(3) {
-                world.index.work();
-                let reach = world.index.reach();
+                world.index.step();
+                let reach = world.index.progress();
                 assert!(reach.indexed <= reach.records, "seed {seed}: {reach:?}");
             }
         }
@@ -266,9 +270,9 @@ fn records_that_are_gone_do_not_count_as_indexed() {
         world.journal.sync_blocking().unwrap();
     }
     world.work();
-    while world.journal.let_go_before(CHAPTER - 8).unwrap() {}
+    while world.journal.remove_oldest_before(CHAPTER - 8).unwrap() {}
     assert!(world.journal.first_seq() > 1);
-    let reach = world.index.reach();
+    let reach = world.index.progress();
     assert!(reach.indexed <= reach.records, "{reach:?}");
     world.work();
     assert_eq!(world.unindexed(), 0);
@@ -280,7 +284,7 @@ fn a_journal_of_an_earlier_release_is_indexed_while_it_is_asked_and_after_a_star
     world.append(10 * CHAPTER + 5);
     world.ask_often();
     for _ in 0..5 {
-        world.index.work();
+        world.index.step();
     }
     assert_eq!(world.unindexed(), 5 * CHAPTER - 1, "the oldest chapters come last, and record 0 never was");
     world.restart();
@@ -288,7 +292,7 @@ fn a_journal_of_an_earlier_release_is_indexed_while_it_is_asked_and_after_a_star
     world.work();
     assert_eq!(world.unindexed(), 0);
     world.ask_often();
-    assert!(world.index.stored().into_iter().all(|number| world.index.check(number).unwrap()));
+    assert!(world.index.stored_chapters().into_iter().all(|number| world.index.check(number).unwrap()));
 }
 
 #[test]
@@ -308,10 +312,10 @@ fn no_row_that_is_lost_or_wrong_hides_a_record() {
         world.ask_often();
         world.work();
         world.ask_often();
-        world.index.stored().into_iter().for_each(|number| drop(world.index.check(number)));
+        world.index.stored_chapters().into_iter().for_each(|number| drop(world.index.check(number)));
         world.work();
         assert_eq!(world.unindexed(), 0, "kind {kind}");
-        assert!(world.index.stored().into_iter().all(|number| world.index.check(number).unwrap()), "kind {kind}");
+        assert!(world.index.stored_chapters().into_iter().all(|number| world.index.check(number).unwrap()), "kind {kind}");
     }
 }
 
@@ -332,10 +336,10 @@ fn an_index_that_is_not_what_the_journal_says_is_built_anew_when_it_is_checked()
     let is_first = std::cell::Cell::new(true);
     world.change_rows(|_, key, _| (key[0] == b'r' && is_first.replace(false)).then(|| RowOp { key, value: Some(wrong.clone()) }));
     world.work();
-    let sound = world.index.stored().into_iter().filter(|number| world.index.check(*number).unwrap()).count();
-    assert_eq!((sound, world.index.reach().damages), (3, 1));
+    let sound = world.index.stored_chapters().into_iter().filter(|number| world.index.check(*number).unwrap()).count();
+    assert_eq!((sound, world.index.progress().corruptions), (3, 1));
     world.work();
-    assert!(world.index.stored().into_iter().all(|number| world.index.check(number).unwrap()));
+    assert!(world.index.stored_chapters().into_iter().all(|number| world.index.check(number).unwrap()));
     world.ask_often();
 }
 
@@ -368,8 +372,8 @@ fn the_index_follows_a_journal_that_gets_its_older_records_back() {
         let first = world.journal.first_seq();
         world.leaves = all.range(first..).map(|(seq, leaf)| (*seq, leaf.clone())).collect();
         (0..8).for_each(|_| world.ask());
-        world.index.work();
-        assert!(world.journal.put_back(50).unwrap() > 0);
+        world.index.step();
+        assert!(world.journal.restore_quarantined(50).unwrap() > 0);
     }
     world.leaves = all;
     world.ask_often();
@@ -385,11 +389,11 @@ fn rows_of_records_that_are_gone_for_good_go_with_them() {
     world.work();
     // Segments are known once they are written.
     world.journal.sync_blocking().unwrap();
-    while world.journal.let_go_before(20 * CHAPTER).unwrap() {}
+    while world.journal.remove_oldest_before(20 * CHAPTER).unwrap() {}
     let first = world.journal.first_seq();
     assert!(first > 2 * CHAPTER, "{first}");
     world.leaves = world.leaves.split_off(&first);
-    world.index.forget_before(first).unwrap();
+    world.index.prune_before(first).unwrap();
     world.ask_often();
     world.work();
     world.ask_often();
@@ -440,7 +444,7 @@ fn an_index_in_the_format_of_an_earlier_release_is_removed_and_built_anew() {
     drop(earlier);
     world.work();
     world.ask_often();
-    assert_eq!((world.unindexed(), world.index.reach().damages), (0, 0));
+    assert_eq!((world.unindexed(), world.index.progress().corruptions), (0, 0));
     // Every row opens: none of the earlier format is left.
     world.change_rows(|_, _, _| None);
 }
@@ -457,7 +461,7 @@ fn the_index_does_not_pause_while_it_is_behind_the_journal() {
         world.journal.sync_blocking().unwrap();
     }
     world.work();
-    assert_eq!(world.index.reach().indexed, 200);
+    assert_eq!(world.index.progress().indexed, 200);
 }
 
 #[test]
@@ -474,6 +478,6 @@ fn a_closed_index_that_cannot_be_reopened_now_is_neither_damaged_nor_checked() {
     // Like a full disk, this is an I/O error that is neither a missing file nor a disk failure.
     std::fs::rename(&path, path.with_extension("aside")).unwrap();
     std::fs::write(&path, []).unwrap();
-    assert!(matches!(world.index.check(world.index.stored()[0]), Err(storage::journal_index::IndexError::Database(_))));
-    assert_eq!(world.index.reach().damages, 0);
+    assert!(matches!(world.index.check(world.index.stored_chapters()[0]), Err(storage::journal_index::IndexError::Database(_))));
+    assert_eq!(world.index.progress().corruptions, 0);
 }

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use storage::journal::{CopyError, OpenCopy};
+use storage::journal::{CopyError, CopyReader};
 use storage::{Identity, Journal, MemoryDisk};
 use storage_crypto::{Key, SeededEntropy};
 
@@ -21,11 +21,11 @@ fn node(disk: &MemoryDisk) -> (Journal, Vec<u8>) {
     let identity = Identity::create(disk, data, OWNER, "zone", &identity_key(), &SeededEntropy::new(1)).unwrap();
     let journal = open_by(disk, identity.journal_key()).unwrap();
     append(&journal, 1, LAST);
-    (journal, Identity::sealed(disk, data).unwrap())
+    (journal, Identity::read_raw(disk, data).unwrap())
 }
 
-fn opened(disk: &MemoryDisk, digest: &[u8; 32], identity_key: &Key) -> Result<OpenCopy, CopyError> {
-    OpenCopy::open(Arc::new(disk.booted()), Path::new(COPY), digest, identity_key)
+fn opened(disk: &MemoryDisk, digest: &[u8; 32], identity_key: &Key) -> Result<CopyReader, CopyError> {
+    CopyReader::open(Arc::new(disk.boot()), Path::new(COPY), digest, identity_key)
 }
 
 #[test]
@@ -33,10 +33,10 @@ fn a_copied_segment_reads_elsewhere_as_it_was_and_no_changed_one_does() {
     let disk = MemoryDisk::new();
     let (journal, identity) = node(&disk);
     let spans = journal.spans();
-    let refused = journal.copy_out(spans[spans.len() - 1].segment, &identity, Path::new("/refused"));
+    let refused = journal.copy_to_file(spans[spans.len() - 1].segment, &identity, Path::new("/refused"));
     assert!(refused.is_err(), "the segment that is being written does not leave");
 
-    let copied = journal.copy_out(spans[1].segment, &identity, Path::new(COPY)).unwrap();
+    let copied = journal.copy_to_file(spans[1].segment, &identity, Path::new(COPY)).unwrap();
     assert_eq!((copied.first_seq, Some(copied.next_seq)), (spans[1].first_seq, spans[1].next_seq));
     let copy = opened(&disk, &copied.digest, &identity_key()).unwrap();
     assert_eq!((copy.first_seq(), copy.next_seq()), (copied.first_seq, copied.next_seq));
@@ -64,7 +64,7 @@ fn a_damaged_segment_is_not_copied() {
     let (journal, identity) = node(&disk);
     let span = journal.spans()[2].clone();
     disk.tamper(&span.path, |bytes| bytes[900] ^= 1);
-    assert!(journal.copy_out(span.segment, &identity, Path::new(COPY)).is_err());
+    assert!(journal.copy_to_file(span.segment, &identity, Path::new(COPY)).is_err());
 }
 
 #[test]
@@ -76,16 +76,16 @@ fn a_journal_goes_on_without_what_was_let_go_of_whenever_the_power_is_cut() {
         let starts: Vec<u64> = journal.spans().iter().map(|span| span.first_seq).collect();
         let bound = starts[5];
         disk.cut_power_within(1 + seed % 12, Arc::new(SeededEntropy::new(seed)));
-        while journal.let_go_before(bound).is_ok_and(|is_gone| is_gone) {}
+        while journal.remove_oldest_before(bound).is_ok_and(|is_gone| is_gone) {}
         disk.cut_power(&SeededEntropy::new(seed));
         drop(journal);
 
         let journal = open(&disk).unwrap();
         assert!(starts[..=5].contains(&journal.first_seq()), "seed {seed}: {}", journal.first_seq());
         assert_whole(&journal, journal.first_seq());
-        while journal.let_go_before(bound).unwrap() {}
+        while journal.remove_oldest_before(bound).unwrap() {}
         assert_whole(&journal, bound);
-        while journal.let_go_before(u64::MAX).unwrap() {}
+        while journal.remove_oldest_before(u64::MAX).unwrap() {}
         assert_eq!(journal.spans().len(), 1, "the segment that is being written stays");
         assert_whole(&journal, journal.first_seq());
     }

@@ -19,8 +19,8 @@ pub(crate) fn open(disk: &MemoryDisk) -> Result<Journal, JournalError> {
 pub(crate) fn open_by(disk: &MemoryDisk, key: Key) -> Result<Journal, JournalError> {
     let entropy = Arc::new(SeededEntropy::new(1));
     let options =
-        JournalOptions { segment_bytes: 4096, cache_bytes: 0, gathering: Duration::ZERO, entropy, ..JournalOptions::default() };
-    Journal::open(Arc::new(disk.booted()), Path::new(DIR), key, OWNER, options).map(|(journal, _)| journal)
+        JournalOptions { segment_bytes: 4096, cache_bytes: 0, batch_delay: Duration::ZERO, entropy, ..JournalOptions::default() };
+    Journal::open(Arc::new(disk.boot()), Path::new(DIR), key, OWNER, options).map(|(journal, _)| journal)
 }
 
 pub(crate) fn leaf(seq: u64) -> Bytes {
@@ -40,7 +40,7 @@ pub(crate) fn append(journal: &Journal, from: u64, to: u64) {
     for seq in from..=to {
         let (first, before) = (seq, journal.head().chain);
         let before = if journal.head().next_seq == 0 { link(1) } else { before };
-        journal.append(Block::following(first, before, vec![leaf(seq)])).unwrap();
+        journal.append(Block::new(first, before, vec![leaf(seq)])).unwrap();
     }
     journal.sync_blocking().unwrap();
 }
@@ -74,14 +74,14 @@ fn records_are_put_back_in_front_of_the_first_and_stay_there() {
     let journal = started_at(&disk, 201);
     for from in [151, 40, 1] {
         let to = journal.first_seq();
-        journal.put_before(&Block::following(from, link(from), leaves(from, to))).unwrap();
-        assert_eq!(journal.link_before(from).unwrap(), link(from));
+        journal.prepend(&Block::new(from, link(from), leaves(from, to))).unwrap();
+        assert_eq!(journal.chain_before(from).unwrap(), link(from));
     }
     assert_whole(&journal, 1);
     journal.close();
     let journal = open(&disk).unwrap();
     assert_whole(&journal, 1);
-    assert_eq!(journal.link_before(120).unwrap(), link(120));
+    assert_eq!(journal.chain_before(120).unwrap(), link(120));
     drop(journal);
     disk.cut_power(&SeededEntropy::new(3));
     assert_whole(&open(&disk).unwrap(), 1);
@@ -93,10 +93,10 @@ fn what_does_not_lead_to_the_first_record_is_not_put_before_it() {
     let mut changed = leaves(151, 201);
     changed[7] = Bytes::from_static(b"another record");
     let refusals = [
-        journal.put_before(&Block::following(151, link(151), changed)),
-        journal.put_before(&Block::following(151, [9; 32], leaves(151, 201))),
-        journal.put_before(&Block::following(151, link(151), leaves(151, 200))),
-        journal.put_before(&Block::following(201, link(201), vec![])),
+        journal.prepend(&Block::new(151, link(151), changed)),
+        journal.prepend(&Block::new(151, [9; 32], leaves(151, 201))),
+        journal.prepend(&Block::new(151, link(151), leaves(151, 200))),
+        journal.prepend(&Block::new(201, link(201), vec![])),
     ];
     for refusal in refusals {
         assert!(matches!(refusal, Err(JournalError::NotNext { .. })), "{refusal:?}");
@@ -108,14 +108,14 @@ fn what_does_not_lead_to_the_first_record_is_not_put_before_it() {
 fn a_second_reset_sets_aside_what_was_put_back_before_the_first() {
     let disk = MemoryDisk::new();
     let journal = started_at(&disk, 201);
-    journal.put_before(&Block::following(150, link(150), leaves(150, 201))).unwrap();
+    journal.prepend(&Block::new(150, link(150), leaves(150, 201))).unwrap();
     journal.reset(290, link(290)).unwrap();
     append(&journal, 290, LAST);
     assert_whole(&journal, 290);
     journal.close();
     let journal = open(&disk).unwrap();
     assert_whole(&journal, 290);
-    journal.put_before(&Block::following(1, link(1), leaves(1, 290))).unwrap();
+    journal.prepend(&Block::new(1, link(1), leaves(1, 290))).unwrap();
     assert_whole(&journal, 1);
 }
 
@@ -125,7 +125,7 @@ fn a_power_cut_while_records_are_put_back_leaves_them_there_or_not() {
         let disk = MemoryDisk::new();
         let journal = started_at(&disk, 201);
         disk.set_faults(Faults { fail_sync_from: Some(disk.syncs() + 1 + seed % 4), ..Faults::default() });
-        let put = journal.put_before(&Block::following(100, link(100), leaves(100, 201)));
+        let put = journal.prepend(&Block::new(100, link(100), leaves(100, 201)));
         disk.cut_power(&SeededEntropy::new(seed));
         disk.set_faults(Faults::default());
         let journal = open(&disk).unwrap();
@@ -151,7 +151,7 @@ fn every_damaged_segment_is_found_and_replaced() {
             if at + 1 == spans.len() {
                 let refusal = journal.replace(span.segment, leaves(span.first_seq, LAST + 1));
                 assert!(offset != 20 || refusal.is_err(), "the segment that is being written is not replaced");
-                journal.turn().unwrap();
+                journal.rotate().unwrap();
             }
             let to = span.next_seq.unwrap_or(LAST + 1);
             let mut wrong = leaves(span.first_seq, to);

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use storage::materialized::Filling;
+use storage::materialized::BulkLoader;
 use storage::{Database, DatabaseOptions, MaterializedError, RowOp};
 use storage_crypto::{SeededEntropy, entropy::random};
 
@@ -69,9 +69,9 @@ fn rows_that_a_database_is_filled_with_are_read_back_and_it_is_not_whole_before_
     let directory = tempfile::tempdir().unwrap();
     let database = Arc::new(open(&directory.path().join("db")).unwrap());
     let keys: Vec<String> = (0..5000).map(|number| format!("row/{number}")).collect();
-    let mut filling = Filling::new(directory.path()).unwrap();
+    let mut filling = BulkLoader::new(directory.path()).unwrap();
     keys.iter()
-        .for_each(|key| filling.take(&database, key.clone().into_bytes(), format!("value of {key}").into_bytes()).unwrap());
+        .for_each(|key| filling.push(&database, key.clone().into_bytes(), format!("value of {key}").into_bytes()).unwrap());
     filling.finish().unwrap();
     assert_eq!(database.make_durable().unwrap(), None);
     database.apply(Vec::new(), 7).unwrap();

@@ -18,7 +18,7 @@ use std::{
 use bytes::Bytes;
 use proto_record::chain;
 use storage::{
-    Block, Database, DatabaseOptions, Done, Journal, JournalHead, JournalOptions, MaterializedError, RealDisk, RowOp, Wal,
+    Block, Completion, Database, DatabaseOptions, Journal, JournalHead, JournalOptions, MaterializedError, RealDisk, RowOp, Wal,
     WalOptions,
 };
 use storage_crypto::{SeededEntropy, entropy::random};
@@ -140,7 +140,7 @@ fn write_log(wal: &Wal, recovered: &storage::Recovered, round: u64, in_flight_ma
     let done = |ack: Ack, a: u64, b: u64| {
         let (acks, in_flight) = (acks.clone(), Arc::clone(&in_flight));
         *in_flight.0.lock().unwrap() += 1;
-        Done::new(move |result| {
+        Completion::new(move |result| {
             if result.is_ok() {
                 acks.write(ack, a, b);
             }
@@ -152,7 +152,7 @@ fn write_log(wal: &Wal, recovered: &storage::Recovered, round: u64, in_flight_ma
     let mut next = recovered.last.as_ref().map_or(purged + 1, |(last, _)| last + 1);
     let mut salt = round * 1_000_000;
     for step in 1.. {
-        if wal.failed().is_some() {
+        if wal.failure().is_some() {
             return;
         }
         wait_below(in_flight_max);
@@ -174,7 +174,7 @@ fn write_log(wal: &Wal, recovered: &storage::Recovered, round: u64, in_flight_ma
             next -= 3;
             salt += 1;
             acks.write(Ack::Truncating, next, 0);
-            wal.truncate_from(next, Done::ignore());
+            wal.truncate_from(next, Completion::ignore());
         }
     }
 }
@@ -185,7 +185,7 @@ fn write_journal(journal: &Journal, acks: &Acks) {
             let head = journal.head();
             let (first, link) =
                 if head.next_seq == 0 { (1, chain::genesis(&OWNER.cluster)) } else { (head.next_seq, head.chain) };
-            if journal.append(Block::following(first, link, (first..first + 8).map(leaf).collect())).is_err() {
+            if journal.append(Block::new(first, link, (first..first + 8).map(leaf).collect())).is_err() {
                 return;
             }
         }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use storage::{Block, Disk, Done, Journal, JournalOptions, MemoryDisk, Wal, disk::DiskFile};
+use storage::{Block, Completion, Disk, Journal, JournalOptions, MemoryDisk, Wal, disk::DiskFile};
 
 use crate::support::{OWNER, WAL_DIR, files, key, payload, small_segments};
 
@@ -60,13 +60,13 @@ fn add_unused_segments(disk: &MemoryDisk, dir: &str) {
 fn removing_an_unused_segment_never_takes_records_of_the_journal_with_it() {
     let (disk, dir) = (MemoryDisk::new(), "/journal");
     let open = || {
-        let options = JournalOptions { segment_bytes: SEGMENT_BYTES, gathering: Duration::ZERO, ..JournalOptions::default() };
-        Journal::open(Arc::new(SlowToRemove(disk.booted())), Path::new(dir), key(), OWNER, options).unwrap().0
+        let options = JournalOptions { segment_bytes: SEGMENT_BYTES, batch_delay: Duration::ZERO, ..JournalOptions::default() };
+        Journal::open(Arc::new(SlowToRemove(disk.boot())), Path::new(dir), key(), OWNER, options).unwrap().0
     };
     let append = |seqs: std::ops::Range<u64>| {
         let journal = open();
         for seq in seqs {
-            journal.append(Block::following(seq, journal.head().chain, vec![payload(seq, 1, 200)])).unwrap();
+            journal.append(Block::new(seq, journal.head().chain, vec![payload(seq, 1, 200)])).unwrap();
         }
         journal.sync_blocking().unwrap();
     };
@@ -81,13 +81,13 @@ fn removing_an_unused_segment_never_takes_records_of_the_journal_with_it() {
 fn removing_an_unused_segment_never_takes_entries_of_the_log_with_it() {
     let disk = MemoryDisk::new();
     let open = || {
-        let disk = Arc::new(SlowToRemove(disk.booted()));
+        let disk = Arc::new(SlowToRemove(disk.boot()));
         Wal::open(disk, Path::new(WAL_DIR), key(), OWNER, small_segments(SEGMENT_BYTES)).unwrap().0
     };
     let append = |indexes: std::ops::Range<u64>| {
         let wal = open();
         for index in indexes {
-            let (done, answer) = Done::channel();
+            let (done, answer) = Completion::channel();
             wal.append(vec![(index, payload(index, 1, 200))], done);
             answer.recv().unwrap().unwrap();
         }

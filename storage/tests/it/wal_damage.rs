@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::LazyLock};
 
 use bytes::Bytes;
-use storage::{Disk, Done, MemoryDisk, Recovered, WalError};
+use storage::{Completion, Disk, MemoryDisk, Recovered, WalError};
 
 use crate::support::{disk_of, files, frames, open_manual, payload};
 
@@ -19,8 +19,8 @@ fn written(marked: bool) -> Vec<(PathBuf, Vec<u8>)> {
     while index <= ENTRIES {
         let batch = 1 + index % 4;
         let entries = (index..index + batch).map(|at| (at, payload(at, 0, 300))).collect();
-        wal.append(entries, Done::new(|result| result.unwrap()));
-        wal.save_vote(Bytes::from(format!("vote {index}")), Done::new(|result| result.unwrap()));
+        wal.append(entries, Completion::new(|result| result.unwrap()));
+        wal.save_vote(Bytes::from(format!("vote {index}")), Completion::new(|result| result.unwrap()));
         driver.step();
         index += batch;
     }
@@ -49,7 +49,7 @@ fn damage_where_a_later_frame_vouches_for_what_stood_there_is_always_refused() {
     let whole = written(false);
     let mut tried = 0;
     for (at_file, (path, bytes)) in whole.iter().enumerate() {
-        for frame in storage::segment::vouched(path, bytes) {
+        for frame in storage::segment::durable_ranges(path, bytes) {
             for at in [frame.start, frame.start + 5, frame.end - 1] {
                 let outcome = outcome(&whole, |files| files[at_file].1[at] ^= 1);
                 assert_eq!(outcome, Outcome::Refused, "byte {at} of {}", path.display());

@@ -9,17 +9,17 @@ use std::{
 };
 
 use bytes::Bytes;
-use storage::{Done, MemoryDisk, RealDisk, Wal, WalOptions, disk::memory::Faults};
+use storage::{Completion, MemoryDisk, RealDisk, Wal, WalOptions, disk::memory::Faults};
 use storage_crypto::SeededEntropy;
 
 use crate::support::{LoopFs, OWNER, WAL_DIR, key, open_manual, payload, small_segments};
 
 fn open(disk: &MemoryDisk) -> Wal {
-    Wal::open(Arc::new(disk.booted()), Path::new(WAL_DIR), key(), OWNER, small_segments(16 * 1024)).unwrap().0
+    Wal::open(Arc::new(disk.boot()), Path::new(WAL_DIR), key(), OWNER, small_segments(16 * 1024)).unwrap().0
 }
 
 fn append(wal: &Wal, index: u64) -> std::io::Result<()> {
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.append(vec![(index, payload(index, 0, 300))], done);
     answer.recv().unwrap()
 }
@@ -27,7 +27,7 @@ fn append(wal: &Wal, index: u64) -> std::io::Result<()> {
 const MANY: u64 = 64;
 
 fn append_many(wal: &Wal, first: u64) -> std::io::Result<()> {
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.append((first..first + MANY).map(|index| (index, payload(index, 0, 300))).collect(), done);
     answer.recv().unwrap()
 }
@@ -37,14 +37,14 @@ fn the_first_failed_sync_is_final_and_nothing_after_it_is_acknowledged() {
     for failing in (1..12).chain((12..60).step_by(5)) {
         let disk = MemoryDisk::new();
         disk.set_faults(Faults { fail_sync_from: Some(failing), ..Faults::default() });
-        let opened = Wal::open(Arc::new(disk.booted()), Path::new(WAL_DIR), key(), OWNER, small_segments(16 * 1024));
+        let opened = Wal::open(Arc::new(disk.boot()), Path::new(WAL_DIR), key(), OWNER, small_segments(16 * 1024));
         let mut acknowledged = 0;
         if let Ok((wal, _)) = opened {
             let results: Vec<_> = (1..=60).map(|index| append(&wal, index).is_ok()).collect();
             acknowledged = results.iter().take_while(|ok| **ok).count() as u64;
             assert!(results[acknowledged as usize..].iter().all(|ok| !ok), "acknowledged after a failure: {results:?}");
-            assert!(acknowledged < 60 && wal.failed().unwrap().contains("failed: "), "{:?}", wal.failed());
-            let (done, answer) = Done::channel();
+            assert!(acknowledged < 60 && wal.failure().unwrap().contains("failed: "), "{:?}", wal.failure());
+            let (done, answer) = Completion::channel();
             wal.save_vote(Bytes::from_static(b"vote"), done);
             assert!(answer.recv().unwrap().is_err(), "a vote was acknowledged after a failure");
             wal.close();
@@ -63,11 +63,11 @@ fn what_a_failed_sync_left_in_memory_is_durable_once_the_next_process_has_read_i
         let disk = MemoryDisk::new();
         let (wal, mut driver, _) = open_manual(&disk, 16 * 1024).unwrap();
         for index in 1..=5 {
-            wal.append(vec![(index, payload(index, 0, 300))], Done::new(|result| result.unwrap()));
+            wal.append(vec![(index, payload(index, 0, 300))], Completion::new(|result| result.unwrap()));
             driver.step();
         }
         disk.set_faults(Faults { fail_sync_from: Some(disk.syncs() + 1), ..Faults::default() });
-        wal.append(vec![(6, payload(6, 0, 300))], Done::new(|result| drop(result.unwrap_err())));
+        wal.append(vec![(6, payload(6, 0, 300))], Completion::new(|result| drop(result.unwrap_err())));
         driver.step();
         disk.kill();
         disk.set_faults(Faults::default());
@@ -89,7 +89,7 @@ fn requests_are_answered_in_order_and_a_closed_log_answers_too() {
         let order = Arc::clone(&order);
         wal.append(
             vec![(index, payload(index, 0, 100))],
-            Done::new(move |result| {
+            Completion::new(move |result| {
                 result.unwrap();
                 order.lock().unwrap().push(index);
             }),
@@ -103,7 +103,7 @@ fn requests_are_answered_in_order_and_a_closed_log_answers_too() {
 
 #[test]
 fn a_dropped_request_is_answered_with_an_error() {
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     drop(done);
     assert_eq!(answer.recv().unwrap().unwrap_err().to_string(), "write-ahead log dropped the request");
 }
@@ -115,40 +115,40 @@ fn a_hole_an_overlap_and_a_purged_entry_are_refused_in_words() {
     append(&wal, 5).unwrap();
     assert_eq!(append(&wal, 7).unwrap_err().to_string(), "entry 7 was appended where entry 6 was expected");
     assert_eq!(append(&wal, 5).unwrap_err().to_string(), "entry 5 was appended where entry 6 was expected");
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.append(vec![(6, Bytes::new()), (8, Bytes::new())], done);
     assert_eq!(answer.recv().unwrap().unwrap_err().to_string(), "entry 8 was appended where entry 7 was expected");
     append(&wal, 6).unwrap();
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.purge_through(5, Bytes::from_static(b"meta"), done);
     answer.recv().unwrap().unwrap();
     assert_eq!(wal.read(5, 7, 1000).unwrap_err().to_string(), "entry 5 was purged, the log starts at 6");
     assert_eq!(wal.read(6, 100, 1000).unwrap().len(), 1);
     assert_eq!(wal.read(7, 100, 1000).unwrap(), []);
-    assert!(wal.failed().is_none(), "a wrong request is no failure of the log");
+    assert!(wal.failure().is_none(), "a wrong request is no failure of the log");
 }
 
 #[test]
 fn purging_gives_the_disk_back_and_keeps_the_vote() {
     let disk = MemoryDisk::new();
     let wal = open(&disk);
-    wal.save_vote(Bytes::from_static(b"vote"), Done::ignore());
+    wal.save_vote(Bytes::from_static(b"vote"), Completion::ignore());
     wal.save_committed(Bytes::from_static(b"committed"));
     for index in 1..=1001 {
         if index % 10 == 1 {
             append(&wal, index).unwrap();
         } else {
-            wal.append(vec![(index, payload(index, 0, 300))], Done::ignore());
+            wal.append(vec![(index, payload(index, 0, 300))], Completion::ignore());
         }
     }
     let before = wal.stats();
     assert!(before.segments > 10 && before.entries == 1001, "{before:?}");
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.purge_through(990, Bytes::from_static(b"meta"), done);
     answer.recv().unwrap().unwrap();
     assert!(wal.stats().segments <= 2, "{:?}", wal.stats());
     // Purging everything leaves the segment being written.
-    let (done, answer) = Done::channel();
+    let (done, answer) = Completion::channel();
     wal.purge_through(2000, Bytes::from_static(b"beyond"), done);
     answer.recv().unwrap().unwrap();
     assert_eq!(wal.stats().segments, 1);
@@ -170,7 +170,7 @@ fn what_was_appended_can_be_read_before_it_is_durable() {
     let count = Arc::clone(&durable);
     wal.append(
         entries.clone(),
-        Done::new(move |result| {
+        Completion::new(move |result| {
             result.unwrap();
             count.store(20, SeqCst);
         }),
@@ -204,13 +204,13 @@ fn reading_goes_on_while_others_append_and_purge() {
         })
     };
     for index in 2..=5000 {
-        wal.append(vec![(index, payload(index, 0, 300))], Done::ignore());
+        wal.append(vec![(index, payload(index, 0, 300))], Completion::ignore());
         if index % 500 == 0 {
-            wal.purge_through(index - 300, Bytes::new(), Done::ignore());
+            wal.purge_through(index - 300, Bytes::new(), Completion::ignore());
         }
     }
     reader.join().unwrap();
-    assert!(wal.failed().is_none());
+    assert!(wal.failure().is_none());
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn a_full_disk_refuses_and_loses_nothing_and_the_log_goes_on_when_there_is_room_
         acknowledged += MANY;
         assert!(acknowledged < 200_000, "the disk never filled");
     }
-    assert!(acknowledged > 1000 && wal.failed().unwrap().contains("No space left"), "{:?}", wal.failed());
+    assert!(acknowledged > 1000 && wal.failure().unwrap().contains("No space left"), "{:?}", wal.failure());
     assert!(wal.stats().spare_failure.is_some_and(|failure| failure.contains("No space left")));
     drop(wal);
 

@@ -7,7 +7,7 @@ use std::{
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use storage::{Done, MemoryDisk, Recovered, Wal, WalDriver, disk::memory::Faults};
+use storage::{Completion, MemoryDisk, Recovered, Wal, WalDriver, disk::memory::Faults};
 use storage_crypto::SeededEntropy;
 
 use crate::support::{open_manual, payload};
@@ -96,10 +96,10 @@ impl World {
         self.history.last().unwrap()
     }
 
-    fn request(&mut self, model: Model) -> Done {
+    fn request(&mut self, model: Model) -> Completion {
         self.history.push(model);
         let (number, acknowledged) = (self.history.len() - 1, Arc::clone(&self.acknowledged));
-        Done::new(move |result| {
+        Completion::new(move |result| {
             if result.is_ok() {
                 *acknowledged.lock().unwrap() = number;
             }

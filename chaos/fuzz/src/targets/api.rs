@@ -9,7 +9,7 @@ use crate::input::{Input, part};
 use crate::protobuf::{self, Call};
 use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
-use node::boot::{Ambient, Node};
+use node::boot::{Node, Platform};
 use node::config::Config;
 use node::kit::{self, NodePlan};
 use proto::v1;
@@ -109,7 +109,7 @@ impl Stage {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime can be made");
         let node = runtime.block_on(async {
-            let node = Node::boot(config, Ambient::real()).await.expect("the node starts");
+            let node = Node::boot(config, Platform::real()).await.expect("the node starts");
             while !node.is_ready() {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }

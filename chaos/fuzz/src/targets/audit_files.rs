@@ -11,7 +11,7 @@ use bytes::Bytes;
 use node_core::archive::BaselineError;
 use node_domain::ids::Stamp;
 use storage::Block;
-use storage_backup::audit::CopyFile;
+use storage_backup::audit::AuditFile;
 use storage_crypto::SeededEntropy;
 
 const ROW: &[u8] = b"row";
@@ -20,8 +20,8 @@ const ROW: &[u8] = b"row";
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     let name = text(input.part());
-    if let Some(file) = CopyFile::parse(name, 0) {
-        assert_eq!(CopyFile::parse(&file.name(), 0), Some(file), "a name changes when it is written");
+    if let Some(file) = AuditFile::parse(name, 0) {
+        assert_eq!(AuditFile::parse(&file.name(), 0), Some(file), "a name changes when it is written");
         if let Ok(decrypted) = file.decrypt(&key(), input.0) {
             assert_eq!(decrypted, block(), "a changed copy decrypts");
         }
@@ -29,7 +29,7 @@ pub(super) fn run(bytes: &[u8]) {
     if let Some(id) = BaselineId::parse(name) {
         assert_eq!(BaselineId::parse(&id.name()), Some(id), "a name changes when it is written");
         if let Some(decrypted) = Baseline::decrypt(id, &key(), input.0) {
-            let rows: Vec<Bytes> = decrypted.rows().flatten().collect();
+            let rows: Vec<Bytes> = parse_exported_key.rows().flatten().collect();
             assert_eq!(rows, block().leaves, "a changed baseline decrypts");
         }
     }
@@ -37,7 +37,7 @@ pub(super) fn run(bytes: &[u8]) {
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let entropy = SeededEntropy::new(1);
-    let file = CopyFile { first: 1, last: 1, epoch: 1, node: None, bytes: 0 };
+    let file = AuditFile { first: 1, last: 1, epoch: 1, node: None, bytes: 0 };
     let id = BaselineId { record: 7, stamp: Stamp(9), chain: [3; 32] };
     let encrypted = id.encrypt(&key(), block().leaves.into_iter().map(Ok), &entropy).expect("no row is an error");
     vec![
@@ -47,5 +47,5 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
 }
 
 fn block() -> Block {
-    Block::following(1, [1; 32], vec![Bytes::from_static(ROW)])
+    Block::new(1, [1; 32], vec![Bytes::from_static(ROW)])
 }

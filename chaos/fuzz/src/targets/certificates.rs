@@ -37,14 +37,14 @@ pub(super) fn tokens(bytes: &[u8]) {
     let mut input = Input(bytes);
     let (keys, claim, wanted) = (input.part(), text(input.part()), text(input.part()));
     let now = Stamp(1_790_000_000_000_000);
-    drop(node::fuzzing::signed_token(text(input.0), keys, claim, wanted, now));
-    drop(node::fuzzing::signed_token(text(input.0), JWKS.as_bytes(), claim, wanted, now));
+    drop(node::fuzzing::verify_jwt(text(input.0), keys, claim, wanted, now));
+    drop(node::fuzzing::verify_jwt(text(input.0), JWKS.as_bytes(), claim, wanted, now));
     // Signed here, so that what is looked at behind the signature is reached.
     let header = URL_SAFE_NO_PAD.encode(br#"{"alg":"EdDSA","kid":"one"}"#);
     let body = format!("{header}.{}", URL_SAFE_NO_PAD.encode(input.0));
     let key = jsonwebtoken::EncodingKey::from_ed_der(PKCS8);
     let signature = jsonwebtoken::crypto::sign(body.as_bytes(), &key, jsonwebtoken::Algorithm::EdDSA).expect("the key signs");
-    drop(node::fuzzing::signed_token(&format!("{body}.{signature}"), JWKS.as_bytes(), claim, wanted, now));
+    drop(node::fuzzing::verify_jwt(&format!("{body}.{signature}"), JWKS.as_bytes(), claim, wanted, now));
 }
 
 pub(super) fn token_seeds() -> Vec<Vec<u8>> {

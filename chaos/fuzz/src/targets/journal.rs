@@ -23,12 +23,12 @@ pub(super) fn body(bytes: &[u8]) {
 
 fn blocks() -> Vec<Block> {
     let leaves = super::records::leaves().into_iter().map(Bytes::from).collect::<Vec<_>>();
-    let one = Block::following(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")]);
-    let two = Block::following(one.next_seq(), one.chain_after, leaves[..2].to_vec());
-    vec![one, two, Block::following(9, [0; 32], leaves), Block::following(1, [0; 32], Vec::new())]
+    let one = Block::new(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")]);
+    let two = Block::new(one.next_seq(), one.chain_after, leaves[..2].to_vec());
+    vec![one, two, Block::new(9, [0; 32], leaves), Block::new(1, [0; 32], Vec::new())]
 }
 
-pub(super) fn bodies() -> Vec<Vec<u8>> {
+pub(super) fn split_block() -> Vec<Vec<u8>> {
     let body = |block: &Block| [&[block.first_seq as u8, block.leaves.len() as u8][..], &body_of(block)].concat();
     blocks().iter().map(body).collect()
 }

@@ -1,8 +1,8 @@
 //! Names, paths, patterns, hours and words, as people write them in every request.
 
-use crate::input::text;
+use crate::input::read_text;
 use node_domain::areas::{administration::Grantee, changes::Exception, exposures::ExposureCause};
-use node_domain::guard::{AlertKind, Classes, Reuse, Severity};
+use node_domain::guard::{AlertKind, CharacterClasses, Reuse, Severity};
 use node_domain::identity::NameGlob;
 use node_domain::ids::{
     Accessor, ClockTime, EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, RuleName, SecretPath, SinkName,
@@ -13,7 +13,7 @@ use node_domain::secret::SecretType;
 
 /// Each line by every parser; what reads is written as it was, and what a path can be tested against is.
 pub(super) fn run(bytes: &[u8]) {
-    let lines: Vec<&str> = text(bytes).lines().take(8).collect();
+    let lines: Vec<&str> = read_text(bytes).lines().take(8).collect();
     for line in &lines {
         one(line);
     }
@@ -46,20 +46,20 @@ fn one(line: &str) {
     if let Ok(hours) = Hours::parse(line) {
         assert_eq!(Hours::parse(&hours.to_string()).ok(), Some(hours), "hours change when they are written");
         for day in 0..8u64 {
-            let _ = hours.hold_at(ClockTime(day * 86_400_000_000));
+            let _ = hours.contains(ClockTime(day * 86_400_000_000));
         }
-        let _ = hours.hold_at(ClockTime(u64::MAX));
+        let _ = hours.contains(ClockTime(u64::MAX));
     }
     if let Ok(accessor) = Accessor::parse(line) {
         assert_eq!(Accessor::parse(&accessor.to_string()).ok(), Some(accessor), "an accessor changes when it is written");
     }
     drop((EnvironmentName::parse(line), IdentityName::parse(line), PolicyName::parse(line), PrincipalName::parse(line)));
     drop((RoleName::parse(line), RuleName::parse(line), SinkName::parse(line), SecretType::parse(line)));
-    drop((Capability::parse(line), Capabilities::parse(line.split(',')), Classes::parse(line.split(','))));
+    drop((Capability::parse(line), Capabilities::parse(line.split(',')), CharacterClasses::parse(line.split(','))));
     drop((Grantee::parse(line), Exception::parse(line), ExposureCause::parse(line)));
     let _ = (AlertKind::parse(line), Severity::parse(line), Reuse::parse(line));
     drop(line.parse::<u16>().map(Operation::try_from));
-    let _ = node::fuzzing::is_address_of_keys(line);
+    let _ = node::fuzzing::is_jwks_url(line);
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

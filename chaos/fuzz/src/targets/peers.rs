@@ -3,7 +3,7 @@
 use crate::input::Input;
 use crate::protobuf;
 use node_domain::Command;
-use node_domain::head::Ask;
+use node_domain::head::RequestMeta;
 use prost::Message;
 use proto::peer::v1::{CommandBundle, OutcomeBundle, RaftAppend, RaftMessage, RecordsPiece, SpanResponse, ValueResponse};
 use proto_record::codec::{self, Kind};
@@ -13,27 +13,27 @@ pub(super) fn run(bytes: &[u8]) {
     match input.byte() % 4 {
         0 => {
             if let Ok(append) = RaftAppend::decode(input.0) {
-                let entries = append.entries.len();
-                assert!(raft::fuzzing::append(append).is_none_or(|read| read == entries), "entries were lost");
+                let entries = count_append_entries.entries.len();
+                assert!(raft::fuzzing::count_append_entries(append).is_none_or(|read| read == entries), "entries were lost");
             }
         }
         1 => {
             if let Ok(message) = RaftMessage::decode(input.0) {
-                let _ = raft::fuzzing::messages(&message);
+                let _ = raft::fuzzing::count_decodable(&message);
             }
             // The same behind a sound envelope.
             let body = [&[Kind::RaftMessage as u8, codec::VERSION][..], input.0].concat();
-            let _ = raft::fuzzing::messages(&RaftMessage { body: body.into() });
+            let _ = raft::fuzzing::count_decodable(&RaftMessage { body: body.into() });
         }
         2 => {
             if let Ok(bundle) = CommandBundle::decode(input.0) {
                 for forwarded in &bundle.commands {
-                    drop(codec::decode::<(Ask, Command)>(Kind::Command, &forwarded.command));
+                    drop(codec::decode::<(RequestMeta, Command)>(Kind::Command, &forwarded.command));
                 }
             }
             if let Ok(bundle) = OutcomeBundle::decode(input.0) {
                 for forwarded in &bundle.outcomes {
-                    drop(node::fuzzing::outcome_again(&forwarded.outcome));
+                    drop(node::fuzzing::reencode_outcome(&forwarded.outcome));
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! Envelopes of the codec and leaves of the journal.
 
 use crate::input::{Input, stable};
-use node_domain::head::Ask;
+use node_domain::head::RequestMeta;
 use node_domain::sealed::Payload;
 use node_domain::{Batch, Command, Event};
 use proto_record::codec::{self, Kind};
@@ -40,18 +40,18 @@ fn again<T: Serialize + DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Optio
 pub(super) fn run(bytes: &[u8]) {
     stable(bytes, again::<Batch>(Kind::Batch));
     stable(bytes, again::<Event>(Kind::Event));
-    stable(bytes, again::<(Ask, Command)>(Kind::Command));
+    stable(bytes, again::<(RequestMeta, Command)>(Kind::Command));
     stable(bytes, again::<Payload>(Kind::Row));
-    stable(bytes, node::fuzzing::outcome_again);
-    stable(bytes, node::fuzzing::snapshot_record_again);
-    stable(bytes, raft::fuzzing::vote_again);
-    stable(bytes, raft::fuzzing::log_id_again);
-    stable(bytes, raft::fuzzing::entry_again);
+    stable(bytes, node::fuzzing::reencode_outcome);
+    stable(bytes, node::fuzzing::reencode_snapshot_record);
+    stable(bytes, raft::fuzzing::roundtrip_vote);
+    stable(bytes, raft::fuzzing::roundtrip_log_id);
+    stable(bytes, raft::fuzzing::roundtrip_entry);
     // A record of the log is an envelope behind its length.
     let mut input = Input(bytes);
     let head = usize::from(input.byte());
     let record = [&u32::try_from(head).unwrap_or(0).to_le_bytes()[..], input.0].concat();
-    stable(&record, raft::fuzzing::entry_again);
+    stable(&record, raft::fuzzing::roundtrip_entry);
     if let Ok(position) = raft::timeline::read_position(bytes) {
         assert!(position.members.len() <= bytes.len(), "more members than bytes");
     }

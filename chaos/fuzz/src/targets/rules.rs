@@ -3,7 +3,7 @@
 use crate::input::{Input, part};
 use crate::protobuf;
 use node_domain::ids::{ClockTime, PolicyName, Stamp};
-use node_domain::policy::{Circumstances, Grants, Policy};
+use node_domain::policy::{ConditionContext, Grants, Policy};
 use prost::Message;
 use proto::v1;
 use std::sync::Arc;
@@ -22,8 +22,8 @@ fn judged(policy: Policy) {
     let about: Vec<(Option<_>, String)> =
         policy.rules.iter().map(|rule| (rule.environment.clone(), rule.path.to_string().replace('*', "x"))).collect();
     let capabilities: Vec<_> = node_domain::policy::Capability::ALL.iter().map(|(capability, _)| *capability).collect();
-    let grants = Grants::of([Arc::new(policy)]);
-    let at = Circumstances {
+    let grants = Grants::compile([Arc::new(policy)]);
+    let at = ConditionContext {
         address: None,
         now: Stamp(1_790_000_000_000_000),
         clock: ClockTime(1_790_000_000_000_000),
@@ -67,10 +67,10 @@ pub(super) fn values(bytes: &[u8]) {
     {
         let (again, _) = node::fuzzing::value_rule(&shown).expect("what is shown can be asked for");
         assert_eq!(again, rule, "a rule changes when it is shown and asked for again");
-        drop(node::fuzzing::broken_by(rule, plaintext, is_structured));
+        drop(node::fuzzing::rule_violation(rule, plaintext, is_structured));
     }
     if let Ok(asked) = v1::PutSinkRequest::decode(input.0) {
-        drop(node::fuzzing::sink(&asked));
+        drop(node::fuzzing::parse_sink(&asked));
     }
 }
 
@@ -106,8 +106,8 @@ pub(super) fn value_seeds() -> Vec<Vec<u8>> {
         [part(&rule.encode_to_vec()), vec![structured], part(value), sink].concat()
     };
     vec![
-        seed(rule("[a-z]{3}[0-9]+|x(?i)y", ""), 0, b"abc12", sink(v1::put_sink_request::To::Webhook(webhook))),
-        seed(rule("", schema), 1, &fields.encode_to_vec(), sink(v1::put_sink_request::To::Smtp(smtp))),
+        seed(rule("[a-z]{3}[0-9]+|x(?i)y", ""), 0, b"abc12", parse_sink(v1::put_sink_request::To::Webhook(webhook))),
+        seed(rule("", schema), 1, &fields.encode_to_vec(), parse_sink(v1::put_sink_request::To::Smtp(smtp))),
         protobuf::message("holdfast.v1.ValueRule", "strong"),
     ]
 }

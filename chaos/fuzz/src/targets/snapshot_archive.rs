@@ -9,7 +9,7 @@ pub(super) fn run(bytes: &[u8]) {
     let file = tempfile::NamedTempFile::new().expect("the temporary directory is writable");
     let mut encoder = GzEncoder::new(file.as_file(), Compression::none());
     encoder.write_all(bytes).and_then(|()| encoder.try_finish()).expect("the temporary file is writable");
-    drop(Store::existing(&file.path().to_string_lossy()));
+    drop(Store::open_existing(&file.path().to_string_lossy()));
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {

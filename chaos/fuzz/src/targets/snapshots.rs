@@ -48,7 +48,7 @@ fn written(header: &SnapshotHeader, records: &[&[u8]]) -> MemoryDisk {
 /// Reads everything; how many records, if the snapshot is whole.
 fn read(disk: &MemoryDisk) -> Option<u64> {
     let place = Path::new(PLACE);
-    let checked = check(disk, place, |_| ());
+    let checked = verify(disk, place, |_| ());
     let reader = SnapshotReader::open(disk, place, &key()).ok()?;
     let records = reader.records().take_while(Result::is_ok).count();
     let summary = reader.verify().ok()?;
@@ -94,7 +94,7 @@ pub(super) fn records(bytes: &[u8]) {
     for (record, written) in reader.records().zip(records) {
         let record = record.expect("what was written reads");
         assert_eq!(record, written, "a record is another one when it is read");
-        stable(&record, node::fuzzing::snapshot_record_again);
+        stable(&record, node::fuzzing::reencode_snapshot_record);
     }
 }
 

@@ -12,9 +12,9 @@ pub(super) fn run(bytes: &[u8]) {
     let mut state = State::empty([0xC1; 16]);
     while !input.0.is_empty() {
         let bytes = input.part();
-        if let Ok(piece) = codec::decode::<Piece>(Kind::StatePiece, bytes) {
-            if let Piece::Head { .. } = piece {
-                state = State::start(piece).expect("a head starts a state");
+        if let Ok(piece) = codec::decode::<Piece>(Kind::StateRow, bytes) {
+            if let Piece::Head { .. } = chunk {
+                state = State::from_header(piece).expect("a head starts a state");
             } else {
                 drop(state.take(piece));
             }
@@ -28,7 +28,7 @@ pub(super) fn run(bytes: &[u8]) {
     drop(state.check_digest());
     let pieces: Vec<Piece> = state.pieces().collect();
     let mut pieces = pieces.into_iter();
-    let again = State::start(pieces.next().expect("a state has a head")).map(|state| {
+    let again = State::from_header(pieces.next().expect("a state has a head")).map(|state| {
         pieces.fold(state, |mut state, piece| {
             state.take(piece).expect("the pieces of a state make a state");
             state
@@ -43,7 +43,7 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let (mut pieces, mut batches) = (Vec::new(), Vec::new());
     for bytes in golden() {
         match bytes.first() {
-            Some(kind) if *kind == Kind::StatePiece as u8 => pieces.push(part(&bytes)),
+            Some(kind) if *kind == Kind::StateRow as u8 => pieces.push(part(&bytes)),
             Some(kind) if *kind == Kind::Batch as u8 => batches.push(part(&bytes)),
             _ => {}
         }

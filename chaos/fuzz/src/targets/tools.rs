@@ -13,7 +13,7 @@ mod package;
 #[path = "../../../../ops/cli/src/ticket.rs"]
 mod ticket_text;
 
-use crate::input::text;
+use crate::input::read_text;
 use journal::bundle::{Header, Writer, verify};
 use journal::verify::Verifier;
 use package::NodeFiles;
@@ -56,7 +56,7 @@ pub(super) fn bundles() -> Vec<Vec<u8>> {
 
 pub(super) fn dotenv(bytes: &[u8]) {
     let Ok(text) = documents::text::decode(bytes) else { return };
-    drop(documents::env_lines::of_docker(&text));
+    drop(documents::env_lines::parse_docker(&text));
     let Ok((entries, _)) = documents::dotenv::parse(&text) else { return };
     let pairs = entries.iter().map(|entry| (entry.name.as_str(), entry.value.as_str()));
     let written = documents::env_lines::all_for_shells(pairs).expect("what was read holds no zero byte");
@@ -88,7 +88,7 @@ pub(super) fn trees(bytes: &[u8]) {
         assert!(again.json() == node.json(), "a document changes when it is written and read as JSON");
     }
     if let Ok((node, _)) = yaml::read(&text) {
-        let (again, _) = yaml::read(&yaml_text::write(&node)).unwrap_or_else(|_| panic!("what was written does not read"));
+        let (again, _) = yaml::read(&yaml_writer::write(&node)).unwrap_or_else(|_| panic!("what was written does not read"));
         assert!(again.json() == node.json(), "a document changes when it is written and read as YAML");
     }
 }

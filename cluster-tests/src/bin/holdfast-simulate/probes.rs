@@ -41,7 +41,7 @@ fn half_a_snapshot_is_none(seed: u64) -> Result<(), String> {
     for operations in 0.. {
         let disk = MemoryDisk::new();
         disk.create_dir_all(Path::new("/snapshots")).map_err(|error| failed(&error))?;
-        let process = disk.booted();
+        let process = disk.boot();
         process.cut_power_within(operations, Arc::new(SeededEntropy::new(seed.wrapping_add(operations))));
         let written = write(&process);
         if process.has_power() {

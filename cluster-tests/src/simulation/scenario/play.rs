@@ -118,12 +118,13 @@ impl Player<'_> {
             Line::Wait(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
             Line::Settle => {
                 let equal =
-                    |walk: &Walk| one_revision(&walk.world.up().iter().map(|(_, node)| node.standing()).collect::<Vec<_>>());
+                    |walk: &Walk| one_revision(&walk.world.up().iter().map(|(_, node)| node.applied_state()).collect::<Vec<_>>());
                 return Ok(self.until("all stand at the same record", equal).await);
             }
             Line::SameState(nodes) => {
                 let up = walk.world.up();
-                let standings: Vec<_> = up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.standing()).collect();
+                let standings: Vec<_> =
+                    up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.applied_state()).collect();
                 let same = standings.len() == nodes.len() && standings.windows(2).all(|pair| pair[0] == pair[1]);
                 return Ok(if same { Ok(()) } else { Err(format!("they stand at {standings:?}")) });
             }

@@ -4,7 +4,7 @@ use super::{as_token, get, put};
 use cluster_tests::processes::PATIENT;
 use cluster_tests::waiting::until;
 use futures::TryStreamExt;
-use node::boot::{Ambient, Node};
+use node::boot::{Node, Platform};
 use node::clock::{Clock, SystemClock};
 use node::config::Config;
 use node::kit;
@@ -39,7 +39,7 @@ async fn with_clocks(directory: &Path) -> (Vec<Node>, Vec<Shifted>, Vec<Client>)
         let file = kit::node_directory(&kit, plan.id).join("holdfast.toml");
         let config = Config::load(&file, std::iter::empty(), &PATIENT.map(str::to_owned)).unwrap();
         let clock = Shifted::default();
-        let ambient = Ambient { clock: Arc::new(clock.clone()), ..Ambient::real() };
+        let ambient = Platform { clock: Arc::new(clock.clone()), ..Platform::real() };
         nodes.push(Node::boot(config, ambient).await.unwrap());
         clocks.push(clock);
     }

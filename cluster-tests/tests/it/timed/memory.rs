@@ -4,7 +4,7 @@
 
 use crate::planted::{Planted, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
-use node_domain::command::Founding;
+use node_domain::command::BootstrapSpec;
 use proto::v1;
 use proto_client::Token;
 use proto_record::codec::{self, Kind};
@@ -74,7 +74,7 @@ fn keys_of(cluster: &ProcessCluster) -> Vec<Planted> {
     struct Bootstrap {
         #[allow(dead_code)]
         members: BTreeMap<u64, raft::Member>,
-        founding: Founding,
+        founding: BootstrapSpec,
     }
     let home = cluster.home(0);
     let read = |name: &str| std::fs::read(home.join(name)).unwrap();

@@ -13,7 +13,7 @@ pub(super) struct PinningVerifier {
     pub(super) pinned: Vec<CertificateDer<'static>>,
     /// Pins the CAs instead: what they have signed needs no matching name either.
     pub(super) accepts_any_name: bool,
-    pub(super) usual: Arc<WebPkiServerVerifier>,
+    pub(super) webpki: Arc<WebPkiServerVerifier>,
 }
 
 impl ServerCertVerifier for PinningVerifier {
@@ -27,7 +27,7 @@ impl ServerCertVerifier for PinningVerifier {
     ) -> Result<ServerCertVerified, Error> {
         if !self.pinned.iter().any(|pinned| pinned[..] == certificate[..]) {
             // The name is checked last, after the chain and its dates.
-            return match self.usual.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+            return match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
                 Err(Error::InvalidCertificate(
                     CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
                 )) if self.accepts_any_name => Ok(ServerCertVerified::assertion()),
@@ -51,7 +51,7 @@ impl ServerCertVerifier for PinningVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, certificate, signature)
+        self.webpki.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -60,10 +60,10 @@ impl ServerCertVerifier for PinningVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        self.webpki.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
+        self.webpki.supported_verify_schemes()
     }
 }

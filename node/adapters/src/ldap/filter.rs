@@ -5,75 +5,75 @@
 use ldap3_proto::LdapFilter;
 use ldap3_proto::proto::{LdapMatchingRuleAssertion, LdapSubstringFilter};
 
-use super::names::hexadecimal;
+use super::names::parse_hex_byte;
 
 /// Most filters within filters.
 const DEPTH_MAX: usize = 32;
 
 /// What the names in a filter stand for.
-type Names<'a> = &'a [(&'a str, &'a str)];
+type Variables<'a> = &'a [(&'a str, &'a str)];
 
 /// Refuses a text with a name in it that is none of these. Whether it is a filter shows when it is used.
 pub(super) fn check(text: &str, known: &[&str]) -> Result<(), String> {
-    let names: Vec<_> = known.iter().map(|name| (*name, "")).collect();
-    put_in(text, &names).map(drop)
+    let variables: Vec<_> = known.iter().map(|name| (*name, "")).collect();
+    substitute(text, &variables).map(drop)
 }
 
 /// The filter that a text means for somebody.
-pub(super) fn filled(text: &str, names: Names<'_>) -> Result<LdapFilter, String> {
-    let mut reader = Reader { rest: text.trim(), names };
-    let found = reader.filter(DEPTH_MAX)?;
-    if reader.rest.is_empty() { Ok(found) } else { Err(format!("unexpected {:?} after the end of the filter", reader.rest)) }
+pub(super) fn parse_filter(text: &str, variables: Variables<'_>) -> Result<LdapFilter, String> {
+    let mut parser = Parser { rest: text.trim(), variables };
+    let found = parser.filter(DEPTH_MAX)?;
+    if parser.rest.is_empty() { Ok(found) } else { Err(format!("unexpected {:?} after the end of the filter", parser.rest)) }
 }
 
 /// A text with what its names stand for.
-fn put_in(text: &str, names: Names<'_>) -> Result<String, String> {
-    let (mut whole, mut rest) = (String::new(), text);
+fn substitute(text: &str, variables: Variables<'_>) -> Result<String, String> {
+    let (mut output, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("{{") {
         let (name, after) = after.split_once("}}").ok_or("{{ is not closed by }}")?;
-        let found = name.trim().strip_prefix('.').and_then(|name| names.iter().find(|(known, _)| *known == name));
-        let known = || names.iter().map(|(name, _)| format!("{{{{.{name}}}}}")).collect::<Vec<_>>().join(" and ");
-        let (_, meant) = found.ok_or_else(|| format!("unknown template variable {{{{{name}}}}}: use {}", known()))?;
-        whole.push_str(before);
-        whole.push_str(meant);
+        let found = name.trim().strip_prefix('.').and_then(|name| variables.iter().find(|(known, _)| *known == name));
+        let known = || variables.iter().map(|(name, _)| format!("{{{{.{name}}}}}")).collect::<Vec<_>>().join(" and ");
+        let (_, value) = found.ok_or_else(|| format!("unknown template variable {{{{{name}}}}}: use {}", known()))?;
+        output.push_str(before);
+        output.push_str(value);
         rest = after;
     }
-    Ok(whole + rest)
+    Ok(output + rest)
 }
 
-struct Reader<'a> {
+struct Parser<'a> {
     rest: &'a str,
-    names: Names<'a>,
+    variables: Variables<'a>,
 }
 
-impl Reader<'_> {
+impl Parser<'_> {
     fn filter(&mut self, depth: usize) -> Result<LdapFilter, String> {
         let depth = depth.checked_sub(1).ok_or("the filter is nested too deeply")?;
-        self.take('(')?;
+        self.consume('(')?;
         let found = match self.rest.chars().next() {
             Some('&') => LdapFilter::And(self.list(depth)?),
             Some('|') => LdapFilter::Or(self.list(depth)?),
             Some('!') => {
-                self.take('!')?;
+                self.consume('!')?;
                 LdapFilter::Not(Box::new(self.filter(depth)?))
             }
             _ => self.item()?,
         };
-        self.take(')')?;
+        self.consume(')')?;
         Ok(found)
     }
 
     fn list(&mut self, depth: usize) -> Result<Vec<LdapFilter>, String> {
         self.rest = self.rest[1..].trim_start();
-        let mut all = Vec::new();
+        let mut filters = Vec::new();
         while self.rest.starts_with('(') {
-            all.push(self.filter(depth)?);
+            filters.push(self.filter(depth)?);
         }
-        Ok(all)
+        Ok(filters)
     }
 
-    fn take(&mut self, sign: char) -> Result<(), String> {
-        let rest = self.rest.strip_prefix(sign).ok_or_else(|| format!("{sign} is missing before {:?}", self.rest))?;
+    fn consume(&mut self, expected: char) -> Result<(), String> {
+        let rest = self.rest.strip_prefix(expected).ok_or_else(|| format!("{expected} is missing before {:?}", self.rest))?;
         self.rest = rest.trim_start();
         Ok(())
     }
@@ -83,22 +83,22 @@ impl Reader<'_> {
         let (item, rest) = self.rest.split_at(end);
         self.rest = rest;
         let (left, value) = item.split_once('=').ok_or_else(|| format!("{item:?} has no ="))?;
-        let (written, sign) = match left.char_indices().next_back() {
-            Some((at, sign @ ('>' | '<' | '~' | ':'))) => (&left[..at], sign),
+        let (template, operator) = match left.char_indices().next_back() {
+            Some((at, operator @ ('>' | '<' | '~' | ':'))) => (&left[..at], operator),
             _ => (left, '='),
         };
-        let left = put_in(written, self.names)?;
+        let left = substitute(template, self.variables)?;
         let is_attribute = left.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.;:".contains(&byte));
         if left.is_empty() || !is_attribute {
             // Not with what somebody calls himself in it: people type passwords there.
-            return Err(format!("{written:?} is not a valid attribute name"));
+            return Err(format!("{template:?} is not a valid attribute name"));
         }
-        let text = |value: &str| put_in(&unescaped(value)?, self.names);
-        Ok(match sign {
+        let text = |value: &str| substitute(&unescape(value)?, self.variables);
+        Ok(match operator {
             '>' => LdapFilter::GreaterOrEqual(left, text(value)?),
             '<' => LdapFilter::LessOrEqual(left, text(value)?),
             '~' => LdapFilter::Approx(left, text(value)?),
-            ':' => LdapFilter::Extensible(rule(&left, text(value)?)),
+            ':' => LdapFilter::Extensible(extensible_match(&left, text(value)?)),
             _ if value == "*" => LdapFilter::Present(left),
             _ if value.contains('*') => {
                 let mut parts = value.split('*').map(text).collect::<Result<Vec<_>, _>>()?;
@@ -113,7 +113,7 @@ impl Reader<'_> {
 }
 
 /// A rule by which values are compared: `member:1.2.840.113556.1.4.1941:`.
-fn rule(left: &str, match_value: String) -> LdapMatchingRuleAssertion {
+fn extensible_match(left: &str, match_value: String) -> LdapMatchingRuleAssertion {
     let mut parts = left.split(':');
     let type_ = parts.next().filter(|kind| !kind.is_empty()).map(str::to_owned);
     let (dn, rules): (Vec<&str>, Vec<&str>) = parts.filter(|part| !part.is_empty()).partition(|part| *part == "dn");
@@ -122,12 +122,12 @@ fn rule(left: &str, match_value: String) -> LdapMatchingRuleAssertion {
 }
 
 /// A value without its escapes: `\2a` is `*`.
-fn unescaped(value: &str) -> Result<String, String> {
+fn unescape(value: &str) -> Result<String, String> {
     let mut parts = value.split('\\');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {
         let (digits, rest) = part.as_bytes().split_at_checked(2).ok_or("\\ is not followed by two digits")?;
-        bytes.push(hexadecimal(digits).ok_or("\\ is not followed by two hexadecimal digits")?);
+        bytes.push(parse_hex_byte(digits).ok_or("\\ is not followed by two hexadecimal digits")?);
         bytes.extend_from_slice(rest);
     }
     String::from_utf8(bytes).map_err(|_| format!("{value:?} is not valid UTF-8"))
@@ -145,14 +145,14 @@ mod tests {
     fn whatever_somebody_calls_himself_is_one_value() {
         let usual = "(|(memberUid={{.Username}})(member={{ .UserDN }}))";
         for name in ["ana", "*", "a)(uid=*", "\\2a", "{{.UserDN}}", "ana*"] {
-            let found = filled(usual, &[("Username", name), ("UserDN", "uid=x,dc=y")]).unwrap();
+            let found = parse_filter(usual, &[("Username", name), ("UserDN", "uid=x,dc=y")]).unwrap();
             assert_eq!(found, LdapFilter::Or(vec![equal("memberUid", name), equal("member", "uid=x,dc=y")]));
         }
     }
 
     #[test]
     fn all_that_administrators_write_is_read() {
-        let read = |text: &str| filled(text, &[("UserAttr", "uid")]).unwrap();
+        let read = |text: &str| parse_filter(text, &[("UserAttr", "uid")]).unwrap();
         assert_eq!(read("({{.UserAttr}}=a\\2ab)"), equal("uid", "a*b"));
         assert_eq!(read("(!(a=*))"), LdapFilter::Not(Box::new(LdapFilter::Present("a".to_owned()))));
         let parts = LdapSubstringFilter { initial: Some("x".into()), any: vec!["y".into()], final_: None };
@@ -174,7 +174,7 @@ mod tests {
         for wrong in
             ["", "a=b", "(a=b", "(a=b))", "((a=b)(c=d))", "(a)", "(=b)", "(a b=c)", "(a=\\2)", "(a=\\zz)", "(a={{.X}})", &deep]
         {
-            assert!(filled(wrong, &[]).is_err(), "{wrong}");
+            assert!(parse_filter(wrong, &[]).is_err(), "{wrong}");
         }
         assert!(check("((uid={{.Username}}))", &["Username"]).is_ok(), "no more than its names is looked at");
         assert!(check("(uid={{.Password}})", &["Username"]).unwrap_err().contains("use {{.Username}}"));

@@ -1,47 +1,47 @@
 //! Names in a directory: distinguished names (RFC 4514), and the ids of Active Directory.
 
 /// A value as a part of a distinguished name, whatever signs it has.
-pub(super) fn escaped(value: &str) -> String {
+pub(super) fn escape(value: &str) -> String {
     let last = value.len().saturating_sub(1);
-    let mut escaped = String::with_capacity(value.len());
+    let mut output = String::with_capacity(value.len());
     for (at, byte) in value.bytes().enumerate() {
         let is_edge = (byte == b' ' && (at == 0 || at == last)) || (byte == b'#' && at == 0);
         match byte {
-            b'"' | b'+' | b',' | b';' | b'<' | b'>' | b'\\' | b'=' => escaped.extend(['\\', char::from(byte)]),
-            b' '..=b'~' if !is_edge => escaped.push(char::from(byte)),
-            _ => escaped.push_str(&format!("\\{byte:02x}")),
+            b'"' | b'+' | b',' | b';' | b'<' | b'>' | b'\\' | b'=' => output.extend(['\\', char::from(byte)]),
+            b' '..=b'~' if !is_edge => output.push(char::from(byte)),
+            _ => output.push_str(&format!("\\{byte:02x}")),
         }
     }
-    escaped
+    output
 }
 
 /// The common name in a distinguished name. What has none, or is no distinguished name, is the name itself.
 pub(super) fn common_name(name: &str) -> String {
-    let found = parts(name).into_iter().flatten().find(|(kind, _)| kind.eq_ignore_ascii_case("cn"));
+    let found = parse_dn(name).into_iter().flatten().find(|(kind, _)| kind.eq_ignore_ascii_case("cn"));
     found.map_or_else(|| name.to_owned(), |(_, value)| value)
 }
 
 /// What tells an entry from others in the same place: `ana` in `uid=ana,ou=people`.
-pub(super) fn own_part(name: &str) -> Option<String> {
-    parts(name)?.into_iter().next().map(|(_, value)| value)
+pub(super) fn rdn_value(name: &str) -> Option<String> {
+    parse_dn(name)?.into_iter().next().map(|(_, value)| value)
 }
 
 /// The parts of a distinguished name, each with its type; `None` where a text is none.
-fn parts(name: &str) -> Option<Vec<(&str, String)>> {
+fn parse_dn(name: &str) -> Option<Vec<(&str, String)>> {
     let mut parts = Vec::new();
     let (mut begin, mut is_escaped) = (0, false);
-    for (at, sign) in name.char_indices().chain([(name.len(), ',')]) {
+    for (at, character) in name.char_indices().chain([(name.len(), ',')]) {
         if is_escaped {
             is_escaped = false;
-        } else if sign == '\\' {
+        } else if character == '\\' {
             is_escaped = true;
-        } else if matches!(sign, ',' | ';' | '+') {
+        } else if matches!(character, ',' | ';' | '+') {
             let (kind, value) = name[begin..at].split_once('=')?;
             let kind = kind.trim();
             if kind.is_empty() || !kind.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte)) {
                 return None;
             }
-            parts.push((kind, unescaped(value.trim_start())?));
+            parts.push((kind, unescape(value.trim_start())?));
             begin = at + 1;
         }
     }
@@ -49,7 +49,7 @@ fn parts(name: &str) -> Option<Vec<(&str, String)>> {
 }
 
 /// A value without its escapes: `\,` or `\2c`.
-fn unescaped(value: &str) -> Option<String> {
+fn unescape(value: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(value.len());
     let mut rest = value.as_bytes();
     while let Some((first, after)) = rest.split_first() {
@@ -58,7 +58,7 @@ fn unescaped(value: &str) -> Option<String> {
             bytes.push(*first);
             continue;
         }
-        let (byte, length) = match rest.get(..2).and_then(hexadecimal) {
+        let (byte, length) = match rest.get(..2).and_then(parse_hex_byte) {
             Some(byte) => (byte, 2),
             None => (*rest.first()?, 1),
         };
@@ -69,14 +69,14 @@ fn unescaped(value: &str) -> Option<String> {
 }
 
 /// The byte that two hexadecimal digits stand for.
-pub(super) fn hexadecimal(digits: &[u8]) -> Option<u8> {
+pub(super) fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     let [high, low] = digits else { return None };
     u8::try_from(digit(high)? * 16 + digit(low)?).ok()
 }
 
 /// The id of a group in Active Directory, as text: `S-1-5-32-544`.
-pub(super) fn security_id(bytes: &[u8]) -> Option<String> {
+pub(super) fn format_sid(bytes: &[u8]) -> Option<String> {
     let (head, parts) = bytes.split_at_checked(8)?;
     let authority = head[2..].iter().fold(0_u64, |number, byte| (number << 8) | u64::from(*byte));
     if parts.len() != usize::from(head[1]) * 4 {
@@ -100,9 +100,9 @@ mod tests {
             ("a\\b\"c+d;e<f>g", "a\\\\b\\\"c\\+d\\;e\\<f\\>g"),
             ("ö\0", "\\c3\\b6\\00"),
         ] {
-            assert_eq!(escaped(name), told, "{name}");
-            let whole = format!("uid={},dc=example", escaped(name));
-            let read = parts(&whole).unwrap();
+            assert_eq!(escape(name), told, "{name}");
+            let whole = format!("uid={},dc=example", escape(name));
+            let read = parse_dn(&whole).unwrap();
             assert_eq!((read.len(), read[0].1.as_str()), (2, name), "{whole}");
         }
     }
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn an_id_of_active_directory_is_read() {
         let id = [1, 2, 0, 0, 0, 0, 0, 5, 32, 0, 0, 0, 32, 2, 0, 0];
-        assert_eq!(security_id(&id).as_deref(), Some("S-1-5-32-544"));
-        assert!(security_id(&id[..15]).is_none() && security_id(&[]).is_none());
+        assert_eq!(format_sid(&id).as_deref(), Some("S-1-5-32-544"));
+        assert!(format_sid(&id[..15]).is_none() && format_sid(&[]).is_none());
     }
 }

@@ -13,46 +13,46 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_util::codec::{Decoder as _, Encoder as _};
 
-use crate::Fault;
-use crate::dialer::{Duplex, Wire};
+use crate::TargetError;
+use crate::dialer::{Dialer, Duplex};
 
 /// An attribute that no entry has (RFC 4511): the entry is wanted without any.
-pub(super) const NOTHING: &str = "1.1";
+pub(super) const NO_ATTRS: &str = "1.1";
 /// Ends the error of a bind that the server was too busy to check.
 pub(super) const BUSY_ADVICE: &str = "check the load of the LDAP server";
 /// What begins TLS on a connection that has none.
-const BEGIN_TLS: &str = "1.3.6.1.4.1.1466.20037";
+const START_TLS_OID: &str = "1.3.6.1.4.1.1466.20037";
 /// Largest message of a server, in bytes: an entry with the attributes that are wanted.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 /// Most bytes that a server sends in one session, whatever they are about.
 const SESSION_BYTES_MAX: usize = 4 << 20;
 /// Most entries that one search brings.
-const FOUND_MAX: usize = 1_000;
+const ENTRIES_MAX: usize = 1_000;
 /// Most bytes of its own words that a server gets into a log by one answer.
-const WORDS_BYTES_MAX: usize = 200;
+const DIAGNOSTIC_BYTES_MAX: usize = 200;
 /// How much is read at once.
 const READ_BYTES: usize = 8 << 10;
 
 /// The way to a server.
-pub(super) struct Way {
-    pub(super) wire: Wire,
+pub(super) struct Server {
+    pub(super) dialer: Dialer,
     /// Whether TLS begins after the first words.
-    pub(super) begins_tls: bool,
+    pub(super) starttls: bool,
 }
 
 /// A search for entries.
 pub(super) struct Search<'a> {
     pub(super) base: &'a str,
     /// Whether it is about that entry alone, and not about all below it.
-    pub(super) is_one: bool,
+    pub(super) is_base_only: bool,
     pub(super) filter: LdapFilter,
     /// One attribute, or several with spaces between them.
     pub(super) attribute: &'a str,
     /// How many entries are wanted; 0: all.
-    pub(super) most: i32,
+    pub(super) size_limit: i32,
     pub(super) aliases: LdapDerefAliases,
     /// How many entries come at once; 0: all.
-    pub(super) page: u32,
+    pub(super) page_size: u32,
 }
 
 /// A session. It ends when it is dropped.
@@ -62,66 +62,66 @@ pub(super) struct Session<S = Box<dyn Duplex>> {
     /// What has come and was not read yet.
     unread: BytesMut,
     /// How many bytes may still come.
-    room: usize,
+    bytes_left: usize,
     /// The number of the last question.
-    last: i32,
-    answering: Duration,
+    last_id: i32,
+    request_timeout: Duration,
     server: String,
 }
 
 impl Session {
     /// A session as nobody in particular, under TLS unless the way has none.
-    pub(super) async fn open(way: &Way, answering: Duration) -> Result<Session, Fault> {
-        let (mut stream, server) = (way.wire.dial().await?, way.wire.to_string());
-        if way.begins_tls {
-            stream = Session::new(stream, answering, server.clone()).begin_tls().await?;
+    pub(super) async fn open(endpoint: &Server, request_timeout: Duration) -> Result<Session, TargetError> {
+        let (mut stream, server) = (endpoint.dialer.dial().await?, endpoint.dialer.to_string());
+        if endpoint.starttls {
+            stream = Session::new(stream, request_timeout, server.clone()).start_tls().await?;
         }
-        Ok(Session::new(way.wire.secure(stream).await?, answering, server))
+        Ok(Session::new(endpoint.dialer.wrap_tls(stream).await?, request_timeout, server))
     }
 
     /// Whether the password is that of an entry. No entry and no password would be nobody in particular, whom servers let in.
-    pub(super) async fn lets_in(&mut self, entry: &str, password: &str) -> Result<bool, Fault> {
-        if entry.is_empty() || password.is_empty() {
+    pub(super) async fn try_bind(&mut self, dn: &str, password: &str) -> Result<bool, TargetError> {
+        if dn.is_empty() || password.is_empty() {
             return Ok(false);
         }
-        let answer = self.bind(entry, password).await?;
-        match answer.code {
+        let response = self.bind(dn, password).await?;
+        match response.code {
             LdapResultCode::Success => Ok(true),
             LdapResultCode::Busy | LdapResultCode::Unavailable => {
-                Err(Fault::Away(format!("{} is busy ({}): {BUSY_ADVICE}", self.server, words(&answer))))
+                Err(TargetError::Unavailable(format!("{} is busy ({}): {BUSY_ADVICE}", self.server, diagnostic(&response))))
             }
             LdapResultCode::OperationsError
             | LdapResultCode::ProtocolError
             | LdapResultCode::AuthMethodNotSupported
             | LdapResultCode::StrongerAuthRequired
             | LdapResultCode::ConfidentialityRequired
-            | LdapResultCode::Referral => Err(self.refused("accept password binds", &answer)),
+            | LdapResultCode::Referral => Err(self.refused("accept password binds", &response)),
             _ => Ok(false),
         }
     }
 
-    pub(super) async fn become_nobody(&mut self) -> Result<(), Fault> {
-        let answer = self.bind("", "").await?;
-        if answer.code == LdapResultCode::Success { Ok(()) } else { Err(self.refused("allow searching for users", &answer)) }
+    pub(super) async fn bind_anonymously(&mut self) -> Result<(), TargetError> {
+        let response = self.bind("", "").await?;
+        if response.code == LdapResultCode::Success { Ok(()) } else { Err(self.refused("allow searching for users", &response)) }
     }
 
-    async fn bind(&mut self, entry: &str, password: &str) -> Result<LdapResult, Fault> {
+    async fn bind(&mut self, dn: &str, password: &str) -> Result<LdapResult, TargetError> {
         let cred = LdapBindCred::Simple(password.to_owned());
-        let asked = LdapOp::BindRequest(LdapBindRequest { version: 3, dn: entry.to_owned(), cred });
-        match self.ask(asked).await?.op {
-            LdapOp::BindResponse(answer) => Ok(answer.res),
-            _ => Err(self.strange()),
+        let operation = LdapOp::BindRequest(LdapBindRequest { version: 3, dn: dn.to_owned(), cred });
+        match self.call(operation).await?.op {
+            LdapOp::BindResponse(response) => Ok(response.res),
+            _ => Err(self.protocol_error()),
         }
     }
 
     /// The entries that are found. The one below which they are has to be there: some directories say that it is not, if the one who asks may not see
     /// it. Somebody without his groups would lack what they deny.
-    pub(super) async fn search(&mut self, search: Search<'_>) -> Result<Vec<LdapSearchResultEntry>, Fault> {
+    pub(super) async fn search(&mut self, search: Search<'_>) -> Result<Vec<LdapSearchResultEntry>, TargetError> {
         let (mut found, mut cookie) = (Vec::new(), Vec::new());
         loop {
-            let size = i64::from(search.page);
+            let size = i64::from(search.page_size);
             let pages = (size > 0).then_some(LdapControl::SimplePagedResults { size, cookie });
-            let id = self.send(request(&search), pages.into_iter().collect()).await?;
+            let id = self.send(search_request(&search), pages.into_iter().collect()).await?;
             let (result, controls) = loop {
                 let message = self.receive(id).await?;
                 match message.op {
@@ -129,29 +129,29 @@ impl Session {
                     // Other servers are not asked: nobody has named them.
                     LdapOp::SearchResultReference(_) | LdapOp::IntermediateResponse(_) => {}
                     LdapOp::SearchResultDone(result) => break (result, message.ctrl),
-                    _ => return Err(self.strange()),
+                    _ => return Err(self.protocol_error()),
                 }
-                if found.len() > FOUND_MAX {
+                if found.len() > ENTRIES_MAX {
                     let server = &self.server;
-                    return Err(Fault::Refused(format!(
-                        "{server} returned more than {FOUND_MAX} entries for one user: narrow the filter"
+                    return Err(TargetError::Refused(format!(
+                        "{server} returned more than {ENTRIES_MAX} entries for one user: narrow the filter"
                     )));
                 }
             };
             match result.code {
                 LdapResultCode::Success => {}
-                LdapResultCode::NoSuchObject if search.is_one => return Ok(Vec::new()),
+                LdapResultCode::NoSuchObject if search.is_base_only => return Ok(Vec::new()),
                 // Active Directory refers to another domain of the forest, which is not asked. The SID stands in for the group's name, so that
                 // the user does not lose what the group denies.
-                LdapResultCode::Referral if search.is_one && search.base.starts_with("<SID=") => {
+                LdapResultCode::Referral if search.is_base_only && search.base.starts_with("<SID=") => {
                     let dn = search.base.trim_start_matches("<SID=").trim_end_matches('>').to_owned();
                     return Ok(vec![LdapSearchResultEntry { dn, attributes: Vec::new() }]);
                 }
                 // One entry alone may be the first of several that fit.
-                LdapResultCode::SizeLimitExceeded if search.most > 0 && found.len() > 1 => return Ok(found),
+                LdapResultCode::SizeLimitExceeded if search.size_limit > 0 && found.len() > 1 => return Ok(found),
                 _ => return Err(self.refused("complete the user search", &result)),
             }
-            cookie = controls.into_iter().find_map(next_page).unwrap_or_default();
+            cookie = controls.into_iter().find_map(page_cookie).unwrap_or_default();
             if cookie.is_empty() {
                 return Ok(found);
             }
@@ -160,93 +160,93 @@ impl Session {
 }
 
 impl<S: Duplex> Session<S> {
-    fn new(stream: S, answering: Duration, server: String) -> Session<S> {
+    fn new(stream: S, request_timeout: Duration, server: String) -> Session<S> {
         let codec = LdapCodec::new(Some(MESSAGE_BYTES_MAX), None);
-        Session { stream, codec, unread: BytesMut::new(), room: SESSION_BYTES_MAX, last: 0, answering, server }
+        Session { stream, codec, unread: BytesMut::new(), bytes_left: SESSION_BYTES_MAX, last_id: 0, request_timeout, server }
     }
 
-    async fn ask(&mut self, question: LdapOp) -> Result<LdapMsg, Fault> {
-        let id = self.send(question, Vec::new()).await?;
+    async fn call(&mut self, operation: LdapOp) -> Result<LdapMsg, TargetError> {
+        let id = self.send(operation, Vec::new()).await?;
         self.receive(id).await
     }
 
-    async fn send(&mut self, question: LdapOp, controls: Vec<LdapControl>) -> Result<i32, Fault> {
-        self.last += 1;
+    async fn send(&mut self, operation: LdapOp, controls: Vec<LdapControl>) -> Result<i32, TargetError> {
+        self.last_id += 1;
         let mut bytes = BytesMut::new();
-        let encoded = self.codec.encode(LdapMsg::new_with_ctrls(self.last, question, controls), &mut bytes);
-        encoded.map_err(|error| self.away(&error))?;
-        self.stream.write_all(&bytes).await.map_err(|error| self.away(&error))?;
-        self.stream.flush().await.map_err(|error| self.away(&error))?;
-        Ok(self.last)
+        let encoded = self.codec.encode(LdapMsg::new_with_ctrls(self.last_id, operation, controls), &mut bytes);
+        encoded.map_err(|error| self.unavailable(&error))?;
+        self.stream.write_all(&bytes).await.map_err(|error| self.unavailable(&error))?;
+        self.stream.flush().await.map_err(|error| self.unavailable(&error))?;
+        Ok(self.last_id)
     }
 
     /// The next message that answers a question.
-    async fn receive(&mut self, id: i32) -> Result<LdapMsg, Fault> {
-        let late = format!("no answer in {} seconds", self.answering.as_secs());
-        match tokio::time::timeout(self.answering, self.next(id)).await {
-            Ok(answer) => answer,
-            Err(_) => Err(self.away(&late)),
+    async fn receive(&mut self, id: i32) -> Result<LdapMsg, TargetError> {
+        let timed_out = format!("no answer in {} seconds", self.request_timeout.as_secs());
+        match tokio::time::timeout(self.request_timeout, self.read_message(id)).await {
+            Ok(response) => response,
+            Err(_) => Err(self.unavailable(&timed_out)),
         }
     }
 
-    async fn next(&mut self, id: i32) -> Result<LdapMsg, Fault> {
+    async fn read_message(&mut self, id: i32) -> Result<LdapMsg, TargetError> {
         loop {
             match self.codec.decode(&mut self.unread) {
                 Ok(Some(message)) if message.msgid == id => return Ok(message),
                 // By this the server says that it ends the connection.
-                Ok(Some(message)) if message.msgid == 0 => return Err(self.away(&"the server closed the connection")),
+                Ok(Some(message)) if message.msgid == 0 => return Err(self.unavailable(&"the server closed the connection")),
                 Ok(Some(_)) => continue,
                 Ok(None) => {}
-                Err(_) => return Err(self.strange()),
+                Err(_) => return Err(self.protocol_error()),
             }
             self.unread.reserve(READ_BYTES);
-            let read = self.stream.read_buf(&mut self.unread).await.map_err(|error| self.away(&error))?;
+            let read = self.stream.read_buf(&mut self.unread).await.map_err(|error| self.unavailable(&error))?;
             if read == 0 {
-                return Err(self.away(&"it has closed the connection"));
+                return Err(self.unavailable(&"it has closed the connection"));
             }
-            self.room = self.room.checked_sub(read).ok_or_else(|| self.strange())?;
+            self.bytes_left = self.bytes_left.checked_sub(read).ok_or_else(|| self.protocol_error())?;
         }
     }
 
-    fn away(&self, why: &dyn Display) -> Fault {
-        Fault::Away(format!("{} does not answer ({why}): check that it runs", self.server))
+    fn unavailable(&self, why: &dyn Display) -> TargetError {
+        TargetError::Unavailable(format!("{} does not answer ({why}): check that it runs", self.server))
     }
 
-    fn strange(&self) -> Fault {
-        Fault::Refused(format!("{} sent a response that is not valid LDAP or is too large", self.server))
+    fn protocol_error(&self) -> TargetError {
+        TargetError::Refused(format!("{} sent a response that is not valid LDAP or is too large", self.server))
     }
 
-    fn refused(&self, what: &str, answer: &LdapResult) -> Fault {
-        Fault::Refused(format!("{} does not {what} ({:?}: {})", self.server, answer.code, words(answer)))
+    fn refused(&self, what: &str, response: &LdapResult) -> TargetError {
+        TargetError::Refused(format!("{} does not {what} ({:?}: {})", self.server, response.code, diagnostic(response)))
     }
 }
 
 impl Session<TcpStream> {
     /// The connection, on which the server waits for TLS.
-    async fn begin_tls(mut self) -> Result<TcpStream, Fault> {
-        let asked = LdapOp::ExtendedRequest(LdapExtendedRequest { name: BEGIN_TLS.to_owned(), value: None });
-        match self.ask(asked).await?.op {
-            LdapOp::ExtendedResponse(answer) if answer.res.code != LdapResultCode::Success => {
-                Err(self.refused("support StartTLS, and passwords are never sent unencrypted", &answer.res))
+    async fn start_tls(mut self) -> Result<TcpStream, TargetError> {
+        let operation = LdapOp::ExtendedRequest(LdapExtendedRequest { name: START_TLS_OID.to_owned(), value: None });
+        match self.call(operation).await?.op {
+            LdapOp::ExtendedResponse(response) if response.res.code != LdapResultCode::Success => {
+                Err(self.refused("support StartTLS, and passwords are never sent unencrypted", &response.res))
             }
             // Somebody on the way could have sent what comes too early, to be taken for what the server says under TLS.
             LdapOp::ExtendedResponse(_) if self.unread.is_empty() => Ok(self.stream),
-            _ => Err(self.strange()),
+            _ => Err(self.protocol_error()),
         }
     }
 }
 
 /// What a server says to its answer, as far as it is for the log of a node.
-fn words(answer: &LdapResult) -> &str {
-    &answer.message[..answer.message.floor_char_boundary(WORDS_BYTES_MAX)]
+fn diagnostic(response: &LdapResult) -> &str {
+    &response.message[..response.message.floor_char_boundary(DIAGNOSTIC_BYTES_MAX)]
 }
 
-fn request(search: &Search<'_>) -> LdapOp {
+fn search_request(search: &Search<'_>) -> LdapOp {
     LdapOp::SearchRequest(LdapSearchRequest {
         base: search.base.to_owned(),
-        scope: if search.is_one { LdapSearchScope::Base } else { LdapSearchScope::Subtree },
+        scope: if search.is_base_only { LdapSearchScope::Base } else { LdapSearchScope::Subtree },
         aliases: search.aliases.clone(),
-        sizelimit: search.most,
+        sizelimit: search.size_limit,
         timelimit: 0,
         typesonly: false,
         filter: search.filter.clone(),
@@ -255,14 +255,14 @@ fn request(search: &Search<'_>) -> LdapOp {
 }
 
 /// What the server wants to be shown for more entries; empty where there are none.
-fn next_page(control: LdapControl) -> Option<Vec<u8>> {
+fn page_cookie(control: LdapControl) -> Option<Vec<u8>> {
     if let LdapControl::SimplePagedResults { cookie, .. } = control { Some(cookie) } else { None }
 }
 
 /// The texts that an entry has for an attribute.
 pub(super) fn values(entry: &LdapSearchResultEntry, attribute: &str) -> Vec<String> {
-    let named = entry.attributes.iter().filter(|own| own.atype.eq_ignore_ascii_case(attribute));
-    named.flat_map(|own| &own.vals).filter_map(|value| String::from_utf8(value.clone()).ok()).collect()
+    let matches = entry.attributes.iter().filter(|attr| attr.atype.eq_ignore_ascii_case(attribute));
+    matches.flat_map(|attr| &attr.vals).filter_map(|value| String::from_utf8(value.clone()).ok()).collect()
 }
 
 #[cfg(test)]
@@ -271,11 +271,11 @@ mod tests {
     use ldap3_proto::proto::LdapPartialAttribute;
 
     /// What a session says to a search that the server answers with these bytes.
-    async fn searched(answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, Fault> {
+    async fn searched(answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, TargetError> {
         searched_at("dc=b", false, answer).await
     }
 
-    async fn searched_at(base: &str, is_one: bool, answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, Fault> {
+    async fn searched_at(base: &str, is_one: bool, answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, TargetError> {
         let (own, mut server) = tokio::io::duplex(64 << 10);
         tokio::spawn(async move {
             let _ = server.read(&mut [0; 1024]).await;
@@ -285,7 +285,9 @@ mod tests {
         let (aliases, most, page) = (LdapDerefAliases::Never, 0, 0);
         let stream: Box<dyn Duplex> = Box::new(own);
         let mut session = Session::new(stream, Duration::from_secs(1), "dc1".to_owned());
-        session.search(Search { base, is_one, filter, attribute: "cn", most, aliases, page }).await
+        session
+            .search(Search { base, is_base_only: is_one, filter, attribute: "cn", size_limit: most, aliases, page_size: page })
+            .await
     }
 
     fn bytes(messages: impl IntoIterator<Item = LdapOp>) -> Vec<u8> {
@@ -314,7 +316,7 @@ mod tests {
     async fn entries_are_read_to_the_last_one() {
         let found = searched(bytes([entry("ops"), entry("dev"), done(LdapResultCode::Success)])).await.unwrap();
         assert_eq!(found.iter().flat_map(|entry| values(entry, "cn")).collect::<Vec<_>>(), ["ops", "dev"]);
-        assert!(matches!(searched(bytes([done(LdapResultCode::NoSuchObject)])).await, Err(Fault::Refused(_))));
+        assert!(matches!(searched(bytes([done(LdapResultCode::NoSuchObject)])).await, Err(TargetError::Refused(_))));
         let cut = searched(bytes([entry("ops"), done(LdapResultCode::SizeLimitExceeded)])).await.unwrap_err();
         assert!(cut.to_string().contains("so it is"), "who lacks a group may lack a denial: {cut}");
     }
@@ -327,27 +329,30 @@ mod tests {
         };
         let found = searched_at("<SID=S-1-5-21-7-513>", true, referral()).await.unwrap();
         assert_eq!(found.iter().map(|group| group.dn.as_str()).collect::<Vec<_>>(), ["S-1-5-21-7-513"]);
-        assert!(matches!(searched(referral()).await, Err(Fault::Refused(_))), "any other referral hides entries");
+        assert!(matches!(searched(referral()).await, Err(TargetError::Refused(_))), "any other referral hides entries");
     }
 
     #[tokio::test]
     async fn an_answer_without_end_is_given_up() {
-        let many = (0..=FOUND_MAX).map(|_| entry("ops"));
-        assert!(matches!(searched(bytes(many)).await, Err(Fault::Refused(text)) if text.contains("narrow the filter")));
+        let many = (0..=ENTRIES_MAX).map(|_| entry("ops"));
+        assert!(matches!(searched(bytes(many)).await, Err(TargetError::Refused(text)) if text.contains("narrow the filter")));
         // Names of attributes without values take more memory than they have bytes.
         let attributes = vec![LdapPartialAttribute { atype: "a".to_owned(), vals: Vec::new() }; 20_000];
         let hollow = LdapOp::SearchResultEntry(LdapSearchResultEntry { dn: "cn=a".to_owned(), attributes });
         let hollow = std::iter::repeat_n(hollow, 40).chain([done(LdapResultCode::Success)]);
-        assert!(matches!(searched(bytes(hollow)).await, Err(Fault::Refused(_))));
+        assert!(matches!(searched(bytes(hollow)).await, Err(TargetError::Refused(_))));
         // An answer that says it has 2 GB.
         let long = [vec![0x30, 0x84, 0x7f, 0xff, 0xff, 0xff], vec![0; 3 * MESSAGE_BYTES_MAX]].concat();
-        assert!(matches!(searched(long).await, Err(Fault::Refused(_))));
+        assert!(matches!(searched(long).await, Err(TargetError::Refused(_))));
         let deep = (0..200_u8).fold(Vec::new(), |inner: Vec<u8>, _| {
             let [high, low] = u16::try_from(inner.len()).unwrap().to_be_bytes();
             [vec![0x30, 0x82, high, low], inner].concat()
         });
-        assert!(matches!(searched(deep).await, Err(Fault::Refused(_))));
-        assert!(matches!(searched(b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec()).await, Err(Fault::Refused(_) | Fault::Away(_))));
-        assert!(matches!(searched(Vec::new()).await, Err(Fault::Away(_))));
+        assert!(matches!(searched(deep).await, Err(TargetError::Refused(_))));
+        assert!(matches!(
+            searched(b"HTTP/1.1 400 Bad Request\r\n\r\n".to_vec()).await,
+            Err(TargetError::Refused(_) | TargetError::Unavailable(_))
+        ));
+        assert!(matches!(searched(Vec::new()).await, Err(TargetError::Unavailable(_))));
     }
 }

@@ -10,154 +10,166 @@
 
 use ldap3_proto::LdapFilter;
 
-use super::names::{escaped, own_part};
+use super::names::{escape, rdn_value};
 use super::session::{self, Session};
-use super::{ATTRIBUTE, Directory, NAME};
-use crate::Fault;
+use super::{Directory, USER_ATTR, USERNAME};
+use crate::TargetError;
 
 /// The attribute by which Active Directory finds somebody by his name and domain.
 const PRINCIPAL: &str = "userPrincipalName";
 /// A name that no filter has itself.
-const ANY_NAME: &str = "\0";
+const PLACEHOLDER: &str = "\0";
 
 /// Somebody as his directory has him.
-pub(super) struct Found {
+pub(super) struct UserEntry {
     /// His distinguished name.
-    pub(super) entry: String,
+    pub(super) dn: String,
     /// His only name here.
     pub(super) name: String,
     /// The name by which aliases of Vault know him.
     pub(super) alias: String,
     /// The name by which groups may list him.
-    pub(super) listed: String,
+    pub(super) member_name: String,
 }
 
 impl Directory {
     /// The distinguished name of the only one whom the directory finds by this name. `None` where it finds nobody, or several.
-    pub(super) async fn found(&self, session: &mut Session, name: &str) -> Result<Option<String>, Fault> {
-        self.become_finder(session).await?;
-        let mut entries = session.search(self.search(&self.people, self.called(name)?, session::NOTHING, 2)).await?;
+    pub(super) async fn find_dn(&self, session: &mut Session, name: &str) -> Result<Option<String>, TargetError> {
+        self.bind_for_search(session).await?;
+        let mut entries = session.search(self.subtree(&self.user_dn, self.filter_for(name)?, session::NO_ATTRS, 2)).await?;
         // Servers let in whoever binds as nobody, whatever password he shows.
         Ok(entries.pop().map(|entry| entry.dn).filter(|entry| entries.is_empty() && !entry.is_empty()))
     }
 
     /// What somebody is called who was found by `written`: what he has for the attribute by which people log in.
-    pub(super) async fn named(&self, session: &mut Session, entry: String, written: &str) -> Result<Found, Fault> {
-        let mut attributes = attributes_with(&self.called(ANY_NAME)?, &self.shown(ANY_NAME));
+    pub(super) async fn resolve_user(&self, session: &mut Session, dn: String, input: &str) -> Result<UserEntry, TargetError> {
+        let mut attributes = attributes_with(&self.filter_for(PLACEHOLDER)?, &self.with_domain(PLACEHOLDER));
         // `userattr` comes first if people log in by it. It is the only one if `userfilter` asks for no attribute that is equal to the name.
-        attributes.sort_by_key(|attribute| !attribute.eq_ignore_ascii_case(&self.attribute));
-        attributes.push(self.attribute.clone());
+        attributes.sort_by_key(|attribute| !attribute.eq_ignore_ascii_case(&self.user_attr));
+        attributes.push(self.user_attr.clone());
         for attribute in attributes {
-            if let Some(name) = self.only_his(session, &entry, &attribute).await? {
-                return Ok(Found { entry, listed: name.clone(), alias: name.clone(), name });
+            if let Some(name) = self.unique_value(session, &dn, &attribute).await? {
+                return Ok(UserEntry { dn, member_name: name.clone(), alias: name.clone(), name });
             }
         }
-        Ok(Found { name: entry.clone(), alias: entry.clone(), listed: written.to_owned(), entry })
+        Ok(UserEntry { name: dn.clone(), alias: dn.clone(), member_name: input.to_owned(), dn })
     }
 
     /// What somebody has for an attribute, if nobody else is called so.
-    async fn only_his(&self, session: &mut Session, entry: &str, attribute: &str) -> Result<Option<String>, Fault> {
-        let found = session.search(self.itself(entry, attribute)).await?;
+    async fn unique_value(&self, session: &mut Session, entry: &str, attribute: &str) -> Result<Option<String>, TargetError> {
+        let found = session.search(self.base_search(entry, attribute)).await?;
         let values = found.first().map(|entry| session::values(entry, attribute)).unwrap_or_default();
-        let own = match values.as_slice() {
+        let value = match values.as_slice() {
             [only] => Some(only.clone()),
             // Of several it is the one in his distinguished name.
-            several => own_part(entry).filter(|own| several.contains(own)),
+            several => rdn_value(entry).filter(|value| several.contains(value)),
         };
         // What looks like a distinguished name may be that of somebody else.
-        let own = own.map(|own| self.without_domain(own)).filter(|own| !own.is_empty() && own_part(own).is_none());
-        let Some(own) = own else { return Ok(None) };
-        let is_his = match self.finds_only(session, self.called(&own)?, entry).await? {
-            Some(is_his) => is_his,
+        let value = value.map(|value| self.without_domain(value)).filter(|value| !value.is_empty() && rdn_value(value).is_none());
+        let Some(value) = value else { return Ok(None) };
+        let is_unique = match self.matches_only(session, self.filter_for(&value)?, entry).await? {
+            Some(is_unique) => is_unique,
             // A name by which nobody logs in is his if nobody else has it.
             None => {
-                let same = LdapFilter::Equality(attribute.to_owned(), own.clone());
-                self.finds_only(session, same, entry).await? == Some(true)
+                let filter = LdapFilter::Equality(attribute.to_owned(), value.clone());
+                self.matches_only(session, filter, entry).await? == Some(true)
             }
         };
-        Ok(is_his.then_some(own))
+        Ok(is_unique.then_some(value))
     }
 
     /// Whether this entry alone is found. `None`: nothing is.
-    async fn finds_only(&self, session: &mut Session, filter: LdapFilter, entry: &str) -> Result<Option<bool>, Fault> {
-        let found = session.search(self.search(&self.people, filter, session::NOTHING, 2)).await?;
+    async fn matches_only(&self, session: &mut Session, filter: LdapFilter, dn: &str) -> Result<Option<bool>, TargetError> {
+        let found = session.search(self.subtree(&self.user_dn, filter, session::NO_ATTRS, 2)).await?;
         Ok(match found.as_slice() {
             [] => None,
-            [only] => Some(only.dn == entry),
+            [only] => Some(only.dn == dn),
             _ => Some(false),
         })
     }
 
     /// What finds people who call themselves so.
-    fn called(&self, name: &str) -> Result<LdapFilter, Fault> {
-        let attribute = if self.domain.is_empty() { self.attribute.as_str() } else { PRINCIPAL };
-        self.filter(&self.people_filter, &[(ATTRIBUTE, attribute), (NAME, self.shown(name).as_str())])
+    fn filter_for(&self, name: &str) -> Result<LdapFilter, TargetError> {
+        let attribute = if self.upn_domain.is_empty() { self.user_attr.as_str() } else { PRINCIPAL };
+        self.filter(&self.user_filter, &[(USER_ATTR, attribute), (USERNAME, self.with_domain(name).as_str())])
     }
 
     /// A name as the directory has it.
-    fn shown(&self, name: &str) -> String {
-        if self.domain.is_empty() { name.to_owned() } else { format!("{name}@{}", self.domain) }
+    fn with_domain(&self, name: &str) -> String {
+        if self.upn_domain.is_empty() { name.to_owned() } else { format!("{name}@{}", self.upn_domain) }
     }
 
     /// The name that the directory has so.
-    fn without_domain(&self, shown: String) -> String {
-        match shown.rsplit_once('@') {
-            Some((name, domain)) if !self.domain.is_empty() && domain.eq_ignore_ascii_case(&self.domain) => name.to_owned(),
-            _ => shown,
+    fn without_domain(&self, qualified: String) -> String {
+        match qualified.rsplit_once('@') {
+            Some((name, domain)) if !self.upn_domain.is_empty() && domain.eq_ignore_ascii_case(&self.upn_domain) => {
+                name.to_owned()
+            }
+            _ => qualified,
         }
     }
 
     /// As whom somebody binds whom nobody looks for.
-    pub(super) fn bound_as(&self, name: &str) -> String {
-        if self.domain.is_empty() {
-            return format!("{}={},{}", self.attribute, escaped(name), self.people);
+    pub(super) fn bind_name(&self, name: &str) -> String {
+        if self.upn_domain.is_empty() {
+            return format!("{}={},{}", self.user_attr, escape(name), self.user_dn);
         }
         // A user principal name has no escapes (MS-ADTS, 5.1.1.1.1). A control character could cut it short at the server, and no name has one.
-        if name.contains(char::is_control) { self.shown(&escaped(name)) } else { self.shown(name) }
+        if name.contains(char::is_control) { self.with_domain(&escape(name)) } else { self.with_domain(name) }
     }
 
     /// Somebody who has bound so. `None` where the directory does not say how his name is written, and there are many ways.
-    pub(super) async fn himself(&self, session: &mut Session, name: &str) -> Result<Option<Found>, Fault> {
-        let (entry, own) =
-            if self.domain.is_empty() { self.by_place(session, name).await? } else { self.by_domain(session, name).await? };
-        let own = own.or_else(|| is_plain(name).then(|| name.to_lowercase()));
-        Ok(own.map(|own| Found { entry, alias: self.bound_as(&own), listed: own.clone(), name: own }))
+    pub(super) async fn resolve_bound_user(&self, session: &mut Session, name: &str) -> Result<Option<UserEntry>, TargetError> {
+        let (dn, canonical) = if self.upn_domain.is_empty() {
+            self.lookup_by_dn(session, name).await?
+        } else {
+            self.lookup_by_upn(session, name).await?
+        };
+        let canonical = canonical.or_else(|| is_plain(name).then(|| name.to_lowercase()));
+        Ok(canonical.map(|canonical| UserEntry {
+            dn,
+            alias: self.bind_name(&canonical),
+            member_name: canonical.clone(),
+            name: canonical,
+        }))
     }
 
     /// The entry and the name of somebody whose entry follows from his name. Not everybody may read his own.
-    async fn by_place(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), Fault> {
-        let place = self.bound_as(name);
-        let found = match session.search(self.itself(&place, session::NOTHING)).await {
-            Err(Fault::Refused(_)) => Vec::new(),
+    async fn lookup_by_dn(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), TargetError> {
+        let dn = self.bind_name(name);
+        let found = match session.search(self.base_search(&dn, session::NO_ATTRS)).await {
+            Err(TargetError::Refused(_)) => Vec::new(),
             found => found?,
         };
         Ok(match found.as_slice() {
-            [entry] => (entry.dn.clone(), own_part(&entry.dn)),
-            _ => (place, None),
+            [entry] => (entry.dn.clone(), rdn_value(&entry.dn)),
+            _ => (dn, None),
         })
     }
 
     /// The entry and the name of somebody who has bound by his name and domain. Active Directory takes two such names for one person, and finds him
     /// by one of them.
-    async fn by_domain(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), Fault> {
-        let filter = LdapFilter::Equality(PRINCIPAL.to_owned(), self.shown(name));
-        let found = session.search(self.search(&self.people, filter, PRINCIPAL, 2)).await?;
+    async fn lookup_by_upn(&self, session: &mut Session, name: &str) -> Result<(String, Option<String>), TargetError> {
+        let filter = LdapFilter::Equality(PRINCIPAL.to_owned(), self.with_domain(name));
+        let found = session.search(self.subtree(&self.user_dn, filter, PRINCIPAL, 2)).await?;
         let [entry] = found.as_slice() else {
-            return Err(Fault::Refused(format!(
+            return Err(TargetError::Refused(format!(
                 "{} accepted the password, but no entry below userdn has that {PRINCIPAL}: set binddn and bindpass so that \
                  Holdfast can search for users",
                 self.url
             )));
         };
-        let own = session::values(entry, PRINCIPAL).first().and_then(|whole| Some(whole.rsplit_once('@')?.0.to_owned()));
-        Ok((entry.dn.clone(), own))
+        let canonical = session::values(entry, PRINCIPAL).first().and_then(|upn| Some(upn.rsplit_once('@')?.0.to_owned()));
+        Ok((entry.dn.clone(), canonical))
     }
 }
 
 /// The attributes that have to have this value, in the order of the filter.
 fn attributes_with(filter: &LdapFilter, value: &str) -> Vec<String> {
     match filter {
-        LdapFilter::And(all) | LdapFilter::Or(all) => all.iter().flat_map(|one| attributes_with(one, value)).collect(),
+        LdapFilter::And(children) | LdapFilter::Or(children) => {
+            children.iter().flat_map(|child| attributes_with(child, value)).collect()
+        }
         LdapFilter::Equality(attribute, wanted) if wanted == value => vec![attribute.clone()],
         _ => Vec::new(),
     }
@@ -198,7 +210,7 @@ mod tests {
     }
 
     fn is_entry_of(person: &[&str; 4], entry: &str) -> bool {
-        own_part(entry).is_some_and(|own| meant(&own) == meant(person[0]))
+        rdn_value(entry).is_some_and(|own| meant(&own) == meant(person[0]))
     }
 
     fn fits(person: &[&str; 4], filter: &LdapFilter) -> bool {
@@ -270,16 +282,15 @@ mod tests {
 
     /// What somebody is called here who writes his name so.
     async fn name_of(directory: &Directory, written: &str) -> String {
-        let found = directory.ask(&directory.ways().unwrap(), written, PASSWORD).await.unwrap();
+        let found = directory.authenticate(&directory.servers().unwrap(), written, PASSWORD).await.unwrap();
         found.map_or_else(|| "nobody".to_owned(), |person| person.name)
     }
 
     #[tokio::test]
     async fn one_person_has_one_name_however_he_writes_it() {
         let by_uid = directory(served().await);
-        let by_mail =
-            Directory { people_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(), ..directory(served().await) };
-        let alone = Directory { is_searched: false, ..directory(served().await) };
+        let by_mail = Directory { user_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(), ..directory(served().await) };
+        let alone = Directory { discover_dn: false, ..directory(served().await) };
         for directory in [&by_uid, &by_mail, &alone] {
             for (written, name) in [("ana", "ana"), ("a\u{ad}na", "ana"), ("ANA", "ana"), ("jörg", "Jörg"), ("eve", "nobody")] {
                 assert_eq!(name_of(directory, written).await, name, "{written}");
@@ -290,9 +301,8 @@ mod tests {
 
     #[tokio::test]
     async fn people_are_called_by_the_name_that_they_log_in_by() {
-        let by_uid =
-            Directory { attribute: "cn".into(), people_filter: "(uid={{.Username}})".into(), ..directory(served().await) };
-        let by_domain = Directory { attribute: "cn".into(), domain: "corp.example.org".into(), ..directory(served().await) };
+        let by_uid = Directory { user_attr: "cn".into(), user_filter: "(uid={{.Username}})".into(), ..directory(served().await) };
+        let by_domain = Directory { user_attr: "cn".into(), upn_domain: "corp.example.org".into(), ..directory(served().await) };
         for directory in [by_uid, by_domain] {
             for (written, name) in [("ana", "ana"), ("ADiaz", "adiaz"), ("jörg", "Jörg"), ("ana diaz", "nobody")] {
                 assert_eq!(name_of(&directory, written).await, name, "{written}");
@@ -303,32 +313,35 @@ mod tests {
     #[tokio::test]
     async fn groups_know_one_person_by_one_name_however_he_writes_it() {
         let directory = Directory {
-            attribute: "cn".into(),
-            people_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(),
-            groups: "ou=groups".into(),
-            groups_filter: "(memberUid={{.Username}})".into(),
-            groups_attribute: "mail".into(),
+            user_attr: "cn".into(),
+            user_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(),
+            group_dn: "ou=groups".into(),
+            group_filter: "(memberUid={{.Username}})".into(),
+            group_attr: "mail".into(),
             ..directory(served().await)
         };
         let [ana, other] = [PEOPLE[0], PEOPLE[2]].map(|person| person[2]);
         for (written, group) in [("ana", ana), ("a\u{ad}na", ana), (ana, ana), ("jörg", other)] {
-            let found = directory.ask(&directory.ways().unwrap(), written, PASSWORD).await.unwrap();
+            let found = directory.authenticate(&directory.servers().unwrap(), written, PASSWORD).await.unwrap();
             assert_eq!(found.map(|person| person.groups), Some(vec![group.to_owned()]), "{written}");
         }
     }
 
     #[test]
     fn a_user_principal_name_is_not_escaped_like_a_distinguished_name() {
-        let directory = Directory { domain: "corp".into(), ..directory(String::new()) };
+        let directory = Directory { upn_domain: "corp".into(), ..directory(String::new()) };
         for (name, bound) in [("jörg", "jörg@corp"), ("#ops", "#ops@corp"), ("a+b", "a+b@corp"), ("a\0", "a\\00@corp")] {
-            assert_eq!(directory.bound_as(name), bound);
+            assert_eq!(directory.bind_name(name), bound);
         }
     }
 
     #[tokio::test]
     async fn nobody_comes_in_without_the_groups_that_active_directory_hides() {
-        let directory = Directory { has_token_groups: true, ..directory(served().await) };
-        assert!(matches!(directory.ask(&directory.ways().unwrap(), "ana", PASSWORD).await, Err(Fault::Refused(_))));
+        let directory = Directory { use_token_groups: true, ..directory(served().await) };
+        assert!(matches!(
+            directory.authenticate(&directory.servers().unwrap(), "ana", PASSWORD).await,
+            Err(TargetError::Refused(_))
+        ));
     }
 
     #[tokio::test]
@@ -337,26 +350,26 @@ mod tests {
         let by_uid = directory(counting(questions.clone()).await);
         let called_otherwise = directory(counting(questions.clone()).await);
         let filter = "(uid={{.Username}})".to_owned();
-        let called_otherwise = Directory { attribute: "cn".into(), people_filter: filter, ..called_otherwise };
+        let called_otherwise = Directory { user_attr: "cn".into(), user_filter: filter, ..called_otherwise };
         for directory in [by_uid, called_otherwise] {
-            let ways = directory.ways().unwrap();
+            let ways = directory.servers().unwrap();
             let mut asked = [0; 2];
             for (count, name) in asked.iter_mut().zip(["ana", "eve"]) {
-                assert_eq!(directory.ask(&ways, name, "wrong").await, Ok(None));
+                assert_eq!(directory.authenticate(&ways, name, "wrong").await, Ok(None));
                 *count = questions.swap(0, Ordering::Relaxed);
             }
-            assert_eq!(asked[0], asked[1], "{}", directory.attribute);
+            assert_eq!(asked[0], asked[1], "{}", directory.user_attr);
         }
     }
 
     #[tokio::test]
     async fn two_people_whom_an_attribute_calls_the_same_have_two_names() {
         let by_common_name =
-            Directory { attribute: "cn".into(), people_filter: "(uid~={{.Username}})".into(), ..directory(served().await) };
+            Directory { user_attr: "cn".into(), user_filter: "(uid~={{.Username}})".into(), ..directory(served().await) };
         for (written, name) in [("ana", "uid=ana,ou=people"), ("adiaz", "uid=adiaz,ou=people"), ("jörg", "Jörg K")] {
             assert_eq!(name_of(&by_common_name, written).await, name);
         }
-        let directory = Directory { people_filter: "({{.UserAttr}}={{.Username}})".into(), ..by_common_name };
+        let directory = Directory { user_filter: "({{.UserAttr}}={{.Username}})".into(), ..by_common_name };
         assert_eq!(name_of(&directory, "ana diaz").await, "nobody");
     }
 }

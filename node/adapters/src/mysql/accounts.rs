@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::passwords::Way;
-use super::quoting::{account, cut};
+use super::passwords::AuthMethod;
+use super::quoting::{quote_account, split_once};
 
 /// The starts of the clauses that may follow the authentication methods.
 const CLAUSES: [&str; 12] = [
@@ -45,7 +45,7 @@ const HISTORY: [&str; 2] = ["PASSWORD HISTORY", "PASSWORD REUSE INTERVAL"];
 pub(super) struct Account {
     user: String,
     pub(super) host: String,
-    pub(super) ways: Vec<Way>,
+    pub(super) auth_methods: Vec<AuthMethod>,
     /// Values of `OPTIONS`, as far as the server shows them.
     options: BTreeMap<&'static str, String>,
     /// The role that it works with, in MySQL.
@@ -54,25 +54,35 @@ pub(super) struct Account {
 }
 
 impl Account {
-    pub(super) fn new(user: &str, host: &str, way: Way) -> Account {
+    pub(super) fn new(user: &str, host: &str, method: AuthMethod) -> Account {
         let (options, default_role) = (BTreeMap::new(), None);
-        Account { user: user.to_owned(), host: host.to_owned(), ways: vec![way], options, default_role, is_locked: false }
+        Account {
+            user: user.to_owned(),
+            host: host.to_owned(),
+            auth_methods: vec![method],
+            options,
+            default_role,
+            is_locked: false,
+        }
     }
 
-    pub(super) fn read(user: &str, host: &str, shown: &str) -> Account {
+    pub(super) fn parse(user: &str, host: &str, statement: &str) -> Account {
         // The first word that is in no quotes ends the name.
-        let options = shown.strip_prefix("CREATE USER ").and_then(|shown| cut(shown, " ")).map_or("", |(_, options)| options);
+        let options = statement
+            .strip_prefix("CREATE USER ")
+            .and_then(|statement| split_once(statement, " "))
+            .map_or("", |(_, options)| options);
         let options = format!(" {options}");
         let clause = |start: &str| {
-            let (_, rest) = cut(&options, start)?;
-            let end = CLAUSES.iter().filter_map(|clause| cut(rest, clause)).map(|(before, _)| before.len()).min();
+            let (_, rest) = split_once(&options, start)?;
+            let end = CLAUSES.iter().filter_map(|clause| split_once(rest, clause)).map(|(before, _)| before.len()).min();
             Some(rest[..end.unwrap_or(rest.len())].trim().to_owned())
         };
         let values = OPTIONS.iter().filter_map(|(option, _)| Some((*option, clause(&format!(" {option}"))?)));
         Account {
             user: user.to_owned(),
             host: host.to_owned(),
-            ways: Way::read(&clause(" IDENTIFIED ").unwrap_or_default()),
+            auth_methods: AuthMethod::parse(&clause(" IDENTIFIED ").unwrap_or_default()),
             options: values.collect(),
             default_role: clause(" DEFAULT ROLE ").filter(|role| role != "NONE"),
             is_locked: clause(" ACCOUNT ").is_some_and(|state| state == "LOCK"),
@@ -80,12 +90,12 @@ impl Account {
     }
 
     /// The same for another user.
-    pub(super) fn named(&self, user: &str) -> Account {
+    pub(super) fn with_user(&self, user: &str) -> Account {
         Account { user: user.to_owned(), default_role: None, ..self.clone() }
     }
 
     /// The same account with a password that expires.
-    pub(super) fn expiring(mut self, days: &str) -> Account {
+    pub(super) fn with_expiry(mut self, days: &str) -> Account {
         self.options.insert(EXPIRY, format!("INTERVAL {days} DAY"));
         self
     }
@@ -114,16 +124,16 @@ impl Account {
     }
 
     pub(super) fn name(&self) -> String {
-        account(&self.user, &self.host)
+        quote_account(&self.user, &self.host)
     }
 
     /// Whether it had a password, and nobody logs in by that any more. A role of MySQL is locked, too, and never had one.
-    pub(super) fn is_shut_out(&self) -> bool {
-        self.is_locked && self.ways.iter().any(Way::is_set)
+    pub(super) fn is_locked_user(&self) -> bool {
+        self.is_locked && self.auth_methods.iter().any(AuthMethod::is_set)
     }
 
     pub(super) fn has_password(&self) -> bool {
-        self.ways.iter().any(Way::is_by_password)
+        self.auth_methods.iter().any(AuthMethod::uses_password)
     }
 }
 
@@ -141,26 +151,26 @@ mod tests {
     #[test]
     fn an_account_of_mariadb_is_read_with_all_its_ways() {
         let shown = "CREATE USER `app`@`10.%` IDENTIFIED VIA ed25519 USING 'Zig' OR unix_socket REQUIRE SSL ACCOUNT LOCK";
-        let read = Account::read("app", "10.%", shown);
-        assert_eq!((read.ways.len(), read.options_from(None).as_str(), read.has_password()), (2, " REQUIRE SSL", true));
-        assert!(read.is_shut_out());
-        assert_eq!(read.named("app_next").name(), "`app_next`@`10.%`");
-        let plain = Account::read("a", "%", "CREATE USER `a`@`%` IDENTIFIED BY PASSWORD '*14C1' PASSWORD EXPIRE INTERVAL 1 DAY");
-        assert_eq!(plain.ways, Way::read("BY PASSWORD '*14C1'"));
-        assert!(!Account::read("so", "localhost", "CREATE USER `so`@`localhost` IDENTIFIED VIA unix_socket").has_password());
-        assert!(Account::read("root", "%", "CREATE USER `root`@`%`").has_password());
+        let read = Account::parse("app", "10.%", shown);
+        assert_eq!((read.auth_methods.len(), read.options_from(None).as_str(), read.has_password()), (2, " REQUIRE SSL", true));
+        assert!(read.is_locked_user());
+        assert_eq!(read.with_user("app_next").name(), "`app_next`@`10.%`");
+        let plain = Account::parse("a", "%", "CREATE USER `a`@`%` IDENTIFIED BY PASSWORD '*14C1' PASSWORD EXPIRE INTERVAL 1 DAY");
+        assert_eq!(plain.auth_methods, AuthMethod::parse("BY PASSWORD '*14C1'"));
+        assert!(!Account::parse("so", "localhost", "CREATE USER `so`@`localhost` IDENTIFIED VIA unix_socket").has_password());
+        assert!(Account::parse("root", "%", "CREATE USER `root`@`%`").has_password());
     }
 
     #[test]
     fn an_account_of_mysql_is_read_with_its_role() {
         let shown = "CREATE USER `app`@`%` IDENTIFIED WITH 'caching_sha2_password' AS '$A$005$ REQUIRE ' DEFAULT ROLE `readers`@`%` \
                      REQUIRE NONE PASSWORD EXPIRE DEFAULT ACCOUNT UNLOCK PASSWORD HISTORY DEFAULT";
-        let read = Account::read("app", "%", shown);
+        let read = Account::parse("app", "%", shown);
         assert_eq!((read.options_from(None).as_str(), read.default_role.as_deref()), ("", Some("`readers`@`%`")));
-        assert_eq!(read.ways, Way::read("WITH 'caching_sha2_password' AS '$A$005$ REQUIRE '"));
-        assert!(!read.is_shut_out());
+        assert_eq!(read.auth_methods, AuthMethod::parse("WITH 'caching_sha2_password' AS '$A$005$ REQUIRE '"));
+        assert!(!read.is_locked_user());
         let role =
             "CREATE USER `admins`@`%` IDENTIFIED WITH 'caching_sha2_password' REQUIRE NONE ACCOUNT LOCK PASSWORD HISTORY DEFAULT";
-        assert!(!Account::read("admins", "%", role).is_shut_out(), "it is a role, and never logged in");
+        assert!(!Account::parse("admins", "%", role).is_locked_user(), "it is a role, and never logged in");
     }
 }

@@ -2,61 +2,66 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::quoting::{cut, parts};
+use super::quoting::{split, split_once};
 
 const GRANT_OPTION: &str = "GRANT OPTION";
-const EVERYWHERE: &str = "*.*";
+const GLOBAL_SCOPE: &str = "*.*";
 
 /// What an account may do.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Grants {
     /// Rights by what they are about, as the server writes both.
-    rights: BTreeMap<String, BTreeSet<String>>,
+    privileges: BTreeMap<String, BTreeSet<String>>,
     /// Roles, and whether they may be handed on.
     roles: BTreeMap<String, bool>,
     /// The role that sessions work with.
     pub(super) default_role: Option<String>,
     /// Rights that are taken out of broader ones. They are not handed on.
-    pub(super) has_exceptions: bool,
+    pub(super) has_partial_revokes: bool,
 }
 
 impl Grants {
-    pub(super) fn read<'l>(lines: impl IntoIterator<Item = &'l str>) -> Grants {
+    pub(super) fn parse<'l>(lines: impl IntoIterator<Item = &'l str>) -> Grants {
         let mut grants = Grants::default();
-        lines.into_iter().for_each(|line| grants.add(line));
+        lines.into_iter().for_each(|line| grants.parse_line(line));
         grants
     }
 
-    fn add(&mut self, line: &str) {
+    fn parse_line(&mut self, line: &str) {
         if let Some(role) = line.strip_prefix("SET DEFAULT ROLE ") {
-            self.default_role = cut(role, " FOR ").map(|(role, _)| role.to_owned()).filter(|role| role != "NONE");
+            self.default_role = split_once(role, " FOR ").map(|(role, _)| role.to_owned()).filter(|role| role != "NONE");
         }
-        self.has_exceptions |= line.starts_with("REVOKE ");
-        let Some((given, to)) = line.strip_prefix("GRANT ").and_then(|line| cut(line, " TO ")) else { return };
-        let may_hand_on = cut(to, " WITH GRANT OPTION").is_some() || cut(to, " WITH ADMIN OPTION").is_some();
-        match cut(given, " ON ") {
-            None => self.roles.extend(parts(given, ",").into_iter().map(|role| (role.to_owned(), may_hand_on))),
+        self.has_partial_revokes |= line.starts_with("REVOKE ");
+        let Some((granted, grantee)) = line.strip_prefix("GRANT ").and_then(|line| split_once(line, " TO ")) else { return };
+        let is_grantable =
+            split_once(grantee, " WITH GRANT OPTION").is_some() || split_once(grantee, " WITH ADMIN OPTION").is_some();
+        match split_once(granted, " ON ") {
+            None => self.roles.extend(split(granted, ",").into_iter().map(|role| (role.to_owned(), is_grantable))),
             // Who may log in as whom is no right of an application.
             Some(("PROXY", _)) => {}
-            Some((rights, what)) => {
-                let rights =
-                    parts(rights, ",").into_iter().filter(|right| *right != "USAGE").chain(may_hand_on.then_some(GRANT_OPTION));
-                let rights: Vec<String> = rights.map(str::to_owned).collect();
-                if !rights.is_empty() {
-                    self.rights.entry(what.to_owned()).or_default().extend(rights);
+            Some((privileges, object)) => {
+                let privileges = split(privileges, ",")
+                    .into_iter()
+                    .filter(|privilege| *privilege != "USAGE")
+                    .chain(is_grantable.then_some(GRANT_OPTION));
+                let privileges: Vec<String> = privileges.map(str::to_owned).collect();
+                if !privileges.is_empty() {
+                    self.privileges.entry(object.to_owned()).or_default().extend(privileges);
                 }
             }
         }
     }
 
     /// Whether the account has this right over the whole server.
-    pub(super) fn has(&self, right: &str) -> bool {
-        self.has_on(right, EVERYWHERE)
+    pub(super) fn has(&self, privilege: &str) -> bool {
+        self.has_on(privilege, GLOBAL_SCOPE)
     }
 
     /// Whether the privilege was granted on exactly this object, written as the server shows it.
-    pub(super) fn has_on(&self, right: &str, object: &str) -> bool {
-        self.rights.get(object).is_some_and(|rights| rights.contains(right) || rights.contains("ALL PRIVILEGES"))
+    pub(super) fn has_on(&self, privilege: &str, object: &str) -> bool {
+        self.privileges
+            .get(object)
+            .is_some_and(|privileges| privileges.contains(privilege) || privileges.contains("ALL PRIVILEGES"))
     }
 
     /// The granted roles, quoted.
@@ -68,32 +73,33 @@ impl Grants {
     pub(super) fn changes_to(&self, wanted: &Grants, account: &str) -> Vec<String> {
         let mut changes = Vec::new();
         let none = BTreeSet::new();
-        for what in self.rights.keys().chain(wanted.rights.keys()).collect::<BTreeSet<_>>() {
-            let (has, wants) = (self.rights.get(what).unwrap_or(&none), wanted.rights.get(what).unwrap_or(&none));
+        for object in self.privileges.keys().chain(wanted.privileges.keys()).collect::<BTreeSet<_>>() {
+            let (current, desired) =
+                (self.privileges.get(object).unwrap_or(&none), wanted.privileges.get(object).unwrap_or(&none));
             // One by one: the server takes some of them only alone.
-            changes.extend(has.difference(wants).map(|right| format!("REVOKE {right} ON {what} FROM {account}")));
+            changes.extend(current.difference(desired).map(|privilege| format!("REVOKE {privilege} ON {object} FROM {account}")));
             // To revoke a broad right takes the narrow ones with it: all are given again.
-            if has != wants && !wants.is_empty() {
-                changes.push(grant(wants, what, account));
+            if current != desired && !desired.is_empty() {
+                changes.push(grant_sql(desired, object, account));
             }
         }
         // Granting a role again does not take its admin option away.
         let excess =
             self.roles.iter().filter(|(role, has_option)| wanted.roles.get(*role).is_none_or(|wanted| **has_option && !wanted));
         changes.extend(excess.map(|(role, _)| format!("REVOKE {role} FROM {account}")));
-        let missing = wanted.roles.iter().filter(|(role, may_hand_on)| self.roles.get(*role) != Some(may_hand_on));
-        changes.extend(missing.map(|(role, may_hand_on)| {
-            format!("GRANT {role} TO {account}{}", if *may_hand_on { " WITH ADMIN OPTION" } else { "" })
+        let missing = wanted.roles.iter().filter(|(role, is_grantable)| self.roles.get(*role) != Some(is_grantable));
+        changes.extend(missing.map(|(role, is_grantable)| {
+            format!("GRANT {role} TO {account}{}", if *is_grantable { " WITH ADMIN OPTION" } else { "" })
         }));
         changes
     }
 }
 
-fn grant(rights: &BTreeSet<String>, what: &str, account: &str) -> String {
-    let names: Vec<&str> = rights.iter().map(String::as_str).filter(|right| *right != GRANT_OPTION).collect();
+fn grant_sql(privileges: &BTreeSet<String>, object: &str, account: &str) -> String {
+    let names: Vec<&str> = privileges.iter().map(String::as_str).filter(|privilege| *privilege != GRANT_OPTION).collect();
     let names = if names.is_empty() { "USAGE".to_owned() } else { names.join(", ") };
-    let option = if rights.contains(GRANT_OPTION) { " WITH GRANT OPTION" } else { "" };
-    format!("GRANT {names} ON {what} TO {account}{option}")
+    let option = if privileges.contains(GRANT_OPTION) { " WITH GRANT OPTION" } else { "" };
+    format!("GRANT {names} ON {object} TO {account}{option}")
 }
 
 #[cfg(test)]
@@ -110,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_new_user_gets_all_and_an_equal_one_nothing() {
-        let app = Grants::read(APP);
+        let app = Grants::parse(APP);
         assert_eq!(app.default_role.as_deref(), Some("`readers`"));
         assert_eq!(
             Grants::default().changes_to(&app, "`n`@`%`"),
@@ -120,13 +126,13 @@ mod tests {
                 "GRANT `readers` TO `n`@`%`",
             ]
         );
-        assert!(Grants::read(APP).changes_to(&app, "`n`@`%`").is_empty());
+        assert!(Grants::parse(APP).changes_to(&app, "`n`@`%`").is_empty());
     }
 
     #[test]
     fn what_was_taken_from_the_one_is_taken_from_the_other() {
-        let had = Grants::read(["GRANT ALL PRIVILEGES ON `shop`.* TO `n`@`%`", "GRANT `old`@`%`,`kept`@`%` TO `n`@`%`"]);
-        let wanted = Grants::read(["GRANT SELECT ON `shop`.* TO `a`@`%`", "GRANT `kept`@`%` TO `a`@`%`"]);
+        let had = Grants::parse(["GRANT ALL PRIVILEGES ON `shop`.* TO `n`@`%`", "GRANT `old`@`%`,`kept`@`%` TO `n`@`%`"]);
+        let wanted = Grants::parse(["GRANT SELECT ON `shop`.* TO `a`@`%`", "GRANT `kept`@`%` TO `a`@`%`"]);
         assert_eq!(
             had.changes_to(&wanted, "`n`@`%`"),
             [
@@ -139,8 +145,8 @@ mod tests {
 
     #[test]
     fn a_right_over_the_whole_server_is_found() {
-        assert!(Grants::read(["GRANT ALL PRIVILEGES ON *.* TO `a`@`%`"]).has("PROCESS"));
-        assert!(Grants::read(["GRANT CREATE USER, PROCESS ON *.* TO `a`@`%`"]).has("PROCESS"));
-        assert!(!Grants::read(["GRANT PROCESS ON `shop`.* TO `a`@`%`"]).has("PROCESS"));
+        assert!(Grants::parse(["GRANT ALL PRIVILEGES ON *.* TO `a`@`%`"]).has("PROCESS"));
+        assert!(Grants::parse(["GRANT CREATE USER, PROCESS ON *.* TO `a`@`%`"]).has("PROCESS"));
+        assert!(!Grants::parse(["GRANT PROCESS ON `shop`.* TO `a`@`%`"]).has("PROCESS"));
     }
 }

@@ -4,11 +4,11 @@ use mysql_async::Error;
 
 use super::Mysql;
 use super::accounts::Account;
-use super::passwords::{Way, Written, identified, native_hash};
-use super::quoting::text;
+use super::passwords::{AuthMethod, PasswordForm, identified_sql, native_hash};
+use super::quoting::literal;
 use super::session::{NOT_ALLOWED, Session, parsec_refusal};
 use crate::generate::PasswordPolicy;
-use crate::{Fault, Login};
+use crate::{Login, TargetError};
 
 /// `ER_PASSWD_LENGTH`: the hash belongs to another plugin.
 const WRONG_HASH: u16 = 1372;
@@ -21,11 +21,11 @@ const POLICY: &str =
 const CLASS_MINIMUMS: [&str; 4] = ["_count", "_digits", "_letters_same_case", "_other_characters"];
 
 /// A statement that set no password, and the server's error code if there is one.
-struct Failure(Fault, Option<u16>);
+struct Failure(TargetError, Option<u16>);
 
 impl Session {
-    pub(super) async fn password_policy(&mut self) -> Result<Option<PasswordPolicy>, Fault> {
-        let variables = self.rows(POLICY, "show its password policy").await?;
+    pub(super) async fn password_policy(&mut self) -> Result<Option<PasswordPolicy>, TargetError> {
+        let variables = self.query(POLICY, "show its password policy").await?;
         let highest = |endings: &[&str]| {
             let chosen =
                 variables.iter().filter(|row| row.first().is_some_and(|name| endings.iter().any(|end| name.ends_with(end))));
@@ -36,42 +36,48 @@ impl Session {
     }
 
     /// Creates an account with its password and options in one statement: under a password history, the password cannot be set twice.
-    pub(super) async fn create_account(&mut self, account: &Account, login: &Login) -> Result<(), Fault> {
+    pub(super) async fn create_account(&mut self, account: &Account, login: &Login) -> Result<(), TargetError> {
         self.check_plugins(std::slice::from_ref(account), login)?;
-        let (begin, options) = (format!("CREATE USER IF NOT EXISTS {}", account.name()), account.options_from(None));
+        let (prefix, options) = (format!("CREATE USER IF NOT EXISTS {}", account.name()), account.options_from(None));
         let is_mariadb = self.is_mariadb;
-        let write =
-            |password: &str, written| format!("{begin} {}{options}", identified(&account.ways, password, is_mariadb, written));
-        self.write_password(login, write, "make").await.map_err(|failure| failure.0)
+        let build_sql = |password: &str, form| {
+            format!("{prefix} {}{options}", identified_sql(&account.auth_methods, password, is_mariadb, form))
+        };
+        self.write_password(login, build_sql, "make").await.map_err(|failure| failure.0)
     }
 
     /// Gives the accounts one password, discards their secondary passwords and unlocks them.
-    pub(super) async fn change_password(&mut self, server: &Mysql, accounts: &[Account], login: &Login) -> Result<(), Fault> {
+    pub(super) async fn change_password(
+        &mut self,
+        server: &Mysql,
+        accounts: &[Account],
+        login: &Login,
+    ) -> Result<(), TargetError> {
         self.check_plugins(accounts, login)?;
         let is_mariadb = self.is_mariadb;
         let discards: Vec<String> = accounts.iter().map(|account| format!("{} DISCARD OLD PASSWORD", account.name())).collect();
         let discards = discards.join(", ");
         // An account may be named twice, so that both changes are atomic. Secondary passwords came with MySQL 8.0.14.
         let also_discards = if is_mariadb { String::new() } else { format!(" /*!80014 , {discards} */") };
-        let write = |password: &str, written, options: &str| {
+        let build_sql = |password: &str, form, options: &str| {
             let changed = accounts.iter().map(|account| match account.has_password() {
-                true => format!("{} {}", account.name(), identified(&account.ways, password, is_mariadb, written)),
+                true => format!("{} {}", account.name(), identified_sql(&account.auth_methods, password, is_mariadb, form)),
                 false => account.name(),
             });
             format!("ALTER USER {}{also_discards}{options} ACCOUNT UNLOCK", changed.collect::<Vec<_>>().join(", "))
         };
-        let doing = "set the password of";
-        match self.write_password(login, |password, written| write(password, written, ""), doing).await {
+        let action = "set the password of";
+        match self.write_password(login, |password, form| build_sql(password, form, ""), action).await {
             Err(Failure(_, Some(REUSED))) => {}
-            done => return done.map_err(|failure| failure.0),
+            result => return result.map_err(|failure| failure.0),
         }
         // After a failed change of its own account, MySQL treats the session as if its password had expired.
-        *self = server.enter().await?;
-        let wire = &server.wire;
+        *self = server.connect().await?;
+        let dialer = &server.dialer;
         // Generated passwords are never in the history. So this is a repeated call, or a failed rotation that is being undone.
-        if Session::open(wire, login, "").await.is_ok() {
-            self.change(&format!("{}ALTER USER {discards}", self.in_time()), "discard secondary passwords").await?;
-            if Session::open(wire, login, "").await.is_ok() {
+        if Session::open(dialer, login, "").await.is_ok() {
+            self.execute(&format!("{}ALTER USER {discards}", self.deadline_guard()), "discard secondary passwords").await?;
+            if Session::open(dialer, login, "").await.is_ok() {
                 return Ok(());
             }
         }
@@ -79,35 +85,37 @@ impl Session {
         let restore: String =
             accounts.iter().map(|account| format!("; ALTER USER {}{}", account.name(), account.history_options())).collect();
         let suspended =
-            |password: &str, written| write(password, written, " PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY") + &restore;
-        self.write_password(login, suspended, doing).await.map_err(|failure| failure.0)
+            |password: &str, form| build_sql(password, form, " PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY") + &restore;
+        self.write_password(login, suspended, action).await.map_err(|failure| failure.0)
     }
 
     /// Changes the password of the account that has logged in as `current`. That needs no privilege.
-    pub(super) async fn change_own_password(&mut self, login: &Login, current: &Login) -> Result<(), Fault> {
+    pub(super) async fn change_own_password(&mut self, login: &Login, current: &Login) -> Result<(), TargetError> {
         let (is_mariadb, current) = (self.is_mariadb, String::from_utf8_lossy(current.password.expose()));
         if current.as_bytes() == login.password.expose() {
             return Ok(());
         }
-        let write = |password: &str, written| match (is_mariadb, written) {
-            (true, Written::Hashed) => format!("SET PASSWORD = {}", text(&native_hash(password))),
-            (true, Written::Plain) => format!("SET PASSWORD = PASSWORD({})", text(password)),
-            (false, _) => format!("ALTER USER USER() IDENTIFIED BY {} REPLACE {}", text(password), text(&current)),
+        let build_sql = |password: &str, form| match (is_mariadb, form) {
+            (true, PasswordForm::Hashed) => format!("SET PASSWORD = {}", literal(&native_hash(password))),
+            (true, PasswordForm::Plain) => format!("SET PASSWORD = PASSWORD({})", literal(password)),
+            (false, _) => format!("ALTER USER USER() IDENTIFIED BY {} REPLACE {}", literal(password), literal(&current)),
         };
-        self.write_password(login, write, "set the password of").await.map_err(|failure| failure.0)?;
+        self.write_password(login, build_sql, "set the password of").await.map_err(|failure| failure.0)?;
         if is_mariadb {
             return Ok(());
         }
-        match self.ask("DO 0; /*!80014 ALTER USER USER() DISCARD OLD PASSWORD */").await {
+        match self.query_raw("DO 0; /*!80014 ALTER USER USER() DISCARD OLD PASSWORD */").await {
             // It takes APPLICATION_PASSWORD_ADMIN. Without that, the end of the rotation notices if the old password still works.
             Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => Ok(()),
-            Err(error) => Err(Fault::Away(self.fault("discard a secondary password", &error).await.to_string())),
+            Err(error) => {
+                Err(TargetError::Unavailable(self.classify_error("discard a secondary password", &error).await.to_string()))
+            }
             Ok(_) => Ok(()),
         }
     }
 
-    fn check_plugins(&self, accounts: &[Account], login: &Login) -> Result<(), Fault> {
-        match accounts.iter().flat_map(|account| &account.ways).any(Way::is_parsec) {
+    fn check_plugins(&self, accounts: &[Account], login: &Login) -> Result<(), TargetError> {
+        match accounts.iter().flat_map(|account| &account.auth_methods).any(AuthMethod::is_parsec) {
             true => Err(parsec_refusal(&login.user, &self.server)),
             false => Ok(()),
         }
@@ -117,21 +125,26 @@ impl Session {
     async fn write_password(
         &mut self,
         login: &Login,
-        write: impl Fn(&str, Written) -> String,
-        doing: &str,
+        build_sql: impl Fn(&str, PasswordForm) -> String,
+        action: &str,
     ) -> Result<(), Failure> {
         let password = String::from_utf8_lossy(login.password.expose());
-        let doing = format!("{doing} {}", login.user);
-        let in_time = self.in_time();
-        let Err(error) = self.ask(&format!("{in_time}{}", write(&password, Written::Hashed))).await else { return Ok(()) };
+        let action = format!("{action} {}", login.user);
+        let guard = self.deadline_guard();
+        let Err(error) = self.query_raw(&format!("{guard}{}", build_sql(&password, PasswordForm::Hashed))).await else {
+            return Ok(());
+        };
         let code = if let Error::Server(refused) = &error { Some(refused.code) } else { None };
-        let fault = self.fault(&doing, &error).await;
-        let validates = matches!(&fault, Fault::Refused(why) if self.is_mariadb && why.contains("strict-password-validation"));
+        let target_error = self.classify_error(&action, &error).await;
+        let validates =
+            matches!(&target_error, TargetError::Refused(why) if self.is_mariadb && why.contains("strict-password-validation"));
         if !validates && code != Some(WRONG_HASH) {
-            return Err(Failure(fault, code));
+            return Err(Failure(target_error, code));
         }
         // With the privilege for it, this keeps the statement out of the server's log.
-        let _ = self.ask("SET SESSION sql_log_off = 1").await;
-        self.change(&format!("{in_time}{}", write(&password, Written::Plain)), &doing).await.map_err(|fault| Failure(fault, None))
+        let _ = self.query_raw("SET SESSION sql_log_off = 1").await;
+        self.execute(&format!("{guard}{}", build_sql(&password, PasswordForm::Plain)), &action)
+            .await
+            .map_err(|target_error| Failure(target_error, None))
     }
 }

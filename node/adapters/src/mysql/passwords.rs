@@ -5,96 +5,100 @@ use data_encoding::{BASE64_NOPAD, HEXUPPER};
 use sha1::Sha1;
 use sha2::{Digest as _, Sha512};
 
-use super::quoting::{cut, parts, text};
+use super::quoting::{literal, split, split_once};
 
 /// Ways by a password, for which each server has a plugin.
 const NATIVE: &str = "mysql_native_password";
 const ED25519: &str = "ed25519";
 /// The driver cannot log in with this one, so a new password could not be verified.
 pub(super) const PARSEC: &str = "parsec";
-const BY_PASSWORD: [&str; 5] = [NATIVE, ED25519, "caching_sha2_password", "sha256_password", PARSEC];
+const PASSWORD_PLUGINS: [&str; 5] = [NATIVE, ED25519, "caching_sha2_password", "sha256_password", PARSEC];
 
 /// One way of an account to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Way {
+pub(super) struct AuthMethod {
     plugin: String,
     /// What the server compares with, quoted as it showed it.
-    proof: Option<String>,
+    auth_string: Option<String>,
 }
 
 /// How a password is written in a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Written {
+pub(super) enum PasswordForm {
     /// As its hash.
     Hashed,
     /// As it is, because the server wants to judge it.
     Plain,
 }
 
-impl Way {
+impl AuthMethod {
     /// The way that each client of MariaDB knows.
-    pub(super) fn native() -> Way {
-        Way { plugin: NATIVE.to_owned(), proof: None }
+    pub(super) fn native() -> AuthMethod {
+        AuthMethod { plugin: NATIVE.to_owned(), auth_string: None }
     }
 
     /// The server's own choice.
-    pub(super) fn usual() -> Way {
-        Way { plugin: String::new(), proof: None }
+    pub(super) fn server_default() -> AuthMethod {
+        AuthMethod { plugin: String::new(), auth_string: None }
     }
 
     /// Reads what follows `IDENTIFIED` in `SHOW CREATE USER`.
-    pub(super) fn read(identified: &str) -> Vec<Way> {
-        if let Some(proof) = identified.strip_prefix("BY PASSWORD ") {
-            return vec![Way { plugin: NATIVE.to_owned(), proof: Some(proof.trim().to_owned()) }];
+    pub(super) fn parse(identified: &str) -> Vec<AuthMethod> {
+        if let Some(auth_string) = identified.strip_prefix("BY PASSWORD ") {
+            return vec![AuthMethod { plugin: NATIVE.to_owned(), auth_string: Some(auth_string.trim().to_owned()) }];
         }
-        let Some(ways) = identified.strip_prefix("VIA ").or_else(|| identified.strip_prefix("WITH ")) else {
-            return vec![Way::native()];
+        let Some(methods) = identified.strip_prefix("VIA ").or_else(|| identified.strip_prefix("WITH ")) else {
+            return vec![AuthMethod::native()];
         };
-        let read = parts(ways, " OR ").into_iter().map(|way| {
-            let (plugin, proof) = cut(way, " USING ").or_else(|| cut(way, " AS ")).unwrap_or((way, ""));
-            let proof = Some(proof.trim().to_owned()).filter(|proof| !proof.is_empty());
-            Way { plugin: plugin.trim().trim_matches(['\'', '`']).to_owned(), proof }
+        let parsed = split(methods, " OR ").into_iter().map(|method| {
+            let (plugin, auth_string) =
+                split_once(method, " USING ").or_else(|| split_once(method, " AS ")).unwrap_or((method, ""));
+            let auth_string = Some(auth_string.trim().to_owned()).filter(|auth_string| !auth_string.is_empty());
+            AuthMethod { plugin: plugin.trim().trim_matches(['\'', '`']).to_owned(), auth_string }
         });
-        read.collect()
+        parsed.collect()
     }
 
     /// Whether the account has a password of this kind.
     pub(super) fn is_set(&self) -> bool {
-        self.is_by_password() && self.proof.is_some()
+        self.uses_password() && self.auth_string.is_some()
     }
 
     pub(super) fn is_parsec(&self) -> bool {
         self.plugin == PARSEC
     }
 
-    pub(super) fn is_by_password(&self) -> bool {
-        self.plugin.is_empty() || BY_PASSWORD.contains(&self.plugin.as_str())
+    pub(super) fn uses_password(&self) -> bool {
+        self.plugin.is_empty() || PASSWORD_PLUGINS.contains(&self.plugin.as_str())
     }
 
     /// This way for MariaDB, with a new password where it is one by password.
-    fn mariadb(&self, password: &str, written: Written) -> String {
+    fn to_mariadb_sql(&self, password: &str, form: PasswordForm) -> String {
         let plugin = &self.plugin;
-        if !self.is_by_password() {
-            return self.proof.as_ref().map_or_else(|| plugin.clone(), |proof| format!("{plugin} USING {proof}"));
+        if !self.uses_password() {
+            return self
+                .auth_string
+                .as_ref()
+                .map_or_else(|| plugin.clone(), |auth_string| format!("{plugin} USING {auth_string}"));
         }
         let hash = match plugin.as_str() {
-            NATIVE if written == Written::Hashed => text(&native_hash(password)),
-            ED25519 if written == Written::Hashed => text(&ed25519_key(password)),
-            _ => format!("PASSWORD({})", text(password)),
+            NATIVE if form == PasswordForm::Hashed => literal(&native_hash(password)),
+            ED25519 if form == PasswordForm::Hashed => literal(&ed25519_key(password)),
+            _ => format!("PASSWORD({})", literal(password)),
         };
         format!("{plugin} USING {hash}")
     }
 }
 
 /// `IDENTIFIED …` with a new password.
-pub(super) fn identified(ways: &[Way], password: &str, is_mariadb: bool, written: Written) -> String {
+pub(super) fn identified_sql(methods: &[AuthMethod], password: &str, is_mariadb: bool, form: PasswordForm) -> String {
     if is_mariadb {
-        let ways: Vec<String> = ways.iter().map(|way| way.mariadb(password, written)).collect();
-        return format!("IDENTIFIED VIA {}", ways.join(" OR "));
+        let methods: Vec<String> = methods.iter().map(|method| method.to_mariadb_sql(password, form)).collect();
+        return format!("IDENTIFIED VIA {}", methods.join(" OR "));
     }
-    let plugin = ways.iter().map(|way| way.plugin.as_str()).find(|plugin| !plugin.is_empty());
-    let with = plugin.map(|plugin| format!("WITH {} ", text(plugin))).unwrap_or_default();
-    format!("IDENTIFIED {with}BY {}", text(password))
+    let plugin = methods.iter().map(|method| method.plugin.as_str()).find(|plugin| !plugin.is_empty());
+    let with = plugin.map(|plugin| format!("WITH {} ", literal(plugin))).unwrap_or_default();
+    format!("IDENTIFIED {with}BY {}", literal(password))
 }
 
 /// What `mysql_native_password` compares with.
@@ -123,17 +127,20 @@ mod tests {
 
     #[test]
     fn only_what_is_by_password_changes() {
-        let ways = Way::read("VIA ed25519 USING 'old' OR unix_socket");
-        let changed = identified(&ways, "secret", true, Written::Hashed);
+        let ways = AuthMethod::parse("VIA ed25519 USING 'old' OR unix_socket");
+        let changed = identified_sql(&ways, "secret", true, PasswordForm::Hashed);
         assert_eq!(changed, "IDENTIFIED VIA ed25519 USING 'ZIgUREUg5PVgQ6LskhXmO+eZLS0nC8be6HPjYWR4YJY' OR unix_socket");
-        assert!(!Way::read("VIA unix_socket").iter().any(Way::is_by_password));
-        assert!(Way::read("").iter().all(Way::is_by_password));
+        assert!(!AuthMethod::parse("VIA unix_socket").iter().any(AuthMethod::uses_password));
+        assert!(AuthMethod::parse("").iter().all(AuthMethod::uses_password));
     }
 
     #[test]
     fn mysql_keeps_the_plugin_and_gets_the_password_which_it_hides_by_itself() {
-        let ways = Way::read("WITH 'caching_sha2_password' AS '$A$005$\\'x'");
-        assert_eq!(identified(&ways, "it's", false, Written::Hashed), "IDENTIFIED WITH 'caching_sha2_password' BY 'it''s'");
-        assert_eq!(identified(&[Way::usual()], "p", false, Written::Hashed), "IDENTIFIED BY 'p'");
+        let ways = AuthMethod::parse("WITH 'caching_sha2_password' AS '$A$005$\\'x'");
+        assert_eq!(
+            identified_sql(&ways, "it's", false, PasswordForm::Hashed),
+            "IDENTIFIED WITH 'caching_sha2_password' BY 'it''s'"
+        );
+        assert_eq!(identified_sql(&[AuthMethod::server_default()], "p", false, PasswordForm::Hashed), "IDENTIFIED BY 'p'");
     }
 }

@@ -3,9 +3,9 @@
 use mysql_async::Error;
 
 use super::grants::Grants;
-use super::quoting::text;
+use super::quoting::literal;
 use super::session::{NOT_ALLOWED, Session};
-use crate::Fault;
+use crate::TargetError;
 
 /// `ER_NO_SUCH_THREAD`.
 const UNKNOWN_SESSION: u16 = 1094;
@@ -15,17 +15,17 @@ const IS_READ_ONLY: &str = "SELECT CAST(@@global.read_only AS CHAR) NOT IN ('0',
 
 impl Session {
     /// The administrator's privileges, including those of its active roles. `SHOW GRANTS FOR` would only name the roles.
-    pub(super) async fn own_grants(&mut self) -> Result<Grants, Fault> {
-        let lines = self.rows("SHOW GRANTS", "show the privileges of the administrator").await?;
-        Ok(Grants::read(lines.iter().flatten().map(String::as_str)))
+    pub(super) async fn own_grants(&mut self) -> Result<Grants, TargetError> {
+        let lines = self.query("SHOW GRANTS", "show the privileges of the administrator").await?;
+        Ok(Grants::parse(lines.iter().flatten().map(String::as_str)))
     }
 
     /// Why users must not be changed on this server, if it is a replica. The administrator's privileges would override `read_only`.
-    pub(super) async fn replica_problem(&mut self) -> Result<Option<String>, Fault> {
-        let answers = self.rows(IS_READ_ONLY, "show whether it is a replica").await?;
-        let position = self.position().await?;
+    pub(super) async fn replica_problem(&mut self) -> Result<Option<String>, TargetError> {
+        let rows = self.query(IS_READ_ONLY, "show whether it is a replica").await?;
+        let position = self.replication().await?;
         // Two servers that follow each other are both primaries.
-        let is_replica = answers.iter().flatten().any(|answer| answer == "1") || (position.follows && position.followers == 0);
+        let is_replica = rows.iter().flatten().any(|value| value == "1") || (position.has_source && position.followers == 0);
         let server = &self.server;
         Ok(is_replica.then(|| {
             format!(
@@ -35,34 +35,38 @@ impl Session {
     }
 
     /// The ids of a user's sessions. `None`: the administrator may not see them.
-    pub(super) async fn sessions(&mut self, user: &str) -> Result<Option<Vec<String>>, Fault> {
+    pub(super) async fn sessions(&mut self, user: &str) -> Result<Option<Vec<String>>, TargetError> {
         if !self.sees_all_sessions().await? {
             return Ok(None);
         }
-        let question =
-            format!("SELECT id FROM information_schema.processlist WHERE user = {} AND id <> CONNECTION_ID()", text(user));
-        Ok(Some(self.rows(&question, "show its sessions").await?.into_iter().flatten().collect()))
+        let query =
+            format!("SELECT id FROM information_schema.processlist WHERE user = {} AND id <> CONNECTION_ID()", literal(user));
+        Ok(Some(self.query(&query, "show its sessions").await?.into_iter().flatten().collect()))
     }
 
-    pub(super) async fn end_sessions(&mut self, user: &str) -> Result<(), Fault> {
+    pub(super) async fn end_sessions(&mut self, user: &str) -> Result<(), TargetError> {
         let Some(sessions) = self.sessions(user).await? else {
-            return Err(Fault::Refused(format!("{} may not see the sessions of {user}: {}", self.own(), self.kill_advice())));
+            return Err(TargetError::Refused(format!(
+                "{} may not see the sessions of {user}: {}",
+                self.current_user(),
+                self.kill_advice()
+            )));
         };
         for session in sessions {
             // Amazon RDS does not allow KILL, and has a procedure instead.
-            for way in [format!("KILL {session}"), format!("CALL mysql.rds_kill({session})")] {
-                match self.ask(&way).await {
+            for statement in [format!("KILL {session}"), format!("CALL mysql.rds_kill({session})")] {
+                match self.query_raw(&statement).await {
                     Ok(_) => break,
-                    Err(Error::Server(gone)) if gone.code == UNKNOWN_SESSION => break,
-                    Err(Error::Server(refused)) if way.starts_with("KILL") && NOT_ALLOWED.contains(&refused.code) => {}
+                    Err(Error::Server(error)) if error.code == UNKNOWN_SESSION => break,
+                    Err(Error::Server(refused)) if statement.starts_with("KILL") && NOT_ALLOWED.contains(&refused.code) => {}
                     Err(Error::Server(_)) => {
-                        return Err(Fault::Refused(format!(
+                        return Err(TargetError::Refused(format!(
                             "{} may not end the sessions of {user}: {}",
-                            self.own(),
+                            self.current_user(),
                             self.kill_advice()
                         )));
                     }
-                    Err(error) => return Err(self.fault("end sessions", &error).await),
+                    Err(error) => return Err(self.classify_error("end sessions", &error).await),
                 }
             }
         }
@@ -70,41 +74,41 @@ impl Session {
     }
 
     /// What the administrator lacks for managing other users, each with the command that grants it.
-    pub(super) async fn missing_privileges(&mut self) -> Result<Vec<String>, Fault> {
-        let (grants, own) = (self.own_grants().await?, self.own());
+    pub(super) async fn missing_privileges(&mut self) -> Result<Vec<String>, TargetError> {
+        let (grants, admin) = (self.own_grants().await?, self.current_user());
         let mut missing = Vec::new();
         if !grants.has("CREATE USER") {
-            missing.push(format!("{own} may not change users: run `GRANT CREATE USER ON *.* TO {own}`"));
+            missing.push(format!("{admin} may not change users: run `GRANT CREATE USER ON *.* TO {admin}`"));
         }
         if self.accounts("").await?.is_none() {
-            missing.push(self.may_not_look().to_string());
+            missing.push(self.list_denied().to_string());
         }
         let rds_kill = "SELECT 1 FROM information_schema.routines WHERE routine_schema = 'mysql' AND routine_name = 'rds_kill'";
         let may_kill = ["CONNECTION ADMIN", "CONNECTION_ADMIN", "SUPER"].iter().any(|privilege| grants.has(privilege))
             || (RDS_KILL_SCOPES.iter().any(|scope| grants.has_on("EXECUTE", scope))
-                && !self.rows(rds_kill, "show its routines").await?.is_empty());
+                && !self.query(rds_kill, "show its routines").await?.is_empty());
         if !self.sees_all_sessions().await? || !may_kill {
-            missing.push(format!("{own} may not end sessions, which an emergency rotation needs: {}", self.kill_advice()));
+            missing.push(format!("{admin} may not end sessions, which an emergency rotation needs: {}", self.kill_advice()));
         }
         Ok(missing)
     }
 
     /// Without `PROCESS` the list of sessions is silently incomplete. The privilege is tried, because MariaDB shows one from a nested role
     /// before it takes effect.
-    async fn sees_all_sessions(&mut self) -> Result<bool, Fault> {
-        match self.ask("SHOW ENGINE INNODB STATUS").await {
+    async fn sees_all_sessions(&mut self) -> Result<bool, TargetError> {
+        match self.query_raw("SHOW ENGINE INNODB STATUS").await {
             Ok(_) => Ok(true),
             Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => Ok(false),
             Err(Error::Server(_)) => Ok(self.own_grants().await?.has("PROCESS")),
-            Err(error) => Err(self.fault("show its sessions", &error).await),
+            Err(error) => Err(self.classify_error("show its sessions", &error).await),
         }
     }
 
     fn kill_advice(&self) -> String {
-        let (kill, own) = (if self.is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" }, self.own());
+        let (kill, admin) = (if self.is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" }, self.current_user());
         format!(
-            "run `GRANT PROCESS, {kill} ON *.* TO {own}`, or on Amazon RDS `GRANT PROCESS ON *.* TO {own}; GRANT EXECUTE ON PROCEDURE \
-             mysql.rds_kill TO {own}`"
+            "run `GRANT PROCESS, {kill} ON *.* TO {admin}`, or on Amazon RDS `GRANT PROCESS ON *.* TO {admin}; GRANT EXECUTE ON PROCEDURE \
+             mysql.rds_kill TO {admin}`"
         )
     }
 }

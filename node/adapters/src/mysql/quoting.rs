@@ -1,22 +1,22 @@
 //! Names and texts in statements of MySQL, and how to take apart what it shows of them.
 
 /// A name as it stands in a statement.
-pub(super) fn name(name: &str) -> String {
+pub(super) fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
 /// An account: a user, and where it comes from.
-pub(super) fn account(user: &str, host: &str) -> String {
-    format!("{}@{}", name(user), name(host))
+pub(super) fn quote_account(user: &str, host: &str) -> String {
+    format!("{}@{}", identifier(user), identifier(host))
 }
 
 /// A text as it stands in a statement, where a backslash escapes: each session sets it so.
-pub(super) fn text(text: &str) -> String {
+pub(super) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
 /// What stands before and after the first `mark` that is in no quotes and no parentheses.
-pub(super) fn cut<'a>(sql: &'a str, mark: &str) -> Option<(&'a str, &'a str)> {
+pub(super) fn split_once<'a>(sql: &'a str, separator: &str) -> Option<(&'a str, &'a str)> {
     let (mut quote, mut depth, mut is_escaped) = (None, 0_u32, false);
     for (at, byte) in sql.bytes().enumerate() {
         if is_escaped {
@@ -27,8 +27,8 @@ pub(super) fn cut<'a>(sql: &'a str, mark: &str) -> Option<(&'a str, &'a str)> {
             if byte == open {
                 quote = None;
             }
-        } else if depth == 0 && sql.as_bytes()[at..].starts_with(mark.as_bytes()) {
-            return Some((&sql[..at], &sql[at + mark.len()..]));
+        } else if depth == 0 && sql.as_bytes()[at..].starts_with(separator.as_bytes()) {
+            return Some((&sql[..at], &sql[at + separator.len()..]));
         } else {
             match byte {
                 b'\'' | b'"' | b'`' => quote = Some(byte),
@@ -42,9 +42,9 @@ pub(super) fn cut<'a>(sql: &'a str, mark: &str) -> Option<(&'a str, &'a str)> {
 }
 
 /// The parts between marks that are in no quotes and no parentheses.
-pub(super) fn parts<'a>(mut sql: &'a str, mark: &str) -> Vec<&'a str> {
+pub(super) fn split<'a>(mut sql: &'a str, separator: &str) -> Vec<&'a str> {
     let mut parts = Vec::new();
-    while let Some((part, rest)) = cut(sql, mark) {
+    while let Some((part, rest)) = split_once(sql, separator) {
         parts.push(part.trim());
         sql = rest;
     }
@@ -58,15 +58,15 @@ mod tests {
 
     #[test]
     fn whatever_a_name_or_a_text_holds_stays_inside_its_quotes() {
-        assert_eq!(account("a`b", "%"), "`a``b`@`%`");
-        assert_eq!(text(r"a'b\"), r"'a''b\\'");
+        assert_eq!(quote_account("a`b", "%"), "`a``b`@`%`");
+        assert_eq!(literal(r"a'b\"), r"'a''b\\'");
     }
 
     #[test]
     fn marks_in_quotes_and_parentheses_do_not_count() {
-        assert_eq!(cut("`a TO b` TO 'c TO d'", " TO "), Some(("`a TO b`", "'c TO d'")));
-        assert_eq!(cut(r"'it\'s TO' TO x", " TO "), Some((r"'it\'s TO'", "x")));
-        assert_eq!(cut("`a`` TO` x", " TO "), None);
-        assert_eq!(parts("SELECT (`a`, `b`), INSERT", ","), ["SELECT (`a`, `b`)", "INSERT"]);
+        assert_eq!(split_once("`a TO b` TO 'c TO d'", " TO "), Some(("`a TO b`", "'c TO d'")));
+        assert_eq!(split_once(r"'it\'s TO' TO x", " TO "), Some((r"'it\'s TO'", "x")));
+        assert_eq!(split_once("`a`` TO` x", " TO "), None);
+        assert_eq!(split("SELECT (`a`, `b`), INSERT", ","), ["SELECT (`a`, `b`)", "INSERT"]);
     }
 }

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 
 use super::Mysql;
 use super::accounts::Account;
-use super::quoting::text;
-use super::session::{Session, told};
-use crate::{Fault, Outside as _};
+use super::quoting::literal;
+use super::session::{Session, display_sql};
+use crate::{RotationTarget as _, TargetError};
 
 /// What runs with the rights of its maker, and stops working without it.
-const MADE: [(&str, &str); 4] = [
+const DEFINER_QUERIES: [(&str, &str); 4] = [
     ("view", "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.views"),
     ("routine", "SELECT CONCAT(routine_schema, '.', routine_name) FROM information_schema.routines"),
     ("trigger", "SELECT CONCAT(trigger_schema, '.', trigger_name) FROM information_schema.triggers"),
     ("event", "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events"),
 ];
 
-pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
-    let mut session = server.enter_primary().await?;
+pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError> {
+    let mut session = server.connect_primary().await?;
     // Logins end first: they stay ended when a later step fails.
     let accounts = session.lock(user).await?;
     if accounts.is_empty() {
@@ -26,45 +26,46 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
     session.end_sessions(user).await?;
     // Before the user is dropped, so that a failure is retried.
     server.end_replica_sessions(user, None).await?;
-    let mut left = BTreeSet::new();
+    let mut dependents = BTreeSet::new();
     for account in &accounts {
         let definer = format!("{user}@{}", account.host);
-        left.extend(defined_by(&mut session, &definer).await?);
+        dependents.extend(defined_by(&mut session, &definer).await?);
         // The administrator sees only objects on which it has a privilege. With the user's roles it sees all that the user could create.
         for role in session.grants(&account.name()).await?.roles() {
             // A session of its own: SET ROLE deactivates the roles that the administrator's privileges may come from.
-            let mut with_role = server.enter().await?;
-            match with_role.change(&format!("SET ROLE {role}"), "activate a role").await {
-                Ok(()) => left.extend(defined_by(&mut with_role, &definer).await?),
+            let mut with_role = server.connect().await?;
+            match with_role.execute(&format!("SET ROLE {role}"), "activate a role").await {
+                Ok(()) => dependents.extend(defined_by(&mut with_role, &definer).await?),
                 // MySQL itself refuses to drop a definer. An administrator of MariaDB who can read everything has seen it all.
-                Err(Fault::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
-                Err(Fault::Refused(_)) => {
-                    let (own, role) = (session.own(), told(role));
-                    return Err(Fault::Refused(format!(
-                        "{user} is locked, but stays, because {own} cannot see the views that may depend on it: run `GRANT {role} TO {own} \
+                Err(TargetError::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
+                Err(TargetError::Refused(_)) => {
+                    let (admin, role) = (session.current_user(), display_sql(role));
+                    return Err(TargetError::Refused(format!(
+                        "{user} is locked, but stays, because {admin} cannot see the views that may depend on it: run `GRANT {role} TO {admin} \
                          WITH ADMIN OPTION`"
                     )));
                 }
-                Err(away) => return Err(away),
+                Err(error) => return Err(error),
             }
         }
     }
-    if !left.is_empty() {
-        return Err(Fault::Refused(format!(
+    if !dependents.is_empty() {
+        return Err(TargetError::Refused(format!(
             "{user} is locked but was not dropped, because these objects depend on it: {}. Recreate them as another user",
-            Vec::from_iter(left).join(", ")
+            Vec::from_iter(dependents).join(", ")
         )));
     }
     let names = accounts.iter().map(Account::name).collect::<Vec<_>>().join(", ");
-    session.change(&format!("DROP USER IF EXISTS {names}"), &format!("remove {user}")).await
+    session.execute(&format!("DROP USER IF EXISTS {names}"), &format!("remove {user}")).await
 }
 
-async fn defined_by(session: &mut Session, definer: &str) -> Result<Vec<String>, Fault> {
+async fn defined_by(session: &mut Session, definer: &str) -> Result<Vec<String>, TargetError> {
     let mut found = Vec::new();
-    for (kind, question) in MADE {
-        let made =
-            session.rows(&format!("{question} WHERE definer = {}", text(definer)), "list the objects that its users own").await?;
-        found.extend(made.into_iter().flatten().map(|name| format!("{kind} {name}")));
+    for (kind, query) in DEFINER_QUERIES {
+        let rows = session
+            .query(&format!("{query} WHERE definer = {}", literal(definer)), "list the objects that its users own")
+            .await?;
+        found.extend(rows.into_iter().flatten().map(|name| format!("{kind} {name}")));
     }
     Ok(found)
 }

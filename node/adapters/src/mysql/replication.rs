@@ -2,41 +2,41 @@
 
 use super::Mysql;
 use super::session::Session;
-use crate::dialer::Wire;
-use crate::replicas::{Member, Position};
-use crate::{Answer, Fault};
+use crate::dialer::Dialer;
+use crate::replicas::{ReplicaSetMember, Replication};
+use crate::{TargetError, TargetFuture};
 
 /// The threads that send the binary log, and whether one receives it. Without `PROCESS` they are not listed.
-const POSITION: &str = "SELECT (SELECT COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'), \
+const STATUS_QUERY: &str = "SELECT (SELECT COUNT(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'), \
     EXISTS (SELECT 1 FROM information_schema.processlist WHERE user = 'system user' \
     AND (command = 'Slave_IO' OR command = 'Connect' AND (state LIKE '%source%' OR state LIKE '%master%')))";
 
 impl Session {
-    pub(super) async fn position(&mut self) -> Result<Position, Fault> {
-        let rows = self.rows(POSITION, "list its replicas").await?;
+    pub(super) async fn replication(&mut self) -> Result<Replication, TargetError> {
+        let rows = self.query(STATUS_QUERY, "list its replicas").await?;
         let number = |index: usize| rows.first().and_then(|row| row.get(index)?.parse::<usize>().ok()).unwrap_or(0);
-        Ok(Position { followers: number(0), follows: number(1) == 1 })
+        Ok(Replication { followers: number(0), has_source: number(1) == 1 })
     }
 }
 
-impl Member for Mysql {
-    fn wire(&self) -> &Wire {
-        &self.wire
+impl ReplicaSetMember for Mysql {
+    fn dialer(&self) -> &Dialer {
+        &self.dialer
     }
 
-    fn position(&self) -> Answer<'_, Position> {
-        Box::pin(async move { self.enter().await?.position().await })
+    fn replication(&self) -> TargetFuture<'_, Replication> {
+        Box::pin(async move { self.connect().await?.replication().await })
     }
 
-    fn admits<'a>(&'a self, user: &'a str) -> Answer<'a, bool> {
+    fn can_log_in<'a>(&'a self, user: &'a str) -> TargetFuture<'a, bool> {
         Box::pin(async move {
-            let mut session = self.enter().await?;
-            let accounts = session.accounts(user).await?.ok_or_else(|| session.may_not_look())?;
+            let mut session = self.connect().await?;
+            let accounts = session.accounts(user).await?.ok_or_else(|| session.list_denied())?;
             Ok(accounts.iter().any(|account| !account.is_locked))
         })
     }
 
-    fn end_local_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.enter().await?.end_sessions(user).await })
+    fn end_local_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.connect().await?.end_sessions(user).await })
     }
 }

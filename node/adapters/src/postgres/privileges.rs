@@ -2,41 +2,41 @@
 
 use super::session::Session;
 use super::{name, text};
-use crate::Fault;
+use crate::TargetError;
 
 /// Why no user is changed on a standby.
 pub(super) const STANDBY: &str = "this server is a read-only standby: point this connection at the primary";
 
-pub(super) async fn is_standby(session: &Session) -> Result<bool, Fault> {
-    let rows = session.rows("SELECT pg_is_in_recovery()", "show whether it is a standby").await?;
+pub(super) async fn is_standby(session: &Session) -> Result<bool, TargetError> {
+    let rows = session.query("SELECT pg_is_in_recovery()", "show whether it is a standby").await?;
     Ok(rows.first().and_then(|row| row.get(0)) == Some("t"))
 }
 
 /// What the administrator lacks for managing other users. `None`: it is a superuser.
-pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<String>>, Fault> {
-    let own =
+pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<String>>, TargetError> {
+    let query =
         "SELECT rolsuper, rolcreaterole, pg_has_role('pg_signal_backend', 'USAGE') FROM pg_roles WHERE rolname = current_user";
-    let rows = session.rows(own, "list the privileges of the admin user").await?;
+    let rows = session.query(query, "list the privileges of the admin user").await?;
     let has = |index: usize| rows.first().and_then(|row| row.get(index)) == Some("t");
-    let (is_superuser, makes_users, ends_sessions) = (has(0), has(1), has(2));
+    let (is_superuser, can_create_roles, can_terminate) = (has(0), has(1), has(2));
     let (administrator, mut missing) = (session.user(), Vec::new());
-    if !makes_users {
-        missing.push(format!("{administrator} may not change users: run `{}`", session.making_right()));
+    if !can_create_roles {
+        missing.push(format!("{administrator} may not change users: run `{}`", session.createrole_sql()));
     }
-    if !ends_sessions {
+    if !can_terminate {
         missing.push(format!(
             "{administrator} may not terminate sessions, which an emergency rotation requires: run `{}`",
-            session.ending_right()
+            session.signal_backend_sql()
         ));
     }
     Ok((!is_superuser).then_some(missing))
 }
 
 /// What is missing for `users` to rotate.
-pub(super) async fn missing(session: &Session, users: &[&str]) -> Result<Vec<String>, Fault> {
+pub(super) async fn rotation_problems(session: &Session, users: &[&str]) -> Result<Vec<String>, TargetError> {
     let administrator = session.user();
     let mut missing = Vec::from_iter(is_standby(session).await?.then(|| STANDBY.to_owned()));
-    let found = known(session, users).await?;
+    let found = find_roles(session, users).await?;
     if let Some(first) = users.first().filter(|user| !found.iter().any(|found| found.name == **user)) {
         missing.push(format!("there is no user {first}: run `CREATE ROLE {} LOGIN`", name(first)));
     }
@@ -53,37 +53,37 @@ pub(super) async fn missing(session: &Session, users: &[&str]) -> Result<Vec<Str
                 "{user} is a superuser, which only a superuser can change: run `ALTER ROLE {} NOSUPERUSER`",
                 name(user)
             ));
-        } else if found.replicates && !session.has_owned_users() {
+        } else if found.replicates && !session.needs_admin_option() {
             missing.push(session.replication_problem(user));
-        } else if session.has_owned_users() && !found.is_handed {
-            missing.push(format!("{administrator} may not change {user}: run `{}`", session.changing_right(user)));
+        } else if session.needs_admin_option() && !found.has_admin_option {
+            missing.push(format!("{administrator} may not change {user}: run `{}`", session.admin_option_sql(user)));
         }
     }
     Ok(missing)
 }
 
-struct Known {
+struct ExistingRole {
     name: String,
     is_superuser: bool,
     replicates: bool,
     /// The administrator may change it, and make others its members.
-    is_handed: bool,
+    has_admin_option: bool,
 }
 
-async fn known(session: &Session, users: &[&str]) -> Result<Vec<Known>, Fault> {
+async fn find_roles(session: &Session, users: &[&str]) -> Result<Vec<ExistingRole>, TargetError> {
     if users.is_empty() {
         return Ok(Vec::new());
     }
     let names = users.iter().map(|user| text(user)).collect::<Vec<_>>().join(", ");
-    let question = format!(
+    let query = format!(
         "SELECT rolname, rolsuper, pg_has_role(oid, 'MEMBER WITH ADMIN OPTION'), rolreplication FROM pg_roles WHERE rolname IN ({names}) ORDER BY 1"
     );
-    let rows = session.rows(&question, "show its users").await?;
-    let known = rows.iter().map(|row| Known {
+    let rows = session.query(&query, "show its users").await?;
+    let roles = rows.iter().map(|row| ExistingRole {
         name: row.get(0).unwrap_or_default().to_owned(),
         is_superuser: row.get(1) == Some("t"),
-        is_handed: row.get(2) == Some("t"),
+        has_admin_option: row.get(2) == Some("t"),
         replicates: row.get(3) == Some("t"),
     });
-    Ok(known.collect())
+    Ok(roles.collect())
 }

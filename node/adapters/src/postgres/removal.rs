@@ -2,80 +2,80 @@
 //!
 //! PostgreSQL keeps a user for as long as anything in any database belongs to it or was granted to it. So both are cleared in each of them.
 
-use super::roles::{Standing, freeing};
+use super::roles::{RoleState, unblock_sql};
 use super::session::Session;
 use super::{BEGIN, Postgres, name, text};
-use crate::{Fault, Outside as _};
+use crate::{RotationTarget as _, TargetError};
 
-pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
-    let session = server.enter_primary().await?;
-    let Some(can_log_in) = Standing::of(&session, user, None).await?.can_log_in else { return Ok(()) };
+pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), TargetError> {
+    let session = server.connect_primary().await?;
+    let Some(can_log_in) = RoleState::load(&session, user, None).await?.can_log_in else { return Ok(()) };
     let quoted = name(user);
     // Logins end first: they stay ended when a later step fails.
-    let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", freeing(user)) } else { String::new() };
-    session.change(&format!("{BEGIN}{lock}COMMIT"), &format!("lock the account {user}"), &[user]).await?;
+    let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", unblock_sql(user)) } else { String::new() };
+    session.execute(&format!("{BEGIN}{lock}COMMIT"), &format!("lock the account {user}"), &[user]).await?;
     // Who has the user's rights may end its sessions and hand on what it owns.
-    let take = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", freeing(user));
-    session.change(&take, &format!("reassign the objects that {user} owns"), &[user]).await?;
+    let grant = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", unblock_sql(user));
+    session.execute(&grant, &format!("reassign the objects that {user} owns"), &[user]).await?;
     session.end_sessions(user).await?;
     // Before the user is dropped: afterwards its sessions have no name to be found by.
     server.end_replica_sessions(user, None).await?;
 
-    let hand_on = handing_on(&session, user).await?;
-    let clear = format!("{BEGIN}{hand_on}DROP OWNED BY {quoted}; COMMIT");
-    let mut left = Vec::new();
+    let reassign = reassign_sql(&session, user).await?;
+    let clear = format!("{BEGIN}{reassign}DROP OWNED BY {quoted}; COMMIT");
+    let mut blockers = Vec::new();
     for database in databases(&session, user).await? {
         let cleared = async {
-            let there = server.enter(&database).await?;
-            there.change(&clear, &format!("reassign the objects that {user} owns in {database}"), &[user]).await
+            let db_session = server.connect(&database).await?;
+            db_session.execute(&clear, &format!("reassign the objects that {user} owns in {database}"), &[user]).await
         };
         match cleared.await {
-            Err(Fault::Refused(why)) => left.push(why),
-            done => done?,
+            Err(TargetError::Refused(why)) => blockers.push(why),
+            result => result?,
         }
     }
-    session.change(&clear, &format!("reassign the objects that {user} owns"), &[user]).await?;
-    let dropped = session.change(&format!("{BEGIN}DROP ROLE {quoted}; COMMIT"), &format!("remove {user}"), &[user]).await;
-    dropped.map_err(|fault| match fault {
-        Fault::Refused(why) => {
-            left.push(why);
-            let left = left.join("; ");
+    session.execute(&clear, &format!("reassign the objects that {user} owns"), &[user]).await?;
+    let dropped = session.execute(&format!("{BEGIN}DROP ROLE {quoted}; COMMIT"), &format!("remove {user}"), &[user]).await;
+    dropped.map_err(|error| match error {
+        TargetError::Refused(why) => {
+            blockers.push(why);
+            let blockers = blockers.join("; ");
             let help = format!("run `DROP OWNED BY {quoted}` there as the owner");
-            Fault::Refused(format!(
-                "{user} cannot log in any more, but was not dropped because it still owns objects: {left}: {help}"
+            TargetError::Refused(format!(
+                "{user} cannot log in any more, but was not dropped because it still owns objects: {blockers}: {help}"
             ))
         }
-        away => away,
+        other => other,
     })
 }
 
 /// Other databases than the administrator's in which something belongs to the user.
-async fn databases(session: &Session, user: &str) -> Result<Vec<String>, Fault> {
-    let question = format!(
+async fn databases(session: &Session, user: &str) -> Result<Vec<String>, TargetError> {
+    let query = format!(
         "SELECT DISTINCT d.datname FROM pg_shdepend s JOIN pg_database d ON d.oid = s.dbid JOIN pg_roles r ON r.oid = s.refobjid \
          WHERE s.refclassid = 'pg_authid'::regclass AND r.rolname = {} AND d.datname <> current_database() ORDER BY 1",
         text(user)
     );
-    let rows = session.rows(&question, "list the objects that its users own").await?;
+    let rows = session.query(&query, "list the objects that its users own").await?;
     Ok(rows.iter().filter_map(|row| row.get(0).map(str::to_owned)).collect())
 }
 
 /// The statement that gives what the user owned to the role whose rights it had; empty where it had no role and owned nothing. Functions and
 /// views run with the rights of their owner, so the administrator must not get them: without a role they stay, and this is refused.
-async fn handing_on(session: &Session, user: &str) -> Result<String, Fault> {
-    let question = format!(
+async fn reassign_sql(session: &Session, user: &str) -> Result<String, TargetError> {
+    let query = format!(
         "SELECT (SELECT r.rolname FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.roleid \
          WHERE m.member = u.oid AND pg_has_role(r.oid, 'USAGE') ORDER BY 1 LIMIT 1), \
          EXISTS (SELECT FROM pg_shdepend s WHERE s.refclassid = 'pg_authid'::regclass AND s.refobjid = u.oid AND s.deptype = 'o') \
          FROM pg_roles u WHERE u.rolname = {}",
         text(user)
     );
-    let rows = session.rows(&question, "list the objects that its users own").await?;
-    let said = |index: usize| rows.first().and_then(|row| row.get(index));
+    let rows = session.query(&query, "list the objects that its users own").await?;
+    let column = |index: usize| rows.first().and_then(|row| row.get(index));
     let quoted = name(user);
-    match (said(0), said(1)) {
-        (Some(heir), _) => Ok(format!("REASSIGN OWNED BY {quoted} TO {};", name(heir))),
-        (None, Some("t")) => Err(Fault::Refused(format!(
+    match (column(0), column(1)) {
+        (Some(new_owner), _) => Ok(format!("REASSIGN OWNED BY {quoted} TO {};", name(new_owner))),
+        (None, Some("t")) => Err(TargetError::Refused(format!(
             "{user} cannot log in any more, but was not dropped because it still owns objects, which would run with the \
              privileges of {} if reassigned: run `REASSIGN OWNED BY {quoted} TO …; DROP OWNED BY {quoted}` in each database, \
              naming a role with no more privileges than {user}",

@@ -8,15 +8,15 @@ use tokio_postgres::SimpleQueryRow;
 
 use super::session::Session;
 use super::{name, text};
-use crate::{Fault, Login};
+use crate::{Login, TargetError};
 
 /// Begins a change that must not come late. Once Holdfast has stopped waiting, it may have gone on to another password.
-const BEGIN_IN_TIME: &str = "BEGIN; SET LOCAL statement_timeout = '4s'; SET LOCAL lock_timeout = '4s';";
+const BEGIN_WITH_TIMEOUT: &str = "BEGIN; SET LOCAL statement_timeout = '4s'; SET LOCAL lock_timeout = '4s';";
 /// The seconds in it.
 const LOCK_SECONDS_MAX: u32 = 4;
 /// Seconds after which the server refuses a change that was held up on its way.
-const HELD_UP_SECONDS_MAX: u32 = 3;
-const _: () = assert!(((HELD_UP_SECONDS_MAX + LOCK_SECONDS_MAX) as u64) < Fault::LATE.as_secs());
+const DELAY_SECONDS_MAX: u32 = 3;
+const _: () = assert!(((DELAY_SECONDS_MAX + LOCK_SECONDS_MAX) as u64) < TargetError::SETTLE_TIME.as_secs());
 
 /// Whether the administrator may give another role the setting `s.name`.
 pub(super) const IS_COPYABLE: &str = "(s.name = 'role' OR strpos(s.name, '.') > 0 AND current_setting('is_superuser') = 'on' \
@@ -24,23 +24,23 @@ pub(super) const IS_COPYABLE: &str = "(s.name = 'role' OR strpos(s.name, '.') > 
     AND (p.context = 'user' OR p.context = 'superuser' AND current_setting('is_superuser') = 'on')))";
 
 /// What the server knows of a user, and of the one whose rights it is to have.
-pub(super) struct Standing {
+pub(super) struct RoleState {
     user: String,
     /// The server's time as it answered, in seconds.
-    asked_at: String,
+    queried_at: String,
     /// Whether the user may log in. `None`: it does not exist.
     pub(super) can_log_in: Option<bool>,
     /// Whether its password ended on a set date.
     pub(super) has_expired: bool,
     /// It has the other's rights already.
-    follows: bool,
+    is_member: bool,
     /// The other has its rights: the other is the one that follows.
-    pub(super) leads: bool,
+    pub(super) is_parent: bool,
 }
 
-impl Standing {
-    pub(super) async fn of(session: &Session, user: &str, like: Option<&str>) -> Result<Standing, Fault> {
-        let question = format!(
+impl RoleState {
+    pub(super) async fn load(session: &Session, user: &str, template: Option<&str>) -> Result<RoleState, TargetError> {
+        let query = format!(
             "WITH RECURSIVE own AS (SELECT oid, rolcanlogin, rolvaliduntil < now() AS expired FROM pg_roles WHERE rolname = {}), \
              model AS (SELECT oid FROM pg_roles WHERE rolname = {}), \
              above(start, role) AS (SELECT oid, oid FROM own UNION SELECT oid, oid FROM model \
@@ -50,61 +50,61 @@ impl Standing {
              EXISTS (SELECT FROM above, own, model WHERE start = model.oid AND role = own.oid), \
              extract(epoch FROM clock_timestamp())",
             text(user),
-            text(like.unwrap_or_default()),
+            text(template.unwrap_or_default()),
         );
-        let rows = session.rows(&question, "show its users").await?;
-        let said = |index: usize| rows.first().and_then(|row| row.get(index)).map(|value| value == "t");
-        let standing = Standing {
+        let rows = session.query(&query, "show its users").await?;
+        let flag = |index: usize| rows.first().and_then(|row| row.get(index)).map(|value| value == "t");
+        let state = RoleState {
             user: user.to_owned(),
-            asked_at: rows.first().and_then(|row| row.get(5)).unwrap_or_default().to_owned(),
-            can_log_in: said(0),
-            has_expired: said(1) == Some(true),
-            follows: said(3) == Some(true),
-            leads: said(4) == Some(true),
+            queried_at: rows.first().and_then(|row| row.get(5)).unwrap_or_default().to_owned(),
+            can_log_in: flag(0),
+            has_expired: flag(1) == Some(true),
+            is_member: flag(3) == Some(true),
+            is_parent: flag(4) == Some(true),
         };
-        match like {
-            Some(like) if said(2).is_none() => Err(Fault::Refused(format!(
-                "role {like} does not exist, so its privileges cannot be granted to {user}: run `CREATE ROLE {}`",
-                name(like)
+        match template {
+            Some(template) if flag(2).is_none() => Err(TargetError::Refused(format!(
+                "role {template} does not exist, so its privileges cannot be granted to {user}: run `CREATE ROLE {}`",
+                name(template)
             ))),
-            _ => Ok(standing),
+            _ => Ok(state),
         }
     }
 
     /// Whether the user is free to take turns with the other. A role that never logs in is not, unless one of them follows the other.
-    pub(super) fn takes_turns(&self) -> bool {
-        self.can_log_in.is_none_or(|may_log_in| !may_log_in && (self.follows || self.leads))
+    pub(super) fn can_alternate(&self) -> bool {
+        self.can_log_in.is_none_or(|may_log_in| !may_log_in && (self.is_member || self.is_parent))
     }
 
     /// Begins a change, unless it comes late: then the division by zero ends it.
-    pub(super) fn begin(&self) -> String {
-        let (asked_at, freeing) = (text(&self.asked_at), freeing(&self.user));
+    pub(super) fn begin_sql(&self) -> String {
+        let (queried_at, unblock) = (text(&self.queried_at), unblock_sql(&self.user));
         format!(
-            "{BEGIN_IN_TIME}{freeing}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {asked_at}::numeric + {HELD_UP_SECONDS_MAX})::int;"
+            "{BEGIN_WITH_TIMEOUT}{unblock}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {queried_at}::numeric + {DELAY_SECONDS_MAX})::int;"
         )
     }
 
     /// Sets the password, and lets the user log in. Makes it where that is allowed.
-    pub(super) fn password(&self, login: &Login, until: Option<&str>) -> String {
+    pub(super) fn password_sql(&self, login: &Login, until: Option<&str>) -> String {
         let user = name(&self.user);
-        let begin = match self.can_log_in {
+        let prefix = match self.can_log_in {
             None => format!("CREATE ROLE {user} LOGIN"),
             Some(false) => format!("ALTER ROLE {user} LOGIN"),
             // Everybody may change its own password, but nothing beside it.
             Some(true) => format!("ALTER ROLE {user}"),
         };
         let until = until.map(|until| format!(" VALID UNTIL {}", text(until))).unwrap_or_default();
-        format!("{begin} PASSWORD {}{until};", text(&scram_sha_256(login.password.expose())))
+        format!("{prefix} PASSWORD {}{until};", text(&scram_sha_256(login.password.expose())))
     }
 
     /// Makes the user follow `like` in its rights and settings.
-    pub(super) async fn following(&self, session: &Session, user: &str, like: &str) -> Result<String, Fault> {
+    pub(super) async fn inherit_sql(&self, session: &Session, user: &str, template: &str) -> Result<String, TargetError> {
         // Two users in turn: the one that leads needs nothing of the one that follows it.
-        if self.leads {
+        if self.is_parent {
             return Ok(String::new());
         }
-        let member = if self.follows { String::new() } else { format!("GRANT {} TO {};", name(like), name(user)) };
-        Ok(member + &settings(session, user, like).await?)
+        let grant = if self.is_member { String::new() } else { format!("GRANT {} TO {};", name(template), name(user)) };
+        Ok(grant + &copy_settings_sql(session, user, template).await?)
     }
 }
 
@@ -112,7 +112,7 @@ impl Standing {
 ///
 /// A user can run `BEGIN; ALTER ROLE` on itself and never commit. That locks the role, so a thief could block the change of a stolen password.
 /// The statement never ends sessions of superusers, or of users with `CREATEROLE`.
-pub(super) fn freeing(user: &str) -> String {
+pub(super) fn unblock_sql(user: &str) -> String {
     format!(
         "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a, pg_roles u \
          WHERE u.rolname = {} AND pg_has_role(a.usesysid, u.oid, 'MEMBER') AND a.pid <> pg_backend_pid() \
@@ -126,9 +126,9 @@ pub(super) fn freeing(user: &str) -> String {
 /// Copies what `ALTER ROLE … SET` said for `like`. The server does not hand that on to members.
 ///
 /// Some settings are only a superuser's to make, among them all with a dot in their names. Those of `user` stay as they are then.
-async fn settings(session: &Session, user: &str, like: &str) -> Result<String, Fault> {
-    let doing = "show the settings of its users";
-    let of = |role: &str| {
+async fn copy_settings_sql(session: &Session, user: &str, template: &str) -> Result<String, TargetError> {
+    let action = "show the settings of its users";
+    let query_for = |role: &str| {
         format!(
             "SELECT d.datname, s.name, s.value, CASE WHEN s.name <> 'role' THEN current_setting(s.name, true) END \
              FROM pg_roles r JOIN pg_db_role_setting o ON o.setrole = r.oid LEFT JOIN pg_database d ON d.oid = o.setdatabase, \
@@ -137,29 +137,33 @@ async fn settings(session: &Session, user: &str, like: &str) -> Result<String, F
             text(role)
         )
     };
-    let (own, model) = (session.rows(&of(user), doing).await?, session.rows(&of(like), doing).await?);
-    let mut change = String::new();
-    let mut places: Vec<String> = own.iter().map(|row| altered(user, row)).collect();
-    places.dedup();
-    for place in places {
-        change += &format!("{place} RESET ALL;");
+    let (current, wanted) = (session.query(&query_for(user), action).await?, session.query(&query_for(template), action).await?);
+    let mut sql = String::new();
+    let mut prefixes: Vec<String> = current.iter().map(|row| alter_role(user, row)).collect();
+    prefixes.dedup();
+    for prefix in prefixes {
+        sql += &format!("{prefix} RESET ALL;");
     }
-    let works_as = model.iter().find(|row| row.get(1) == Some("role")).and_then(|row| row.get(2)).unwrap_or(like);
-    change += &format!("ALTER ROLE {} SET role = {};", name(user), text(works_as));
-    for row in model.iter().filter(|row| row.get(1) != Some("role")) {
+    let active_role = wanted.iter().find(|row| row.get(1) == Some("role")).and_then(|row| row.get(2)).unwrap_or(template);
+    sql += &format!("ALTER ROLE {} SET role = {};", name(user), text(active_role));
+    for row in wanted.iter().filter(|row| row.get(1) != Some("role")) {
         let (setting, value) = (row.get(1).unwrap_or_default(), row.get(2).unwrap_or_default());
         // The value passes as a text, never as part of the statement: `like` may have chosen it. The setting may be the search path, so the
         // function has its full name.
-        let into = |value: &str| format!("SELECT pg_catalog.set_config({}, {}, true);", text(setting), text(value));
+        let set_config = |value: &str| format!("SELECT pg_catalog.set_config({}, {}, true);", text(setting), text(value));
         let quoted = setting.split('.').map(name).collect::<Vec<_>>().join(".");
-        change +=
-            &format!("{}{} SET {quoted} FROM CURRENT;{}", into(value), altered(user, row), into(row.get(3).unwrap_or_default()));
+        sql += &format!(
+            "{}{} SET {quoted} FROM CURRENT;{}",
+            set_config(value),
+            alter_role(user, row),
+            set_config(row.get(3).unwrap_or_default())
+        );
     }
-    Ok(change)
+    Ok(sql)
 }
 
 /// Where a setting holds: in one database or in all.
-fn altered(user: &str, row: &SimpleQueryRow) -> String {
+fn alter_role(user: &str, row: &SimpleQueryRow) -> String {
     let database = row.get(0).map(|database| format!(" IN DATABASE {}", name(database))).unwrap_or_default();
     format!("ALTER ROLE {}{database}", name(user))
 }

@@ -9,7 +9,7 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 /// Longest text: the list of all connections of a busy server.
 const TEXT_BYTES_MAX: usize = 32 << 20;
 /// Most parts of a list: there is one line for each user.
-const PARTS_MAX: usize = 1 << 20;
+const ELEMENTS_MAX: usize = 1 << 20;
 /// Most lists within lists.
 const DEPTH_MAX: u8 = 4;
 
@@ -18,7 +18,7 @@ const DEPTH_MAX: u8 = 4;
 pub(super) enum Reply {
     Text(String),
     Number(i64),
-    Nothing,
+    Nil,
     List(Vec<Reply>),
     Error(String),
 }
@@ -47,46 +47,46 @@ pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), commands: &[&[&
 }
 
 pub(super) async fn receive(stream: &mut (impl AsyncBufRead + Unpin + Send)) -> io::Result<Reply> {
-    part(stream, 0).await
+    read_reply(stream, 0).await
 }
 
-async fn part(stream: &mut (impl AsyncBufRead + Unpin + Send), depth: u8) -> io::Result<Reply> {
+async fn read_reply(stream: &mut (impl AsyncBufRead + Unpin + Send), depth: u8) -> io::Result<Reply> {
     let mut line = Vec::new();
     (&mut *stream).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
     let line = line
         .strip_suffix(b"\r\n")
-        .ok_or_else(|| if line.is_empty() { io::ErrorKind::UnexpectedEof.into() } else { strange() })?;
-    let (sign, rest) = line.split_first().ok_or_else(strange)?;
+        .ok_or_else(|| if line.is_empty() { io::ErrorKind::UnexpectedEof.into() } else { protocol_error() })?;
+    let (type_byte, rest) = line.split_first().ok_or_else(protocol_error)?;
     let rest = String::from_utf8_lossy(rest).into_owned();
-    let number = || rest.parse::<i64>().map_err(|_| strange());
+    let number = || rest.parse::<i64>().map_err(|_| protocol_error());
     let length = |max: usize| match number()? {
         -1 => Ok(None),
-        length => usize::try_from(length).ok().filter(|length| *length <= max).map(Some).ok_or_else(strange),
+        length => usize::try_from(length).ok().filter(|length| *length <= max).map(Some).ok_or_else(protocol_error),
     };
-    match sign {
+    match type_byte {
         b'+' => Ok(Reply::Text(rest)),
         b'-' => Ok(Reply::Error(rest)),
         b':' => number().map(Reply::Number),
         b'$' => {
-            let Some(length) = length(TEXT_BYTES_MAX)? else { return Ok(Reply::Nothing) };
+            let Some(length) = length(TEXT_BYTES_MAX)? else { return Ok(Reply::Nil) };
             let mut text = Vec::new();
             (&mut *stream).take(length as u64 + 2).read_to_end(&mut text).await?;
-            let text = text.strip_suffix(b"\r\n").filter(|text| text.len() == length).ok_or_else(strange)?;
+            let text = text.strip_suffix(b"\r\n").filter(|text| text.len() == length).ok_or_else(protocol_error)?;
             Ok(Reply::Text(String::from_utf8_lossy(text).into_owned()))
         }
         b'*' if depth < DEPTH_MAX => {
-            let Some(length) = length(PARTS_MAX)? else { return Ok(Reply::Nothing) };
-            let mut parts = Vec::new();
+            let Some(length) = length(ELEMENTS_MAX)? else { return Ok(Reply::Nil) };
+            let mut elements = Vec::new();
             for _ in 0..length {
-                parts.push(Box::pin(part(stream, depth + 1)).await?);
+                elements.push(Box::pin(read_reply(stream, depth + 1)).await?);
             }
-            Ok(Reply::List(parts))
+            Ok(Reply::List(elements))
         }
-        _ => Err(strange()),
+        _ => Err(protocol_error()),
     }
 }
 
-fn strange() -> io::Error {
+fn protocol_error() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the response is not valid Redis protocol")
 }
 
@@ -102,7 +102,7 @@ mod tests {
     async fn every_kind_of_answer_is_read() {
         let answer = read(b"*4\r\n$5\r\na\r\nbc\r\n:7\r\n$-1\r\n*1\r\n+OK\r\n").await.unwrap();
         let text = |text: &str| Reply::Text(text.to_owned());
-        assert_eq!(answer, Reply::List(vec![text("a\r\nbc"), Reply::Number(7), Reply::Nothing, Reply::List(vec![text("OK")])]));
+        assert_eq!(answer, Reply::List(vec![text("a\r\nbc"), Reply::Number(7), Reply::Nil, Reply::List(vec![text("OK")])]));
         assert_eq!(read(b"-ERR no\r\n").await.unwrap(), Reply::Error("ERR no".to_owned()));
     }
 

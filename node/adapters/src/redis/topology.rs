@@ -2,10 +2,10 @@
 
 use super::resp::Reply;
 use super::session::Session;
-use crate::Fault;
+use crate::TargetError;
 
 /// One server's place among the others.
-pub(super) struct Position {
+pub(super) struct ServerRole {
     is_replica: bool,
     /// How many replicas are attached to it.
     replicas: usize,
@@ -13,41 +13,41 @@ pub(super) struct Position {
     cluster_nodes: Option<usize>,
 }
 
-impl Position {
-    pub(super) async fn of(session: &mut Session) -> Result<Position, Fault> {
+impl ServerRole {
+    pub(super) async fn query(session: &mut Session) -> Result<ServerRole, TargetError> {
         // HELLO needs no permission. The others may be denied, which `check` reports for CLIENT LIST.
-        let hello = session.ask(&[b"HELLO", b"2"]).await?;
-        let says = |key: &str, value: &str| hello.texts().windows(2).any(|pair| pair == [key, value]);
-        let clients = text(session.ask(&[b"CLIENT", b"LIST"]).await?);
+        let hello = session.call(&[b"HELLO", b"2"]).await?;
+        let reports = |key: &str, value: &str| hello.texts().windows(2).any(|pair| pair == [key, value]);
+        let clients = text(session.call(&[b"CLIENT", b"LIST"]).await?);
         let is_replica =
             |client: &&str| client.split(' ').any(|field| field.strip_prefix("flags=").is_some_and(|flags| flags.contains('S')));
-        let cluster = if says("mode", "cluster") { text(session.ask(&[b"CLUSTER", b"INFO"]).await?) } else { String::new() };
+        let cluster = if reports("mode", "cluster") { text(session.call(&[b"CLUSTER", b"INFO"]).await?) } else { String::new() };
         let cluster_nodes = cluster.lines().find_map(|line| line.strip_prefix("cluster_known_nodes:")?.trim().parse().ok());
-        Ok(Position {
-            is_replica: says("role", "replica"),
+        Ok(ServerRole {
+            is_replica: reports("role", "replica"),
             replicas: clients.lines().filter(is_replica).count(),
-            cluster_nodes: cluster_nodes.or((!says("mode", "cluster")).then_some(0)),
+            cluster_nodes: cluster_nodes.or((!reports("mode", "cluster")).then_some(0)),
         })
     }
 }
 
 /// What is wrong if these are not all servers of their set.
-pub(super) fn problem(named: &[Position]) -> Option<String> {
-    if named.iter().any(|server| server.cluster_nodes.is_none()) {
+pub(super) fn problem(listed: &[ServerRole]) -> Option<String> {
+    if listed.iter().any(|server| server.cluster_nodes.is_none()) {
         return Some("Holdfast cannot see whether the connection names every node of the Redis Cluster: give its administrator `+cluster|info`".to_owned());
     }
-    let named_replicas = named.iter().filter(|server| server.is_replica).count();
-    let unnamed = if named_replicas == named.len() {
+    let listed_replicas = listed.iter().filter(|server| server.is_replica).count();
+    let missing = if listed_replicas == listed.len() {
         "the primary"
-    } else if named.iter().map(|server| server.replicas).sum::<usize>() > named_replicas {
+    } else if listed.iter().map(|server| server.replicas).sum::<usize>() > listed_replicas {
         "a replica"
-    } else if named.iter().any(|server| server.cluster_nodes > Some(named.len())) {
+    } else if listed.iter().any(|server| server.cluster_nodes > Some(listed.len())) {
         "a node of the cluster"
     } else {
         return None;
     };
     Some(format!(
-        "the connection does not name {unnamed}, which would keep the old password because Redis does not replicate users. List all servers in \
+        "the connection does not name {missing}, which would keep the old password because Redis does not replicate users. List all servers in \
          the address, separated by commas"
     ))
 }

@@ -21,7 +21,7 @@ use super::remote::was_created_empty;
 use super::store::OWNER_TAG;
 use super::{
     Access, Attributes, Entry, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError,
-    StoreSettings, Version, Write, Written, version_id,
+    StoreSettings, Version, Write, WriteResult, version_id,
 };
 use session::{Session, code, into_body, is_gone};
 
@@ -272,7 +272,7 @@ impl SecretStore for SecretsManager {
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(self.write_value(write))
     }
 

@@ -20,9 +20,9 @@ use super::login::Credential;
 use super::store::OWNER_TAG;
 use super::{
     Access, Attributes, Entry, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError,
-    StoreSettings, Version, Write, Written, version_id,
+    StoreSettings, Version, Write, WriteResult, version_id,
 };
-use versions::{Item, TieBreaks};
+use versions::{TieBreaks, VersionItem};
 
 /// Key Vault stores only text.
 const BINARY: &str = "application/octet-stream;base64";
@@ -108,8 +108,8 @@ impl KeyVault {
         Ok(if response.is_success() && response.body["id"].is_string() { RemoteState::Deleted } else { RemoteState::Absent })
     }
 
-    async fn current(&self, name: &str) -> Result<Option<Item>, StoreError> {
-        self.current_of(name, &self.items(name).await?).await
+    async fn current(&self, name: &str) -> Result<Option<VersionItem>, StoreError> {
+        self.current_of(name, &self.list_items(name).await?).await
     }
 }
 
@@ -149,7 +149,7 @@ impl SecretStore for KeyVault {
 
     fn describe<'a>(&'a self, name: &'a str) -> Reply<'a, Metadata> {
         Box::pin(async move {
-            let all = self.items(name).await?;
+            let all = self.list_items(name).await?;
             let Some(item) = self.current_of(name, &all).await? else {
                 return Ok(match all.into_iter().rfind(|item| !item.is_enabled) {
                     Some(disabled) => RemoteState::Disabled(disabled.version).into(),
@@ -164,7 +164,7 @@ impl SecretStore for KeyVault {
     fn attributes<'a>(&'a self, name: &'a str) -> Reply<'a, Attributes> {
         Box::pin(async move {
             // Versions are never dropped, so the one that Holdfast wrote to a free name is still there.
-            let all = self.items(name).await?;
+            let all = self.list_items(name).await?;
             let is_foreign = !all.is_empty() && !all.iter().any(|item| matches!(item.write_tag(), Some((_, 0))));
             Ok(Attributes { is_foreign, ..Attributes::default() })
         })
@@ -172,7 +172,7 @@ impl SecretStore for KeyVault {
 
     fn versions<'a>(&'a self, name: &'a str) -> Reply<'a, Vec<Version>> {
         Box::pin(async move {
-            let mut items = self.items(name).await?;
+            let mut items = self.list_items(name).await?;
             let current = self.current_of(name, &items).await?.map(|item| item.version);
             items.sort_by_key(|item| Some(&item.version) == current.as_ref());
             Ok(items.into_iter().filter(|item| item.is_enabled).map(|item| item.version).collect())
@@ -185,11 +185,14 @@ impl SecretStore for KeyVault {
             let text = bundle["value"].as_str().ok_or_else(|| StoreError::malformed("value"))?.as_bytes();
             // Someone may have replaced the value with text and kept the content type.
             let decoded = BASE64.decode(text).ok().filter(|_| bundle["contentType"] == BINARY);
-            Ok(Some(Secret { version: Item::parse(&bundle)?.version, value: decoded.unwrap_or_else(|| text.to_vec()).into() }))
+            Ok(Some(Secret {
+                version: VersionItem::parse(&bundle)?.version,
+                value: decoded.unwrap_or_else(|| text.to_vec()).into(),
+            }))
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(self.write_value(write))
     }
 
@@ -207,9 +210,9 @@ impl SecretStore for KeyVault {
     fn owner<'a>(&'a self, name: &'a str) -> Reply<'a, Option<String>> {
         Box::pin(async move {
             // Tags belong to one version, and a foreign edit usually has none.
-            let mut items = self.items(name).await?;
+            let mut items = self.list_items(name).await?;
             items.extend(self.current_of(name, &items).await?);
-            Ok(items.iter().rev().find_map(Item::owner))
+            Ok(items.iter().rev().find_map(VersionItem::owner))
         })
     }
 

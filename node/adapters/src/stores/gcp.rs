@@ -22,10 +22,10 @@ use super::remote::was_created_empty;
 use super::store::OWNER_TAG;
 use super::{
     Access, Attributes, Entry, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError,
-    StoreSettings, Version, Write, Written, version_id,
+    StoreSettings, Version, Write, WriteResult, version_id,
 };
 pub(super) use replication::placement;
-use versions::Item;
+use versions::VersionItem;
 
 /// An annotation that only the request that creates a secret sets. Adding the first version is another request.
 const CREATED_TAG: &str = "holdfast-created";
@@ -182,7 +182,7 @@ impl SecretStore for SecretManager {
             for _ in 0..VERSION_PAGES_MAX {
                 let body = self.fetch(&format!("{name}/versions{}", page_query(token.as_deref()))).await?.unwrap_or_default();
                 for item in items(&body["versions"]) {
-                    all.push(Item::parse(item)?);
+                    all.push(VersionItem::parse(item)?);
                 }
                 token = next_page(&body["nextPageToken"]);
                 if token.is_none() {
@@ -205,7 +205,7 @@ impl SecretStore for SecretManager {
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(self.write_value(write))
     }
 

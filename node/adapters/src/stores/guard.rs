@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 use super::limits::{CALL_TIMEOUT, MESSAGE_CHARS_MAX, OWNER_BYTES_MAX, VERSION_ID_BYTES_MAX};
 use super::{
     Access, Attributes, ErrorKind, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError, StoreKind,
-    Version, Write, Written,
+    Version, Write, WriteResult,
 };
 use crate::panics;
 
@@ -20,15 +20,20 @@ pub(super) struct Guard {
 
 impl Guard {
     /// Runs `call` if the arguments are valid. `lost` is the class of a call that does not finish.
-    fn run<'a, T: Send + 'a>(&'a self, arguments: Result<(), StoreError>, lost: ErrorKind, call: Reply<'a, T>) -> Reply<'a, T> {
+    fn run<'a, T: Send + 'a>(
+        &'a self,
+        arguments: Result<(), StoreError>,
+        abort_kind: ErrorKind,
+        call: Reply<'a, T>,
+    ) -> Reply<'a, T> {
         Box::pin(async move {
             arguments?;
             let product = self.kind.product();
             let error = match tokio::time::timeout(CALL_TIMEOUT, panics::catch(call)).await {
                 Ok(Ok(Ok(result))) => return Ok(result),
                 Ok(Ok(Err(error))) => error,
-                Ok(Err(_)) => StoreError::new(lost, format!("the client of {product} failed on an unexpected response")),
-                Err(_) => StoreError::new(lost, format!("{product} did not finish within {} s", CALL_TIMEOUT.as_secs())),
+                Ok(Err(_)) => StoreError::new(abort_kind, format!("the client of {product} failed on an unexpected response")),
+                Err(_) => StoreError::new(abort_kind, format!("{product} did not finish within {} s", CALL_TIMEOUT.as_secs())),
             };
             Err(self.sanitize(error))
         })
@@ -37,7 +42,7 @@ impl Guard {
     /// One line of bounded length, without credentials or terminal escapes.
     fn sanitize(&self, error: StoreError) -> StoreError {
         let mut error = self.secrets.iter().fold(error, |error, secret| error.redact(secret));
-        let words = error.message.split(|letter: char| letter.is_whitespace() || letter.is_control());
+        let words = error.message.split(|character: char| character.is_whitespace() || character.is_control());
         let line = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
         error.message = line.chars().take(MESSAGE_CHARS_MAX).collect();
         error
@@ -55,8 +60,8 @@ impl Guard {
     fn check_write(&self, write: &Write<'_>) -> Result<(), StoreError> {
         self.check_version(write.name, write.expected)?;
         write.owner.map_or(Ok(()), check_owner)?;
-        let named = |error: StoreError| StoreError::invalid(format!("{}: {error}", write.name));
-        self.kind.check_value(write.value.expose()).map_err(named)
+        let with_name = |error: StoreError| StoreError::invalid(format!("{}: {error}", write.name));
+        self.kind.check_value(write.value.expose()).map_err(with_name)
     }
 }
 
@@ -144,7 +149,7 @@ impl SecretStore for Guard {
         self.run(self.check_version(name, version), ErrorKind::Unavailable, Box::pin(call))
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         let call = async move {
             let written = self.client.write(write).await.map_err(|error| redact_value(error, write.value.expose()))?;
             let mut versions = written.displaced.iter().chain(Some(&written.version));

@@ -55,10 +55,10 @@ impl StoreKind {
     /// What the remote names of all paths that start with `prefix` start with.
     #[must_use]
     pub fn remote_prefix(self, prefix: &str) -> String {
-        let translate = |letter: char| match self {
-            StoreKind::Azure if self.allows(letter) => letter.to_ascii_lowercase(),
+        let translate = |character: char| match self {
+            StoreKind::Azure if self.allows(character) => character.to_ascii_lowercase(),
             StoreKind::Azure => '-',
-            _ if self.allows(letter) => letter,
+            _ if self.allows(character) => character,
             _ => '_',
         };
         prefix.chars().map(translate).collect()
@@ -67,7 +67,7 @@ impl StoreKind {
     /// As [`remote_prefix`](Self::remote_prefix), for names that others have created. AWS services name theirs like `rds!db-…`.
     #[must_use]
     pub fn existing_prefix(self, prefix: &str) -> String {
-        let parts = prefix.split(|letter: char| self == StoreKind::Aws && letter == '!');
+        let parts = prefix.split(|character: char| self == StoreKind::Aws && character == '!');
         parts.map(|part| self.remote_prefix(part)).collect::<Vec<_>>().join("!")
     }
 
@@ -88,9 +88,9 @@ impl StoreKind {
             return Err(StoreError::invalid(format!("the name {start:?} has {length} bytes; {product} allows 1 to {bytes_max}")));
         }
         // AWS services name their own secrets like `rds!db-…`.
-        let is_allowed = |letter: char| self.allows(letter) || (self == StoreKind::Aws && letter == '!');
-        if let Some(letter) = name.chars().find(|letter| !is_allowed(*letter)) {
-            return Err(StoreError::invalid(format!("the name {name:?} contains {letter:?}, which {product} does not allow")));
+        let is_allowed = |character: char| self.allows(character) || (self == StoreKind::Aws && character == '!');
+        if let Some(character) = name.chars().find(|character| !is_allowed(*character)) {
+            return Err(StoreError::invalid(format!("the name {name:?} contains {character:?}, which {product} does not allow")));
         }
         if self == StoreKind::Vault && name.split('/').any(|segment| matches!(segment, "" | "." | "..")) {
             return Err(StoreError::invalid(format!("the name {name:?} has an empty or relative path segment")));
@@ -134,8 +134,8 @@ impl StoreKind {
 
     /// Whether two values are the same once stored. Vault sorts the keys of JSON objects and rewrites their numbers.
     #[must_use]
-    pub fn is_same_value(self, one: &[u8], other: &[u8]) -> bool {
-        one == other || (self == StoreKind::Vault && vault_fields::are_same(one, other))
+    pub fn is_same_value(self, left: &[u8], right: &[u8]) -> bool {
+        left == right || (self == StoreKind::Vault && vault_fields::are_same(left, right))
     }
 
     /// The shortest sustained interval between writes of one secret. AWS keeps every version for a day, and allows 100.
@@ -144,13 +144,13 @@ impl StoreKind {
         if self == StoreKind::Aws { Duration::from_secs(15 * 60) } else { Duration::ZERO }
     }
 
-    fn allows(self, letter: char) -> bool {
-        letter.is_ascii_alphanumeric()
+    fn allows(self, character: char) -> bool {
+        character.is_ascii_alphanumeric()
             || match self {
-                StoreKind::Vault => !letter.is_control(),
-                StoreKind::Aws => "/_+=.@-".contains(letter),
-                StoreKind::Azure => letter == '-',
-                StoreKind::Gcp => "-_".contains(letter),
+                StoreKind::Vault => !character.is_control(),
+                StoreKind::Aws => "/_+=.@-".contains(character),
+                StoreKind::Azure => character == '-',
+                StoreKind::Gcp => "-_".contains(character),
             }
     }
 }

@@ -49,11 +49,11 @@ impl StoreSettings {
         let mut settings = StoreSettings { kind, options: Options(given.filter(|(_, value)| !value.is_empty()).collect()) };
         let allows_http = settings.option("allow-http") == Some("true");
         for (name, value) in &mut settings.options.0 {
-            let wrong = |why: &str| StoreError::misconfigured(format!("--{name} {why}"));
-            if !own_options(kind).contains(&name.as_str()) && !OPTIONS[..3].contains(&name.as_str()) {
-                return Err(wrong(&format!("does not apply to {}", kind.product())));
+            let invalid = |why: &str| StoreError::misconfigured(format!("--{name} {why}"));
+            if !kind_options(kind).contains(&name.as_str()) && !OPTIONS[..3].contains(&name.as_str()) {
+                return Err(invalid(&format!("does not apply to {}", kind.product())));
             }
-            *value = normalize(kind, name, value, allows_http).map_err(wrong)?;
+            *value = normalize(kind, name, value, allows_http).map_err(invalid)?;
         }
         settings.check_complete()?;
         Ok(settings)
@@ -114,7 +114,7 @@ impl StoreSettings {
     }
 }
 
-fn own_options(kind: StoreKind) -> &'static [&'static str] {
+fn kind_options(kind: StoreKind) -> &'static [&'static str] {
     match kind {
         StoreKind::Vault => &["mount", "namespace", "engine", "auth-mount", "role"],
         StoreKind::Aws => &["region", "role", "external-id", "kms-key", "auth-endpoint"],

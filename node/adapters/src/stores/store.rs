@@ -34,7 +34,7 @@ pub trait SecretStore: Send + Sync {
     /// settings that others have set are kept.
     ///
     /// Repeating a write that took effect adds no version: it returns the same one, with [`Written::is_repeat`].
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written>;
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult>;
 
     /// Deletes a secret if its current version has the id `expected`, and fails with `Conflict` otherwise. Succeeds if there is no
     /// current version. Nothing is purged. Google has no soft delete, so there only that version is destroyed.
@@ -95,7 +95,7 @@ pub struct Write<'a> {
 
 /// The result of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct WriteResult {
     /// The version that holds the value.
     pub version: Version,
     /// The version existed before this call. Vault and Google keep no token, so there it means that the version after the expected
@@ -179,8 +179,8 @@ impl Permissions {
     }
 }
 
-impl Written {
-    pub(super) fn new(version: Version, is_repeat: bool, origin: Origin) -> Written {
-        Written { version, is_repeat, displaced: Vec::new(), origin }
+impl WriteResult {
+    pub(super) fn new(version: Version, is_repeat: bool, origin: Origin) -> WriteResult {
+        WriteResult { version, is_repeat, displaced: Vec::new(), origin }
     }
 }

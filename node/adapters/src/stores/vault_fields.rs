@@ -21,8 +21,8 @@ pub(super) fn decode(fields: &Value) -> Vec<u8> {
     text.or_else(bytes).filter(|value| encode(value) == *fields).unwrap_or_else(|| fields.to_string().into_bytes())
 }
 
-pub(super) fn are_same(one: &[u8], other: &[u8]) -> bool {
-    as_stored(encode(one)) == as_stored(encode(other))
+pub(super) fn are_same(left: &[u8], right: &[u8]) -> bool {
+    as_stored(encode(left)) == as_stored(encode(right))
 }
 
 pub(super) fn would_be_rounded(value: &[u8]) -> bool {

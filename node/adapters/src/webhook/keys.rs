@@ -4,10 +4,10 @@
 
 use serde_json::{Value, json};
 
-use super::{Answered, Webhook};
-use crate::bounded::QUOTED_MIN;
+use super::{Webhook, WebhookReply};
+use crate::bounded::REDACT_BYTES_MIN;
 use crate::key_issuer::malformed;
-use crate::{Answer, Fault, Key, KeyIssuer, KeyList};
+use crate::{Key, KeyIssuer, KeyList, TargetError, TargetFuture};
 
 const SCHEMA: &str = "holdfast/v1/keys";
 /// Most characters of a webhook's own explanation that are passed on.
@@ -18,51 +18,53 @@ pub(crate) struct KeyWebhook(pub(crate) Webhook);
 
 impl KeyWebhook {
     /// The body of a successful reply.
-    async fn ask(&self, step: &str, user: &str, request: Value) -> Result<zeroize::Zeroizing<Vec<u8>>, Fault> {
+    async fn call(&self, step: &str, user: &str, request: Value) -> Result<zeroize::Zeroizing<Vec<u8>>, TargetError> {
         let sent = request["key"].clone();
         let (status, body) = self.0.post((SCHEMA, step, user), request).await?;
         let error = if status.is_success() { None } else { explanation(&body, &sent) };
-        self.0.judge(step, status, Some(Answered { error, ..Answered::default() }))?;
+        self.0.check_reply(step, status, Some(WebhookReply { error, ..WebhookReply::default() }))?;
         Ok(body)
     }
 
-    fn fault(&self, step: &str, what: &str) -> Fault {
+    fn bad_reply(&self, step: &str, what: &str) -> TargetError {
         malformed(&self.0.name(), step, what)
     }
 }
 
 impl KeyIssuer for KeyWebhook {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
         Box::pin(async move {
-            let body = self.ask("check", users.first().unwrap_or(&""), json!({ "users": users })).await?;
-            let answered = if body.is_empty() { Some(Answered::default()) } else { serde_json::from_slice(&body).ok() };
-            answered.map(|answered| answered.missing).ok_or_else(|| self.fault("check", "a body that is not JSON"))
+            let body = self.call("check", users.first().unwrap_or(&""), json!({ "users": users })).await?;
+            let reply = if body.is_empty() { Some(WebhookReply::default()) } else { serde_json::from_slice(&body).ok() };
+            reply.map(|reply| reply.missing).ok_or_else(|| self.bad_reply("check", "a body that is not JSON"))
         })
     }
 
-    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList> {
-        Box::pin(async move { listed(&self.ask("list", user, json!({})).await?).map_err(|what| self.fault("list", &what)) })
-    }
-
-    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> Answer<'a, Key> {
+    fn list<'a>(&'a self, user: &'a str) -> TargetFuture<'a, KeyList> {
         Box::pin(async move {
-            issued(&self.ask("issue", user, json!({ "label": label })).await?).map_err(|what| self.fault("issue", &what))
+            parse_key_list(&self.call("list", user, json!({})).await?).map_err(|what| self.bad_reply("list", &what))
         })
     }
 
-    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> Answer<'a, Option<String>> {
+    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> TargetFuture<'a, Key> {
+        Box::pin(async move {
+            parse_key(&self.call("issue", user, json!({ "label": label })).await?).map_err(|what| self.bad_reply("issue", &what))
+        })
+    }
+
+    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>> {
         Box::pin(async move {
             let request = json!({ "key": String::from_utf8_lossy(key.secret.expose()) });
-            tested(&self.ask("test", user, request).await?, key).map_err(|what| self.fault("test", &what))
+            parse_test_result(&self.call("test", user, request).await?, key).map_err(|what| self.bad_reply("test", &what))
         })
     }
 
-    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.ask("revoke", user, json!({ "id": id })).await.map(drop) })
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> TargetFuture<'a, ()> {
+        Box::pin(async move { self.call("revoke", user, json!({ "id": id })).await.map(drop) })
     }
 }
 
-fn object(body: &[u8]) -> Result<Value, String> {
+fn parse_object(body: &[u8]) -> Result<Value, String> {
     if body.is_empty() {
         return Err("an empty body".to_owned());
     }
@@ -72,43 +74,43 @@ fn object(body: &[u8]) -> Result<Value, String> {
         .ok_or_else(|| "a body that is not a JSON object".to_owned())
 }
 
-fn string(object: &Value, field: &str) -> Result<String, String> {
+fn string_field(object: &Value, field: &str) -> Result<String, String> {
     object[field].as_str().map(str::to_owned).ok_or_else(|| format!("no string in the field {field}"))
 }
 
-pub(crate) fn issued(body: &[u8]) -> Result<Key, String> {
-    let reply = object(body)?;
-    Key { id: string(&reply, "id")?, secret: string(&reply, "key")?.into() }.checked()
+pub(crate) fn parse_key(body: &[u8]) -> Result<Key, String> {
+    let reply = parse_object(body)?;
+    Key { id: string_field(&reply, "id")?, secret: string_field(&reply, "key")?.into() }.validate()
 }
 
-pub(crate) fn listed(body: &[u8]) -> Result<KeyList, String> {
-    let reply = object(body)?;
+pub(crate) fn parse_key_list(body: &[u8]) -> Result<KeyList, String> {
+    let reply = parse_object(body)?;
     let entry = |key: &Value| -> Result<(String, Option<String>), String> {
-        Ok((string(key, "id")?, if key["label"].is_null() { None } else { Some(string(key, "label")?) }))
+        Ok((string_field(key, "id")?, if key["label"].is_null() { None } else { Some(string_field(key, "label")?) }))
     };
     let keys = reply["keys"].as_array().ok_or("no list in the field keys")?.iter().map(entry).collect::<Result<Vec<_>, _>>()?;
     let limit = reply["limit"].as_u64().and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit >= 2);
     if limit.is_none() && !reply["limit"].is_null() {
         return Err("a limit that is not a number of at least 2: the old and the new key exist together".to_owned());
     }
-    KeyList { keys, limit }.checked()
+    KeyList { keys, limit }.validate()
 }
 
-pub(crate) fn tested(body: &[u8], key: &Key) -> Result<Option<String>, String> {
-    let reply = object(body)?;
+pub(crate) fn parse_test_result(body: &[u8], key: &Key) -> Result<Option<String>, String> {
+    let reply = parse_object(body)?;
     if !reply["works"].as_bool().ok_or("neither true nor false in the field works")? {
         return Ok(None);
     }
-    let id = string(&reply, "id")?;
+    let id = string_field(&reply, "id")?;
     key.check_name(&id)?;
     Ok(Some(id))
 }
 
 /// The field `error` of a refusal, without the key that was sent or that came with it.
 fn explanation(body: &[u8], sent: &Value) -> Option<String> {
-    let reply = object(body).ok()?;
-    let keys = [sent, &reply["key"]].into_iter().filter_map(Value::as_str).filter(|key| key.len() >= QUOTED_MIN);
-    let redacted = keys.fold(string(&reply, "error").ok()?, |text, key| text.replace(key, "…"));
+    let reply = parse_object(body).ok()?;
+    let keys = [sent, &reply["key"]].into_iter().filter_map(Value::as_str).filter(|key| key.len() >= REDACT_BYTES_MIN);
+    let redacted = keys.fold(string_field(&reply, "error").ok()?, |text, key| text.replace(key, "…"));
     Some(redacted.chars().filter(|character| !character.is_control()).take(ERROR_CHARS_MAX).collect())
 }
 
@@ -133,18 +135,18 @@ mod tests {
             (json!({ "id": format!("id-{VALUE}"), "key": VALUE }).to_string(), "contains the key"),
         ];
         for (body, cause) in cases {
-            let why = issued(body.as_bytes()).unwrap_err();
+            let why = parse_key(body.as_bytes()).unwrap_err();
             assert!(why.contains(cause) && !why.contains(VALUE), "{cause}: {why}");
         }
     }
 
     #[test]
     fn a_list_is_whole_or_refused() {
-        let list = listed(br#"{"keys": [{"id": "a"}, {"id": "b", "label": ""}], "limit": 2}"#).unwrap();
+        let list = parse_key_list(br#"{"keys": [{"id": "a"}, {"id": "b", "label": ""}], "limit": 2}"#).unwrap();
         assert_eq!(list, KeyList { keys: vec![("a".into(), None), ("b".into(), Some(String::new()))], limit: Some(2) });
         let many = json!({ "keys": vec![json!({ "id": "a" }); 257] }).to_string();
         for body in ["{}", r#"{"keys": ["a"]}"#, r#"{"keys": [{"id": 1}]}"#, r#"{"keys": [], "limit": 1}"#, many.as_str()] {
-            assert!(listed(body.as_bytes()).is_err(), "{body}");
+            assert!(parse_key_list(body.as_bytes()).is_err(), "{body}");
         }
     }
 
@@ -157,12 +159,12 @@ mod tests {
     #[test]
     fn no_damage_to_a_reply_gets_its_key_into_an_error_or_an_id() {
         let whole = json!({ "id": "k1", "key": VALUE, "works": true, "keys": [{ "id": "k1" }] }).to_string().into_bytes();
-        let key = issued(&whole).unwrap();
+        let key = parse_key(&whole).unwrap();
         for seed in 0..2000 {
             let (mut random, mut body) = ([0; 2], whole.clone());
             SeededEntropy::new(seed).fill(&mut random);
             body[usize::from(random[0]) % whole.len()] = random[1];
-            let shown = format!("{:?} {:?} {:?}", issued(&body), listed(&body), tested(&body, &key));
+            let shown = format!("{:?} {:?} {:?}", parse_key(&body), parse_key_list(&body), parse_test_result(&body, &key));
             assert!(!shown.contains(VALUE), "seed {seed}: {shown}");
         }
     }

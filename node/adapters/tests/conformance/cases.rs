@@ -1,6 +1,6 @@
 //! The promises, each one a case. They run one after the other on one system, and each leaves it usable for the next.
 
-use node_adapters::{Fault, Login, Outside, Rights};
+use node_adapters::{Login, Privileges, RotationTarget, TargetError};
 
 /// Passwords that a careless quoting would break, or that would break out of it.
 const ANY_TEXT: [&str; 8] = [
@@ -17,11 +17,11 @@ const ANY_TEXT: [&str; 8] = [
 const LATER: u64 = 4_000_000_000;
 
 /// Asks the same system as its administrator with this password.
-pub(crate) type Again = Box<dyn Fn(&str) -> Box<dyn Outside>>;
+pub(crate) type Again = Box<dyn Fn(&str) -> Box<dyn RotationTarget>>;
 
 /// One system, with a user `app` that may use `orders`, and a role that may, too.
 pub(crate) struct World {
-    pub(crate) outside: Box<dyn Outside>,
+    pub(crate) outside: Box<dyn RotationTarget>,
     /// The same system, for an administrator with this password.
     pub(crate) again: Again,
     /// Whom it is asked as, and the password. Empty: nobody in particular.
@@ -53,9 +53,9 @@ pub(crate) fn login(user: &str, password: &str) -> Login {
     Login { user: user.to_owned(), password: password.to_owned().into() }
 }
 
-pub(crate) fn refused<T: std::fmt::Debug>(answer: Result<T, Fault>) -> String {
+pub(crate) fn refused<T: std::fmt::Debug>(answer: Result<T, TargetError>) -> String {
     match answer {
-        Err(Fault::Refused(why)) => why,
+        Err(TargetError::Refused(why)) => why,
         other => panic!("not refused: {other:?}"),
     }
 }
@@ -87,10 +87,10 @@ async fn nothing_is_missing_with_the_rights_of_the_manual(world: &World) {
 async fn a_password_changes_at_once_and_may_be_set_again(world: &World) {
     let World { outside, client, .. } = world;
     let (first, second) = (login("app", "first-password"), login("app", "second-password"));
-    outside.set(&first, None).await.unwrap();
+    outside.set_password(&first, None).await.unwrap();
     assert!(client.may_use("app", "first-password", "orders"));
     for _ in 0..2 {
-        outside.set(&second, None).await.unwrap();
+        outside.set_password(&second, None).await.unwrap();
         assert_eq!((outside.test(&first).await, outside.test(&second).await), (Ok(false), Ok(true)));
     }
     assert!(client.may_use("app", "second-password", "orders") && !client.may_use("app", "first-password", "orders"));
@@ -99,54 +99,56 @@ async fn a_password_changes_at_once_and_may_be_set_again(world: &World) {
 async fn any_text_is_a_password(world: &World) {
     for password in ANY_TEXT {
         let login = login("app", password);
-        world.outside.set(&login, None).await.unwrap();
+        world.outside.set_password(&login, None).await.unwrap();
         assert_eq!(world.outside.test(&login).await, Ok(true), "{password:?}");
         assert!(world.client.may_use("app", password, "orders"), "{password:?}");
     }
     for wrong in ["", "zero\0byte"] {
-        refused(world.outside.set(&login("app", wrong), None).await);
+        refused(world.outside.set_password(&login("app", wrong), None).await);
     }
 }
 
 async fn no_user_is_made_by_mistake(world: &World) {
     let World { outside, .. } = world;
-    assert!(refused(outside.set(&login("nobody_here", "some-password"), None).await).contains("nobody_here"));
-    assert!(refused(outside.set(&login("nobody_here", "some-password"), Some("nobody_else")).await).contains("nobody_else"));
+    assert!(refused(outside.set_password(&login("nobody_here", "some-password"), None).await).contains("nobody_here"));
+    assert!(
+        refused(outside.set_password(&login("nobody_here", "some-password"), Some("nobody_else")).await).contains("nobody_else")
+    );
     assert_eq!(outside.test(&login("nobody_here", "some-password")).await, Ok(false));
-    refused(outside.set(&login("", "some-password"), None).await);
-    refused(outside.shut_out("two\nlines").await);
+    refused(outside.set_password(&login("", "some-password"), None).await);
+    refused(outside.lock_user("two\nlines").await);
 }
 
 async fn the_second_user_has_the_rights_of_the_first(world: &World) {
     let World { outside, client, odd_name, .. } = world;
-    outside.set(&login("app", "of-the-first"), None).await.unwrap();
+    outside.set_password(&login("app", "of-the-first"), None).await.unwrap();
     for next in ["app_next", odd_name] {
-        outside.set(&login(next, "of-the-second"), Some("app")).await.unwrap();
+        outside.set_password(&login(next, "of-the-second"), Some("app")).await.unwrap();
         assert!(client.may_use(next, "of-the-second", "orders"), "{next}");
         assert!(!client.may_use(next, "of-the-second", "invoices"), "{next}");
     }
     assert!(client.may_use("app", "of-the-first", "orders"));
     client.allow_invoices();
-    outside.set(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert!(client.may_use("app_next", "of-the-second", "invoices"));
     // Back again: the first is set like the second, and loses nothing.
-    outside.set(&login("app", "the-first-again"), Some("app_next")).await.unwrap();
+    outside.set_password(&login("app", "the-first-again"), Some("app_next")).await.unwrap();
     assert!(client.may_use("app", "the-first-again", "invoices") && client.may_use("app_next", "of-the-second", "invoices"));
     // Whoever may log in is taken for somebody else, until it has had its turn.
-    let taken = outside.takes_turns("app_next", "app").await.unwrap();
-    outside.shut_out("app_next").await.unwrap();
-    assert_eq!(outside.takes_turns("app_next", "app").await, Ok(taken.map(|_| true)));
+    let taken = outside.can_alternate("app_next", "app").await.unwrap();
+    outside.lock_user("app_next").await.unwrap();
+    assert_eq!(outside.can_alternate("app_next", "app").await, Ok(taken.map(|_| true)));
     assert_ne!(taken, Some(true));
-    assert_eq!(outside.takes_turns("nobody_here", "app").await, Ok(taken.map(|_| true)));
+    assert_eq!(outside.can_alternate("nobody_here", "app").await, Ok(taken.map(|_| true)));
 }
 
 async fn whoever_is_shut_out_gets_in_again_after_set(world: &World) {
     let World { outside, client, .. } = world;
     let login = login("app", "before-the-end");
-    outside.set(&login, None).await.unwrap();
+    outside.set_password(&login, None).await.unwrap();
     let session = client.stay("app", "before-the-end");
     for _ in 0..2 {
-        let sessions = outside.shut_out("app").await.unwrap();
+        let sessions = outside.lock_user("app").await.unwrap();
         assert_eq!(sessions.is_some_and(|sessions| sessions > 0), session.is_some(), "{sessions:?}");
         assert_eq!(outside.test(&login).await, Ok(false));
     }
@@ -155,20 +157,20 @@ async fn whoever_is_shut_out_gets_in_again_after_set(world: &World) {
         outside.end_sessions("app").await.unwrap();
         crate::servers::until("the session ends", || session.has_ended());
         // The server may count a session for a moment after its client has gone.
-        while outside.shut_out("app").await.unwrap() != Some(0) {
+        while outside.lock_user("app").await.unwrap() != Some(0) {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     }
-    outside.set(&login, None).await.unwrap();
+    outside.set_password(&login, None).await.unwrap();
     assert!(client.may_use("app", "before-the-end", "orders"));
-    assert!(outside.shut_out("nobody_here").await.is_ok());
+    assert!(outside.lock_user("nobody_here").await.is_ok());
     assert!(outside.end_sessions("nobody_here").await.is_ok());
     assert_eq!(outside.test(&self::login("nobody_here", "some-password")).await, Ok(false));
 }
 
 async fn a_user_for_a_while_comes_and_goes(world: &World) {
     let World { outside, client, role, .. } = world;
-    let rights = Rights { role: (*role).to_owned() };
+    let rights = Privileges { role: (*role).to_owned() };
     for password in ["of-the-guest", "of-the-guest-again"] {
         outside.create(&login("guest", password), &rights, LATER).await.unwrap();
         assert!(client.may_use("guest", password, "orders"));
@@ -181,7 +183,7 @@ async fn a_user_for_a_while_comes_and_goes(world: &World) {
     if let Some(mut session) = session {
         crate::servers::until("the session ends", || session.has_ended());
     }
-    let unknown = Rights { role: "no_such_role".to_owned() };
+    let unknown = Privileges { role: "no_such_role".to_owned() };
     refused(outside.create(&login("guest", "of-the-guest"), &unknown, LATER).await);
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false));
 }
@@ -192,15 +194,15 @@ async fn the_administrator_rotates_itself_and_never_locks_itself_out(world: &Wor
     if name.is_empty() {
         return;
     }
-    refused(outside.shut_out(name).await);
+    refused(outside.lock_user(name).await);
     refused(outside.remove(name).await);
     let next = login(name, "the-administrator's next");
     // The second time, the administrator's old password does not work any more.
     for _ in 0..2 {
-        outside.set(&next, None).await.unwrap();
+        outside.set_password(&next, None).await.unwrap();
     }
-    let why = refused(outside.set(&login("app", "never-set"), None).await);
+    let why = refused(outside.set_password(&login("app", "never-set"), None).await);
     assert!(why.contains(name) && !why.contains(password) && !why.contains("never-set"), "{why}");
-    again("the-administrator's next").set(&login(name, password), None).await.unwrap();
+    again("the-administrator's next").set_password(&login(name, password), None).await.unwrap();
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
 }

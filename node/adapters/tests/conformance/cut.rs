@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use node_adapters::{Fault, Outside};
+use node_adapters::{RotationTarget, TargetError};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -86,40 +86,45 @@ async fn pass(mut client: TcpStream, mut server: TcpStream, troubles: Arc<Troubl
 }
 
 /// Wherever a call breaks off, the caller knows that it does not know, one of both passwords works, and the same call ends it.
-pub(crate) async fn every_break_is_mended(way: &Way, broken: &dyn Outside, whole: &dyn Outside, like: Option<&str>) {
+pub(crate) async fn every_break_is_mended(
+    way: &Way,
+    broken: &dyn RotationTarget,
+    whole: &dyn RotationTarget,
+    like: Option<&str>,
+) {
     let user = if like.is_some() { "app_next" } else { "app" };
     let mut before = login(user, "before the first break");
-    whole.set(&before, like).await.unwrap();
+    whole.set_password(&before, like).await.unwrap();
     for answers in 0.. {
         way.troubles.answers.store(answers, Ordering::SeqCst);
         let next = login(user, &format!("after {answers} answers"));
-        let done = broken.set(&next, like).await;
+        let done = broken.set_password(&next, like).await;
         let works = (whole.test(&before).await.unwrap(), whole.test(&next).await.unwrap());
         assert!(works.0 != works.1, "after {answers} answers, the old and the new password work: {works:?}");
         if done.is_ok() {
             assert!(works.1 && answers > 2, "{answers} answers");
             return;
         }
-        assert!(matches!(done, Err(Fault::Away(_))), "after {answers} answers: {done:?}");
-        whole.set(&next, like).await.unwrap();
+        assert!(matches!(done, Err(TargetError::Unavailable(_))), "after {answers} answers: {done:?}");
+        whole.set_password(&next, like).await.unwrap();
         assert_eq!(whole.test(&next).await, Ok(true), "after {answers} answers");
         before = next;
     }
 }
 
 /// A change of a user that reaches the database late must not undo a newer one. `slow` goes by `way`, without TLS.
-pub(crate) async fn a_late_change_is_none(way: &Way, slow: &dyn Outside, whole: &dyn Outside) {
-    slow.set(&login("app", "in time"), None).await.unwrap();
+pub(crate) async fn a_late_change_is_none(way: &Way, slow: &dyn RotationTarget, whole: &dyn RotationTarget) {
+    slow.set_password(&login("app", "in time"), None).await.unwrap();
     way.troubles.holds.store(true, Ordering::SeqCst);
     let late = login("app", "too late");
     let mut held = way.troubles.held.subscribe();
     tokio::select! {
-        done = slow.set(&late, None) => panic!("the new password was not held up: {done:?}"),
-        done = slow.shut_out("app") => panic!("the lockout was not held up: {done:?}"),
+        done = slow.set_password(&late, None) => panic!("the new password was not held up: {done:?}"),
+        done = slow.lock_user("app") => panic!("the lockout was not held up: {done:?}"),
         _ = held.wait_for(|held| *held == 2) => {}
     }
     let newest = login("app", "the newest");
-    whole.set(&newest, None).await.unwrap();
+    whole.set_password(&newest, None).await.unwrap();
     held.wait_for(|held| *held == 0).await.unwrap();
     assert_eq!((whole.test(&late).await, whole.test(&newest).await), (Ok(false), Ok(true)));
 }

@@ -1,17 +1,17 @@
 //! The twin keeps the promises of the real ones.
 
-use node_adapters::Fault;
-use node_adapters::fake::{Trouble, Twin};
+use node_adapters::TargetError;
+use node_adapters::fake::{FakeTarget, InjectedFault};
 
 use crate::cases::{Client, Session, World, all_hold, login};
 
-struct InMemory(Twin);
+struct InMemory(FakeTarget);
 
-struct Stayed(Twin, String);
+struct Stayed(FakeTarget, String);
 
 impl Client for InMemory {
     fn may_use(&self, user: &str, password: &str, thing: &str) -> bool {
-        self.0.work(user, password, thing)
+        self.0.open_session(user, password, thing)
     }
 
     fn allow_invoices(&self) {
@@ -19,7 +19,7 @@ impl Client for InMemory {
     }
 
     fn stay(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
-        assert!(self.0.work(user, password, "orders"));
+        assert!(self.0.open_session(user, password, "orders"));
         Some(Box::new(Stayed(self.0.clone(), user.to_owned())))
     }
 }
@@ -30,9 +30,9 @@ impl Session for Stayed {
     }
 }
 
-fn twin() -> Twin {
-    let twin = Twin::new("holdfast", "of-the-administrator");
-    twin.add("app", "of-the-app");
+fn twin() -> FakeTarget {
+    let twin = FakeTarget::new("holdfast", "of-the-administrator");
+    twin.add_user("app", "of-the-app");
     twin.grant("app", "orders");
     twin.grant("readers", "orders");
     twin
@@ -57,15 +57,15 @@ async fn the_twin_conforms() {
 async fn the_twin_fails_as_it_is_told() {
     let twin = twin();
     let outside = twin.connect(login("holdfast", "of-the-administrator"));
-    twin.trouble([Trouble::Lost, Trouble::Unanswered, Trouble::Refused("no".to_owned())]);
+    twin.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
     let (old, new) = (login("app", "of-the-app"), login("app", "the-next"));
-    assert!(matches!(outside.set(&new, None).await, Err(Fault::Away(_))));
-    assert!(twin.open_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
-    assert!(matches!(outside.set(&new, None).await, Err(Fault::Away(_))));
-    assert!(twin.open_logins().contains(&("app".to_owned(), "the-next".to_owned())));
-    assert_eq!(outside.set(&old, None).await, Err(Fault::Refused("no".to_owned())));
+    assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
+    assert!(twin.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
+    assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
+    assert!(twin.active_logins().contains(&("app".to_owned(), "the-next".to_owned())));
+    assert_eq!(outside.set_password(&old, None).await, Err(TargetError::Refused("no".to_owned())));
     twin.stop();
-    assert!(matches!(outside.test(&new).await, Err(Fault::Away(_))));
+    assert!(matches!(outside.test(&new).await, Err(TargetError::Unavailable(_))));
     twin.start();
     assert_eq!(outside.test(&new).await, Ok(true));
     assert_eq!(twin.calls(), ["set app", "set app", "test app"]);

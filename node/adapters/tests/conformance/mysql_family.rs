@@ -2,7 +2,7 @@
 
 pub(crate) mod server;
 
-use node_adapters::{Place, Rights, Tls, connect};
+use node_adapters::{Endpoint, Privileges, Tls, connect};
 
 use crate::cases::{Client, World, all_hold, login, refused, shows_no_password};
 use crate::cut::{Way, every_break_is_mended};
@@ -100,7 +100,7 @@ async fn privileges_of_roles_count_and_super_shows_no_sessions(server: &Database
 async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
     let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
     shell.owner("CREATE ROLE migrations; GRANT SELECT, CREATE VIEW, TRIGGER ON shop.* TO migrations; GRANT migrations TO holdfast WITH ADMIN OPTION");
-    outside.create(&login("guest", "of-the-guest"), &Rights { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
+    outside.create(&login("guest", "of-the-guest"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
     assert!(shell.runs("guest", "of-the-guest", "CREATE VIEW shop.seen AS SELECT 7 AS id"));
     assert!(refused(outside.remove("guest").await).contains("view shop.seen"));
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false));
@@ -111,10 +111,10 @@ async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
 async fn a_user_without_privileges_changes_its_own_password(server: &Database, flavor: Flavor) {
     let (shell, current) = (server.shell(), flavor.choose("", "PASSWORD REQUIRE CURRENT"));
     shell.owner(&format!("CREATE USER alone IDENTIFIED BY 'own-first' {current}"));
-    server.outside("alone", "own-first").set(&login("alone", "own-second"), None).await.unwrap();
+    server.outside("alone", "own-first").set_password(&login("alone", "own-second"), None).await.unwrap();
     // Being allowed to look at users does not mean being allowed to change them.
     shell.owner("GRANT SELECT ON mysql.* TO alone");
-    server.outside("alone", "own-second").set(&login("alone", "own-third"), None).await.unwrap();
+    server.outside("alone", "own-second").set_password(&login("alone", "own-third"), None).await.unwrap();
     assert_eq!(["own-second", "own-third"].map(|password| shell.runs("alone", password, "SELECT 1")), [false, true]);
     assert!(!server.server.log().contains("own-second"));
 }
@@ -142,9 +142,9 @@ async fn a_generated_certificate_is_refused_for_having_no_name(server: &Database
     let settings = files.map(|(setting, file)| format!("SET GLOBAL {setting} = '{}';", data.join(file).display()));
     server.shell().owner(&format!("{} ALTER INSTANCE RELOAD TLS", settings.concat()));
     let tls = Tls::Verified { ca_pem: Some(std::fs::read_to_string(data.join("ca.pem")).unwrap()) };
-    let outside = connect(Place { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
+    let outside = connect(Endpoint { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
     let why = refused(outside.check(&[]).await);
     assert!(why.contains("no host name") && why.contains("subjectAltName"), "{why}");
     let tls = Tls::CaOnly { ca_pem: std::fs::read_to_string(data.join("ca.pem")).unwrap() };
-    connect(Place { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
+    connect(Endpoint { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
 }

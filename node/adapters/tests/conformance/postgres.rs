@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use node_adapters::{Kind, Outside, Place, Rights, Tls, connect};
+use node_adapters::{Endpoint, Kind, Privileges, RotationTarget, Tls, connect};
 
 use crate::applications::stay;
 use crate::authority::{AUTHORITY, Authority};
@@ -81,11 +81,11 @@ impl Postgres {
         Psql { folder: self.server.folder.clone(), port: self.server.port }
     }
 
-    fn place(&self) -> Place {
+    fn place(&self) -> Endpoint {
         place(self.server.port, "postgres")
     }
 
-    fn outside(&self, user: &str, password: &str) -> Box<dyn Outside> {
+    fn outside(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
         connect(self.place(), login(user, password), webhooks())
     }
 }
@@ -101,9 +101,9 @@ fn make(initdb: &Path, folder: &Path) {
     run(Command::new(&making[0]).args(&making[1..]).args(options).arg(folder.join("data")).current_dir(folder));
 }
 
-fn place(port: u16, database: &str) -> Place {
+fn place(port: u16, database: &str) -> Endpoint {
     let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    Place { kind: Kind::Postgres, address: format!("127.0.0.1:{port}"), database: database.to_owned(), tls }
+    Endpoint { kind: Kind::Postgres, address: format!("127.0.0.1:{port}"), database: database.to_owned(), tls }
 }
 
 impl Psql {
@@ -208,22 +208,22 @@ async fn what_postgresql_cannot_do_safely_is_refused() {
     psql.owner("postgres", "CREATE ROLE support IN ROLE app; GRANT support TO holdfast WITH ADMIN OPTION");
     for role in ["app", "support", "GRANT app TO \"{{name}}\""] {
         let why =
-            refused(outside.create(&login("guest", "of-the-guest"), &Rights { role: role.to_owned() }, 4_000_000_000).await);
+            refused(outside.create(&login("guest", "of-the-guest"), &Privileges { role: role.to_owned() }, 4_000_000_000).await);
         assert!(why.contains("member of app, which can log in"), "{why}");
         assert_eq!(outside.exists("guest").await, Ok(Some(false)));
     }
 
     psql.owner("postgres", "ALTER ROLE app SET log_statement = 'mod'");
-    let why = refused(outside.set(&second, Some("app")).await);
+    let why = refused(outside.set_password(&second, Some("app")).await);
     assert!(why.contains("log_statement"), "{why}");
     psql.owner("postgres", &why.split('`').nth(1).unwrap().replace('…', "log_statement = 'mod'"));
-    outside.set(&second, Some("app")).await.unwrap();
+    outside.set_password(&second, Some("app")).await.unwrap();
 
     psql.owner("postgres", "ALTER ROLE app REPLICATION");
-    let why = refused(outside.set(&second, Some("app")).await);
+    let why = refused(outside.set_password(&second, Some("app")).await);
     assert!(why.contains("REPLICATION"), "{why}");
     psql.owner("postgres", why.split('`').nth(1).unwrap());
-    outside.set(&second, Some("app")).await.unwrap();
+    outside.set_password(&second, Some("app")).await.unwrap();
     assert_eq!(psql.owner("postgres", "SELECT rolreplication FROM pg_roles WHERE rolname = 'app_next'"), "t");
 
     std::fs::write(server.server.folder.join("data/standby.signal"), "").unwrap();
@@ -262,7 +262,7 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
         "postgres",
         &format!("CREATE SCHEMA shop AUTHORIZATION app; {setting}; ALTER ROLE app IN DATABASE open SET work_mem = '5MB'"),
     );
-    outside.set(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert!(psql.runs("app_next", "of-the-second", "CREATE TABLE parcels (id int)"));
     assert_eq!(
         psql.owner("postgres", "SELECT schemaname || ' ' || tableowner FROM pg_tables WHERE tablename = 'parcels'"),
@@ -276,7 +276,7 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
     // What the first does not have any more, the second loses. What only a superuser sets stays as that left it.
     psql.owner("postgres", "ALTER ROLE app_next SET shop.region = 'north'");
     psql.owner("postgres", "ALTER ROLE app RESET ALL; ALTER ROLE app IN DATABASE open RESET ALL");
-    outside.set(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert_eq!(psql.owner("postgres", &format!("{of} 'app_next'")), "");
     assert_eq!(run(psql.application("app_next", "of-the-second").args(["-c", "SHOW shop.region"])), "north\n");
 }
@@ -293,14 +293,14 @@ async fn an_open_transaction_of_a_user_keeps_neither_its_password_nor_its_login(
         || psql.owner("postgres", "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%pg_sleep%'");
     let (_ordinary, _holding) = (psql.stay("app", "set by hand"), hold("app", "set by hand"));
     until("both sessions wait", || sessions() == "2");
-    outside.set(&login("app", "first-password"), None).await.unwrap();
+    outside.set_password(&login("app", "first-password"), None).await.unwrap();
     until("only the session that held the role has ended", || sessions() == "1");
 
     let _holding = hold("app", "first-password");
-    outside.shut_out("app").await.unwrap();
+    outside.lock_user("app").await.unwrap();
     assert_eq!(outside.test(&login("app", "first-password")).await, Ok(false));
 
-    outside.create(&login("guest", "of-the-guest"), &Rights { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
+    outside.create(&login("guest", "of-the-guest"), &Privileges { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
     let _holding = hold("guest", "of-the-guest");
     outside.remove("guest").await.unwrap();
     assert_eq!(psql.owner("postgres", "SELECT count(*) FROM pg_roles WHERE rolname = 'guest'"), "0");
@@ -311,10 +311,10 @@ async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
     let Some(server) = Postgres::start() else { return };
     let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
     psql.owner("postgres", TRAPS);
-    outside.set(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert_eq!(psql.owner("postgres", "SELECT caller FROM called"), "");
     // Without a role of its own, a user for a while has nobody to leave a function to.
-    let rights = Rights { role: "GRANT".to_owned() };
+    let rights = Privileges { role: "GRANT".to_owned() };
     outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
     let made = "GRANT CREATE ON SCHEMA public TO PUBLIC; SET ROLE guest; \
                 CREATE FUNCTION runs_as() RETURNS name LANGUAGE sql SECURITY DEFINER AS 'SELECT current_user'";
@@ -330,7 +330,7 @@ async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
 async fn a_user_for_a_while_leaves_its_tables_to_its_role_and_ends_by_itself() {
     let Some(server) = Postgres::start() else { return };
     let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
-    let rights = Rights { role: "readers".to_owned() };
+    let rights = Privileges { role: "readers".to_owned() };
     outside.create(&login("guest", "of-the-guest"), &rights, 1_000_000_000).await.unwrap();
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false), "its time is over");
     outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
@@ -360,19 +360,19 @@ async fn the_commands_that_postgresql_is_said_to_need_are_enough() {
     let psql = server.psql();
     psql.owner("postgres", "CREATE ROLE weak LOGIN PASSWORD 'of-the-weak'");
     let outside = server.outside("weak", "of-the-weak");
-    let why = refused(outside.set(&login("app", "not-allowed"), None).await);
+    let why = refused(outside.set_password(&login("app", "not-allowed"), None).await);
     assert!(why.contains("ALTER ROLE \"weak\" CREATEROLE"), "{why}");
     let missing = outside.check(&["app"]).await.unwrap();
     assert!(missing.len() >= 2, "{missing:?}");
     missing.iter().for_each(|missing| drop(psql.owner("postgres", missing.split('`').nth(1).unwrap())));
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
-    outside.set(&login("app", "allowed-now"), None).await.unwrap();
-    outside.set(&login("app_next", "allowed-now"), Some("app")).await.unwrap();
+    outside.set_password(&login("app", "allowed-now"), None).await.unwrap();
+    outside.set_password(&login("app_next", "allowed-now"), Some("app")).await.unwrap();
     outside.end_sessions("app").await.unwrap();
     // A user that is its own administrator needs no right at all.
     let own = server.outside("app", "allowed-now");
     assert_eq!(own.check(&["app"]).await, Ok(Vec::new()));
-    own.set(&login("app", "by-itself"), None).await.unwrap();
+    own.set_password(&login("app", "by-itself"), None).await.unwrap();
     assert_eq!(own.test(&login("app", "by-itself")).await, Ok(true));
     psql.owner("postgres", "ALTER ROLE app SUPERUSER");
     assert!(outside.check(&["app"]).await.unwrap()[0].contains("superuser"));
@@ -382,7 +382,7 @@ async fn the_commands_that_postgresql_is_said_to_need_are_enough() {
 async fn postgresql_says_why_a_login_does_not_come_about() {
     let Some(server) = Postgres::start() else { return };
     server.psql().owner("postgres", "REVOKE CONNECT ON DATABASE open FROM PUBLIC; ALTER ROLE app PASSWORD 'of-the-app'");
-    let asked = async |place: Place| {
+    let asked = async |place: Endpoint| {
         let outside = connect(place, login("holdfast", PASSWORD), webhooks());
         outside.test(&login("app", "of-the-app")).await
     };
@@ -391,18 +391,18 @@ async fn postgresql_says_why_a_login_does_not_come_about() {
     let other = Tls::Verified { ca_pem: Some(Authority::new().pem()) };
     let other_name = format!("127.0.0.2:{}", Way::at("127.0.0.2", server.server.port).await.port);
     for (place, words) in [
-        (Place { tls: other, ..whole.clone() }, "untrusted CA"),
-        (Place { address: other_name, ..whole.clone() }, "connect by a name that the certificate lists"),
-        (Place { tls: Tls::Off, ..whole.clone() }, "pg_hba.conf"),
-        (Place { database: "open".to_owned(), ..whole.clone() }, "GRANT CONNECT ON DATABASE \"open\" TO \"app\""),
-        (Place { database: "none".to_owned(), ..whole.clone() }, "database that exists"),
+        (Endpoint { tls: other, ..whole.clone() }, "untrusted CA"),
+        (Endpoint { address: other_name, ..whole.clone() }, "connect by a name that the certificate lists"),
+        (Endpoint { tls: Tls::Off, ..whole.clone() }, "pg_hba.conf"),
+        (Endpoint { database: "open".to_owned(), ..whole.clone() }, "GRANT CONNECT ON DATABASE \"open\" TO \"app\""),
+        (Endpoint { database: "none".to_owned(), ..whole.clone() }, "database that exists"),
     ] {
         let why = refused(asked(place).await);
         assert!(why.contains(words), "{words}: {why}");
     }
-    let trusting = connect(Place { database: "trusting".to_owned(), ..whole }, login("holdfast", PASSWORD), webhooks());
+    let trusting = connect(Endpoint { database: "trusting".to_owned(), ..whole }, login("holdfast", PASSWORD), webhooks());
     assert!(trusting.check(&["app"]).await.unwrap().iter().any(|missing| missing.contains("without a password")));
-    assert_eq!(trusting.asks_password("app").await, Ok(false));
+    assert_eq!(trusting.requires_password("app").await, Ok(false));
 }
 
 #[tokio::test]
@@ -414,7 +414,7 @@ async fn wherever_postgresql_breaks_off_one_password_works() {
     every_break_is_mended(&way, &*broken, &*whole, Some("app")).await;
     crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
     server.wait();
-    whole.set(&login("app", "after the crash"), None).await.unwrap();
+    whole.set_password(&login("app", "after the crash"), None).await.unwrap();
     assert_eq!(whole.test(&login("app", "after the crash")).await, Ok(true));
 }
 
@@ -444,9 +444,9 @@ async fn a_pooler_in_between_changes_nothing() {
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
     for (user, like) in [("app", None), ("app_next", Some("app"))] {
         let (old, new) = (login(user, "by the pooler"), login(user, "by the pooler again"));
-        outside.set(&old, like).await.unwrap();
+        outside.set_password(&old, like).await.unwrap();
         assert_eq!(outside.test(&old).await, Ok(true), "{user}");
-        outside.set(&new, like).await.unwrap();
+        outside.set_password(&new, like).await.unwrap();
         assert_eq!((outside.test(&old).await, outside.test(&new).await), (Ok(false), Ok(true)), "{user}");
     }
     assert_eq!(outside.test(&login("nobody_here", "some-password")).await, Ok(false));
@@ -456,7 +456,7 @@ async fn a_pooler_in_between_changes_nothing() {
 async fn postgresql_refuses_a_change_that_was_held_up() {
     let Some(server) = Postgres::start() else { return };
     let way = Way::to(server.server.port).await;
-    let slow = connect(Place { tls: Tls::Off, ..place(way.port, "open") }, login("holdfast", PASSWORD), webhooks());
+    let slow = connect(Endpoint { tls: Tls::Off, ..place(way.port, "open") }, login("holdfast", PASSWORD), webhooks());
     a_late_change_is_none(&way, &*slow, &*server.outside("holdfast", PASSWORD)).await;
     assert!(server.server.log().contains("division by zero"), "the change did arrive");
 }

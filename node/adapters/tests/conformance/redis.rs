@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use node_adapters::{Kind, Outside, Place, Tls, connect};
+use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 
 use crate::applications::stay;
 use crate::authority::AUTHORITY;
@@ -68,15 +68,15 @@ impl Redis {
         Shell { folder: self.server.folder.clone(), port: self.server.port }
     }
 
-    fn outside(&self) -> Box<dyn Outside> {
+    fn outside(&self) -> Box<dyn RotationTarget> {
         connect(place(&[self.server.port]), login("holdfast", PASSWORD), webhooks())
     }
 }
 
-fn place(ports: &[u16]) -> Place {
+fn place(ports: &[u16]) -> Endpoint {
     let addresses: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    Place { kind: Kind::Redis, address: addresses.join(","), database: String::new(), tls }
+    Endpoint { kind: Kind::Redis, address: addresses.join(","), database: String::new(), tls }
 }
 
 impl Shell {
@@ -148,9 +148,9 @@ async fn a_connection_has_to_name_the_primary_and_every_replica() {
     until("the replica is attached", || primary.shell().owner("INFO replication").contains("connected_slaves:1"));
     a_replica_is_refused(&*replica.outside()).await;
     let next = login("app", "on both servers");
-    assert!(refused(primary.outside().set(&next, None).await).contains("does not name a replica"));
+    assert!(refused(primary.outside().set_password(&next, None).await).contains("does not name a replica"));
     let both = connect(place(&[primary.server.port, replica.server.port]), login("holdfast", PASSWORD), webhooks());
-    both.set(&next, None).await.unwrap();
+    both.set_password(&next, None).await.unwrap();
     assert_eq!(replica.outside().test(&next).await, Ok(true));
 }
 
@@ -163,12 +163,15 @@ async fn a_connection_has_to_name_every_node_of_a_redis_cluster() {
     let (Some(one), Some(two)) = (node(&buses[0]), node(&buses[1])) else { return };
     one.shell().owner(&format!("CLUSTER MEET 127.0.0.1 {} {}", two.server.port, buses[1]));
     let next = login("app", "on both nodes");
-    assert!(refused(one.outside().set(&next, None).await).contains("+cluster|info"));
+    assert!(refused(one.outside().set_password(&next, None).await).contains("+cluster|info"));
     for node in [&one, &two] {
         node.shell().owner("ACL SETUSER holdfast +cluster|info");
     }
-    assert!(refused(one.outside().set(&next, None).await).contains("a node of the cluster"));
-    connect(place(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks()).set(&next, None).await.unwrap();
+    assert!(refused(one.outside().set_password(&next, None).await).contains("a node of the cluster"));
+    connect(place(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks())
+        .set_password(&next, None)
+        .await
+        .unwrap();
 }
 
 async fn conforms(settings: &[&str]) {
@@ -186,10 +189,14 @@ async fn conforms(settings: &[&str]) {
     // `all_hold` has shut this user out.
     let kept = std::fs::read_to_string(server.server.folder.join("users")).unwrap();
     assert!(kept.contains("user app_next off ") && !kept.contains("of-the-second"), "{kept}");
-    let plain = connect(Place { tls: Tls::Off, ..self::place(&[server.server.port]) }, login("holdfast", PASSWORD), webhooks());
+    let plain =
+        connect(Endpoint { tls: Tls::Off, ..self::place(&[server.server.port]) }, login("holdfast", PASSWORD), webhooks());
     let lost = plain.test(&login("app", "any-password")).await;
-    assert!(matches!(&lost, Err(node_adapters::Fault::Away(why)) if why.contains("whether it requires TLS")), "{lost:?}");
-    let why = refused(server.outside().set(&login("two words", "some-password"), Some("app")).await);
+    assert!(
+        matches!(&lost, Err(node_adapters::TargetError::Unavailable(why)) if why.contains("whether it requires TLS")),
+        "{lost:?}"
+    );
+    let why = refused(server.outside().set_password(&login("two words", "some-password"), Some("app")).await);
     assert!(why.contains("spaces"), "{why}");
     end_state_holds(&*server.outside(), &server.shell()).await;
 }
@@ -203,7 +210,7 @@ async fn wherever_redis_breaks_off_one_password_works_and_a_restart_remembers_it
         let whole = server.outside();
         every_break_is_mended(&way, &*broken, &*whole, None).await;
         let last = login("app", "before the crash");
-        whole.set(&last, None).await.unwrap();
+        whole.set_password(&last, None).await.unwrap();
         crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
         server.wait();
         assert_eq!(whole.test(&last).await, Ok(true));
@@ -226,7 +233,7 @@ async fn a_removal_that_was_not_saved_is_saved_by_the_next_try() {
 async fn a_server_that_would_forget_its_users_is_not_changed() {
     let Some(server) = Redis::start(&[]) else { return };
     server.shell().owner("ACL SETUSER app on");
-    let why = refused(server.outside().set(&login("app", "forgotten-soon"), None).await);
+    let why = refused(server.outside().set_password(&login("app", "forgotten-soon"), None).await);
     assert!(why.contains("aclfile"), "{why}");
 }
 
@@ -234,16 +241,16 @@ async fn a_server_that_would_forget_its_users_is_not_changed() {
 async fn all_servers_of_a_set_change_and_what_is_missing_is_named() {
     let (Some(one), Some(two)) = (Redis::start(&["--aclfile", "users"]), Redis::start(&["--aclfile", "users"])) else { return };
     let both = connect(place(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks());
-    both.set(&login("app", "on both servers"), None).await.unwrap();
+    both.set_password(&login("app", "on both servers"), None).await.unwrap();
     assert_eq!(
         (one.outside().test(&login("app", "on both servers")).await, two.outside().test(&login("app", "on both servers")).await),
         (Ok(true), Ok(true))
     );
     two.shell().owner("ACL SETUSER holdfast -acl|setuser");
-    let why = refused(both.set(&login("app", "on no server"), None).await);
+    let why = refused(both.set_password(&login("app", "on no server"), None).await);
     assert_eq!(both.test(&login("app", "on both servers")).await, Ok(true), "where one refuses, none changes");
     two.shell().owner(why.split('`').nth(1).unwrap());
-    both.set(&login("app", "on both again"), None).await.unwrap();
+    both.set_password(&login("app", "on both again"), None).await.unwrap();
     one.shell().owner("ACL SETUSER app nopass");
     assert!(both.check(&["app"]).await.unwrap()[0].contains("any password"));
 }
@@ -253,9 +260,9 @@ async fn a_server_that_is_away_lets_nobody_stay_at_the_others() {
     let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
     let both = connect(place(&[free_port(), server.server.port]), login("holdfast", PASSWORD), webhooks());
     let (old, new) = (login("app", "of-the-app"), login("app", "on one server"));
-    server.outside().set(&old, None).await.unwrap();
-    assert!(matches!(both.set(&new, None).await, Err(node_adapters::Fault::Away(_))));
+    server.outside().set_password(&old, None).await.unwrap();
+    assert!(matches!(both.set_password(&new, None).await, Err(node_adapters::TargetError::Unavailable(_))));
     assert_eq!(server.outside().test(&old).await, Ok(true), "the first server did not get the new password");
-    assert!(matches!(both.shut_out("app").await, Err(node_adapters::Fault::Away(_))));
+    assert!(matches!(both.lock_user("app").await, Err(node_adapters::TargetError::Unavailable(_))));
     assert_eq!(server.outside().test(&old).await, Ok(false));
 }

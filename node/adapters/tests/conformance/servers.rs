@@ -188,17 +188,17 @@ pub(crate) fn installed(program: &str, package: &str) -> Option<PathBuf> {
 }
 
 /// A call that has reached the server, and no answer: the server dies. Then it is started again.
-pub(crate) async fn killed_in_the_middle(server: &mut Server, outside: &dyn node_adapters::Outside) {
+pub(crate) async fn killed_in_the_middle(server: &mut Server, outside: &dyn node_adapters::RotationTarget) {
     use crate::cases::login;
     server.freeze();
     let lost = login("app", "set as the server died");
-    let call = outside.set(&lost, None);
+    let call = outside.set_password(&lost, None);
     let (done, ()) = tokio::join!(call, async {
         // The call has been sent once everything else has had its turn.
         tokio::time::sleep(Duration::from_millis(50)).await;
         server.kill();
     });
-    assert!(matches!(done, Err(node_adapters::Fault::Away(_))), "{done:?}");
-    assert!(matches!(outside.test(&lost).await, Err(node_adapters::Fault::Away(_))));
+    assert!(matches!(done, Err(node_adapters::TargetError::Unavailable(_))), "{done:?}");
+    assert!(matches!(outside.test(&lost).await, Err(node_adapters::TargetError::Unavailable(_))));
     server.start_again();
 }

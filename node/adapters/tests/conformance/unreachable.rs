@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use node_adapters::{Fault, Kind, Outside, Place, Tls, Webhooks, connect};
+use node_adapters::{Endpoint, HttpContext, Kind, RotationTarget, TargetError, Tls, connect};
 use socket2::{Domain, Socket, Type};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
@@ -12,23 +12,23 @@ use crate::authority::AUTHORITY;
 use crate::cases::{login, refused};
 
 /// The time by which webhooks are signed in the tests.
-pub(crate) fn webhooks() -> Webhooks {
+pub(crate) fn webhooks() -> HttpContext {
     let now = || u64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
-    Webhooks { http: node_adapters::http_client::builder().no_proxy(), now_ms: Arc::new(now) }
+    HttpContext { http: node_adapters::http_client::builder().no_proxy(), now_ms: Arc::new(now) }
 }
 
-fn at(kind: Kind, port: u16, tls: Tls) -> Box<dyn Outside> {
+fn at(kind: Kind, port: u16, tls: Tls) -> Box<dyn RotationTarget> {
     let address = match (kind, &tls) {
         (Kind::Webhook, Tls::Off) => format!("http://127.0.0.1:{port}/secret-path"),
         (Kind::Webhook, _) => format!("https://127.0.0.1:{port}/secret-path"),
         _ => format!("127.0.0.1:{port}"),
     };
-    connect(Place { kind, address, database: String::new(), tls }, login("holdfast", "of-the-administrator"), webhooks())
+    connect(Endpoint { kind, address, database: String::new(), tls }, login("holdfast", "of-the-administrator"), webhooks())
 }
 
-fn away<T: std::fmt::Debug>(answer: Result<T, Fault>) -> String {
+fn away<T: std::fmt::Debug>(answer: Result<T, TargetError>) -> String {
     match answer {
-        Err(Fault::Away(why)) => why,
+        Err(TargetError::Unavailable(why)) => why,
         other => panic!("not away: {other:?}"),
     }
 }
@@ -50,8 +50,8 @@ async fn a_system_that_does_not_answer_is_given_up_after_the_limit() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     for kind in Kind::ALL {
         let begun = tokio::time::Instant::now();
-        away(at(kind, silent.local_addr().unwrap().port(), Tls::Off).set(&login("app", "of-the-app"), None).await);
-        assert!(begun.elapsed() <= Fault::LIMIT + std::time::Duration::from_millis(10), "{kind}: {:?}", begun.elapsed());
+        away(at(kind, silent.local_addr().unwrap().port(), Tls::Off).set_password(&login("app", "of-the-app"), None).await);
+        assert!(begun.elapsed() <= TargetError::TIMEOUT + std::time::Duration::from_millis(10), "{kind}: {:?}", begun.elapsed());
     }
 }
 
@@ -73,7 +73,7 @@ async fn a_system_that_speaks_something_else_is_told_apart_and_takes_nothing_dow
 
 #[tokio::test]
 async fn places_that_cannot_be_used_are_refused_with_the_reason() {
-    let place = |kind, address: &str| Place {
+    let place = |kind, address: &str| Endpoint {
         kind,
         address: address.to_owned(),
         database: String::new(),

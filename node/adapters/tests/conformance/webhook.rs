@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-use node_adapters::{Kind, Outside, Place, Tls, Webhooks, connect};
+use node_adapters::{Endpoint, HttpContext, Kind, RotationTarget, Tls, connect};
 
 use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, World, all_hold, login, refused};
@@ -66,9 +66,10 @@ fn start() -> Option<Server> {
     Some(server)
 }
 
-fn outside(port: u16, key: &str, webhooks: Webhooks) -> Box<dyn Outside> {
+fn outside(port: u16, key: &str, webhooks: HttpContext) -> Box<dyn RotationTarget> {
     let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    let place = Place { kind: Kind::Webhook, address: format!("https://127.0.0.1:{port}/rotate"), database: String::new(), tls };
+    let place =
+        Endpoint { kind: Kind::Webhook, address: format!("https://127.0.0.1:{port}/rotate"), database: String::new(), tls };
     connect(place, login("holdfast", key), webhooks)
 }
 
@@ -87,8 +88,8 @@ async fn the_webhook_of_the_manual_conforms() {
     let why = refused(outside(server.port, "another key", webhooks()).check(&["app"]).await);
     assert!(why.contains("signature") && !why.contains("rotate"), "{why}");
     // A request that something on the way has held back.
-    let Webhooks { http, now_ms } = webhooks();
-    let late = Webhooks { http, now_ms: Arc::new(move || now_ms() - 16_000) };
+    let HttpContext { http, now_ms } = webhooks();
+    let late = HttpContext { http, now_ms: Arc::new(move || now_ms() - 16_000) };
     let why = refused(outside(server.port, KEY, late).check(&["app"]).await);
     assert!(why.contains("wrong or old"), "{why}");
 }

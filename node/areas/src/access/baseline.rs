@@ -8,18 +8,18 @@ use node_domain::State;
 use node_domain::areas::AreaRow;
 use node_domain::ids::{ClusterId, EnvironmentName};
 use node_domain::secret::Secret;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The key in [`PastState::misfits`] of records that concern every answer.
-pub(super) const ALL_ANSWERS: u64 = 0;
+pub(super) const ALL_QUERIES: u64 = 0;
 
 /// New variants are added at the end.
 #[derive(Serialize, Deserialize)]
 enum Row {
-    Piece(Box<Piece>),
+    Piece(Box<StateRow>),
     Misfit { secret: u64, text: String },
 }
 
@@ -27,7 +27,7 @@ enum Row {
 pub(super) struct PastState {
     pub(super) state: State,
     /// The first record of each secret that could not be replayed. Later answers must still mention it.
-    pub(super) misfits: BTreeMap<u64, String>,
+    pub(super) errors: BTreeMap<u64, String>,
 }
 
 impl PastState {
@@ -37,18 +37,18 @@ impl PastState {
         baseline: Option<&Baseline>,
         mut is_wanted: impl FnMut(&EnvironmentName, &Secret) -> bool,
     ) -> Result<PastState, BaselineError> {
-        let (mut state, mut misfits) = (State::empty(cluster), BTreeMap::new());
+        let (mut state, mut errors) = (State::empty(cluster), BTreeMap::new());
         for row in baseline.into_iter().flat_map(Baseline::rows) {
             match decode(&row?)? {
-                Row::Misfit { secret, text } => drop(misfits.insert(secret, text)),
-                Row::Piece(piece) => match &*piece {
-                    Piece::Head { .. } => state = State::start(*piece).map_err(undecodable)?,
-                    Piece::Secret(environment, secret) if !is_wanted(environment, secret) => {}
-                    _ => state.take(*piece).map_err(undecodable)?,
+                Row::Misfit { secret, text } => drop(errors.insert(secret, text)),
+                Row::Piece(state_row) => match &*state_row {
+                    StateRow::Head { .. } => state = State::from_header(*state_row).map_err(undecodable)?,
+                    StateRow::Secret(environment, secret) if !is_wanted(environment, secret) => {}
+                    _ => state.load_row(*state_row).map_err(undecodable)?,
                 },
             }
         }
-        Ok(PastState { state, misfits })
+        Ok(PastState { state, errors })
     }
 
     /// The rows of the next baseline. Secrets that were not loaded from the `previous` one are carried over.
@@ -58,23 +58,24 @@ impl PastState {
         was_loaded: impl Fn(&EnvironmentName, &Secret) -> bool + 'a,
     ) -> impl Iterator<Item = Result<Bytes, BaselineError>> + 'a {
         // Exposures give no access, and would pile up because the records that remove them are not replayed.
-        let is_needed = |piece: &Piece| !matches!(piece, Piece::Area(row) if matches!(**row, AreaRow::Exposures(_)));
-        let pieces = self.state.pieces().filter(is_needed).map(|piece| Row::Piece(Box::new(piece)));
-        let misfits = self.misfits.iter().map(|(secret, text)| Row::Misfit { secret: *secret, text: text.clone() });
+        let is_needed =
+            |state_row: &StateRow| !matches!(state_row, StateRow::Area(row) if matches!(**row, AreaRow::Exposures(_)));
+        let state_rows = self.state.rows().filter(is_needed).map(|state_row| Row::Piece(Box::new(state_row)));
+        let errors = self.errors.iter().map(|(secret, text)| Row::Misfit { secret: *secret, text: text.clone() });
         let carry = move |row: Bytes| -> Result<Option<Bytes>, BaselineError> {
-            let Row::Piece(piece) = decode(&row)? else { return Ok(None) };
-            let Piece::Secret(environment, secret) = &*piece else { return Ok(None) };
+            let Row::Piece(state_row) = decode(&row)? else { return Ok(None) };
+            let StateRow::Secret(environment, secret) = &*state_row else { return Ok(None) };
             // Its environment may have been deleted, and created again.
-            let exists = self.state.environment(environment).is_ok_and(|home| home.about.created <= secret.created);
+            let exists = self.state.environment(environment).is_ok_and(|env| env.metadata.created <= secret.created);
             Ok((exists && !was_loaded(environment, secret)).then_some(row))
         };
         let carried = previous.into_iter().flat_map(Baseline::rows).filter_map(move |row| row.and_then(&carry).transpose());
-        pieces.chain(misfits).map(|row| Ok(Bytes::from(codec::encode(Kind::StatePiece, &row)))).chain(carried)
+        state_rows.chain(errors).map(|row| Ok(Bytes::from(codec::encode(Kind::StateRow, &row)))).chain(carried)
     }
 }
 
 fn decode(row: &[u8]) -> Result<Row, BaselineError> {
-    codec::decode(Kind::StatePiece, row).map_err(undecodable)
+    codec::decode(Kind::StateRow, row).map_err(undecodable)
 }
 
 fn undecodable(error: impl std::fmt::Display) -> BaselineError {

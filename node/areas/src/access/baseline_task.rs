@@ -1,6 +1,6 @@
 //! Every node computes a baseline for each day of records, from the previous baseline and that day.
 
-use super::baseline::{ALL_ANSWERS, PastState};
+use super::baseline::{ALL_QUERIES, PastState};
 use super::records::{self, SelectedRecords};
 use super::replay::{apply, is_replayed};
 use super::selection::{Selection, is_setting};
@@ -10,7 +10,7 @@ use node_core::archive::{Baseline, BaselineError, BaselineId};
 use node_core::status::Refused;
 use node_domain::ids::{EnvironmentName, Revision, Stamp};
 use node_domain::secret::Secret;
-use node_services::api::audit::{offloaded, unreached};
+use node_services::api::audit::{archive_error, offload_read};
 use node_services::request::{Reply, ServiceContext};
 use proto_time::Backoff;
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// The newest baseline; zeros if there is none.
 #[derive(Clone, Copy, Default)]
-struct Newest {
+struct NewestBaseline {
     record: u64,
     stamp_us: u64,
     bytes: u64,
@@ -39,13 +39,14 @@ struct Newest {
 
 struct BaselineTask {
     context: FeatureContext,
-    newest: Newest,
+    newest: NewestBaseline,
     /// The newest baseline, the first record on this node, and whether it led, when baselines were last archived.
     archived: Option<(u64, u64, bool)>,
 }
 
 pub(super) async fn run(context: FeatureContext) {
-    let (mut task, mut backoff, mut pause) = (BaselineTask { context, newest: Newest::default(), archived: None }, RETRY, PERIOD);
+    let (mut task, mut backoff, mut pause) =
+        (BaselineTask { context, newest: NewestBaseline::default(), archived: None }, RETRY, PERIOD);
     loop {
         tokio::time::sleep(pause).await;
         let added = task.add_next().await;
@@ -71,37 +72,37 @@ impl BaselineTask {
             return Ok(false);
         }
         let previous = services.archive.baseline_before(Stamp(u64::MAX)).await;
-        self.newest = previous.as_ref().map_or_else(Newest::default, |one| Newest {
-            record: one.id.record,
-            stamp_us: one.id.stamp.0,
-            bytes: one.bytes,
+        self.newest = previous.as_ref().map_or_else(NewestBaseline::default, |baseline| NewestBaseline {
+            record: baseline.id.record,
+            stamp_us: baseline.id.stamp.0,
+            bytes: baseline.bytes,
         });
         let Some(mut end) = next_end(&services, self.newest).await? else { return Ok(false) };
         let mut selected =
-            SelectedRecords::new(&services, Arc::new(Selection::of_baseline()), self.newest.record + 1..end + 1).await?;
+            SelectedRecords::new(&services, Arc::new(Selection::for_baseline()), self.newest.record + 1..end + 1).await?;
         let (mut leaves, mut bytes) = (Vec::new(), 0);
         while let Some(page) = selected.next().await? {
             bytes += page.iter().map(Bytes::len).sum::<usize>();
             // A leaf would keep its whole block in memory.
             leaves.extend(page.iter().map(|leaf| leaf.to_vec()));
             if let Some(last) = page.last().filter(|_| bytes > RECORD_BYTES_MAX) {
-                end = records::leaf(last)?.seq;
+                end = records::decode_leaf(last)?.seq;
                 break;
             }
         }
         drop(selected);
-        let last = services.archive.record(end).await.map_err(|why| unreached(&why))?;
-        let id = BaselineId { record: end, stamp: Stamp(records::leaf(&last.leaf)?.stamp_us), chain: last.chain };
-        let bytes = offloaded(move || Ok(write(&services, previous.as_ref(), &leaves, id))).await??;
-        self.newest = Newest { record: end, stamp_us: id.stamp.0, bytes };
+        let last = services.archive.record(end).await.map_err(|why| archive_error(&why))?;
+        let id = BaselineId { record: end, stamp: Stamp(records::decode_leaf(&last.leaf)?.stamp_us), chain: last.chain };
+        let bytes = offload_read(move || Ok(write(&services, previous.as_ref(), &leaves, id))).await??;
+        self.newest = NewestBaseline { record: end, stamp_us: id.stamp.0, bytes };
         Ok(true)
     }
 
     async fn archive(&mut self) -> Reply<()> {
-        let (services, is_leader) = (&self.context.services, self.context.replica.leads());
+        let (services, is_leader) = (&self.context.services, self.context.replica.is_leader());
         let now = Some((self.newest.record, services.journal.first_seq(), is_leader));
         if self.archived != now && services.view().state.areas().archive.count() > 0 {
-            services.archive.archive_baselines(is_leader).await.map_err(failed)?;
+            services.archive.archive_baselines(is_leader).await.map_err(unavailable)?;
             self.archived = now;
         }
         Ok(())
@@ -109,7 +110,7 @@ impl BaselineTask {
 }
 
 /// The last record of the next baseline, if one is due.
-async fn next_end(services: &ServiceContext, newest: Newest) -> Reply<Option<u64>> {
+async fn next_end(services: &ServiceContext, newest: NewestBaseline) -> Reply<Option<u64>> {
     let view = services.view();
     let (archive, day_later) = (&view.state.areas().archive, Stamp(newest.stamp_us).plus_ms(DAY_MS));
     let earliest = newest.record + RECORDS_MIN.max(newest.bytes / BYTES_PER_RECORD);
@@ -127,35 +128,36 @@ async fn next_end(services: &ServiceContext, newest: Newest) -> Reply<Option<u64
         return Ok(None);
     }
     let first =
-        services.archive.record(services.journal.first_seq().max(newest.record + 1)).await.map_err(|why| unreached(&why))?;
-    let (index, day_end) = (services.index.clone(), Stamp(records::leaf(&first.leaf)?.stamp_us).plus_ms(DAY_MS));
+        services.archive.record(services.journal.first_seq().max(newest.record + 1)).await.map_err(|why| archive_error(&why))?;
+    let (index, day_end) = (services.index.clone(), Stamp(records::decode_leaf(&first.leaf)?.stamp_us).plus_ms(DAY_MS));
     if view.state.stamp() < day_end {
         return Ok(None);
     }
-    Ok(Some(earliest.max(offloaded(move || index.first_since(day_end.0)).await? - 1)))
+    Ok(Some(earliest.max(offload_read(move || index.first_since(day_end.0)).await? - 1)))
 }
 
 /// Replays `leaves` on the previous baseline, and returns the size of the new one.
 fn write(services: &ServiceContext, previous: Option<&Baseline>, leaves: &[Vec<u8>], id: BaselineId) -> Reply<u64> {
-    let changed = leaves.iter().map(|leaf| records::leaf(leaf).map(|leaf| leaf.secret)).collect::<Reply<BTreeSet<u64>>>()?;
+    let changed =
+        leaves.iter().map(|leaf| records::decode_leaf(leaf).map(|leaf| leaf.secret)).collect::<Reply<BTreeSet<u64>>>()?;
     let is_loaded = |environment: &EnvironmentName, secret: &Secret| {
         changed.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
     };
     let cluster = *services.view().state.cluster();
-    let mut past = PastState::load(cluster, previous, is_loaded).map_err(failed)?;
+    let mut past = PastState::load(cluster, previous, is_loaded).map_err(unavailable)?;
     for leaf in leaves {
-        let leaf = records::leaf(leaf)?;
-        let event = records::event(&leaf)?;
+        let leaf = records::decode_leaf(leaf)?;
+        let event = records::decode_event(&leaf)?;
         if is_replayed(&event)
-            && let Some(misfit) = apply(&mut past.state, &leaf, event)
+            && let Some(error) = apply(&mut past.state, &leaf, event)
         {
-            let concerned = if is_setting(leaf.environment, leaf.subject) { ALL_ANSWERS } else { leaf.secret };
-            past.misfits.entry(concerned).or_insert(misfit);
+            let key = if is_setting(leaf.environment, leaf.subject) { ALL_QUERIES } else { leaf.secret };
+            past.errors.entry(key).or_insert(error);
         }
     }
-    services.archive.write_baseline(id, past.rows(previous, is_loaded)).map_err(failed)
+    services.archive.write_baseline(id, past.rows(previous, is_loaded)).map_err(unavailable)
 }
 
-fn failed(error: BaselineError) -> Refused {
+fn unavailable(error: BaselineError) -> Refused {
     Refused::unavailable(error.to_string())
 }

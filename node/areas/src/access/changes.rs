@@ -2,7 +2,7 @@
 
 use super::holders::{self, Holder, Source};
 use super::permissions::{self, Permission, Permissions};
-use super::{remaining_admins, texts};
+use super::{remaining_admins, strings};
 use node_domain::State;
 use node_domain::policy::Capability;
 use node_services::request::Transition;
@@ -19,15 +19,16 @@ const TOKENS_MAX: usize = 20_000;
 pub(super) type Holders<'a> = BTreeMap<String, Holder<'a>>;
 
 pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
-    let has_all_tokens = transition.before().tokens().filter(|token| !token.login.is_of_its_own()).nth(TOKENS_MAX).is_none();
-    let (before, after) = (usable(transition.before(), has_all_tokens), usable(transition.after(), has_all_tokens));
+    let has_all_tokens = transition.before().tokens().filter(|token| !token.login.is_auth_method()).nth(TOKENS_MAX).is_none();
+    let (before, after) =
+        (active_holders(transition.before(), has_all_tokens), active_holders(transition.after(), has_all_tokens));
     if !has_all_tokens {
         transition.warn(format!("there are more than {TOKENS_MAX} issued tokens, so only those of administrators are compared"));
     }
     // Holders with the same policies and bindings are compared once.
     let mut groups = BTreeMap::<_, Vec<&String>>::new();
     for key in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-        let (old, new) = (before.get(key).map(signature), after.get(key).map(signature));
+        let (old, new) = (before.get(key).map(fingerprint), after.get(key).map(fingerprint));
         if old != new {
             groups.entry((old, new)).or_default().push(key);
         }
@@ -38,13 +39,13 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     let (mut changes, mut all_lost) = (BTreeMap::<_, Vec<&Holder<'_>>>::new(), BTreeSet::new());
     let mut denied_before = BTreeMap::<String, Vec<&Holder<'_>>>::new();
     for keys in groups.values() {
-        let [old, new] = [&before, &after].map(|holders| holders.get(keys[0]).map(Permissions::of).unwrap_or_default());
+        let [old, new] = [&before, &after].map(|holders| holders.get(keys[0]).map(Permissions::from_holder).unwrap_or_default());
         let holders = || keys.iter().filter_map(|key| after.get(*key).or(before.get(*key)));
-        let (mut gained, mut lost): (Vec<_>, Vec<_>) = old.beyond(&new).into_iter().partition(|permission| permission.deny);
+        let (mut gained, mut lost): (Vec<_>, Vec<_>) = old.difference(&new).into_iter().partition(|permission| permission.deny);
         for policy in gained.iter().map(|permission| &permission.policy).collect::<BTreeSet<_>>() {
             denied_before.entry(policy.clone()).or_default().extend(holders());
         }
-        for permission in new.beyond(&old) {
+        for permission in new.difference(&old) {
             if permission.deny { lost.push(permission) } else { gained.push(permission) }
         }
         if !gained.is_empty() || !lost.is_empty() {
@@ -67,22 +68,22 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
 }
 
 /// Every login that is not blocked, and every token that is not the session of one.
-fn usable(state: &State, has_all_tokens: bool) -> Holders<'_> {
-    let tokens = state.tokens().filter(|token| !token.login.is_of_its_own() && token.is_valid_at(state.stamp()));
+fn active_holders(state: &State, has_all_tokens: bool) -> Holders<'_> {
+    let tokens = state.tokens().filter(|token| !token.login.is_auth_method() && token.is_valid_at(state.stamp()));
     let tokens = tokens.filter(|token| has_all_tokens || (token.expires.is_none() && state.is_administrative(token)));
-    let all = holders::logins(state).chain(tokens.map(|token| Holder::of_token(state, token)));
+    let all = holders::logins(state).chain(tokens.map(|token| Holder::from_token(state, token)));
     let key = |holder: &Holder<'_>| match holder.source {
         Source::Token(token) => token.accessor.to_string(),
         _ => format!("{} {}", holder.kind(), holder.name),
     };
-    all.filter(|holder| holder.blocked().is_none()).map(|holder| (key(&holder), holder)).collect()
+    all.filter(|holder| holder.blocked_reason().is_none()).map(|holder| (key(&holder), holder)).collect()
 }
 
 /// All that a holder's permissions depend on.
-fn signature(holder: &Holder<'_>) -> [Vec<String>; 3] {
+fn fingerprint(holder: &Holder<'_>) -> [Vec<String>; 3] {
     let policies =
         holder.policies().into_keys().filter_map(|name| Some(format!("{name}@{}", holder.state.policy(&name)?.updated().0)));
-    [policies.collect(), texts(&holder.token.terms.environments), texts(&holder.token.terms.networks)]
+    [policies.collect(), strings(&holder.token.terms.environments), strings(&holder.token.terms.networks)]
 }
 
 /// Names those that the caller may see, and counts the others.
@@ -104,7 +105,7 @@ pub(super) fn names(transition: &Transition, holders: &[&Holder<'_>]) -> String 
 fn label(holder: &Holder<'_>) -> String {
     match holder.source {
         Source::Token(token) => format!("token {:.8} of {}", token.accessor.to_string(), holder.name),
-        Source::Issuer(issuer) if issuer.is_directory() => format!("LDAP mapping {}", issuer.name),
+        Source::Issuer(issuer) if issuer.is_ldap() => format!("LDAP mapping {}", issuer.name),
         Source::Machine(machine) => format!("machine {}", machine.name),
         Source::Pipeline(pipeline) => format!("pipeline {}", pipeline.name),
         Source::Alias(alias) if !alias.is_of_group => {

@@ -1,6 +1,6 @@
 //! Every identity that has permissions, as the token that it has or that its next login would get.
 
-use super::texts;
+use super::strings;
 use node_domain::State;
 use node_domain::areas::break_glass::Profile;
 use node_domain::areas::entities::{Alias, EntityId};
@@ -48,12 +48,12 @@ pub(crate) fn logins(state: &State) -> impl Iterator<Item = Holder<'_>> {
         .chain(areas.entities.entries().filter_map(|entry| entry.alias()).map(Source::Alias))
         .chain(areas.pipelines.all().map(|pipeline| Source::Pipeline(pipeline)))
         .chain(areas.break_glass.profiles().map(|profile| Source::BreakGlass(profile)));
-    sources.flat_map(move |source| Holder::all_of(state, source))
+    sources.flat_map(move |source| Holder::for_source(state, source))
 }
 
 /// The tokens that have not expired.
 pub(crate) fn tokens(state: &State, now: Stamp) -> impl Iterator<Item = Holder<'_>> {
-    state.tokens().filter(move |token| token.is_valid_at(now)).map(move |token| Holder::of_token(state, token))
+    state.tokens().filter(move |token| token.is_valid_at(now)).map(move |token| Holder::from_token(state, token))
 }
 
 /// The secret ids with which a machine can log in.
@@ -62,19 +62,19 @@ pub(crate) fn secret_ids<'a>(state: &'a State, machine: &'a Machine, now: Stamp)
 }
 
 impl<'a> Holder<'a> {
-    pub(crate) fn of_token(state: &'a State, token: &'a Token) -> Holder<'a> {
+    pub(crate) fn from_token(state: &'a State, token: &'a Token) -> Holder<'a> {
         Holder { state, source: Source::Token(token), name: token.principal.to_string(), token: token.clone() }
     }
 
     /// Only an alias can have several.
-    pub(super) fn all_of(state: &'a State, source: Source<'a>) -> Vec<Holder<'a>> {
-        let named = |who: &PrincipalName, grants: &Grants| {
-            Some(Holder { state, source, name: who.to_string(), token: state.login_token(Some(who), grants)? })
+    pub(super) fn for_source(state: &'a State, source: Source<'a>) -> Vec<Holder<'a>> {
+        let named = |principal: &PrincipalName, grants: &Grants| {
+            Some(Holder { state, source, name: principal.to_string(), token: state.login_token(Some(principal), grants)? })
         };
         let anyone = |name: &str, grants: &Grants| {
             Some(Holder { state, source, name: name.to_owned(), token: state.login_token(None, grants)? })
         };
-        let only = |policies: Vec<PolicyName>| Grants { policies, ..Grants::default() };
+        let grants_with = |policies: Vec<PolicyName>| Grants { policies, ..Grants::default() };
         let entities = &state.areas().entities;
         Vec::from_iter(match source {
             Source::User(user) => named(&user_principal(&user.name), &user.grants),
@@ -84,19 +84,19 @@ impl<'a> Holder<'a> {
             Source::Pipeline(pipeline) => {
                 let policies = std::iter::once(pipeline.policy_name()).chain(pipeline.policies.iter().cloned()).collect();
                 let (networks, environments) = (pipeline.networks.clone(), vec![pipeline.environment.clone()]);
-                named(&pipeline.principal(), &Grants { networks, environments, ..only(policies) })
+                named(&pipeline.principal(), &Grants { networks, environments, ..grants_with(policies) })
             }
-            Source::BreakGlass(profile) => anyone(profile.name.as_str(), &only(profile.policies.clone())),
-            Source::Token(token) => Some(Holder::of_token(state, token)),
+            Source::BreakGlass(profile) => anyone(profile.name.as_str(), &grants_with(profile.policies.clone())),
+            Source::Token(token) => Some(Holder::from_token(state, token)),
             Source::Alias(alias) if alias.principals.is_empty() => entities
                 .entry(alias.of)
-                .and_then(|owner| anyone(owner.name(), &only(Vec::from_iter(entities.policies_of(alias.of))))),
+                .and_then(|owner| anyone(owner.name(), &grants_with(Vec::from_iter(entities.policies_of(alias.of))))),
             Source::Alias(alias) => {
-                let of_principal = |who: &PrincipalName| match source_of(state, who)? {
-                    Source::CertRole(_) | Source::Issuer(_) => named(who, &state.next_grants(who)?),
+                let to_holder = |principal: &PrincipalName| match source_of(state, principal)? {
+                    Source::CertRole(_) | Source::Issuer(_) => named(principal, &state.next_grants(principal)?),
                     _ => None,
                 };
-                return alias.principals.iter().filter_map(of_principal).collect();
+                return alias.principals.iter().filter_map(to_holder).collect();
             }
         })
     }
@@ -111,17 +111,17 @@ impl<'a> Holder<'a> {
             Source::Alias(_) => "entity",
             Source::Pipeline(_) => "pipeline",
             Source::BreakGlass(_) => "break-glass",
-            Source::Token(token) if token.login.is_of_its_own() => "session",
+            Source::Token(token) if token.login.is_auth_method() => "session",
             Source::Token(_) => "token",
         }
     }
 
     pub(crate) fn is_root(&self) -> bool {
-        self.state.gives_root(&self.token)
+        self.state.has_root(&self.token)
     }
 
     /// Why it cannot be used.
-    pub(crate) fn blocked(&self) -> Option<&'static str> {
+    pub(crate) fn blocked_reason(&self) -> Option<&'static str> {
         let (state, areas) = (self.state, self.state.areas());
         match self.source {
             Source::User(user) if user.disabled => Some("disabled"),
@@ -138,13 +138,13 @@ impl<'a> Holder<'a> {
     /// Whether it is a session to which the entry of its user, machine or pipeline applies as well.
     pub(super) fn is_covered_by_login(&self) -> bool {
         let own = &self.token;
-        let source = source_of(self.state, &own.principal).filter(|_| own.login.is_of_its_own());
-        source.into_iter().flat_map(|source| Holder::all_of(self.state, source)).any(|login| {
+        let source = source_of(self.state, &own.principal).filter(|_| own.login.is_auth_method());
+        source.into_iter().flat_map(|source| Holder::for_source(self.state, source)).any(|login| {
             let next = &login.token;
             (&next.principal, &next.policies, &next.roles) == (&own.principal, &own.policies, &own.roles)
                 && (&next.terms.environments, &next.terms.networks) == (&own.terms.environments, &own.terms.networks)
                 && login.has_mfa().is_none_or(|mfa| mfa == own.mfa)
-                && login.blocked() == self.blocked()
+                && login.blocked_reason() == self.blocked_reason()
         })
     }
 
@@ -189,8 +189,8 @@ impl<'a> Holder<'a> {
     }
 
     /// The ways in which it has this policy, such as `direct`; empty if it does not.
-    pub(crate) fn ways_to(&self, policy: &str) -> Vec<String> {
-        self.policies().into_iter().find(|(name, _)| name.as_str() == policy).map(|(_, ways)| ways).unwrap_or_default()
+    pub(crate) fn policy_sources(&self, policy: &str) -> Vec<String> {
+        self.policies().into_iter().find(|(name, _)| name.as_str() == policy).map(|(_, sources)| sources).unwrap_or_default()
     }
 
     /// Its entry, without rules.
@@ -200,11 +200,11 @@ impl<'a> Holder<'a> {
         let mut entry = v1::AccessEntry {
             kind: self.kind().to_owned(),
             name: self.name.clone(),
-            policies: texts(self.policies().keys()),
-            roles: texts(&self.token.roles),
+            policies: strings(self.policies().keys()),
+            roles: strings(&self.token.roles),
             groups: groups.map(|(_, group)| group.name.clone()).chain(self.directory_groups()).collect(),
             conditions: self.conditions(),
-            blocked: self.blocked().unwrap_or_default().to_owned(),
+            blocked: self.blocked_reason().unwrap_or_default().to_owned(),
             root: self.is_root(),
             administrator: state.is_administrative(&self.token),
             display_name: self.person().and_then(|who| state.display_name(who.as_str())).unwrap_or_default(),
@@ -228,7 +228,7 @@ impl<'a> Holder<'a> {
                 entry.secret_ids = u32::try_from(secret_ids(state, machine, state.stamp()).count()).unwrap_or(u32::MAX);
                 (machine.created, &machine.created_by)
             }
-            Source::Token(token) if !token.login.is_of_its_own() => {
+            Source::Token(token) if !token.login.is_auth_method() => {
                 (entry.accessor, entry.expires_at_ms) = (token.accessor.to_string(), token.expires.map_or(0, Stamp::as_ms));
                 (token.created, &token.created_by)
             }
@@ -242,11 +242,11 @@ impl<'a> Holder<'a> {
         let mut all = match self.source {
             Source::User(_) | Source::Machine(_) | Source::Token(_) => Vec::new(),
             Source::CertRole(role) => {
-                let names = [texts(role.names()), role.common_names.clone()].concat();
+                let names = [strings(role.names()), role.common_names.clone()].concat();
                 vec![format!("a client certificate for {}", names.join(" or "))]
             }
             Source::Issuer(issuer) => {
-                let proof = if issuer.is_directory() {
+                let proof = if issuer.is_ldap() {
                     "an LDAP login".to_owned()
                 } else if issuer.is_aws_iam() {
                     "an AWS IAM login".to_owned()
@@ -267,14 +267,14 @@ impl<'a> Holder<'a> {
                 std::iter::once(format!("a job of {}", pipeline.url)).chain(claims).collect()
             }
             Source::BreakGlass(profile) => {
-                let approvers = texts(profile.approvers.iter().map(|approver| &approver.name)).join(", ");
-                let request = format!("a request by {}", texts(&profile.requesters).join(" or "));
+                let approvers = strings(profile.approvers.iter().map(|approver| &approver.name)).join(", ");
+                let request = format!("a request by {}", strings(&profile.requesters).join(" or "));
                 let approvals = format!("{} approvals from {approvers}", profile.approvals);
                 [request, approvals].into_iter().chain(profile.require_mfa.then(|| "mfa".to_owned())).collect()
             }
         };
         let networks = &self.token.terms.networks;
-        all.extend((!networks.is_empty()).then(|| format!("address in {}", texts(networks).join(" or "))));
+        all.extend((!networks.is_empty()).then(|| format!("address in {}", strings(networks).join(" or "))));
         all
     }
 
@@ -291,7 +291,7 @@ impl<'a> Holder<'a> {
             Source::Alias(alias) => Some(alias.of),
             _ => self.state.entity_of(&self.token).map(|(entry, _)| entry.id),
         };
-        own.into_iter().flat_map(|id| std::iter::once(id).chain(self.state.areas().entities.groups_above(id))).collect()
+        own.into_iter().flat_map(|id| std::iter::once(id).chain(self.state.areas().entities.ancestor_groups(id))).collect()
     }
 
     /// Whether a person's logins through a provider have a second factor, as far as that is known. Empty for all others.
@@ -302,14 +302,14 @@ impl<'a> Holder<'a> {
             (Source::Alias(_), true, Some(_)) => "none",
             (Source::Alias(_), ..) => "unknown",
             // Nobody logs in by the role of an LDAP group or user.
-            (Source::Issuer(_), false, _) if !issuer.is_directory() || issuer.bound_claims.is_empty() => "unknown",
+            (Source::Issuer(_), false, _) if !issuer.is_ldap() || issuer.bound_claims.is_empty() => "unknown",
             _ => "",
         }
     }
 
     /// The groups of an LDAP user's last login.
     fn directory_groups(&self) -> Vec<String> {
-        let profile = self.profile().filter(|_| self.issuer().is_some_and(Issuer::is_directory));
+        let profile = self.profile().filter(|_| self.issuer().is_some_and(Issuer::is_ldap));
         profile.and_then(|profile| profile.attributes.groups.clone()).unwrap_or_default()
     }
 

@@ -49,6 +49,6 @@ impl Feature for AccessInventory {
     }
 }
 
-fn texts(items: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+fn strings(items: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     items.into_iter().map(|item| item.to_string()).collect()
 }

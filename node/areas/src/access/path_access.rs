@@ -5,9 +5,9 @@
 
 use super::holders::Holder;
 use super::query::Target;
-use super::{rules, texts};
+use super::{rules, strings};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
-use node_domain::policy::{Asking, Capability, Conditions, Verdict};
+use node_domain::policy::{AccessContext, Capability, Conditions, Verdict};
 use proto::v1;
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ const VAULT_REQUESTS: [(Capability, &str, AclCapability, bool); 11] = [
 ];
 
 /// One capability of one holder on the path.
-struct Question<'a> {
+struct CapabilityCheck<'a> {
     holder: &'a Holder<'a>,
     target: &'a Target,
     capability: Capability,
@@ -37,7 +37,7 @@ struct Question<'a> {
 pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEntry> {
     let (mut capabilities, mut all_rules, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
     for &capability in &target.capabilities {
-        let Some(found) = (Question { holder, target, capability }).answer() else { continue };
+        let Some(found) = (CapabilityCheck { holder, target, capability }).run() else { continue };
         capabilities.push(capability.word());
         let scope = if target.capabilities.len() > 1 { format!("{}: ", capability.word()) } else { String::new() };
         conditions.extend(found.conditions.iter().map(|condition| format!("{scope}{condition}")));
@@ -48,11 +48,11 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
         }
     }
     let is_sealed = holder.state.areas().protection.seal_of(&target.environment, holder.state.stamp()).is_some();
-    if capabilities.is_empty() || holder.blocked().is_some() || (is_sealed && !holder.is_break_glass()) {
+    if capabilities.is_empty() || holder.blocked_reason().is_some() || (is_sealed && !holder.is_break_glass()) {
         return None;
     }
     let mut entry =
-        v1::AccessEntry { capabilities: texts(capabilities), rules: rules::with_sources(holder, all_rules), ..holder.entry() };
+        v1::AccessEntry { capabilities: strings(capabilities), rules: rules::with_sources(holder, all_rules), ..holder.entry() };
     entry.conditions.extend(conditions);
     Some(entry)
 }
@@ -62,36 +62,36 @@ struct Access {
     conditions: Vec<String>,
 }
 
-impl Question<'_> {
-    fn answer(&self) -> Option<Access> {
-        let Question { holder, target, capability } = *self;
+impl CapabilityCheck<'_> {
+    fn run(&self) -> Option<Access> {
+        let CapabilityCheck { holder, target, capability } = *self;
         let (mut found, mut is_possible, mut is_certain) = (Vec::new(), false, false);
         for request in self.vault_requests().iter().map(Some).chain([None]) {
-            let Verdict::Allowed(ground) = self.judge(request, true) else { continue };
-            let is_of_vault = holder.state.areas().acl.get(ground.policy.name.as_str()).is_some();
-            let is_constrained = is_of_vault && self.is_constrained(request);
+            let Verdict::Allowed(matched) = self.evaluate(request, true) else { continue };
+            let is_vault_policy = holder.state.areas().acl.get(matched.policy.name.as_str()).is_some();
+            let is_constrained = is_vault_policy && self.is_constrained(request);
             is_possible = true;
-            is_certain |= !is_constrained && self.judge(request, false).is_allowed();
-            if is_of_vault && (request.is_some() || found.is_empty()) {
+            is_certain |= !is_constrained && self.evaluate(request, false).is_allowed();
+            if is_vault_policy && (request.is_some() || found.is_empty()) {
                 let word = request.map_or(capability.word(), |request| request.operation.word());
-                found.push(rules::vault(&ground.policy.name, ground.rule().path.to_string(), texts([word]), is_constrained));
+                found.push(rules::vault(&matched.policy.name, matched.rule().path.to_string(), strings([word]), is_constrained));
             }
         }
         if !is_possible {
             return None;
         }
         for policy in holder.state.grants_of(&holder.token).policies() {
-            let about =
-                policy.rules.iter().filter(|rule| rule.is_about(capability, Some(&target.environment), target.path.as_str()));
-            found.extend(about.filter(|rule| self.can_hold(&rule.conditions)).map(|rule| rules::native(&policy.name, rule)));
+            let matching =
+                policy.rules.iter().filter(|rule| rule.matches(capability, Some(&target.environment), target.path.as_str()));
+            found.extend(matching.filter(|rule| self.can_hold(&rule.conditions)).map(|rule| rules::native(&policy.name, rule)));
         }
         Some(Access { conditions: if is_certain { Vec::new() } else { conditions_of(&found) }, rules: found })
     }
 
-    fn judge(&self, request: Option<&AclRequest>, is_favoured: bool) -> Verdict {
+    fn evaluate(&self, request: Option<&AclRequest>, is_best_case: bool) -> Verdict {
         let target = (self.capability, Some(&self.target.environment), self.target.path.as_str());
-        self.holder.state.judge_assuming(&self.asking(request), target, |deny, conditions| {
-            if deny == is_favoured { self.must_hold(conditions) } else { self.can_hold(conditions) }
+        self.holder.state.evaluate_assuming(&self.access_context(request), target, |deny, conditions| {
+            if deny == is_best_case { self.must_hold(conditions) } else { self.can_hold(conditions) }
         })
     }
 
@@ -101,14 +101,18 @@ impl Question<'_> {
         match request {
             Some(request) => !request.satisfied.is_empty(),
             None => {
-                !self.holder.state.judge(&self.asking(None), self.capability, Some(environment), path.as_str()).is_allowed()
-                    && self.judge(None, false).is_allowed()
+                !self
+                    .holder
+                    .state
+                    .evaluate(&self.access_context(None), self.capability, Some(environment), path.as_str())
+                    .is_allowed()
+                    && self.evaluate(None, false).is_allowed()
             }
         }
     }
 
-    fn asking<'a>(&'a self, vault: Option<&'a AclRequest>) -> Asking<'a> {
-        Asking { vault, ..Asking::at(&self.holder.token, self.holder.state.stamp()) }
+    fn access_context<'a>(&'a self, vault: Option<&'a AclRequest>) -> AccessContext<'a> {
+        AccessContext { vault, ..AccessContext::at(&self.holder.token, self.holder.state.stamp()) }
     }
 
     fn can_hold(&self, conditions: &Conditions) -> bool {
@@ -139,8 +143,10 @@ impl Question<'_> {
 
 /// One of the allowing rules must apply, and none of the denying ones.
 fn conditions_of(rules: &[v1::AccessRule]) -> Vec<String> {
-    let of = |deny: bool| BTreeSet::from_iter(rules.iter().filter(|rule| rule.deny == deny).map(|rule| rule.condition.as_str()));
-    let allowing = Some(of(false)).filter(|any| !any.contains("")).map(|any| Vec::from_iter(any).join(", or else "));
-    let all: Vec<String> = allowing.into_iter().chain(of(true).iter().map(|condition| format!("not when {condition}"))).collect();
-    if all.is_empty() { texts(["the conditions of a second permission that this path needs"]) } else { all }
+    let collect =
+        |deny: bool| BTreeSet::from_iter(rules.iter().filter(|rule| rule.deny == deny).map(|rule| rule.condition.as_str()));
+    let allowing = Some(collect(false)).filter(|any| !any.contains("")).map(|any| Vec::from_iter(any).join(", or else "));
+    let all: Vec<String> =
+        allowing.into_iter().chain(collect(true).iter().map(|condition| format!("not when {condition}"))).collect();
+    if all.is_empty() { strings(["the conditions of a second permission that this path needs"]) } else { all }
 }

@@ -1,7 +1,7 @@
 //! The rules of a holder as single permissions, so that two sets of them can be compared.
 
 use super::holders::Holder;
-use super::{rules, texts};
+use super::{rules, strings};
 use ipnet::IpNet;
 use node_domain::policy::ROOT;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,18 +44,18 @@ impl Permission {
 pub(super) struct Permissions(BTreeMap<String, BTreeSet<Permission>>);
 
 impl Permissions {
-    pub(super) fn of(holder: &Holder<'_>) -> Permissions {
-        let terms = &holder.token.terms;
-        let all = holder.state.environments().map(|environment| &environment.about.name);
-        let reachable = texts(all.filter(|name| terms.environments.is_empty() || terms.environments.contains(name)));
+    pub(super) fn from_holder(holder: &Holder<'_>) -> Permissions {
+        let limits = &holder.token.terms;
+        let all = holder.state.environments().map(|environment| &environment.metadata.name);
+        let reachable = strings(all.filter(|name| limits.environments.is_empty() || limits.environments.contains(name)));
         let mut permissions = Permissions::default();
-        for rule in rules::of_holder(holder) {
+        for rule in rules::for_holder(holder) {
             let environments = match rule.environment.as_str() {
                 "" => vec![String::new()],
                 own => reachable.iter().filter(|name| own == "*" || own == *name).cloned().collect(),
             };
             let is_total = rule.policy == ROOT || (rule.deny && rule.environment.is_empty());
-            let capabilities = if is_total { texts([EVERYTHING]) } else { rule.capabilities };
+            let capabilities = if is_total { strings([EVERYTHING]) } else { rule.capabilities };
             for environment in environments {
                 permissions.0.entry(environment.clone()).or_default().extend(capabilities.iter().map(|capability| Permission {
                     deny: rule.deny,
@@ -64,7 +64,7 @@ impl Permissions {
                     path: rule.path.clone(),
                     capability: capability.clone(),
                     condition: rule.condition.clone(),
-                    networks: if rule.deny { Vec::new() } else { terms.networks.clone() },
+                    networks: if rule.deny { Vec::new() } else { limits.networks.clone() },
                 }));
             }
         }
@@ -72,13 +72,13 @@ impl Permissions {
     }
 
     /// Those that `other` does not cover. A deny rule is left out where `other` allows nothing anyway.
-    pub(super) fn beyond(&self, other: &Permissions) -> Vec<Permission> {
-        let is_beyond = |own: &&Permission| match other.0.get(&own.environment) {
+    pub(super) fn difference(&self, other: &Permissions) -> Vec<Permission> {
+        let is_uncovered = |own: &&Permission| match other.0.get(&own.environment) {
             Some(others) => !others.contains(*own) && !others.iter().any(|other| other.covers(own)),
             None => !own.deny,
         };
         let is_implied = |own: &Permission| self.0[&own.environment].iter().any(|wider| wider.covers(own) && !own.covers(wider));
-        self.0.values().flatten().filter(is_beyond).filter(|own| !is_implied(own)).cloned().collect()
+        self.0.values().flatten().filter(is_uncovered).filter(|own| !is_implied(own)).cloned().collect()
     }
 }
 
@@ -94,7 +94,7 @@ pub(super) fn describe(permissions: &[Permission], environment_count: usize, may
     }
     let mut environments = BTreeMap::<_, Vec<&str>>::new();
     for ((rule, environment), words) in capabilities {
-        environments.entry((rule, environment.is_empty(), texts(words).join(", "))).or_default().push(environment);
+        environments.entry((rule, environment.is_empty(), strings(words).join(", "))).or_default().push(environment);
     }
     for (((deny, path, condition, networks), is_vault, words), names) in environments {
         let target = match names.len() {
@@ -107,7 +107,7 @@ pub(super) fn describe(permissions: &[Permission], environment_count: usize, may
         lines.insert(format!(
             "{words} on {target}{}{}{cause}",
             clause("when", condition),
-            clause("from", &texts(networks).join(" or "))
+            clause("from", &strings(networks).join(" or "))
         ));
     }
     lines.into_iter().collect()

@@ -1,7 +1,7 @@
 //! A question to the inventory, and the entries that answer it in one state.
 
 use super::holders::{self, Holder, KINDS};
-use super::{path_access, routes, rules, texts};
+use super::{path_access, routes, rules, strings};
 use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
@@ -44,15 +44,15 @@ pub(super) enum When {
 
 /// A part of the inventory that can be evaluated alone, so that a login does not cause an evaluation of everything.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum InventoryPart {
     Logins,
     Routes,
     Token(Accessor),
 }
 
 impl Query {
-    pub(super) fn parse(asked: &v1::ListAccessRequest) -> Result<Query, Rejection> {
-        let when = match (asked.at_ms, asked.from_ms, asked.to_ms) {
+    pub(super) fn parse(request: &v1::ListAccessRequest) -> Result<Query, Rejection> {
+        let when = match (request.at_ms, request.from_ms, request.to_ms) {
             (0, 0, 0) => When::Now,
             (ms, 0, 0) => When::At { ms },
             (0, from_ms, 0) => When::Period { from_ms, to_ms: u64::MAX },
@@ -60,22 +60,23 @@ impl Query {
             (0, ..) => return Err(Rejection::invalid("the period ends before it starts")),
             _ => return Err(Rejection::invalid("give either a time or a period, not both")),
         };
-        if asked.full_replay && when == When::Now {
+        if request.full_replay && when == When::Now {
             return Err(Rejection::invalid("a full replay needs a past time or a period"));
         }
-        if !asked.kinds.iter().all(|kind| KINDS.contains(&kind.as_str())) {
+        if !request.kinds.iter().all(|kind| KINDS.contains(&kind.as_str())) {
             return Err(Rejection::invalid(format!("a kind must be one of {}", KINDS.join(", "))));
         }
-        let limit = if asked.limit == 0 { ENTRIES_MAX } else { asked.limit as usize };
+        let limit = if request.limit == 0 { ENTRIES_MAX } else { request.limit as usize };
         convert::check_count("entries", limit, ENTRIES_MAX)?;
-        let kinds = texts(KINDS.iter().filter(|kind| asked.kinds.is_empty() || asked.kinds.iter().any(|one| one == *kind)));
+        let kinds =
+            strings(KINDS.iter().filter(|kind| request.kinds.is_empty() || request.kinds.iter().any(|wanted| wanted == *kind)));
         Ok(Query {
-            target: Target::parse(asked)?,
+            target: Target::parse(request)?,
             when,
             limit,
-            is_full_replay: asked.full_replay,
+            is_full_replay: request.full_replay,
             kinds,
-            name: asked.name.clone(),
+            name: request.name.clone(),
             logins: Logins::new(),
             entity: None,
         })
@@ -91,8 +92,8 @@ impl Query {
 
     /// Whether the name is that of something in the inventory, such as a group or a route, whatever its kind and access.
     pub(super) fn is_name_listed(&self, state: &State) -> bool {
-        let (all, mut is_listed) = (Query { target: None, kinds: texts(KINDS.iter()), ..self.clone() }, false);
-        for part in [Part::Logins, Part::Routes] {
+        let (all, mut is_listed) = (Query { target: None, kinds: strings(KINDS.iter()), ..self.clone() }, false);
+        for part in [InventoryPart::Logins, InventoryPart::Routes] {
             all.visit(state, part, |_| is_listed = true);
         }
         is_listed
@@ -116,38 +117,38 @@ impl Query {
     }
 
     /// Visits the entries of one part at the time of `state`.
-    pub(super) fn visit(&self, state: &State, part: Part, visit: impl FnMut(v1::AccessEntry)) {
+    pub(super) fn visit(&self, state: &State, part: InventoryPart, visit: impl FnMut(v1::AccessEntry)) {
         match part {
-            Part::Routes => {
+            InventoryPart::Routes => {
                 routes::entries(state, self.target.as_ref())
                     .into_iter()
-                    .filter(|one| self.wants(&one.kind, &one.name))
+                    .filter(|entry| self.matches(&entry.kind, &entry.name))
                     .for_each(visit);
             }
-            _ if self.target.as_ref().is_some_and(|target| target.obstacle(state).is_some()) => {}
-            Part::Logins => holders::logins(state).filter_map(|holder| self.entry(&holder)).for_each(visit),
-            Part::Token(accessor) => {
+            _ if self.target.as_ref().is_some_and(|target| target.blocked_reason(state).is_some()) => {}
+            InventoryPart::Logins => holders::logins(state).filter_map(|holder| self.entry(&holder)).for_each(visit),
+            InventoryPart::Token(accessor) => {
                 let token = state.token_by_accessor(&accessor).filter(|token| token.is_valid_at(state.stamp()));
-                let holder = token.map(|token| Holder::of_token(state, token)).filter(|holder| !holder.is_covered_by_login());
+                let holder = token.map(|token| Holder::from_token(state, token)).filter(|holder| !holder.is_covered_by_login());
                 holder.and_then(|holder| self.entry(&holder)).into_iter().for_each(visit);
             }
         }
     }
 
-    fn wants(&self, kind: &str, name: &str) -> bool {
-        let is_of_person = || self.logins.contains(name) || (kind == "entity" && self.entity.as_deref() == Some(name));
-        self.kinds.iter().any(|wanted| wanted == kind) && (self.name.is_empty() || self.name == name || is_of_person())
+    fn matches(&self, kind: &str, name: &str) -> bool {
+        let matches_person = || self.logins.contains(name) || (kind == "entity" && self.entity.as_deref() == Some(name));
+        self.kinds.iter().any(|wanted| wanted == kind) && (self.name.is_empty() || self.name == name || matches_person())
     }
 
     fn entry(&self, holder: &Holder<'_>) -> Option<v1::AccessEntry> {
         let mut entry = match &self.target {
-            _ if !self.wants(holder.kind(), &holder.name) => return None,
+            _ if !self.matches(holder.kind(), &holder.name) => return None,
             Some(target) => path_access::entry(holder, target)?,
-            None => v1::AccessEntry { rules: rules::of_holder(holder), ..holder.entry() },
+            None => v1::AccessEntry { rules: rules::for_holder(holder), ..holder.entry() },
         };
         let environments = &holder.token.terms.environments;
         if self.target.is_none() && !environments.is_empty() {
-            entry.conditions.push(format!("only in {}", texts(environments).join(", ")));
+            entry.conditions.push(format!("only in {}", strings(environments).join(", ")));
         }
         if self.is_period() {
             // These change often, and access does not change with them.
@@ -158,22 +159,22 @@ impl Query {
 }
 
 impl Target {
-    fn parse(asked: &v1::ListAccessRequest) -> Result<Option<Target>, Rejection> {
-        if asked.environment.is_empty() && asked.path.is_empty() && asked.capabilities.is_empty() {
+    fn parse(request: &v1::ListAccessRequest) -> Result<Option<Target>, Rejection> {
+        if request.environment.is_empty() && request.path.is_empty() && request.capabilities.is_empty() {
             return Ok(None);
         }
-        if asked.environment.is_empty() || asked.path.is_empty() || asked.path.ends_with(['/', '*']) {
+        if request.environment.is_empty() || request.path.is_empty() || request.path.ends_with(['/', '*']) {
             return Err(Rejection::invalid(
                 "name an environment and the path of one secret; the inventory lists the rules for whole folders",
             ));
         }
-        let mut capabilities = asked.capabilities.iter().map(|word| Capability::parse(word)).collect::<Result<Vec<_>, _>>()?;
-        capabilities.extend(asked.capabilities.is_empty().then_some(Capability::Read));
+        let mut capabilities = request.capabilities.iter().map(|word| Capability::parse(word)).collect::<Result<Vec<_>, _>>()?;
+        capabilities.extend(request.capabilities.is_empty().then_some(Capability::Read));
         capabilities.sort_by_key(|capability| *capability as u32);
         capabilities.dedup();
         Ok(Some(Target {
-            environment: EnvironmentName::parse(&asked.environment)?,
-            path: SecretPath::parse(&asked.path)?,
+            environment: EnvironmentName::parse(&request.environment)?,
+            path: SecretPath::parse(&request.path)?,
             capabilities,
         }))
     }
@@ -183,10 +184,10 @@ impl Target {
     }
 
     /// Why every request is refused, whatever the policies say.
-    pub(super) fn obstacle(&self, state: &State) -> Option<&'static str> {
+    pub(super) fn blocked_reason(&self, state: &State) -> Option<&'static str> {
         if state.environment(&self.environment).is_err() {
             return Some("the environment did not exist");
         }
-        state.check_open_at(&self.environment, self.path.as_str()).err().map(|_| "the environment was sealed")
+        state.check_unsealed_at(&self.environment, self.path.as_str()).err().map(|_| "the environment was sealed")
     }
 }

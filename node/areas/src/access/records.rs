@@ -5,7 +5,7 @@ use bytes::Bytes;
 use node_core::archive::Reader;
 use node_core::status::Refused;
 use node_domain::Event;
-use node_services::api::audit::{offloaded, unreached};
+use node_services::api::audit::{archive_error, offload_read};
 use node_services::request::{Reply, ServiceContext};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
@@ -27,8 +27,8 @@ pub(super) struct SelectedRecords {
 impl SelectedRecords {
     pub(super) async fn new(services: &ServiceContext, selection: Arc<Selection>, range: Range<u64>) -> Reply<SelectedRecords> {
         let (index, wanted, searched) = (services.index.clone(), selection.0.clone(), range.clone());
-        let search = offloaded(move || Ok(Search::any_of(index, wanted, searched, true))).await?;
-        let archived = range.start..range.end.min(search.held_from());
+        let search = offload_read(move || Ok(Search::any_of(index, wanted, searched, true))).await?;
+        let archived = range.start..range.end.min(search.retained_from());
         Ok(SelectedRecords { selection, archive: Reader::new(services.archive.clone()), archived, search: Some(search) })
     }
 
@@ -41,9 +41,9 @@ impl SelectedRecords {
     pub(super) async fn next(&mut self) -> Reply<Option<Vec<Bytes>>> {
         let mut leaves: Vec<Bytes>;
         if self.archived.is_empty() {
-            self.archive.leave();
+            self.archive.release();
             let Some(mut search) = self.search.take() else { return Ok(None) };
-            let (page, search) = offloaded(move || Ok((search.next_page(PAGE_RECORDS)?, search))).await?;
+            let (page, search) = offload_read(move || Ok((search.next_page(PAGE_RECORDS)?, search))).await?;
             self.search = Some(search);
             match page {
                 Some(Page::Found(found)) => leaves = found.into_iter().map(|(_, leaf)| leaf).collect(),
@@ -51,12 +51,12 @@ impl SelectedRecords {
                 None => return Ok(None),
             }
         } else {
-            let records = self.archive.around(self.archived.start).await.map_err(|why| unreached(&why))?;
-            leaves = records.into_iter().filter(|one| self.archived.contains(&one.seq)).map(|one| one.leaf).collect();
+            let records = self.archive.read_around(self.archived.start).await.map_err(|why| archive_error(&why))?;
+            leaves = records.into_iter().filter(|record| self.archived.contains(&record.seq)).map(|record| record.leaf).collect();
             self.archived.start += leaves.len() as u64;
         }
         let selection = self.selection.clone();
-        offloaded(move || {
+        offload_read(move || {
             // A record that cannot be decoded stays, and fails the replay.
             leaves.retain(|leaf| Leaf::decode(leaf).ok().is_none_or(|leaf| selection.contains(&leaf)));
             Ok(Some(leaves))
@@ -65,10 +65,10 @@ impl SelectedRecords {
     }
 }
 
-pub(super) fn leaf(record: &[u8]) -> Reply<Leaf<'_>> {
+pub(super) fn decode_leaf(record: &[u8]) -> Reply<Leaf<'_>> {
     Leaf::decode(record).map_err(|error| Refused::fault("read the journal", &error))
 }
 
-pub(super) fn event(leaf: &Leaf<'_>) -> Reply<Event> {
+pub(super) fn decode_event(leaf: &Leaf<'_>) -> Reply<Event> {
     codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))
 }

@@ -8,7 +8,7 @@ use node_domain::State;
 use node_domain::areas::break_glass::profile_path;
 use node_domain::decide::Approvers;
 use node_domain::ids::PrincipalName;
-use node_domain::policy::{Asking, Capability, Conditions};
+use node_domain::policy::{AccessContext, Capability, Conditions};
 use node_services::request::Transition;
 use proto::v1;
 use std::cell::OnceCell;
@@ -22,12 +22,12 @@ const NO_SECOND_ADMINISTRATOR: &str =
     "too few approvers remain for changes of access: they need two administrators who have `approve`";
 
 /// The state before or after the edit. Most edits never ask for its approvers.
-struct Side<'a> {
+struct ApprovalState<'a> {
     state: &'a State,
     approvers: OnceCell<Approvers<'a>>,
 }
 
-impl<'a> Side<'a> {
+impl<'a> ApprovalState<'a> {
     fn approvers(&self) -> &Approvers<'a> {
         self.approvers.get_or_init(|| self.state.approvers(self.state.stamp()))
     }
@@ -43,11 +43,11 @@ pub(super) fn report(
     lost: &BTreeSet<Permission>,
     report: &mut v1::EditReport,
 ) {
-    let (groups, known): (Vec<_>, Vec<_>) =
+    let (groups, individuals): (Vec<_>, Vec<_>) =
         after.values().filter(|holder| is_administrator(holder)).partition(|holder| is_group(holder));
     let had = |of_groups: bool| before.values().any(|holder| is_group(holder) == of_groups && is_administrator(holder));
-    match (known.is_empty(), groups.is_empty()) {
-        (false, _) if !lost.is_empty() => report.remaining.push(format!("administrators: {}", names(transition, &known))),
+    match (individuals.is_empty(), groups.is_empty()) {
+        (false, _) if !lost.is_empty() => report.remaining.push(format!("administrators: {}", names(transition, &individuals))),
         (true, true) if had(false) || had(true) => report.risks.push(NO_ADMINISTRATOR.to_owned()),
         (true, false) if had(false) => {
             let groups = names(transition, &groups);
@@ -55,8 +55,8 @@ pub(super) fn report(
         }
         _ => {}
     }
-    let sides = [transition.before(), transition.after()].map(|state| Side { state, approvers: OnceCell::new() });
-    report.risks.extend(administration_risks(&sides, before, &known).into_iter().map(str::to_owned));
+    let sides = [transition.before(), transition.after()].map(|state| ApprovalState { state, approvers: OnceCell::new() });
+    report.risks.extend(administration_risks(&sides, before, &individuals).into_iter().map(str::to_owned));
     report.risks.extend(folder_risk(transition, &sides));
     for ((are_too_few, who), paths) in path_approvers(transition, &sides, after, lost) {
         match are_too_few {
@@ -75,7 +75,9 @@ fn is_administrator(holder: &Holder<'_>) -> bool {
         _ => holder.has_mfa(),
     };
     let applies = |deny: bool, when: &Conditions| if deny { when.is_empty() } else { !when.mfa || mfa != Some(false) };
-    let can = |capability| state.judge_assuming(&Asking::at(token, state.stamp()), (capability, None, ""), applies).is_allowed();
+    let can = |capability| {
+        state.evaluate_assuming(&AccessContext::at(token, state.stamp()), (capability, None, ""), applies).is_allowed()
+    };
     can_log_in(holder) && can(Capability::Policies) && (can(Capability::Identities) || can(Capability::Tokens))
 }
 
@@ -95,7 +97,11 @@ fn can_log_in(holder: &Holder<'_>) -> bool {
 }
 
 /// What the remaining administrators can no longer do, alone or together.
-fn administration_risks([old, new]: &[Side<'_>; 2], before: &Holders<'_>, remaining: &[&Holder<'_>]) -> Vec<&'static str> {
+fn administration_risks(
+    [old, new]: &[ApprovalState<'_>; 2],
+    before: &Holders<'_>,
+    remaining: &[&Holder<'_>],
+) -> Vec<&'static str> {
     let is_unrestricted = |holder: &&Holder<'_>| holder.state.is_unrestricted(&holder.token);
     if remaining.is_empty() || remaining.iter().any(is_unrestricted) {
         return Vec::new();
@@ -104,42 +110,43 @@ fn administration_risks([old, new]: &[Side<'_>; 2], before: &Holders<'_>, remain
     let is_root_token = |holder: &Holder<'_>| holder.is_root() && matches!(holder.source, Source::Token(_));
     let former: Vec<_> =
         before.values().filter(|holder| !is_group(holder) && !is_root_token(holder) && is_administrator(holder)).collect();
-    let is_denied = |holder: &&Holder<'_>| rules::of_holder(holder).into_iter().any(|rule| rule.deny);
+    let is_denied = |holder: &&Holder<'_>| rules::for_holder(holder).into_iter().any(|rule| rule.deny);
     let are_restricted = former.iter().any(is_unrestricted) || (remaining.iter().all(is_denied) && !former.iter().all(is_denied));
-    let count = |side: &Side<'_>| side.count_people(&side.approvers().of_administration(), 2);
+    let count = |side: &ApprovalState<'_>| side.count_people(&side.approvers().of_administration(), 2);
     let left = count(new);
     let are_too_few = left < 2 && (are_restricted || left < count(old));
     are_restricted.then_some(ALL_RESTRICTED).into_iter().chain(are_too_few.then_some(NO_SECOND_ADMINISTRATOR)).collect()
 }
 
 /// Names the protected folders that lose an approver whom they need.
-fn folder_risk(transition: &Transition, [old, new]: &[Side<'_>; 2]) -> Option<String> {
+fn folder_risk(transition: &Transition, [old, new]: &[ApprovalState<'_>; 2]) -> Option<String> {
     let affected = new.state.areas().changes.rules().filter(|rule| {
         let left = new.approvers().headcount(rule);
         !left.is_enough() && left.people < old.approvers().headcount(rule).people
     });
-    let places: Vec<String> = affected.map(|rule| rule.place()).take(NAMES_MAX + 1).collect();
+    let folders: Vec<String> = affected.map(|rule| rule.location()).take(NAMES_MAX + 1).collect();
     let may_see = transition.caller_may(Capability::Audit, "") || transition.caller_may(Capability::Governance, "");
-    let shown = match places.len() {
+    let description = match folders.len() {
         0 => return None,
         _ if !may_see => "a protected folder".to_owned(),
-        count if count > NAMES_MAX => format!("{} and more", places[..NAMES_MAX].join(", ")),
-        _ => places.join(", "),
+        count if count > NAMES_MAX => format!("{} and more", folders[..NAMES_MAX].join(", ")),
+        _ => folders.join(", "),
     };
-    Some(format!("too few approvers remain for changes in {shown}"))
+    Some(format!("too few approvers remain for changes in {description}"))
 }
 
 /// The affected paths of environments that require approvals, by whether their approvers have become too few, and who they are.
 fn path_approvers(
     transition: &Transition,
-    [old, new]: &[Side<'_>; 2],
+    [old, new]: &[ApprovalState<'_>; 2],
     after: &Holders<'_>,
     lost: &BTreeSet<Permission>,
 ) -> BTreeMap<(bool, String), Vec<String>> {
     let (mut found, word) = (BTreeMap::<_, Vec<String>>::new(), Capability::Approve.word());
-    for environment in new.state.environments().map(|environment| &environment.about.name) {
-        let required =
-            |state: &State| state.guard().settings.of(environment).approvals.max(state.rotation().of(environment).approvals);
+    for environment in new.state.environments().map(|environment| &environment.metadata.name) {
+        let required = |state: &State| {
+            state.guard().settings.get(environment).approvals.max(state.rotation().environment(environment).approvals)
+        };
         let (was_required, required) = (required(old.state) as usize, required(new.state) as usize);
         let affected =
             lost.iter().filter(|lost| lost.environment == environment.as_str() && (lost.allows(word) || lost.capability == word));
@@ -179,8 +186,9 @@ fn report_break_glass(transition: &Transition, report: &mut v1::EditReport) {
         if before.areas().break_glass.profile(&profile.name).is_none_or(|old| old.version != profile.version) {
             continue;
         }
-        let (known, name) = (before.break_glass_warnings(profile), &profile.name);
-        let new: Vec<_> = after.break_glass_warnings(profile).into_iter().filter(|warning| !known.contains(warning)).collect();
+        let (old_warnings, name) = (before.break_glass_warnings(profile), &profile.name);
+        let new: Vec<_> =
+            after.break_glass_warnings(profile).into_iter().filter(|warning| !old_warnings.contains(warning)).collect();
         if transition.caller_may(Capability::Governance, &profile_path(name.as_str())) {
             report.risks.extend(new.iter().map(|warning| format!("break-glass profile {name}: {warning}")));
         } else if !new.is_empty() {

@@ -1,16 +1,16 @@
 //! Rebuilds a past state from audit records, and evaluates the inventory whenever access changed within the time in question.
 
-use super::query::{Part, Query};
+use super::query::{InventoryPart, Query};
 use super::timeline::Timeline;
 use node_domain::areas::AreaEvent;
-use node_domain::areas::entities::{About, Change, EntitiesEvent};
+use node_domain::areas::entities::{Change, EntitiesEvent, EntryBody};
 use node_domain::event::Cause;
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{Accessor, PrincipalName, Revision, SecretId, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::PolicyView;
 use node_domain::policy::acl::is_template;
-use node_domain::policy::vault_settings::HOME;
+use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::recovery::RecoveryEvent;
 use node_domain::{Event, State, role_ids};
 use node_services::api::audit::coverage::add_gap;
@@ -30,7 +30,7 @@ pub(super) struct Replay {
     secret: Option<SecretId>,
     timeline: Timeline,
     /// What must be evaluated again; `None` is everything.
-    stale: Option<BTreeSet<Part>>,
+    stale: Option<BTreeSet<InventoryPart>>,
     /// What the records of the current decision share: the request id, and the difference between stamp and number.
     decision: Option<([u8; 16], u64)>,
     /// The first gap of each kind.
@@ -56,8 +56,8 @@ impl Replay {
             self.evaluate_until(Stamp(stamp.0.saturating_sub(1)));
         }
         self.mark_stale(leaf, &event);
-        if let Some(misfit) = apply(&mut self.state, leaf, event) {
-            self.add_gap("replay", misfit);
+        if let Some(error) = apply(&mut self.state, leaf, event) {
+            self.add_gap("replay", error);
         }
     }
 
@@ -65,10 +65,10 @@ impl Replay {
     pub(super) fn finish(mut self, coverage: &mut v1::Coverage) -> impl ExactSizeIterator<Item = v1::AccessEntry> + Send + use<> {
         let end = *self.span.end();
         self.evaluate_until(end);
-        if !self.state.is_founded() {
+        if !self.state.is_initialized() {
             self.add_gap("missing", "the records do not reach back to that time: the cluster was created later".to_owned());
         }
-        if let Some(at) = self.timeline.cut_at {
+        if let Some(at) = self.timeline.truncated_at {
             let text = "the answer reached its limit, and entries were left out; ask for one kind, one name or a shorter period"
                 .to_owned();
             add_gap(coverage, v1::CoverageGap { kind: "limit".to_owned(), from_ms: at.as_ms(), text, ..Default::default() });
@@ -86,10 +86,10 @@ impl Replay {
         self.state.advance_to(*self.span.start());
         loop {
             let stale = self.stale.replace(BTreeSet::new()).unwrap_or_else(|| self.timeline.all_parts(&self.state));
-            if stale.contains(&Part::Routes) {
-                self.qualify();
+            if stale.contains(&InventoryPart::Routes) {
+                self.note_caveats();
             }
-            if stale.contains(&Part::Logins) {
+            if stale.contains(&InventoryPart::Logins) {
                 self.note_unknown_groups();
             }
             self.timeline.update(&self.query, &self.state, stale);
@@ -110,14 +110,14 @@ impl Replay {
             |accessor: &Accessor| self.state.children_count(accessor) == 0 && self.state.restricting_grant(accessor).is_none();
         let part = match event {
             Event::TokenCreated { token } | Event::Identity(IdentityEvent::TokenCreatedWith { token, .. }) => {
-                Part::Token(token.accessor)
+                InventoryPart::Token(token.accessor)
             }
-            Event::TokenRevoked { accessor, .. } if is_alone(accessor) => Part::Token(*accessor),
+            Event::TokenRevoked { accessor, .. } if is_alone(accessor) => InventoryPart::Token(*accessor),
             Event::Identity(IdentityEvent::TokenRenewed { accessor, .. } | IdentityEvent::TokenUsed { accessor, .. }) => {
-                Part::Token(*accessor)
+                InventoryPart::Token(*accessor)
             }
             _ if matches!(event.operation(), MachineSecretId | MachineRevokeSecretId | LoginMachine | BreakGlassUse) => return,
-            Event::SecretVersionAdded { version: 2.., .. } if leaf.environment != HOME => Part::Routes,
+            Event::SecretVersionAdded { version: 2.., .. } if leaf.environment != VAULT_ENV => InventoryPart::Routes,
             _ => {
                 self.stale = None;
                 return;
@@ -127,11 +127,11 @@ impl Replay {
     }
 
     /// Notes what a reader of the entries of the current state must know.
-    fn qualify(&mut self) {
+    fn note_caveats(&mut self) {
         let (state, Some(target)) = (&self.state, &self.query.target) else { return };
         let when = if self.query.is_period() { "during all or part of the period" } else { "at that time" };
         let is_sealed = state.areas().protection.seal_of(&target.environment, state.stamp()).is_some();
-        let remark = (target.obstacle(state))
+        let remark = (target.blocked_reason(state))
             .or(is_sealed.then_some("a protective measure allowed only break-glass access"))
             .or(target.secret(state).is_none().then_some("no secret had this path"));
         self.notes.extend(remark.map(|remark| format!("{remark} {when}")));
@@ -167,8 +167,8 @@ impl Replay {
 pub(super) fn apply(state: &mut State, leaf: &Leaf<'_>, mut event: Event) -> Option<String> {
     adapt(&mut event);
     let actor = PrincipalName::parse(leaf.actor).ok();
-    let misfit = state.replay(&event, Revision(leaf.seq), Stamp(leaf.stamp_us), actor.as_ref()).err()?;
-    Some(format!("record {} could not be replayed, because {}; later entries may be wrong", leaf.seq, misfit.what))
+    let error = state.replay(&event, Revision(leaf.seq), Stamp(leaf.stamp_us), actor.as_ref()).err()?;
+    Some(format!("record {} could not be replayed, because {}; later entries may be wrong", leaf.seq, error.what))
 }
 
 /// Some selected operations also have records that build on promotions, authorities and rotations, which are not replayed.
@@ -195,7 +195,7 @@ fn separate_masked_aliases(changes: &mut [Change]) {
     for change in changes {
         let Change::Put(entry) = change else { continue };
         let id = u128::from_be_bytes(entry.id.0);
-        if let About::Alias(alias) = &mut Arc::make_mut(entry).about
+        if let EntryBody::Alias(alias) = &mut Arc::make_mut(entry).about
             && alias.name == role_ids::MASK
         {
             alias.name = format!("{}-{id:x}", role_ids::MASK);

@@ -1,9 +1,9 @@
 //! Routes as entries: the users of another store can read what is pushed there, and can read and change what is pulled from there.
 
 use super::query::Target;
-use super::{rules, texts};
+use super::{rules, strings};
 use node_domain::State;
-use node_domain::areas::stores::{Direction, Home, Route};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Route};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 use proto::v1;
@@ -11,13 +11,16 @@ use proto::v1;
 /// A paused route is listed too, because its copies stay in the store.
 pub(super) fn entries(state: &State, target: Option<&Target>) -> Vec<v1::AccessEntry> {
     let mut all = Vec::new();
-    for (environment, home) in state.areas().stores.homes() {
-        for route in home.routes.values() {
+    for (environment, env) in state.areas().stores.environments() {
+        for route in env.routes.values() {
             match target {
                 None => all.push(entry(environment, route)),
-                Some(target) if target.environment == *environment && covers(state, home, route, target) => {
+                Some(target) if target.environment == *environment && covers(state, env, route, target) => {
                     let held = target.capabilities.iter().filter(|wanted| capabilities(route).contains(wanted));
-                    let found = v1::AccessEntry { capabilities: texts(held.map(|one| one.word())), ..entry(environment, route) };
+                    let found = v1::AccessEntry {
+                        capabilities: strings(held.map(|capability| capability.word())),
+                        ..entry(environment, route)
+                    };
                     all.extend(Some(found).filter(|found| !found.capabilities.is_empty()));
                 }
                 Some(_) => {}
@@ -27,12 +30,10 @@ pub(super) fn entries(state: &State, target: Option<&Target>) -> Vec<v1::AccessE
     all
 }
 
-fn covers(state: &State, home: &Home, route: &Route, target: &Target) -> bool {
-    let pushing = target
-        .secret(state)
-        .into_iter()
-        .flat_map(|secret| route.stores().filter_map(move |store| home.push_route(store, secret)));
-    pushing.chain(home.pull_route(&target.path)).any(|found| found.name == route.name)
+fn covers(state: &State, env: &EnvironmentStores, route: &Route, target: &Target) -> bool {
+    let pushing =
+        target.secret(state).into_iter().flat_map(|secret| route.stores().filter_map(move |store| env.push_route(store, secret)));
+    pushing.chain(env.pull_route(&target.path)).any(|found| found.name == route.name)
 }
 
 fn capabilities(route: &Route) -> &'static [Capability] {
@@ -43,8 +44,8 @@ fn capabilities(route: &Route) -> &'static [Capability] {
 }
 
 fn entry(environment: &EnvironmentName, route: &Route) -> v1::AccessEntry {
-    let of_kind = route.kind.map(|kind| format!("type {}", kind.word()));
-    let filters: Vec<String> = of_kind.into_iter().chain(route.tags.iter().map(|tag| format!("tag {tag}"))).collect();
+    let type_filter = route.kind.map(|kind| format!("type {}", kind.word()));
+    let filters: Vec<String> = type_filter.into_iter().chain(route.tags.iter().map(|tag| format!("tag {tag}"))).collect();
     let stores: Vec<String> = route.stores().map(|store| format!("store {store}")).collect();
     v1::AccessEntry {
         kind: "route".to_owned(),
@@ -55,7 +56,7 @@ fn entry(environment: &EnvironmentName, route: &Route) -> v1::AccessEntry {
             language: "native".to_owned(),
             environment: environment.to_string(),
             path: format!("{}*", route.prefix),
-            capabilities: texts(capabilities(route).iter().map(|one| one.word())),
+            capabilities: strings(capabilities(route).iter().map(|capability| capability.word())),
             condition: filters.join(", "),
             ..Default::default()
         })],

@@ -1,7 +1,7 @@
 //! The rules of a holder as the API shows them, each in the language in which it is evaluated.
 
 use super::holders::{Holder, Source};
-use super::texts;
+use super::strings;
 use node_domain::State;
 use node_domain::areas::break_glass::{AccessRequest, RequestKind};
 use node_domain::ids::PolicyName;
@@ -12,25 +12,25 @@ use proto::v1;
 pub(super) const CONSTRAINED: &str = "the request meets the parameter and wrapping constraints";
 
 /// What a break-glass request grants. Empty once a policy has changed, because today's rules are not those that were approved.
-pub(crate) fn of_request(state: &State, request: &AccessRequest) -> Vec<v1::AccessRule> {
+pub(crate) fn for_request(state: &State, request: &AccessRequest) -> Vec<v1::AccessRule> {
     let is_unchanged = |name: &PolicyName| state.policy(name).is_some_and(|policy| policy.updated() < request.requested);
     if request.kind == RequestKind::Drill || !request.profile.policies.iter().all(is_unchanged) {
         return Vec::new();
     }
-    Holder::all_of(state, Source::BreakGlass(&request.profile)).iter().flat_map(of_holder).collect()
+    Holder::for_source(state, Source::BreakGlass(&request.profile)).iter().flat_map(for_holder).collect()
 }
 
-pub(super) fn of_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
+pub(super) fn for_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
     let (state, grants) = (holder.state, holder.state.grants_of(&holder.token));
     let mut all: Vec<_> =
         grants.policies().flat_map(|policy| policy.rules.iter().map(|rule| native(&policy.name, rule))).collect();
-    let of_vault = if state.has_acl(&holder.token) { state.acl_policies(&holder.token, &grants) } else { Vec::new() };
+    let vault_policies = if state.has_acl(&holder.token) { state.acl_policies(&holder.token, &grants) } else { Vec::new() };
     // The built-in `default` is only about the caller's own token.
-    for policy in of_vault.into_iter().filter(|policy| state.areas().acl.get(policy.name.as_str()) == Some(*policy)) {
+    for policy in vault_policies.into_iter().filter(|policy| state.areas().acl.get(policy.name.as_str()) == Some(*policy)) {
         let prefix = policy.namespace.as_ref().map(|name| state.namespace_prefix(name.as_str())).unwrap_or_default();
         all.extend(policy.rules.iter().map(|rule| {
             let (pattern, words) =
-                (format!("{prefix}{}", rule.pattern), texts(rule.capabilities.each().map(AclCapability::word)));
+                (format!("{prefix}{}", rule.pattern), strings(rule.capabilities.iter().map(AclCapability::word)));
             vault(&policy.name, pattern, words, !rule.constraints.is_empty())
         }));
     }
@@ -41,7 +41,7 @@ pub(super) fn of_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
 pub(super) fn with_sources(holder: &Holder<'_>, mut rules: Vec<v1::AccessRule>) -> Vec<v1::AccessRule> {
     let policies = holder.policies();
     for rule in &mut rules {
-        rule.via = policies.get(rule.policy.as_str()).cloned().unwrap_or_else(|| texts([DEFAULT_POLICY]));
+        rule.via = policies.get(rule.policy.as_str()).cloned().unwrap_or_else(|| strings([DEFAULT_POLICY]));
     }
     rules
 }
@@ -52,7 +52,7 @@ pub(super) fn native(policy: &PolicyName, rule: &Rule) -> v1::AccessRule {
         language: "native".to_owned(),
         environment: rule.environment.as_ref().map_or_else(|| "*".to_owned(), ToString::to_string),
         path: rule.path.to_string(),
-        capabilities: texts(rule.capabilities.words()),
+        capabilities: strings(rule.capabilities.words()),
         deny: rule.deny,
         condition: rule.conditions.to_string(),
         ..Default::default()
@@ -78,7 +78,7 @@ pub(super) fn with_text(rule: v1::AccessRule) -> v1::AccessRule {
         [] => "nothing".to_owned(),
         words => words.join(", "),
     };
-    let place = if is_vault { format!("Vault path {}", rule.path) } else { format!("{}:{}", rule.environment, rule.path) };
+    let target = if is_vault { format!("Vault path {}", rule.path) } else { format!("{}:{}", rule.environment, rule.path) };
     let when = if rule.condition.is_empty() { "" } else { " when " };
-    v1::AccessRule { text: format!("{effect} {what} on {place}{when}{}", rule.condition), ..rule }
+    v1::AccessRule { text: format!("{effect} {what} on {target}{when}{}", rule.condition), ..rule }
 }

@@ -2,11 +2,11 @@
 
 use super::query::Target;
 use node_domain::operation::{Effect, Operation};
-use node_domain::policy::vault_settings::HOME;
+use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::{Event, State, role_ids};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::BTreeSet;
-use storage::journal_index::{Subject, Wanted};
+use storage::journal_index::{RecordFilter, Subject};
 
 /// The folder of [`HOME`] that says where the paths of Vault policies lead.
 const MOUNTS: &str = "mounts/";
@@ -14,43 +14,49 @@ const MOUNTS: &str = "mounts/";
 const AUTH_MOUNTS: &str = "logins/";
 
 /// The records about access, those about the mounts of the Vault API, and those of every secret that has had the path in question.
-pub(super) struct Selection(pub(super) Vec<Wanted>);
+pub(super) struct Selection(pub(super) Vec<RecordFilter>);
 
 impl Selection {
     /// `secrets` are those of the path in question.
     pub(super) fn new(secrets: &BTreeSet<u64>) -> Selection {
-        let of_path = secrets.iter().map(|id| Wanted { secret: Some(*id), ..Wanted::default() });
-        Selection::with_changes_of(of_path.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
+        let by_secret = secrets.iter().map(|id| RecordFilter { secret: Some(*id), ..RecordFilter::default() });
+        Selection::with_changes_of(by_secret.chain([settings(AUTH_MOUNTS), settings(MOUNTS)]))
     }
 
     /// What any later question may need.
-    pub(super) fn of_baseline() -> Selection {
-        Selection::with_changes_of(std::iter::once(Wanted::default()))
+    pub(super) fn for_baseline() -> Selection {
+        Selection::with_changes_of(std::iter::once(RecordFilter::default()))
     }
 
-    fn with_changes_of(secrets: impl Iterator<Item = Wanted>) -> Selection {
-        let of_access = Operation::ALL.iter().filter(|operation| operation.is_replayed_for_access());
-        let of_access = of_access.map(|operation| Wanted { operation: Some(*operation as u16), ..Wanted::default() });
-        Selection(of_access.chain(secrets.flat_map(changes_of)).collect())
+    fn with_changes_of(secrets: impl Iterator<Item = RecordFilter>) -> Selection {
+        let by_operation = Operation::ALL.iter().filter(|operation| operation.is_replayed_for_access());
+        let by_operation =
+            by_operation.map(|operation| RecordFilter { operation: Some(*operation as u16), ..RecordFilter::default() });
+        Selection(by_operation.chain(secrets.flat_map(changes_of)).collect())
     }
 
     pub(super) fn contains(&self, leaf: &Leaf<'_>) -> bool {
-        leaf.outcome == Outcome::Done && self.0.iter().any(|wanted| wanted.operation == Some(leaf.operation) && wanted.fits(leaf))
+        leaf.outcome == Outcome::Done
+            && self.0.iter().any(|wanted| wanted.operation == Some(leaf.operation) && wanted.matches(leaf))
     }
 }
 
 /// Whether every replay needs the secret at this path.
 pub(super) fn is_setting(environment: &str, path: &str) -> bool {
-    environment == HOME && (path.starts_with(MOUNTS) || path.starts_with(AUTH_MOUNTS))
+    environment == VAULT_ENV && (path.starts_with(MOUNTS) || path.starts_with(AUTH_MOUNTS))
 }
 
-fn changes_of(secrets: Wanted) -> impl Iterator<Item = Wanted> {
+fn changes_of(secrets: RecordFilter) -> impl Iterator<Item = RecordFilter> {
     let changes = Operation::ALL.iter().filter(|operation| operation.effect() == Effect::SecretChange);
-    changes.map(move |operation| Wanted { operation: Some(*operation as u16), ..secrets.clone() })
+    changes.map(move |operation| RecordFilter { operation: Some(*operation as u16), ..secrets.clone() })
 }
 
-fn settings(folder: &str) -> Wanted {
-    Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
+fn settings(folder: &str) -> RecordFilter {
+    RecordFilter {
+        environment: Some(VAULT_ENV.to_owned()),
+        subject: Some(Subject::Prefix(folder.to_owned())),
+        ..RecordFilter::default()
+    }
 }
 
 /// The secrets that are known to have had the path in question.
@@ -66,12 +72,12 @@ impl SecretsAtPath {
     pub(super) fn new(target: Option<Target>, present: &State) -> SecretsAtPath {
         // The journal shows every role id at one masked path, which none of them has had.
         let target =
-            target.filter(|target| target.environment.as_str() != HOME || !target.path.as_str().ends_with(role_ids::MASK));
+            target.filter(|target| target.environment.as_str() != VAULT_ENV || !target.path.as_str().ends_with(role_ids::MASK));
         let mut ids = BTreeSet::new();
         if let Some(target) = &target {
-            let left = present.environment(&target.environment).ok().and_then(|home| home.left.get(&target.path));
+            let moved = present.environment(&target.environment).ok().and_then(|env| env.vacated.get(&target.path));
             ids.extend(target.secret(present).map(|secret| secret.id.0));
-            ids.extend(left.map(|left| left.secret.0));
+            ids.extend(moved.map(|moved| moved.secret.0));
         }
         SecretsAtPath { target, ids }
     }
@@ -80,9 +86,12 @@ impl SecretsAtPath {
     pub(super) fn widen(&self, replayed: &Selection) -> Selection {
         let mut all = replayed.0.clone();
         if let Some(target) = &self.target {
-            let in_environment = Wanted { environment: Some(target.environment.to_string()), ..Wanted::default() };
-            all.extend(changes_of(Wanted { subject: Some(Subject::Is(target.path.to_string())), ..in_environment.clone() }));
-            all.push(Wanted { operation: Some(Operation::SecretMove as u16), ..in_environment });
+            let in_environment = RecordFilter { environment: Some(target.environment.to_string()), ..RecordFilter::default() };
+            all.extend(changes_of(RecordFilter {
+                subject: Some(Subject::Exact(target.path.to_string())),
+                ..in_environment.clone()
+            }));
+            all.push(RecordFilter { operation: Some(Operation::SecretMove as u16), ..in_environment });
         }
         Selection(all)
     }

@@ -1,6 +1,6 @@
 //! The gRPC service `AccessInventory`: reads the records for a replay, and streams progress and entries.
 
-use super::baseline::{ALL_ANSWERS, PastState};
+use super::baseline::{ALL_QUERIES, PastState};
 use super::query::{Query, When};
 use super::records::{self, SelectedRecords};
 use super::replay::Replay;
@@ -13,10 +13,10 @@ use node_core::status::Refused;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
-use node_services::api::audit::coverage::{self, Reach};
-use node_services::api::audit::{check_answer_allowed, offloaded};
+use node_services::api::audit::coverage::{self, SearchDepth};
+use node_services::api::audit::{check_response_allowed, offload_read};
 use node_services::api::people;
-use node_services::request::{Call, Caller, Done, Reply, ServiceContext, served};
+use node_services::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use proto::v1;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -37,8 +37,8 @@ type Responses = mpsc::Receiver<Reply<v1::ListAccessResponse>>;
 #[derive(Clone)]
 pub(super) struct AccessService {
     pub(super) services: Arc<ServiceContext>,
-    of_present: Arc<Semaphore>,
-    of_past: Arc<Semaphore>,
+    present_permits: Arc<Semaphore>,
+    past_permits: Arc<Semaphore>,
 }
 
 served! {
@@ -52,8 +52,8 @@ impl AccessService {
     pub(super) fn new(services: Arc<ServiceContext>) -> AccessService {
         AccessService {
             services,
-            of_present: Arc::new(Semaphore::new(RUNNING_MAX)),
-            of_past: Arc::new(Semaphore::new(RUNNING_MAX)),
+            present_permits: Arc::new(Semaphore::new(RUNNING_MAX)),
+            past_permits: Arc::new(Semaphore::new(RUNNING_MAX)),
         }
     }
 
@@ -65,30 +65,30 @@ impl AccessService {
             let subject = query.target.as_ref().map(|target| format!("{}:{}", target.environment, target.path));
             Command::Audit { operation: Operation::AuditAccess, subject: subject.unwrap_or_default() }
         });
-        let done = self.services.submit(&caller, &message, command).await?;
-        let (mut query, open) = parsed?;
-        let span = query.span(done.view.state.stamp())?;
+        let committed = self.services.submit(&caller, &message, command).await?;
+        let (mut query, stream_guard) = parsed?;
+        let span = query.span(committed.view.state.stamp())?;
         if let Some(target) = &query.target
-            && (query.when == When::Now || !done.view.state.keys().was_deleted(&target.environment))
+            && (query.when == When::Now || !committed.view.state.keys().was_deleted(&target.environment))
         {
-            done.view.state.environment(&target.environment)?;
+            committed.view.state.environment(&target.environment)?;
         }
         let (mut duplicates, mut unresolved) = (Vec::new(), None);
         if !message.name.is_empty() {
-            match people::logins(&self.services, &caller, &done.view.state, &message.name, Reach::Disk).await {
+            match people::resolve_logins(&self.services, &caller, &committed.view.state, &message.name, SearchDepth::Disk).await {
                 Ok(logins) => {
-                    duplicates = people::duplicate_gaps(&done.view.state, &logins);
-                    query.add_person(&done.view.state, logins);
+                    duplicates = people::duplicate_gaps(&committed.view.state, &logins);
+                    query.add_person(&committed.view.state, logins);
                 }
                 Err(why) => unresolved = Some(why),
             }
         }
-        let turns = if query.when == When::Now { self.of_present.clone() } else { self.of_past.clone() };
+        let permits = if query.when == When::Now { self.present_permits.clone() } else { self.past_permits.clone() };
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-        let mut answer = Answer {
+        let mut task = QueryTask {
             services: self.services.clone(),
             caller,
-            done,
+            committed,
             query,
             span,
             duplicates,
@@ -97,20 +97,20 @@ impl AccessService {
             sender,
         };
         tokio::spawn(async move {
-            let _held = (open, turns.acquire_owned().await);
-            if let Err(refused) = answer.run().await {
+            let _held = (stream_guard, permits.acquire_owned().await);
+            if let Err(refused) = task.run().await {
                 // A new sender always has room for one message.
-                let _ = answer.sender.clone().try_send(Err(refused));
+                let _ = task.sender.clone().try_send(Err(refused));
             }
         });
         Ok(receiver)
     }
 }
 
-struct Answer {
+struct QueryTask {
     services: Arc<ServiceContext>,
     caller: Caller,
-    done: Done,
+    committed: Committed,
     query: Query,
     span: RangeInclusive<Stamp>,
     /// The likely duplicates of the person who is asked about.
@@ -122,12 +122,12 @@ struct Answer {
     sender: mpsc::Sender<Reply<v1::ListAccessResponse>>,
 }
 
-impl Answer {
+impl QueryTask {
     async fn run(&mut self) -> Reply<()> {
         let (from_ms, to_ms, first) = (self.span.start().as_ms(), self.span.end().as_ms(), self.services.archive.first_seq());
         let (replay, mut covered) = if self.query.when == When::Now {
             (
-                self.starting_at(self.done.view.state.clone()),
+                self.new_replay(self.committed.view.state.clone()),
                 v1::Coverage { complete: true, from_ms, to_ms, ..Default::default() },
             )
         } else if first > 1 {
@@ -137,14 +137,14 @@ impl Answer {
             let gaps = vec![v1::CoverageGap { kind: "missing".to_owned(), from_ms, to_ms, seq: first, text }];
             return self.send_summary(v1::Coverage { from_ms, to_ms, gaps, ..Default::default() }, 0).await;
         } else {
-            (self.replay().await?, coverage::of_period(&self.services, from_ms, to_ms, Reach::Archive).await?)
+            (self.replay().await?, coverage::for_period(&self.services, from_ms, to_ms, SearchDepth::Archive).await?)
         };
         self.duplicates.drain(..).for_each(|gap| coverage::add_gap(&mut covered, gap));
-        let (entries, covered) = offloaded(move || Ok((replay.finish(&mut covered), covered))).await?;
+        let (entries, covered) = offload_read(move || Ok((replay.finish(&mut covered), covered))).await?;
         let count = entries.len() as u64;
         if let Some(why) = self.unresolved.take().filter(|_| count == 0) {
-            let (query, view) = (self.query.clone(), self.done.view.clone());
-            if !offloaded(move || Ok(query.is_name_listed(&view.state))).await? {
+            let (query, view) = (self.query.clone(), self.committed.view.clone());
+            if !offload_read(move || Ok(query.is_name_listed(&view.state))).await? {
                 return Err(why.into());
             }
         }
@@ -154,8 +154,8 @@ impl Answer {
         self.send_summary(covered, count).await
     }
 
-    fn starting_at(&self, start: State) -> Replay {
-        Replay::new(self.query.clone(), self.span.clone(), start, &self.done.view.state)
+    fn new_replay(&self, start: State) -> Replay {
+        Replay::new(self.query.clone(), self.span.clone(), start, &self.committed.view.state)
     }
 
     async fn replay(&mut self) -> Reply<Replay> {
@@ -163,8 +163,8 @@ impl Answer {
         let before = Stamp(self.span.start().0.saturating_sub(DECISION_MS * 1000));
         let baseline = if self.query.is_full_replay { None } else { self.services.archive.baseline_before(before).await };
         self.baseline_seq = baseline.as_ref().map_or(0, |baseline| baseline.id.record);
-        let (baseline, range) = (baseline.map(Arc::new), self.baseline_seq + 1..self.end().await?);
-        let (mut secrets, mut total) = (SecretsAtPath::new(self.query.target.clone(), &self.done.view.state), 0);
+        let (baseline, range) = (baseline.map(Arc::new), self.baseline_seq + 1..self.end_seq().await?);
+        let (mut secrets, mut total) = (SecretsAtPath::new(self.query.target.clone(), &self.committed.view.state), 0);
         // The first pass finds every secret that has had the path. If it finds a new one, a second pass replays its records too.
         loop {
             let mut pass = self.load(baseline.clone(), secrets).await?;
@@ -185,8 +185,8 @@ impl Answer {
 
     /// Starts a pass at the baseline.
     async fn load(&mut self, baseline: Option<Arc<Baseline>>, mut secrets: SecretsAtPath) -> Reply<Pass> {
-        let cluster = *self.done.view.state.cluster();
-        let (past, secrets) = offloaded(move || {
+        let cluster = *self.committed.view.state.cluster();
+        let (past, secrets) = offload_read(move || {
             let past = PastState::load(cluster, baseline.as_deref(), |environment, secret| {
                 secrets.observe(environment.as_str(), secret.path.as_str(), secret.id.0);
                 secrets.ids.contains(&secret.id.0) || is_setting(environment.as_str(), secret.path.as_str())
@@ -194,12 +194,18 @@ impl Answer {
             Ok((past, secrets))
         })
         .await?;
-        let PastState { state, misfits } = past.map_err(|error| Refused::fault("read the access baseline", &error))?;
-        let mut replay = self.starting_at(state);
-        if let Some((_, text)) = misfits.into_iter().find(|(secret, _)| *secret == ALL_ANSWERS || secrets.ids.contains(secret)) {
+        let PastState { state, errors } = past.map_err(|error| Refused::fault("read the access baseline", &error))?;
+        let mut replay = self.new_replay(state);
+        if let Some((_, text)) = errors.into_iter().find(|(secret, _)| *secret == ALL_QUERIES || secrets.ids.contains(secret)) {
             replay.add_gap("replay", text);
         }
-        Ok(Pass { replay, replayed: Selection::new(&secrets.ids), known: secrets.ids.len(), secrets, until: self.until() })
+        Ok(Pass {
+            replay,
+            replayed: Selection::new(&secrets.ids),
+            initial_count: secrets.ids.len(),
+            secrets,
+            until: self.until(),
+        })
     }
 
     /// Later records cannot change the answer.
@@ -208,9 +214,9 @@ impl Answer {
     }
 
     /// The record after the last that has to be read.
-    async fn end(&mut self) -> Reply<u64> {
+    async fn end_seq(&mut self) -> Reply<u64> {
         let (index, until) = (self.services.index.clone(), self.until());
-        let on_disk = offloaded(move || index.first_since(until.0)).await?;
+        let on_disk = offload_read(move || index.first_since(until.0)).await?;
         let view = self.services.view();
         let archive = &view.state.areas().archive;
         let segment = archive.after(archive.last_before(until)).next();
@@ -223,13 +229,13 @@ impl Answer {
 
     async fn send_summary(&mut self, coverage: v1::Coverage, entries: u64) -> Reply<()> {
         let summary =
-            v1::AccessSummary { coverage: Some(coverage), entries, index: self.done.index, baseline_seq: self.baseline_seq };
+            v1::AccessSummary { coverage: Some(coverage), entries, index: self.committed.index, baseline_seq: self.baseline_seq };
         self.send(v1::ListAccessResponse { summary: Some(summary), ..Default::default() }).await
     }
 
     /// Fails when the caller has gone or has lost the permission, which ends the work.
     async fn send(&mut self, response: v1::ListAccessResponse) -> Reply<()> {
-        check_answer_allowed(&self.services, &self.caller)?;
+        check_response_allowed(&self.services, &self.caller)?;
         let sent = tokio::time::timeout(STALL_MAX, self.sender.send(Ok(response))).await;
         sent.ok().and_then(Result::ok).ok_or_else(|| Refused::unavailable("the client stopped reading the answer"))
     }
@@ -240,22 +246,22 @@ struct Pass {
     replay: Replay,
     replayed: Selection,
     /// How many of the secrets were known at the start.
-    known: usize,
+    initial_count: usize,
     secrets: SecretsAtPath,
     until: Stamp,
 }
 
 impl Pass {
     fn has_all_secrets(&self) -> bool {
-        self.secrets.ids.len() == self.known
+        self.secrets.ids.len() == self.initial_count
     }
 
     async fn fold(mut self, leaves: Vec<Bytes>) -> Reply<Pass> {
         let work = move || -> Reply<Pass> {
             let counter = metrics::counter!("holdfast_access_replayed_records_total");
             for leaf in &leaves {
-                let leaf = records::leaf(leaf)?;
-                let event = records::event(&leaf)?;
+                let leaf = records::decode_leaf(leaf)?;
+                let event = records::decode_event(&leaf)?;
                 if leaf.stamp_us <= self.until.0 {
                     self.secrets.observe_record(&leaf, &event);
                 }

@@ -1,7 +1,7 @@
 //! Collects the entries of an answer, each with the time during which it applied. Equal entries that overlap become one.
 
 use super::holders::KINDS;
-use super::query::{Part, Query};
+use super::query::{InventoryPart, Query};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use prost::Message;
@@ -21,11 +21,11 @@ pub(super) struct Timeline {
     /// For each entry that applies now, its place in `spans` and how many parts have it.
     open: BTreeMap<Encoded, (usize, usize)>,
     /// The parts that have entries, each with their places and with when it expires.
-    parts: BTreeMap<Part, (Vec<usize>, Option<Stamp>)>,
-    expiries: BTreeSet<(Stamp, Part)>,
+    parts: BTreeMap<InventoryPart, (Vec<usize>, Option<Stamp>)>,
+    expiries: BTreeSet<(Stamp, InventoryPart)>,
     bytes: usize,
     /// When the first entry was left out.
-    pub(super) cut_at: Option<Stamp>,
+    pub(super) truncated_at: Option<Stamp>,
 }
 
 struct Span {
@@ -38,44 +38,44 @@ struct Span {
 
 impl Timeline {
     /// Every part that has entries, or may have some in `state`.
-    pub(super) fn all_parts(&self, state: &State) -> BTreeSet<Part> {
-        let tokens = state.tokens().map(|token| Part::Token(token.accessor));
-        tokens.chain([Part::Logins, Part::Routes]).chain(self.parts.keys().copied()).collect()
+    pub(super) fn all_parts(&self, state: &State) -> BTreeSet<InventoryPart> {
+        let tokens = state.tokens().map(|token| InventoryPart::Token(token.accessor));
+        tokens.chain([InventoryPart::Logins, InventoryPart::Routes]).chain(self.parts.keys().copied()).collect()
     }
 
-    pub(super) fn next_expiry(&self) -> Option<(Stamp, Part)> {
+    pub(super) fn next_expiry(&self) -> Option<(Stamp, InventoryPart)> {
         self.expiries.first().copied()
     }
 
     /// Evaluates these parts again, at the time of `state`.
-    pub(super) fn update(&mut self, query: &Query, state: &State, parts: BTreeSet<Part>) {
+    pub(super) fn update(&mut self, query: &Query, state: &State, parts: BTreeSet<InventoryPart>) {
         let mut released = Vec::new();
         for part in parts {
-            if let Some((places, expires)) = self.parts.remove(&part) {
-                released.extend(places);
+            if let Some((indexes, expires)) = self.parts.remove(&part) {
+                released.extend(indexes);
                 if let Some(end) = expires {
                     self.expiries.remove(&(end, part));
                 }
             }
-            let mut places = Vec::new();
-            query.visit(state, part, |entry| places.extend(self.hold(entry, state.stamp(), query.limit)));
-            if !places.is_empty() {
-                let expires = if let Part::Token(accessor) = part {
+            let mut indexes = Vec::new();
+            query.visit(state, part, |entry| indexes.extend(self.acquire(entry, state.stamp(), query.limit)));
+            if !indexes.is_empty() {
+                let expires = if let InventoryPart::Token(accessor) = part {
                     state.token_by_accessor(&accessor).and_then(|token| token.expires)
                 } else {
                     None
                 };
                 self.expiries.extend(expires.map(|end| (end, part)));
-                self.parts.insert(part, (places, expires));
+                self.parts.insert(part, (indexes, expires));
             }
         }
         // Last, so that an entry which has not changed stays open.
-        released.into_iter().for_each(|place| self.release(place, state.stamp()));
+        released.into_iter().for_each(|index| self.release(index, state.stamp()));
     }
 
     /// The entries by kind, name and time. They have times if the end of a period is given.
     pub(super) fn finish(mut self, period_end: Option<Stamp>) -> impl ExactSizeIterator<Item = v1::AccessEntry> + Send {
-        self.spans.sort_by(|one, other| one.order.cmp(&other.order));
+        self.spans.sort_by(|left, right| left.order.cmp(&right.order));
         self.spans.into_iter().map(move |span| {
             let entry = v1::AccessEntry::decode(&*span.entry).expect("the entry was encoded here");
             let (from_ms, to_ms) = period_end.map_or((0, 0), |end| (span.from.as_ms(), span.to.unwrap_or(end).as_ms()));
@@ -83,29 +83,29 @@ impl Timeline {
         })
     }
 
-    fn hold(&mut self, entry: v1::AccessEntry, now: Stamp, limit: usize) -> Option<usize> {
+    fn acquire(&mut self, entry: v1::AccessEntry, now: Stamp, limit: usize) -> Option<usize> {
         let encoded = Encoded::from(entry.encode_to_vec());
-        if let Some((place, holders)) = self.open.get_mut(&encoded) {
-            *holders += 1;
-            return Some(*place);
+        if let Some((index, references)) = self.open.get_mut(&encoded) {
+            *references += 1;
+            return Some(*index);
         }
-        let place = self.spans.len();
-        if place >= limit || self.bytes + encoded.len() > BYTES_MAX {
-            self.cut_at.get_or_insert(now);
+        let index = self.spans.len();
+        if index >= limit || self.bytes + encoded.len() > BYTES_MAX {
+            self.truncated_at.get_or_insert(now);
             return None;
         }
         self.bytes += encoded.len();
-        self.open.insert(encoded.clone(), (place, 1));
+        self.open.insert(encoded.clone(), (index, 1));
         let kind = KINDS.iter().position(|kind| *kind == entry.kind);
         self.spans.push(Span { order: (kind, entry.name), entry: encoded, from: now, to: None });
-        Some(place)
+        Some(index)
     }
 
-    fn release(&mut self, place: usize, now: Stamp) {
-        let span = &mut self.spans[place];
-        let (_, holders) = self.open.get_mut(&span.entry).expect("an entry is open while a part has it");
-        *holders -= 1;
-        if *holders == 0 {
+    fn release(&mut self, index: usize, now: Stamp) {
+        let span = &mut self.spans[index];
+        let (_, references) = self.open.get_mut(&span.entry).expect("an entry is open while a part has it");
+        *references -= 1;
+        if *references == 0 {
             self.open.remove(&span.entry);
             span.to = Some(now);
         }

@@ -6,12 +6,12 @@
 use super::receiver::Receiver;
 use crate::feature::FeatureContext;
 use node_domain::Command;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::audit_streams::{AuditStreamsUpkeep, Stream};
-use node_domain::command::Upkeep;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::audit_streams::{AuditStreamsSystemCommand, Stream};
+use node_domain::command::SystemCommand;
 use node_domain::ids::Revision;
 use node_services::api::audit::Feed;
-use node_services::changes::Changes;
+use node_services::changes::ChangeWatcher;
 use node_services::request::ServiceContext;
 use proto_time::Backoff;
 use std::collections::BTreeMap;
@@ -37,11 +37,11 @@ const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs one task for each version of a stream, while this node leads.
 pub(super) async fn supervise(FeatureContext { services, replica, .. }: FeatureContext) {
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Revision, AbortHandle>::new());
-    let mut changes = Changes::new(&services, &replica);
+    let mut changes = ChangeWatcher::new(&services, &replica);
     loop {
         sleep(SUPERVISE_PERIOD).await;
-        let (view, leads) = (services.view(), replica.leads());
-        let wanted: Vec<&Stream> = view.state.areas().audit_streams.all().filter(|_| leads).collect();
+        let (view, is_leader) = (services.view(), replica.is_leader());
+        let wanted: Vec<&Stream> = view.state.areas().audit_streams.all().filter(|_| is_leader).collect();
         running.retain(|version, task| {
             let is_wanted = wanted.iter().any(|stream| stream.version == *version);
             if !is_wanted {
@@ -105,7 +105,7 @@ impl Delivery {
             if sent < newest {
                 self.check_available(sent + 1)?;
                 let records =
-                    feed.read(sent + 1, self.services.sealing.cluster()).await.map_err(|refused| refused.to_string())?;
+                    feed.read(sent + 1, self.services.barrier.cluster()).await.map_err(|refused| refused.to_string())?;
                 if let Some(last) = records.last() {
                     let is_confirmed = receiver.send(&records).await?;
                     let kind = self.stream.destination.kind.word();
@@ -151,27 +151,31 @@ impl Delivery {
         let streams = &view.state.areas().audit_streams;
         let current = streams.get(self.stream.name.as_str()).filter(|current| current.version == self.stream.version);
         if current.is_some_and(|current| streams.pending(current, through) > 0) {
-            self.submit(AuditStreamsUpkeep::Delivered { name: self.stream.name.clone(), version: self.stream.version, through })
-                .await;
+            self.submit(AuditStreamsSystemCommand::Delivered {
+                name: self.stream.name.clone(),
+                version: self.stream.version,
+                through,
+            })
+            .await;
         }
     }
 
     async fn record_failure(&mut self, error: String) {
         let view = self.services.view();
         let Some(current) = view.state.areas().audit_streams.get(self.stream.name.as_str()) else { return };
-        let is_news =
-            current.failure.as_ref().is_none_or(|known| known.error != error && self.errors_recorded < ERRORS_RECORDED_MAX);
-        if is_news && current.version == self.stream.version {
+        let is_new =
+            current.failure.as_ref().is_none_or(|recorded| recorded.error != error && self.errors_recorded < ERRORS_RECORDED_MAX);
+        if is_new && current.version == self.stream.version {
             self.errors_recorded += 1;
             tracing::warn!(stream = %current.name, error, "an audit stream cannot deliver; it will be retried");
-            self.submit(AuditStreamsUpkeep::Failed { name: current.name.clone(), version: current.version, error }).await;
+            self.submit(AuditStreamsSystemCommand::Failed { name: current.name.clone(), version: current.version, error }).await;
         }
     }
 
     /// A report that is lost is made again after the next round, or by the next leader.
-    async fn submit(&self, report: AuditStreamsUpkeep) {
-        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::AuditStreams(report))));
-        if let Err(lost) = self.services.submit_here("audit-streams", command, SUBMIT_TIMEOUT).await {
+    async fn submit(&self, report: AuditStreamsSystemCommand) {
+        let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(report))));
+        if let Err(lost) = self.services.submit_local("audit-streams", command, SUBMIT_TIMEOUT).await {
             tracing::debug!(stream = %self.stream.name, %lost, "the state of an audit stream was not saved");
         }
     }

@@ -3,7 +3,7 @@
 use super::target::Target;
 use node_domain::areas::audit_streams::StreamKind;
 use node_services::api::audit::FeedRecord;
-use node_services::outgoing::chain;
+use node_services::outgoing::error_chain;
 use node_services::request::ServiceContext;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use reqwest::{Certificate, Client, Response, StatusCode, Url};
@@ -98,7 +98,7 @@ impl Http {
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization.clone());
         }
-        request.send().await.map_err(|error| format!("{}: {}", self.origin(), chain(&error.without_url())))
+        request.send().await.map_err(|error| format!("{}: {}", self.origin(), error_chain(&error.without_url())))
     }
 
     /// The body is not quoted: a receiver may echo the credential.

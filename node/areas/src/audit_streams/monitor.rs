@@ -76,9 +76,9 @@ impl Monitor {
         let problems: Vec<String> = streams.all().filter_map(problem).collect();
         let indicator = match problems.is_empty() {
             true => pass(NAME, "all audit streams deliver".to_owned()),
-            false => warn(NAME, "an audit stream is failing or behind".to_owned()).because(problems.join("; ")),
+            false => warn(NAME, "an audit stream is failing or behind".to_owned()).with_details(problems.join("; ")),
         };
-        Some(indicator.with(lag as f64, "records behind"))
+        Some(indicator.with_value(lag as f64, "records behind"))
     }
 }
 
@@ -87,10 +87,10 @@ pub(super) fn backup_indicator(archive: &Archive) -> Option<Indicator> {
     const NAME: &str = "audit-backup";
     let status = archive.backup_status();
     if let Some(why) = status.upload_error {
-        return Some(warn(NAME, "new audit records are not copied to the backup store".to_owned()).because(why));
+        return Some(warn(NAME, "new audit records are not copied to the backup store".to_owned()).with_details(why));
     }
     if let Some(why) = status.reattach_error {
-        return Some(warn(NAME, "earlier audit records cannot be read from the backup store".to_owned()).because(why));
+        return Some(warn(NAME, "earlier audit records cannot be read from the backup store".to_owned()).with_details(why));
     }
     archive.has_backup().then(|| pass(NAME, "the leader copies audit records to the backup store".to_owned()))
 }

@@ -40,7 +40,7 @@ impl Receiver {
             }
             Receiver::Syslog { sender, node_id } => {
                 let messages: Vec<_> = records.iter().map(|record| syslog::message(record, *node_id)).collect();
-                sender.send(&messages).await.map(|()| false).map_err(|fault| fault.to_string())
+                sender.send(&messages).await.map(|()| false).map_err(|error| error.to_string())
             }
             Receiver::Http(http) => http.send(records).await.map(|()| true),
         }
@@ -49,7 +49,7 @@ impl Receiver {
     /// Makes sure that the receiver has all batches that were sent.
     pub(super) async fn confirm(&mut self) -> Result<(), String> {
         match self {
-            Receiver::Syslog { sender, .. } => sender.confirm().await.map_err(|fault| fault.to_string()),
+            Receiver::Syslog { sender, .. } => sender.confirm().await.map_err(|error| error.to_string()),
             Receiver::File { .. } | Receiver::Http(_) => Ok(()),
         }
     }

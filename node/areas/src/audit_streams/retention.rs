@@ -5,7 +5,7 @@ use node_domain::Rejection;
 use node_domain::areas::audit_streams::AuditStreamsCommand;
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
-use node_services::request::{Call, Done, Reply, ServiceContext, served};
+use node_services::request::{Call, Committed, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl RetentionService {
         let environment = EnvironmentName::parse(&message.environment).map_err(Rejection::from);
         let command = environment
             .map(|environment| audit_streams(AuditStreamsCommand::SetRetention { environment, keep_ms: message.keep_ms }));
-        let mut settings = self.show(&self.0.submit(&caller, &message, command).await?);
+        let mut settings = self.to_proto(&self.0.submit(&caller, &message, command).await?);
         if message.keep_ms > 0 && (settings.keep_ms == 0 || settings.keep_ms >= message.keep_ms) {
             let kept = match settings.keep_ms {
                 0 => "indefinitely".to_owned(),
@@ -39,13 +39,17 @@ impl RetentionService {
 
     async fn get(&self, call: Call<v1::GetAuditRetentionRequest>) -> Reply<v1::AuditRetentionSettings> {
         let (caller, message) = self.0.receive(call, Operation::AuditRetentionRead);
-        Ok(self.show(&self.0.submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::ReadRetention))).await?))
+        Ok(self.to_proto(&self.0.submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::ReadRetention))).await?))
     }
 
-    fn show(&self, done: &Done) -> v1::AuditRetentionSettings {
-        let settings = done.view.state.areas().audit_streams.retention_ms();
+    fn to_proto(&self, committed: &Committed) -> v1::AuditRetentionSettings {
+        let settings = committed.view.state.areas().audit_streams.retention_ms();
         let environments =
             settings.map(|(name, keep_ms)| v1::EnvironmentAuditRetention { environment: name.to_string(), keep_ms });
-        v1::AuditRetentionSettings { keep_ms: self.0.archive.keep_ms(), environments: environments.collect(), index: done.index }
+        v1::AuditRetentionSettings {
+            keep_ms: self.0.archive.keep_ms(),
+            environments: environments.collect(),
+            index: committed.index,
+        }
     }
 }

@@ -30,20 +30,20 @@ impl StreamsService {
     async fn put(&self, call: Call<v1::PutAuditStreamRequest>) -> Reply<v1::AuditStream> {
         let (caller, message) = self.0.receive_change(call, Operation::AuditStreamPut);
         let command = self.parse(&caller, &message).await;
-        let done = self.0.submit(&caller, &message, command).await?;
-        let state = &done.view.state;
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let state = &committed.view.state;
         let stream = state.areas().audit_streams.get(&message.name);
-        Ok(self.show(state, stream.ok_or_else(|| Rejection::not_found("audit stream", &message.name))?).await)
+        Ok(self.to_proto(state, stream.ok_or_else(|| Rejection::not_found("audit stream", &message.name))?).await)
     }
 
     async fn list(&self, call: Call<v1::ListAuditStreamsRequest>) -> Reply<v1::ListAuditStreamsResponse> {
         let (caller, message) = self.0.receive(call, Operation::AuditStreamList);
-        let done = self.0.submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::List))).await?;
+        let committed = self.0.submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::List))).await?;
         let mut streams = Vec::new();
-        for stream in done.view.state.areas().audit_streams.all() {
-            streams.push(self.show(&done.view.state, stream).await);
+        for stream in committed.view.state.areas().audit_streams.all() {
+            streams.push(self.to_proto(&committed.view.state, stream).await);
         }
-        Ok(v1::ListAuditStreamsResponse { streams, index: done.index })
+        Ok(v1::ListAuditStreamsResponse { streams, index: committed.index })
     }
 
     async fn delete(&self, call: Call<v1::DeleteAuditStreamRequest>) -> Reply<v1::DeleteAuditStreamResponse> {
@@ -56,7 +56,7 @@ impl StreamsService {
     async fn parse(&self, caller: &Caller, message: &v1::PutAuditStreamRequest) -> Result<Command, Rejection> {
         let name = IdentityName::parse(&message.name)?;
         // Checking the target loads certificates, and its errors describe this node.
-        self.0.check_may(caller, Capability::Cluster, (None, &stream_path(name.as_str()))).await?;
+        self.0.authorize(caller, Capability::Cluster, (None, &stream_path(name.as_str()))).await?;
         let destination = Target::seal(&self.0, &name, message)?;
         let (from, first) = ((message.from_seq > 0).then_some(Revision(message.from_seq)), self.0.archive.first_seq());
         if from.is_some_and(|from| from.0 < first) {
@@ -65,7 +65,7 @@ impl StreamsService {
         Ok(audit_streams(AuditStreamsCommand::Put { name, description: message.description.clone(), destination, from }))
     }
 
-    async fn show(&self, state: &State, stream: &Stream) -> v1::AuditStream {
+    async fn to_proto(&self, state: &State, stream: &Stream) -> v1::AuditStream {
         let lag = lag(&self.0, state, stream).await;
         v1::AuditStream {
             name: stream.name.to_string(),

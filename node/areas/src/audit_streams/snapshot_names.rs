@@ -34,7 +34,7 @@ impl NamesService {
         if let Some(old) = names.iter().find(|old| old.name == new.name && old.file != new.file) {
             return Err(Refused::already_exists(format!("{} is already the name of {}", old.name, old.file)));
         }
-        if !store.set().await.map_err(unavailable)?.fulls().any(|entry| new.is_of(entry)) {
+        if !store.set().await.map_err(unavailable)?.fulls().any(|entry| new.refers_to(entry)) {
             return Err(Refused::not_found(
                 "the backup location has no full snapshot in that file; only full snapshots can be named",
             ));
@@ -50,15 +50,15 @@ impl NamesService {
                 caller.warn(format!("{used} of {max} snapshot names are in use: remove some with `holdfast snapshot unpin`"));
             }
         }
-        Ok(show(new))
+        Ok(to_proto(new))
     }
 
     async fn list(&self, call: Call<v1::ListSnapshotNamesRequest>) -> Reply<v1::ListSnapshotNamesResponse> {
         let (caller, message) = self.0.receive(call, Operation::SnapshotList);
-        let ask = RecoveryCommand::Ask { operation: Operation::SnapshotList, subject: "snapshot-names/".to_owned() };
-        self.0.submit(&caller, &message, Ok(Command::Recovery(Box::new(ask)))).await?;
-        let names = if self.0.archive.has_place() { self.names().await?.1 } else { Vec::new() };
-        Ok(v1::ListSnapshotNamesResponse { names: names.into_iter().map(show).collect() })
+        let command = RecoveryCommand::Ask { operation: Operation::SnapshotList, subject: "snapshot-names/".to_owned() };
+        self.0.submit(&caller, &message, Ok(Command::Recovery(Box::new(command)))).await?;
+        let names = if self.0.archive.has_location() { self.names().await?.1 } else { Vec::new() };
+        Ok(v1::ListSnapshotNamesResponse { names: names.into_iter().map(to_proto).collect() })
     }
 
     async fn delete(&self, call: Call<v1::DeleteSnapshotNameRequest>) -> Reply<v1::DeleteSnapshotNameResponse> {
@@ -79,24 +79,24 @@ impl NamesService {
 
     /// The backup store, and this cluster's names in it.
     async fn names(&self) -> Reply<(Store, Vec<SnapshotName>)> {
-        if !self.0.archive.has_place() {
+        if !self.0.archive.has_location() {
             return Err(Refused::failed_precondition("snapshot names are stored in the backup location: set backup.to"));
         }
-        let store = self.0.archive.place().store().await.map_err(unavailable)?;
+        let store = self.0.archive.location().store().await.map_err(unavailable)?;
         let (mut names, cluster) = (store.names().await.map_err(unavailable)?, self.cluster());
         names.retain(|name| name.cluster == cluster);
         Ok((store, names))
     }
 
     fn cluster(&self) -> String {
-        hex::encode(&self.0.sealing.cluster())
+        hex::encode(&self.0.barrier.cluster())
     }
 }
 
-fn show(SnapshotName { name, file, .. }: SnapshotName) -> v1::SnapshotName {
+fn to_proto(SnapshotName { name, file, .. }: SnapshotName) -> v1::SnapshotName {
     v1::SnapshotName { name, file }
 }
 
 fn unavailable(error: impl std::fmt::Display) -> Refused {
-    Refused::Later(error.to_string())
+    Refused::RetryLater(error.to_string())
 }

@@ -21,7 +21,7 @@ pub(super) fn sender(target: &Target) -> Result<Syslog, String> {
     }
     let ca_pem = Some(target.ca_pem.clone()).filter(|pem| !pem.is_empty());
     let identity = Some((target.client_certificate.as_str(), target.private_key.as_str())).filter(|(pem, _)| !pem.is_empty());
-    Syslog::new(&target.address, ca_pem, identity).map_err(|fault| fault.to_string())
+    Syslog::new(&target.address, ca_pem, identity).map_err(|error| error.to_string())
 }
 
 pub(super) fn message(record: &FeedRecord, node_id: u64) -> String {

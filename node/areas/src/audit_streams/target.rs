@@ -45,12 +45,12 @@ impl Target {
             target.address = address.clone().into();
         }
         let plaintext = Zeroizing::new(serde_json::to_vec(&target).expect("a target consists of texts"));
-        let sealed = services.sealing.seal_system(&stream_path(name.as_str()), &plaintext);
+        let sealed = services.barrier.seal_system(&stream_path(name.as_str()), &plaintext);
         Ok(Destination { kind, address, sealed: sealed.map_err(|error| Rejection::NodeFault(error.to_string()))?.into() })
     }
 
     pub(super) fn open(services: &ServiceContext, stream: &Stream) -> Result<Target, String> {
-        let plaintext = services.sealing.open_system(&stream_path(stream.name.as_str()), &stream.destination.sealed);
+        let plaintext = services.barrier.open_system(&stream_path(stream.name.as_str()), &stream.destination.sealed);
         let plaintext = plaintext.map_err(|error| format!("the stream's address cannot be decrypted: {error}"))?;
         // The parser's error may quote a credential.
         serde_json::from_slice(plaintext.expose()).map_err(|_| "the stream's address was written by another release".to_owned())
@@ -75,7 +75,7 @@ impl Target {
 }
 
 /// The request that writes a stream as it is, with its credentials. It has no address if the target cannot be decrypted.
-pub(crate) fn request_of(services: &ServiceContext, stream: &Stream) -> v1::PutAuditStreamRequest {
+pub(crate) fn to_request(services: &ServiceContext, stream: &Stream) -> v1::PutAuditStreamRequest {
     let (kind, description) = (stream.destination.kind.word().to_owned(), stream.description.clone());
     let request = v1::PutAuditStreamRequest { name: stream.name.to_string(), kind, description, ..Default::default() };
     let Ok(Target { address, credential, ca_pem, client_certificate, private_key }) = Target::open(services, stream) else {

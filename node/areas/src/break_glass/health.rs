@@ -3,29 +3,29 @@
 use node_domain::State;
 use node_domain::areas::break_glass::{ExposureKey, Incident};
 use node_domain::ids::Stamp;
-use node_domain::state::{Exposed, ExposureView};
+use node_domain::state::{ExposedCredential, ExposureView};
 use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
 const NAME: &str = "break-glass";
 /// Most problems that the indicator names.
-const NAMED_MAX: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// `None` in a cluster that does not use break-glass. Names appear only in the details, which need a token.
 pub(super) fn indicator(state: &State, now: Stamp) -> Option<Indicator> {
-    let known = &state.areas().break_glass;
-    if known.profiles().len() == 0 && known.incidents().next().is_none() {
+    let area = &state.areas().break_glass;
+    if area.profiles().len() == 0 && area.incidents().next().is_none() {
         return None;
     }
-    let of_profiles = known.profiles().flat_map(|profile| {
+    let profile_problems = area.profiles().flat_map(|profile| {
         state.break_glass_warnings(profile).into_iter().map(move |warning| format!("{}: {warning}", profile.name))
     });
-    let of_incidents = known.incidents().flat_map(|incident| problems(state, incident, now));
-    let problems: Vec<String> = of_incidents.chain(of_profiles).take(NAMED_MAX).collect();
+    let incident_problems = area.incidents().flat_map(|incident| problems(state, incident, now));
+    let problems: Vec<String> = incident_problems.chain(profile_problems).take(LISTED_MAX).collect();
     if problems.is_empty() {
         return Some(pass(NAME, "no profile lacks approvers, and no review is overdue".to_owned()));
     }
-    Some(warn(NAME, "emergency access needs attention".to_owned()).because(problems.join("; ")))
+    Some(warn(NAME, "emergency access needs attention".to_owned()).with_details(problems.join("; ")))
 }
 
 fn problems(state: &State, incident: &Incident, now: Stamp) -> Vec<String> {
@@ -41,6 +41,8 @@ fn problems(state: &State, incident: &Incident, now: Stamp) -> Vec<String> {
 
 /// Posture lists exposed values that are in use. A clean-up also waits for grace periods, destinations and destroyed secrets.
 fn is_in_posture(state: &State, key: &ExposureKey) -> bool {
-    let secret = state.environment(&key.environment).ok().and_then(|home| home.secret_by_id(key.secret));
-    secret.is_some_and(|secret| ExposureView::public(state).of_secret(&key.environment, secret).iter().any(Exposed::is_open))
+    let secret = state.environment(&key.environment).ok().and_then(|env| env.secret_by_id(key.secret));
+    secret.is_some_and(|secret| {
+        ExposureView::public(state).for_secret(&key.environment, secret).iter().any(ExposedCredential::is_open)
+    })
 }

@@ -2,13 +2,13 @@
 
 use super::outcomes;
 use super::service::break_glass;
-use super::views::texts;
+use super::views::strings;
 use crate::access::rules;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Status};
 use node_domain::areas::changes::Change;
 use node_domain::guard::GuardCommand;
 use node_domain::operation::Operation;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::quantity;
 use node_domain::rotation::RotationCommand;
 use node_domain::{Command, State};
@@ -32,26 +32,26 @@ served! {
 impl ApprovalsService {
     async fn list(&self, call: Call<v1::ListApprovalsRequest>) -> Reply<v1::ListApprovalsResponse> {
         let (caller, message) = self.0.receive(call, Operation::ApprovalList);
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListApprovals))).await?;
-        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListApprovals))).await?;
+        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
         // The rules themselves say whether the caller could approve, so the inbox cannot drift from them.
-        let would_succeed = |command: Command| self.0.foresee(&caller, &command).is_none();
-        let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&asking, incident));
-        let mut items: Vec<_> = incidents.filter_map(|incident| of_incident(state, &asking, incident)).collect();
-        items.extend(promotions(state, &asking, &would_succeed));
-        items.extend(changes(state, &asking));
-        items.extend(emergency_rotations(state, &asking, &would_succeed));
+        let would_succeed = |command: Command| self.0.predict_rejection(&caller, &command).is_none();
+        let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&access, incident));
+        let mut items: Vec<_> = incidents.filter_map(|incident| incident_item(state, &access, incident)).collect();
+        items.extend(promotions(state, &access, &would_succeed));
+        items.extend(changes(state, &access));
+        items.extend(emergency_rotations(state, &access, &would_succeed));
         items.retain(|item| item.actionable || !message.actionable_only);
         items.sort_by_key(|item| item.id);
-        let outcomes = outcomes::of_caller(state, &asking);
+        let outcomes = outcomes::for_caller(state, &access);
         let names = items.iter().flat_map(|item| item.approved_by.iter().chain([&item.requester]));
         let display_names = people::display_names(state, names.chain(outcomes.iter().map(|outcome| &outcome.closed_by)));
-        Ok(v1::ListApprovalsResponse { items, display_names, outcomes, index: done.index })
+        Ok(v1::ListApprovalsResponse { items, display_names, outcomes, index: committed.index })
     }
 }
 
-fn of_incident(state: &State, asking: &Asking<'_>, incident: &Incident) -> Option<v1::ApprovalItem> {
-    let (request, now) = (&incident.request, asking.now);
+fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident) -> Option<v1::ApprovalItem> {
+    let (request, now) = (&incident.request, access.now);
     let (kind, step, deadline) = match state.break_glass_status(incident, now) {
         Status::Pending => ("break-glass", "approve", incident.expires()),
         Status::Active | Status::Ended => ("break-glass-review", "review", state.break_glass_review_due(incident, now)?),
@@ -64,7 +64,7 @@ fn of_incident(state: &State, asking: &Asking<'_>, incident: &Incident) -> Optio
         RequestKind::Drill => format!("drill of profile {}", request.profile.name),
         RequestKind::Root => "a root token from `operator root`".to_owned(),
     };
-    let mut grants: Vec<String> = rules::of_request(state, request).into_iter().map(|rule| rule.text).collect();
+    let mut grants: Vec<String> = rules::for_request(state, request).into_iter().map(|rule| rule.text).collect();
     if grants.len() > GRANTS_MAX {
         let omitted = grants.split_off(GRANTS_MAX).len();
         grants.push(format!("and {omitted} more: see `holdfast break-glass show {}`", request.id));
@@ -78,26 +78,26 @@ fn of_incident(state: &State, asking: &Asking<'_>, incident: &Incident) -> Optio
         reason: request.reason.clone(),
         requested_at_ms: request.requested.as_ms(),
         expires_at_ms: deadline.as_ms(),
-        approved_by: texts(&state.valid_approvals(incident, now)),
+        approved_by: strings(&state.valid_approvals(incident, now)),
         approvals_needed: request.profile.approvals,
-        actionable: state.break_glass_actions(asking, incident).contains(&step),
+        actionable: state.break_glass_actions(access, incident).contains(&step),
         command: format!("holdfast break-glass {step} {}", request.id),
         grants,
     })
 }
 
-fn promotions(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
-    let open = state.guard().promotions.plans().filter(|plan| plan.is_open(asking.now) && state.may_see_promotion(asking, plan));
+fn promotions(state: &State, access: &AccessContext<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
+    let open = state.guard().promotions.plans().filter(|plan| plan.is_open(access.now) && state.may_see_promotion(access, plan));
     let items = open.map(|plan| v1::ApprovalItem {
         kind: "promotion".to_owned(),
         id: plan.id,
         environment: plan.to.to_string(),
         requester: plan.requested_by.to_string(),
-        summary: format!("promote {} from {} to {}", secrets(plan.items.len()), plan.from, plan.to),
+        summary: format!("promote {} from {} to {}", count_secrets(plan.items.len()), plan.from, plan.to),
         reason: String::new(),
         requested_at_ms: plan.created.as_ms(),
         expires_at_ms: plan.expires().as_ms(),
-        approved_by: texts(&state.approvals(plan, asking.now).counting),
+        approved_by: strings(&state.approvals(plan, access.now).valid),
         approvals_needed: state.approvals_needed(plan),
         actionable: would_succeed(Command::Guard(Box::new(GuardCommand::ApprovePromotion { id: plan.id }))),
         command: format!("holdfast promote approve {}", plan.id),
@@ -107,11 +107,11 @@ fn promotions(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command
 }
 
 /// An approved request stays until someone applies it.
-fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
+fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
     let open =
-        state.areas().changes.requests().filter(|request| request.is_open(asking.now) && state.may_see_change(asking, request));
+        state.areas().changes.requests().filter(|request| request.is_open(access.now) && state.may_see_change(access, request));
     let items = open.filter_map(|request| {
-        let step = match state.change_status(request, asking.now) {
+        let step = match state.change_status(request, access.now) {
             "open" => "approve",
             "approved" => "apply",
             _ => return None,
@@ -125,12 +125,12 @@ fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
             reason: request.reason.clone(),
             requested_at_ms: request.created.as_ms(),
             expires_at_ms: request.expires().as_ms(),
-            approved_by: texts(&state.change_approvals(request, asking.now).counting),
+            approved_by: strings(&state.change_approvals(request, access.now).valid),
             approvals_needed: state.change_approvals_needed(request),
-            actionable: state.change_actions(asking, request).contains(&(step, None)),
+            actionable: state.change_actions(access, request).contains(&(step, None)),
             command: format!("holdfast change {step} {}", request.id),
             grants: if let Change::Admin(change) = &request.change {
-                state.admin_consequences_for(Some(asking), change)
+                state.admin_consequences_for(Some(access), change)
             } else {
                 Vec::new()
             },
@@ -139,22 +139,26 @@ fn changes(state: &State, asking: &Asking<'_>) -> Vec<v1::ApprovalItem> {
     items.collect()
 }
 
-fn emergency_rotations(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
+fn emergency_rotations(
+    state: &State,
+    access: &AccessContext<'_>,
+    would_succeed: &dyn Fn(Command) -> bool,
+) -> Vec<v1::ApprovalItem> {
     let mut items = Vec::new();
-    for (environment, home) in state.rotation().homes() {
-        for emergency in home.emergencies.values().filter(|emergency| state.may_see_emergency(asking, environment, emergency)) {
+    for (environment, env) in state.rotation().environments() {
+        for emergency in env.emergencies.values().filter(|emergency| state.may_see_emergency(access, environment, emergency)) {
             let approve = RotationCommand::Approve { environment: environment.clone(), emergency: emergency.id };
             items.push(v1::ApprovalItem {
                 kind: "emergency-rotation".to_owned(),
                 id: emergency.id,
                 environment: environment.to_string(),
                 requester: emergency.asked_by.to_string(),
-                summary: format!("rotate {} in {environment} without a grace period", secrets(emergency.paths.len())),
+                summary: format!("rotate {} in {environment} without a grace period", count_secrets(emergency.paths.len())),
                 reason: emergency.reason.clone(),
                 requested_at_ms: emergency.asked.as_ms(),
                 expires_at_ms: emergency.expires().as_ms(),
-                approved_by: texts(&state.approvals_of_emergency(environment, emergency, asking.now).counting),
-                approvals_needed: home.approvals,
+                approved_by: strings(&state.approvals_of_emergency(environment, emergency, access.now).valid),
+                approvals_needed: env.approvals,
                 actionable: would_succeed(Command::Rotation(Box::new(approve))),
                 command: format!("holdfast rotate approve {} -e {environment}", emergency.id),
                 grants: Vec::new(),
@@ -164,6 +168,6 @@ fn emergency_rotations(state: &State, asking: &Asking<'_>, would_succeed: &dyn F
     items
 }
 
-fn secrets(count: usize) -> String {
+fn count_secrets(count: usize) -> String {
     quantity::count(count, "secret", "secrets")
 }

@@ -33,7 +33,7 @@ fn update(state: &State, now: Stamp) {
     let incidents = || state.areas().break_glass.incidents();
     let statuses: Vec<_> = incidents().map(|incident| state.break_glass_status(incident, now)).collect();
     for status in Status::ALL {
-        let count = statuses.iter().filter(|known| *known == status).count();
+        let count = statuses.iter().filter(|other| *other == status).count();
         ::metrics::gauge!("holdfast_break_glass_requests", "state" => status.word()).set(count as f64);
     }
     let overdue = incidents().filter(|incident| state.is_review_overdue(incident, now)).count();

@@ -3,7 +3,7 @@
 use node_domain::areas::changes::{ChangeRequest, Outcome};
 use node_domain::guard::{Promotion, PromotionState};
 use node_domain::ids::{PrincipalName, Stamp};
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::{State, limits};
 use proto::v1;
 use std::cmp::Reverse;
@@ -13,13 +13,14 @@ const OUTCOMES_SHOWN: usize = 10;
 const SHOWN_FOR_MS: u64 = 2 * limits::CHANGE_AGE_MS;
 
 /// Newest first, without those that the caller closed.
-pub(super) fn of_caller(state: &State, asking: &Asking<'_>) -> Vec<v1::RequestOutcome> {
-    let (caller, now) = (&asking.token.principal, asking.now);
+pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::RequestOutcome> {
+    let (caller, now) = (&access.token.principal, access.now);
     let is_own = |requester: &PrincipalName, created: Stamp| requester == caller && now < created.plus_ms(SHOWN_FOR_MS);
     let changes = state.areas().changes.requests().filter(|request| is_own(&request.requested_by, request.created));
-    let changes = changes.filter(|request| state.may_see_change(asking, request)).map(|request| of_change(state, request, now));
+    let changes =
+        changes.filter(|request| state.may_see_change(access, request)).map(|request| change_outcome(state, request, now));
     let plans = state.guard().promotions.plans().filter(|plan| is_own(&plan.requested_by, plan.created));
-    let plans = plans.filter(|plan| state.may_see_promotion(asking, plan)).map(|plan| of_promotion(state, plan, now));
+    let plans = plans.filter(|plan| state.may_see_promotion(access, plan)).map(|plan| promotion_outcome(state, plan, now));
     let mut outcomes: Vec<_> = changes.chain(plans).collect();
     outcomes.retain(|outcome| !matches!(outcome.state.as_str(), "open" | "cancelled") && outcome.closed_by != caller.as_str());
     outcomes.sort_by_key(|outcome| Reverse(outcome.id));
@@ -27,7 +28,7 @@ pub(super) fn of_caller(state: &State, asking: &Asking<'_>) -> Vec<v1::RequestOu
     outcomes
 }
 
-fn of_change(state: &State, request: &ChangeRequest, now: Stamp) -> v1::RequestOutcome {
+fn change_outcome(state: &State, request: &ChangeRequest, now: Stamp) -> v1::RequestOutcome {
     let closure = request.closure.as_ref().filter(|closure| closure.outcome != Outcome::Expired);
     v1::RequestOutcome {
         kind: "change".to_owned(),
@@ -42,7 +43,7 @@ fn of_change(state: &State, request: &ChangeRequest, now: Stamp) -> v1::RequestO
     }
 }
 
-fn of_promotion(state: &State, plan: &Promotion, now: Stamp) -> v1::RequestOutcome {
+fn promotion_outcome(state: &State, plan: &Promotion, now: Stamp) -> v1::RequestOutcome {
     let (closed_by, rejection_reason) = match &plan.state {
         PromotionState::Applied { by, .. } => (by.to_string(), String::new()),
         PromotionState::Rejected { by, reason } => (by.to_string(), reason.clone()),

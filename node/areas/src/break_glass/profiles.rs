@@ -3,14 +3,14 @@
 use super::service::{BreakGlassService, break_glass};
 use super::signatures;
 use node_domain::areas::break_glass::{Approver, BreakGlassCommand, Profile, Requester, profile_path};
-use node_domain::decide::FOUNDER;
+use node_domain::decide::SYSTEM_PRINCIPAL;
 use node_domain::identity::Issuer;
 use node_domain::ids::{IdentityName, PrincipalName};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Rejection, State, limits};
 use node_services::api::{convert, people};
-use node_services::request::{Call, Done, Reply};
+use node_services::request::{Call, Committed, Reply};
 use proto::v1;
 use std::collections::BTreeMap;
 
@@ -19,18 +19,18 @@ impl BreakGlassService {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassProfilePut);
         let profile = match people::resolve(&self.0, &caller, |state| parse(state, &message)).await {
             Err(why) => {
-                self.0.check_may(&caller, Capability::Governance, (None, &profile_path(&message.name))).await.and(Err(why))
+                self.0.authorize(&caller, Capability::Governance, (None, &profile_path(&message.name))).await.and(Err(why))
             }
             parsed => parsed,
         };
         let command = profile.map(|profile| break_glass(BreakGlassCommand::PutProfile { profile: Box::new(profile) }));
-        Ok(show_named(&self.0.submit(&caller, &message, command).await?, &message.name)?)
+        Ok(profile_response(&self.0.submit(&caller, &message, command).await?, &message.name)?)
     }
 
     pub(super) async fn get_profile(&self, call: Call<v1::GetBreakGlassProfileRequest>) -> Reply<v1::BreakGlassProfile> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassProfileRead);
         let command = parse_name(&message.name).map(|name| break_glass(BreakGlassCommand::ReadProfile { name }));
-        Ok(show_named(&self.0.submit(&caller, &message, command).await?, &message.name)?)
+        Ok(profile_response(&self.0.submit(&caller, &message, command).await?, &message.name)?)
     }
 
     pub(super) async fn list_profiles(
@@ -38,12 +38,12 @@ impl BreakGlassService {
         call: Call<v1::ListBreakGlassProfilesRequest>,
     ) -> Reply<v1::ListBreakGlassProfilesResponse> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassProfileList);
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListProfiles))).await?;
-        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
-        let visible = state.areas().break_glass.profiles().filter(|profile| state.may_see_profile(&asking, profile));
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListProfiles))).await?;
+        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let visible = state.areas().break_glass.profiles().filter(|profile| state.may_see_profile(&access, profile));
         Ok(v1::ListBreakGlassProfilesResponse {
-            profiles: visible.map(|profile| show(state, profile)).collect(),
-            index: done.index,
+            profiles: visible.map(|profile| to_proto(state, profile)).collect(),
+            index: committed.index,
         })
     }
 
@@ -66,18 +66,18 @@ fn parse(state: &State, message: &v1::PutBreakGlassProfileRequest) -> Result<Pro
     convert::check_count("requesters", message.requesters.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
     convert::check_count("reviewers", message.reviewers.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
     convert::check_count("approvers", message.approvers.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
-    let defaults = Profile::empty(parse_name(&message.name)?, PrincipalName::parse(FOUNDER)?);
+    let defaults = Profile::empty(parse_name(&message.name)?, PrincipalName::parse(SYSTEM_PRINCIPAL)?);
     let or_default = |given: u64, default: u64| if given == 0 { default } else { given };
     Ok(Profile {
         description: message.description.clone(),
-        requesters: flattened(message.requesters.iter().map(|text| parse_requester(state, text)))?,
+        requesters: try_flatten(message.requesters.iter().map(|text| parse_requester(state, text)))?,
         policies: convert::policies(&message.policies)?,
-        approvers: flattened(message.approvers.iter().map(|approver| parse_approver(state, approver)))?,
+        approvers: try_flatten(message.approvers.iter().map(|approver| parse_approver(state, approver)))?,
         approvals: if message.approvals == 0 { defaults.approvals } else { message.approvals },
         ttl_ms_max: or_default(message.ttl_ms_max, defaults.ttl_ms_max),
         require_mfa: message.require_mfa,
         require_signature: message.require_signature,
-        reviewers: flattened(message.reviewers.iter().map(|name| logins(state, name, Issuer::is_interactive)))?,
+        reviewers: try_flatten(message.reviewers.iter().map(|name| resolve_logins(state, name, Issuer::is_interactive)))?,
         review_within_ms: or_default(message.review_within_ms, defaults.review_within_ms),
         allow_permission_changes: message.allow_permission_changes,
         allow_lasting_credentials: message.allow_lasting_credentials,
@@ -85,19 +85,19 @@ fn parse(state: &State, message: &v1::PutBreakGlassProfileRequest) -> Result<Pro
     })
 }
 
-fn flattened<T>(lists: impl Iterator<Item = Result<Vec<T>, Rejection>>) -> Result<Vec<T>, Rejection> {
+fn try_flatten<T>(lists: impl Iterator<Item = Result<Vec<T>, Rejection>>) -> Result<Vec<T>, Rejection> {
     Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }
 
 /// A principal or user stays as it is. Any other name becomes each enabled login of the person that is a user, or whose issuer qualifies.
-fn logins(state: &State, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
+fn resolve_logins(state: &State, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
     if let Some(exact) = people::exact_login(state, name) {
         return Ok(vec![exact]);
     }
-    let takes_part = |login: &PrincipalName| {
+    let is_eligible = |login: &PrincipalName| {
         state.can_log_in(login) && (!login.as_str().contains('/') || state.issuer_of(login).is_some_and(qualifies))
     };
-    let found: Vec<PrincipalName> = state.person_to_trust(name)?.principals.into_iter().filter(takes_part).collect();
+    let found: Vec<PrincipalName> = state.person_to_trust(name)?.principals.into_iter().filter(is_eligible).collect();
     if found.is_empty() {
         return Err(Rejection::invalid(format!("{name} cannot take part: that needs an enabled user, or an OIDC or LDAP login")));
     }
@@ -108,14 +108,14 @@ fn parse_requester(state: &State, text: &str) -> Result<Vec<Requester>, Rejectio
     if text.starts_with("role:") {
         return Ok(vec![Requester::parse(text)?]);
     }
-    Ok(logins(state, text, |_| true)?.into_iter().map(Requester::Person).collect())
+    Ok(resolve_logins(state, text, |_| true)?.into_iter().map(Requester::Person).collect())
 }
 
 fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Vec<Approver>, Rejection> {
-    let (name, names) = (&approver.name, logins(state, &approver.name, Issuer::is_interactive)?);
+    let (name, names) = (&approver.name, resolve_logins(state, &approver.name, Issuer::is_interactive)?);
     // A key identifies one approver.
     if names.len() > 1 && !approver.ssh_keys.is_empty() {
-        return Err(people::several_logins(name, &names));
+        return Err(people::ambiguous_name(name, &names));
     }
     convert::check_count("SSH keys of an approver", approver.ssh_keys.len(), limits::BREAK_GLASS_KEYS_MAX)?;
     let keys = approver.ssh_keys.iter().map(|line| signatures::parse_key(line));
@@ -124,15 +124,15 @@ fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Ve
     Ok(names.into_iter().map(|name| Approver { name, ssh_keys: ssh_keys.clone() }).collect())
 }
 
-fn show_named(done: &Done, name: &str) -> Result<v1::BreakGlassProfile, Rejection> {
-    let state = &done.view.state;
+fn profile_response(committed: &Committed, name: &str) -> Result<v1::BreakGlassProfile, Rejection> {
+    let state = &committed.view.state;
     let profile = state.areas().break_glass.profile(&parse_name(name)?);
-    profile.map(|profile| show(state, profile)).ok_or_else(|| Rejection::not_found("break-glass profile", name))
+    profile.map(|profile| to_proto(state, profile)).ok_or_else(|| Rejection::not_found("break-glass profile", name))
 }
 
-pub(crate) fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
-    let approver = |known: &Approver| v1::BreakGlassApprover { name: known.name.to_string(), ssh_keys: known.ssh_keys.clone() };
-    let shown = v1::BreakGlassProfile {
+pub(crate) fn to_proto(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
+    let approver = |entry: &Approver| v1::BreakGlassApprover { name: entry.name.to_string(), ssh_keys: entry.ssh_keys.clone() };
+    let message = v1::BreakGlassProfile {
         name: profile.name.to_string(),
         description: profile.description.clone(),
         requesters: profile.requesters.iter().map(ToString::to_string).collect(),
@@ -153,7 +153,7 @@ pub(crate) fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
         providers_needed: state.break_glass_providers_needed(profile),
         display_names: BTreeMap::new(),
     };
-    let named = shown.approvers.iter().map(|approver| &approver.name).chain(&shown.requesters).chain(&shown.reviewers);
-    let display_names = people::display_names(state, named.chain([&shown.updated_by]));
-    v1::BreakGlassProfile { display_names, ..shown }
+    let named = message.approvers.iter().map(|approver| &approver.name).chain(&message.requesters).chain(&message.reviewers);
+    let display_names = people::display_names(state, named.chain([&message.updated_by]));
+    v1::BreakGlassProfile { display_names, ..message }
 }

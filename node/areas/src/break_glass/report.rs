@@ -16,33 +16,35 @@ use storage_crypto::hex;
 impl BreakGlassService {
     pub(super) async fn report(&self, call: Call<v1::GetBreakGlassRequest>) -> Reply<v1::BreakGlassReport> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassReport);
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Report { id: message.id }))).await?;
-        let (state, incident) = (&done.view.state, views::incident(&done, message.id)?);
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Report { id: message.id }))).await?;
+        let (state, incident) = (&committed.view.state, views::incident(&committed, message.id)?);
         let activity = state.areas().break_glass.activity(message.id).cloned().unwrap_or_default();
-        let mut exposures: Vec<_> = activity.exposures.iter().map(|(key, known)| exposure(state, incident, key, known)).collect();
+        let mut exposures: Vec<_> =
+            activity.exposures.iter().map(|(key, entry)| exposure_to_proto(state, incident, key, entry)).collect();
         exposures.sort_by_key(|exposure| exposure.record);
         let mut actions: Vec<_> = activity.actions.iter().collect();
         actions.sort_by_key(|(_, tally)| tally.record);
         let (others, changes): (Vec<_>, Vec<_>) = actions.into_iter().partition(|(action, _)| action.effect == Effect::Unchanged);
         Ok(v1::BreakGlassReport {
-            request: Some(views::answer(&caller, &done, message.id)?),
+            request: Some(views::response(&caller, &committed, message.id)?),
             cluster: hex::encode(state.cluster()),
             generated_at_ms: state.stamp().as_ms(),
             exposures,
-            changes: changes.into_iter().map(|(known, tally)| action(&activity, known, tally)).collect(),
-            other_actions: others.into_iter().map(|(known, tally)| action(&activity, known, tally)).collect(),
+            changes: changes.into_iter().map(|(entry, tally)| action(&activity, entry, tally)).collect(),
+            other_actions: others.into_iter().map(|(entry, tally)| action(&activity, entry, tally)).collect(),
             omitted: incident.omitted,
             signature_namespace: signatures::NAMESPACE.to_owned(),
             allowed_signers: allowed_signers(incident),
             audit_tag: audit_tag(incident.id()),
-            index: done.index,
+            index: committed.index,
         })
     }
 }
 
-fn exposure(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> v1::BreakGlassExposure {
-    let secret = state.environment(&key.environment).ok().and_then(|home| home.secret_by_id(key.secret));
-    let (detail, command) = secret.map(|secret| progress(state, incident, (key, exposure.state), secret)).unwrap_or_default();
+fn exposure_to_proto(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> v1::BreakGlassExposure {
+    let secret = state.environment(&key.environment).ok().and_then(|env| env.secret_by_id(key.secret));
+    let (detail, command) =
+        secret.map(|secret| explain_state(state, incident, (key, exposure.state), secret)).unwrap_or_default();
     v1::BreakGlassExposure {
         environment: key.environment.to_string(),
         path: exposure.path.to_string(),
@@ -58,18 +60,18 @@ fn exposure(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Ex
 }
 
 /// Why an exposure is in its state, and the command that moves it on.
-fn progress(
+fn explain_state(
     state: &State,
     incident: &Incident,
     (key, stage): (&ExposureKey, ExposureState),
     secret: &Secret,
 ) -> (String, String) {
-    let home = state.rotation().of(&key.environment);
-    let run = home.runs.get(&secret.id);
+    let rotation = state.rotation().environment(&key.environment);
+    let run = rotation.runs.get(&secret.id);
     let command = |verb: &str, rest: &str| undo::secret_command(verb, key.environment.as_str(), secret.path.as_str(), rest);
-    let hurry = || command("rotate now", &format!(" --emergency --reason {}", audit_tag(incident.id())));
+    let rotate_now = || command("rotate now", &format!(" --emergency --reason {}", audit_tag(incident.id())));
     let custody = state.custody(&key.environment, secret);
-    let is_confirmed = home.in_target.get(&secret.id).is_some_and(|versions| versions.contains(&key.version));
+    let is_confirmed = rotation.in_target.get(&secret.id).is_some_and(|versions| versions.contains(&key.version));
     let (detail, command) = match (stage, run) {
         (ExposureState::Rotated, _) if is_confirmed => (
             "Holdfast replaced it in its rotation target, which confirmed the change; no other system was checked",
@@ -85,13 +87,13 @@ fn progress(
         }
         (ExposureState::Exposed, _) if incident.closure.is_none() => ("the clean-up starts when the grant ends", String::new()),
         (ExposureState::Exposed, _) if incident.cleaned_up.is_none() => ("the clean-up is about to start", String::new()),
-        (ExposureState::Exposed, Some(_)) => ("its rotation starts when the previous one has ended", hurry()),
+        (ExposureState::Exposed, Some(_)) => ("its rotation starts when the previous one has ended", rotate_now()),
         (ExposureState::Exposed, None) => ("its rotation starts as soon as its environment is unsealed", String::new()),
         (ExposureState::Rotating, Some(run)) if run.failures > 0 => {
             ("its rotation failed and is being retried; `holdfast rotate status` shows why", command("rotate resume", ""))
         }
-        (ExposureState::Rotating, Some(run)) if run.is_finished() => {
-            ("readers get a new value; the exposed one is still in its grace period", hurry())
+        (ExposureState::Rotating, Some(run)) if run.is_published() => {
+            ("readers get a new value; the exposed one is still in its grace period", rotate_now())
         }
         (ExposureState::Rotating, _) => ("its rotation is in progress", String::new()),
         (ExposureState::NeedsReplacement, _) if state.is_still_forwarded(incident, key, secret) => (
@@ -114,7 +116,7 @@ fn progress(
 
 fn action(activity: &Activity, action: &Action, tally: &Tally) -> v1::BreakGlassAction {
     let operation = Operation::from_number(action.operation);
-    let (undo_command, undo_note) = operation.map(|operation| undo::of(operation, action, activity)).unwrap_or_default();
+    let (undo_command, undo_note) = operation.map(|operation| undo::for_action(operation, action, activity)).unwrap_or_default();
     v1::BreakGlassAction {
         record: tally.record.0,
         at_ms: tally.at.as_ms(),

@@ -9,7 +9,7 @@ use node_core::status::Refused;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
 use node_domain::ids::Accessor;
 use node_domain::operation::Operation;
-use node_domain::{Answer, Rejection, State};
+use node_domain::{CommandReply, Rejection, State};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 use proto_time::duration;
@@ -22,50 +22,55 @@ const LISTED_DEFAULT: usize = 100;
 impl BreakGlassService {
     pub(super) async fn request(&self, call: Call<v1::CreateBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassRequest);
-        let (reason, nonce) = (message.reason.clone(), random(self.0.sealing.entropy()));
+        let (reason, nonce) = (message.reason.clone(), random(self.0.barrier.entropy()));
         let command = parse_name(&message.profile).map(|profile| {
             break_glass(BreakGlassCommand::Request { profile, reason, ttl_ms: message.ttl_ms, is_drill: message.drill, nonce })
         });
-        let done = self.0.submit(&caller, &message, command).await?;
-        let Answer::Written { version: id, .. } = done.answer else {
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let CommandReply::Written { version: id, .. } = committed.reply else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };
-        Ok(views::answer(&caller, &done, id)?)
+        Ok(views::response(&caller, &committed, id)?)
     }
 
     pub(super) async fn get(&self, call: Call<v1::GetBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassRead);
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Read { id: message.id }))).await?;
-        Ok(views::answer(&caller, &done, message.id)?)
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Read { id: message.id }))).await?;
+        Ok(views::response(&caller, &committed, message.id)?)
     }
 
     pub(super) async fn list(&self, call: Call<v1::ListBreakGlassRequest>) -> Reply<v1::ListBreakGlassResponse> {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassList);
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::List))).await?;
-        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
-        let known = &state.areas().break_glass;
-        let profiles = known.profiles().filter(|profile| state.may_see_profile(&asking, profile));
-        let requested = known.incidents().filter(|incident| state.may_see_incident(&asking, incident));
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::List))).await?;
+        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let area = &state.areas().break_glass;
+        let profiles = area.profiles().filter(|profile| state.may_see_profile(&access, profile));
+        let requested = area.incidents().filter(|incident| state.may_see_incident(&access, incident));
         let mut names = profiles.chain(requested.map(|incident| &incident.request.profile)).map(|profile| profile.name.as_str());
         if !message.profile.is_empty() && !names.any(|name| name == message.profile) {
             return Err(Rejection::not_found("break-glass profile", &message.profile).into());
         }
-        let mut wanted = known.incidents().rev().filter(|incident| {
-            let is_of_profile = message.profile.is_empty() || incident.request.profile.name.as_str() == message.profile;
-            is_of_profile && (!message.open_only || needs_attention(state, incident)) && state.may_see_incident(&asking, incident)
+        let mut wanted = area.incidents().rev().filter(|incident| {
+            let matches_profile = message.profile.is_empty() || incident.request.profile.name.as_str() == message.profile;
+            matches_profile
+                && (!message.open_only || needs_attention(state, incident))
+                && state.may_see_incident(&access, incident)
         });
         let limit = if message.limit == 0 { LISTED_DEFAULT } else { message.limit as usize };
-        let requests =
-            wanted.by_ref().take(limit).map(|incident| views::request(state, Some(&asking), incident, done.index)).collect();
-        Ok(v1::ListBreakGlassResponse { requests, more: wanted.next().is_some(), index: done.index })
+        let requests = wanted
+            .by_ref()
+            .take(limit)
+            .map(|incident| views::to_proto(state, Some(&access), incident, committed.index))
+            .collect();
+        Ok(v1::ListBreakGlassResponse { requests, more: wanted.next().is_some(), index: committed.index })
     }
 
     pub(super) async fn approve(&self, call: Call<v1::ApproveBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassApprove);
         let (id, comment) = (message.id, message.comment.clone());
-        let signature = self.verified_signature(&caller, &message).await;
+        let signature = self.verify_signature(&caller, &message).await;
         let command = signature.map(|signature| break_glass(BreakGlassCommand::Approve { id, comment, signature }));
-        Ok(views::answer(&caller, &self.0.submit(&caller, &message, command).await?, id)?)
+        Ok(views::response(&caller, &self.0.submit(&caller, &message, command).await?, id)?)
     }
 
     pub(super) async fn deny(&self, call: Call<v1::CloseBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
@@ -83,21 +88,23 @@ impl BreakGlassService {
     pub(super) async fn activate(&self, call: Call<v1::ActivateBreakGlassRequest>) -> Reply<v1::ActivateBreakGlassResponse> {
         let text = self.grant_token(&call);
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassActivate);
-        let (id, token) = (message.id, self.0.sealing.token_hash(&text));
-        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Activate { id, token }))).await?;
-        let (incident, request) = (views::incident(&done, id)?, views::answer(&caller, &done, id)?);
+        let (id, token) = (message.id, self.0.barrier.token_hash(&text));
+        let committed = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Activate { id, token }))).await?;
+        let (incident, request) = (views::incident(&committed, id)?, views::response(&caller, &committed, id)?);
         if incident.request.kind == RequestKind::Drill {
             return Ok(v1::ActivateBreakGlassResponse { token: String::new(), request: Some(request), warnings: Vec::new() });
         }
-        if incident.token() != Some(Accessor::of(&token)) {
+        if incident.token() != Some(Accessor::from_hash(&token)) {
             return Err(Refused::failed_precondition(
                 "this request already activated the grant, and only the first response contained its token: end it and request again",
             ));
         }
         let lasts_ms = request.ends_at_ms.saturating_sub(request.activated_at_ms);
         let shortened = (lasts_ms < request.ttl_ms).then(|| {
-            let (lasts, asked) = (duration::rounded(lasts_ms), duration::rounded(request.ttl_ms));
-            format!("the grant lasts {lasts} instead of {asked}, because your login or the TTL limit of tokens ends it earlier")
+            let (lasts, requested) = (duration::rounded(lasts_ms), duration::rounded(request.ttl_ms));
+            format!(
+                "the grant lasts {lasts} instead of {requested}, because your login or the TTL limit of tokens ends it earlier"
+            )
         });
         Ok(v1::ActivateBreakGlassResponse {
             token: text.to_string(),
@@ -109,7 +116,7 @@ impl BreakGlassService {
     pub(super) async fn review(&self, call: Call<v1::ReviewBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassReview);
         let command = break_glass(BreakGlassCommand::Review { id: message.id, notes: message.notes.clone() });
-        Ok(views::answer(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
+        Ok(views::response(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
     }
 
     async fn close(
@@ -120,11 +127,11 @@ impl BreakGlassService {
     ) -> Reply<v1::BreakGlassRequest> {
         let (caller, message) = self.0.receive_change(call, operation);
         let command = break_glass(command(message.id, message.reason.clone()));
-        Ok(views::answer(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
+        Ok(views::response(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
     }
 
     /// Verifies a signature against the request's text. The decision checks that the key is the approver's.
-    async fn verified_signature(
+    async fn verify_signature(
         &self,
         caller: &Caller,
         message: &v1::ApproveBreakGlassRequest,
@@ -132,24 +139,24 @@ impl BreakGlassService {
         if message.signature.is_empty() {
             return Ok(None);
         }
-        caller.admitted()?;
+        caller.check_admitted()?;
         let mut view = self.0.view();
         if caller.token(&view).is_err() || view.state.areas().break_glass.incident(message.id).is_none() {
             view = self.0.catch_up(caller).await;
         }
-        let (state, asking) = (&view.state, caller.asking(&view, caller.token(&view)?));
+        let (state, access) = (&view.state, caller.access(&view, caller.token(&view)?));
         let incident =
-            state.areas().break_glass.incident(message.id).filter(|incident| state.may_see_incident(&asking, incident));
+            state.areas().break_glass.incident(message.id).filter(|incident| state.may_see_incident(&access, incident));
         let incident = incident.ok_or_else(|| Rejection::not_found("break-glass request", message.id))?;
-        let text = signatures::text_to_sign(state.cluster(), &incident.request, &asking.token.principal);
+        let text = signatures::text_to_sign(state.cluster(), &incident.request, &access.token.principal);
         signatures::verify(&message.signature, text).map(Some).map_err(Rejection::invalid)
     }
 
     /// A request is activated only once, so a retry after a lost response must return the same token, on any node. The token is therefore
     /// derived from the cluster's lookup key and the text of the caller's token, which the cluster never stores.
     fn grant_token(&self, call: &Call<v1::ActivateBreakGlassRequest>) -> Zeroizing<String> {
-        let sealing = &self.0.sealing;
-        let Some(login) = call.bearer_token() else { return new_token(sealing.entropy()) };
+        let barrier = &self.0.barrier;
+        let Some(login) = call.bearer_token() else { return new_token(barrier.entropy()) };
         derived_token(&self.0, &Zeroizing::new(format!("break-glass grant {} {login}", call.message.id)))
     }
 }

@@ -1,6 +1,6 @@
 //! Signed approvals, in the format of `ssh-keygen -Y sign` (OpenSSH's `PROTOCOL.sshsig`).
 
-use super::views::texts;
+use super::views::strings;
 use jiff::Timestamp;
 use node_domain::areas::break_glass::{AccessRequest, Signature};
 use node_domain::ids::{ClusterId, PrincipalName};
@@ -28,7 +28,7 @@ pub(super) fn text_to_sign(cluster: &ClusterId, request: &AccessRequest, approve
         format!("kind: {}", request.kind.word()),
         format!("profile: {} version {}", profile.name, profile.version),
         format!("requester: {}", request.requester),
-        format!("policies: {}", texts(&profile.policies).join(", ")),
+        format!("policies: {}", strings(&profile.policies).join(", ")),
         format!("permission changes: {}", yes_or_no(profile.allow_permission_changes)),
         format!("lasting credentials: {}", yes_or_no(profile.allow_lasting_credentials)),
         format!("duration: {} seconds", request.ttl_ms / 1000),

@@ -2,8 +2,8 @@
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::break_glass::BreakGlassUpkeep;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::break_glass::BreakGlassSystemCommand;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ const ADVANCE: PeriodicTask = PeriodicTask {
 };
 
 pub(super) async fn advance_requests(FeatureContext { services, replica, clock, .. }: FeatureContext) {
-    let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
+    let plan = move |_: &Engine, view: &View| -> Vec<AreaSystemCommand> {
         let due = view.state.break_glass_due(clock.log_time(&view.state));
-        due.take(STEPS_MAX).map(|id| AreaUpkeep::BreakGlass(BreakGlassUpkeep::Advance { id })).collect()
+        due.take(STEPS_MAX).map(|id| AreaSystemCommand::BreakGlass(BreakGlassSystemCommand::Advance { id })).collect()
     };
     run_periodically(services.engine.clone(), replica, ADVANCE, plan).await;
 }

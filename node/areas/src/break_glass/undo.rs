@@ -9,7 +9,7 @@ const RESTORES_EXPOSED: &str =
     "its undo command restores a value that was exposed: store a new value instead, or rotate it afterwards";
 
 /// The command that undoes an action, and a note. Either may be empty.
-pub(super) fn of(operation: Operation, action: &Action, activity: &Activity) -> (String, &'static str) {
+pub(super) fn for_action(operation: Operation, action: &Action, activity: &Activity) -> (String, &'static str) {
     use Operation as O;
     let Action { environment, subject, version, effect, .. } = action;
     let on_secret = |verb: &str, rest: String| secret_command(verb, environment, subject, &rest);
@@ -42,11 +42,11 @@ pub(super) fn of(operation: Operation, action: &Action, activity: &Activity) -> 
             let flags: Vec<_> = fields.iter().map(|(field, value)| format!(" --{field}={}", shell_word(value))).collect();
             (on_secret("secret metadata", flags.concat()), "")
         }
-        (Effect::Changed, operation) => of_other_change(operation, action),
+        (Effect::Changed, operation) => for_other_change(operation, action),
     }
 }
 
-fn of_other_change(operation: Operation, action: &Action) -> (String, &'static str) {
+fn for_other_change(operation: Operation, action: &Action) -> (String, &'static str) {
     use Operation as O;
     let named = |verb: &str, name: &str| (format!("holdfast {verb} {}", shell_word(name)), "");
     match operation {

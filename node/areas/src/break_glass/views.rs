@@ -4,30 +4,35 @@ use super::signatures;
 use crate::access::rules;
 use node_domain::areas::break_glass::{Approval, Incident};
 use node_domain::ids::Stamp;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::{Rejection, State};
 use node_services::api::people;
-use node_services::request::{Caller, Done};
+use node_services::request::{Caller, Committed};
 use proto::v1;
 use std::collections::BTreeMap;
 
 /// The request that a decided command referred to.
-pub(super) fn incident(done: &Done, id: u64) -> Result<&Incident, Rejection> {
-    let known = done.view.state.areas().break_glass.incident(id);
-    known.map(|known| &**known).ok_or_else(|| Rejection::not_found("break-glass request", id))
+pub(super) fn incident(committed: &Committed, id: u64) -> Result<&Incident, Rejection> {
+    let found = committed.view.state.areas().break_glass.incident(id);
+    found.map(|found| &**found).ok_or_else(|| Rejection::not_found("break-glass request", id))
 }
 
 /// The answer to a decided command. The caller's token may be gone: a grant can end itself.
-pub(super) fn answer(caller: &Caller, done: &Done, id: u64) -> Result<v1::BreakGlassRequest, Rejection> {
-    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-    let (state, incident) = (&done.view.state, incident(done, id)?);
+pub(super) fn response(caller: &Caller, committed: &Committed, id: u64) -> Result<v1::BreakGlassRequest, Rejection> {
+    let access = caller.token_for_reply(&committed.view).ok().map(|token| caller.access(&committed.view, token));
+    let (state, incident) = (&committed.view.state, incident(committed, id)?);
     Ok(v1::BreakGlassRequest {
-        rules: rules::of_request(state, &incident.request),
-        ..request(state, asking.as_ref(), incident, done.index)
+        rules: rules::for_request(state, &incident.request),
+        ..to_proto(state, access.as_ref(), incident, committed.index)
     })
 }
 
-pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Incident, index: u64) -> v1::BreakGlassRequest {
+pub(super) fn to_proto(
+    state: &State,
+    access: Option<&AccessContext<'_>>,
+    incident: &Incident,
+    index: u64,
+) -> v1::BreakGlassRequest {
     let (request, now) = (&incident.request, state.stamp());
     let (profile, grant, review) = (&request.profile, incident.grant.as_ref(), incident.review.as_ref());
     let (closure, valid) = (state.break_glass_closure(incident, now), state.valid_approvals(incident, now));
@@ -36,20 +41,20 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Inc
         _ => profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).collect(),
     };
     let signer =
-        asking.map(|asking| &asking.token.principal).filter(|who| **who != request.requester && profile.approver(who).is_some());
-    let actions = asking.map(|asking| state.break_glass_actions(asking, incident)).unwrap_or_default();
-    let shown = v1::BreakGlassRequest {
+        access.map(|access| &access.token.principal).filter(|who| **who != request.requester && profile.approver(who).is_some());
+    let actions = access.map(|access| state.break_glass_actions(access, incident)).unwrap_or_default();
+    let message = v1::BreakGlassRequest {
         id: request.id,
         kind: request.kind.word().to_owned(),
         state: state.break_glass_status(incident, now).word().to_owned(),
         profile: profile.name.to_string(),
         requester: request.requester.to_string(),
         reason: request.reason.clone(),
-        policies: texts(&profile.policies),
+        policies: strings(&profile.policies),
         ttl_ms: request.ttl_ms,
         requested_at_ms: request.requested.as_ms(),
         expires_at_ms: ms(grant.is_none().then(|| incident.expires())),
-        approvers: texts(&approvers),
+        approvers: strings(&approvers),
         approvals_needed: profile.approvals,
         approvals: incident.approvals.iter().map(|given| approval(given, valid.contains(&&given.by))).collect(),
         require_mfa: profile.require_mfa,
@@ -74,14 +79,14 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Inc
         review_notes: review.map(|review| review.notes.clone()).unwrap_or_default(),
         accessor: incident.token().map(|token| token.to_string()).unwrap_or_default(),
         open_exposures: u32::try_from(state.open_exposures(incident)).unwrap_or(u32::MAX),
-        allowed_actions: texts(&actions),
+        allowed_actions: strings(&actions),
         allow_permission_changes: profile.allow_permission_changes,
         allow_lasting_credentials: profile.allow_lasting_credentials,
         index,
         rules: Vec::new(),
         display_names: BTreeMap::new(),
     };
-    v1::BreakGlassRequest { display_names: people::display_names(state, participants(&shown)), ..shown }
+    v1::BreakGlassRequest { display_names: people::display_names(state, participants(&message)), ..message }
 }
 
 fn participants(request: &v1::BreakGlassRequest) -> impl Iterator<Item = &String> {
@@ -103,7 +108,7 @@ fn approval(approval: &Approval, valid: bool) -> v1::BreakGlassApproval {
     }
 }
 
-pub(super) fn texts(names: &[impl ToString]) -> Vec<String> {
+pub(super) fn strings(names: &[impl ToString]) -> Vec<String> {
     names.iter().map(ToString::to_string).collect()
 }
 

@@ -5,14 +5,14 @@ mod metrics;
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
 use node_domain::State;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::changes::{ChangeRequest, ChangesUpkeep};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::changes::{ChangeRequest, ChangesSystemCommand};
 use node_domain::ids::Stamp;
 use node_services::prometheus::Metric;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
-const UPKEEP: PeriodicTask = PeriodicTask {
+const TASK: PeriodicTask = PeriodicTask {
     name: "changes",
     period: Duration::from_secs(5),
     failed: "a change request could not be expired or re-encrypted",
@@ -33,29 +33,29 @@ impl Feature for Changes {
         let services = self.0.services.clone();
         let steps = move |engine: &Engine, view: &View| plan(engine, &view.state, services.authn.clock.log_time(&view.state));
         vec![
-            Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), UPKEEP, steps)),
+            Box::pin(run_periodically(self.0.services.engine.clone(), self.0.replica.clone(), TASK, steps)),
             Box::pin(metrics::update_gauges(self.0.services.clone())),
         ]
     }
 }
 
-fn plan(engine: &Engine, state: &State, now: Stamp) -> Vec<AreaUpkeep> {
+fn plan(engine: &Engine, state: &State, now: Stamp) -> Vec<AreaSystemCommand> {
     let unclosed = state.areas().changes.requests().filter(|request| request.closure.is_none());
     let steps = unclosed.flat_map(|request| {
-        if request.is_open(now) { rewraps(engine, state, request) } else { vec![ChangesUpkeep::Expire { id: request.id }] }
+        if request.is_open(now) { rewraps(engine, state, request) } else { vec![ChangesSystemCommand::Expire { id: request.id }] }
     });
-    steps.take(STEPS_MAX).map(AreaUpkeep::Changes).collect()
+    steps.take(STEPS_MAX).map(AreaSystemCommand::Changes).collect()
 }
 
 /// Moves pending values to the newest key of their environment, so that the older one can be retired.
-fn rewraps(engine: &Engine, state: &State, request: &ChangeRequest) -> Vec<ChangesUpkeep> {
-    let home = state.open_environments().find(|home| request.change.environment() == Some(&home.about.name));
-    let (Some(home), id) = (home, request.id) else { return Vec::new() };
-    let older = state.areas().changes.values(id).filter(|(_, value)| value.seal.key_version < home.about.newest_key());
+fn rewraps(engine: &Engine, state: &State, request: &ChangeRequest) -> Vec<ChangesSystemCommand> {
+    let env = state.unsealed_environments().find(|env| request.change.environment() == Some(&env.metadata.name));
+    let (Some(env), id) = (env, request.id) else { return Vec::new() };
+    let older = state.areas().changes.values(id).filter(|(_, value)| value.seal.key_version < env.metadata.newest_key());
     let steps = older.filter_map(|(item, value)| {
-        let rewrapped = engine.sealing.rewrap(&home.about, &value.seal, value.payload.as_ref()?);
+        let rewrapped = engine.barrier.rewrap(&env.metadata, &value.seal, value.payload.as_ref()?);
         let rewrapped = rewrapped.inspect_err(|why| tracing::warn!(request = id, %why, "a pending value cannot be decrypted"));
-        Some(ChangesUpkeep::Rewrap { id, item, sealed: Box::new(rewrapped.ok()??) })
+        Some(ChangesSystemCommand::Rewrap { id, item, sealed: Box::new(rewrapped.ok()??) })
     });
     steps.collect()
 }

@@ -1,6 +1,6 @@
 //! The gRPC service `Entities`.
 
-use super::names::{Effect, Names};
+use super::names::{Effect, NameResolver};
 use super::requests::{Page, list, submit};
 use super::views::Views;
 use node_domain::areas::AreaCommand;
@@ -11,7 +11,7 @@ use node_domain::operation::Operation;
 use node_domain::state::Duplicate;
 use node_domain::{Command, Rejection, State, limits};
 use node_services::api::{convert, identity, leavers, people};
-use node_services::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use node_services::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -40,27 +40,28 @@ impl EntitiesService {
             let metadata = message.metadata.clone();
             Action::PutEntity(EntitySettings { policies, disabled: *disabled, metadata, if_version: *if_version })
         });
-        let missed = if *disabled { self.names(&caller).why_hiding(name).await } else { None };
-        let action = missed.map_or(action, |why| Err(Rejection::invalid(why)));
-        let done = submit(&self.0, &caller, &message, name, action).await?;
-        let remaining = leavers::remaining_of_entity(&done.view.state, name, |item| leavers::visible_to(&caller, &done, item));
-        Ok(v1::Entity { warnings: remaining.into_iter().collect(), ..show(&done, name)? })
+        let shadowed = if *disabled { self.names(&caller).shadow_warning(name).await } else { None };
+        let action = shadowed.map_or(action, |why| Err(Rejection::invalid(why)));
+        let committed = submit(&self.0, &caller, &message, name, action).await?;
+        let remaining =
+            leavers::entity_warning(&committed.view.state, name, |item| leavers::is_visible_to(&caller, &committed, item));
+        Ok(v1::Entity { warnings: remaining.into_iter().collect(), ..entity_response(&committed, name)? })
     }
 
     async fn get(&self, call: Call<v1::EntityRequest>) -> Reply<v1::Entity> {
         let (caller, message) = self.0.receive(call, Operation::EntityRead);
         let name = self.names(&caller).entity(&message.name, Effect::Other).await;
-        self.submit_and_show(&caller, &message, name.map(|name| (name, Action::ReadEntity))).await
+        self.submit_and_respond(&caller, &message, name.map(|name| (name, Action::ReadEntity))).await
     }
 
     async fn list(&self, call: Call<v1::ListEntitiesRequest>) -> Reply<v1::ListEntitiesResponse> {
         let (caller, message) = self.0.receive(call, Operation::EntityRead);
         let page = Page { prefix: &message.prefix, after: &message.cursor, limit: message.limit };
-        let show_all = |state: &State, entries: &[&Entry]| {
-            let views = Views::of(state);
+        let to_protos = |state: &State, entries: &[&Entry]| {
+            let views = Views::new(state);
             entries.iter().filter_map(|entry| views.entity(entry)).collect::<Vec<_>>()
         };
-        let (mut entities, next_cursor) = list(&self.0, &caller, &message, page, show_all).await?;
+        let (mut entities, next_cursor) = list(&self.0, &caller, &message, page, to_protos).await?;
         self.add_last_uses(&mut entities).await;
         Ok(v1::ListEntitiesResponse { entities, next_cursor })
     }
@@ -68,7 +69,7 @@ impl EntitiesService {
     async fn add_last_uses(&self, entities: &mut [v1::Entity]) {
         let principals: Vec<String> = entities.iter().flat_map(principals_of).collect();
         let created_ms = entities.iter().map(|entity| entity.created_at_ms).min();
-        let mut uses = identity::last_uses_of(&self.0, principals, created_ms).await.into_iter();
+        let mut uses = identity::last_used_ms(&self.0, principals, created_ms).await.into_iter();
         for entity in entities {
             entity.last_used_at_ms = uses.by_ref().take(principals_of(entity).len()).max().unwrap_or_default();
         }
@@ -79,9 +80,9 @@ impl EntitiesService {
         let name = self.names(&caller).entity(&message.name, Effect::Other).await;
         let action = name.clone().map(|_| Action::DeleteEntity);
         let (name, before) = (name.unwrap_or_default(), self.0.view());
-        let done = submit(&self.0, &caller, &message, &name, action).await?;
-        warn_of_enabled_logins(&caller, (&before.state, &done.view.state), &name);
-        Ok(v1::DeleteEntityResponse { index: done.index })
+        let committed = submit(&self.0, &caller, &message, &name, action).await?;
+        warn_of_enabled_logins(&caller, (&before.state, &committed.view.state), &name);
+        Ok(v1::DeleteEntityResponse { index: committed.index })
     }
 
     async fn link(&self, call: Call<v1::LinkEntityRequest>) -> Reply<v1::Entity> {
@@ -91,7 +92,7 @@ impl EntitiesService {
             let login = self.names(&caller).login(&name, &message.principal).await?;
             Ok::<_, Rejection>((name, Action::Link(login)))
         };
-        self.submit_and_show(&caller, &message, parse.await).await
+        self.submit_and_respond(&caller, &message, parse.await).await
     }
 
     async fn unlink(&self, call: Call<v1::UnlinkEntityRequest>) -> Reply<v1::Entity> {
@@ -105,7 +106,7 @@ impl EntitiesService {
             Ok::<_, Rejection>((name, Action::Unlink(alias)))
         };
         let (parsed, before) = (parse.await, self.0.view());
-        let entity = self.submit_and_show(&caller, &message, parsed).await?;
+        let entity = self.submit_and_respond(&caller, &message, parsed).await?;
         warn_of_enabled_logins(&caller, (&before.state, &self.0.view().state), &entity.name);
         Ok(entity)
     }
@@ -117,18 +118,18 @@ impl EntitiesService {
             let sources = self.names(&caller).sources(&name, &message.sources).await?;
             Ok::<_, Rejection>((name, Action::Merge(sources)))
         };
-        self.submit_and_show(&caller, &message, parse.await).await
+        self.submit_and_respond(&caller, &message, parse.await).await
     }
 
     /// Submitting waits for the feature level of the operation, and checks it.
     async fn list_duplicates(&self, call: Call<v1::ListDuplicatesRequest>) -> Reply<v1::ListDuplicatesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PersonDuplicates);
-        let done = self.0.submit(&caller, &message, Ok(of_people(PeopleCommand::ListDuplicates))).await?;
-        let state = &done.view.state;
+        let committed = self.0.submit(&caller, &message, Ok(people_command(PeopleCommand::ListDuplicates))).await?;
+        let state = &committed.view.state;
         let login = |principal: &PrincipalName| v1::DuplicateLogin {
             principal: principal.to_string(),
             display_name: people::display_name(state, principal.as_str()),
-            entity: state.areas().entities.of_principal(principal).map(|(_, entity)| entity.name.clone()).unwrap_or_default(),
+            entity: state.areas().entities.entity_for(principal).map(|(_, entity)| entity.name.clone()).unwrap_or_default(),
         };
         let pair = |Duplicate { logins: [first, second], reason }: Duplicate| v1::LikelyDuplicate {
             first: Some(login(&first)),
@@ -142,25 +143,25 @@ impl EntitiesService {
         let (caller, message) = self.0.receive_change(call, Operation::PersonDistinct);
         let names = [message.first.clone(), message.second.clone()];
         let command = if names.iter().all(|name| (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&name.len())) {
-            Ok(of_people(PeopleCommand::MarkDistinct { names }))
+            Ok(people_command(PeopleCommand::MarkDistinct { names }))
         } else {
             Err(Rejection::invalid(format!("name two people, each in at most {} bytes", limits::ENTITY_NAME_BYTES_MAX)))
         };
         Ok(v1::MarkDistinctResponse { index: self.0.submit(&caller, &message, command).await?.index })
     }
 
-    fn names<'a>(&'a self, caller: &'a Caller) -> Names<'a> {
-        Names { services: &self.0, caller }
+    fn names<'a>(&'a self, caller: &'a Caller) -> NameResolver<'a> {
+        NameResolver { services: &self.0, caller }
     }
 
-    async fn submit_and_show(
+    async fn submit_and_respond(
         &self,
         caller: &Caller,
-        message: &(dyn Asked + Sync),
+        message: &(dyn RequestScope + Sync),
         parsed: Result<(String, Action), Rejection>,
     ) -> Reply<v1::Entity> {
         let name = parsed.as_ref().map(|(name, _)| name.clone()).unwrap_or_default();
-        show(&submit(&self.0, caller, message, &name, parsed.map(|(_, action)| action)).await?, &name)
+        entity_response(&submit(&self.0, caller, message, &name, parsed.map(|(_, action)| action)).await?, &name)
     }
 }
 
@@ -168,20 +169,20 @@ fn principals_of(entity: &v1::Entity) -> Vec<String> {
     entity.aliases.iter().flat_map(|alias| &alias.principals).cloned().collect()
 }
 
-fn of_people(command: PeopleCommand) -> Command {
+fn people_command(command: PeopleCommand) -> Command {
     Command::Area(Box::new(AreaCommand::People(command)))
 }
 
-fn show(done: &Done, name: &str) -> Reply<v1::Entity> {
-    let state = &done.view.state;
-    let entity = state.areas().entities.named(false, name).and_then(|entry| Views::of(state).entity(entry));
+fn entity_response(committed: &Committed, name: &str) -> Reply<v1::Entity> {
+    let state = &committed.view.state;
+    let entity = state.areas().entities.find(false, name).and_then(|entry| Views::new(state).entity(entry));
     Ok(entity.ok_or_else(|| Rejection::not_found("entity", name))?)
 }
 
 /// A disabled entity is all that keeps out a person whom their identity provider still knows.
 fn warn_of_enabled_logins(caller: &Caller, (before, after): (&State, &State), entity: &str) {
     let entities = &before.areas().entities;
-    let aliases = entities.named(false, entity).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
+    let aliases = entities.find(false, entity).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
     for login in aliases.flat_map(|(_, alias)| &alias.principals) {
         if !before.can_log_in(login) && after.can_log_in(login) {
             caller.warn(format!("{} can log in again: only the disabled entity kept them out", after.label(login)));

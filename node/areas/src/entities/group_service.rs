@@ -1,6 +1,6 @@
 //! The gRPC service `Groups`.
 
-use super::names::Names;
+use super::names::NameResolver;
 use super::requests::{Page, list, submit};
 use super::views::Views;
 use node_domain::areas::entities::{Action, Entry, GroupSettings, Provider};
@@ -8,7 +8,7 @@ use node_domain::ids::IdentityName;
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
 use node_services::api::convert;
-use node_services::request::{Call, Done, Reply, ServiceContext, served};
+use node_services::request::{Call, Committed, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 
@@ -26,33 +26,33 @@ served! {
 impl GroupsService {
     async fn put(&self, call: Call<v1::PutGroupRequest>) -> Reply<v1::Group> {
         let (caller, message) = self.0.receive_change(call, Operation::GroupPut);
-        let members = Names { services: &self.0, caller: &caller }.members(&message.name, &message.members).await;
+        let members = NameResolver { services: &self.0, caller: &caller }.members(&message.name, &message.members).await;
         let action = members.and_then(|members| Ok(Action::PutGroup(GroupSettings { members, ..parse(&message)? })));
-        let done = submit(&self.0, &caller, &message, &message.name, action).await?;
-        mfa_warnings(&done.view.state, &message.name).into_iter().for_each(|warning| caller.warn(warning));
-        show(&done, &message.name)
+        let committed = submit(&self.0, &caller, &message, &message.name, action).await?;
+        mfa_warnings(&committed.view.state, &message.name).into_iter().for_each(|warning| caller.warn(warning));
+        group_response(&committed, &message.name)
     }
 
     async fn get(&self, call: Call<v1::GroupRequest>) -> Reply<v1::Group> {
         let (caller, message) = self.0.receive(call, Operation::GroupRead);
-        show(&submit(&self.0, &caller, &message, &message.name, Ok(Action::ReadGroup)).await?, &message.name)
+        group_response(&submit(&self.0, &caller, &message, &message.name, Ok(Action::ReadGroup)).await?, &message.name)
     }
 
     async fn list(&self, call: Call<v1::ListGroupsRequest>) -> Reply<v1::ListGroupsResponse> {
         let (caller, message) = self.0.receive(call, Operation::GroupRead);
         let page = Page { prefix: &message.prefix, after: &message.cursor, limit: message.limit };
-        let show_all = |state: &State, entries: &[&Entry]| {
-            let views = Views::of(state);
+        let to_protos = |state: &State, entries: &[&Entry]| {
+            let views = Views::new(state);
             entries.iter().filter_map(|entry| views.group_summary(entry)).collect()
         };
-        let (groups, next_cursor) = list(&self.0, &caller, &message, page, show_all).await?;
+        let (groups, next_cursor) = list(&self.0, &caller, &message, page, to_protos).await?;
         Ok(v1::ListGroupsResponse { groups, next_cursor })
     }
 
     async fn delete(&self, call: Call<v1::GroupRequest>) -> Reply<v1::DeleteGroupResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::GroupDelete);
-        let done = submit(&self.0, &caller, &message, &message.name, Ok(Action::DeleteGroup)).await?;
-        Ok(v1::DeleteGroupResponse { index: done.index })
+        let committed = submit(&self.0, &caller, &message, &message.name, Ok(Action::DeleteGroup)).await?;
+        Ok(v1::DeleteGroupResponse { index: committed.index })
     }
 }
 
@@ -77,16 +77,16 @@ fn parse_alias(alias: &v1::GroupAlias) -> Result<(Provider, String), Rejection> 
     Ok((provider, alias.name.clone()))
 }
 
-fn show(done: &Done, name: &str) -> Reply<v1::Group> {
-    let state = &done.view.state;
-    let group = state.areas().entities.named(true, name).and_then(|entry| Views::of(state).group(entry));
+fn group_response(committed: &Committed, name: &str) -> Reply<v1::Group> {
+    let state = &committed.view.state;
+    let group = state.areas().entities.find(true, name).and_then(|entry| Views::new(state).group(entry));
     Ok(group.ok_or_else(|| Rejection::not_found("group", name))?)
 }
 
 /// Names the policies of an external group whose rules need a second factor that its provider's logins cannot prove.
 fn mfa_warnings(state: &State, name: &str) -> Vec<String> {
-    let known = &state.areas().entities;
-    let alias = known.named(true, name).and_then(|group| known.aliases_of(group.id).next());
+    let entities = &state.areas().entities;
+    let alias = entities.find(true, name).and_then(|group| entities.aliases_of(group.id).next());
     let Some((_, alias)) = alias.filter(|(_, alias)| !state.provider_proves_mfa(&alias.mount)) else { return Vec::new() };
     let warning = |policy| {
         format!(
@@ -94,5 +94,5 @@ fn mfa_warnings(state: &State, name: &str) -> Vec<String> {
              mfa_claims on the role"
         )
     };
-    state.policies_needing_mfa(&known.policies_of(alias.of)).map(warning).collect()
+    state.policies_needing_mfa(&entities.policies_of(alias.of)).map(warning).collect()
 }

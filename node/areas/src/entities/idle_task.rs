@@ -1,7 +1,7 @@
 //! The leader's task that removes idle CI identities.
 
 use crate::feature::FeatureContext;
-use node_domain::areas::AreaUpkeep;
+use node_domain::areas::AreaSystemCommand;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(super) async fn run(context: FeatureContext) {
     let FeatureContext { services, replica, clock, .. } = context;
     run_periodically(services.engine.clone(), replica, TASK, move |_, view| {
         let steps = view.state.idle_identity_steps(clock.times(&view.state));
-        steps.into_iter().take(STEPS_MAX).map(AreaUpkeep::Entities).collect()
+        steps.into_iter().take(STEPS_MAX).map(AreaSystemCommand::Entities).collect()
     })
     .await;
 }

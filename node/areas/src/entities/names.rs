@@ -20,28 +20,28 @@ pub(super) enum Effect {
 }
 
 /// The names of one request.
-pub(super) struct Names<'a> {
+pub(super) struct NameResolver<'a> {
     pub(super) services: &'a ServiceContext,
     pub(super) caller: &'a Caller,
 }
 
-impl Names<'_> {
+impl NameResolver<'_> {
     /// The name of the entity that `name` means, if the caller may know it. Otherwise `name`.
     pub(super) async fn entity(&self, name: &str, effect: Effect) -> Result<String, Rejection> {
         if self.is_entity(name) {
             // Linking a login is how such an entity gets its person.
             if effect == Effect::Other {
-                self.warn_if_hiding(name).await;
+                self.warn_if_shadowing(name).await;
             }
             return Ok(name.to_owned());
         }
         match people::resolve(self.services, self.caller, |state| entity_name(state, name, effect)).await {
             Ok(found) => {
-                let may_know = self.is_own(&found) || self.check_may(ENTITIES_FOLDER, &found).await.is_ok();
+                let may_know = self.is_own(&found) || self.authorize(ENTITIES_FOLDER, &found).await.is_ok();
                 Ok(if may_know { found } else { name.to_owned() })
             }
             Err(Rejection::NotFound { .. }) => Ok(name.to_owned()),
-            Err(why) => self.check_may(ENTITIES_FOLDER, name).await.and(Err(why)),
+            Err(why) => self.authorize(ENTITIES_FOLDER, name).await.and(Err(why)),
         }
     }
 
@@ -60,7 +60,7 @@ impl Names<'_> {
         if let Some(exact) = people::exact_login(&self.services.view().state, name) {
             return Ok(exact);
         }
-        self.check_may(ENTITIES_FOLDER, entity).await?;
+        self.authorize(ENTITIES_FOLDER, entity).await?;
         match (
             people::resolve(self.services, self.caller, |state| people::one_login(state, name)).await,
             PrincipalName::parse(name),
@@ -77,12 +77,12 @@ impl Names<'_> {
         }
         if names.iter().all(|name| self.is_entity(name)) {
             for name in names.iter().filter(|name| self.is_empty_entity(name)).take(EMPTY_ENTITIES_CHECKED) {
-                self.warn_if_hiding(name).await;
+                self.warn_if_shadowing(name).await;
             }
             return Ok(found);
         }
         // Each name is compared with all people.
-        self.check_may(folder, target).await?;
+        self.authorize(folder, target).await?;
         for name in found.iter_mut().filter(|name| !self.is_entity(name)) {
             *name = self.entity(name, Effect::Gain).await?;
             if !self.is_entity(name) {
@@ -93,8 +93,8 @@ impl Names<'_> {
     }
 
     /// Why a command on the entity of this name misses the person of that name: the entity has no login, and they have another one.
-    pub(super) async fn why_hiding(&self, name: &str) -> Option<String> {
-        if !self.is_empty_entity(name) || self.check_may(ENTITIES_FOLDER, "").await.is_err() {
+    pub(super) async fn shadow_warning(&self, name: &str) -> Option<String> {
+        if !self.is_empty_entity(name) || self.authorize(ENTITIES_FOLDER, "").await.is_err() {
             return None;
         }
         let view = self.services.view();
@@ -106,8 +106,8 @@ impl Names<'_> {
         ))
     }
 
-    async fn warn_if_hiding(&self, name: &str) {
-        if let Some(why) = self.why_hiding(name).await {
+    async fn warn_if_shadowing(&self, name: &str) {
+        if let Some(why) = self.shadow_warning(name).await {
             self.caller.warn(why);
         }
     }
@@ -115,11 +115,11 @@ impl Names<'_> {
     fn is_empty_entity(&self, name: &str) -> bool {
         let view = self.services.view();
         let entities = &view.state.areas().entities;
-        entities.named(false, name).is_some_and(|entry| entities.aliases_of(entry.id).next().is_none())
+        entities.find(false, name).is_some_and(|entry| entities.aliases_of(entry.id).next().is_none())
     }
 
     fn is_entity(&self, name: &str) -> bool {
-        self.services.view().state.areas().entities.named(false, name).is_some()
+        self.services.view().state.areas().entities.find(false, name).is_some()
     }
 
     fn is_own(&self, entity: &str) -> bool {
@@ -127,9 +127,9 @@ impl Names<'_> {
         self.caller.token(&view).ok().and_then(|token| view.state.entity_of(token)).is_some_and(|(_, own)| own.name == entity)
     }
 
-    async fn check_may(&self, folder: &str, name: &str) -> Result<(), Rejection> {
+    async fn authorize(&self, folder: &str, name: &str) -> Result<(), Rejection> {
         let subject = format!("{folder}{name}");
-        self.services.check_may(self.caller, Capability::Identities, (None, &subject)).await
+        self.services.authorize(self.caller, Capability::Identities, (None, &subject)).await
     }
 }
 

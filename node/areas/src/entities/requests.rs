@@ -7,17 +7,17 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Command, Rejection, State};
 use node_services::api::cursor;
-use node_services::request::{Asked, Caller, Done, Reply, ServiceContext};
+use node_services::request::{Caller, Committed, Reply, RequestScope, ServiceContext};
 use uuid::Uuid;
 
 /// Submits an action on the entity or group with this name.
 pub(super) async fn submit(
     services: &ServiceContext,
     caller: &Caller,
-    message: &(dyn Asked + Sync),
+    message: &(dyn RequestScope + Sync),
     name: &str,
     action: Result<Action, Rejection>,
-) -> Reply<Done> {
+) -> Reply<Committed> {
     // The operations are older than this command, which a leader of an older release could not read.
     let action = services.view().state.check_groups_level("the native API for entities and groups").and(action);
     let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
@@ -36,23 +36,23 @@ pub(super) struct Page<'a> {
 pub(super) async fn list<T>(
     services: &ServiceContext,
     caller: &Caller,
-    message: &(dyn Asked + Sync),
+    message: &(dyn RequestScope + Sync),
     page: Page<'_>,
-    show: impl FnOnce(&State, &[&Entry]) -> T,
+    convert: impl FnOnce(&State, &[&Entry]) -> T,
 ) -> Reply<(T, String)> {
     let is_group = caller.operation == Operation::GroupRead;
     let folder = if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER };
     let command = EntitiesCommand::Look { operation: caller.operation, subject: format!("{folder}{}", page.prefix), entry: None };
-    let done = services.submit(caller, message, Ok(area(command))).await?;
-    let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+    let committed = services.submit(caller, message, Ok(area(command))).await?;
+    let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
     let may_see =
-        |entry: &&Entry| state.authorize(&asking, Capability::Identities, None, format!("{folder}{}", entry.name())).is_ok();
+        |entry: &&Entry| state.authorize(&access, Capability::Identities, None, format!("{folder}{}", entry.name())).is_ok();
     let after = cursor::decode(page.after);
     let mut visible = state.areas().entities.by_name(is_group, page.prefix, &after).map(|entry| &**entry).filter(may_see);
     let limit = if page.limit == 0 { ENTITY_PAGE_MAX } else { ENTITY_PAGE_MAX.min(page.limit as usize) };
     let entries: Vec<&Entry> = visible.by_ref().take(limit).collect();
     let next = visible.next().and(entries.last()).map(|last| cursor::encode(state, last.name().to_owned()));
-    Ok((show(state, &entries), next.unwrap_or_default()))
+    Ok((convert(state, &entries), next.unwrap_or_default()))
 }
 
 fn area(command: EntitiesCommand) -> Command {

@@ -11,29 +11,29 @@ use uuid::Uuid;
 
 pub(crate) struct Views<'a> {
     state: &'a State,
-    known: &'a Entities,
+    entities: &'a Entities,
     /// The paths of auth mounts, by accessor.
     mounts: BTreeMap<String, String>,
 }
 
 impl Views<'_> {
-    pub(crate) fn of(state: &State) -> Views<'_> {
+    pub(crate) fn new(state: &State) -> Views<'_> {
         let mounts = state.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
-        Views { state, known: &state.areas().entities, mounts }
+        Views { state, entities: &state.areas().entities, mounts }
     }
 
     pub(crate) fn entity(&self, entry: &Entry) -> Option<v1::Entity> {
         let entity = entry.entity()?;
-        let logins = || self.known.aliases_of(entry.id).flat_map(|(_, alias)| &alias.principals);
+        let logins = || self.entities.aliases_of(entry.id).flat_map(|(_, alias)| &alias.principals);
         Some(v1::Entity {
             name: entity.name.clone(),
             id: uuid(entry.id),
             policies: strings(&entity.policies),
             disabled: entity.disabled,
             metadata: entity.metadata.clone(),
-            aliases: self.known.aliases_of(entry.id).map(|(entry, alias)| self.entity_alias(entry, alias)).collect(),
+            aliases: self.entities.aliases_of(entry.id).map(|(entry, alias)| self.entity_alias(entry, alias)).collect(),
             groups: self.parents(entry),
-            effective_policies: strings(self.known.policies_of(entry.id)),
+            effective_policies: strings(self.entities.policies_of(entry.id)),
             version: entry.version,
             created_at_ms: entry.created.as_ms(),
             updated_at_ms: entry.updated.as_ms(),
@@ -51,7 +51,7 @@ impl Views<'_> {
     /// A group without the names of its members.
     pub(super) fn group_summary(&self, entry: &Entry) -> Option<v1::Group> {
         let group = entry.group()?;
-        let alias = self.known.aliases_of(entry.id).next().map(|(_, alias)| v1::GroupAlias {
+        let alias = self.entities.aliases_of(entry.id).next().map(|(_, alias)| v1::GroupAlias {
             name: alias.name.clone(),
             issuer: Provider::issuer_in(&alias.mount).unwrap_or_default().to_owned(),
             mount: self.mount(alias),
@@ -85,11 +85,11 @@ impl Views<'_> {
     }
 
     fn parents(&self, entry: &Entry) -> Vec<String> {
-        self.names(self.known.groups_of(entry.id).map(|(parent, _)| parent.id))
+        self.names(self.entities.groups_of(entry.id).map(|(parent, _)| parent.id))
     }
 
     fn names(&self, ids: impl Iterator<Item = EntityId>) -> Vec<String> {
-        let mut names: Vec<String> = ids.filter_map(|id| Some(self.known.entry(id)?.name().to_owned())).collect();
+        let mut names: Vec<String> = ids.filter_map(|id| Some(self.entities.entry(id)?.name().to_owned())).collect();
         names.sort();
         names
     }

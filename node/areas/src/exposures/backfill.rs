@@ -2,11 +2,11 @@
 
 use super::task::submit;
 use crate::feature::FeatureContext;
-use node_domain::areas::exposures::{ExposuresUpkeep, ParsedSecret};
+use node_domain::areas::exposures::{ExposuresSystemCommand, ParsedSecret};
 use node_domain::decide::Purpose;
 use node_domain::secret::{Secret, Version};
-use node_domain::state::EnvironmentAbout;
-use node_services::api::audit::offloaded;
+use node_domain::state::EnvironmentMetadata;
+use node_services::api::audit::offload_read;
 use node_services::request::{Reply, ServiceContext};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const RECORD_BYTES: usize = 32 << 10;
 pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
     loop {
         let started = Instant::now();
-        if replica.leads()
+        if replica.is_leader()
             && services.view().state.has_unparsed_values()
             && let Err(why) = parse_all(&services).await
         {
@@ -33,29 +33,30 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
 
 async fn parse_all(services: &Arc<ServiceContext>) -> Reply<()> {
     let view = services.view();
-    let mut rest = offloaded(move || {
-        let all = view.state.open_environments().flat_map(|home| home.secrets.values().map(move |secret| (&home.about, secret)));
-        Ok(Vec::from_iter(all.filter(|(_, secret)| secret.is_unparsed()).map(|(home, secret)| (home.clone(), secret.clone()))))
+    let mut rest = offload_read(move || {
+        let all =
+            view.state.unsealed_environments().flat_map(|env| env.secrets.values().map(move |secret| (&env.metadata, secret)));
+        Ok(Vec::from_iter(all.filter(|(_, secret)| secret.is_unparsed()).map(|(env, secret)| (env.clone(), secret.clone()))))
     })
     .await?;
     while !rest.is_empty() {
         let context = services.clone();
-        let (secrets, later) = offloaded(move || Ok((next_batch(&context, &mut rest), rest))).await?;
+        let (secrets, later) = offload_read(move || Ok((next_batch(&context, &mut rest), rest))).await?;
         rest = later;
         if !secrets.is_empty() {
-            submit(services, ExposuresUpkeep::Parse { secrets }).await?;
+            submit(services, ExposuresSystemCommand::Parse { secrets }).await?;
         }
     }
     Ok(())
 }
 
-fn next_batch(services: &ServiceContext, rest: &mut Vec<(Arc<EnvironmentAbout>, Arc<Secret>)>) -> Vec<ParsedSecret> {
+fn next_batch(services: &ServiceContext, rest: &mut Vec<(Arc<EnvironmentMetadata>, Arc<Secret>)>) -> Vec<ParsedSecret> {
     let (mut batch, mut bytes) = (Vec::new(), 0);
-    while let Some((home, secret)) = rest.pop_if(|_| bytes < RECORD_BYTES) {
+    while let Some((env, secret)) = rest.pop_if(|_| bytes < RECORD_BYTES) {
         let parse = |version: &Version| {
-            let payload = services.values.find_uncached(&home.name, (secret.id, version.number)).ok()??;
-            let opened = services.sealing.open(&home, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
-            Some((version.number, services.sealing.value_fingerprints(opened.expose(), version.seal.structured)))
+            let payload = services.values.find_uncached(&env.name, (secret.id, version.number)).ok()??;
+            let opened = services.barrier.open(&env, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
+            Some((version.number, services.barrier.value_fingerprints(opened.expose(), version.seal.structured)))
         };
         let versions: Vec<_> = secret.versions.iter().filter(|version| version.is_unparsed()).filter_map(parse).collect();
         bytes += versions.iter().map(|(_, fingerprints)| 32 + fingerprints.size_hint()).sum::<usize>();

@@ -4,9 +4,9 @@ use node_domain::State;
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::decide::Trigger;
 use node_domain::ids::PrincipalName;
-use node_domain::policy::Asking;
-use node_domain::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES};
-use node_domain::state::{Exposed, ExposureView, Standing, ValuePlace};
+use node_domain::policy::AccessContext;
+use node_domain::policy::vault_settings::{ADMINISTRATORS, PROVIDER_SECRETS};
+use node_domain::state::{CredentialStatus, ExposedCredential, ExposureView, ValueLocation};
 use node_services::api::known_values::KnownValues;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,22 +16,22 @@ const STATES: [&str; 6] = ["open", "rotating", "signed-off", "known", "deleted",
 /// Writing such a secret directly would change nothing in the system that accepts it.
 const STORED_CREDENTIALS: [(&str, &str); 2] = [
     (ADMINISTRATORS, "the Vault API replaces it with database/rotate-root/NAME"),
-    (DIRECTORIES, "change it at the provider, and then in auth/MOUNT/config"),
+    (PROVIDER_SECRETS, "change it at the provider, and then in auth/MOUNT/config"),
 ];
 
 /// The checklist of one person, or else the exposed values that are in use. With it, why this caller's list may be incomplete.
 pub(super) fn entries(
     state: &State,
-    asking: &Asking<'_>,
+    access: &AccessContext<'_>,
     person: Option<&BTreeMap<PrincipalName, KnownValues>>,
 ) -> (Vec<v1::ExposedValue>, Option<&'static str>) {
-    let view = ExposureView::of(state, asking);
+    let view = ExposureView::for_caller(state, access);
     let wanted =
         |cause: &ExposureCause| person.is_none_or(|known| cause.principal().is_some_and(|name| known.contains_key(name)));
-    let listed = view.list(wanted).into_iter().filter(|exposed| person.is_some() || exposed.standing.is_in_use());
-    let mut entries: Vec<_> = listed.map(|exposed| recorded(state, exposed)).collect();
+    let listed = view.list(wanted).into_iter().filter(|exposed| person.is_some() || exposed.status.is_in_use());
+    let mut entries: Vec<_> = listed.map(|exposed| recorded_entry(state, exposed)).collect();
     if let Some(known) = person {
-        entries.extend(unrecorded(state, &view, known));
+        entries.extend(unrecorded_entries(state, &view, known));
         entries.extend(state.causes_of_removed_secrets().into_iter().filter(|cause| wanted(cause)).map(|cause| {
             v1::ExposedValue {
                 cause: cause.to_string(),
@@ -41,24 +41,29 @@ pub(super) fn entries(
             }
         }));
     }
-    (sorted(entries), view.gap(wanted))
+    (sort_and_dedup(entries), view.gap(wanted))
 }
 
 /// What the logins of a person know who has not left yet.
-fn unrecorded(state: &State, view: &ExposureView<'_>, known: &BTreeMap<PrincipalName, KnownValues>) -> Vec<v1::ExposedValue> {
+fn unrecorded_entries(
+    state: &State,
+    view: &ExposureView<'_>,
+    known: &BTreeMap<PrincipalName, KnownValues>,
+) -> Vec<v1::ExposedValue> {
     let mut entries = Vec::new();
     for (login, values) in known {
         let (cause, who) = (ExposureCause::Leaver(login.clone()), state.label(login));
         for (value, access) in values.iter().filter(|(value, _)| !state.is_exposed_by(**value, &cause)) {
-            let places = view.uses_of(*value).into_iter();
-            entries.extend(places.map(|place| entry(state, place, &cause, "known", format!("{who} {} it", access.word()))));
+            let locations = view.uses_of(*value).into_iter();
+            entries
+                .extend(locations.map(|location| entry(state, location, &cause, "known", format!("{who} {} it", access.word()))));
         }
     }
     entries
 }
 
 /// Keeps one entry for each secret and cause.
-fn sorted(mut entries: Vec<v1::ExposedValue>) -> Vec<v1::ExposedValue> {
+fn sort_and_dedup(mut entries: Vec<v1::ExposedValue>) -> Vec<v1::ExposedValue> {
     let key = |entry: &v1::ExposedValue| (entry.environment.clone(), entry.path.clone(), entry.cause.clone());
     entries.sort_by_cached_key(|entry| (entry.revoked, STATES.iter().position(|state| *state == entry.state), key(entry)));
     let mut listed = BTreeSet::new();
@@ -66,29 +71,32 @@ fn sorted(mut entries: Vec<v1::ExposedValue>) -> Vec<v1::ExposedValue> {
     entries
 }
 
-fn recorded(state: &State, Exposed { place, standing, cause, exposure, sign_off }: Exposed<'_>) -> v1::ExposedValue {
-    let (rotation, id) = (state.rotation().of(place.environment), &place.secret.id);
-    let is_unrevoked = standing == Standing::Unrevoked;
-    let is_running = rotation.runs.get(id).is_some_and(|run| (is_unrevoked || !run.is_finished()) && !run.is_given_up);
+fn recorded_entry(
+    state: &State,
+    ExposedCredential { location, status, cause, exposure, sign_off }: ExposedCredential<'_>,
+) -> v1::ExposedValue {
+    let (rotation, id) = (state.rotation().environment(location.environment), &location.secret.id);
+    let is_unrevoked = status == CredentialStatus::Unrevoked;
+    let is_running = rotation.runs.get(id).is_some_and(|run| (is_unrevoked || !run.is_published()) && !run.is_given_up);
     let stage = match sign_off {
-        _ if !standing.is_in_use() && place.secret.live().is_none() => "deleted",
-        _ if !standing.is_in_use() => "replaced",
+        _ if !status.is_in_use() && location.secret.live().is_none() => "deleted",
+        _ if !status.is_in_use() => "replaced",
         Some(_) => "signed-off",
-        None if is_running || rotation.wishes.contains_key(id) => "rotating",
+        None if is_running || rotation.queued.contains_key(id) => "rotating",
         None => "open",
     };
-    let mut entry = entry(state, place, cause, stage, cause.describe(exposure.access, |name| state.label(name)));
+    let mut entry = entry(state, location, cause, stage, cause.describe(exposure.access, |name| state.label(name)));
     if is_unrevoked {
         entry.detail.push_str("; readers no longer get it, but it is not revoked");
-    } else if standing == Standing::Current && place.secret.live().is_some_and(|live| live.credentials().len() > 1) {
+    } else if status == CredentialStatus::Current && location.secret.live().is_some_and(|live| live.credentials().len() > 1) {
         entry.detail.push_str("; several of its fields look like credentials, and each has to change");
     }
-    if is_unrevoked && !is_running && !state.is_revoked_by_rotation(place) {
+    if is_unrevoked && !is_running && !state.is_revoked_by_rotation(location) {
         "no rotation will revoke the old value, so revoke it in the rotation target and sign it off"
             .clone_into(&mut entry.manual_reason);
     }
     v1::ExposedValue {
-        revoked: standing == Standing::Revoked,
+        revoked: status == CredentialStatus::Revoked,
         opened_at_ms: exposure.since.as_ms(),
         signed_off_by: sign_off.map(|signed| state.label(&signed.by)).unwrap_or_default(),
         signed_off_at_ms: sign_off.map_or(0, |signed| signed.at.as_ms()),
@@ -97,8 +105,8 @@ fn recorded(state: &State, Exposed { place, standing, cause, exposure, sign_off 
     }
 }
 
-fn entry(state: &State, place: ValuePlace<'_>, cause: &ExposureCause, stage: &str, detail: String) -> v1::ExposedValue {
-    let ValuePlace { environment, secret, .. } = place;
+fn entry(state: &State, location: ValueLocation<'_>, cause: &ExposureCause, stage: &str, detail: String) -> v1::ExposedValue {
+    let ValueLocation { environment, secret, .. } = location;
     let is_pinned = state.is_rotated_only_by_name(environment, secret, true);
     let objection = state.custody(environment, secret).objection(Trigger::Schedule);
     let stored = STORED_CREDENTIALS.into_iter().find(|(folder, _)| secret.path.as_str().starts_with(folder));

@@ -7,7 +7,7 @@ mod summary;
 mod task;
 mod unrestored;
 
-pub(crate) use task::settled;
+pub(crate) use task::settled_view;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_services::request::gated;

@@ -1,13 +1,13 @@
 //! The gRPC service `Exposures`.
 
-use super::{listing, settled};
+use super::{listing, settled_view};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::exposures::{ExposureCause, ExposuresCommand};
 use node_domain::ids::{EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, limits};
-use node_services::api::audit::coverage::{self, Reach};
-use node_services::api::audit::offloaded;
+use node_services::api::audit::coverage::{self, SearchDepth};
+use node_services::api::audit::offload_read;
 use node_services::api::{convert, known_values, people};
 use node_services::request::{Call, Reply, ServiceContext, served};
 use proto::v1;
@@ -30,26 +30,26 @@ impl ExposuresService {
     async fn list(&self, call: Call<v1::ListExposuresRequest>) -> Reply<v1::ListExposuresResponse> {
         let (caller, message) = self.0.receive(call, Operation::AuditSeen);
         let subject: String = message.person.chars().take(limits::QUOTE_BYTES_MAX).collect();
-        let done = self.0.submit(&caller, &message, Ok(Command::Audit { operation: caller.operation, subject })).await?;
+        let committed = self.0.submit(&caller, &message, Ok(Command::Audit { operation: caller.operation, subject })).await?;
         if !message.environment.is_empty() {
-            done.view.state.environment(&convert::environment(&message.environment)?)?;
+            committed.view.state.environment(&convert::environment(&message.environment)?)?;
         }
-        let view = settled(&self.0).await;
+        let view = settled_view(&self.0).await;
         let (mut covered, known) = if message.person.is_empty() {
             let mut covered = v1::Coverage { complete: true, to_ms: view.state.stamp().as_ms(), ..Default::default() };
             view.state.exposure_gap().into_iter().for_each(|why| known_values::add_gap(&mut covered, why));
             (covered, None)
         } else {
-            let logins = people::logins(&self.0, &caller, &view.state, &message.person, Reach::Archive).await?;
-            let (covered, mut known) = (known_values::covered(&self.0, &logins, 0).await?, BTreeMap::new());
+            let logins = people::resolve_logins(&self.0, &caller, &view.state, &message.person, SearchDepth::Archive).await?;
+            let (covered, mut known) = (known_values::coverage_for(&self.0, &logins, 0).await?, BTreeMap::new());
             for login in &logins {
-                known.insert(login.clone(), known_values::of(&self.0, login, Stamp(0)).await?);
+                known.insert(login.clone(), known_values::for_principal(&self.0, login, Stamp(0)).await?);
             }
             (covered, Some(known))
         };
         // The search may have seen a newer state.
-        let (token, viewer, view) = (caller.token_of_answer(&done.view)?.clone(), caller.clone(), self.0.view());
-        let listed = offloaded(move || Ok(listing::entries(&view.state, &viewer.asking(&view, &token), known.as_ref())));
+        let (token, viewer, view) = (caller.token_for_reply(&committed.view)?.clone(), caller.clone(), self.0.view());
+        let listed = offload_read(move || Ok(listing::entries(&view.state, &viewer.access(&view, &token), known.as_ref())));
         let (mut exposures, gap) = listed.await?;
         match gap {
             Some(why) if message.person.is_empty() => known_values::add_gap(&mut covered, why),
@@ -64,23 +64,23 @@ impl ExposuresService {
             coverage::add_gap(&mut covered, v1::CoverageGap { kind: "limit".to_owned(), text, ..Default::default() });
         }
         exposures.truncate(PAGE_SIZE);
-        Ok(v1::ListExposuresResponse { exposures, omitted, coverage: Some(covered), index: done.index })
+        Ok(v1::ListExposuresResponse { exposures, omitted, coverage: Some(covered), index: committed.index })
     }
 
     async fn sign_off(&self, call: Call<v1::SignOffExposureRequest>) -> Reply<v1::SignOffResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::ExposureSignOff);
-        let done = self.0.submit(&caller, &message, of_secret(&message).map(command)).await?;
-        Ok(v1::SignOffResponse { index: done.index })
+        let committed = self.0.submit(&caller, &message, parse_sign_off(&message).map(command)).await?;
+        Ok(v1::SignOffResponse { index: committed.index })
     }
 
     async fn sign_off_account(&self, call: Call<v1::SignOffAccountRequest>) -> Reply<v1::SignOffResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::AccountSignOff);
-        let done = self.0.submit(&caller, &message, of_account(&message).map(command)).await?;
-        Ok(v1::SignOffResponse { index: done.index })
+        let committed = self.0.submit(&caller, &message, parse_account_sign_off(&message).map(command)).await?;
+        Ok(v1::SignOffResponse { index: committed.index })
     }
 }
 
-fn of_secret(message: &v1::SignOffExposureRequest) -> Result<ExposuresCommand, Rejection> {
+fn parse_sign_off(message: &v1::SignOffExposureRequest) -> Result<ExposuresCommand, Rejection> {
     Ok(ExposuresCommand::SignOff {
         environment: EnvironmentName::parse(&message.environment)?,
         path: convert::path(&message.path)?,
@@ -90,7 +90,7 @@ fn of_secret(message: &v1::SignOffExposureRequest) -> Result<ExposuresCommand, R
     })
 }
 
-fn of_account(message: &v1::SignOffAccountRequest) -> Result<ExposuresCommand, Rejection> {
+fn parse_account_sign_off(message: &v1::SignOffAccountRequest) -> Result<ExposuresCommand, Rejection> {
     let account = PrincipalName::parse(&message.name)?;
     let leavers = message.principals.iter().map(|name| PrincipalName::parse(name)).collect::<Result<Vec<_>, _>>()?;
     Ok(ExposuresCommand::SignOffAccount { account, leavers, reason: message.reason.clone() })

@@ -3,29 +3,29 @@
 //! Nodes keep a record on their disks until it is summarized. So the archive is read only for what an earlier release put there.
 
 use super::task::submit;
-use node_core::archive::{PastSearch, Unreached};
+use node_core::archive::{ArchiveError, ArchiveSearch};
 use node_core::journal_index;
 use node_core::status::Refused;
 use node_domain::areas::archive::ArchivedSegment;
-use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposuresUpkeep, Fact, Progress, VersionId};
+use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposuresSystemCommand, Fact, Progress, VersionId};
 use node_domain::ids::{PrincipalName, Revision, SecretId};
 use node_domain::operation::Operation;
 use node_domain::{Event, State};
-use node_services::api::audit::offloaded;
+use node_services::api::audit::offload_read;
 use node_services::request::{Reply, ServiceContext};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::BTreeSet;
 use std::ops::Range;
-use storage::journal_index::{Search, Wanted};
+use storage::journal_index::{RecordFilter, Search};
 
 /// Records on the disk that one step summarizes. It bounds the step's memory.
 const STEP_RECORDS: u64 = 500_000;
-const COPYING: [Operation; 3] = [Operation::SecretCopy, Operation::SecretRollback, Operation::PromotionApply];
+const COPY_OPERATIONS: [Operation; 3] = [Operation::SecretCopy, Operation::SecretRollback, Operation::PromotionApply];
 
 /// Summarizes the next records, if any have to be. Returns whether there were some.
 pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
-    let (view, held) = (services.view(), services.journal.first_seq());
+    let (view, first_local) = (services.view(), services.journal.first_seq());
     let (archive, Progress { through, upgraded, .. }) = (&view.state.areas().archive, view.state.areas().exposures.progress());
     if through >= upgraded.max(archive.newest()) {
         return Ok(false);
@@ -34,12 +34,14 @@ pub(super) async fn advance(services: &ServiceContext) -> Reply<bool> {
     if first > through.0 + 1 {
         journal_index::check_fetched(&services.engine).map_err(|why| Refused::unavailable(why.to_string()))?;
     }
-    let step = match archive.holding(Revision(first)).copied().filter(|_| first < held) {
-        Some(segment) => ExposuresUpkeep::Advance { through: segment.last, is_unread: !note_segment(services, segment).await? },
+    let step = match archive.segment_of(Revision(first)).copied().filter(|_| first < first_local) {
+        Some(segment) => {
+            ExposuresSystemCommand::Advance { through: segment.last, is_unread: !summarize_segment(services, segment).await? }
+        }
         None => {
             let last = view.state.revision().0.min(first + STEP_RECORDS);
-            note(services, on_disk(services, first..last + 1, upgraded).await?, None).await?;
-            ExposuresUpkeep::Advance { through: Revision(last), is_unread: false }
+            record_facts(services, facts_on_disk(services, first..last + 1, upgraded).await?, None).await?;
+            ExposuresSystemCommand::Advance { through: Revision(last), is_unread: false }
         }
     };
     submit(services, step).await.map(|()| true)
@@ -50,11 +52,12 @@ pub(super) async fn retry_unread(services: &ServiceContext) -> Reply<()> {
     const FAILURES: usize = 8;
     let (view, mut failures) = (services.view(), 0);
     let areas = view.state.areas();
-    let unread: Vec<ArchivedSegment> = areas.exposures.unread().filter_map(|last| areas.archive.holding(last).copied()).collect();
+    let unread: Vec<ArchivedSegment> =
+        areas.exposures.unread().filter_map(|last| areas.archive.segment_of(last).copied()).collect();
     // The newest first: a store loses its oldest files.
     for segment in unread.into_iter().rev() {
-        if note_segment(services, segment).await? {
-            submit(services, ExposuresUpkeep::Advance { through: segment.last, is_unread: false }).await?;
+        if summarize_segment(services, segment).await? {
+            submit(services, ExposuresSystemCommand::Advance { through: segment.last, is_unread: false }).await?;
         } else if failures == FAILURES {
             break;
         } else {
@@ -65,9 +68,9 @@ pub(super) async fn retry_unread(services: &ServiceContext) -> Reply<()> {
 }
 
 /// Returns whether the segment could be read.
-async fn note_segment(services: &ServiceContext, segment: ArchivedSegment) -> Reply<bool> {
-    match in_archive(services, segment).await {
-        Ok(facts) => note(services, facts, Some(segment.first)).await.map(|()| true),
+async fn summarize_segment(services: &ServiceContext, segment: ArchivedSegment) -> Reply<bool> {
+    match facts_in_archive(services, segment).await {
+        Ok(facts) => record_facts(services, facts, Some(segment.first)).await.map(|()| true),
         Err(why) => {
             tracing::warn!(%why, "archived audit records could not be searched for exposures; they will be retried");
             Ok(false)
@@ -75,31 +78,32 @@ async fn note_segment(services: &ServiceContext, segment: ArchivedSegment) -> Re
     }
 }
 
-async fn note(services: &ServiceContext, facts: BTreeSet<Fact>, archived: Option<Revision>) -> Reply<()> {
+async fn record_facts(services: &ServiceContext, facts: BTreeSet<Fact>, archived: Option<Revision>) -> Reply<()> {
     let (copies, others): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(|fact| matches!(fact, Fact::Copied { .. }));
     for mut facts in [copies, others] {
         let view = services.view();
-        let new = offloaded(move || {
+        let new = offload_read(move || {
             facts.retain(|fact| view.state.is_new_fact(fact));
             Ok(facts)
         });
         let new = new.await?;
         for batch in new.chunks(BATCH_SIZE) {
-            submit(services, ExposuresUpkeep::Note { facts: batch.to_vec(), archived }).await?;
+            submit(services, ExposuresSystemCommand::Note { facts: batch.to_vec(), archived }).await?;
         }
     }
     Ok(())
 }
 
-async fn on_disk(services: &ServiceContext, records: Range<u64>, upgraded: Revision) -> Reply<BTreeSet<Fact>> {
+async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded: Revision) -> Reply<BTreeSet<Fact>> {
     let (index, view) = (services.index.clone(), services.view());
-    offloaded(move || {
+    offload_read(move || {
         let (mut facts, earlier) = (BTreeSet::new(), records.start..records.end.min(upgraded.0));
-        index.count_within(&successful(None), records, |deed, _| {
-            facts.extend(fact(deed.operation, (deed.actor, deed.subject), deed.secret, deed.version));
+        index.count_within(&successful(None), records, |record, _| {
+            facts.extend(fact(record.operation, (record.actor, record.subject), record.secret, record.version));
         })?;
         if !earlier.is_empty() {
-            let mut search = Search::any_of(index, COPYING.map(|operation| successful(Some(operation))).to_vec(), earlier, true);
+            let mut search =
+                Search::any_of(index, COPY_OPERATIONS.map(|operation| successful(Some(operation))).to_vec(), earlier, true);
             while let Some(found) = search.next(BATCH_SIZE)? {
                 facts.extend(found.iter().filter_map(|(_, leaf)| fact_of_leaf(&view.state, leaf)));
             }
@@ -109,22 +113,26 @@ async fn on_disk(services: &ServiceContext, records: Range<u64>, upgraded: Revis
     .await
 }
 
-async fn in_archive(services: &ServiceContext, segment: ArchivedSegment) -> Result<BTreeSet<Fact>, Unreached> {
+async fn facts_in_archive(services: &ServiceContext, segment: ArchivedSegment) -> Result<BTreeSet<Fact>, ArchiveError> {
     let (view, records, mut facts) = (services.view(), segment.first.0..segment.last.0 + 1, BTreeSet::new());
-    let mut search = PastSearch::new(services.archive.clone(), vec![successful(None)], (records, 0..u64::MAX), true);
+    let mut search = ArchiveSearch::new(services.archive.clone(), vec![successful(None)], (records, 0..u64::MAX), true);
     while let Some(found) = search.next(usize::MAX).await? {
         facts.extend(found.iter().filter_map(|(_, leaf)| fact_of_leaf(&view.state, leaf)));
     }
     Ok(facts)
 }
 
-fn successful(operation: Option<Operation>) -> Wanted {
-    Wanted { operation: operation.map(|operation| operation as u16), outcome: Some(Outcome::Done), ..Wanted::default() }
+fn successful(operation: Option<Operation>) -> RecordFilter {
+    RecordFilter {
+        operation: operation.map(|operation| operation as u16),
+        outcome: Some(Outcome::Done),
+        ..RecordFilter::default()
+    }
 }
 
 fn fact_of_leaf(state: &State, leaf: &[u8]) -> Option<Fact> {
     let leaf = Leaf::decode(leaf).ok()?;
-    if !COPYING.iter().any(|operation| *operation as u16 == leaf.operation) {
+    if !COPY_OPERATIONS.iter().any(|operation| *operation as u16 == leaf.operation) {
         return fact(leaf.operation, (leaf.actor, leaf.subject), leaf.secret, leaf.version);
     }
     let event: Event = codec::decode(Kind::Event, leaf.detail).ok()?;
@@ -142,6 +150,6 @@ fn fact(operation: u16, (actor, subject): (&str, &str), secret: u64, number: u64
     if operation == Operation::ScanLeak as u16 {
         return Some(Fact::Leaked(version));
     }
-    let access = Access::of(operation)?;
+    let access = Access::from_operation(operation)?;
     Some(Fact::Known(version, PrincipalName::parse(actor).ok()?, access))
 }

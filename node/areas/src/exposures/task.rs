@@ -4,11 +4,11 @@ use super::{summary, unrestored};
 use crate::feature::FeatureContext;
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresUpkeep, HOLDERS_MAX};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresSystemCommand, HOLDERS_MAX};
 use node_domain::ids::{PrincipalName, Revision, Stamp};
 use node_domain::operation::MAINTENANCE_LEVEL;
-use node_services::api::audit::offloaded;
+use node_services::api::audit::offload_read;
 use node_services::api::known_values;
 use node_services::request::{Reply, ServiceContext};
 use node_services::tasks::periodic;
@@ -30,7 +30,7 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     let (mut pause, mut backoff, mut next_maintenance) = (PERIOD, RETRY, Instant::now());
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
-        if !replica.leads() || services.view().state.members().level() < MAINTENANCE_LEVEL {
+        if !replica.is_leader() || services.view().state.members().level() < MAINTENANCE_LEVEL {
             continue;
         }
         let mut outcome = search_leavers(&services).await;
@@ -50,7 +50,7 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
 }
 
 /// The newest view, after a short wait for the exposures of someone who has just left. `State::exposure_gap` says if they are missing.
-pub(crate) async fn settled(services: &ServiceContext) -> Arc<View> {
+pub(crate) async fn settled_view(services: &ServiceContext) -> Arc<View> {
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     loop {
         let view = services.view();
@@ -62,8 +62,8 @@ pub(crate) async fn settled(services: &ServiceContext) -> Arc<View> {
     }
 }
 
-pub(super) async fn submit(services: &ServiceContext, step: ExposuresUpkeep) -> Reply<()> {
-    periodic::submit(&services.engine, "exposures", AreaUpkeep::Exposures(step)).await.map_err(Refused::unavailable)
+pub(super) async fn submit(services: &ServiceContext, step: ExposuresSystemCommand) -> Reply<()> {
+    periodic::submit(&services.engine, "exposures", AreaSystemCommand::Exposures(step)).await.map_err(Refused::unavailable)
 }
 
 /// One search that fails does not hold back the others.
@@ -77,15 +77,15 @@ async fn search_leavers(services: &ServiceContext) -> Reply<()> {
 }
 
 async fn search_leaver(services: &ServiceContext, leaver: PrincipalName, left: Revision) -> Reply<()> {
-    let names = known_values::names_of(services, &leaver, Stamp(0)).await?;
-    let mut known = known_values::of_names(services, &names, Stamp(0)).await?;
+    let names = known_values::principal_names(services, &leaver, Stamp(0)).await?;
+    let mut known = known_values::for_names(services, &names, Stamp(0)).await?;
     unrestored::add_reads(services, &names, &mut known).await;
-    let mut rest = known_values::to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
+    let mut rest = known_values::versions_to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
     let mut is_last = false;
     while !is_last {
         let versions = rest.split_off(rest.len().saturating_sub(BATCH_SIZE));
         is_last = rest.is_empty();
-        submit(services, ExposuresUpkeep::Found { leaver: leaver.clone(), left, versions, is_last }).await?;
+        submit(services, ExposuresSystemCommand::Found { leaver: leaver.clone(), left, versions, is_last }).await?;
     }
     Ok(())
 }
@@ -95,9 +95,9 @@ async fn prune(services: &ServiceContext) -> Reply<()> {
     if view.state.areas().exposures.value_rows() < PRUNE_FROM_ROWS {
         return Ok(());
     }
-    let secrets = offloaded(move || Ok(Vec::from_iter(view.state.prunable_exposures()))).await?;
+    let secrets = offload_read(move || Ok(Vec::from_iter(view.state.prunable_exposures()))).await?;
     for batch in secrets.chunks(BATCH_SIZE) {
-        submit(services, ExposuresUpkeep::Prune { secrets: batch.to_vec() }).await?;
+        submit(services, ExposuresSystemCommand::Prune { secrets: batch.to_vec() }).await?;
     }
     Ok(())
 }

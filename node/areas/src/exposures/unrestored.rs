@@ -1,6 +1,6 @@
 //! What a leaver has read in the records that a restore or a promotion left behind.
 
-use node_core::archive::{Unreached, UnrestoredSearch};
+use node_core::archive::{ArchiveError, UnrestoredSearch};
 use node_domain::State;
 use node_domain::areas::exposures::{Access, BATCH_SIZE, ValueId};
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretId};
@@ -19,13 +19,13 @@ pub(super) async fn add_reads(services: &ServiceContext, names: &BTreeSet<Princi
         return;
     }
     match tokio::time::timeout(TIMEOUT, search(services, names, known)).await {
-        Ok(Ok(()) | Err(Unreached::NoBackup)) => {}
+        Ok(Ok(()) | Err(ArchiveError::NoBackup)) => {}
         Ok(Err(why)) => tracing::warn!(%why, "unrestored audit records could not be searched for a leaver's reads"),
         Err(_) => tracing::warn!("the search of unrestored audit records for a leaver's reads timed out"),
     }
 }
 
-async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) -> Result<(), Unreached> {
+async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, known: &mut KnownValues) -> Result<(), ArchiveError> {
     let (view, actors) = (services.view(), names.iter().map(ToString::to_string).collect::<BTreeSet<_>>());
     let mut search =
         UnrestoredSearch::new(services.archive.clone(), Box::new(move |leaf| actors.contains(leaf.actor)), false).await?;
@@ -39,8 +39,8 @@ async fn search(services: &ServiceContext, names: &BTreeSet<PrincipalName>, know
 
 fn read_values(state: &State, leaf: &[u8]) -> Option<Vec<ValueId>> {
     let leaf = Leaf::decode(leaf).ok()?;
-    let is_read = leaf.outcome == Outcome::Done && Access::of(leaf.operation) == Some(Access::Read);
-    let version = state.held_version(&EnvironmentName::parse(leaf.environment).ok()?, SecretId(leaf.secret), leaf.version)?;
+    let is_read = leaf.outcome == Outcome::Done && Access::from_operation(leaf.operation) == Some(Access::Read);
+    let version = state.stored_version(&EnvironmentName::parse(leaf.environment).ok()?, SecretId(leaf.secret), leaf.version)?;
     // The new timeline gives out the ids of lost secrets again.
     (is_read && version.created.0 <= leaf.stamp_us).then(|| ValueId::all_in(SecretId(leaf.secret), version).collect())
 }

@@ -7,8 +7,8 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::state::FoundPerson;
 use node_domain::{Command, Rejection, State};
-use node_services::api::audit::coverage::Reach;
-use node_services::api::leavers::{remaining, visible_to};
+use node_services::api::audit::coverage::SearchDepth;
+use node_services::api::leavers::{is_visible_to, leftover_warning};
 use node_services::api::people;
 use node_services::request::{Call, Caller, Reply, ServiceContext, served};
 use proto::v1;
@@ -26,22 +26,22 @@ served! {
 impl OffboardingService {
     async fn get(&self, call: Call<v1::GetOffboardingRequest>) -> Reply<v1::OffboardingInventory> {
         let (caller, message) = self.0.receive(call, Operation::OffboardRead);
-        let names = self.names(&caller, &message.name).await;
+        let names = self.resolve_names(&caller, &message.name).await;
         let read = names.clone().map(|names| command(OffboardingCommand::Read { name: names.main }));
-        let done = self.0.submit(&caller, &message, read).await?;
-        let (state, Names { main, literal, is_known }) = (&done.view.state, names?);
-        if !is_known && !self.has_traces(state, &main, Reach::Archive).await {
+        let committed = self.0.submit(&caller, &message, read).await?;
+        let (state, LeaverNames { main, literal, is_known }) = (&committed.view.state, names?);
+        if !is_known && !self.has_traces(state, &main, SearchDepth::Archive).await {
             return Err(FoundPerson::unknown(&message.name).into());
         }
         let (mut person, mut name) = (state.leaver(&main), main);
         if let Some(literal) = literal
-            && self.has_traces(state, &literal, Reach::Disk).await
+            && self.has_traces(state, &literal, SearchDepth::Disk).await
         {
             person.principals.insert(literal.clone());
             name = literal;
         }
-        let (all, is_visible) = (state.inventory(&person), |item: &Item| visible_to(&caller, &done, item));
-        let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(show).collect();
+        let (all, is_visible) = (state.inventory(&person), |item: &Item| is_visible_to(&caller, &committed, item));
+        let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(to_proto).collect();
         let unknown = state.owned_objects().filter(|item| state.owner_of(&item.id).1 == OwnerState::Unknown && is_visible(item));
         let unknown_owner = unknown.take(LISTED_ITEMS_MAX).map(|item| item.id.to_string()).collect();
         Ok(v1::OffboardingInventory {
@@ -51,20 +51,21 @@ impl OffboardingService {
             omitted: (all.len() - items.len()) as u64,
             items,
             unknown_owner,
-            remaining: remaining(state, &name, is_visible).unwrap_or_default(),
-            index: done.index,
+            remaining: leftover_warning(state, &name, is_visible).unwrap_or_default(),
+            index: committed.index,
         })
     }
 
     async fn apply(&self, call: Call<v1::ApplyOffboardingRequest>) -> Reply<v1::ApplyOffboardingResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::OffboardApply);
         let parsed = self.parse(&caller, &message).await;
-        let done = self.0.submit(&caller, &message, parsed.map(command)).await?;
-        Ok(v1::ApplyOffboardingResponse { index: done.index })
+        let committed = self.0.submit(&caller, &message, parsed.map(command)).await?;
+        Ok(v1::ApplyOffboardingResponse { index: committed.index })
     }
 
     async fn parse(&self, caller: &Caller, message: &v1::ApplyOffboardingRequest) -> Result<OffboardingCommand, Rejection> {
-        let (Names { main, literal, .. }, item) = (self.names(caller, &message.name).await?, ItemId::parse(&message.item)?);
+        let (LeaverNames { main, literal, .. }, item) =
+            (self.resolve_names(caller, &message.name).await?, ItemId::parse(&message.item)?);
         let has_item = |name: &PrincipalName| {
             let view = self.0.view();
             view.state.items_of_kind(&view.state.leaver(name), item.kind).iter().any(|listed| listed.id == item)
@@ -78,7 +79,7 @@ impl OffboardingService {
             // The rules refuse it, whoever is named.
             ("transfer", owner) if !item.kind.actions().contains(&"transfer") => Action::Transfer(people::as_principal(owner)?),
             ("transfer", owner) => {
-                self.check_may(caller, name.as_str()).await?;
+                self.authorize(caller, name.as_str()).await?;
                 Action::Transfer(people::resolve(&self.0, caller, |state| new_owner(state, owner)).await?)
             }
             _ => return Err(Rejection::invalid("the action must be one of revoke, pause, transfer")),
@@ -87,34 +88,36 @@ impl OffboardingService {
     }
 
     /// A caller learns whom a name means only with the permission on that name, or on the person's principal.
-    async fn names(&self, caller: &Caller, name: &str) -> Result<Names, Rejection> {
-        let found = match (people::resolve(&self.0, caller, |state| Names::of(state, name)).await, PrincipalName::parse(name)) {
-            (Err(Rejection::NotFound { .. }), Ok(main)) => Ok(Names { main, literal: None, is_known: false }),
-            (Ok(names), _) if names.main.as_str() != name => {
-                let permitted = self.check_may(caller, names.main.as_str()).await;
-                permitted.map(|()| names)
-            }
-            (found, _) => found,
-        };
+    async fn resolve_names(&self, caller: &Caller, name: &str) -> Result<LeaverNames, Rejection> {
+        let found =
+            match (people::resolve(&self.0, caller, |state| LeaverNames::resolve(state, name)).await, PrincipalName::parse(name))
+            {
+                (Err(Rejection::NotFound { .. }), Ok(main)) => Ok(LeaverNames { main, literal: None, is_known: false }),
+                (Ok(names), _) if names.main.as_str() != name => {
+                    let permitted = self.authorize(caller, names.main.as_str()).await;
+                    permitted.map(|()| names)
+                }
+                (found, _) => found,
+            };
         match found {
-            Err(why) => self.check_may(caller, name).await.and(Err(why)),
+            Err(why) => self.authorize(caller, name).await.and(Err(why)),
             found => found,
         }
     }
 
-    async fn check_may(&self, caller: &Caller, name: &str) -> Result<(), Rejection> {
-        self.0.check_may(caller, Capability::Identities, (None, name)).await
+    async fn authorize(&self, caller: &Caller, name: &str) -> Result<(), Rejection> {
+        self.0.authorize(caller, Capability::Identities, (None, name)).await
     }
 
     /// Whether a principal without a login has left an item or an audit record.
-    async fn has_traces(&self, state: &State, name: &PrincipalName, reach: Reach) -> bool {
-        !state.inventory(&state.leaver(name)).is_empty() || people::has_acted(&self.0, name, reach).await == Some(true)
+    async fn has_traces(&self, state: &State, name: &PrincipalName, depth: SearchDepth) -> bool {
+        !state.inventory(&state.leaver(name)).is_empty() || people::has_acted(&self.0, name, depth).await == Some(true)
     }
 }
 
 /// The principals by which the rules find a person.
 #[derive(Clone)]
-struct Names {
+struct LeaverNames {
     /// `State::leaver` expands it to all their logins.
     main: PrincipalName,
     /// The name in the request, if `main` does not include it. A token or a deleted user may have it.
@@ -123,20 +126,20 @@ struct Names {
     is_known: bool,
 }
 
-impl Names {
-    fn of(state: &State, name: &str) -> Result<Names, Rejection> {
+impl LeaverNames {
+    fn resolve(state: &State, name: &str) -> Result<LeaverNames, Rejection> {
         let (found, literal) = (state.person_named(name)?, PrincipalName::parse(name.trim()).ok());
         let is_enough = |literal: &PrincipalName| {
             let leaver = state.leaver(literal);
             leaver.entity == found.entity && leaver.principals.is_superset(&found.principals)
         };
         if let Some(main) = literal.clone().filter(is_enough) {
-            return Ok(Names { main, literal: None, is_known: true });
+            return Ok(LeaverNames { main, literal: None, is_known: true });
         }
         let login = found.principals.iter().find(|login| Some(*login) != literal.as_ref()).cloned();
         let entity = || PrincipalName::parse(state.areas().entities.entry(found.entity?)?.name()).ok();
         let no_login = || Rejection::invalid(format!("{name} has never logged in: run `holdfast entity disable` instead"));
-        Ok(Names { main: login.or_else(entity).ok_or_else(no_login)?, literal, is_known: true })
+        Ok(LeaverNames { main: login.or_else(entity).ok_or_else(no_login)?, literal, is_known: true })
     }
 }
 
@@ -154,7 +157,7 @@ fn command(command: OffboardingCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Offboarding(command)))
 }
 
-fn show(item: &Item) -> v1::OffboardingItem {
+fn to_proto(item: &Item) -> v1::OffboardingItem {
     v1::OffboardingItem {
         id: item.id.to_string(),
         kind: item.id.kind.word().to_owned(),

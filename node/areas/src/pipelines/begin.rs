@@ -1,7 +1,7 @@
 //! Opening a run. The identity token is checked against this node's view, and the leader checks that the pipeline has not changed since.
 
 use super::definitions::parse_name;
-use super::runs::show;
+use super::runs::to_proto;
 use super::service::PipelinesService;
 use crate::derived_token::derived_token;
 use node_core::engine::barrier::new_token;
@@ -12,7 +12,7 @@ use node_domain::ids::{Accessor, TokenHash};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use node_services::authn::job_tokens::Refusal;
-use node_services::authn::queue::Unchecked;
+use node_services::authn::queue::AttemptError;
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 use zeroize::Zeroizing;
@@ -32,11 +32,11 @@ impl PipelinesService {
     }
 
     async fn open_run(&self, caller: &Caller, message: &v1::BeginPipelineRunRequest) -> Reply<v1::BeginPipelineRunResponse> {
-        let text = match message.retry_key.as_str() {
-            "" => new_token(self.0.sealing.entropy()),
+        let token = match message.retry_key.as_str() {
+            "" => new_token(self.0.barrier.entropy()),
             key => derived_token(&self.0, &Zeroizing::new(format!("pipeline run {} {} {key}", message.name, message.jwt.trim()))),
         };
-        let hash = self.0.sealing.token_hash(&text);
+        let hash = self.0.barrier.token_hash(&token);
         let mut tries = TRIES;
         loop {
             tries -= 1;
@@ -50,8 +50,8 @@ impl PipelinesService {
             };
             let lacks_keys =
                 matches!(&login, LoginCommand::Pipeline(run) if run.verdict.as_ref().is_err_and(|why| why == KEYS_UNAVAILABLE));
-            match self.0.decided(caller, message, Ok(Command::Login(Box::new(login)))).await? {
-                Ok(done) => return response(&done.view.state, &text, &hash),
+            match self.0.try_submit(caller, message, Ok(Command::Login(Box::new(login)))).await? {
+                Ok(committed) => return response(&committed.view.state, &token, &hash),
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(Rejection::NotLoggedIn(why)) if why == KEYS_UNAVAILABLE => return Err(Refused::unavailable(why)),
                 Err(Rejection::Throttled { .. }) if lacks_keys => return Err(Refused::unavailable(KEYS_UNAVAILABLE)),
@@ -65,24 +65,24 @@ impl PipelinesService {
         caller: &Caller,
         message: &v1::BeginPipelineRunRequest,
         token: TokenHash,
-    ) -> Result<LoginCommand, Unchecked> {
-        caller.admitted()?;
+    ) -> Result<LoginCommand, AttemptError> {
+        caller.check_admitted()?;
         let name = parse_name(&message.name)?;
         if (1..RETRY_KEY_BYTES_MIN).contains(&message.retry_key.len()) {
             return Err(Rejection::invalid(format!("retry_key must have at least {RETRY_KEY_BYTES_MIN} random bytes")).into());
         }
-        let known = self.0.view().state.areas().pipelines.get(&name).cloned();
-        let verdict = match &known {
+        let stored = self.0.view().state.areas().pipelines.get(&name).cloned();
+        let verdict = match &stored {
             Some(pipeline) => match self.0.authn.verify_job(pipeline, message.jwt.trim(), caller.waiter()).await {
                 Ok(job) => Ok(job),
                 Err(Refusal::Invalid(why)) => Err(why),
                 Err(Refusal::KeysUnavailable) => Err(KEYS_UNAVAILABLE.to_owned()),
-                Err(Refusal::Busy) => return Err(Unchecked::Busy),
+                Err(Refusal::Busy) => return Err(AttemptError::Busy),
             },
             // The leader refuses the version, or says that there is no such pipeline.
             None => Err(String::new()),
         };
-        let version = known.map_or(0, |pipeline| pipeline.version);
+        let version = stored.map_or(0, |pipeline| pipeline.version);
         Ok(LoginCommand::Pipeline(Box::new(BeginRun {
             pipeline: name,
             version,
@@ -94,12 +94,12 @@ impl PipelinesService {
 }
 
 fn response(state: &State, token: &str, hash: &TokenHash) -> Reply<v1::BeginPipelineRunResponse> {
-    let known = &state.areas().pipelines;
-    let found = known.run_of_token(&Accessor::of(hash)).and_then(|run| Some((run, known.get(&run.pipeline)?)));
+    let pipelines = &state.areas().pipelines;
+    let found = pipelines.run_of_token(&Accessor::from_hash(hash)).and_then(|run| Some((run, pipelines.get(&run.pipeline)?)));
     let (run, pipeline) = found.ok_or_else(|| Refused::unauthenticated("the run was ended as soon as it had been opened"))?;
     Ok(v1::BeginPipelineRunResponse {
         token: token.to_owned(),
-        run: Some(show(run)),
+        run: Some(to_proto(run)),
         read_folders: pipeline.read_folders.clone(),
         write_folders: pipeline.write_folders.clone(),
     })

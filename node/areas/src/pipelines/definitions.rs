@@ -21,10 +21,10 @@ impl PipelinesService {
     pub(super) async fn put(&self, call: Call<v1::PutPipelineRequest>) -> Reply<v1::Pipeline> {
         let (caller, message) = self.0.receive_change(call, Operation::PipelinePut);
         let command = parse(&message).map(|pipeline| pipelines(PipelinesCommand::Put { pipeline: Box::new(pipeline) }));
-        let done = self.0.submit(&caller, &message, command).await?;
+        let committed = self.0.submit(&caller, &message, command).await?;
         let name = parse_name(&message.name)?;
-        let state = &done.view.state;
-        let put = show(state, state.areas().pipelines.get(&name).ok_or_else(|| Rejection::not_found("pipeline", &name))?);
+        let state = &committed.view.state;
+        let put = to_proto(state, state.areas().pipelines.get(&name).ok_or_else(|| Rejection::not_found("pipeline", &name))?);
         if put.issuer == "circleci" && !put.allow_pull_requests && !put.bound_claims.contains_key("oidc.circleci.com/vcs-origin")
         {
             caller.warn("CircleCI can issue tokens to forks: bind the claim oidc.circleci.com/vcs-origin=HOST/OWNER/REPOSITORY");
@@ -34,9 +34,10 @@ impl PipelinesService {
 
     pub(super) async fn list(&self, call: Call<v1::ListPipelinesRequest>) -> Reply<v1::ListPipelinesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PipelineList);
-        let done = self.0.submit(&caller, &message, Ok(pipelines(PipelinesCommand::List))).await?;
-        let pipelines = done.view.state.areas().pipelines.all().map(|pipeline| show(&done.view.state, pipeline)).collect();
-        Ok(v1::ListPipelinesResponse { pipelines, index: done.index })
+        let committed = self.0.submit(&caller, &message, Ok(pipelines(PipelinesCommand::List))).await?;
+        let pipelines =
+            committed.view.state.areas().pipelines.all().map(|pipeline| to_proto(&committed.view.state, pipeline)).collect();
+        Ok(v1::ListPipelinesResponse { pipelines, index: committed.index })
     }
 
     pub(super) async fn delete(&self, call: Call<v1::DeletePipelineRequest>) -> Reply<v1::DeletePipelineResponse> {
@@ -112,7 +113,7 @@ fn bound_claims(message: &v1::PutPipelineRequest, provider: Provider) -> Result<
     Ok(claims)
 }
 
-pub(crate) fn show(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
+pub(crate) fn to_proto(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
     let (owner, owner_state) = state.owner_of(&ItemId::global(ItemKind::Pipeline, &pipeline.name));
     let (jwks, jwks_url) = match pipeline.keys.clone() {
         IssuerKeys::Inline(json) => (json, String::new()),

@@ -44,29 +44,29 @@ impl PipelinesService {
         let (caller, message) = self.0.receive(call, Operation::PipelineRunList);
         let limit = if message.limit == 0 { LISTED_DEFAULT } else { message.limit as usize };
         let command = convert::check_count("runs", limit, LISTED_MAX).map(|()| pipelines(PipelinesCommand::ListRuns));
-        let done = self.0.submit(&caller, &message, command).await?;
-        let (known, name) = (&done.view.state.areas().pipelines, message.pipeline.as_str());
-        let mut names = known.all().map(|pipeline| &pipeline.name).chain(known.runs().map(|run| &run.pipeline));
-        if !name.is_empty() && !names.any(|known| known.as_str() == name) {
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let (stored, name) = (&committed.view.state.areas().pipelines, message.pipeline.as_str());
+        let mut names = stored.all().map(|pipeline| &pipeline.name).chain(stored.runs().map(|run| &run.pipeline));
+        if !name.is_empty() && !names.any(|stored| stored.as_str() == name) {
             return Err(Rejection::not_found("pipeline", name).into());
         }
-        let mut wanted = known.runs().rev().filter(|run| {
+        let mut wanted = stored.runs().rev().filter(|run| {
             (name.is_empty() || run.pipeline.as_str() == name)
                 && (!message.open_only || run.revoked.is_none())
                 && (message.before == 0 || run.id < message.before)
         });
-        let runs = wanted.by_ref().take(limit).map(|run| show(run)).collect();
-        Ok(v1::ListPipelineRunsResponse { runs, more: wanted.next().is_some(), index: done.index })
+        let runs = wanted.by_ref().take(limit).map(|run| to_proto(run)).collect();
+        Ok(v1::ListPipelineRunsResponse { runs, more: wanted.next().is_some(), index: committed.index })
     }
 }
 
 fn find(state: &State, id: u64) -> Reply<v1::PipelineRun> {
-    Ok(show(state.areas().pipelines.run(id).ok_or_else(|| Rejection::not_found("pipeline run", id))?))
+    Ok(to_proto(state.areas().pipelines.run(id).ok_or_else(|| Rejection::not_found("pipeline run", id))?))
 }
 
-pub(super) fn show(run: &Run) -> v1::PipelineRun {
+pub(super) fn to_proto(run: &Run) -> v1::PipelineRun {
     let (job, ms) = (run.job.clone(), |stamp: Option<Stamp>| stamp.map_or(0, Stamp::as_ms));
-    let deployment = |known: &Deployment| v1::PipelineDeployment { record: known.record, result: known.result.word().to_owned() };
+    let deployment = |entry: &Deployment| v1::PipelineDeployment { record: entry.record, result: entry.result.word().to_owned() };
     v1::PipelineRun {
         id: run.id,
         pipeline: run.pipeline.to_string(),

@@ -8,17 +8,17 @@ use node_domain::ids::{PolicyName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Policy;
 use node_domain::quantity;
-use node_domain::review::{AccessReview, Holder, Requests};
+use node_domain::review::{AccessReview, PrincipalUsage, RequestGroup};
 use node_domain::{Rejection, State};
-use node_services::api::audit::coverage::{self, Reach};
-use node_services::api::policy_rules::show_rule;
+use node_services::api::audit::coverage::{self, SearchDepth};
+use node_services::api::policy_rules::rule_to_proto;
 use node_services::api::{convert, people};
 use node_services::request::{Call, Reply, ServiceContext};
 use proto::v1;
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::BTreeMap;
 use storage::journal::JournalError;
-use storage::journal_index::Wanted;
+use storage::journal_index::RecordFilter;
 
 const PERIOD_MS_DEFAULT: u64 = 90 * DAY_MS;
 /// Principals of one answer, and proposals.
@@ -37,43 +37,45 @@ impl PostureService {
         let (caller, message) = self.0.services().receive(call, Operation::PolicyReview);
         let selection = parse(&message);
         let command = selection.clone().map(|selection| posture(PostureCommand::ReviewAccess { policy: selection.policy }));
-        let done = self.0.services().submit(&caller, &message, command).await?;
-        let (services, view, mut selection) = (self.0.context.services.clone(), done.view, selection?);
+        let committed = self.0.services().submit(&caller, &message, command).await?;
+        let (services, view, mut selection) = (self.0.context.services.clone(), committed.view, selection?);
         if !message.principal.is_empty() {
-            let logins = people::logins(&services, &caller, &view.state, &message.principal, Reach::Disk).await?;
+            let logins = people::resolve_logins(&services, &caller, &view.state, &message.principal, SearchDepth::Disk).await?;
             selection.person = Some((message.principal.clone(), logins));
         }
         let from_ms = view.state.stamp().as_ms().saturating_sub(selection.within_ms);
         let _pin = self.0.services().journal_pins.pin().await;
-        let covered = coverage::of_period(&services, from_ms, 0, Reach::Disk).await?;
+        let covered = coverage::for_period(&services, from_ms, 0, SearchDepth::Disk).await?;
         let reviewed = self.0.scan(move || review(&services, &view.state, &selection)).await??;
-        Ok(v1::AccessReview { coverage: Some(covered), index: done.index, ..reviewed })
+        Ok(v1::AccessReview { coverage: Some(covered), index: committed.index, ..reviewed })
     }
 }
 
-fn parse(asked: &v1::ReviewAccessRequest) -> Result<Selection, Rejection> {
-    if asked.within_ms > PERIOD_MS_MAX {
+fn parse(request: &v1::ReviewAccessRequest) -> Result<Selection, Rejection> {
+    if request.within_ms > PERIOD_MS_MAX {
         return Err(Rejection::invalid("a review covers at most ten years"));
     }
     Ok(Selection {
-        policy: convert::optional(&asked.policy, PolicyName::parse)?,
+        policy: convert::optional(&request.policy, PolicyName::parse)?,
         person: None,
-        within_ms: if asked.within_ms == 0 { PERIOD_MS_DEFAULT } else { asked.within_ms },
+        within_ms: if request.within_ms == 0 { PERIOD_MS_DEFAULT } else { request.within_ms },
     })
 }
 
 fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Reply<v1::AccessReview> {
     let (mut review, since) = (AccessReview::new(state), Stamp(state.stamp().0.saturating_sub(selection.within_ms * 1000)));
-    let counted_from = count(services, since, &mut review).map_err(|error| Refused::fault("read the journal", &error))?;
-    let has_policy = |holder: &Holder, name: &PolicyName| holder.policies().any(|held| held == name);
-    let of_principal =
-        |(name, _): &(&PrincipalName, &Holder)| selection.person.as_ref().is_none_or(|(_, logins)| logins.contains(*name));
-    if let Some((name, _)) = selection.person.as_ref().filter(|_| !review.holders().any(|holder| of_principal(&holder))) {
+    let counted_from =
+        count_requests(services, since, &mut review).map_err(|error| Refused::fault("read the journal", &error))?;
+    let has_policy = |holder: &PrincipalUsage, name: &PolicyName| holder.policies().any(|held| held == name);
+    let matches_principal = |(name, _): &(&PrincipalName, &PrincipalUsage)| {
+        selection.person.as_ref().is_none_or(|(_, logins)| logins.contains(*name))
+    };
+    if let Some((name, _)) = selection.person.as_ref().filter(|_| !review.holders().any(|holder| matches_principal(&holder))) {
         return Err(Rejection::not_found("principal", name).into());
     }
-    let of_policy =
-        |(_, holder): &(&PrincipalName, &Holder)| selection.policy.as_ref().is_none_or(|name| has_policy(holder, name));
-    let holders: Vec<_> = review.holders().filter(of_principal).filter(of_policy).collect();
+    let matches_policy =
+        |(_, holder): &(&PrincipalName, &PrincipalUsage)| selection.policy.as_ref().is_none_or(|name| has_policy(holder, name));
+    let holders: Vec<_> = review.holders().filter(matches_principal).filter(matches_policy).collect();
     let mut holder_counts = BTreeMap::<&PolicyName, u64>::new();
     review.holders().flat_map(|(_, holder)| holder.policies()).for_each(|name| *holder_counts.entry(name).or_default() += 1);
     let policies = state.policies().map(|policy| &**policy.for_display()).filter(|policy| {
@@ -85,8 +87,8 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
         Some(v1::PolicyProposal {
             policy: policy.name.to_string(),
             version: policy.version,
-            current_rules: policy.rules.iter().map(show_rule).collect(),
-            proposed_rules: rules.iter().map(show_rule).collect(),
+            current_rules: policy.rules.iter().map(rule_to_proto).collect(),
+            proposed_rules: rules.iter().map(rule_to_proto).collect(),
             holders,
             warnings: warnings(state, policy, holders, (since, counted_from), review.unattributed()),
         })
@@ -95,7 +97,7 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     let omitted = (proposals.len().saturating_sub(LISTED_MAX) + holders.len().saturating_sub(LISTED_MAX)) as u64;
     proposals.truncate(LISTED_MAX);
     let principals: Vec<v1::PrincipalAccess> =
-        holders.into_iter().take(LISTED_MAX).map(|(name, holder)| show(name, holder, selection)).collect();
+        holders.into_iter().take(LISTED_MAX).map(|(name, holder)| to_proto(name, holder, selection)).collect();
     let (counted_from_ms, unattributed) = (counted_from.as_ms(), review.unattributed());
     let display_names = people::display_names(state, principals.iter().map(|access| &access.principal));
     Ok(v1::AccessReview {
@@ -111,14 +113,14 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
 }
 
 /// Records the allowed requests since then, and returns the time from which this node has all of them.
-fn count(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>) -> Result<Stamp, JournalError> {
+fn count_requests(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>) -> Result<Stamp, JournalError> {
     let (first, from) = (services.journal.first_seq(), services.index.first_since(since.0)?);
     // A request that was refused for a conflict or a missing secret has passed its permission check, and so needs the permission.
-    services.index.count(&Wanted::default(), from, |deed, times| {
-        let is_allowed = matches!(deed.outcome, Outcome::Done | Outcome::Refused);
-        let Some(operation) = Operation::from_number(deed.operation).filter(|_| is_allowed) else { return };
-        let (actor, environment, subject, version) = (deed.actor, deed.environment, deed.subject, deed.version);
-        review.record(&Requests { actor, operation, environment, subject, version, count: times.count });
+    services.index.count(&RecordFilter::default(), from, |record, times| {
+        let is_allowed = matches!(record.outcome, Outcome::Done | Outcome::Refused);
+        let Some(operation) = Operation::from_number(record.operation).filter(|_| is_allowed) else { return };
+        let (actor, environment, subject, version) = (record.actor, record.environment, record.subject, record.version);
+        review.record(&RequestGroup { actor, operation, environment, subject, version, count: times.count });
     })?;
     if from > first {
         return Ok(since);
@@ -152,14 +154,14 @@ fn warnings(
     warnings.into_iter().flatten().collect()
 }
 
-fn show(name: &PrincipalName, holder: &Holder, selection: &Selection) -> v1::PrincipalAccess {
+fn to_proto(name: &PrincipalName, holder: &PrincipalUsage, selection: &Selection) -> v1::PrincipalAccess {
     let unused = holder.unused().filter(|(policy, _)| selection.policy.as_ref().is_none_or(|wanted| wanted == *policy));
     v1::PrincipalAccess {
         principal: name.to_string(),
         policies: holder.policies().map(ToString::to_string).collect(),
         requests: holder.requests,
         unused: unused
-            .map(|(policy, rule)| v1::UnusedPermission { policy: policy.to_string(), rule: Some(show_rule(&rule)) })
+            .map(|(policy, rule)| v1::UnusedPermission { policy: policy.to_string(), rule: Some(rule_to_proto(&rule)) })
             .collect(),
     }
 }

@@ -25,13 +25,13 @@ pub(super) struct Counts {
 
 impl Counts {
     /// Counts what the viewer may list, in one environment or in all.
-    pub(super) fn of(viewer: &Viewer, only: Option<&EnvironmentName>) -> Counts {
+    pub(super) fn compute(viewer: &Viewer, only: Option<&EnvironmentName>) -> Counts {
         let (state, now, mut counts) = (viewer.state(), viewer.now, Counts::default());
-        for home in state.environments().filter(|home| only.is_none_or(|only| *only == home.about.name)) {
-            let name = &home.about.name;
-            let (rotation, mut timings) = (state.rotation().of(name), Timings::new(state, &viewer.dates, name, now));
-            for secret in viewer.secrets(home) {
-                let (timing, run) = (timings.of(secret), rotation.runs.get(&secret.id));
+        for env in state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name)) {
+            let name = &env.metadata.name;
+            let (rotation, mut timings) = (state.rotation().environment(name), Timings::new(state, &viewer.dates, name, now));
+            for secret in viewer.secrets(env) {
+                let (timing, run) = (timings.for_secret(secret), rotation.runs.get(&secret.id));
                 let is_expiring =
                     matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)))
                         || matches!(timing, Timing::Embedded(deadline) if !deadline.has_passed());
@@ -40,7 +40,7 @@ impl Counts {
                     Timing::Dated(_, Some(_)) => state.expiry_step(name, secret, now) == Some(ExpiryStep::Rotate),
                     _ => false,
                 };
-                let is_started = rotation.wishes.contains_key(&secret.id) || run.is_some_and(|run| !run.is_finished());
+                let is_started = rotation.queued.contains_key(&secret.id) || run.is_some_and(|run| !run.is_published());
                 counts.secrets += 1;
                 counts.scheduled += u64::from(matches!(timing, Timing::Scheduled(..)));
                 counts.expiring += u64::from(is_expiring);
@@ -59,15 +59,15 @@ pub(super) fn indicator(counts: Option<Counts>) -> Indicator {
     let Some(Counts { expiring, overdue, pending_rotations, .. }) = counts else {
         return pass(INDICATOR, "the secrets have not been counted yet".to_owned());
     };
-    let words = format!(
+    let text = format!(
         "{} expiring, {} overdue, and {} pending",
         quantity::count(expiring, "secret is", "secrets are"),
         quantity::count(overdue, "is", "are"),
         quantity::count(pending_rotations, "rotation is", "rotations are")
     );
     let indicator = match overdue {
-        0 => pass(INDICATOR, words),
-        _ => warn(INDICATOR, format!("{words}: holdfast posture --kind overdue lists them")),
+        0 => pass(INDICATOR, text),
+        _ => warn(INDICATOR, format!("{text}: holdfast posture --kind overdue lists them")),
     };
-    indicator.with(expiring as f64, "secrets expiring")
+    indicator.with_value(expiring as f64, "secrets expiring")
 }

@@ -63,7 +63,7 @@ impl Deadline {
     }
 
     /// `expires in 3d`, or `expired 2h ago`.
-    pub(super) fn words(self) -> String {
+    pub(super) fn describe(self) -> String {
         let distance = approximate(self.end.abs_diff(self.now));
         if self.has_passed() { format!("expired {distance} ago") } else { format!("expires in {distance}") }
     }

@@ -17,11 +17,11 @@ impl ExpiryService {
         let (caller, message) = self.0.services().receive(call, Operation::ExpiryStatus);
         let only = convert::optional(&message.environment, EnvironmentName::parse);
         let command = only.clone().map(|environment| posture(PostureCommand::ExpiryStatus { environment }));
-        let done = self.0.services().submit(&caller, &message, command).await?;
-        let (viewer, only) = (Viewer::caller(&self.0, &caller, &done.view)?, only?);
-        let counts = self.0.scan(move || Counts::of(&viewer, only.as_ref())).await?;
+        let committed = self.0.services().submit(&caller, &message, command).await?;
+        let (viewer, only) = (Viewer::caller(&self.0, &caller, &committed.view)?, only?);
+        let counts = self.0.scan(move || Counts::compute(&viewer, only.as_ref())).await?;
         let Counts { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, .. } = counts;
-        let (settings, index) = (Some(settings(&done.view.state)), done.index);
+        let (settings, index) = (Some(settings(&committed.view.state)), committed.index);
         Ok(v1::ExpiryStatus { secrets, scheduled, expiring, overdue, pending_rotations, failing_rotations, settings, index })
     }
 

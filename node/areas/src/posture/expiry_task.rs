@@ -2,11 +2,11 @@
 
 use super::counts::Counts;
 use super::metrics;
-use super::service::Shared;
+use super::service::PostureContext;
 use super::viewer::Viewer;
-use node_domain::areas::AreaUpkeep;
+use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
-use node_domain::areas::posture::{ExpirySettings, ExpiryStep, PostureUpkeep, Stage};
+use node_domain::areas::posture::{ExpirySettings, ExpiryStep, PostureSystemCommand, Stage};
 use node_domain::ids::SecretId;
 use node_domain::operation::Operation;
 use node_domain::state::Environment;
@@ -20,7 +20,7 @@ const TICK: Duration = Duration::from_secs(2);
 /// The pause between scans is a millisecond per secret, up to this, so that scanning takes a small share of a core at any size.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
-pub(super) async fn run(shared: Arc<Shared>) {
+pub(super) async fn run(shared: Arc<PostureContext>) {
     let (mut next_scan, mut scanned_with) = (Instant::now(), ExpirySettings::default());
     loop {
         tokio::time::sleep(TICK).await;
@@ -32,19 +32,19 @@ pub(super) async fn run(shared: Arc<Shared>) {
         }
         scanned_with = settings.clone();
         next_scan = Instant::now() + Duration::from_millis(view.state.secret_count()).min(PAUSE_MAX);
-        let leads = shared.context.replica.leads() && view.state.check_level(Operation::ExpiryRotate).is_ok();
+        let is_leader = shared.context.replica.is_leader() && view.state.check_level(Operation::ExpiryRotate).is_ok();
         let now = shared.now(&view.state);
         let viewer = Viewer::cluster(&shared, view, now);
         let scanned = raft::offload(move || {
-            let homes = viewer.state().environments().filter(|_| leads);
-            (Counts::of(&viewer, None), homes.flat_map(|home| steps(&viewer, home)).take(STEPS_MAX).collect::<Vec<_>>())
+            let environments = viewer.state().environments().filter(|_| is_leader);
+            (Counts::compute(&viewer, None), environments.flat_map(|env| steps(&viewer, env)).take(STEPS_MAX).collect::<Vec<_>>())
         });
         let Ok((counts, steps)) = scanned.await else { return };
         *shared.counts.lock() = Some(counts);
         metrics::set_counts(counts);
         shared.services().rotation.set_late(counts.late);
         for step in steps {
-            if let Err(why) = submit(shared.services(), "expiry", AreaUpkeep::Posture(step)).await {
+            if let Err(why) = submit(shared.services(), "expiry", AreaSystemCommand::Posture(step)).await {
                 tracing::warn!(why, "a rotation or notice for expiring secrets was not recorded; it will be retried");
                 break;
             }
@@ -53,24 +53,24 @@ pub(super) async fn run(shared: Arc<Shared>) {
 }
 
 /// One step for the environment's rotations, and one for each owner and stage.
-fn steps(viewer: &Viewer, home: &Environment) -> Vec<PostureUpkeep> {
-    let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
-    let room = EXPIRY_ROTATIONS_MAX.saturating_sub(state.rotation().of(environment).wishes.len());
+fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
+    let (state, environment, now) = (viewer.state(), &env.metadata.name, viewer.now);
+    let capacity = EXPIRY_ROTATIONS_MAX.saturating_sub(state.rotation().environment(environment).queued.len());
     let (mut rotations, mut notices) = (BTreeSet::new(), BTreeMap::<(&str, Stage), BTreeSet<SecretId>>::new());
-    for secret in home.secrets.values() {
-        let (secrets, most) = match state.expiry_step(environment, secret, now) {
+    for secret in env.secrets.values() {
+        let (secrets, limit) = match state.expiry_step(environment, secret, now) {
             None => continue,
-            Some(ExpiryStep::Rotate) => (&mut rotations, room),
+            Some(ExpiryStep::Rotate) => (&mut rotations, capacity),
             Some(ExpiryStep::Notify(stage)) => (notices.entry((&secret.about.owner, stage)).or_default(), NOTICE_SECRETS_MAX),
         };
-        if secrets.len() < most {
+        if secrets.len() < limit {
             secrets.insert(secret.id);
         }
     }
-    let rotate =
-        (!rotations.is_empty()).then(|| PostureUpkeep::RotateExpiring { environment: environment.clone(), secrets: rotations });
+    let rotate = (!rotations.is_empty())
+        .then(|| PostureSystemCommand::RotateExpiring { environment: environment.clone(), secrets: rotations });
     let notify = notices.into_iter().filter(|(group, _)| !state.is_notice_too_soon(environment, *group, now)).map(
-        |((owner, stage), secrets)| PostureUpkeep::Notify {
+        |((owner, stage), secrets)| PostureSystemCommand::Notify {
             environment: environment.clone(),
             owner: owner.to_owned(),
             stage,

@@ -15,7 +15,7 @@ const EXPOSURES: &str = "exposures";
 const SEARCH_GRACE: Duration = Duration::from_secs(45);
 
 /// `gap` says why exposures may be missing, and how long the search for them has lasted.
-pub(super) fn of(findings: &[Finding], gap: Option<(&str, Duration)>) -> Vec<Indicator> {
+pub(super) fn from_findings(findings: &[Finding], gap: Option<(&str, Duration)>) -> Vec<Indicator> {
     let names: BTreeSet<_> = Kind::all().filter_map(Kind::indicator).collect();
     let indicator = |name: &'static str| {
         let open: Vec<_> =
@@ -32,17 +32,18 @@ pub(super) fn of(findings: &[Finding], gap: Option<(&str, Duration)>) -> Vec<Ind
 
 fn summary(name: &'static str, open: &[&Finding]) -> Indicator {
     if open.is_empty() {
-        return pass(name, "nothing needs attention".to_owned()).with(0.0, "findings");
+        return pass(name, "nothing needs attention".to_owned()).with_value(0.0, "findings");
     }
     let kinds: BTreeSet<_> = open.iter().map(|found| found.kind.word()).collect();
     let why = format!("holdfast posture --kind {} shows what to do", Vec::from_iter(kinds).join(","));
-    warn(name, "something needs attention".to_owned()).because(why).with(open.len() as f64, "findings")
+    warn(name, "something needs attention".to_owned()).with_details(why).with_value(open.len() as f64, "findings")
 }
 
 fn incomplete_search(why: &str, lasted: Duration) -> Indicator {
     let text = "the search for exposures is incomplete".to_owned();
-    let indicator = if lasted < SEARCH_GRACE { pass(EXPOSURES, text) } else { warn(EXPOSURES, text).because(why.to_owned()) };
-    indicator.with(0.0, "findings")
+    let indicator =
+        if lasted < SEARCH_GRACE { pass(EXPOSURES, text) } else { warn(EXPOSURES, text).with_details(why.to_owned()) };
+    indicator.with_value(0.0, "findings")
 }
 
 /// Unauthenticated clients are not told that there is a root token.
@@ -53,8 +54,8 @@ fn root_token(count: usize) -> Indicator {
     let why = "a root token that never expires is still active; revoke it once users are set up (holdfast token revoke --self); any \
                child tokens will be revoked with it; holdfast operator root generates a new one when needed";
     warn(ROOT_TOKEN, "a credential from the initial setup should be revoked".to_owned())
-        .because(why.to_owned())
-        .with(count as f64, "tokens")
+        .with_details(why.to_owned())
+        .with_value(count as f64, "tokens")
 }
 
 fn role_ids(open: &[&Finding]) -> Indicator {
@@ -64,17 +65,18 @@ fn role_ids(open: &[&Finding]) -> Indicator {
          set bind_secret_id=true",
         names.join(", ")
     );
-    warn(ROLE_IDS, "some credentials should be replaced".to_owned()).because(why).with(open.len() as f64, "roles")
+    warn(ROLE_IDS, "some credentials should be replaced".to_owned()).with_details(why).with_value(open.len() as f64, "roles")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, SEARCH_GRACE, of, pass};
+    use super::{Duration, SEARCH_GRACE, from_findings, pass};
 
     #[test]
     fn an_incomplete_search_warns_only_when_it_lasts() {
         let passing = pass("any", String::new()).status;
-        let is_quiet = |lasted| of(&[], Some(("unreadable", lasted))).iter().all(|indicator| indicator.status == passing);
+        let is_quiet =
+            |lasted| from_findings(&[], Some(("unreadable", lasted))).iter().all(|indicator| indicator.status == passing);
         assert_eq!([Duration::ZERO, SEARCH_GRACE].map(is_quiet), [true, false]);
     }
 }

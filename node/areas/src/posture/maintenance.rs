@@ -6,7 +6,7 @@ use node_domain::areas::posture::PostureCommand;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
-use node_services::api::convert::show_maintenance;
+use node_services::api::convert::maintenance_to_proto;
 use node_services::request::{Call, Reply};
 use proto::v1;
 
@@ -20,20 +20,20 @@ impl MaintenanceService {
             Stamp(0).plus_ms(message.starts_at_ms)
         };
         let (text, duration_ms) = (message.text.clone(), message.duration_ms);
-        let when = format!("from {} to {} UTC", minute(starts), minute(starts.plus_ms(duration_ms)));
+        let when = format!("from {} to {} UTC", format_minute(starts), format_minute(starts.plus_ms(duration_ms)));
         let command = posture(PostureCommand::Announce { text, starts, duration_ms, when });
-        let done = services.submit(&caller, &message, Ok(command)).await?;
-        find(&done.view.state, new_id(&done)?)
+        let committed = services.submit(&caller, &message, Ok(command)).await?;
+        find(&committed.view.state, new_id(&committed)?)
     }
 
     pub(super) async fn list(&self, call: Call<v1::ListMaintenanceRequest>) -> Reply<v1::ListMaintenanceResponse> {
         let (caller, message) = self.0.services().receive(call, Operation::MaintenanceList);
-        let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListMaintenance))).await?;
-        let (state, now) = (&done.view.state, self.0.services().authn.clock.now());
+        let committed = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListMaintenance))).await?;
+        let (state, now) = (&committed.view.state, self.0.services().authn.clock.now());
         let planned = state.areas().posture.windows().filter(|window| !window.is_cancelled && window.ends.as_clock_time() > now);
-        let mut windows: Vec<_> = planned.map(show_maintenance).collect();
+        let mut windows: Vec<_> = planned.map(maintenance_to_proto).collect();
         windows.sort_by_key(|window| window.starts_at_ms);
-        Ok(v1::ListMaintenanceResponse { windows, index: done.index })
+        Ok(v1::ListMaintenanceResponse { windows, index: committed.index })
     }
 
     pub(super) async fn cancel(&self, call: Call<v1::CancelMaintenanceRequest>) -> Reply<v1::PlannedMaintenance> {
@@ -44,11 +44,11 @@ impl MaintenanceService {
 }
 
 fn find(state: &State, id: u64) -> Reply<v1::PlannedMaintenance> {
-    Ok(show_maintenance(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
+    Ok(maintenance_to_proto(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
 }
 
 /// Empty for a time beyond the calendar, which the domain refuses.
-fn minute(at: Stamp) -> String {
+fn format_minute(at: Stamp) -> String {
     let moment = i64::try_from(at.0).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
     moment.map(|moment| moment.strftime("%Y-%m-%d %H:%M").to_string()).unwrap_or_default()
 }

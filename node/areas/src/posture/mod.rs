@@ -31,14 +31,14 @@ use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::{expiry_server::ExpiryServer, maintenance_server::MaintenanceServer};
 use proto::v1::{pdca_server::PdcaServer, posture_server::PostureServer};
-use service::{ExpiryService, MaintenanceService, PdcaService, PostureService, Shared};
+use service::{ExpiryService, MaintenanceService, PdcaService, PostureContext, PostureService};
 use std::sync::Arc;
 
-pub(crate) struct Posture(Arc<Shared>);
+pub(crate) struct Posture(Arc<PostureContext>);
 
 impl Feature for Posture {
     fn new(context: &FeatureContext) -> Posture {
-        Posture(Arc::new(Shared::new(context.clone())))
+        Posture(Arc::new(PostureContext::new(context.clone())))
     }
 
     fn attach(&self, parts: &NodeParts) {

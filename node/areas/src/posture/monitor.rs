@@ -2,7 +2,7 @@
 
 use super::findings::{self, Kind, Scope};
 use super::notices::Notices;
-use super::service::Shared;
+use super::service::PostureContext;
 use super::viewer::Viewer;
 use super::{indicators, metrics};
 use node_domain::operation::MAINTENANCE_LEVEL;
@@ -14,14 +14,14 @@ use tokio::time::Instant;
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
-pub(super) async fn run(shared: Arc<Shared>) {
+pub(super) async fn run(shared: Arc<PostureContext>) {
     let scope = Scope { kinds: Kind::all().filter(|kind| kind.is_monitored()).collect(), ..Scope::everything() };
     let (mut notices, mut pause) = (Notices::default(), PAUSE_MIN);
     let mut gap_since: Option<Instant> = None;
     loop {
         tokio::time::sleep(pause).await;
         let view = shared.services().view();
-        if !view.state.is_founded() {
+        if !view.state.is_initialized() {
             continue;
         }
         pause =
@@ -34,13 +34,15 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let is_searching = gap.is_some() && viewer.state().members().level() >= MAINTENANCE_LEVEL;
         gap_since = is_searching.then(|| gap_since.unwrap_or_else(Instant::now));
         let lasted = gap_since.as_ref().map_or(Duration::ZERO, Instant::elapsed);
-        *shared.indicators.lock() = indicators::of(&survey.findings, gap.map(|why| (why, lasted)));
+        *shared.indicators.lock() = indicators::from_findings(&survey.findings, gap.map(|why| (why, lasted)));
         metrics::set_findings(&survey.findings);
         let due = notices.due(viewer.state(), &survey.findings);
         // Nodes of older releases cannot read every kind of alert.
-        if shared.context.replica.leads() && viewer.state().check_level(node_domain::operation::Operation::ExpiryRotate).is_ok() {
-            for concern in due {
-                if !concern.raise(&shared.services().engine, "posture").await {
+        if shared.context.replica.is_leader()
+            && viewer.state().check_level(node_domain::operation::Operation::ExpiryRotate).is_ok()
+        {
+            for alert in due {
+                if !alert.raise(&shared.services().engine, "posture").await {
                     break;
                 }
             }

@@ -3,11 +3,11 @@
 //! Every node follows the findings and the alerts, so a new leader repeats none.
 
 use super::findings::{Finding, Kind};
-use node_core::alert::Concern;
+use node_core::alert::NodeAlert;
 use node_domain::areas::posture::limits::LEAD_MS_DEFAULT;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Stamp;
-use node_domain::redaction::without_tokens;
+use node_domain::redaction::mask_tokens;
 use node_domain::{State, limits};
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub(super) struct Notices {
 
 impl Notices {
     /// The alerts that are missing. A finding must be in two scans in a row, because the leader resolves some by itself after a start.
-    pub(super) fn due(&mut self, state: &State, findings: &[Finding]) -> Vec<Concern> {
+    pub(super) fn due(&mut self, state: &State, findings: &[Finding]) -> Vec<NodeAlert> {
         // After a restart, it is not known since when a finding is open.
         let new_since =
             if self.open.is_some() { self.scanned } else { Stamp(state.stamp().0.saturating_sub(LEAD_MS_DEFAULT * 1000)) };
@@ -49,29 +49,34 @@ impl Notices {
             }
         }
         (self.open, self.scanned) = (Some(open), state.stamp());
-        missing.into_iter().flat_map(|(group, findings)| concerns(group, &findings)).collect()
+        missing.into_iter().flat_map(|(group, findings)| build_alerts(group, &findings)).collect()
     }
 }
 
-fn concerns((alert, kind, severity): (AlertKind, Kind, Severity), findings: &[&Finding]) -> Vec<Concern> {
-    let concern = |subject, text| Concern { kind: alert, severity, subject, text, manual: MANUAL };
+fn build_alerts((alert, kind, severity): (AlertKind, Kind, Severity), findings: &[&Finding]) -> Vec<NodeAlert> {
+    let new_alert = |subject, text| NodeAlert { kind: alert, severity, subject, text, manual: MANUAL };
     if findings.len() <= SEPARATE_MAX {
-        let text =
-            |found: &Finding| format!("{}: {}. Fix: `{}`", found.place(), found.with_needs(found.detail.clone()), found.fix);
-        return findings.iter().map(|found| concern(subject(found), text(found))).collect();
+        let text = |found: &Finding| {
+            format!("{}: {}. Fix: `{}`", found.qualified_subject(), found.with_needs(found.detail.clone()), found.fix)
+        };
+        return findings.iter().map(|found| new_alert(subject(found), text(found))).collect();
     }
-    let names: Vec<String> = findings.iter().take(SEPARATE_MAX).map(|found| found.place()).collect();
+    let names: Vec<String> = findings.iter().take(SEPARATE_MAX).map(|found| found.qualified_subject()).collect();
     let text =
         format!("`holdfast posture --kind {}` has {} new findings, such as {}", kind.word(), findings.len(), names.join(", "));
-    vec![concern(shared_subject(kind), text)]
+    vec![new_alert(shared_subject(kind), text)]
 }
 
 /// It has only characters that an alert stores unchanged, so that it finds that alert again.
 fn subject(found: &Finding) -> String {
     // The subject of a capacity finding names its limit.
-    let text = if found.kind == Kind::Capacity { found.place() } else { format!("{} {}", found.kind.word(), found.place()) };
+    let text = if found.kind == Kind::Capacity {
+        found.qualified_subject()
+    } else {
+        format!("{} {}", found.kind.word(), found.qualified_subject())
+    };
     let is_plain = |letter: &char| *letter == ' ' || letter.is_ascii_graphic() || letter.is_alphanumeric();
-    limits::cut(without_tokens(text.chars().filter(is_plain).collect()), limits::ALERT_SUBJECT_BYTES_MAX)
+    limits::truncate(mask_tokens(text.chars().filter(is_plain).collect()), limits::ALERT_SUBJECT_BYTES_MAX)
 }
 
 fn shared_subject(kind: Kind) -> String {

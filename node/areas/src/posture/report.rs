@@ -22,33 +22,33 @@ impl PostureService {
         let limit = if message.limit == 0 { LISTED_DEFAULT } else { message.limit as usize };
         let scope = convert::check_count("findings", limit, LISTED_MAX).and_then(|()| parse(&message));
         let command = scope.clone().map(|scope| posture(PostureCommand::Report { environment: scope.environment }));
-        let done = self.0.services().submit(&caller, &message, command).await?;
-        let is_pending = done.view.state.areas().exposures.pending().next().is_some();
-        let view = if is_pending { crate::exposures::settled(self.0.services()).await } else { done.view.clone() };
+        let committed = self.0.services().submit(&caller, &message, command).await?;
+        let is_pending = committed.view.state.areas().exposures.pending().next().is_some();
+        let view = if is_pending { crate::exposures::settled_view(self.0.services()).await } else { committed.view.clone() };
         let viewer = Viewer::caller(&self.0, &caller, &view)?;
         let mut survey = findings::survey(&self.0, viewer.clone(), scope?).await?;
         self.inspect_values(&caller, &viewer, &mut survey).await?;
         survey.sort();
         Ok(v1::PostureReport {
-            counts: Some(show_counts(&survey.measurement())),
-            groups: super::groups::of(&survey.findings, &message),
+            counts: Some(counts_to_proto(&survey.measurement())),
+            groups: super::groups::group(&survey.findings, &message),
             omitted: survey.findings.len().saturating_sub(limit) as u64,
             not_checked: survey.not_checked(),
-            findings: survey.findings.into_iter().take(limit).map(show).collect(),
+            findings: survey.findings.into_iter().take(limit).map(to_proto).collect(),
             checked: survey.checked,
             secrets_checked: survey.secrets_checked,
             generated_at_ms: viewer.now.as_ms(),
-            index: done.index,
+            index: committed.index,
         })
     }
 
     /// Checks values against the rules that changed after they were written. Each environment gets an audit record first.
     async fn inspect_values(&self, caller: &Caller, viewer: &Viewer, survey: &mut Survey) -> Reply<()> {
         for (environment, secrets) in std::mem::take(&mut survey.uninspected) {
-            let asked = v1::PostureReportRequest { environment: environment.to_string(), ..Default::default() };
+            let request = v1::PostureReportRequest { environment: environment.to_string(), ..Default::default() };
             let command = posture(PostureCommand::Inspect { environment: environment.clone() });
-            let caller = caller.again().doing(Operation::PostureInspect);
-            if self.0.services().decided(&caller, &asked, Ok(command)).await?.is_err() {
+            let caller = caller.follow_up().with_operation(Operation::PostureInspect);
+            if self.0.services().try_submit(&caller, &request, Ok(command)).await?.is_err() {
                 survey.skip_in(&environment, "values against changed rules, because this token may not inspect them");
                 continue;
             }
@@ -63,17 +63,17 @@ impl PostureService {
     }
 }
 
-fn parse(asked: &v1::PostureReportRequest) -> Result<Scope, Rejection> {
+fn parse(request: &v1::PostureReportRequest) -> Result<Scope, Rejection> {
     let parsed = |words: &[String]| words.iter().map(|word| Kind::parse(word)).collect::<Result<BTreeSet<_>, _>>();
-    let wanted = if asked.kinds.is_empty() { Kind::all().collect() } else { parsed(&asked.kinds)? };
-    let unused_after_ms = Some(asked.unused_after_ms).filter(|ms| *ms > 0);
+    let wanted = if request.kinds.is_empty() { Kind::all().collect() } else { parsed(&request.kinds)? };
+    let unused_after_ms = Some(request.unused_after_ms).filter(|ms| *ms > 0);
     if unused_after_ms.is_some_and(|ms| !(PERIOD_MS_MIN..=PERIOD_MS_MAX).contains(&ms)) {
         return Err(Rejection::invalid("the time after which something is unused must be between one second and ten years"));
     }
     let scope = Scope {
-        environment: convert::optional(&asked.environment, EnvironmentName::parse)?,
-        owner: Some(asked.owner.clone()).filter(|owner| !owner.is_empty()),
-        kinds: &wanted - &parsed(&asked.skipped_kinds)?,
+        environment: convert::optional(&request.environment, EnvironmentName::parse)?,
+        owner: Some(request.owner.clone()).filter(|owner| !owner.is_empty()),
+        kinds: &wanted - &parsed(&request.skipped_kinds)?,
         unused_after_ms,
     };
     if !Kind::all().any(|kind| scope.wants(kind)) {
@@ -84,12 +84,12 @@ fn parse(asked: &v1::PostureReportRequest) -> Result<Scope, Rejection> {
     Ok(scope)
 }
 
-pub(super) fn show_counts(measured: &Measurement) -> v1::PostureCounts {
+pub(super) fn counts_to_proto(measured: &Measurement) -> v1::PostureCounts {
     let Measurement { critical, warning, note, .. } = *measured;
     v1::PostureCounts { critical, warning, note, by_kind: measured.findings.clone().into_iter().collect() }
 }
 
-fn show(finding: Finding) -> v1::PostureFinding {
+fn to_proto(finding: Finding) -> v1::PostureFinding {
     v1::PostureFinding {
         kind: finding.kind.word().to_owned(),
         severity: finding.severity.word().to_owned(),

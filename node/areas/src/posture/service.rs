@@ -7,9 +7,9 @@ use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::posture::PostureCommand;
 use node_domain::ids::Stamp;
-use node_domain::{Answer, Command, State};
+use node_domain::{Command, CommandReply, State};
 use node_services::health::Indicator;
-use node_services::request::{Done, Reply, ServiceContext, served};
+use node_services::request::{Committed, Reply, ServiceContext, served};
 use parking_lot::Mutex;
 use proto::v1;
 use std::sync::{Arc, OnceLock};
@@ -18,7 +18,7 @@ use tokio::sync::{Notify, Semaphore};
 /// Scans of the whole state that a node runs at once. Any token can ask for one.
 const SCANS_MAX: usize = 2;
 
-pub(super) struct Shared {
+pub(super) struct PostureContext {
     pub(super) context: FeatureContext,
     /// Set before the node serves clients.
     pub(super) parts: OnceLock<NodeParts>,
@@ -32,16 +32,17 @@ pub(super) struct Shared {
     scans: Arc<Semaphore>,
 }
 
-pub(super) struct PostureService(pub(super) Arc<Shared>);
-pub(super) struct ExpiryService(pub(super) Arc<Shared>);
-pub(super) struct PdcaService(pub(super) Arc<Shared>);
-pub(super) struct MaintenanceService(pub(super) Arc<Shared>);
+pub(super) struct PostureService(pub(super) Arc<PostureContext>);
+pub(super) struct ExpiryService(pub(super) Arc<PostureContext>);
+pub(super) struct PdcaService(pub(super) Arc<PostureContext>);
+pub(super) struct MaintenanceService(pub(super) Arc<PostureContext>);
 
-impl Shared {
-    pub(super) fn new(context: FeatureContext) -> Shared {
+impl PostureContext {
+    pub(super) fn new(context: FeatureContext) -> PostureContext {
         let scans = Arc::new(Semaphore::new(SCANS_MAX));
-        let (indicators, dates) = (Mutex::new(super::indicators::of(&[], None)), Arc::new(ValueDates::new(&context.services)));
-        Shared {
+        let (indicators, dates) =
+            (Mutex::new(super::indicators::from_findings(&[], None)), Arc::new(ValueDates::new(&context.services)));
+        PostureContext {
             context,
             parts: OnceLock::new(),
             counts: Mutex::new(None),
@@ -76,9 +77,9 @@ pub(super) fn posture(command: PostureCommand) -> Command {
 }
 
 /// The id of the cycle or window that a request created, also when it was repeated.
-pub(super) fn new_id(done: &Done) -> Reply<u64> {
-    match done.answer {
-        Answer::Written { version, .. } => Ok(version),
+pub(super) fn new_id(committed: &Committed) -> Reply<u64> {
+    match committed.reply {
+        CommandReply::Written { version, .. } => Ok(version),
         _ => Err(Refused::failed_precondition("this request id was used for another request")),
     }
 }

@@ -6,7 +6,7 @@ use node_domain::State;
 use node_domain::areas::posture::Stage;
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::vault_settings::is_setting;
-use node_domain::rotation::{Home, Target, When};
+use node_domain::rotation::{EnvironmentRotations, Target, When};
 use node_domain::secret::{Secret, SecretType};
 use node_domain::state::Environment;
 use node_services::rotation::calendar::Calendar;
@@ -30,11 +30,11 @@ pub(super) enum Timing {
 pub(super) struct Timings<'a> {
     state: &'a State,
     environment: EnvironmentName,
-    rotation: &'a Home,
+    rotation: &'a EnvironmentRotations,
     now: Stamp,
     dates: &'a ValueDates,
     /// What Holdfast itself logs in or signs with, without a read in the audit log.
-    pub(super) own: HashSet<&'a SecretPath>,
+    pub(super) internal: HashSet<&'a SecretPath>,
     calendars: HashMap<&'a Target, Option<Calendar>>,
 }
 
@@ -51,21 +51,22 @@ impl Timing {
 
 impl<'a> Timings<'a> {
     pub(super) fn new(state: &'a State, dates: &'a ValueDates, environment: &EnvironmentName, now: Stamp) -> Timings<'a> {
-        let rotation = state.rotation().of(environment);
+        let rotation = state.rotation().environment(environment);
         let administrators = rotation.connections.values().filter_map(|connection| connection.admin.as_ref());
         let authorities = rotation.schedules.values().filter_map(|schedule| schedule.generator.authority.as_ref());
         let logins = state.areas().stores.of(environment).stores.values().filter_map(|store| store.credential.as_ref());
-        let own = administrators.chain(authorities).chain(logins).collect();
-        Timings { state, environment: environment.clone(), rotation, now, dates, own, calendars: HashMap::new() }
+        let internal = administrators.chain(authorities).chain(logins).collect();
+        Timings { state, environment: environment.clone(), rotation, now, dates, internal, calendars: HashMap::new() }
     }
 
-    pub(super) fn of(&mut self, secret: &Secret) -> Timing {
+    pub(super) fn for_secret(&mut self, secret: &Secret) -> Timing {
         let (planned, kind) = (self.by_metadata(secret), secret.about.kind);
-        if !matches!(kind, SecretType::Tls | SecretType::Token) && !self.own.contains(&secret.path) {
+        if !matches!(kind, SecretType::Tls | SecretType::Token) && !self.internal.contains(&secret.path) {
             return planned;
         }
         let lead_ms = self.state.areas().posture.expiry().lead_ms(kind);
-        let near = self.dates.of(self.state, &self.environment, secret).filter(|deadline| deadline.is_within(lead_ms));
+        let near =
+            self.dates.earliest_expiry(self.state, &self.environment, secret).filter(|deadline| deadline.is_within(lead_ms));
         let Some(deadline) = near else { return planned };
         match planned {
             Timing::Scheduled(date, _) | Timing::Expires(date, Some(_)) if date <= deadline.date() => planned,
@@ -78,12 +79,12 @@ impl<'a> Timings<'a> {
         let Some(version) = secret.live() else { return Timing::Undated };
         let (expiry, rotation, now) = (self.state.areas().posture.expiry(), self.rotation, self.now);
         let scheduled = self.state.active_schedule(&self.environment, secret).and_then(|schedule| {
-            let calendar = self.calendars.entry(&schedule.target).or_insert_with(|| Calendar::of(schedule).ok()).as_ref()?;
-            let due = calendar.opening(calendar.due_of(rotation, expiry, secret)?);
+            let calendar = self.calendars.entry(&schedule.target).or_insert_with(|| Calendar::new(schedule).ok()).as_ref()?;
+            let due = calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?);
             Some((due, now >= due && now >= calendar.late_from(due)))
         });
         let stage = |date, start| expiry.stage_before(date, (secret.about.kind, start), now);
-        match (scheduled, secret.end_of(version)) {
+        match (scheduled, secret.expires_at(version)) {
             (Some((due, is_late)), end) if end.is_none_or(|end| due <= end) => Timing::Scheduled(due, is_late),
             (_, Some(end)) => Timing::Expires(end, stage(end, version.created)),
             _ => expiry
@@ -102,14 +103,14 @@ pub(crate) struct RotationCounts {
 }
 
 /// Canaries are never rotated, and the settings of the Vault API are not secrets of users.
-pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, home: &Environment, now: Stamp) -> RotationCounts {
-    let (mut timings, mut counts) = (Timings::new(state, dates, &home.about.name, now), RotationCounts::default());
-    let secrets = home
+pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, env: &Environment, now: Stamp) -> RotationCounts {
+    let (mut timings, mut counts) = (Timings::new(state, dates, &env.metadata.name, now), RotationCounts::default());
+    let secrets = env
         .secrets
         .values()
-        .filter(|secret| !is_setting(&home.about.name, &secret.path) && !state.areas().protection.is_canary(secret.id));
+        .filter(|secret| !is_setting(&env.metadata.name, &secret.path) && !state.areas().protection.is_canary(secret.id));
     for secret in secrets.filter(|secret| secret.live().is_some()) {
-        let timing = timings.of(secret);
+        let timing = timings.for_secret(secret);
         let is_exempt = secret.about.ttl_ms.is_some()
             || timings.rotation.schedule(secret).is_some_and(|schedule| schedule.when == When::Never);
         counts.overdue += usize::from(timing.is_overdue());

@@ -6,7 +6,7 @@ use node_core::engine::Engine;
 use node_domain::State;
 use node_domain::decide::Purpose;
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::{HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
+use node_domain::policy::vault_settings::{EXTERNAL_AUTH, EXTERNAL_ROLES, VAULT_ENV};
 use node_domain::secret::Secret;
 use node_services::authn::jwt;
 use node_services::pki;
@@ -20,14 +20,14 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// The folders with the settings of auth mounts and of their roles.
-pub(super) const AUTH_SETTINGS: [&str; 2] = [LOGINS_ELSEWHERE, ROLES_ELSEWHERE];
+pub(super) const AUTH_SETTINGS: [&str; 2] = [EXTERNAL_AUTH, EXTERNAL_ROLES];
 const CERTIFICATE_SETTINGS: [&str; 4] = ["certificate", "jwks_ca_pem", "kubernetes_ca_cert", "oidc_discovery_ca_pem"];
 
 pub(crate) struct ValueDates {
     engine: Arc<Engine>,
     clock: Arc<dyn Clock>,
     /// By value id.
-    known: Mutex<HashMap<[u8; 16], Entry>>,
+    cache: Mutex<HashMap<[u8; 16], Entry>>,
 }
 
 struct Entry {
@@ -37,7 +37,7 @@ struct Entry {
 
 impl ValueDates {
     pub(crate) fn new(services: &ServiceContext) -> ValueDates {
-        ValueDates { engine: services.engine.clone(), clock: services.authn.clock.clone(), known: Mutex::default() }
+        ValueDates { engine: services.engine.clone(), clock: services.authn.clock.clone(), cache: Mutex::default() }
     }
 
     /// The deadline of a period that other systems judge.
@@ -46,27 +46,27 @@ impl ValueDates {
     }
 
     /// The first date at which something in the current value expires. This may read the disk.
-    pub(super) fn of(&self, state: &State, environment: &EnvironmentName, secret: &Secret) -> Option<Deadline> {
+    pub(super) fn earliest_expiry(&self, state: &State, environment: &EnvironmentName, secret: &Secret) -> Option<Deadline> {
         let version = secret.live().filter(|_| state.keys().sealed(environment).is_none())?;
-        if let Some(entry) = self.known.lock().get_mut(&version.seal.value_id) {
+        if let Some(entry) = self.cache.lock().get_mut(&version.seal.value_id) {
             entry.is_used = true;
             return Some(self.deadline(entry.validity_ms.clone()?));
         }
-        let (home, clearance) = (state.environment(environment).ok()?, Purpose::Comparison.clearance(&version.seal));
+        let (env, clearance) = (state.environment(environment).ok()?, Purpose::Comparison.clearance(&version.seal));
         let payload = self.engine.values.find_uncached(environment, (secret.id, version.number)).ok()??;
-        let opened = self.engine.sealing.open(&home.about, clearance, &payload).ok()?;
+        let opened = self.engine.barrier.open(&env.metadata, clearance, &payload).ok()?;
         let mut texts = texts(opened.expose(), version.seal.structured);
-        if environment.as_str() == HOME && AUTH_SETTINGS.iter().any(|folder| secret.path.as_str().starts_with(folder)) {
+        if environment.as_str() == VAULT_ENV && AUTH_SETTINGS.iter().any(|folder| secret.path.as_str().starts_with(folder)) {
             texts = texts.iter().flat_map(|json| trusted_certificates(json)).collect();
         }
         let validity_ms = texts.iter().filter_map(|text| validity(text, version.created.as_ms())).min_by_key(|period| period.end);
-        self.known.lock().insert(version.seal.value_id, Entry { validity_ms: validity_ms.clone(), is_used: true });
+        self.cache.lock().insert(version.seal.value_id, Entry { validity_ms: validity_ms.clone(), is_used: true });
         Some(self.deadline(validity_ms?))
     }
 
     /// Forgets the values that were not asked for since the last call.
     pub(super) fn sweep(&self) {
-        self.known.lock().retain(|_, entry| std::mem::take(&mut entry.is_used));
+        self.cache.lock().retain(|_, entry| std::mem::take(&mut entry.is_used));
     }
 }
 
@@ -85,7 +85,7 @@ fn trusted_certificates(json: &str) -> Vec<Zeroizing<String>> {
 
 fn validity(text: &str, written_ms: u64) -> Option<Range<u64>> {
     pki::validity_ms(text).or_else(|| {
-        let claims = jwt::said(text);
+        let claims = jwt::unverified_claims(text);
         let time_ms = |name: &str| Some(claims.get(name)?.as_u64()?.saturating_mul(1000));
         Some(time_ms("iat").unwrap_or(written_ms)..time_ms("exp")?)
     })

@@ -1,12 +1,12 @@
 //! Who a report is for. It contains only what they may see.
 
-use super::service::Shared;
+use super::service::PostureContext;
 use super::value_dates::ValueDates;
 use node_core::engine::View;
 use node_domain::areas::protection::CANARIES_PATH;
 use node_domain::ids::{ClockTime, EnvironmentName, Stamp};
 use node_domain::policy::vault_settings::is_setting;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
 use node_domain::token::Token;
@@ -27,12 +27,12 @@ pub(super) struct Viewer {
 
 impl Viewer {
     /// `view` contains the record of the caller's request.
-    pub(super) fn caller(shared: &Shared, caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
-        let Asking { token, address, now, clock, .. } = caller.asking(view, caller.token_of_answer(view)?);
+    pub(super) fn caller(shared: &PostureContext, caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
+        let AccessContext { token, address, now, clock, .. } = caller.access(view, caller.token_for_reply(view)?);
         Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address, clock)), now, dates: shared.dates.clone() })
     }
 
-    pub(super) fn cluster(shared: &Shared, view: Arc<View>, now: Stamp) -> Viewer {
+    pub(super) fn cluster(shared: &PostureContext, view: Arc<View>, now: Stamp) -> Viewer {
         Viewer { view, caller: None, now, dates: shared.dates.clone() }
     }
 
@@ -46,7 +46,7 @@ impl Viewer {
 
     /// No environment is the system.
     pub(super) fn may(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
-        self.asking().is_none_or(|asking| self.state().judge(&asking, capability, environment, subject).is_allowed())
+        self.access_context().is_none_or(|access| self.state().evaluate(&access, capability, environment, subject).is_allowed())
     }
 
     /// Whether the viewer may read the whole journal, which names every secret and identity.
@@ -61,28 +61,29 @@ impl Viewer {
 
     /// Whether the capability applies to every path of an environment.
     pub(super) fn may_everywhere(&self, capability: Capability, environment: &EnvironmentName) -> bool {
-        self.asking().is_none_or(|asking| self.state().authorize_all_under(&asking, capability, environment, "").is_ok())
+        self.access_context().is_none_or(|access| self.state().authorize_all_under(&access, capability, environment, "").is_ok())
     }
 
     pub(super) fn may_list(&self, environment: &EnvironmentName) -> bool {
-        self.asking().is_none_or(|asking| {
-            let may_audit = || self.state().authorize_under(&asking, Capability::Audit, environment, String::new()).is_ok();
-            self.state().judge_listing(&asking, environment, "").is_allowed() || (self.is_auditor() && may_audit())
+        self.access_context().is_none_or(|access| {
+            let may_audit = || self.state().authorize_under(&access, Capability::Audit, environment, String::new()).is_ok();
+            self.state().evaluate_listing(&access, environment, "").is_allowed() || (self.is_auditor() && may_audit())
         })
     }
 
     /// The secrets with a current value that the viewer may list or audit. Settings of the Vault API are stored as secrets, but are none.
-    pub(super) fn secrets<'a>(&'a self, home: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
-        let (name, is_listed, is_visible) = (&home.about.name, self.may_list(&home.about.name), self.sight(home));
-        let all = home.secrets.values().take_while(move |_| is_listed);
+    pub(super) fn secrets<'a>(&'a self, env: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
+        let (name, is_listed, is_visible) = (&env.metadata.name, self.may_list(&env.metadata.name), self.secret_filter(env));
+        let all = env.secrets.values().take_while(move |_| is_listed);
         all.filter(move |secret| secret.live().is_some() && !is_setting(name, &secret.path) && is_visible(secret))
     }
 
     /// Tells whether the viewer may list or audit a secret.
-    pub(super) fn sight<'a>(&'a self, home: &'a Environment) -> impl Fn(&Secret) -> bool {
-        let (state, name) = (self.state(), &home.about.name);
+    pub(super) fn secret_filter<'a>(&'a self, env: &'a Environment) -> impl Fn(&Secret) -> bool {
+        let (state, name) = (self.state(), &env.metadata.name);
         let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
-        let sight = self.asking().map(|asking| state.sight(&asking, name)).filter(|sight| !sight.shows_all(""));
+        let visibility =
+            self.access_context().map(|access| state.list_filter(&access, name)).filter(|visibility| !visibility.allows_all(""));
         // Canaries are meant to go unused. Leaving them out for everybody would show an intruder which they are.
         let knows_canaries = self.may(Capability::Governance, None, CANARIES_PATH);
         let is_auditor = self.is_auditor();
@@ -90,15 +91,15 @@ impl Viewer {
             let path = secret.path.as_str();
             is_listed
                 && !(knows_canaries && state.areas().protection.is_canary(secret.id))
-                && sight
-                    .as_ref()
-                    .is_none_or(|sight| sight.shows(path) || (is_auditor && self.may(Capability::Audit, Some(name), path)))
-                && state.check_open_at(name, path).is_ok()
+                && visibility.as_ref().is_none_or(|visibility| {
+                    visibility.allows(path) || (is_auditor && self.may(Capability::Audit, Some(name), path))
+                })
+                && state.check_unsealed_at(name, path).is_ok()
         }
     }
 
-    pub(super) fn asking(&self) -> Option<Asking<'_>> {
-        self.caller.as_ref().map(|(token, address, clock)| Asking {
+    pub(super) fn access_context(&self) -> Option<AccessContext<'_>> {
+        self.caller.as_ref().map(|(token, address, clock)| AccessContext {
             token,
             address: *address,
             now: self.now,

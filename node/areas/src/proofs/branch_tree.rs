@@ -1,6 +1,6 @@
 //! The Merkle tree of a checkpoint that an old primary signed after the fork: the live journal up to the fork, then the branch.
 
-use super::records::{Records, offloaded};
+use super::records::{Records, offload};
 use node_core::archive::{Archive, BranchReader};
 use node_core::status::Refused;
 use node_domain::State;
@@ -55,11 +55,11 @@ impl BranchTree {
         while (leaves.len() as u64) < count
             && let Some(block) = reader.next().await?
         {
-            leaves.extend(offloaded(move || block.leaves.iter().map(|leaf| leaf_hash(leaf)).collect::<Vec<_>>()).await?);
+            leaves.extend(offload(move || block.leaves.iter().map(|leaf| leaf_hash(leaf)).collect::<Vec<_>>()).await?);
         }
         leaves.truncate(count as usize);
         let head = *head;
-        let tree = offloaded(move || {
+        let tree = offload(move || {
             tiles.extend(leaves.chunks(TILE_RECORDS as usize).map(merkle::root));
             (merkle::root(&tiles) == head.root).then_some(BranchTree { head, shared, tiles, leaves })
         });

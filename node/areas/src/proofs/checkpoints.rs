@@ -6,9 +6,9 @@ use crate::feature::FeatureContext;
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::State;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::proofs::{ProofsUpkeep, SignedCheckpoint};
-use node_domain::command::{Command, Upkeep};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::proofs::{ProofsSystemCommand, SignedCheckpoint};
+use node_domain::command::{Command, SystemCommand};
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
 use parking_lot::Mutex;
@@ -37,16 +37,16 @@ pub(super) struct Checkpoints {
     pub(super) problems: Mutex<BTreeMap<String, String>>,
     pub(super) groups: Arc<TileGroups>,
     /// Concurrent calls share a round.
-    requesting: tokio::sync::Semaphore,
+    request_lock: tokio::sync::Semaphore,
 }
 
 impl Checkpoints {
     pub(super) fn new(context: FeatureContext) -> Checkpoints {
-        Checkpoints { context, problems: Mutex::default(), groups: Arc::default(), requesting: tokio::sync::Semaphore::new(1) }
+        Checkpoints { context, problems: Mutex::default(), groups: Arc::default(), request_lock: tokio::sync::Semaphore::new(1) }
     }
 
     /// Remembers how a task's last attempt ended, and logs a failure once.
-    pub(super) fn note(&self, task: &str, result: Result<(), String>) {
+    pub(super) fn record_result(&self, task: &str, result: Result<(), String>) {
         let mut problems = self.problems.lock();
         match result {
             Ok(()) => drop(problems.remove(task)),
@@ -62,9 +62,9 @@ impl Checkpoints {
         self.context.clock.log_time(state)
     }
 
-    pub(super) async fn submit(&self, upkeep: ProofsUpkeep) -> Result<(), Refused> {
-        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Proofs(upkeep))));
-        let (decided, _) = self.context.services.submit_own("checkpoints", command, SUBMIT_TIMEOUT).await?;
+    pub(super) async fn submit(&self, system_command: ProofsSystemCommand) -> Result<(), Refused> {
+        let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Proofs(system_command))));
+        let (decided, _) = self.context.services.submit_system("checkpoints", command, SUBMIT_TIMEOUT).await?;
         Ok(decided.answer.map(drop)?)
     }
 
@@ -113,15 +113,15 @@ impl Checkpoints {
 
     /// Begins a round unless one is open.
     async fn request(&self, first: u64) -> Result<(), Refused> {
-        let Ok(_turn) = self.requesting.try_acquire() else { return Ok(()) };
+        let Ok(_permit) = self.request_lock.try_acquire() else { return Ok(()) };
         let round_id = |view: &View| view.state.areas().proofs.round().map(|round| round.id);
         let view = self.context.services.view();
         // A restored cluster answers before it has recorded its voters.
-        let has_voters = view.state.members().members().any(|(_, member)| member.seat.voter);
+        let has_voters = view.state.members().members().any(|(_, member)| member.placement.voter);
         if !has_voters || view.state.is_signing_checkpoint(first, self.now(&view.state)) {
             return Ok(());
         }
-        let requested = self.submit(ProofsUpkeep::Request { first }).await;
+        let requested = self.submit(ProofsSystemCommand::Request { first }).await;
         // Another node may have been faster.
         if round_id(&self.context.services.view()) == round_id(&view) { requested } else { Ok(()) }
     }
@@ -141,7 +141,7 @@ impl Checkpoints {
         let (view, oldest) = (self.context.services.view(), self.context.services.archive.first_seq());
         let state = &view.state;
         let is_restore = state.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == oldest);
-        if oldest == 1 || is_restore || state.areas().archive.holding(Revision(oldest)).is_some() {
+        if oldest == 1 || is_restore || state.areas().archive.segment_of(Revision(oldest)).is_some() {
             return Ok(());
         }
         Err(Refused::unavailable(format!(
@@ -158,8 +158,8 @@ impl Checkpoints {
             let (state, now) = (&view.state, self.now(&view.state));
             metrics::update_gauges(state, &self.context.witnesses, now);
             let is_due = every_ms > 0 && state.areas().proofs.latest().is_none_or(|latest| latest.at.plus_ms(every_ms) <= now);
-            if !is_due || !self.context.replica.leads() || state.check_level(Operation::CheckpointRequested).is_err() {
-                self.note("schedule", Ok(()));
+            if !is_due || !self.context.replica.is_leader() || state.check_level(Operation::CheckpointRequested).is_err() {
+                self.record_result("schedule", Ok(()));
                 continue;
             }
             let is_reattaching = |first: u64| {
@@ -175,7 +175,7 @@ impl Checkpoints {
                 // Each refusal is a record.
                 sleep(SUBMIT_TIMEOUT).await;
             }
-            self.note("schedule", requested.map_err(|refused| refused.to_string()));
+            self.record_result("schedule", requested.map_err(|refused| refused.to_string()));
         }
     }
 }
@@ -205,7 +205,7 @@ pub(super) fn signed_note(state: &State, checkpoint: &SignedCheckpoint) -> Check
     Checkpoint {
         head: TreeHead { origin, size: checkpoint.size, root: checkpoint.root },
         signatures: signatures
-            .map(|one| NodePublicKey { cluster, node: one.node, public: one.key }.signature(&one.bytes))
+            .map(|signature| NodePublicKey { cluster, node: signature.node, public: signature.key }.signature(&signature.bytes))
             .chain(cosignatures)
             .collect(),
     }

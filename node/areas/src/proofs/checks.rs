@@ -10,7 +10,7 @@ use node_domain::areas::exposures::ExposureCause;
 use node_domain::guard::Alert;
 use node_domain::identity::Issuer;
 use node_domain::ids::Stamp;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::state::ExposureView;
 use node_domain::{State, limits};
 use proto::v1;
@@ -24,9 +24,9 @@ const FAILURES_MAX: usize = 20;
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
 /// The state includes the record of the request, so its time is the present.
-pub(super) fn run(state: &State, asking: &Asking<'_>, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
+pub(super) fn run(state: &State, access: &AccessContext<'_>, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
     let scope = Scope { state, period, now: state.stamp() };
-    let exposures = ExposureView::of(state, asking);
+    let exposures = ExposureView::for_caller(state, access);
     vec![
         scope.break_glass_reviews(),
         scope.break_glass_exposures(&exposures),
@@ -48,15 +48,16 @@ struct Scope<'a> {
 impl Scope<'_> {
     /// Emergency access that was granted before the period ended.
     fn grants(&self) -> impl Iterator<Item = &Incident> {
-        let granted = self.state.areas().break_glass.incidents().map(|incident| &**incident).filter(|one| one.token().is_some());
-        granted.filter(|one| one.grant.as_ref().is_some_and(|grant| grant.activated < self.period.end))
+        let granted =
+            self.state.areas().break_glass.incidents().map(|incident| &**incident).filter(|item| item.token().is_some());
+        granted.filter(|item| item.grant.as_ref().is_some_and(|grant| grant.activated < self.period.end))
     }
 
     fn break_glass_reviews(&self) -> v1::ControlCheck {
         let is_full = self.state.areas().break_glass.incidents().count() >= limits::BREAK_GLASS_INCIDENTS_MAX;
         let mut gaps = Vec::from_iter(is_full.then(|| "The cluster no longer keeps its oldest break-glass requests.".to_owned()));
         let mut results = Vec::new();
-        for grant in self.grants().filter(|one| one.review.as_ref().is_none_or(|review| review.at >= self.period.start)) {
+        for grant in self.grants().filter(|item| item.review.as_ref().is_none_or(|review| review.at >= self.period.start)) {
             let review = format!("The review of break-glass request {} of {}", grant.id(), grant.request.requester);
             match (&grant.review, self.state.break_glass_review_due(grant, self.now)) {
                 (Some(done), due) => results.push(due.filter(|due| done.at > *due).map(|_| format!("{review} was late."))),
@@ -80,8 +81,8 @@ impl Scope<'_> {
             (open > 0).then(|| format!("Break-glass request {id} exposed values that are still in use: {open}."))
         });
         // The review of a root token ends the tracking of what it read.
-        let reviewed = self.grants().filter(|one| one.review.as_ref().is_some_and(|review| review.at >= self.period.start));
-        let gaps = reviewed.filter(|one| self.state.open_exposures(one) == 0).filter_map(|grant| {
+        let reviewed = self.grants().filter(|item| item.review.as_ref().is_some_and(|review| review.at >= self.period.start));
+        let gaps = reviewed.filter(|item| self.state.open_exposures(item) == 0).filter_map(|grant| {
             let untracked = self.state.areas().break_glass.activity(grant.id())?.unresolved.len();
             (untracked > 0).then(|| {
                 format!(
@@ -95,12 +96,12 @@ impl Scope<'_> {
     }
 
     /// Tests each warning and critical alert of the period.
-    fn alerts(&self, name: &str, flaw: impl Fn(&Alert) -> Option<&'static str>) -> v1::ControlCheck {
+    fn alerts(&self, name: &str, problem: impl Fn(&Alert) -> Option<&'static str>) -> v1::ControlCheck {
         let outbox = &self.state.guard().outbox;
         let urgent = outbox.alerts().filter(|alert| alert.needs_response());
         let results = urgent
             .filter(|alert| alert.last >= self.period.start && alert.first < self.period.end)
-            .map(|alert| flaw(alert).map(|flaw| format!("Alert {} ({}) {flaw}.", alert.id, alert.kind.word())));
+            .map(|alert| problem(alert).map(|problem| format!("Alert {} ({}) {problem}.", alert.id, alert.kind.word())));
         let dropped = outbox.incomplete_until().filter(|until| *until >= self.period.start);
         check(name, results, dropped.map(|_| "The cluster no longer keeps alerts that may be from this period.".to_owned()))
     }
@@ -108,8 +109,10 @@ impl Scope<'_> {
     fn alert_delivery(&self) -> v1::ControlCheck {
         self.alerts("alert-delivery", |alert| {
             // The state does not say who received an alert, but a sink that has received nothing did not.
-            let most = self.state.guard().outbox.sinks_for(alert.kind, alert.severity).map(|sink| sink.delivered).max();
-            most.map_or(Some("has no sink"), |most| (most == 0 || !alert.is_delivered()).then_some("has not been delivered"))
+            let delivered = self.state.guard().outbox.sinks_for(alert.kind, alert.severity).map(|sink| sink.delivered).max();
+            delivered.map_or(Some("has no sink"), |delivered| {
+                (delivered == 0 || !alert.is_delivered()).then_some("has not been delivered")
+            })
         })
     }
 
@@ -136,17 +139,17 @@ impl Scope<'_> {
         let failure = format!("A lockout lasts {length}. Change that with `holdfast user lockout --period 30m`.");
         let changed = lockout.changed().filter(|changed| *changed > self.period.start);
         let gap = changed.map(|_| format!("The setting became {length} during the period, and may have been shorter before."));
-        let of_providers =
+        let provider_gap =
             self.state.identity().issuers().any(Issuer::is_interactive).then(|| {
                 "People also log in through OIDC or LDAP. The lockout of their identity provider is not tested.".to_owned()
             });
-        check("lockout", [(lockout.period_ms() < LOCKOUT_MS_MIN).then_some(failure)], gap.into_iter().chain(of_providers))
+        check("lockout", [(lockout.period_ms() < LOCKOUT_MS_MIN).then_some(failure)], gap.into_iter().chain(provider_gap))
     }
 
     fn rotation(&self, dates: &ValueDates) -> v1::ControlCheck {
         let (mut results, mut undated) = (Vec::new(), Vec::new());
-        for home in self.state.environments() {
-            let (name, counts) = (&home.about.name, rotation_counts(self.state, dates, home, self.now));
+        for env in self.state.environments() {
+            let (name, counts) = (&env.metadata.name, rotation_counts(self.state, dates, env, self.now));
             results
                 .push((counts.overdue > 0).then(|| format!("Secrets in {name} are overdue for rotation: {}.", counts.overdue)));
             undated.extend((counts.undated > 0).then(|| format!("{} in {name}", counts.undated)));

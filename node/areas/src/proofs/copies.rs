@@ -8,17 +8,17 @@ use std::sync::Arc;
 /// By environment, store, route and state. The journal shows all of these names to a caller who may audit it.
 pub(super) fn count(state: &State) -> Vec<v1::StoreCopyCount> {
     let mut counts = BTreeMap::<[&str; 4], u64>::new();
-    for (environment, home) in state.areas().stores.homes() {
-        let secrets = state.environment(environment).ok().map(|known| &known.secrets);
-        for copy in home.all_copies() {
+    for (environment, stores) in state.areas().stores.environments() {
+        let secrets = state.environment(environment).ok().map(|env| &env.secrets);
+        for copy in stores.all_copies() {
             let secret = secrets.and_then(|secrets| secrets.get(&copy.path)).map(Arc::as_ref);
-            let key = [environment.as_str(), copy.store.as_str(), copy.route.as_str(), home.state_of(copy, secret).word()];
+            let key = [environment.as_str(), copy.store.as_str(), copy.route.as_str(), stores.state_of(copy, secret).word()];
             *counts.entry(key).or_default() += 1;
         }
     }
-    let show = |(key, count): ([&str; 4], u64)| {
+    let to_proto = |(key, count): ([&str; 4], u64)| {
         let [environment, store, route, state] = key.map(str::to_owned);
         v1::StoreCopyCount { environment, store, route, state, count }
     };
-    counts.into_iter().map(show).collect()
+    counts.into_iter().map(to_proto).collect()
 }

@@ -38,6 +38,6 @@ pub(super) fn indicator(checkpoints: &Checkpoints, state: &State, now: Stamp) ->
     Some(if problems.is_empty() {
         pass(NAME, "no checkpoint is overdue, and none has failed".to_owned())
     } else {
-        warn(NAME, "checkpoints of the journal need attention".to_owned()).because(problems.join("; "))
+        warn(NAME, "checkpoints of the journal need attention".to_owned()).with_details(problems.join("; "))
     })
 }

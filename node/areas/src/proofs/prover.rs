@@ -2,7 +2,7 @@
 
 use super::branch_tree::{BranchTree, branch_of};
 use super::checkpoints::{Checkpoints, key_file};
-use super::records::{Records, offloaded};
+use super::records::{Records, offload};
 use super::tile_groups::TileGroups;
 use node_core::archive::Archive;
 use node_core::status::Refused;
@@ -41,7 +41,7 @@ impl<'a> Prover<'a> {
     }
 
     pub(super) async fn inclusion(&mut self, record: u64, checkpoint: &Checkpoint) -> Result<Inclusion, Refused> {
-        let (checkpoint, keys) = self.trusted(checkpoint)?;
+        let (checkpoint, keys) = self.verify_signers(checkpoint)?;
         let head = checkpoint.head;
         if !head.covers(record) {
             let (first, last) = (head.origin.first, head.last());
@@ -51,15 +51,15 @@ impl<'a> Prover<'a> {
         let path = self.path(&head, merkle::inclusion_ranges(index, head.size)).await?;
         let leaf = match branch_of(self.state, &head) {
             Some((_, branch)) if record > branch.after.0 => self.archive.branch_record(branch, record).await?,
-            _ => self.records.one(record).await?,
+            _ => self.records.read_one(record).await?,
         };
         let proof = Inclusion { leaf: leaf.to_vec(), index, path, checkpoint, keys };
-        proof.verify(None).map_err(|_| self.mismatch(&head))?;
+        proof.verify(None).map_err(|_| self.mismatch_error(&head))?;
         Ok(proof)
     }
 
     pub(super) async fn consistency(&mut self, old: &Checkpoint, new: &Checkpoint) -> Result<Consistency, Refused> {
-        let ((old, old_keys), (new, new_keys)) = (self.trusted(old)?, self.trusted(new)?);
+        let ((old, old_keys), (new, new_keys)) = (self.verify_signers(old)?, self.verify_signers(new)?);
         let (before, after) = (old.head, new.head);
         if before.origin.first != after.origin.first {
             return Err(Refused::failed_precondition(format!(
@@ -79,22 +79,22 @@ impl<'a> Prover<'a> {
             )));
         }
         if before.size > after.size {
-            return Err(self.mismatch(&before));
+            return Err(self.mismatch_error(&before));
         }
         let path = self.path(&after, merkle::consistency_ranges(before.size, after.size)).await?;
         let proof = Consistency { path, old, new, keys: [old_keys, new_keys].concat() };
-        proof.verify(None).map_err(|_| self.mismatch(&before))?;
+        proof.verify(None).map_err(|_| self.mismatch_error(&before))?;
         Ok(proof)
     }
 
     /// The checkpoint, and the keys of this cluster's nodes that signed it.
-    fn trusted(&self, checkpoint: &Checkpoint) -> Result<(Checkpoint, Vec<[u8; 32]>), Refused> {
-        let signers = self.keys.verify(checkpoint).map_err(|why| self.unverified(&checkpoint.head, &why))?;
+    fn verify_signers(&self, checkpoint: &Checkpoint) -> Result<(Checkpoint, Vec<[u8; 32]>), Refused> {
+        let signers = self.keys.verify(checkpoint).map_err(|why| self.signature_error(&checkpoint.head, &why))?;
         Ok((checkpoint.clone(), signers.iter().map(|key| key.public).collect()))
     }
 
     /// Keys and voters become known by signing. A restore or promotion loses those of later checkpoints, which may well be genuine.
-    fn unverified(&self, head: &TreeHead, why: &Invalid) -> Refused {
+    fn signature_error(&self, head: &TreeHead, why: &Invalid) -> Refused {
         let (epoch, last) = (head.origin.epoch, head.last());
         let knows_signers =
             self.state.areas().proofs.voters().any(|voters| u64::from(voters.epoch) == epoch && last <= voters.to);
@@ -120,7 +120,7 @@ impl<'a> Prover<'a> {
             path.push(match (&self.branch, tree) {
                 (Some(branch), _) if range.end > size => branch.subtree(&range),
                 (_, Some(tree)) => self.subtree(tree, size, range).await?,
-                (_, None) => return Err(self.mismatch(head)),
+                (_, None) => return Err(self.mismatch_error(head)),
             });
         }
         Ok(path)
@@ -144,7 +144,7 @@ impl<'a> Prover<'a> {
             tail.push(self.inside_tile(tree, size, whole.end * TILE_RECORDS..range.end).await?);
         }
         let (groups, tree) = (self.groups.clone(), tree.clone());
-        offloaded(move || groups.root(&tree, whole, &tail)).await
+        offload(move || groups.root(&tree, whole, &tail)).await
     }
 
     async fn inside_tile(&mut self, tree: &Tree, size: u64, range: Range<u64>) -> Result<Hash, Refused> {
@@ -161,7 +161,7 @@ impl<'a> Prover<'a> {
     }
 
     /// A signed checkpoint that this node's journal does not lead to.
-    fn mismatch(&self, head: &TreeHead) -> Refused {
+    fn mismatch_error(&self, head: &TreeHead) -> Refused {
         let mut timelines = self.state.recovery().timelines().iter();
         match timelines.find(|timeline| u64::from(timeline.epoch) > head.origin.epoch && timeline.after.0 < head.last()) {
             Some(timeline) if self.state.recovery().failback_into(timeline.epoch).is_some() => {

@@ -2,10 +2,10 @@
 //! that an outage skipped are not sent later.
 
 use super::checkpoints::{Checkpoints, signed_note};
-use node_core::backups::Place;
+use node_core::backups::BackupLocation;
 use node_core::config::CheckpointsConfig;
-use node_domain::areas::proofs::{Destination, ProofsUpkeep};
-use node_services::outgoing::{Outgoing, chain};
+use node_domain::areas::proofs::{Destination, ProofsSystemCommand};
+use node_services::outgoing::{Outgoing, error_chain};
 use proto_proof::Checkpoint;
 use proto_time::Backoff;
 use std::sync::Arc;
@@ -29,32 +29,34 @@ pub(super) async fn publish_checkpoints(checkpoints: Arc<Checkpoints>) {
 
 async fn publish_to(checkpoints: &Checkpoints, destination: Destination) {
     let (context, mut backoff) = (&checkpoints.context, POLL);
-    let place = Place::new(context.checkpoints.to.clone());
+    let location = BackupLocation::new(context.checkpoints.to.clone());
     loop {
         tokio::time::sleep(backoff.next_delay()).await;
         let Some((round, note)) = unpublished(checkpoints, destination) else {
-            checkpoints.note(destination.word(), Ok(()));
+            checkpoints.record_result(destination.word(), Ok(()));
             backoff = POLL;
             continue;
         };
-        let sending = async {
+        let send = async {
             match destination {
-                Destination::Store => store(&place, &note).await,
+                Destination::Store => store(&location, &note).await,
                 Destination::Webhook => post(&context.services.outgoing, &context.checkpoints, &note).await,
             }
         };
-        let mut sent =
-            tokio::time::timeout(TIMEOUT, sending).await.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
+        let mut sent = tokio::time::timeout(TIMEOUT, send).await.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
         let result = if sent.is_ok() { "ok" } else { "failed" };
         metrics::counter!("holdfast_checkpoint_publications_total", "destination" => destination.word(), "result" => result)
             .increment(1);
         if sent.is_ok() {
-            sent = checkpoints.submit(ProofsUpkeep::Publish { round, destination }).await.map_err(|refused| refused.to_string());
+            sent = checkpoints
+                .submit(ProofsSystemCommand::Publish { round, destination })
+                .await
+                .map_err(|refused| refused.to_string());
         }
         if sent.is_ok() {
             backoff = POLL;
         }
-        checkpoints.note(destination.word(), sent);
+        checkpoints.record_result(destination.word(), sent);
     }
 }
 
@@ -64,11 +66,11 @@ fn unpublished(checkpoints: &Checkpoints, destination: Destination) -> Option<(u
     let (state, proofs) = (&view.state, &view.state.areas().proofs);
     // A checkpoint from before a restore may be older than what the destination has.
     let latest = proofs.latest().filter(|latest| latest.epoch == state.epoch() && !proofs.is_published(latest, destination))?;
-    checkpoints.context.replica.leads().then(|| (latest.round, signed_note(state, latest)))
+    checkpoints.context.replica.is_leader().then(|| (latest.round, signed_note(state, latest)))
 }
 
-async fn store(place: &Place, note: &Checkpoint) -> Result<(), String> {
-    let store = place.store().await.map_err(|error| error.to_string())?;
+async fn store(location: &BackupLocation, note: &Checkpoint) -> Result<(), String> {
+    let store = location.store().await.map_err(|error| error.to_string())?;
     let origin = note.head.origin;
     for name in [&format!("e{}-r{}/{:020}.checkpoint", origin.epoch, origin.first, note.head.last()), LATEST] {
         store.write_unless_stored(name, note.to_string().into_bytes()).await.map_err(|error| error.to_string())?;
@@ -80,6 +82,6 @@ async fn store(place: &Place, note: &Checkpoint) -> Result<(), String> {
 async fn post(outgoing: &Outgoing, config: &CheckpointsConfig, note: &Checkpoint) -> Result<(), String> {
     let request = outgoing.client(|builder| builder)?.post(config.webhook.as_deref().unwrap_or_default());
     let sent = request.header("content-type", "text/plain; charset=utf-8").body(note.to_string()).send().await;
-    let status = sent.map_err(|error| chain(&error.without_url()))?.status();
+    let status = sent.map_err(|error| error_chain(&error.without_url()))?.status();
     if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
 }

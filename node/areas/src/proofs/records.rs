@@ -1,7 +1,7 @@
 //! Reads records in bulk, from this node's disk or from the archive.
 
 use bytes::Bytes;
-use node_core::archive::{Reader, Unreached};
+use node_core::archive::{ArchiveError, Reader};
 use node_core::status::Refused;
 use node_services::request::ServiceContext;
 use proto_proof::merkle::{Hash, leaf_hash};
@@ -27,16 +27,16 @@ impl Records {
     pub(super) async fn read(&mut self, range: Range<u64>) -> Result<Vec<Bytes>, Refused> {
         let range = range.start..range.end.min(range.start + READ_RECORDS);
         let (journal, wanted) = (self.services.journal.clone(), range.clone());
-        match offloaded(move || read_blocks(&journal, wanted)).await? {
+        match offload(move || read_blocks(&journal, wanted)).await? {
             Ok(leaves) if leaves.is_empty() => {
                 Err(Refused::unavailable(format!("this node does not have record {} yet", range.start)))
             }
             Ok(leaves) => {
-                self.archive.leave();
+                self.archive.release();
                 Ok(leaves)
             }
             Err(JournalError::NotKept { .. }) => {
-                let records = self.archive.around(range.start).await.map_err(|why| refusal(&why))?;
+                let records = self.archive.read_around(range.start).await.map_err(|why| refusal(&why))?;
                 Ok(records.into_iter().filter(|record| range.contains(&record.seq)).map(|record| record.leaf).collect())
             }
             Err(error) => Err(Refused::data_loss(format!("the journal of this node is damaged: {error}"))),
@@ -44,9 +44,9 @@ impl Records {
     }
 
     /// The bytes of one record.
-    pub(super) async fn one(&mut self, record: u64) -> Result<Bytes, Refused> {
+    pub(super) async fn read_one(&mut self, record: u64) -> Result<Bytes, Refused> {
         let leaf = self.read(record..record + 1).await?.pop();
-        leaf.ok_or_else(|| refusal(&Unreached::Nowhere(record)))
+        leaf.ok_or_else(|| refusal(&ArchiveError::NotFound(record)))
     }
 
     /// The leaf hash of each record in a range.
@@ -55,14 +55,14 @@ impl Records {
         while next < range.end {
             let leaves = self.read(next..range.end).await?;
             next += leaves.len() as u64;
-            hashes.extend(offloaded(move || leaves.iter().map(|leaf| leaf_hash(leaf)).collect::<Vec<_>>()).await?);
+            hashes.extend(offload(move || leaves.iter().map(|leaf| leaf_hash(leaf)).collect::<Vec<_>>()).await?);
         }
         Ok(hashes)
     }
 }
 
 /// Runs work off the threads that serve.
-pub(super) async fn offloaded<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refused> {
+pub(super) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refused> {
     raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))
 }
 
@@ -82,12 +82,14 @@ fn read_blocks(journal: &Journal, range: Range<u64>) -> Result<Vec<Bytes>, Journ
     Ok(leaves)
 }
 
-fn refusal(why: &Unreached) -> Refused {
+fn refusal(why: &ArchiveError) -> Refused {
     match why {
-        Unreached::Missing(_) | Unreached::Changed { .. } | Unreached::Journal(_) => Refused::data_loss(why.to_string()),
-        Unreached::Away { .. } | Unreached::Backup(_) | Unreached::NoBackup => Refused::Later(why.to_string()),
-        Unreached::Busy => Refused::resource_exhausted(why.to_string()),
+        ArchiveError::Missing(_) | ArchiveError::Changed { .. } | ArchiveError::Journal(_) => Refused::data_loss(why.to_string()),
+        ArchiveError::Unavailable { .. } | ArchiveError::Backup(_) | ArchiveError::NoBackup => {
+            Refused::RetryLater(why.to_string())
+        }
+        ArchiveError::Busy => Refused::resource_exhausted(why.to_string()),
         // A node that has just joined or was just restored is still fetching them.
-        Unreached::Nowhere(_) => Refused::unavailable(format!("{why}: try another node, or try again later")),
+        ArchiveError::NotFound(_) => Refused::unavailable(format!("{why}: try another node, or try again later")),
     }
 }

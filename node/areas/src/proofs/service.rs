@@ -50,22 +50,22 @@ impl ProofsService {
         let (caller, message) = self.services.receive(call, Operation::AuditCheckpoint);
         let index = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::Checkpoint))).await?.index;
         let view = self.checkpoints.cover(index).await?;
-        Ok(show(&self.checkpoints, &view.state, covering(&view.state, index).ok_or_else(no_checkpoint)?))
+        Ok(to_proto(&self.checkpoints, &view.state, covering(&view.state, index).ok_or_else(no_checkpoint)?))
     }
 
     async fn get_checkpoint(&self, call: Call<v1::GetCheckpointRequest>) -> Reply<v1::Checkpoint> {
         let (caller, message) = self.services.receive(call, Operation::AuditCheckpointRead);
-        let done = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ReadCheckpoint))).await?;
-        let state = &done.view.state;
-        Ok(show(&self.checkpoints, state, state.areas().proofs.latest().ok_or_else(no_checkpoint)?))
+        let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ReadCheckpoint))).await?;
+        let state = &committed.view.state;
+        Ok(to_proto(&self.checkpoints, state, state.areas().proofs.latest().ok_or_else(no_checkpoint)?))
     }
 
     async fn get_keys(&self, call: Call<v1::GetCheckpointKeysRequest>) -> Reply<v1::CheckpointKeys> {
         let (caller, message) = self.services.receive(call, Operation::AuditKeys);
-        let done = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ReadKeys))).await?;
+        let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ReadKeys))).await?;
         // Keys become known by signing, so today's voters must have had a round.
-        if !done.view.state.has_checkpoint_of_voters() {
-            self.checkpoints.cover(done.index).await?;
+        if !committed.view.state.has_checkpoint_of_voters() {
+            self.checkpoints.cover(committed.index).await?;
         }
         let view = self.checkpoints.await_keys().await;
         let keys = key_file(&view.state);
@@ -82,14 +82,14 @@ impl ProofsService {
             1..=PROOFS_MAX => Ok(proofs(ProofsCommand::Prove { records: message.records.clone() })),
             _ => Err(Rejection::invalid(format!("give 1 to {PROOFS_MAX} record numbers"))),
         };
-        let done = self.services.submit(&caller, &message, command).await?;
-        let (given, mut view) = (parse_optional(&message.checkpoint)?, done.view);
+        let committed = self.services.submit(&caller, &message, command).await?;
+        let (given, mut view) = (parse_optional(&message.checkpoint)?, committed.view);
         // The branch of an old primary can be longer than the journal.
-        let last = given.as_ref().map_or(0, |given| given.head.last()).max(done.index);
+        let last = given.as_ref().map_or(0, |given| given.head.last()).max(committed.index);
         if let Some(record) = message.records.iter().find(|record| !(1..=last).contains(record)) {
             return Err(Refused::not_found(format!(
                 "record {record} does not exist: the journal has records 1 to {}",
-                done.index
+                committed.index
             )));
         }
         for record in message.records.iter().filter(|_| given.is_none()) {
@@ -108,12 +108,12 @@ impl ProofsService {
 
     async fn prove_consistency(&self, call: Call<v1::ProveConsistencyRequest>) -> Reply<v1::ProveConsistencyResponse> {
         let (caller, message) = self.services.receive(call, Operation::AuditProve);
-        let done = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ProveConsistency))).await?;
+        let committed = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ProveConsistency))).await?;
         let old = Checkpoint::parse(&message.old_checkpoint).map_err(|why| unusable(&why))?;
-        let (given, mut view) = (parse_optional(&message.new_checkpoint)?, done.view);
+        let (given, mut view) = (parse_optional(&message.new_checkpoint)?, committed.view);
         // The caller asks about the journal as it is now, and the newest checkpoint may be their own.
         if given.is_none() {
-            view = self.checkpoints.cover(done.index).await?;
+            view = self.checkpoints.cover(committed.index).await?;
         }
         let state = &view.state;
         let new = given.or_else(|| state.areas().proofs.latest().map(|latest| signed_note(state, latest)));
@@ -130,12 +130,12 @@ impl ProofsService {
         } else {
             Ok(proofs(ProofsCommand::Summarize))
         };
-        let done = self.services.submit(&caller, &message, command).await?;
+        let committed = self.services.submit(&caller, &message, command).await?;
         // A node that is still fetching old records would count too few.
         self.checkpoints.check_complete()?;
         let _reader = self.readers.acquire().await;
-        let token = caller.token_of_answer(&done.view)?.clone();
-        summary::page(&self.services, (caller, token), &message, done.index).await
+        let token = caller.token_for_reply(&committed.view)?.clone();
+        summary::page(&self.services, (caller, token), &message, committed.index).await
     }
 
     async fn record_report(&self, call: Call<v1::RecordReportRequest>) -> Reply<v1::RecordReportResponse> {
@@ -155,7 +155,7 @@ fn no_checkpoint() -> Refused {
     Refused::not_found("the journal has no checkpoint yet: create one with `holdfast audit checkpoint`")
 }
 
-fn show(checkpoints: &Checkpoints, state: &State, checkpoint: &SignedCheckpoint) -> v1::Checkpoint {
+fn to_proto(checkpoints: &Checkpoints, state: &State, checkpoint: &SignedCheckpoint) -> v1::Checkpoint {
     let note = signed_note(state, checkpoint);
     let published = [Destination::Store, Destination::Webhook].into_iter();
     v1::Checkpoint {

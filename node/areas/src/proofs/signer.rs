@@ -1,10 +1,10 @@
 //! Every node hashes its own copy of the journal behind the commit path, and signs the root when a round asks for it.
 
 use super::checkpoints::Checkpoints;
-use super::records::{Records, offloaded};
+use super::records::{Records, offload};
 use super::tile_groups::TileGroups;
 use node_core::status::Refused;
-use node_domain::areas::proofs::{NodeSignature, ProofsUpkeep, Round, TILE_RECORDS, Tree};
+use node_domain::areas::proofs::{NodeSignature, ProofsSystemCommand, Round, TILE_RECORDS, Tree};
 use proto_proof::merkle::{Hash, root};
 use proto_proof::{Origin, TreeHead};
 use std::collections::BTreeMap;
@@ -19,12 +19,12 @@ const FOLLOW_TILES: u64 = 16;
 
 pub(super) async fn sign_rounds(checkpoints: Arc<Checkpoints>) {
     let services = &checkpoints.context.services;
-    let (mut revision, mut tiles) = (services.conduit.published().follow_control(), Tiles::default());
+    let (mut revision, mut tiles) = (services.forwarder.published().follow_control(), Tiles::default());
     loop {
         tokio::time::sleep(PAUSE).await;
         revision.mark_seen();
         let progress = tiles.advance(&checkpoints).await;
-        checkpoints.note("signing", progress.as_ref().map(drop).map_err(Refused::to_string));
+        checkpoints.record_result("signing", progress.as_ref().map(drop).map_err(Refused::to_string));
         match progress {
             Ok(Progress::More) => {}
             Ok(Progress::Idle) => {
@@ -57,8 +57,8 @@ impl Tiles {
             let (cluster, signed) = (*state.cluster(), proofs.tree(round.first).cloned());
             // Hashing can take minutes, and a view keeps old state alive.
             drop(view);
-            let upkeep = self.sign(checkpoints, &mut records, (cluster, &round), signed).await?;
-            return checkpoints.submit(upkeep).await.map(|()| Progress::More);
+            let system_command = self.sign(checkpoints, &mut records, (cluster, &round), signed).await?;
+            return checkpoints.submit(system_command).await.map(|()| Progress::More);
         }
         let unsigned = proofs.tree(round.first).map_or(round.first, |tree| tree.next_record());
         self.0 = self.0.split_off(&unsigned);
@@ -76,7 +76,7 @@ impl Tiles {
             return Ok(*hash);
         }
         let leaves = records.hashes(start..start + TILE_RECORDS).await?;
-        let hash = offloaded(move || root(&leaves)).await?;
+        let hash = offload(move || root(&leaves)).await?;
         metrics::counter!("holdfast_checkpoint_hashed_records_total").increment(TILE_RECORDS);
         self.0.insert(start, hash);
         Ok(hash)
@@ -88,7 +88,7 @@ impl Tiles {
         records: &mut Records,
         (cluster, round): ([u8; 16], &Round),
         signed: Option<Tree>,
-    ) -> Result<ProofsUpkeep, Refused> {
+    ) -> Result<ProofsSystemCommand, Refused> {
         let start = |tile: u64| round.first + tile * TILE_RECORDS;
         // A node that signs late finds the round's own checkpoint here, and states its own root whether that agrees or not.
         let previous = signed.as_ref().map(|tree| &tree.checkpoint).filter(|checkpoint| checkpoint.round != round.id);
@@ -105,12 +105,12 @@ impl Tiles {
         let tail = (!rest.is_empty()).then(|| root(&rest));
         let added: Vec<Hash> = tiles.iter().copied().chain(tail).collect();
         let (groups, base) = (checkpoints.groups.clone(), round.base);
-        let root = offloaded(move || extended_root(&groups, signed.as_ref(), base, &added)).await??;
+        let root = offload(move || extended_root(&groups, signed.as_ref(), base, &added)).await??;
         let head = TreeHead { origin: Origin { cluster, epoch: round.epoch.into(), first: round.first }, size: round.size, root };
         let signer = &checkpoints.context.checkpoint_signer;
         let (node, bytes) = (checkpoints.context.services.node_id, signer.sign(head.to_string().as_bytes()).to_vec());
         let signature = NodeSignature { node, key: signer.public().0, root, bytes };
-        Ok(ProofsUpkeep::Sign { round: round.id, signature, tiles, tail })
+        Ok(ProofsSystemCommand::Sign { round: round.id, signature, tiles, tail })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Counts the records of a period by operation and outcome. A report is composed of these counts.
 
-use super::records::{Records, offloaded};
+use super::records::{Records, offload};
 use super::{checks, copies};
 use bytes::Bytes;
 use node_core::status::Refused;
@@ -10,7 +10,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::ROOT;
 use node_domain::token::Token;
 use node_services::api::audit;
-use node_services::api::audit::coverage::{self, Reach};
+use node_services::api::audit::coverage::{self, SearchDepth};
 use node_services::request::{Caller, ServiceContext};
 use proto::v1;
 use proto_record::leaf::{Leaf, LeafError, Outcome};
@@ -45,21 +45,24 @@ pub(super) async fn page(
     while next < end && !counts.is_past && Instant::now() < deadline {
         let leaves = records.read(next..end).await?;
         next += leaves.len() as u64;
-        counts = offloaded(move || counts.add(&leaves).map(|()| counts)).await?.map_err(|error| unreadable(&error))?;
+        counts = offload(move || counts.add(&leaves).map(|()| counts)).await?.map_err(|error| unreadable(&error))?;
     }
     let next_seq = if next < end && !counts.is_past { next } else { 0 };
-    let view = if request.from_seq == 0 { crate::exposures::settled(services).await } else { services.view() };
-    let groups =
-        counts.groups.into_iter().map(|((operation, outcome), group)| group.show(&view.state, operation, outcome)).collect();
+    let view = if request.from_seq == 0 { crate::exposures::settled_view(services).await } else { services.view() };
+    let groups = counts
+        .groups
+        .into_iter()
+        .map(|((operation, outcome), group)| group.into_proto(&view.state, operation, outcome))
+        .collect();
     let mut page = v1::SummarizeResponse { groups, next_seq, oldest_seq, ..Default::default() };
     if request.from_seq == 0 {
         page.coverage =
-            Some(coverage::of_period(services, request.from_ms, request.to_ms.saturating_sub(1), Reach::Archive).await?);
+            Some(coverage::for_period(services, request.from_ms, request.to_ms.saturating_sub(1), SearchDepth::Archive).await?);
         page.checks_version = checks::VERSION;
         let period = Stamp(counts.period_us.start)..Stamp(to_us);
         let dates = crate::posture::ValueDates::new(services);
-        (page.copies, page.checks) = offloaded(move || {
-            (copies::count(&view.state), checks::run(&view.state, &caller.asking(&view, &token), &dates, period))
+        (page.copies, page.checks) = offload(move || {
+            (copies::count(&view.state), checks::run(&view.state, &caller.access(&view, &token), &dates, period))
         })
         .await?;
     }
@@ -69,7 +72,7 @@ pub(super) async fn page(
 /// A record at or shortly before the first one of the period. No archived file is read to find it.
 async fn start_of(services: &ServiceContext, from_us: u64) -> Result<u64, Refused> {
     let index = services.index.clone();
-    let on_disk = audit::offloaded(move || index.first_since(from_us)).await?;
+    let on_disk = audit::offload_read(move || index.first_since(from_us)).await?;
     if on_disk > services.journal.first_seq() {
         return Ok(on_disk);
     }
@@ -130,13 +133,13 @@ impl Group {
         self.newest.push_back(leaf.seq);
     }
 
-    fn show(self, state: &State, operation: u16, outcome: Outcome) -> v1::RecordGroup {
+    fn into_proto(self, state: &State, operation: u16, outcome: Outcome) -> v1::RecordGroup {
         let named = |(actor, count): (String, u64)| {
             let actor_name = state.display_name(&actor).unwrap_or_default();
             v1::ActorCount { actor, count, actor_name }
         };
         let mut actors: Vec<_> = self.actors.into_iter().map(named).collect();
-        actors.sort_by(|one, other| one.actor.cmp(&other.actor));
+        actors.sort_by(|left, right| left.actor.cmp(&right.actor));
         v1::RecordGroup {
             operation: Operation::from_number(operation).map_or("unknown", Operation::word).to_owned(),
             operation_number: operation.into(),

@@ -2,9 +2,9 @@
 
 use super::checkpoints::{Checkpoints, signed_note};
 use super::prover::Prover;
-use super::witness_client::{Answer, add_checkpoint};
+use super::witness_client::{WitnessReply, add_checkpoint};
 use node_domain::State;
-use node_domain::areas::proofs::{Cosignature, ProofsUpkeep, SignedCheckpoint, WitnessRefusal};
+use node_domain::areas::proofs::{Cosignature, ProofsSystemCommand, SignedCheckpoint, WitnessRefusal};
 use node_domain::operation::Operation;
 use proto_proof::{Witness, merkle};
 use proto_time::Backoff;
@@ -43,13 +43,13 @@ async fn follow(checkpoints: &Checkpoints, witness: &Witness) {
         sleep(POLL).await;
         let view = context.services.view();
         let state = &view.state;
-        let may_send = context.replica.leads()
+        let may_send = context.replica.is_leader()
             && context.services.check_live().is_ok()
             && state.check_level(Operation::CheckpointWitnessed).is_ok();
         let is_due =
             |latest: &&SignedCheckpoint| may_send && latest.epoch == state.epoch() && !has_cosigned(state, witness, latest);
         let Some(latest) = state.areas().proofs.latest().filter(is_due) else {
-            checkpoints.note(&task, Ok(()));
+            checkpoints.record_result(&task, Ok(()));
             backoff = RETRY;
             continue;
         };
@@ -65,7 +65,7 @@ async fn follow(checkpoints: &Checkpoints, witness: &Witness) {
         };
         let result = if sent == Ok(true) { "ok" } else { "failed" };
         metrics::counter!("holdfast_checkpoint_publications_total", "destination" => "witness", "result" => result).increment(1);
-        checkpoints.note(&task, sent.map(drop));
+        checkpoints.record_result(&task, sent.map(drop));
         (tried_round, retry_at) = (latest.round, Instant::now() + backoff.next_delay());
     }
 }
@@ -82,26 +82,26 @@ impl Exchange<'_> {
     /// Whether the witness has cosigned.
     async fn send(&self) -> Result<bool, String> {
         let latest = self.latest;
-        let known =
-            last_cosigned(self.state, self.witness).filter(|known| (known.epoch, known.first) == (latest.epoch, latest.first));
-        let mut answer = self.ask(known.map_or(0, |known| known.size), latest).await?;
-        if let Answer::Conflict(size) = answer {
-            if let Some(known) = known.filter(|known| size < known.size) {
-                self.record(WitnessRefusal::Forgotten { last: known.last() }).await?;
+        let cosigned = last_cosigned(self.state, self.witness)
+            .filter(|cosigned| (cosigned.epoch, cosigned.first) == (latest.epoch, latest.first));
+        let mut reply = self.request(cosigned.map_or(0, |cosigned| cosigned.size), latest).await?;
+        if let WitnessReply::Conflict(size) = reply {
+            if let Some(cosigned) = cosigned.filter(|cosigned| size < cosigned.size) {
+                self.record_refusal(WitnessRefusal::Forgotten { last: cosigned.last() }).await?;
             }
-            answer = if size > latest.size {
-                Answer::Refused(WitnessRefusal::Ahead { last: size.saturating_add(latest.first - 1) })
+            reply = if size > latest.size {
+                WitnessReply::Refused(WitnessRefusal::Ahead { last: size.saturating_add(latest.first - 1) })
             } else {
-                self.ask(size, latest).await?
+                self.request(size, latest).await?
             };
         }
-        match answer {
-            Answer::Cosigned(signature) => {
+        match reply {
+            WitnessReply::Cosigned(signature) => {
                 let cosignature = Cosignature { checkpoint: Arc::new(latest.clone()), bytes: signature.bytes };
-                self.submit(ProofsUpkeep::Cosign { witness: self.witness.name.clone(), cosignature }).await.map(|()| true)
+                self.submit(ProofsSystemCommand::Cosign { witness: self.witness.name.clone(), cosignature }).await.map(|()| true)
             }
-            Answer::Refused(refusal) => self.record(refusal).await.map(|()| false),
-            Answer::Conflict(_) => Err("it names another size of its tree in each answer".to_owned()),
+            WitnessReply::Refused(refusal) => self.record_refusal(refusal).await.map(|()| false),
+            WitnessReply::Conflict(_) => Err("it names another size of its tree in each answer".to_owned()),
         }
     }
 
@@ -110,24 +110,26 @@ impl Exchange<'_> {
         let old = last_cosigned(self.state, self.witness);
         let replaced = self.state.recovery().fork().and_then(|fork| fork.supersedes.last().copied());
         if let Some(epoch) = replaced.filter(|epoch| old.is_none_or(|old| old.epoch < *epoch)) {
-            self.record(WitnessRefusal::Unlinked { epoch }).await?;
+            self.record_refusal(WitnessRefusal::Unlinked { epoch }).await?;
         }
         let Some(old) = old else { return Ok(()) };
         let restores = self.state.recovery().timelines();
         let Some(kept) = restores.iter().find(|timeline| timeline.epoch > old.epoch).map(|timeline| timeline.after.0) else {
             return Ok(());
         };
-        match self.ask(old.size, old).await? {
-            Answer::Conflict(size) if size.saturating_add(old.first - 1) > kept => {
-                self.record(WitnessRefusal::Discarded { first: kept + 1, last: size.saturating_add(old.first - 1) }).await
+        match self.request(old.size, old).await? {
+            WitnessReply::Conflict(size) if size.saturating_add(old.first - 1) > kept => {
+                self.record_refusal(WitnessRefusal::Discarded { first: kept + 1, last: size.saturating_add(old.first - 1) }).await
             }
-            Answer::Conflict(size) if size > old.size => Ok(()),
-            Answer::Cosigned(_) => Ok(()),
-            Answer::Conflict(_) | Answer::Refused(_) => self.record(WitnessRefusal::Forgotten { last: old.last() }).await,
+            WitnessReply::Conflict(size) if size > old.size => Ok(()),
+            WitnessReply::Cosigned(_) => Ok(()),
+            WitnessReply::Conflict(_) | WitnessReply::Refused(_) => {
+                self.record_refusal(WitnessRefusal::Forgotten { last: old.last() }).await
+            }
         }
     }
 
-    async fn ask(&self, old_size: u64, checkpoint: &SignedCheckpoint) -> Result<Answer, String> {
+    async fn request(&self, old_size: u64, checkpoint: &SignedCheckpoint) -> Result<WitnessReply, String> {
         let (services, note) = (&self.checkpoints.context.services, signed_note(self.state, checkpoint));
         let mut path = Vec::new();
         if (1..checkpoint.size).contains(&old_size) {
@@ -141,15 +143,15 @@ impl Exchange<'_> {
     }
 
     /// Records a refusal once for each checkpoint, however often it is retried.
-    async fn record(&self, refusal: WitnessRefusal) -> Result<(), String> {
+    async fn record_refusal(&self, refusal: WitnessRefusal) -> Result<(), String> {
         let (witness, round) = (self.witness.name.clone(), self.latest.round);
         if self.state.areas().proofs.witness(&witness).is_some_and(|status| status.refusal == Some((round, refusal))) {
             return Ok(());
         }
-        self.submit(ProofsUpkeep::RecordRefusal { witness, round, refusal }).await
+        self.submit(ProofsSystemCommand::RecordRefusal { witness, round, refusal }).await
     }
 
-    async fn submit(&self, upkeep: ProofsUpkeep) -> Result<(), String> {
-        self.checkpoints.submit(upkeep).await.map_err(|refused| refused.to_string())
+    async fn submit(&self, system_command: ProofsSystemCommand) -> Result<(), String> {
+        self.checkpoints.submit(system_command).await.map_err(|refused| refused.to_string())
     }
 }

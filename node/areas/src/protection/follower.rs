@@ -4,8 +4,8 @@
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::protection::{Finding, ProtectionUpkeep, RuleKind};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::protection::{Finding, ProtectionSystemCommand, RuleKind};
 use node_domain::detection::Detector;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
@@ -21,42 +21,43 @@ const WARM_UP_RECORDS: u64 = 5_000_000;
 /// It reports no finding that was older than this when it began.
 const REPORT_AGE_MS_MAX: u64 = 15 * 60 * 1000;
 /// If it has not seen the journal from its start, every busy service looks new. So peaks are only learned for this long.
-const BLIND_MS: u64 = 60 * 60 * 1000;
+const LEARNING_MS: u64 = 60 * 60 * 1000;
 /// About so many records are read before the findings are reported.
 pub(super) const PASS_RECORDS: u64 = 50_000;
 
-struct Follower {
+struct JournalFollower {
     detector: Detector,
     /// The next record to read.
     next: u64,
     /// Findings at or before this record and time belong to the past.
-    past: (u64, Stamp),
+    cutoff: (u64, Stamp),
     /// Until when peaks are only learned; `None` until the first record has been read.
-    blind_until: Option<Stamp>,
+    learning_until: Option<Stamp>,
     pending: VecDeque<Finding>,
 }
 
 pub(super) async fn follow_journal(FeatureContext { services, replica, clock, .. }: FeatureContext) {
-    let (engine, mut follower) = (services.engine.clone(), None::<Follower>);
+    let (engine, mut follower) = (services.engine.clone(), None::<JournalFollower>);
     loop {
         let view = engine.view();
-        let is_possible = replica.leads() && view.state.members().level() >= Operation::DetectionReport.level();
+        let is_possible = replica.is_leader() && view.state.members().level() >= Operation::DetectionReport.level();
         let mut is_behind = false;
         if is_possible && Detector::is_needed(&view.state.areas().protection) {
             let now = clock.log_time(&view.state);
-            let kept = follower.take().and_then(|known| known.reconfigured(&view));
+            let previous = follower.take().and_then(|current| current.reconfigure(&view));
             follower =
-                read_on(&engine, kept.unwrap_or_else(|| Follower::new(&engine, &view, now)), view.state.revision().0).await;
+                run_pass(&engine, previous.unwrap_or_else(|| JournalFollower::new(&engine, &view, now)), view.state.revision().0)
+                    .await;
         } else {
             follower = None;
         }
-        let unread = follower.as_ref().map_or(0, |known| (view.state.revision().0 + 1).saturating_sub(known.next));
+        let unread = follower.as_ref().map_or(0, |current| (view.state.revision().0 + 1).saturating_sub(current.next));
         drop(view);
         metrics::gauge!("holdfast_detection_lag_records").set(unread as f64);
         metrics::gauge!("holdfast_detection_memory_bytes")
-            .set(follower.as_ref().map_or(0, |known| known.detector.memory_bytes()) as f64);
-        if let Some(known) = &mut follower {
-            is_behind = known.report(&engine).await && unread > 0 && engine.journal.head().next_seq > known.next;
+            .set(follower.as_ref().map_or(0, |current| current.detector.memory_bytes()) as f64);
+        if let Some(current) = &mut follower {
+            is_behind = current.report(&engine).await && unread > 0 && engine.journal.head().next_seq > current.next;
         }
         if !is_behind {
             tokio::time::sleep(PERIOD).await;
@@ -65,7 +66,7 @@ pub(super) async fn follow_journal(FeatureContext { services, replica, clock, ..
 }
 
 /// One pass, off the threads that serve requests.
-async fn read_on(engine: &Arc<Engine>, mut follower: Follower, last: u64) -> Option<Follower> {
+async fn run_pass(engine: &Arc<Engine>, mut follower: JournalFollower, last: u64) -> Option<JournalFollower> {
     if follower.next > last || !follower.pending.is_empty() {
         return Some(follower);
     }
@@ -81,7 +82,7 @@ async fn read_on(engine: &Arc<Engine>, mut follower: Follower, last: u64) -> Opt
 }
 
 /// Gives the records from `next` to `last` to the detector. Returns the time of the first.
-pub(super) fn observe_held(
+pub(super) fn observe_local(
     engine: &Engine,
     detector: &mut Detector,
     (next, last): (&mut u64, u64),
@@ -99,27 +100,27 @@ pub(super) fn observe_held(
     Ok(first)
 }
 
-impl Follower {
-    fn new(engine: &Engine, view: &View, now: Stamp) -> Follower {
+impl JournalFollower {
+    fn new(engine: &Engine, view: &View, now: Stamp) -> JournalFollower {
         let settings = &view.state.areas().protection;
         let next = view.state.revision().0.saturating_sub(WARM_UP_RECORDS).max(engine.journal.first_seq()).max(1);
-        Follower {
+        JournalFollower {
             detector: Detector::live(settings),
             next,
-            past: (settings.progress().configured, Stamp(now.0.saturating_sub(REPORT_AGE_MS_MAX * 1000))),
-            blind_until: (next == 1).then_some(Stamp(0)),
+            cutoff: (settings.progress().configured, Stamp(now.0.saturating_sub(REPORT_AGE_MS_MAX * 1000))),
+            learning_until: (next == 1).then_some(Stamp(0)),
             pending: VecDeque::new(),
         }
     }
 
-    fn reconfigured(mut self, view: &View) -> Option<Follower> {
+    fn reconfigure(mut self, view: &View) -> Option<JournalFollower> {
         self.detector.reconfigure(&view.state.areas().protection).then_some(self)
     }
 
     fn read(&mut self, engine: &Engine, last: u64) {
         let (mut findings, until) = (Vec::new(), last.min(self.next + PASS_RECORDS));
-        match observe_held(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
-            Ok(first) => self.blind_until = self.blind_until.or(first.map(|first| first.plus_ms(BLIND_MS))),
+        match observe_local(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
+            Ok(first) => self.learning_until = self.learning_until.or(first.map(|first| first.plus_ms(LEARNING_MS))),
             Err(why) if self.next < engine.journal.first_seq() => {
                 tracing::warn!(why, from = self.next, "detection skips audit records that have left the disk");
                 self.next = engine.journal.first_seq();
@@ -130,11 +131,11 @@ impl Follower {
                 self.next = until + 1;
             }
         }
-        let is_blind = |finding: &Finding| {
+        let is_learning = |finding: &Finding| {
             matches!(finding.rule, RuleKind::Volume | RuleKind::NewSecrets)
-                && self.blind_until.is_none_or(|until| finding.at < until)
+                && self.learning_until.is_none_or(|until| finding.at < until)
         };
-        findings.retain(|finding| finding.record > self.past.0 && finding.at > self.past.1 && !is_blind(finding));
+        findings.retain(|finding| finding.record > self.cutoff.0 && finding.at > self.cutoff.1 && !is_learning(finding));
         self.pending.extend(findings);
     }
 
@@ -143,7 +144,7 @@ impl Follower {
         while let Some(finding) = self.pending.front().cloned() {
             let rule = finding.rule.word();
             if engine.view().state.needs_report(&finding) {
-                let report = AreaUpkeep::Protection(ProtectionUpkeep::Report(Box::new(finding)));
+                let report = AreaSystemCommand::Protection(ProtectionSystemCommand::Report(Box::new(finding)));
                 if let Err(why) = submit(engine, "detection", report).await {
                     tracing::warn!(why, rule, "a finding could not be recorded; it will be retried");
                     return false;

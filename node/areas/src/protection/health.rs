@@ -7,21 +7,21 @@ use node_services::health::indicators::{pass, warn};
 
 const NAME: &str = "protection";
 /// Most measures that the indicator names.
-const NAMED_MAX: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// `None` in a cluster that has never had a measure. Names appear only in the details, which need a token.
 pub(super) fn indicator(state: &State, now: Stamp) -> Option<Indicator> {
-    let known = &state.areas().protection;
-    known.measures().next()?;
-    let named = known.active_measures(now).take(NAMED_MAX);
-    let named: Vec<_> = named
+    let protection = &state.areas().protection;
+    protection.measures().next()?;
+    let listed = protection.active_measures(now).take(LISTED_MAX);
+    let listed: Vec<_> = listed
         .map(|measure| format!("measure {} ({}, rule {})", measure.id, measure.action.word(), measure.rule.word()))
         .collect();
-    if named.is_empty() {
+    if listed.is_empty() {
         return Some(pass(NAME, "no protective measure is active".to_owned()));
     }
     Some(
         warn(NAME, "protective measures are active".to_owned())
-            .because(format!("{}: see `holdfast protect list`", named.join("; "))),
+            .with_details(format!("{}: see `holdfast protect list`", listed.join("; "))),
     )
 }

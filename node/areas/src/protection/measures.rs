@@ -4,7 +4,7 @@ use super::service::{ProtectionService, protection};
 use node_domain::areas::protection::{Measure, ProtectionCommand};
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
-use node_services::api::audit::coverage::Reach;
+use node_services::api::audit::coverage::SearchDepth;
 use node_services::api::people;
 use node_services::request::{Call, Reply};
 use proto::v1;
@@ -12,33 +12,39 @@ use proto::v1;
 impl ProtectionService {
     pub(super) async fn list(&self, call: Call<v1::ListMeasuresRequest>) -> Reply<v1::ListMeasuresResponse> {
         let (caller, message) = self.0.receive(call, Operation::ProtectionList);
-        let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
-        let state = &done.view.state;
+        let committed = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
+        let state = &committed.view.state;
         let wanted =
             state.areas().protection.measures().rev().filter(|measure| message.include_ended || measure.is_active(state.stamp()));
-        Ok(v1::ListMeasuresResponse { measures: wanted.map(|measure| show(measure, state)).collect(), index: done.index })
+        Ok(v1::ListMeasuresResponse {
+            measures: wanted.map(|measure| to_proto(measure, state)).collect(),
+            index: committed.index,
+        })
     }
 
     pub(super) async fn list_of_person(&self, call: Call<v1::ListPersonMeasuresRequest>) -> Reply<v1::ListMeasuresResponse> {
         let (caller, message) = self.0.receive(call, Operation::ProtectionList);
-        let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
-        let state = &done.view.state;
-        let logins = people::logins(&self.0, &caller, state, &message.principal, Reach::Disk).await?;
+        let committed = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
+        let state = &committed.view.state;
+        let logins = people::resolve_logins(&self.0, &caller, state, &message.principal, SearchDepth::Disk).await?;
         let active = state.areas().protection.measures().rev().filter(|measure| measure.is_active(state.stamp()));
-        let theirs = active.filter(|measure| logins.contains(&measure.principal));
-        Ok(v1::ListMeasuresResponse { measures: theirs.map(|measure| show(measure, state)).collect(), index: done.index })
+        let matching = active.filter(|measure| logins.contains(&measure.principal));
+        Ok(v1::ListMeasuresResponse {
+            measures: matching.map(|measure| to_proto(measure, state)).collect(),
+            index: committed.index,
+        })
     }
 
     pub(super) async fn lift(&self, call: Call<v1::LiftMeasureRequest>) -> Reply<v1::Measure> {
         let (caller, message) = self.0.receive_change(call, Operation::ProtectionLift);
         let command = protection(ProtectionCommand::Lift { id: message.id, reason: message.reason.clone() });
-        let done = self.0.submit(&caller, &message, Ok(command)).await?;
-        let measure = done.view.state.areas().protection.measure(message.id);
-        Ok(show(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, &done.view.state))
+        let committed = self.0.submit(&caller, &message, Ok(command)).await?;
+        let measure = committed.view.state.areas().protection.measure(message.id);
+        Ok(to_proto(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, &committed.view.state))
     }
 }
 
-fn show(measure: &Measure, state: &State) -> v1::Measure {
+fn to_proto(measure: &Measure, state: &State) -> v1::Measure {
     let lifted_by = measure.closure.as_ref().and_then(|closure| closure.lifted_by.as_ref());
     let phase = match lifted_by {
         Some(_) => "lifted",

@@ -45,7 +45,7 @@ impl Feature for Protection {
         vec![
             Box::pin(follower::follow_journal(self.0.clone())),
             Box::pin(tasks::escalate_and_end(self.0.clone())),
-            Box::pin(tasks::rotate_what_was_read(self.0.clone())),
+            Box::pin(tasks::rotate_exposed(self.0.clone())),
             Box::pin(metrics::update_gauges(self.0.clone())),
         ]
     }

@@ -1,8 +1,8 @@
 //! Runs a detector over past records, from this node's disk and from the archive. It raises nothing.
 
-use super::follower::{PASS_RECORDS, observe_held};
+use super::follower::{PASS_RECORDS, observe_local};
 use super::rules::parse_change;
-use super::service::{DetectionService, ReplayEvents, protection, words};
+use super::service::{DetectionService, ReplayEvents, action_names, protection};
 use futures::SinkExt;
 use futures::channel::mpsc;
 use node_core::archive::Reader;
@@ -13,7 +13,7 @@ use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Rejection, State};
-use node_services::api::audit::coverage::{self, Reach};
+use node_services::api::audit::coverage::{self, SearchDepth};
 use node_services::request::{Call, Caller, Reply, ServiceContext};
 use proto::v1;
 use std::ops::Range;
@@ -30,7 +30,7 @@ struct Replay {
     /// In the order of [`RuleKind::ALL`].
     rules: Vec<Rule>,
     /// The time whose findings are shown.
-    shown: Range<Stamp>,
+    period: Range<Stamp>,
     sender: mpsc::Sender<Reply<v1::ReplayDetectionEvent>>,
 }
 
@@ -38,15 +38,15 @@ impl DetectionService {
     pub(super) async fn replay(&self, call: Call<v1::ReplayDetectionRequest>) -> Reply<ReplayEvents> {
         let (caller, message) = self.services.receive(call, Operation::DetectionReplay);
         let command = rules(&self.services.view().state, &message).map(|_| protection(ProtectionCommand::Replay));
-        let done = self.services.submit(&caller, &message, command).await?;
+        let committed = self.services.submit(&caller, &message, command).await?;
         let busy = || Refused::resource_exhausted(format!("{REPLAYS_MAX} replays are running on this node: try again later"));
         let permit = self.replays.clone().try_acquire_owned().map_err(|_| busy())?;
-        let (state, rules) = (&done.view.state, rules(&done.view.state, &message)?);
-        let (detector, last) = (Detector::for_replay(&state.areas().protection, &rules), done.index);
+        let (state, rules) = (&committed.view.state, rules(&committed.view.state, &message)?);
+        let (detector, last) = (Detector::for_replay(&state.areas().protection, &rules), committed.index);
         let end = if message.to_ms == 0 { Stamp(u64::MAX) } else { Stamp(0).plus_ms(message.to_ms) };
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
         let mut replay =
-            Replay { services: self.services.clone(), caller, rules, shown: Stamp(0).plus_ms(message.from_ms)..end, sender };
+            Replay { services: self.services.clone(), caller, rules, period: Stamp(0).plus_ms(message.from_ms)..end, sender };
         tokio::spawn(async move {
             if let Err(refused) = replay.run(detector, last).await {
                 let _ = replay.sender.send(Err(refused)).await;
@@ -67,27 +67,28 @@ fn rules(state: &State, message: &v1::ReplayDetectionRequest) -> Result<Vec<Rule
     if change.enabled == Some(false) {
         return Err(Rejection::invalid("the rule of a replay cannot be off"));
     }
-    let changed = Rule { enabled: true, ..change.applied_to(state.areas().protection.rule(kind))? };
+    let changed = Rule { enabled: true, ..change.apply_to(state.areas().protection.rule(kind))? };
     Ok(stored.map(|rule| if rule.kind == kind { changed.clone() } else { Rule { enabled: false, ..rule.clone() } }).collect())
 }
 
 impl Replay {
     async fn run(&mut self, mut detector: Detector, newest: u64) -> Result<(), Refused> {
-        let first = self.first_since(Stamp(self.shown.start.0.saturating_sub(BASELINE_MS * 1000)), false).await?;
-        let last = self.first_since(self.shown.end, true).await?.saturating_sub(1).min(newest);
+        let first = self.first_since(Stamp(self.period.start.0.saturating_sub(BASELINE_MS * 1000)), false).await?;
+        let last = self.first_since(self.period.end, true).await?.saturating_sub(1).min(newest);
         let (mut next, mut archive) = (first, Reader::new(self.services.archive.clone()));
         let mut progress = v1::DetectionReplayProgress { records_total: (last + 1).saturating_sub(first), ..Default::default() };
         let covered =
-            coverage::of_period(&self.services, self.shown.start.as_ms(), self.shown.end.as_ms(), Reach::Archive).await?;
+            coverage::for_period(&self.services, self.period.start.as_ms(), self.period.end.as_ms(), SearchDepth::Archive)
+                .await?;
         while !progress.done {
             self.check_allowed()?;
             let mut archived = Vec::new();
             let mut pin = Some(self.services.journal_pins.pin().await);
             if next <= last && next < self.services.journal.first_seq() {
                 drop(pin.take());
-                archived = archive.around(next).await.map_err(|why| Refused::Later(why.to_string()))?;
+                archived = archive.read_around(next).await.map_err(|why| Refused::RetryLater(why.to_string()))?;
             } else {
-                archive.leave();
+                archive.release();
             }
             let (engine, from, until) = (self.services.engine.clone(), next, last.min(next + PASS_RECORDS));
             let pass = raft::offload(move || {
@@ -97,7 +98,7 @@ impl Replay {
                     next = record.seq + 1;
                 }
                 if archived.is_empty() {
-                    first_at = observe_held(&engine, &mut detector, (&mut next, until), &mut findings)?;
+                    first_at = observe_local(&engine, &mut detector, (&mut next, until), &mut findings)?;
                 }
                 Ok::<_, String>((detector, next, findings, first_at))
             });
@@ -131,7 +132,7 @@ impl Replay {
         }
         let (view, mut later_boundary) = (self.services.view(), first);
         let archive = &view.state.areas().archive;
-        while let Some(segment) = archive.holding(Revision(first.saturating_sub(1))).filter(|segment| segment.stamp >= since) {
+        while let Some(segment) = archive.segment_of(Revision(first.saturating_sub(1))).filter(|segment| segment.stamp >= since) {
             (later_boundary, first) = (first, segment.first.0);
         }
         Ok(if rounds_up { later_boundary } else { first.max(self.services.archive.first_seq()) })
@@ -140,15 +141,15 @@ impl Replay {
     /// A replay can take long, and the caller may lose the permission meanwhile.
     fn check_allowed(&self) -> Result<(), Refused> {
         let view = self.services.view();
-        let asking = self.caller.asking(&view, self.caller.token_of_answer(&view)?);
-        Ok(view.state.authorize(&asking, Capability::Audit, None, REPLAY_PATH).map(drop)?)
+        let access = self.caller.access(&view, self.caller.token_for_reply(&view)?);
+        Ok(view.state.authorize(&access, Capability::Audit, None, REPLAY_PATH).map(drop)?)
     }
 
     /// Returns whether the client is still there.
     async fn send(&mut self, mut findings: Vec<Finding>, progress: v1::DetectionReplayProgress, gaps: Vec<String>) -> bool {
-        findings.retain(|finding| self.shown.contains(&finding.at));
+        findings.retain(|finding| self.period.contains(&finding.at));
         for Finding { rule, record, at, subject, text, .. } in findings {
-            let actions = words(&self.rules[rule as usize].actions);
+            let actions = action_names(&self.rules[rule as usize].actions);
             let finding =
                 v1::DetectionFinding { rule: rule.word().to_owned(), record, at_ms: at.as_ms(), subject, text, actions };
             if self.sender.send(Ok(v1::ReplayDetectionEvent { finding: Some(finding), ..Default::default() })).await.is_err() {

@@ -1,13 +1,13 @@
 //! Showing and changing rules, silences and canaries.
 
-use super::service::{DetectionService, protection, words};
+use super::service::{DetectionService, action_names, protection};
 use node_domain::areas::protection::{
     Action, Canary, ProtectionCommand, Rule, RuleChange, RuleKind, SILENCE_MS_DEFAULT, Silence,
 };
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
-use node_services::api::audit::coverage::Reach;
+use node_services::api::audit::coverage::SearchDepth;
 use node_services::api::{convert, people};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
@@ -18,21 +18,21 @@ const ALERT: &str = "alert";
 impl DetectionService {
     pub(super) async fn list_rules(&self, call: Call<v1::ListDetectionRulesRequest>) -> Reply<v1::ListDetectionRulesResponse> {
         let (caller, message) = self.services.receive(call, Operation::DetectionList);
-        let done = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListRules))).await?;
-        let (known, now) = (&done.view.state.areas().protection, done.view.state.stamp());
+        let committed = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListRules))).await?;
+        let (area, now) = (&committed.view.state.areas().protection, committed.view.state.stamp());
         Ok(v1::ListDetectionRulesResponse {
-            rules: RuleKind::ALL.iter().map(|kind| show_rule(known.rule(*kind))).collect(),
-            silences: known.silences(now).map(|silence| show_silence(silence)).collect(),
-            index: done.index,
+            rules: RuleKind::ALL.iter().map(|kind| rule_to_proto(area.rule(*kind))).collect(),
+            silences: area.silences(now).map(|silence| silence_to_proto(silence)).collect(),
+            index: committed.index,
         })
     }
 
     pub(super) async fn set_rule(&self, call: Call<v1::SetDetectionRuleRequest>) -> Reply<v1::DetectionRule> {
         let (caller, message) = self.services.receive_change(call, Operation::DetectionSet);
         let command = parse_change(&message).map(|(rule, change)| protection(ProtectionCommand::SetRule { rule, change }));
-        let done = self.services.submit(&caller, &message, command).await?;
+        let committed = self.services.submit(&caller, &message, command).await?;
         let name = &message.name;
-        let rule = show_rule(done.view.state.areas().protection.rule(RuleKind::parse(name)?));
+        let rule = rule_to_proto(committed.view.state.areas().protection.rule(RuleKind::parse(name)?));
         if !rule.enabled && message.enabled.is_none() && !message.reset {
             caller.warn(format!("the rule {name} is off, so this has no effect yet: run `holdfast detect set {name} --on`"));
         }
@@ -45,24 +45,27 @@ impl DetectionService {
         let duration_ms = if *duration_ms == 0 { SILENCE_MS_DEFAULT } else { *duration_ms };
         let principal = self.pattern_for(&caller, name).await;
         let command = RuleKind::parse(&message.rule).and_then(|rule| {
-            let of = |principal: &String| {
+            let to_command = |principal: &String| {
                 let (principal, secrets, reason) = (principal.clone(), secrets.clone(), reason.clone());
                 protection(ProtectionCommand::Silence { rule, principal, secrets, duration_ms, reason })
             };
-            principal.as_ref().map(of).map_err(|why| people::unless_denied(&self.services, &caller, &of(name), why.clone()))
+            principal
+                .as_ref()
+                .map(to_command)
+                .map_err(|why| people::denial_or(&self.services, &caller, &to_command(name), why.clone()))
         });
-        let done = self.services.submit(&caller, &message, command).await?;
+        let committed = self.services.submit(&caller, &message, command).await?;
         let principal = principal?;
-        if !principal.is_empty() && !principal.contains('*') && matches!(done.view.state.find_person(&principal), Ok(None)) {
+        if !principal.is_empty() && !principal.contains('*') && matches!(committed.view.state.find_person(&principal), Ok(None)) {
             caller.warn(format!("no login or token has the name {principal} today: check it, unless that job has yet to run"));
         }
         // A retried request has a later record than its silence.
-        let state = &done.view.state;
+        let state = &committed.view.state;
         let same = state.areas().protection.silences(state.stamp()).filter(|silence| {
             let target = (silence.rule.word(), &silence.principal, &silence.secrets);
-            silence.id <= done.index && target == (message.rule.as_str(), &principal, &message.secrets)
+            silence.id <= committed.index && target == (message.rule.as_str(), &principal, &message.secrets)
         });
-        Ok(show_silence(same.last().ok_or_else(|| Rejection::not_found("silence", done.index))?))
+        Ok(silence_to_proto(same.last().ok_or_else(|| Rejection::not_found("silence", committed.index))?))
     }
 
     /// A person's name becomes the login that it means. A pattern stays as it is, and so does the name of a job, which can be silenced
@@ -73,7 +76,7 @@ impl DetectionService {
         }
         let found = people::resolve(&self.services, caller, |state| people::one_login(state, name)).await;
         if let (Err(Rejection::NotFound { .. }), Ok(literal)) = (&found, PrincipalName::parse(name))
-            && (!name.contains('@') || people::has_acted(&self.services, &literal, Reach::Disk).await == Some(true))
+            && (!name.contains('@') || people::has_acted(&self.services, &literal, SearchDepth::Disk).await == Some(true))
         {
             return Ok(name.to_owned());
         }
@@ -89,26 +92,26 @@ impl DetectionService {
     pub(super) async fn add_canary(&self, call: Call<v1::CanaryRequest>) -> Reply<v1::Canary> {
         let (caller, message) = self.services.receive_change(call, Operation::CanaryAdd);
         let command =
-            parse_place(&message).map(|(environment, path)| protection(ProtectionCommand::AddCanary { environment, path }));
-        let done = self.services.submit(&caller, &message, command).await?;
-        let (state, (environment, path)) = (&done.view.state, parse_place(&message)?);
+            parse_location(&message).map(|(environment, path)| protection(ProtectionCommand::AddCanary { environment, path }));
+        let committed = self.services.submit(&caller, &message, command).await?;
+        let (state, (environment, path)) = (&committed.view.state, parse_location(&message)?);
         let canary = state.areas().protection.canary(state.environment(&environment)?.secret(&path)?.id);
-        Ok(show_canary(state, canary.ok_or_else(|| Rejection::not_found("canary", &path))?))
+        Ok(canary_to_proto(state, canary.ok_or_else(|| Rejection::not_found("canary", &path))?))
     }
 
     pub(super) async fn remove_canary(&self, call: Call<v1::CanaryRequest>) -> Reply<v1::RemoveCanaryResponse> {
         let (caller, message) = self.services.receive_change(call, Operation::CanaryRemove);
         let command =
-            parse_place(&message).map(|(environment, path)| protection(ProtectionCommand::RemoveCanary { environment, path }));
+            parse_location(&message).map(|(environment, path)| protection(ProtectionCommand::RemoveCanary { environment, path }));
         Ok(v1::RemoveCanaryResponse { index: self.services.submit(&caller, &message, command).await?.index })
     }
 
     pub(super) async fn list_canaries(&self, call: Call<v1::ListCanariesRequest>) -> Reply<v1::ListCanariesResponse> {
         let (caller, message) = self.services.receive(call, Operation::CanaryList);
-        let done = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListCanaries))).await?;
-        let state = &done.view.state;
-        let canaries = state.areas().protection.canaries().map(|canary| show_canary(state, canary)).collect();
-        Ok(v1::ListCanariesResponse { canaries, index: done.index })
+        let committed = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListCanaries))).await?;
+        let state = &committed.view.state;
+        let canaries = state.areas().protection.canaries().map(|canary| canary_to_proto(state, canary)).collect();
+        Ok(v1::ListCanariesResponse { canaries, index: committed.index })
     }
 }
 
@@ -134,11 +137,11 @@ fn parse_actions(words: &[String]) -> Result<Option<Vec<Action>>, Rejection> {
     (!words.is_empty()).then(|| actions.collect()).transpose()
 }
 
-fn parse_place(message: &v1::CanaryRequest) -> Result<(EnvironmentName, SecretPath), Rejection> {
+fn parse_location(message: &v1::CanaryRequest) -> Result<(EnvironmentName, SecretPath), Rejection> {
     Ok((convert::environment(&message.environment)?, convert::path(&message.path)?))
 }
 
-pub(crate) fn show_rule(rule: &Rule) -> v1::DetectionRule {
+pub(crate) fn rule_to_proto(rule: &Rule) -> v1::DetectionRule {
     let defaults = rule.kind.defaults();
     v1::DetectionRule {
         name: rule.kind.word().to_owned(),
@@ -148,17 +151,17 @@ pub(crate) fn show_rule(rule: &Rule) -> v1::DetectionRule {
         window_ms: (defaults.window_ms > 0).then_some(rule.window_ms),
         factor: (defaults.factor > 0).then_some(rule.factor),
         learning_ms: (defaults.learning_ms > 0).then_some(rule.learning_ms),
-        actions: words(&rule.actions),
+        actions: action_names(&rule.actions),
         duration_ms: rule.duration_ms,
         reads_per_minute: rule.reads_per_minute,
         escalate_after_ms: rule.escalate_after_ms,
-        escalate_actions: words(&rule.escalate_actions),
-        allowed_actions: words(rule.kind.allowed_actions()),
+        escalate_actions: action_names(&rule.escalate_actions),
+        allowed_actions: action_names(rule.kind.allowed_actions()),
         updated_at_ms: rule.updated.as_ms(),
     }
 }
 
-fn show_silence(silence: &Silence) -> v1::DetectionSilence {
+fn silence_to_proto(silence: &Silence) -> v1::DetectionSilence {
     v1::DetectionSilence {
         id: silence.id,
         rule: silence.rule.word().to_owned(),
@@ -170,8 +173,8 @@ fn show_silence(silence: &Silence) -> v1::DetectionSilence {
     }
 }
 
-fn show_canary(state: &State, canary: &Canary) -> v1::Canary {
-    let secret = state.environment(&canary.environment).ok().and_then(|home| home.secret_by_id(canary.secret));
+fn canary_to_proto(state: &State, canary: &Canary) -> v1::Canary {
+    let secret = state.environment(&canary.environment).ok().and_then(|env| env.secret_by_id(canary.secret));
     v1::Canary {
         environment: canary.environment.to_string(),
         path: secret.map(|secret| secret.path.to_string()).unwrap_or_default(),

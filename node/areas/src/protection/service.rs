@@ -23,7 +23,7 @@ pub(super) fn protection(command: ProtectionCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Protection(command)))
 }
 
-pub(super) fn words(actions: &[Action]) -> Vec<String> {
+pub(super) fn action_names(actions: &[Action]) -> Vec<String> {
     actions.iter().map(|action| action.word().to_owned()).collect()
 }
 

@@ -2,9 +2,9 @@
 
 use crate::feature::FeatureContext;
 use node_core::engine::{Engine, View};
-use node_core::journal_index::{count_since, seen_by};
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::protection::{Action, Measure, ProtectionUpkeep, ROTATE_LOOKBACK_MS};
+use node_core::journal_index::{count_since, read_by};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::protection::{Action, Measure, ProtectionSystemCommand, ROTATE_LOOKBACK_MS};
 use node_domain::ids::Stamp;
 use node_domain::limits::ROTATE_NOW_MAX;
 use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically, submit};
@@ -17,13 +17,13 @@ const DUE: PeriodicTask =
     PeriodicTask { name: NAME, period: PERIOD, failed: "an escalation or the end of a protective measure could not be recorded" };
 
 pub(super) async fn escalate_and_end(FeatureContext { services, replica, clock, .. }: FeatureContext) {
-    let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
-        view.state.protection_due(clock.log_time(&view.state)).take(STEPS_MAX).map(AreaUpkeep::Protection).collect()
+    let plan = move |_: &Engine, view: &View| -> Vec<AreaSystemCommand> {
+        view.state.protection_due(clock.log_time(&view.state)).take(STEPS_MAX).map(AreaSystemCommand::Protection).collect()
     };
     run_periodically(services.engine.clone(), replica, DUE, plan).await;
 }
 
-pub(super) async fn rotate_what_was_read(FeatureContext { services, replica, clock, .. }: FeatureContext) {
+pub(super) async fn rotate_exposed(FeatureContext { services, replica, clock, .. }: FeatureContext) {
     loop {
         tokio::time::sleep(PERIOD).await;
         let due: Vec<_> = {
@@ -32,7 +32,7 @@ pub(super) async fn rotate_what_was_read(FeatureContext { services, replica, clo
             active.filter(|measure| measure.action == Action::Rotate).take(STEPS_MAX).cloned().collect()
         };
         for measure in due {
-            if replica.leads()
+            if replica.is_leader()
                 && let Err(why) = rotate(&services.engine, &measure).await
             {
                 tracing::warn!(
@@ -49,7 +49,7 @@ pub(super) async fn rotate_what_was_read(FeatureContext { services, replica, clo
 
 async fn rotate(engine: &Engine, measure: &Measure) -> Result<(), String> {
     let since = Stamp(measure.begins.0.saturating_sub(ROTATE_LOOKBACK_MS * 1000));
-    let seen = count_since(engine, since, |start| seen_by(engine, &measure.principal, start)).await;
+    let seen = count_since(engine, since, |start| read_by(engine, &measure.principal, start)).await;
     let seen = seen.map_err(|why| why.to_string())?;
     let (mut secrets, mut not_rotated) = (Vec::new(), 0);
     let view = engine.view();
@@ -65,9 +65,12 @@ async fn rotate(engine: &Engine, measure: &Measure) -> Result<(), String> {
     drop(view);
     loop {
         let batch = secrets.split_off(secrets.len().saturating_sub(ROTATE_NOW_MAX));
-        let step =
-            ProtectionUpkeep::Rotate { id: measure.id, secrets: batch, not_rotated: secrets.is_empty().then_some(not_rotated) };
-        submit(engine, NAME, AreaUpkeep::Protection(step)).await?;
+        let step = ProtectionSystemCommand::Rotate {
+            id: measure.id,
+            secrets: batch,
+            not_rotated: secrets.is_empty().then_some(not_rotated),
+        };
+        submit(engine, NAME, AreaSystemCommand::Protection(step)).await?;
         if secrets.is_empty() {
             return Ok(());
         }

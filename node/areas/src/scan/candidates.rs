@@ -35,7 +35,7 @@ const PUBLIC_FIELDS: [&str; 12] = [
 #[derive(Clone, Copy, Default)]
 pub(super) struct Origin<'a> {
     /// Its password was generated, after this fixed prefix.
-    pub(super) generated_after: Option<&'a str>,
+    pub(super) generated_prefix: Option<&'a str>,
     /// Its owner allows indexing, however it was chosen.
     pub(super) has_consent: bool,
 }
@@ -65,7 +65,7 @@ impl Candidate {
     }
 
     /// Moves the window over a short password in a connection string, whose end alone is no secret and would match sample configuration.
-    fn covering(mut self, password: Option<&str>) -> Candidate {
+    fn cover_password(mut self, password: Option<&str>) -> Candidate {
         let end = password
             .filter(|password| !password.is_empty())
             .and_then(|password| Some(self.text.rfind(password)? + password.len()));
@@ -91,13 +91,13 @@ pub(super) fn candidates(plaintext: &SecretBytes, structured: bool, origin: Orig
     let password = password_in(plaintext, structured);
     let password = password.as_ref().and_then(|password| std::str::from_utf8(password.expose()).ok()).map(str::trim);
     let generated =
-        password.zip(origin.generated_after).filter(|(password, prefix)| password.len() >= prefix.len() + WINDOW_BYTES);
+        password.zip(origin.generated_prefix).filter(|(password, prefix)| password.len() >= prefix.len() + WINDOW_BYTES);
     let strong =
         generated.map(|(password, _)| password).into_iter().chain(texts.iter().flat_map(|text| token_formats::tokens(text)));
     let strong = strong.filter_map(Candidate::new).filter(Candidate::may_be_random);
     let consented = password.into_iter().chain(texts.iter().map(|text| text.trim())).filter(|_| origin.has_consent);
     let mut found: Vec<Candidate> = Vec::new();
-    for candidate in strong.chain(consented.filter_map(Candidate::new).map(|whole| whole.covering(password))) {
+    for candidate in strong.chain(consented.filter_map(Candidate::new).map(|whole| whole.cover_password(password))) {
         // A text that contains an indexed part is found by that part.
         if !found.iter().any(|known| candidate.text.contains(known.text.as_str())) {
             found.push(candidate);
@@ -139,8 +139,8 @@ mod tests {
     use storage_crypto::SeededEntropy;
     use storage_crypto::entropy::random;
 
-    const GENERATED: Origin<'_> = Origin { generated_after: Some(""), has_consent: false };
-    const CONSENTED: Origin<'_> = Origin { generated_after: None, has_consent: true };
+    const GENERATED: Origin<'_> = Origin { generated_prefix: Some(""), has_consent: false };
+    const CONSENTED: Origin<'_> = Origin { generated_prefix: None, has_consent: true };
 
     fn digits(seed: u64) -> String {
         storage_crypto::hex::encode(&random::<18>(&SeededEntropy::new(seed)))
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn a_generated_value_needs_a_window_with_96_random_bits() {
-        let prefixed = Origin { generated_after: Some("shop_production_"), has_consent: false };
+        let prefixed = Origin { generated_prefix: Some("shop_production_"), has_consent: false };
         assert!(indexed(&format!("shop_production_{}", &digits(1)[..23]), prefixed).is_empty());
         assert_eq!(indexed(&format!("shop_production_{}", &digits(1)[..24]), prefixed).len(), 1);
         assert!(indexed(&"1234567890".repeat(4), GENERATED).is_empty());

@@ -1,6 +1,6 @@
 //! The keys of one export. Every node derives them from the export's id, so nothing is stored and any node verifies a proof.
 
-use node_core::engine::barrier::Sealing;
+use node_core::engine::barrier::Barrier;
 use node_domain::Rejection;
 use node_domain::ids::{ClockTime, SecretId};
 use storage_crypto::entropy::{Entropy, random};
@@ -24,8 +24,8 @@ pub(super) struct ExportKeys {
 }
 
 impl ExportKeys {
-    pub(super) fn new(sealing: &Sealing, id: ExportId) -> ExportKeys {
-        let root = sealing.scan_key(&id);
+    pub(super) fn new(barrier: &Barrier, id: ExportId) -> ExportKeys {
+        let root = barrier.scan_key(&id);
         let tags = ScanKey(*root.derive("holdfast/v1/scan-tags", &[]).expose());
         ExportKeys { id, tags, handles: root.derive("holdfast/v1/scan-handles", &[]) }
     }
@@ -73,7 +73,7 @@ impl Cursor {
         read().ok_or_else(|| Rejection::invalid("the cursor is invalid or has expired: start the export again"))
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(super) fn encode(&self) -> String {
         hex::encode(&[self.export.as_slice(), &self.after.0.to_be_bytes()].concat())
     }
 }
@@ -87,11 +87,11 @@ mod tests {
     fn a_cursor_continues_its_export_for_ten_minutes() {
         let (entropy, now) = (SeededEntropy::new(1), ClockTime(0).plus_ms(1_000_000_000));
         let first = Cursor { after: SecretId(7), ..Cursor::parse("", now, &entropy).unwrap() };
-        let next = Cursor::parse(&first.text(), now.plus_ms(PAGING_MS_MAX), &entropy).unwrap();
+        let next = Cursor::parse(&first.encode(), now.plus_ms(PAGING_MS_MAX), &entropy).unwrap();
         assert_eq!((next.export, next.after), (first.export, SecretId(7)));
         assert_ne!(Cursor::parse("", now, &entropy).unwrap().export, first.export);
-        assert!(Cursor::parse(&first.text(), now.plus_ms(PAGING_MS_MAX + 1), &entropy).is_err());
-        assert!(Cursor::parse(&first.text(), ClockTime(0), &entropy).is_err());
+        assert!(Cursor::parse(&first.encode(), now.plus_ms(PAGING_MS_MAX + 1), &entropy).is_err());
+        assert!(Cursor::parse(&first.encode(), ClockTime(0), &entropy).is_err());
         assert!(Cursor::parse("00", now, &entropy).is_err());
     }
 }

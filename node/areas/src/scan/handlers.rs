@@ -4,7 +4,7 @@ use super::export_keys::{Cursor, ExportId, ExportKeys};
 use super::values::{Leak, Values};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_core::unauthenticated::rate_limit::{Buckets, Measure};
+use node_core::unauthenticated::rate_limit::{Buckets, Rate};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::scan::{Consent, ScanCommand, Scope};
 use node_domain::folder::Folder;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Pages and reports of one principal on one node.
-const RATE_LIMIT: Measure = Measure { most: 60.0, per_second: 1.0 };
+const RATE_LIMIT: Rate = Rate { burst: 60.0, per_second: 1.0 };
 const PRINCIPALS_MAX: usize = 10_000;
 const MATCHES_MAX: usize = 100;
 
@@ -45,17 +45,17 @@ impl ScanService {
     async fn export_index(&self, call: Call<v1::ExportScanIndexRequest>) -> Reply<v1::ScanIndex> {
         let (caller, message) = self.services.receive(call, Operation::ScanExport);
         let parsed = self.admit(&caller).await.and_then(|()| {
-            let cursor = Cursor::parse(&message.cursor, self.services.authn.clock.now(), self.services.sealing.entropy())?;
-            Ok((place(&message.environment, &message.prefix)?, cursor))
+            let cursor = Cursor::parse(&message.cursor, self.services.authn.clock.now(), self.services.barrier.entropy())?;
+            Ok((parse_location(&message.environment, &message.prefix)?, cursor))
         });
         let command = parsed.as_ref().map_err(Rejection::clone).map(|((environment, folder), _)| {
             scan(ScanCommand::Export { environment: environment.clone(), prefix: folder.as_str().to_owned() })
         });
-        let done = self.services.submit(&caller, &message, command).await?;
-        let (place, cursor) = parsed?;
-        let values = self.values(&caller, &done.view, place, cursor.export)?;
+        let committed = self.services.submit(&caller, &message, command).await?;
+        let (location, cursor) = parsed?;
+        let values = self.values(&caller, &committed.view, location, cursor.export)?;
         let page = values.page(cursor.after).await?;
-        Ok(v1::ScanIndex { index: done.index, ..page })
+        Ok(v1::ScanIndex { index: committed.index, ..page })
     }
 
     async fn report_matches(&self, call: Call<v1::ReportScanMatchesRequest>) -> Reply<v1::ReportScanMatchesResponse> {
@@ -64,13 +64,13 @@ impl ScanService {
             convert::check_count("matches", message.matches.len(), MATCHES_MAX)?;
             let export = ExportId::try_from(&message.export_id[..]);
             let export = export.map_err(|_| Rejection::invalid("export_id must be that of an exported index"))?;
-            Ok((place(&message.environment, &message.prefix)?, export))
+            Ok((parse_location(&message.environment, &message.prefix)?, export))
         });
         let command =
             parsed.clone().map(|((environment, folder), _)| scan(ScanCommand::Report { environment, prefix: folder.into() }));
-        let done = self.services.submit(&caller, &message, command).await?;
-        let (place, export) = parsed?;
-        let values = self.values(&caller, &done.view, place, export)?;
+        let committed = self.services.submit(&caller, &message, command).await?;
+        let (location, export) = parsed?;
+        let values = self.values(&caller, &committed.view, location, export)?;
         let mut verdicts = Vec::with_capacity(message.matches.len());
         for reported in &message.matches {
             let leak = values.verify(reported).await?;
@@ -81,7 +81,7 @@ impl ScanService {
                 None => v1::ScanVerdict::default(),
             });
         }
-        Ok(v1::ReportScanMatchesResponse { verdicts, index: done.index })
+        Ok(v1::ReportScanMatchesResponse { verdicts, index: committed.index })
     }
 
     async fn set_consent(&self, call: Call<v1::SetScanConsentRequest>) -> Reply<v1::SetScanConsentResponse> {
@@ -91,33 +91,33 @@ impl ScanService {
             let consent = Consent { environment, scope: Scope::parse(&message.scope)? };
             Ok(scan(if message.withdraw { ScanCommand::Withdraw(consent) } else { ScanCommand::Consent(consent) }))
         });
-        let done = self.services.submit(&caller, &message, command).await?;
-        Ok(v1::SetScanConsentResponse { index: done.index })
+        let committed = self.services.submit(&caller, &message, command).await?;
+        Ok(v1::SetScanConsentResponse { index: committed.index })
     }
 
     async fn list_consents(&self, call: Call<v1::ListScanConsentsRequest>) -> Reply<v1::ListScanConsentsResponse> {
         let (caller, message) = self.services.receive(call, Operation::ScanConsentList);
-        let parsed = place(&message.environment, &message.prefix);
+        let parsed = parse_location(&message.environment, &message.prefix);
         let command =
             parsed.clone().map(|(environment, folder)| scan(ScanCommand::ListConsents { environment, prefix: folder.into() }));
-        let done = self.services.submit(&caller, &message, command).await?;
+        let committed = self.services.submit(&caller, &message, command).await?;
         let (environment, folder) = parsed?;
-        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
-        let sight = state.sight(&asking, &environment);
+        let (state, access) = (&committed.view.state, caller.access(&committed.view, caller.token_for_reply(&committed.view)?));
+        let visibility = state.list_filter(&access, &environment);
         let is_shown = |scope: &&Scope| match scope.prefix() {
             Some(prefix) => {
-                (folder.holds(prefix) || folder.as_str().starts_with(prefix))
-                    && state.judge_listing(&asking, &environment, prefix).is_allowed()
+                (folder.contains(prefix) || folder.as_str().starts_with(prefix))
+                    && state.evaluate_listing(&access, &environment, prefix).is_allowed()
             }
-            None => folder.holds(scope.as_str()) && sight.shows(scope.as_str()),
+            None => folder.contains(scope.as_str()) && visibility.allows(scope.as_str()),
         };
         let scopes = state.areas().scan.scopes(&environment).filter(is_shown).map(|scope| scope.as_str().to_owned()).collect();
-        Ok(v1::ListScanConsentsResponse { scopes, index: done.index })
+        Ok(v1::ListScanConsentsResponse { scopes, index: committed.index })
     }
 
     /// Applies the rate limit, which is always on, because each call decrypts many values.
     async fn admit(&self, caller: &Caller) -> Result<(), Rejection> {
-        self.services.check_known(caller).await?;
+        self.services.check_authenticated(caller).await?;
         let principal = caller.token(&self.services.view())?.principal.clone();
         self.buckets.lock().take(&principal, 1.0, Instant::now()).map_err(|wait| Rejection::Throttled {
             what: format!("{principal} exceeded the rate limit for scans"),
@@ -132,27 +132,28 @@ impl ScanService {
         (environment, folder): (EnvironmentName, Folder),
         export: ExportId,
     ) -> Result<Values<'a>, Rejection> {
-        let asking = caller.asking(view, caller.token_of_answer(view)?);
-        let keys = ExportKeys::new(&self.services.sealing, export);
-        Ok(Values { services: &self.services, view, asking, environment, folder, keys })
+        let access = caller.access(view, caller.token_for_reply(view)?);
+        let keys = ExportKeys::new(&self.services.barrier, export);
+        Ok(Values { services: &self.services, view, access, environment, folder, keys })
     }
 
     /// Records a leak and raises its alert before the caller learns of it.
     async fn record(
         &self,
         caller: &Caller,
-        asked: &v1::ReportScanMatchesRequest,
+        request: &v1::ReportScanMatchesRequest,
         values: &Values<'_>,
         Leak { secret, version, is_current }: Leak<'_>,
     ) -> Reply<v1::ScanVerdict> {
         let (state, environment) = (&values.view.state, &values.environment);
         let command =
             ScanCommand::RecordLeak { environment: environment.clone(), path: secret.path.clone(), version, is_current };
-        let recorded = self.services.decided(&caller.again().doing(Operation::ScanLeak), asked, Ok(scan(command))).await?;
+        let recorded =
+            self.services.try_submit(&caller.follow_up().with_operation(Operation::ScanLeak), request, Ok(scan(command))).await?;
         // The rejection would name the path.
         recorded.map_err(|_| Refused::failed_precondition("a secret or a permission changed during the report: scan again"))?;
         let verdict = v1::ScanVerdict { confirmed: true, current: is_current, ..Default::default() };
-        if !state.sight(&values.asking, environment).shows(secret.path.as_str()) {
+        if !state.list_filter(&values.access, environment).allows(secret.path.as_str()) {
             return Ok(verdict);
         }
         let rotatable = state.custody(environment, secret).is_rotatable();
@@ -164,6 +165,6 @@ fn scan(command: ScanCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Scan(command)))
 }
 
-fn place(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
+fn parse_location(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
     Ok((EnvironmentName::parse(environment)?, Folder::parse(prefix)?))
 }

@@ -4,10 +4,10 @@ use super::candidates::{Candidate, Origin, candidates};
 use super::export_keys::{Cursor, ExportKeys};
 use node_core::engine::View;
 use node_domain::Rejection;
-use node_domain::decide::{Clearance, FOUNDER};
+use node_domain::decide::{Clearance, SYSTEM_PRINCIPAL};
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretId};
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::rotation::Schedule;
 use node_domain::secret::{Secret, Version};
 use node_services::request::ServiceContext;
@@ -25,7 +25,7 @@ const PAGE_PLAINTEXT_BYTES_MAX: usize = 32 << 20;
 pub(super) struct Values<'a> {
     pub(super) services: &'a ServiceContext,
     pub(super) view: &'a View,
-    pub(super) asking: Asking<'a>,
+    pub(super) access: AccessContext<'a>,
     pub(super) environment: EnvironmentName,
     pub(super) folder: Folder,
     pub(super) keys: ExportKeys,
@@ -54,11 +54,11 @@ impl<'a> Values<'a> {
             versions += secret.versions.len();
             bytes += secret.versions.iter().map(|version| version.seal.size_bytes as usize).sum::<usize>();
             if versions >= PAGE_VERSIONS_MAX || bytes >= PAGE_PLAINTEXT_BYTES_MAX || page.entries.len() >= PAGE_ENTRIES_MAX {
-                page.next_cursor = Cursor { export: self.keys.id, after: secret.id }.text();
+                page.next_cursor = Cursor { export: self.keys.id, after: secret.id }.encode();
                 break;
             }
         }
-        page.entries.sort_by(|one, other| one.tag.cmp(&other.tag));
+        page.entries.sort_by(|left, right| left.tag.cmp(&right.tag));
         Ok(page)
     }
 
@@ -70,7 +70,7 @@ impl<'a> Values<'a> {
         let Some((secret, version)) = secret.and_then(|secret| Some((&**secret, secret.version(number)?))) else {
             return Ok(None);
         };
-        let Some(plaintext) = self.open(secret, version).await? else { return Ok(None) };
+        let Some(plaintext) = self.decrypt(secret, version).await? else { return Ok(None) };
         let is_proved = |candidate: &Candidate| self.keys.tags.verifies(candidate.text.as_bytes(), &reported.proof);
         if !candidates(&plaintext, version.seal.structured, self.origin(secret, version)).iter().any(is_proved) {
             return Ok(None);
@@ -78,9 +78,9 @@ impl<'a> Values<'a> {
         // The value is proved, so it may be compared with any part of the newest version, such as a copy that a rollback wrote.
         let mut is_current = number == secret.newest;
         if let Some(newest) = secret.live().filter(|_| !is_current)
-            && let Some(plaintext) = self.open(secret, newest).await?
+            && let Some(plaintext) = self.decrypt(secret, newest).await?
         {
-            let origin = Origin { generated_after: None, has_consent: true };
+            let origin = Origin { generated_prefix: None, has_consent: true };
             is_current = candidates(&plaintext, newest.seal.structured, origin).iter().any(is_proved);
         }
         Ok(Some(Leak { secret, version: number, is_current }))
@@ -90,7 +90,7 @@ impl<'a> Values<'a> {
     async fn add(&self, page: &mut v1::ScanIndex, secret: &Secret) -> Result<(), Rejection> {
         let (mut seen, mut is_counted) = (HashSet::new(), false);
         for version in secret.versions.iter().rev() {
-            let Some(plaintext) = self.open(secret, version).await? else { continue };
+            let Some(plaintext) = self.decrypt(secret, version).await? else { continue };
             let origin = self.origin(secret, version);
             let found = candidates(&plaintext, version.seal.structured, origin);
             if !std::mem::replace(&mut is_counted, true) {
@@ -107,7 +107,7 @@ impl<'a> Values<'a> {
                     // Candidates are far shorter than 4 GiB.
                     offset: candidate.offset as u32,
                     length: candidate.text.len() as u32,
-                    handle: self.keys.handle(secret.id, version.number, self.services.sealing.entropy()).into(),
+                    handle: self.keys.handle(secret.id, version.number, self.services.barrier.entropy()).into(),
                 });
             }
         }
@@ -115,29 +115,30 @@ impl<'a> Values<'a> {
     }
 
     fn may_scan(&self, secret: &Secret) -> bool {
-        self.folder.holds(secret.path.as_str()) && secret.versions.iter().any(|version| self.clearance(secret, version).is_some())
+        self.folder.contains(secret.path.as_str())
+            && secret.versions.iter().any(|version| self.clearance(secret, version).is_some())
     }
 
     fn clearance<'v>(&self, secret: &Secret, version: &'v Version) -> Option<Clearance<'v>> {
-        self.view.state.scan_clearance(&self.asking, &self.environment, (secret, version))
+        self.view.state.scan_clearance(&self.access, &self.environment, (secret, version))
     }
 
     fn origin(&self, secret: &Secret, version: &Version) -> Origin<'a> {
         let view: &'a View = self.view;
-        let rotation = view.state.rotation().of(&self.environment);
+        let rotation = view.state.rotation().environment(&self.environment);
         let prefix = |schedule: &'a Arc<Schedule>| schedule.generator.prefix.as_str();
         let generated = rotation.generated.get(&secret.id);
         let by_client = generated.filter(|(number, _)| *number == version.number).map(|(_, schedule)| prefix(schedule));
-        let by_rotation = (version.created_by.as_str() == FOUNDER)
+        let by_rotation = (version.created_by.as_str() == SYSTEM_PRINCIPAL)
             .then(|| rotation.schedule(secret).or(generated.map(|(_, schedule)| schedule)).map_or("", prefix));
         let has_consent = view.state.areas().scan.covers(&self.environment, &secret.path);
-        Origin { generated_after: by_client.or(by_rotation), has_consent }
+        Origin { generated_prefix: by_client.or(by_rotation), has_consent }
     }
 
     /// `None` if the version is destroyed, even since the request was recorded.
-    async fn open(&self, secret: &Secret, version: &Version) -> Result<Option<SecretBytes>, Rejection> {
+    async fn decrypt(&self, secret: &Secret, version: &Version) -> Result<Option<SecretBytes>, Rejection> {
         let Some(clearance) = self.clearance(secret, version) else { return Ok(None) };
-        match self.services.opened(self.view, &self.environment, secret.id, version, clearance).await {
+        match self.services.decrypt_version(self.view, &self.environment, secret.id, version, clearance).await {
             Ok((_, plaintext)) => Ok(Some(plaintext)),
             Err(Rejection::NotFound { .. }) => Ok(None),
             Err(rejection) => Err(rejection),

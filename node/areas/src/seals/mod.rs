@@ -6,9 +6,9 @@
 mod metrics;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext, NodeParts};
-use node_core::seal::SealDesk;
-use node_core::seal::kms::Keeper;
-use node_core::seal::unseal::{Hindrance, open_with_key_at};
+use node_core::seal::SealManager;
+use node_core::seal::kms::SealKms;
+use node_core::seal::unseal::{UnsealError, open_with_key_at};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::health::Indicator;
@@ -31,7 +31,7 @@ pub(crate) struct Seals(Arc<SealMonitor>);
 
 #[derive(Default)]
 struct SealMonitor {
-    desk: OnceLock<Weak<SealDesk>>,
+    seal: OnceLock<Weak<SealManager>>,
     indicator: Mutex<Option<Indicator>>,
 }
 
@@ -41,7 +41,7 @@ impl Feature for Seals {
     }
 
     fn attach(&self, parts: &NodeParts) {
-        self.0.desk.get_or_init(|| parts.seal.clone());
+        self.0.seal.get_or_init(|| parts.seal.clone());
     }
 
     fn metrics() -> &'static [Metric] {
@@ -60,21 +60,21 @@ impl Feature for Seals {
 impl SealMonitor {
     async fn run(self: Arc<Self>) {
         let (mut generation, mut due, mut retry) = (0, Instant::now(), RETRY);
-        let mut behind = None;
+        let mut rewrap_error = None;
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let Some(desk) = self.desk.get().and_then(Weak::upgrade) else { continue };
-            let Some(file) = desk.unsealed_file() else { continue };
-            let was_behind = std::mem::replace(&mut behind, desk.keeper().why_behind());
-            if file.generation() == generation && was_behind == behind && Instant::now() < due {
+            let Some(seal) = self.seal.get().and_then(Weak::upgrade) else { continue };
+            let Some(file) = seal.unsealed_file() else { continue };
+            let previous_error = std::mem::replace(&mut rewrap_error, seal.kms().rewrap_error());
+            if file.generation() == generation && previous_error == rewrap_error && Instant::now() < due {
                 continue;
             }
-            let (indicator, failures) = check(desk.keeper(), &file).await;
+            let (indicator, failures) = check(seal.kms(), &file).await;
             metrics::set_failing(failures.len());
-            let outdated = check_key_file(desk.keeper(), &file).await;
+            let outdated = check_key_file(seal.kms(), &file).await;
             let has_passed = failures.is_empty() && outdated.is_none();
-            *self.indicator.lock() = outdated.or(behind.clone().filter(|_| has_passed).map(not_following)).or(indicator);
-            let interval = desk.keeper().check_interval();
+            *self.indicator.lock() = outdated.or(rewrap_error.clone().filter(|_| has_passed).map(rotation_warning)).or(indicator);
+            let interval = seal.kms().check_interval();
             if has_passed {
                 (due, retry) = (Instant::now() + interval, RETRY);
             } else {
@@ -85,47 +85,47 @@ impl SealMonitor {
     }
 }
 
-fn not_following(why: String) -> Indicator {
-    warn(NAME, "the seal cannot follow its KMS key's rotation: keep the key's old versions enabled".to_owned()).because(why)
+fn rotation_warning(why: String) -> Indicator {
+    warn(NAME, "the seal cannot follow its KMS key's rotation: keep the key's old versions enabled".to_owned()).with_details(why)
 }
 
 /// A wrong key stops the next start, unless a KMS key opens the seal. Without a key file, the node waits to be unsealed.
 /// A staged key is not enough: beside a bind-mounted key file, it is lost with the container.
-async fn check_key_file(keeper: &Keeper, file: &SealFile) -> Option<Indicator> {
+async fn check_key_file(manager: &SealKms, file: &SealFile) -> Option<Indicator> {
     if file.kind() != SealKind::KeyFile || file.has_kms() {
         return None;
     }
-    let (path, file) = (keeper.config().key_file.clone(), file.clone());
-    let Ok(Err(Hindrance::Wrong(why))) = raft::offload(move || open_with_key_at(&path, &file)).await else { return None };
+    let (path, file) = (manager.config().key_file.clone(), file.clone());
+    let Ok(Err(UnsealError::Invalid(why))) = raft::offload(move || open_with_key_at(&path, &file)).await else { return None };
     Some(
         warn(NAME, "seal.key_file does not open the seal: copy the current key there before this node restarts".to_owned())
-            .because(why),
+            .with_details(why),
     )
 }
 
 /// A node whose own key works does not test those of other regions, which it may be unable to reach.
-async fn check(keeper: &Keeper, file: &SealFile) -> (Option<Indicator>, Vec<String>) {
-    let own = file.kms_seals().into_iter().find(|seal| keeper.is_own(seal));
+async fn check(manager: &SealKms, file: &SealFile) -> (Option<Indicator>, Vec<String>) {
+    let own = file.kms_seals().into_iter().find(|seal| manager.is_own(seal));
     if let Some(own) = own
-        && keeper.open_with(file, own).await.is_ok()
+        && manager.open_with(file, own).await.is_ok()
     {
         return (Some(pass(NAME, "this node's own KMS key opened the seal at the last test".to_owned())), Vec::new());
     }
-    let failures = failures(keeper, file).await;
-    let indicator = match &keeper.config().own_kms_key {
+    let failures = failures(manager, file).await;
+    let indicator = match &manager.config().own_kms_key {
         Some(name) if own.is_none() && failures.len() < file.kinds().count() => {
             let advice = format!("add it with `holdfast operator rekey --keep-others --kms {name}`");
-            Some(warn(NAME, "seal.own_kms_key is not one of the cluster's seals".to_owned()).because(advice))
+            Some(warn(NAME, "seal.own_kms_key is not one of the cluster's seals".to_owned()).with_details(advice))
         }
         _ => file.has_kms().then(|| indicator(file, &failures)),
     };
     (indicator, failures)
 }
 
-async fn failures(keeper: &Keeper, file: &SealFile) -> Vec<String> {
+async fn failures(manager: &SealKms, file: &SealFile) -> Vec<String> {
     let mut failures = Vec::new();
     for seal in file.kms_seals() {
-        failures.extend(keeper.open_with(file, seal).await.err().map(|why| format!("{}: {why}", seal.name())));
+        failures.extend(manager.open_with(file, seal).await.err().map(|why| format!("{}: {why}", seal.name())));
     }
     failures
 }
@@ -133,14 +133,14 @@ async fn failures(keeper: &Keeper, file: &SealFile) -> Vec<String> {
 /// Only authenticated callers see the names of keys and what the services said.
 fn indicator(file: &SealFile, failures: &[String]) -> Indicator {
     let (total, failed) = (file.kms_seals().len(), failures.len());
-    let says = format!("{} of {total} KMS keys opened the seal at the last test", total - failed);
+    let summary = format!("{} of {total} KMS keys opened the seal at the last test", total - failed);
     if failed == 0 {
-        return pass(NAME, says);
+        return pass(NAME, summary);
     }
     let indicator = if failed == file.kinds().count() {
-        fail(NAME, format!("{says}, and there is no other seal. Fix the key or rekey before this node stops"))
+        fail(NAME, format!("{summary}, and there is no other seal. Fix the key or rekey before this node stops"))
     } else {
-        warn(NAME, says)
+        warn(NAME, summary)
     };
-    indicator.because(failures.join("; "))
+    indicator.with_details(failures.join("; "))
 }

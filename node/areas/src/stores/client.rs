@@ -4,7 +4,7 @@ use crate::feature::FeatureContext;
 use node_adapters::stores::{self, SecretStore, StoreContext, StoreLogin, StoreSettings};
 use node_core::engine::View;
 use node_domain::State;
-use node_domain::areas::stores::{Home, Route, Store, StoreKind};
+use node_domain::areas::stores::{EnvironmentStores, Route, Store, StoreKind};
 use node_domain::decide::Purpose;
 use node_domain::ids::{EnvironmentName, Stamp};
 use prost::Message;
@@ -22,8 +22,8 @@ pub(super) fn kind_of(store: &Store) -> stores::StoreKind {
 }
 
 /// The kind of a route's first store, in whose alphabet a pull route keeps its names. `None` if it has been deleted meanwhile.
-pub(super) fn first_kind(home: &Home, route: &Route) -> Option<stores::StoreKind> {
-    home.stores.get(&route.store).map(|store| kind_of(store))
+pub(super) fn primary_kind(env: &EnvironmentStores, route: &Route) -> Option<stores::StoreKind> {
+    env.stores.get(&route.store).map(|store| kind_of(store))
 }
 
 /// When the current version of a store's credential was written.
@@ -57,14 +57,14 @@ async fn credential(
 ) -> Result<Option<SecretBytes>, String> {
     let Some(path) = &store.credential else { return Ok(None) };
     let unusable = |why: node_domain::Rejection| format!("its credential cannot be used: {why}");
-    let secret = view.state.environment(environment).and_then(|home| home.secret(path)).map_err(unusable)?;
+    let secret = view.state.environment(environment).and_then(|env| env.secret(path)).map_err(unusable)?;
     let version = secret.readable(None).map_err(unusable)?;
-    if secret.end_of(version).is_some_and(|end| end <= context.clock.log_time(&view.state)) {
+    if secret.expires_at(version).is_some_and(|end| end <= context.clock.log_time(&view.state)) {
         return Err(format!("its credential {path} has expired"));
     }
     let (_, plaintext) = context
         .services
-        .opened(view, environment, secret.id, version, Purpose::Login.clearance(&version.seal))
+        .decrypt_version(view, environment, secret.id, version, Purpose::Login.clearance(&version.seal))
         .await
         .map_err(unusable)?;
     Ok(Some(if version.seal.structured { json_object(&decode_fields(&plaintext)?) } else { plaintext }))

@@ -66,12 +66,12 @@ pub(super) fn lag_ms(route: &Route, progress: &Progress, now: Stamp) -> u64 {
 
 fn measure(state: &State, now: Stamp) -> BTreeMap<(String, String), Gauges> {
     let mut measured: BTreeMap<_, Gauges> = BTreeMap::new();
-    for (environment, home) in state.areas().stores.homes() {
-        let Ok(secrets) = state.environment(environment).map(|own| &own.secrets) else { continue };
-        for (route, store) in home.routes.values().flat_map(|route| route.stores().map(move |store| (route, store))) {
+    for (environment, stores) in state.areas().stores.environments() {
+        let Ok(secrets) = state.environment(environment).map(|env| &env.secrets) else { continue };
+        for (route, store) in stores.routes.values().flat_map(|route| route.stores().map(move |store| (route, store))) {
             let gauges = measured.entry((environment.to_string(), store.to_string())).or_default();
-            gauges.is_open = home.stores.get(store).is_some_and(|store| store.outage.is_some());
-            let progress = home.progress(route, store, secrets);
+            gauges.is_open = stores.stores.get(store).is_some_and(|store| store.outage.is_some());
+            let progress = stores.progress(route, store, secrets);
             CopyState::ALL.iter().for_each(|state| *gauges.secrets.entry(*state).or_default() += progress.count(*state));
             if route.has_copies_in(store) && !route.status.is_paused {
                 let expected_ms = if route.direction == Direction::Pull { route.every_ms } else { 0 };

@@ -3,7 +3,7 @@
 use node_adapters::stores::StoreKind;
 use node_domain::areas::stores::{Direction, Route};
 use node_domain::ids::SecretPath;
-use node_domain::redaction::holds_token;
+use node_domain::redaction::contains_token;
 use std::fmt::Write as _;
 
 /// What the route's names start with in a store of this kind.
@@ -30,7 +30,7 @@ pub(super) fn pulled_path(route: &Route, kind: StoreKind, name: &str) -> Option<
         let folder = if route.prefix.is_empty() && rest.starts_with('~') { "_" } else { route.prefix.as_str() };
         SecretPath::parse(&format!("{folder}{rest}")).ok()
     };
-    parse(rest).or_else(|| parse(&escape(rest))).filter(|path| !holds_token(name) && !holds_token(path.as_str()))
+    parse(rest).or_else(|| parse(&escape(rest))).filter(|path| !contains_token(name) && !contains_token(path.as_str()))
 }
 
 /// Percent-encoding with `~`, which paths allow and no cloud does. A slash is encoded where it would leave a segment empty.

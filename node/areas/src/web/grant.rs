@@ -15,10 +15,15 @@ pub(super) struct Grant {
 impl Grant {
     /// The grant in `authorization`, if it is active and `login` is a valid token of its requester. The next person to log in with the same
     /// browser does not inherit it.
-    pub(super) fn of(services: &ServiceContext, login: &HeaderValue, authorization: HeaderValue, now: Stamp) -> Option<Grant> {
+    pub(super) fn verify(
+        services: &ServiceContext,
+        login: &HeaderValue,
+        authorization: HeaderValue,
+        now: Stamp,
+    ) -> Option<Grant> {
         let view = services.view();
         let valid = |header: &HeaderValue| {
-            let hash = services.sealing.token_hash(header.to_str().ok()?.strip_prefix("Bearer ")?.trim());
+            let hash = services.barrier.token_hash(header.to_str().ok()?.strip_prefix("Bearer ")?.trim());
             view.state.token(&hash).filter(|token| token.is_valid_at(now))
         };
         let (login, token) = (valid(login)?, valid(&authorization)?);

@@ -56,7 +56,7 @@ pub(super) fn routes(sessions: Arc<Sessions>) -> Router {
 
 impl Sessions {
     pub(super) fn new(context: &FeatureContext) -> Sessions {
-        let cookie_name = cookie::name(&context.services.sealing.cluster());
+        let cookie_name = cookie::name(&context.services.barrier.cluster());
         Sessions { context: context.clone(), grant_cookie_name: format!("{cookie_name}-grant"), cookie_name }
     }
 
@@ -79,7 +79,7 @@ impl Sessions {
     }
 
     fn grant_in(&self, session: &Session, authorization: HeaderValue) -> Option<Grant> {
-        Grant::of(&self.context.services, &session.authorization, authorization, self.now())
+        Grant::verify(&self.context.services, &session.authorization, authorization, self.now())
     }
 
     fn decrypt(&self, headers: &HeaderMap, name: &str, purpose: &str) -> Option<Session> {
@@ -87,7 +87,7 @@ impl Sessions {
             return None;
         }
         let ciphertext = URL_SAFE_NO_PAD.decode(cookie::find(headers, name)?).ok()?;
-        let plaintext = self.context.services.sealing.open_system(purpose, &ciphertext).ok()?;
+        let plaintext = self.context.services.barrier.open_system(purpose, &ciphertext).ok()?;
         let (deadline, authorization) = plaintext.expose().split_first_chunk::<8>()?;
         let mut authorization = HeaderValue::from_bytes(authorization).ok()?;
         authorization.set_sensitive(true);
@@ -97,7 +97,7 @@ impl Sessions {
 
     fn encrypt(&self, session: &Session, purpose: &str) -> Option<String> {
         let plaintext = Zeroizing::new([&session.deadline_ms.to_be_bytes()[..], session.authorization.as_bytes()].concat());
-        let ciphertext = self.context.services.sealing.seal_system(purpose, &plaintext).ok()?;
+        let ciphertext = self.context.services.barrier.seal_system(purpose, &plaintext).ok()?;
         Some(URL_SAFE_NO_PAD.encode(ciphertext))
     }
 
@@ -143,7 +143,7 @@ async fn extend(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) -> Re
     };
     let session = Session { deadline_ms: sessions.now_ms() + sessions.idle_timeout_ms(), authorization: authorization.clone() };
     let Some(value) = sessions.encrypt(&session, PURPOSE) else {
-        return starting();
+        return starting_response();
     };
     let header = cookie::set(&sessions.cookie_name, &value, sessions.context.ui.idle_timeout_seconds);
     ([(SET_COOKIE, header)], sessions.status(Some(&session), sessions.grant(&session, &headers).as_ref())).into_response()
@@ -164,14 +164,14 @@ async fn store_grant(State(sessions): State<Arc<Sessions>>, headers: HeaderMap) 
     let find = || {
         sessions.grant_in(&session, headers.get(AUTHORIZATION).filter(|value| value.len() <= AUTHORIZATION_BYTES_MAX)?.clone())
     };
-    if find().is_none() && tokio::time::timeout(CATCH_UP, sessions.context.services.conduit.caught_up()).await.is_err() {
+    if find().is_none() && tokio::time::timeout(CATCH_UP, sessions.context.services.forwarder.catch_up()).await.is_err() {
         return problem(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "this node cannot verify the grant: try again");
     }
     let Some(grant) = find() else {
         return problem(StatusCode::FORBIDDEN, "denied", "the token is not an active break-glass grant of the logged-in user");
     };
     let stored = Session { deadline_ms: grant.ends_at_ms, authorization: grant.authorization.clone() };
-    let Some(value) = sessions.encrypt(&stored, GRANT_PURPOSE) else { return starting() };
+    let Some(value) = sessions.encrypt(&stored, GRANT_PURPOSE) else { return starting_response() };
     let header =
         cookie::set(&sessions.grant_cookie_name, &value, grant.ends_at_ms.saturating_sub(sessions.now_ms()).div_ceil(1000));
     ([(SET_COOKIE, header)], sessions.status(Some(&session), Some(&grant))).into_response()
@@ -185,7 +185,7 @@ async fn remove_grant(State(sessions): State<Arc<Sessions>>, headers: HeaderMap)
     ([(SET_COOKIE, header)], sessions.status(sessions.current(&headers).as_ref(), None)).into_response()
 }
 
-fn starting() -> Response {
+fn starting_response() -> Response {
     problem(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "this node is still starting: try again")
 }
 

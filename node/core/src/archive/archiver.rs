@@ -2,7 +2,7 @@
 //! it has verified the copy.
 
 use super::commit::{describe_segment, read_stamp};
-use super::{Archive, Unreached};
+use super::{Archive, ArchiveError};
 use crate::backups::AuditBackup;
 use node_domain::State;
 use node_domain::areas::archive::ArchivedSegment;
@@ -15,10 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::Identity;
 use storage::journal::{JournalError, JournalSpan};
-use storage::journal_index::{Search, Wanted};
+use storage::journal_index::{RecordFilter, Search};
 
 /// How often it is looked whether records are old enough.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to wait between two segments: others read and write as well.
 const PAUSE: Duration = Duration::from_millis(20);
 const RETRY: Backoff = Backoff::from_millis(10_000, 3_600_000);
@@ -28,47 +28,47 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(30);
 const PIN_WAIT: Duration = Duration::from_secs(1);
 
 /// What one node knows while it works.
-struct Mover {
+struct Archiver {
     archive: Arc<Archive>,
     replica: Replica,
     /// The last record of the segment that leaves next, and its stamp.
     next: Option<(u64, Stamp)>,
     /// Up to this record the store was seen to hold what this node has.
-    compared: u64,
+    verified_through: u64,
     pin_wait: Duration,
     /// Records before this one leave for lack of space, whatever their age and retention. 0 if there is enough space.
     excess_end: u64,
 }
 
 /// Moves what is old, for as long as the node runs. Returns at once unless archiving is configured.
-pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
-    if !archive.config.archives() || !archive.has_place() {
+pub async fn run_archiver(archive: Arc<Archive>, replica: Replica) {
+    if !archive.config.archives() || !archive.has_location() {
         return;
     }
-    let mut mover = Mover { archive, replica, next: None, compared: 0, pin_wait: PIN_WAIT, excess_end: 0 };
+    let mut archiver = Archiver { archive, replica, next: None, verified_through: 0, pin_wait: PIN_WAIT, excess_end: 0 };
     let mut backoff = RETRY;
     loop {
-        let moved = mover.work().await;
-        let (trouble, pause) = match moved {
+        let moved = archiver.step().await;
+        let (error, pause) = match moved {
             Ok(true) => (None, PAUSE),
-            Ok(false) => (None, LOOK),
+            Ok(false) => (None, POLL_INTERVAL),
             Err(why) => {
                 tracing::warn!(why, "old records stay on this node's disk: they could not be archived yet");
                 (Some(why), backoff.next_delay())
             }
         };
         // A disk that is filling up cannot wait an hour for the next attempt.
-        if trouble.is_none() || mover.excess_end > 0 {
+        if error.is_none() || archiver.excess_end > 0 {
             backoff = RETRY;
         }
-        *mover.archive.trouble.lock() = trouble;
+        *archiver.archive.last_error.lock() = error;
         tokio::time::sleep(pause).await;
     }
 }
 
-impl Mover {
+impl Archiver {
     /// Moves one segment; whether there was one.
-    async fn work(&mut self) -> Result<bool, String> {
+    async fn step(&mut self) -> Result<bool, String> {
         let view = self.archive.engine.view();
         if view.state.members().level() < ARCHIVE_LEVEL {
             return Ok(false);
@@ -76,37 +76,37 @@ impl Mover {
         metrics::gauge!("holdfast_journal_archived_seq").set(view.state.areas().archive.newest().0 as f64);
         self.excess_end = self.archive.excess_end().await;
         let is_low = self.excess_end > 0;
-        if is_low && self.let_go(&view.state).await? {
+        if is_low && self.delete_oldest(&view.state).await? {
             return Ok(true);
         }
-        if (self.replica.leads() || (is_low && self.replica.leader().is_some()))
+        if (self.replica.is_leader() || (is_low && self.replica.leader().is_some()))
             && self.archive.engine.check_live().is_ok()
-            && let Some((span, stamp)) = self.due(&view.state).await?
+            && let Some((span, stamp)) = self.due_segment(&view.state).await?
         {
-            self.store(&span, stamp).await?;
+            self.upload(&span, stamp).await?;
             return Ok(true);
         }
-        Ok(!is_low && self.let_go(&view.state).await?)
+        Ok(!is_low && self.delete_oldest(&view.state).await?)
     }
 
     /// Whether a record leaves, by the time of the log: one that idles has no new records either.
     fn is_old(&self, stamp: Stamp, state: &State) -> bool {
-        self.archive.is_wanted() && stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
+        self.archive.archives_by_age() && stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
     }
 
     /// The segment that comes next in the archive, with the stamp of its last record, once it is old enough or its space is needed.
-    async fn due(&mut self, state: &State) -> Result<Option<(JournalSpan, Stamp)>, String> {
+    async fn due_segment(&mut self, state: &State) -> Result<Option<(JournalSpan, Stamp)>, String> {
         let (journal, newest) = (self.archive.engine.journal.clone(), state.areas().archive.newest().0);
         let span = journal.spans().into_iter().find(|span| span.next_seq.is_some_and(|next| next > newest + 1));
         let Some((span, next)) = span.and_then(|span| Some((span.clone(), span.next_seq?))) else { return Ok(None) };
         let last = next - 1;
-        let stamp = match self.next.filter(|(known, _)| *known == last) {
+        let stamp = match self.next.filter(|(cached, _)| *cached == last) {
             Some((_, stamp)) => stamp,
-            None => offloaded(move || read_stamp(&journal, last)).await?,
+            None => run_blocking(move || read_stamp(&journal, last)).await?,
         };
         self.next = Some((last, stamp));
         let is_due = next <= self.excess_end
-            || (self.replica.leads() && self.is_old(stamp, state) && !self.is_retained(span.first_seq..next, state).await?);
+            || (self.replica.is_leader() && self.is_old(stamp, state) && !self.is_retained(span.first_seq..next, state).await?);
         Ok(is_due.then_some((span, stamp)))
     }
 
@@ -116,13 +116,13 @@ impl Mover {
         let oldest_kept_us = |keep_ms: u64| state.stamp().0.saturating_sub(keep_ms.saturating_mul(1000));
         let kept: Vec<_> = longer.map(|(environment, keep_ms)| (environment.to_string(), oldest_kept_us(keep_ms))).collect();
         let index = self.archive.engine.index.clone();
-        let search = offloaded(move || {
+        let search = run_blocking(move || {
             for (environment, since_us) in kept {
                 let young = index.first_since(since_us)?.max(records.start)..records.end;
                 if young.is_empty() {
                     continue;
                 }
-                let wanted = Wanted { environment: Some(environment), ..Wanted::default() };
+                let wanted = RecordFilter { environment: Some(environment), ..RecordFilter::default() };
                 let mut search = Search::new(index.clone(), wanted, young, true);
                 while let Some(found) = search.next(1)? {
                     if !found.is_empty() {
@@ -136,53 +136,53 @@ impl Mover {
     }
 
     /// Brings a segment to the store, and says so once it was read back from there.
-    async fn store(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
+    async fn upload(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
         let (archive, number) = (&self.archive, span.segment);
         archive.check_location().await?;
-        let (scratch, journal) = (archive.scratch(), archive.engine.journal.clone());
-        let identity = Identity::sealed(&*archive.disk, &archive.data).map_err(text)?;
-        let to = scratch.0.clone();
-        let copied = offloaded(move || journal.copy_out(number, &identity, &to)).await?;
+        let (temp_file, journal) = (archive.temp_file(), archive.engine.journal.clone());
+        let identity = Identity::read_raw(&*archive.disk, &archive.data_dir).map_err(message)?;
+        let to = temp_file.0.clone();
+        let copied = run_blocking(move || journal.copy_to_file(number, &identity, &to)).await?;
         let (segment, view) = (describe_segment(&copied, stamp), archive.engine.view());
         if view.state.areas().archive.newest() >= segment.last {
             // Another node was faster.
             return Ok(());
         }
-        view.state.check_archivable(&segment).map_err(text)?;
+        view.state.check_archivable(&segment).map_err(message)?;
         drop(view);
-        let store = archive.place.store().await.map_err(text)?;
+        let store = archive.location.store().await.map_err(message)?;
         // An earlier attempt may have uploaded it, and an immutable store refuses a second upload.
         if archive.fetch(segment).await.is_err() {
-            store.put_file(&scratch.0, &segment.file()).await.map_err(text)?;
+            store.put_file(&temp_file.0, &segment.file()).await.map_err(message)?;
         }
-        drop(scratch);
+        drop(temp_file);
         // As everybody else will read it.
-        archive.open(segment).await.map_err(text)?;
+        archive.open(segment).await.map_err(message)?;
         self.back_up(segment.last.0).await;
         // If the outcome is unknown, the next look at the state shows it.
-        archive.commit(segment).await.map_err(text)?
+        archive.commit(segment).await.map_err(message)?
     }
 
     /// The audit backup can get records only while they are on the leader. It reports its own failures.
     async fn back_up(&self, through: u64) {
-        if self.replica.leads() {
+        if self.replica.is_leader() {
             let _ = tokio::time::timeout(COPY_TIMEOUT, self.archive.copy_new(through)).await;
         }
     }
 
     /// Lets go of the oldest segment here, once all of its records are old and lie in the store as they lie here; whether it did.
-    async fn let_go(&mut self, state: &State) -> Result<bool, String> {
+    async fn delete_oldest(&mut self, state: &State) -> Result<bool, String> {
         let (journal, index) = (self.archive.engine.journal.clone(), self.archive.engine.index.clone());
         let span = journal.spans().into_iter().next();
         let Some((first, next)) = span.and_then(|span| Some((span.first_seq, span.next_seq?))) else { return Ok(false) };
         let (mut at, is_excess) = (first, next <= self.excess_end);
         while at < next {
             let segment =
-                state.areas().archive.holding(Revision(at)).filter(|segment| is_excess || self.is_old(segment.stamp, state));
+                state.areas().archive.segment_of(Revision(at)).filter(|segment| is_excess || self.is_old(segment.stamp, state));
             let Some(segment) = segment else { return Ok(false) };
-            if segment.last.0 > self.compared {
-                self.compare(*segment).await?;
-                self.compared = segment.last.0;
+            if segment.last.0 > self.verified_through {
+                self.verify(*segment).await?;
+                self.verified_through = segment.last.0;
             }
             at = segment.last.0 + 1;
         }
@@ -202,22 +202,23 @@ impl Mover {
             return Ok(false);
         };
         self.pin_wait = PIN_WAIT;
-        let (is_gone, first_seq) = offloaded(move || Ok((journal.let_go_before(next)?, journal.first_seq()))).await?;
+        let (is_deleted, first_seq) =
+            run_blocking(move || Ok((journal.remove_oldest_before(next)?, journal.first_seq()))).await?;
         drop(removal);
-        let is_gone = offloaded(move || {
-            if let Err(error) = index.forget_before(first_seq) {
+        let is_deleted = run_blocking(move || {
+            if let Err(error) = index.prune_before(first_seq) {
                 tracing::warn!(%error, "archived records could not be removed from the journal index");
             }
-            Ok(is_gone)
+            Ok(is_deleted)
         });
-        is_gone.await
+        is_deleted.await
     }
 
     /// Holds a file of the store against the log, and the log against this node's own records. A link stands for all before it.
-    async fn compare(&self, segment: ArchivedSegment) -> Result<(), String> {
-        self.archive.open(segment).await.map_err(|error: Unreached| error.to_string())?;
+    async fn verify(&self, segment: ArchivedSegment) -> Result<(), String> {
+        self.archive.open(segment).await.map_err(|error: ArchiveError| error.to_string())?;
         let (journal, next) = (self.archive.engine.journal.clone(), segment.last.0 + 1);
-        if offloaded(move || journal.link_before(next)).await? == segment.chain {
+        if run_blocking(move || journal.chain_before(next)).await? == segment.chain {
             return Ok(());
         }
         Err(format!(
@@ -227,10 +228,10 @@ impl Mover {
     }
 }
 
-async fn offloaded<T: Send + 'static>(work: impl FnOnce() -> Result<T, JournalError> + Send + 'static) -> Result<T, String> {
-    raft::offload(work).await.map_err(text)?.map_err(text)
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, JournalError> + Send + 'static) -> Result<T, String> {
+    raft::offload(work).await.map_err(message)?.map_err(message)
 }
 
-fn text(error: impl std::fmt::Display) -> String {
+fn message(error: impl std::fmt::Display) -> String {
     error.to_string()
 }

@@ -1,6 +1,6 @@
 //! Every node checks that the archived segments are still in the backup store, a few at a time.
 
-use super::{Archive, Unreached, files_per_check};
+use super::{Archive, ArchiveError, files_per_check};
 use crate::backups::BackupError;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::Revision;
@@ -22,9 +22,9 @@ struct Progress {
 }
 
 /// Checks names and sizes for as long as the node runs. Contents are checked whenever a segment is read.
-pub async fn keep_checking(archive: Arc<Archive>) {
+pub async fn run_segment_checks(archive: Arc<Archive>) {
     let mut progress = Progress::default();
-    while archive.has_place() {
+    while archive.has_location() {
         tokio::time::sleep(PERIOD).await;
         // The indicator `backup` reports a store that does not answer.
         if let Err(error) = archive.check_segments(&mut progress).await {
@@ -41,11 +41,11 @@ impl Archive {
     }
 
     /// Remembers the result of an attempt to use a segment.
-    pub(super) fn note_fault(&self, segment: &ArchivedSegment, fault: Option<&Unreached>) {
+    pub(super) fn note_fault(&self, segment: &ArchivedSegment, fault: Option<&ArchiveError>) {
         let mut faults = self.faults.lock();
         match fault {
             None => drop(faults.remove(&segment.last.0)),
-            Some(why @ (Unreached::Missing(_) | Unreached::Changed { .. })) if faults.len() < FAULTS_MAX => {
+            Some(why @ (ArchiveError::Missing(_) | ArchiveError::Changed { .. })) if faults.len() < FAULTS_MAX => {
                 faults.insert(segment.last.0, why.to_string());
             }
             Some(_) => {}
@@ -58,7 +58,7 @@ impl Archive {
         if segments.count() == 0 {
             return Ok(());
         }
-        let store = self.place.store().await?;
+        let store = self.location.store().await?;
         // Files that were put back must not wait for their turn.
         let faulty: Vec<u64> = self.faults.lock().keys().copied().take(files_per_check(&store)).collect();
         for last in faulty {
@@ -76,16 +76,16 @@ impl Archive {
 
     async fn check_segment(&self, store: &Store, segment: ArchivedSegment, progress: &mut Progress) -> Result<(), BackupError> {
         let Some(found) = store.object_version(&segment.file()).await? else {
-            self.note_fault(&segment, Some(&Unreached::Missing(segment)));
+            self.note_fault(&segment, Some(&ArchiveError::Missing(segment)));
             return Ok(());
         };
         let was_faulty = self.faults.lock().contains_key(&segment.last.0);
         if found.bytes != segment.bytes {
             let why = format!("it has {} bytes instead of {}", found.bytes, segment.bytes);
-            self.note_fault(&segment, Some(&Unreached::Changed { segment, why }));
+            self.note_fault(&segment, Some(&ArchiveError::Changed { segment, why }));
         } else if was_faulty
             && progress.damaged.get(&segment.last.0) != Some(&found)
-            && matches!(self.open(segment).await, Err(Unreached::Changed { .. }))
+            && matches!(self.open(segment).await, Err(ArchiveError::Changed { .. }))
         {
             progress.damaged.insert(segment.last.0, found);
         }

@@ -1,11 +1,11 @@
 //! Describes an uploaded segment, and records it in the Raft log.
 
 use super::Archive;
-use crate::engine::forwarder::Lost;
+use crate::engine::forwarder::SubmitError;
 use node_domain::Command;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};
-use node_domain::command::Upkeep;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::archive::{ArchiveSystemCommand, ArchivedSegment};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{Revision, Stamp};
 use proto_record::leaf::Leaf;
 use std::time::Duration;
@@ -15,11 +15,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Archive {
     /// Commits that a segment is in the store. The inner error is a rejection. It is no error if another node was faster.
-    pub(super) async fn commit(&self, segment: ArchivedSegment) -> Result<Result<(), String>, Lost> {
-        let upkeep = Upkeep::Area(AreaUpkeep::Archive(ArchiveUpkeep::Stored(segment)));
-        let (decided, view) = self.engine.submit_own("archive", Command::Upkeep(Box::new(upkeep)), TIMEOUT).await?;
+    pub(super) async fn commit(&self, segment: ArchivedSegment) -> Result<Result<(), String>, SubmitError> {
+        let system_command = SystemCommand::Area(AreaSystemCommand::Archive(ArchiveSystemCommand::Stored(segment)));
+        let (decided, view) = self.engine.submit_system("archive", Command::System(Box::new(system_command)), TIMEOUT).await?;
         if let Err(why) = decided.answer {
-            return Ok(view.state.areas().archive.holding(segment.last).map(|_| ()).ok_or_else(|| why.to_string()));
+            return Ok(view.state.areas().archive.segment_of(segment.last).map(|_| ()).ok_or_else(|| why.to_string()));
         }
         tracing::info!(
             first = segment.first.0,
@@ -32,10 +32,10 @@ impl Archive {
 
     /// Refuses a follower that has a backup location of its own, as a standby may: other nodes would not find its files.
     pub(super) async fn check_location(&self) -> Result<(), String> {
-        let own = self.place.name().await.map_err(|error| error.to_string())?;
+        let own = self.location.name().await.map_err(|error| error.to_string())?;
         let view = self.engine.view();
-        let newest = [view.state.recovery().saved(), view.state.recovery().full()];
-        if self.leads()
+        let newest = [view.state.recovery().last_snapshot(), view.state.recovery().last_full_snapshot()];
+        if self.is_leader()
             || newest.iter().all(Option::is_none)
             || newest.into_iter().flatten().any(|saved| saved.snapshot.to == own)
         {

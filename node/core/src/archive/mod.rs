@@ -18,18 +18,18 @@ mod reader;
 mod search;
 mod space;
 
-pub use archiver::keep_moving;
-pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying, keep_scrubbing};
+pub use archiver::run_archiver;
+pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, run_audit_backup, run_scrub};
 pub use baseline::{Baseline, BaselineError, BaselineId};
-pub use check::keep_checking;
+pub use check::run_segment_checks;
 pub(crate) use commit::{describe_segment, read_stamp};
 pub(crate) use pending::PendingSegment;
 pub use reader::Reader;
-pub use search::PastSearch;
+pub use search::ArchiveSearch;
 pub use space::resume_bytes;
 pub(crate) use space::shares_file_system;
 
-use crate::backups::{BackupError, Place};
+use crate::backups::{BackupError, BackupLocation};
 use crate::config::{Config, JournalConfig};
 use crate::engine::Engine;
 use node_domain::areas::archive::ArchivedSegment;
@@ -40,7 +40,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::Disk;
-use storage::journal::{CopyError, OpenCopy};
+use storage::journal::{CopyError, CopyReader};
 use storage_backup::Store;
 use storage_crypto::key::Key;
 use tokio::sync::Semaphore;
@@ -51,34 +51,34 @@ const READERS_MAX: usize = 8;
 /// The archive, as one node reaches it.
 pub struct Archive {
     engine: Arc<Engine>,
-    place: Arc<Place>,
+    location: Arc<BackupLocation>,
     disk: Arc<dyn Disk>,
     /// Where the node keeps its data.
-    data: PathBuf,
+    data_dir: PathBuf,
     /// Opens what any member has sealed.
     identity_key: Key,
     config: JournalConfig,
     segment_bytes: u64,
     backup: backup::Backup,
     readers: Arc<Semaphore>,
-    copies: AtomicU64,
+    temp_file_count: AtomicU64,
     /// Why old records do not leave.
-    trouble: Mutex<Option<String>>,
+    last_error: Mutex<Option<String>>,
     /// What is wrong with segments in the store, by their last records.
     faults: Mutex<BTreeMap<u64, String>>,
 }
 
 /// Why old records cannot be read. None of these means that there were none.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreached {
+pub enum ArchiveError {
     #[error("audit records {} to {} were archived to the backup store, but {} is missing there", .0.first.0, .0.last.0, .0.file())]
     Missing(ArchivedSegment),
     #[error("audit records {} to {} were archived to the backup store, but {} was changed or damaged: {why}", .segment.first.0, .segment.last.0, .segment.file())]
     Changed { segment: ArchivedSegment, why: String },
     #[error("audit records {} to {} were archived to the backup store, which is unavailable: {why}", .segment.first.0, .segment.last.0)]
-    Away { segment: ArchivedSegment, why: String },
+    Unavailable { segment: ArchivedSegment, why: String },
     #[error("record {0} is neither on this node's disk nor in the backup store")]
-    Nowhere(u64),
+    NotFound(u64),
     #[error("this node is already serving {READERS_MAX} reads from the backup store: try another node, or try again later")]
     Busy,
     #[error("the audit backup cannot be read: {0}")]
@@ -90,15 +90,15 @@ pub enum Unreached {
 }
 
 /// A file of the store that was held against what the log says of it, on this node's disk for as long as somebody reads it.
-struct Opened {
-    copy: OpenCopy,
-    _scratch: Scratch,
+struct OpenSegment {
+    copy: CopyReader,
+    _temp_file: TempFile,
 }
 
 /// A file that goes with its owner. What a crash leaves is swept at the next start.
-struct Scratch(PathBuf);
+struct TempFile(PathBuf);
 
-impl Drop for Scratch {
+impl Drop for TempFile {
     fn drop(&mut self) {
         // Best effort: the next start sweeps.
         let _ = std::fs::remove_file(&self.0);
@@ -109,109 +109,112 @@ impl Archive {
     /// `scratch` is for files on their way in or out, and lies in `data`.
     pub fn new(
         engine: Arc<Engine>,
-        place: Arc<Place>,
-        (disk, data): (Arc<dyn Disk>, PathBuf),
+        location: Arc<BackupLocation>,
+        (disk, data_dir): (Arc<dyn Disk>, PathBuf),
         identity_key: Key,
         config: &Config,
     ) -> Archive {
-        let (readers, copies, trouble) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
+        let (readers, temp_file_count, last_error) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
         Archive {
             engine,
-            place,
+            location,
             disk,
-            data,
+            data_dir,
             identity_key,
             config: config.journal.clone(),
             segment_bytes: config.storage.segment_bytes,
             backup: backup::Backup::default(),
             readers,
-            copies,
-            trouble,
+            temp_file_count,
+            last_error,
             faults: Mutex::default(),
         }
     }
 
     /// Where this node's backup store is.
-    pub fn place(&self) -> Arc<Place> {
-        self.place.clone()
+    pub fn location(&self) -> Arc<BackupLocation> {
+        self.location.clone()
     }
 
     /// The oldest record that can be read without a gap before the newest: from this node's disk, or from the store.
     pub fn first_seq(&self) -> u64 {
-        let held = Revision(self.engine.journal.first_seq());
-        self.engine.view().state.areas().archive.oldest_before(held).0
+        let first_local = Revision(self.engine.journal.first_seq());
+        self.engine.view().state.areas().archive.oldest_before(first_local).0
     }
 
     /// Whether records are to leave once they are old.
-    pub fn is_wanted(&self) -> bool {
+    pub fn archives_by_age(&self) -> bool {
         self.config.keep_ms > 0
     }
 
     /// The age at which records leave the nodes, in milliseconds; 0 if they never do.
     pub fn keep_ms(&self) -> u64 {
-        if self.has_place() { self.config.keep_ms } else { 0 }
+        if self.has_location() { self.config.keep_ms } else { 0 }
     }
 
     /// The directory of audit streams of the kind `file`.
     pub fn stream_directory(&self) -> PathBuf {
-        self.config.stream_directory.clone().unwrap_or_else(|| self.data.join("streams"))
+        self.config.stream_directory.clone().unwrap_or_else(|| self.data_dir.join("streams"))
     }
 
     /// Whether they can.
-    pub fn has_place(&self) -> bool {
-        self.place.setting().is_some()
+    pub fn has_location(&self) -> bool {
+        self.location.setting().is_some()
     }
 
     /// Why old records do not leave, where they should.
-    pub fn trouble(&self) -> Option<String> {
-        self.trouble.lock().clone()
+    pub fn last_error(&self) -> Option<String> {
+        self.last_error.lock().clone()
     }
 
-    fn leads(&self) -> bool {
-        self.engine.backup.replica.leads()
+    fn is_leader(&self) -> bool {
+        self.engine.backup.replica.is_leader()
     }
 
     /// The file of the store that holds a record, as the log names it.
-    fn segment(&self, record: u64) -> Result<ArchivedSegment, Unreached> {
+    fn segment(&self, record: u64) -> Result<ArchivedSegment, ArchiveError> {
         let view = self.engine.view();
-        view.state.areas().archive.holding(Revision(record)).copied().ok_or(Unreached::Nowhere(record))
+        view.state.areas().archive.segment_of(Revision(record)).copied().ok_or(ArchiveError::NotFound(record))
     }
 
     /// Fetches a file, and holds it against what the log says of it.
-    async fn open(&self, segment: ArchivedSegment) -> Result<Opened, Unreached> {
+    async fn open(&self, segment: ArchivedSegment) -> Result<OpenSegment, ArchiveError> {
         let opened = self.fetch(segment).await;
         self.note_fault(&segment, opened.as_ref().err());
         opened
     }
 
-    async fn fetch(&self, segment: ArchivedSegment) -> Result<Opened, Unreached> {
-        let away = |error: BackupError| Unreached::Away { segment, why: error.to_string() };
-        let scratch = self.scratch();
-        let store = self.place.store().await.map_err(away)?;
-        let fetched = store.fetch_file(&segment.file(), &scratch.0).await;
-        if !fetched.map_err(|error| away(error.into()))? {
-            return Err(Unreached::Missing(segment));
+    async fn fetch(&self, segment: ArchivedSegment) -> Result<OpenSegment, ArchiveError> {
+        let unavailable = |error: BackupError| ArchiveError::Unavailable { segment, why: error.to_string() };
+        let temp_file = self.temp_file();
+        let store = self.location.store().await.map_err(unavailable)?;
+        let fetched = store.fetch_file(&segment.file(), &temp_file.0).await;
+        if !fetched.map_err(|error| unavailable(error.into()))? {
+            return Err(ArchiveError::Missing(segment));
         }
-        let (disk, path, key) = (self.disk.clone(), scratch.0.clone(), self.identity_key.duplicate());
-        let opened = raft::offload(move || OpenCopy::open(disk, &path, &segment.digest, &key)).await;
-        let copy = opened.map_err(|error| Unreached::Away { segment, why: error.to_string() })?.map_err(|error| match error {
-            CopyError::Io(error) => Unreached::Away { segment, why: error.to_string() },
-            changed => Unreached::Changed { segment, why: changed.to_string() },
-        })?;
+        let (disk, path, key) = (self.disk.clone(), temp_file.0.clone(), self.identity_key.duplicate());
+        let opened = raft::offload(move || CopyReader::open(disk, &path, &segment.digest, &key)).await;
+        let copy =
+            opened.map_err(|error| ArchiveError::Unavailable { segment, why: error.to_string() })?.map_err(
+                |error| match error {
+                    CopyError::Io(error) => ArchiveError::Unavailable { segment, why: error.to_string() },
+                    changed => ArchiveError::Changed { segment, why: changed.to_string() },
+                },
+            )?;
         if (copy.first_seq(), copy.next_seq(), copy.chain()) != (segment.first.0, segment.last.0 + 1, segment.chain) {
-            return Err(Unreached::Changed { segment, why: "it contains different records than expected".to_owned() });
+            return Err(ArchiveError::Changed { segment, why: "it contains different records than expected".to_owned() });
         }
-        Ok(Opened { copy, _scratch: scratch })
+        Ok(OpenSegment { copy, _temp_file: temp_file })
     }
 
     /// A name for a file on its way in or out, beside snapshots that are on theirs.
-    fn scratch(&self) -> Scratch {
-        let number = self.copies.fetch_add(1, Ordering::Relaxed);
-        Scratch(self.data.join("backups").join(format!("{number:08}.segment")))
+    fn temp_file(&self) -> TempFile {
+        let number = self.temp_file_count.fetch_add(1, Ordering::Relaxed);
+        TempFile(self.data_dir.join("backups").join(format!("{number:08}.segment")))
     }
 }
 
 /// How many files one regular check looks at. Requests to an object store cost time and money.
 fn files_per_check(store: &Store) -> usize {
-    if store.local("").is_some() { 64 } else { 4 }
+    if store.local_path("").is_some() { 64 } else { 4 }
 }

@@ -40,7 +40,7 @@ impl Archive {
     /// `has_gap` says whether records are missing between the archive and the given one.
     pub(crate) async fn commit_pending(&self, has_gap: impl Fn(u64) -> bool + Send) -> Result<bool, String> {
         let oldest = self.engine.journal.spans().into_iter().next();
-        let Some(oldest) = oldest.filter(|_| self.config.archives() && self.has_place()) else { return Ok(false) };
+        let Some(oldest) = oldest.filter(|_| self.config.archives() && self.has_location()) else { return Ok(false) };
         let (mut first, mut link, mut found) = (oldest.first_seq, oldest.chain_before, Vec::<PendingSegment>::new());
         while has_gap(first) {
             let read = tokio::time::timeout(LOOKUP_TIMEOUT, self.read_manifest(link)).await;
@@ -72,7 +72,7 @@ impl Archive {
     }
 
     async fn read_manifest(&self, link: Link) -> Result<Option<PendingSegment>, String> {
-        let store = self.place.store().await.map_err(|error| error.to_string())?;
+        let store = self.location.store().await.map_err(|error| error.to_string())?;
         let name = manifest_name(self.engine.node_id, &link);
         let found = store.object_version(&name).await.map_err(|error| error.to_string())?;
         if found.is_none_or(|found| found.bytes > MANIFEST_BYTES_MAX) {

@@ -1,6 +1,6 @@
 //! Reading records that lie in the store, one after another.
 
-use super::{Archive, Opened, Unreached};
+use super::{Archive, ArchiveError, OpenSegment};
 use bytes::Bytes;
 use node_domain::areas::archive::ArchivedSegment;
 use proto_record::chain::{self, Link};
@@ -18,19 +18,19 @@ pub struct Reader {
     file: Option<(ArchivedSegment, Source)>,
     is_strict: bool,
     /// Taken with the first file, and kept.
-    seat: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 #[derive(Clone)]
 enum Source {
-    Segment(Arc<Opened>),
+    Segment(Arc<OpenSegment>),
     AuditBackup(Arc<Vec<StoredRecord>>),
 }
 
 impl Reader {
     /// The records of a segment that cannot be read are taken from the audit backup, if they lead to the segment's chain hash.
     pub fn new(archive: Arc<Archive>) -> Reader {
-        Reader { archive, file: None, is_strict: false, seat: None }
+        Reader { archive, file: None, is_strict: false, permit: None }
     }
 
     /// A reader that fails instead, for callers who verify the archive.
@@ -42,9 +42,9 @@ impl Reader {
     ///
     /// # Errors
     /// When the store does not give the file that holds it, or the file is not what was put there.
-    pub async fn around(&mut self, record: u64) -> Result<Vec<StoredRecord>, Unreached> {
-        let held = self.file.clone().filter(|(segment, _)| (segment.first.0..=segment.last.0).contains(&record));
-        let (segment, source) = match held {
+    pub async fn read_around(&mut self, record: u64) -> Result<Vec<StoredRecord>, ArchiveError> {
+        let cached = self.file.clone().filter(|(segment, _)| (segment.first.0..=segment.last.0).contains(&record));
+        let (segment, source) = match cached {
             Some(file) => file,
             None => self.next_file(record).await?,
         };
@@ -52,31 +52,31 @@ impl Reader {
             Source::Segment(copy) => copy,
             Source::AuditBackup(records) => {
                 let page = records.chunks(PAGE_RECORDS).nth((record - segment.first.0) as usize / PAGE_RECORDS);
-                return page.map(<[StoredRecord]>::to_vec).ok_or(Unreached::Nowhere(record));
+                return page.map(<[StoredRecord]>::to_vec).ok_or(ArchiveError::NotFound(record));
             }
         };
         let read = raft::offload(move || copy.copy.records_around(record)).await;
-        let changed = |why: String| Unreached::Changed { segment, why };
+        let changed = |why: String| ArchiveError::Changed { segment, why };
         let records = read.map_err(|error| changed(error.to_string()))?.map_err(|error| changed(error.to_string()))?;
-        if records.is_empty() { Err(Unreached::Nowhere(record)) } else { Ok(records) }
+        if records.is_empty() { Err(ArchiveError::NotFound(record)) } else { Ok(records) }
     }
 
     /// Nothing more is read for now.
-    pub fn leave(&mut self) {
-        (self.file, self.seat) = (None, None);
+    pub fn release(&mut self) {
+        (self.file, self.permit) = (None, None);
     }
 
-    async fn next_file(&mut self, record: u64) -> Result<(ArchivedSegment, Source), Unreached> {
+    async fn next_file(&mut self, record: u64) -> Result<(ArchivedSegment, Source), ArchiveError> {
         // One at a time on this node's disk.
         self.file = None;
-        if self.seat.is_none() {
-            self.seat = Some(self.archive.readers.clone().try_acquire_owned().map_err(|_| Unreached::Busy)?);
+        if self.permit.is_none() {
+            self.permit = Some(self.archive.readers.clone().try_acquire_owned().map_err(|_| ArchiveError::Busy)?);
         }
         let segment = self.archive.segment(record)?;
         let source = match self.archive.open(segment).await {
             Ok(opened) => Source::Segment(Arc::new(opened)),
             Err(why) if self.is_strict => return Err(why),
-            Err(why) => Source::AuditBackup(Arc::new(Box::pin(self.archive.copied_records(segment)).await.ok_or(why)?)),
+            Err(why) => Source::AuditBackup(Arc::new(Box::pin(self.archive.read_from_backup(segment)).await.ok_or(why)?)),
         };
         self.file = Some((segment, source.clone()));
         Ok((segment, source))
@@ -85,33 +85,33 @@ impl Reader {
 
 impl Archive {
     /// One record, from this node's disk or from the store.
-    pub async fn record(self: &Arc<Self>, record: u64) -> Result<StoredRecord, Unreached> {
+    pub async fn record(self: &Arc<Self>, record: u64) -> Result<StoredRecord, ArchiveError> {
         let journal = self.engine.journal.clone();
         let read = raft::offload(move || journal.read(record, 1, 0)).await;
-        let records = match read.map_err(|error| Unreached::Journal(error.to_string()))? {
+        let records = match read.map_err(|error| ArchiveError::Journal(error.to_string()))? {
             Ok(records) => records,
-            Err(JournalError::NotKept { .. }) => Reader::new(self.clone()).around(record).await?,
-            Err(error) => return Err(Unreached::Journal(error.to_string())),
+            Err(JournalError::NotKept { .. }) => Reader::new(self.clone()).read_around(record).await?,
+            Err(error) => return Err(ArchiveError::Journal(error.to_string())),
         };
-        records.into_iter().find(|found| found.seq == record).ok_or(Unreached::Nowhere(record))
+        records.into_iter().find(|found| found.seq == record).ok_or(ArchiveError::NotFound(record))
     }
 
     /// The chain hash after a record. The store is read only if this node does not know it.
-    pub async fn chain_at(self: &Arc<Self>, record: u64) -> Result<Link, Unreached> {
-        let of_segment = self.segment(record).ok().filter(|segment| segment.last.0 == record).map(|segment| segment.chain);
-        match of_segment.or(self.held_chain_at(record).await) {
+    pub async fn chain_at(self: &Arc<Self>, record: u64) -> Result<Link, ArchiveError> {
+        let from_segment = self.segment(record).ok().filter(|segment| segment.last.0 == record).map(|segment| segment.chain);
+        match from_segment.or(self.local_chain_at(record).await) {
             Some(link) => Ok(link),
             None => Ok(self.record(record).await?.chain),
         }
     }
 
-    pub(super) async fn held_chain_at(&self, record: u64) -> Option<Link> {
+    pub(super) async fn local_chain_at(&self, record: u64) -> Option<Link> {
         let journal = self.engine.journal.clone();
-        raft::offload(move || journal.link_before(record.saturating_add(1))).await.ok()?.ok()
+        raft::offload(move || journal.chain_before(record.saturating_add(1))).await.ok()?.ok()
     }
 
-    async fn copied_records(&self, segment: ArchivedSegment) -> Option<Vec<StoredRecord>> {
-        let block = self.copy_of(segment).await?;
+    async fn read_from_backup(&self, segment: ArchivedSegment) -> Option<Vec<StoredRecord>> {
+        let block = self.read_segment_copy(segment).await?;
         let chained = raft::offload(move || {
             let (mut link, mut records) = (block.chain_before, Vec::new());
             for (seq, leaf) in (block.first_seq..).zip(block.leaves) {
@@ -127,10 +127,10 @@ impl Archive {
     ///
     /// # Errors
     /// When one of them cannot be read from the store.
-    pub(crate) async fn leaves(self: &Arc<Self>, from: u64, to: u64) -> Result<Vec<Bytes>, Unreached> {
+    pub(crate) async fn leaves(self: &Arc<Self>, from: u64, to: u64) -> Result<Vec<Bytes>, ArchiveError> {
         let (mut reader, mut leaves, mut next) = (Reader::new(self.clone()), Vec::new(), from);
         while next < to {
-            let records = reader.around(next).await?;
+            let records = reader.read_around(next).await?;
             let wanted = records.into_iter().filter(|record| (next..to).contains(&record.seq));
             leaves.extend(wanted.map(|record| record.leaf));
             next = from + leaves.len() as u64;

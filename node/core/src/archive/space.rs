@@ -19,7 +19,7 @@ pub fn resume_bytes(segment_bytes: u64) -> u64 {
 
 /// Whether `store` is a directory on the file system of `data`. Archiving frees no space then.
 pub(crate) async fn shares_file_system(store: &Store, data: &Path) -> bool {
-    let (Some(directory), data) = (store.local(""), data.to_owned()) else { return false };
+    let (Some(directory), data) = (store.local_path(""), data.to_owned()) else { return false };
     let compared = raft::offload(move || Some(directory.metadata().ok()?.dev() == data.metadata().ok()?.dev()));
     matches!(compared.await, Ok(Some(true)))
 }
@@ -37,8 +37,8 @@ impl Archive {
             return 0;
         }
         // If the store is unavailable, the upload reports that.
-        if let Ok(store) = self.place.store().await
-            && shares_file_system(&store, &self.data).await
+        if let Ok(store) = self.location.store().await
+            && shares_file_system(&store, &self.data_dir).await
         {
             return 0;
         }
@@ -47,10 +47,10 @@ impl Archive {
     }
 
     async fn shortfall_bytes(&self) -> u64 {
-        let data = self.data.clone();
+        let data = self.data_dir.clone();
         let found = raft::offload(move || rustix::fs::statvfs(data.as_path()).ok().filter(|disk| disk.f_blocks > 0));
         let Ok(Some(disk)) = found.await else { return 0 };
-        let reserve = reserve_bytes(disk.f_blocks.saturating_mul(disk.f_frsize), self.segment_bytes, self.leads());
+        let reserve = reserve_bytes(disk.f_blocks.saturating_mul(disk.f_frsize), self.segment_bytes, self.is_leader());
         reserve.saturating_sub(disk.f_bavail.saturating_mul(disk.f_frsize))
     }
 }

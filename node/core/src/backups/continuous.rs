@@ -4,14 +4,14 @@
 //! records, and they are then deleted (`verification`). Two nodes may write at once, because both copy the same committed log.
 
 use super::divergence::snapshot_revision;
-use super::increment::NoIncrement;
-use super::manager::after;
-use super::{BackupError, Made, Saving, failed};
+use super::increment::IncrementError;
+use super::manager::increment_base;
+use super::{BackupError, BackupManager, StagedSnapshot, create_error};
 use node_domain::ids::Stamp;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use storage_backup::{CONTINUOUS_FILES_MAX, Entry, EntryKind, Wanted};
+use storage_backup::{CONTINUOUS_FILES_MAX, Entry, EntryKind, RestoreTarget};
 use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
@@ -53,7 +53,7 @@ impl Tail {
     }
 }
 
-impl Saving {
+impl BackupManager {
     /// Uploads changes while this node leads.
     pub async fn back_up_continuously(self: Arc<Self>) {
         let tracker = &self.engine.backup;
@@ -62,7 +62,7 @@ impl Saving {
         loop {
             let _ = tokio::time::timeout_at(next, tracker.upload_now.notified()).await;
             next = Instant::now() + every;
-            if !tracker.replica.leads() {
+            if !tracker.replica.is_leader() {
                 // The leader changes the files.
                 *self.tail.lock().await = None;
                 continue;
@@ -90,10 +90,10 @@ impl Saving {
         if !tracker.is_continuous() {
             return;
         }
-        let mut kept = self.tail.lock().await;
+        let mut cached = self.tail.lock().await;
         let (began, stamp) = (Instant::now(), self.engine.view().state.stamp());
         // Taken out, so that the location is listed again after an error or a cancellation.
-        match self.extend(kept.take(), awaited).await {
+        match self.extend(cached.take(), awaited).await {
             Ok(tail) => {
                 tracker.progress.send_modify(|progress| {
                     let head = tail.head();
@@ -107,13 +107,13 @@ impl Saving {
                 if tail.files.len() >= SNAPSHOT_FILES || tail.bytes() >= SNAPSHOT_BYTES || is_log_long {
                     *tracker.snapshot_needed_after.lock() = Some(stamp);
                 }
-                *kept = Some(tail);
+                *cached = Some(tail);
             }
-            Err(NoIncrement::NeedsFull(why)) => {
+            Err(IncrementError::NeedsFull(why)) => {
                 tracing::debug!(why, "the continuous backup waits for a full snapshot");
                 *tracker.full_needed_after.lock() = Some(stamp);
             }
-            Err(NoIncrement::Failed(error)) => tracker.progress.send_modify(|progress| {
+            Err(IncrementError::Failed(error)) => tracker.progress.send_modify(|progress| {
                 progress.is_stalled = true;
                 if progress.upload_error.replace(error.to_string()).is_none() {
                     tracing::warn!(%error, "changes could not be uploaded to the backup location");
@@ -122,29 +122,29 @@ impl Saving {
         }
     }
 
-    async fn extend(&self, tail: Option<Tail>, awaited: Stamp) -> Result<Tail, NoIncrement> {
-        let recorded = self.engine.view().state.recovery().saved().map(|saved| saved.at);
-        let mut tail = match tail.filter(|tail| tail.recorded == recorded && !self.place.was_claimed_since(tail.listed)) {
+    async fn extend(&self, tail: Option<Tail>, awaited: Stamp) -> Result<Tail, IncrementError> {
+        let recorded = self.engine.view().state.recovery().last_snapshot().map(|saved| saved.at);
+        let mut tail = match tail.filter(|tail| tail.recorded == recorded && !self.location.was_claimed_since(tail.listed)) {
             Some(tail) => tail,
             None => self.load_tail(recorded).await?,
         };
         if !self.is_due(tail.head(), awaited) {
             return Ok(tail);
         }
-        let store = self.writable().await?;
+        let store = self.writable_store().await?;
         // A directory whose volume was unmounted still takes files.
-        if self.place.was_claimed_since(tail.listed) || !store.contains(tail.head()).await.map_err(BackupError::from)? {
+        if self.location.was_claimed_since(tail.listed) || !store.contains(tail.head()).await.map_err(BackupError::from)? {
             tail = self.load_tail(recorded).await?;
             if !self.is_due(tail.head(), awaited) {
                 return Ok(tail);
             }
         }
-        let made = self.next_file(&mut tail).await?;
+        let file = self.next_file(&mut tail).await?;
         // The audit backup reports its own failures, and the changes matter more.
-        let _ = timeout(AUDIT_TIMEOUT, self.audit.copy_new(made.entry.revision)).await;
-        let entry = Entry { is_continuous: true, ..made.entry.clone() };
+        let _ = timeout(AUDIT_TIMEOUT, self.audit.copy_new(file.entry.revision)).await;
+        let entry = Entry { is_continuous: true, ..file.entry.clone() };
         self.engine.check_live().map_err(BackupError::from)?;
-        store.put(&made.path, &entry, made.signed.clone(), |_| ()).await.map_err(BackupError::from)?;
+        store.put(&file.path, &entry, file.signed.clone(), |_| ()).await.map_err(BackupError::from)?;
         tail.files.push(entry);
         Ok(tail)
     }
@@ -157,36 +157,38 @@ impl Saving {
     }
 
     /// The increment after the tail's head, or one from its base that replaces all its files.
-    async fn next_file(&self, tail: &mut Tail) -> Result<Made, NoIncrement> {
+    async fn next_file(&self, tail: &mut Tail) -> Result<StagedSnapshot, IncrementError> {
         if tail.must_merge() || (tail.files.len() >= MERGE_FILES && tail.bytes() <= MERGE_BYTES_MAX) {
             match self.increment_after(&tail.base).await {
                 // This node's log does not reach back that far.
-                Err(NoIncrement::NeedsFull(_)) if !tail.must_merge() => {}
+                Err(IncrementError::NeedsFull(_)) if !tail.must_merge() => {}
                 merged => return merged.inspect(|_| tail.files.clear()),
             }
         }
         self.increment_after(tail.head()).await
     }
 
-    async fn increment_after(&self, entry: &Entry) -> Result<Made, NoIncrement> {
-        let after = after(entry).ok_or_else(|| NoIncrement::NeedsFull(format!("{} has no valid chain hash", entry.file)))?;
+    async fn increment_after(&self, entry: &Entry) -> Result<StagedSnapshot, IncrementError> {
+        let base =
+            increment_base(entry).ok_or_else(|| IncrementError::NeedsFull(format!("{} has no valid chain hash", entry.file)))?;
         let backups = self.backups.clone();
-        raft::offload(move || backups.increment(&after)).await.map_err(failed)?
+        raft::offload(move || backups.create_increment(&base)).await.map_err(create_error)?
     }
 
-    async fn load_tail(&self, recorded: Option<Stamp>) -> Result<Tail, NoIncrement> {
-        let store = self.writable().await?;
+    async fn load_tail(&self, recorded: Option<Stamp>) -> Result<Tail, IncrementError> {
+        let store = self.writable_store().await?;
         let (listed, cluster, epoch) =
-            (Instant::now(), hex::encode(&self.engine.sealing.cluster()), self.engine.view().state.epoch());
-        let from = snapshot_revision(&self.of_this_epoch(&self.own_set().await?));
+            (Instant::now(), hex::encode(&self.engine.barrier.cluster()), self.engine.view().state.epoch());
+        let from = snapshot_revision(&self.filter_epoch(&self.own_set().await?));
         let set = store.set_from(&cluster, epoch, from).await.map_err(BackupError::from)?;
-        let set = self.of_this_epoch(&self.own(set)).usable();
-        let snapshots = set.filtered(|entry| !entry.is_continuous).usable_plan(Wanted::Newest).map_err(NoIncrement::NeedsFull)?;
+        let set = self.filter_epoch(&self.filter_own(set)).usable();
+        let snapshots =
+            set.filtered(|entry| !entry.is_continuous).usable_plan(RestoreTarget::Newest).map_err(IncrementError::NeedsFull)?;
         let base = snapshots.last().clone();
         // Plans start at a full snapshot, so the base stands in for one.
         let mut following = set.filtered(|entry| entry.is_continuous);
         following.entries.insert(0, Entry { kind: EntryKind::Full, ..base.clone() });
-        let files = following.usable_plan(Wanted::Newest).map_err(NoIncrement::NeedsFull)?.increments;
+        let files = following.usable_plan(RestoreTarget::Newest).map_err(IncrementError::NeedsFull)?.increments;
         Ok(Tail { recorded, listed, base, files })
     }
 }

@@ -1,10 +1,10 @@
 //! Makes a snapshot file on this node, checks it, and writes its entry.
 
-use super::increment::{self, After, NoIncrement};
-use super::{BackupError, BackupTracker, failed};
+use super::increment::{self, IncrementBase, IncrementError};
+use super::{BackupError, BackupTracker, create_error};
 use crate::engine::snapshots::Snapshots;
-use crate::engine::{Published, Sealing, View};
-use crate::platform::Ambient;
+use crate::engine::{Barrier, PublishedView, View};
+use crate::platform::Platform;
 use node_domain::ids::Stamp;
 use raft::Replica;
 use raft::timeline::{LogPayloads, read_position};
@@ -23,18 +23,18 @@ const FREE_BYTES_MIN: u64 = 256 << 20;
 /// What makes snapshots for backup sets on one node.
 pub struct Backups {
     pub tracker: Arc<BackupTracker>,
-    ambient: Ambient,
+    platform: Platform,
     directory: PathBuf,
     replica: Replica,
     snapshots: Arc<Snapshots>,
-    published: Arc<Published>,
-    sealing: Arc<Sealing>,
+    published: Arc<PublishedView>,
+    barrier: Arc<Barrier>,
     log: LogPayloads,
-    made: AtomicU64,
+    file_count: AtomicU64,
 }
 
 /// A file that was made, with its entry. The file goes with it.
-pub struct Made {
+pub struct StagedSnapshot {
     pub path: PathBuf,
     pub entry: Entry,
     pub signed: Vec<u8>,
@@ -42,7 +42,7 @@ pub struct Made {
     pub note: String,
 }
 
-impl Drop for Made {
+impl Drop for StagedSnapshot {
     fn drop(&mut self) {
         // Best effort: the next start sweeps.
         let _ = std::fs::remove_file(&self.path);
@@ -52,140 +52,153 @@ impl Drop for Made {
 impl Backups {
     /// What makes them, in `directory`, from which goes what a crash left behind.
     pub fn new(
-        ambient: &Ambient,
+        platform: &Platform,
         directory: PathBuf,
         replica: Replica,
         snapshots: Arc<Snapshots>,
-        (published, sealing, log): (Arc<Published>, Arc<Sealing>, LogPayloads),
+        (published, barrier, log): (Arc<PublishedView>, Arc<Barrier>, LogPayloads),
         tracker: Arc<BackupTracker>,
     ) -> io::Result<Backups> {
-        ambient.disk.create_dir_all(&directory)?;
-        sweep(&*ambient.disk, &directory)?;
-        let (ambient, made) = (ambient.clone(), AtomicU64::new(0));
-        Ok(Backups { tracker, ambient, directory, replica, snapshots, published, sealing, log, made })
+        platform.disk.create_dir_all(&directory)?;
+        remove_temp_files(&*platform.disk, &directory)?;
+        let (platform, file_count) = (platform.clone(), AtomicU64::new(0));
+        Ok(Backups { tracker, platform, directory, replica, snapshots, published, barrier, log, file_count })
     }
 
     pub fn disk(&self) -> Arc<dyn Disk> {
-        self.ambient.disk.clone()
+        self.platform.disk.clone()
     }
 
-    pub fn sealing(&self) -> &Sealing {
-        &self.sealing
+    pub fn barrier(&self) -> &Barrier {
+        &self.barrier
     }
 
     /// Makes a snapshot of the state as it is now: the increment after `after` where that can be, a full one else.
-    pub async fn make(self: Arc<Self>, after: Option<After>) -> Result<Made, BackupError> {
+    pub async fn create(self: Arc<Self>, base: Option<IncrementBase>) -> Result<StagedSnapshot, BackupError> {
         self.published.check_live()?;
         let mut note = String::new();
-        if let Some(after) = after {
-            let own = self.clone();
-            let made = tokio::task::spawn_blocking(move || own.increment(&after)).await.map_err(failed)?;
-            match made {
-                Ok(made) => return Ok(made),
-                Err(NoIncrement::NeedsFull(why)) => note = format!("saving a full snapshot instead of an incremental one: {why}"),
-                Err(NoIncrement::Failed(error)) => return Err(error),
+        if let Some(base) = base {
+            let backups = self.clone();
+            let staged = tokio::task::spawn_blocking(move || backups.create_increment(&base)).await.map_err(create_error)?;
+            match staged {
+                Ok(staged) => return Ok(staged),
+                Err(IncrementError::NeedsFull(why)) => {
+                    note = format!("saving a full snapshot instead of an incremental one: {why}")
+                }
+                Err(IncrementError::Failed(error)) => return Err(error),
             }
         }
-        let path = self.full().await?;
-        let own = self.clone();
-        tokio::task::spawn_blocking(move || own.finish(path, None, note)).await.map_err(failed)?
+        let path = self.create_full().await?;
+        let backups = self.clone();
+        tokio::task::spawn_blocking(move || backups.finish(path, None, note)).await.map_err(create_error)?
     }
 
     pub(super) fn log_time(&self, state: &node_domain::State) -> Stamp {
-        self.ambient.clock.log_time(state)
+        self.platform.clock.log_time(state)
     }
 
     fn next_path(&self) -> PathBuf {
-        self.directory.join(format!("{:08}.making", self.made.fetch_add(1, Ordering::Relaxed)))
+        self.directory.join(format!("{:08}.making", self.file_count.fetch_add(1, Ordering::Relaxed)))
     }
 
     /// The node's own snapshot of now, under another name, so that it stays while it is sent.
-    async fn full(&self) -> Result<PathBuf, BackupError> {
-        let mut last = None;
+    async fn create_full(&self) -> Result<PathBuf, BackupError> {
+        let mut last_error = None;
         for _ in 0..LINK_TRIES {
-            self.replica.trigger_snapshot().await.map_err(failed)?;
-            let newest = self.snapshots.newest().map_err(failed)?;
-            let newest = newest.ok_or_else(|| failed("there is nothing in this cluster yet"))?;
+            self.replica.trigger_snapshot().await.map_err(create_error)?;
+            let newest = self.snapshots.newest().map_err(create_error)?;
+            let newest = newest.ok_or_else(|| create_error("there is nothing in this cluster yet"))?;
             let path = self.next_path();
             let to = path.clone();
-            match raft::offload(move || hold(&newest.path, &to)).await.map_err(failed)? {
+            match raft::offload(move || link_or_copy(&newest.path, &to)).await.map_err(create_error)? {
                 Ok(()) => return Ok(path),
-                Err(error) => last = Some(error),
+                Err(error) => last_error = Some(error),
             }
         }
-        Err(failed(last.map_or_else(String::new, |error| format!("cannot open the newest snapshot: {error}"))))
+        Err(create_error(last_error.map_or_else(String::new, |error| format!("cannot open the newest snapshot: {error}"))))
     }
 
-    pub(super) fn increment(&self, after: &After) -> Result<Made, NoIncrement> {
+    pub(super) fn create_increment(&self, base: &IncrementBase) -> Result<StagedSnapshot, IncrementError> {
         let view = self.published.view();
-        after.check(&view)?;
-        let header = after.header(&view, self.ambient.clock.now().as_ms(), self.replica.position());
-        self.write_increment(after, &header, &view)
+        base.check(&view)?;
+        let header = base.header(&view, self.platform.clock.now().as_ms(), self.replica.position());
+        self.write_increment(base, &header, &view)
     }
 
     /// The increment that leads from `after` to where a full snapshot stands that was made since: without it no point between them could be
     /// restored.
-    pub(crate) async fn make_bridge(self: Arc<Self>, after: After, full: PathBuf) -> Result<Made, BackupError> {
+    pub(crate) async fn create_bridge(
+        self: Arc<Self>,
+        base: IncrementBase,
+        full: PathBuf,
+    ) -> Result<StagedSnapshot, BackupError> {
         let bridge = move || {
             let view = self.published.view();
-            let full = storage::snapshot::read_header(&*self.ambient.disk, &full).map_err(failed).map_err(NoIncrement::Failed)?;
-            self.write_increment(&after, &after.header_up_to(&full), &view)
+            let full = storage::snapshot::read_header(&*self.platform.disk, &full)
+                .map_err(create_error)
+                .map_err(IncrementError::Failed)?;
+            self.write_increment(&base, &base.header_up_to(&full), &view)
         };
-        tokio::task::spawn_blocking(bridge).await.map_err(failed)?.map_err(failed)
+        tokio::task::spawn_blocking(bridge).await.map_err(create_error)?.map_err(create_error)
     }
 
-    fn write_increment(&self, after: &After, header: &SnapshotHeader, view: &View) -> Result<Made, NoIncrement> {
-        let fault = |error: &dyn std::fmt::Display| NoIncrement::Failed(failed(error));
+    fn write_increment(
+        &self,
+        base: &IncrementBase,
+        header: &SnapshotHeader,
+        view: &View,
+    ) -> Result<StagedSnapshot, IncrementError> {
+        let fault = |error: &dyn std::fmt::Display| IncrementError::Failed(create_error(error));
         let path = self.next_path();
-        let key = self.snapshots.key_of(&path, header.key_version).map_err(|error| fault(&error))?;
-        let (disk, entropy) = (self.ambient.disk.clone(), self.ambient.entropy.clone());
+        let key = self.snapshots.key_for(&path, header.key_version).map_err(|error| fault(&error))?;
+        let (disk, entropy) = (self.platform.disk.clone(), self.platform.entropy.clone());
         let mut writer = SnapshotWriter::create(disk, &path, header, &key, entropy).map_err(|error| fault(&error))?;
-        let index = increment::write(&self.log, after, &header.at, view, &mut writer)?;
-        writer.finish(&self.sealing.signer()).map_err(|error| fault(&error))?;
-        self.finish(path, Some(index), String::new()).map_err(NoIncrement::Failed)
+        let index = increment::write(&self.log, base, &header.at, view, &mut writer)?;
+        writer.finish(&self.barrier.signer()).map_err(|error| fault(&error))?;
+        self.finish(path, Some(index), String::new()).map_err(IncrementError::Failed)
     }
 
     /// Reads what was written once more, as whoever gets it would, and signs an entry for it.
-    fn finish(&self, path: PathBuf, log_index: Option<u64>, note: String) -> Result<Made, BackupError> {
-        let made = self.entry(&path, log_index);
-        if made.is_err() {
+    fn finish(&self, path: PathBuf, log_index: Option<u64>, note: String) -> Result<StagedSnapshot, BackupError> {
+        let result = self.verify_file(&path, log_index);
+        if result.is_err() {
             let _ = std::fs::remove_file(&path);
         }
-        let entry = made?;
-        let signed = entry.sign(&self.sealing.signer());
-        Ok(Made { path, entry, signed, note })
+        let entry = result?;
+        let signed = entry.sign(&self.barrier.signer());
+        Ok(StagedSnapshot { path, entry, signed, note })
     }
 
-    fn entry(&self, path: &Path, log_index: Option<u64>) -> Result<Entry, BackupError> {
-        let disk: &dyn Disk = &*self.ambient.disk;
-        let checked = storage::snapshot::check(disk, path, |_| ()).map_err(failed)?;
+    fn verify_file(&self, path: &Path, log_index: Option<u64>) -> Result<Entry, BackupError> {
+        let disk: &dyn Disk = &*self.platform.disk;
+        let checked = storage::snapshot::check(disk, path, |_| ()).map_err(create_error)?;
         let log_index = match log_index {
             Some(index) => index,
-            None => read_position(&checked.header.position).map_err(failed)?.index,
+            None => read_position(&checked.header.position).map_err(create_error)?.index,
         };
-        Ok(Entry::of(&checked, log_index))
+        Ok(Entry::new(&checked, log_index))
     }
 }
 
 /// Gives a snapshot another name; where the two lie on different disks, or on one that knows no second names, it is copied.
-fn hold(snapshot: &Path, to: &Path) -> io::Result<()> {
+fn link_or_copy(snapshot: &Path, to: &Path) -> io::Result<()> {
     match std::fs::hard_link(snapshot, to) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             let disk = rustix::fs::statvfs(to.parent().unwrap_or(to))?;
             // Some file systems do not say how large they are.
             if disk.f_blocks > 0 {
-                check_room(disk.f_bavail * disk.f_frsize, std::fs::metadata(snapshot)?.len())?;
+                check_free_space(disk.f_bavail * disk.f_frsize, std::fs::metadata(snapshot)?.len())?;
             }
             std::fs::copy(snapshot, to).map(drop).inspect_err(|_| {
                 // Best effort: the next start sweeps.
                 let _ = std::fs::remove_file(to);
             })
         }
-        held => held,
+        linked => linked,
     }
 }
 
-fn check_room(free: u64, bytes: u64) -> io::Result<()> {
+fn check_free_space(free: u64, bytes: u64) -> io::Result<()> {
     if free >= bytes.saturating_add(FREE_BYTES_MIN) {
         return Ok(());
     }
@@ -194,12 +207,12 @@ fn check_room(free: u64, bytes: u64) -> io::Result<()> {
 }
 
 /// Removes the files that a node makes here for a moment, each under a number, and no others: setting `backup.to` may name this directory, too.
-fn sweep(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
-    let is_passing = |name: &str| {
+fn remove_temp_files(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
+    let is_temporary = |name: &str| {
         let (number, rest) = name.split_once('.').unwrap_or_default();
         number.parse::<u64>().is_ok() && (rest.starts_with("making") || rest == "segment")
     };
-    disk.list(directory)?.iter().filter(|name| is_passing(name)).try_for_each(|name| disk.remove(&directory.join(name)))
+    disk.list(directory)?.iter().filter(|name| is_temporary(name)).try_for_each(|name| disk.remove(&directory.join(name)))
 }
 
 #[cfg(test)]
@@ -213,16 +226,16 @@ mod tests {
         // It lies on no disk that a link could be made from.
         let elsewhere = Path::new("/proc/version");
         let held = directory.path().join("0.making");
-        hold(elsewhere, &held).unwrap();
+        link_or_copy(elsewhere, &held).unwrap();
         assert_eq!(std::fs::read(held).unwrap(), std::fs::read(elsewhere).unwrap());
-        let gone = hold(&directory.path().join("gone"), &directory.path().join("1.making"));
+        let gone = link_or_copy(&directory.path().join("gone"), &directory.path().join("1.making"));
         assert_eq!(gone.unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[test]
     fn no_copy_takes_the_room_that_the_log_needs() {
-        assert!(check_room(2 << 30, 1 << 30).is_ok());
-        let refused = check_room(1 << 30, 1 << 30).unwrap_err();
+        assert!(check_free_space(2 << 30, 1 << 30).is_ok());
+        let refused = check_free_space(1 << 30, 1 << 30).unwrap_err();
         assert_eq!(refused.to_string(), "the snapshot has 1024 MiB, but only 1024 MiB are free for a copy");
     }
 
@@ -234,7 +247,7 @@ mod tests {
             std::fs::write(directory.path().join(name), "").unwrap();
         }
         std::fs::create_dir(directory.path().join("journal")).unwrap();
-        sweep(&RealDisk, directory.path()).unwrap();
+        remove_temp_files(&RealDisk, directory.path()).unwrap();
         assert_eq!(RealDisk.list(directory.path()).unwrap(), [saved[0], saved[1], "journal"]);
     }
 }

@@ -1,6 +1,6 @@
 //! An increment: the batches that lead from one state to another, out of the log.
 
-use super::{BackupError, failed};
+use super::{BackupError, create_error};
 use crate::engine::View;
 use crate::engine::applied_state::{chain_decision, point};
 use crate::feature_level::snapshot_format;
@@ -16,7 +16,7 @@ const READ_BYTES: usize = 2 << 20;
 
 /// The state that an increment starts from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct After {
+pub struct IncrementBase {
     pub epoch: u32,
     pub revision: u64,
     pub chain: Link,
@@ -27,7 +27,7 @@ pub struct After {
 
 /// Why there is no increment.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NoIncrement {
+pub(super) enum IncrementError {
     /// A full snapshot has to take its place.
     #[error("{0}")]
     NeedsFull(String),
@@ -36,7 +36,7 @@ pub(super) enum NoIncrement {
     Failed(#[from] BackupError),
 }
 
-impl After {
+impl IncrementBase {
     /// What the header of an increment says that leads from here to the state of a full snapshot.
     pub(super) fn header_up_to(&self, full: &SnapshotHeader) -> SnapshotHeader {
         SnapshotHeader { contents: Contents::Increment { revision: self.revision, chain: self.chain }, ..full.clone() }
@@ -57,7 +57,7 @@ impl After {
         }
     }
 
-    pub(super) fn check(&self, view: &View) -> Result<(), NoIncrement> {
+    pub(super) fn check(&self, view: &View) -> Result<(), IncrementError> {
         let why = if self.epoch != view.state.epoch() {
             format!(
                 "the newest snapshot in the backup store is from epoch {}, but the cluster is at epoch {}",
@@ -71,42 +71,42 @@ impl After {
         } else {
             return Ok(());
         };
-        Err(NoIncrement::NeedsFull(why))
+        Err(IncrementError::NeedsFull(why))
     }
 }
 
 /// Writes the batches that lead from `after` to the state `at`, and returns the index of the last of them. `view` is of the same timeline.
 pub(super) fn write(
     log: &LogPayloads,
-    after: &After,
+    base: &IncrementBase,
     at: &StatePoint,
     view: &View,
     writer: &mut SnapshotWriter,
-) -> Result<u64, NoIncrement> {
-    let (mut revision, mut chain, mut index) = (after.revision, after.chain, after.log_index);
+) -> Result<u64, IncrementError> {
+    let (mut revision, mut chain, mut index) = (base.revision, base.chain, base.log_index);
     while revision < at.revision {
-        let entries = log.after(index, READ_BYTES).map_err(|error| match error {
-            LogPayloadsError::Gone { .. } => NoIncrement::NeedsFull(error.to_string()),
-            LogPayloadsError::Io(_) => NoIncrement::Failed(failed(error)),
+        let entries = log.read_after(index, READ_BYTES).map_err(|error| match error {
+            LogPayloadsError::Purged { .. } => IncrementError::NeedsFull(error.to_string()),
+            LogPayloadsError::Io(_) => IncrementError::Failed(create_error(error)),
         })?;
         if entries.is_empty() {
-            return Err(NoIncrement::NeedsFull("the Raft log ends before the current state".to_owned()));
+            return Err(IncrementError::NeedsFull("the Raft log ends before the current state".to_owned()));
         }
         for (entry, payload) in entries {
             index = entry;
-            let Some((payload, batch)) = resting_on(payload, revision)? else { continue };
+            let Some((payload, batch)) = batch_based_on(payload, revision)? else { continue };
             for decision in &batch.decisions {
                 chain = chain_decision(decision, revision, chain, &view.state);
                 revision += decision.events.len() as u64;
             }
-            writer.push(&payload).map_err(|error| NoIncrement::Failed(failed(error)))?;
+            writer.push(&payload).map_err(|error| IncrementError::Failed(create_error(error)))?;
             if revision >= at.revision {
                 break;
             }
         }
     }
     if (revision, chain) != (at.revision, at.chain) {
-        return Err(NoIncrement::NeedsFull(
+        return Err(IncrementError::NeedsFull(
             "the Raft log does not cover the changes since the newest snapshot in the backup store".to_owned(),
         ));
     }
@@ -114,8 +114,8 @@ pub(super) fn write(
 }
 
 /// The batch, where there is one and it was folded in at this revision.
-fn resting_on(payload: Option<Bytes>, revision: u64) -> Result<Option<(Bytes, Batch)>, NoIncrement> {
+fn batch_based_on(payload: Option<Bytes>, revision: u64) -> Result<Option<(Bytes, Batch)>, IncrementError> {
     let Some(payload) = payload else { return Ok(None) };
-    let batch: Batch = codec::decode(Kind::Batch, &payload).map_err(|error| NoIncrement::Failed(failed(error)))?;
+    let batch: Batch = codec::decode(Kind::Batch, &payload).map_err(|error| IncrementError::Failed(create_error(error)))?;
     Ok((batch.based_on.0 == revision).then_some((payload, batch)))
 }

@@ -12,17 +12,17 @@ use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::Instant;
 
 /// How long a place may take to answer. A directory whose file server is away says nothing at all, for as long as that is away.
-const ANSWER: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where setting `backup.to` says.
-pub struct Place {
+pub struct BackupLocation {
     setting: Option<String>,
     /// For messages and records.
-    shown: Option<String>,
+    redacted: Option<String>,
     /// It, once it could be opened.
     store: OnceLock<Store>,
     /// Whoever asks the place holds it until there is an answer: a place that hangs takes one thread, however often somebody asks.
-    turn: Arc<Mutex<()>>,
+    probe_lock: Arc<Mutex<()>>,
     pub(super) claim: Mutex<Claim>,
     /// When this node last claimed the location.
     pub(super) claimed: watch::Sender<Option<Instant>>,
@@ -33,14 +33,14 @@ pub struct Place {
     pub(super) clock: Option<Arc<dyn Clock>>,
 }
 
-impl Place {
-    pub fn new(setting: Option<String>) -> Place {
-        let shown = setting.as_deref().map(storage_backup::without_credentials);
-        Place {
+impl BackupLocation {
+    pub fn new(setting: Option<String>) -> BackupLocation {
+        let redacted = setting.as_deref().map(storage_backup::without_credentials);
+        BackupLocation {
             setting,
-            shown,
+            redacted,
             store: OnceLock::new(),
-            turn: Arc::default(),
+            probe_lock: Arc::default(),
             claim: Mutex::default(),
             claimed: watch::Sender::new(None),
             timelines_changed: Notify::new(),
@@ -50,8 +50,12 @@ impl Place {
     }
 
     /// The location that this node writes to while it leads.
-    pub fn of_node(config: &Config, clock: Arc<dyn Clock>) -> Place {
-        Place { takeover: Takeover::read(&config.node.data), clock: Some(clock), ..Place::new(config.backup.to.clone()) }
+    pub fn for_node(config: &Config, clock: Arc<dyn Clock>) -> BackupLocation {
+        BackupLocation {
+            takeover: Takeover::read(&config.node.data),
+            clock: Some(clock),
+            ..BackupLocation::new(config.backup.to.clone())
+        }
     }
 
     pub(super) fn takeover(&self, epoch: u32) -> Option<&Takeover> {
@@ -74,34 +78,34 @@ impl Place {
 
     /// As the setting has it, but without credentials.
     pub(crate) fn setting(&self) -> Option<&str> {
-        self.shown.as_deref()
+        self.redacted.as_deref()
     }
 
     /// As the journal has it. Only the first to ask waits for the place.
     pub async fn name(&self) -> Result<String, BackupError> {
         match self.store.get() {
-            Some(store) => Ok(store.place().to_owned()),
-            None => Ok(self.store().await?.place().to_owned()),
+            Some(store) => Ok(store.location().to_owned()),
+            None => Ok(self.store().await?.location().to_owned()),
         }
     }
 
     /// The store, if it answers now.
     pub async fn store(&self) -> Result<Store, BackupError> {
-        let setting = self.setting.as_deref().ok_or(BackupError::NoPlace)?;
-        let asked = async {
-            let turn = self.turn.clone().lock_owned().await;
-            let (known, place) = (self.store.get().cloned(), setting.to_owned());
+        let setting = self.setting.as_deref().ok_or(BackupError::NoLocation)?;
+        let probe = async {
+            let guard = self.probe_lock.clone().lock_owned().await;
+            let (opened, location) = (self.store.get().cloned(), setting.to_owned());
             raft::offload(move || {
-                let _turn = turn;
-                let Some(store) = known else { return Store::open(&place) };
+                let _guard = guard;
+                let Some(store) = opened else { return Store::open(&location) };
                 // An error is an answer, too. The work that follows meets it again, and reports it.
-                drop(store.local("").map(std::fs::read_dir));
+                drop(store.local_path("").map(std::fs::read_dir));
                 Ok(store)
             })
             .await
         };
-        let answer = tokio::time::timeout(ANSWER, asked).await;
-        let store = answer.map_err(|_| BackupError::Silent(setting.to_owned()))?.map_err(super::failed)??;
+        let result = tokio::time::timeout(RESPONSE_TIMEOUT, probe).await;
+        let store = result.map_err(|_| BackupError::Unresponsive(setting.to_owned()))?.map_err(super::create_error)??;
         Ok(self.store.get_or_init(|| store).clone())
     }
 }
@@ -113,15 +117,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_place_that_hangs_is_named_and_takes_no_second_thread() {
         let directory = tempfile::tempdir().unwrap();
-        let place = Place::new(Some(directory.path().display().to_string()));
+        let place = BackupLocation::new(Some(directory.path().display().to_string()));
         // As the thread does that waits for a file server.
-        let hangs = place.turn.clone().lock_owned().await;
+        let hangs = place.probe_lock.clone().lock_owned().await;
         let silent = place.store().await.unwrap_err();
-        assert!(matches!(silent, BackupError::Silent(_)), "{silent}");
+        assert!(matches!(silent, BackupError::Unresponsive(_)), "{silent}");
         assert!(silent.to_string().contains(&directory.path().display().to_string()), "{silent}");
         drop(hangs);
-        let name = place.store().await.unwrap().place().to_owned();
-        let _hangs = place.turn.clone().lock_owned().await;
+        let name = place.store().await.unwrap().location().to_owned();
+        let _hangs = place.probe_lock.clone().lock_owned().await;
         assert_eq!(place.name().await.unwrap(), name, "whoever needs only the name does not wait");
     }
 }

@@ -21,10 +21,10 @@ mod takeover;
 mod verification;
 
 pub use crate::engine::backup_tracker::{BackupProgress, BackupTracker, backup_service};
-pub use create::{Backups, Made};
-pub use increment::After;
-pub use location::Place;
-pub use manager::{AuditBackup, Saving, TO_CALLER, saved};
+pub use create::{Backups, StagedSnapshot};
+pub use increment::IncrementBase;
+pub use location::BackupLocation;
+pub use manager::{AuditBackup, BackupManager, TO_CALLER, describe_snapshot};
 pub use root_keys::RootKeysInUse;
 pub use settings::{SealSource, SettingsBackup};
 pub(crate) use settings_record::{RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
@@ -35,13 +35,13 @@ pub use takeover::Takeover;
 pub enum BackupError {
     /// It could not be made.
     #[error("cannot create a snapshot: {0}")]
-    Make(String),
+    Create(String),
     /// It could not be put where it should lie.
     #[error(transparent)]
     Store(#[from] storage_backup::StoreError),
     /// Its place does not answer, such as a directory whose file server is away.
     #[error("{0} does not respond: check that its file server is up (`findmnt` shows which one)")]
-    Silent(String),
+    Unresponsive(String),
     /// The journal does not say so.
     #[error("the snapshot was saved, but could not be recorded in the journal: {0}")]
     Journal(String),
@@ -56,9 +56,9 @@ pub enum BackupError {
     OwnerUnknown(String),
     /// Nobody said where.
     #[error("no backup location is configured: set backup.to, or save to a directory (holdfast snapshot save --to DIR)")]
-    NoPlace,
+    NoLocation,
 }
 
-fn failed(error: impl std::fmt::Display) -> BackupError {
-    BackupError::Make(error.to_string())
+fn create_error(error: impl std::fmt::Display) -> BackupError {
+    BackupError::Create(error.to_string())
 }

@@ -4,7 +4,7 @@
 //! write, so two clusters can both believe for a moment that they own it. The earlier one then claims it back and sets the other's files
 //! aside (`divergence`), and the later one stops writing.
 
-use super::{AuditBackup, BackupError, Place, Takeover};
+use super::{AuditBackup, BackupError, BackupLocation, Takeover};
 use crate::engine::Engine;
 use std::time::Duration;
 use storage_backup::{Liveness, Owner, OwnerLock, Store};
@@ -38,7 +38,7 @@ impl Claim {
         self.own.as_ref().is_some_and(|own| own.writer == found.writer)
     }
 
-    pub(super) fn give_up(&mut self) {
+    pub(super) fn release(&mut self) {
         *self = Claim { refusal: self.refusal.take(), ..Claim::default() };
     }
 
@@ -54,8 +54,8 @@ impl Claim {
 }
 
 /// One node's access to its location.
-pub(super) struct Writer<'a> {
-    pub(super) place: &'a Place,
+pub(super) struct LocationWriter<'a> {
+    pub(super) location: &'a BackupLocation,
     pub(super) engine: &'a Engine,
     pub(super) audit: &'a dyn AuditBackup,
     pub(super) store: Store,
@@ -64,11 +64,11 @@ pub(super) struct Writer<'a> {
     pub(super) epoch: u32,
 }
 
-impl Place {
+impl BackupLocation {
     /// The store, if this cluster owns it. Call this before every write or deletion.
-    pub(crate) async fn writable(&self, engine: &Engine, audit: &dyn AuditBackup) -> Result<Store, BackupError> {
+    pub(crate) async fn writable_store(&self, engine: &Engine, audit: &dyn AuditBackup) -> Result<Store, BackupError> {
         let writer = self.writer(engine, audit).await?;
-        if engine.backup.replica.leads() {
+        if engine.backup.replica.is_leader() {
             let mut claim = self.claim.lock().await;
             Box::pin(writer.confirm(&mut claim)).await?;
         } else {
@@ -77,15 +77,19 @@ impl Place {
         Ok(writer.store)
     }
 
-    pub(super) async fn writer<'a>(&'a self, engine: &'a Engine, audit: &'a dyn AuditBackup) -> Result<Writer<'a>, BackupError> {
+    pub(super) async fn writer<'a>(
+        &'a self,
+        engine: &'a Engine,
+        audit: &'a dyn AuditBackup,
+    ) -> Result<LocationWriter<'a>, BackupError> {
         engine.check_live()?;
         let store = self.store().await?;
-        let (cluster, signer) = (hex::encode(&engine.sealing.cluster()), engine.sealing.signer().public().to_string());
-        Ok(Writer { place: self, engine, audit, store, cluster, signer, epoch: engine.view().state.epoch() })
+        let (cluster, signer) = (hex::encode(&engine.barrier.cluster()), engine.barrier.signer().public().to_string());
+        Ok(LocationWriter { location: self, engine, audit, store, cluster, signer, epoch: engine.view().state.epoch() })
     }
 }
 
-impl Writer<'_> {
+impl LocationWriter<'_> {
     pub(super) async fn owner(&self) -> Result<Option<Owner>, BackupError> {
         Ok(self.store.owner(&self.cluster, &self.signer).await?)
     }
@@ -115,13 +119,13 @@ impl Writer<'_> {
             return Ok(());
         }
         self.check_succession(claim, found.as_ref()).await?;
-        let of_epoch = found.as_ref().filter(|found| found.epoch == self.epoch);
-        let has_diverged = self.has_diverged(of_epoch).await?;
-        if let Some(other) = of_epoch.filter(|other| !is_held && !claim.is_earlier_than(other)) {
+        let epoch_owner = found.as_ref().filter(|found| found.epoch == self.epoch);
+        let has_diverged = self.has_diverged(epoch_owner).await?;
+        if let Some(other) = epoch_owner.filter(|other| !is_held && !claim.is_earlier_than(other)) {
             // A clone that has not written a record yet has the same history.
-            let is_twin =
+            let is_clone =
                 claim.lock.is_none() && other.node == self.engine.node_id && self.store.is_running(other).await == Some(true);
-            if is_twin || (has_diverged && self.is_owner_alive().await?) {
+            if is_clone || (has_diverged && self.is_owner_alive().await?) {
                 return Err(claim.refuse(self.in_use_by(other)));
             }
         }
@@ -134,11 +138,11 @@ impl Writer<'_> {
         (claim.previous, claim.lock) = (found, None);
         self.renew(claim).await;
         if has_diverged {
-            self.set_aside().await?;
+            self.abandon_diverged().await?;
         }
         claim.is_checked = true;
-        self.place.claimed.send_replace(Some(Instant::now()));
-        self.place.timelines_changed.notify_one();
+        self.location.claimed.send_replace(Some(Instant::now()));
+        self.location.timelines_changed.notify_one();
         Ok(())
     }
 
@@ -146,22 +150,22 @@ impl Writer<'_> {
     async fn shares_with_rival(&self, claim: &mut Claim, found: Option<&Owner>) -> bool {
         let view = self.engine.view();
         let superseded = view.state.recovery().fork().map(|fork| fork.supersedes.clone()).unwrap_or_default();
-        let known = claim.rival.take();
+        let previous = claim.rival.take();
         let Some(rival) = found.filter(|found| found.epoch != self.epoch && !superseded.contains(&found.epoch)) else {
             return false;
         };
-        if known.is_none() {
-            self.place.timelines_changed.notify_one();
+        if previous.is_none() {
+            self.location.timelines_changed.notify_one();
         }
         claim.lock = None;
-        let changed = known.filter(|known| known.0 == *rival).map_or_else(Instant::now, |known| known.1);
-        let runs = self.store.is_running(rival).await.unwrap_or(changed.elapsed() < rival.lease());
-        if runs {
+        let changed = previous.filter(|previous| previous.0 == *rival).map_or_else(Instant::now, |previous| previous.1);
+        let is_running = self.store.is_running(rival).await.unwrap_or(changed.elapsed() < rival.lease());
+        if is_running {
             claim.rival = Some((rival.clone(), changed));
             let warning = format!("another cluster uses the backup location: {rival}");
             self.engine.backup.progress.send_modify(|progress| progress.owner_warning = Some(warning));
         }
-        runs
+        is_running
     }
 
     /// A new timeline takes the location from a running predecessor only by an explicit takeover.
@@ -175,8 +179,8 @@ impl Writer<'_> {
         }
         let Some(predecessor) = found.filter(|found| fork.supersedes.contains(&found.epoch)) else { return Ok(()) };
         let is_still_gone =
-            matches!(self.place.takeover(self.epoch), Some(Takeover::OwnerGone(Some(gone))) if gone == predecessor);
-        if own.is_some() || is_still_gone || self.place.is_taken_over(&view.state) || !self.is_owner_alive().await? {
+            matches!(self.location.takeover(self.epoch), Some(Takeover::OwnerGone(Some(gone))) if gone == predecessor);
+        if own.is_some() || is_still_gone || self.location.is_taken_over(&view.state) || !self.is_owner_alive().await? {
             return Ok(());
         }
         Err(claim.refuse(self.in_use_by(predecessor)))
@@ -187,13 +191,13 @@ impl Writer<'_> {
             return Err(BackupError::NotOwner(why));
         }
         let Some(owner) = self.owner().await?.filter(|owner| owner.epoch == self.epoch) else { return Ok(()) };
-        let _ = timeout(CATCH_UP, self.engine.conduit.published().at(owner.revision)).await;
+        let _ = timeout(CATCH_UP, self.engine.forwarder.published().wait_for(owner.revision)).await;
         let is_foreign = self.engine.has_record(owner.revision, &owner.chain).await == Some(false);
         // The leader may be unable to replace the object of an abandoned history.
         if is_foreign && self.engine.backup.progress().owner_warning.is_none() {
-            let place = self.store.place();
+            let location = self.store.location();
             return Err(BackupError::OwnerUnknown(format!(
-                "{place} belongs to {owner}, and this node lacks that record: use the leader"
+                "{location} belongs to {owner}, and this node lacks that record: use the leader"
             )));
         }
         Ok(())
@@ -207,7 +211,7 @@ impl Writer<'_> {
         format!(
             "{} belongs to another running copy of this cluster: {owner}. This copy saves no backups. If it is production, stop the \
              other one and restart these nodes",
-            self.store.place()
+            self.store.location()
         )
     }
 }

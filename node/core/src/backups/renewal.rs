@@ -1,7 +1,7 @@
 //! The leader renews the owner object, and releases it when the cluster stops.
 
-use super::ownership::{Claim, Writer};
-use super::{BackupError, Saving};
+use super::ownership::{Claim, LocationWriter};
+use super::{BackupError, BackupManager};
 use crate::config::BackupConfig;
 use node_domain::operation::MAINTENANCE_LEVEL;
 use std::sync::Arc;
@@ -17,19 +17,19 @@ const RENEW_EVERY: Duration = Duration::from_secs(10);
 const RENEW_EVERY_MIN: Duration = Duration::from_secs(1);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Saving {
+impl BackupManager {
     /// Keeps the location while this node leads a quorum.
     pub async fn keep_ownership(self: Arc<Self>) {
         let tracker = &self.engine.backup;
         let mut role = tracker.replica.watch_role();
-        self.engine.conduit.published().started().await;
+        self.engine.forwarder.published().wait_started().await;
         while tracker.config.to.is_some() {
             role.mark_unchanged();
             let mut is_owner = false;
-            if !(tracker.replica.leads() && tracker.is_active()) {
-                self.place.claim.lock().await.give_up();
+            if !(tracker.replica.is_leader() && tracker.is_active()) {
+                self.location.claim.lock().await.release();
             } else if tracker.replica.read_barrier().await.is_err() {
-                self.place.claim.lock().await.lock = None;
+                self.location.claim.lock().await.lock = None;
             } else if let Err(error) = self.renew().await {
                 // The regular check meets the same error, and reports it.
                 tracing::debug!(%error, "the owner object was not renewed");
@@ -54,11 +54,11 @@ impl Saving {
     /// Tells a later restore that it need not wait for this leader.
     pub async fn release_location(&self) {
         let releasing = async {
-            let mut claim = self.place.claim.lock().await;
-            let own = claim.own.clone().filter(|_| self.engine.backup.replica.leads());
-            claim.give_up();
+            let mut claim = self.location.claim.lock().await;
+            let own = claim.own.clone().filter(|_| self.engine.backup.replica.is_leader());
+            claim.release();
             let own = own?;
-            let writer = self.place.writer(&self.engine, &*self.audit).await.ok()?;
+            let writer = self.location.writer(&self.engine, &*self.audit).await.ok()?;
             writer.owner().await.ok()?.filter(|found| found.writer == own.writer)?;
             writer.put_owner(&Owner { is_released: true, ..own }).await.ok()
         };
@@ -67,15 +67,15 @@ impl Saving {
     }
 
     async fn prune_owner_records(&self) -> Result<(), BackupError> {
-        let writer = self.place.writer(&self.engine, &*self.audit).await?;
+        let writer = self.location.writer(&self.engine, &*self.audit).await?;
         Ok(writer.store.prune_owner_records(&writer.cluster).await?)
     }
 
     async fn renew(&self) -> Result<(), BackupError> {
-        let writer = self.place.writer(&self.engine, &*self.audit).await?;
-        let mut claim = self.place.claim.lock().await;
+        let writer = self.location.writer(&self.engine, &*self.audit).await?;
+        let mut claim = self.location.claim.lock().await;
         Box::pin(writer.confirm(&mut claim)).await?;
-        let is_new = (*self.place.claimed.borrow()).is_some_and(|at| at.elapsed() < RENEW_EVERY_MIN);
+        let is_new = (*self.location.claimed.borrow()).is_some_and(|at| at.elapsed() < RENEW_EVERY_MIN);
         if claim.rival.is_none() && !is_new {
             writer.renew(&mut claim).await;
         }
@@ -83,7 +83,7 @@ impl Saving {
     }
 }
 
-impl Writer<'_> {
+impl LocationWriter<'_> {
     pub(super) fn new_owner(&self, previous: Option<&Owner>) -> Owner {
         Owner {
             cluster: self.cluster.clone(),
@@ -98,12 +98,12 @@ impl Writer<'_> {
     }
 
     pub(super) fn random_name(&self) -> String {
-        let bytes: [u8; 8] = random(self.engine.sealing.entropy());
+        let bytes: [u8; 8] = random(self.engine.barrier.entropy());
         hex::encode(&bytes)
     }
 
     async fn put_owner(&self, owner: &Owner) -> Result<(), StoreError> {
-        let (level, signer) = (self.engine.view().state.members().level(), self.engine.sealing.signer());
+        let (level, signer) = (self.engine.view().state.members().level(), self.engine.barrier.signer());
         // Up to this level, a member may run 0.4.0. A cluster that was just founded has level 0.
         if (1..=MAINTENANCE_LEVEL).contains(&level) {
             Box::pin(self.store.put_legacy_owner(owner, &signer)).await
@@ -121,7 +121,7 @@ impl Writer<'_> {
         let view = self.engine.view();
         (own.revision, own.chain) = (view.state.revision().0, hex::encode(&view.chain));
         own.renewals += 1;
-        own.renewed_us = self.place.clock.as_ref().map_or(0, |clock| clock.now().0);
+        own.renewed_us = self.location.clock.as_ref().map_or(0, |clock| clock.now().0);
         own.locked_on = claim.lock.as_ref().map(|lock| lock.boot_id.clone());
         let written = self.put_owner(own).await;
         let renewed = written.is_ok().then_some((own.revision, own.renewed_us));

@@ -1,6 +1,6 @@
 //! Which versions of the root key the backups still need.
 
-use super::{BackupError, Saving};
+use super::{BackupError, BackupManager};
 use storage_backup::Restorable;
 
 /// The versions that must not be dropped.
@@ -28,7 +28,7 @@ impl RootKeysInUse {
     }
 }
 
-impl Saving {
+impl BackupManager {
     /// Saves a full snapshot unless the current root key alone restores the newest record, and says which versions are needed then.
     pub async fn release_root_keys(&self) -> RootKeysInUse {
         if !self.engine.backup.is_active() {
@@ -47,7 +47,7 @@ impl Saving {
         self.flush().await;
         let (names, set) = (self.store().await?.names().await?, self.own_set().await?);
         let named =
-            names.into_iter().filter_map(|name| Some((set.fulls().find(|full| name.is_of(full))?.key_version, name.name)));
+            names.into_iter().filter_map(|name| Some((set.fulls().find(|full| name.refers_to(full))?.key_version, name.name)));
         Ok(RootKeysInUse::Known { newest: verified.key_version().unwrap_or(0), named: named.collect() })
     }
 
@@ -56,7 +56,7 @@ impl Saving {
         // Dropping may have rewrapped keys.
         self.flush().await;
         let set = self.own_set().await?;
-        let locked = set.entries.iter().filter(|entry| self.backups.sealing().snapshot_key(entry.key_version).is_none()).count();
+        let locked = set.entries.iter().filter(|entry| self.backups.barrier().snapshot_key(entry.key_version).is_none()).count();
         Ok((self.verify().await?.restorable, locked as u64))
     }
 }

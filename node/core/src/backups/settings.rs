@@ -1,7 +1,7 @@
 //! The leader keeps its seal file and its common settings in the backup location, and exports them for invitations.
 
 use super::settings_record::{FILE_BYTES_MAX, RecordName, SavedSettings, SealParts, SettingsExport, SettingsRecord};
-use super::{BackupError, failed};
+use super::{BackupError, create_error};
 use crate::config::{CommonSettings, Config};
 use crate::engine::Engine;
 use std::collections::BTreeMap;
@@ -29,7 +29,12 @@ pub struct SettingsBackup {
 
 impl SettingsBackup {
     pub fn new(config: &Config, seal: Arc<dyn SealSource>) -> SettingsBackup {
-        SettingsBackup { settings: SavedSettings::of(config), seal, saved: Default::default(), failure: Default::default() }
+        SettingsBackup {
+            settings: SavedSettings::from_config(config),
+            seal,
+            saved: Default::default(),
+            failure: Default::default(),
+        }
     }
 
     /// A [`SettingsExport`] as JSON.
@@ -53,7 +58,7 @@ impl SettingsBackup {
 
     /// Writes a record unless the newest one is intact and up to date. A failure must not stop a snapshot, so health reports it.
     pub(super) async fn save(&self, engine: &Engine, store: &Store) {
-        if engine.backup.replica.leads() {
+        if engine.backup.replica.is_leader() {
             let (mut saved, version) = (self.saved.lock().await, self.version(engine));
             let result = self.try_save(engine, store).await;
             *saved = result.is_ok().then_some(version);
@@ -67,20 +72,21 @@ impl SettingsBackup {
 
     async fn try_save(&self, engine: &Engine, store: &Store) -> Result<(), BackupError> {
         let (own, seal, epoch) = (self.settings.clone(), self.seal.parts(), engine.view().state.epoch());
-        let settings = raft::offload(move || SavedSettings { files: public_files(&own.common), ..own }).await.map_err(failed)?;
-        let ((file, key, ring), stored) = (&seal, RecordName::list(store).await?);
+        let settings =
+            raft::offload(move || SavedSettings { files: public_files(&own.common), ..own }).await.map_err(create_error)?;
+        let ((file, key, keyring), stored) = (&seal, RecordName::list(store).await?);
         let cluster = hex::encode(&file.cluster());
         if let Some(newest) = stored.iter().find(|name| name.cluster == cluster && name.epoch == epoch)
             && let Ok(record) = newest.read(store).await
             && record.seal_file(key.key()).as_ref() == Some(file)
-            && record.settings(ring).as_ref() == Some(&settings)
+            && record.settings(keyring).as_ref() == Some(&settings)
         {
             return Ok(());
         }
-        let record = SettingsRecord::new(&seal, &settings, engine.sealing.entropy());
+        let record = SettingsRecord::new(&seal, &settings, engine.barrier.entropy());
         let earlier = record.append(store, epoch, file.generation()).await?;
-        let former = engine.view().state.recovery().saved().map(|saved| saved.snapshot.to.clone());
-        if let Some(former) = former.filter(|former| former != store.place()) {
+        let former = engine.view().state.recovery().last_snapshot().map(|saved| saved.snapshot.to.clone());
+        if let Some(former) = former.filter(|former| former != store.location()) {
             let _ = tokio::time::timeout(FORMER_TIMEOUT, record_move(former, &record, epoch, file.generation())).await;
         }
         // An earlier seal file would still open for the former key holders.
@@ -96,7 +102,7 @@ impl SettingsBackup {
 
 /// Leads a restore from the former location to the new one. A restored copy must not redirect the restores of its original.
 async fn record_move(former: String, record: &SettingsRecord, epoch: u32, generation: u64) -> Option<()> {
-    let store = raft::offload(move || Store::existing(&former)).await.ok()?.ok()?;
+    let store = raft::offload(move || Store::open_existing(&former)).await.ok()?.ok()?;
     RecordName::list(&store).await.ok()?.iter().find(|name| name.cluster == record.cluster && name.epoch == epoch)?;
     record.append(&store, epoch, generation).await.ok().map(drop)
 }

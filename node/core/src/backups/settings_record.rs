@@ -11,7 +11,7 @@ use crate::config::{CommonSettings, Config};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage_backup::{Store, StoreError};
-use storage_crypto::{Binding, Entropy, Key, Purpose, Ring, SealFile, SealKey, SealKind, ShareSet, hex};
+use storage_crypto::{Binding, Entropy, Key, Keyring, Purpose, SealFile, SealKey, SealKind, ShareSet, hex};
 
 const FOLDER: &str = "settings";
 const KEY_CONTEXT: &str = "holdfast/v1/settings record";
@@ -21,7 +21,7 @@ pub(super) const FILE_BYTES_MAX: u64 = 512 << 10;
 const BYTES_MAX: u64 = 11 << 20;
 
 /// An opened seal.
-pub(crate) type SealParts = (SealFile, SealKey, Ring);
+pub(crate) type SealParts = (SealFile, SealKey, Keyring);
 
 /// Unknown fields are ignored.
 #[derive(Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub(crate) struct SavedSettings {
 
 impl SavedSettings {
     /// Without the files.
-    pub(crate) fn of(config: &Config) -> SavedSettings {
+    pub(crate) fn from_config(config: &Config) -> SavedSettings {
         SavedSettings { common: config.common(), files: BTreeMap::new(), endpoints: config.endpoints() }
     }
 }
@@ -63,13 +63,13 @@ pub(crate) struct SettingsExport {
 }
 
 impl SettingsRecord {
-    pub(crate) fn new((file, key, ring): &SealParts, settings: &SavedSettings, entropy: &dyn Entropy) -> SettingsRecord {
+    pub(crate) fn new((file, key, keyring): &SealParts, settings: &SavedSettings, entropy: &dyn Entropy) -> SettingsRecord {
         let encrypt = |key: &Key, version: u32, plaintext: &[u8]| {
             let key = key.derive(KEY_CONTEXT, &file.cluster());
             hex::encode(&storage_crypto::seal(&key, version, &Binding::new(Purpose::Bootstrap), plaintext, entropy))
         };
         let (version, root) =
-            ring.versions().last().and_then(|newest| Some((newest, ring.root(newest)?))).unwrap_or(ring.current());
+            keyring.versions().last().and_then(|newest| Some((newest, keyring.root(newest)?))).unwrap_or(keyring.current());
         SettingsRecord {
             cluster: hex::encode(&file.cluster()),
             shares: file.shamir().cloned(),
@@ -94,9 +94,9 @@ impl SettingsRecord {
     }
 
     /// `None` unless the keyring has the root key of that time.
-    pub(crate) fn settings(&self, ring: &Ring) -> Option<SavedSettings> {
+    pub(crate) fn settings(&self, keyring: &Keyring) -> Option<SavedSettings> {
         let blob = hex::decode(&self.settings).ok()?;
-        serde_json::from_slice(&self.decrypt(ring.root(storage_crypto::key_version(&blob).ok()?)?, &blob)?).ok()
+        serde_json::from_slice(&self.decrypt(keyring.root(storage_crypto::key_version(&blob).ok()?)?, &blob)?).ok()
     }
 
     fn decrypt(&self, key: &Key, blob: &[u8]) -> Option<Vec<u8>> {
@@ -128,7 +128,7 @@ impl RecordName {
 
     pub(crate) async fn read(&self, store: &Store) -> Result<SettingsRecord, String> {
         let bytes = store.read_object(&self.path()).await.map_err(|error| error.to_string())?;
-        serde_json::from_slice(&bytes).map_err(|_| format!("{} in {} is damaged", self.path(), store.place()))
+        serde_json::from_slice(&bytes).map_err(|_| format!("{} in {} is damaged", self.path(), store.location()))
     }
 
     pub(super) fn path(&self) -> String {
@@ -149,7 +149,8 @@ mod tests {
     use storage_crypto::OsEntropy;
 
     fn seal() -> SealParts {
-        let (key, ring) = (SealKey::from_key_file(&SealKey::generate_key_file(&OsEntropy)).unwrap(), Ring::generate(&OsEntropy));
+        let (key, ring) =
+            (SealKey::from_key_file(&SealKey::generate_key_file(&OsEntropy)).unwrap(), Keyring::generate(&OsEntropy));
         (SealFile::create(&key, &[7; 16], &ring, 1, &OsEntropy).unwrap(), key, ring)
     }
 

@@ -1,16 +1,16 @@
 //! The leader checks what the backup location restores, has lost files replaced by a full snapshot, and deletes merged ones.
 
 use super::divergence::{has_foreign_file, snapshot_revision};
-use super::{BackupError, Saving};
-use crate::alert::Concern;
+use super::{BackupError, BackupManager};
+use crate::alert::NodeAlert;
 use crate::engine::backup_tracker::CHECK_EVERY;
 use node_domain::guard::{AlertKind, Severity};
-use node_domain::recovery::FOUNDING_EPOCH;
+use node_domain::recovery::BOOTSTRAP_EPOCH;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use storage_backup::{BackupSet, Entry, Restorable, Wanted};
+use storage_backup::{BackupSet, Entry, Restorable, RestoreTarget};
 use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
@@ -27,7 +27,7 @@ const GRACE_PERIODS: u32 = 10;
 const SNAPSHOTS_PER_PAGE: usize = 500;
 
 /// One check of the location.
-pub(super) struct Verified {
+pub(super) struct LocationCheck {
     /// The files of this epoch, with their faults.
     pub(super) set: BackupSet,
     pub(super) restorable: Restorable,
@@ -37,29 +37,29 @@ pub(super) struct Verified {
     pages: u32,
 }
 
-impl Verified {
+impl LocationCheck {
     /// The oldest root key version that the newest snapshot needs.
     pub(super) fn key_version(&self) -> Option<u32> {
-        self.set.filtered(|entry| !entry.is_continuous).usable_plan(Wanted::Newest).ok().map(|plan| plan.full.key_version)
+        self.set.filtered(|entry| !entry.is_continuous).usable_plan(RestoreTarget::Newest).ok().map(|plan| plan.full.key_version)
     }
 
     /// Files of the continuous backup whose records are in other, verified files.
-    fn merged(&self) -> Vec<Entry> {
-        let Ok(plan) = self.set.usable_plan(Wanted::Newest) else { return Vec::new() };
+    fn merged_files(&self) -> Vec<Entry> {
+        let Ok(plan) = self.set.usable_plan(RestoreTarget::Newest) else { return Vec::new() };
         let is_merged =
             |entry: &&Entry| entry.is_continuous && entry.revision <= plan.last().revision && !plan.increments.contains(entry);
         self.set.entries.iter().filter(is_merged).cloned().collect()
     }
 }
 
-impl Saving {
+impl BackupManager {
     /// Checks the location while this node leads: regularly, and on request.
     pub async fn verify_regularly(self: Arc<Self>) {
         let tracker = &self.engine.backup;
         let (mut due, mut checked_root, mut had_lost, mut merged_since) = (Instant::now(), None, false, BTreeMap::new());
         while tracker.config.to.is_some() {
             let is_requested = timeout(TICK, tracker.check_now.notified()).await.is_ok();
-            let root = (tracker.replica.leads() && tracker.is_active()).then(|| self.engine.view().state.keys().root());
+            let root = (tracker.replica.is_leader() && tracker.is_active()).then(|| self.engine.view().state.keys().root());
             let is_new = std::mem::replace(&mut checked_root, root) != root;
             if root.is_none() || !(is_requested || is_new || Instant::now() >= due) {
                 continue;
@@ -85,26 +85,26 @@ impl Saving {
         let (mut working_at, mut is_raised) = (Instant::now(), false);
         while tracker.config.to.is_some() {
             tokio::time::sleep(TICK).await;
-            let Some(text) = tracker.progress().failure().filter(|_| tracker.replica.leads()) else {
+            let Some(text) = tracker.progress().failure().filter(|_| tracker.replica.is_leader()) else {
                 (working_at, is_raised) = (Instant::now(), false);
                 continue;
             };
             if !is_raised && working_at.elapsed() >= tolerated {
                 let (subject, manual) = ("the backup location".to_owned(), "alerts.md#snapshots-fail-or-are-late");
-                let concern = Concern { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual };
-                is_raised = concern.raise(&self.engine, "backup").await;
+                let alert = NodeAlert { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual };
+                is_raised = alert.raise(&self.engine, "backup").await;
             }
         }
     }
 
-    async fn verify_and_publish(&self) -> Option<Verified> {
+    async fn verify_and_publish(&self) -> Option<LocationCheck> {
         let (tracker, view) = (&self.engine.backup, self.engine.view());
         let (stamp, root, full) =
-            (view.state.stamp(), view.state.keys().root(), view.state.recovery().full().map(|full| full.at));
+            (view.state.stamp(), view.state.keys().root(), view.state.recovery().last_full_snapshot().map(|full| full.at));
         drop(view);
         tracker.progress.send_modify(|progress| progress.check_begun += 1);
         let mut verified = self.verify().await;
-        if let Ok(Verified { restorable, .. }) = &mut verified
+        if let Ok(LocationCheck { restorable, .. }) = &mut verified
             && restorable.problem.is_none()
         {
             restorable.problem = self.audit.check(restorable.revision).await;
@@ -131,38 +131,39 @@ impl Saving {
     }
 
     /// Lists the location, and reads the files that a restore would use unless this node has already done so.
-    pub(super) async fn verify(&self) -> Result<Verified, BackupError> {
+    pub(super) async fn verify(&self) -> Result<LocationCheck, BackupError> {
         let verified = self.verify_once().await?;
-        if self.engine.backup.replica.leads() && has_foreign_file(&self.engine, &verified.set).await {
+        if self.engine.backup.replica.is_leader() && has_foreign_file(&self.engine, &verified.set).await {
             // A new claim sets it aside.
-            self.place.claim.lock().await.is_checked = false;
+            self.location.claim.lock().await.is_checked = false;
             return self.verify_once().await;
         }
         // A listing is not atomic: files that are written or pruned meanwhile can look like a gap.
         if verified.has_lost { self.verify_once().await } else { Ok(verified) }
     }
 
-    async fn verify_once(&self) -> Result<Verified, BackupError> {
-        let store = self.writable().await?;
+    async fn verify_once(&self) -> Result<LocationCheck, BackupError> {
+        let store = self.writable_store().await?;
         let view = self.engine.view();
-        let recorded = view.state.recovery().saved().filter(|saved| saved.snapshot.to == store.place());
+        let recorded = view.state.recovery().last_snapshot().filter(|saved| saved.snapshot.to == store.location());
         let saved = recorded.map_or(0, |saved| saved.snapshot.revision.0).max(self.engine.backup.progress().saved_revision);
         let (cluster, epoch, revision) = (hex::encode(view.state.cluster()), view.state.epoch(), view.state.revision().0);
         drop(view);
         let listed = store.set_from(&cluster, epoch, self.listed_from.load(Ordering::Relaxed)).await?;
         let pages = 1 + (listed.entries.iter().filter(|entry| !entry.is_continuous).count() / SNAPSHOTS_PER_PAGE) as u32;
-        let all = self.own(listed);
+        let all = self.filter_own(listed);
         let timelines = store.timelines(&cluster).await?;
         let followed = timelines.follow(&all, None);
         let live = followed.as_ref().ok().filter(|followed| followed.entries.last().is_some_and(|entry| entry.epoch == epoch));
-        let mut set = self.of_this_epoch(live.unwrap_or(&all));
+        let mut set = self.filter_epoch(live.unwrap_or(&all));
         store.verify_newest(&mut set).await?;
-        let mut restorable = set.restorable().knowing(revision);
+        let mut restorable = set.restorable().with_known_revision(revision);
         let saved = set.entries.iter().map(|entry| entry.revision).fold(saved, u64::max);
         let has_lost = restorable.revision < saved;
-        let newest = timelines.successions.iter().find(|record| !record.is_revoked).map_or(FOUNDING_EPOCH, |record| record.epoch);
+        let newest =
+            timelines.successions.iter().find(|record| !record.is_revoked).map_or(BOOTSTRAP_EPOCH, |record| record.epoch);
         if newest != epoch {
-            self.place.timelines_changed.notify_one();
+            self.location.timelines_changed.notify_one();
         }
         let problem = match followed.map(|followed| followed.entries.last().map(|entry| entry.epoch)) {
             _ if has_lost => Some(format!("the files up to record {saved} were saved, but are missing")),
@@ -173,21 +174,21 @@ impl Saving {
             Err(ambiguous) => Some(ambiguous.to_string()),
         };
         restorable.problem = restorable.problem.or(problem);
-        Ok(Verified { set, restorable, pages, has_lost })
+        Ok(LocationCheck { set, restorable, pages, has_lost })
     }
 
     async fn report_loss(&self, restorable: &Restorable) {
-        let text = format!("{}: {restorable}. A new full snapshot will be saved", self.place().unwrap_or_default());
+        let text = format!("{}: {restorable}. A new full snapshot will be saved", self.location().unwrap_or_default());
         tracing::warn!("{text}");
         let (subject, manual) = ("backup files that are missing or unusable".to_owned(), "alerts.md#snapshots-are-gone");
-        Concern { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual }
+        NodeAlert { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual }
             .raise(&self.engine, "backup")
             .await;
     }
 
     /// Deletes the files whose grace period is over. Returns since when each file is known to be merged.
-    async fn delete_merged(&self, verified: &Verified, known: &BTreeMap<String, Instant>) -> BTreeMap<String, Instant> {
-        let merged = verified.merged();
+    async fn delete_merged(&self, verified: &LocationCheck, known: &BTreeMap<String, Instant>) -> BTreeMap<String, Instant> {
+        let merged = verified.merged_files();
         let grace = self.engine.backup.config.continuous_every().map_or(CHECK_EVERY, |every| every.saturating_mul(GRACE_PERIODS));
         let since = |entry: &Entry| known.get(&entry.file).copied().unwrap_or_else(Instant::now);
         let expired: Vec<&Entry> = merged.iter().rev().filter(|entry| since(entry).elapsed() >= grace).collect();

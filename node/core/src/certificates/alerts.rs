@@ -2,7 +2,7 @@
 
 use super::renewal::CA;
 use super::{Certificates, Lifetimes};
-use crate::alert::Concern;
+use crate::alert::NodeAlert;
 use crate::clock::Clock;
 use crate::engine::Engine;
 use node_domain::guard::{AlertKind, Severity};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often it is looked whether one expires soon.
-const ALARM: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// What revocation lists are called in health and alarms.
 pub const REVOCATIONS: &str = "client-revocations";
 /// Sections of the manual that help when a certificate expires, and when new files are not used.
@@ -22,28 +22,28 @@ const UNUSED: &str = "alerts.md#new-certificates-are-not-used";
 const STAGES: [(f64, Severity); 4] =
     [(0.0, Severity::Critical), (1.0, Severity::Critical), (7.0, Severity::Warning), (30.0, Severity::Warning)];
 /// Days for which a certificate is made that should be replaced a month before its end.
-const LONG: f64 = 120.0;
+const LONG_LIVED_DAYS: f64 = 120.0;
 
 /// How long a certificate is still good for.
 #[derive(Clone, Copy, Debug)]
-pub struct Left {
+pub struct Validity {
     /// In days; negative once it has expired.
     pub days: f64,
     /// The days for which it was made.
-    pub life: f64,
+    pub total_days: f64,
 }
 
-impl Left {
+impl Validity {
     /// Whether it should have been replaced.
-    pub fn is_short(self) -> bool {
+    pub fn expires_soon(self) -> bool {
         self.stage().is_some()
     }
 
     /// The first stage that it has reached. A certificate that is made for a day or a week is replaced when a third of that time is left, and
     /// nobody need know: its stages begin when a quarter is.
     fn stage(self) -> Option<usize> {
-        let part = (self.life / LONG).clamp(f64::EPSILON, 1.0);
-        STAGES.iter().position(|(limit, _)| self.days <= limit * part)
+        let scale = (self.total_days / LONG_LIVED_DAYS).clamp(f64::EPSILON, 1.0);
+        STAGES.iter().position(|(limit, _)| self.days <= limit * scale)
     }
 }
 
@@ -51,23 +51,23 @@ impl Certificates {
     /// Raises an alarm when a certificate expires soon, once for each stage of it, and when files cannot be used.
     pub async fn watch_expiry(self: Arc<Self>, engine: Arc<Engine>, clock: Arc<dyn Clock>) {
         let mut raised = BTreeMap::new();
-        let mut next = tokio::time::interval(ALARM);
-        next.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut interval = tokio::time::interval(CHECK_INTERVAL);
+        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            next.tick().await;
-            if !engine.view().state.is_founded() {
+            interval.tick().await;
+            if !engine.view().state.is_initialized() {
                 continue;
             }
-            let Lifetimes { certificates, revocations, refused, .. } = self.lifetimes(&*clock);
-            let ending = |left: Left| left.stage().map(|at| (STAGES[at].1, at, expires(left.days)));
+            let Lifetimes { certificates, revocations, reload_error, .. } = self.lifetimes(&*clock);
+            let expiry_alert = |left: Validity| left.stage().map(|at| (STAGES[at].1, at, describe_expiry(left.days)));
             let expiring = certificates
                 .into_iter()
-                .map(|(name, left)| (name, if name == CA { CA_EXPIRING } else { EXPIRING }, ending(left)));
-            let unusable = refused.map(|why| (Severity::Warning, 0, format!("new certificates are not used: {why}")));
-            let outdated = revocations.filter(|days| *days < 0.0).map(|days| (Severity::Warning, 0, outdated(days)));
+                .map(|(name, left)| (name, if name == CA { CA_EXPIRING } else { EXPIRING }, expiry_alert(left)));
+            let unusable = reload_error.map(|why| (Severity::Warning, 0, format!("new certificates are not used: {why}")));
+            let outdated = revocations.filter(|days| *days < 0.0).map(|days| (Severity::Warning, 0, describe_outdated_crl(days)));
             let others = [("certificates", UNUSED, unusable), (REVOCATIONS, UNUSED, outdated)];
-            for (name, manual, alarm) in expiring.chain(others) {
-                let Some((severity, stage, text)) = alarm else {
+            for (name, manual, alert) in expiring.chain(others) {
+                let Some((severity, stage, text)) = alert else {
                     raised.remove(name);
                     continue;
                 };
@@ -82,11 +82,11 @@ impl Certificates {
 async fn raise(engine: &Engine, name: &str, severity: Severity, text: String, manual: &'static str) -> bool {
     let subject = format!("{name} of node {}", engine.node_id);
     let text = format!("{subject}: {text}");
-    Concern { kind: AlertKind::Node, severity, subject, text, manual }.raise(engine, "certificates").await
+    NodeAlert { kind: AlertKind::Node, severity, subject, text, manual }.raise(engine, "certificates").await
 }
 
 /// What there is to say of a certificate with so many days left.
-pub fn expires(days: f64) -> String {
+pub fn describe_expiry(days: f64) -> String {
     match days {
         days if days < 0.0 => format!("expired {:.0} days ago", -days),
         days if days < 2.0 => format!("expires in {:.0} hours", days * 24.0),
@@ -95,7 +95,7 @@ pub fn expires(days: f64) -> String {
 }
 
 /// What there is to say of a revocation list with so many days left, which are less than none.
-pub fn outdated(days: f64) -> String {
+pub fn describe_outdated_crl(days: f64) -> String {
     let days = -days;
     format!(
         "a revocation list of tls.client_crl has been outdated for {days:.1} days: certificates revoked since then still log in"
@@ -108,10 +108,10 @@ mod tests {
 
     #[test]
     fn an_alarm_is_raised_at_each_stage() {
-        let stage = |days, life| Left { days, life }.stage();
+        let stage = |days, life| Validity { days, total_days: life }.stage();
         assert_eq!([31.0, 29.0, 6.0, 0.5, -1.0].map(|days| stage(days, 365.0)), [None, Some(3), Some(2), Some(1), Some(0)]);
         assert_eq!([0.7, 0.3, 0.2, -0.1].map(|days| stage(days, 1.0)), [None, None, Some(3), Some(0)], "made for a day");
         assert_eq!([2.0, 1.0].map(|days| stage(days, 6.0)), [None, Some(3)], "made for six days");
-        assert_eq!(expires(0.5), "expires in 12 hours");
+        assert_eq!(describe_expiry(0.5), "expires in 12 hours");
     }
 }

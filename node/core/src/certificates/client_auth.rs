@@ -2,7 +2,7 @@
 
 use super::{certificates, roots};
 use crate::config::TlsConfig;
-use crate::platform::{self, BootError, failed};
+use crate::platform::{self, BootError, boot_error};
 use proto_text::pem;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
@@ -15,18 +15,18 @@ use x509_parser::prelude::FromDer;
 use x509_parser::revocation_list::CertificateRevocationList;
 
 /// The files as they lay there at one moment.
-pub(super) struct Clients {
+pub(super) struct ClientTrust {
     pub(super) authorities: Vec<u8>,
-    pub(super) revoked: Option<Vec<u8>>,
+    pub(super) crl_file: Option<Vec<u8>>,
 }
 
-impl Clients {
+impl ClientTrust {
     /// Nothing where clients show no certificates.
-    pub(super) fn read(files: &TlsConfig) -> Result<Option<Clients>, BootError> {
+    pub(super) fn read(files: &TlsConfig) -> Result<Option<ClientTrust>, BootError> {
         let Some(path) = &files.client_ca else { return Ok(None) };
-        let authorities = platform::read("tls.client_ca", path)?;
-        let revoked = files.client_crl.as_ref().map(|path| platform::read("tls.client_crl", path)).transpose()?;
-        Ok(Some(Clients { authorities, revoked }))
+        let authorities = platform::read_setting_file("tls.client_ca", path)?;
+        let crl_file = files.client_crl.as_ref().map(|path| platform::read_setting_file("tls.client_crl", path)).transpose()?;
+        Ok(Some(ClientTrust { authorities, crl_file }))
     }
 
     /// A client may show a certificate and need not. One that is shown has to lead to an authority, and every certificate on the way there
@@ -34,56 +34,57 @@ impl Clients {
     pub(super) fn verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, BootError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots("tls.client_ca", &self.authorities)?, provider);
-        let lists = self.lists()?;
-        self.check_signers(&lists)?;
-        verifier.with_crls(lists).allow_unauthenticated().build().map_err(failed("settings tls.client_ca and tls.client_crl"))
+        let crls = self.crls()?;
+        self.check_signers(&crls)?;
+        verifier.with_crls(crls).allow_unauthenticated().build().map_err(boot_error("settings tls.client_ca and tls.client_crl"))
     }
 
     /// When the first of the lists is outdated, in seconds since 1970; nothing where none is ever.
-    pub(super) fn lists_end(&self) -> Result<Option<i64>, BootError> {
-        let lists = self.lists()?;
-        let parsed = lists.iter().map(parsed).collect::<Result<Vec<_>, _>>()?;
-        Ok(parsed.iter().filter_map(|list| list.next_update()).map(|end| end.timestamp()).min())
+    pub(super) fn crl_expiry(&self) -> Result<Option<i64>, BootError> {
+        let crls = self.crls()?;
+        let parsed = crls.iter().map(parse_crl).collect::<Result<Vec<_>, _>>()?;
+        Ok(parsed.iter().filter_map(|crl| crl.next_update()).map(|end| end.timestamp()).min())
     }
 
     /// Authorities publish a list as it is, people put several into one file as PEM.
-    fn lists(&self) -> Result<Vec<CertificateRevocationListDer<'static>>, BootError> {
-        let Some(file) = &self.revoked else { return Ok(Vec::new()) };
+    fn crls(&self) -> Result<Vec<CertificateRevocationListDer<'static>>, BootError> {
+        let Some(file) = &self.crl_file else { return Ok(Vec::new()) };
         if CertificateRevocationList::from_der(file).is_ok() {
             return Ok(vec![CertificateRevocationListDer::from(file.clone())]);
         }
         let read: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(file).collect();
-        let read = read.map_err(|error| failed("setting tls.client_crl: read a revocation list")(pem::flaw(&error)))?;
+        let read =
+            read.map_err(|error| boot_error("setting tls.client_crl: read a revocation list")(pem::describe_error(&error)))?;
         if read.is_empty() {
-            return Err(failed("setting tls.client_crl")("there is no revocation list in the file"));
+            return Err(boot_error("setting tls.client_crl")("there is no revocation list in the file"));
         }
         Ok(read)
     }
 
     /// Refuses lists by which every client would be sent away: damaged ones, and those of other authorities only.
-    fn check_signers(&self, lists: &[CertificateRevocationListDer<'_>]) -> Result<(), BootError> {
-        let wrong = |cause: String| failed("setting tls.client_crl")(cause);
+    fn check_signers(&self, crls: &[CertificateRevocationListDer<'_>]) -> Result<(), BootError> {
+        let invalid = |cause: String| boot_error("setting tls.client_crl")(cause);
         let authorities = certificates("tls.client_ca", &self.authorities)?;
         let authorities: Vec<_> = authorities.iter().filter_map(|der| Some(X509Certificate::from_der(der).ok()?.1)).collect();
-        let mut of_authorities = 0;
-        for list in lists {
-            let list = parsed(list)?;
+        let mut trusted_count = 0;
+        for crl in crls {
+            let crl = parse_crl(crl)?;
             let mut named =
-                authorities.iter().filter(|authority| authority.subject().as_raw() == list.issuer().as_raw()).peekable();
+                authorities.iter().filter(|authority| authority.subject().as_raw() == crl.issuer().as_raw()).peekable();
             if named.peek().is_none() {
                 // Of an authority in between, which a client shows with its certificate.
                 continue;
             }
-            if !named.any(|authority| is_signed_by(&list, authority)) {
-                return Err(wrong(format!(
+            if !named.any(|authority| is_signed_by(&crl, authority)) {
+                return Err(invalid(format!(
                     "the revocation list of {} is damaged, or is not signed by that CA's key in tls.client_ca",
-                    list.issuer()
+                    crl.issuer()
                 )));
             }
-            of_authorities += 1;
+            trusted_count += 1;
         }
-        if !lists.is_empty() && of_authorities == 0 {
-            return Err(wrong(
+        if !crls.is_empty() && trusted_count == 0 {
+            return Err(invalid(
                 "no revocation list in the file is from a CA in tls.client_ca, so no client could log in".to_owned(),
             ));
         }
@@ -91,27 +92,29 @@ impl Clients {
     }
 }
 
-fn parsed<'a>(list: &'a CertificateRevocationListDer<'_>) -> Result<CertificateRevocationList<'a>, BootError> {
-    let read = CertificateRevocationList::from_der(list);
-    read.map(|(_, list)| list).map_err(failed("setting tls.client_crl: read a revocation list"))
+fn parse_crl<'a>(crl: &'a CertificateRevocationListDer<'_>) -> Result<CertificateRevocationList<'a>, BootError> {
+    let read = CertificateRevocationList::from_der(crl);
+    read.map(|(_, crl)| crl).map_err(boot_error("setting tls.client_crl: read a revocation list"))
 }
 
-fn is_signed_by(list: &CertificateRevocationList<'_>, authority: &X509Certificate<'_>) -> bool {
+fn is_signed_by(crl: &CertificateRevocationList<'_>, authority: &X509Certificate<'_>) -> bool {
     let key = &authority.public_key().subject_public_key.data;
     let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms.all;
-    algorithms.iter().any(|by| by.verify_signature(key, list.tbs_cert_list.as_ref(), &list.signature_value.data).is_ok())
+    algorithms
+        .iter()
+        .any(|algorithm| algorithm.verify_signature(key, crl.tbs_cert_list.as_ref(), &crl.signature_value.data).is_ok())
 }
 
 /// Makes sure that a chain which a client has shown lets it in now.
 pub(super) fn check(verifier: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-    let (first, between) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-    verifier.verify_client_cert(first, between, UnixTime::now()).map(drop)
+    let (leaf, intermediates) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    verifier.verify_client_cert(leaf, intermediates, UnixTime::now()).map(drop)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::certificates::{ClientTls, Shown};
+    use crate::certificates::{ClientTls, ListenerTls};
     use arc_swap::ArcSwap;
     use rcgen::{
         BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa, KeyIdMethod,
@@ -157,12 +160,12 @@ mod tests {
         params.signed_by(by).unwrap().pem().unwrap()
     }
 
-    fn clients(by: &Authority, revoked: String) -> Clients {
-        Clients { authorities: by.as_ref().pem().into_bytes(), revoked: Some(revoked.into_bytes()) }
+    fn clients(by: &Authority, revoked: String) -> ClientTrust {
+        ClientTrust { authorities: by.as_ref().pem().into_bytes(), crl_file: Some(revoked.into_bytes()) }
     }
 
     /// Whether a node with these settings lets a client in that shows this certificate, over a real handshake.
-    async fn lets_in(clients: &Clients, shown: (CertificateDer<'static>, PrivateKeyDer<'static>)) -> bool {
+    async fn lets_in(clients: &ClientTrust, shown: (CertificateDer<'static>, PrivateKeyDer<'static>)) -> bool {
         let (cluster, provider) = (authority("cluster"), Arc::new(aws_lc_rs::default_provider()));
         let (own, key) = certificate(1, &cluster);
         let verifier = clients.verifier().unwrap();
@@ -173,7 +176,11 @@ mod tests {
         let own = super::super::PeerCredentials { ca_pem: cert_pem.clone(), cert_pem, key_pem };
         let node = ClientTls {
             peer: Arc::new(super::super::PeerTls::new(1, &own).unwrap()),
-            current: ArcSwap::from_pointee(Shown { config: Arc::new(server), clients: Some(verifier), authorities: Vec::new() }),
+            current: ArcSwap::from_pointee(ListenerTls {
+                config: Arc::new(server),
+                client_verifier: Some(verifier),
+                authorities: Vec::new(),
+            }),
         };
         let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let client = client.with_root_certificates(roots("tls.ca", cluster.as_ref().pem().as_bytes()).unwrap());
@@ -205,7 +212,7 @@ mod tests {
         assert!(lets_in(&clients, certificate(8, &by)).await, "an outdated list is better than none");
         assert!(!lets_in(&clients, certificate(7, &by)).await);
         assert!(!lets_in(&clients, certificate(8, &authority("clients"))).await, "of another authority");
-        assert_eq!(clients.lists_end().unwrap(), Some(date_time_ymd(2026, 1, 8).unix_timestamp()));
+        assert_eq!(clients.crl_expiry().unwrap(), Some(date_time_ymd(2026, 1, 8).unix_timestamp()));
     }
 
     #[test]
@@ -217,6 +224,6 @@ mod tests {
         assert!(refused(list(7, &other)).contains("no client could log in"));
         clients(&by, list(7, &other) + &list(7, &by)).verifier().unwrap();
         let der = CertificateRevocationListDer::from_pem_slice(list(7, &by).as_bytes()).unwrap();
-        Clients { revoked: Some(der.to_vec()), ..clients(&by, String::new()) }.verifier().unwrap();
+        ClientTrust { crl_file: Some(der.to_vec()), ..clients(&by, String::new()) }.verifier().unwrap();
     }
 }

@@ -3,7 +3,7 @@
 
 use super::resolver::alternative_names;
 use super::validation;
-use crate::platform::{self, BootError, failed};
+use crate::platform::{self, BootError, boot_error};
 use proto::tls::MEMBER_HINT;
 use raft::transport::grpc::peer_name;
 use rustls::client::WebPkiServerVerifier;
@@ -20,9 +20,9 @@ use x509_parser::extensions::GeneralName;
 /// # Errors
 /// When the file has no usable certificate.
 pub fn member_tls(ca_file: &Path, protocol: &[u8]) -> Result<ClientConfig, BootError> {
-    let verifier = MemberVerifier(validation::verifier(&platform::read("tls.ca", ca_file)?)?);
+    let verifier = MemberVerifier(validation::verifier(&platform::read_setting_file("tls.ca", ca_file)?)?);
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(failed("tls between nodes"))?;
+    let builder = builder.with_safe_default_protocol_versions().map_err(boot_error("tls between nodes"))?;
     let mut config = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth();
     config.alpn_protocols = vec![protocol.to_vec(), MEMBER_HINT.to_vec()];
     Ok(config)

@@ -1,7 +1,7 @@
 //! The public certificate: one from a CA that clients already trust, which a node presents beside the cluster's own.
 
 use super::resolver::{alternative_names, certified_key};
-use crate::platform::{self, BootError, failed};
+use crate::platform::{self, BootError, boot_error};
 use rustls::sign::CertifiedKey;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,15 +28,15 @@ impl PublicCertificate {
     }
 
     pub(super) fn read_unchecked(certificate: &Path, key: &Path) -> Result<PublicCertificate, BootError> {
-        let chain = platform::read(CERTIFICATE_SETTING, certificate)?;
-        Ok(PublicCertificate { chain, key: Zeroizing::new(platform::read(KEY_SETTING, key)?) })
+        let chain = platform::read_setting_file(CERTIFICATE_SETTING, certificate)?;
+        Ok(PublicCertificate { chain, key: Zeroizing::new(platform::read_setting_file(KEY_SETTING, key)?) })
     }
 
     pub(super) fn certified_key(&self) -> Result<Arc<CertifiedKey>, BootError> {
         let pair = certified_key((CERTIFICATE_SETTING, self.chain.as_slice()), (KEY_SETTING, self.key.as_slice()))?;
         if alternative_names(&pair.cert[0]).is_empty() {
             let why = "the certificate has no subject alternative name, so it is valid for no host";
-            return Err(failed(format!("setting {CERTIFICATE_SETTING}"))(why));
+            return Err(boot_error(format!("setting {CERTIFICATE_SETTING}"))(why));
         }
         Ok(pair)
     }

@@ -1,6 +1,6 @@
 //! Who renews each certificate of a node, and how far a replacement of the CA has come.
 
-use super::{Left, certificates, expires};
+use super::{Validity, certificates, describe_expiry};
 use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
@@ -64,16 +64,16 @@ impl Renewal {
 
     /// Whether someone has to act: the certificate expires soon, or it is the CA and its replacement is unfinished.
     #[must_use]
-    pub fn is_due(&self, name: &str, left: Left) -> bool {
+    pub fn is_due(&self, name: &str, left: Validity) -> bool {
         /// Every client needs a new CA, so a month's notice is not enough.
         const CA_NOTICE_DAYS: f64 = 180.0;
-        left.is_short() || (name == CA && (self.ca_step.is_some() || left.days <= CA_NOTICE_DAYS.min(left.life / 4.0)))
+        left.expires_soon() || (name == CA && (self.ca_step.is_some() || left.days <= CA_NOTICE_DAYS.min(left.total_days / 4.0)))
     }
 
     /// The state of a certificate, for people.
     #[must_use]
-    pub fn describe(&self, name: &str, left: Left) -> String {
-        let expires = expires(left.days);
+    pub fn describe(&self, name: &str, left: Validity) -> String {
+        let expires = describe_expiry(left.days);
         match self.ca_step {
             Some(step) if name == CA => format!("{expires}; its replacement has reached the step {}", step.name()),
             _ if self.is_automatic(name) => format!("{expires}, and renews itself"),

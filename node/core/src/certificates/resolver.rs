@@ -1,7 +1,7 @@
 //! Which of a node's certificates a connection to the client port gets.
 
 use super::{certificates, private_key};
-use crate::platform::{BootError, failed};
+use crate::platform::{BootError, boot_error};
 use proto::tls::{KIT_CA_HINT, MEMBER_HINT};
 use rustls::client::verify_server_name;
 use rustls::crypto::aws_lc_rs;
@@ -37,7 +37,7 @@ impl ResolvesServerCert for Resolver {
 pub(super) fn certified_key(certificate: (&str, &[u8]), key: (&str, &[u8])) -> Result<Arc<CertifiedKey>, BootError> {
     let (chain, private) = (certificates(certificate.0, certificate.1)?, private_key(key.0, key.1)?);
     let pair = CertifiedKey::from_der(chain, private, &aws_lc_rs::default_provider());
-    pair.map(Arc::new).map_err(failed(format!("settings {} and {} do not fit together", certificate.0, key.0)))
+    pair.map(Arc::new).map_err(boot_error(format!("settings {} and {} do not fit together", certificate.0, key.0)))
 }
 
 /// Whether a certificate is valid for a host name or an IP address.

@@ -5,7 +5,7 @@
 //!
 //! The key file has sections of a key and its certificate. Other programs and older releases read only the first key.
 
-use super::{certificates, first_end};
+use super::{certificates, earliest_expiry};
 
 /// The line before each successor.
 pub(crate) const SEPARATOR: &str = "# holdfast: the next key and certificate";
@@ -26,7 +26,7 @@ pub(super) fn select(certificate: &mut Vec<u8>, key: &mut Vec<u8>, day: i64) -> 
     }
     let (mut chosen, mut has_successor) = (0, false);
     for (at, section) in sections.iter().enumerate() {
-        let Ok((end, begin)) = first_end("tls", section) else { continue };
+        let Ok((end, begin)) = earliest_expiry("tls", section) else { continue };
         // After damaged sections there may be a gap. The last good certificate then runs out with the usual warnings.
         if at > 0 && begin / DAY_SECONDS > day {
             break;
@@ -62,7 +62,7 @@ mod tests {
         for day in (0..=3650).step_by(10).map(|days| today() + days) {
             let mut certificate = first.clone();
             select(&mut certificate, &mut keys.clone(), day);
-            let (end, begin) = first_end("tls", &certificate).unwrap();
+            let (end, begin) = earliest_expiry("tls", &certificate).unwrap();
             let (end, begin) = (end / DAY_SECONDS, begin / DAY_SECONDS);
             assert!(begin <= today().max(day - 365) && end - day >= 60 && end - begin <= 825, "{begin} {day} {end}");
         }

@@ -1,7 +1,7 @@
 //! Whether others will believe what a node shows: a node that nobody believes would come up and wait for ever.
 
 use super::{certificates, roots};
-use crate::platform::{BootError, failed};
+use crate::platform::{BootError, boot_error};
 use raft::transport::grpc::PeerCredentials;
 use rustls::CertificateError;
 use rustls::client::WebPkiServerVerifier;
@@ -24,25 +24,25 @@ use x509_parser::prelude::FromDer;
 /// When the authority did not make the one for other nodes, or a bit of a certificate has turned.
 pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootError> {
     let verifier = verifier(&peer.ca_pem)?;
-    let shown = certificates("tls.peer_certificate", &peer.cert_pem)?;
-    match refusal(&verifier, &shown) {
+    let chain = certificates("tls.peer_certificate", &peer.cert_pem)?;
+    match chain_error(&verifier, &chain) {
         None => {}
         Some(why) => {
-            let doing = failed("setting tls.peer_certificate: verify it against tls.ca");
-            return Err(doing(format!("{why}: one of the two files is damaged, or another CA issued the certificate")));
+            let to_error = boot_error("setting tls.peer_certificate: verify it against tls.ca");
+            return Err(to_error(format!("{why}: one of the two files is damaged, or another CA issued the certificate")));
         }
     }
-    if let Some(purpose) = lacking_purpose(&peer.cert_pem) {
+    if let Some(purpose) = missing_key_usage(&peer.cert_pem) {
         tracing::warn!(
             purpose,
             "tls.peer_certificate is not valid for both server and client authentication, so other nodes refuse it"
         );
     }
-    let shown = certificates("tls.client_certificate", client)?;
-    match refusal(&verifier, &shown) {
-        Some(why) if names_its_authority(&shown[0], &peer.ca_pem)? => {
-            let doing = failed("setting tls.client_certificate: verify it against tls.ca");
-            Err(doing(format!("{why}: one of the two files is damaged")))
+    let chain = certificates("tls.client_certificate", client)?;
+    match chain_error(&verifier, &chain) {
+        Some(why) if claims_issuer(&chain[0], &peer.ca_pem)? => {
+            let to_error = boot_error("setting tls.client_certificate: verify it against tls.ca");
+            Err(to_error(format!("{why}: one of the two files is damaged")))
         }
         _ => Ok(()),
     }
@@ -50,44 +50,46 @@ pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootErr
 
 /// The purpose that a certificate for other nodes lacks, where its authority has limited its purposes. Between nodes each is client and
 /// server, so it needs both.
-pub fn lacking_purpose(pem: &[u8]) -> Option<&'static str> {
+pub fn missing_key_usage(pem: &[u8]) -> Option<&'static str> {
     let chain = certificates("tls.peer_certificate", pem).ok()?;
-    let (_, shown) = X509Certificate::from_der(&chain[0]).ok()?;
-    let purposes = shown.extended_key_usage().ok()??.value;
+    let (_, leaf) = X509Certificate::from_der(&chain[0]).ok()?;
+    let purposes = leaf.extended_key_usage().ok()??.value;
     let needed = [(purposes.client_auth, "clientAuth"), (purposes.server_auth, "serverAuth")];
-    needed.into_iter().find_map(|(is_there, purpose)| (!is_there).then_some(purpose))
+    needed.into_iter().find_map(|(is_present, purpose)| (!is_present).then_some(purpose))
 }
 
 /// Whether a certificate says by whose key it is signed, and that key is one of these authorities'. Names alone do not tell: those of
 /// two authorities may be alike.
-fn names_its_authority(certificate: &CertificateDer<'_>, authorities: &[u8]) -> Result<bool, BootError> {
+fn claims_issuer(certificate: &CertificateDer<'_>, authorities: &[u8]) -> Result<bool, BootError> {
     let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return Ok(true) };
     let signed_by = certificate.extensions().iter().find_map(|extension| match extension.parsed_extension() {
-        ParsedExtension::AuthorityKeyIdentifier(by) => by.key_identifier.as_ref().map(|key| key.0),
+        ParsedExtension::AuthorityKeyIdentifier(identifier) => identifier.key_identifier.as_ref().map(|key| key.0),
         _ => None,
     });
     let Some(signed_by) = signed_by else { return Ok(false) };
-    let is_key_of = |authority: &CertificateDer<'_>| {
+    let has_key = |authority: &CertificateDer<'_>| {
         let Ok((_, authority)) = X509Certificate::from_der(authority) else { return false };
         authority.extensions().iter().any(
             |extension| matches!(extension.parsed_extension(), ParsedExtension::SubjectKeyIdentifier(key) if key.0 == signed_by),
         )
     };
-    Ok(certificates("tls.ca", authorities)?.iter().any(is_key_of))
+    Ok(certificates("tls.ca", authorities)?.iter().any(has_key))
 }
 
 pub(super) fn verifier(authorities: &[u8]) -> Result<Arc<WebPkiServerVerifier>, BootError> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    WebPkiServerVerifier::builder_with_provider(roots("tls.ca", authorities)?, provider).build().map_err(failed("setting tls.ca"))
+    WebPkiServerVerifier::builder_with_provider(roots("tls.ca", authorities)?, provider)
+        .build()
+        .map_err(boot_error("setting tls.ca"))
 }
 
 /// Why a chain is not believed, whatever its name and the hour.
-fn refusal(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) -> Option<rustls::Error> {
+fn chain_error(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) -> Option<rustls::Error> {
     use CertificateError::{InvalidPurpose, InvalidPurposeContext, NotValidForName, NotValidForNameContext};
     // Names come after signatures: which one is asked for does not matter.
     let name = ServerName::from(Ipv4Addr::LOCALHOST);
-    let hour = an_hour_of(chain).unwrap_or_else(UnixTime::now);
-    match verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], hour) {
+    let time = valid_from(chain).unwrap_or_else(UnixTime::now);
+    match verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], time) {
         Ok(_) => None,
         Err(rustls::Error::InvalidCertificate(
             InvalidPurpose | InvalidPurposeContext { .. } | NotValidForName | NotValidForNameContext { .. },
@@ -97,7 +99,7 @@ fn refusal(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) -> Opt
 }
 
 /// When all certificates of a chain have begun to be good; where one has ended by then, they have never been good together.
-fn an_hour_of(chain: &[CertificateDer<'_>]) -> Option<UnixTime> {
+fn valid_from(chain: &[CertificateDer<'_>]) -> Option<UnixTime> {
     let begins = chain.iter().filter_map(|certificate| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
         u64::try_from(parsed.validity().not_before.timestamp()).ok()
@@ -157,7 +159,7 @@ mod tests {
             let mut params = rcgen::CertificateParams::new(vec!["node-1".to_owned()]).unwrap();
             params.extended_key_usages = purposes;
             let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
-            lacking_purpose(certificate.pem().as_bytes())
+            missing_key_usage(certificate.pem().as_bytes())
         };
         assert_eq!(lacking(vec![ServerAuth]), Some("clientAuth"));
         assert_eq!([lacking(vec![ServerAuth, ClientAuth]), lacking(Vec::new())], [None; 2]);

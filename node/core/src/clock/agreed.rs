@@ -18,61 +18,61 @@ use tokio::time::Instant;
 /// Clocks that differ by less agree.
 pub const TOLERANCE: Duration = Duration::from_secs(2);
 /// What a member's clock said this long ago says nothing any more.
-const FORGOTTEN: Duration = Duration::from_secs(30);
+const READING_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// The clock that a node stamps records with.
 pub struct AgreedClock {
     own: Arc<dyn Clock>,
-    known: Mutex<Known>,
+    readings: Mutex<Readings>,
     /// Follows committed stamps only, so a clock that was wrong on this node alone leaves no trace in it.
     log: Mutex<Pace>,
     /// With the moment of their last reading.
     jumps: Mutex<(Jumps, Instant)>,
 }
 
-struct Known {
+struct Readings {
     /// By member, what its clock said; none of a member that answers and cannot say.
     others: BTreeMap<u64, (Instant, Option<Reading>)>,
-    verdict: Verdict,
+    skew: Skew,
     /// What the members' time was when they were last compared.
-    since: Reading,
+    baseline: Reading,
     is_compared: bool,
 }
 
 /// What the members' clocks say together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Verdict {
+struct Skew {
     /// To be added to this node's clock.
     correction_us: i64,
     /// Whether more than half of all clocks agree, and this node's does not.
     is_wrong: bool,
 }
 
-impl Verdict {
+impl Skew {
     /// `ahead`: how far each of the other clocks is ahead of this node's.
-    fn of(ahead: impl Iterator<Item = i64>) -> Verdict {
+    fn from_offsets(ahead: impl Iterator<Item = i64>) -> Skew {
         let mut all: Vec<i64> = ahead.chain([0]).collect();
         all.sort_unstable();
-        let middle = all[(all.len() - 1) / 2];
-        let agrees = |ahead: i64| ahead.abs_diff(middle) <= us(TOLERANCE);
+        let median = all[(all.len() - 1) / 2];
+        let agrees = |ahead: i64| ahead.abs_diff(median) <= micros(TOLERANCE);
         if agrees(0) {
-            return Verdict::default();
+            return Skew::default();
         }
         let agreeing = all.iter().filter(|ahead| agrees(**ahead)).count();
-        Verdict { correction_us: middle, is_wrong: 2 * agreeing > all.len() }
+        Skew { correction_us: median, is_wrong: 2 * agreeing > all.len() }
     }
 }
 
-fn us(time: Duration) -> u64 {
+fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 impl AgreedClock {
     pub fn new(own: Arc<dyn Clock>) -> AgreedClock {
-        let since = Reading::new(own.now());
-        let known = Known { others: BTreeMap::new(), verdict: Verdict::default(), since, is_compared: false };
+        let baseline = Reading::new(own.now());
+        let readings = Readings { others: BTreeMap::new(), skew: Skew::default(), baseline, is_compared: false };
         let jumps = Mutex::new((Jumps::since(own.now()), Instant::now()));
-        AgreedClock { own, known: Mutex::new(known), log: Mutex::new(Pace::new(Stamp(0))), jumps }
+        AgreedClock { own, readings: Mutex::new(readings), log: Mutex::new(Pace::new(Stamp(0))), jumps }
     }
 
     /// Continues with what an earlier run of this node has seen.
@@ -87,7 +87,7 @@ impl AgreedClock {
     }
 
     /// Log time as it has advanced from the committed `state`, whatever the clock says.
-    pub(crate) fn paced(&self, state: &State) -> Stamp {
+    pub(crate) fn paced_log_time(&self, state: &State) -> Stamp {
         self.log.lock().at_least(state.stamp())
     }
 
@@ -97,74 +97,74 @@ impl AgreedClock {
     }
 
     /// Takes down what a member's clock says now; none where it answers and cannot say.
-    pub fn note(&self, member: u64, now: Option<ClockTime>) {
-        self.known.lock().others.insert(member, (Instant::now(), now.map(Reading::new)));
+    pub fn record(&self, member: u64, now: Option<ClockTime>) {
+        self.readings.lock().others.insert(member, (Instant::now(), now.map(Reading::new)));
     }
 
     /// Compares the clocks of `voters`, of which this node `own` may be one.
     pub fn compare(&self, own: u64, voters: &[u64]) {
-        let mut known = self.known.lock();
-        known.others.retain(|member, (at, _)| at.elapsed() < FORGOTTEN && voters.contains(member));
-        let answering = known.others.len() + usize::from(voters.contains(&own));
-        let before = known.is_compared;
-        known.is_compared |= 2 * answering > voters.len();
+        let mut readings = self.readings.lock();
+        readings.others.retain(|member, (at, _)| at.elapsed() < READING_AGE_MAX && voters.contains(member));
+        let answering = readings.others.len() + usize::from(voters.contains(&own));
+        let was_compared = readings.is_compared;
+        readings.is_compared |= 2 * answering > voters.len();
         let now = self.own.now();
-        let ahead = |said: &Reading| said.extrapolated().0.checked_signed_diff(now.0).unwrap_or(i64::MAX);
-        let verdict = Verdict::of(known.others.values().filter_map(|(_, said)| said.as_ref().map(ahead)));
-        if before && verdict.correction_us != 0 && !verdict.is_wrong {
+        let ahead = |reading: &Reading| reading.extrapolated().0.checked_signed_diff(now.0).unwrap_or(i64::MAX);
+        let skew = Skew::from_offsets(readings.others.values().filter_map(|(_, reading)| reading.as_ref().map(ahead)));
+        if was_compared && skew.correction_us != 0 && !skew.is_wrong {
             return;
         }
-        known.verdict = verdict;
-        known.since = Reading::new(corrected(now, verdict));
+        readings.skew = skew;
+        readings.baseline = Reading::new(corrected(now, skew));
     }
 
     /// Whether a majority was asked since this node started: what it stamps before may be wrong.
     pub(crate) fn is_compared(&self) -> bool {
-        self.known.lock().is_compared
+        self.readings.lock().is_compared
     }
 
     /// Whether a member's clock agreed with the members' time when it was last asked.
-    pub(crate) fn is_right(&self, member: u64) -> bool {
-        let (now, known) = (self.now(), self.known.lock());
-        let said = known.others.get(&member).and_then(|(_, said)| said.as_ref());
-        said.is_some_and(|said| said.extrapolated().0.abs_diff(now.0) <= us(TOLERANCE))
+    pub(crate) fn is_in_sync(&self, member: u64) -> bool {
+        let (now, readings) = (self.now(), self.readings.lock());
+        let reading = readings.others.get(&member).and_then(|(_, reading)| reading.as_ref());
+        reading.is_some_and(|reading| reading.extrapolated().0.abs_diff(now.0) <= micros(TOLERANCE))
     }
 
     /// How far this node's clock is ahead of the others', in seconds, where it is wrong; less than zero where it is behind.
-    pub fn wrong_by(&self) -> Option<f64> {
-        let verdict = self.known.lock().verdict;
-        verdict.is_wrong.then_some(-(verdict.correction_us as f64) / 1e6)
+    pub fn skew_seconds(&self) -> Option<f64> {
+        let skew = self.readings.lock().skew;
+        skew.is_wrong.then_some(-(skew.correction_us as f64) / 1e6)
     }
 }
 
-fn corrected(own: ClockTime, verdict: Verdict) -> ClockTime {
-    ClockTime(own.0.saturating_add_signed(verdict.correction_us))
+fn corrected(own: ClockTime, skew: Skew) -> ClockTime {
+    ClockTime(own.0.saturating_add_signed(skew.correction_us))
 }
 
 impl Clock for AgreedClock {
     fn now(&self) -> ClockTime {
-        let known = self.known.lock();
-        let (now, expected) = (corrected(self.own.now(), known.verdict), known.since.extrapolated());
-        if now.0.abs_diff(expected.0) <= us(TOLERANCE) { now } else { expected }
+        let readings = self.readings.lock();
+        let (now, expected) = (corrected(self.own.now(), readings.skew), readings.baseline.extrapolated());
+        if now.0.abs_diff(expected.0) <= micros(TOLERANCE) { now } else { expected }
     }
 
     fn log_time(&self, state: &State) -> Stamp {
-        self.paced(state).max(self.now().as_stamp())
+        self.paced_log_time(state).max(self.now().as_stamp())
     }
 
     fn retention_time(&self) -> ClockTime {
         let mut jumps = self.jumps.lock();
         let at = Instant::now();
         let elapsed = at.duration_since(std::mem::replace(&mut jumps.1, at));
-        jumps.0.observe(self.now(), us(elapsed))
+        jumps.0.observe(self.now(), micros(elapsed))
     }
 }
 
 /// What is wrong with a clock that is so far ahead, in words.
-pub fn wrong_in_words(ahead_s: f64) -> String {
-    let (off, way) = (ahead_s.abs(), if ahead_s > 0.0 { "ahead of" } else { "behind" });
+pub fn describe_skew(ahead_s: f64) -> String {
+    let (off, direction) = (ahead_s.abs(), if ahead_s > 0.0 { "ahead of" } else { "behind" });
     let off = proto_time::duration::approximate((off.round() * 1000.0) as u64);
-    format!("its clock is {off} {way} the other members'")
+    format!("its clock is {off} {direction} the other members'")
 }
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn the_clock_in_the_middle_is_right() {
         let of = |others: &[i64]| {
-            let verdict = Verdict::of(others.iter().copied());
+            let verdict = Skew::from_offsets(others.iter().copied());
             (verdict.correction_us, verdict.is_wrong)
         };
         assert_eq!(of(&[]), (0, false), "it is alone");
@@ -206,7 +206,7 @@ mod tests {
         assert!(!clock.is_compared());
         let compare = || {
             for other in [2, 3] {
-                clock.note(other, Some(begin));
+                clock.record(other, Some(begin));
             }
             clock.compare(1, &[1, 2, 3]);
         };
@@ -215,11 +215,11 @@ mod tests {
         machine.0.store(48 * HOUR, Ordering::Relaxed);
         assert_eq!(clock.now(), begin);
         compare();
-        assert_eq!((clock.now(), clock.wrong_by()), (begin, Some(172_800.0)));
+        assert_eq!((clock.now(), clock.skew_seconds()), (begin, Some(172_800.0)));
         machine.0.store(0, Ordering::Relaxed);
         assert_eq!(clock.now(), begin, "it was put right");
         compare();
-        assert_eq!((clock.now(), clock.wrong_by()), (begin, None));
+        assert_eq!((clock.now(), clock.skew_seconds()), (begin, None));
     }
 
     #[tokio::test(start_paused = true)]
@@ -227,19 +227,19 @@ mod tests {
         let clock = AgreedClock::new(Arc::new(Machine::default()));
         let begin = clock.now();
         for other in [2, 3] {
-            clock.note(other, Some(begin));
+            clock.record(other, Some(begin));
         }
         clock.compare(1, &[1, 2, 3]);
         // Node 3 is gone, and node 2 an hour behind.
-        clock.note(2, Some(ClockTime(begin.0.saturating_add_signed(-HOUR))));
+        clock.record(2, Some(ClockTime(begin.0.saturating_add_signed(-HOUR))));
         clock.compare(1, &[1, 2]);
-        assert_eq!((clock.now(), clock.wrong_by()), (begin, None));
-        assert!(!clock.is_right(2));
+        assert_eq!((clock.now(), clock.skew_seconds()), (begin, None));
+        assert!(!clock.is_in_sync(2));
     }
 
     #[test]
     fn how_wrong_a_clock_is_can_be_read() {
-        assert_eq!(wrong_in_words(7205.0), "its clock is 2h ahead of the other members'");
-        assert_eq!(wrong_in_words(-61.0), "its clock is 1m 1s behind the other members'");
+        assert_eq!(describe_skew(7205.0), "its clock is 2h ahead of the other members'");
+        assert_eq!(describe_skew(-61.0), "its clock is 1m 1s behind the other members'");
     }
 }

@@ -58,7 +58,7 @@ impl BackupConfig {
         match self.incremental_every_ms {
             0 => self.full_every_ms,
             _ if self.continuous_every().is_some() => self.full_every_ms,
-            often => often.min(self.full_every_ms),
+            every_ms => every_ms.min(self.full_every_ms),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The values of the common settings, in a form that another machine can use.
 
-use super::scope::{Scope, declared};
+use super::scope::{Scope, all_settings};
 use super::{Config, ConfigError, LimitsConfig};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -67,7 +67,7 @@ impl CommonSettings {
     }
 
     /// The settings that both have, with different values.
-    pub(crate) fn differing(&self, other: &CommonSettings) -> Vec<String> {
+    pub(crate) fn differences(&self, other: &CommonSettings) -> Vec<String> {
         let other = other.comparable();
         let differing = self.comparable().into_iter().filter(|(name, own)| other.get(name).is_some_and(|other| other != own));
         differing.map(|(name, _)| name).collect()
@@ -79,7 +79,7 @@ impl Config {
     #[must_use]
     pub fn common(&self) -> CommonSettings {
         let tables = self.tables();
-        let values = declared().filter(|(_, scope)| *scope != Scope::Own).map(|(name, _)| {
+        let values = all_settings().filter(|(_, scope)| *scope != Scope::Own).map(|(name, _)| {
             let value = match value_in(&tables, &name) {
                 Value::String(path) if is_file(&name) || (LOCATIONS.contains(&name.as_str()) && !path.contains("://")) => {
                     Value::from(absolute(Path::new(path)).to_string_lossy())
@@ -106,7 +106,7 @@ impl Config {
             let own = value_in(&tables, name);
             let is_same_file =
                 is_file(name) && own.as_str().zip(value.as_str()).is_some_and(|(own, new)| Path::new(new).ends_with(own));
-            match (Scope::of(name), name.split_once('.')) {
+            match (Scope::for_setting(name), name.split_once('.')) {
                 _ if own == value || is_same_file => {}
                 (Some(Scope::Own), _) => {}
                 (Some(_), Some((table, key))) if value.is_null() => {
@@ -122,10 +122,10 @@ impl Config {
 
     /// The names of the settings that `new` has changed, such as `limits.burst`.
     #[must_use]
-    pub fn differing(&self, new: &Config) -> Vec<String> {
+    pub fn differences(&self, new: &Config) -> Vec<String> {
         let (own, new) = (self.tables(), new.tables());
         let mut names: Vec<String> =
-            declared().map(|(name, _)| name).filter(|name| value_in(&own, name) != value_in(&new, name)).collect();
+            all_settings().map(|(name, _)| name).filter(|name| value_in(&own, name) != value_in(&new, name)).collect();
         names.sort();
         names
     }
@@ -184,7 +184,7 @@ mod tests {
     fn a_node_takes_added_and_removed_common_settings_and_keeps_its_own() {
         let kit = config(&["log.level=debug", "ui.enabled=false", "http.proxy_protocol_from=10.0.0.9", "outgoing.ca=tls/x.pem"]);
         let cluster = config(&["node.id=2", "backup.to=/mnt/a/../b", "outgoing.ca=/etc/holdfast/tls/x.pem"]).common();
-        assert_eq!(kit.common().differing(&cluster), ["backup.to", "http.proxy_protocol_from", "ui.enabled"]);
+        assert_eq!(kit.common().differences(&cluster), ["backup.to", "http.proxy_protocol_from", "ui.enabled"]);
         assert_eq!(kit.with_common(&cluster).unwrap(), config(&["log.level=debug", "backup.to=/mnt/b", "outgoing.ca=tls/x.pem"]));
     }
 
@@ -192,7 +192,7 @@ mod tests {
     fn other_spellings_of_a_value_do_not_differ() {
         let one = config(&["backup.to=/mnt/b/", "limits.streams_per_principal=64", "http.trusted_proxies=10.0.0.1,10.0.0.2"]);
         let other = config(&["backup.to=file:///mnt/b", "http.trusted_proxies=10.0.0.2,10.0.0.1"]);
-        assert_eq!(one.common().differing(&other.common()), [""; 0]);
+        assert_eq!(one.common().differences(&other.common()), [""; 0]);
     }
 
     #[test]

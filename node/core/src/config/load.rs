@@ -1,7 +1,7 @@
 //! Reading the settings of a node, and what is wrong with them.
 
 use super::{Config, check_level, overlay, text};
-use proto_text::at_home;
+use proto_text::expand_home;
 use std::path::{Path, PathBuf};
 
 /// Why settings cannot be used.
@@ -52,18 +52,19 @@ impl Config {
         flags: &[String],
     ) -> Result<Config, ConfigError> {
         let text = text::read(path).map_err(|cause| ConfigError::Read { path: path.to_owned(), cause })?;
-        let parse = |cause: toml::de::Error| ConfigError::Parse { path: path.to_owned(), cause: text::flaw(&text, &cause) };
+        let parse =
+            |cause: toml::de::Error| ConfigError::Parse { path: path.to_owned(), cause: text::describe_error(&text, &cause) };
         // The file by itself first, so that its errors carry line numbers.
         let _: Config = toml::from_str(&text).map_err(parse)?;
         let mut table: toml::Table = toml::from_str(&text).map_err(parse)?;
-        overlay::environment(&mut table, environment)?;
-        overlay::flags(&mut table, flags)?;
+        overlay::apply_variables(&mut table, environment)?;
+        overlay::apply_flags(&mut table, flags)?;
         let mut config: Config = table.try_into().map_err(|cause: toml::de::Error| ConfigError::Parse {
             path: path.to_owned(),
-            cause: text::flaw_of_overlay(&cause),
+            cause: text::describe_overlay_error(&cause),
         })?;
-        config.leave_out_what_is_empty();
-        config.take_paths_from(path);
+        config.unset_empty();
+        config.resolve_paths(path);
         config.check()?;
         Ok(config)
     }
@@ -71,17 +72,17 @@ impl Config {
     /// These settings with `table.key=value` pairs applied, and validated.
     pub(crate) fn with_overrides(&self, flags: &[String]) -> Result<Config, ConfigError> {
         let invalid =
-            |cause: toml::de::Error| ConfigError::Overlay { origin: "--set".into(), cause: text::flaw_of_overlay(&cause) };
+            |cause: toml::de::Error| ConfigError::Overlay { origin: "--set".into(), cause: text::describe_overlay_error(&cause) };
         let mut table: toml::Table = toml::from_str(&self.to_toml()).map_err(invalid)?;
-        overlay::flags(&mut table, flags)?;
+        overlay::apply_flags(&mut table, flags)?;
         let mut config: Config = table.try_into().map_err(invalid)?;
-        config.leave_out_what_is_empty();
+        config.unset_empty();
         config.check()?;
         Ok(config)
     }
 
     /// Optional settings that are empty count as not set. An empty path would otherwise mean the directory of the settings file.
-    fn leave_out_what_is_empty(&mut self) {
+    fn unset_empty(&mut self) {
         let Config { listen, advertise, tls, seal, outgoing, journal, backup, checkpoints, telemetry, scaling, .. } = self;
         let texts = [
             &mut listen.health,
@@ -124,7 +125,7 @@ impl Config {
         }
     }
 
-    fn take_paths_from(&mut self, settings: &Path) {
+    fn resolve_paths(&mut self, settings: &Path) {
         let Config { node, tls, seal, .. } = &mut *self;
         let paths = [
             &mut node.data,
@@ -137,10 +138,10 @@ impl Config {
             &mut seal.key_file,
         ];
         for path in paths {
-            *path = found_from(settings, path);
+            *path = resolve_path(settings, path);
         }
         for to in [&mut self.backup.to, &mut self.checkpoints.to].into_iter().flatten().filter(|to| !to.contains("://")) {
-            *to = found_from(settings, Path::new(&*to)).to_string_lossy().into_owned();
+            *to = resolve_path(settings, Path::new(&*to)).to_string_lossy().into_owned();
         }
         let optional = [
             &mut self.tls.public_certificate,
@@ -159,59 +160,59 @@ impl Config {
             &mut self.scaling.token_file,
         ];
         for path in optional.into_iter().flatten() {
-            *path = found_from(settings, path);
+            *path = resolve_path(settings, path);
         }
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        let wrong = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
+        let invalid = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
         self.scaling.check(self.node.id)?;
         let health = self.listen.health.iter().map(|address| ("listen.health", address));
         for (key, address) in
             [("listen.client", &self.listen.client), ("listen.peer", &self.listen.peer)].into_iter().chain(health)
         {
             if address.parse::<std::net::SocketAddr>().is_err() {
-                return wrong(key, "use address:port, such as 127.0.0.1:7100 or [::]:7100");
+                return invalid(key, "use address:port, such as 127.0.0.1:7100 or [::]:7100");
             }
         }
         if self.listen.client == self.listen.peer && !self.listen.client.ends_with(":0") {
-            return wrong("listen.peer", "use another port than that of listen.client");
+            return invalid("listen.peer", "use another port than that of listen.client");
         }
         if let Err(cause) = check_level(&self.log.level) {
-            return wrong("log.level", &cause);
+            return invalid("log.level", &cause);
         }
         let replication = &self.replication;
         if replication.heartbeat_ms == 0 || replication.heartbeat_ms * 2 > replication.election_min_ms {
-            return wrong("replication.election_min_ms", "use at least twice replication.heartbeat_ms");
+            return invalid("replication.election_min_ms", "use at least twice replication.heartbeat_ms");
         }
         if replication.election_min_ms >= replication.election_max_ms {
-            return wrong("replication.election_max_ms", "use more than replication.election_min_ms");
+            return invalid("replication.election_max_ms", "use more than replication.election_min_ms");
         }
         if replication.log_bytes_max.is_some_and(|bytes| bytes < 4 << 20) {
-            return wrong("replication.log_bytes_max", "use at least 4194304 (4 MiB)");
+            return invalid("replication.log_bytes_max", "use at least 4194304 (4 MiB)");
         }
         if self.keys.rewrap_per_second == 0 {
-            return wrong("keys.rewrap_per_second", "use 1 or more");
+            return invalid("keys.rewrap_per_second", "use 1 or more");
         }
         if self.limits.connections_max == 0 {
-            return wrong("limits.connections_max", "use at least 1");
+            return invalid("limits.connections_max", "use at least 1");
         }
         if self.limits.streams_per_principal == Some(0) {
-            return wrong("limits.streams_per_principal", "use at least 1");
+            return invalid("limits.streams_per_principal", "use at least 1");
         }
         self.storage.check()?;
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
-            return wrong("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
+            return invalid("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
         }
         if self.tls.public_certificate.is_some() != self.tls.public_certificate_key.is_some() {
-            return wrong("tls.public_certificate", "set it together with tls.public_certificate_key");
+            return invalid("tls.public_certificate", "set it together with tls.public_certificate_key");
         }
         let has_service = |key: &str| storage_crypto::SealKind::SERVICES.iter().any(|(_, prefix)| key.starts_with(*prefix));
         if !self.seal.own_kms_key.as_deref().is_none_or(has_service) {
-            return wrong("seal.own_kms_key", "name the key as `holdfast key status` does, such as aws:alias/holdfast");
+            return invalid("seal.own_kms_key", "name the key as `holdfast key status` does, such as aws:alias/holdfast");
         }
         if self.seal.check_every_ms.is_some_and(|every_ms| every_ms < 1000) {
-            return wrong("seal.check_every_ms", "use at least 1000");
+            return invalid("seal.check_every_ms", "use at least 1000");
         }
         self.outgoing.check()?;
         self.telemetry.check()?;
@@ -231,22 +232,22 @@ impl super::SealConfig {
     pub fn from_variables(variables: impl Iterator<Item = (String, String)>) -> Result<Self, ConfigError> {
         let required: toml::Table = ["file", "key_file"].into_iter().map(|key| (key.to_owned(), toml::Value::from(""))).collect();
         let mut table = toml::Table::from_iter([("seal".to_owned(), toml::Value::Table(required))]);
-        overlay::environment(&mut table, variables)?;
-        let invalid = |cause: toml::de::Error| ConfigError::Value { key: "seal", cause: text::flaw_of_overlay(&cause) };
+        overlay::apply_variables(&mut table, variables)?;
+        let invalid = |cause: toml::de::Error| ConfigError::Value { key: "seal", cause: text::describe_overlay_error(&cause) };
         table["seal"].clone().try_into().map_err(invalid)
     }
 }
 
 /// A path as a setting means it: beside the file, or where that is a link to another, beside that one. Earlier releases took `~` for a folder
 /// beside the file: where there is one, it stays that.
-fn found_from(settings: &Path, path: &Path) -> PathBuf {
+fn resolve_path(settings: &Path, path: &Path) -> PathBuf {
     let directory = settings.parent().unwrap_or(Path::new("."));
     let beside = directory.join(path);
     if beside.exists() {
         return beside;
     }
     let linked = settings.canonicalize().ok().and_then(|settings| Some(settings.parent()?.join(path)));
-    linked.filter(|linked| linked.exists()).unwrap_or_else(|| directory.join(at_home(path)))
+    linked.filter(|linked| linked.exists()).unwrap_or_else(|| directory.join(expand_home(path)))
 }
 
 #[cfg(test)]
@@ -359,7 +360,7 @@ key_file = "seal.key"
         let text = GOOD.replace("[node]", "# Zürich\n[node]\nzone = \"zürich\"");
         let expected = load(text.as_bytes());
         assert_eq!(expected.node.zone, "zürich");
-        for bytes in proto_text::samples::rewritten(&text) {
+        for bytes in proto_text::samples::variants(&text) {
             assert_eq!(load(&bytes), expected);
         }
     }
@@ -392,8 +393,8 @@ key_file = "seal.key"
         let mut after = before.clone();
         after.log.level = "debug".to_owned();
         after.journal.keep_ms = 5;
-        assert_eq!(before.differing(&after), ["journal.keep_ms", "log.level"]);
-        assert!(before.differing(&before.clone()).is_empty());
+        assert_eq!(before.differences(&after), ["journal.keep_ms", "log.level"]);
+        assert!(before.differences(&before.clone()).is_empty());
     }
 
     #[test]

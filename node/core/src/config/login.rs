@@ -39,15 +39,15 @@ impl LoginConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), ConfigError> {
-        let wrong = |key, cause: String| Err(ConfigError::Value { key, cause });
-        if let Err(bad) = self.costs().check() {
-            return wrong("login.password_memory_kib", bad.to_string());
+        let invalid = |key, cause: String| Err(ConfigError::Value { key, cause });
+        if let Err(error) = self.costs().check() {
+            return invalid("login.password_memory_kib", error.to_string());
         }
         if self.password_memory_kib > 1 << 20 || self.password_passes > 16 || self.password_lanes > 16 {
-            return wrong("login.password_memory_kib", "use at most 1 GiB, 16 passes and 16 lanes".to_owned());
+            return invalid("login.password_memory_kib", "use at most 1 GiB, 16 passes and 16 lanes".to_owned());
         }
         if !(1..=64).contains(&self.passwords_at_once) {
-            return wrong("login.passwords_at_once", "use 1 to 64".to_owned());
+            return invalid("login.passwords_at_once", "use 1 to 64".to_owned());
         }
         Ok(())
     }

@@ -7,59 +7,60 @@ use super::{
     ListenConfig, LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig,
     StorageConfig, TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
 };
-use storage_backup::{bare_value, is_of_a_service};
+use storage_backup::{is_service_link, trim_value};
 use toml::{Table, Value};
 
 const PREFIX: &str = "HOLDFAST_";
 
 /// Lays over what variables say. A variable of a table that does not exist is somebody else's (`HOLDFAST_ADDR` is the client's), and so is
 /// one that Kubernetes makes for a Service. An empty variable counts as not set: Compose writes `${X:-}` for that.
-pub(super) fn environment(table: &mut Table, variables: impl Iterator<Item = (String, String)>) -> Result<(), ConfigError> {
-    let known = every_key();
+pub(super) fn apply_variables(table: &mut Table, variables: impl Iterator<Item = (String, String)>) -> Result<(), ConfigError> {
+    let schema = settings_schema();
     for (name, value) in variables {
         let Some(rest) = name.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
         let Some((section, key)) = rest.split_once('_') else { continue };
-        let Some(keys) = known.get(section) else { continue };
+        let Some(keys) = schema.get(section) else { continue };
         let is_known = keys.get(key).is_some();
-        if (is_known && bare_value(&value).is_empty()) || (!is_known && is_of_a_service(&name)) {
+        if (is_known && trim_value(&value).is_empty()) || (!is_known && is_service_link(&name)) {
             continue;
         }
-        set(table, &known, section, key, &value).map_err(|cause| ConfigError::Overlay { origin: name, cause })?;
+        set(table, &schema, section, key, &value).map_err(|cause| ConfigError::Overlay { origin: name, cause })?;
     }
     Ok(())
 }
 
 /// Lays over what flags say: `table.key=value`.
-pub(super) fn flags(table: &mut Table, flags: &[String]) -> Result<(), ConfigError> {
-    let known = every_key();
+pub(super) fn apply_flags(table: &mut Table, flags: &[String]) -> Result<(), ConfigError> {
+    let schema = settings_schema();
     for flag in flags {
-        let wrong = |cause: String| ConfigError::Overlay { origin: format!("--set {flag}"), cause };
-        let (name, value) = flag.split_once('=').ok_or_else(|| wrong("use table.key=value".into()))?;
-        let (section, key) = name.split_once('.').ok_or_else(|| wrong("use table.key=value".into()))?;
-        set(table, &known, section, key, value).map_err(wrong)?;
+        let invalid = |cause: String| ConfigError::Overlay { origin: format!("--set {flag}"), cause };
+        let (name, value) = flag.split_once('=').ok_or_else(|| invalid("use table.key=value".into()))?;
+        let (section, key) = name.split_once('.').ok_or_else(|| invalid("use table.key=value".into()))?;
+        set(table, &schema, section, key, value).map_err(invalid)?;
     }
     Ok(())
 }
 
-fn set(table: &mut Table, known: &Table, section: &str, key: &str, text: &str) -> Result<(), String> {
-    let keys = known.get(section).and_then(Value::as_table).ok_or_else(|| {
-        let sections: Vec<_> = known.keys().map(String::as_str).collect();
+fn set(table: &mut Table, schema: &Table, section: &str, key: &str, text: &str) -> Result<(), String> {
+    let keys = schema.get(section).and_then(Value::as_table).ok_or_else(|| {
+        let sections: Vec<_> = schema.keys().map(String::as_str).collect();
         format!("there is no table {section}; tables are {}", sections.join(", "))
     })?;
     let kind = keys.get(key).ok_or_else(|| {
         let keys: Vec<_> = keys.keys().map(String::as_str).collect();
         format!("there is no key {section}.{key}; keys are {}", keys.join(", "))
     })?;
-    let text = bare_value(text);
+    let text = trim_value(text);
     let value = match kind {
         Value::Integer(_) => {
             let unit = [("_ms", " of milliseconds"), ("_bytes", " of bytes")].into_iter().find(|(end, _)| key.ends_with(end));
             let unit = unit.map_or("", |(_, unit)| unit);
-            Value::Integer(whole(text).ok_or_else(|| format!("{section}.{key} must be a whole number{unit}"))?)
+            Value::Integer(parse_integer(text).ok_or_else(|| format!("{section}.{key} must be a whole number{unit}"))?)
         }
         Value::Boolean(_) => {
-            let truth: bool = text.to_ascii_lowercase().parse().map_err(|_| format!("{section}.{key} must be true or false"))?;
-            Value::Boolean(truth)
+            let boolean: bool =
+                text.to_ascii_lowercase().parse().map_err(|_| format!("{section}.{key} must be true or false"))?;
+            Value::Boolean(boolean)
         }
         Value::Array(_) => {
             let items = text.trim_matches(['[', ']']).split(',').map(|item| item.trim().trim_matches('"'));
@@ -75,13 +76,13 @@ fn set(table: &mut Table, known: &Table, section: &str, key: &str, text: &str) -
 }
 
 /// A whole number as it stands in a file (`1_000`), or as charts write a large one (`6.048e+08`).
-fn whole(text: &str) -> Option<i64> {
+fn parse_integer(text: &str) -> Option<i64> {
     let digits = text.replace('_', "");
     digits.parse().ok().or_else(|| digits.parse::<f64>().ok()?.to_string().parse().ok())
 }
 
 /// A table with every key there is, to know names and types by.
-fn every_key() -> Table {
+fn settings_schema() -> Table {
     let text = String::new;
     let config = Config {
         node: NodeConfig { id: 0, zone: text(), data: text().into() },
@@ -167,7 +168,7 @@ mod tests {
     #[test]
     fn variables_of_kubernetes_are_passed_over_and_misspelt_settings_are_not() {
         let lay =
-            |name: &str| environment(&mut Table::new(), std::iter::once((name.to_owned(), "tcp://10.0.0.1:7100".to_owned())));
+            |name: &str| apply_variables(&mut Table::new(), std::iter::once((name.to_owned(), "tcp://10.0.0.1:7100".to_owned())));
         for of_service in
             ["NODE_1_SERVICE_HOST", "BACKUP_SERVICE_PORT_GRPC", "LOG_PORT", "SEAL_PORT_7100_TCP", "LOGIN_PORT_7100_TCP_ADDR"]
         {
@@ -182,7 +183,7 @@ mod tests {
     fn quotes_around_a_value_are_not_part_of_it() {
         let mut table = Table::new();
         let quoted = [("HOLDFAST_TLS_CLIENT_CA", "\"\""), ("HOLDFAST_NODE_ID", "\"2\"")];
-        environment(&mut table, quoted.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()))).unwrap();
+        apply_variables(&mut table, quoted.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()))).unwrap();
         assert_eq!(by_name(table), BTreeMap::from([("node.id".to_owned(), Value::Integer(2))]));
     }
 
@@ -191,7 +192,7 @@ mod tests {
     fn the_documented_defaults_are_the_real_ones() {
         let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/settings.txt");
         let shown = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let text: String = by_name(every_key()).iter().map(|(name, value)| format!("{name}: {}\n", shown(value))).collect();
+        let text: String = by_name(settings_schema()).iter().map(|(name, value)| format!("{name}: {}\n", shown(value))).collect();
         if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
             std::fs::write(path, text).unwrap();
             return;

@@ -42,20 +42,20 @@ impl ScalingConfig {
     }
 
     pub(super) fn check(&self, node_id: u64) -> Result<(), ConfigError> {
-        let wrong = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
+        let invalid = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
         if let Some(why) = self.addresses().find_map(|address| check_address(address).err()) {
-            return wrong("scaling.join", &why);
+            return invalid("scaling.join", &why);
         }
         match (self.is_read_node(), self.token_file.is_some()) {
-            (true, _) if node_id != 0 => wrong("node.id", "a read node chooses its own id: use 0, or remove scaling.join"),
-            (true, false) => wrong("scaling.token_file", "a read node needs a token with the cluster capability"),
-            (false, true) if node_id == 0 => wrong("scaling.join", "a read node needs the client addresses of voters"),
-            (false, false) if node_id == 0 => wrong("node.id", "node ids start at 1"),
+            (true, _) if node_id != 0 => invalid("node.id", "a read node chooses its own id: use 0, or remove scaling.join"),
+            (true, false) => invalid("scaling.token_file", "a read node needs a token with the cluster capability"),
+            (false, true) if node_id == 0 => invalid("scaling.join", "a read node needs the client addresses of voters"),
+            (false, false) if node_id == 0 => invalid("node.id", "node ids start at 1"),
             (false, _) if raft::is_read_node(node_id) => {
-                wrong("node.id", "ids of ten digits that start with 9 are reserved for read nodes")
+                invalid("node.id", "ids of ten digits that start with 9 are reserved for read nodes")
             }
-            (false, true) => wrong("scaling.token_file", "only a read node uses it: set scaling.join too"),
-            _ if self.remove_after_ms < 2_000 => wrong("scaling.remove_after_ms", "use 2000 or more"),
+            (false, true) => invalid("scaling.token_file", "only a read node uses it: set scaling.join too"),
+            _ if self.remove_after_ms < 2_000 => invalid("scaling.remove_after_ms", "use 2000 or more"),
             _ => Ok(()),
         }
     }

@@ -51,14 +51,14 @@ const SCOPES: &[(Scope, &str, &[&str])] = &[
 
 impl Scope {
     /// `None` for a setting of a later release.
-    pub(crate) fn of(name: &str) -> Option<Scope> {
+    pub(crate) fn for_setting(name: &str) -> Option<Scope> {
         let (table, key) = name.split_once('.')?;
         SCOPES.iter().find(|declared| declared.1 == table && declared.2.contains(&key)).map(|declared| declared.0)
     }
 }
 
 /// Every setting, as `table.key`.
-pub(super) fn declared() -> impl Iterator<Item = (String, Scope)> {
+pub(super) fn all_settings() -> impl Iterator<Item = (String, Scope)> {
     SCOPES.iter().flat_map(|(scope, table, keys)| keys.iter().map(move |key| (format!("{table}.{key}"), *scope)))
 }
 
@@ -77,7 +77,7 @@ mod tests {
         let keys_of =
             |table: String| expected_in(&format!("[{table}]\nunknown = 1")).into_iter().map(move |key| format!("{table}.{key}"));
         let mut existing: Vec<String> = expected_in("unknown = 1").into_iter().flat_map(keys_of).collect();
-        let mut declared: Vec<String> = super::declared().map(|(name, _)| name).collect();
+        let mut declared: Vec<String> = super::all_settings().map(|(name, _)| name).collect();
         existing.sort();
         declared.sort();
         assert_eq!(existing, declared);

@@ -45,18 +45,18 @@ impl StorageConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), ConfigError> {
-        let wrong = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
+        let invalid = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
         if self.segment_bytes < 1 << 18 || self.segment_bytes > 1 << 30 {
-            return wrong("storage.segment_bytes", "use 256 KiB to 1 GiB");
+            return invalid("storage.segment_bytes", "use 256 KiB to 1 GiB");
         }
         let Some(total) = self.cache_bytes else { return Ok(()) };
         if total < CACHE_BYTES_MIN {
-            return wrong("storage.cache_bytes", "use at least 33554432 (32 MiB)");
+            return invalid("storage.cache_bytes", "use at least 33554432 (32 MiB)");
         }
         let share = CacheBudget::divide(total).values;
         if self.value_cache_bytes.is_some_and(|bytes| bytes > share) {
             let cause = format!("it does not fit into storage.cache_bytes: remove it, or use at most {share}");
-            return wrong("storage.value_cache_bytes", &cause);
+            return invalid("storage.value_cache_bytes", &cause);
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The text of a settings file, and what is wrong with it in plain words.
 
-use proto_text::{not_toml, place, unknown, with_unix_line_ends};
+use proto_text::{line_column, normalize_newlines, toml_hint, unknown_name};
 use std::io;
 use std::path::Path;
 use zeroize::Zeroizing;
@@ -12,12 +12,12 @@ pub(crate) fn read(path: &Path) -> io::Result<Zeroizing<String>> {
         kind @ io::ErrorKind::IsADirectory => io::Error::new(kind, "it is a folder: name the file in it"),
         _ => error,
     })?;
-    let text = proto_text::decode(&bytes).map_err(|flaw| io::Error::new(io::ErrorKind::InvalidData, flaw))?;
-    Ok(Zeroizing::new(with_unix_line_ends(&text)))
+    let text = proto_text::decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+    Ok(Zeroizing::new(normalize_newlines(&text)))
 }
 
 /// Words of the library, and what is to be done about that line. The first that fits counts.
-const WORDS: [(&str, &str, &str); 7] = [
+const MESSAGES: [(&str, &str, &str); 7] = [
     ("invalid type: string", "expected u", "this setting is a number: write it without quotes, and durations in milliseconds"),
     ("invalid type: string", "expected a boolean", "this setting is true or false: write it without quotes"),
     ("invalid type", "expected a string", "this setting is a string: write it in quotes"),
@@ -28,36 +28,36 @@ const WORDS: [(&str, &str, &str); 7] = [
 ];
 
 /// What is wrong with a settings file, with its place. The line itself is not quoted: it may hold the password of a proxy.
-pub(super) fn flaw(text: &str, error: &toml::de::Error) -> String {
+pub(super) fn describe_error(text: &str, error: &toml::de::Error) -> String {
     let start = error.span().map_or(0, |span| span.start);
-    let (line, column) = place(text, start);
+    let (line, column) = line_column(text, start);
     // What is TOML, and no settings, is told by our own types.
     let is_toml = toml::de::DeTable::parse(text).is_ok();
     let here = text.get(start..).unwrap_or_default();
-    let reason = if is_toml { reason(error.message()) } else { not_toml(error.message(), here).to_owned() };
+    let reason = if is_toml { explain(error.message()) } else { toml_hint(error.message(), here).to_owned() };
     format!("line {line}, column {column}: {reason}")
 }
 
 /// What is wrong with what a variable or a flag has laid over a file that reads by itself.
-pub(super) fn flaw_of_overlay(error: &toml::de::Error) -> String {
-    let shown = error.to_string();
-    let key = shown.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
-    let reason = reason(error.message());
+pub(super) fn describe_overlay_error(error: &toml::de::Error) -> String {
+    let message = error.to_string();
+    let key = message.lines().find_map(|line| line.strip_prefix("in `")?.strip_suffix('`'));
+    let reason = explain(error.message());
     key.map_or_else(|| reason.clone(), |key| format!("{key}: {reason}"))
 }
 
-fn reason(said: &str) -> String {
-    if let Some(rest) = said.strip_prefix("unknown field").or_else(|| said.strip_prefix("unknown variant")) {
+fn explain(message: &str) -> String {
+    if let Some(rest) = message.strip_prefix("unknown field").or_else(|| message.strip_prefix("unknown variant")) {
         // The unknown name and all known ones stand in backticks.
         let names: Vec<&str> = rest.split('`').skip(1).step_by(2).collect();
-        return names.split_first().map_or_else(|| said.to_owned(), |(name, known)| unknown(name, known));
+        return names.split_first().map_or_else(|| message.to_owned(), |(name, known)| unknown_name(name, known));
     }
-    let known = WORDS.iter().find(|(start, piece, _)| said.starts_with(start) && said.contains(piece));
+    let known = MESSAGES.iter().find(|(start, substring, _)| message.starts_with(start) && message.contains(substring));
     known.map_or_else(
-        || said.to_owned(),
-        |(start, _, ours)| {
-            let name = if ours.ends_with(' ') { said[start.len()..].trim_end_matches('`') } else { "" };
-            format!("{ours}{name}")
+        || message.to_owned(),
+        |(start, _, replacement)| {
+            let name = if replacement.ends_with(' ') { message[start.len()..].trim_end_matches('`') } else { "" };
+            format!("{replacement}{name}")
         },
     )
 }
@@ -91,7 +91,7 @@ mod tests {
             ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: use one of id, zone"),
             ("id = 1\nzone = ana:hunter2@proxy\n", "line 2", ""),
         ] {
-            let said = flaw(text, &toml::from_str::<Settings>(text).unwrap_err());
+            let said = describe_error(text, &toml::from_str::<Settings>(text).unwrap_err());
             assert!(
                 said.contains(line) && said.contains(words) && !said.contains("hunter2") && !said.contains("expected"),
                 "{said}"

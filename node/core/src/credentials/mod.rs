@@ -5,9 +5,9 @@
 
 mod shape;
 
-use crate::connection_string::{ConnectionString, Part};
+use crate::connection_string::{ConnectionString, CredentialPart};
 use node_domain::secret::field_names::{NameKind, classify, is_secret, is_user_or_address};
-use node_domain::secret::fingerprints::{Details, Fingerprint, Fingerprints, ValueKind};
+use node_domain::secret::fingerprints::{CredentialDetails, Fingerprint, Fingerprints, ValueKind};
 use prost::Message as _;
 use proto::v1;
 use serde_json::Value;
@@ -40,14 +40,14 @@ pub fn fingerprints(plaintext: &[u8], is_structured: bool, hash: &dyn Fn(&[u8]) 
     let (whole, mut search) = (hash(plaintext), Search { hash, found: Vec::new(), account: 0 });
     if is_structured {
         for (name, json) in v1::Fields::decode(plaintext).unwrap_or_default().json {
-            search.json(&name, serde_json::from_str(&Zeroizing::new(json)).unwrap_or_default(), NESTED_DOCUMENTS);
+            search.scan_json(&name, serde_json::from_str(&Zeroizing::new(json)).unwrap_or_default(), NESTED_DOCUMENTS);
         }
         return search.finish(whole);
     }
     let Ok(text) = std::str::from_utf8(plaintext).map(str::trim) else {
         return Fingerprints::Whole(ValueKind::Credential, whole);
     };
-    if search.document(text, NESTED_DOCUMENTS) {
+    if search.scan_document(text, NESTED_DOCUMENTS) {
         return search.finish(whole);
     }
     let kind = shape::kind_of(text);
@@ -55,28 +55,28 @@ pub fn fingerprints(plaintext: &[u8], is_structured: bool, hash: &dyn Fn(&[u8]) 
         return Fingerprints::Whole(kind, whole);
     }
     let credentials = [hash(text.as_bytes())].into();
-    Fingerprints::Detailed(Arc::new(Details { kind, whole, credentials, primary: 1, account: 0, origin: None }))
+    Fingerprints::Detailed(Arc::new(CredentialDetails { kind, whole, credentials, primary: 1, account: 0, origin: None }))
 }
 
 impl Search<'_> {
-    fn json(&mut self, name: &str, value: Value, depth: usize) {
+    fn scan_json(&mut self, name: &str, value: Value, depth: usize) {
         match value {
-            Value::String(text) => self.field(name, Zeroizing::new(text).trim(), depth),
-            Value::Number(number) => self.field(name, &Zeroizing::new(number.to_string()), 0),
+            Value::String(text) => self.scan_field(name, Zeroizing::new(text).trim(), depth),
+            Value::Number(number) => self.scan_field(name, &Zeroizing::new(number.to_string()), 0),
             // Each item would otherwise cost as much as the name is long.
-            Value::Array(items) => items.into_iter().for_each(|item| self.json(ending(name), item, depth)),
-            Value::Object(members) => members.into_iter().for_each(|(name, member)| self.json(&name, member, depth)),
+            Value::Array(items) => items.into_iter().for_each(|item| self.scan_json(name_suffix(name), item, depth)),
+            Value::Object(members) => members.into_iter().for_each(|(name, member)| self.scan_json(&name, member, depth)),
             Value::Null | Value::Bool(_) => {}
         }
     }
 
-    fn field(&mut self, name: &str, text: &str, depth: usize) {
-        let named = classify(name);
-        if ["", "true", "false"].contains(&text) || (named != NameKind::Password && self.document(text, depth)) {
+    fn scan_field(&mut self, name: &str, text: &str, depth: usize) {
+        let name_kind = classify(name);
+        if ["", "true", "false"].contains(&text) || (name_kind != NameKind::Password && self.scan_document(text, depth)) {
             return;
         }
-        let is_account = is_user_or_address(name) && matches!(named, NameKind::Setting | NameKind::Unknown);
-        let rank = match (named, shape::kind_of(text)) {
+        let is_account = is_user_or_address(name) && matches!(name_kind, NameKind::Setting | NameKind::Unknown);
+        let rank = match (name_kind, shape::kind_of(text)) {
             (NameKind::Password, _) => Some(Rank::Password),
             // Such as `max_tokens` or `password_changed`.
             (NameKind::Credential, ValueKind::Setting) if !is_secret(name) => Some(Rank::Possible),
@@ -95,38 +95,39 @@ impl Search<'_> {
     }
 
     /// Adds the credentials inside a text, and returns whether it has any.
-    fn document(&mut self, text: &str, depth: usize) -> bool {
+    fn scan_document(&mut self, text: &str, depth: usize) -> bool {
         let Some(depth) = depth.checked_sub(1) else { return false };
         let before = self.found.len();
         let json = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok()).flatten();
         let is_json = json.is_some();
         if let Some(value) = json {
-            self.json("", value, depth);
+            self.scan_json("", value, depth);
         } else if text.contains(['\n', '\r']) {
-            self.lines(text, depth);
+            self.scan_lines(text, depth);
         } else if let Some(parsed) = ConnectionString::parse(text) {
-            let passwords: Vec<_> = parsed.values(Part::Password).filter(|password| !password.is_empty()).collect();
+            let passwords: Vec<_> = parsed.values(CredentialPart::Password).filter(|password| !password.is_empty()).collect();
             passwords.iter().for_each(|password| self.add(Rank::Named, password));
-            if let Some(Ok(rest)) = passwords.first().map(|password| parsed.replace(&[(Part::Password, password, "")])) {
+            if let Some(Ok(rest)) = passwords.first().map(|password| parsed.replace(&[(CredentialPart::Password, password, "")]))
+            {
                 self.add_to_account(&rest);
             }
         }
         if self.found[before..].iter().all(|(rank, _)| *rank == Rank::Possible) {
             self.found.truncate(before);
             if !is_json && !text.starts_with("-----BEGIN ") {
-                self.labelled_words(text, depth);
+                self.scan_labelled_words(text, depth);
             }
         }
         self.found.len() > before
     }
 
     /// One assignment, or else the random words that follow the name of a credential, as in XML, `.netrc` or `Bearer TOKEN`.
-    fn labelled_words(&mut self, text: &str, depth: usize) {
+    fn scan_labelled_words(&mut self, text: &str, depth: usize) {
         let is_label = |name: &str| !name.starts_with('/') && !matches!(classify(name), NameKind::Unknown | NameKind::Setting);
         let is_variable =
             |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_ ".contains(&byte)) && is_label(name);
         if text.split_once('=').is_some_and(|(name, value)| is_variable(name) && !value.contains(['\n', ';'])) {
-            return self.lines(text, depth);
+            return self.scan_lines(text, depth);
         }
         let mut previous = "";
         for word in
@@ -140,7 +141,7 @@ impl Search<'_> {
         }
     }
 
-    fn lines(&mut self, text: &str, depth: usize) {
+    fn scan_lines(&mut self, text: &str, depth: usize) {
         let mut lines = text.split(['\n', '\r']).map(str::trim);
         while let Some(line) = lines.next() {
             if line.contains("-----BEGIN ") && !line.contains("-----END ") {
@@ -151,7 +152,7 @@ impl Search<'_> {
             } else if let Some((name, value)) = line.split_once(['=', ':']) {
                 let value = if value.starts_with("//") { line } else { value.split(" #").next().unwrap_or(value) };
                 let quoted = ['"', '\''].into_iter().find_map(|quote| value.trim().strip_prefix(quote)?.split(quote).next());
-                self.field(name.trim(), quoted.unwrap_or(value.trim()), depth);
+                self.scan_field(name.trim(), quoted.unwrap_or(value.trim()), depth);
             }
         }
     }
@@ -171,7 +172,7 @@ impl Search<'_> {
         let Some(&(best, _)) = self.found.first() else { return Fingerprints::Whole(ValueKind::Setting, whole) };
         self.found.retain(|(rank, _)| *rank == best || *rank < Rank::Possible);
         self.found.truncate(CREDENTIALS_MAX);
-        Fingerprints::Detailed(Arc::new(Details {
+        Fingerprints::Detailed(Arc::new(CredentialDetails {
             kind: if best == Rank::Possible { ValueKind::Text } else { ValueKind::Credential },
             whole,
             credentials: self.found.iter().map(|(_, fingerprint)| *fingerprint).collect(),
@@ -183,7 +184,7 @@ impl Search<'_> {
 }
 
 /// Enough of a name to classify it.
-fn ending(name: &str) -> &str {
+fn name_suffix(name: &str) -> &str {
     name.char_indices().nth_back(31).map_or(name, |(at, _)| &name[at..])
 }
 

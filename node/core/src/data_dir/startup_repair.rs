@@ -1,10 +1,10 @@
 //! A start from a damaged disk: what can be had from other members is fetched before replication runs, what cannot stops the start.
 
 use crate::config::Config;
-use crate::engine::applied_state::Standing;
-use crate::engine::divergence::CameApart;
+use crate::engine::applied_state::AppliedState;
+use crate::engine::divergence::DivergenceMarker;
 use crate::engine::snapshots::Snapshots;
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::peers::RepairPeers;
 use crate::repair::{Repairs, address_book};
 use node_domain::repair::RepairPart;
@@ -16,20 +16,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use storage::Disk;
-use storage::journal::{Journal, JournalError, set_aside};
+use storage::journal::{Journal, JournalError, quarantine_damaged};
 use storage::snapshot::read_header;
 use storage::wal::Wal;
 use tokio::runtime::Handle;
 
 /// How long other members are asked for a state before the start is given up.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait before they are asked again.
 const RETRY: Duration = Duration::from_millis(500);
 /// Damaged segments that are set aside, one after the other, before the journal is given up.
-const SET_ASIDE_MAX: usize = 1024;
+const QUARANTINE_MAX: usize = 1024;
 
 /// The way to what a damaged node lacks.
-pub struct Rescue {
+pub struct StartupRepair {
     disk: Arc<dyn Disk>,
     data: PathBuf,
     channels: PeerChannels,
@@ -37,10 +37,10 @@ pub struct Rescue {
     pub repairs: Arc<Repairs>,
 }
 
-impl Rescue {
-    pub fn new(config: &Config, ambient: &Ambient, channels: PeerChannels) -> Rescue {
-        let (disk, data) = (ambient.disk.clone(), config.node.data.clone());
-        Rescue { disk, data, channels, repairs: Repairs::new() }
+impl StartupRepair {
+    pub fn new(config: &Config, platform: &Platform, channels: PeerChannels) -> StartupRepair {
+        let (disk, data) = (platform.disk.clone(), config.node.data.clone());
+        StartupRepair { disk, data, channels, repairs: Repairs::new() }
     }
 
     /// The other members, as they were when this node last ran.
@@ -66,49 +66,52 @@ impl Rescue {
 
     /// Opens the journal, without what is damaged of it where somebody else has that: other members, or the log from its beginning.
     pub(crate) fn open_journal(&self, open: impl Fn() -> Result<Journal, JournalError>) -> Result<Journal, BootError> {
-        for _ in 0..SET_ASIDE_MAX {
+        for _ in 0..QUARANTINE_MAX {
             let error = match open() {
                 Ok(journal) => return Ok(journal),
                 Err(error) => error,
             };
-            let elsewhere = !self.others().is_empty() || self.snapshot_files().is_empty();
-            let Some(damaged) = error.damaged().filter(|_| elsewhere) else { return Err(failed("open the journal")(error)) };
-            self.repairs.began(RepairPart::Journal, error.to_string());
-            set_aside(&*self.disk, &self.data.join("journal"), damaged).map_err(failed("move a damaged journal aside"))?;
+            let is_recoverable = !self.others().is_empty() || self.snapshot_files().is_empty();
+            let Some(damaged) = error.damaged_path().filter(|_| is_recoverable) else {
+                return Err(boot_error("open the journal")(error));
+            };
+            self.repairs.begin(RepairPart::Journal, error.to_string());
+            quarantine_damaged(&*self.disk, &self.data.join("journal"), damaged)
+                .map_err(boot_error("move a damaged journal aside"))?;
         }
-        Err(BootError { doing: "open the journal".into(), cause: "it was found damaged repeatedly".into() })
+        Err(BootError { action: "open the journal".into(), cause: "it was found damaged repeatedly".into() })
     }
 
     /// Whether the state here had come apart from the others': then nothing of it counts.
-    pub fn came_apart(&self) -> Result<Option<CameApart>, BootError> {
-        let doing = "restart after this node's state diverged from the cluster's";
-        let mark = CameApart::read(&*self.disk, &self.data).map_err(failed(doing))?;
-        if let Some(mark) = &mark {
-            mark.check_tries().map_err(failed(doing))?;
-            self.repairs.began(RepairPart::State, mark.why.clone());
-            if mark.is_last_try() {
+    pub fn check_divergence(&self) -> Result<Option<DivergenceMarker>, BootError> {
+        let action = "restart after this node's state diverged from the cluster's";
+        let marker = DivergenceMarker::read(&*self.disk, &self.data).map_err(boot_error(action))?;
+        if let Some(marker) = &marker {
+            marker.check_attempts().map_err(boot_error(action))?;
+            self.repairs.begin(RepairPart::State, marker.why.clone());
+            if marker.is_last_attempt() {
                 let why = "the state diverged again after it was copied from another member; after one more failure this node will \
                      refuse to start";
-                self.repairs.failed(RepairPart::State, why);
+                self.repairs.fail(RepairPart::State, why);
             }
         }
-        Ok(mark)
+        Ok(marker)
     }
 
     /// Another member's state in the place of one that had come apart.
     pub(crate) fn replace_state(
         &self,
-        mark: &CameApart,
+        marker: &DivergenceMarker,
         snapshots: &Snapshots,
         wal: &Wal,
         purged: Option<u64>,
-        install: impl Fn(&Path) -> io::Result<Standing>,
-    ) -> Result<Standing, BootError> {
-        let index_min = mark.index.max(purged.unwrap_or(0));
-        let standing = self.fetch_state(snapshots, wal, index_min, install)?;
-        let aside = snapshots.set_others_aside(standing.state.revision().0);
-        aside.map_err(failed("move the snapshots of a diverged state aside"))?;
-        Ok(standing)
+        install: impl Fn(&Path) -> io::Result<AppliedState>,
+    ) -> Result<AppliedState, BootError> {
+        let index_min = marker.index.max(purged.unwrap_or(0));
+        let applied = self.fetch_state(snapshots, wal, index_min, install)?;
+        let moved = snapshots.quarantine_others(applied.state.revision().0);
+        moved.map_err(boot_error("move the snapshots of a diverged state aside"))?;
+        Ok(applied)
     }
 
     /// A state that reaches the log's first entry, from whichever member gives one that verifies. Blocking; only on a thread that may.
@@ -117,54 +120,55 @@ impl Rescue {
         snapshots: &Snapshots,
         wal: &Wal,
         index_min: u64,
-        install: impl Fn(&Path) -> io::Result<Standing>,
-    ) -> Result<Standing, BootError> {
-        if !self.repairs.is_under_way(RepairPart::State) {
-            self.repairs.began(RepairPart::Snapshot, format!("no snapshot reaches entry {index_min} of the log"));
+        install: impl Fn(&Path) -> io::Result<AppliedState>,
+    ) -> Result<AppliedState, BootError> {
+        if !self.repairs.is_active(RepairPart::State) {
+            self.repairs.begin(RepairPart::Snapshot, format!("no snapshot reaches entry {index_min} of the log"));
         }
         let others = self.others();
         let members: Vec<u64> = others.keys().copied().collect();
-        let peers = RepairPeers::remembered(self.channels.clone(), others);
-        let deadline = Instant::now() + PATIENCE;
+        let peers = RepairPeers::from_members(self.channels.clone(), others);
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            let mut answers = Vec::new();
+            let mut failures = Vec::new();
             for id in &members {
-                let path = snapshots.receive_path().map_err(failed("receive a snapshot"))?;
+                let path = snapshots.receive_path().map_err(boot_error("receive a snapshot"))?;
                 let fetched = Handle::current().block_on(peers.snapshot(*id, index_min, &self.disk, &path));
-                let taken =
-                    fetched.map_err(io::Error::other).and_then(|()| self.take(snapshots, wal, index_min, &path, &install));
-                match taken {
-                    Ok(standing) => {
-                        tracing::info!(from = id, revision = standing.state.revision().0, "copied the state from another member");
-                        return Ok(standing);
+                let installed = fetched
+                    .map_err(io::Error::other)
+                    .and_then(|()| self.verify_and_install(snapshots, wal, index_min, &path, &install));
+                match installed {
+                    Ok(applied) => {
+                        tracing::info!(from = id, revision = applied.state.revision().0, "copied the state from another member");
+                        return Ok(applied);
                     }
-                    Err(why) => answers.push(format!("node {id}: {why}")),
+                    Err(why) => failures.push(format!("node {id}: {why}")),
                 }
             }
             if members.is_empty() || Instant::now() >= deadline {
-                let asked = if answers.is_empty() { "no other member is known".to_owned() } else { answers.join("; ") };
+                let details = if failures.is_empty() { "no other member is known".to_owned() } else { failures.join("; ") };
                 let cause = format!(
-                    "a snapshot that includes log entry {index_min} is needed, and no other member provided one: {asked}"
+                    "a snapshot that includes log entry {index_min} is needed, and no other member provided one: {details}"
                 );
-                return Err(BootError { doing: "restore the newest snapshot".into(), cause });
+                return Err(BootError { action: "restore the newest snapshot".into(), cause });
             }
             std::thread::sleep(RETRY);
         }
     }
 
-    fn take(
+    fn verify_and_install(
         &self,
         snapshots: &Snapshots,
         wal: &Wal,
         index_min: u64,
         path: &Path,
-        install: &impl Fn(&Path) -> io::Result<Standing>,
-    ) -> io::Result<Standing> {
+        install: &impl Fn(&Path) -> io::Result<AppliedState>,
+    ) -> io::Result<AppliedState> {
         let position = snapshots.verify(path)?;
         if raft::snapshot_index(&position)?.is_none_or(|index| index < index_min) {
             return Err(io::Error::other(format!("its snapshot does not reach entry {index_min}")));
         }
-        raft::fit_log(wal, &position)?;
+        raft::reconcile_log(wal, &position)?;
         install(path)
     }
 }

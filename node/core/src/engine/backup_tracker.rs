@@ -1,6 +1,6 @@
 //! How far the backup has come. The leader's tasks report here, and the other nodes keep a long poll open at the leader.
 
-use super::Published;
+use super::PublishedView;
 use crate::config::BackupConfig;
 use node_domain::ids::Stamp;
 use parking_lot::Mutex;
@@ -99,7 +99,7 @@ pub struct BackupTracker {
     pub(crate) config: BackupConfig,
     pub(crate) replica: Replica,
     channels: PeerChannels,
-    published: Arc<Published>,
+    published: Arc<PublishedView>,
     pub(crate) progress: watch::Sender<BackupProgress>,
     /// Records up to this time are awaited.
     pub(crate) awaited_us: AtomicU64,
@@ -114,7 +114,7 @@ pub struct BackupTracker {
 }
 
 impl BackupTracker {
-    pub fn new(config: BackupConfig, replica: Replica, channels: PeerChannels, published: Arc<Published>) -> BackupTracker {
+    pub fn new(config: BackupConfig, replica: Replica, channels: PeerChannels, published: Arc<PublishedView>) -> BackupTracker {
         BackupTracker {
             config,
             replica,
@@ -133,8 +133,8 @@ impl BackupTracker {
 
     pub fn progress(&self) -> BackupProgress {
         let mut progress = self.progress.borrow().clone();
-        progress.is_unconfirmed &= self.follows();
-        progress.location_warning = self.location_warning.lock().clone().filter(|_| self.follows());
+        progress.is_unconfirmed &= self.is_follower();
+        progress.location_warning = self.location_warning.lock().clone().filter(|_| self.is_follower());
         progress
     }
 
@@ -153,10 +153,10 @@ impl BackupTracker {
         if self.progress.borrow().is_stalled {
             return false;
         }
-        if self.replica.leads() {
+        if self.replica.is_leader() {
             return self.save_within(stamp, UPLOAD_TIMEOUT).await;
         }
-        Box::pin(self.ask_leader(BackupProgressRequest { through_us: stamp.0, ..Default::default() }, UPLOAD_TIMEOUT)).await;
+        Box::pin(self.query_leader(BackupProgressRequest { through_us: stamp.0, ..Default::default() }, UPLOAD_TIMEOUT)).await;
         self.is_saved(stamp)
     }
 
@@ -177,8 +177,8 @@ impl BackupTracker {
         if !self.is_active() {
             return;
         }
-        if !self.replica.leads() {
-            return self.ask_leader(BackupProgressRequest { check: true, ..Default::default() }, CHECK_TIMEOUT).await;
+        if !self.replica.is_leader() {
+            return self.query_leader(BackupProgressRequest { check: true, ..Default::default() }, CHECK_TIMEOUT).await;
         }
         let next = self.progress.borrow().check_begun + 1;
         self.check_now.notify_one();
@@ -191,8 +191,8 @@ impl BackupTracker {
     pub async fn check_for_health(&self) {
         if self.take_health_check() {
             self.check().await;
-        } else if self.follows() {
-            self.ask_leader(BackupProgressRequest::default(), CHECK_TIMEOUT).await;
+        } else if self.is_follower() {
+            self.query_leader(BackupProgressRequest::default(), CHECK_TIMEOUT).await;
         }
     }
 
@@ -211,7 +211,7 @@ impl BackupTracker {
         while self.config.to.is_some() {
             let began = Instant::now();
             tokio::time::sleep(TICK).await;
-            if self.follows() {
+            if self.is_follower() {
                 self.poll_leader().await;
             } else if self.is_continuous() {
                 let digest = storage_crypto::hex::encode(&self.published.view().state.digest());
@@ -228,15 +228,15 @@ impl BackupTracker {
 
     /// Whether this node takes part in backups.
     pub(crate) fn is_active(&self) -> bool {
-        self.config.to.is_some() && self.published.check_live().is_ok() && self.published.view().state.is_founded()
+        self.config.to.is_some() && self.published.check_live().is_ok() && self.published.view().state.is_initialized()
     }
 
     pub(crate) fn is_continuous(&self) -> bool {
         self.config.continuous_every().is_some() && self.is_active()
     }
 
-    fn follows(&self) -> bool {
-        self.is_active() && !self.replica.leads()
+    fn is_follower(&self) -> bool {
+        self.is_active() && !self.replica.is_leader()
     }
 
     fn is_saved(&self, stamp: Stamp) -> bool {
@@ -264,27 +264,27 @@ impl BackupTracker {
         tokio::select! {
             biased;
             () = self.role_change() => {}
-            () = self.ask_leader(BackupProgressRequest { known_check, ..Default::default() }, limit) => {}
+            () = self.query_leader(BackupProgressRequest { known_check, ..Default::default() }, limit) => {}
         }
     }
 
-    async fn ask_leader(&self, request: BackupProgressRequest, limit: Duration) {
-        let asking = async {
+    async fn query_leader(&self, request: BackupProgressRequest, limit: Duration) {
+        let query = async {
             let leader = self.replica.leader()?;
             let channel = self.channels.shared(leader.id, &leader.member.as_ref()?.peer_address);
             match BackupClient::new(channel).progress(request).await {
-                Ok(answer) => serde_json::from_str::<BackupProgress>(&answer.into_inner().status).ok(),
+                Ok(response) => serde_json::from_str::<BackupProgress>(&response.into_inner().status).ok(),
                 // The leader runs a release that has no such status.
                 Err(status) if status.code() == Code::Unimplemented => Some(BackupProgress::default()),
                 Err(_) => None,
             }
         };
-        let answer = timeout(limit + ROUND_TRIP, asking).await.ok().flatten();
-        if self.replica.leads() {
+        let response = timeout(limit + ROUND_TRIP, query).await.ok().flatten();
+        if self.replica.is_leader() {
             return;
         }
-        self.progress.send_modify(|progress| match answer {
-            Some(answer) => *progress = answer,
+        self.progress.send_modify(|progress| match response {
+            Some(response) => *progress = response,
             // There is no leader, or it has no backup location. Known problems stay, and good news is no longer vouched for.
             None => {
                 progress.restorable.take_if(|restorable| restorable.problem.is_none());
@@ -304,7 +304,7 @@ pub fn backup_service(tracker: Arc<BackupTracker>) -> BackupServer<BackupTracker
 impl Backup for BackupTracker {
     async fn progress(&self, request: Request<BackupProgressRequest>) -> Result<Response<BackupProgressResponse>, Status> {
         let BackupProgressRequest { through_us, check, known_check } = request.into_inner();
-        let (role_change, writes_backups) = (self.role_change(), || self.replica.leads() && self.is_active());
+        let (role_change, writes_backups) = (self.role_change(), || self.replica.is_leader() && self.is_active());
         if let Some(known) = known_check.filter(|_| writes_backups()) {
             tokio::select! {
                 biased;

@@ -12,7 +12,7 @@ use node_domain::decide::Clearance;
 use node_domain::ids::{ClusterId, EnvironmentId, EnvironmentName, TokenHash};
 use node_domain::operation::CREDENTIALS_LEVEL;
 use node_domain::sealed::{Fingerprints, Payload, SealRef, Sealed};
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use parking_lot::RwLock;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -20,8 +20,8 @@ use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::environment_keys::{WrappedKey, unwrap_environment_key};
 use storage_crypto::key::Key;
-use storage_crypto::membership::{CHALLENGE_BYTES, NotProven};
-use storage_crypto::root_keyring::Ring;
+use storage_crypto::membership::{CHALLENGE_BYTES, InvalidProof};
+use storage_crypto::root_keyring::Keyring;
 use storage_crypto::sealed::{OpenError, key_version};
 use storage_crypto::secret_bytes::SecretBytes;
 use storage_crypto::signing::Signer;
@@ -37,19 +37,19 @@ pub const WRAP_PREFIX: &str = "hfw_";
 const SCANNER_MARK: &str = "401dfa57";
 
 /// The ring and what is derived from it.
-pub struct Sealing {
+pub struct Barrier {
     cluster: ClusterId,
-    ring: RwLock<Ring>,
+    keyring: RwLock<Keyring>,
     tokens: Key,
     fingerprints: Key,
-    learned: RwLock<Learned>,
+    cache: RwLock<KeyCache>,
     reuse: Key,
     entropy: Arc<dyn Entropy>,
 }
 
 /// What the state says about keys, and the keys that were opened for it.
 #[derive(Default)]
-struct Learned {
+struct KeyCache {
     /// The version of the root key that new keys are wrapped with.
     root: u32,
     /// Whether all members can read the fingerprints of credentials.
@@ -57,12 +57,12 @@ struct Learned {
     system: BTreeMap<u32, Arc<Key>>,
     /// Environments whose keys may not be in memory.
     sealed: HashSet<EnvironmentId>,
-    opened: HashMap<(EnvironmentId, u32), Arc<Key>>,
+    unwrapped: HashMap<(EnvironmentId, u32), Arc<Key>>,
 }
 
 /// Why a value cannot be sealed or opened.
 #[derive(Debug, thiserror::Error)]
-pub enum SealingError {
+pub enum BarrierError {
     /// The environment has no such key.
     #[error("environment {environment} has no key version {version}")]
     NoKey { environment: EnvironmentName, version: u32 },
@@ -88,22 +88,22 @@ pub enum SealingError {
     Digest,
 }
 
-impl SealingError {
+impl BarrierError {
     /// Whether the stored bytes are wrong, rather than a key that is missing or not to be used.
     pub fn is_damage(&self) -> bool {
-        matches!(self, SealingError::Value(_) | SealingError::Digest)
+        matches!(self, BarrierError::Value(_) | BarrierError::Digest)
     }
 }
 
-impl Sealing {
-    pub fn new(cluster: ClusterId, ring: Ring, entropy: Arc<dyn Entropy>) -> Sealing {
-        Sealing {
+impl Barrier {
+    pub fn new(cluster: ClusterId, keyring: Keyring, entropy: Arc<dyn Entropy>) -> Barrier {
+        Barrier {
             cluster,
-            tokens: ring.lookup().derive("holdfast/v1/token-hash", &cluster),
-            fingerprints: ring.lookup().derive("holdfast/v1/request-fingerprint", &cluster),
-            reuse: ring.lookup().derive("holdfast/v1/value-reuse", &cluster),
-            learned: RwLock::new(Learned { root: ring.current().0, ..Learned::default() }),
-            ring: RwLock::new(ring),
+            tokens: keyring.lookup().derive("holdfast/v1/token-hash", &cluster),
+            fingerprints: keyring.lookup().derive("holdfast/v1/request-fingerprint", &cluster),
+            reuse: keyring.lookup().derive("holdfast/v1/value-reuse", &cluster),
+            cache: RwLock::new(KeyCache { root: keyring.current().0, ..KeyCache::default() }),
+            keyring: RwLock::new(keyring),
             entropy,
         }
     }
@@ -118,65 +118,65 @@ impl Sealing {
 
     /// The version of the root key that new snapshots and new keys come under.
     pub fn root_version(&self) -> u32 {
-        self.learned.read().root
+        self.cache.read().root
     }
 
     /// How many versions of the root key this node's keyring has.
     pub fn root_version_count(&self) -> usize {
-        self.ring.read().versions().count()
+        self.keyring.read().versions().count()
     }
 
     /// The key of snapshots under a version of the root key, which every node of the cluster opens.
     pub(crate) fn snapshot_key(&self, root: u32) -> Option<Key> {
-        self.ring.read().snapshot_key(root, &self.cluster)
+        self.keyring.read().snapshot_key(root, &self.cluster)
     }
 
     /// What the cluster signs its snapshots with; it never rotates.
     pub fn signer(&self) -> Signer {
-        self.ring.read().snapshot_signer(&self.cluster)
+        self.keyring.read().snapshot_signer(&self.cluster)
     }
 
     /// What shows another node that this one holds the ring.
     pub(crate) fn prove_membership(&self, challenge: &[u8; CHALLENGE_BYTES]) -> Vec<u8> {
-        self.ring.read().prove_membership(&self.cluster, challenge)
+        self.keyring.read().prove_membership(&self.cluster, challenge)
     }
 
     /// Makes sure that another node holds the ring, too.
-    pub(crate) fn check_membership(&self, challenge: &[u8; CHALLENGE_BYTES], shown: &[u8]) -> Result<u32, NotProven> {
-        self.ring.read().check_membership(&self.cluster, challenge, shown)
+    pub(crate) fn check_membership(&self, challenge: &[u8; CHALLENGE_BYTES], proof: &[u8]) -> Result<u32, InvalidProof> {
+        self.keyring.read().check_membership(&self.cluster, challenge, proof)
     }
 
     /// Other versions of the root key are held from now on.
-    pub(crate) fn replace_ring(&self, ring: Ring) {
-        *self.ring.write() = ring;
+    pub(crate) fn replace_keyring(&self, keyring: Keyring) {
+        *self.keyring.write() = keyring;
     }
 
     /// Takes over what a state says about keys, before that state is shown to anybody: keys of sealed environments and of versions
     /// that were retired leave the memory here.
-    pub(crate) fn learn(&self, state: &State) {
-        let mut learned = self.learned.write();
-        if state.is_founded() {
-            learned.root = state.keys().root();
+    pub(crate) fn sync_keys(&self, state: &State) {
+        let mut cache = self.cache.write();
+        if state.is_initialized() {
+            cache.root = state.keys().root();
         }
-        learned.parses_values = state.members().level() >= CREDENTIALS_LEVEL;
-        learned.sealed = state
+        cache.parses_values = state.members().level() >= CREDENTIALS_LEVEL;
+        cache.sealed = state
             .environments()
-            .filter(|home| state.keys().sealed(&home.about.name).is_some())
-            .map(|home| home.about.id)
+            .filter(|env| state.keys().sealed(&env.metadata.name).is_some())
+            .map(|env| env.metadata.id)
             .collect();
         let known: HashSet<(EnvironmentId, u32)> = state
             .environments()
-            .filter(|home| !learned.sealed.contains(&home.about.id))
-            .flat_map(|home| home.about.keys.iter().map(|(version, _)| (home.about.id, *version)))
+            .filter(|env| !cache.sealed.contains(&env.metadata.id))
+            .flat_map(|env| env.metadata.keys.iter().map(|(version, _)| (env.metadata.id, *version)))
             .collect();
-        learned.opened.retain(|key, _| known.contains(key));
-        learned.system.retain(|version, _| state.keys().system().any(|(known, _)| known == *version));
+        cache.unwrapped.retain(|key, _| known.contains(key));
+        cache.system.retain(|version, _| state.keys().system().any(|(known, _)| known == *version));
         for (version, wrapped) in state.keys().system() {
-            if learned.system.contains_key(&version) {
+            if cache.system.contains_key(&version) {
                 continue;
             }
             match self.open_system_key(version, wrapped) {
-                Ok(key) => drop(learned.system.insert(version, Arc::new(key))),
+                Ok(key) => drop(cache.system.insert(version, Arc::new(key))),
                 // While the log is replayed, a root key from before may be gone already; and the state may be ahead of the seal file.
                 // What needs the key says so until then.
                 Err(error) => tracing::warn!(version, %error, "the system key cannot be decrypted yet"),
@@ -206,7 +206,7 @@ impl Sealing {
 
     /// The key of one exported scan index. It is independent of the fingerprints' keys, which are never exported.
     pub fn scan_key(&self, export: &[u8]) -> Key {
-        self.ring.read().lookup().derive("holdfast/v1/scan-export", &[self.cluster.as_slice(), export].concat())
+        self.keyring.read().lookup().derive("holdfast/v1/scan-export", &[self.cluster.as_slice(), export].concat())
     }
 
     /// The same for one value in every environment; says nothing of the value to whoever lacks the key.
@@ -221,7 +221,7 @@ impl Sealing {
     }
 
     /// Seals a plaintext for an environment, by its newest key.
-    pub fn seal(&self, environment: &EnvironmentAbout, plaintext: &[u8], structured: bool) -> Result<Sealed, SealingError> {
+    pub fn seal(&self, environment: &EnvironmentMetadata, plaintext: &[u8], structured: bool) -> Result<Sealed, BarrierError> {
         let version = environment.newest_key();
         let key = self.key(environment, version)?;
         let sealed = SealedValue::seal(&key, version, &self.scope(environment.id), plaintext, self.entropy());
@@ -229,7 +229,7 @@ impl Sealing {
         // Sizes are bounded at the door, far below what the field holds.
         let size = u32::try_from(plaintext.len()).unwrap_or(u32::MAX);
         let sealed = Sealed::new(sealed.key_version, sealed.value_id, size, structured, payload);
-        let reuse = if self.learned.read().parses_values {
+        let reuse = if self.cache.read().parses_values {
             self.value_fingerprints(plaintext, structured)
         } else {
             Fingerprints::Unparsed(self.reuse_fingerprint(plaintext))
@@ -240,31 +240,31 @@ impl Sealing {
     /// Opens a stored value, after checking that it is the one that the state names.
     pub fn open(
         &self,
-        environment: &EnvironmentAbout,
+        environment: &EnvironmentMetadata,
         clearance: Clearance<'_>,
         payload: &Payload,
-    ) -> Result<SecretBytes, SealingError> {
-        self.open_by(environment, clearance.seal(), payload, |version| self.key(environment, version))
+    ) -> Result<SecretBytes, BarrierError> {
+        self.open_with(environment, clearance.seal(), payload, |version| self.key(environment, version))
     }
 
     /// As [`open`](Sealing::open), for a value out of a snapshot: its key may be one that the cluster has retired, and does not stay.
-    pub fn open_once(
+    pub fn open_uncached(
         &self,
-        environment: &EnvironmentAbout,
+        environment: &EnvironmentMetadata,
         clearance: Clearance<'_>,
         payload: &Payload,
-    ) -> Result<SecretBytes, SealingError> {
-        self.open_by(environment, clearance.seal(), payload, |version| self.unwrap(environment, version))
+    ) -> Result<SecretBytes, BarrierError> {
+        self.open_with(environment, clearance.seal(), payload, |version| self.unwrap_key(environment, version))
     }
 
-    fn open_by<K: Borrow<Key>>(
+    fn open_with<K: Borrow<Key>>(
         &self,
-        environment: &EnvironmentAbout,
+        environment: &EnvironmentMetadata,
         seal: &SealRef,
         payload: &Payload,
-        key: impl FnOnce(u32) -> Result<K, SealingError>,
-    ) -> Result<SecretBytes, SealingError> {
-        let version = version_of(seal, payload)?;
+        key: impl FnOnce(u32) -> Result<K, BarrierError>,
+    ) -> Result<SecretBytes, BarrierError> {
+        let version = payload_key_version(seal, payload)?;
         let key = key(version)?;
         let sealed = SealedValue {
             key_version: version,
@@ -272,48 +272,48 @@ impl Sealing {
             wrapped_key: payload.wrapped_key.to_vec(),
             ciphertext: payload.ciphertext.to_vec(),
         };
-        sealed.open(key.borrow(), &self.scope(environment.id)).map_err(SealingError::Value)
+        sealed.open(key.borrow(), &self.scope(environment.id)).map_err(BarrierError::Value)
     }
 
-    fn key(&self, environment: &EnvironmentAbout, version: u32) -> Result<Arc<Key>, SealingError> {
+    fn key(&self, environment: &EnvironmentMetadata, version: u32) -> Result<Arc<Key>, BarrierError> {
         {
-            let learned = self.learned.read();
-            if let Some(key) = learned.opened.get(&(environment.id, version)) {
+            let cache = self.cache.read();
+            if let Some(key) = cache.unwrapped.get(&(environment.id, version)) {
                 return Ok(key.clone());
             }
-            if learned.sealed.contains(&environment.id) {
-                return Err(SealingError::Sealed { environment: environment.name.clone() });
+            if cache.sealed.contains(&environment.id) {
+                return Err(BarrierError::Sealed { environment: environment.name.clone() });
             }
         }
-        let key = Arc::new(self.unwrap(environment, version)?);
-        let mut learned = self.learned.write();
+        let key = Arc::new(self.unwrap_key(environment, version)?);
+        let mut cache = self.cache.write();
         // It may have been sealed since it was looked at: then the key may be used for this once, and not stay.
-        if !learned.sealed.contains(&environment.id) {
-            learned.opened.insert((environment.id, version), key.clone());
+        if !cache.sealed.contains(&environment.id) {
+            cache.unwrapped.insert((environment.id, version), key.clone());
         }
         Ok(key)
     }
 
-    fn unwrap(&self, environment: &EnvironmentAbout, version: u32) -> Result<Key, SealingError> {
+    fn unwrap_key(&self, environment: &EnvironmentMetadata, version: u32) -> Result<Key, BarrierError> {
         let name = || environment.name.clone();
         let wrapped = environment.keys.iter().find(|(known, _)| *known == version);
-        let (_, wrapped) = wrapped.ok_or_else(|| SealingError::NoKey { environment: name(), version })?;
+        let (_, wrapped) = wrapped.ok_or_else(|| BarrierError::NoKey { environment: name(), version })?;
         let wrapped = WrappedKey { version, sealed: wrapped.to_vec() };
-        let unopened = |cause| SealingError::Key { environment: name(), version, cause };
-        let root_version = key_version(&wrapped.sealed).map_err(unopened)?;
-        let ring = self.ring.read();
-        let root = ring.root(root_version);
-        let root = root.ok_or_else(|| SealingError::NoRoot { environment: name(), version, root: root_version })?;
-        unwrap_environment_key(root, &self.scope(environment.id), &wrapped).map_err(unopened)
+        let key_error = |cause| BarrierError::Key { environment: name(), version, cause };
+        let root_version = key_version(&wrapped.sealed).map_err(key_error)?;
+        let keyring = self.keyring.read();
+        let root = keyring.root(root_version);
+        let root = root.ok_or_else(|| BarrierError::NoRoot { environment: name(), version, root: root_version })?;
+        unwrap_environment_key(root, &self.scope(environment.id), &wrapped).map_err(key_error)
     }
 
     /// Opens every environment's key, so that a wrong root key is found at start and not at the first read.
-    pub fn check(&self, view: &View) -> Result<(), SealingError> {
+    pub fn check(&self, view: &View) -> Result<(), BarrierError> {
         for environment in view.state.environments() {
-            for (version, _) in &environment.about.keys {
-                match self.unwrap(&environment.about, *version) {
+            for (version, _) in &environment.metadata.keys {
+                match self.unwrap_key(&environment.metadata, *version) {
                     // A snapshot may have met a key between two root keys; the log behind it wraps that key anew.
-                    Err(error @ SealingError::NoRoot { .. }) => {
+                    Err(error @ BarrierError::NoRoot { .. }) => {
                         tracing::warn!(%error, "an environment key cannot be decrypted yet")
                     }
                     unwrapped => drop(unwrapped?),
@@ -324,10 +324,10 @@ impl Sealing {
     }
 
     /// As [`check`](Sealing::check), where a key that does not open yet never will: before a state is restored.
-    pub(crate) fn check_all(&self, view: &View) -> Result<(), SealingError> {
+    pub(crate) fn check_all(&self, view: &View) -> Result<(), BarrierError> {
         view.state.environments().try_for_each(|environment| {
-            let about = &environment.about;
-            about.keys.iter().try_for_each(|(version, _)| self.unwrap(about, *version).map(drop))
+            let metadata = &environment.metadata;
+            metadata.keys.iter().try_for_each(|(version, _)| self.unwrap_key(metadata, *version).map(drop))
         })
     }
 
@@ -338,30 +338,30 @@ impl Sealing {
 
 /// The version of the environment's key that wraps a value's data key. Where it is a newer one than the state named, the value was
 /// rewrapped since: the same value under the same id, and the cipher says whether it is.
-fn version_of(seal: &SealRef, payload: &Payload) -> Result<u32, SealingError> {
+fn payload_key_version(seal: &SealRef, payload: &Payload) -> Result<u32, BarrierError> {
     if payload.digest(seal.key_version, &seal.value_id) == seal.digest {
         return Ok(seal.key_version);
     }
-    let version = key_version(&payload.wrapped_key).map_err(SealingError::Value)?;
-    if version == seal.key_version { Err(SealingError::Digest) } else { Ok(version) }
+    let version = key_version(&payload.wrapped_key).map_err(BarrierError::Value)?;
+    if version == seal.key_version { Err(BarrierError::Digest) } else { Ok(version) }
 }
 
 /// The text of a new token.
 pub fn new_token(entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
-    new_text(TOKEN_PREFIX, entropy)
+    new_credential(TOKEN_PREFIX, entropy)
 }
 
 /// A prefix and 64 hexadecimal digits: [`SCANNER_MARK`], 24 random bytes, and the CRC-32 of all the text before it.
 ///
 /// Earlier releases mask only hexadecimal digits behind these prefixes, so the mark and the checksum are such digits too. The checksum is for
 /// scanners: nodes never verify it, because older tokens have none.
-pub fn new_text(prefix: &str, entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
+pub fn new_credential(prefix: &str, entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
     let bytes: [u8; 24] = random(entropy);
     let body = zeroize::Zeroizing::new(format!("{prefix}{SCANNER_MARK}{}", storage_crypto::hex::encode(&bytes)));
     zeroize::Zeroizing::new(format!("{}{:08x}", *body, crc32fast::hash(body.as_bytes())))
 }
 
-impl std::fmt::Debug for Sealing {
+impl std::fmt::Debug for Barrier {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Sealing(keys)")
     }

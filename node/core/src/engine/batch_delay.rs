@@ -8,44 +8,44 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Minimum callers who have yet to come back for a batch to wait for them.
-const AWAY_MIN: usize = 8;
+const EXPECTED_MIN: usize = 8;
 /// Maximum time that a batch waits.
 const WAIT_MAX: Duration = Duration::from_millis(4);
 
 /// Callers who ask again and again.
 #[derive(Debug, Default)]
-pub(crate) struct Crowd {
+pub(crate) struct BatchDelay {
     /// Callers of the batch that was answered last who have not asked again.
     last: usize,
     /// The same for the batch before it, whose callers may still be reading their answers. Nobody waits for callers who were answered earlier.
-    before: usize,
+    previous: usize,
     /// Until when the next batch waits for them.
     until: Option<Instant>,
 }
 
-impl Crowd {
+impl BatchDelay {
     /// The callers of a batch were answered now: how many there were, and how long the batch took.
-    pub(crate) fn answered(&mut self, callers: usize, took: Duration) {
-        (self.before, self.last) = (self.last, callers);
+    pub(crate) fn record_batch(&mut self, callers: usize, took: Duration) {
+        (self.previous, self.last) = (self.last, callers);
         self.until = Some(Instant::now() + took.min(WAIT_MAX));
     }
 
     /// A caller asks. He counts as one of those who were answered, whoever he is.
-    pub(crate) fn asks(&mut self) {
-        let away = if self.before > 0 { &mut self.before } else { &mut self.last };
-        *away = away.saturating_sub(1);
+    pub(crate) fn record_request(&mut self) {
+        let expected = if self.previous > 0 { &mut self.previous } else { &mut self.last };
+        *expected = expected.saturating_sub(1);
     }
 
     /// Until when a batch that holds so many decisions waits for more. `None`: it is due now.
-    pub(crate) fn awaited(&mut self, decisions: usize) -> Option<Instant> {
-        let away = self.before + self.last;
-        if away < AWAY_MIN || decisions >= away {
+    pub(crate) fn deadline(&mut self, decisions: usize) -> Option<Instant> {
+        let expected = self.previous + self.last;
+        if expected < EXPECTED_MIN || decisions >= expected {
             return None;
         }
         let until = self.until.filter(|until| Instant::now() < *until);
         if until.is_none() {
             // Whoever has not come back by now has nothing more to ask.
-            (self.before, self.last) = (0, 0);
+            (self.previous, self.last) = (0, 0);
         }
         until
     }
@@ -57,27 +57,27 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_batch_waits_until_it_holds_half_of_all_callers() {
-        let mut crowd = Crowd::default();
-        assert_eq!(crowd.awaited(1), None);
-        crowd.answered(40, WAIT_MAX);
-        assert!(crowd.awaited(24).is_some(), "24 others have asked meanwhile");
-        (0..8).for_each(|_| crowd.asks());
-        assert_eq!(crowd.awaited(32), None);
-        crowd.answered(32, WAIT_MAX);
-        assert!(crowd.awaited(40).is_some(), "32 of the batch before are still being answered");
+        let mut crowd = BatchDelay::default();
+        assert_eq!(crowd.deadline(1), None);
+        crowd.record_batch(40, WAIT_MAX);
+        assert!(crowd.deadline(24).is_some(), "24 others have asked meanwhile");
+        (0..8).for_each(|_| crowd.record_request());
+        assert_eq!(crowd.deadline(32), None);
+        crowd.record_batch(32, WAIT_MAX);
+        assert!(crowd.deadline(40).is_some(), "32 of the batch before are still being answered");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_few_are_no_crowd_and_nobody_waits_twice_for_those_who_stay_away() {
-        let mut crowd = Crowd::default();
-        for _ in 0..AWAY_MIN {
-            crowd.answered(1, WAIT_MAX);
-            assert_eq!(crowd.awaited(1), None, "callers who take their time");
+        let mut crowd = BatchDelay::default();
+        for _ in 0..EXPECTED_MIN {
+            crowd.record_batch(1, WAIT_MAX);
+            assert_eq!(crowd.deadline(1), None, "callers who take their time");
         }
-        crowd.answered(40, WAIT_MAX);
+        crowd.record_batch(40, WAIT_MAX);
         tokio::time::advance(WAIT_MAX).await;
-        assert_eq!(crowd.awaited(1), None, "it has waited long enough");
-        crowd.answered(AWAY_MIN - 1, WAIT_MAX);
-        assert_eq!(crowd.awaited(1), None);
+        assert_eq!(crowd.deadline(1), None, "it has waited long enough");
+        crowd.record_batch(EXPECTED_MIN - 1, WAIT_MAX);
+        assert_eq!(crowd.deadline(1), None);
     }
 }

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 /// A silence that no election takes: of those, callers are to notice nothing.
 const SILENCE_MIN: Duration = Duration::from_secs(2);
 /// An election takes the leader's lease, a wait that is as long at most, and the votes. So many of the longest election timeouts are more.
-const ELECTIONS: u32 = 3;
+const ELECTION_TIMEOUTS: u32 = 3;
 /// How often a node that hears nobody looks whether it does again.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// What a node knows of it.
 #[derive(Default)]
@@ -26,18 +26,18 @@ impl Contact {
     }
 
     /// Keeps it current until replication ends.
-    pub async fn follow(self: Arc<Self>, replica: Replica) {
-        let longest = SILENCE_MIN.max(replica.config().election_max * ELECTIONS);
+    pub async fn monitor(self: Arc<Self>, replica: Replica) {
+        let silence_max = SILENCE_MIN.max(replica.config().election_max * ELECTION_TIMEOUTS);
         // A node that has just started has time to hear of a leader.
-        let (mut role, mut heard) = (replica.watch_role(), Instant::now());
+        let (mut role, mut last_contact) = (replica.watch_role(), Instant::now());
         while !matches!(*role.borrow_and_update(), Role::Stopped { .. }) {
-            let silence = tokio::time::timeout(SILENCE_MIN, replica.silence()).await.ok().flatten();
+            let silence = tokio::time::timeout(SILENCE_MIN, replica.since_last_contact()).await.ok().flatten();
             let last = silence.and_then(|silence| Instant::now().checked_sub(silence));
-            heard = last.map_or(heard, |last| last.max(heard));
-            let left = longest.checked_sub(heard.elapsed());
-            self.is_lost.store(left.is_none(), Ordering::Relaxed);
-            let news = tokio::time::timeout(left.unwrap_or_default().max(LOOK), role.changed()).await;
-            if matches!(news, Ok(Err(_))) {
+            last_contact = last.map_or(last_contact, |last| last.max(last_contact));
+            let remaining = silence_max.checked_sub(last_contact.elapsed());
+            self.is_lost.store(remaining.is_none(), Ordering::Relaxed);
+            let changed = tokio::time::timeout(remaining.unwrap_or_default().max(POLL_EVERY), role.changed()).await;
+            if matches!(changed, Ok(Err(_))) {
                 break;
             }
         }

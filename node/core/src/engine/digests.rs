@@ -1,6 +1,6 @@
 //! What a node remembers of the digests of its state, to compare with what most members had. Who compares, and when: `repair/consistency.rs`.
 
-use super::divergence::CameApart;
+use super::divergence::DivergenceMarker;
 use node_domain::Batch;
 use node_domain::event::Event;
 use node_domain::ids::Revision;
@@ -14,16 +14,16 @@ use storage::Disk;
 use tokio::sync::watch;
 
 /// Batches whose digests are remembered: far more than are folded between a check being made and being folded.
-const REMEMBERED: usize = 16_384;
+const HISTORY_MAX: usize = 16_384;
 /// How long a node that is asked for a digest waits until it has come to that record.
-pub(crate) const CATCH_UP: Duration = Duration::from_secs(1);
+pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The digest of a state.
 pub type Digest = [u8; 32];
 
 /// What one node remembers of its own digests, and what came of comparing them.
 pub struct Digests {
-    remembered: Mutex<VecDeque<(Revision, Digest)>>,
+    history: Mutex<VecDeque<(Revision, Digest)>>,
     newest: watch::Sender<Revision>,
     agreed: watch::Sender<Revision>,
     disk: Arc<dyn Disk>,
@@ -33,42 +33,42 @@ pub struct Digests {
 impl Digests {
     pub fn new(disk: Arc<dyn Disk>, data: PathBuf) -> Digests {
         let (newest, agreed) = (watch::channel(Revision(0)).0, watch::channel(Revision(0)).0);
-        Digests { remembered: Mutex::default(), newest, agreed, disk, data }
+        Digests { history: Mutex::default(), newest, agreed, disk, data }
     }
 
     /// Remembers the digest after a batch.
-    pub fn remember(&self, revision: Revision, digest: Digest) {
-        let mut remembered = self.remembered.lock();
+    pub fn record(&self, revision: Revision, digest: Digest) {
+        let mut history = self.history.lock();
         // A batch without records leaves both where they were.
-        if remembered.back().is_some_and(|(last, _)| *last == revision) {
+        if history.back().is_some_and(|(last, _)| *last == revision) {
             return;
         }
-        if remembered.len() == REMEMBERED {
-            remembered.pop_front();
+        if history.len() == HISTORY_MAX {
+            history.pop_front();
         }
-        remembered.push_back((revision, digest));
-        drop(remembered);
+        history.push_back((revision, digest));
+        drop(history);
         self.newest.send_replace(revision);
     }
 
     /// The state was replaced: what is remembered was of another one.
-    pub fn forget(&self) {
-        self.remembered.lock().clear();
+    pub fn clear(&self) {
+        self.history.lock().clear();
     }
 
     /// The digest after a record, where it is remembered.
     pub fn at(&self, revision: Revision) -> Option<Digest> {
-        let remembered = self.remembered.lock();
-        let at = remembered.binary_search_by_key(&revision, |(revision, _)| *revision).ok()?;
-        Some(remembered[at].1)
+        let history = self.history.lock();
+        let at = history.binary_search_by_key(&revision, |(revision, _)| *revision).ok()?;
+        Some(history[at].1)
     }
 
     /// As [`at`](Digests::at), for a record that may have yet to be folded.
-    pub(crate) async fn soon_at(&self, revision: Revision) -> Option<Digest> {
+    pub(crate) async fn wait_for(&self, revision: Revision) -> Option<Digest> {
         let mut newest = self.newest.subscribe();
         let reached = newest.wait_for(|newest| *newest >= revision);
         // Whoever is too late is not counted.
-        let _ = tokio::time::timeout(CATCH_UP, reached).await;
+        let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, reached).await;
         self.at(revision)
     }
 
@@ -87,7 +87,7 @@ impl Digests {
                     revision.0
                 );
                 tracing::error!(why, "this node stops applying log entries");
-                if let Err(error) = CameApart::mark(&*self.disk, &self.data, index, &why) {
+                if let Err(error) = DivergenceMarker::mark(&*self.disk, &self.data, index, &why) {
                     tracing::error!(%error, "the data directory could not be marked as diverged; the next check will detect the divergence again");
                 }
                 return Err(why);
@@ -98,8 +98,8 @@ impl Digests {
     }
 
     /// Whether the state here has come apart from the others'.
-    pub fn came_apart(&self) -> bool {
-        CameApart::read(&*self.disk, &self.data).is_ok_and(|mark| mark.is_some())
+    pub fn has_diverged(&self) -> bool {
+        DivergenceMarker::read(&*self.disk, &self.data).is_ok_and(|mark| mark.is_some())
     }
 
     /// Told of each record at which this state was found to agree with the others'.
@@ -108,12 +108,12 @@ impl Digests {
     }
 
     /// Takes the mark away.
-    pub(crate) async fn unmark(&self) -> Result<(), String> {
-        if !self.came_apart() {
+    pub(crate) async fn clear_marker(&self) -> Result<(), String> {
+        if !self.has_diverged() {
             return Ok(());
         }
         let (disk, data) = (self.disk.clone(), self.data.clone());
-        let cleared = raft::offload(move || CameApart::clear(&*disk, &data)).await;
+        let cleared = raft::offload(move || DivergenceMarker::clear(&*disk, &data)).await;
         cleared.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 }
@@ -121,7 +121,7 @@ impl Digests {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::unasked;
+    use crate::testing::system_decision;
     use node_domain::ids::Stamp;
     use std::path::Path;
     use storage::MemoryDisk;
@@ -134,32 +134,32 @@ mod tests {
 
     fn check_of(revision: u64, digest: Digest) -> Batch {
         let event = Event::Repair(RepairEvent::StateChecked { revision: Revision(revision), digest });
-        Batch { based_on: Revision(9), decisions: vec![unasked(Stamp(1), event)] }
+        Batch { based_on: Revision(9), decisions: vec![system_decision(Stamp(1), event)] }
     }
 
     #[test]
     fn a_digest_that_differs_marks_the_directory_and_one_that_agrees_does_not() {
         let digests = digests();
-        digests.remember(Revision(5), [5; 32]);
-        digests.remember(Revision(7), [7; 32]);
+        digests.record(Revision(5), [5; 32]);
+        digests.record(Revision(7), [7; 32]);
         digests.compare(20, &check_of(7, [7; 32])).unwrap();
         digests.compare(21, &check_of(6, [9; 32])).unwrap();
-        assert!(!digests.came_apart());
+        assert!(!digests.has_diverged());
         let why = digests.compare(22, &check_of(5, [6; 32])).unwrap_err();
         assert!(why.contains("record 5 differs from that of most members: this"), "{why}");
-        let mark = CameApart::read(&*digests.disk, &digests.data).unwrap().unwrap();
+        let mark = DivergenceMarker::read(&*digests.disk, &digests.data).unwrap().unwrap();
         assert_eq!((mark.index, mark.times), (22, 1));
     }
 
     #[test]
     fn only_so_much_is_remembered_and_nothing_of_another_state() {
         let digests = digests();
-        for revision in 0..REMEMBERED as u64 + 100 {
-            digests.remember(Revision(revision), [1; 32]);
+        for revision in 0..HISTORY_MAX as u64 + 100 {
+            digests.record(Revision(revision), [1; 32]);
         }
-        assert_eq!(digests.remembered.lock().len(), REMEMBERED);
+        assert_eq!(digests.history.lock().len(), HISTORY_MAX);
         assert_eq!((digests.at(Revision(99)), digests.at(Revision(100))), (None, Some([1; 32])));
-        digests.forget();
+        digests.clear();
         assert_eq!(digests.at(Revision(100)), None);
     }
 }

@@ -9,11 +9,11 @@ use storage::disk::{read_all, replace};
 const FILE: &str = "came-apart.json";
 const BYTES_MAX: u64 = 1 << 16;
 /// How often a node takes another member's state; when it comes apart once more, it stays out.
-const TRIES: u32 = 3;
+const ATTEMPTS_MAX: u32 = 3;
 
 /// What is known of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CameApart {
+pub struct DivergenceMarker {
     pub why: String,
     /// The entry of the log at which it was noticed: a state that is taken instead reaches it.
     pub index: u64,
@@ -21,24 +21,24 @@ pub struct CameApart {
     pub(crate) times: u32,
 }
 
-impl CameApart {
+impl DivergenceMarker {
     /// The mark in a node's directory, if there is one.
     ///
     /// # Errors
     /// When the disk refuses.
-    pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<Option<CameApart>> {
+    pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<Option<DivergenceMarker>> {
         let path = data.join(FILE);
         if !disk.exists(&path)? {
             return Ok(None);
         }
         let bytes = read_all(&*disk.open(&path)?, BYTES_MAX)?;
         // A mark that does not read is a mark all the same.
-        let unread = |_| CameApart {
+        let fallback = |_| DivergenceMarker {
             why: "the marker file of an earlier consistency check cannot be read".to_owned(),
             index: 0,
             times: 1,
         };
-        Ok(Some(serde_json::from_slice(&bytes).unwrap_or_else(unread)))
+        Ok(Some(serde_json::from_slice(&bytes).unwrap_or_else(fallback)))
     }
 
     /// Marks the directory, once more.
@@ -46,8 +46,8 @@ impl CameApart {
     /// # Errors
     /// When the disk refuses.
     pub fn mark(disk: &dyn Disk, data: &Path, index: u64, why: &str) -> io::Result<()> {
-        let before = CameApart::read(disk, data)?.map_or(0, |before| before.times);
-        let mark = CameApart { why: why.to_owned(), index, times: before + 1 };
+        let before = DivergenceMarker::read(disk, data)?.map_or(0, |before| before.times);
+        let mark = DivergenceMarker { why: why.to_owned(), index, times: before + 1 };
         replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&mark)?)
     }
 
@@ -64,21 +64,21 @@ impl CameApart {
     ///
     /// # Errors
     /// In words, when that was done often enough.
-    pub(crate) fn check_tries(&self) -> Result<(), String> {
-        if self.times <= TRIES {
+    pub(crate) fn check_attempts(&self) -> Result<(), String> {
+        if self.times <= ATTEMPTS_MAX {
             return Ok(());
         }
         let why = &self.why;
         Err(format!(
-            "{why}; this node copied another member's state {TRIES} times and diverged again: keep the directory, check that \
+            "{why}; this node copied another member's state {ATTEMPTS_MAX} times and diverged again: keep the directory, check that \
              all nodes run the same version, and add a node with an empty directory and a new node id (holdfast cluster \
              add-learner)"
         ))
     }
 
     /// Whether this is the last time.
-    pub(crate) fn is_last_try(&self) -> bool {
-        self.times >= TRIES
+    pub(crate) fn is_last_attempt(&self) -> bool {
+        self.times >= ATTEMPTS_MAX
     }
 }
 
@@ -96,24 +96,24 @@ mod tests {
     #[test]
     fn a_node_that_comes_apart_again_and_again_stays_out() {
         let (disk, data) = place();
-        for time in 1..=TRIES {
-            CameApart::mark(&disk, data, 7, "apart").unwrap();
-            let mark = CameApart::read(&disk, data).unwrap().unwrap();
-            mark.check_tries().unwrap();
-            assert_eq!((mark.times, mark.is_last_try()), (time, time == TRIES));
+        for time in 1..=ATTEMPTS_MAX {
+            DivergenceMarker::mark(&disk, data, 7, "apart").unwrap();
+            let mark = DivergenceMarker::read(&disk, data).unwrap().unwrap();
+            mark.check_attempts().unwrap();
+            assert_eq!((mark.times, mark.is_last_attempt()), (time, time == ATTEMPTS_MAX));
         }
-        CameApart::mark(&disk, data, 9, "apart").unwrap();
-        let refusal = CameApart::read(&disk, data).unwrap().unwrap().check_tries().unwrap_err();
+        DivergenceMarker::mark(&disk, data, 9, "apart").unwrap();
+        let refusal = DivergenceMarker::read(&disk, data).unwrap().unwrap().check_attempts().unwrap_err();
         assert!(refusal.contains("diverged again"), "{refusal}");
-        CameApart::clear(&disk, data).unwrap();
-        assert_eq!(CameApart::read(&disk, data).unwrap(), None);
+        DivergenceMarker::clear(&disk, data).unwrap();
+        assert_eq!(DivergenceMarker::read(&disk, data).unwrap(), None);
     }
 
     #[test]
     fn a_mark_that_does_not_read_is_one() {
         let (disk, data) = place();
         disk.create_new(&data.join(FILE)).unwrap().write_all_at(b"{", 0).unwrap();
-        let mark = CameApart::read(&disk, data).unwrap().unwrap();
+        let mark = DivergenceMarker::read(&disk, data).unwrap().unwrap();
         assert!(mark.why.contains("cannot be read"));
     }
 }

@@ -1,13 +1,13 @@
 //! What each node does with committed batches: fold them into the state, chain their leaves into the journal, publish.
 
-use crate::engine::applied_state::Standing;
+use crate::engine::applied_state::AppliedState;
 use crate::engine::digests::Digests;
-use crate::engine::materializer::{Applied, Materializer};
+use crate::engine::materializer::{Materializer, ValueChanges};
 use crate::engine::payload_buffer::share_one_buffer;
 use crate::engine::snapshots::{IdleTrigger, Snapshots};
 use crate::engine::subscription::Activity;
 use crate::engine::values::{ValueKey, Values};
-use crate::engine::{Published, Sealing, View};
+use crate::engine::{Barrier, PublishedView, View};
 use crate::fault;
 use crate::feature_level::check_level;
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use node_domain::{Batch, Event, State};
 use parking_lot::Mutex;
 use proto_record::chain::{self, Link};
 use proto_record::codec::{self, Kind};
-use raft::{Epoch, Machine, Reply, SnapshotWrite, StoredSnapshot, Unfit};
+use raft::{ApplyError, Epoch, Machine, Reply, SnapshotWrite, StoredSnapshot};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io;
@@ -31,15 +31,15 @@ use storage_crypto::sealed::key_version;
 
 /// The machine behind raft.
 pub struct Fold {
-    folding: Mutex<View>,
-    published: Arc<Published>,
+    current: Mutex<View>,
+    published: Arc<PublishedView>,
     /// The rarest activity since the last published view.
     unpublished: Mutex<Activity>,
     journal: Journal,
     values: Arc<Values>,
     materializer: Arc<Materializer>,
     snapshots: Arc<Snapshots>,
-    sealing: Arc<Sealing>,
+    barrier: Arc<Barrier>,
     digests: Arc<Digests>,
     epoch: Epoch,
     build: Build,
@@ -49,22 +49,22 @@ pub struct Fold {
 impl Fold {
     pub fn new(
         view: View,
-        published: Arc<Published>,
+        published: Arc<PublishedView>,
         (journal, values, materializer, snapshots): (Journal, Arc<Values>, Arc<Materializer>, Arc<Snapshots>),
-        sealing: Arc<Sealing>,
+        barrier: Arc<Barrier>,
         digests: Arc<Digests>,
         (epoch, build): (Epoch, Build),
     ) -> Fold {
-        let folding = Mutex::new(view);
+        let current = Mutex::new(view);
         Fold {
-            folding,
+            current,
             published,
             unpublished: Mutex::default(),
             journal,
             values,
             materializer,
             snapshots,
-            sealing,
+            barrier,
             digests,
             epoch,
             build,
@@ -73,26 +73,26 @@ impl Fold {
     }
 
     /// Puts the bytes of a version back, which another member had, unless the version has gone meanwhile or has newer ones.
-    pub(crate) fn put_back(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
-        let folding = self.folding.lock();
-        let state = &folding.state;
+    pub(crate) fn restore_payload(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
+        let current = self.current.lock();
+        let state = &current.state;
         // Under the lock: a version that is destroyed now must not come back behind its destruction.
-        if !may_stand(state, environment, key, &payload) {
+        if !can_restore(state, environment, key, &payload) {
             return;
         }
-        self.values.rewrapped(key, payload.clone());
+        self.values.replace(key, payload.clone());
         let added = vec![(environment.clone(), key, payload)];
-        self.materializer.applied(Applied { revision: state.revision().0, added, removed: Vec::new() });
+        self.materializer.enqueue(ValueChanges { revision: state.revision().0, added, removed: Vec::new() });
     }
 
-    fn apply_batch(&self, index: u64, payload: &Bytes) -> Result<Reply, Unfit> {
-        let mut batch: Batch = codec::decode(Kind::Batch, payload).map_err(|error| Unfit(error.to_string()))?;
-        let mut folding = self.folding.lock();
-        let View { state, chain } = &mut *folding;
-        if batch.based_on != state.revision() && injected_bugs::is_back("late-batch-applied") {
+    fn apply_batch(&self, index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
+        let mut batch: Batch = codec::decode(Kind::Batch, payload).map_err(|error| ApplyError(error.to_string()))?;
+        let mut current = self.current.lock();
+        let View { state, chain } = &mut *current;
+        if batch.based_on != state.revision() && injected_bugs::is_active("late-batch-applied") {
             batch.based_on = state.revision();
         }
-        if injected_bugs::is_back("own-clock") {
+        if injected_bugs::is_active("own-clock") {
             let mut stamp = self.snapshots.now().0.max(state.stamp().0 + 1);
             for decision in &mut batch.decisions {
                 decision.stamp = Stamp(stamp);
@@ -102,30 +102,30 @@ impl Fold {
         if batch.based_on != state.revision() {
             return Ok(Reply::Stale { revision: state.revision().0 });
         }
-        self.digests.compare(index, &batch).map_err(Unfit)?;
-        let mut effects = Effects::of(state, &batch);
-        let folded = if fault::is_set("fold: come apart") { come_apart(&batch) } else { Cow::Borrowed(&batch) };
+        self.digests.compare(index, &batch).map_err(ApplyError)?;
+        let mut effects = Effects::from_batch(state, &batch);
+        let folded = if fault::is_set("fold: come apart") { inject_divergence(&batch) } else { Cow::Borrowed(&batch) };
         let level = state.members().level();
-        state.apply_batch(&folded).map_err(|misfit| Unfit(misfit.to_string()))?;
-        effects.let_go(state);
+        state.apply_batch(&folded).map_err(|error| ApplyError(error.to_string()))?;
+        effects.remove_evicted(state);
         self.note_activity(&batch);
         // An older build that came back just before the others had all been replaced: what follows it might misread.
-        check_level(&self.build, state.members().level()).map_err(Unfit)?;
-        self.digests.remember(state.revision(), state.digest());
-        if effects.keys || state.members().level() != level {
-            self.sealing.learn(state);
+        check_level(&self.build, state.members().level()).map_err(ApplyError)?;
+        self.digests.record(state.revision(), state.digest());
+        if effects.keys_changed || state.members().level() != level {
+            self.barrier.sync_keys(state);
         }
         *chain = self.chain_batch(state, *chain, &batch)?;
         let revision = state.revision().0;
         self.idle.lock().count(batch.record_count(), effects.changes);
         if !effects.is_empty() {
-            effects.added.iter().for_each(|(_, key, payload)| self.values.added(*key, payload.clone()));
-            effects.rewrapped.iter().for_each(|(_, key, payload)| self.values.rewrapped(*key, payload.clone()));
-            effects.removed.iter().for_each(|(_, key)| self.values.removed(*key));
+            effects.added.iter().for_each(|(_, key, payload)| self.values.insert(*key, payload.clone()));
+            effects.rewrapped.iter().for_each(|(_, key, payload)| self.values.replace(*key, payload.clone()));
+            effects.removed.iter().for_each(|(_, key)| self.values.remove(*key));
             let Effects { mut added, rewrapped, removed, .. } = effects;
             added.extend(rewrapped);
             let removed_keys: Vec<ValueKey> = removed.iter().map(|(_, key)| *key).collect();
-            self.materializer.applied(Applied { revision, added, removed });
+            self.materializer.enqueue(ValueChanges { revision, added, removed });
             // In this order, a snapshot that begins now either flushes the removals or records them.
             self.snapshots.removals.add(removed_keys);
         }
@@ -135,11 +135,11 @@ impl Fold {
     fn note_activity(&self, batch: &Batch) {
         let events = batch.decisions.iter().flat_map(|decision| &decision.events);
         let mut unpublished = self.unpublished.lock();
-        *unpublished = events.map(Activity::of).fold(*unpublished, Ord::max);
+        *unpublished = events.map(Activity::from_event).fold(*unpublished, Ord::max);
     }
 
     /// Chains the batch's leaves and hands them to the journal; one that is there already, from before a restart, must be the same.
-    fn chain_batch(&self, state: &State, before: Link, batch: &Batch) -> Result<Link, Unfit> {
+    fn chain_batch(&self, state: &State, before: Link, batch: &Batch) -> Result<Link, ApplyError> {
         let mut seq = batch.based_on.0;
         let mut chain = before;
         let mut leaves = Vec::with_capacity(usize::try_from(batch.record_count()).unwrap_or(0));
@@ -154,13 +154,13 @@ impl Fold {
         let head = self.journal.head();
         if seq < head.next_seq {
             if seq + 1 == head.next_seq && chain != head.chain {
-                return Err(Unfit(format!("the journal at record {seq} does not match the Raft log: this copy is damaged")));
+                return Err(ApplyError(format!("the journal at record {seq} does not match the Raft log: this copy is damaged")));
             }
             return Ok(chain);
         }
         if !leaves.is_empty() {
             let block = Block { first_seq: batch.based_on.0 + 1, leaves, chain_before: before, chain_after: chain };
-            self.journal.append(block).map_err(|error| Unfit(format!("journal: {error}")))?;
+            self.journal.append(block).map_err(|error| ApplyError(format!("journal: {error}")))?;
         }
         Ok(chain)
     }
@@ -168,37 +168,38 @@ impl Fold {
 
 /// Whether these bytes may be put back as the value of a version. They may not if it was destroyed, or if the state names a newer key than
 /// the one that wraps them: that one may be retired soon, and nothing would open them then.
-fn may_stand(state: &State, environment: &EnvironmentName, (secret, version): ValueKey, payload: &Payload) -> bool {
-    let held = state.held_version(environment, secret, version);
-    held.is_some_and(|version| key_version(&payload.wrapped_key).is_ok_and(|wrapping| wrapping >= version.seal.key_version))
+fn can_restore(state: &State, environment: &EnvironmentName, (secret, version): ValueKey, payload: &Payload) -> bool {
+    let stored = state.stored_version(environment, secret, version);
+    stored
+        .is_some_and(|version| key_version(&payload.wrapped_key).is_ok_and(|payload_key| payload_key >= version.seal.key_version))
 }
 
 /// A batch as it was never decided: a test wants a node whose state comes apart.
-fn come_apart(batch: &Batch) -> Cow<'_, Batch> {
-    let mut apart = batch.clone();
-    for event in apart.decisions.iter_mut().flat_map(|decision| &mut decision.events) {
+fn inject_divergence(batch: &Batch) -> Cow<'_, Batch> {
+    let mut altered = batch.clone();
+    for event in altered.decisions.iter_mut().flat_map(|decision| &mut decision.events) {
         if let Event::SecretVersionAdded { path, expires, .. } = event
             && path.as_str().starts_with("apart/")
         {
             *expires = Some(Stamp(1));
         }
     }
-    Cow::Owned(apart)
+    Cow::Owned(altered)
 }
 
 /// The bytes of one version.
-type Stored = (EnvironmentName, ValueKey, Arc<Payload>);
+type StoredValue = (EnvironmentName, ValueKey, Arc<Payload>);
 
 /// What a batch does besides changing the state: values to keep or to drop, and whether keys have to be read again.
 #[derive(Default)]
 struct Effects {
     /// Records that change the state.
     changes: u64,
-    added: Vec<Stored>,
+    added: Vec<StoredValue>,
     /// The same values under another key; those that were added in the same batch among them.
-    rewrapped: Vec<Stored>,
+    rewrapped: Vec<StoredValue>,
     /// Whether something about keys changed.
-    keys: bool,
+    keys_changed: bool,
     removed: Vec<(EnvironmentName, ValueKey)>,
     /// Secrets with new versions: the numbers that each had before, and the first new one.
     grown: BTreeMap<SecretId, (EnvironmentName, Vec<u64>, u64)>,
@@ -206,7 +207,7 @@ struct Effects {
 
 impl Effects {
     /// `state` is the one before the batch.
-    fn of(state: &State, batch: &Batch) -> Effects {
+    fn from_batch(state: &State, batch: &Batch) -> Effects {
         let mut effects = Effects::default();
         let events = batch.decisions.iter().flat_map(|decision| &decision.events);
         for event in events.filter(|event| event.is_change()) {
@@ -224,12 +225,12 @@ impl Effects {
     }
 
     /// New versions push out others, some of them perhaps of the same batch: `state` is the one after it and tells which are left.
-    fn let_go(&mut self, state: &State) {
+    fn remove_evicted(&mut self, state: &State) {
         for (secret, (environment, before, first)) in std::mem::take(&mut self.grown) {
-            let home = state.environment(&environment).ok();
-            let Some(known) = home.and_then(|home| home.secret_by_id(secret)) else { continue };
-            let gone = before.into_iter().chain(first..=known.newest).filter(|number| known.version(*number).is_none());
-            self.removed.extend(gone.map(|number| (environment.clone(), (secret, number))));
+            let env = state.environment(&environment).ok();
+            let Some(existing) = env.and_then(|env| env.secret_by_id(secret)) else { continue };
+            let evicted = before.into_iter().chain(first..=existing.newest).filter(|number| existing.version(*number).is_none());
+            self.removed.extend(evicted.map(|number| (environment.clone(), (secret, number))));
         }
     }
 
@@ -241,8 +242,8 @@ impl Effects {
                 }
                 self.grown.entry(*secret).or_insert_with(|| {
                     // By its id: it may have been moved to another path.
-                    let known = state.environment(environment).ok().and_then(|home| home.secret_by_id(*secret));
-                    let before = known.map(|known| known.versions.iter().map(|version| version.number).collect());
+                    let existing = state.environment(environment).ok().and_then(|env| env.secret_by_id(*secret));
+                    let before = existing.map(|existing| existing.versions.iter().map(|version| version.number).collect());
                     (environment.clone(), before.unwrap_or_default(), *version)
                 });
             }
@@ -255,7 +256,7 @@ impl Effects {
                     .map(|(item, payload)| (environment.clone(), (item.secret, item.version), Arc::new(payload.clone())));
                 self.rewrapped.extend(stored);
             }
-            Event::Keys(_) => self.keys = true,
+            Event::Keys(_) => self.keys_changed = true,
             // Nothing else is written to the databases.
             _ => {}
         }
@@ -267,13 +268,13 @@ impl Machine for Fold {
         self.snapshots.disk()
     }
 
-    fn apply(&self, index: u64, payload: &Bytes) -> Result<Reply, Unfit> {
+    fn apply(&self, index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
         self.apply_batch(index, payload)
     }
 
-    fn applied(&self, _last_index: u64) {
+    fn on_applied(&self, _last_index: u64) {
         let activity = std::mem::take(&mut *self.unpublished.lock());
-        let view = self.folding.lock().clone();
+        let view = self.current.lock().clone();
         if view.state.revision().0 > 0 {
             self.epoch.set(view.state.epoch());
         }
@@ -287,15 +288,15 @@ impl Machine for Fold {
 
     fn capture(&self, _index: u64, position: Vec<u8>) -> SnapshotWrite {
         *self.idle.lock() = IdleTrigger::default();
-        let View { state, chain } = self.folding.lock().clone();
+        let View { state, chain } = self.current.lock().clone();
         let (journal, materializer) = (self.journal.clone(), self.materializer.clone());
         let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
         Box::new(move || {
             // After this the log may be purged, and journal and databases are all that is left of it.
-            if !injected_bugs::is_back("journal-not-synced") {
+            if !injected_bugs::is_active("journal-not-synced") {
                 journal.sync_blocking().map_err(io::Error::other)?;
             }
-            snapshots.write(position, &Standing { state, chain }, &materializer, &values, &published)
+            snapshots.write(position, &AppliedState { state, chain }, &materializer, &values, &published)
         })
     }
 
@@ -312,20 +313,20 @@ impl Machine for Fold {
     }
 
     fn install_snapshot(&self, file: &Path) -> io::Result<()> {
-        let mut folding = self.folding.lock();
-        let standing = self.snapshots.install(file, &self.materializer, &self.values)?;
-        check_level(&self.build, standing.state.members().level()).map_err(io::Error::other)?;
-        self.sealing.learn(&standing.state);
-        let next_seq = standing.state.revision().0 + 1;
+        let mut current = self.current.lock();
+        let applied = self.snapshots.install(file, &self.materializer, &self.values)?;
+        check_level(&self.build, applied.state.members().level()).map_err(io::Error::other)?;
+        self.barrier.sync_keys(&applied.state);
+        let next_seq = applied.state.revision().0 + 1;
         let head = self.journal.head();
-        if head.next_seq != next_seq || head.chain != standing.chain {
-            self.journal.reset(next_seq, standing.chain).map_err(io::Error::other)?;
+        if head.next_seq != next_seq || head.chain != applied.chain {
+            self.journal.reset(next_seq, applied.chain).map_err(io::Error::other)?;
         }
-        self.epoch.set(standing.state.epoch());
-        self.digests.forget();
+        self.epoch.set(applied.state.epoch());
+        self.digests.clear();
         *self.idle.lock() = IdleTrigger::default();
-        *folding = View { state: standing.state, chain: standing.chain };
-        self.published.publish(folding.clone());
+        *current = View { state: applied.state, chain: applied.chain };
+        self.published.publish(current.clone());
         Ok(())
     }
 }
@@ -334,28 +335,28 @@ impl Machine for Fold {
 mod tests {
     use super::*;
     use crate::engine::applied_state::values_in;
-    use crate::testing::world;
+    use crate::testing::fixture;
     use node_domain::Command;
-    use node_domain::command::Upkeep;
+    use node_domain::command::SystemCommand;
     use node_domain::ids::SecretPath;
-    use node_domain::keys::{KeysUpkeep, Rewrap};
+    use node_domain::keys::{KeysSystemCommand, Rewrap};
 
     #[test]
     fn bytes_of_a_member_that_is_behind_do_not_take_the_place_of_rewrapped_ones() {
-        let mut world = world();
+        let mut world = fixture();
         let old = world.put("production", "db/password", "hunter2");
         let (environment, key) = (EnvironmentName::parse("production").unwrap(), values_in(&world.state).next().unwrap());
         world.rotate("production");
         let old_bytes = old.payload.as_ref().unwrap();
-        assert!(may_stand(&world.state, &environment, key, old_bytes));
-        let new = world.sealing.rewrap(&world.about("production"), &old.seal, old_bytes).unwrap().unwrap();
+        assert!(can_restore(&world.state, &environment, key, old_bytes));
+        let new = world.barrier.rewrap(&world.metadata("production"), &old.seal, old_bytes).unwrap().unwrap();
         let new_bytes = new.payload.clone().unwrap();
-        assert!(may_stand(&world.state, &environment, key, &new_bytes), "the record follows");
+        assert!(can_restore(&world.state, &environment, key, &new_bytes), "the record follows");
         let item = Rewrap { path: SecretPath::parse("db/password").unwrap(), secret: key.0, version: key.1, sealed: new };
-        let upkeep = KeysUpkeep::Rewrap { environment: environment.clone(), items: vec![item] };
-        world.decide(Command::Upkeep(Box::new(Upkeep::Keys(upkeep))));
-        assert!(!may_stand(&world.state, &environment, key, old_bytes));
-        assert!(may_stand(&world.state, &environment, key, &new_bytes));
-        assert!(!may_stand(&world.state, &environment, (key.0, 2), &new_bytes), "no such version");
+        let upkeep = KeysSystemCommand::Rewrap { environment: environment.clone(), items: vec![item] };
+        world.decide(Command::System(Box::new(SystemCommand::Keys(upkeep))));
+        assert!(!can_restore(&world.state, &environment, key, old_bytes));
+        assert!(can_restore(&world.state, &environment, key, &new_bytes));
+        assert!(!can_restore(&world.state, &environment, (key.0, 2), &new_bytes), "no such version");
     }
 }

@@ -2,16 +2,16 @@
 //!
 //! The leader pays about a microsecond for each, whoever took it, so every node can serve reads.
 
-use crate::engine::Published;
+use crate::engine::PublishedView;
 use crate::engine::proposer::{Forwarded, Outcome, ReplyTo, Submission, Undecided};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use node_domain::command::Upkeep;
-use node_domain::keys::KeysUpkeep;
-use node_domain::members::MembersUpkeep;
-use node_domain::repair::RepairUpkeep;
-use node_domain::rotation::RotationUpkeep;
-use node_domain::{Ask, Command};
+use node_domain::command::SystemCommand;
+use node_domain::keys::KeysSystemCommand;
+use node_domain::members::MembersSystemCommand;
+use node_domain::repair::RepairSystemCommand;
+use node_domain::rotation::RotationSystemCommand;
+use node_domain::{Command, RequestMeta};
 use parking_lot::Mutex;
 use proto::peer::v1::forward_client::ForwardClient;
 use proto::peer::v1::forward_server::{Forward, ForwardServer};
@@ -30,7 +30,7 @@ use tonic::{Request, Response, Status, Streaming};
 /// Commands in one message.
 const BUNDLE_MAX: usize = 256;
 /// With so many commands under way more are about to come, and one message waits until all callers that are ready have had their turn.
-const CROWD_MIN: usize = 4;
+const YIELD_PENDING_MIN: usize = 4;
 /// Bytes of commands in one message, beyond which it goes off.
 const BUNDLE_BYTES: usize = 1 << 20;
 /// The largest message: one command may carry a whole transaction.
@@ -38,9 +38,9 @@ const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// Commands waiting for the stream to one leader.
 const QUEUE_MAX: usize = 8192;
 /// How long the leader may take to accept a stream.
-const CONNECT_TIME: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A leader that was cut off never answers, and by then its successor can be asked.
-const READ_INDEX_TIME: Duration = Duration::from_secs(2);
+const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
 
 const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX + BUNDLE_BYTES < MESSAGE_BYTES_MAX);
 
@@ -50,24 +50,24 @@ struct Outgoing {
 }
 
 /// The sending side: a stream to whoever leads.
-pub struct Forwarder {
+pub struct LeaderClient {
     channels: PeerChannels,
     replica: Replica,
     /// The stream to the node that led last.
     link: Mutex<Option<(u64, u64, mpsc::Sender<Outgoing>)>>,
 }
 
-impl Forwarder {
-    pub fn new(channels: PeerChannels, replica: Replica) -> Forwarder {
-        Forwarder { channels, replica, link: Mutex::new(None) }
+impl LeaderClient {
+    pub fn new(channels: PeerChannels, replica: Replica) -> LeaderClient {
+        LeaderClient { channels, replica, link: Mutex::new(None) }
     }
 
-    pub async fn send(&self, leader: Leader, ask: Ask, command: Command) -> Outcome {
+    pub async fn send(&self, leader: Leader, request: RequestMeta, command: Command) -> Outcome {
         let Some(link) = self.link_to(&leader) else {
             return Err(Undecided::NotHappened(format!("node {} is the leader, but its address is not known yet", leader.id)));
         };
         let (reply, outcome) = oneshot::channel();
-        let outgoing = Outgoing { command: codec::encode(Kind::Command, &(ask, command)), reply };
+        let outgoing = Outgoing { command: codec::encode(Kind::Command, &(request, command)), reply };
         let sent = link.send(outgoing).await;
         // Whoever waits for an outcome must not keep the stream to a former leader open.
         drop(link);
@@ -80,8 +80,8 @@ impl Forwarder {
     /// The result of a read barrier at the leader. `None` if it fails, or the leader's release lacks the call.
     pub(crate) async fn read_index(&self, leader: Leader) -> Option<u64> {
         let mut client = ForwardClient::new(self.channels.shared(leader.id, &leader.member.as_ref()?.peer_address));
-        let answer = tokio::time::timeout(READ_INDEX_TIME, client.read_index(ReadIndexRequest {})).await;
-        Some(answer.ok()?.ok()?.into_inner().index)
+        let response = tokio::time::timeout(READ_INDEX_TIMEOUT, client.read_index(ReadIndexRequest {})).await;
+        Some(response.ok()?.ok()?.into_inner().index)
     }
 
     fn link_to(&self, leader: &Leader) -> Option<mpsc::Sender<Outgoing>> {
@@ -103,8 +103,8 @@ impl Forwarder {
             // Replication that ended leads nowhere either.
             let _ = role.wait_for(|role| !follows(role, id)).await;
         };
-        let hear = move |news: &[u8]| replica.hear_commit(id, news);
-        tokio::spawn(carry(client, queue, deposed, hear));
+        let on_commit = move |commit: &[u8]| replica.apply_commit_notice(id, commit);
+        tokio::spawn(run_stream(client, queue, deposed, on_commit));
         *link = Some((leader.id, leader.term, sender.clone()));
         Some(sender)
     }
@@ -117,22 +117,22 @@ fn follows(role: &Role, id: u64) -> bool {
 /// Carries commands and outcomes over one stream until it breaks or its leader is `deposed`; then every command under way is unknown.
 /// A leader that was stopped or cut off answers nothing and closes nothing: without this its commands would wait for the connection to
 /// be found dead, while the next leader could answer them. `hear` is told what has committed.
-async fn carry(
+async fn run_stream(
     mut client: ForwardClient<tonic::transport::Channel>,
     mut queue: mpsc::Receiver<Outgoing>,
     deposed: impl Future<Output = ()>,
-    hear: impl Fn(&[u8]),
+    on_commit: impl Fn(&[u8]),
 ) {
     let (bundles, outbound) = mpsc::channel(4);
     let mut deposed = std::pin::pin!(deposed);
     let opened = tokio::select! {
-        () = &mut deposed => return refuse(queue, "another node has become the leader").await,
-        opened = tokio::time::timeout(CONNECT_TIME, client.commands(ReceiverStream::new(outbound))) => opened,
+        () = &mut deposed => return fail_queued(queue, "another node has become the leader").await,
+        opened = tokio::time::timeout(CONNECT_TIMEOUT, client.commands(ReceiverStream::new(outbound))) => opened,
     };
     let mut inbound = match opened {
         Ok(Ok(response)) => response.into_inner(),
-        Ok(Err(status)) => return refuse(queue, status.message()).await,
-        Err(_) => return refuse(queue, "the leader does not answer").await,
+        Ok(Err(status)) => return fail_queued(queue, status.message()).await,
+        Err(_) => return fail_queued(queue, "the leader does not answer").await,
     };
     let mut pending: HashMap<u64, oneshot::Sender<Outcome>> = HashMap::new();
     let mut next_id = 0;
@@ -142,7 +142,7 @@ async fn carry(
             answer = inbound.message() => {
                 let Ok(Some(bundle)) = answer else { break };
                 // First: the callers wait until this node has applied their records.
-                hear(&bundle.committed);
+                on_commit(&bundle.committed);
                 for ForwardedOutcome { id, outcome } in bundle.outcomes {
                     let outcome = codec::decode(Kind::Outcome, &outcome).unwrap_or_else(|error| Err(Undecided::Unknown(error.to_string())));
                     if let Some(reply) = pending.remove(&id) {
@@ -152,10 +152,10 @@ async fn carry(
             }
             outgoing = queue.recv() => {
                 let Some(first) = outgoing else { break };
-                if pending.len() >= CROWD_MIN {
+                if pending.len() >= YIELD_PENDING_MIN {
                     tokio::task::yield_now().await;
                 }
-                let bundle = bundle_up(first, &mut queue, &mut pending, &mut next_id);
+                let bundle = build_bundle(first, &mut queue, &mut pending, &mut next_id);
                 if bundles.send(bundle).await.is_err() {
                     break;
                 }
@@ -165,10 +165,10 @@ async fn carry(
     queue.close();
     // Dropping the pending senders tells those who wait that the outcome is unknown.
     drop(pending);
-    refuse(queue, "the stream to the leader ended").await;
+    fail_queued(queue, "the stream to the leader ended").await;
 }
 
-fn bundle_up(
+fn build_bundle(
     first: Outgoing,
     queue: &mut mpsc::Receiver<Outgoing>,
     pending: &mut HashMap<u64, oneshot::Sender<Outcome>>,
@@ -190,7 +190,7 @@ fn bundle_up(
 }
 
 /// Nothing of what still waits was sent.
-async fn refuse(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
+async fn fail_queued(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
     queue.close();
     while let Some(outgoing) = queue.recv().await {
         let _ = outgoing.reply.send(Err(Undecided::NotHappened(why.to_owned())));
@@ -199,18 +199,18 @@ async fn refuse(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
 
 /// The receiving side, on the port for other nodes; only members are to reach it.
 pub struct ForwardService {
-    desk: mpsc::Sender<Submission>,
-    published: Arc<Published>,
+    proposer: mpsc::Sender<Submission>,
+    published: Arc<PublishedView>,
     replica: Replica,
 }
 
 /// The service that takes forwarded commands to `desk`.
 pub fn forward_service(
-    desk: mpsc::Sender<Submission>,
-    published: Arc<Published>,
+    proposer: mpsc::Sender<Submission>,
+    published: Arc<PublishedView>,
     replica: Replica,
 ) -> ForwardServer<ForwardService> {
-    ForwardServer::new(ForwardService { desk, published, replica })
+    ForwardServer::new(ForwardService { proposer, published, replica })
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
@@ -228,16 +228,16 @@ impl Forward for ForwardService {
         let peer = request.extensions().get().copied();
         let PeerIdentity(peer) = peer.ok_or_else(|| Status::unauthenticated("a node must present a client certificate"))?;
         let (outcomes, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(take_in((peer, self.published.clone()), request.into_inner(), self.desk.clone(), outcomes));
+        tokio::spawn(receive_commands((peer, self.published.clone()), request.into_inner(), self.proposer.clone(), outcomes));
         let replica = self.replica.clone();
-        Ok(Response::new(Box::pin(gathered(receiver, move || replica.commit_news()))))
+        Ok(Response::new(Box::pin(bundle_outcomes(receiver, move || replica.commit_notice()))))
     }
 }
 
-async fn take_in(
-    (peer, published): (u64, Arc<Published>),
+async fn receive_commands(
+    (peer, published): (u64, Arc<PublishedView>),
     mut bundles: Streaming<CommandBundle>,
-    desk: mpsc::Sender<Submission>,
+    proposer: mpsc::Sender<Submission>,
     outcomes: mpsc::UnboundedSender<(u64, Outcome)>,
 ) {
     while let Ok(Some(bundle)) = bundles.message().await {
@@ -246,12 +246,12 @@ async fn take_in(
             return;
         }
         for ForwardedCommand { id, command } in bundle.commands {
-            match read(peer, &command) {
-                Ok((ask, command)) => {
+            match decode_command(peer, &command) {
+                Ok((request, command)) => {
                     let (hears_commits, outcomes) = (bundle.hears_commits, outcomes.clone());
-                    let reply = ReplyTo::Peer(Forwarded { node: peer, hears_commits, id, outcomes });
-                    let submission = Submission { ask, command, reply };
-                    if desk.send(submission).await.is_err() {
+                    let reply = ReplyTo::Peer(Forwarded { node: peer, accepts_commits: hears_commits, id, outcomes });
+                    let submission = Submission { request, command, reply };
+                    if proposer.send(submission).await.is_err() {
                         return;
                     }
                 }
@@ -262,44 +262,47 @@ async fn take_in(
 }
 
 /// What `peer` forwards, where it may.
-fn read(peer: u64, command: &[u8]) -> Result<(Ask, Command), String> {
-    let (ask, command) = codec::decode::<(Ask, Command)>(Kind::Command, command).map_err(|error| error.to_string())?;
-    speaks_for_itself(peer, &ask, &command)?;
-    Ok((ask, command))
+fn decode_command(peer: u64, command: &[u8]) -> Result<(RequestMeta, Command), String> {
+    let (request, command) =
+        codec::decode::<(RequestMeta, Command)>(Kind::Command, command).map_err(|error| error.to_string())?;
+    check_sender(peer, &request, &command)?;
+    Ok((request, command))
 }
 
 /// A node says where a request came in, and what it knows of itself: both are its own.
-fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), String> {
-    let said_of = match command {
-        Command::Upkeep(upkeep) => match &**upkeep {
-            Upkeep::Members(MembersUpkeep::Announce { node, .. })
-            | Upkeep::Repair(RepairUpkeep::Report { node, .. })
-            | Upkeep::Keys(KeysUpkeep::NodeUnsealed { node, .. } | KeysUpkeep::NodeSealedAlone { node, .. }) => Some(*node),
+fn check_sender(peer: u64, request: &RequestMeta, command: &Command) -> Result<(), String> {
+    let subject = match command {
+        Command::System(system) => match &**system {
+            SystemCommand::Members(MembersSystemCommand::Announce { node, .. })
+            | SystemCommand::Repair(RepairSystemCommand::Report { node, .. })
+            | SystemCommand::Keys(
+                KeysSystemCommand::NodeUnsealed { node, .. } | KeysSystemCommand::NodeSealedAlone { node, .. },
+            ) => Some(*node),
             // The node that leads sees them, and has nobody to forward it to.
-            Upkeep::Members(MembersUpkeep::See { .. } | MembersUpkeep::AutoPromote { .. }) => {
+            SystemCommand::Members(MembersSystemCommand::See { .. } | MembersSystemCommand::AutoPromote { .. }) => {
                 return Err("only the leader may update the member list".into());
             }
             // It only records a read, which `connection check` needs on any node.
-            Upkeep::Rotation(rotation) if matches!(**rotation, RotationUpkeep::Disclose { .. }) => None,
-            Upkeep::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
+            SystemCommand::Rotation(rotation) if matches!(**rotation, RotationSystemCommand::Disclose { .. }) => None,
+            SystemCommand::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
             _ => None,
         },
         _ => None,
     };
-    let came_in_at = proto_record::source::Source::parse(&ask.source).node;
-    if came_in_at == Some(peer) && said_of.is_none_or(|node| node == peer) {
+    let source_node = proto_record::source::Source::parse(&request.source).node;
+    if source_node == Some(peer) && subject.is_none_or(|node| node == peer) {
         return Ok(());
     }
-    tracing::warn!(peer, source = ask.source, "refused a command that one node sent in the name of another");
+    tracing::warn!(peer, source = request.source, "refused a command that one node sent in the name of another");
     Err(format!("node {peer} may not send commands in the name of another node"))
 }
 
 /// All outcomes that are ready go in one message, up to its bounds. `news` tells what has committed.
-fn gathered(
+fn bundle_outcomes(
     outcomes: mpsc::UnboundedReceiver<(u64, Outcome)>,
-    news: impl Fn() -> Bytes + Send + 'static,
+    commit: impl Fn() -> Bytes + Send + 'static,
 ) -> impl Stream<Item = Result<OutcomeBundle, Status>> {
-    futures::stream::unfold((outcomes, news), |(mut outcomes, news)| async move {
+    futures::stream::unfold((outcomes, commit), |(mut outcomes, commit)| async move {
         let mut ready = Vec::new();
         let (mut bytes, mut is_decided) = (0, false);
         let mut next = outcomes.recv().await;
@@ -314,8 +317,8 @@ fn gathered(
         }
         // A node that hears this news takes the leader for alive, and elects no other. So the news goes only with decisions, which a quorum has
         // agreed to. It is read last, so that it covers the records of all these outcomes.
-        let committed = if is_decided { news() } else { Bytes::new() };
-        (!ready.is_empty()).then(|| (Ok(OutcomeBundle { outcomes: ready, committed }), (outcomes, news)))
+        let committed = if is_decided { commit() } else { Bytes::new() };
+        (!ready.is_empty()).then(|| (Ok(OutcomeBundle { outcomes: ready, committed }), (outcomes, commit)))
     })
     .boxed()
 }
@@ -324,35 +327,41 @@ fn gathered(
 mod tests {
     use super::*;
     use crate::engine::proposer::Decided;
-    use node_domain::Answer;
+    use node_domain::CommandReply;
     use node_domain::repair::{RepairPart, RepairStep};
 
     #[test]
     fn a_node_speaks_for_itself() {
-        let ask = |source: &str| Ask { credential: None, request: [1; 16], fingerprint: 0, source: source.into(), address: None };
+        let ask = |source: &str| RequestMeta {
+            credential: None,
+            request: [1; 16],
+            fingerprint: 0,
+            source: source.into(),
+            address: None,
+        };
         let report = |node| {
-            let report = RepairUpkeep::Report { node, part: RepairPart::Value, step: RepairStep::Done };
-            Command::Upkeep(Box::new(Upkeep::Repair(report)))
+            let report = RepairSystemCommand::Report { node, part: RepairPart::Value, step: RepairStep::Done };
+            Command::System(Box::new(SystemCommand::Repair(report)))
         };
         let heard = |peer, source, command| {
             let sent = codec::encode(Kind::Command, &(ask(source), command));
-            read(peer, &sent).is_ok()
+            decode_command(peer, &sent).is_ok()
         };
         assert!(heard(2, "2/10.0.0.9", Command::LookupSelf) && heard(2, "2/repair", report(2)));
         assert!(!heard(2, "2/repair", report(3)), "what another node repaired");
         for source in ["1/10.0.0.9", "", "2x/repair", "/2", "22/repair"] {
             assert!(!heard(2, source, Command::LookupSelf), "{source:?}");
         }
-        let see = Command::Upkeep(Box::new(Upkeep::Members(MembersUpkeep::See { members: Vec::new() })));
+        let see = Command::System(Box::new(SystemCommand::Members(MembersSystemCommand::See { members: Vec::new() })));
         assert!(!heard(2, "2/members", see));
     }
 
     #[tokio::test]
     async fn a_leader_that_decides_nothing_keeps_nobody_from_electing_another() {
         let (outcomes, receiver) = mpsc::unbounded_channel();
-        let mut bundles = gathered(receiver, || Bytes::from_static(b"news"));
+        let mut bundles = bundle_outcomes(receiver, || Bytes::from_static(b"news"));
         let refused = || Err(Undecided::NotHappened("this node is not the leader".into()));
-        let decided = || Ok(Decided::new(1, Ok(Answer::Done)));
+        let decided = || Ok(Decided::new(1, Ok(CommandReply::Done)));
         for (answered, committed) in [(vec![refused()], ""), (vec![decided(), refused()], "news")] {
             answered.into_iter().for_each(|outcome| outcomes.send((1, outcome)).unwrap());
             assert_eq!(bundles.next().await.unwrap().unwrap().committed, committed);
@@ -367,12 +376,12 @@ mod tests {
         let channel = tonic::transport::Endpoint::from_shared(address).unwrap().connect_lazy();
         let (sender, queue) = mpsc::channel(1);
         let (deposed, is_deposed) = oneshot::channel::<()>();
-        let carrying = tokio::spawn(carry(ForwardClient::new(channel), queue, async { drop(is_deposed.await) }, |_| ()));
+        let carrying = tokio::spawn(run_stream(ForwardClient::new(channel), queue, async { drop(is_deposed.await) }, |_| ()));
         let (reply, outcome) = oneshot::channel();
         sender.send(Outgoing { command: Vec::new(), reply }).await.unwrap();
         drop(sender);
         drop(deposed);
-        let outcome = tokio::time::timeout(CONNECT_TIME / 2, outcome).await.expect("it does not wait for the connection");
+        let outcome = tokio::time::timeout(CONNECT_TIMEOUT / 2, outcome).await.expect("it does not wait for the connection");
         assert_eq!(outcome.unwrap(), Err(Undecided::NotHappened("another node has become the leader".into())));
         carrying.await.unwrap();
     }

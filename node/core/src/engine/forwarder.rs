@@ -4,13 +4,13 @@
 //! not tried again once it may have happened.
 
 use crate::engine::contact::Contact;
-use crate::engine::forward_stream::Forwarder;
+use crate::engine::forward_stream::LeaderClient;
 use crate::engine::proposer::{Decided, Outcome, ReplyTo, Submission, Undecided};
-use crate::engine::{Published, View};
+use crate::engine::{PublishedView, View};
 use crate::fault;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::Stamp;
-use node_domain::{Ask, Command, Head};
+use node_domain::{Command, Head, RequestMeta};
 use proto_time::Backoff;
 use raft::{Replica, Role};
 use std::sync::Arc;
@@ -27,24 +27,24 @@ pub const NOT_JOINED: &str = "this node has no data and has not joined a cluster
 const RETRY: Backoff = Backoff::from_millis(5, 100);
 /// After failing for so long this node says so, although the caller would wait on: an election is over by then, and where this node
 /// alone is cut off another one can answer. Clients go on to it with the same request id.
-pub const PATIENCE: Duration = Duration::from_secs(1);
+pub const RETRY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for callers who know one address and have no request id, as most that speak HTTP: nobody but this node can bring what may
 /// have happened to its outcome.
-pub const PATIENCE_OF_ONE_ADDRESS: Duration = Duration::from_secs(5);
+pub const SINGLE_ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a try that takes long looks whether this node still hears its cluster.
-const LOOK: Duration = Duration::from_millis(500);
+const CONTACT_CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// A test loses the outcome of each opening, as a leader does that dies before it answers.
-const OPENING_LOST: &str = "conduit: the outcome of an opening is lost";
+const UNWRAP_OUTCOME_LOST: &str = "conduit: the outcome of an opening is lost";
 
 /// Whether a command opens a wrapping. A second try would be refused as an interception.
-fn is_opening(command: &Command) -> bool {
+fn is_unwrap(command: &Command) -> bool {
     matches!(command, Command::Login(login) if matches!(**login, LoginCommand::Unwrap { .. }))
 }
 
 /// A command without an outcome at its deadline.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Lost {
+pub enum SubmitError {
     /// Nothing happened.
     #[error("no leader answered in time: {0}")]
     Unavailable(String),
@@ -54,39 +54,39 @@ pub enum Lost {
 }
 
 /// The way to the leader.
-pub struct Conduit {
+pub struct Forwarder {
     replica: Replica,
-    published: Arc<Published>,
-    desk: mpsc::Sender<Submission>,
-    forwarder: Forwarder,
+    published: Arc<PublishedView>,
+    proposer: mpsc::Sender<Submission>,
+    client: LeaderClient,
     contact: Arc<Contact>,
 }
 
-impl Conduit {
+impl Forwarder {
     pub fn new(
         replica: Replica,
-        published: Arc<Published>,
-        desk: mpsc::Sender<Submission>,
-        forwarder: Forwarder,
+        published: Arc<PublishedView>,
+        proposer: mpsc::Sender<Submission>,
+        client: LeaderClient,
         contact: Arc<Contact>,
-    ) -> Conduit {
-        Conduit { replica, published, desk, forwarder, contact }
+    ) -> Forwarder {
+        Forwarder { replica, published, proposer, client, contact }
     }
 
-    pub fn published(&self) -> &Published {
+    pub fn published(&self) -> &PublishedView {
         &self.published
     }
 
     /// Brings a command to its outcome, and waits until this node has applied it.
     pub fn submit(
         &self,
-        ask: Ask,
+        request: RequestMeta,
         command: Command,
         deadline: Instant,
-    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
-            let decided = self.decide(ask, command, (deadline, PATIENCE), None).await?;
-            self.applied(decided, deadline).await
+            let decided = self.decide(request, command, (deadline, RETRY_TIMEOUT), None).await?;
+            self.wait_applied(decided, deadline).await
         }
     }
 
@@ -94,17 +94,17 @@ impl Conduit {
     /// is told so after `patience`.
     pub fn submit_for_caller(
         &self,
-        ask: Ask,
+        request: RequestMeta,
         command: Command,
-        (deadline, patience): (Instant, Duration),
-    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+        (deadline, retry_timeout): (Instant, Duration),
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
             // A bug that was put back is to be met.
-            if self.contact.is_lost() && !injected_bugs::is_back("lease-read") {
-                return Err(Lost::Unavailable(self.alone()));
+            if self.contact.is_lost() && !injected_bugs::is_active("lease-read") {
+                return Err(SubmitError::Unavailable(self.isolation_message()));
             }
-            let decided = self.decide(ask, command, (deadline, patience), Some(&self.contact)).await?;
-            self.applied(decided, deadline).await
+            let decided = self.decide(request, command, (deadline, retry_timeout), Some(&self.contact)).await?;
+            self.wait_applied(decided, deadline).await
         }
     }
 
@@ -120,23 +120,23 @@ impl Conduit {
             if leader.id == self.replica.id() {
                 return self.leader_is_current().await;
             }
-            let Some(index) = self.forwarder.read_index(leader).await else { return false };
+            let Some(index) = self.client.read_index(leader).await else { return false };
             self.replica.watch_applied().wait_for(|applied| *applied >= Some(index)).await.is_ok()
         }
     }
 
     /// Waits until this node has heard from its cluster again, and has applied all that it then knew of. It writes no record.
-    pub async fn caught_up(&self) {
+    pub async fn catch_up(&self) {
         let (mut since, mut term) = (Instant::now(), self.replica.status().term);
         loop {
-            let is_heard = self.replica.silence().await.is_some_and(|silence| silence <= since.elapsed());
+            let has_contact = self.replica.since_last_contact().await.is_some_and(|silence| silence <= since.elapsed());
             let status = self.replica.status();
             if status.term != term {
                 // The first message of a new leader does not say yet what its predecessor has committed.
                 (since, term) = (Instant::now(), status.term);
-            } else if is_heard {
-                let known = status.last_log.max(status.cluster_committed);
-                if self.replica.watch_applied().wait_for(|applied| *applied >= known).await.is_ok() {
+            } else if has_contact {
+                let target = status.last_log.max(status.cluster_committed);
+                if self.replica.watch_applied().wait_for(|applied| *applied >= target).await.is_ok() {
                     return;
                 }
             }
@@ -144,28 +144,28 @@ impl Conduit {
         }
     }
 
-    async fn applied(&self, decided: Decided, deadline: Instant) -> Result<(Decided, Arc<View>), Lost> {
-        if injected_bugs::is_back("answer-before-apply") {
+    async fn wait_applied(&self, decided: Decided, deadline: Instant) -> Result<(Decided, Arc<View>), SubmitError> {
+        if injected_bugs::is_active("answer-before-apply") {
             return Ok((decided, self.published.view()));
         }
-        let late = || Lost::Unknown("the request was committed, but this node has not applied it yet".into());
-        let view = tokio::time::timeout_at(deadline, self.published.at(decided.index)).await.map_err(|_| late())?;
+        let late = || SubmitError::Unknown("the request was committed, but this node has not applied it yet".into());
+        let view = tokio::time::timeout_at(deadline, self.published.wait_for(decided.index)).await.map_err(|_| late())?;
         Ok((decided, view))
     }
 
     /// As [`submit`](Conduit::submit), while this node leads: it is tried once, and never brought to another leader.
-    pub fn submit_here(
+    pub fn submit_local(
         &self,
-        ask: Ask,
+        request: RequestMeta,
         command: Command,
         deadline: Instant,
-    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
-            match tokio::time::timeout_at(deadline, self.try_here(ask, command)).await {
-                Ok(Ok(decided)) => self.applied(decided, deadline).await,
-                Ok(Err(Undecided::NotHappened(why))) => Err(Lost::Unavailable(why)),
-                Ok(Err(Undecided::Unknown(why))) => Err(Lost::Unknown(why)),
-                Err(_) => Err(Lost::Unknown("no answer before the deadline".into())),
+            match tokio::time::timeout_at(deadline, self.try_local(request, command)).await {
+                Ok(Ok(decided)) => self.wait_applied(decided, deadline).await,
+                Ok(Err(Undecided::NotHappened(why))) => Err(SubmitError::Unavailable(why)),
+                Ok(Err(Undecided::Unknown(why))) => Err(SubmitError::Unknown(why)),
+                Err(_) => Err(SubmitError::Unknown("no answer before the deadline".into())),
             }
         }
     }
@@ -173,59 +173,59 @@ impl Conduit {
     /// Tries until there is an outcome, or none can be expected. With `contact` that ends as soon as this node has lost its cluster.
     async fn decide(
         &self,
-        mut ask: Ask,
+        mut request: RequestMeta,
         command: Command,
-        (deadline, patience): (Instant, Duration),
+        (deadline, retry_timeout): (Instant, Duration),
         contact: Option<&Contact>,
-    ) -> Result<Decided, Lost> {
-        let is_alone = || contact.is_some_and(Contact::is_lost);
+    ) -> Result<Decided, SubmitError> {
+        let is_isolated = || contact.is_some_and(Contact::is_lost);
         let mut backoff = RETRY;
         // Once a try may have happened, no later failure takes that doubt away.
-        let mut doubt: Option<String> = None;
-        let mut failing: Option<Instant> = None;
+        let mut unknown: Option<String> = None;
+        let mut failing_since: Option<Instant> = None;
         let mut role = self.replica.watch_role();
         loop {
             // What happens from here on is news; all that came before is not, or the wait below would never be one.
             role.mark_unchanged();
-            let last = match self.try_until(&ask, &command, deadline, &is_alone).await {
-                Some(Ok(decided)) if is_opening(&command) && decided.answer.is_ok() && fault::is_set(OPENING_LOST) => {
-                    return Err(Lost::Unknown(OPENING_LOST.into()));
+            let last_error = match self.try_until(&request, &command, deadline, &is_isolated).await {
+                Some(Ok(decided)) if is_unwrap(&command) && decided.answer.is_ok() && fault::is_set(UNWRAP_OUTCOME_LOST) => {
+                    return Err(SubmitError::Unknown(UNWRAP_OUTCOME_LOST.into()));
                 }
-                Some(Ok(decided)) => return Ok(Decided { follows_lost_copy: doubt.is_some(), ..decided }),
-                Some(Err(Undecided::Unknown(why))) if is_opening(&command) => return Err(Lost::Unknown(why)),
+                Some(Ok(decided)) => return Ok(Decided { follows_lost_copy: unknown.is_some(), ..decided }),
+                Some(Err(Undecided::Unknown(why))) if is_unwrap(&command) => return Err(SubmitError::Unknown(why)),
                 Some(Err(Undecided::NotHappened(why))) => why,
                 Some(Err(Undecided::Unknown(why))) => {
-                    doubt = Some(why.clone());
+                    unknown = Some(why.clone());
                     why
                 }
                 // The try was cut off on its way.
-                None => return Err(Lost::Unknown(doubt.unwrap_or_else(|| "no answer before the deadline".into()))),
+                None => return Err(SubmitError::Unknown(unknown.unwrap_or_else(|| "no answer before the deadline".into()))),
             };
-            if injected_bugs::is_back("retried-as-new") {
-                ask.request = uuid::Uuid::new_v4().into_bytes();
+            if injected_bugs::is_active("retried-as-new") {
+                request.request = uuid::Uuid::new_v4().into_bytes();
             }
-            if injected_bugs::is_back("doubt-forgotten") {
-                doubt = None;
+            if injected_bugs::is_active("doubt-forgotten") {
+                unknown = None;
             }
-            let failing = *failing.get_or_insert_with(Instant::now);
+            let failing_since = *failing_since.get_or_insert_with(Instant::now);
             let wait = backoff.next_delay();
             let has_stopped = matches!(*role.borrow(), Role::Stopped { .. });
-            if is_alone() || has_stopped || Instant::now() + wait >= deadline.min(failing + patience) {
-                let why = if self.contact.is_lost() { self.alone() } else { last };
-                return Err(doubt.map_or(Lost::Unavailable(why), Lost::Unknown));
+            if is_isolated() || has_stopped || Instant::now() + wait >= deadline.min(failing_since + retry_timeout) {
+                let why = if self.contact.is_lost() { self.isolation_message() } else { last_error };
+                return Err(unknown.map_or(SubmitError::Unavailable(why), SubmitError::Unknown));
             }
-            let news = async {
+            let role_change = async {
                 if role.changed().await.is_err() {
                     // Replication has ended: there will be none.
                     std::future::pending::<()>().await;
                 }
             };
-            let _ = tokio::time::timeout(wait, news).await;
+            let _ = tokio::time::timeout(wait, role_change).await;
         }
     }
 
     /// What a node says that hears nobody who leads.
-    fn alone(&self) -> String {
+    fn isolation_message(&self) -> String {
         match self.replica.voters().len() {
             0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
             0 => NOT_JOINED.to_owned(),
@@ -238,51 +238,51 @@ impl Conduit {
     /// Tries once; none where the deadline comes first.
     async fn try_until(
         &self,
-        ask: &Ask,
+        request: &RequestMeta,
         command: &Command,
         deadline: Instant,
-        is_alone: &(impl Fn() -> bool + Sync),
+        is_isolated: &(impl Fn() -> bool + Sync),
     ) -> Option<Outcome> {
-        let mut trying = std::pin::pin!(self.try_once(ask, command));
+        let mut attempt = std::pin::pin!(self.try_once(request, command));
         loop {
-            let look = deadline.min(Instant::now() + LOOK);
-            match tokio::time::timeout_at(look, &mut trying).await {
+            let check_at = deadline.min(Instant::now() + CONTACT_CHECK_EVERY);
+            match tokio::time::timeout_at(check_at, &mut attempt).await {
                 Ok(outcome) => return Some(outcome),
-                Err(_) if look == deadline => return None,
-                Err(_) if is_alone() => return Some(Err(Undecided::Unknown("no other node responds to this node".into()))),
+                Err(_) if check_at == deadline => return None,
+                Err(_) if is_isolated() => return Some(Err(Undecided::Unknown("no other node responds to this node".into()))),
                 Err(_) => {}
             }
         }
     }
 
-    async fn try_once(&self, ask: &Ask, command: &Command) -> Outcome {
+    async fn try_once(&self, request: &RequestMeta, command: &Command) -> Outcome {
         if let Role::Stopped { reason } = &*self.replica.watch_role().borrow() {
             return Err(Undecided::NotHappened(format!("this node has stopped: {reason}")));
         }
         match self.replica.leader() {
-            Some(leader) if leader.id == self.replica.id() => self.try_here(ask.clone(), command.clone()).await,
-            Some(leader) => self.forwarder.send(leader, ask.clone(), command.clone()).await,
+            Some(leader) if leader.id == self.replica.id() => self.try_local(request.clone(), command.clone()).await,
+            Some(leader) => self.client.send(leader, request.clone(), command.clone()).await,
             None => Err(Undecided::NotHappened("no leader is known".into())),
         }
     }
 
-    async fn try_here(&self, ask: Ask, command: Command) -> Outcome {
-        if injected_bugs::is_back("lease-read") && matches!(command, Command::Read { .. }) {
-            return self.by_lease(ask, command);
+    async fn try_local(&self, request: RequestMeta, command: Command) -> Outcome {
+        if injected_bugs::is_active("lease-read") && matches!(command, Command::Read { .. }) {
+            return self.read_by_lease(request, command);
         }
         let (sender, outcome) = oneshot::channel();
-        let submission = Submission { ask, command, reply: ReplyTo::Here(sender) };
+        let submission = Submission { request, command, reply: ReplyTo::Local(sender) };
         let stopping = || Undecided::NotHappened("this node is stopping".into());
-        self.desk.send(submission).await.map_err(|_| stopping())?;
+        self.proposer.send(submission).await.map_err(|_| stopping())?;
         outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown("the request handler stopped before it answered".into())))
     }
 
     /// What a node would say that takes its leadership for granted: a bug that was put back.
-    fn by_lease(&self, ask: Ask, command: Command) -> Outcome {
+    fn read_by_lease(&self, request: RequestMeta, command: Command) -> Outcome {
         let state = self.published.view().state.clone();
         let index = state.revision().0;
-        let decided = Head::new(state).decide(Stamp(0), ask, command);
-        let (_, answer) = decided.map_err(|misfit| Undecided::NotHappened(misfit.to_string()))?;
+        let decided = Head::new(state).decide(Stamp(0), request, command);
+        let (_, answer) = decided.map_err(|error| Undecided::NotHappened(error.to_string()))?;
         Ok(Decided::new(index, answer))
     }
 }

@@ -2,8 +2,8 @@
 
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
-use super::{Conduit, JournalPins, Lost, Sealing, Values, View};
-use node_domain::{Ask, Command};
+use super::{Barrier, Forwarder, JournalPins, SubmitError, Values, View};
+use node_domain::{Command, RequestMeta};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::Journal;
@@ -13,8 +13,8 @@ use tokio::time::Instant;
 /// The engine of one node: the way of a command to its committed record, and what has been recorded.
 pub struct Engine {
     pub node_id: u64,
-    pub conduit: Conduit,
-    pub sealing: Arc<Sealing>,
+    pub forwarder: Forwarder,
+    pub barrier: Arc<Barrier>,
     pub values: Arc<Values>,
     pub journal: Journal,
     pub journal_pins: JournalPins,
@@ -24,28 +24,38 @@ pub struct Engine {
 
 impl Engine {
     pub fn view(&self) -> Arc<View> {
-        self.conduit.published().view()
+        self.forwarder.published().view()
     }
 
     /// Has the cluster ask something of itself; `who` on this node does it, for the source of the record.
     ///
     /// # Errors
     /// When there is no outcome within `patience`.
-    pub async fn submit_own(&self, who: &str, command: Command, patience: Duration) -> Result<(Decided, Arc<View>), Lost> {
-        self.conduit.submit(self.own(who), command, Instant::now() + patience).await
+    pub async fn submit_system(
+        &self,
+        component: &str,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<(Decided, Arc<View>), SubmitError> {
+        self.forwarder.submit(self.system_request(component), command, Instant::now() + timeout).await
     }
 
     /// As [`submit_own`](Engine::submit_own), for what only the node that leads can know, and knows only while it does: it is tried once, here.
-    pub async fn submit_here(&self, who: &str, command: Command, patience: Duration) -> Result<(Decided, Arc<View>), Lost> {
-        self.conduit.submit_here(self.own(who), command, Instant::now() + patience).await
+    pub async fn submit_local(
+        &self,
+        component: &str,
+        command: Command,
+        timeout: Duration,
+    ) -> Result<(Decided, Arc<View>), SubmitError> {
+        self.forwarder.submit_local(self.system_request(component), command, Instant::now() + timeout).await
     }
 
-    fn own(&self, who: &str) -> Ask {
-        Ask {
+    fn system_request(&self, component: &str) -> RequestMeta {
+        RequestMeta {
             credential: None,
             request: uuid::Uuid::new_v4().into_bytes(),
             fingerprint: 0,
-            source: proto_record::source::Source::new(self.node_id, who).to_string(),
+            source: proto_record::source::Source::new(self.node_id, component).to_string(),
             address: None,
         }
     }

@@ -5,7 +5,7 @@
 //! state is in memory and in snapshots, not in sled.
 //! Nothing here is on the way of an answer; what is lost in a crash is written again when the log is replayed.
 
-use crate::engine::stores::{Home, Stores, row};
+use crate::engine::stores::{DatabaseId, Stores, row};
 use crate::engine::values::{ValueKey, Values};
 use node_domain::State;
 use node_domain::ids::EnvironmentName;
@@ -24,13 +24,13 @@ use tokio::sync::watch;
 /// Batches that may wait; beyond it the fold waits for the disk.
 const QUEUE_MAX: usize = 8192;
 /// Maximum bytes of values that wait in memory.
-const HELD_BYTES_MAX: usize = 16 << 20;
+const BUFFER_BYTES_MAX: usize = 16 << 20;
 /// Estimated memory of a waiting value besides its bytes. A value that was removed takes only this.
 const ENTRY_BYTES: usize = 64;
 /// Pause between two looks into the queue: for more values, and for a snapshot that needs those that wait.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_EVERY: Duration = Duration::from_millis(100);
 /// Maximum number of these pauses before the values that wait are written: five seconds in all.
-const LOOKS_MAX: u32 = 50;
+const POLLS_MAX: u32 = 50;
 /// How long it waits before it tries a failed write again, and how often it tries.
 const RETRY: Duration = Duration::from_millis(200);
 const TRIES_MAX: u32 = 10;
@@ -38,7 +38,7 @@ const TRIES_MAX: u32 = 10;
 const FILL_NICENESS: i32 = 10;
 
 /// The values that one batch added and removed.
-pub struct Applied {
+pub struct ValueChanges {
     /// The revision of the state after it.
     pub revision: u64,
     pub added: Vec<(EnvironmentName, ValueKey, Arc<Payload>)>,
@@ -46,36 +46,36 @@ pub struct Applied {
 }
 
 enum Work {
-    Applied(Box<Applied>),
+    Applied(Box<ValueChanges>),
     Flush(Flush),
     /// Fill the databases with the staged values, which are those of this state.
-    Fill(Reach),
+    Fill(FlushTarget),
 }
 
 /// Somebody waits until everything is durable.
 struct Flush {
-    reach: Option<Reach>,
+    target: Option<FlushTarget>,
     done: SyncSender<Result<(), MaterializedError>>,
 }
 
 /// How far a state has come, and the databases that it has.
 #[derive(Default)]
-struct Reach {
+struct FlushTarget {
     revision: u64,
-    homes: Vec<Home>,
+    databases: Vec<DatabaseId>,
 }
 
-impl Reach {
-    fn of(state: &State) -> Reach {
-        let environments = state.environments().map(|environment| Home::Environment(environment.about.name.clone()));
-        Reach { revision: state.revision().0, homes: std::iter::once(Home::System).chain(environments).collect() }
+impl FlushTarget {
+    fn from_state(state: &State) -> FlushTarget {
+        let environments = state.environments().map(|environment| DatabaseId::Environment(environment.metadata.name.clone()));
+        FlushTarget { revision: state.revision().0, databases: std::iter::once(DatabaseId::System).chain(environments).collect() }
     }
 
     /// A flush may come with an older state than the last batch, and must not set the markers of the databases back. Only the empty state
     /// does: the databases are about to be built anew.
-    fn move_to(&mut self, reach: Reach) {
-        let revision = if reach.revision == 0 { 0 } else { self.revision.max(reach.revision) };
-        *self = Reach { revision, ..reach };
+    fn move_to(&mut self, target: FlushTarget) {
+        let revision = if target.revision == 0 { 0 } else { self.revision.max(target.revision) };
+        *self = FlushTarget { revision, ..target };
     }
 }
 
@@ -84,7 +84,7 @@ pub struct Materializer {
     queue: Option<SyncSender<Work>>,
     thread: Option<std::thread::JoinHandle<()>>,
     /// In a simulation there is no thread: whoever hands something over writes it.
-    own: Option<Mutex<Writer>>,
+    inline: Option<Mutex<Writer>>,
     failure: watch::Receiver<Option<String>>,
 }
 
@@ -92,12 +92,12 @@ impl Materializer {
     pub fn start(stores: Arc<Stores>, values: Arc<Values>) -> std::io::Result<Materializer> {
         let (queue, work) = sync_channel(QUEUE_MAX);
         let (failed, failure) = watch::channel(None);
-        let writer = Writer { stores, values, reach: Reach::default(), failure: failed };
+        let writer = Writer { stores, values, target: FlushTarget::default(), failure: failed };
         if workers::are_simulated() {
-            return Ok(Materializer { queue: None, thread: None, own: Some(Mutex::new(writer)), failure });
+            return Ok(Materializer { queue: None, thread: None, inline: Some(Mutex::new(writer)), failure });
         }
         let thread = std::thread::Builder::new().name("materializer".into()).spawn(move || writer.run(&work))?;
-        Ok(Materializer { queue: Some(queue), thread: Some(thread), own: None, failure })
+        Ok(Materializer { queue: Some(queue), thread: Some(thread), inline: None, failure })
     }
 
     /// Turns into the reason when the state cannot be written any more; the node has to stop then.
@@ -106,26 +106,26 @@ impl Materializer {
     }
 
     /// Hands over what a batch changed; waits when the disk is far behind.
-    pub fn applied(&self, applied: Applied) {
-        if let Some(own) = &self.own {
-            let mut gathered = Gathered::default();
-            gathered.take(applied);
-            let mut writer = own.lock();
-            if let Err(error) = writer.write(&gathered) {
+    pub fn enqueue(&self, changes: ValueChanges) {
+        if let Some(inline) = &self.inline {
+            let mut buffer = WriteBuffer::default();
+            buffer.push(changes);
+            let mut writer = inline.lock();
+            if let Err(error) = writer.write(&buffer) {
                 writer.fail(&error);
             }
             return;
         }
         let Some(queue) = &self.queue else { return };
-        match queue.try_send(Work::Applied(Box::new(applied))) {
+        match queue.try_send(Work::Applied(Box::new(changes))) {
             Ok(()) | Err(TrySendError::Disconnected(_)) => {}
             Err(TrySendError::Full(work)) => {
                 tracing::warn!("the state database is {QUEUE_MAX} batches behind: waiting for the disk");
                 // This can last as long as a fill. The worker's other tasks, such as Raft's heartbeats, must go on.
-                let can_hand_over =
+                let can_block_in_place =
                     Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
                 let send = || drop(queue.send(work));
-                if can_hand_over { tokio::task::block_in_place(send) } else { send() }
+                if can_block_in_place { tokio::task::block_in_place(send) } else { send() }
             }
         }
     }
@@ -133,13 +133,13 @@ impl Materializer {
     /// Writes everything up to `state`, moves every marker to it, and makes it durable. Blocking. Records that change nothing move the
     /// state on without being handed over: without this the databases would seem to be behind the snapshot, and be rebuilt at the start.
     pub(crate) fn flush_to(&self, state: &State) -> std::io::Result<()> {
-        self.flush_all(Some(Reach::of(state)))
+        self.flush_all(Some(FlushTarget::from_state(state)))
     }
 
     /// Starts to fill the databases with the staged values of `state`. Later changes and flushes queue behind it, so it overwrites none of
     /// them, and no marker moves before it ends. It must directly follow a flush.
     pub(crate) fn fill_in_background(&self, state: &State) -> std::io::Result<()> {
-        self.queue.as_ref().ok_or_else(stopped)?.send(Work::Fill(Reach::of(state))).map_err(|_| stopped())
+        self.queue.as_ref().ok_or_else(stopped)?.send(Work::Fill(FlushTarget::from_state(state))).map_err(|_| stopped())
     }
 
     /// Writes everything handed over so far and makes it durable. Blocking.
@@ -147,12 +147,12 @@ impl Materializer {
         self.flush_all(None)
     }
 
-    fn flush_all(&self, reach: Option<Reach>) -> std::io::Result<()> {
-        if let Some(own) = &self.own {
-            return own.lock().flush(reach).map_err(std::io::Error::other);
+    fn flush_all(&self, target: Option<FlushTarget>) -> std::io::Result<()> {
+        if let Some(inline) = &self.inline {
+            return inline.lock().flush(target).map_err(std::io::Error::other);
         }
         let (done, waiting) = sync_channel(1);
-        let flush = Work::Flush(Flush { reach, done });
+        let flush = Work::Flush(Flush { target, done });
         self.queue.as_ref().ok_or_else(stopped)?.send(flush).map_err(|_| stopped())?;
         waiting.recv().map_err(|_| stopped())?.map_err(std::io::Error::other)
     }
@@ -175,13 +175,13 @@ struct Writer {
     stores: Arc<Stores>,
     values: Arc<Values>,
     /// Where the markers are after a flush for a snapshot.
-    reach: Reach,
+    target: FlushTarget,
     failure: watch::Sender<Option<String>>,
 }
 
 /// Values of several batches, each row once.
 #[derive(Default)]
-struct Gathered {
+struct WriteBuffer {
     /// The newest revision.
     revision: u64,
     /// `None` where the value was removed.
@@ -190,13 +190,13 @@ struct Gathered {
     bytes: usize,
 }
 
-impl Gathered {
-    fn take(&mut self, applied: Applied) {
-        self.revision = applied.revision;
-        for (environment, key, payload) in applied.added {
+impl WriteBuffer {
+    fn push(&mut self, changes: ValueChanges) {
+        self.revision = changes.revision;
+        for (environment, key, payload) in changes.added {
             self.put(environment, key, Some(payload));
         }
-        for (environment, key) in applied.removed {
+        for (environment, key) in changes.removed {
             self.put(environment, key, None);
         }
     }
@@ -215,19 +215,19 @@ impl Gathered {
 impl Writer {
     fn run(mut self, work: &Receiver<Work>) {
         while let Ok(first) = work.recv() {
-            if let Work::Fill(reach) = first {
-                if let Err(error) = self.fill(reach) {
+            if let Work::Fill(target) = first {
+                if let Err(error) = self.fill(target) {
                     return self.give_up(&error, None, work);
                 }
                 continue;
             }
-            let mut gathered = Gathered::default();
-            let flush = gather(first, work, &mut gathered);
-            if let Err(error) = self.write_on_new_thread(&gathered) {
+            let mut buffer = WriteBuffer::default();
+            let flush = buffer_changes(first, work, &mut buffer);
+            if let Err(error) = self.write_on_new_thread(&buffer) {
                 return self.give_up(&error, flush, work);
             }
-            if let Some(Flush { reach, done }) = flush {
-                let _ = done.send(self.flush(reach));
+            if let Some(Flush { target, done }) = flush {
+                let _ = done.send(self.flush(target));
             }
         }
         if let Err(error) = self.flush(None) {
@@ -235,56 +235,56 @@ impl Writer {
         }
     }
 
-    fn fill(&mut self, reach: Reach) -> Result<(), MaterializedError> {
+    fn fill(&mut self, target: FlushTarget) -> Result<(), MaterializedError> {
         // A thread cannot raise its priority again.
         let fill = || {
-            workers::give_way(FILL_NICENESS);
+            workers::lower_priority(FILL_NICENESS);
             self.stores.fill()
         };
         on_new_thread(fill).unwrap_or_else(|| self.stores.fill())?;
-        self.flush(Some(reach))?;
+        self.flush(Some(target))?;
         tracing::info!("the databases are filled");
         Ok(())
     }
 
     /// The allocator keeps freed memory for the thread that allocated it, until that thread allocates again or ends. sled allocates tens of MiB
     /// in a large write, and frees them later on other threads.
-    fn write_on_new_thread(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
-        on_new_thread(|| self.write(gathered)).unwrap_or_else(|| self.write(gathered))
+    fn write_on_new_thread(&mut self, buffer: &WriteBuffer) -> Result<(), MaterializedError> {
+        on_new_thread(|| self.write(buffer)).unwrap_or_else(|| self.write(buffer))
     }
 
-    fn write(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
-        self.write_with_patience(gathered)?;
-        self.reach.revision = self.reach.revision.max(gathered.revision);
-        let written = gathered.payloads.values().flatten();
-        self.values.stored(written.filter_map(|(key, payload)| payload.as_ref().map(|payload| (*key, payload))));
+    fn write(&mut self, buffer: &WriteBuffer) -> Result<(), MaterializedError> {
+        self.write_with_retries(buffer)?;
+        self.target.revision = self.target.revision.max(buffer.revision);
+        let written = buffer.payloads.values().flatten();
+        self.values.mark_stored(written.filter_map(|(key, payload)| payload.as_ref().map(|payload| (*key, payload))));
         Ok(())
     }
 
     /// Makes everything durable. With a `reach`, it first moves every marker to the newest state. Only a snapshot needs that, and it reopens
     /// all closed databases.
-    fn flush(&mut self, reach: Option<Reach>) -> Result<(), MaterializedError> {
-        if let Some(reach) = reach {
-            if let Err(error) = self.stores.remove_others(&reach.homes, reach.revision) {
+    fn flush(&mut self, target: Option<FlushTarget>) -> Result<(), MaterializedError> {
+        if let Some(target) = target {
+            if let Err(error) = self.stores.remove_others(&target.databases, target.revision) {
                 tracing::warn!(%error, "the database of a deleted environment could not be removed");
             }
-            self.reach.move_to(reach);
-            for home in &self.reach.homes {
-                self.stores.write(home, Vec::new(), self.reach.revision)?;
+            self.target.move_to(target);
+            for database in &self.target.databases {
+                self.stores.write(database, Vec::new(), self.target.revision)?;
             }
         }
         self.stores.make_durable()
     }
 
-    fn write_with_patience(&self, gathered: &Gathered) -> Result<(), MaterializedError> {
-        for (environment, payloads) in &gathered.payloads {
-            let home = Home::Environment(environment.clone());
+    fn write_with_retries(&self, buffer: &WriteBuffer) -> Result<(), MaterializedError> {
+        for (environment, payloads) in &buffer.payloads {
+            let home = DatabaseId::Environment(environment.clone());
             let rows = || payloads.iter().map(|(key, payload)| row_of_value(*key, payload.as_deref())).collect();
             let mut tries = 1;
-            while let Err(error) = self.stores.write(&home, rows(), gathered.revision) {
+            while let Err(error) = self.stores.write(&home, rows(), buffer.revision) {
                 tracing::error!(%error, ?home, tries, "the state database could not be written");
-                let is_lost = matches!(error, MaterializedError::Unusable { .. });
-                if is_lost || tries == TRIES_MAX || workers::are_simulated() {
+                let is_unusable = matches!(error, MaterializedError::Unusable { .. });
+                if is_unusable || tries == TRIES_MAX || workers::are_simulated() {
                     return Err(error);
                 }
                 tries += 1;
@@ -302,8 +302,8 @@ impl Writer {
         };
         flush.into_iter().for_each(refuse);
         // Nobody may wait for this thread for ever: what still comes is in the log.
-        while let Ok(piece) = work.recv() {
-            if let Work::Flush(flush) = piece {
+        while let Ok(item) = work.recv() {
+            if let Work::Flush(flush) = item {
                 refuse(flush);
             }
         }
@@ -327,22 +327,22 @@ fn on_new_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
 }
 
 /// Takes what comes, until there is much, or for a while, or up to a flush: whoever flushes waits.
-fn gather(first: Work, work: &Receiver<Work>, gathered: &mut Gathered) -> Option<Flush> {
-    let mut looks = 0;
+fn buffer_changes(first: Work, work: &Receiver<Work>, buffer: &mut WriteBuffer) -> Option<Flush> {
+    let mut polls = 0;
     let mut next = Ok(first);
     loop {
         match next {
-            Ok(Work::Applied(applied)) => gathered.take(*applied),
+            Ok(Work::Applied(changes)) => buffer.push(*changes),
             Ok(Work::Flush(flush)) => return Some(flush),
             Ok(Work::Fill(_)) => unreachable!("a fill follows a flush, and nothing is applied between them"),
             // Asleep, so that no batch has to wake this thread.
-            Err(TryRecvError::Empty) if looks < LOOKS_MAX => {
-                looks += 1;
-                std::thread::sleep(LOOK);
+            Err(TryRecvError::Empty) if polls < POLLS_MAX => {
+                polls += 1;
+                std::thread::sleep(POLL_EVERY);
             }
             Err(_) => return None,
         }
-        if gathered.bytes >= HELD_BYTES_MAX {
+        if buffer.bytes >= BUFFER_BYTES_MAX {
             return None;
         }
         next = work.try_recv();
@@ -364,7 +364,7 @@ mod tests {
         let payload = Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() };
         let added = added.iter().map(|version| (home.clone(), (SecretId(7), *version), Arc::new(payload.clone())));
         let removed = removed.iter().map(|version| (home.clone(), (SecretId(7), *version)));
-        Work::Applied(Box::new(Applied { revision, added: added.collect(), removed: removed.collect() }))
+        Work::Applied(Box::new(ValueChanges { revision, added: added.collect(), removed: removed.collect() }))
     }
 
     #[test]
@@ -372,10 +372,10 @@ mod tests {
         let (queue, work) = sync_channel(8);
         queue.send(applied(6, &[2], &[])).unwrap();
         queue.send(applied(7, &[3], &[1, 2])).unwrap();
-        queue.send(Work::Flush(Flush { reach: None, done: sync_channel(1).0 })).unwrap();
+        queue.send(Work::Flush(Flush { target: None, done: sync_channel(1).0 })).unwrap();
         queue.send(applied(8, &[4], &[3])).unwrap();
-        let mut gathered = Gathered::default();
-        assert!(gather(applied(5, &[1], &[]), &work, &mut gathered).is_some());
+        let mut gathered = WriteBuffer::default();
+        assert!(buffer_changes(applied(5, &[1], &[]), &work, &mut gathered).is_some());
         let held: Vec<_> = gathered.payloads.values().flatten().map(|(key, payload)| (key.1, payload.is_some())).collect();
         assert_eq!(held, [(1, false), (2, false), (3, true)]);
         assert_eq!((gathered.revision, gathered.bytes), (7, 3 * ENTRY_BYTES + 1100));
@@ -384,11 +384,11 @@ mod tests {
     #[test]
     fn other_tasks_run_while_the_only_worker_waits_for_a_full_queue() {
         let ((queue, work), (done, finished)) = (sync_channel::<Work>(0), sync_channel::<bool>(1));
-        let materializer = Materializer { queue: Some(queue), thread: None, own: None, failure: watch::channel(None).1 };
+        let materializer = Materializer { queue: Some(queue), thread: None, inline: None, failure: watch::channel(None).1 };
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         runtime.spawn(async move {
             tokio::spawn(async move { done.send(work.recv().is_ok()) });
-            materializer.applied(Applied { revision: 1, added: Vec::new(), removed: Vec::new() });
+            materializer.enqueue(ValueChanges { revision: 1, added: Vec::new(), removed: Vec::new() });
         });
         let received = finished.recv_timeout(Duration::from_secs(60));
         runtime.shutdown_background();
@@ -397,7 +397,7 @@ mod tests {
 
     #[test]
     fn a_flush_moves_no_marker_back_but_to_the_beginning() {
-        let reach = |revision| Reach { revision, homes: vec![Home::System] };
+        let reach = |revision| FlushTarget { revision, databases: vec![DatabaseId::System] };
         let mut newest = reach(9);
         for (next, expected) in [(7, 9), (12, 12), (0, 0), (5, 5)] {
             newest.move_to(reach(next));

@@ -26,10 +26,10 @@ mod timeline_role;
 pub mod values;
 pub(crate) mod view;
 
-pub use barrier::Sealing;
-pub use forwarder::{Conduit, Lost};
+pub use barrier::Barrier;
+pub use forwarder::{Forwarder, SubmitError};
 pub use handle::Engine;
 pub use pins::JournalPins;
 pub use timeline_role::NotLive;
 pub(crate) use values::Values;
-pub use view::{Published, View};
+pub use view::{PublishedView, View};

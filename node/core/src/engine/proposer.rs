@@ -9,13 +9,13 @@ mod rebase;
 
 use crate::clock::agreed::AgreedClock;
 use crate::clock::{Clock, Pace};
-use crate::engine::Published;
-use crate::engine::batch_delay::Crowd;
+use crate::engine::PublishedView;
+use crate::engine::batch_delay::BatchDelay;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
 use node_domain::ids::{Revision, Times};
-use node_domain::{Answer, Ask, Batch, Command, Decision, Head, Rejection};
+use node_domain::{Batch, Command, CommandReply, Decision, Head, Rejection, RequestMeta};
 use pipeline::Pipeline;
 use proto_record::codec::{self, Kind};
 use raft::transport::{AwaitedCommit, AwaitedCommits, Interest};
@@ -40,12 +40,12 @@ pub const QUEUE_MAX: usize = 8192;
 /// How long the desk waits before it asks for a barrier again.
 const BARRIER_RETRY: Duration = Duration::from_millis(20);
 /// How long a leader waits at most until it knows what the members' clocks say.
-const UNSURE_MAX: Duration = Duration::from_secs(3);
+const CLOCK_WAIT_MAX: Duration = Duration::from_secs(3);
 /// A leader that no quorum has answered for so long tells those who wait that it does not know: another node may lead by now. Longer
 /// than an election takes, so that it never speaks too early. A longer election timeout replaces it.
-const STRANDED: Duration = Duration::from_secs(1);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often it is looked for that.
-const LOOK: Duration = Duration::from_millis(100);
+const QUORUM_CHECK_EVERY: Duration = Duration::from_millis(100);
 
 /// What became of a command whose records have committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,14 +53,14 @@ pub struct Decided {
     /// Its last record.
     pub index: u64,
     /// What the caller is told.
-    pub answer: Result<Answer, Rejection>,
+    pub answer: Result<CommandReply, Rejection>,
     /// Whether this node sent the command before, and never learned the outcome of that copy.
     #[serde(skip)]
     pub follows_lost_copy: bool,
 }
 
 impl Decided {
-    pub(crate) fn new(index: u64, answer: Result<Answer, Rejection>) -> Decided {
+    pub(crate) fn new(index: u64, answer: Result<CommandReply, Rejection>) -> Decided {
         Decided { index, answer, follows_lost_copy: false }
     }
 }
@@ -80,7 +80,7 @@ pub type Outcome = Result<Decided, Undecided>;
 /// Where an outcome goes.
 pub(crate) enum ReplyTo {
     /// To a request that this node took.
-    Here(oneshot::Sender<Outcome>),
+    Local(oneshot::Sender<Outcome>),
     /// To another node.
     Peer(Forwarded),
 }
@@ -89,7 +89,7 @@ pub(crate) enum ReplyTo {
 pub(crate) struct Forwarded {
     pub(crate) node: u64,
     /// Whether the node hears with the outcome what has committed.
-    pub(crate) hears_commits: bool,
+    pub(crate) accepts_commits: bool,
     /// The id that the node chose.
     pub(crate) id: u64,
     pub(crate) outcomes: mpsc::UnboundedSender<(u64, Outcome)>,
@@ -98,7 +98,7 @@ pub(crate) struct Forwarded {
 impl ReplyTo {
     fn is_closed(&self) -> bool {
         match self {
-            ReplyTo::Here(sender) => sender.is_closed(),
+            ReplyTo::Local(sender) => sender.is_closed(),
             ReplyTo::Peer(Forwarded { outcomes, .. }) => outcomes.is_closed(),
         }
     }
@@ -106,7 +106,7 @@ impl ReplyTo {
     fn send(self, outcome: Outcome) {
         match self {
             // The caller may have gone; the records stand all the same.
-            ReplyTo::Here(sender) => drop(sender.send(outcome)),
+            ReplyTo::Local(sender) => drop(sender.send(outcome)),
             ReplyTo::Peer(Forwarded { id, outcomes, .. }) => drop(outcomes.send((id, outcome))),
         }
     }
@@ -114,51 +114,51 @@ impl ReplyTo {
 
 /// A command at the desk.
 pub struct Submission {
-    pub ask: Ask,
+    pub request: RequestMeta,
     pub command: Command,
     pub(crate) reply: ReplyTo,
 }
 
 /// A decision waiting for its commit.
-struct Waiting {
+struct PendingReply {
     reply: ReplyTo,
     index: u64,
-    answer: Result<Answer, Rejection>,
+    answer: Result<CommandReply, Rejection>,
 }
 
 struct InFlight {
     proposal: Proposal,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingReply>,
     awaited: AwaitedCommit,
 }
 
 /// A batch whose outcome is known.
-struct Landed {
+struct FinishedBatch {
     outcome: Result<(u64, Reply), ProposeError>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingReply>,
     took: Duration,
 }
 
 /// The batch being gathered.
 #[derive(Default)]
-struct Gathering {
+struct OpenBatch {
     based_on: Revision,
     decisions: Vec<Decision>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingReply>,
     bytes: usize,
     /// Which other nodes wait for it.
     interest: Interest,
 }
 
-impl Gathering {
+impl OpenBatch {
     fn is_full(&self) -> bool {
         self.decisions.len() >= FULL_DECISIONS || self.bytes >= FULL_BYTES
     }
 
     /// The batch as it goes into the log: one entry, or as many as it takes where the guess of its size was wrong. Each fits, for no
     /// decision is larger than an entry.
-    fn into_payloads(self) -> Vec<(Bytes, Vec<Waiting>)> {
-        let Gathering { based_on, decisions, mut waiting, .. } = self;
+    fn into_payloads(self) -> Vec<(Bytes, Vec<PendingReply>)> {
+        let OpenBatch { based_on, decisions, mut waiting, .. } = self;
         let batch = Batch { based_on, decisions };
         let payload = Bytes::from(codec::encode(Kind::Batch, &batch));
         if payload.len() <= raft::PAYLOAD_BYTES_MAX || batch.decisions.len() < 2 {
@@ -168,9 +168,9 @@ impl Gathering {
         let middle = first.decisions.len() / 2;
         let decisions = first.decisions.split_off(middle);
         let (later, based_on) = (waiting.split_off(middle), Revision(based_on.0 + first.record_count()));
-        let gathering = |based_on, decisions, waiting| Gathering { based_on, decisions, waiting, ..Gathering::default() };
-        let mut payloads = gathering(first.based_on, first.decisions, waiting).into_payloads();
-        payloads.extend(gathering(based_on, decisions, later).into_payloads());
+        let open_batch = |based_on, decisions, waiting| OpenBatch { based_on, decisions, waiting, ..OpenBatch::default() };
+        let mut payloads = open_batch(first.based_on, first.decisions, waiting).into_payloads();
+        payloads.extend(open_batch(based_on, decisions, later).into_payloads());
         payloads
     }
 }
@@ -178,43 +178,43 @@ impl Gathering {
 /// The desk of one node; it works while the node leads.
 pub struct Proposer {
     replica: Replica,
-    published: Arc<Published>,
+    published: Arc<PublishedView>,
     clock: Arc<AgreedClock>,
     /// The log's time, from the head on.
     pace: Pace,
     /// Since when it waits for the members' clocks.
-    unsure_since: Option<Instant>,
+    clock_wait_since: Option<Instant>,
     head: Option<Head>,
     /// The term in which the head was built.
     term: u64,
     rebaser: Rebaser,
-    gathering: Gathering,
-    crowd: Crowd,
+    open_batch: OpenBatch,
+    delay: BatchDelay,
     pipeline: Pipeline,
     /// Cancelled, and replaced, when the batches in flight will not be waited for any more.
-    stranded: CancellationToken,
+    cancel: CancellationToken,
     awaited: AwaitedCommits,
 }
 
-type Flights = FuturesOrdered<std::pin::Pin<Box<dyn Future<Output = Landed> + Send>>>;
+type Proposals = FuturesOrdered<std::pin::Pin<Box<dyn Future<Output = FinishedBatch> + Send>>>;
 
 impl Proposer {
-    pub fn new(replica: Replica, published: Arc<Published>, clock: Arc<AgreedClock>, awaited: AwaitedCommits) -> Proposer {
-        let (gathering, stranded) = (Gathering::default(), CancellationToken::new());
+    pub fn new(replica: Replica, published: Arc<PublishedView>, clock: Arc<AgreedClock>, awaited: AwaitedCommits) -> Proposer {
+        let (open_batch, cancel) = (OpenBatch::default(), CancellationToken::new());
         let pace = Pace::new(published.view().state.stamp());
         Proposer {
             replica,
             published,
             clock,
             pace,
-            unsure_since: None,
+            clock_wait_since: None,
             head: None,
             term: 0,
             rebaser: Rebaser::default(),
-            gathering,
-            crowd: Crowd::default(),
+            open_batch,
+            delay: BatchDelay::default(),
             pipeline: Pipeline::default(),
-            stranded,
+            cancel,
             awaited,
         }
     }
@@ -223,57 +223,57 @@ impl Proposer {
     pub async fn run(mut self, mut submissions: mpsc::Receiver<Submission>) {
         let mut role = self.replica.watch_role();
         let mut stalled = self.replica.watch_stalled();
-        let mut look = tokio::time::interval(LOOK);
-        look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut flights: Flights = FuturesOrdered::new();
+        let mut quorum_check = tokio::time::interval(QUORUM_CHECK_EVERY);
+        quorum_check.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut in_flight: Proposals = FuturesOrdered::new();
         let mut batch_wait = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
         loop {
-            let leading = role.borrow().leads() && !*stalled.borrow();
+            let leading = role.borrow().is_leader() && !*stalled.borrow();
             if (!leading && !keeps_old_head()) || self.head.is_none() {
                 self.abandon("another node is the leader");
             }
             if !leading {
-                self.unsure_since = None;
+                self.clock_wait_since = None;
             }
-            if leading && self.head.is_none() && flights.is_empty() {
+            if leading && self.head.is_none() && in_flight.is_empty() {
                 self.build_head().await;
             }
-            let waits_until = self.cut(&mut flights);
+            let waits_until = self.propose_if_due(&mut in_flight);
             if let Some(until) = waits_until.filter(|until| *until != batch_wait.deadline()) {
                 batch_wait.as_mut().reset(until);
             }
             tokio::select! {
                 biased;
-                Some(landed) = flights.next(), if !flights.is_empty() => self.landed(landed),
+                Some(finished) = in_flight.next(), if !in_flight.is_empty() => self.finish_batch(finished),
                 changed = role.changed() => {
                     if !keeps_old_head() { self.head = None; }
                     if changed.is_err() { break; }
                 }
-                Ok(()) = stalled.changed() => self.give_up_waiting(),
-                _ = look.tick(), if !flights.is_empty() => self.look_around(),
+                Ok(()) = stalled.changed() => self.fail_in_flight(),
+                _ = quorum_check.tick(), if !in_flight.is_empty() => self.check_quorum(),
                 () = &mut batch_wait, if waits_until.is_some() => {}
-                submission = submissions.recv(), if !self.gathering.is_full() => {
+                submission = submissions.recv(), if !self.open_batch.is_full() => {
                     let Some(submission) = submission else { break };
-                    self.take(submission, leading);
+                    self.decide(submission, leading);
                     // Whatever else is there already joins the same batch.
-                    while !self.gathering.is_full() {
+                    while !self.open_batch.is_full() {
                         let Ok(submission) = submissions.try_recv() else { break };
-                        self.take(submission, leading);
+                        self.decide(submission, leading);
                     }
                 }
             }
         }
         self.abandon("this node is stopping");
-        while let Some(landed) = flights.next().await {
-            self.landed(landed);
+        while let Some(finished) = in_flight.next().await {
+            self.finish_batch(finished);
         }
     }
 
     /// A head at all that is committed. Without a quorum there is none, and submissions are sent away.
     async fn build_head(&mut self) {
         // A quorum answers, so the others' clocks are known soon: this node's may be years off.
-        let unsure_since = *self.unsure_since.get_or_insert_with(Instant::now);
-        if !self.clock.is_compared() && unsure_since.elapsed() < UNSURE_MAX {
+        let clock_wait_since = *self.clock_wait_since.get_or_insert_with(Instant::now);
+        if !self.clock.is_compared() && clock_wait_since.elapsed() < CLOCK_WAIT_MAX {
             return tokio::time::sleep(BARRIER_RETRY).await;
         }
         self.term = self.replica.status().term;
@@ -281,7 +281,7 @@ impl Proposer {
         match self.replica.read_barrier().await {
             Ok(_) => {
                 let state = self.published.view().state.clone();
-                self.pace = Pace::new(self.clock.paced(&state));
+                self.pace = Pace::new(self.clock.paced_log_time(&state));
                 self.head = Some(Head::new(state));
             }
             Err(error) => {
@@ -291,8 +291,8 @@ impl Proposer {
         }
     }
 
-    fn take(&mut self, submission: Submission, leading: bool) {
-        let Submission { ask, command, reply } = submission;
+    fn decide(&mut self, submission: Submission, leading: bool) {
+        let Submission { request, command, reply } = submission;
         if reply.is_closed() {
             // Whoever asked has gone, and asks again or not: a record of it would help nobody.
             return;
@@ -301,30 +301,30 @@ impl Proposer {
             reply.send(Err(Undecided::NotHappened("this node is not the leader".into())));
             return;
         };
-        if self.gathering.decisions.is_empty() {
-            self.gathering.based_on = head.revision();
-            if injected_bugs::is_back("stale-head") && self.pipeline.is_empty() {
-                self.gathering.based_on = self.published.view().state.revision();
+        if self.open_batch.decisions.is_empty() {
+            self.open_batch.based_on = head.revision();
+            if injected_bugs::is_active("stale-head") && self.pipeline.is_empty() {
+                self.open_batch.based_on = self.published.view().state.revision();
             }
         }
         let (retention, clock) = (self.clock.retention_time(), self.clock.now());
         let times = Times { log: self.pace.at_least(clock.as_stamp()), clock, retention };
-        match head.decide_at(times, ask, command) {
+        match head.decide_at(times, request, command) {
             Ok((decision, answer)) => {
                 // The caller is told the record of the request itself. Its batch is applied as a whole, so waiting for it is enough.
                 let index = head.revision().0 - decision.trailing_records();
-                self.gathering.interest.is_change |= decision.events.iter().any(node_domain::Event::is_change);
-                if let ReplyTo::Peer(Forwarded { node, hears_commits, .. }) = reply {
-                    self.gathering.interest.asking.insert(node);
-                    if !hears_commits {
-                        self.gathering.interest.listening.insert(node);
+                self.open_batch.interest.is_change |= decision.events.iter().any(node_domain::Event::is_change);
+                if let ReplyTo::Peer(Forwarded { node, accepts_commits, .. }) = reply {
+                    self.open_batch.interest.callers.insert(node);
+                    if !accepts_commits {
+                        self.open_batch.interest.listeners.insert(node);
                     }
                 }
-                let reply = too_early(reply, index, &decision, &answer);
-                self.crowd.asks();
-                self.gathering.bytes += decision.events.iter().map(node_domain::Event::size_hint).sum::<usize>();
-                self.gathering.waiting.push(Waiting { reply, index, answer });
-                self.gathering.decisions.push(decision);
+                let reply = planted_early_reply(reply, index, &decision, &answer);
+                self.delay.record_request();
+                self.open_batch.bytes += decision.events.iter().map(node_domain::Event::size_hint).sum::<usize>();
+                self.open_batch.waiting.push(PendingReply { reply, index, answer });
+                self.open_batch.decisions.push(decision);
             }
             Err(misfit) => {
                 // Decided on a state that it does not fit: a bug. Nothing of it was proposed; start from committed state again.
@@ -336,72 +336,72 @@ impl Proposer {
     }
 
     /// Sends off the batch that was gathered, if it is due. Otherwise returns when it will be, unless it has to wait for a commit.
-    fn cut(&mut self, flights: &mut Flights) -> Option<Instant> {
-        let decisions = self.gathering.decisions.len();
-        if decisions == 0 || !self.pipeline.has_room() {
+    fn propose_if_due(&mut self, in_flight: &mut Proposals) -> Option<Instant> {
+        let decisions = self.open_batch.decisions.len();
+        if decisions == 0 || !self.pipeline.has_capacity() {
             return None;
         }
-        let until = self.pipeline.waits_until(decisions).or_else(|| self.crowd.awaited(decisions));
-        if until.is_some() && !self.gathering.is_full() {
+        let until = self.pipeline.deadline(decisions).or_else(|| self.delay.deadline(decisions));
+        if until.is_some() && !self.open_batch.is_full() {
             return until;
         }
-        let mut gathering = std::mem::take(&mut self.gathering);
-        let interest = std::mem::take(&mut gathering.interest);
-        for (payload, waiting) in gathering.into_payloads() {
-            self.send_off(payload, waiting, interest.clone(), flights);
+        let mut open_batch = std::mem::take(&mut self.open_batch);
+        let interest = std::mem::take(&mut open_batch.interest);
+        for (payload, waiting) in open_batch.into_payloads() {
+            self.propose(payload, waiting, interest.clone(), in_flight);
         }
         None
     }
 
-    fn send_off(&mut self, payload: Bytes, waiting: Vec<Waiting>, interest: Interest, flights: &mut Flights) {
+    fn propose(&mut self, payload: Bytes, waiting: Vec<PendingReply>, interest: Interest, in_flight: &mut Proposals) {
         metrics::histogram!("holdfast_batch_decisions").record(waiting.len() as f64);
-        self.pipeline.proposed(waiting.len(), payload.len());
-        self.rebaser.proposed(payload.clone(), interest.is_change);
+        self.pipeline.on_proposed(waiting.len(), payload.len());
+        self.rebaser.on_proposed(payload.clone(), interest.is_change);
         // Before it is proposed: it may be sent, and the news of its commit may come, right after.
         let awaited = self.awaited.expect_next(interest);
         let proposal =
             if keeps_old_head() { self.replica.propose(payload) } else { self.replica.propose_in_term(self.term, payload) };
-        let flight = InFlight { proposal, waiting, awaited };
-        let (stranded, began) = (self.stranded.clone(), Instant::now());
-        flights.push_back(Box::pin(async move {
+        let batch = InFlight { proposal, waiting, awaited };
+        let (cancel, began) = (self.cancel.clone(), Instant::now());
+        in_flight.push_back(Box::pin(async move {
             let outcome = tokio::select! {
-                outcome = flight.proposal => outcome,
-                () = stranded.cancelled() => Err(ProposeError::Unknown("this node cannot reach a quorum".into())),
+                outcome = batch.proposal => outcome,
+                () = cancel.cancelled() => Err(ProposeError::Unknown("this node cannot reach a quorum".into())),
             };
             match &outcome {
-                Ok((entry, _)) => flight.awaited.has_committed(*entry),
-                Err(_) => drop(flight.awaited),
+                Ok((entry, _)) => batch.awaited.mark_committed(*entry),
+                Err(_) => drop(batch.awaited),
             }
-            Landed { outcome, waiting: flight.waiting, took: began.elapsed() }
+            FinishedBatch { outcome, waiting: batch.waiting, took: began.elapsed() }
         }));
     }
 
     /// Tells those who wait where this node leads and nobody has followed for a while.
-    fn look_around(&mut self) {
+    fn check_quorum(&mut self) {
         let (voters, status) = (self.replica.voters(), self.replica.status());
-        let silence_max = STRANDED.max(self.replica.config().election_max);
+        let silence_max = QUORUM_TIMEOUT.max(self.replica.config().election_max);
         if voters.len() > 1 && status.quorum_acknowledged.is_some_and(|ago| ago > silence_max) {
-            self.give_up_waiting();
+            self.fail_in_flight();
         }
     }
 
     /// Whoever waits is told that the outcome is unknown: the batches may still commit, here or under another leader.
-    fn give_up_waiting(&mut self) {
+    fn fail_in_flight(&mut self) {
         self.head = None;
-        std::mem::take(&mut self.stranded).cancel();
+        std::mem::take(&mut self.cancel).cancel();
     }
 
-    fn landed(&mut self, Landed { outcome, waiting, took }: Landed) {
-        self.rebaser.finished();
-        self.pipeline.finished(matches!(outcome, Ok((_, Reply::Accepted { .. }))));
+    fn finish_batch(&mut self, FinishedBatch { outcome, waiting, took }: FinishedBatch) {
+        self.rebaser.on_finished();
+        self.pipeline.on_finished(matches!(outcome, Ok((_, Reply::Accepted { .. }))));
         let undecided = match outcome {
             Ok((_, Reply::Accepted { revision })) => {
-                self.crowd.answered(waiting.len(), took);
-                for Waiting { reply, index, answer } in waiting {
+                self.delay.record_batch(waiting.len(), took);
+                for PendingReply { reply, index, answer } in waiting {
                     reply.send(Ok(Decided::new(index, answer)));
                 }
                 if let Some(head) = self.head.as_mut().filter(|_| !keeps_old_head()) {
-                    self.rebaser.rebase_if_due(head, &self.published.view().state, Revision(revision), &self.gathering);
+                    self.rebaser.rebase_if_due(head, &self.published.view().state, Revision(revision), &self.open_batch);
                 }
                 return;
             }
@@ -421,8 +421,8 @@ impl Proposer {
     /// Sends away what was gathered on a head that is gone.
     fn abandon(&mut self, why: &str) {
         self.head = None;
-        let gathering = std::mem::take(&mut self.gathering);
-        for waiting in gathering.waiting {
+        let open_batch = std::mem::take(&mut self.open_batch);
+        for waiting in open_batch.waiting {
             waiting.reply.send(Err(Undecided::NotHappened(why.to_owned())));
         }
     }
@@ -430,35 +430,35 @@ impl Proposer {
 
 /// Bugs that were put back: what was decided in an earlier term is taken for the ground of today.
 fn keeps_old_head() -> bool {
-    injected_bugs::is_back("stale-head") || injected_bugs::is_back("late-batch-applied")
+    injected_bugs::is_active("stale-head") || injected_bugs::is_active("late-batch-applied")
 }
 
 /// Answers before the commit, where a bug that does so was put back.
-fn too_early(reply: ReplyTo, index: u64, decision: &Decision, answer: &Result<Answer, Rejection>) -> ReplyTo {
-    let is_read = matches!(answer, Ok(Answer::Readable(_)));
+fn planted_early_reply(reply: ReplyTo, index: u64, decision: &Decision, answer: &Result<CommandReply, Rejection>) -> ReplyTo {
+    let is_read = matches!(answer, Ok(CommandReply::Readable(_)));
     let bug = if is_read { "reveal-before-record" } else { "answer-before-commit" };
-    if !injected_bugs::is_back(bug) || decision.events.is_empty() {
+    if !injected_bugs::is_active(bug) || decision.events.is_empty() {
         return reply;
     }
     reply.send(Ok(Decided::new(index, answer.clone())));
-    ReplyTo::Here(oneshot::channel().0)
+    ReplyTo::Local(oneshot::channel().0)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::unasked;
+    use crate::testing::system_decision;
     use node_domain::Event;
     use node_domain::ids::Stamp;
     use node_domain::operation::Operation;
 
     /// A decision of so many bytes, and whoever waits for it.
-    fn decided(index: u64, bytes: usize) -> (Decision, Waiting) {
+    fn decided(index: u64, bytes: usize) -> (Decision, PendingReply) {
         let (operation, environment, rejection) = (Operation::SecretPut, String::new(), Rejection::NotAuthenticated);
         let event = Event::Refused { operation, environment, subject: "x".repeat(bytes), rejection };
         (
-            unasked(Stamp(index), event),
-            Waiting { reply: ReplyTo::Here(oneshot::channel().0), index, answer: Err(Rejection::NotAuthenticated) },
+            system_decision(Stamp(index), event),
+            PendingReply { reply: ReplyTo::Local(oneshot::channel().0), index, answer: Err(Rejection::NotAuthenticated) },
         )
     }
 
@@ -466,7 +466,7 @@ mod tests {
     fn a_batch_that_has_grown_too_large_goes_in_entries_that_fit_and_follow_each_other() {
         let sizes = [10, 3 << 20, 3 << 20, 10, 6 << 20, 10];
         let (decisions, waiting) = (1..).zip(sizes).map(|(index, bytes)| decided(index, bytes)).unzip();
-        let gathering = Gathering { decisions, waiting, ..Gathering::default() };
+        let gathering = OpenBatch { decisions, waiting, ..OpenBatch::default() };
         let (mut revision, mut indexes) = (0, Vec::new());
         for (payload, waiting) in gathering.into_payloads() {
             assert!(payload.len() <= raft::PAYLOAD_BYTES_MAX);

@@ -4,9 +4,9 @@
 #[cfg_attr(not(feature = "json-schema"), path = "rules/no_schema.rs")]
 mod schema;
 
-use node_domain::guard::{Classes, ValueRule, ValueRules};
+use node_domain::guard::{CharacterClasses, ValueRule, ValueRules};
 use node_domain::ids::{EnvironmentName, Revision, SecretPath};
-use node_domain::sealed::Checked;
+use node_domain::sealed::RuleCheck;
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, limits};
 use parking_lot::RwLock;
@@ -53,22 +53,23 @@ pub struct Candidate<'a> {
 
 impl RuleChecker {
     /// What the leader has to know: by which rules the value was checked, and which one it breaks.
-    pub fn check(&self, rules: &ValueRules, candidate: &Candidate<'_>) -> Option<Box<Checked>> {
+    pub fn check(&self, rules: &ValueRules, candidate: &Candidate<'_>) -> Option<Box<RuleCheck>> {
         if rules.is_empty() {
             return None;
         }
         let compiled = self.compiled(rules);
         let Candidate { environment, path, kind, .. } = candidate;
-        let about = compiled.rules.iter().filter(|compiled| compiled.rule.is_about(environment, path, *kind));
-        let broken =
-            about.into_iter().find_map(|compiled| compiled.broken_by(candidate).map(|why| (compiled.rule.name.clone(), why)));
-        Some(Box::new(Checked { rules: compiled.changed, kind: *kind, broken }))
+        let applicable = compiled.rules.iter().filter(|compiled| compiled.rule.applies_to(environment, path, *kind));
+        let broken = applicable
+            .into_iter()
+            .find_map(|compiled| compiled.violation(candidate).map(|why| (compiled.rule.name.clone(), why)));
+        Some(Box::new(RuleCheck { rules: compiled.changed, kind: *kind, broken }))
     }
 
     fn compiled(&self, rules: &ValueRules) -> Arc<Compiled> {
-        let known = self.compiled.read().clone();
-        if known.changed == rules.changed() {
-            return known;
+        let cached = self.compiled.read().clone();
+        if cached.changed == rules.changed() {
+            return cached;
         }
         let compile = |rule: &Arc<ValueRule>| CompiledRule {
             rule: rule.clone(),
@@ -85,8 +86,8 @@ impl RuleChecker {
 pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
     for text in [&rule.regex, &rule.json_schema].into_iter().flatten() {
         if text.len() > limits::RULE_TEXT_BYTES_MAX {
-            let most = limits::RULE_TEXT_BYTES_MAX;
-            return Err(Rejection::invalid(format!("a rule's regular expression or schema can be at most {most} bytes")));
+            let max = limits::RULE_TEXT_BYTES_MAX;
+            return Err(Rejection::invalid(format!("a rule's regular expression or schema can be at most {max} bytes")));
         }
     }
     rule.regex.as_deref().map(compile_regex).transpose().map_err(Rejection::Invalid)?;
@@ -97,8 +98,8 @@ pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
 fn compile_regex(text: &str) -> Result<Regex, String> {
     // What went wrong, without the expression: it stands in the last line of what the parser says, which quotes the rest.
     let unusable = |error: regex::Error| {
-        let said = error.to_string();
-        let why = said.lines().last().unwrap_or_default();
+        let message = error.to_string();
+        let why = message.lines().last().unwrap_or_default();
         format!("the regular expression cannot be used: {}", why.strip_prefix("error: ").unwrap_or(why))
     };
     // By itself first: one that closes a bracket it did not open would get around what is put around it.
@@ -111,23 +112,23 @@ fn compile_regex(text: &str) -> Result<Regex, String> {
 }
 
 /// What of one rule a value breaks; it need not be about the value.
-pub fn broken_by(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
+pub fn violation(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
     let (environment, path) = (EnvironmentName::parse("any").ok()?, SecretPath::parse("any").ok()?);
     let (regex, schema) = (rule.regex.as_deref().map(compile_regex), rule.json_schema.as_deref().map(Schema::compile));
     let candidate = Candidate { environment: &environment, path: &path, kind: SecretType::Generic, plaintext, structured };
-    CompiledRule { rule: Arc::new(rule), regex, schema }.broken_by(&candidate)
+    CompiledRule { rule: Arc::new(rule), regex, schema }.violation(&candidate)
 }
 
 impl CompiledRule {
-    fn broken_by(&self, candidate: &Candidate<'_>) -> Option<String> {
+    fn violation(&self, candidate: &Candidate<'_>) -> Option<String> {
         let rule = &self.rule;
         if !candidate.structured {
             if self.schema.is_some() {
                 return Some("the value must have fields".to_owned());
             }
             return match std::str::from_utf8(candidate.plaintext) {
-                Ok(text) => self.broken_by_text(text),
-                Err(_) if rule.length_min > 0 || rule.regex.is_some() || rule.classes != Classes::default() => {
+                Ok(text) => self.text_violation(text),
+                Err(_) if rule.length_min > 0 || rule.regex.is_some() || rule.classes != CharacterClasses::default() => {
                     Some("the value must be text".to_owned())
                 }
                 Err(_) => None,
@@ -141,20 +142,20 @@ impl CompiledRule {
             value.insert(name.clone(), serde_json::from_str(json).unwrap_or(Value::Null));
         }
         let mut value = Value::Object(value);
-        let broken = self.broken_by_fields(&value);
+        let broken = self.fields_violation(&value);
         wipe(&mut value);
         fields.json.values_mut().for_each(Zeroize::zeroize);
         broken
     }
 
-    fn broken_by_fields(&self, value: &Value) -> Option<String> {
+    fn fields_violation(&self, value: &Value) -> Option<String> {
         match &self.schema {
             Some(Err(why)) => return Some(why.clone()),
             Some(Ok(schema)) => {
-                if let Some(place) = schema.misfit(value) {
+                if let Some(pointer) = schema.misfit(value) {
                     return Some(format!(
                         "the value does not match the schema at {}",
-                        if place.is_empty() { "/" } else { &place }
+                        if pointer.is_empty() { "/" } else { &pointer }
                     ));
                 }
             }
@@ -163,12 +164,12 @@ impl CompiledRule {
         let texts = value.as_object()?;
         let named = TEXT_FIELDS.iter().find_map(|name| texts.get(*name).and_then(Value::as_str));
         match named {
-            Some(text) => self.broken_by_text(text),
-            None => texts.values().filter_map(Value::as_str).find_map(|text| self.broken_by_text(text)),
+            Some(text) => self.text_violation(text),
+            None => texts.values().filter_map(Value::as_str).find_map(|text| self.text_violation(text)),
         }
     }
 
-    fn broken_by_text(&self, text: &str) -> Option<String> {
+    fn text_violation(&self, text: &str) -> Option<String> {
         let rule = &self.rule;
         let length = text.chars().count();
         if length < rule.length_min as usize {
@@ -177,14 +178,14 @@ impl CompiledRule {
         if rule.length_max > 0 && length > rule.length_max as usize {
             return Some(format!("the value must have at most {} characters", rule.length_max));
         }
-        let has = |fits: fn(char) -> bool| text.chars().any(fits);
+        let has = |predicate: fn(char) -> bool| text.chars().any(predicate);
         let wanted = [
             (rule.classes.lower, has(char::is_lowercase), "a lower-case letter"),
             (rule.classes.upper, has(char::is_uppercase), "an upper-case letter"),
-            (rule.classes.digit, has(|sign| sign.is_ascii_digit()), "a digit"),
+            (rule.classes.digit, has(|character| character.is_ascii_digit()), "a digit"),
             (rule.classes.symbol, has(is_symbol), "a symbol"),
         ];
-        if let Some((_, _, name)) = wanted.iter().find(|(is_wanted, is_there, _)| *is_wanted && !is_there) {
+        if let Some((_, _, name)) = wanted.iter().find(|(is_wanted, is_present, _)| *is_wanted && !is_present) {
             return Some(format!("the value must contain {name}"));
         }
         match &self.regex {
@@ -195,8 +196,8 @@ impl CompiledRule {
     }
 }
 
-fn is_symbol(sign: char) -> bool {
-    !sign.is_alphanumeric() && !sign.is_whitespace() && !sign.is_control()
+fn is_symbol(character: char) -> bool {
+    !character.is_alphanumeric() && !character.is_whitespace() && !character.is_control()
 }
 
 /// Overwrites the texts of a value before its memory is given back.
@@ -211,7 +212,7 @@ fn wipe(value: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    use super::broken_by as broken;
+    use super::violation as broken;
     use super::*;
     use node_domain::guard::Reuse;
     use node_domain::ids::{RuleName, Stamp};
@@ -224,7 +225,7 @@ mod tests {
             path: None,
             length_min: 0,
             length_max: 0,
-            classes: Classes::default(),
+            classes: CharacterClasses::default(),
             regex: None,
             json_schema: None,
             reuse: Reuse::Allow,
@@ -283,7 +284,7 @@ mod tests {
 
     #[test]
     fn each_class_of_characters_is_wanted_by_name() {
-        let rule = |words: &str| ValueRule { classes: Classes::parse(words.split(',')).unwrap(), ..rule() };
+        let rule = |words: &str| ValueRule { classes: CharacterClasses::parse(words.split(',')).unwrap(), ..rule() };
         assert_eq!(broken(rule("lower,upper,digit"), b"abcD", false).unwrap(), "the value must contain a digit");
         assert_eq!(broken(rule("lower,upper,digit"), b"abcD1", false), None);
         assert_eq!(broken(rule("symbol"), b"abc 1", false).unwrap(), "the value must contain a symbol");

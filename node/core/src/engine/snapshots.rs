@@ -8,19 +8,19 @@ mod removals;
 mod restore;
 
 pub(crate) use idle::IdleTrigger;
-pub(crate) use restore::Restored;
+pub(crate) use restore::RestoreOutcome;
 
-use crate::engine::applied_state::{Record, Standing, values_of};
+use crate::engine::applied_state::{AppliedState, Record, values_of};
 use crate::engine::materializer::Materializer;
 use crate::engine::stores::Stores;
 use crate::engine::values::{ValueKey, Values};
-use crate::engine::{Published, Sealing};
+use crate::engine::{Barrier, PublishedView};
 use crate::fault;
 use crate::feature_level::snapshot_format;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use node_domain::ids::ClockTime;
 use node_domain::sealed::Payload;
-use node_domain::state::{Environment, EnvironmentAbout, Piece};
+use node_domain::state::{Environment, EnvironmentMetadata, StateRow};
 use parking_lot::Mutex;
 use raft::StoredSnapshot;
 use removals::Removals;
@@ -39,7 +39,7 @@ use storage_crypto::key::Key;
 use storage_crypto::sealed::key_version;
 
 /// Snapshots kept beside the newest one, in case it does not verify.
-const KEPT: usize = 2;
+const SNAPSHOTS_MAX: usize = 2;
 const EXTENSION: &str = "snapshot";
 const RECEIVED_EXTENSION: &str = "received";
 /// What a [`SnapshotWriter`] has not finished.
@@ -79,37 +79,37 @@ pub struct Snapshots {
     entropy: Arc<dyn Entropy>,
     clock: Arc<dyn crate::clock::Clock>,
     directory: PathBuf,
-    sealing: Arc<Sealing>,
+    barrier: Arc<Barrier>,
     owner: Owner,
     stores: Arc<Stores>,
     received: AtomicU64,
     /// One snapshot is written or installed at a time.
-    turn: Mutex<()>,
+    exclusive: Mutex<()>,
     pub(crate) removals: Removals,
 }
 
 impl Snapshots {
     pub fn open(
-        ambient: &Ambient,
+        platform: &Platform,
         directory: PathBuf,
-        sealing: Arc<Sealing>,
+        barrier: Arc<Barrier>,
         owner: Owner,
         stores: Arc<Stores>,
     ) -> io::Result<Snapshots> {
-        ambient.disk.create_dir_all(&directory)?;
+        platform.disk.create_dir_all(&directory)?;
         let snapshots = Snapshots {
-            disk: ambient.disk.clone(),
-            entropy: ambient.entropy.clone(),
-            clock: ambient.clock.clone(),
+            disk: platform.disk.clone(),
+            entropy: platform.entropy.clone(),
+            clock: platform.clock.clone(),
             directory,
-            sealing,
+            barrier,
             owner,
             stores,
             received: AtomicU64::new(0),
-            turn: Mutex::new(()),
+            exclusive: Mutex::new(()),
             removals: Removals::default(),
         };
-        snapshots.sweep()?;
+        snapshots.remove_partial()?;
         Ok(snapshots)
     }
 
@@ -123,7 +123,7 @@ impl Snapshots {
     }
 
     /// Removes what a crash left half written, and nothing else: setting `backup.to` may name this directory, too.
-    fn sweep(&self) -> io::Result<()> {
+    fn remove_partial(&self) -> io::Result<()> {
         self.files()?.iter().filter(|path| is_half_written(path)).try_for_each(|path| self.disk.remove(path))
     }
 
@@ -134,7 +134,7 @@ impl Snapshots {
     }
 
     /// Complete snapshots, newest first.
-    pub fn complete(&self) -> io::Result<Vec<PathBuf>> {
+    pub fn list(&self) -> io::Result<Vec<PathBuf>> {
         let mut files = self.files()?;
         files.retain(|path| path.extension().is_some_and(|extension| extension == EXTENSION));
         files.reverse();
@@ -142,8 +142,8 @@ impl Snapshots {
     }
 
     /// The name of a snapshot: they sort by the revision of their state, whoever wrote them.
-    fn name(&self, revision: u64) -> PathBuf {
-        name(&self.directory, revision)
+    fn path_at(&self, revision: u64) -> PathBuf {
+        path_at(&self.directory, revision)
     }
 
     /// Writes a state with its values, once the databases have reached it; durable on return. Older snapshots than the kept ones go.
@@ -153,53 +153,53 @@ impl Snapshots {
     pub fn write(
         &self,
         position: Vec<u8>,
-        standing: &Standing,
+        applied: &AppliedState,
         materializer: &Materializer,
         values: &Values,
-        published: &Published,
+        published: &PublishedView,
     ) -> io::Result<PathBuf> {
         // Nobody may say where the databases stand while they are filled from another snapshot.
-        let _turn = self.turn.lock();
+        let _guard = self.exclusive.lock();
         // The flush takes earlier removals out of the databases.
         let _recording = self.removals.record();
-        materializer.flush_to(&standing.state)?;
-        let path = self.name(standing.state.revision().0);
+        materializer.flush_to(&applied.state)?;
+        let path = self.path_at(applied.state.revision().0);
         let created_ms = self.clock.now().as_ms();
         // The version of this state's own root key: every node that has come so far holds it.
-        let key_version = standing.state.keys().root();
+        let key_version = applied.state.keys().root();
         let key = self.key(&path, key_version)?;
         let header = SnapshotHeader {
-            format: snapshot_format(&standing.state),
+            format: snapshot_format(&applied.state),
             cluster: self.owner.cluster,
-            epoch: standing.state.epoch(),
+            epoch: applied.state.epoch(),
             created_ms,
             key_version,
             contents: Contents::Full,
-            at: standing.point(),
-            secrets: standing.state.secret_count(),
+            at: applied.point(),
+            secrets: applied.state.secret_count(),
             position,
         };
         let mut writer =
             SnapshotWriter::create(self.disk.clone(), &path, &header, &key, self.entropy.clone()).map_err(io::Error::other)?;
         let mut push = |record: &Record| writer.push(&record.encode()).map_err(io::Error::other);
-        push(&Record::Chain(standing.chain))?;
-        for piece in standing.state.pieces() {
-            if matches!(piece, Piece::Receipt(_)) && injected_bugs::is_back("receipts-not-in-snapshots") {
+        push(&Record::Chain(applied.chain))?;
+        for row in applied.state.rows() {
+            if matches!(row, StateRow::Receipt(_)) && injected_bugs::is_active("receipts-not-in-snapshots") {
                 continue;
             }
-            push(&Record::Piece(piece))?;
+            push(&Record::Piece(row))?;
         }
         if fault::is_set("snapshot: values are read late") {
             std::thread::sleep(std::time::Duration::from_secs(3));
         }
-        for environment in standing.state.environments() {
-            if injected_bugs::is_back("values-not-in-snapshots") {
+        for environment in applied.state.environments() {
+            if injected_bugs::is_active("values-not-in-snapshots") {
                 continue;
             }
-            let name = &environment.about.name;
+            let name = &environment.metadata.name;
             self.each_value(environment, values, published, |key, payload| push(&Record::Value(name.clone(), key, payload)))?;
         }
-        writer.finish(&self.sealing.signer()).map_err(io::Error::other)?;
+        writer.finish(&self.barrier.signer()).map_err(io::Error::other)?;
         self.prune()?;
         Ok(path)
     }
@@ -211,27 +211,27 @@ impl Snapshots {
         &self,
         captured: &Environment,
         values: &Values,
-        published: &Published,
-        mut take: impl FnMut(ValueKey, Payload) -> io::Result<()>,
+        published: &PublishedView,
+        mut visit: impl FnMut(ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<()> {
-        let name = &captured.about.name;
+        let name = &captured.metadata.name;
         let mut missing: HashSet<ValueKey> = HashSet::with_capacity(captured.secrets.len());
         missing.extend(captured.secrets.values().flat_map(|secret| values_of(secret)));
         // A value that was destroyed since the state was captured may still be in the databases. It is left out: whoever restores the state
         // and the log after it comes to its destruction as well.
-        let is_held = |key: ValueKey| published.view().state.holds_value(name, key.0, key.1);
-        let mut take = |key, payload: Payload| {
-            check_key(&captured.about, &payload, published)?;
-            take(key, payload)
+        let exists = |key: ValueKey| published.view().state.holds_value(name, key.0, key.1);
+        let mut visit = |key, payload: Payload| {
+            check_key(&captured.metadata, &payload, published)?;
+            visit(key, payload)
         };
         self.stores.each_payload(name, |key, payload| {
-            if missing.remove(&key) && !self.removals.contains(key) { take(key, payload) } else { Ok(()) }
+            if missing.remove(&key) && !self.removals.contains(key) { visit(key, payload) } else { Ok(()) }
         })?;
-        for key in missing.into_iter().filter(|key| is_held(*key)).collect::<BTreeSet<_>>() {
+        for key in missing.into_iter().filter(|key| exists(*key)).collect::<BTreeSet<_>>() {
             match values.find_uncached(name, key).map_err(io::Error::other)? {
-                Some(payload) => take(key, (*payload).clone())?,
+                Some(payload) => visit(key, (*payload).clone())?,
                 // Destroyed just now.
-                None if !is_held(key) => {}
+                None if !exists(key) => {}
                 None => return Err(io::Error::other(format!("the value of secret {} v{} is missing", key.0.0, key.1))),
             }
         }
@@ -239,41 +239,41 @@ impl Snapshots {
     }
 
     /// The key of snapshots under a version of the root key, for whoever writes or reads one elsewhere.
-    pub(crate) fn key_of(&self, path: &Path, version: u32) -> io::Result<Key> {
+    pub(crate) fn key_for(&self, path: &Path, version: u32) -> io::Result<Key> {
         self.key(path, version)
     }
 
     /// The key of a snapshot, by the version of the root key that its header names: the version stands in what every chunk is bound to.
     fn key(&self, path: &Path, version: u32) -> io::Result<Key> {
         let missing = || io::Error::other(MissingRoot { path: path.to_owned(), version });
-        self.sealing.snapshot_key(version).ok_or_else(missing)
+        self.barrier.snapshot_key(version).ok_or_else(missing)
     }
 
     fn reader(&self, path: &Path) -> io::Result<SnapshotReader> {
-        self.reader_by(&*self.disk, path)
+        self.reader_on(&*self.disk, path)
     }
 
-    fn reader_by(&self, disk: &dyn Disk, path: &Path) -> io::Result<SnapshotReader> {
+    fn reader_on(&self, disk: &dyn Disk, path: &Path) -> io::Result<SnapshotReader> {
         let version = read_header(disk, path).map_err(io::Error::other)?.key_version;
         SnapshotReader::open(disk, path, &self.key(path, version)?).map_err(io::Error::other)
     }
 
     /// Versions of the root key that a snapshot on this node needs.
     pub(crate) fn roots(&self) -> io::Result<std::collections::BTreeSet<u32>> {
-        let _turn = self.turn.lock();
-        let headers = self.complete()?.into_iter().map(|path| read_header(&*self.disk, &path).map_err(io::Error::other));
+        let _guard = self.exclusive.lock();
+        let headers = self.list()?.into_iter().map(|path| read_header(&*self.disk, &path).map_err(io::Error::other));
         headers.map(|header| Ok(header?.key_version)).collect()
     }
 
     fn prune(&self) -> io::Result<()> {
-        for path in self.complete()?.into_iter().skip(KEPT) {
+        for path in self.list()?.into_iter().skip(SNAPSHOTS_MAX) {
             self.disk.remove(&path)?;
         }
         self.disk.sync_dir(&self.directory)
     }
 
     pub fn newest(&self) -> io::Result<Option<StoredSnapshot>> {
-        for path in self.complete()? {
+        for path in self.list()? {
             match read_header(&*self.disk, &path) {
                 Ok(header) => return Ok(Some(StoredSnapshot { path, position: header.position })),
                 // Found again by whoever repairs; until then an older one serves.
@@ -290,12 +290,12 @@ impl Snapshots {
 
     /// Reads a whole file and returns the position in its header.
     pub fn verify(&self, path: &Path) -> io::Result<Vec<u8>> {
-        self.verify_by(&*self.disk, path)
+        self.verify_on(&*self.disk, path)
     }
 
     /// As [`verify`](Snapshots::verify), by another way to the same disk, such as a slow one.
-    pub(crate) fn verify_by(&self, disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
-        let reader = self.reader_by(disk, path)?;
+    pub(crate) fn verify_on(&self, disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
+        let reader = self.reader_on(disk, path)?;
         if reader.header().cluster != self.owner.cluster {
             return Err(io::Error::other(format!("snapshot {} belongs to another cluster", path.display())));
         }
@@ -304,7 +304,7 @@ impl Snapshots {
     }
 
     /// Takes a snapshot out of use and keeps it beside the others, the newest such file alone.
-    pub(crate) fn set_aside(&self, path: &Path) -> io::Result<()> {
+    pub(crate) fn quarantine(&self, path: &Path) -> io::Result<()> {
         for old in self.files()?.iter().filter(|path| path.extension().is_some_and(|extension| extension == DAMAGED_EXTENSION)) {
             self.disk.remove(old)?;
         }
@@ -313,18 +313,18 @@ impl Snapshots {
     }
 
     /// Takes all snapshots out of use but the one of this revision: they hold a state that is not to be believed.
-    pub(crate) fn set_others_aside(&self, revision: u64) -> io::Result<()> {
-        let believed = self.name(revision);
-        self.complete()?.iter().filter(|path| **path != believed).try_for_each(|path| self.set_aside(path))
+    pub(crate) fn quarantine_others(&self, revision: u64) -> io::Result<()> {
+        let trusted = self.path_at(revision);
+        self.list()?.iter().filter(|path| **path != trusted).try_for_each(|path| self.quarantine(path))
     }
 }
 
 /// Refuses a value that has come under a newer key than the captured state has: nobody could open it with the snapshot alone.
-fn check_key(captured: &EnvironmentAbout, payload: &Payload, published: &Published) -> io::Result<()> {
+fn check_key(captured: &EnvironmentMetadata, payload: &Payload, published: &PublishedView) -> io::Result<()> {
     let newest = captured.newest_key();
     let Some(version) = key_version(&payload.wrapped_key).ok().filter(|version| *version > newest) else { return Ok(()) };
     // A restore from a snapshot of an earlier release may have lost the key of a value. No newer state has it either.
-    if published.view().state.environment(&captured.name).is_ok_and(|now| now.about.newest_key() >= version) {
+    if published.view().state.environment(&captured.name).is_ok_and(|now| now.metadata.newest_key() >= version) {
         let why = format!("environment {} got a new key while its values were written to the snapshot", captured.name);
         return Err(io::Error::new(io::ErrorKind::Interrupted, why));
     }
@@ -336,12 +336,12 @@ fn is_half_written(path: &Path) -> bool {
 }
 
 /// The name of the snapshot at a revision: they sort by it, whoever wrote them.
-pub(crate) fn name(directory: &Path, revision: u64) -> PathBuf {
+pub(crate) fn path_at(directory: &Path, revision: u64) -> PathBuf {
     directory.join(format!("{revision:020}.{EXTENSION}"))
 }
 
 /// The complete snapshots in a directory of a node that does not run, newest first.
-pub(crate) fn complete_in(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn list_in(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<PathBuf>> {
     if !disk.exists(directory)? {
         return Ok(Vec::new());
     }
@@ -356,8 +356,8 @@ mod tests {
     use super::*;
     use crate::engine::View;
     use crate::engine::applied_state::values_in;
-    use crate::engine::materializer::Applied;
-    use crate::testing::world;
+    use crate::engine::materializer::ValueChanges;
+    use crate::testing::fixture;
     use node_domain::ids::EnvironmentName;
     use storage::MemoryDisk;
 
@@ -377,26 +377,26 @@ mod tests {
 
     #[test]
     fn a_snapshot_holds_no_value_under_a_key_that_came_after_its_state() {
-        let mut world = world();
+        let mut world = fixture();
         let old = world.put("production", "db/password", "hunter2");
-        let captured = Standing::before_everything(world.state.clone());
+        let captured = AppliedState::genesis(world.state.clone());
         world.rotate("production");
-        let newer = Standing::before_everything(world.state.clone());
-        let about = world.about("production");
-        let new = world.sealing.rewrap(&about, &old.seal, old.payload.as_ref().unwrap()).unwrap().unwrap();
+        let newer = AppliedState::genesis(world.state.clone());
+        let about = world.metadata("production");
+        let new = world.barrier.rewrap(&about, &old.seal, old.payload.as_ref().unwrap()).unwrap().unwrap();
 
         let directory = tempfile::tempdir().unwrap();
-        let owner = Owner { cluster: world.sealing.cluster(), node: 1 };
+        let owner = Owner { cluster: world.barrier.cluster(), node: 1 };
         let stores = Arc::new(Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner));
         let values = Arc::new(Values::new(stores.clone(), 0));
         let materializer = Materializer::start(stores.clone(), values.clone()).unwrap();
-        let ambient = Ambient { disk: Arc::new(MemoryDisk::new()), ..Ambient::real() };
-        let snapshots = Snapshots::open(&ambient, PathBuf::from("/snapshots"), world.sealing.clone(), owner, stores).unwrap();
+        let ambient = Platform { disk: Arc::new(MemoryDisk::new()), ..Platform::real() };
+        let snapshots = Snapshots::open(&ambient, PathBuf::from("/snapshots"), world.barrier.clone(), owner, stores).unwrap();
         let key = values_in(&newer.state).next().unwrap();
         let added = vec![(EnvironmentName::parse("production").unwrap(), key, Arc::new(new.payload.unwrap()))];
-        materializer.applied(Applied { revision: newer.state.revision().0, added, removed: Vec::new() });
-        let write = |standing: &Standing, now: &Standing| {
-            let published = Published::new(View { state: now.state.clone(), chain: now.chain });
+        materializer.enqueue(ValueChanges { revision: newer.state.revision().0, added, removed: Vec::new() });
+        let write = |standing: &AppliedState, now: &AppliedState| {
+            let published = PublishedView::new(View { state: now.state.clone(), chain: now.chain });
             snapshots.write(Vec::new(), standing, &materializer, &values, &published)
         };
 
@@ -406,17 +406,17 @@ mod tests {
         let open = |_, _, payload: Payload| {
             opened.push(
                 world
-                    .sealing
-                    .open_once(&about, node_domain::decide::Purpose::Integrity.clearance(&old.seal), &payload)
+                    .barrier
+                    .open_uncached(&about, node_domain::decide::Purpose::Integrity.clearance(&old.seal), &payload)
                     .unwrap()
                     .expose()
                     .to_vec(),
             );
             Ok(())
         };
-        Standing::read_values(&snapshots.reader(&path).unwrap(), open).unwrap();
+        AppliedState::read_values(&snapshots.reader(&path).unwrap(), open).unwrap();
         assert_eq!(opened, [b"hunter2"]);
-        assert_eq!(Standing::read_state(&snapshots.reader(&path).unwrap(), &path).unwrap().point(), newer.point());
+        assert_eq!(AppliedState::read_state(&snapshots.reader(&path).unwrap(), &path).unwrap().point(), newer.point());
         write(&captured, &captured).expect("a key that no state has any more keeps no snapshot from being written");
     }
 }

@@ -14,7 +14,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage::Owner;
-use storage::materialized::{Database, DatabaseOptions, Filling, MaterializedError, PageCache, RowOp};
+use storage::materialized::{BulkLoader, Database, DatabaseOptions, MaterializedError, PageCache, RowOp};
 use storage::workers;
 use storage_crypto::key::Key;
 use tokio::sync::watch;
@@ -38,21 +38,21 @@ pub struct Stores {
     open: RwLock<HashMap<String, Arc<Database>>>,
     /// Answers lookups in place of the databases until they are filled.
     staged: RwLock<Option<Arc<StagedValues>>>,
-    lost: watch::Sender<Option<String>>,
+    unusable: watch::Sender<Option<String>>,
 }
 
 /// Which database a row belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Home {
+pub enum DatabaseId {
     System,
     Environment(EnvironmentName),
 }
 
-impl Home {
+impl DatabaseId {
     fn name(&self) -> &str {
         match self {
-            Home::System => SYSTEM,
-            Home::Environment(name) => name.as_str(),
+            DatabaseId::System => SYSTEM,
+            DatabaseId::Environment(name) => name.as_str(),
         }
     }
 }
@@ -85,7 +85,7 @@ impl Stores {
             cache: Arc::default(),
             open: RwLock::default(),
             staged: RwLock::default(),
-            lost: watch::Sender::new(None),
+            unusable: watch::Sender::new(None),
         }
     }
 
@@ -113,8 +113,8 @@ impl Stores {
         if let Some(staged) = staged {
             return staged.row(environment, key);
         }
-        let database = self.readable(environment)?;
-        self.answered(&database, database.get(&row::payload(key)))
+        let database = self.open_for_read(environment)?;
+        self.check_result(&database, database.get(&row::payload(key)))
     }
 
     /// Where they are.
@@ -123,10 +123,10 @@ impl Stores {
     }
 
     /// Writes rows of one database and moves its marker.
-    pub fn write(&self, home: &Home, rows: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
+    pub fn write(&self, id: &DatabaseId, rows: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         rows.iter().for_each(|row| fault::row_written(&row.key));
-        let database = self.database(home)?;
-        self.answered(&database, database.apply_in_order(rows, marker))
+        let database = self.database(id)?;
+        self.check_result(&database, database.apply_in_order(rows, marker))
     }
 
     /// Answers lookups from `values` until [`fill`](Stores::fill) has ended. The databases must be empty, and get no writes until then.
@@ -138,13 +138,13 @@ impl Stores {
     /// Moves the staged values into the databases; durable on return. Markers are still at the beginning.
     pub(crate) fn fill(&self) -> Result<(), MaterializedError> {
         let Some(staged) = self.staged.read().clone() else { return Ok(()) };
-        let mut filling = Filling::new(&self.directory)?;
+        let mut loader = BulkLoader::new(&self.directory)?;
         staged.each_row(|environment, key, value| {
             let key = row::payload(key);
             fault::row_written(&key);
-            filling.take(&self.database(&Home::Environment(environment.clone()))?, key, value)
+            loader.push(&self.database(&DatabaseId::Environment(environment.clone()))?, key, value)
         })?;
-        filling.finish()?;
+        loader.finish()?;
         while fault::is_set("stores: the fill never ends") {
             std::thread::park();
         }
@@ -158,14 +158,14 @@ impl Stores {
     pub(crate) fn each_payload(
         &self,
         environment: &EnvironmentName,
-        mut take: impl FnMut(ValueKey, Payload) -> io::Result<()>,
+        mut visit: impl FnMut(ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<()> {
-        let database = self.readable(environment).map_err(io::Error::other)?;
+        let database = self.open_for_read(environment).map_err(io::Error::other)?;
         for row in database.iter_table(row::PAYLOADS) {
-            match self.answered(&database, row) {
+            match self.check_result(&database, row) {
                 Ok((key, value)) if !fault::is_damaged_row(&key) => {
                     if let (Some(key), Ok(payload)) = (row::value_key(&key), codec::decode(Kind::Row, &value)) {
-                        take(key, payload)?;
+                        visit(key, payload)?;
                     }
                 }
                 Ok(_) | Err(MaterializedError::Damaged { .. }) => {}
@@ -178,56 +178,56 @@ impl Stores {
     /// Makes all that was written durable.
     pub(crate) fn make_durable(&self) -> Result<(), MaterializedError> {
         let databases: Vec<_> = self.open.read().values().cloned().collect();
-        databases.iter().try_for_each(|database| self.answered(database, database.make_durable()).map(drop))
+        databases.iter().try_for_each(|database| self.check_result(database, database.make_durable()).map(drop))
     }
 
     /// Turns into the reason when a database has turned out to be unusable: the node has to start again then, and builds them anew.
-    pub fn watch_lost(&self) -> watch::Receiver<Option<String>> {
-        self.lost.subscribe()
+    pub fn watch_unusable(&self) -> watch::Receiver<Option<String>> {
+        self.unusable.subscribe()
     }
 
     /// Whether one has: see [`watch_lost`](Stores::watch_lost).
-    pub fn is_lost(&self) -> bool {
-        self.lost.borrow().is_some()
+    pub fn is_unusable(&self) -> bool {
+        self.unusable.borrow().is_some()
     }
 
     /// What a database answered. One can open well, with a marker that is well, and be damaged deeper down; sled does so after a power
     /// cut. Until it is built anew, every start would end in the same way.
-    fn answered<T>(&self, database: &Arc<Database>, answer: Result<T, MaterializedError>) -> Result<T, MaterializedError> {
-        if let Err(error @ MaterializedError::Unusable { .. }) = &answer {
+    fn check_result<T>(&self, database: &Arc<Database>, result: Result<T, MaterializedError>) -> Result<T, MaterializedError> {
+        if let Err(error @ MaterializedError::Unusable { .. }) = &result {
             let open = self.open.read();
             // One that is on its way out says nothing of those that come.
-            if open.values().any(|known| Arc::ptr_eq(known, database)) && !self.is_lost() {
+            if open.values().any(|other| Arc::ptr_eq(other, database)) && !self.is_unusable() {
                 tracing::error!(%error, "rebuilding the state database");
-                if let Err(unmarked) = self.mark(&error.to_string()) {
+                if let Err(unmarked) = self.mark_unusable(&error.to_string()) {
                     tracing::error!(%unmarked, "the state database could not be marked as unusable");
                 }
-                self.lost.send_replace(Some(error.to_string()));
+                self.unusable.send_replace(Some(error.to_string()));
             }
         }
-        answer
+        result
     }
 
-    fn mark(&self, why: &str) -> io::Result<()> {
-        let mut mark = File::create(self.directory.join(UNUSABLE))?;
-        mark.write_all(why.as_bytes())?;
-        mark.sync_all()?;
+    fn mark_unusable(&self, why: &str) -> io::Result<()> {
+        let mut file = File::create(self.directory.join(UNUSABLE))?;
+        file.write_all(why.as_bytes())?;
+        file.sync_all()?;
         File::open(&self.directory)?.sync_all()
     }
 
     /// The database of an environment, for a read. A test can make this fail as reopening it on a full disk does.
-    fn readable(&self, environment: &EnvironmentName) -> Result<Arc<Database>, MaterializedError> {
+    fn open_for_read(&self, environment: &EnvironmentName) -> Result<Arc<Database>, MaterializedError> {
         if fault::is_set("stores: no database reopens") {
             let (path, source) = (self.directory.join(environment.as_str()), io::ErrorKind::StorageFull.into());
-            return Err(MaterializedError::Io { doing: "using database", path, source });
+            return Err(MaterializedError::Io { action: "using database", path, source });
         }
-        self.database(&Home::Environment(environment.clone()))
+        self.database(&DatabaseId::Environment(environment.clone()))
     }
 
     /// The database, opened or made. One that cannot be opened is moved aside and started anew: everything in it is rebuilt from
     /// snapshot and log.
-    fn database(&self, home: &Home) -> Result<Arc<Database>, MaterializedError> {
-        let name = home.name();
+    fn database(&self, id: &DatabaseId) -> Result<Arc<Database>, MaterializedError> {
+        let name = id.name();
         if let Some(database) = self.open.read().get(name) {
             return Ok(database.clone());
         }
@@ -247,34 +247,34 @@ impl Stores {
     }
 
     /// Whether every database of these homes is there, and stands at `revision` or later, and none was found to be unusable.
-    pub fn reach(&self, homes: &[Home], revision: u64) -> bool {
+    pub fn have_reached(&self, ids: &[DatabaseId], revision: u64) -> bool {
         !self.directory.join(UNUSABLE).exists()
-            && homes.iter().all(|home| self.database(home).is_ok_and(|database| database.marker() >= Some(revision)))
+            && ids.iter().all(|id| self.database(id).is_ok_and(|database| database.marker() >= Some(revision)))
     }
 
     /// Removes the databases of deleted environments. `homes` are those that exist at `revision`; the database of an environment that
     /// was created since has a later marker, or none. One that is being read is left for the next call.
-    pub(crate) fn remove_others(&self, homes: &[Home], revision: u64) -> io::Result<()> {
+    pub(crate) fn remove_others(&self, ids: &[DatabaseId], revision: u64) -> io::Result<()> {
         let mut open = self.open.write();
         let is_deleted = |name: &String, database: &mut Arc<Database>| {
-            !homes.iter().any(|home| home.name() == name)
+            !ids.iter().any(|id| id.name() == name)
                 && Arc::strong_count(database) == 1
                 && database.marker().is_some_and(|marker| marker <= revision)
         };
         let deleted: Vec<PathBuf> = open.extract_if(is_deleted).map(|(name, _)| self.directory.join(name)).collect();
-        let aside = self.directory.join(DELETED);
+        let trash = self.directory.join(DELETED);
         for directory in deleted.iter().filter(|directory| directory.exists()) {
-            if aside.exists() {
-                std::fs::remove_dir_all(&aside)?;
+            if trash.exists() {
+                std::fs::remove_dir_all(&trash)?;
             }
-            std::fs::rename(directory, &aside)?;
-            std::fs::remove_dir_all(&aside)?;
+            std::fs::rename(directory, &trash)?;
+            std::fs::remove_dir_all(&trash)?;
         }
         Ok(())
     }
 
     /// Closes all databases and moves their directory aside: they are about to be rebuilt.
-    pub(crate) fn start_anew(&self) -> io::Result<()> {
+    pub(crate) fn reset(&self) -> io::Result<()> {
         *self.staged.write() = None;
         // Held to the end: nobody may open a database in a directory that is on its way out.
         let mut open = self.open.write();
@@ -282,12 +282,12 @@ impl Stores {
         if !self.directory.exists() {
             return Ok(());
         }
-        let aside = self.directory.with_extension("superseded");
-        if aside.exists() {
-            std::fs::remove_dir_all(&aside)?;
+        let trash = self.directory.with_extension("superseded");
+        if trash.exists() {
+            std::fs::remove_dir_all(&trash)?;
         }
-        std::fs::rename(&self.directory, &aside)?;
-        std::fs::remove_dir_all(&aside)
+        std::fs::rename(&self.directory, &trash)?;
+        std::fs::remove_dir_all(&trash)
     }
 }
 
@@ -305,24 +305,24 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let owner = Owner { cluster: [1; 16], node: 1 };
         let stores = || Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner);
-        let (first, system) = (stores(), [Home::System]);
-        first.write(&Home::System, Vec::new(), 5).unwrap();
+        let (first, system) = (stores(), [DatabaseId::System]);
+        first.write(&DatabaseId::System, Vec::new(), 5).unwrap();
         first.make_durable().unwrap();
-        let before = first.database(&Home::System).unwrap();
-        assert!(first.reach(&system, 5) && !first.is_lost());
-        first.answered(&before, unusable()).unwrap_err();
-        assert!(first.watch_lost().borrow().as_ref().is_some_and(|why| why.contains("a page is damaged")));
+        let before = first.database(&DatabaseId::System).unwrap();
+        assert!(first.have_reached(&system, 5) && !first.is_unusable());
+        first.check_result(&before, unusable()).unwrap_err();
+        assert!(first.watch_unusable().borrow().as_ref().is_some_and(|why| why.contains("a page is damaged")));
         drop((before, first));
         // Whoever comes next must not believe a marker that is well.
         let next = stores();
-        assert!(!next.reach(&system, 5));
-        let closed = next.database(&Home::System).unwrap();
-        next.start_anew().unwrap();
-        next.write(&Home::System, Vec::new(), 6).unwrap();
-        assert!(next.reach(&system, 6));
+        assert!(!next.have_reached(&system, 5));
+        let closed = next.database(&DatabaseId::System).unwrap();
+        next.reset().unwrap();
+        next.write(&DatabaseId::System, Vec::new(), 6).unwrap();
+        assert!(next.have_reached(&system, 6));
         // What was closed since says nothing of what is there now.
-        next.answered(&closed, unusable()).unwrap_err();
-        assert!(next.reach(&system, 6) && !next.is_lost());
+        next.check_result(&closed, unusable()).unwrap_err();
+        assert!(next.have_reached(&system, 6) && !next.is_unusable());
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub(super) enum Activity {
 }
 
 impl Activity {
-    pub(super) fn of(event: &Event) -> Activity {
+    pub(super) fn from_event(event: &Event) -> Activity {
         match event {
             Event::SecretRead { .. } => Activity::Reads,
             Event::SecretVersionAdded { .. } => Activity::Writes,
@@ -58,14 +58,14 @@ impl Subscription {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::{Published, View};
+    use crate::engine::{PublishedView, View};
     use node_domain::State;
     use tokio::time::{Instant, timeout};
 
     /// Whether a subscriber waits before it learns of such records. It must learn of them exactly once.
-    async fn is_delayed(subscribe: fn(&Published) -> Subscription, activity: Activity) -> bool {
+    async fn is_delayed(subscribe: fn(&PublishedView) -> Subscription, activity: Activity) -> bool {
         let view = View { state: State::empty([7; 16]), chain: [0; 32] };
-        let published = Published::new(view.clone());
+        let published = PublishedView::new(view.clone());
         let (mut subscription, began) = (subscribe(&published), Instant::now());
         published.publish_after(activity, view);
         timeout(Duration::from_secs(60), subscription.changed()).await.unwrap().unwrap();
@@ -76,11 +76,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_records_that_a_task_does_not_act_on_are_delayed() {
-        assert!(is_delayed(Published::follow_writes, Activity::Reads).await);
-        assert!(!is_delayed(Published::follow_writes, Activity::Writes).await);
-        assert!(!is_delayed(Published::follow_writes, Activity::Other).await);
-        assert!(is_delayed(Published::follow_control, Activity::Reads).await);
-        assert!(is_delayed(Published::follow_control, Activity::Writes).await);
-        assert!(!is_delayed(Published::follow_control, Activity::Other).await);
+        assert!(is_delayed(PublishedView::follow_writes, Activity::Reads).await);
+        assert!(!is_delayed(PublishedView::follow_writes, Activity::Writes).await);
+        assert!(!is_delayed(PublishedView::follow_writes, Activity::Other).await);
+        assert!(is_delayed(PublishedView::follow_control, Activity::Reads).await);
+        assert!(is_delayed(PublishedView::follow_control, Activity::Writes).await);
+        assert!(!is_delayed(PublishedView::follow_control, Activity::Other).await);
     }
 }

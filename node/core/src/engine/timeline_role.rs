@@ -1,6 +1,6 @@
 //! The gate in front of every effect outside the cluster: databases, stores, audit streams, alerts and backups.
 
-use super::{Engine, Published};
+use super::{Engine, PublishedView};
 use node_domain::recovery::TimelineRole;
 
 /// Why this node must not act outside its cluster.
@@ -14,7 +14,7 @@ pub enum NotLive {
     Starting,
 }
 
-impl Published {
+impl PublishedView {
     pub fn role(&self) -> TimelineRole {
         match self.check_live() {
             Err(NotLive::TestCopy) => TimelineRole::TestCopy,
@@ -37,10 +37,10 @@ impl Published {
     }
 
     /// Waits until this node has applied the first decision of its cluster, or of its restored timeline. That sets the feature level.
-    pub async fn started(&self) {
+    pub async fn wait_started(&self) {
         let mut view = self.view();
-        while !view.state.is_founded() || view.state.epoch() != view.state.recovery().started_epoch() {
-            view = self.at(view.state.revision().0 + 1).await;
+        while !view.state.is_initialized() || view.state.epoch() != view.state.recovery().started_epoch() {
+            view = self.wait_for(view.state.revision().0 + 1).await;
         }
     }
 
@@ -53,6 +53,6 @@ impl Published {
 impl Engine {
     /// See [`Published::check_live`].
     pub fn check_live(&self) -> Result<(), NotLive> {
-        self.conduit.published().check_live()
+        self.forwarder.published().check_live()
     }
 }

@@ -21,9 +21,9 @@ pub type ValueKey = (SecretId, u64);
 /// What a database holds of a version.
 pub(crate) enum Row {
     /// It has yet to be written.
-    Waiting,
+    Pending,
     Missing,
-    There(Payload),
+    Present(Payload),
 }
 
 /// All sealed values of the applied state.
@@ -46,13 +46,13 @@ impl Values {
     }
 
     /// A version was applied.
-    pub fn added(&self, key: ValueKey, payload: Arc<Payload>) {
+    pub fn insert(&self, key: ValueKey, payload: Arc<Payload>) {
         self.pending.write().insert(key, payload);
     }
 
     /// A version that was there already has other bytes: the same value, rewrapped. Whoever is reading the old ones from the disk
     /// right now does not keep them.
-    pub(crate) fn rewrapped(&self, key: ValueKey, payload: Arc<Payload>) {
+    pub(crate) fn replace(&self, key: ValueKey, payload: Arc<Payload>) {
         let mut pending = self.pending.write();
         pending.insert(key, payload);
         self.rewraps.fetch_add(1, Ordering::Relaxed);
@@ -60,11 +60,11 @@ impl Values {
     }
 
     /// Versions are in sled now, with these bytes; one that was rewrapped meanwhile still waits.
-    pub fn stored<'a>(&self, written: impl IntoIterator<Item = (ValueKey, &'a Arc<Payload>)>) {
+    pub fn mark_stored<'a>(&self, written: impl IntoIterator<Item = (ValueKey, &'a Arc<Payload>)>) {
         for (key, payload) in written {
             // Taken for each by itself: whoever applies or reads must not wait for all of them.
             let mut pending = self.pending.write();
-            if pending.get(&key).is_some_and(|waiting| Arc::ptr_eq(waiting, payload)) {
+            if pending.get(&key).is_some_and(|current| Arc::ptr_eq(current, payload)) {
                 pending.remove(&key);
             }
         }
@@ -73,12 +73,12 @@ impl Values {
     }
 
     /// Forgets what is cached of a version that does not open: what is on the disk may be newer.
-    pub fn forget(&self, key: ValueKey) {
+    pub fn evict(&self, key: ValueKey) {
         self.cache.invalidate(&key);
     }
 
     /// A version was destroyed or is kept no longer.
-    pub fn removed(&self, key: ValueKey) {
+    pub fn remove(&self, key: ValueKey) {
         // A value is in one of the two: forgetting it in the cache costs more.
         if self.pending.write().remove(&key).is_none() {
             self.cache.invalidate(&key);
@@ -119,18 +119,18 @@ impl Values {
     /// What lies on the disk of a version, whatever is in memory.
     pub(crate) fn find_on_disk(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Row, MaterializedError> {
         if self.pending.read().contains_key(&key) {
-            return Ok(Row::Waiting);
+            return Ok(Row::Pending);
         }
-        Ok(self.stores.payload(environment, key)?.map_or(Row::Missing, Row::There))
+        Ok(self.stores.payload(environment, key)?.map_or(Row::Missing, Row::Present))
     }
 
     /// Every readable value in an environment's database, in the order of its pages.
     pub(crate) fn each_on_disk(
         &self,
         environment: &EnvironmentName,
-        take: impl FnMut(ValueKey, Payload) -> std::io::Result<()>,
+        visit: impl FnMut(ValueKey, Payload) -> std::io::Result<()>,
     ) -> std::io::Result<()> {
-        self.stores.each_payload(environment, take)
+        self.stores.each_payload(environment, visit)
     }
 
     /// Memory of the cache, after the evictions that are due.
@@ -149,7 +149,7 @@ impl Values {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::{materializer::row_of_value, stores::Home};
+    use crate::engine::{materializer::row_of_value, stores::DatabaseId};
     use storage::Owner;
     use storage_crypto::key::Key;
 
@@ -161,9 +161,9 @@ mod tests {
         let values = Values::new(stores.clone(), 1 << 20);
         let (name, key) = (EnvironmentName::parse("production").unwrap(), (SecretId(7), 1));
         let payload = Arc::new(Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() });
-        values.added(key, payload.clone());
-        stores.write(&Home::Environment(name.clone()), vec![row_of_value(key, Some(&payload))], 1).unwrap();
-        values.stored([(key, &payload)]);
+        values.insert(key, payload.clone());
+        stores.write(&DatabaseId::Environment(name.clone()), vec![row_of_value(key, Some(&payload))], 1).unwrap();
+        values.mark_stored([(key, &payload)]);
         assert_eq!(values.cached_bytes(), 0);
         assert!(values.find(&name, key).unwrap().is_some());
         assert_eq!(values.cached_bytes(), 1100 + ENTRY_BYTES as u64);

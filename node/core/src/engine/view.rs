@@ -23,7 +23,7 @@ pub struct View {
 
 /// The newest view, and the way to wait for a newer one.
 #[derive(Debug)]
-pub struct Published {
+pub struct PublishedView {
     view: ArcSwap<View>,
     revision: watch::Sender<u64>,
     /// Does not change with reads of secrets.
@@ -34,10 +34,10 @@ pub struct Published {
     pub(super) successor: OnceLock<u32>,
 }
 
-impl Published {
-    pub fn new(view: View) -> Published {
+impl PublishedView {
+    pub fn new(view: View) -> PublishedView {
         let [revision, writes, control] = [view.state.revision().0; 3].map(watch::Sender::new);
-        Published { view: ArcSwap::from_pointee(view), revision, writes, control, successor: OnceLock::new() }
+        PublishedView { view: ArcSwap::from_pointee(view), revision, writes, control, successor: OnceLock::new() }
     }
 
     /// The newest view. Cheap; hold it for one request at most, it keeps old state alive.
@@ -78,7 +78,7 @@ impl Published {
     }
 
     /// The first view at or after `revision`.
-    pub async fn at(&self, revision: u64) -> Arc<View> {
+    pub async fn wait_for(&self, revision: u64) -> Arc<View> {
         let view = self.view();
         if view.state.revision().0 >= revision {
             return view;

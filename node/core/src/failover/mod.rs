@@ -12,10 +12,10 @@ mod service;
 pub use plan::Plan;
 pub use service::failover_service;
 
-use crate::engine::Published;
-use crate::engine::applied_state::Standing;
+use crate::engine::PublishedView;
+use crate::engine::applied_state::AppliedState;
 use crate::gate::Gate;
-use crate::repair::peers::{RepairPeers, is_of_a_node};
+use crate::repair::peers::{RepairPeers, is_from_peer};
 use crate::repair::records::missing_before;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -40,7 +40,7 @@ use tonic::transport::Channel;
 /// A member that takes longer to answer is taken to be unreachable.
 pub const SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 /// The copied snapshot, in the data directory.
-pub(crate) const SEED: &str = "promotion.snapshot";
+pub(crate) const SEED_SNAPSHOT_FILE: &str = "promotion.snapshot";
 /// A leader that has been silent for this long no longer blocks a promotion.
 const LEADER_SILENCE: Duration = Duration::from_secs(1);
 /// How long a standby waits for the new epoch. An abandoned promotion must not complete by itself much later.
@@ -50,7 +50,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Why the node must restart.
 pub enum Restart {
     /// It starts the new epoch from its own data, of which it has applied at least this state.
-    TakeOver(PromotionOrder, Box<Standing>),
+    TakeOver(PromotionOrder, Box<AppliedState>),
     /// It has copied a snapshot of the new epoch, which began after this record.
     Follow { fork_revision: u64 },
 }
@@ -58,7 +58,7 @@ pub enum Restart {
 /// One node's part in a promotion.
 pub struct Promoter {
     replica: Replica,
-    published: Arc<Published>,
+    published: Arc<PublishedView>,
     channels: PeerChannels,
     gate: Gate,
     wal: Wal,
@@ -75,7 +75,7 @@ pub struct Promoter {
 impl Promoter {
     pub fn new(
         (replica, channels, gate): (Replica, PeerChannels, Gate),
-        published: Arc<Published>,
+        published: Arc<PublishedView>,
         (wal, journal): (Wal, Journal),
         (disk, data): (Arc<dyn Disk>, PathBuf),
     ) -> Promoter {
@@ -92,7 +92,7 @@ impl Promoter {
         let members: Vec<u64> = self.replica.members().into_keys().filter(|id| !raft::is_read_node(*id)).collect();
         let silent_at = Instant::now() + LEADER_SILENCE;
         let mut survey = self.survey(&members).await;
-        if survey.distant_leader().is_some() {
+        if survey.unreachable_leader().is_some() {
             // The leader may have failed a moment before the survey, which has then waited for its answer.
             sleep_until(silent_at).await;
             let answered: Vec<u64> = survey.reports.iter().map(|report| report.node_id).collect();
@@ -133,7 +133,7 @@ impl Promoter {
             crate::fault::point("promotion: ordered");
             if order.node_id == self.replica.id() {
                 let view = self.published.view();
-                return Restart::TakeOver(order, Box::new(Standing { state: view.state.clone(), chain: view.chain }));
+                return Restart::TakeOver(order, Box::new(AppliedState { state: view.state.clone(), chain: view.chain }));
             }
             tokio::select! {
                 biased;
@@ -163,12 +163,12 @@ impl Promoter {
     }
 
     /// Passes a signed succession record on to the members that answer within `patience`. They may not reach the successor.
-    pub(crate) async fn announce(&self, record: Vec<u8>, patience: Duration) {
+    pub(crate) async fn announce(&self, record: Vec<u8>, wait: Duration) {
         let request = &AnnounceSuccessionRequest { record: record.into() };
         let clients =
             self.replica.members().into_keys().filter(|id| *id != self.replica.id()).filter_map(|id| self.client(id).ok());
         let sent = join_all(clients.map(|mut client| async move { client.announce(request.clone()).await }));
-        let _ = timeout(patience, sent).await;
+        let _ = timeout(wait, sent).await;
     }
 
     async fn copy_snapshot(&self, order: &PromotionOrder) -> Result<Restart, String> {
@@ -179,7 +179,7 @@ impl Promoter {
             let reports = self.reports(&order.voters).await;
             let mut ahead = reports.iter().filter(|report| report.epoch > order.after_epoch && report.epoch != epoch);
             if let Some(source) = ahead.find(|report| report.voters.contains(&id)) {
-                let copied = peers.snapshot(source.node_id, 0, &self.disk, &self.data.join(SEED)).await;
+                let copied = peers.snapshot(source.node_id, 0, &self.disk, &self.data.join(SEED_SNAPSHOT_FILE)).await;
                 copied.map_err(|why| format!("cannot copy the state of node {}: {why}", source.node_id))?;
                 return Ok(Restart::Follow { fork_revision: source.fork_revision });
             }
@@ -192,11 +192,11 @@ impl Promoter {
         let id = self.replica.id();
         let mut is_accepted = self.published.view().state.epoch() <= order.after_epoch;
         self.order.send_if_modified(|pending| {
-            let same = |known: &PromotionOrder| (known.node_id, &known.voters) == (order.node_id, &order.voters);
+            let same = |existing: &PromotionOrder| (existing.node_id, &existing.voters) == (order.node_id, &order.voters);
             if pending.as_ref().is_some_and(same) {
                 return false;
             }
-            is_accepted &= pending.as_ref().is_none_or(|known| known.node_id != id);
+            is_accepted &= pending.as_ref().is_none_or(|existing| existing.node_id != id);
             if is_accepted {
                 tracing::warn!(from = order.node_id, voters = ?order.voters, by = order.by, "this standby is being promoted");
                 *pending = Some(order);
@@ -215,33 +215,33 @@ impl Promoter {
     }
 
     async fn survey(&self, nodes: &[u64]) -> Survey {
-        let asked = nodes.iter().map(|id| timeout(SURVEY_TIMEOUT, self.ask(*id)));
-        let (answers, mut survey) = (join_all(asked).await, Survey::default());
-        for (id, answer) in nodes.iter().zip(answers) {
-            match answer {
+        let queries = nodes.iter().map(|id| timeout(SURVEY_TIMEOUT, self.fetch_report(*id)));
+        let (responses, mut survey) = (join_all(queries).await, Survey::default());
+        for (id, response) in nodes.iter().zip(responses) {
+            match response {
                 Ok(Ok(report)) => survey.reports.push(report),
-                Ok(refused) if is_of_a_node(&refused) => survey.refusing.push(*id),
+                Ok(refused) if is_from_peer(&refused) => survey.refusing.push(*id),
                 _ => {}
             }
         }
         survey
     }
 
-    async fn ask(&self, id: u64) -> Result<SurveyResponse, Status> {
+    async fn fetch_report(&self, id: u64) -> Result<SurveyResponse, Status> {
         if id == self.replica.id() {
             return self.report().await;
         }
         let mut client = self.client(id)?;
         // After a restart of the member, the first call only finds the old connection dead.
         match client.survey(SurveyRequest {}).await {
-            Ok(answer) => Ok(answer.into_inner()),
+            Ok(response) => Ok(response.into_inner()),
             Err(_) => Ok(client.survey(SurveyRequest {}).await?.into_inner()),
         }
     }
 
     fn client(&self, id: u64) -> Result<FailoverClient<Channel>, Status> {
-        let known = self.replica.members().remove(&id).ok_or_else(|| Status::not_found("it is not a member"))?;
-        Ok(FailoverClient::new(self.channels.shared(id, &known.member.peer_address)))
+        let peer = self.replica.members().remove(&id).ok_or_else(|| Status::not_found("it is not a member"))?;
+        Ok(FailoverClient::new(self.channels.shared(id, &peer.member.peer_address)))
     }
 
     async fn report(&self) -> Result<SurveyResponse, Status> {
@@ -249,7 +249,7 @@ impl Promoter {
         let end = raft::offload(move || read_position(&last_position(&wal, Some(&applied))?)).await;
         // A node that cannot read its log still runs, and that must show.
         let end = end.ok().and_then(Result::ok).ok_or_else(|| Status::resource_exhausted("the Raft log cannot be read now"))?;
-        let has_leader = self.replica.silence().await.is_some_and(|silence| silence < LEADER_SILENCE);
+        let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADER_SILENCE);
         let view = self.published.view();
         let (state, recovery) = (&view.state, view.state.recovery());
         let is_started = state.epoch() == recovery.started_epoch();

@@ -25,13 +25,13 @@ pub(super) struct Survey {
 
 impl Survey {
     /// A leader that did not answer, and the node that still hears it.
-    pub(super) fn distant_leader(&self) -> Option<(u64, u64)> {
-        let mut heard = self.reports.iter().map(|report| (report.leader_id, report.node_id));
-        heard.find(|(leader, _)| *leader != 0 && self.of(*leader).is_none())
+    pub(super) fn unreachable_leader(&self) -> Option<(u64, u64)> {
+        let mut leaders = self.reports.iter().map(|report| (report.leader_id, report.node_id));
+        leaders.find(|(leader, _)| *leader != 0 && self.report(*leader).is_none())
     }
 
     pub(super) fn plan(&self, id: u64, without: &[u64]) -> Result<Plan, String> {
-        let own = self.of(id).ok_or_else(|| format!("node {id} has no usable copy of the log: use another standby"))?;
+        let own = self.report(id).ok_or_else(|| format!("node {id} has no usable copy of the log: use another standby"))?;
         if let Some(live) = self.reports.iter().filter(|report| is_promoted(report)).max_by_key(|report| report.epoch) {
             return self.resume(live, id);
         }
@@ -60,7 +60,7 @@ impl Survey {
         }
         // A node that takes over does not answer meanwhile. A second promotion beside it could split the standbys.
         let mut pending = candidates.iter().filter_map(|report| report.order.as_ref());
-        if let Some(order) = pending.find(|order| self.of(order.node_id).is_none() && !without.contains(&order.node_id)) {
+        if let Some(order) = pending.find(|order| self.report(order.node_id).is_none() && !without.contains(&order.node_id)) {
             return Ok(self.with_order(order.clone(), Vec::new(), &order.voters));
         }
         check_voters(best, &voters, without)?;
@@ -69,7 +69,7 @@ impl Survey {
         Ok(Plan { is_resumed: false, ..self.with_order(order, voters, &best.standbys) })
     }
 
-    fn of(&self, id: u64) -> Option<&Report> {
+    fn report(&self, id: u64) -> Option<&Report> {
         self.reports.iter().find(|report| report.node_id == id)
     }
 
@@ -80,7 +80,7 @@ impl Survey {
         };
         let refusing = self.refusing.iter().copied().filter(|id| best.voters.contains(id));
         let running: Vec<u64> = self.reports.iter().filter(is_primary).map(|report| report.node_id).chain(refusing).collect();
-        let evidence = match self.distant_leader() {
+        let evidence = match self.unreachable_leader() {
             _ if !running.is_empty() => format!("its voters {running:?} are running"),
             Some((leader, node)) => format!("node {node} hears its leader, node {leader}"),
             None => return Ok(()),
@@ -101,8 +101,8 @@ impl Survey {
     }
 
     fn with_order(&self, order: PromotionOrder, recipients: Vec<u64>, expected: &[u64]) -> Plan {
-        let standbys = order.voters.iter().filter_map(|id| self.of(*id).cloned()).collect();
-        let unreachable = expected.iter().copied().filter(|id| self.of(*id).is_none()).collect();
+        let standbys = order.voters.iter().filter_map(|id| self.report(*id).cloned()).collect();
+        let unreachable = expected.iter().copied().filter(|id| self.report(*id).is_none()).collect();
         Plan { order, recipients, is_resumed: true, standbys, unreachable }
     }
 }

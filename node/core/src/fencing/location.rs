@@ -1,7 +1,7 @@
 //! Each node's own view of its backup location: whether it has a successor, and whether it is the one that the leader writes to.
 
 use super::{Fence, PERIOD};
-use crate::alert::Concern;
+use crate::alert::NodeAlert;
 use crate::backups::BackupError;
 use node_domain::guard::{AlertKind, Severity};
 use std::ops::Range;
@@ -14,42 +14,42 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// A listing is a billed request. It is repeated this rarely unless the owner object or the leader's check shows another epoch.
 const LIST_EVERY: Duration = Duration::from_secs(1800);
 /// After this long without a leader, the cluster is not healthy.
-const LEADERLESS: Duration = Duration::from_secs(10);
+const LEADERLESS_AFTER: Duration = Duration::from_secs(10);
 /// How far a replicated location may be behind the leader's.
 const REPLICA_LAG_MAX_US: u64 = 300_000_000;
 
 impl Fence {
     /// Returns why the node is fenced. `downtime_us` lasts from its last record to this start.
     pub(super) async fn watch_location(&self, downtime_us: Option<Range<u64>>) -> String {
-        if self.place.setting().is_none() {
+        if self.location.setting().is_none() {
             return std::future::pending().await;
         }
-        self.engine.conduit.published().started().await;
+        self.engine.forwarder.published().wait_started().await;
         let (mut list_at, mut led_at, mut reported) = (Instant::now(), Instant::now(), None);
         loop {
-            if self.replica.silence().await.is_some_and(|silence| silence < LEADERLESS) {
+            if self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADERLESS_AFTER) {
                 led_at = Instant::now();
             }
-            let is_leaderless = led_at.elapsed() >= LEADERLESS;
+            let is_leaderless = led_at.elapsed() >= LEADERLESS_AFTER;
             let is_foreign = self.read_owner().await.is_some_and(|owner| owner.epoch != self.engine.view().state.epoch());
             if (is_foreign || is_leaderless || Instant::now() >= list_at)
-                && let Some(stored) = self.stored(TIMEOUT).await
+                && let Some(stored) = self.list_successions(TIMEOUT).await
             {
                 // The downtime applies to every listing, because the first ones may have shown an empty mount point.
                 let leaderless_us = is_leaderless.then(|| self.engine.view().state.stamp().0..u64::MAX);
                 for down_us in [downtime_us.clone(), leaderless_us] {
-                    if let Err(reason) = self.obey(&stored, down_us).await {
+                    if let Err(reason) = self.fence_by_stored(&stored, down_us).await {
                         return reason;
                     }
                 }
-                if self.replica.leads() {
-                    self.report_rival(&stored, &mut reported).await;
+                if self.replica.is_leader() {
+                    self.report_fork(&stored, &mut reported).await;
                 }
                 if self.publish(&stored).await {
                     list_at = Instant::now() + LIST_EVERY;
                 }
             }
-            if timeout(PERIOD, self.place.timelines_changed.notified()).await.is_ok() {
+            if timeout(PERIOD, self.location.timelines_changed.notified()).await.is_ok() {
                 list_at = Instant::now();
             }
         }
@@ -57,31 +57,31 @@ impl Fence {
 
     /// A stored record may be that of a trial, even of a deleted one. Without an explicit takeover it fences only a node that was
     /// down when the successor began, and is not passed on. A standby may read a replica, and so leaves takeovers to the voters.
-    pub(super) async fn obey(&self, stored: &[Succession], down_us: Option<Range<u64>>) -> Result<(), String> {
-        let votes = self.votes();
+    pub(super) async fn fence_by_stored(&self, stored: &[Succession], down_us: Option<Range<u64>>) -> Result<(), String> {
+        let is_voter = self.is_voter();
         let (explicit, mut others): (Vec<Succession>, Vec<Succession>) =
-            stored.iter().cloned().partition(|record| !record.promoted.is_empty() || (record.is_takeover && votes));
+            stored.iter().cloned().partition(|record| !record.promoted.is_empty() || (record.is_takeover && is_voter));
         self.stop_if_superseded(&explicit, true).await?;
         others.retain(|record| down_us.as_ref().is_some_and(|down| down.contains(&record.since_us)));
         self.stop_if_superseded(&others, false).await
     }
 
     /// The records of this epoch and later ones. `None` if the location does not answer.
-    pub(super) async fn stored(&self, patience: Duration) -> Option<Vec<Succession>> {
+    pub(super) async fn list_successions(&self, wait: Duration) -> Option<Vec<Succession>> {
         self.engine.check_live().ok()?;
-        let (cluster, epoch) = (hex::encode(&self.engine.sealing.cluster()), self.engine.view().state.epoch());
-        let reading = async { self.place.store().await.ok()?.successions(&cluster, epoch).await.ok() };
-        timeout(patience, reading).await.ok().flatten()
+        let (cluster, epoch) = (hex::encode(&self.engine.barrier.cluster()), self.engine.view().state.epoch());
+        let read = async { self.location.store().await.ok()?.successions(&cluster, epoch).await.ok() };
+        timeout(wait, read).await.ok().flatten()
     }
 
     /// Also tells health whether this node reaches the leader's backup.
     async fn read_owner(&self) -> Option<Owner> {
         self.engine.check_live().ok()?;
-        let (cluster, signer) = (hex::encode(&self.engine.sealing.cluster()), self.engine.sealing.signer().public().to_string());
+        let (cluster, signer) = (hex::encode(&self.engine.barrier.cluster()), self.engine.barrier.signer().public().to_string());
         // Taken first, so that the object is at least as new.
         let renewed = self.engine.backup.progress().renewed;
-        let reading = async { Ok::<_, BackupError>(self.place.store().await?.poll_owner(&cluster, &signer).await?) };
-        let read = timeout(TIMEOUT, reading).await;
+        let poll = async { Ok::<_, BackupError>(self.location.store().await?.poll_owner(&cluster, &signer).await?) };
+        let read = timeout(TIMEOUT, poll).await;
         let problem = match &read {
             Err(_) => Some("it does not answer".to_owned()),
             Ok(Err(error)) => Some(error.to_string()),
@@ -95,23 +95,24 @@ impl Fence {
         };
         // A read node never writes a backup, and is never promoted.
         let problem = problem.filter(|_| !raft::is_read_node(self.replica.id()));
-        let (node, place) = (self.replica.id(), self.place.setting().unwrap_or_default());
+        let (node, location) = (self.replica.id(), self.location.setting().unwrap_or_default());
         *self.engine.backup.location_warning.lock() =
-            problem.map(|why| format!("node {node} cannot use its backup location {place}: {why}"));
+            problem.map(|why| format!("node {node} cannot use its backup location {location}: {why}"));
         read.ok()?.ok()?
     }
 
     /// Stores this timeline's record once it has the right to the location. Returns `false` if that must be retried.
     async fn publish(&self, stored: &[Succession]) -> bool {
-        let Some(own) = self.announcer.own() else { return true };
-        let own = Succession { is_takeover: self.place.is_taken_over(&self.engine.view().state), ..own };
-        let is_stored =
-            stored.iter().any(|one| one.epoch == own.epoch && one.promoted == own.promoted && one.signer == own.signer);
-        let has_rival = stored.iter().any(|one| one.epoch != own.epoch && self.is_valid(one));
-        if is_stored || !(own.is_takeover || has_rival || self.place.was_claimed()) {
+        let Some(own) = self.announcer.own_succession() else { return true };
+        let own = Succession { is_takeover: self.location.is_taken_over(&self.engine.view().state), ..own };
+        let is_stored = stored
+            .iter()
+            .any(|record| record.epoch == own.epoch && record.promoted == own.promoted && record.signer == own.signer);
+        let has_rival = stored.iter().any(|record| record.epoch != own.epoch && self.is_valid(record));
+        if is_stored || !(own.is_takeover || has_rival || self.location.was_claimed()) {
             return true;
         }
-        let (Ok(store), signer) = (self.place.store().await, self.engine.sealing.signer()) else { return false };
+        let (Ok(store), signer) = (self.location.store().await, self.engine.barrier.signer()) else { return false };
         let saved = timeout(TIMEOUT, store.put_succession(&own, &signer)).await;
         if let Ok(Err(error)) = &saved {
             tracing::warn!(%error, "the succession record could not be saved; it will be retried");
@@ -120,11 +121,11 @@ impl Fence {
     }
 
     /// Only a person can tell which of two clusters the clients use.
-    async fn report_rival(&self, stored: &[Succession], reported: &mut Option<u32>) {
+    async fn report_fork(&self, stored: &[Succession], reported: &mut Option<u32>) {
         let epoch = self.engine.view().state.epoch();
         let rival = stored.iter().find(|record| record.epoch != epoch && self.is_valid(record)).map(|record| record.epoch);
         let Some(other) = rival.filter(|_| rival != *reported) else { return };
-        let concern = Concern {
+        let alert = NodeAlert {
             kind: AlertKind::Recovery,
             severity: Severity::Critical,
             subject: format!("epoch {other}"),
@@ -134,7 +135,7 @@ impl Fence {
             ),
             manual: "timelines.md#forks",
         };
-        if concern.raise(&self.engine, "fencing").await {
+        if alert.raise(&self.engine, "fencing").await {
             *reported = rival;
         }
     }

@@ -8,9 +8,9 @@ use storage_backup::{Revocation, Succession};
 /// A line with the reason, and one with the revocation that would undo the fence. Release 0.3.0 wrote only the first.
 pub(crate) const MARKER: &str = "superseded";
 /// The revoked epochs, one on each line.
-const REVOKED: &str = "revoked-epochs";
+const REVOKED_FILE: &str = "revoked-epochs";
 /// Exists from the end of a fence until the journal has a record of it.
-pub(super) const UNREPORTED: &str = "unfenced";
+pub(super) const UNREPORTED_FILE: &str = "unfenced";
 const BEFORE_SUCCESSOR: &str = "superseded by epoch ";
 
 /// Why a node is fenced.
@@ -53,16 +53,16 @@ pub(crate) fn write_marker(disk: &dyn Disk, data: &Path, epoch: u32, successor: 
 
 /// The epochs that cannot fence this node.
 pub fn revoked_epochs(data: &Path) -> Vec<u32> {
-    std::fs::read_to_string(data.join(REVOKED)).unwrap_or_default().lines().filter_map(|line| line.parse().ok()).collect()
+    std::fs::read_to_string(data.join(REVOKED_FILE)).unwrap_or_default().lines().filter_map(|line| line.parse().ok()).collect()
 }
 
 /// Undoes the fence by `successor`, for good.
 pub(super) fn lift(disk: &dyn Disk, data: &Path, successor: u32) -> io::Result<()> {
     let epochs: Vec<String> = revoked_epochs(data).into_iter().chain([successor]).map(|epoch| epoch.to_string()).collect();
-    storage::disk::replace(disk, &data.join(REVOKED), epochs.join("\n").as_bytes())?;
-    storage::disk::replace(disk, &data.join(UNREPORTED), b"")?;
+    storage::disk::replace(disk, &data.join(REVOKED_FILE), epochs.join("\n").as_bytes())?;
+    storage::disk::replace(disk, &data.join(UNREPORTED_FILE), b"")?;
     // Root may run the command, and the node starts as soon as the marker is gone.
-    crate::ownership::give_to_owner(data)?;
+    crate::ownership::chown_to_owner(data)?;
     match disk.remove(&data.join(MARKER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,

@@ -16,8 +16,8 @@ pub use peers::{Announcer, signed_succession, timelines_service};
 pub(crate) use predecessors::write_predecessors;
 pub use unfence::{Unfenced, unfence, wait_until_unfenced};
 
-use crate::alert::Concern;
-use crate::backups::Place;
+use crate::alert::NodeAlert;
+use crate::backups::BackupLocation;
 use crate::engine::Engine;
 use crate::failover::Promoter;
 use crate::gate::Gate;
@@ -48,7 +48,7 @@ pub struct Fence {
     pub engine: Arc<Engine>,
     pub replica: Replica,
     pub channels: PeerChannels,
-    pub place: Arc<Place>,
+    pub location: Arc<BackupLocation>,
     pub gate: Gate,
     pub disk: Arc<dyn Disk>,
     pub data: PathBuf,
@@ -65,10 +65,11 @@ impl Fence {
     /// node is superseded.
     pub async fn start(self) -> Result<impl Future<Output = Result<(), String>>, String> {
         let view = self.engine.view();
-        let stopped_at = (view.state.is_founded() && self.votes()).then(|| view.state.stamp());
+        let stopped_at = (view.state.is_initialized() && self.is_voter()).then(|| view.state.stamp());
         let until_now = stopped_at.map(|stamp| stamp.0..u64::MAX);
-        let stored = async { self.obey(&self.stored(STARTUP_TIMEOUT).await.unwrap_or_default(), until_now).await };
-        let (by_peers, by_location) = tokio::join!(self.ask_peers(STARTUP_TIMEOUT), stored);
+        let stored =
+            async { self.fence_by_stored(&self.list_successions(STARTUP_TIMEOUT).await.unwrap_or_default(), until_now).await };
+        let (by_peers, by_location) = tokio::join!(self.poll_peers(STARTUP_TIMEOUT), stored);
         by_peers.and(by_location)?;
         // The location may first answer days later. A timeline that began meanwhile did so beside a running node.
         let downtime_us = stopped_at.map(|stamp| stamp.0..self.started_at.0);
@@ -80,16 +81,16 @@ impl Fence {
             reason = self.watch_peers() => Err(reason),
             reason = self.watch_announcements() => Err(reason),
             reason = self.watch_location(downtime_us) => Err(reason),
-            never = self.tell_predecessors() => match never {},
+            never = self.notify_predecessors() => match never {},
             never = self.report_unfenced() => match never {},
         }
     }
 
     /// Puts the end of a fence into the journal.
     async fn report_unfenced(&self) -> std::convert::Infallible {
-        let note = self.data.join(marker::UNREPORTED);
+        let note = self.data.join(marker::UNREPORTED_FILE);
         if let Some(epoch) = self.revoked.last().filter(|_| note.exists()) {
-            let concern = Concern {
+            let alert = NodeAlert {
                 kind: AlertKind::Recovery,
                 severity: Severity::Warning,
                 subject: format!("revoked epoch {epoch}"),
@@ -98,7 +99,7 @@ impl Fence {
                 ),
                 manual: "timelines.md#fencing",
             };
-            while !concern.clone().raise(&self.engine, "fencing").await {
+            while !alert.clone().raise(&self.engine, "fencing").await {
                 sleep(PERIOD).await;
             }
             // If it stays, the next start repeats the alert.
@@ -107,7 +108,7 @@ impl Fence {
         std::future::pending().await
     }
 
-    fn votes(&self) -> bool {
+    fn is_voter(&self) -> bool {
         self.replica.members().get(&self.replica.id()).is_some_and(|member| member.voter)
     }
 
@@ -119,9 +120,9 @@ impl Fence {
                 () = sleep_until(next) => {
                     let has_standbys = self.engine.view().state.members().standbys().next().is_some();
                     next = Instant::now() + if has_standbys { STANDBY_PERIOD } else { PERIOD };
-                    rounds.push(self.ask_peers(PERIOD));
+                    rounds.push(self.poll_peers(PERIOD));
                 }
-                Some(asked) = rounds.next() => if let Err(reason) = asked {
+                Some(result) = rounds.next() => if let Err(reason) = result {
                     return reason;
                 },
             }
@@ -140,24 +141,24 @@ impl Fence {
         }
     }
 
-    async fn ask_peers(&self, patience: Duration) -> Result<(), String> {
+    async fn poll_peers(&self, wait: Duration) -> Result<(), String> {
         let members = self.replica.members().into_values();
         let others = members.filter(|member| member.id != self.replica.id() && !raft::is_read_node(member.id));
-        let asked = others.map(|member| async move {
-            let record = timeout(patience, peers::ask(&self.channels, &member)).await.ok().flatten();
+        let queries = others.map(|member| async move {
+            let record = timeout(wait, peers::fetch_succession(&self.channels, &member)).await.ok().flatten();
             self.stop_if_superseded(record.as_slice(), true).await
         });
-        try_join_all(asked).await.map(drop)
+        try_join_all(queries).await.map(drop)
     }
 
     /// The key is derived from the seal and the cluster's id.
     fn is_valid(&self, record: &Succession) -> bool {
-        record.signer == self.engine.sealing.signer().public().to_string()
+        record.signer == self.engine.barrier.signer().public().to_string()
             && !record.is_revoked
             && !self.revoked.contains(&record.epoch)
     }
 
-    async fn stop_if_superseded(&self, records: &[Succession], tell_peers: bool) -> Result<(), String> {
+    async fn stop_if_superseded(&self, records: &[Succession], notify_peers: bool) -> Result<(), String> {
         let view = self.engine.view();
         let epoch = view.state.epoch();
         // A promotion that never got a quorum is unknown to the one that replaced it, but has the same parent.
@@ -167,25 +168,25 @@ impl Fence {
         let mut authentic = records.iter().filter(|record| self.is_valid(record));
         let found = authentic.find(|record| record.supersedes.contains(&epoch) || replaces_promotion(record));
         // An empty node has no epoch yet, and may be about to join the successor.
-        let Some(successor) = found.filter(|_| view.state.is_founded()) else { return Ok(()) };
-        self.engine.conduit.published().supersede(successor.epoch);
+        let Some(successor) = found.filter(|_| view.state.is_initialized()) else { return Ok(()) };
+        self.engine.forwarder.published().supersede(successor.epoch);
         self.gate.close();
         if successor.promoted.contains(&self.replica.id()) {
             self.promoter.join(successor);
             return Ok(());
         }
         // Several sources may answer at once. None of them may stop the node before the marker is written.
-        Err(self.stopped.get_or_init(|| self.stop(epoch, successor, tell_peers)).await.clone())
+        Err(self.stopped.get_or_init(|| self.stop(epoch, successor, notify_peers)).await.clone())
     }
 
-    async fn stop(&self, epoch: u32, successor: &Succession, tell_peers: bool) -> String {
+    async fn stop(&self, epoch: u32, successor: &Succession, notify_peers: bool) -> String {
         let reason = marker::reason(epoch, successor);
         tracing::error!("{reason}");
         let (disk, data, record) = (self.disk.clone(), self.data.clone(), successor.clone());
         let marked = raft::offload(move || write_marker(&*disk, &data, epoch, &record));
         let announced = async {
-            if tell_peers {
-                self.promoter.announce(successor.sign(&self.engine.sealing.signer()), STARTUP_TIMEOUT).await;
+            if notify_peers {
+                self.promoter.announce(successor.sign(&self.engine.barrier.signer()), STARTUP_TIMEOUT).await;
             }
         };
         let (written, ()) = tokio::join!(marked, announced);

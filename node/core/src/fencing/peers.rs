@@ -1,7 +1,7 @@
 //! Exchanges succession records with other nodes.
 
-use crate::engine::{Published, Sealing};
-use node_domain::recovery::FOUNDING_EPOCH;
+use crate::engine::{Barrier, PublishedView};
+use node_domain::recovery::BOOTSTRAP_EPOCH;
 use proto::peer::v1::timelines_client::TimelinesClient;
 use proto::peer::v1::timelines_server::{Timelines, TimelinesServer};
 use proto::peer::v1::{SuccessionRequest, SuccessionResponse};
@@ -15,8 +15,8 @@ use tonic::{Request, Response, Status};
 /// Derives this timeline's succession record from the state.
 #[derive(Clone)]
 pub struct Announcer {
-    pub published: Arc<Published>,
-    pub sealing: Arc<Sealing>,
+    pub published: Arc<PublishedView>,
+    pub barrier: Arc<Barrier>,
 }
 
 /// The service on the peer port. It must also answer nodes that are no longer members.
@@ -25,18 +25,18 @@ pub fn timelines_service(announcer: Announcer) -> TimelinesServer<Announcer> {
 }
 
 impl Announcer {
-    pub(super) fn own(&self) -> Option<Succession> {
-        succession(&self.published, &self.sealing)
+    pub(super) fn own_succession(&self) -> Option<Succession> {
+        succession(&self.published, &self.barrier)
     }
 }
 
 /// This timeline's record as it is sent. Empty if there is none.
-pub fn signed_succession(published: &Published, sealing: &Sealing) -> Vec<u8> {
-    succession(published, sealing).map(|own| own.sign(&sealing.signer())).unwrap_or_default()
+pub fn signed_succession(published: &PublishedView, barrier: &Barrier) -> Vec<u8> {
+    succession(published, barrier).map(|own| own.sign(&barrier.signer())).unwrap_or_default()
 }
 
 /// `None` also for a timeline that release 0.2.0 began: it may be a test copy.
-fn succession(published: &Published, sealing: &Sealing) -> Option<Succession> {
+fn succession(published: &PublishedView, barrier: &Barrier) -> Option<Succession> {
     published.check_live().ok()?;
     let view = published.view();
     let (fork, (own, earlier)) = (view.state.recovery().fork()?, view.state.recovery().timelines().split_last()?);
@@ -44,13 +44,13 @@ fn succession(published: &Published, sealing: &Sealing) -> Option<Succession> {
     Some(Succession {
         cluster: hex::encode(view.state.cluster()),
         epoch: own.epoch,
-        ancestors: std::iter::once(FOUNDING_EPOCH).chain(earlier.iter().map(|timeline| timeline.epoch)).collect(),
+        ancestors: std::iter::once(BOOTSTRAP_EPOCH).chain(earlier.iter().map(|timeline| timeline.epoch)).collect(),
         revision: fork.revision.0,
         chain: hex::encode(&fork.chain),
         since_us: own.since.0,
         supersedes: fork.supersedes.clone(),
         promoted: promoted.copied().filter(|node| !view.state.members().has_left(*node)).collect(),
-        signer: sealing.signer().public().to_string(),
+        signer: barrier.signer().public().to_string(),
         is_takeover: false,
         is_revoked: false,
     })
@@ -59,13 +59,13 @@ fn succession(published: &Published, sealing: &Sealing) -> Option<Succession> {
 #[tonic::async_trait]
 impl Timelines for Announcer {
     async fn succession(&self, _: Request<SuccessionRequest>) -> Result<Response<SuccessionResponse>, Status> {
-        let record = signed_succession(&self.published, &self.sealing);
+        let record = signed_succession(&self.published, &self.barrier);
         Ok(Response::new(SuccessionResponse { record: record.into() }))
     }
 }
 
 /// `None` if the member has no record, is down, or runs an older release.
-pub(super) async fn ask(channels: &PeerChannels, member: &MemberState) -> Option<Succession> {
+pub(super) async fn fetch_succession(channels: &PeerChannels, member: &MemberState) -> Option<Succession> {
     let mut client = TimelinesClient::new(channels.urgent(member.id, &member.member.peer_address));
     Succession::parse(&client.succession(SuccessionRequest {}).await.ok()?.into_inner().record)
 }

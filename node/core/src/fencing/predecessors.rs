@@ -21,15 +21,15 @@ pub(crate) fn write_predecessors(disk: &dyn Disk, data: &Path, members: &BTreeMa
 
 impl Fence {
     /// An answer does not end it, because an old machine can also return from a disk snapshot.
-    pub(super) async fn tell_predecessors(&self) -> Infallible {
+    pub(super) async fn notify_predecessors(&self) -> Infallible {
         let read = std::fs::read(self.data.join(FILE)).ok();
         let Some(old) = read.and_then(|bytes| serde_json::from_slice::<BTreeMap<u64, Member>>(&bytes).ok()) else {
             return std::future::pending().await;
         };
-        let published = self.engine.conduit.published();
-        published.started().await;
+        let published = self.engine.forwarder.published();
+        published.wait_started().await;
         loop {
-            let request = AnnounceSuccessionRequest { record: signed_succession(published, &self.engine.sealing).into() };
+            let request = AnnounceSuccessionRequest { record: signed_succession(published, &self.engine.barrier).into() };
             let (members, mut calls) = (self.replica.members(), Vec::new());
             for (id, Member { peer_address, .. }) in &old {
                 let is_reused = members.values().any(|member| member.id == *id || member.member.peer_address == *peer_address);

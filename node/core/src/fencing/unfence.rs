@@ -1,9 +1,9 @@
 //! Undoes a wrong fence. One machine signs a revocation into the backup location, where the other fenced nodes find it.
 
 use super::marker::{Marker, lift};
-use crate::backups::Place;
+use crate::backups::BackupLocation;
 use crate::config::Config;
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use crate::seal::unseal::unseal_offline;
 use std::time::Duration;
 use storage_backup::{Liveness, Revocation, Store};
@@ -31,42 +31,43 @@ pub struct Unfenced {
 /// Without `force`, also when that epoch has saved changes over more than an hour.
 pub async fn unfence(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<Zeroizing<String>>,
+    platform: &Platform,
+    unseal_inputs: Vec<Zeroizing<String>>,
     epoch: Option<u32>,
     force: bool,
 ) -> Result<Unfenced, BootError> {
     let data = &config.node.data;
-    let fenced_by = Marker::read(data).map_err(failed("read the data directory"))?.and_then(|marker| marker.successor());
+    let fenced_by = Marker::read(data).map_err(boot_error("read the data directory"))?.and_then(|marker| marker.successor());
     let Some(epoch) = epoch.or(fenced_by) else {
         return Err(refused("this node is not fenced. To revoke an epoch that an alert names, add --epoch".to_owned()));
     };
-    let unsealed = unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
-    let signer = unsealed.ring.snapshot_signer(&unsealed.file.cluster());
+    let unsealed = unseal_offline(config, platform, unseal_inputs).await.map_err(boot_error("unseal"))?;
+    let signer = unsealed.keyring.snapshot_signer(&unsealed.file.cluster());
     let revocation = Revocation { cluster: hex::encode(&unsealed.file.cluster()), epoch, signer: signer.public().to_string() };
     let (is_fenced, mut location) = (fenced_by == Some(epoch), None);
     if config.backup.to.is_some() || !is_fenced {
-        let store = Place::new(config.backup.to.clone()).store().await.map_err(failed("open the backup location"))?;
+        let store =
+            BackupLocation::new(config.backup.to.clone()).store().await.map_err(boot_error("open the backup location"))?;
         check_revocable(&store, &revocation, is_fenced).await?;
         if !force {
             check_short_lived(&store, &revocation).await?;
         }
-        store.put_revocation(&revocation, &signer).await.map_err(failed("save the revocation"))?;
-        location = Some(store.place().to_owned());
+        store.put_revocation(&revocation, &signer).await.map_err(boot_error("save the revocation"))?;
+        location = Some(store.location().to_owned());
     }
     if is_fenced {
-        let lifted = lift(&*ambient.disk, data, epoch);
+        let lifted = lift(&*platform.disk, data, epoch);
         // The node may have found the revocation, and done the same at the same time.
         if !matches!(Marker::read(data), Ok(None)) {
-            lifted.map_err(failed("write the data directory"))?;
+            lifted.map_err(boot_error("write the data directory"))?;
         }
     }
     Ok(Unfenced { epoch, location })
 }
 
 /// Returns when the marker is gone. It removes the marker itself once the location has the revocation, which needs no key.
-pub async fn wait_until_unfenced(config: &Config, ambient: &Ambient) {
-    let place = Place::new(config.backup.to.clone());
+pub async fn wait_until_unfenced(config: &Config, platform: &Platform) {
+    let location = BackupLocation::new(config.backup.to.clone());
     loop {
         sleep(POLL).await;
         let revocation = match Marker::read(&config.node.data) {
@@ -74,9 +75,9 @@ pub async fn wait_until_unfenced(config: &Config, ambient: &Ambient) {
             Ok(Some(Marker { revocation: Some(revocation), .. })) => revocation,
             _ => continue,
         };
-        let reading = async { place.store().await.ok()?.has_revocation(&revocation).await.ok() };
-        if timeout(LOCATION_TIMEOUT, reading).await == Ok(Some(true)) {
-            match lift(&*ambient.disk, &config.node.data, revocation.epoch) {
+        let lookup = async { location.store().await.ok()?.has_revocation(&revocation).await.ok() };
+        if timeout(LOCATION_TIMEOUT, lookup).await == Ok(Some(true)) {
+            match lift(&*platform.disk, &config.node.data, revocation.epoch) {
                 Ok(()) => return,
                 Err(error) => tracing::error!(%error, "the fence was revoked, but the data directory cannot be written"),
             }
@@ -85,13 +86,13 @@ pub async fn wait_until_unfenced(config: &Config, ambient: &Ambient) {
 }
 
 async fn check_revocable(store: &Store, revocation: &Revocation, is_fenced: bool) -> Result<(), BootError> {
-    const READING: &str = "read the backup location";
+    const ACTION: &str = "read the backup location";
     let Revocation { cluster, epoch, signer } = revocation;
-    let stored = store.successions(cluster, *epoch).await.map_err(failed(READING))?;
+    let stored = store.successions(cluster, *epoch).await.map_err(boot_error(ACTION))?;
     if !is_fenced && !stored.iter().any(|record| record.revocation() == *revocation) {
-        return Err(refused(format!("{} has no succession record of epoch {epoch}", store.place())));
+        return Err(refused(format!("{} has no succession record of epoch {epoch}", store.location())));
     }
-    match store.liveness(cluster, signer).await.map_err(failed(READING))? {
+    match store.liveness(cluster, signer).await.map_err(boot_error(ACTION))? {
         Liveness::Alive(owner) if owner.epoch == *epoch || (is_fenced && owner.epoch > *epoch) => {
             Err(refused(format!("the other cluster is still running: {owner}. Stop it first, or two clusters would be live")))
         }
@@ -100,7 +101,7 @@ async fn check_revocable(store: &Store, revocation: &Revocation, is_fenced: bool
 }
 
 async fn check_short_lived(store: &Store, revocation: &Revocation) -> Result<(), BootError> {
-    let set = store.whole_set().await.map_err(failed("list the snapshots"))?.of_cluster(&revocation.cluster);
+    let set = store.whole_set().await.map_err(boot_error("list the snapshots"))?.for_cluster(&revocation.cluster);
     let saved_ms: Vec<u64> =
         set.entries.iter().filter(|entry| entry.epoch == revocation.epoch).map(|entry| entry.created_ms).collect();
     check_span(revocation.epoch, &saved_ms)
@@ -119,7 +120,7 @@ fn check_span(epoch: u32, saved_ms: &[u64]) -> Result<(), BootError> {
 }
 
 fn refused(cause: String) -> BootError {
-    BootError { doing: "unfence".to_owned(), cause }
+    BootError { action: "unfence".to_owned(), cause }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 //! | switch | old, new | new | |
 //! | finish | new | new | |
 
-use super::issue::{authority_named, nodes_of, renew, replace};
+use super::issue::{new_ca_named, node_ids, renew, replace};
 use super::{KitError, node_directory, read};
 use crate::certificates::renewal::kit_issuer;
 use crate::certificates::{CaStep, today};
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use storage_crypto::entropy::{Entropy, random};
 use x509_parser::parse_x509_certificate;
 
-pub(super) const NEXT: &str = "ca-next.key";
+pub(super) const NEXT_KEY_FILE: &str = "ca-next.key";
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
 
@@ -27,25 +27,26 @@ const END: &str = "-----END CERTIFICATE-----";
 /// # Errors
 /// When the step is out of order, the nodes use a CA that no kit generated, or the kit is incomplete.
 pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Result<Vec<u64>, KitError> {
-    let ids = nodes_of(directory)?;
-    let of_nodes = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
-    let issuers = of_nodes("peer.pem").iter().map(|path| issuer_in(path)).collect::<Result<Vec<_>, _>>()?;
-    let (own, next) = (directory.join("ca.pem"), directory.join(NEXT));
-    let trusted: Vec<String> = Bundle::read(&own)?.certificates().iter().filter_map(kit_issuer).collect();
+    let ids = node_ids(directory)?;
+    let node_files = |name: &str| ids.iter().map(|id| node_directory(directory, *id).join("tls").join(name)).collect::<Vec<_>>();
+    let issuers = node_files("peer.pem").iter().map(|path| issuer_in(path)).collect::<Result<Vec<_>, _>>()?;
+    let (kit_bundle, next) = (directory.join("ca.pem"), directory.join(NEXT_KEY_FILE));
+    let trusted: Vec<String> = Bundle::read(&kit_bundle)?.certificates().iter().filter_map(kit_issuer).collect();
     let is_switched = !next.exists() && trusted.first() != trusted.last();
     // The kit's own comes last, because it records that `finish` is complete.
-    let bundles: Vec<PathBuf> = of_nodes("ca.pem").into_iter().chain([own]).collect();
-    let first = |step: &str| KitError::Plan(format!("the steps are prepare, switch and finish: run --replace-ca {step} first"));
+    let bundles: Vec<PathBuf> = node_files("ca.pem").into_iter().chain([kit_bundle]).collect();
+    let out_of_order =
+        |step: &str| KitError::Plan(format!("the steps are prepare, switch and finish: run --replace-ca {step} first"));
     match step {
-        CaStep::Prepare if is_switched => return Err(first("finish")),
+        CaStep::Prepare if is_switched => return Err(out_of_order("finish")),
         CaStep::Prepare => prepare(&next, &bundles, entropy)?,
         CaStep::Switch => {
             if !is_switched {
                 if !next.exists() || !trusted.contains(&issuer_in(&next)?) {
-                    return Err(first("prepare"));
+                    return Err(out_of_order("prepare"));
                 }
                 let moved = std::fs::rename(&next, directory.join("ca.key"));
-                moved.map_err(|cause| KitError::File { doing: "move", path: next, cause })?;
+                moved.map_err(|cause| KitError::File { action: "move", path: next, cause })?;
             }
             renew(directory, &[])?;
         }
@@ -56,11 +57,11 @@ pub fn replace_ca(directory: &Path, step: CaStep, entropy: &dyn Entropy) -> Resu
         }
         CaStep::Finish => {
             if !is_switched {
-                return Err(first("switch"));
+                return Err(out_of_order("switch"));
             }
             let (new, _) = signer(directory)?;
             if issuers.into_iter().any(|issuer| Some(issuer) != kit_issuer(&new)) {
-                return Err(first("switch"));
+                return Err(out_of_order("switch"));
             }
             bundles.iter().try_for_each(|path| remove_older(path, &new))?;
         }
@@ -114,7 +115,7 @@ fn prepare(next: &Path, bundles: &[PathBuf], entropy: &dyn Entropy) -> Result<()
     if !next.exists() {
         // Some clients find an issuer by its name alone.
         let suffix: [u8; 4] = random(entropy);
-        let new = authority_named(&format!("{KIT_CA_NAME} {}", storage_crypto::hex::encode(&suffix)))?;
+        let new = new_ca_named(&format!("{KIT_CA_NAME} {}", storage_crypto::hex::encode(&suffix)))?;
         replace(next, [new.key().serialize_pem(), new.pem()].concat().as_bytes(), 0o600)?;
     }
     let both = zeroize::Zeroizing::new(Bundle::read(next)?.text);

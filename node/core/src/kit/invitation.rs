@@ -1,7 +1,7 @@
 //! Adds a node that has the running cluster's settings and seal, instead of those from the day on which the kit was created.
 
-use super::public_certificate::settings_in;
-use super::{KitError, NodePlan, SealCopies, give_seal, give_setup_code, lay_out_added, node_directory, read, take_common};
+use super::public_certificate::read_settings;
+use super::{KitError, NodePlan, SealCopies, node_directory, read, set_common, write_added_node, write_seal, write_setup_code};
 use crate::backups::SettingsExport;
 use crate::seal::Unsealed;
 use std::path::Path;
@@ -16,24 +16,24 @@ pub fn add_invited_node(kit: &Path, node: &NodePlan, export: &Path) -> Result<Ve
         .map_err(|_| KitError::Plan("cannot read the cluster's settings: use the release that the cluster runs".into()))?;
     let (id, mut notes) = (node.id, Vec::new());
     let seal = usable_seal(kit, &export, &mut notes)?;
-    let saved = seal.as_ref().and_then(|seal| export.record.settings(&seal.ring));
+    let saved = seal.as_ref().and_then(|seal| export.record.settings(&seal.keyring));
     if saved.is_none() && !export.withheld.is_empty() {
         let withheld = export.withheld.join(", ");
         notes.push(format!("did not get the cluster's {withheld}, which may hold a credential: set that on its machine"));
     }
     let health = saved.as_ref().and_then(|saved| saved.endpoints.get("listen.health").cloned());
-    let (common, home) = (saved.map_or(export.plain, |saved| saved.common), node_directory(kit, id));
-    lay_out_added(kit, node)?;
-    let from_kit = settings_in(&home)?;
+    let (common, node_dir) = (saved.map_or(export.plain, |saved| saved.common), node_directory(kit, id));
+    write_added_node(kit, node)?;
+    let from_kit = read_settings(&node_dir)?;
     let health = health.filter(|_| from_kit.listen.health.is_none());
     notes.extend(health.map(|address| format!("gets listen.health only from --set; the leader has {address}")));
-    let changed = from_kit.common().differing(&common);
+    let changed = from_kit.common().differences(&common);
     if !changed.is_empty() {
         notes.push(format!("starts from the running cluster's {}; the kit has other values", changed.join(", ")));
     }
-    take_common(&home, &common)?;
+    set_common(&node_dir, &common)?;
     notes.extend(common.files().map(|(name, path)| format!("needs {name} on its machine; the leader has it in {path}")));
-    seal.map_or_else(|| give_setup_code(kit, node), |seal| give_seal(kit, node, &seal))?;
+    seal.map_or_else(|| write_setup_code(kit, node), |seal| write_seal(kit, node, &seal))?;
     Ok(notes.iter().map(|note| format!("Node {id} {note}.")).collect())
 }
 
@@ -47,7 +47,7 @@ fn usable_seal(kit: &Path, export: &SettingsExport, notes: &mut Vec<String>) -> 
     if let Some(current) = copies.keys.iter().find_map(|key| open(&export.record.seal_file(key)?)) {
         return Ok(Some(current));
     }
-    let can_join = |seal: &Unsealed| seal.ring.versions().any(|version| export.root_versions.contains(&version));
+    let can_join = |seal: &Unsealed| seal.keyring.versions().any(|version| export.root_versions.contains(&version));
     let earlier = copies.files.iter().filter_map(open).find(can_join);
     if export.seal_kind == SealKind::KeyFile && !copies.keys.is_empty() {
         let advice = format!("the kit lacks the current seal key. Copy a running node's seal.key to {}", kit.display());

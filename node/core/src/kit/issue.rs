@@ -17,22 +17,27 @@ use x509_parser::pem::Pem;
 /// How long the first certificate of a node is valid.
 const NODE_DAYS: i64 = 365;
 /// The authority changes by hand only, and seldom.
-const AUTHORITY_DAYS: i64 = 10 * 365;
+const CA_DAYS: i64 = 10 * 365;
 
 /// What one node shows others and clients, as PEM.
-pub(super) struct Issued {
+pub(super) struct NodeCertificates {
     peer: (String, String),
     client: (String, String),
 }
 
-impl Issued {
+impl NodeCertificates {
     /// New certificates of node `id`, which clients reach by `names`, with the successors that the next `days` need.
-    pub(super) fn new(id: u64, names: &[String], authority: &Issuer<'_, KeyPair>, days: i64) -> Result<Issued, KitError> {
+    pub(super) fn new(
+        id: u64,
+        names: &[String],
+        authority: &Issuer<'_, KeyPair>,
+        days: i64,
+    ) -> Result<NodeCertificates, KitError> {
         let peer_name = raft::transport::grpc::peer_name(id);
         let peer = with_successors(std::slice::from_ref(&peer_name), &peer_name, authority, days)?;
         let subject = if raft::is_read_node(id) { "holdfast read node".to_owned() } else { format!("holdfast node {id}") };
         let client = with_successors(names, &subject, authority, days)?;
-        Ok(Issued { peer, client })
+        Ok(NodeCertificates { peer, client })
     }
 
     /// Name, mode and contents of each file.
@@ -48,7 +53,7 @@ impl Issued {
 
 /// What a renewal did.
 #[derive(Debug, Default)]
-pub struct Renewed {
+pub struct RenewalReport {
     /// The nodes that have new certificates.
     pub ids: Vec<u64>,
     /// Certificates of another CA, which were left alone.
@@ -72,22 +77,27 @@ pub fn renew(directory: &Path, ids: &[u64]) -> Result<Vec<u64>, KitError> {
 ///
 /// # Errors
 /// As [`renew`].
-pub fn renew_for(directory: &Path, ids: &[u64], further: &[String], automatic: Option<bool>) -> Result<Renewed, KitError> {
-    let (issuer, _) = issuer_of(directory)?;
-    let ids = if ids.is_empty() { nodes_of(directory)? } else { ids.to_vec() };
-    let (days, (own, _)) = (days_to_cover(directory, automatic)?, ca::signer(directory)?);
-    let mut renewed = Renewed { is_automatic: days > 0, ca_days: ca::days_left(&own), ..Renewed::default() };
+pub fn renew_for(
+    directory: &Path,
+    ids: &[u64],
+    extra_names: &[String],
+    automatic: Option<bool>,
+) -> Result<RenewalReport, KitError> {
+    let (issuer, _) = load_issuer(directory)?;
+    let ids = if ids.is_empty() { node_ids(directory)? } else { ids.to_vec() };
+    let (days, (kit_ca, _)) = (days_to_cover(directory, automatic)?, ca::signer(directory)?);
+    let mut renewed = RenewalReport { is_automatic: days > 0, ca_days: ca::days_left(&kit_ca), ..RenewalReport::default() };
     for id in ids {
         let tls = node_directory(directory, id).join("tls");
         let foreign: Vec<PathBuf> =
-            ["peer.pem", "client.pem"].iter().map(|name| tls.join(name)).filter(|path| is_foreign(path, &own)).collect();
+            ["peer.pem", "client.pem"].iter().map(|name| tls.join(name)).filter(|path| is_foreign(path, &kit_ca)).collect();
         let client = tls.join("client.pem");
-        if foreign.contains(&client) && !further.iter().all(|name| file_covers(&client, name)) {
+        if foreign.contains(&client) && !extra_names.iter().all(|name| file_covers(&client, name)) {
             return Err(KitError::Plan(format!("{} is from another CA: have that CA add the names", client.display())));
         }
         let mut names = names_in(&client)?;
-        names.extend(further.iter().filter(|name| !names.contains(name)).cloned().collect::<Vec<_>>());
-        let issued = Issued::new(id, &names, &issuer, days)?;
+        names.extend(extra_names.iter().filter(|name| !names.contains(name)).cloned().collect::<Vec<_>>());
+        let issued = NodeCertificates::new(id, &names, &issuer, days)?;
         for (name, mode, contents) in issued.files() {
             if !foreign.contains(&tls.join(name).with_extension("pem")) {
                 replace(&tls.join(name), contents.as_bytes(), mode)?;
@@ -103,44 +113,46 @@ pub fn renew_for(directory: &Path, ids: &[u64], further: &[String], automatic: O
 pub(super) fn days_to_cover(directory: &Path, automatic: Option<bool>) -> Result<i64, KitError> {
     let is_automatic = automatic.unwrap_or_else(|| {
         let key = |id| std::fs::read_to_string(node_directory(directory, id).join("tls/peer.key")).ok();
-        let keys: Vec<String> = nodes_of(directory).unwrap_or_default().into_iter().filter_map(key).collect();
+        let keys: Vec<String> = node_ids(directory).unwrap_or_default().into_iter().filter_map(key).collect();
         keys.is_empty() || keys.iter().any(|key| key.contains(SEPARATOR))
     });
     // At least one successor, which keeps the choice through the CA's last year.
-    Ok(if is_automatic { ca::days_left(&ca::signer(directory)?.0).clamp(NODE_DAYS, AUTHORITY_DAYS) } else { 0 })
+    Ok(if is_automatic { ca::days_left(&ca::signer(directory)?.0).clamp(NODE_DAYS, CA_DAYS) } else { 0 })
 }
 
 /// Whether the certificate in a file is neither from `own` nor from another CA that a kit generated.
-pub(super) fn is_foreign(path: &Path, own: &CertificateDer<'_>) -> bool {
+pub(super) fn is_foreign(path: &Path, kit_ca: &CertificateDer<'_>) -> bool {
     let Some(leaf) = Bundle::read(path).ok().and_then(|file| file.certificates().into_iter().next()) else { return false };
-    let (Ok((_, parsed)), Ok((_, own))) = (parse_x509_certificate(&leaf), parse_x509_certificate(own)) else { return false };
-    kit_issuer(&leaf).is_none() && parsed.issuer().as_raw() != own.subject().as_raw()
+    let (Ok((_, parsed)), Ok((_, kit_ca))) = (parse_x509_certificate(&leaf), parse_x509_certificate(kit_ca)) else {
+        return false;
+    };
+    kit_issuer(&leaf).is_none() && parsed.issuer().as_raw() != kit_ca.subject().as_raw()
 }
 
 /// Has the certificates of new nodes be for further names, too, where there are any.
 ///
 /// # Errors
 /// As [`renew`].
-pub fn add_names(directory: &Path, ids: &[u64], further: &[String]) -> Result<(), KitError> {
-    if further.is_empty() { Ok(()) } else { renew_for(directory, ids, further, None).map(drop) }
+pub fn add_names(directory: &Path, ids: &[u64], extra_names: &[String]) -> Result<(), KitError> {
+    if extra_names.is_empty() { Ok(()) } else { renew_for(directory, ids, extra_names, None).map(drop) }
 }
 
 /// Who signs the certificates of an existing kit, and his own certificate.
-pub(super) fn issuer_of(directory: &Path) -> Result<(Issuer<'static, KeyPair>, String), KitError> {
+pub(super) fn load_issuer(directory: &Path) -> Result<(Issuer<'static, KeyPair>, String), KitError> {
     let (certificate, key) = ca::signer(directory)?;
     Ok((Issuer::from_ca_cert_der(&certificate, key)?, Bundle::read(&directory.join("ca.pem"))?.text))
 }
 
-pub(super) fn authority() -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
-    authority_named(KIT_CA_NAME)
+pub(super) fn new_ca() -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
+    new_ca_named(KIT_CA_NAME)
 }
 
-pub(super) fn authority_named(name: &str) -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
+pub(super) fn new_ca_named(name: &str) -> Result<CertifiedIssuer<'static, KeyPair>, KitError> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    good_for(&mut params, 0, AUTHORITY_DAYS)?;
+    set_validity(&mut params, 0, CA_DAYS)?;
     Ok(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?)
 }
 
@@ -157,7 +169,7 @@ fn with_successors(
         params.use_authority_key_identifier_extension = true;
         // A successor is valid a year early, so that a node whose clock is in the wrong year stays reachable. Apple allows 825 days in all.
         let early = from.min(NODE_DAYS);
-        good_for(&mut params, from - early, early + NODE_DAYS)?;
+        set_validity(&mut params, from - early, early + NODE_DAYS)?;
         let key = KeyPair::generate()?;
         Ok::<_, KitError>((params.signed_by(&key, authority)?.pem(), key.serialize_pem()))
     };
@@ -174,23 +186,23 @@ fn with_successors(
 }
 
 /// For `days`, beginning `from` days after today, and for the day before, for machines whose clocks are behind.
-fn good_for(params: &mut CertificateParams, from: i64, days: i64) -> Result<(), KitError> {
+fn set_validity(params: &mut CertificateParams, from: i64, days: i64) -> Result<(), KitError> {
     let today = Timestamp::now().to_zoned(TimeZone::UTC);
-    let on = |day: Result<Zoned, jiff::Error>| {
+    let to_date = |day: Result<Zoned, jiff::Error>| {
         let day = day
             .and_then(|day| day.round(Unit::Second))
             .map_err(|error| KitError::Plan(format!("this machine's clock: {error}")))?;
         Ok::<_, KitError>(rcgen::date_time_ymd(i32::from(day.year()), day.month().unsigned_abs(), day.day().unsigned_abs()))
     };
-    params.not_before = on(today.checked_add((from - 1).days()))?;
-    params.not_after = on(today.checked_add((from + days).days()))?;
+    params.not_before = to_date(today.checked_add((from - 1).days()))?;
+    params.not_after = to_date(today.checked_add((from + days).days()))?;
     Ok(())
 }
 
 /// The nodes that have a directory in the kit: at least one.
-pub(super) fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
+pub(super) fn node_ids(directory: &Path) -> Result<Vec<u64>, KitError> {
     let entries = std::fs::read_dir(directory);
-    let entries = entries.map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?;
+    let entries = entries.map_err(|cause| KitError::File { action: "read", path: directory.to_owned(), cause })?;
     let id = |entry: std::fs::DirEntry| entry.file_name().to_str()?.strip_prefix("node")?.parse().ok();
     let mut ids: Vec<u64> = entries.filter_map(Result::ok).filter_map(id).collect();
     ids.extend(Some(raft::READ_NODE_IDS.start).filter(|id| node_directory(directory, *id).exists()));
@@ -206,38 +218,38 @@ pub(super) fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
 
 /// The names that a certificate is for.
 pub(super) fn names_in(path: &Path) -> Result<Vec<String>, KitError> {
-    let unread = |why: &dyn std::fmt::Display| KitError::Plan(format!("{}: {why}", path.display()));
+    let invalid = |why: &dyn std::fmt::Display| KitError::Plan(format!("{}: {why}", path.display()));
     let text = read(path.to_owned())?;
-    let pem = Pem::iter_from_buffer(&text).next().ok_or_else(|| unread(&"there is no certificate in it"))?;
-    let pem = pem.map_err(|error| unread(&error))?;
-    let parsed = pem.parse_x509().map_err(|error| unread(&error))?;
-    let names = parsed.subject_alternative_name().map_err(|error| unread(&error))?;
+    let pem = Pem::iter_from_buffer(&text).next().ok_or_else(|| invalid(&"there is no certificate in it"))?;
+    let pem = pem.map_err(|error| invalid(&error))?;
+    let parsed = pem.parse_x509().map_err(|error| invalid(&error))?;
+    let names = parsed.subject_alternative_name().map_err(|error| invalid(&error))?;
     let names = names.iter().flat_map(|names| &names.value.general_names).filter_map(|name| match name {
         GeneralName::DNSName(name) => Some((*name).to_owned()),
-        GeneralName::IPAddress(octets) => address(octets),
+        GeneralName::IPAddress(octets) => format_ip(octets),
         _ => None,
     });
     let names: Vec<String> = names.collect();
-    if names.is_empty() { Err(unread(&"the certificate contains no host name")) } else { Ok(names) }
+    if names.is_empty() { Err(invalid(&"the certificate contains no host name")) } else { Ok(names) }
 }
 
-fn address(octets: &[u8]) -> Option<String> {
-    if let Ok(four) = <[u8; 4]>::try_from(octets) {
-        return Some(std::net::Ipv4Addr::from(four).to_string());
+fn format_ip(octets: &[u8]) -> Option<String> {
+    if let Ok(v4) = <[u8; 4]>::try_from(octets) {
+        return Some(std::net::Ipv4Addr::from(v4).to_string());
     }
-    <[u8; 16]>::try_from(octets).ok().map(|sixteen| std::net::Ipv6Addr::from(sixteen).to_string())
+    <[u8; 16]>::try_from(octets).ok().map(|v6| std::net::Ipv6Addr::from(v6).to_string())
 }
 
 /// Written beside, then put in place: whoever reads finds the old one whole, or the new one.
 pub(super) fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
     let partial = path.with_extension("partial");
-    let at = |doing| move |cause| KitError::File { doing, path: path.to_owned(), cause };
+    let file_error = |action| move |cause| KitError::File { action, path: path.to_owned(), cause };
     match std::fs::remove_file(&partial) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(at("replace")(error)),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(file_error("replace")(error)),
         _ => {}
     }
     write(&partial, contents, mode)?;
-    std::fs::rename(&partial, path).map_err(at("replace"))
+    std::fs::rename(&partial, path).map_err(file_error("replace"))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The configuration that a kit starts with: `holdfast.toml` for each node, and `client.toml` for the command line.
 
-use super::plan::{NodePlan, named};
+use super::plan::{NodePlan, hostname_port};
 use crate::config::{
     AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, HttpConfig, JournalConfig, KeysConfig, LimitsConfig, ListenConfig,
     LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig, StorageConfig,
@@ -8,11 +8,11 @@ use crate::config::{
 };
 
 pub(super) fn settings(node: &NodePlan) -> Config {
-    let ((client, as_client), (peer, as_peer)) = (listening(&node.client), listening(&node.peer));
+    let ((client, client_name), (peer, peer_name)) = (listen_address(&node.client), listen_address(&node.peer));
     Config {
         node: NodeConfig { id: node.id, zone: node.zone.clone(), data: "data".into() },
         listen: ListenConfig { client, peer, health: None },
-        advertise: AdvertiseConfig { client: as_client, peer: as_peer },
+        advertise: AdvertiseConfig { client: client_name, peer: peer_name },
         tls: TlsConfig {
             ca: "tls/ca.pem".into(),
             peer_certificate: "tls/peer.pem".into(),
@@ -54,8 +54,8 @@ pub(super) fn client_settings(nodes: &[NodePlan], token: &str) -> String {
 }
 
 /// Where a node listens, and how others reach it where that is something else: a name may lead to another address tomorrow.
-fn listening(address: &str) -> (String, Option<String>) {
-    match named(address) {
+fn listen_address(address: &str) -> (String, Option<String>) {
+    match hostname_port(address) {
         Some(port) => (format!("[::]:{port}"), Some(address.to_owned())),
         None => (address.to_owned(), None),
     }

@@ -1,8 +1,8 @@
 //! `holdfastd kit --set`: settings that are written into the nodes' files, so that nobody has to edit those.
 
-use super::issue::{add_names, is_foreign, names_in, nodes_of, replace};
+use super::issue::{add_names, is_foreign, names_in, node_ids, replace};
 use super::node_config::settings;
-use super::public_certificate::settings_in;
+use super::public_certificate::read_settings;
 use super::{KitError, NodePlan, node_directory};
 use crate::config::Config;
 use std::path::Path;
@@ -17,7 +17,7 @@ pub fn check_overrides(nodes: &[NodePlan], overrides: &[String]) -> Result<(), K
         return Ok(());
     }
     super::check(nodes)?;
-    nodes.iter().try_for_each(|node| overridden(&settings(node), overrides).map(drop))
+    nodes.iter().try_for_each(|node| override_config(&settings(node), overrides).map(drop))
 }
 
 /// Writes them into the settings of the nodes `ids`, or of all nodes if none is named.
@@ -28,11 +28,11 @@ pub fn apply_overrides(directory: &Path, ids: &[u64], overrides: &[String]) -> R
     if overrides.is_empty() {
         return Ok(());
     }
-    let ids = if ids.is_empty() { nodes_of(directory)? } else { ids.to_vec() };
+    let ids = if ids.is_empty() { node_ids(directory)? } else { ids.to_vec() };
     let mut changed = Vec::new();
     for id in &ids {
-        let home = node_directory(directory, *id);
-        changed.push((overridden(&settings_in(&home)?, overrides)?, home.join("holdfast.toml")));
+        let node_dir = node_directory(directory, *id);
+        changed.push((override_config(&read_settings(&node_dir)?, overrides)?, node_dir.join("holdfast.toml")));
     }
     changed.iter().try_for_each(|(config, path)| replace(path, config.to_toml().as_bytes(), 0o644))?;
     cover_public_url(directory, &ids)
@@ -44,10 +44,10 @@ pub fn apply_overrides(directory: &Path, ids: &[u64], overrides: &[String]) -> R
 /// When the kit is incomplete.
 pub fn cover_public_url(directory: &Path, ids: &[u64]) -> Result<(), KitError> {
     for id in ids {
-        let home = node_directory(directory, *id);
-        let url = settings_in(&home)?.http.base_url().and_then(|url| url.parse::<Uri>().ok());
+        let node_dir = node_directory(directory, *id);
+        let url = read_settings(&node_dir)?.http.base_url().and_then(|url| url.parse::<Uri>().ok());
         let Some(host) = url.as_ref().and_then(Uri::host).map(|host| host.trim_matches(['[', ']']).to_owned()) else { continue };
-        let certificate = home.join("tls/client.pem");
+        let certificate = node_dir.join("tls/client.pem");
         if !names_in(&certificate)?.contains(&host) && !is_foreign(&certificate, &super::ca::signer(directory)?.0) {
             add_names(directory, &[*id], &[host])?;
         }
@@ -55,7 +55,7 @@ pub fn cover_public_url(directory: &Path, ids: &[u64]) -> Result<(), KitError> {
     Ok(())
 }
 
-fn overridden(config: &Config, overrides: &[String]) -> Result<Config, KitError> {
+fn override_config(config: &Config, overrides: &[String]) -> Result<Config, KitError> {
     let changed = config.with_overrides(overrides).map_err(|error| KitError::Plan(error.to_string()))?;
     if changed.node != config.node || changed.member() != config.member() {
         let why = "--set cannot change a node's id, zone, data directory or advertised addresses, because its other files depend on them";

@@ -62,30 +62,30 @@ pub(super) fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
     }
     let addresses = nodes.iter().flat_map(|node| [&node.client, &node.peer].map(|address| (node.id, address)));
     for (id, address) in addresses {
-        let place = address.parse::<SocketAddr>().ok();
-        if place.is_none() && named(address).is_none() {
+        let socket = address.parse::<SocketAddr>().ok();
+        if socket.is_none() && hostname_port(address).is_none() {
             let why = check_address(address).err();
             let why = why.unwrap_or_else(|| format!("{address:?} is neither address:port nor name:port"));
             return Err(KitError::Plan(format!("node {id}: {why}")));
         }
-        if place.is_some_and(|place| place.ip().is_unspecified()) {
-            let mend = "give the address that other machines connect to; a node given by host name listens on all interfaces";
-            return Err(KitError::Plan(format!("node {id}: {address} is not an address that others can connect to: {mend}")));
+        if socket.is_some_and(|socket| socket.ip().is_unspecified()) {
+            let hint = "give the address that other machines connect to; a node given by host name listens on all interfaces";
+            return Err(KitError::Plan(format!("node {id}: {address} is not an address that others can connect to: {hint}")));
         }
     }
     // Clients may reach all nodes by one name: that of a balancer.
     let mut taken: BTreeMap<&str, u64> = nodes.iter().map(|node| (node.client.as_str(), node.id)).collect();
     for NodePlan { id, peer, .. } in nodes.iter().filter(|node| !node.peer.ends_with(":0")) {
         if let Some(other) = taken.insert(peer, *id) {
-            let mend = "each node needs a peer address of its own";
-            return Err(KitError::Plan(format!("node {id}: its peer address {peer} is already used by node {other}: {mend}")));
+            let hint = "each node needs a peer address of its own";
+            return Err(KitError::Plan(format!("node {id}: its peer address {peer} is already used by node {other}: {hint}")));
         }
     }
     Ok(())
 }
 
 /// The port of `name:port`, where the name may stand in DNS. Names of containers may hold a `_` as well.
-pub(super) fn named(address: &str) -> Option<u16> {
+pub(super) fn hostname_port(address: &str) -> Option<u16> {
     let (name, port) = address.rsplit_once(':')?;
     let is_label = |label: &str| {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);

@@ -1,8 +1,8 @@
 //! The directory that all read nodes share: settings, certificates and the seal, but no identity and no CA key.
 
-use super::issue::{add_names, issuer_of};
-use super::public_certificate::carry_over;
-use super::{KitError, NodePlan, lay_out_with, newest_seal, node_directory, read, settings, shared_settings, write_private};
+use super::issue::{add_names, load_issuer};
+use super::public_certificate::copy_certificates;
+use super::{KitError, NodePlan, newest_seal, node_directory, read, settings, shared_settings, write_node_with, write_private};
 use crate::config::{AdvertiseConfig, Config, ListenConfig, NodeConfig, ScalingConfig};
 use std::path::{Path, PathBuf};
 use zeroize::Zeroizing;
@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 /// # Errors
 /// When the kit is incomplete, or the directory exists.
 pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, KitError> {
-    let (issuer, ca_pem) = issuer_of(directory)?;
+    let (issuer, ca_pem) = load_issuer(directory)?;
     let nodes = shared_settings::all_settings(directory);
     let first = nodes.first().ok_or_else(|| KitError::Plan(format!("{} has no node with settings", directory.display())))?;
     let addresses: Vec<String> = nodes.iter().map(|node| node.member().client_address).collect();
@@ -22,24 +22,24 @@ pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, Kit
         client: "localhost:7100".into(),
         peer: "localhost:7200".into(),
     };
-    let alike = shared_settings::alike(settings(&plan), first.clone());
+    let base = shared_settings::inherit(settings(&plan), first.clone());
     let config = Config {
-        node: NodeConfig { id: 0, ..alike.node.clone() },
-        listen: ListenConfig { health: Some("[::]:7300".into()), ..alike.listen.clone() },
+        node: NodeConfig { id: 0, ..base.node.clone() },
+        listen: ListenConfig { health: Some("[::]:7300".into()), ..base.listen.clone() },
         advertise: AdvertiseConfig::default(),
         scaling: ScalingConfig { join: Some(addresses.join(",")), token_file: Some("token".into()), ..ScalingConfig::default() },
-        ..alike
+        ..base
     };
-    lay_out_with(directory, &plan, &issuer, &ca_pem, &config)?;
+    write_node_with(directory, &plan, &issuer, &ca_pem, &config)?;
     add_names(directory, &[plan.id], names)?;
-    let home = node_directory(directory, plan.id);
-    carry_over(directory, first, &home)?;
-    if let Some(sealed) = newest_seal(directory)? {
+    let node_dir = node_directory(directory, plan.id);
+    copy_certificates(directory, first, &node_dir)?;
+    if let Some(seal_dir) = newest_seal(directory)? {
         for name in ["seal.json", "seal.key"] {
-            write_private(&home.join(name), &Zeroizing::new(read(sealed.join(name))?))?;
+            write_private(&node_dir.join(name), &Zeroizing::new(read(seal_dir.join(name))?))?;
         }
     }
-    Ok(home)
+    Ok(node_dir)
 }
 
 #[cfg(test)]

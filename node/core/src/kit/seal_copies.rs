@@ -16,11 +16,11 @@ impl SealCopies {
     /// The readable ones in the directory itself and in those of its nodes.
     pub(crate) fn read(kit: &Path) -> SealCopies {
         let entries = std::fs::read_dir(kit).into_iter().flatten().flatten();
-        let homes: Vec<PathBuf> = entries.map(|entry| entry.path()).chain([kit.to_owned()]).collect();
-        let mut files: Vec<SealFile> = homes.iter().filter_map(|home| read_seal(&home.join("seal.json")).ok()?).collect();
+        let dirs: Vec<PathBuf> = entries.map(|entry| entry.path()).chain([kit.to_owned()]).collect();
+        let mut files: Vec<SealFile> = dirs.iter().filter_map(|dir| read_seal(&dir.join("seal.json")).ok()?).collect();
         files.sort_by_key(|file| std::cmp::Reverse(file.generation()));
         files.dedup();
-        let keys = homes.iter().filter_map(|home| SealKey::from_key_file(&text::read(&home.join("seal.key")).ok()?).ok());
+        let keys = dirs.iter().filter_map(|dir| SealKey::from_key_file(&text::read(&dir.join("seal.key")).ok()?).ok());
         SealCopies { files, keys: keys.map(|key| key.key().duplicate()).collect() }
     }
 

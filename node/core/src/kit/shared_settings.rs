@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The settings of the first node of a kit; none where nobody can read them.
-pub(crate) fn settings_there(directory: &Path) -> Option<Config> {
+pub(crate) fn first_settings(directory: &Path) -> Option<Config> {
     all_settings(directory).into_iter().next()
 }
 
@@ -21,7 +21,7 @@ pub(super) fn all_settings(directory: &Path) -> Vec<Config> {
 
 /// The settings of a new node, `own`, with all that is not its own taken from another one. A file that they name and the new node lacks is
 /// named when it starts.
-pub(super) fn alike(own: Config, other: Config) -> Config {
+pub(super) fn inherit(own: Config, other: Config) -> Config {
     let host = |config: &Config| config.member().client_address.rsplit_once(':').map(|(host, _)| host.to_owned());
     // On one machine each node needs a port of its own, unless it takes the place of the other.
     let is_replacement = own.member().client_address == other.member().client_address;
@@ -73,7 +73,7 @@ mod tests {
         assert_eq!((here.node.id, here.listen.client.as_str(), here.backup.to), (2, "127.0.0.1:7109", first.backup.to.clone()));
         assert_eq!((here.listen.health, elsewhere.listen.health), (None, first.listen.health.clone()));
         let replacement = Config { listen: ListenConfig { health: None, ..first.listen.clone() }, ..first.clone() };
-        assert_eq!(alike(replacement, first.clone()).listen.health, first.listen.health);
+        assert_eq!(inherit(replacement, first.clone()).listen.health, first.listen.health);
         let client = std::fs::read_to_string(kit.join("client.toml")).unwrap();
         assert!(
             client.contains("[\"https://127.0.0.1:7001\", \"https://127.0.0.1:7109\", \"https://10.0.0.3:7109\"]\n"),

@@ -27,18 +27,18 @@ const CLAIMS_MAX: usize = 256;
 /// A member that has been silent for less is not looked for elsewhere: it may only be restarting.
 const SILENT_MIN: Duration = Duration::from_secs(15);
 /// How long a new address may take to commit. Meanwhile no clocks are compared.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where members are said to be.
-pub(crate) struct Places {
-    own: Own,
+pub(crate) struct Addresses {
+    own: OwnAddresses,
     disk: Arc<dyn Disk>,
     data: PathBuf,
-    known: Mutex<Known>,
+    known: Mutex<KnownAddresses>,
 }
 
 #[derive(Default)]
-struct Known {
+struct KnownAddresses {
     /// What members say of themselves.
     claims: BTreeMap<u64, Member>,
     /// What others, or people, say of them: the address for other nodes alone.
@@ -46,22 +46,22 @@ struct Known {
     /// What the log said when it was last looked at.
     logged: BTreeMap<u64, String>,
     /// When members last answered a greeting, or were first looked for.
-    heard: BTreeMap<u64, Instant>,
+    last_seen: BTreeMap<u64, Instant>,
     /// Whether it was logged that the file with what people say cannot be read.
-    is_unread_logged: bool,
+    has_warned: bool,
 }
 
 /// What this node's settings say of where it is.
 #[derive(Clone)]
-struct Own {
+struct OwnAddresses {
     advertised: (Option<String>, Option<String>),
     listening: (String, String),
     /// Empty where they name none.
     zone: String,
 }
 
-impl Own {
-    fn of(config: &Config) -> Own {
+impl OwnAddresses {
+    fn from_config(config: &Config) -> OwnAddresses {
         let (advertise, listen) = (&config.advertise, &config.listen);
         let usable = |setting: &str, address: &Option<String>| {
             let address = address.clone()?;
@@ -69,7 +69,7 @@ impl Own {
             tracing::warn!(setting, why, "this node's address is invalid and is not announced to other members");
             None
         };
-        Own {
+        OwnAddresses {
             advertised: (usable("advertise.peer", &advertise.peer), usable("advertise.client", &advertise.client)),
             listening: (listen.peer.clone(), listen.client.clone()),
             zone: config.node.zone.clone(),
@@ -77,13 +77,13 @@ impl Own {
     }
 
     /// Where this node is, as far as its settings tell more than is `known`.
-    fn place(&self, known: &Member) -> Member {
-        let peer_address = reached(self.advertised.0.as_ref(), &self.listening.0, &known.peer_address);
+    fn resolve(&self, known: &Member) -> Member {
+        let peer_address = pick_address(self.advertised.0.as_ref(), &self.listening.0, &known.peer_address);
         // A node that has not moved may listen elsewhere than clients reach it: behind NAT.
         let client_address = if peer_address == known.peer_address && self.advertised.1.is_none() {
             known.client_address.clone()
         } else {
-            reached(self.advertised.1.as_ref(), &self.listening.1, &known.client_address)
+            pick_address(self.advertised.1.as_ref(), &self.listening.1, &known.client_address)
         };
         Member { peer_address, client_address, zone: zone(&self.zone, known) }
     }
@@ -91,15 +91,15 @@ impl Own {
 
 /// The zone that is named, or where none is, the known one.
 fn zone(named: &str, known: &Member) -> String {
-    if named.is_empty() { known.zone.clone() } else { limits::cut(named.to_owned(), limits::NAME_BYTES_MAX) }
+    if named.is_empty() { known.zone.clone() } else { limits::truncate(named.to_owned(), limits::NAME_BYTES_MAX) }
 }
 
 /// Nobody is reached at all addresses of a machine, and at `localhost` only who was there before.
-fn reached(advertised: Option<&String>, listening: &str, known: &str) -> String {
-    let is_here = |address: &str| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
-    let tells = listening.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_unspecified() && address.port() != 0)
-        && (!is_here(listening) || is_here(known));
-    advertised.map_or_else(|| if tells { listening } else { known }, String::as_str).to_owned()
+fn pick_address(advertised: Option<&String>, listening: &str, known: &str) -> String {
+    let is_loopback = |address: &str| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+    let is_usable = listening.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_unspecified() && address.port() != 0)
+        && (!is_loopback(listening) || is_loopback(known));
+    advertised.map_or_else(|| if is_usable { listening } else { known }, String::as_str).to_owned()
 }
 
 /// Whether a leader may write down its own place. It may be a copy of a member, and one neighbour may reach it where the others cannot.
@@ -107,35 +107,40 @@ fn is_confirmed(own: &Member, reached: &[String]) -> bool {
     !reached.is_empty() && reached.iter().all(|address| *address == own.peer_address)
 }
 
-impl Places {
-    pub(crate) fn new(config: &Config, disk: &Arc<dyn Disk>) -> Places {
-        Places { own: Own::of(config), disk: disk.clone(), data: config.node.data.clone(), known: Mutex::default() }
+impl Addresses {
+    pub(crate) fn new(config: &Config, disk: &Arc<dyn Disk>) -> Addresses {
+        Addresses {
+            own: OwnAddresses::from_config(config),
+            disk: disk.clone(),
+            data: config.node.data.clone(),
+            known: Mutex::default(),
+        }
     }
 
     /// Where this node is, for the others; none while it is no member.
     pub(crate) fn own(&self, replica: &Replica) -> Option<Member> {
-        replica.members().get(&replica.id()).map(|known| self.own.place(&known.member))
+        replica.members().get(&replica.id()).map(|known| self.own.resolve(&known.member))
     }
 
     /// A member has answered where this node reaches it.
-    pub(crate) fn heard(&self, node: u64) {
-        self.known.lock().heard.insert(node, Instant::now());
+    pub(crate) fn mark_seen(&self, node: u64) {
+        self.known.lock().last_seen.insert(node, Instant::now());
     }
 
     /// A member says where it is.
-    pub(crate) fn claim(&self, node: u64, place: Member) {
+    pub(crate) fn add_claim(&self, node: u64, claim: Member) {
         let mut known = self.known.lock();
-        let has_room = known.claims.len() < CLAIMS_MAX || known.claims.contains_key(&node);
-        if has_room && [&place.peer_address, &place.client_address].into_iter().all(|address| is_address(address)) {
-            known.claims.insert(node, place);
+        let has_capacity = known.claims.len() < CLAIMS_MAX || known.claims.contains_key(&node);
+        if has_capacity && [&claim.peer_address, &claim.client_address].into_iter().all(|address| is_address(address)) {
+            known.claims.insert(node, claim);
         }
     }
 
     /// Somebody else says where other nodes reach a member.
-    pub(crate) fn hint(&self, node: u64, peer_address: String) {
+    pub(crate) fn add_hint(&self, node: u64, peer_address: String) {
         let mut known = self.known.lock();
-        let has_room = known.hints.len() < CLAIMS_MAX || known.hints.contains_key(&node);
-        if has_room && is_address(&peer_address) {
+        let has_capacity = known.hints.len() < CLAIMS_MAX || known.hints.contains_key(&node);
+        if has_capacity && is_address(&peer_address) {
             known.hints.insert(node, peer_address);
         }
     }
@@ -143,27 +148,27 @@ impl Places {
     /// Finds members where they are said to be, and writes down on the log where they say they are, if this node leads.
     ///
     /// `reached` has the address at which each member that has just answered reaches this node.
-    pub(crate) async fn settle(&self, replica: &Replica, channels: &PeerChannels, is_led: bool, reached: &[String]) {
+    pub(crate) async fn reconcile(&self, replica: &Replica, channels: &PeerChannels, has_leader: bool, reached: &[String]) {
         let members = replica.members();
         self.follow_log(&members, channels);
-        if !is_led {
+        if !has_leader {
             let (disk, data) = (self.disk.clone(), self.data.clone());
-            let told = raft::offload(move || moved::read(&*disk, &data)).await;
-            self.take_told(told.unwrap_or_else(|lost| Err(io::Error::other(lost))));
+            let hints = raft::offload(move || moved::read(&*disk, &data)).await;
+            self.add_file_hints(hints.unwrap_or_else(|error| Err(io::Error::other(error))));
         }
         let others = members.values().filter(|member| member.id != replica.id());
-        join_all(others.map(|member| self.find(member, channels))).await;
-        if replica.leads() {
-            self.write_down(replica, &members, channels, reached).await;
+        join_all(others.map(|member| self.probe(member, channels))).await;
+        if replica.is_leader() {
+            self.record(replica, &members, channels, reached).await;
         }
     }
 
     /// Takes over what people say of where members are.
-    fn take_told(&self, told: io::Result<BTreeMap<u64, String>>) {
-        match told {
-            Ok(told) => told.into_iter().for_each(|(node, address)| self.hint(node, address)),
+    fn add_file_hints(&self, hints: io::Result<BTreeMap<u64, String>>) {
+        match hints {
+            Ok(hints) => hints.into_iter().for_each(|(node, address)| self.add_hint(node, address)),
             Err(error) => {
-                if !std::mem::replace(&mut self.known.lock().is_unread_logged, true) {
+                if !std::mem::replace(&mut self.known.lock().has_warned, true) {
                     tracing::warn!(%error, "the file that `holdfastd moved` wrote cannot be read: check that this node's user may read it");
                 }
             }
@@ -182,29 +187,29 @@ impl Places {
         }
         known.logged.retain(|id, _| members.contains_key(id));
         known.claims.retain(|id, _| members.contains_key(id));
-        known.heard.retain(|id, _| members.contains_key(id));
+        known.last_seen.retain(|id, _| members.contains_key(id));
     }
 
     /// Looks for a member where it is said to be, once it has been silent for a while and is not where it was.
-    async fn find(&self, member: &MemberState, channels: &PeerChannels) {
+    async fn probe(&self, member: &MemberState, channels: &PeerChannels) {
         let (id, current) = (member.id, channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone()));
-        let (claimed, hinted, heard) = {
+        let (claimed, hinted, last_seen) = {
             let mut known = self.known.lock();
-            let heard = *known.heard.entry(id).or_insert_with(Instant::now);
-            (known.claims.get(&id).map(|place| place.peer_address.clone()), known.hints.remove(&id), heard)
+            let last_seen = *known.last_seen.entry(id).or_insert_with(Instant::now);
+            (known.claims.get(&id).map(|claim| claim.peer_address.clone()), known.hints.remove(&id), last_seen)
         };
         // What it says itself is newer than what others remember.
-        let said: Vec<String> = [claimed, hinted].into_iter().flatten().filter(|address| *address != current).collect();
-        if said.is_empty() || heard.elapsed() < SILENT_MIN || channels.find(id, &current).await.is_ok() {
+        let candidates: Vec<String> = [claimed, hinted].into_iter().flatten().filter(|address| *address != current).collect();
+        if candidates.is_empty() || last_seen.elapsed() < SILENT_MIN || channels.probe(id, &current).await.is_ok() {
             return;
         }
-        for address in said {
-            if let Err(error) = channels.find(id, &address).await {
+        for address in candidates {
+            if let Err(error) = channels.probe(id, &address).await {
                 tracing::debug!(node = id, address, %error, "a member is not reachable at its announced address");
                 continue;
             }
             // It may have come back where it was while it was looked for.
-            if channels.find(id, &current).await.is_err() {
+            if channels.probe(id, &current).await.is_err() {
                 tracing::info!(node = id, address, before = current, "a member has moved, and is found at its new address");
                 channels.redirect(id, &address);
             }
@@ -213,27 +218,21 @@ impl Places {
     }
 
     /// Writes down where this node has found others, and its own place if the others reach it there.
-    async fn write_down(
-        &self,
-        replica: &Replica,
-        members: &BTreeMap<u64, MemberState>,
-        channels: &PeerChannels,
-        reached: &[String],
-    ) {
-        let mut places = self.known.lock().claims.clone();
-        places.retain(|id, place| {
+    async fn record(&self, replica: &Replica, members: &BTreeMap<u64, MemberState>, channels: &PeerChannels, reached: &[String]) {
+        let mut claims = self.known.lock().claims.clone();
+        claims.retain(|id, claim| {
             let logged = members.get(id).map(|known| known.member.peer_address.clone());
-            channels.redirected(*id).or(logged).as_ref() == Some(&place.peer_address)
+            channels.redirected(*id).or(logged).as_ref() == Some(&claim.peer_address)
         });
-        places.extend(self.own(replica).filter(|own| is_confirmed(own, reached)).map(|own| (replica.id(), own)));
-        for (id, mut place) in places {
+        claims.extend(self.own(replica).filter(|own| is_confirmed(own, reached)).map(|own| (replica.id(), own)));
+        for (id, mut claim) in claims {
             let Some(known) = members.get(&id).map(|known| &known.member) else { continue };
-            place.zone = zone(&place.zone, known);
-            if place == *known {
+            claim.zone = zone(&claim.zone, known);
+            if claim == *known {
                 continue;
             }
-            let (peer, client, zone) = (place.peer_address.clone(), place.client_address.clone(), place.zone.clone());
-            match tokio::time::timeout(PATIENCE, replica.relocate(id, place)).await {
+            let (peer, client, zone) = (claim.peer_address.clone(), claim.client_address.clone(), claim.zone.clone());
+            match tokio::time::timeout(TIMEOUT, replica.update_member(id, claim)).await {
                 Ok(Ok(())) => {
                     tracing::info!(node = id, peer, client, zone, "the new address of a member was recorded in the log")
                 }
@@ -254,8 +253,8 @@ mod tests {
     #[test]
     fn a_node_is_where_its_settings_say_unless_they_name_no_single_place() {
         let advertised = "holdfast-0.holdfast.svc:7200".to_owned();
-        assert_eq!(reached(Some(&advertised), "[::]:7200", "10.0.0.1:7200"), advertised);
-        let reached = |listening, known| reached(None, listening, known);
+        assert_eq!(pick_address(Some(&advertised), "[::]:7200", "10.0.0.1:7200"), advertised);
+        let reached = |listening, known| pick_address(None, listening, known);
         assert_eq!(reached("10.0.0.9:7200", "10.0.0.1:7200"), "10.0.0.9:7200");
         for telling_nothing in ["0.0.0.0:7200", "[::]:7200", "127.0.0.1:7200", "10.0.0.9:0"] {
             assert_eq!(reached(telling_nothing, "10.0.0.1:7200"), "10.0.0.1:7200", "{telling_nothing}");
@@ -271,10 +270,10 @@ mod tests {
             zone: String::new(),
         };
         let listening = ("10.0.0.9:7200".to_owned(), "10.0.0.9:7100".to_owned());
-        let own = Own { advertised: (Some("203.0.113.1:7200".to_owned()), None), listening, zone: String::new() };
+        let own = OwnAddresses { advertised: (Some("203.0.113.1:7200".to_owned()), None), listening, zone: String::new() };
         let known = member("203.0.113.1:7200", "203.0.113.1:7100");
-        assert_eq!(own.place(&known), known);
-        let moved = own.place(&member("203.0.113.7:7200", "203.0.113.7:7100"));
+        assert_eq!(own.resolve(&known), known);
+        let moved = own.resolve(&member("203.0.113.7:7200", "203.0.113.7:7100"));
         assert_eq!(moved, member("203.0.113.1:7200", "10.0.0.9:7100"));
     }
 

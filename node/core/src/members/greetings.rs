@@ -1,12 +1,12 @@
 //! What members tell each other every few seconds, whoever leads: what time it is, where they are, and which settings they have.
 
-use super::addresses::Places;
+use super::addresses::Addresses;
 use super::admission::REMOVED;
-use super::all_prove;
+use super::requires_proof;
 use super::settings::MemberSettings;
 use crate::clock::agreed::AgreedClock;
 use crate::config::Config;
-use crate::engine::{Published, Sealing};
+use crate::engine::{Barrier, PublishedView};
 use futures::future::join_all;
 use node_domain::ids::ClockTime;
 use proto::peer::v1 as peer;
@@ -23,22 +23,22 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
 /// How often members greet each other …
-const OFTEN: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(5);
 /// … and how often while there is no leader.
-const LEADERLESS: Duration = Duration::from_secs(1);
+const LEADERLESS_INTERVAL: Duration = Duration::from_secs(1);
 /// The first pauses, while this node does not know yet what the others' clocks say.
-const AT_FIRST: Backoff = Backoff::from_millis(10, 500);
+const STARTUP_BACKOFF: Backoff = Backoff::from_millis(10, 500);
 /// How long an answer may take: one that takes longer says nothing about the time.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a node knows of time and places.
 #[derive(Clone)]
 pub struct Greetings {
     /// Whether the others say that this node was removed.
     removed: Arc<AtomicBool>,
-    published: Arc<Published>,
+    published: Arc<PublishedView>,
     clock: Arc<AgreedClock>,
-    places: Arc<Places>,
+    addresses: Arc<Addresses>,
     pub settings: Arc<MemberSettings>,
     replica: Replica,
     channels: PeerChannels,
@@ -54,10 +54,10 @@ impl greetings_server::Greetings for Greetings {
     async fn greet(&self, request: Request<peer::GreetRequest>) -> Result<Response<peer::GreetResponse>, Status> {
         let caller = request.extensions().get::<PeerIdentity>().copied();
         if let (Some(PeerIdentity(caller)), Some(own)) = (caller, request.into_inner().own)
-            && self.follows_places()
+            && self.accepts_addresses()
         {
             let peer::Place { peer_address, client_address, zone, node_id: _ } = own;
-            self.places.claim(caller, Member { peer_address, client_address, zone });
+            self.addresses.add_claim(caller, Member { peer_address, client_address, zone });
         }
         Ok(Response::new(peer::GreetResponse {
             now_us: self.clock.own().0,
@@ -69,22 +69,22 @@ impl greetings_server::Greetings for Greetings {
 
 impl Greetings {
     pub fn new(
-        (config, disk, published): (&Config, &Arc<dyn Disk>, &Arc<Published>),
-        sealing: &Sealing,
+        (config, disk, published): (&Config, &Arc<dyn Disk>, &Arc<PublishedView>),
+        barrier: &Barrier,
         clock: &Arc<AgreedClock>,
         replica: &Replica,
         channels: &PeerChannels,
     ) -> Greetings {
         let (clock, replica, channels) = (clock.clone(), replica.clone(), channels.clone());
-        let places = Arc::new(Places::new(config, disk));
-        let settings = Arc::new(MemberSettings::new(replica.id(), config, sealing));
-        Greetings { removed: Arc::default(), published: published.clone(), clock, places, settings, replica, channels }
+        let addresses = Arc::new(Addresses::new(config, disk));
+        let settings = Arc::new(MemberSettings::new(replica.id(), config, barrier));
+        Greetings { removed: Arc::default(), published: published.clone(), clock, addresses, settings, replica, channels }
     }
 
     /// Whether it counts where members are said to be. As long as a certificate alone is believed, a stolen one could take a member's
     /// place.
-    fn follows_places(&self) -> bool {
-        all_prove(&self.published.view().state)
+    fn accepts_addresses(&self) -> bool {
+        requires_proof(&self.published.view().state)
     }
 
     pub fn replica(&self) -> &Replica {
@@ -95,15 +95,15 @@ impl Greetings {
     fn moved(&self) -> Vec<peer::Place> {
         let members = self.replica.members().into_values();
         let moved = members.filter_map(|member| {
-            let peer_address = self.channels.redirected(member.id).filter(|place| *place != member.member.peer_address)?;
+            let peer_address = self.channels.redirected(member.id).filter(|address| *address != member.member.peer_address)?;
             Some(peer::Place { node_id: member.id, peer_address, client_address: String::new(), zone: String::new() })
         });
         moved.collect()
     }
 
     /// Greets the others for as long as the node runs.
-    pub async fn keep_up(self) {
-        let mut first = AT_FIRST;
+    pub async fn run(self) {
+        let mut backoff = STARTUP_BACKOFF;
         loop {
             let members: Vec<MemberState> = self.replica.members().into_values().collect();
             self.channels.forget_read_nodes(|id| members.iter().any(|member| member.id == id));
@@ -118,12 +118,12 @@ impl Greetings {
             let (mut reached, by_learners) = tokio::join!(compared, self.greet_all(&members, false));
             reached.extend(by_learners);
             // A node remembers who led, however long ago that was.
-            let is_led = self.replica.silence().await.is_some_and(|silence| silence < LEADERLESS * 2);
-            self.places.settle(&self.replica, &self.channels, is_led, &reached).await;
-            let pause = match (self.clock.is_compared(), is_led) {
-                (false, _) => first.next_delay(),
-                (true, false) => LEADERLESS,
-                (true, true) => OFTEN,
+            let has_leader = self.replica.since_last_contact().await.is_some_and(|silence| silence < LEADERLESS_INTERVAL * 2);
+            self.addresses.reconcile(&self.replica, &self.channels, has_leader, &reached).await;
+            let pause = match (self.clock.is_compared(), has_leader) {
+                (false, _) => backoff.next_delay(),
+                (true, false) => LEADERLESS_INTERVAL,
+                (true, true) => INTERVAL,
             };
             tokio::time::sleep(pause).await;
         }
@@ -137,7 +137,7 @@ impl Greetings {
 
     /// Returns the address at which the member reaches this node: none if it is silent, or before feature level 2.
     async fn greet(&self, member: &MemberState) -> Option<String> {
-        let own = self.places.own(&self.replica).map(|own| peer::Place {
+        let own = self.addresses.own(&self.replica).map(|own| peer::Place {
             node_id: self.replica.id(),
             peer_address: own.peer_address,
             client_address: own.client_address,
@@ -145,27 +145,28 @@ impl Greetings {
         });
         // This keeps the connection open that votes go over.
         let mut client = GreetingsClient::new(self.channels.urgent(member.id, &member.member.peer_address));
-        let asked = Instant::now();
-        let answer = tokio::time::timeout(PATIENCE, client.greet(peer::GreetRequest { own })).await;
-        match answer {
+        let sent_at = Instant::now();
+        let response = tokio::time::timeout(TIMEOUT, client.greet(peer::GreetRequest { own })).await;
+        match response {
             // After a pause of this node even an answer in time is read late.
-            Ok(Ok(answer)) if asked.elapsed() <= PATIENCE => {
-                self.places.heard(member.id);
-                let peer::GreetResponse { now_us, moved, settings } = answer.into_inner();
+            Ok(Ok(response)) if sent_at.elapsed() <= TIMEOUT => {
+                self.addresses.mark_seen(member.id);
+                let peer::GreetResponse { now_us, moved, settings } = response.into_inner();
                 self.settings.compare(member.id, settings);
-                let under_way = u64::try_from(asked.elapsed().as_micros() / 2).unwrap_or(0);
-                self.clock.note(member.id, Some(ClockTime(now_us.saturating_add(under_way))));
-                if self.follows_places() {
-                    let (own, others): (Vec<_>, Vec<_>) = moved.into_iter().partition(|place| place.node_id == self.replica.id());
-                    others.into_iter().for_each(|place| self.places.hint(place.node_id, place.peer_address));
+                let latency_us = u64::try_from(sent_at.elapsed().as_micros() / 2).unwrap_or(0);
+                self.clock.record(member.id, Some(ClockTime(now_us.saturating_add(latency_us))));
+                if self.accepts_addresses() {
+                    let (own, others): (Vec<_>, Vec<_>) =
+                        moved.into_iter().partition(|address| address.node_id == self.replica.id());
+                    others.into_iter().for_each(|address| self.addresses.add_hint(address.node_id, address.peer_address));
                     let logged = || Some(self.replica.members().remove(&self.replica.id())?.member.peer_address);
                     return own.into_iter().next().map(|own| own.peer_address).or_else(logged);
                 }
             }
             // It is there, and runs an older release, or has not heard of this node yet.
             Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
-                self.places.heard(member.id);
-                self.clock.note(member.id, None);
+                self.addresses.mark_seen(member.id);
+                self.clock.record(member.id, None);
                 if status.metadata().contains_key(REMOVED) && !self.removed.swap(true, Ordering::Relaxed) {
                     tracing::error!(
                         "this node was removed from the cluster: stop it; it can rejoin with an empty data directory and a new \

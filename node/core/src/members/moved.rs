@@ -41,9 +41,9 @@ pub fn parse(text: &str) -> Result<(u64, String), String> {
 ///
 /// # Errors
 /// When the file cannot be written or given to its owner.
-pub fn tell(disk: &dyn Disk, data: &Path, members: &BTreeMap<u64, String>) -> io::Result<()> {
+pub fn write(disk: &dyn Disk, data: &Path, members: &BTreeMap<u64, String>) -> io::Result<()> {
     replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(members)?)?;
-    crate::ownership::give_to_owner(data)
+    crate::ownership::chown_to_owner(data)
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         assert!(read(&RealDisk, directory.path()).unwrap().is_empty());
         let members = BTreeMap::from([(2, "10.1.0.2:7200".to_owned())]);
-        tell(&RealDisk, directory.path(), &members).unwrap();
+        write(&RealDisk, directory.path(), &members).unwrap();
         assert_eq!(read(&RealDisk, directory.path()).unwrap(), members);
     }
 }

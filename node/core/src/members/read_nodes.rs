@@ -34,8 +34,8 @@ struct Misses(BTreeMap<u64, u32>);
 impl Misses {
     /// Records one check, and returns the nodes to remove.
     fn count(&mut self, followers: &[FollowerStatus], period: Duration) -> Vec<u64> {
-        let silent = followers.iter().filter(|one| is_read_node(one.id) && one.acknowledged.is_none_or(|ago| ago >= period));
-        self.0 = silent.map(|one| (one.id, self.0.get(&one.id).map_or(1, |misses| misses.saturating_add(1)))).collect();
+        let silent = followers.iter().filter(|peer| is_read_node(peer.id) && peer.acknowledged.is_none_or(|ago| ago >= period));
+        self.0 = silent.map(|peer| (peer.id, self.0.get(&peer.id).map_or(1, |misses| misses.saturating_add(1)))).collect();
         self.0.iter().filter(|(_, misses)| **misses >= MISSES_MAX).map(|(node, _)| *node).collect()
     }
 }

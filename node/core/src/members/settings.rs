@@ -1,14 +1,14 @@
 //! Compares the members' common settings. They exchange keyed hashes, so no value leaves a node.
 
 use crate::config::{Config, Scope};
-use crate::engine::Sealing;
+use crate::engine::Barrier;
 use node_domain::State;
 use parking_lot::Mutex;
 use raft::is_read_node;
 use std::collections::BTreeMap;
 
 /// The tables that decide who gets access. A read node never leads, and may differ in the others.
-const OF_READ_NODES: [&str; 4] = ["http.", "tls.", "login.", "vault."];
+const READ_NODE_TABLES: [&str; 4] = ["http.", "tls.", "login.", "vault."];
 
 pub struct MemberSettings {
     node: u64,
@@ -18,9 +18,9 @@ pub struct MemberSettings {
 }
 
 impl MemberSettings {
-    pub(super) fn new(node: u64, config: &Config, sealing: &Sealing) -> MemberSettings {
+    pub(super) fn new(node: u64, config: &Config, barrier: &Barrier) -> MemberSettings {
         let fingerprints = config.common().comparable().into_iter().map(|(name, value)| {
-            let fingerprint = sealing.fingerprint(format!("setting {name}={value}").as_bytes());
+            let fingerprint = barrier.fingerprint(format!("setting {name}={value}").as_bytes());
             (name, fingerprint)
         });
         MemberSettings { node, fingerprints: fingerprints.collect(), differing: Mutex::default() }
@@ -57,8 +57,8 @@ impl MemberSettings {
 }
 
 fn must_agree(name: &str, is_other_region: bool, has_read_node: bool) -> bool {
-    let is_regional = is_other_region && Scope::of(name) == Some(Scope::Regional);
-    !is_regional && (!has_read_node || OF_READ_NODES.iter().any(|table| name.starts_with(table)))
+    let is_regional = is_other_region && Scope::for_setting(name) == Some(Scope::Regional);
+    !is_regional && (!has_read_node || READ_NODE_TABLES.iter().any(|table| name.starts_with(table)))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ const BYTES_MAX: u64 = 1 << 20;
 const PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Serialize, Deserialize)]
-struct Book {
+struct AddressBook {
     format: u64,
     members: BTreeMap<u64, Member>,
 }
@@ -31,16 +31,16 @@ struct Book {
 /// When the file is not there or does not read.
 pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, Member>> {
     let bytes = read_all(&*disk.open(&data.join(FILE))?, BYTES_MAX)?;
-    let book: Book = serde_json::from_slice(&bytes)?;
+    let book: AddressBook = serde_json::from_slice(&bytes)?;
     if book.format == FORMAT { Ok(book.members) } else { Err(io::Error::other("unknown file format")) }
 }
 
 pub(crate) fn write(disk: &dyn Disk, data: &Path, members: BTreeMap<u64, Member>) -> io::Result<()> {
-    replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&Book { format: FORMAT, members })?)
+    replace(disk, &data.join(FILE), &serde_json::to_vec_pretty(&AddressBook { format: FORMAT, members })?)
 }
 
 /// Writes the members down whenever they change. Never ends.
-pub async fn keep(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) {
+pub async fn save_changes(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) {
     let mut written = read(&*disk, &data).unwrap_or_default();
     loop {
         let members: BTreeMap<u64, Member> = replica.members().into_iter().map(|(id, state)| (id, state.member)).collect();

@@ -1,6 +1,6 @@
 //! Asking the other members for what was lost here. Nothing that comes back is believed before it has proven itself.
 
-use crate::engine::digests::{CATCH_UP, Digest};
+use crate::engine::digests::{CATCH_UP_TIMEOUT, Digest};
 use crate::engine::values::ValueKey;
 use node_domain::ids::{EnvironmentName, Revision};
 use node_domain::sealed::Payload;
@@ -20,11 +20,11 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 /// How long a member may take to answer a question, and between two pieces of an answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a member may take to say what its digest was.
-const DIGEST_PATIENCE: Duration = CATCH_UP.saturating_mul(2);
+const DIGEST_TIMEOUT: Duration = CATCH_UP_TIMEOUT.saturating_mul(2);
 /// How long a member may take to make a snapshot before it sends one.
-const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(120);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Records asked for at once take no more than this, in bytes.
 const RECORDS_BYTES_MAX: usize = 64 << 20;
 /// The largest message that is taken.
@@ -40,25 +40,25 @@ pub struct RepairPeers {
 #[derive(Clone)]
 enum Members {
     /// As replication knows them.
-    Now(Replica),
+    Current(Replica),
     /// As they were when replication last ran.
-    Remembered(Arc<BTreeMap<u64, Member>>),
+    Saved(Arc<BTreeMap<u64, Member>>),
 }
 
 impl RepairPeers {
     pub fn new(channels: PeerChannels, replica: Replica) -> RepairPeers {
-        RepairPeers { channels, members: Members::Now(replica) }
+        RepairPeers { channels, members: Members::Current(replica) }
     }
 
-    pub(crate) fn remembered(channels: PeerChannels, members: BTreeMap<u64, Member>) -> RepairPeers {
-        RepairPeers { channels, members: Members::Remembered(Arc::new(members)) }
+    pub(crate) fn from_members(channels: PeerChannels, members: BTreeMap<u64, Member>) -> RepairPeers {
+        RepairPeers { channels, members: Members::Saved(Arc::new(members)) }
     }
 
     /// Every member but this node.
     pub fn others(&self) -> BTreeMap<u64, Member> {
         let mut members = match &self.members {
-            Members::Now(replica) => replica.members().into_iter().map(|(id, state)| (id, state.member)).collect(),
-            Members::Remembered(members) => BTreeMap::clone(members),
+            Members::Current(replica) => replica.members().into_iter().map(|(id, state)| (id, state.member)).collect(),
+            Members::Saved(members) => BTreeMap::clone(members),
         };
         members.remove(&self.channels.id());
         members
@@ -73,10 +73,10 @@ impl RepairPeers {
         &self,
         environment: &EnvironmentName,
         key: ValueKey,
-        fits: impl Fn(&Payload) -> bool,
+        is_valid: impl Fn(&Payload) -> bool,
     ) -> Result<Payload, String> {
-        let (mut answers, mut others) = (Vec::new(), Vec::from_iter(self.others()));
-        if let Members::Now(replica) = &self.members {
+        let (mut failures, mut others) = (Vec::new(), Vec::from_iter(self.others()));
+        if let Members::Current(replica) = &self.members {
             // A reader is waiting, and standbys are far away or unreachable.
             let voters = replica.voters();
             others.sort_by_key(|(id, _)| !voters.contains(id));
@@ -84,49 +84,49 @@ impl RepairPeers {
         for (id, member) in others {
             let request = peer::ValueRequest { environment: environment.as_str().to_owned(), secret: key.0.0, version: key.1 };
             let mut client = self.client(id, &member);
-            match within(PATIENCE, client.value(request)).await.map(tonic::Response::into_inner) {
-                Ok(answer) if answer.sealed.is_empty() => answers.push(format!("node {id} has no copy of the value")),
-                Ok(answer) => match codec::decode::<Payload>(Kind::Row, &answer.sealed) {
-                    Ok(payload) if fits(&payload) => return Ok(payload),
-                    _ => answers.push(format!("node {id} has a copy that does not match the checksum")),
+            match with_timeout(TIMEOUT, client.value(request)).await.map(tonic::Response::into_inner) {
+                Ok(response) if response.sealed.is_empty() => failures.push(format!("node {id} has no copy of the value")),
+                Ok(response) => match codec::decode::<Payload>(Kind::Row, &response.sealed) {
+                    Ok(payload) if is_valid(&payload) => return Ok(payload),
+                    _ => failures.push(format!("node {id} has a copy that does not match the checksum")),
                 },
-                Err(why) => answers.push(format!("node {id}: {why}")),
+                Err(why) => failures.push(format!("node {id}: {why}")),
             }
         }
-        Err(if answers.is_empty() { "there is no other member".to_owned() } else { answers.join("; ") })
+        Err(if failures.is_empty() { "there is no other member".to_owned() } else { failures.join("; ") })
     }
 
     /// What those members say the digest of their state was after a record. Who does not remember, or does not answer, says nothing.
     pub async fn digests(&self, members: Vec<(u64, Member)>, revision: Revision) -> Vec<Digest> {
         let request = peer::DigestRequest { revision: revision.0 };
-        let asked = members.iter().map(|(id, member)| async move {
-            let answer = within(DIGEST_PATIENCE, self.client(*id, member).digest(request)).await.ok()?.into_inner();
-            Digest::try_from(&*answer.digest).ok()
+        let queries = members.iter().map(|(id, member)| async move {
+            let response = with_timeout(DIGEST_TIMEOUT, self.client(*id, member).digest(request)).await.ok()?.into_inner();
+            Digest::try_from(&*response.digest).ok()
         });
-        futures::future::join_all(asked).await.into_iter().flatten().collect()
+        futures::future::join_all(queries).await.into_iter().flatten().collect()
     }
 
     /// Which of the other members run, as far as they can be reached. Who refuses to answer runs, too.
     pub async fn running(&self) -> Vec<u64> {
         let others = self.others();
-        let asked = others.iter().map(|(id, member)| async move {
-            let answer = tokio::time::timeout(PATIENCE, self.client(*id, member).span(peer::SpanRequest {})).await;
-            answer.is_ok_and(|answer| is_of_a_node(&answer)).then_some(*id)
+        let queries = others.iter().map(|(id, member)| async move {
+            let response = tokio::time::timeout(TIMEOUT, self.client(*id, member).span(peer::SpanRequest {})).await;
+            response.is_ok_and(|response| is_from_peer(&response)).then_some(*id)
         });
-        futures::future::join_all(asked).await.into_iter().flatten().collect()
+        futures::future::join_all(queries).await.into_iter().flatten().collect()
     }
 
     /// Which records each of the other members keeps, those that keep the oldest first.
     pub async fn spans(&self) -> Vec<(u64, Member, peer::SpanResponse)> {
         let mut spans = Vec::new();
         // All at once: the timeouts of an unreachable region would add up.
-        let asked = self.others().into_iter().map(|(id, member)| async move {
-            let answer = within(PATIENCE, self.client(id, &member).span(peer::SpanRequest {})).await;
-            (id, member, answer)
+        let queries = self.others().into_iter().map(|(id, member)| async move {
+            let response = with_timeout(TIMEOUT, self.client(id, &member).span(peer::SpanRequest {})).await;
+            (id, member, response)
         });
-        for (id, member, answer) in futures::future::join_all(asked).await {
-            match answer {
-                Ok(answer) => spans.push((id, member, answer.into_inner())),
+        for (id, member, response) in futures::future::join_all(queries).await {
+            match response {
+                Ok(response) => spans.push((id, member, response.into_inner())),
                 Err(why) => tracing::debug!(node = id, why, "a member did not report which audit records it stores"),
             }
         }
@@ -137,14 +137,14 @@ impl RepairPeers {
     /// Records `from..to` of one member, chained.
     pub async fn records(&self, id: u64, member: &Member, from: u64, to: u64) -> Result<Block, String> {
         let request = peer::RecordsRequest { from_seq: from, to_seq: to };
-        let mut pieces = within(PATIENCE, self.client(id, member).records(request)).await?.into_inner();
+        let mut stream = with_timeout(TIMEOUT, self.client(id, member).records(request)).await?.into_inner();
         let (mut before, mut leaves, mut bytes) = (None, Vec::new(), 0);
-        while let Some(piece) = within(PATIENCE, pieces.message()).await? {
+        while let Some(message) = with_timeout(TIMEOUT, stream.message()).await? {
             if before.is_none() {
-                before = Link::try_from(&*piece.chain_before).ok();
+                before = Link::try_from(&*message.chain_before).ok();
             }
-            bytes += piece.leaves.iter().map(bytes::Bytes::len).sum::<usize>();
-            leaves.extend(piece.leaves);
+            bytes += message.leaves.iter().map(bytes::Bytes::len).sum::<usize>();
+            leaves.extend(message.leaves);
             if bytes > RECORDS_BYTES_MAX || leaves.len() as u64 > to - from {
                 return Err("the member sent more records than were requested".to_owned());
             }
@@ -153,7 +153,7 @@ impl RepairPeers {
         if leaves.len() as u64 != to - from {
             return Err(format!("it sent {} of {} records", leaves.len(), to - from));
         }
-        Ok(Block::following(from, before, leaves))
+        Ok(Block::new(from, before, leaves))
     }
 
     /// Fetches a snapshot that holds at least the entry `index_min` into a fresh file at `path`; whoever gave it. Whether it is whole is
@@ -161,16 +161,16 @@ impl RepairPeers {
     pub async fn snapshot(&self, id: u64, index_min: u64, disk: &Arc<dyn Disk>, path: &Path) -> Result<(), String> {
         let member = self.others().remove(&id).ok_or("the node is not a member")?;
         let request = peer::SnapshotRequest { index_min };
-        let mut pieces = within(SNAPSHOT_PATIENCE, self.client(id, &member).snapshot(request)).await?.into_inner();
+        let mut stream = with_timeout(SNAPSHOT_TIMEOUT, self.client(id, &member).snapshot(request)).await?.into_inner();
         if disk.exists(path).map_err(text)? {
             disk.remove(path).map_err(text)?;
         }
         let file = disk.create_new(path).map_err(text)?;
         let (mut offset, mut length) = (0, 0);
-        while let Some(piece) = within(SNAPSHOT_PATIENCE, pieces.message()).await? {
-            length = piece.length;
-            file.write_all_at(&piece.chunk, offset).map_err(text)?;
-            offset += piece.chunk.len() as u64;
+        while let Some(message) = with_timeout(SNAPSHOT_TIMEOUT, stream.message()).await? {
+            length = message.length;
+            file.write_all_at(&message.chunk, offset).map_err(text)?;
+            offset += message.chunk.len() as u64;
         }
         if offset == 0 || offset != length {
             return Err(format!("it sent {offset} of {length} bytes"));
@@ -181,21 +181,21 @@ impl RepairPeers {
 
 /// Whether a node gave this answer. What stands for a connection that did not come about is none, and that has more than one code; but a
 /// node that does not accept this one, or is not accepted, is there.
-pub(crate) fn is_of_a_node<T>(answer: &Result<T, Status>) -> bool {
+pub(crate) fn is_from_peer<T>(response: &Result<T, Status>) -> bool {
     use tonic::Code::{InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated};
     let refusals = [InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated];
-    answer.as_ref().map_or_else(|status| refusals.contains(&status.code()) || is_not_accepted(status), |_| true)
+    response.as_ref().map_or_else(|status| refusals.contains(&status.code()) || is_not_accepted(status), |_| true)
 }
 
 fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
-async fn within<T>(patience: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, String> {
-    match tokio::time::timeout(patience, call).await {
-        Ok(Ok(answer)) => Ok(answer),
+async fn with_timeout<T>(timeout: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, String> {
+    match tokio::time::timeout(timeout, call).await {
+        Ok(Ok(response)) => Ok(response),
         Ok(Err(status)) => Err(status.message().to_owned()),
-        Err(_) => Err(format!("no answer within {patience:?}")),
+        Err(_) => Err(format!("no answer within {timeout:?}")),
     }
 }
 
@@ -205,12 +205,12 @@ mod tests {
 
     #[test]
     fn only_what_a_node_says_is_an_answer() {
-        assert!(is_of_a_node(&Ok(())));
-        assert!(is_of_a_node::<()>(&Err(Status::permission_denied("not a member"))));
+        assert!(is_from_peer(&Ok(())));
+        assert!(is_from_peer::<()>(&Err(Status::permission_denied("not a member"))));
         for status in
             [Status::unavailable("refused"), Status::unknown("timed out"), Status::cancelled(""), Status::internal("reset")]
         {
-            assert!(!is_of_a_node::<()>(&Err(status)));
+            assert!(!is_from_peer::<()>(&Err(status)));
         }
     }
 }

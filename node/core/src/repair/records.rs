@@ -17,13 +17,13 @@ use std::time::Duration;
 use storage::journal::{Block, Journal, JournalError, JournalSpan};
 
 /// Records fetched at once, and put back as one segment where there is room for many.
-const RECORDS: u64 = 16_384;
+const FETCH_RECORDS: u64 = 16_384;
 /// How long to wait between two segments: others read and write as well.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often it is looked whether something is missing.
-const LOOK: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// How often where a test asks for it.
-const LOOK_OF_A_TEST: Duration = Duration::from_millis(500);
+const TEST_CHECK_EVERY: Duration = Duration::from_millis(500);
 /// Looks without success before the journal is said to have failed.
 const TRIES: u32 = 6;
 
@@ -41,94 +41,94 @@ pub struct RecordRepair {
 }
 
 impl RecordRepair {
-    pub fn new(mending: &ValueRepair, archive: Arc<Archive>) -> RecordRepair {
-        let engine = mending.engine.clone();
-        let (journal, peers, repairs) = (engine.journal.clone(), mending.peers.clone(), mending.repairs.clone());
+    pub fn new(repair: &ValueRepair, archive: Arc<Archive>) -> RecordRepair {
+        let engine = repair.engine.clone();
+        let (journal, peers, repairs) = (engine.journal.clone(), repair.peers.clone(), repair.repairs.clone());
         RecordRepair { journal, peers, repairs, engine, archive, damaged: AtomicBool::new(false) }
     }
 
     /// A segment does not read: the journal is not whole before [`is_mended`](RecordRepair::is_mended).
-    pub(crate) fn is_damaged(&self) {
-        if !self.repairs.is_under_way(RepairPart::Journal) {
+    pub(crate) fn mark_damaged(&self) {
+        if !self.repairs.is_active(RepairPart::Journal) {
             self.damaged.store(true, Ordering::Relaxed);
         }
     }
 
     /// All that the journal holds has been read.
-    pub(crate) fn is_mended(&self) {
+    pub(crate) fn mark_intact(&self) {
         if self.damaged.swap(false, Ordering::Relaxed) {
-            self.repairs.done(RepairPart::Journal);
+            self.repairs.finish(RepairPart::Journal);
         }
     }
 
     /// Whether records in front of the first are known to be lost here.
     fn lacks_records(&self) -> bool {
-        self.repairs.is_under_way(RepairPart::Journal) && !self.damaged.load(Ordering::Relaxed)
+        self.repairs.is_active(RepairPart::Journal) && !self.damaged.load(Ordering::Relaxed)
     }
 
     /// Puts back what the journal lacks in front, whenever it lacks something. Never ends.
     pub async fn run(self: Arc<Self>) {
-        let mut in_vain = 0;
+        let mut attempts = 0;
         loop {
-            match self.fill().await {
+            match self.backfill().await {
                 Ok(true) => {
-                    in_vain = 0;
+                    attempts = 0;
                     if self.lacks_records() {
-                        self.repairs.done(RepairPart::Journal);
+                        self.repairs.finish(RepairPart::Journal);
                     }
-                    self.clear_aside().await;
+                    self.clear_quarantine().await;
                 }
                 Ok(false) => {}
                 Err(why) => {
-                    in_vain += 1;
+                    attempts += 1;
                     tracing::debug!(why, "records are missing and could not be fetched yet");
-                    if in_vain >= TRIES {
+                    if attempts >= TRIES {
                         let first = self.journal.first_seq();
-                        self.repairs.began(RepairPart::Journal, format!("records before {first} are missing"));
-                        self.repairs.failed(RepairPart::Journal, why);
+                        self.repairs.begin(RepairPart::Journal, format!("records before {first} are missing"));
+                        self.repairs.fail(RepairPart::Journal, why);
                     }
                 }
             }
-            tokio::time::sleep(if fault::is_set("repair: look often") { LOOK_OF_A_TEST } else { LOOK }).await;
+            tokio::time::sleep(if fault::is_set("repair: look often") { TEST_CHECK_EVERY } else { CHECK_EVERY }).await;
         }
     }
 
     /// Puts records back until the journal starts at the first there is. `false` where it has never held anything.
-    async fn fill(&self) -> Result<bool, String> {
+    async fn backfill(&self) -> Result<bool, String> {
         let started = self.journal.first_seq();
         if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
             return Ok(false);
         }
         let (mut kept, mut fetched, mut may_be_pending) = (0, 0, true);
         loop {
-            let (first, kept_from) = (self.journal.first_seq(), first_kept(&self.engine));
+            let (first, first_needed) = (self.journal.first_seq(), first_unarchived(&self.engine));
             if first == 1 {
                 break;
             }
             // Each time takes the number of a segment: where few are left, more records go into each.
-            let most = (first - 1).div_ceil(self.journal.room_before().max(1)).max(RECORDS);
+            let count_max = (first - 1).div_ceil(self.journal.prepends_left().max(1)).max(FETCH_RECORDS);
             // What this node had itself comes first: it is nearer, and others may have left with theirs.
-            let put_back = self.put_back(most).await;
+            let restored = self.restore_quarantined(count_max).await;
             // What others would have to send is in the backup store as well.
-            if put_back == 0 && first <= kept_from {
+            if restored == 0 && first <= first_needed {
                 break;
             }
             // Pending segments end where this node's own records begin.
-            if put_back == 0 && std::mem::take(&mut may_be_pending) && self.commit_pending().await? {
+            if restored == 0 && std::mem::take(&mut may_be_pending) && self.commit_pending().await? {
                 continue;
             }
-            may_be_pending |= put_back > 0;
-            let from = first.saturating_sub(most).max(kept_from);
-            let more = if put_back > 0 { 0 } else { self.fetch_before(first, from).await? };
+            may_be_pending |= restored > 0;
+            let from = first.saturating_sub(count_max).max(first_needed);
+            let more = if restored > 0 { 0 } else { self.fetch_before(first, from).await? };
             // The whole cluster starts here, or one of its timelines.
-            if put_back + more == 0 {
+            if restored + more == 0 {
                 break;
             }
             if kept + fetched == 0 {
                 tracing::info!(first = started, "restoring the audit records that precede this node's journal");
             }
             self.archive.forget_reattach_error();
-            (kept, fetched) = (kept + put_back, fetched + more);
+            (kept, fetched) = (kept + restored, fetched + more);
             tokio::time::sleep(PAUSE).await;
         }
         if kept + fetched > 0 {
@@ -149,18 +149,18 @@ impl RecordRepair {
     }
 
     /// Puts some records that were set aside here back in front; how many.
-    async fn put_back(&self, most: u64) -> u64 {
+    async fn restore_quarantined(&self, count_max: u64) -> u64 {
         let journal = self.journal.clone();
-        blocking(move || journal.put_back(most)).await.unwrap_or_else(|why| {
+        blocking(move || journal.restore_quarantined(count_max)).await.unwrap_or_else(|why| {
             tracing::warn!(why, "audit records that were moved aside could not be restored");
             0
         })
     }
 
     /// Removes what was set aside and the journal holds again.
-    async fn clear_aside(&self) {
+    async fn clear_quarantine(&self) {
         let journal = self.journal.clone();
-        if let Err(why) = blocking(move || journal.clear_aside()).await {
+        if let Err(why) = blocking(move || journal.prune_quarantine()).await {
             tracing::warn!(why, "obsolete journal segments could not be removed");
         }
     }
@@ -168,68 +168,68 @@ impl RecordRepair {
     /// Puts up to the records `from..first` in front, from the first member whose records prove themselves; how many. 0 where there have
     /// never been any.
     async fn fetch_before(&self, first: u64, from: u64) -> Result<u64, String> {
-        let mut answers = Vec::new();
+        let mut failures = Vec::new();
         let spans = self.peers.spans().await;
-        let begins_here = is_beginning(first, self.engine.view().state.recovery().timelines());
+        let begins_here = starts_timeline(first, self.engine.view().state.recovery().timelines());
         for (id, member, span) in spans {
             if span.first_seq >= first || span.first_seq == 0 || span.next_seq < first {
-                answers.push(format!("node {id} keeps none of them"));
+                failures.push(format!("node {id} keeps none of them"));
                 continue;
             }
             let from = from.max(span.first_seq);
-            let put = match self.block(id, &member, from, first).await {
-                Ok(block) => self.put_before(block).await,
+            let put = match self.fetch_block(id, &member, from, first).await {
+                Ok(block) => self.prepend(block).await,
                 Err(why) => Err(why),
             };
             match put {
                 Ok(()) => return Ok(first - from),
-                Err(why) => answers.push(format!("node {id}: {why}")),
+                Err(why) => failures.push(format!("node {id}: {why}")),
             }
         }
         match self.reattach(first, from).await {
             Ok(0) => {}
             Ok(count) => return Ok(count),
-            Err(why) => answers.push(why),
+            Err(why) => failures.push(why),
         }
         // That nobody has them is no sign that there were none: members may have left with them.
         if begins_here {
             return Ok(0);
         }
-        Err(format!("no member has the records before {first}: {}", answers.join("; ")))
+        Err(format!("no member has the records before {first}: {}", failures.join("; ")))
     }
 
     /// Puts records from the audit backup in front, as after a restore; how many. It may be more than `from..first`.
     async fn reattach(&self, first: u64, from: u64) -> Result<u64, String> {
         let journal = self.journal.clone();
-        let link = blocking(move || journal.link_before(first)).await?;
-        let Some(block) = self.archive.copied_before(from, first, link).await? else { return Ok(0) };
+        let link = blocking(move || journal.chain_before(first)).await?;
+        let Some(block) = self.archive.read_before(from, first, link).await? else { return Ok(0) };
         let count = block.leaves.len() as u64;
-        self.put_before(block).await.map(|()| count)
+        self.prepend(block).await.map(|()| count)
     }
 
-    async fn put_before(&self, block: Block) -> Result<(), String> {
+    async fn prepend(&self, block: Block) -> Result<(), String> {
         let journal = self.journal.clone();
-        blocking(move || journal.put_before(&block)).await
+        blocking(move || journal.prepend(&block)).await
     }
 
     /// Replaces a damaged segment by the same records of another member.
     pub async fn replace(&self, damaged: &JournalSpan) -> Result<(), String> {
-        let ends = || self.journal.spans().into_iter().find(|span| span.segment == damaged.segment)?.next_seq;
-        let to = match ends() {
+        let end_seq = || self.journal.spans().into_iter().find(|span| span.segment == damaged.segment)?.next_seq;
+        let to = match end_seq() {
             Some(next) => next,
             None => {
                 let journal = self.journal.clone();
-                blocking(move || journal.turn()).await?;
-                ends().ok_or("the segment could not be closed")?
+                blocking(move || journal.rotate()).await?;
+                end_seq().ok_or("the segment could not be closed")?
             }
         };
-        let mut answers = Vec::new();
+        let mut failures = Vec::new();
         for (id, member, span) in self.peers.spans().await {
             if span.first_seq > damaged.first_seq || span.next_seq < to {
-                answers.push(format!("node {id} does not keep them"));
+                failures.push(format!("node {id} does not keep them"));
                 continue;
             }
-            let replaced = match self.block(id, &member, damaged.first_seq, to).await {
+            let replaced = match self.fetch_block(id, &member, damaged.first_seq, to).await {
                 Ok(block) => {
                     let (journal, segment) = (self.journal.clone(), damaged.segment);
                     blocking(move || journal.replace(segment, block.leaves)).await
@@ -238,42 +238,42 @@ impl RecordRepair {
             };
             match replaced {
                 Ok(()) => return Ok(()),
-                Err(why) => answers.push(format!("node {id}: {why}")),
+                Err(why) => failures.push(format!("node {id}: {why}")),
             }
         }
-        if to <= first_kept(&self.engine) {
+        if to <= first_unarchived(&self.engine) {
             match self.archive.leaves(damaged.first_seq, to).await {
                 Ok(leaves) => {
                     let (journal, segment) = (self.journal.clone(), damaged.segment);
                     return blocking(move || journal.replace(segment, leaves)).await;
                 }
-                Err(why) => answers.push(why.to_string()),
+                Err(why) => failures.push(why.to_string()),
             }
         }
-        Err(format!("no member gives records {} to {to}: {}", damaged.first_seq, answers.join("; ")))
+        Err(format!("no member gives records {} to {to}: {}", damaged.first_seq, failures.join("; ")))
     }
 
     /// The records of what becomes one segment, which is held in memory while it is written.
-    async fn block(&self, id: u64, member: &raft::Member, from: u64, to: u64) -> Result<Block, String> {
-        let mut block = self.peers.records(id, member, from, (from + RECORDS).min(to)).await?;
+    async fn fetch_block(&self, id: u64, member: &raft::Member, from: u64, to: u64) -> Result<Block, String> {
+        let mut block = self.peers.records(id, member, from, (from + FETCH_RECORDS).min(to)).await?;
         while block.next_seq() < to {
-            let piece = self.peers.records(id, member, block.next_seq(), (block.next_seq() + RECORDS).min(to)).await?;
-            block.leaves.extend(piece.leaves);
-            block.chain_after = piece.chain_after;
+            let chunk = self.peers.records(id, member, block.next_seq(), (block.next_seq() + FETCH_RECORDS).min(to)).await?;
+            block.leaves.extend(chunk.leaves);
+            block.chain_after = chunk.chain_after;
         }
         Ok(block)
     }
 }
 
 /// The first record that members have to hold themselves: older ones lie in the backup store.
-fn first_kept(engine: &Engine) -> u64 {
+fn first_unarchived(engine: &Engine) -> u64 {
     engine.view().state.areas().archive.newest().0 + 1
 }
 
 /// What a member keeps of the records that members have to hold.
 pub fn without_archived(engine: &Engine, span: SpanResponse) -> SpanResponse {
-    let kept = |seq: u64| if seq == 0 { 0 } else { seq.max(first_kept(engine)) };
-    SpanResponse { first_seq: kept(span.first_seq), aside_seq: kept(span.aside_seq), ..span }
+    let clamp = |seq: u64| if seq == 0 { 0 } else { seq.max(first_unarchived(engine)) };
+    SpanResponse { first_seq: clamp(span.first_seq), aside_seq: clamp(span.aside_seq), ..span }
 }
 
 /// Whether this is the state that a restore or a recovery wrote, before a quorum has committed its first record. That record says where the
@@ -284,14 +284,14 @@ pub(crate) fn awaits_timeline(state: &State) -> bool {
 
 /// Whether a journal that starts with record `first` may lack nothing: the cluster begins there, or a timeline that a restore began. Nobody
 /// has what was before then; whether somebody does is asked all the same, but nobody has lost it. A recovery goes on with the journal.
-pub fn is_beginning(first: u64, timelines: &[Timeline]) -> bool {
+pub fn starts_timeline(first: u64, timelines: &[Timeline]) -> bool {
     first == 1 || timelines.iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == first)
 }
 
 /// The records that a journal which starts at `first` has yet to fetch.
 pub fn missing_before(first: u64, state: &State) -> Option<std::ops::Range<u64>> {
     let needed = state.areas().archive.newest().0 + 1;
-    (first > needed && !is_beginning(first, state.recovery().timelines())).then_some(needed..first)
+    (first > needed && !starts_timeline(first, state.recovery().timelines())).then_some(needed..first)
 }
 
 /// Whether a node may leave, with the records that it keeps: others keep them, too. `spans` is of each member that answers. What is newer
@@ -299,7 +299,7 @@ pub fn missing_before(first: u64, state: &State) -> Option<std::ops::Range<u64>>
 ///
 /// # Errors
 /// In words, when it alone keeps some, or may.
-pub fn check_kept(spans: &[(u64, SpanResponse)], leaving: u64, is_beginning: impl Fn(u64) -> bool) -> Result<(), String> {
+pub fn check_replicated(spans: &[(u64, SpanResponse)], leaving: u64, is_start: impl Fn(u64) -> bool) -> Result<(), String> {
     // Of who leaves, what is set aside counts, too; of the others only what they hold for sure.
     let own = spans.iter().find(|(id, _)| *id == leaving).map(|(_, span)| {
         let first = if span.aside_seq > 0 { span.aside_seq.min(span.first_seq) } else { span.first_seq };
@@ -308,11 +308,11 @@ pub fn check_kept(spans: &[(u64, SpanResponse)], leaving: u64, is_beginning: imp
     let others = spans.iter().filter(|(id, span)| *id != leaving && span.first_seq > 0);
     let mut others: Vec<_> = others.map(|(_, span)| (span.first_seq, span.next_seq)).collect();
     others.sort_unstable();
-    let (begins, end) = match (own, others.first()) {
+    let (start, end) = match (own, others.first()) {
         (Some((0, _)), _) | (None, None) => return Ok(()),
         (Some(own), _) => own,
         // What it keeps is not known: the others must have it all.
-        (None, Some((first, _))) if is_beginning(*first) => (*first, others.iter().map(|(_, next)| *next).max().unwrap_or(0)),
+        (None, Some((first, _))) if is_start(*first) => (*first, others.iter().map(|(_, next)| *next).max().unwrap_or(0)),
         (None, Some((first, _))) => {
             return Err(format!(
                 "node {leaving} does not answer, and no other member stores the audit records before {first}: bring it back \
@@ -323,7 +323,7 @@ pub fn check_kept(spans: &[(u64, SpanResponse)], leaving: u64, is_beginning: imp
     if others.is_empty() {
         others.push((end, end));
     }
-    let mut covered = begins;
+    let mut covered = start;
     for (first, next) in others {
         let gap = covered..first.min(end);
         if !gap.is_empty() {
@@ -355,7 +355,7 @@ mod tests {
             let span = |(id, first_seq, next_seq, aside_seq): &(u64, u64, u64, u64)| {
                 (*id, SpanResponse { first_seq: *first_seq, next_seq: *next_seq, aside_seq: *aside_seq })
             };
-            check_kept(&spans.iter().map(span).collect::<Vec<_>>(), leaving, |first| first == 1 || first == 40)
+            check_replicated(&spans.iter().map(span).collect::<Vec<_>>(), leaving, |first| first == 1 || first == 40)
         };
         let check_kept = |spans: &[(u64, u64, u64)], leaving| {
             check(&spans.iter().map(|(id, first, next)| (*id, *first, *next, 0)).collect::<Vec<_>>(), leaving)
@@ -395,7 +395,7 @@ mod tests {
     fn a_journal_that_starts_where_a_restore_did_lacks_nothing() {
         let timeline = |epoch, after, anew| Timeline { epoch, after: Revision(after), since: Stamp(0), anew };
         let timelines = [timeline(2, 40, true), timeline(3, 70, false), timeline(4, 100, true)];
-        let beginnings: Vec<u64> = (1..200).filter(|first| is_beginning(*first, &timelines)).collect();
+        let beginnings: Vec<u64> = (1..200).filter(|first| starts_timeline(*first, &timelines)).collect();
         assert_eq!(beginnings, [1, 41, 101]);
     }
 }

@@ -20,16 +20,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::is_disk_failure;
 use storage::wal::Wal;
-use storage::{Disk, Pace, UnhurriedDisk, workers};
+use storage::{Disk, ReadThrottle, ThrottledDisk, workers};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// How often it is looked whether the node has come so far that there is something to read.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 /// How long to rest after a pass that left something damaged or unread.
-const AFTER_FAILURE: Duration = Duration::from_secs(30);
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How often something is tried to be mended in one pass, and how long to wait in between.
 const TRIES: u32 = 5;
 const RETRY: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ const RETRY: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// Whether anything is read at all.
-    pub is_on: bool,
+    pub is_enabled: bool,
     /// Times that everything was read.
     pub passes: u64,
     /// The journal was read, and proven to be what was written, up to this record.
@@ -50,8 +50,8 @@ pub struct Progress {
 }
 
 /// What is read.
-pub struct Holdings {
-    pub mending: Arc<ValueRepair>,
+pub struct ScrubTargets {
+    pub repair: Arc<ValueRepair>,
     pub replica: Replica,
     pub wal: Wal,
     pub snapshots: Arc<Snapshots>,
@@ -59,10 +59,10 @@ pub struct Holdings {
 }
 
 struct Scrub {
-    holdings: Holdings,
-    pace: Arc<Pace>,
+    targets: ScrubTargets,
+    throttle: Arc<ReadThrottle>,
     /// The node's disk, read at that pace.
-    disk: UnhurriedDisk,
+    disk: ThrottledDisk,
     pause: Duration,
     stop: CancellationToken,
     runtime: Handle,
@@ -71,11 +71,11 @@ struct Scrub {
 }
 
 /// The node stops: nothing more is to be read.
-struct Ended;
+struct Stopped;
 
 /// Starts the scrub, where it is wanted; its task ends when the node stops and its thread has let go of everything.
 pub fn start(
-    holdings: Holdings,
+    targets: ScrubTargets,
     disk: Arc<dyn Disk>,
     config: ScrubConfig,
     tasks: &mut JoinSet<Result<(), String>>,
@@ -85,25 +85,25 @@ pub fn start(
     if config.bytes_per_second == 0 || workers::are_simulated() {
         return;
     }
-    holdings.mending.repairs.scrubbed(|progress| progress.is_on = true);
-    let pace = Arc::new(Pace::new(config.bytes_per_second));
+    targets.repair.repairs.update_scrub(|progress| progress.is_enabled = true);
+    let throttle = Arc::new(ReadThrottle::new(config.bytes_per_second));
     let scrub = Scrub {
-        holdings,
-        pace: pace.clone(),
-        disk: UnhurriedDisk::new(disk, pace.clone()),
+        targets,
+        throttle: throttle.clone(),
+        disk: ThrottledDisk::new(disk, throttle.clone()),
         pause: Duration::from_millis(config.pause_ms),
         stop: stop.clone(),
         runtime: Handle::current(),
         skipped: Cell::new(None),
     };
-    let (stop, held) = (stop.clone(), Held(pace));
+    let (stop, guard) = (stop.clone(), StopGuard(throttle));
     tasks.spawn(async move {
-        let (ending, ended) = oneshot::channel::<()>();
+        let (exit, stopped) = oneshot::channel::<()>();
         let thread = std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
             // Dropped when the thread ends, however it does, and after all that it read.
-            let _ending = ending;
+            let _exit = exit;
             let scrub = scrub;
-            let Ended = scrub.run();
+            let Stopped = scrub.run();
         });
         if let Err(error) = thread {
             tracing::error!(%error, "the background integrity check (scrub) could not be started: damage will be found only when data is read");
@@ -111,50 +111,50 @@ pub fn start(
             return Ok(());
         }
         stop.cancelled().await;
-        drop(held);
-        let _ = ended.await;
+        drop(guard);
+        let _ = stopped.await;
         Ok(())
     });
 }
 
 /// The pace as the task has it. A task that is cut off before it hears of the stop drops it too: a thread that nobody tells would rest for
 /// hours with all that it holds, and the node could not be opened again.
-struct Held(Arc<Pace>);
+struct StopGuard(Arc<ReadThrottle>);
 
-impl Drop for Held {
+impl Drop for StopGuard {
     fn drop(&mut self) {
-        self.0.end();
+        self.0.cancel();
     }
 }
 
 impl Scrub {
-    fn run(&self) -> Ended {
-        workers::give_way(19);
+    fn run(&self) -> Stopped {
+        workers::lower_priority(19);
         loop {
-            if let Err(ended) = self.turn() {
-                return ended;
+            if let Err(stopped) = self.run_cycle() {
+                return stopped;
             }
         }
     }
 
     /// Waits until there is something to read, reads it, and rests.
-    fn turn(&self) -> Result<(), Ended> {
-        while !self.holdings.mending.engine.view().state.is_founded() || self.holdings.replica.leader().is_none() {
-            self.rest(LOOK)?;
+    fn run_cycle(&self) -> Result<(), Stopped> {
+        while !self.targets.repair.engine.view().state.is_initialized() || self.targets.replica.leader().is_none() {
+            self.sleep(POLL_EVERY)?;
         }
-        let is_whole = self.pass()?;
+        let is_intact = self.check_all()?;
         let skipped = self.skipped.take();
         let completed = u64::from(skipped.is_none());
-        self.holdings.mending.repairs.scrubbed(|progress| {
+        self.targets.repair.repairs.update_scrub(|progress| {
             progress.passes += completed;
             progress.skipped = skipped;
         });
         metrics::counter!("holdfast_scrub_passes_total").increment(completed);
-        self.rest(if is_whole && skipped.is_none() { self.pause } else { self.pause.min(AFTER_FAILURE) })
+        self.sleep(if is_intact && skipped.is_none() { self.pause } else { self.pause.min(FAILURE_PAUSE_MAX) })
     }
 
     /// Reads everything once; whether all of it is whole now.
-    fn pass(&self) -> Result<bool, Ended> {
+    fn check_all(&self) -> Result<bool, Stopped> {
         let journal = self.check_journal()?;
         let index = self.check_index()?;
         let log = self.check_log()?;
@@ -163,43 +163,43 @@ impl Scrub {
         Ok(journal && index && log && snapshots && values)
     }
 
-    fn rest(&self, time: Duration) -> Result<(), Ended> {
-        if self.pace.rest(time) { Err(Ended) } else { Ok(()) }
+    fn sleep(&self, time: Duration) -> Result<(), Stopped> {
+        if self.throttle.sleep(time) { Err(Stopped) } else { Ok(()) }
     }
 
     /// Reads something slowly, and counts it.
-    fn read<T>(&self, read: impl FnOnce(&UnhurriedDisk) -> T) -> T {
-        let what = read(&self.disk);
-        metrics::counter!("holdfast_scrub_bytes_total").absolute(self.pace.bytes());
-        what
+    fn read<T>(&self, read: impl FnOnce(&ThrottledDisk) -> T) -> T {
+        let result = read(&self.disk);
+        metrics::counter!("holdfast_scrub_bytes_total").absolute(self.throttle.bytes());
+        result
     }
 
     /// Counts what was read by another way, and waits until so much may have been.
-    fn keep_pace(&self, bytes: u64) -> Result<(), Ended> {
-        self.read(|_| self.pace.keep(bytes)).map_err(|_| Ended)
+    fn charge(&self, bytes: u64) -> Result<(), Stopped> {
+        self.read(|_| self.throttle.consume(bytes)).map_err(|_| Stopped)
     }
 
     /// Goes on after something could not be read, unless the node stops.
-    fn unless_stopping(&self) -> Result<(), Ended> {
-        if self.stop.is_cancelled() { Err(Ended) } else { Ok(()) }
+    fn check_running(&self) -> Result<(), Stopped> {
+        if self.stop.is_cancelled() { Err(Stopped) } else { Ok(()) }
     }
 
     /// Waits for what is done elsewhere.
-    fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, Ended> {
-        self.runtime.block_on(self.stop.run_until_cancelled(work)).ok_or(Ended)
+    fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, Stopped> {
+        self.runtime.block_on(self.stop.run_until_cancelled(work)).ok_or(Stopped)
     }
 
     /// Tries until it is done; why not, if it never was.
-    fn try_to(&self, mut mend: impl FnMut() -> Result<Result<(), String>, Ended>) -> Result<Result<(), String>, Ended> {
-        let mut tried = mend()?;
+    fn retry(&self, mut repair: impl FnMut() -> Result<Result<(), String>, Stopped>) -> Result<Result<(), String>, Stopped> {
+        let mut result = repair()?;
         for _ in 1..TRIES {
-            if tried.is_ok() {
+            if result.is_ok() {
                 break;
             }
-            self.rest(RETRY)?;
-            tried = mend()?;
+            self.sleep(RETRY)?;
+            result = repair()?;
         }
-        Ok(tried)
+        Ok(result)
     }
 
     /// Notes data that this pass could not read to its end. Only the first of a pass is logged.
@@ -210,22 +210,22 @@ impl Scrub {
         }
     }
 
-    fn found(&self, part: RepairPart, what: impl Into<String>) {
-        let repairs = &self.holdings.mending.repairs;
-        repairs.scrubbed(|progress| progress.damages += 1);
-        repairs.began(part, what);
+    fn report_damage(&self, part: RepairPart, what: impl Into<String>) {
+        let repairs = &self.targets.repair.repairs;
+        repairs.update_scrub(|progress| progress.damages += 1);
+        repairs.begin(part, what);
     }
 
     /// What came of a repair; whether it succeeded.
-    fn settled(&self, part: RepairPart, mended: Result<(), String>) -> bool {
-        let repairs = &self.holdings.mending.repairs;
-        match mended {
+    fn report_result(&self, part: RepairPart, result: Result<(), String>) -> bool {
+        let repairs = &self.targets.repair.repairs;
+        match result {
             Ok(()) => {
-                repairs.done(part);
+                repairs.finish(part);
                 true
             }
             Err(why) => {
-                repairs.failed(part, why);
+                repairs.fail(part, why);
                 false
             }
         }
@@ -244,8 +244,8 @@ mod tests {
     #[tokio::test]
     async fn a_thread_that_rests_is_told_though_its_task_is_cut_off() {
         for is_begun in [false, true] {
-            let pace = Arc::new(Pace::new(1));
-            let (held, mut tasks) = (Held(pace.clone()), JoinSet::new());
+            let pace = Arc::new(ReadThrottle::new(1));
+            let (held, mut tasks) = (StopGuard(pace.clone()), JoinSet::new());
             tasks.spawn(async move {
                 std::future::pending::<()>().await;
                 drop(held);
@@ -255,7 +255,7 @@ mod tests {
             }
             tasks.abort_all();
             while tasks.join_next().await.is_some() {}
-            assert!(pace.rest(Duration::from_secs(60)), "begun: {is_begun}");
+            assert!(pace.sleep(Duration::from_secs(60)), "begun: {is_begun}");
         }
     }
 }

@@ -16,9 +16,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Request, Response, Status};
 
 /// Records in one piece.
-const PIECE_RECORDS: usize = 1024;
+const MESSAGE_RECORDS: usize = 1024;
 /// Leaf bytes in one piece; one record may come on top.
-const PIECE_BYTES: usize = 1 << 20;
+const MESSAGE_BYTES: usize = 1 << 20;
 /// Records that may be asked for at once.
 const RECORDS_MAX: u64 = 1 << 16;
 /// One piece of a snapshot.
@@ -36,7 +36,7 @@ pub struct RepairService {
     streams: Arc<Semaphore>,
 }
 
-type Pieces<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+type ChunkStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The service on the port for other nodes; only members are to reach it.
 pub fn repair_service(
@@ -57,7 +57,7 @@ pub fn repair_service(
 pub async fn span_of(journal: &Journal) -> Result<peer::SpanResponse, String> {
     let journal = journal.clone();
     let span = raft::offload(move || {
-        let aside_seq = journal.oldest_aside()?;
+        let aside_seq = journal.oldest_quarantined()?;
         let head = journal.head();
         Ok(peer::SpanResponse { first_seq: head.first_seq, next_seq: head.next_seq, aside_seq })
     });
@@ -70,7 +70,7 @@ impl Repair for RepairService {
         span_of(&self.journal).await.map(Response::new).map_err(Status::unavailable)
     }
 
-    type RecordsStream = Pieces<peer::RecordsPiece>;
+    type RecordsStream = ChunkStream<peer::RecordsPiece>;
 
     async fn records(&self, request: Request<peer::RecordsRequest>) -> Result<Response<Self::RecordsStream>, Status> {
         let peer::RecordsRequest { from_seq, to_seq } = request.into_inner();
@@ -81,7 +81,7 @@ impl Repair for RepairService {
         }
         let permit = self.streams.clone().acquire_owned().await.map_err(|_| Status::unavailable("this node is stopping"))?;
         let journal = self.journal.clone();
-        Ok(Response::new(pieces(from_seq, permit, move |next| read_records(&journal, next, to_seq))))
+        Ok(Response::new(stream_chunks(from_seq, permit, move |next| read_records(&journal, next, to_seq))))
     }
 
     async fn value(&self, request: Request<peer::ValueRequest>) -> Result<Response<peer::ValueResponse>, Status> {
@@ -96,11 +96,11 @@ impl Repair for RepairService {
     }
 
     async fn digest(&self, request: Request<peer::DigestRequest>) -> Result<Response<peer::DigestResponse>, Status> {
-        let digest = self.digests.soon_at(Revision(request.into_inner().revision)).await;
+        let digest = self.digests.wait_for(Revision(request.into_inner().revision)).await;
         Ok(Response::new(peer::DigestResponse { digest: digest.map(|digest| digest.to_vec().into()).unwrap_or_default() }))
     }
 
-    type SnapshotStream = Pieces<peer::SnapshotPiece>;
+    type SnapshotStream = ChunkStream<peer::SnapshotPiece>;
 
     async fn snapshot(&self, request: Request<peer::SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
         let index_min = request.into_inner().index_min;
@@ -112,7 +112,7 @@ impl Repair for RepairService {
         }
         let behind = || Status::unavailable(format!("this node has not applied entry {index_min} yet"));
         let file = file.ok_or_else(behind)?;
-        Ok(Response::new(pieces(0, permit, move |offset| read_file(&file, offset))))
+        Ok(Response::new(stream_chunks(0, permit, move |offset| read_file(&file, offset))))
     }
 }
 
@@ -134,17 +134,17 @@ impl RepairService {
 
 /// Piece after piece from `from` on, each read when the one before was sent: no thread waits for whoever is slow to take them. `read` gives a
 /// piece and where the next one begins, and none at the end.
-fn pieces<T: Send + 'static>(
+fn stream_chunks<T: Send + 'static>(
     from: u64,
     permit: OwnedSemaphorePermit,
     read: impl Fn(u64) -> Result<Option<(T, u64)>, Status> + Send + Sync + 'static,
-) -> Pieces<T> {
+) -> ChunkStream<T> {
     let read = Arc::new(read);
     Box::pin(stream::try_unfold((from, permit), move |(next, permit)| {
         let read = read.clone();
         async move {
-            let piece = raft::offload(move || read(next)).await.map_err(|error| Status::internal(error.to_string()))??;
-            Ok(piece.map(|(piece, next)| (piece, (next, permit))))
+            let chunk = raft::offload(move || read(next)).await.map_err(|error| Status::internal(error.to_string()))??;
+            Ok(chunk.map(|(chunk, next)| (chunk, (next, permit))))
         }
     }))
 }
@@ -154,8 +154,8 @@ fn read_records(journal: &Journal, next: u64, to: u64) -> Result<Option<(peer::R
     if next >= to {
         return Ok(None);
     }
-    let wanted = usize::try_from(to - next).unwrap_or(usize::MAX).min(PIECE_RECORDS);
-    let read = journal.link_before(next).and_then(|link| Ok((link, journal.read(next, wanted, PIECE_BYTES)?)));
+    let wanted = usize::try_from(to - next).unwrap_or(usize::MAX).min(MESSAGE_RECORDS);
+    let read = journal.chain_before(next).and_then(|link| Ok((link, journal.read(next, wanted, MESSAGE_BYTES)?)));
     let (link, records) = read.map_err(|error| Status::data_loss(error.to_string()))?;
     let Some(last) = records.last() else { return Ok(None) };
     let after = last.seq + 1;

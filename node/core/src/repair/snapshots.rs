@@ -13,15 +13,15 @@ const RETRY: Duration = Duration::from_secs(2);
 pub async fn renew(replica: Replica, repairs: Arc<Repairs>) {
     let mut changed = repairs.watch();
     loop {
-        if repairs.is_under_way(RepairPart::Snapshot) {
+        if repairs.is_active(RepairPart::Snapshot) {
             match replica.trigger_snapshot().await {
                 Ok(Some(index)) => {
                     tracing::info!(index, "a new snapshot replaced the damaged one");
-                    repairs.done(RepairPart::Snapshot);
+                    repairs.finish(RepairPart::Snapshot);
                 }
                 Ok(None) => tokio::time::sleep(RETRY).await,
                 Err(error) => {
-                    repairs.failed(RepairPart::Snapshot, error.to_string());
+                    repairs.fail(RepairPart::Snapshot, error.to_string());
                     tokio::time::sleep(RETRY).await;
                 }
             }

@@ -34,11 +34,11 @@ impl ValueRepair {
         seal: &SealRef,
         why: String,
     ) -> Result<Arc<Payload>, LostValue> {
-        self.repairs.began(RepairPart::Value, why);
+        self.repairs.begin(RepairPart::Value, why);
         let fetched = self.fetch_quietly(environment, key, seal).await;
         match &fetched {
-            Ok(_) => self.repairs.done(RepairPart::Value),
-            Err(lost) => self.repairs.failed(RepairPart::Value, lost.0.clone()),
+            Ok(_) => self.repairs.finish(RepairPart::Value),
+            Err(lost) => self.repairs.fail(RepairPart::Value, lost.0.clone()),
         }
         fetched
     }
@@ -52,17 +52,18 @@ impl ValueRepair {
     ) -> Result<Arc<Payload>, LostValue> {
         metrics::counter!("holdfast_values_damaged_total").increment(1);
         let view = self.engine.view();
-        let about = view.state.environment(environment).map_err(|rejection| LostValue(rejection.to_string()))?.about.clone();
+        let metadata =
+            view.state.environment(environment).map_err(|rejection| LostValue(rejection.to_string()))?.metadata.clone();
         // The seal is bound to this version of this secret in this environment: nothing else opens.
-        let fits = |payload: &_| self.engine.sealing.open(&about, Purpose::Integrity.clearance(seal), payload).is_ok();
-        let payload = Arc::new(self.peers.value(environment, key, fits).await.map_err(LostValue)?);
-        self.put_back(environment, key, payload.clone()).await;
+        let is_valid = |payload: &_| self.engine.barrier.open(&metadata, Purpose::Integrity.clearance(seal), payload).is_ok();
+        let payload = Arc::new(self.peers.value(environment, key, is_valid).await.map_err(LostValue)?);
+        self.store(environment, key, payload.clone()).await;
         Ok(payload)
     }
 
-    async fn put_back(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
+    async fn store(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
         let (fold, environment) = (self.fold.clone(), environment.clone());
-        let put = raft::offload(move || fold.put_back(&environment, key, payload)).await;
+        let put = raft::offload(move || fold.restore_payload(&environment, key, payload)).await;
         if let Err(error) = put {
             tracing::error!(%error, "a damaged value could not be repaired");
         }

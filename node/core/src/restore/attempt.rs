@@ -3,8 +3,8 @@
 //! That is how a test copy is activated. It never becomes live itself, because it has trial changes and lacks what production did since.
 
 use super::planner::{Intent, Plan};
-use super::timeline_start::{ASIDE, undo};
-use crate::engine::Sealing;
+use super::timeline_start::{OLD_DATA_PREFIX, undo};
+use crate::engine::Barrier;
 use crate::restore_markers::RECOVERING;
 use node_domain::ids::{Accessor, TokenHash};
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ impl Attempt {
         others: Vec<u64>,
         token: Option<&TokenHash>,
     ) -> io::Result<()> {
-        let accessor = token.map(|hash| Accessor::of(hash).to_string());
+        let accessor = token.map(|hash| Accessor::from_hash(hash).to_string());
         let attempt = Attempt { epoch: plan.epoch, is_test_copy: plan.fork.is_test_copy, others, accessor };
         storage::disk::replace(disk, &data.join(FILE), &serde_json::to_vec(&attempt)?)?;
         plan.takeover.as_ref().map_or(Ok(()), |takeover| takeover.write(disk, data, plan.epoch))
@@ -78,19 +78,19 @@ impl Attempt {
     }
 
     /// Whether `file` is this attempt's token file. It is empty if the attempt ended while writing it.
-    pub(super) fn wrote_token(&self, file: &Path, sealing: &Sealing) -> bool {
+    pub(super) fn wrote_token(&self, file: &Path, barrier: &Barrier) -> bool {
         let Ok(token) = std::fs::read_to_string(file).map(zeroize::Zeroizing::new) else { return false };
-        token.is_empty() || self.accessor == Some(Accessor::of(&sealing.token_hash(&token)).to_string())
+        token.is_empty() || self.accessor == Some(Accessor::from_hash(&barrier.token_hash(&token)).to_string())
     }
 
     /// Where a recovery has kept the node's own data.
     pub(super) fn original(&self, data: &Path) -> Option<PathBuf> {
-        Some(data.join(format!("{ASIDE}{}", self.epoch))).filter(|aside| aside.join("wal").exists())
+        Some(data.join(format!("{OLD_DATA_PREFIX}{}", self.epoch))).filter(|aside| aside.join("wal").exists())
     }
 
     /// Puts the [`original`](Attempt::original) back. The data directory must be locked.
     pub(super) fn discard(&self, disk: &dyn Disk, data: &Path) -> io::Result<()> {
-        storage::disk::replace(disk, &data.join(RECOVERING), format!("{ASIDE}{}", self.epoch).as_bytes())?;
+        storage::disk::replace(disk, &data.join(RECOVERING), format!("{OLD_DATA_PREFIX}{}", self.epoch).as_bytes())?;
         undo(disk, data)
     }
 }

@@ -1,8 +1,8 @@
 //! What a restore needs from the backup store besides snapshots: the audit backup, and names.
 
-use super::Point;
+use super::RestorePoint;
 use crate::archive::backup::{list, oldest_copied};
-use crate::repair::records::is_beginning;
+use crate::repair::records::starts_timeline;
 use node_domain::State;
 use node_domain::ids::ClusterId;
 use serde::Serialize;
@@ -23,23 +23,23 @@ pub(super) async fn find(store: &Store, state: &State) -> Result<Option<AuditHis
     let files = list(store, state.cluster()).await.map_err(|error| error.to_string())?;
     let unarchived = state.areas().archive.newest().0 + 1;
     let first = oldest_copied(&files, state).max(unarchived);
-    let complete = first == unarchived || is_beginning(first, state.recovery().timelines());
+    let complete = first == unarchived || starts_timeline(first, state.recovery().timelines());
     Ok((!files.is_empty()).then_some(AuditHistory { first, complete }))
 }
 
 /// The point and epoch of a named snapshot. It is a time, because a later epoch may have the same record number.
-pub(super) async fn named_point(store: &Store, cluster: &ClusterId, name: &str) -> Result<(Point, Option<u32>), String> {
-    let place = store.place();
+pub(super) async fn named_point(store: &Store, cluster: &ClusterId, name: &str) -> Result<(RestorePoint, Option<u32>), String> {
+    let location = store.location();
     let mut names = store.names().await.map_err(|error| error.to_string())?;
-    names.retain(|known| known.cluster == hex::encode(cluster));
-    let Some(named) = names.iter().find(|known| known.name == name) else {
+    names.retain(|item| item.cluster == hex::encode(cluster));
+    let Some(named) = names.iter().find(|item| item.name == name) else {
         return Err(format!(
-            "no snapshot of this cluster is named {name:?}; `holdfast snapshot list --from {place}` shows the names"
+            "no snapshot of this cluster is named {name:?}; `holdfast snapshot list --from {location}` shows the names"
         ));
     };
     let set = store.set().await.map_err(|error| error.to_string())?;
-    let entry = set.entries.iter().find(|entry| named.is_of(entry));
+    let entry = set.entries.iter().find(|entry| named.refers_to(entry));
     entry
-        .map(|entry| (Point::Time(entry.stamp_us), Some(entry.epoch)))
+        .map(|entry| (RestorePoint::Time(entry.stamp_us), Some(entry.epoch)))
         .ok_or_else(|| format!("{}, the snapshot named {name}, is missing", named.file))
 }

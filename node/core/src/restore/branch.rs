@@ -1,10 +1,10 @@
 //! Exports the records that a node of an old primary wrote after a promotion.
 
-use super::survivor::{Survivor, catch_journal_up, chain_point, given_back, holding, survivor};
+use super::survivor::{Survivor, catch_up_journal, chain_point, load_survivor, restore_owner, summarize};
 use crate::archive::backup::write_branch;
 use crate::config::Config;
 use crate::data_dir::open_journal;
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use node_domain::ids::Revision;
 use node_domain::recovery::Branch;
 use std::io;
@@ -19,28 +19,28 @@ use zeroize::Zeroizing;
 /// When the node runs, is not superseded by `succession`, or lacks some of the records.
 pub async fn export_branch(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<Zeroizing<String>>,
+    platform: &Platform,
+    inputs: Vec<Zeroizing<String>>,
     (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
     out: &Path,
 ) -> Result<Branch, BootError> {
-    let exported = survivor(config, ambient, texts).await.and_then(|survivor| {
-        let exported = export(config, ambient, &survivor, (succession, forks, needs_branch), out);
+    let exported = load_survivor(config, platform, inputs).await.and_then(|survivor| {
+        let exported = export(config, platform, &survivor, (succession, forks, needs_branch), out);
         survivor.wal.close();
-        exported.map_err(failed("export this node's last audit records"))
+        exported.map_err(boot_error("export this node's last audit records"))
     });
-    given_back(config, exported)
+    restore_owner(config, exported)
 }
 
 fn export(
     config: &Config,
-    ambient: &Ambient,
+    platform: &Platform,
     survivor: &Survivor,
     (succession, forks, needs_branch): (&[u8], &[(u32, u64)], bool),
     out: &Path,
 ) -> io::Result<Branch> {
-    let (held, Survivor { local, wal, folded, .. }) = (holding(config, ambient, survivor)?, survivor);
-    let (node, epoch, signer) = (held.node, held.epoch, local.sealing.signer().public().to_string());
+    let (summary, Survivor { local, wal, folded, .. }) = (summarize(config, platform, survivor)?, survivor);
+    let (node, epoch, signer) = (summary.node, summary.epoch, local.barrier.signer().public().to_string());
     let successor = Succession::parse(succession).filter(|record| record.signer == signer && record.supersedes.contains(&epoch));
     let after = forks.iter().find(|(replaced, _)| *replaced == epoch).map(|(_, after)| *after);
     let Some(successor) = successor.filter(|_| after.is_some() || !needs_branch) else {
@@ -53,22 +53,22 @@ fn export(
         return Err(io::Error::other(format!("node {node} is one of the promoted standbys: start it, and it joins the others")));
     }
     // The branch is complete only if this log never grows again.
-    crate::fencing::write_marker(&*ambient.disk, &config.node.data, epoch, &successor)?;
+    crate::fencing::write_marker(&*platform.disk, &config.node.data, epoch, &successor)?;
     let branch = Branch {
         epoch,
         node,
-        log_end: (held.last_term, raft::timeline::read_position(&survivor.position)?.leader, held.last_index),
-        voters: held.voters,
-        after: Revision(held.revision.min(after.unwrap_or(u64::MAX))),
-        head: chain_point(&folded.standing),
-        stamp: folded.standing.state.stamp(),
+        log_end: (summary.last_term, raft::timeline::read_position(&survivor.position)?.leader, summary.last_index),
+        voters: summary.voters,
+        after: Revision(summary.revision.min(after.unwrap_or(u64::MAX))),
+        head: chain_point(&folded.applied),
+        stamp: folded.applied.state.stamp(),
     };
     if after.is_none() {
         return Ok(branch);
     }
-    catch_journal_up(config, ambient, local, wal, folded, &[])?;
-    let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
-    let written = write_branch(&journal, &branch, (&local.identity_key, &local.sealing), out);
+    catch_up_journal(config, platform, local, wal, folded, &[])?;
+    let journal = open_journal(config, platform, local).map_err(io::Error::other)?;
+    let written = write_branch(&journal, &branch, (&local.identity_key, &local.barrier), out);
     journal.close();
     written.map(|()| branch)
 }

@@ -3,13 +3,13 @@
 //! A cluster that has lost a node goes on, and may still reach the location. Its incremental snapshots then hold what that node lacks, such as
 //! a password that it has already set in a database.
 
-use super::fold::{Folded, reader};
+use super::fold::{FoldedState, open_snapshot};
 use super::loss::Sources;
 use super::planner::Alternatives;
 use super::selection::{Trusted, list, open_store};
-use crate::backups::Place;
-use crate::engine::applied_state::{Standing, values_in};
-use crate::engine::{Sealing, View};
+use crate::backups::BackupLocation;
+use crate::engine::applied_state::{AppliedState, values_in};
+use crate::engine::{Barrier, View};
 use crate::failover::SURVEY_TIMEOUT;
 use crate::seal::Unsealed;
 use node_domain::Batch;
@@ -46,16 +46,16 @@ impl BackupSurvey {
     /// A dry run of the catching up, from a running standby's state. Files that it does not reach are judged by their manifests.
     pub async fn preview(
         disk: Arc<dyn Disk>,
-        place: &Place,
-        sealing: Arc<Sealing>,
+        location: &BackupLocation,
+        barrier: Arc<Barrier>,
         view: &View,
         node: u64,
     ) -> io::Result<BackupSurvey> {
-        let (place, state) = (place.setting().map(str::to_owned), &view.state);
-        let standing = Standing { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
+        let (location, state) = (location.setting().map(str::to_owned), &view.state);
+        let applied = AppliedState { state: state.in_epoch(state.recovery().started_epoch()), chain: view.chain };
         let surveyed = tokio::task::spawn_blocking(move || -> io::Result<BackupSurvey> {
-            let mut catch_up = CatchUp::new(&*disk, &sealing, vec![node], &standing)?;
-            let is_finished = Handle::current().block_on(catch_up.read_within(place.as_deref(), PREVIEW_TIMEOUT));
+            let mut catch_up = CatchUp::new(&*disk, &barrier, vec![node], &applied)?;
+            let is_finished = Handle::current().block_on(catch_up.read_within(location.as_deref(), PREVIEW_TIMEOUT));
             if !is_finished {
                 catch_up
                     .survey
@@ -87,11 +87,11 @@ impl BackupSurvey {
 
 pub(super) struct CatchUp<'a> {
     disk: &'a dyn Disk,
-    sealing: &'a Sealing,
+    barrier: &'a Barrier,
     /// The old members that go on.
     voters: Vec<u64>,
     downloads: tempfile::TempDir,
-    standing: Standing,
+    applied: AppliedState,
     /// Once the location has answered.
     store: Option<Store>,
     followed: BackupSet,
@@ -103,13 +103,18 @@ pub(super) struct CatchUp<'a> {
 }
 
 impl<'a> CatchUp<'a> {
-    pub(super) fn new(disk: &'a dyn Disk, sealing: &'a Sealing, voters: Vec<u64>, from: &Standing) -> io::Result<CatchUp<'a>> {
+    pub(super) fn new(
+        disk: &'a dyn Disk,
+        barrier: &'a Barrier,
+        voters: Vec<u64>,
+        from: &AppliedState,
+    ) -> io::Result<CatchUp<'a>> {
         Ok(CatchUp {
             disk,
-            sealing,
+            barrier,
             voters,
             downloads: tempfile::tempdir()?,
-            standing: Standing { state: from.state.clone(), chain: from.chain },
+            applied: AppliedState { state: from.state.clone(), chain: from.chain },
             store: None,
             followed: BackupSet::new(Vec::new()),
             increments: Vec::new(),
@@ -119,22 +124,22 @@ impl<'a> CatchUp<'a> {
     }
 
     /// Advances `folded` as far as it can. The location may have been lost too, so its failures only end the catching up.
-    pub(super) async fn run(&mut self, place: Option<&str>, folded: &mut Folded) -> io::Result<()> {
-        if !self.read_within(place, TIMEOUT).await {
+    pub(super) async fn run(&mut self, location: Option<&str>, folded: &mut FoldedState) -> io::Result<()> {
+        if !self.read_within(location, TIMEOUT).await {
             self.survey.problems.push(format!("reading the backup location was given up after {} s", TIMEOUT.as_secs()));
         }
-        let mut next = folded.standing.state.revision().0;
+        let mut next = folded.applied.state.revision().0;
         for increment in &self.increments {
             each_batch(increment, |batch| {
                 if batch.based_on.0 != next {
                     return Ok(());
                 }
                 next += batch.record_count();
-                batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| folded.spilled.keep(event))
+                batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| folded.spilled.add_event(event))
             })?;
         }
-        folded.standing = Standing { state: self.standing.state.clone(), chain: self.standing.chain };
-        folded.value_count = values_in(&folded.standing.state).count() as u64;
+        folded.applied = AppliedState { state: self.applied.state.clone(), chain: self.applied.chain };
+        folded.value_count = values_in(&folded.applied.state).count() as u64;
         Ok(())
     }
 
@@ -144,9 +149,9 @@ impl<'a> CatchUp<'a> {
     }
 
     /// Returns whether it has ended in time.
-    async fn read_within(&mut self, place: Option<&str>, limit: Duration) -> bool {
-        let Some(place) = place else { return true };
-        let Ok(read) = timeout(limit, self.read(place)).await else { return false };
+    async fn read_within(&mut self, location: Option<&str>, limit: Duration) -> bool {
+        let Some(location) = location else { return true };
+        let Ok(read) = timeout(limit, self.read(location)).await else { return false };
         if let Err(error) = read {
             self.survey
                 .problems
@@ -155,24 +160,24 @@ impl<'a> CatchUp<'a> {
         true
     }
 
-    async fn read(&mut self, place: &str) -> Result<(), Box<dyn Error>> {
+    async fn read(&mut self, location: &str) -> Result<(), Box<dyn Error>> {
         const SILENT: &str = "it does not answer";
-        let (cluster, epoch) = (hex::encode(&self.sealing.cluster()), self.standing.state.epoch());
-        let store = timeout(self.answer_timeout, open_store(place)).await.map_err(|_| SILENT)??;
+        let (cluster, epoch) = (hex::encode(&self.barrier.cluster()), self.applied.state.epoch());
+        let store = timeout(self.answer_timeout, open_store(location)).await.map_err(|_| SILENT)??;
         let later =
             timeout(self.answer_timeout, store.successions(&cluster, epoch.saturating_add(1))).await.map_err(|_| SILENT)??;
-        let signer = self.sealing.signer().public().to_string();
+        let signer = self.barrier.signer().public().to_string();
         let successor = later.iter().find(|record| record.signer == signer && !record.is_revoked).map(|record| record.epoch);
         self.survey.successor = successor;
         self.store = Some(store.clone());
         for _ in 0..LISTINGS_MAX {
-            self.followed = files_of(&store, self.sealing, epoch).await?;
+            self.followed = files_of(&store, self.barrier, epoch).await?;
             self.survey = BackupSurvey { entries: self.followed.entries.clone(), successor, ..BackupSurvey::default() };
             if self.survey.entries.is_empty() {
-                return Err(format!("{} has no snapshot of epoch {epoch}", store.place()).into());
+                return Err(format!("{} has no snapshot of epoch {epoch}", store.location()).into());
             }
             self.fold_all(&store).await;
-            if self.survey.newest() <= self.standing.state.revision().0 {
+            if self.survey.newest() <= self.applied.state.revision().0 {
                 self.survey.problems.clear();
                 break;
             }
@@ -183,7 +188,7 @@ impl<'a> CatchUp<'a> {
     async fn fold_all(&mut self, store: &Store) {
         let entries = self.survey.entries.clone();
         for entry in increments(&entries) {
-            if continues(entry, self.standing.state.revision().0)
+            if continues(entry, self.applied.state.revision().0)
                 && let Err(error) = self.fold(store, entry).await
             {
                 self.survey.problems.push(format!("the backup file {} cannot be used: {error}", entry.file));
@@ -195,30 +200,30 @@ impl<'a> CatchUp<'a> {
     /// Folds the rest of one file, or nothing of it.
     async fn fold(&mut self, store: &Store, entry: &Entry) -> Result<(), Box<dyn Error>> {
         let path = store.checked_copy(entry, self.downloads.path()).await??.path;
-        let sealing = self.sealing;
-        let increment = reader(self.disk, &path, &|version| sealing.snapshot_key(version))?;
-        let mut standing = Standing { state: self.standing.state.clone(), chain: self.standing.chain };
+        let barrier = self.barrier;
+        let increment = open_snapshot(self.disk, &path, &|version| barrier.snapshot_key(version))?;
+        let mut applied = AppliedState { state: self.applied.state.clone(), chain: self.applied.chain };
         each_batch(&increment, |batch| {
-            if batch.based_on != standing.state.revision() {
+            if batch.based_on != applied.state.revision() {
                 return Ok(());
             }
-            batch.decisions.iter().try_for_each(|decision| standing.take_decision(decision))
+            batch.decisions.iter().try_for_each(|decision| applied.apply(decision))
         })?;
-        if standing.point() != increment.header().at {
+        if applied.point() != increment.header().at {
             return Err("it does not continue this node's log".into());
         }
         // After that, the primary may have changed the root key or the feature level.
-        if let Some(id) = self.voters.iter().find(|id| standing.state.members().has_left(**id)) {
+        if let Some(id) = self.voters.iter().find(|id| applied.state.members().has_left(**id)) {
             return Err(format!("it removes node {id} from the cluster").into());
         }
-        self.standing = standing;
+        self.applied = applied;
         self.increments.push(increment);
         Ok(())
     }
 }
 
-pub(super) fn each_batch(increment: &SnapshotReader, mut take: impl FnMut(Batch) -> io::Result<()>) -> io::Result<()> {
-    increment.records().try_for_each(|record| take(codec::decode(Kind::Batch, &record.map_err(io::Error::other)?)?))
+pub(super) fn each_batch(increment: &SnapshotReader, mut visit: impl FnMut(Batch) -> io::Result<()>) -> io::Result<()> {
+    increment.records().try_for_each(|record| visit(codec::decode(Kind::Batch, &record.map_err(io::Error::other)?)?))
 }
 
 /// In the order in which they are tried.
@@ -232,8 +237,8 @@ fn continues(increment: &Entry, revision: u64) -> bool {
     (increment.after_revision..increment.revision).contains(&revision)
 }
 
-async fn files_of(store: &Store, sealing: &Sealing, epoch: u32) -> Result<BackupSet, String> {
-    let has_key = |version: u32| sealing.snapshot_key(version).is_some();
-    let trusted = Trusted { cluster: sealing.cluster(), signer: sealing.signer().public(), has_key: &has_key };
+async fn files_of(store: &Store, barrier: &Barrier, epoch: u32) -> Result<BackupSet, String> {
+    let has_key = |version: u32| barrier.snapshot_key(version).is_some();
+    let trusted = Trusted { cluster: barrier.cluster(), signer: barrier.signer().public(), has_key: &has_key };
     Ok(list(store, Some(epoch), &trusted).await?.0.filtered(|entry| entry.epoch == epoch))
 }

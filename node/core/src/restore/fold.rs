@@ -1,10 +1,10 @@
 //! Folds a full snapshot and increments up to a point.
 
 use super::Progress;
-use super::options::Point;
-use super::selection::Chosen;
-use super::values::Spilled;
-use crate::engine::applied_state::{Standing, values_in};
+use super::options::RestorePoint;
+use super::selection::Selection;
+use super::values::SpillFile;
+use crate::engine::applied_state::{AppliedState, values_in};
 use crate::engine::values::ValueKey;
 use node_domain::sealed::Payload;
 use node_domain::{Batch, Decision};
@@ -13,81 +13,87 @@ use std::io;
 use std::path::{Path, PathBuf};
 use storage::snapshot::read_header;
 use storage::{Disk, SnapshotReader};
-use storage_backup::Keys;
+use storage_backup::KeyLookup;
 
 /// Records between two words about progress.
 const PROGRESS_RECORDS: u64 = 4096;
 
 /// The state that was wished for, and where its values are.
-pub struct Folded {
-    pub standing: Standing,
+pub struct FoldedState {
+    pub applied: AppliedState,
     /// Values of versions that came with increments, or were rewrapped in them.
-    pub(super) spilled: Spilled,
+    pub(super) spilled: SpillFile,
     /// The full snapshot, for the values that came with it; none where the log goes back to the founding.
     pub(super) full: Option<(SnapshotReader, PathBuf)>,
     /// Keeps files that were brought here.
-    pub(super) brought: Option<Box<Chosen>>,
+    pub(super) downloads: Option<Box<Selection>>,
     /// How many values the state has.
     pub(super) value_count: u64,
 }
 
 /// Reads all files and checks what they lead to: chain and digest at the end of each.
-pub(super) fn fold(chosen: &Chosen, disk: &dyn Disk, keys: Keys<'_>, at: Point, progress: Progress<'_>) -> io::Result<Folded> {
-    let (full_entry, full_path) = &chosen.files[0];
-    let full = reader(disk, full_path, keys)?;
+pub(super) fn fold(
+    selection: &Selection,
+    disk: &dyn Disk,
+    keys: KeyLookup<'_>,
+    at: RestorePoint,
+    progress: Progress<'_>,
+) -> io::Result<FoldedState> {
+    let (full_entry, full_path) = &selection.files[0];
+    let full = open_snapshot(disk, full_path, keys)?;
     let (mut records, total) = (0, full_entry.secrets);
-    let mut standing = Standing::read(&full, full_path, |_, _, _| {
+    let mut applied = AppliedState::read(&full, full_path, |_, _, _| {
         records += 1;
         if records % PROGRESS_RECORDS == 0 {
             progress("reading", records, total.max(records));
         }
         Ok(())
     })?;
-    let mut spilled = Spilled::new()?;
-    for (_, path) in &chosen.files[1..] {
-        let reader = reader(disk, path, keys)?;
-        if replay(&mut standing, &reader, &mut spilled, at)? {
+    let mut spilled = SpillFile::new()?;
+    for (_, path) in &selection.files[1..] {
+        let reader = open_snapshot(disk, path, keys)?;
+        if replay(&mut applied, &reader, &mut spilled, at)? {
             break;
         }
-        if standing.point() != reader.header().at {
+        if applied.point() != reader.header().at {
             return Err(io::Error::other(format!("restoring {} gives a state that does not match its header", path.display())));
         }
     }
     // The state of the full snapshot was checked when it was read.
-    if chosen.files.len() > 1 {
-        standing.state.check_digest().map_err(|error| io::Error::other(error.to_string()))?;
+    if selection.files.len() > 1 {
+        applied.state.check_digest().map_err(|error| io::Error::other(error.to_string()))?;
     }
-    let value_count = values_in(&standing.state).count() as u64;
+    let value_count = values_in(&applied.state).count() as u64;
     let full = Some((full, full_path.clone()));
-    Ok(Folded { standing, spilled, full, brought: None, value_count })
+    Ok(FoldedState { applied, spilled, full, downloads: None, value_count })
 }
 
-impl Folded {
+impl FoldedState {
     /// Every value that is wanted, once, as it stood at the point; `take` says whether it wants more.
     pub fn each_value(
         mut self,
         wanted: impl Fn(&ValueKey) -> bool,
-        mut take: impl FnMut(ValueKey, Payload) -> bool,
+        mut visit: impl FnMut(ValueKey, Payload) -> bool,
     ) -> io::Result<()> {
-        let (spilled, mut goes_on) = (&self.spilled, true);
+        let (spilled, mut wants_more) = (&self.spilled, true);
         if let Some((full, _)) = &self.full {
-            Standing::read_values(full, |_, key, payload| {
-                if goes_on && wanted(&key) && !spilled.holds(key) {
-                    goes_on = take(key, payload);
+            AppliedState::read_values(full, |_, key, payload| {
+                if wants_more && wanted(&key) && !spilled.contains(key) {
+                    wants_more = visit(key, payload);
                 }
                 Ok(())
             })?;
         }
-        self.spilled.each(|_, key, payload| {
-            if goes_on && wanted(&key) {
-                goes_on = take(key, payload);
+        self.spilled.for_each(|_, key, payload| {
+            if wants_more && wanted(&key) {
+                wants_more = visit(key, payload);
             }
             Ok(())
         })
     }
 }
 
-pub(super) fn reader(disk: &dyn Disk, path: &Path, keys: Keys<'_>) -> io::Result<SnapshotReader> {
+pub(super) fn open_snapshot(disk: &dyn Disk, path: &Path, keys: KeyLookup<'_>) -> io::Result<SnapshotReader> {
     let version = read_header(disk, path).map_err(io::Error::other)?.key_version;
     let key = keys(version).ok_or_else(|| {
         io::Error::other(format!(
@@ -100,7 +106,7 @@ pub(super) fn reader(disk: &dyn Disk, path: &Path, keys: Keys<'_>) -> io::Result
 }
 
 /// Folds an increment; `true` where the wished point was reached within it.
-fn replay(standing: &mut Standing, reader: &SnapshotReader, spilled: &mut Spilled, at: Point) -> io::Result<bool> {
+fn replay(applied: &mut AppliedState, reader: &SnapshotReader, spilled: &mut SpillFile, at: RestorePoint) -> io::Result<bool> {
     let mut reached = false;
     // Every record is read, even behind the point: a file that is damaged there is not to be trusted before it.
     for record in reader.records() {
@@ -109,31 +115,31 @@ fn replay(standing: &mut Standing, reader: &SnapshotReader, spilled: &mut Spille
             continue;
         }
         let batch: Batch = codec::decode(Kind::Batch, &record)?;
-        if batch.based_on != standing.state.revision() {
+        if batch.based_on != applied.state.revision() {
             return Err(io::Error::other(format!(
                 "the incremental snapshot continues from record {}, but the state is at record {}",
                 batch.based_on.0,
-                standing.state.revision().0
+                applied.state.revision().0
             )));
         }
         for decision in &batch.decisions {
-            if is_beyond(standing, decision, at) {
+            if is_beyond(applied, decision, at) {
                 reached = true;
                 break;
             }
-            standing.take_decision(decision)?;
-            decision.events.iter().try_for_each(|event| spilled.keep(event))?;
+            applied.apply(decision)?;
+            decision.events.iter().try_for_each(|event| spilled.add_event(event))?;
         }
     }
     Ok(reached)
 }
 
 /// Whether what a request led to ends after the point. A request comes back whole or not at all.
-fn is_beyond(standing: &Standing, decision: &Decision, at: Point) -> bool {
+fn is_beyond(applied: &AppliedState, decision: &Decision, at: RestorePoint) -> bool {
     let events = decision.events.len() as u64;
     match at {
-        Point::Newest => false,
-        Point::Revision(revision) => standing.state.revision().0 + events > revision,
-        Point::Time(stamp_us) => decision.stamp.0 + events.saturating_sub(1) > stamp_us,
+        RestorePoint::Newest => false,
+        RestorePoint::Revision(revision) => applied.state.revision().0 + events > revision,
+        RestorePoint::Time(stamp_us) => decision.stamp.0 + events.saturating_sub(1) > stamp_us,
     }
 }

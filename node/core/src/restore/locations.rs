@@ -1,6 +1,6 @@
 //! What a backup location has besides snapshots, and how recent its history is.
 
-use super::selection::{Chosen, Trusted, list, open_store};
+use super::selection::{Selection, Trusted, list, open_store};
 use crate::backups::{RecordName, SavedSettings, SettingsRecord};
 use crate::config::Config;
 use crate::seal::Unsealed;
@@ -14,23 +14,23 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Location {
     /// As it was given.
-    pub(super) place: String,
+    pub(super) url: String,
     pub(super) store: Store,
     /// The newest record of each cluster, epoch and seal generation, newest first.
     pub(super) records: Vec<(RecordName, Result<SettingsRecord, String>)>,
 }
 
 impl Location {
-    pub(super) async fn open(place: &str) -> Result<Location, String> {
-        Location::read(place, open_store(place).await?).await
+    pub(super) async fn open(url: &str) -> Result<Location, String> {
+        Location::read(url, open_store(url).await?).await
     }
 
-    pub(super) async fn open_optional(place: &str) -> Result<Location, String> {
-        let opened = tokio::time::timeout(TIMEOUT, Location::open(place)).await;
-        opened.unwrap_or_else(|_| Err(format!("{} does not answer", without_credentials(place))))
+    pub(super) async fn open_optional(url: &str) -> Result<Location, String> {
+        let opened = tokio::time::timeout(TIMEOUT, Location::open(url)).await;
+        opened.unwrap_or_else(|_| Err(format!("{} does not answer", without_credentials(url))))
     }
 
-    async fn read(place: &str, store: Store) -> Result<Location, String> {
+    async fn read(url: &str, store: Store) -> Result<Location, String> {
         let (mut seen, mut records) = (BTreeSet::new(), Vec::new());
         for name in RecordName::list(&store).await.map_err(|error| error.to_string())? {
             if seen.insert((name.cluster.clone(), name.epoch, name.generation)) {
@@ -38,7 +38,7 @@ impl Location {
                 records.push((name, record));
             }
         }
-        Ok(Location { place: place.to_owned(), store, records })
+        Ok(Location { url: url.to_owned(), store, records })
     }
 
     /// The newest settings of this cluster, preferably of `epoch`.
@@ -49,21 +49,21 @@ impl Location {
         let record = newest.ok_or("the backup has no settings")?.1.as_ref().map_err(String::clone)?;
         seals
             .iter()
-            .find_map(|seal| record.settings(&seal.ring))
+            .find_map(|seal| record.settings(&seal.keyring))
             .ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
     }
 
     /// The locations that its settings name: the original of a copy, or the one to which the backup has moved.
-    pub(super) fn leads_to(&self, seals: &[Unsealed]) -> BTreeSet<String> {
+    pub(super) fn linked_locations(&self, seals: &[Unsealed]) -> BTreeSet<String> {
         let records = self.records.iter().filter_map(|(_, record)| record.as_ref().ok());
-        let saved = records.filter_map(|record| seals.iter().find_map(|seal| record.settings(&seal.ring)));
+        let saved = records.filter_map(|record| seals.iter().find_map(|seal| record.settings(&seal.keyring)));
         saved.filter_map(|saved| Some(saved.common.text("backup.to")?.to_owned())).collect()
     }
 
     /// The newest record of the live timeline, whichever root key it needs.
     pub(super) async fn newest(&self, seal: &Unsealed, epoch: Option<u32>) -> Result<Restorable, String> {
         let cluster = seal.file.cluster();
-        let trusted = Trusted { cluster, signer: seal.ring.snapshot_signer(&cluster).public(), has_key: &|_| true };
+        let trusted = Trusted { cluster, signer: seal.keyring.snapshot_signer(&cluster).public(), has_key: &|_| true };
         Ok(list(&self.store, epoch, &trusted).await?.0.restorable())
     }
 }
@@ -73,29 +73,30 @@ pub(super) fn recency(history: &Restorable) -> (u32, u64) {
     (history.epoch, history.stamp_us)
 }
 
-pub(super) fn has_later_records(place: &str, history: &Restorable) -> String {
+pub(super) fn later_records_warning(url: &str, history: &Restorable) -> String {
     format!(
         "{} has later records than the location that is restored ({history}). Their changes, revocations and destructions are \
          lost, unless you restore from there",
-        without_credentials(place)
+        without_credentials(url)
     )
 }
 
 /// Warnings for a node whose settings the operator has prepared: they may be outdated, and so may the chosen location.
-pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, chosen: &Chosen) -> Vec<String> {
+pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, selection: &Selection) -> Vec<String> {
     let mut warnings = Vec::new();
-    if let Some(place) = &config.backup.to {
-        let history = async { Location::open_optional(place).await?.newest(seal, None).await }.await.unwrap_or_default();
-        let (shown, from) = (without_credentials(place), &chosen.place);
-        if recency(&history) > recency(&chosen.restorable) && shown != *from {
-            warnings.push(has_later_records(place, &history));
-        } else if recency(&history) < recency(&chosen.restorable) && shown != *from {
-            warnings.push(format!("this node saves its backups to {shown}, not to {from}: check backup.to before you start it"));
+    if let Some(url) = &config.backup.to {
+        let history = async { Location::open_optional(url).await?.newest(seal, None).await }.await.unwrap_or_default();
+        let (redacted, from) = (without_credentials(url), &selection.location);
+        if recency(&history) > recency(&selection.restorable) && redacted != *from {
+            warnings.push(later_records_warning(url, &history));
+        } else if recency(&history) < recency(&selection.restorable) && redacted != *from {
+            warnings
+                .push(format!("this node saves its backups to {redacted}, not to {from}: check backup.to before you start it"));
         }
     }
-    let source = Location::read(&chosen.place, chosen.store.clone()).await;
-    let saved = source.and_then(|source| source.settings(std::slice::from_ref(seal), chosen.restorable.epoch));
-    let mut differing = saved.map(|saved| saved.common.differing(&config.common())).unwrap_or_default();
+    let source = Location::read(&selection.location, selection.store.clone()).await;
+    let saved = source.and_then(|source| source.settings(std::slice::from_ref(seal), selection.restorable.epoch));
+    let mut differing = saved.map(|saved| saved.common.differences(&config.common())).unwrap_or_default();
     // Timeouts and hashing costs decide neither access nor backups, and often come from flags that this command does not see.
     differing.retain(|name| !name.starts_with("replication.") && !name.starts_with("login.password"));
     if !differing.is_empty() {

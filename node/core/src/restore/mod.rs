@@ -29,23 +29,23 @@ pub(crate) use attempt::is_test_copy;
 pub use audit_history::AuditHistory;
 pub use branch::export_branch;
 pub use catch_up::BackupSurvey;
-pub use fold::Folded;
+pub use fold::FoldedState;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use new_kit::NewKit;
-pub use options::{Point, Wish};
+pub use options::{RestoreOptions, RestorePoint};
 pub use planner::Intent;
 pub use promotion::{promote, undo_promotion};
 pub use recover::{RecoverOptions, RecoverReport, recover};
 pub use rejoin::{OldNode, set_aside};
-pub use survivor::{Holding, inspect};
+pub use survivor::{NodeSummary, inspect};
 
 use crate::config::Config;
-use crate::data_dir::{Local, open_local};
-use crate::engine::Sealing;
-use crate::engine::applied_state::Standing;
+use crate::data_dir::{LocalNode, open_local};
+use crate::engine::Barrier;
+use crate::engine::applied_state::AppliedState;
 use crate::engine::barrier::new_token;
-use crate::ownership::give_to_owner;
-use crate::platform::{Ambient, BootError, failed};
+use crate::ownership::chown_to_owner;
+use crate::platform::{BootError, Platform, boot_error};
 use crate::seal::Unsealed;
 use attempt::Attempt;
 use fold::fold;
@@ -55,14 +55,14 @@ use node_domain::recovery::{RecoveryEvent, Restored};
 use options::members;
 use planner::{Alternatives, Plan, Planner};
 use raft::timeline::{next_position, read_position};
-use selection::{Chosen, Trusted, choose, open_store};
+use selection::{Selection, Trusted, open_store, select_files};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::{Disk, Identity};
 use storage_backup::Restorable;
 use storage_crypto::hex;
-use timeline_start::{Beginning, begin, check_empty, mark_restoring};
+use timeline_start::{TimelineStart, begin, check_empty, mark_restoring};
 
 const NO_BACKUPS: &str = "backup.to is not in this node's settings: set it on every node, or the cluster saves no backups";
 
@@ -130,166 +130,173 @@ pub struct RestoreReport {
 /// When the files do not lead to the wished point, are damaged or another cluster's, or when the data directory is not empty.
 pub async fn restore(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
-    wish: &Wish,
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
+    options: &RestoreOptions,
     progress: Progress<'_>,
 ) -> Result<RestoreReport, BootError> {
-    let unsealed = crate::seal::unseal::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
-    let members = members(wish, config).map_err(failed("the members of the new cluster"))?;
-    let backup = read_backup(&unsealed, ambient, wish, progress).await?;
-    let differences = match wish.intent {
+    let unsealed = crate::seal::unseal::unseal_offline(config, platform, inputs).await.map_err(boot_error("unseal"))?;
+    let members = members(options, config).map_err(boot_error("the members of the new cluster"))?;
+    let backup = read_backup(&unsealed, platform, options, progress).await?;
+    let differences = match options.intent {
         Intent::TestCopy => Vec::new(),
-        Intent::LiveIfAlone | Intent::TakeOver => locations::compare_with_node(config, &unsealed, &backup.chosen).await,
+        Intent::LiveIfAlone | Intent::TakeOver => locations::compare_with_node(config, &unsealed, &backup.selection).await,
     };
-    let mut report = write_node(config, ambient, (unsealed, backup), members, wish, progress).await?;
+    let mut report = write_node(config, platform, (unsealed, backup), members, options, progress).await?;
     report.warnings.extend(differences);
     Ok(report)
 }
 
 /// The state at the restore point, and the files that it was read from.
 struct Backup {
-    chosen: Chosen,
-    folded: Folded,
-    at: Point,
+    selection: Selection,
+    folded: FoldedState,
+    at: RestorePoint,
 }
 
-async fn read_backup(unsealed: &Unsealed, ambient: &Ambient, wish: &Wish, progress: Progress<'_>) -> Result<Backup, BootError> {
+async fn read_backup(
+    unsealed: &Unsealed,
+    platform: &Platform,
+    options: &RestoreOptions,
+    progress: Progress<'_>,
+) -> Result<Backup, BootError> {
     let cluster = unsealed.file.cluster();
-    let signer = unsealed.ring.snapshot_signer(&cluster).public();
-    let has_key = |version: u32| unsealed.ring.snapshot_key(version, &cluster).is_some();
+    let signer = unsealed.keyring.snapshot_signer(&cluster).public();
+    let has_key = |version: u32| unsealed.keyring.snapshot_key(version, &cluster).is_some();
     let trusted = Trusted { cluster, signer, has_key: &has_key };
-    let store = open_store(&wish.from).await.map_err(failed("choose snapshots"))?;
-    let disk = &*ambient.disk;
-    let (at, timeline) = match &wish.name {
-        Some(name) => audit_history::named_point(&store, &cluster, name).await.map_err(failed("choose snapshots"))?,
-        None => (wish.at, wish.epoch),
+    let store = open_store(&options.from).await.map_err(boot_error("choose snapshots"))?;
+    let disk = &*platform.disk;
+    let (at, timeline) = match &options.name {
+        Some(name) => audit_history::named_point(&store, &cluster, name).await.map_err(boot_error("choose snapshots"))?,
+        None => (options.at, options.epoch),
     };
-    let chosen = choose(store, at, timeline, &trusted, progress).await.map_err(failed("choose snapshots"))?;
-    let keys = |version: u32| unsealed.ring.snapshot_key(version, &cluster);
-    let folded = fold(&chosen, disk, &keys, at, progress).map_err(failed("read the snapshots"))?;
-    Ok(Backup { chosen, folded, at })
+    let selection = select_files(store, at, timeline, &trusted, progress).await.map_err(boot_error("choose snapshots"))?;
+    let keys = |version: u32| unsealed.keyring.snapshot_key(version, &cluster);
+    let folded = fold(&selection, disk, &keys, at, progress).map_err(boot_error("read the snapshots"))?;
+    Ok(Backup { selection, folded, at })
 }
 
 /// Plans the new timeline and, unless this is a dry run, writes its first node.
 async fn write_node(
     config: &Config,
-    ambient: &Ambient,
-    (unsealed, Backup { chosen, folded, at }): (Unsealed, Backup),
+    platform: &Platform,
+    (unsealed, Backup { selection, folded, at }): (Unsealed, Backup),
     members: BTreeMap<u64, raft::Member>,
-    wish: &Wish,
+    options: &RestoreOptions,
     progress: Progress<'_>,
 ) -> Result<RestoreReport, BootError> {
-    let disk = &*ambient.disk;
-    let old = read_position(&chosen.position).map_err(failed("the position of the snapshot"))?.members;
-    check_new(&old, config.node.id).map_err(failed("setting node.id"))?;
+    let disk = &*platform.disk;
+    let old = read_position(&selection.position).map_err(boot_error("the position of the snapshot"))?.members;
+    check_new_id(&old, config.node.id).map_err(boot_error("setting node.id"))?;
     let sources = loss::Sources {
-        store: &chosen.store,
-        followed: &chosen.followed,
-        successions: &chosen.known.successions,
+        store: &selection.store,
+        followed: &selection.followed,
+        successions: &selection.known.successions,
         unsealed: &unsealed,
         disk,
     };
-    let reapply = if wish.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
-    let replaces = chosen.known.epochs.iter().copied().collect();
-    let planner = Planner { ambient, standing: &folded.standing, replaces, intent: wish.intent, reapply };
-    let plan = planner.plan(&sources, config.backup.to.as_deref(), &old).await.map_err(failed("read the backup location"))?;
-    let mut report = report(&chosen, &folded, members.keys().copied().collect(), &plan);
+    let reapply = if options.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
+    let replaces = selection.known.epochs.iter().copied().collect();
+    let planner = Planner { platform, applied: &folded.applied, replaces, intent: options.intent, reapply };
+    let plan = planner.plan(&sources, config.backup.to.as_deref(), &old).await.map_err(boot_error("read the backup location"))?;
+    let mut report = build_report(&selection, &folded, members.keys().copied().collect(), &plan);
     if plan.takeover.is_some() {
-        let standbys = folded.standing.state.members().standbys().filter(|_| at == Point::Newest).collect();
+        let standbys = folded.applied.state.members().standbys().filter(|_| at == RestorePoint::Newest).collect();
         report.warnings = Alternatives { reached: report.revision, saved: 0, successor: None, standbys }.advice();
         report.warnings.extend(config.backup.to.is_none().then(|| NO_BACKUPS.to_owned()));
     }
-    report.audit = audit_history::find(&chosen.store, &folded.standing.state).await.map_err(failed("list the audit backup"))?;
-    if wish.dry_run {
+    report.audit =
+        audit_history::find(&selection.store, &folded.applied.state).await.map_err(boot_error("list the audit backup"))?;
+    if options.dry_run {
         return Ok(report);
     }
     let others: Vec<u64> = members.keys().copied().filter(|id| *id != config.node.id).collect();
-    let copy = Attempt::replaceable(&config.node.data, wish.intent, &others).map_err(failed("the data directory"))?;
+    let copy = Attempt::replaceable(&config.node.data, options.intent, &others).map_err(boot_error("the data directory"))?;
     if !copy.is_some_and(|copy| copy.is_restore()) {
         check_empty(disk, &config.node.data)
             .map_err(|error| Attempt::explain(&config.node.data, error))
-            .map_err(failed("the data directory"))?;
+            .map_err(boot_error("the data directory"))?;
     }
-    let local = local(config, ambient, unsealed)?;
-    check_keys(&local, &folded.standing).map_err(failed("the seal file"))?;
-    let position = next_position(&chosen.position, config.node.id, members).map_err(failed("the position of the snapshot"))?;
-    let root_token = Some(start_attempt(config, ambient, &local, wish, (&plan, others))?);
+    let local = init_local(config, platform, unsealed)?;
+    check_keys(&local, &folded.applied).map_err(boot_error("the seal file"))?;
+    let position =
+        next_position(&selection.position, config.node.id, members).map_err(boot_error("the position of the snapshot"))?;
+    let root_token = Some(start_attempt(config, platform, &local, options, (&plan, others))?);
     let Plan { epoch, fork, carried_over, .. } = plan;
-    let event = RecoveryEvent::Restored(Box::new(restored(&chosen, &folded.standing, epoch)));
-    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token, fork, carried_over };
+    let event = RecoveryEvent::Restored(Box::new(restore_record(&selection, &folded.applied, epoch)));
+    let start = TimelineStart { config, platform, local: &local, position, epoch, event, root_token, fork, carried_over };
     if report.audit.is_some() {
         let marker = config.node.data.join(crate::archive::backup::RESTORED_FROM);
-        storage::disk::replace(disk, &marker, chosen.place.as_bytes()).map_err(failed("write the data directory"))?;
+        storage::disk::replace(disk, &marker, selection.location.as_bytes()).map_err(boot_error("write the data directory"))?;
     }
-    report.values_gone = begin(&beginning, folded, progress).map_err(failed("write the data directory"))?;
-    give_to_owner(&config.node.data).map_err(failed("give the data directory to its owner"))?;
+    report.values_gone = begin(&start, folded, progress).map_err(boot_error("write the data directory"))?;
+    chown_to_owner(&config.node.data).map_err(boot_error("give the data directory to its owner"))?;
     report.dry_run = false;
-    report.token_file = Some(wish.token_file.display().to_string());
+    report.token_file = Some(options.token_file.display().to_string());
     Ok(report)
 }
 
 /// Marks the data directory and writes the root token, in an order that lets the restore be run again after any step.
 fn start_attempt(
     config: &Config,
-    ambient: &Ambient,
-    local: &Local,
-    wish: &Wish,
+    platform: &Platform,
+    local: &LocalNode,
+    options: &RestoreOptions,
     (plan, others): (&Plan, Vec<u64>),
 ) -> Result<TokenHash, BootError> {
-    let (disk, data, file) = (&*ambient.disk, &config.node.data, &wish.token_file);
-    let unwritten = || failed::<std::io::Error>(format!("write the root token to {}", file.display()));
-    if Attempt::read(data).is_some_and(|earlier| earlier.wrote_token(file, &local.sealing)) {
-        std::fs::remove_file(file).map_err(unwritten())?;
+    let (disk, data, file) = (&*platform.disk, &config.node.data, &options.token_file);
+    let write_error = || boot_error::<std::io::Error>(format!("write the root token to {}", file.display()));
+    if Attempt::read(data).is_some_and(|earlier| earlier.wrote_token(file, &local.barrier)) {
+        std::fs::remove_file(file).map_err(write_error())?;
     } else if file.exists() {
-        return Err(unwritten()(std::io::Error::other("the file exists: name another one with --token-file")));
+        return Err(write_error()(std::io::Error::other("the file exists: name another one with --token-file")));
     }
-    let token = new_token(&*ambient.entropy);
-    let hash = local.sealing.token_hash(&token);
-    let noted = mark_restoring(disk, data).and_then(|()| Attempt::write(disk, data, plan, others, Some(&hash)));
-    noted.map_err(failed("write the data directory"))?;
-    options::write_token(file, &token).map_err(unwritten())?;
+    let token = new_token(&*platform.entropy);
+    let hash = local.barrier.token_hash(&token);
+    let marked = mark_restoring(disk, data).and_then(|()| Attempt::write(disk, data, plan, others, Some(&hash)));
+    marked.map_err(boot_error("write the data directory"))?;
+    options::write_token(file, &token).map_err(write_error())?;
     crate::fault::point("restore: token written");
     Ok(hash)
 }
 
 /// A node that never started gets its identity here.
-fn local(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Result<Local, BootError> {
-    let doing = || failed::<storage::IdentityError>("identity of this node");
-    if !Identity::exists(&*ambient.disk, &config.node.data).map_err(doing())? {
+fn init_local(config: &Config, platform: &Platform, unsealed: Unsealed) -> Result<LocalNode, BootError> {
+    let context = || boot_error::<storage::IdentityError>("identity of this node");
+    if !Identity::exists(&*platform.disk, &config.node.data).map_err(context())? {
         let owner = storage::Owner { cluster: unsealed.file.cluster(), node: config.node.id };
-        let (zone, key) = (&config.node.zone, unsealed.ring.identity());
-        Identity::create(&*ambient.disk, &config.node.data, owner, zone, key, &*ambient.entropy).map_err(doing())?;
+        let (zone, key) = (&config.node.zone, unsealed.keyring.identity());
+        Identity::create(&*platform.disk, &config.node.data, owner, zone, key, &*platform.entropy).map_err(context())?;
     }
-    open_local(config, ambient, unsealed)
+    open_local(config, platform, unsealed)
 }
 
 /// The state of a running cluster as its snapshots have it at a point.
 ///
 /// # Errors
 /// When the files do not lead there, are damaged or another cluster's.
-pub async fn look_back(
-    sealing: &Arc<Sealing>,
+pub async fn read_state_at(
+    barrier: &Arc<Barrier>,
     disk: &Arc<dyn Disk>,
-    place: &str,
-    at: Point,
+    location: &str,
+    at: RestorePoint,
     epoch: Option<u32>,
-) -> Result<Folded, String> {
-    let has_key = |version: u32| sealing.snapshot_key(version).is_some();
-    let trusted = Trusted { cluster: sealing.cluster(), signer: sealing.signer().public(), has_key: &has_key };
-    let chosen = choose(open_store(place).await?, at, epoch, &trusted, &mut |_, _, _| ()).await?;
-    let (sealing, disk) = (sealing.clone(), disk.clone());
-    let folding = tokio::task::spawn_blocking(move || {
-        let keys = |version: u32| sealing.snapshot_key(version);
-        let mut folded = fold(&chosen, &*disk, &keys, at, &mut |_, _, _| ()).map_err(|error| error.to_string())?;
-        folded.brought = Some(Box::new(chosen));
+) -> Result<FoldedState, String> {
+    let has_key = |version: u32| barrier.snapshot_key(version).is_some();
+    let trusted = Trusted { cluster: barrier.cluster(), signer: barrier.signer().public(), has_key: &has_key };
+    let selection = select_files(open_store(location).await?, at, epoch, &trusted, &mut |_, _, _| ()).await?;
+    let (barrier, disk) = (barrier.clone(), disk.clone());
+    let task = tokio::task::spawn_blocking(move || {
+        let keys = |version: u32| barrier.snapshot_key(version);
+        let mut folded = fold(&selection, &*disk, &keys, at, &mut |_, _, _| ()).map_err(|error| error.to_string())?;
+        folded.downloads = Some(Box::new(selection));
         Ok(folded)
     });
-    folding.await.map_err(|error| error.to_string())?
+    task.await.map_err(|error| error.to_string())?
 }
 
 /// A number stands for one disk: an old node under the same number could come back.
-fn check_new(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String> {
+fn check_new_id(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String> {
     if old.contains_key(&id) {
         return Err(format!(
             "node {id} was a member of the cluster when the snapshot was made; create nodes with new ids (holdfastd kit --add), \
@@ -300,37 +307,37 @@ fn check_new(old: &BTreeMap<u64, raft::Member>, id: u64) -> Result<(), String> {
 }
 
 /// Every key of the state must open, or what it seals would be lost behind a cluster that looks whole.
-fn check_keys(local: &Local, standing: &Standing) -> Result<(), String> {
-    let view = crate::engine::View { state: standing.state.clone(), chain: standing.chain };
+fn check_keys(local: &LocalNode, applied: &AppliedState) -> Result<(), String> {
+    let view = crate::engine::View { state: applied.state.clone(), chain: applied.chain };
     local
-        .sealing
+        .barrier
         .check_all(&view)
         .map_err(|error| format!("{error}: restore with a seal file of the time of the snapshot, or from a newer snapshot"))
 }
 
-fn restored(chosen: &Chosen, standing: &Standing, epoch: u32) -> Restored {
-    let state = &standing.state;
-    let digest = hex::decode(&chosen.last().digest).ok().and_then(|digest| digest.try_into().ok());
+fn restore_record(selection: &Selection, applied: &AppliedState, epoch: u32) -> Restored {
+    let state = &applied.state;
+    let digest = hex::decode(&selection.last().digest).ok().and_then(|digest| digest.try_into().ok());
     Restored {
         epoch,
         from_epoch: state.epoch(),
         revision: state.revision(),
         stamp: state.stamp(),
-        files: chosen.files.iter().map(|(entry, _)| entry.file.clone()).collect(),
-        from: chosen.place.clone(),
+        files: selection.files.iter().map(|(entry, _)| entry.file.clone()).collect(),
+        from: selection.location.clone(),
         digest: digest.unwrap_or_default(),
         by: options::operator(),
     }
 }
 
-fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, plan: &Plan) -> RestoreReport {
-    let Standing { state, chain } = &folded.standing;
-    let live = |home: &node_domain::state::Environment| home.secrets.values().filter(|secret| secret.live().is_some()).count();
-    let environments = state.environments().map(|home| (home.about.name.to_string(), live(home) as u64));
+fn build_report(selection: &Selection, folded: &FoldedState, members: Vec<u64>, plan: &Plan) -> RestoreReport {
+    let AppliedState { state, chain } = &folded.applied;
+    let live = |env: &node_domain::state::Environment| env.secrets.values().filter(|secret| secret.live().is_some()).count();
+    let environments = state.environments().map(|env| (env.metadata.name.to_string(), live(env) as u64));
     RestoreReport {
         cluster: hex::encode(state.cluster()),
-        files: chosen.files.iter().map(|(entry, _)| entry.file.clone()).collect(),
-        bytes: chosen.files.iter().map(|(entry, _)| entry.bytes).sum(),
+        files: selection.files.iter().map(|(entry, _)| entry.file.clone()).collect(),
+        bytes: selection.files.iter().map(|(entry, _)| entry.bytes).sum(),
         revision: state.revision().0,
         stamp_us: state.stamp().0,
         chain: hex::encode(chain),
@@ -347,17 +354,17 @@ fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, plan: &Plan) -> R
         audit: None,
         role: plan.fork.role().word(),
         supersedes: plan.fork.supersedes.clone(),
-        paused: outside_systems(state),
+        paused: count_external(state),
         leases_ended: state.areas().leases.count(),
         later: plan.later.clone(),
         live_owner: plan.live_owner.clone(),
         warnings: Vec::new(),
-        restorable: chosen.restorable.clone(),
+        restorable: selection.restorable.clone(),
     }
 }
 
 /// The number of connections and stores.
-fn outside_systems(state: &State) -> usize {
-    let connections = state.rotation().homes().map(|(_, home)| home.connections.len());
-    connections.chain(state.areas().stores.homes().map(|(_, home)| home.stores.len())).sum()
+fn count_external(state: &State) -> usize {
+    let connections = state.rotation().environments().map(|(_, env)| env.connections.len());
+    connections.chain(state.areas().stores.environments().map(|(_, env)| env.stores.len())).sum()
 }

@@ -3,18 +3,18 @@
 use super::planner::Intent;
 use crate::config::Config;
 use crate::kit::NodePlan;
-use crate::network::machine_name;
-use crate::platform::Ambient;
+use crate::network::host_name;
+use crate::platform::Platform;
 use raft::Member;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use storage_backup::Wanted;
+use storage_backup::RestoreTarget;
 use storage_crypto::entropy::random;
 
 /// Which state is wished back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Point {
+pub enum RestorePoint {
     /// The newest there is.
     Newest,
     /// As of this record.
@@ -25,11 +25,11 @@ pub enum Point {
 
 /// What is to be restored, from where, and for whom.
 #[derive(Clone, Debug)]
-pub struct Wish {
+pub struct RestoreOptions {
     /// A directory, `file:///path` or `s3://bucket/prefix`.
     pub from: String,
     /// As of when.
-    pub at: Point,
+    pub at: RestorePoint,
     /// A named snapshot, instead of `at`.
     pub name: Option<String>,
     /// The other nodes of the new cluster, empty ones; this node is a member besides.
@@ -50,11 +50,11 @@ pub struct Wish {
 
 /// An epoch later than `latest`: by the clock, so that of two that are started apart the later has the higher number, and by chance, so that two
 /// that are started at the same time, by two survivors of which nobody told the other, are not the same and refuse each other.
-pub(super) fn epoch_after(latest: u32, ambient: &Ambient) -> u32 {
-    let since = ambient.clock.now().as_ms().saturating_sub(EPOCHS_SINCE_MS) / EPOCH_STEP_MS;
+pub(super) fn epoch_after(latest: u32, platform: &Platform) -> u32 {
+    let since = platform.clock.now().as_ms().saturating_sub(EPOCHS_SINCE_MS) / EPOCH_STEP_MS;
     let by_clock = u32::try_from(since.saturating_mul(EPOCHS_PER_STEP)).unwrap_or(u32::MAX);
-    let chance = u64::from(u16::from_le_bytes(random(&*ambient.entropy))) % (EPOCHS_PER_STEP / 2);
-    latest.max(by_clock).saturating_add(1 + u32::try_from(chance).unwrap_or(0))
+    let offset = u64::from(u16::from_le_bytes(random(&*platform.entropy))) % (EPOCHS_PER_STEP / 2);
+    latest.max(by_clock).saturating_add(1 + u32::try_from(offset).unwrap_or(0))
 }
 
 /// Epochs are counted from the beginning of 2020, in steps of ten minutes with room for chance in each: a number lasts until 2059.
@@ -62,26 +62,26 @@ const EPOCHS_SINCE_MS: u64 = 1_577_836_800_000;
 const EPOCH_STEP_MS: u64 = 600_000;
 const EPOCHS_PER_STEP: u64 = 2048;
 
-impl From<Point> for Wanted {
-    fn from(point: Point) -> Wanted {
+impl From<RestorePoint> for RestoreTarget {
+    fn from(point: RestorePoint) -> RestoreTarget {
         match point {
-            Point::Newest => Wanted::Newest,
-            Point::Revision(revision) => Wanted::Revision(revision),
-            Point::Time(stamp_us) => Wanted::Time(stamp_us),
+            RestorePoint::Newest => RestoreTarget::Newest,
+            RestorePoint::Revision(revision) => RestoreTarget::Revision(revision),
+            RestorePoint::Time(stamp_us) => RestoreTarget::Time(stamp_us),
         }
     }
 }
 
 /// The members of the new cluster, this node among them.
-pub(super) fn members(wish: &Wish, config: &Config) -> Result<BTreeMap<u64, Member>, String> {
+pub(super) fn members(options: &RestoreOptions, config: &Config) -> Result<BTreeMap<u64, Member>, String> {
     let mut members = BTreeMap::from([(config.node.id, config.member())]);
-    for other in &wish.others {
+    for other in &options.others {
         let member = Member { peer_address: other.peer.clone(), client_address: other.client.clone(), zone: other.zone.clone() };
         if members.insert(other.id, member).is_some() {
             return Err(format!("node {} is listed twice; this node is included automatically", other.id));
         }
     }
-    if let Some(kit) = &wish.kit {
+    if let Some(kit) = &options.kit {
         for config in configs(kit, config.node.id)? {
             members.entry(config.node.id).or_insert_with(|| config.member());
         }
@@ -110,7 +110,7 @@ pub(super) fn write_token(path: &Path, token: &str) -> std::io::Result<()> {
 pub(super) fn operator() -> String {
     let name = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok()).unwrap_or_default();
     let name = if name.is_empty() { "somebody" } else { &name };
-    node_domain::limits::cut(format!("{name} on {}", machine_name()), node_domain::limits::NAME_BYTES_MAX)
+    node_domain::limits::truncate(format!("{name} on {}", host_name()), node_domain::limits::NAME_BYTES_MAX)
 }
 
 #[cfg(test)]
@@ -129,9 +129,9 @@ mod tests {
 
     #[test]
     fn a_restore_starts_a_timeline_that_nothing_in_the_set_is_of() {
-        let at = |days: u64| Ambient {
+        let at = |days: u64| Platform {
             clock: Arc::new(At(ClockTime((EPOCHS_SINCE_MS + days * 86_400_000) * 1000))),
-            ..Ambient::real()
+            ..Platform::real()
         };
         let today = at(2500);
         let started: Vec<u32> = (0..8).map(|_| epoch_after(2, &today)).collect();

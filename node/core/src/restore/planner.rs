@@ -5,9 +5,9 @@ use super::loss::{self, Loss, Reapply, Sources};
 use super::options::epoch_after;
 use super::selection::open_store;
 use super::timeline_start::fork_at;
-use crate::engine::applied_state::Standing;
+use crate::engine::applied_state::AppliedState;
 use crate::fencing::Takeover;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use node_domain::Event;
 use node_domain::recovery::Fork;
 use std::collections::BTreeMap;
@@ -32,9 +32,9 @@ pub enum Intent {
 }
 
 pub(super) struct Planner<'a> {
-    pub(super) ambient: &'a Ambient,
+    pub(super) platform: &'a Platform,
     /// Where the new timeline starts.
-    pub(super) standing: &'a Standing,
+    pub(super) applied: &'a AppliedState,
     /// Other epochs that it replaces, if it is live.
     pub(super) replaces: Vec<u32>,
     pub(super) intent: Intent,
@@ -61,34 +61,34 @@ impl Planner<'_> {
         destination: Option<&str>,
         old_members: &BTreeMap<u64, raft::Member>,
     ) -> Result<Plan, StoreError> {
-        let mut plan = self.unchecked();
+        let mut plan = self.initial_plan();
         if self.intent == Intent::LiveIfAlone
-            && let Some(sealed) = super::sealed_members::find(self.standing.state.cluster(), old_members).await
+            && let Some(sealed) = super::sealed_members::find(self.applied.state.cluster(), old_members).await
         {
             self.make_test_copy(&mut plan, &sealed);
         }
-        if let Some(place) = destination.filter(|_| self.intent == Intent::LiveIfAlone)
-            && let Some(owner) = Box::pin(self.running_owner(backup, place)).await
+        if let Some(location) = destination.filter(|_| self.intent == Intent::LiveIfAlone)
+            && let Some(owner) = Box::pin(self.running_owner(backup, location)).await
         {
             self.make_test_copy(&mut plan, &owner);
         }
-        self.consult(backup, &mut plan).await?;
+        self.check_backup(backup, &mut plan).await?;
         Ok(plan)
     }
 
     /// For a timeline that starts from a node's data: the location may have been lost with the other nodes. Also returns its failure.
     pub(super) async fn plan_with_optional(&self, backup: Option<Sources<'_>>) -> (Plan, Option<String>) {
-        let mut plan = self.unchecked();
+        let mut plan = self.initial_plan();
         let Some(backup) = backup else { return (plan, None) };
-        let failure = match tokio::time::timeout(TIMEOUT, self.consult(&backup, &mut plan)).await {
-            Ok(consulted) => consulted.err().map(|error| error.to_string()),
+        let failure = match tokio::time::timeout(TIMEOUT, self.check_backup(&backup, &mut plan)).await {
+            Ok(checked) => checked.err().map(|error| error.to_string()),
             Err(elapsed) => Some(elapsed.to_string()),
         };
         (plan, failure.map(|why| format!("later revocations are not reapplied, because the backup location failed: {why}")))
     }
 
-    fn unchecked(&self) -> Plan {
-        let state = &self.standing.state;
+    fn initial_plan(&self) -> Plan {
+        let state = &self.applied.state;
         let takeover = match self.intent {
             // Its history has trial changes, and lacks the sinks and audit streams.
             _ if state.recovery().is_test_copy() => None,
@@ -96,13 +96,13 @@ impl Planner<'_> {
             Intent::TakeOver => Some(Takeover::Explicit),
             Intent::LiveIfAlone => Some(Takeover::OwnerGone(None)),
         };
-        let epoch = epoch_after(self.replaces.iter().copied().fold(state.epoch(), u32::max), self.ambient);
-        let fork = fork_at(self.standing, takeover.is_none(), self.replaces.iter().copied());
+        let epoch = epoch_after(self.replaces.iter().copied().fold(state.epoch(), u32::max), self.platform);
+        let fork = fork_at(self.applied, takeover.is_none(), self.replaces.iter().copied());
         Plan { epoch, fork, takeover, live_owner: None, later: Loss::default(), carried_over: Vec::new() }
     }
 
-    async fn consult(&self, backup: &Sources<'_>, plan: &mut Plan) -> Result<(), StoreError> {
-        let state = &self.standing.state;
+    async fn check_backup(&self, backup: &Sources<'_>, plan: &mut Plan) -> Result<(), StoreError> {
+        let state = &self.applied.state;
         if matches!(plan.takeover, Some(Takeover::OwnerGone(_))) {
             let (cluster, signer) = self.cluster_and_signer(backup);
             match backup.store.liveness(&cluster, &signer).await? {
@@ -110,19 +110,19 @@ impl Planner<'_> {
                 Liveness::Alive(owner) => self.make_test_copy(plan, &owner),
             }
         }
-        (plan.later, plan.carried_over) = loss::assess(backup, state, self.reapply, self.ambient.clock.now()).await?;
+        (plan.later, plan.carried_over) = loss::assess(backup, state, self.reapply, self.platform.clock.now()).await?;
         Ok(())
     }
 
     /// The owner of `place`, if that is another location than `backup`. An off-site copy never shows that production runs.
-    async fn running_owner(&self, backup: &Sources<'_>, place: &str) -> Option<Owner> {
+    async fn running_owner(&self, backup: &Sources<'_>, location: &str) -> Option<Owner> {
         let (cluster, signer) = self.cluster_and_signer(backup);
-        let opening = async {
-            let store = open_store(place).await.ok().filter(|store| store.place() != backup.store.place())?;
+        let open = async {
+            let store = open_store(location).await.ok().filter(|store| store.location() != backup.store.location())?;
             store.owner(&cluster, &signer).await.ok()?;
             Some(store)
         };
-        let store = tokio::time::timeout(DESTINATION_TIMEOUT, opening).await.ok()??;
+        let store = tokio::time::timeout(DESTINATION_TIMEOUT, open).await.ok()??;
         match tokio::time::timeout(TIMEOUT, store.liveness(&cluster, &signer)).await {
             Ok(Ok(Liveness::Alive(owner))) => Some(owner),
             _ => None,
@@ -130,12 +130,12 @@ impl Planner<'_> {
     }
 
     fn cluster_and_signer(&self, backup: &Sources<'_>) -> (String, String) {
-        let cluster = self.standing.state.cluster();
-        (hex::encode(cluster), backup.unsealed.ring.snapshot_signer(cluster).public().to_string())
+        let cluster = self.applied.state.cluster();
+        (hex::encode(cluster), backup.unsealed.keyring.snapshot_signer(cluster).public().to_string())
     }
 
     fn make_test_copy(&self, plan: &mut Plan, owner: &impl ToString) {
-        plan.fork = fork_at(self.standing, true, []);
+        plan.fork = fork_at(self.applied, true, []);
         (plan.takeover, plan.live_owner) = (None, Some(owner.to_string()));
     }
 }

@@ -1,18 +1,18 @@
 //! Rewrites a standby's data directory for a promotion, between two runs of the node in one process.
 
 use super::catch_up::CatchUp;
-use super::fold::reader;
+use super::fold::open_snapshot;
 use super::loss::Reapply;
 use super::planner::{Intent, Plan, Planner};
-use super::survivor::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
-use super::timeline_start::{Beginning, JOURNAL_PARTS, begin_over, prepare, swap, undo, unmark};
+use super::survivor::{Survivor, catch_up_journal, chain_point, check_not_diverged, fold_log, summarize};
+use super::timeline_start::{JOURNAL_DIRS, TimelineStart, begin_in_place, prepare, remove_marker, swap, undo};
 use crate::config::Config;
-use crate::data_dir::{Local, open_journal, open_local, open_wal};
-use crate::engine::applied_state::Standing;
+use crate::data_dir::{LocalNode, open_journal, open_local, open_wal};
+use crate::engine::applied_state::AppliedState;
 use crate::engine::snapshots;
-use crate::failover::{Restart, SEED};
+use crate::failover::{Restart, SEED_SNAPSHOT_FILE};
 use crate::fault;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use crate::seal::Unsealed;
 use node_domain::recovery::{Failover, Recovered, RecoveryEvent};
 use node_domain::{Event, limits};
@@ -27,13 +27,13 @@ use tokio::runtime::Handle;
 const MARKER: &str = "promoting";
 
 /// Moves a stopped standby into the new epoch. Blocking. [`undo_promotion`] cleans up afterwards, whatever the result.
-pub fn promote(config: &Config, ambient: &Ambient, unsealed: Unsealed, restart: Restart) -> io::Result<()> {
+pub fn promote(config: &Config, platform: &Platform, unsealed: Unsealed, restart: Restart) -> io::Result<()> {
     fault::point("promotion: stopped");
-    let local = open_local(config, ambient, unsealed).map_err(io::Error::other)?;
-    storage::disk::replace(&*ambient.disk, &config.node.data.join(MARKER), b"a promotion writes here\n")?;
+    let local = open_local(config, platform, unsealed).map_err(io::Error::other)?;
+    storage::disk::replace(&*platform.disk, &config.node.data.join(MARKER), b"a promotion writes here\n")?;
     match restart {
-        Restart::TakeOver(order, applied) => take_over(config, ambient, local, order, *applied)?,
-        Restart::Follow { fork_revision } => follow(config, ambient, &local, fork_revision)?,
+        Restart::TakeOver(order, applied) => take_over(config, platform, local, order, *applied)?,
+        Restart::Follow { fork_revision } => follow(config, platform, &local, fork_revision)?,
     }
     fault::point("promotion: written");
     Ok(())
@@ -41,50 +41,56 @@ pub fn promote(config: &Config, ambient: &Ambient, unsealed: Unsealed, restart: 
 
 /// Makes a node whose rewrite was interrupted the standby that it was. The data directory must be locked.
 pub fn undo_promotion(disk: &dyn Disk, data: &Path) -> io::Result<()> {
-    if disk.exists(&data.join(SEED))? {
-        disk.remove(&data.join(SEED))?;
+    if disk.exists(&data.join(SEED_SNAPSHOT_FILE))? {
+        disk.remove(&data.join(SEED_SNAPSHOT_FILE))?;
     }
     if disk.exists(&data.join(MARKER))? {
         undo(disk, data)?;
-        unmark(disk, data, MARKER)?;
+        remove_marker(disk, data, MARKER)?;
     }
     Ok(())
 }
 
-fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionOrder, applied: Standing) -> io::Result<()> {
-    let (wal, _) = open_wal(config, ambient, &local).map_err(io::Error::other)?;
-    let survivor = fold_log(config, ambient, local, wal, Some(applied))?;
-    let held = holding(config, ambient, &survivor)?;
-    check_believed(&held, &config.node.data).map_err(io::Error::other)?;
-    let Survivor { local, wal, mut folded, position, certain, .. } = survivor;
+fn take_over(
+    config: &Config,
+    platform: &Platform,
+    local: LocalNode,
+    order: PromotionOrder,
+    applied: AppliedState,
+) -> io::Result<()> {
+    let (wal, _) = open_wal(config, platform, &local).map_err(io::Error::other)?;
+    let survivor = fold_log(config, platform, local, wal, Some(applied))?;
+    let summary = summarize(config, platform, &survivor)?;
+    check_not_diverged(&summary, &config.node.data).map_err(io::Error::other)?;
+    let Survivor { local, wal, mut folded, position, last_committed, .. } = survivor;
     // A copy of the snapshot of an unfinished promotion has an epoch without a record.
-    let parent = folded.standing.state.recovery().started_epoch();
-    folded.standing.state = folded.standing.state.in_epoch(parent);
+    let parent = folded.applied.state.recovery().started_epoch();
+    folded.applied.state = folded.applied.state.in_epoch(parent);
 
-    let (voters, unsealed) = (order.voters, local.custody.unsealed());
-    let mut catch_up = CatchUp::new(&*ambient.disk, &local.sealing, voters.clone(), &folded.standing)?;
+    let (voters, unsealed) = (order.voters, local.seal_store.unsealed());
+    let mut catch_up = CatchUp::new(&*platform.disk, &local.barrier, voters.clone(), &folded.applied)?;
     Handle::current().block_on(catch_up.run(config.backup.to.as_deref(), &mut folded))?;
-    let (standing, replaces) = (&folded.standing, vec![held.epoch]);
-    let planner = Planner { ambient, standing, replaces, intent: Intent::TakeOver, reapply: Reapply::WithTokens };
+    let (latest, replaces) = (&folded.applied, vec![summary.epoch]);
+    let planner = Planner { platform, applied: latest, replaces, intent: Intent::TakeOver, reapply: Reapply::WithTokens };
     let (plan, failure) = Handle::current().block_on(planner.plan_with_optional(catch_up.sources(&unsealed)));
     let Plan { epoch, fork, carried_over: later, .. } = plan;
-    let (state, end) = (&standing.state, chain_point(standing));
-    tracing::info!(records = end.revision.0 - held.revision, "took over later records from the backup location");
+    let (state, end) = (&latest.state, chain_point(latest));
+    tracing::info!(records = end.revision.0 - summary.revision, "took over later records from the backup location");
     for warning in catch_up.survey.warnings(end.revision.0, Vec::new()).into_iter().chain(failure) {
         tracing::warn!("{warning}");
     }
-    catch_journal_up(config, ambient, &local, &wal, &folded, &catch_up.increments)?;
+    catch_up_journal(config, platform, &local, &wal, &folded, &catch_up.increments)?;
     wal.close();
 
-    let committed = if catch_up.increments.is_empty() { certain } else { end };
+    let committed = if catch_up.increments.is_empty() { last_committed } else { end };
     let event = RecoveryEvent::Recovered(Box::new(Recovered {
         epoch,
         node: config.node.id,
         revision: end.revision,
         stamp: state.stamp(),
         unsure: end.revision.0 - committed.revision.0,
-        lost: held.members.iter().copied().filter(|id| !voters.contains(id)).collect(),
-        by: limits::cut(order.by, limits::NAME_BYTES_MAX),
+        lost: summary.members.iter().copied().filter(|id| !voters.contains(id)).collect(),
+        by: limits::truncate(order.by, limits::NAME_BYTES_MAX),
     }));
     let mut members = read_position(&position)?.members;
     members.retain(|id, _| voters.contains(id));
@@ -92,16 +98,16 @@ fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionO
     let mut carried_over = vec![Event::Recovery(RecoveryEvent::StandbyPromoted(Box::new(failover)))];
     carried_over.extend(later);
     let position = next_position(&position, config.node.id, members)?;
-    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
-    begin_over(&beginning, folded, &[], &mut |_, _, _| ())
+    let start = TimelineStart { config, platform, local: &local, position, epoch, event, root_token: None, fork, carried_over };
+    begin_in_place(&start, folded, &[], &mut |_, _, _| ())
 }
 
-fn follow(config: &Config, ambient: &Ambient, local: &Local, fork_revision: u64) -> io::Result<()> {
-    let (disk, data) = (&*ambient.disk, &config.node.data);
-    let seed = reader(disk, &data.join(SEED), &|version| local.sealing.snapshot_key(version))?;
+fn follow(config: &Config, platform: &Platform, local: &LocalNode, fork_revision: u64) -> io::Result<()> {
+    let (disk, data) = (&*platform.disk, &config.node.data);
+    let seed = open_snapshot(disk, &data.join(SEED_SNAPSHOT_FILE), &|version| local.barrier.snapshot_key(version))?;
     seed.verify().map_err(io::Error::other)?;
     let header = seed.header();
-    let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
+    let journal = open_journal(config, platform, local).map_err(io::Error::other)?;
     let head = journal.head();
     journal.close();
     // The old primary may have reached this node again since the survey.
@@ -109,10 +115,10 @@ fn follow(config: &Config, ambient: &Ambient, local: &Local, fork_revision: u64)
         head.next_seq > fork_revision + 1 || (head.next_seq == header.at.revision + 1 && head.chain != header.at.chain);
 
     let next = prepare(disk, data, header.epoch)?;
-    disk.rename(&data.join(SEED), &snapshots::name(&next, header.at.revision))?;
+    disk.rename(&data.join(SEED_SNAPSHOT_FILE), &snapshots::path_at(&next, header.at.revision))?;
     disk.sync_dir(&next)?;
-    swap(disk, data, header.epoch, if has_diverged { &JOURNAL_PARTS[..] } else { &[] }, || {
-        let (wal, _) = open_wal(config, ambient, local).map_err(io::Error::other)?;
+    swap(disk, data, header.epoch, if has_diverged { &JOURNAL_DIRS[..] } else { &[] }, || {
+        let (wal, _) = open_wal(config, platform, local).map_err(io::Error::other)?;
         let written = raft::timeline::follow(&wal, &header.position);
         wal.close();
         written

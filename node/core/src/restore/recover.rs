@@ -9,14 +9,16 @@ use super::catch_up::CatchUp;
 use super::loss::{Loss, Reapply};
 use super::options::operator;
 use super::planner::{Intent, Plan, Planner};
-use super::survivor::{Holding, Survivor, catch_journal_up, check_believed, given_back, holding, open_stopped, read_stopped};
-use super::timeline_start::{Beginning, JOURNAL_PARTS, begin_over};
+use super::survivor::{
+    NodeSummary, Survivor, catch_up_journal, check_not_diverged, open_stopped, read_stopped, restore_owner, summarize,
+};
+use super::timeline_start::{JOURNAL_DIRS, TimelineStart, begin_in_place};
 use crate::backups::TO_CALLER;
 use crate::certificates::Certificates;
 use crate::config::Config;
 use crate::kit::NodePlan;
-use crate::members::RingProof;
-use crate::platform::{Ambient, BootError, failed};
+use crate::members::KeyringProof;
+use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::address_book;
 use crate::repair::peers::RepairPeers;
 use node_domain::State;
@@ -36,7 +38,7 @@ pub struct RecoverOptions {
     /// New, empty nodes that become members too.
     pub others: Vec<NodePlan>,
     /// What other surviving nodes hold.
-    pub survivors: Vec<Holding>,
+    pub survivors: Vec<NodeSummary>,
     /// Whether the result is live or a test copy.
     pub intent: Intent,
     /// Only report what would happen.
@@ -47,7 +49,7 @@ pub struct RecoverOptions {
 #[derive(Clone, Debug, Serialize)]
 pub struct RecoverReport {
     /// What the node held.
-    pub held: Holding,
+    pub held: NodeSummary,
     /// The epoch that starts.
     pub epoch: u32,
     /// Records that count from now on and were not known to be committed.
@@ -81,81 +83,81 @@ pub struct RecoverReport {
 /// written.
 pub async fn recover(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
     options: &RecoverOptions,
     progress: Progress<'_>,
 ) -> Result<RecoverReport, BootError> {
     let recovered = async {
-        let survivor = original(config, ambient, texts, options).await?;
-        go_on_alone(config, ambient, survivor, options, progress).await
+        let survivor = read_original(config, platform, inputs, options).await?;
+        recover_from(config, platform, survivor, options, progress).await
     };
-    given_back(config, recovered.await)
+    restore_owner(config, recovered.await)
 }
 
 /// This node's data, as it was before a test copy that this recovery replaces.
-async fn original(
+async fn read_original(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
     options: &RecoverOptions,
 ) -> Result<Survivor, BootError> {
-    let (local, data) = (open_stopped(config, ambient, texts).await?, &config.node.data);
+    let (local, data) = (open_stopped(config, platform, inputs).await?, &config.node.data);
     let others: Vec<u64> = options.others.iter().map(|other| other.id).collect();
-    let copy = Attempt::replaceable(data, options.intent, &others).map_err(failed("the data directory"))?;
+    let copy = Attempt::replaceable(data, options.intent, &others).map_err(boot_error("the data directory"))?;
     let Some((aside, copy)) = copy.and_then(|copy| Some((copy.original(data)?, copy))) else {
-        return read_stopped(config, ambient, local);
+        return read_stopped(config, platform, local);
     };
     let mut before = config.clone();
     before.node.data = aside;
-    let survivor = read_stopped(&before, ambient, local)?;
+    let survivor = read_stopped(&before, platform, local)?;
     if options.dry_run {
         return Ok(survivor);
     }
     // A refusal leaves the test copy as it is.
-    let checked = check(config, ambient, &survivor, options).await;
+    let checked = check(config, platform, &survivor, options).await;
     survivor.wal.close();
     checked?;
-    copy.discard(&*ambient.disk, data).map_err(failed("discard the test copy"))?;
-    read_stopped(config, ambient, survivor.local)
+    copy.discard(&*platform.disk, data).map_err(boot_error("discard the test copy"))?;
+    read_stopped(config, platform, survivor.local)
 }
 
-async fn go_on_alone(
+async fn recover_from(
     config: &Config,
-    ambient: &Ambient,
+    platform: &Platform,
     survivor: Survivor,
     options: &RecoverOptions,
     progress: Progress<'_>,
 ) -> Result<RecoverReport, BootError> {
-    let held = holding(config, ambient, &survivor).map_err(failed("inspect this node's data"))?;
-    let refusal = match check(config, ambient, &survivor, options).await {
+    let summary = summarize(config, platform, &survivor).map_err(boot_error("inspect this node's data"))?;
+    let refusal = match check(config, platform, &survivor, options).await {
         Err(refusal) if !options.dry_run => return Err(refusal),
         checked => checked.err().map(|refusal| refusal.cause),
     };
-    let members = members(config, &options.others, &held).map_err(failed("the members of the cluster"))?;
-    let Survivor { local, wal, mut folded, position, certain, .. } = survivor;
-    let (disk, id, unsealed) = (&*ambient.disk, config.node.id, local.custody.unsealed());
-    let place = backup_location(config, &folded.standing.state);
-    let mut catch_up = CatchUp::new(disk, &local.sealing, vec![id], &folded.standing).map_err(failed("read the backup"))?;
+    let members = members(config, &options.others, &summary).map_err(boot_error("the members of the cluster"))?;
+    let Survivor { local, wal, mut folded, position, last_committed, .. } = survivor;
+    let (disk, id, unsealed) = (&*platform.disk, config.node.id, local.seal_store.unsealed());
+    let location = backup_location(config, &folded.applied.state);
+    let mut catch_up = CatchUp::new(disk, &local.barrier, vec![id], &folded.applied).map_err(boot_error("read the backup"))?;
     catch_up.answer_timeout = LOCATION_TIMEOUT;
-    catch_up.run(place.as_deref(), &mut folded).await.map_err(failed("read the backup"))?;
-    let (standing, state) = (&folded.standing, &folded.standing.state);
-    let planner = Planner { ambient, standing, replaces: Vec::new(), intent: options.intent, reapply: Reapply::WithTokens };
+    catch_up.run(location.as_deref(), &mut folded).await.map_err(boot_error("read the backup"))?;
+    let (applied, state) = (&folded.applied, &folded.applied.state);
+    let planner = Planner { platform, applied, replaces: Vec::new(), intent: options.intent, reapply: Reapply::WithTokens };
     let (plan, failure) = planner.plan_with_optional(catch_up.sources(&unsealed)).await;
     let mut warnings = catch_up.survey.warnings(state.revision().0, state.members().standbys().collect());
     warnings.extend(failure);
     let report = RecoverReport {
         epoch: plan.epoch,
-        unsure: if catch_up.increments.is_empty() { held.revision - certain.revision.0 } else { 0 },
-        lost: held.members.iter().copied().filter(|id| !members.contains_key(id)).collect(),
+        unsure: if catch_up.increments.is_empty() { summary.revision - last_committed.revision.0 } else { 0 },
+        lost: summary.members.iter().copied().filter(|id| !members.contains_key(id)).collect(),
         members: members.keys().copied().collect(),
-        paused: super::outside_systems(state),
+        paused: super::count_external(state),
         revision: state.revision().0,
         stamp_us: state.stamp().0,
         role: plan.fork.role().word(),
         live_owner: plan.live_owner.clone(),
         later: plan.later.clone(),
-        held,
+        held: summary,
         warnings,
         refusal,
     };
@@ -165,22 +167,22 @@ async fn go_on_alone(
     }
     // A test copy gets a journal of its own, so that the node's data stays usable for the real recovery.
     let was_copy = state.recovery().is_test_copy();
-    let aside: &[&str] = if plan.fork.is_test_copy && !was_copy { &JOURNAL_PARTS } else { &[] };
+    let aside: &[&str] = if plan.fork.is_test_copy && !was_copy { &JOURNAL_DIRS } else { &[] };
     if aside.is_empty() {
-        let replayed = catch_journal_up(config, ambient, &local, &wal, &folded, &catch_up.increments);
-        replayed.map_err(failed("replay the log into the journal"))?;
+        let replayed = catch_up_journal(config, platform, &local, &wal, &folded, &catch_up.increments);
+        replayed.map_err(boot_error("replay the log into the journal"))?;
     }
     wal.close();
     if !was_copy {
         let others = options.others.iter().map(|other| other.id).collect();
-        Attempt::write(disk, &config.node.data, &plan, others, None).map_err(failed("write the data directory"))?;
+        Attempt::write(disk, &config.node.data, &plan, others, None).map_err(boot_error("write the data directory"))?;
     }
-    let position = next_position(&position, id, members.clone()).map_err(failed("the position of the snapshot"))?;
+    let position = next_position(&position, id, members.clone()).map_err(boot_error("the position of the snapshot"))?;
     let (event, Plan { epoch, fork, carried_over, .. }) = (first_record(&report, state), plan);
-    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
-    begin_over(&beginning, folded, aside, progress).map_err(failed("write the data directory"))?;
+    let start = TimelineStart { config, platform, local: &local, position, epoch, event, root_token: None, fork, carried_over };
+    begin_in_place(&start, folded, aside, progress).map_err(boot_error("write the data directory"))?;
     // While it is sealed, the node must not forward requests to its former cluster.
-    address_book::write(disk, &config.node.data, members).map_err(failed("write the data directory"))?;
+    address_book::write(disk, &config.node.data, members).map_err(boot_error("write the data directory"))?;
     Ok(report)
 }
 
@@ -198,99 +200,99 @@ fn first_record(report: &RecoverReport, state: &State) -> RecoveryEvent {
 
 /// The service may get `backup.to` from a variable or a flag that this command does not see. The state knows where it last saved.
 fn backup_location(config: &Config, state: &State) -> Option<String> {
-    let recorded = state.recovery().saved().map(|saved| saved.snapshot.to.clone()).filter(|to| to != TO_CALLER);
+    let recorded = state.recovery().last_snapshot().map(|saved| saved.snapshot.to.clone()).filter(|to| to != TO_CALLER);
     config.backup.to.clone().or(recorded).filter(|_| !state.recovery().is_test_copy())
 }
 
-async fn check(config: &Config, ambient: &Ambient, survivor: &Survivor, options: &RecoverOptions) -> Result<(), BootError> {
-    let held = holding(config, ambient, survivor).map_err(failed("inspect this node's data"))?;
-    let (known, doing) = (survivor.folded.standing.state.recovery(), "recover the cluster from this node");
-    crate::fencing::check_marker(&config.node.data).map_err(failed(doing))?;
-    check_furthest(&held, &options.survivors).map_err(failed(doing))?;
-    check_believed(&held, &config.node.data).map_err(failed(doing))?;
-    check_epoch_started(&held, known.timelines()).map_err(failed(doing))?;
+async fn check(config: &Config, platform: &Platform, survivor: &Survivor, options: &RecoverOptions) -> Result<(), BootError> {
+    let summary = summarize(config, platform, survivor).map_err(boot_error("inspect this node's data"))?;
+    let (recovery, action) = (survivor.folded.applied.state.recovery(), "recover the cluster from this node");
+    crate::fencing::check_marker(&config.node.data).map_err(boot_error(action))?;
+    check_most_recent(&summary, &options.survivors).map_err(boot_error(action))?;
+    check_not_diverged(&summary, &config.node.data).map_err(boot_error(action))?;
+    check_epoch_started(&summary, recovery.timelines()).map_err(boot_error(action))?;
     match options.intent {
-        Intent::TakeOver if known.is_test_copy() => {
-            Err(failed(doing)("it holds only a test copy: repeat the command that created the copy, with --take-over"))
+        Intent::TakeOver if recovery.is_test_copy() => {
+            Err(boot_error(action)("it holds only a test copy: repeat the command that created the copy, with --take-over"))
         }
         Intent::TestCopy => Ok(()),
-        Intent::TakeOver => check_nobody_runs(config, ambient, survivor).await,
+        Intent::TakeOver => check_none_running(config, platform, survivor).await,
         Intent::LiveIfAlone => {
-            check_nobody_runs(config, ambient, survivor).await?;
-            check_nobody_is_sealed(survivor).await.map_err(failed(doing))
+            check_none_running(config, platform, survivor).await?;
+            check_none_sealed(survivor).await.map_err(boot_error(action))
         }
     }
 }
 
-async fn check_nobody_is_sealed(survivor: &Survivor) -> Result<(), String> {
+async fn check_none_sealed(survivor: &Survivor) -> Result<(), String> {
     let members = read_position(&survivor.position).map_err(|error| error.to_string())?.members;
-    let sealed = super::sealed_members::find(survivor.folded.standing.state.cluster(), &members).await;
+    let sealed = super::sealed_members::find(survivor.folded.applied.state.cluster(), &members).await;
     sealed
         .map_or(Ok(()), |sealed| Err(format!("{sealed}, and not lost: run `holdfast operator unseal`, or stop every node first")))
 }
 
 /// A member that runs may be one of a majority: then there would be two clusters, and what one of them acknowledges would be lost.
-async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Survivor) -> Result<(), BootError> {
-    let doing = "check whether the other members are running";
-    let members = read_position(&survivor.position).map_err(failed(doing))?.members;
+async fn check_none_running(config: &Config, platform: &Platform, survivor: &Survivor) -> Result<(), BootError> {
+    let action = "check whether the other members are running";
+    let members = read_position(&survivor.position).map_err(boot_error(action))?.members;
     let certificates = Certificates::load(&config.tls, config.node.id)?;
     // A member that runs accepts this node, or does not: both say that it runs.
-    let trust = RingProof::new(&survivor.local.sealing).trust(certificates.peer(), &ambient.build);
-    let channels = PeerChannels::new(trust, ambient.peers.dial());
-    let running = RepairPeers::remembered(channels, members).running().await;
+    let trust = KeyringProof::new(&survivor.local.barrier).trust(certificates.peer(), &platform.build);
+    let channels = PeerChannels::new(trust, platform.peers.dial());
+    let running = RepairPeers::from_members(channels, members).running().await;
     if running.is_empty() {
         return Ok(());
     }
-    if running.iter().all(|id| survivor.folded.standing.state.members().is_standby(*id)) {
-        return Err(failed(doing)(format!(
+    if running.iter().all(|id| survivor.folded.applied.state.members().is_standby(*id)) {
+        return Err(boot_error(action)(format!(
             "the standbys {running:?} are running: promote them with `holdfast cluster standby promote`, or stop them if its \
              preview shows fewer records than this node has"
         )));
     }
-    Err(failed(doing)(format!(
+    Err(boot_error(action)(format!(
         "nodes {running:?} are running: if they form a majority with this node, start it and nothing is lost; otherwise stop \
          them, compare them with holdfastd inspect, and recover from the most up-to-date one"
     )))
 }
 
 /// Refuses where data would be lost without need: the survivors are a majority and can go on, or another one has more of the log.
-fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
+fn check_most_recent(summary: &NodeSummary, survivors: &[NodeSummary]) -> Result<(), String> {
     let has_leaders = survivors.iter().all(|other| other.last_leader.is_some());
-    let reach = |one: &Holding| (one.epoch, one.last_term, one.last_leader.filter(|_| has_leaders), one.last_index);
-    let together = survivors.iter().filter(|other| other.epoch == held.epoch).chain([held]);
-    let voters = &together.clone().max_by_key(|one| reach(one)).unwrap_or(held).voters;
-    let left: BTreeSet<u64> = together.map(|one| one.node).filter(|id| voters.contains(id)).collect();
-    if !survivors.is_empty() && left.len() * 2 > voters.len() {
-        return Err(format!("nodes {left:?} are a majority of the voters {voters:?}: start them, nothing is lost"));
+    let log_end = |node: &NodeSummary| (node.epoch, node.last_term, node.last_leader.filter(|_| has_leaders), node.last_index);
+    let same_epoch = survivors.iter().filter(|other| other.epoch == summary.epoch).chain([summary]);
+    let voters = &same_epoch.clone().max_by_key(|node| log_end(node)).unwrap_or(summary).voters;
+    let surviving: BTreeSet<u64> = same_epoch.map(|node| node.node).filter(|id| voters.contains(id)).collect();
+    if !survivors.is_empty() && surviving.len() * 2 > voters.len() {
+        return Err(format!("nodes {surviving:?} are a majority of the voters {voters:?}: start them, nothing is lost"));
     }
-    if let Some(further) = survivors.iter().filter(|other| reach(other) > reach(held)).max_by_key(|other| reach(other)) {
-        let (epoch, term, _, index) = reach(further);
+    if let Some(ahead) = survivors.iter().filter(|other| log_end(other) > log_end(summary)).max_by_key(|other| log_end(other)) {
+        let (epoch, term, _, index) = log_end(ahead);
         return Err(format!(
             "node {} is further ahead (epoch {epoch}, term {term}, entry {index}) than this node (epoch {}, term {}, entry {}): \
              recover there",
-            further.node, held.epoch, held.last_term, held.last_index
+            ahead.node, summary.epoch, summary.last_term, summary.last_index
         ));
     }
     Ok(())
 }
 
 /// Refuses a node that has received the snapshot of a restore, but not the record after it. That record revokes the earlier tokens.
-fn check_epoch_started(held: &Holding, timelines: &[Timeline]) -> Result<(), String> {
+fn check_epoch_started(summary: &NodeSummary, timelines: &[Timeline]) -> Result<(), String> {
     let started = timelines.last().map_or(1, |timeline| timeline.epoch);
-    if started == held.epoch || held.voters.contains(&held.node) {
+    if started == summary.epoch || summary.voters.contains(&summary.node) {
         return Ok(());
     }
     Err(format!(
         "it lacks the record that starts epoch {}, because the restore or recovery did not finish: start the node that was restored, \
          or restore the cluster again",
-        held.epoch
+        summary.epoch
     ))
 }
 
-fn members(config: &Config, others: &[NodePlan], held: &Holding) -> Result<BTreeMap<u64, Member>, String> {
+fn members(config: &Config, others: &[NodePlan], summary: &NodeSummary) -> Result<BTreeMap<u64, Member>, String> {
     let mut members = BTreeMap::from([(config.node.id, config.member())]);
     for other in others {
-        if held.members.contains(&other.id) {
+        if summary.members.contains(&other.id) {
             return Err(format!(
                 "node {} was a member: other surviving nodes must rejoin with an empty data directory and a new node id, \
                  because their logs could conflict with this one",
@@ -308,10 +310,10 @@ mod tests {
     use super::*;
     use node_domain::ids::Revision;
 
-    fn held(node: u64, last_term: u64, last_index: u64) -> Holding {
+    fn held(node: u64, last_term: u64, last_index: u64) -> NodeSummary {
         let members = vec![1, 2, 3, 4, 5];
         let voters = members.clone();
-        Holding {
+        NodeSummary {
             node,
             epoch: 1,
             last_term,
@@ -328,42 +330,42 @@ mod tests {
 
     #[test]
     fn a_node_that_has_only_the_snapshot_of_a_restore_is_not_recovered_from() {
-        let restored = Holding { epoch: 7, members: vec![1, 2, 3], voters: vec![1, 2, 3], ..held(1, 2, 12) };
-        let snapshot_only = Holding { node: 2, last_index: 10, voters: vec![1], ..restored.clone() };
+        let restored = NodeSummary { epoch: 7, members: vec![1, 2, 3], voters: vec![1, 2, 3], ..held(1, 2, 12) };
+        let snapshot_only = NodeSummary { node: 2, last_index: 10, voters: vec![1], ..restored.clone() };
         let timeline = |epoch| Timeline { epoch, after: Revision(0), since: node_domain::ids::Stamp(0), anew: true };
         for earlier in [&[][..], &[timeline(3)]] {
             let refused = check_epoch_started(&snapshot_only, earlier).unwrap_err();
             assert!(refused.starts_with("it lacks the record that starts epoch 7"), "{refused}");
         }
         assert_eq!(check_epoch_started(&snapshot_only, &[timeline(3), timeline(7)]), Ok(()), "a learner with the record");
-        assert_eq!(check_epoch_started(&Holding { epoch: 1, ..snapshot_only.clone() }, &[]), Ok(()), "never restored");
+        assert_eq!(check_epoch_started(&NodeSummary { epoch: 1, ..snapshot_only.clone() }, &[]), Ok(()), "never restored");
 
-        let refused = check_furthest(&snapshot_only, &[restored]).unwrap_err();
+        let refused = check_most_recent(&snapshot_only, &[restored]).unwrap_err();
         assert_eq!(refused, "nodes {1, 2} are a majority of the voters [1, 2, 3]: start them, nothing is lost");
     }
 
     #[test]
     fn the_later_leader_of_a_term_is_further_if_all_survivors_report_theirs() {
-        let later = Holding { last_leader: Some(2), ..held(4, 2, 10) };
-        assert_eq!(check_furthest(&later, &[held(5, 2, 90)]), Ok(()));
-        assert!(check_furthest(&later, &[Holding { last_leader: None, ..held(5, 2, 90) }]).is_err());
+        let later = NodeSummary { last_leader: Some(2), ..held(4, 2, 10) };
+        assert_eq!(check_most_recent(&later, &[held(5, 2, 90)]), Ok(()));
+        assert!(check_most_recent(&later, &[NodeSummary { last_leader: None, ..held(5, 2, 90) }]).is_err());
     }
 
     #[test]
     fn learners_are_no_majority() {
-        let of = |node| Holding { members: (1..=6).collect(), voters: vec![1, 2, 3], ..held(node, 2, 10) };
-        assert_eq!(check_furthest(&of(1), &[of(4), of(5), of(6)]), Ok(()));
-        let refused = check_furthest(&of(1), &[of(2)]).unwrap_err();
+        let of = |node| NodeSummary { members: (1..=6).collect(), voters: vec![1, 2, 3], ..held(node, 2, 10) };
+        assert_eq!(check_most_recent(&of(1), &[of(4), of(5), of(6)]), Ok(()));
+        let refused = check_most_recent(&of(1), &[of(2)]).unwrap_err();
         assert_eq!(refused, "nodes {1, 2} are a majority of the voters [1, 2, 3]: start them, nothing is lost");
     }
 
     #[test]
     fn only_the_furthest_survivor_goes_on_and_only_where_no_majority_is_left() {
-        assert_eq!(check_furthest(&held(4, 2, 10), &[held(5, 2, 10)]), Ok(()));
-        assert_eq!(check_furthest(&held(4, 3, 1), &[held(5, 2, 900)]), Ok(()), "a later term counts more than a longer log");
-        let refused = check_furthest(&held(4, 2, 10), &[held(5, 2, 11)]).unwrap_err();
+        assert_eq!(check_most_recent(&held(4, 2, 10), &[held(5, 2, 10)]), Ok(()));
+        assert_eq!(check_most_recent(&held(4, 3, 1), &[held(5, 2, 900)]), Ok(()), "a later term counts more than a longer log");
+        let refused = check_most_recent(&held(4, 2, 10), &[held(5, 2, 11)]).unwrap_err();
         assert!(refused.starts_with("node 5 is further ahead (epoch 1, term 2, entry 11) than this node"), "{refused}");
-        let refused = check_furthest(&held(3, 2, 10), &[held(4, 2, 11), held(5, 2, 10)]).unwrap_err();
+        let refused = check_most_recent(&held(3, 2, 10), &[held(4, 2, 11), held(5, 2, 10)]).unwrap_err();
         assert_eq!(refused, "nodes {3, 4, 5} are a majority of the voters [1, 2, 3, 4, 5]: start them, nothing is lost");
     }
 }

@@ -4,17 +4,18 @@
 //! pinned to it so that no node of the old one can use it.
 
 use super::attempt;
-use super::timeline_start::{ASIDE, PARTS, unmark};
+use super::timeline_start::{DATA_DIRS, OLD_DATA_PREFIX, remove_marker};
 use crate::config::Config;
 use crate::data_dir::{PINNED_EPOCH, pinned_epoch};
 use crate::fencing::{MARKER, check_marker};
-use crate::ownership::give_to_owner;
+use crate::ownership::chown_to_owner;
 use serde::Serialize;
 use std::io;
 use storage::{DataDirLock, Disk};
 
 /// Files that describe the old timeline. Anything else stays: the seal and the settings may be in the data directory too.
-const NOTES: [&str; 6] = [crate::bootstrap::FILE, attempt::FILE, "came-apart.json", "members.json", "moved.json", "takeover"];
+const TIMELINE_FILES: [&str; 6] =
+    [crate::bootstrap::FILE, attempt::FILE, "came-apart.json", "members.json", "moved.json", "takeover"];
 /// It has the key of the data, so both directories need it.
 const IDENTITY: &str = "identity.json";
 
@@ -33,7 +34,7 @@ pub struct OldNode {
 
 impl OldNode {
     /// Describes the node with these settings.
-    pub fn of(config: &Config) -> OldNode {
+    pub fn from_config(config: &Config) -> OldNode {
         let (raft::Member { peer_address, client_address, zone }, data) = (config.member(), &config.node.data);
         OldNode {
             node: config.node.id,
@@ -56,7 +57,7 @@ pub fn set_aside(config: &Config, disk: &dyn Disk, epoch: u32) -> io::Result<()>
     if !disk.exists(&data.join(MARKER))? {
         return Err(io::Error::other("this node is not fenced, so its data may still be in use"));
     }
-    let (lock, aside) = (DataDirLock::acquire(data).map_err(io::Error::other)?, data.join(format!("{ASIDE}{epoch}")));
+    let (lock, aside) = (DataDirLock::acquire(data).map_err(io::Error::other)?, data.join(format!("{OLD_DATA_PREFIX}{epoch}")));
     if data.join("wal").exists() && aside.join("wal").exists() {
         return Err(io::Error::other(format!("this node has already taken part in epoch {epoch}: replace it under a new id")));
     }
@@ -65,14 +66,14 @@ pub fn set_aside(config: &Config, disk: &dyn Disk, epoch: u32) -> io::Result<()>
     for name in [IDENTITY, MARKER] {
         storage::disk::replace(disk, &aside.join(name), &std::fs::read(data.join(name))?)?;
     }
-    for name in PARTS.iter().chain(&NOTES).filter(|name| data.join(name).exists()) {
+    for name in DATA_DIRS.iter().chain(&TIMELINE_FILES).filter(|name| data.join(name).exists()) {
         disk.rename(&data.join(name), &aside.join(name))?;
         crate::fault::point("rejoin: moved aside");
     }
     disk.sync_dir(&aside)?;
     disk.sync_dir(data)?;
-    give_to_owner(data)?;
+    chown_to_owner(data)?;
     // A fenced process that is still up starts as soon as the marker is gone.
     drop(lock);
-    unmark(disk, data, MARKER)
+    remove_marker(disk, data, MARKER)
 }

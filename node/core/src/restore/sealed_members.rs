@@ -22,12 +22,12 @@ struct SealStatus {
 pub(super) async fn find(cluster: &[u8; 16], members: &BTreeMap<u64, Member>) -> Option<String> {
     // The new node may have another CA. Nothing secret is sent, and a forged answer can only keep a cluster from going live unasked.
     let client = &http_client::builder().no_proxy().tls_danger_accept_invalid_certs(true).timeout(TIMEOUT).build().ok()?;
-    let asked = members.iter().filter(|(id, _)| !raft::is_read_node(**id)).map(|(id, member)| async move {
+    let queries = members.iter().filter(|(id, _)| !raft::is_read_node(**id)).map(|(id, member)| async move {
         let status = seal_status(client, &member.client_address).await?;
         let is_sealed = status.node_id == *id && status.cluster_id == hex::encode(cluster) && status.phase == "sealed";
         is_sealed.then(|| format!("node {id} at {} is sealed", member.client_address))
     });
-    let sealed: Vec<String> = join_all(asked).await.into_iter().flatten().collect();
+    let sealed: Vec<String> = join_all(queries).await.into_iter().flatten().collect();
     (!sealed.is_empty()).then(|| sealed.join(", "))
 }
 

@@ -1,44 +1,44 @@
 //! Finds the newest history that this machine can reach. The location that the operator names may be a copy, or a former one.
 
-use super::locations::{Location, has_later_records, recency};
-use super::options::{Point, Wish};
+use super::locations::{Location, later_records_warning, recency};
+use super::options::{RestoreOptions, RestorePoint};
 use super::planner::Intent;
 use super::unseal::OperatorKeys;
 use super::{Backup, Progress, read_backup};
-use crate::platform::{Ambient, BootError, failed};
+use crate::platform::{BootError, Platform, boot_error};
 use crate::seal::Unsealed;
 use std::collections::BTreeSet;
 use storage_backup::{Restorable, without_credentials};
 
 /// The last state of an abandoned history is below this folder of a location.
-const ABANDONED: &str = "/abandoned/";
+const ABANDONED_FOLDER: &str = "/abandoned/";
 
 /// A location with later records than the named one.
-pub(super) struct Newer {
-    place: String,
+pub(super) struct NewerLocation {
+    url: String,
     history: Restorable,
     named_epoch: u32,
 }
 
 /// The named location, the `others` that answer, and all to which their settings lead.
-pub(super) async fn reachable(
+pub(super) async fn open_reachable(
     named: &str,
     others: &[Option<&str>],
     keys: &mut OperatorKeys,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Location>, BootError> {
-    let mut locations = vec![Location::open(named).await.map_err(failed("open the backup location"))?];
-    for place in others.iter().copied().flatten().chain(named.rsplit_once(ABANDONED).map(|(whole, _)| whole)) {
-        if locations.iter().all(|known| known.place != place) {
-            locations.extend(Location::open_optional(place).await);
+    let mut locations = vec![Location::open(named).await.map_err(boot_error("open the backup location"))?];
+    for url in others.iter().copied().flatten().chain(named.rsplit_once(ABANDONED_FOLDER).map(|(parent, _)| parent)) {
+        if locations.iter().all(|known| known.url != url) {
+            locations.extend(Location::open_optional(url).await);
         }
     }
-    let mut tried: BTreeSet<String> = locations.iter().map(|location| location.place.clone()).collect();
+    let mut tried: BTreeSet<String> = locations.iter().map(|location| location.url.clone()).collect();
     loop {
         let seals = keys.open(&locations).unwrap_or_default();
-        let next = locations.iter().flat_map(|location| location.leads_to(&seals)).find(|place| tried.insert(place.clone()));
-        let Some(place) = next else { return Ok(locations) };
-        match Location::open_optional(&place).await {
+        let next = locations.iter().flat_map(|location| location.linked_locations(&seals)).find(|url| tried.insert(url.clone()));
+        let Some(url) = next else { return Ok(locations) };
+        match Location::open_optional(&url).await {
             Ok(location) => locations.push(location),
             Err(why) => notes.push(format!("another backup location of this cluster may have later records, but {why}")),
         }
@@ -46,7 +46,7 @@ pub(super) async fn reachable(
 }
 
 /// Moves a location with later records than the first one to the front.
-pub(super) async fn sort_newest_first(locations: &mut [Location], seal: &Unsealed) -> Option<Newer> {
+pub(super) async fn sort_newest_first(locations: &mut [Location], seal: &Unsealed) -> Option<NewerLocation> {
     if locations.len() == 1 {
         return None;
     }
@@ -60,55 +60,59 @@ pub(super) async fn sort_newest_first(locations: &mut [Location], seal: &Unseale
     }
     let (index, history) = Some(newest).filter(|(index, _)| *index > 0)?;
     locations.swap(0, index);
-    Some(Newer { place: locations[0].place.clone(), history, named_epoch })
+    Some(NewerLocation { url: locations[0].url.clone(), history, named_epoch })
 }
 
 /// A takeover reads the newer location, also for an earlier restore point, because only that one has the later revocations.
 /// A trial tests the named one. Returns which seal opened the snapshots.
 pub(super) async fn read_newest(
-    newer: Option<Newer>,
+    newer: Option<NewerLocation>,
     seals: &[Unsealed],
-    ambient: &Ambient,
-    wish: &mut Wish,
+    platform: &Platform,
+    options: &mut RestoreOptions,
     notes: &mut Vec<String>,
     progress: Progress<'_>,
 ) -> Result<(usize, Backup), BootError> {
-    let Some(Newer { place, history, named_epoch }) = newer else { return read_with_any(seals, ambient, wish, progress).await };
-    if wish.intent == Intent::TakeOver && !wish.from.contains(ABANDONED) {
-        let (newer, named) = (without_credentials(&place), without_credentials(&wish.from));
+    let Some(NewerLocation { url, history, named_epoch }) = newer else {
+        return read_with_any(seals, platform, options, progress).await;
+    };
+    if options.intent == Intent::TakeOver && !options.from.contains(ABANDONED_FOLDER) {
+        let (newer, named) = (without_credentials(&url), without_credentials(&options.from));
         // Another epoch has other records under the same numbers.
-        let epoch = wish.epoch.or((matches!(wish.at, Point::Revision(_)) && named_epoch != history.epoch).then_some(named_epoch));
-        let has_point = wish.at != Point::Newest || wish.name.is_some() || wish.epoch.is_some();
-        match read_with_any(seals, ambient, &Wish { from: place.clone(), epoch, ..wish.clone() }, progress).await {
+        let epoch = options
+            .epoch
+            .or((matches!(options.at, RestorePoint::Revision(_)) && named_epoch != history.epoch).then_some(named_epoch));
+        let has_point = options.at != RestorePoint::Newest || options.name.is_some() || options.epoch.is_some();
+        match read_with_any(seals, platform, &RestoreOptions { from: url.clone(), epoch, ..options.clone() }, progress).await {
             Ok(read) => {
                 notes.push(format!("the restore uses {newer}, which has later records than {named}"));
-                wish.from = place;
+                options.from = url;
                 return Ok(read);
             }
-            Err(_) if has_point && !wish.reapply => {}
-            Err(BootError { doing, cause }) => {
-                let way = "To use that instead, without the later revocations, give a restore point and --no-reapply";
-                return Err(BootError { doing, cause: format!("{cause}. {newer} is newer than {named}. {way}") });
+            Err(_) if has_point && !options.reapply => {}
+            Err(BootError { action, cause }) => {
+                let hint = "To use that instead, without the later revocations, give a restore point and --no-reapply";
+                return Err(BootError { action, cause: format!("{cause}. {newer} is newer than {named}. {hint}") });
             }
         }
     }
-    notes.push(has_later_records(&place, &history));
-    read_with_any(seals, ambient, wish, progress).await
+    notes.push(later_records_warning(&url, &history));
+    read_with_any(seals, platform, options, progress).await
 }
 
 /// Fails with the newest seal's error.
 async fn read_with_any(
     seals: &[Unsealed],
-    ambient: &Ambient,
-    wish: &Wish,
+    platform: &Platform,
+    options: &RestoreOptions,
     progress: Progress<'_>,
 ) -> Result<(usize, Backup), BootError> {
-    let error = match read_backup(&seals[0], ambient, wish, progress).await {
+    let error = match read_backup(&seals[0], platform, options, progress).await {
         Ok(backup) => return Ok((0, backup)),
         Err(error) => error,
     };
     for (index, seal) in seals.iter().enumerate().skip(1) {
-        if let Ok(backup) = read_backup(seal, ambient, wish, progress).await {
+        if let Ok(backup) = read_backup(seal, platform, options, progress).await {
             return Ok((index, backup));
         }
     }

@@ -1,10 +1,10 @@
 //! Chooses the files that lead to a restore point, and checks them.
 
 use super::Progress;
-use super::options::Point;
+use super::options::RestorePoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use storage_backup::{BackupSet, Entry, LocalCopy, Plan, Restorable, Store, Succession};
+use storage_backup::{BackupSet, Entry, LocalCopy, Restorable, RestorePlan, Store, Succession};
 use storage_crypto::{PublicKey, hex};
 
 /// Whose snapshots are accepted.
@@ -16,9 +16,9 @@ pub(super) struct Trusted<'a> {
 }
 
 /// The files that are used, on this machine, checked.
-pub(super) struct Chosen {
+pub(super) struct Selection {
     pub(super) files: Vec<(Entry, PathBuf)>,
-    pub(super) place: String,
+    pub(super) location: String,
     pub(super) store: Store,
     /// The files of the timeline that is followed.
     pub(super) followed: BackupSet,
@@ -35,25 +35,28 @@ pub(super) struct KnownTimelines {
     pub(super) successions: Vec<Succession>,
 }
 
-impl Chosen {
+impl Selection {
     pub(super) fn last(&self) -> &Entry {
         &self.files.last().expect("a plan starts with a full snapshot").0
     }
 }
 
-pub(super) async fn open_store(place: &str) -> Result<Store, String> {
-    let place = place.to_owned();
-    raft::offload(move || Store::existing(&place)).await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+pub(super) async fn open_store(location: &str) -> Result<Store, String> {
+    let location = location.to_owned();
+    raft::offload(move || Store::open_existing(&location))
+        .await
+        .map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
 }
 
 /// Chooses intact files, and downloads them if they are in an object store. A damaged file is bypassed if others reach the same point.
-pub(super) async fn choose(
+pub(super) async fn select_files(
     store: Store,
-    at: Point,
+    at: RestorePoint,
     epoch: Option<u32>,
     trusted: &Trusted<'_>,
     progress: Progress<'_>,
-) -> Result<Chosen, String> {
+) -> Result<Selection, String> {
     let downloads = tempfile::tempdir().map_err(|error| format!("cannot create a temporary directory: {error}"))?;
     let (mut followed, known) = list(&store, epoch, trusted).await?;
     let (mut copies, mut is_relisted) = (BTreeMap::<String, LocalCopy>::new(), false);
@@ -66,9 +69,9 @@ pub(super) async fn choose(
                 continue;
             }
         }
-        match accepted(plan, &followed, at) {
+        match check_plan(plan, &followed, at) {
             Ok(plan) => break plan,
-            Err(why) if is_relisted => return Err(format!("{}: {why}", store.place())),
+            Err(why) if is_relisted => return Err(format!("{}: {why}", store.location())),
             // A running cluster may have changed the files since they were listed.
             Err(_) => {
                 let faults = std::mem::take(&mut followed.faults);
@@ -77,13 +80,13 @@ pub(super) async fn choose(
             }
         }
     };
-    for (name, why) in &followed.bad {
+    for (name, why) in &followed.invalid {
         tracing::warn!(name, why, "skipping a snapshot whose manifest cannot be verified");
     }
     let restorable = store.restorable(&followed).await.map_err(|error| error.to_string())?;
     let files = plan.files().map(|entry| (entry.clone(), copies[&entry.file].path.clone())).collect();
-    let (position, place) = (copies[&plan.last().file].position.clone(), store.place().to_owned());
-    Ok(Chosen { files, place, store, followed, restorable, position, known, _downloads: downloads })
+    let (position, location) = (copies[&plan.last().file].position.clone(), store.location().to_owned());
+    Ok(Selection { files, location, store, followed, restorable, position, known, _downloads: downloads })
 }
 
 /// The files of the timeline to follow.
@@ -94,7 +97,7 @@ pub(super) async fn list(
 ) -> Result<(BackupSet, KnownTimelines), String> {
     let all = store.whole_set().await.map_err(|error| error.to_string())?;
     let (cluster, signer) = (hex::encode(&trusted.cluster), trusted.signer.to_string());
-    let mut own = all.of_cluster(&cluster).filtered(|entry| entry.signer == signer);
+    let mut own = all.for_cluster(&cluster).filtered(|entry| entry.signer == signer);
     if let (None, Some(other)) = (own.entries.first(), all.entries.first()) {
         return Err(match all.entries.iter().find(|entry| entry.cluster == cluster) {
             Some(forged) => format!("{} is signed by {}, not by {signer}", forged.file, forged.signer),
@@ -103,7 +106,7 @@ pub(super) async fn list(
     }
     own.require_keys(trusted.has_key);
     let timelines = store.timelines(&cluster).await.map_err(|error| error.to_string())?;
-    let followed = timelines.follow(&own, epoch).map_err(|error| format!("{}: {error}", store.place()))?;
+    let followed = timelines.follow(&own, epoch).map_err(|error| format!("{}: {error}", store.location()))?;
     let mut successions = timelines.successions;
     successions.retain(|record| record.signer == signer);
     let epochs = own.entries.iter().map(|entry| entry.epoch).chain(successions.iter().map(|record| record.epoch)).collect();
@@ -113,7 +116,7 @@ pub(super) async fn list(
 /// Adds the plan's intact files to `copies`, and returns the faults of the others.
 async fn check(
     store: &Store,
-    plan: &Plan,
+    plan: &RestorePlan,
     downloads: &Path,
     copies: &mut BTreeMap<String, LocalCopy>,
     progress: Progress<'_>,
@@ -138,10 +141,10 @@ async fn check(
 }
 
 /// The newest state is never replaced by an older one without the operator's consent.
-fn accepted(plan: Result<Plan, String>, set: &BackupSet, at: Point) -> Result<Plan, String> {
+fn check_plan(plan: Result<RestorePlan, String>, set: &BackupSet, at: RestorePoint) -> Result<RestorePlan, String> {
     let restorable = set.restorable();
     match restorable.revision {
-        _ if at != Point::Newest || restorable.problem.is_none() => plan,
+        _ if at != RestorePoint::Newest || restorable.problem.is_none() => plan,
         0 => Err(restorable.to_string()),
         revision => Err(format!("{restorable}. To restore without the later records, add --at-revision {revision}")),
     }

@@ -1,15 +1,15 @@
 //! Reads the data directory of a stopped node, up to the end of its log.
 
-use super::fold::Folded;
-use super::timeline_start::{is_cut_short, undo};
-use super::values::Spilled;
+use super::fold::FoldedState;
+use super::timeline_start::{is_interrupted, undo};
+use super::values::SpillFile;
 use crate::config::Config;
-use crate::data_dir::{Local, open_journal, open_local, open_wal};
-use crate::engine::applied_state::{Standing, chain_decision, values_in};
-use crate::engine::divergence::CameApart;
+use crate::data_dir::{LocalNode, open_journal, open_local, open_wal};
+use crate::engine::applied_state::{AppliedState, chain_decision, values_in};
+use crate::engine::divergence::DivergenceMarker;
 use crate::engine::snapshots;
-use crate::ownership::give_to_owner;
-use crate::platform::{Ambient, BootError, failed};
+use crate::ownership::chown_to_owner;
+use crate::platform::{BootError, Platform, boot_error};
 use crate::restore_markers::check_not_restoring;
 use bytes::Bytes;
 use node_domain::ids::Revision;
@@ -30,7 +30,7 @@ const READ_BYTES: usize = 4 << 20;
 
 /// What a node that does not run holds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Holding {
+pub struct NodeSummary {
     /// The node.
     pub node: u64,
     /// Counts restores.
@@ -57,73 +57,77 @@ pub struct Holding {
 
 /// A node's state at the end of its log.
 pub(super) struct Survivor {
-    pub(super) local: Local,
+    pub(super) local: LocalNode,
     pub(super) wal: Wal,
-    pub(super) folded: Folded,
+    pub(super) folded: FoldedState,
     pub(super) position: Vec<u8>,
     /// The last record that it knows to be committed.
-    pub(super) certain: ChainPoint,
-    committed: u64,
+    pub(super) last_committed: ChainPoint,
+    committed_index: u64,
 }
 
 /// Says what the data directory of a node that does not run holds.
 ///
 /// # Errors
 /// When it runs, is sealed by a key that is not at hand, or is damaged.
-pub async fn inspect(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zeroizing<String>>) -> Result<Holding, BootError> {
+pub async fn inspect(
+    config: &Config,
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
+) -> Result<NodeSummary, BootError> {
     let inspected = async {
-        let survivor = survivor(config, ambient, texts).await?;
-        let holding = holding(config, ambient, &survivor);
+        let survivor = load_survivor(config, platform, inputs).await?;
+        let summary = summarize(config, platform, &survivor);
         survivor.wal.close();
-        holding.map_err(failed("inspect this node's data"))
+        summary.map_err(boot_error("inspect this node's data"))
     };
-    given_back(config, inspected.await)
+    restore_owner(config, inspected.await)
 }
 
 /// Opening a log makes files. Where root does it, they are for the node's user, who may start the node next: also after a refusal.
-pub(super) fn given_back<T>(config: &Config, done: Result<T, BootError>) -> Result<T, BootError> {
+pub(super) fn restore_owner<T>(config: &Config, result: Result<T, BootError>) -> Result<T, BootError> {
     let data = &config.node.data;
-    let given = if data.exists() { give_to_owner(data) } else { Ok(()) };
-    let done = done?;
-    given.map_err(failed("give the data directory to its owner"))?;
-    Ok(done)
+    let chowned = if data.exists() { chown_to_owner(data) } else { Ok(()) };
+    let result = result?;
+    chowned.map_err(boot_error("give the data directory to its owner"))?;
+    Ok(result)
 }
 
-pub(super) async fn survivor(
+pub(super) async fn load_survivor(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
 ) -> Result<Survivor, BootError> {
-    read_stopped(config, ambient, open_stopped(config, ambient, texts).await?)
+    read_stopped(config, platform, open_stopped(config, platform, inputs).await?)
 }
 
 /// Unseals the node, locks its data directory, and undoes an interrupted recovery.
 pub(super) async fn open_stopped(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<zeroize::Zeroizing<String>>,
-) -> Result<Local, BootError> {
+    platform: &Platform,
+    inputs: Vec<zeroize::Zeroizing<String>>,
+) -> Result<LocalNode, BootError> {
     let data = &config.node.data;
-    check_not_restoring(data).map_err(failed("the data directory"))?;
+    check_not_restoring(data).map_err(boot_error("the data directory"))?;
     // Opening what is not there would make it.
-    if !data.join("wal").exists() && !is_cut_short(data) {
+    if !data.join("wal").exists() && !is_interrupted(data) {
         let cause = format!("{} contains no log, so the cluster cannot be recovered from this node", data.display());
-        return Err(BootError { doing: "the data directory".into(), cause });
+        return Err(BootError { action: "the data directory".into(), cause });
     }
-    let unsealed = crate::seal::unseal::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
-    let local = open_local(config, ambient, unsealed).map_err(|mut error| {
+    let unsealed = crate::seal::unseal::unseal_offline(config, platform, inputs).await.map_err(boot_error("unseal"))?;
+    let local = open_local(config, platform, unsealed).map_err(|mut error| {
         if matches!(DataDirLock::acquire(data), Err(IdentityError::InUse { .. })) {
             error.cause.push_str(". If this node is running, stop it and run this command again");
         }
         error
     })?;
-    undo(&*ambient.disk, data).map_err(failed("undo an interrupted recovery"))?;
+    undo(&*platform.disk, data).map_err(boot_error("undo an interrupted recovery"))?;
     Ok(local)
 }
 
-pub(super) fn read_stopped(config: &Config, ambient: &Ambient, local: Local) -> Result<Survivor, BootError> {
-    let (wal, _) = open_wal(config, ambient, &local)?;
-    fold_log(config, ambient, local, wal, None).map_err(failed("read this node's data"))
+pub(super) fn read_stopped(config: &Config, platform: &Platform, local: LocalNode) -> Result<Survivor, BootError> {
+    let (wal, _) = open_wal(config, platform, &local)?;
+    fold_log(config, platform, local, wal, None).map_err(boot_error("read this node's data"))
 }
 
 /// The newest snapshot, and everything that is in the log behind it.
@@ -131,68 +135,68 @@ pub(super) fn read_stopped(config: &Config, ambient: &Ambient, local: Local) -> 
 /// `applied` is the state that the node had in memory. Up to it, only the values are taken from the log.
 pub(super) fn fold_log(
     config: &Config,
-    ambient: &Ambient,
-    local: Local,
+    platform: &Platform,
+    local: LocalNode,
     wal: Wal,
-    applied: Option<Standing>,
+    applied: Option<AppliedState>,
 ) -> io::Result<Survivor> {
-    let start = start(config, ambient, &local, &wal)?;
-    let (mut standing, full) = match start {
-        Some((standing, full, path)) => (standing, Some((full, path))),
-        None => (Standing::before_everything(State::empty(local.owner.cluster)), None),
+    let start = base_snapshot(config, platform, &local, &wal)?;
+    let (mut current, full) = match start {
+        Some((current, full, path)) => (current, Some((full, path))),
+        None => (AppliedState::genesis(State::empty(local.owner.cluster)), None),
     };
     let snapshot = full.as_ref().map(|(full, _)| full.header().position.clone());
     let from = snapshot.as_deref().map(read_position).transpose()?.map_or(0, |position| position.index);
-    let committed = raft::timeline::committed_index(&wal)?.unwrap_or(0);
-    let (mut reached, epoch) = (standing.state.revision().0, standing.state.epoch());
+    let committed_index = raft::timeline::committed_index(&wal)?.unwrap_or(0);
+    let (mut reached, epoch) = (current.state.revision().0, current.state.epoch());
     if let Some(applied) = applied.filter(|applied| applied.state.epoch() == epoch && applied.state.revision().0 > reached) {
-        standing = applied;
+        current = applied;
     }
-    let (mut spilled, mut certain) = (Spilled::new()?, chain_point(&standing));
+    let (mut spilled, mut last_committed) = (SpillFile::new()?, chain_point(&current));
     each_batch(&wal, from, |index, batch| {
         if batch.based_on.0 != reached {
             return Ok(());
         }
         reached += batch.record_count();
-        if batch.based_on == standing.state.revision() {
-            batch.decisions.iter().try_for_each(|decision| standing.take_decision(decision))?;
+        if batch.based_on == current.state.revision() {
+            batch.decisions.iter().try_for_each(|decision| current.apply(decision))?;
         }
-        batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| spilled.keep(event))?;
-        if index <= committed {
-            certain = chain_point(&standing);
+        batch.decisions.iter().flat_map(|decision| &decision.events).try_for_each(|event| spilled.add_event(event))?;
+        if index <= committed_index {
+            last_committed = chain_point(&current);
         }
         Ok(())
     })?;
-    let revision = standing.state.revision().0;
+    let revision = current.state.revision().0;
     if reached != revision {
         return Err(io::Error::other(format!("the log ends at record {reached}, but the state is at record {revision}")));
     }
     let position = last_position(&wal, snapshot.as_deref())?;
-    let value_count = values_in(&standing.state).count() as u64;
-    let folded = Folded { standing, spilled, full, brought: None, value_count };
-    Ok(Survivor { local, wal, folded, position, certain, committed })
+    let value_count = values_in(&current.state).count() as u64;
+    let folded = FoldedState { applied: current, spilled, full, downloads: None, value_count };
+    Ok(Survivor { local, wal, folded, position, last_committed, committed_index })
 }
 
-pub(super) fn chain_point(standing: &Standing) -> ChainPoint {
-    ChainPoint { revision: standing.state.revision(), chain: standing.chain }
+pub(super) fn chain_point(current: &AppliedState) -> ChainPoint {
+    ChainPoint { revision: current.state.revision(), chain: current.chain }
 }
 
 /// The newest snapshot that is whole and from which the log goes on.
-fn start(
+fn base_snapshot(
     config: &Config,
-    ambient: &Ambient,
-    local: &Local,
+    platform: &Platform,
+    local: &LocalNode,
     wal: &Wal,
-) -> io::Result<Option<(Standing, SnapshotReader, PathBuf)>> {
+) -> io::Result<Option<(AppliedState, SnapshotReader, PathBuf)>> {
     let mut damaged = None;
-    for path in snapshots::complete_in(&*ambient.disk, &config.node.data.join("snapshots"))? {
-        match read(&*ambient.disk, &path, local) {
-            Ok((standing, reader)) => {
+    for path in snapshots::list_in(&*platform.disk, &config.node.data.join("snapshots"))? {
+        match read_snapshot(&*platform.disk, &path, local) {
+            Ok((current, reader)) => {
                 let position = read_position(&reader.header().position)?;
                 if wal.purged().is_some_and(|(purged, _)| purged > position.index) {
                     break;
                 }
-                return Ok(Some((standing, reader, path)));
+                return Ok(Some((current, reader, path)));
             }
             Err(error) => {
                 tracing::warn!(%error, "skipping a snapshot that cannot be used");
@@ -209,25 +213,25 @@ fn start(
     }
 }
 
-fn read(disk: &dyn Disk, path: &Path, local: &Local) -> io::Result<(Standing, SnapshotReader)> {
+fn read_snapshot(disk: &dyn Disk, path: &Path, local: &LocalNode) -> io::Result<(AppliedState, SnapshotReader)> {
     let version = read_header(disk, path).map_err(io::Error::other)?.key_version;
-    let key = local.sealing.snapshot_key(version);
+    let key = local.barrier.snapshot_key(version);
     let key = key.ok_or_else(|| io::Error::other(format!("version {version} of the root key is not in the seal file")))?;
     let reader = SnapshotReader::open(disk, path, &key).map_err(io::Error::other)?;
-    let standing = Standing::read_state(&reader, path)?;
-    Ok((standing, reader))
+    let current = AppliedState::read_state(&reader, path)?;
+    Ok((current, reader))
 }
 
-fn each_batch(wal: &Wal, from: u64, mut take: impl FnMut(u64, Batch) -> io::Result<()>) -> io::Result<()> {
+fn each_batch(wal: &Wal, from: u64, mut visit: impl FnMut(u64, Batch) -> io::Result<()>) -> io::Result<()> {
     let log = LogPayloads::new(wal.clone());
     let mut index = from;
     loop {
-        let entries = log.after(index, READ_BYTES).map_err(io::Error::other)?;
+        let entries = log.read_after(index, READ_BYTES).map_err(io::Error::other)?;
         let Some((last, _)) = entries.last() else { return Ok(()) };
         let next = *last;
         for (at, payload) in entries {
             if let Some(payload) = payload {
-                take(at, codec::decode(Kind::Batch, &payload)?)?;
+                visit(at, codec::decode(Kind::Batch, &payload)?)?;
             }
         }
         index = next;
@@ -236,28 +240,28 @@ fn each_batch(wal: &Wal, from: u64, mut take: impl FnMut(u64, Batch) -> io::Resu
 
 /// The journal holds what was applied; what the log has behind it counts from now on, too.
 /// So do the `increments` that were folded after the log.
-pub(super) fn catch_journal_up(
+pub(super) fn catch_up_journal(
     config: &Config,
-    ambient: &Ambient,
-    local: &Local,
+    platform: &Platform,
+    local: &LocalNode,
     wal: &Wal,
-    folded: &Folded,
+    folded: &FoldedState,
     increments: &[SnapshotReader],
 ) -> io::Result<()> {
-    let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
+    let journal = open_journal(config, platform, local).map_err(io::Error::other)?;
     let head = journal.head();
-    if (1..=folded.standing.state.revision().0).contains(&head.next_seq) {
-        append_missing(&journal, (wal, increments), head.next_seq, head.chain, &folded.standing.state)?;
+    if (1..=folded.applied.state.revision().0).contains(&head.next_seq) {
+        append_missing(&journal, (wal, increments), head.next_seq, head.chain, &folded.applied.state)?;
     }
     journal.sync_blocking().map_err(io::Error::other)?;
     let reached = journal.head();
     journal.close();
-    if reached.next_seq > folded.standing.state.revision().0 + 1 {
+    if reached.next_seq > folded.applied.state.revision().0 + 1 {
         return Err(io::Error::other(
             "the journal is ahead of the log, as after an interrupted promotion or recovery: restore access to backup.to, or use another node",
         ));
     }
-    if head.next_seq > 0 && (reached.next_seq, reached.chain) != (folded.standing.state.revision().0 + 1, folded.standing.chain) {
+    if head.next_seq > 0 && (reached.next_seq, reached.chain) != (folded.applied.state.revision().0 + 1, folded.applied.chain) {
         return Err(io::Error::other("the log does not cover all entries after the end of the journal"));
     }
     Ok(())
@@ -293,8 +297,8 @@ fn append_missing(
 }
 
 /// What a state holds that had come apart would count for everybody from now on.
-pub(super) fn check_believed(held: &Holding, data: &Path) -> Result<(), String> {
-    let Some(why) = &held.came_apart else { return Ok(()) };
+pub(super) fn check_not_diverged(summary: &NodeSummary, data: &Path) -> Result<(), String> {
+    let Some(why) = &summary.came_apart else { return Ok(()) };
     Err(format!(
         "{why}: recover from another surviving node; if there is none and you accept this state, remove came-apart.json from {} \
          and run recover again without starting the node first",
@@ -302,20 +306,20 @@ pub(super) fn check_believed(held: &Holding, data: &Path) -> Result<(), String> 
     ))
 }
 
-pub(super) fn holding(config: &Config, ambient: &Ambient, survivor: &Survivor) -> io::Result<Holding> {
+pub(super) fn summarize(config: &Config, platform: &Platform, survivor: &Survivor) -> io::Result<NodeSummary> {
     let position = read_position(&survivor.position)?;
-    let state = &survivor.folded.standing.state;
-    Ok(Holding {
+    let state = &survivor.folded.applied.state;
+    Ok(NodeSummary {
         node: survivor.local.owner.node,
         epoch: state.epoch(),
         last_term: position.term,
         last_leader: Some(position.leader),
         last_index: position.index,
-        committed_index: survivor.committed,
+        committed_index: survivor.committed_index,
         revision: state.revision().0,
         stamp_us: state.stamp().0,
         members: position.members.keys().copied().collect(),
         voters: position.voters.into_iter().collect(),
-        came_apart: CameApart::read(&*ambient.disk, &config.node.data)?.map(|mark| mark.why),
+        came_apart: DivergenceMarker::read(&*platform.disk, &config.node.data)?.map(|mark| mark.why),
     })
 }

@@ -1,15 +1,15 @@
 //! Writes the beginning of a timeline into a data directory: a snapshot, and the log that follows it.
 
 use super::Progress;
-use super::fold::Folded;
+use super::fold::FoldedState;
 use crate::bootstrap;
 use crate::config::Config;
-use crate::data_dir::{Local, open_wal};
-use crate::engine::applied_state::{Record, Standing, values_in, values_of};
+use crate::data_dir::{LocalNode, open_wal};
+use crate::engine::applied_state::{AppliedState, Record, values_in, values_of};
 use crate::engine::snapshots;
 use crate::engine::values::ValueKey;
 use crate::feature_level::snapshot_format;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use crate::restore_markers::{RECOVERING, RESTORING};
 use node_domain::areas::AreaEvent;
 use node_domain::areas::audit_streams::AuditStreamsEvent;
@@ -17,8 +17,8 @@ use node_domain::guard::{AlertKind, GuardEvent, Severity};
 use node_domain::ids::{Accessor, PolicyName, PrincipalName, TokenHash};
 use node_domain::operation::RECOVERY_LEVEL;
 use node_domain::policy::ROOT;
-use node_domain::recovery::{FOUNDING_EPOCH, Fork, RecoveryEvent};
-use node_domain::token::{Login, Terms, Token};
+use node_domain::recovery::{BOOTSTRAP_EPOCH, Fork, RecoveryEvent};
+use node_domain::token::{Login, Token, TokenLimits};
 use node_domain::{Batch, Decision, Event, State, limits};
 use proto_record::codec::{self, Kind};
 use std::collections::{BTreeSet, HashSet};
@@ -30,21 +30,21 @@ use storage_crypto::entropy::random;
 /// Where a recovery writes the snapshot that is to be.
 const NEXT_SNAPSHOTS: &str = "snapshots.next";
 /// How the directory starts that holds what a recovery replaced.
-pub(super) const ASIDE: &str = "before-epoch-";
+pub(super) const OLD_DATA_PREFIX: &str = "before-epoch-";
 /// What a recovery replaces, in this order.
-const REPLACED: [&str; 2] = ["snapshots", "wal"];
+const REPLACED_DIRS: [&str; 2] = ["snapshots", "wal"];
 /// What a promoted standby also sets aside, if it has records that the new epoch lacks.
-pub(super) const JOURNAL_PARTS: [&str; 2] = ["journal", "index"];
+pub(super) const JOURNAL_DIRS: [&str; 2] = ["journal", "index"];
 /// Parts of a data directory that a node that never ran does not have.
-pub(super) const PARTS: [&str; 5] = ["wal", "journal", "snapshots", "state", "index"];
+pub(super) const DATA_DIRS: [&str; 5] = ["wal", "journal", "snapshots", "state", "index"];
 /// Values between two words about progress.
 const PROGRESS_VALUES: u64 = 4096;
 
 /// What a timeline begins with.
-pub(super) struct Beginning<'a> {
+pub(super) struct TimelineStart<'a> {
     pub(super) config: &'a Config,
-    pub(super) ambient: &'a Ambient,
-    pub(super) local: &'a Local,
+    pub(super) platform: &'a Platform,
+    pub(super) local: &'a LocalNode,
     /// Where its snapshot stands in the log.
     pub(super) position: Vec<u8>,
     /// The epoch that it starts.
@@ -59,14 +59,14 @@ pub(super) struct Beginning<'a> {
 }
 
 /// The fork at `standing`. A live one supersedes what led there, and the `others`.
-pub(super) fn fork_at(standing: &Standing, is_test_copy: bool, others: impl IntoIterator<Item = u32>) -> Fork {
-    let known = standing.state.recovery();
-    let mut epochs: BTreeSet<u32> = others.into_iter().chain([FOUNDING_EPOCH, standing.state.epoch()]).collect();
-    epochs.extend(known.timelines().iter().map(|timeline| timeline.epoch));
-    epochs.extend(known.fork().into_iter().flat_map(|fork| &fork.supersedes));
+pub(super) fn fork_at(applied: &AppliedState, is_test_copy: bool, others: impl IntoIterator<Item = u32>) -> Fork {
+    let recovery = applied.state.recovery();
+    let mut epochs: BTreeSet<u32> = others.into_iter().chain([BOOTSTRAP_EPOCH, applied.state.epoch()]).collect();
+    epochs.extend(recovery.timelines().iter().map(|timeline| timeline.epoch));
+    epochs.extend(recovery.fork().into_iter().flat_map(|fork| &fork.supersedes));
     let surplus = epochs.len().saturating_sub(limits::TIMELINES_MAX);
     let supersedes = if is_test_copy { Vec::new() } else { epochs.into_iter().skip(surplus).collect() };
-    Fork { revision: standing.state.revision(), chain: standing.chain, is_test_copy, supersedes }
+    Fork { revision: applied.state.revision(), chain: applied.chain, is_test_copy, supersedes }
 }
 
 /// Whether a restore may write here: nothing has run here, or a restore was cut short.
@@ -80,7 +80,7 @@ pub(super) fn check_empty(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     if disk.exists(&data.join(RESTORING))? {
         return Ok(());
     }
-    for part in PARTS {
+    for part in DATA_DIRS {
         if data.join(part).exists() {
             return Err(io::Error::other(format!(
                 "{} exists: a restore needs an empty data directory; move this one aside",
@@ -97,35 +97,40 @@ pub(super) fn mark_restoring(disk: &dyn Disk, data: &Path) -> io::Result<()> {
 }
 
 /// Writes it all. Until the marker goes, as the last step, the node does not start. Says how many values of the state were gone.
-pub(super) fn begin(beginning: &Beginning<'_>, folded: Folded, progress: Progress<'_>) -> io::Result<u64> {
-    let data = &beginning.config.node.data;
-    let disk = &*beginning.ambient.disk;
-    for part in PARTS {
+pub(super) fn begin(start: &TimelineStart<'_>, folded: FoldedState, progress: Progress<'_>) -> io::Result<u64> {
+    let data = &start.config.node.data;
+    let disk = &*start.platform.disk;
+    for part in DATA_DIRS {
         remove(&data.join(part))?;
     }
-    let state = folded.standing.state.in_epoch(beginning.epoch);
-    let gone = write_snapshot(beginning, &data.join("snapshots"), folded, &state, progress)?;
-    let first = codec::encode(Kind::Batch, &first_batch(beginning, &state, &gone)?);
-    write_log(beginning, first)?;
-    unmark(disk, data, RESTORING)?;
-    Ok(gone.len() as u64)
+    let state = folded.applied.state.in_epoch(start.epoch);
+    let missing = write_snapshot(start, &data.join("snapshots"), folded, &state, progress)?;
+    let first = codec::encode(Kind::Batch, &first_batch(start, &state, &missing)?);
+    write_log(start, first)?;
+    remove_marker(disk, data, RESTORING)?;
+    Ok(missing.len() as u64)
 }
 
 /// As [`begin`], over the data of a node that goes on: its snapshots, its log and `more` are set aside, in a directory beside them.
 /// The old parts move only when the new snapshot is whole, and move back where this was cut short ([`undo`]).
-pub(super) fn begin_over(beginning: &Beginning<'_>, folded: Folded, more: &[&str], progress: Progress<'_>) -> io::Result<()> {
-    let data = &beginning.config.node.data;
-    let disk = &*beginning.ambient.disk;
-    let next = prepare(disk, data, beginning.epoch)?;
-    let state = folded.standing.state.in_epoch(beginning.epoch);
-    let gone = write_snapshot(beginning, &next, folded, &state, progress)?;
-    let first = codec::encode(Kind::Batch, &first_batch(beginning, &state, &gone)?);
-    swap(disk, data, beginning.epoch, more, || write_log(beginning, first))
+pub(super) fn begin_in_place(
+    start: &TimelineStart<'_>,
+    folded: FoldedState,
+    more: &[&str],
+    progress: Progress<'_>,
+) -> io::Result<()> {
+    let data = &start.config.node.data;
+    let disk = &*start.platform.disk;
+    let next = prepare(disk, data, start.epoch)?;
+    let state = folded.applied.state.in_epoch(start.epoch);
+    let missing = write_snapshot(start, &next, folded, &state, progress)?;
+    let first = codec::encode(Kind::Batch, &first_batch(start, &state, &missing)?);
+    swap(disk, data, start.epoch, more, || write_log(start, first))
 }
 
 /// Marks the data directory as unfinished, and returns an empty directory for the snapshot of the new epoch.
 pub(super) fn prepare(disk: &dyn Disk, data: &Path, epoch: u32) -> io::Result<PathBuf> {
-    storage::disk::replace(disk, &data.join(RECOVERING), format!("{ASIDE}{epoch}").as_bytes())?;
+    storage::disk::replace(disk, &data.join(RECOVERING), format!("{OLD_DATA_PREFIX}{epoch}").as_bytes())?;
     let next = data.join(NEXT_SNAPSHOTS);
     remove(&next)?;
     disk.create_dir_all(&next).map(|()| next)
@@ -139,22 +144,22 @@ pub(super) fn swap(
     more: &[&str],
     write_log: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
-    let aside = data.join(format!("{ASIDE}{epoch}"));
-    disk.create_dir_all(&aside)?;
-    for part in REPLACED.iter().chain(more).filter(|part| data.join(part).exists()) {
-        disk.rename(&data.join(part), &aside.join(part))?;
+    let old_dir = data.join(format!("{OLD_DATA_PREFIX}{epoch}"));
+    disk.create_dir_all(&old_dir)?;
+    for part in REPLACED_DIRS.iter().chain(more).filter(|part| data.join(part).exists()) {
+        disk.rename(&data.join(part), &old_dir.join(part))?;
     }
-    disk.sync_dir(&aside)?;
+    disk.sync_dir(&old_dir)?;
     crate::fault::point("recovery: moved aside");
     disk.rename(&data.join(NEXT_SNAPSHOTS), &data.join("snapshots"))?;
     disk.sync_dir(data)?;
     remove(&data.join("state"))?;
     write_log()?;
-    unmark(disk, data, RECOVERING)
+    remove_marker(disk, data, RECOVERING)
 }
 
 /// Whether a recovery was cut short here.
-pub(super) fn is_cut_short(data: &Path) -> bool {
+pub(super) fn is_interrupted(data: &Path) -> bool {
     data.join(RECOVERING).exists()
 }
 
@@ -164,27 +169,27 @@ pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     if !marker.exists() {
         return Ok(());
     }
-    let aside = std::fs::read_to_string(&marker)?;
-    if !aside.starts_with(ASIDE) || aside.contains('/') {
+    let old_dir = std::fs::read_to_string(&marker)?;
+    if !old_dir.starts_with(OLD_DATA_PREFIX) || old_dir.contains('/') {
         return Err(io::Error::other(format!(
-            "{} does not record where the old files were moved: look for {ASIDE}*",
+            "{} does not record where the old files were moved: look for {OLD_DATA_PREFIX}*",
             marker.display()
         )));
     }
-    let aside = data.join(aside);
-    for part in REPLACED.iter().chain(&JOURNAL_PARTS).filter(|part| aside.join(part).exists()) {
+    let old_dir = data.join(old_dir);
+    for part in REPLACED_DIRS.iter().chain(&JOURNAL_DIRS).filter(|part| old_dir.join(part).exists()) {
         remove(&data.join(part))?;
-        disk.rename(&aside.join(part), &data.join(part))?;
+        disk.rename(&old_dir.join(part), &data.join(part))?;
     }
     remove(&data.join(NEXT_SNAPSHOTS))?;
     remove(&data.join("state"))?;
-    if aside.exists() {
-        remove(&aside)?;
+    if old_dir.exists() {
+        remove(&old_dir)?;
     }
-    unmark(disk, data, RECOVERING)
+    remove_marker(disk, data, RECOVERING)
 }
 
-pub(super) fn unmark(disk: &dyn Disk, data: &Path, marker: &str) -> io::Result<()> {
+pub(super) fn remove_marker(disk: &dyn Disk, data: &Path, marker: &str) -> io::Result<()> {
     disk.remove(&data.join(marker))?;
     disk.sync_dir(data)
 }
@@ -196,38 +201,38 @@ fn remove(directory: &Path) -> io::Result<()> {
     }
 }
 
-fn write_log(beginning: &Beginning<'_>, first: Vec<u8>) -> io::Result<()> {
-    let (wal, _) = open_wal(beginning.config, beginning.ambient, beginning.local).map_err(io::Error::other)?;
-    let begun = raft::timeline::begin(&wal, &beginning.position, first.into());
+fn write_log(start: &TimelineStart<'_>, first: Vec<u8>) -> io::Result<()> {
+    let (wal, _) = open_wal(start.config, start.platform, start.local).map_err(io::Error::other)?;
+    let begun = raft::timeline::begin(&wal, &start.position, first.into());
     wal.close();
     begun
 }
 
 /// Says which values of the state are not there: a full snapshot lacks what was destroyed between its state and the reading of its values.
 fn write_snapshot(
-    beginning: &Beginning<'_>,
+    start: &TimelineStart<'_>,
     directory: &Path,
-    folded: Folded,
+    folded: FoldedState,
     state: &State,
     progress: Progress<'_>,
 ) -> io::Result<HashSet<ValueKey>> {
-    let Folded { standing, mut spilled, full, brought: _brought, value_count } = folded;
-    let ambient = beginning.ambient;
-    ambient.disk.create_dir_all(directory)?;
-    let path = snapshots::name(directory, state.revision().0);
-    let header = header(beginning, state, &standing);
-    let key = beginning.local.sealing.snapshot_key(header.key_version);
+    let FoldedState { applied, mut spilled, full, downloads: _downloads, value_count } = folded;
+    let platform = start.platform;
+    platform.disk.create_dir_all(directory)?;
+    let path = snapshots::path_at(directory, state.revision().0);
+    let header = header(start, state, &applied);
+    let key = start.local.barrier.snapshot_key(header.key_version);
     let key =
         key.ok_or_else(|| io::Error::other(format!("version {} of the root key is not in the seal file", header.key_version)))?;
-    let writer = SnapshotWriter::create(ambient.disk.clone(), &path, &header, &key, ambient.entropy.clone());
+    let writer = SnapshotWriter::create(platform.disk.clone(), &path, &header, &key, platform.entropy.clone());
     let mut writer = writer.map_err(io::Error::other)?;
-    writer.push(&Record::Chain(standing.chain).encode()).map_err(io::Error::other)?;
-    for piece in state.pieces() {
-        writer.push(&Record::Piece(piece).encode()).map_err(io::Error::other)?;
+    writer.push(&Record::Chain(applied.chain).encode()).map_err(io::Error::other)?;
+    for row in state.rows() {
+        writer.push(&Record::Piece(row).encode()).map_err(io::Error::other)?;
     }
     // Only where increments ran may the full snapshot hold values that are gone.
-    let is_moved = full.as_ref().is_none_or(|(full, _)| standing.point() != full.header().at);
-    let wanted: Option<HashSet<ValueKey>> = (!spilled.is_empty() || is_moved).then(|| values_in(state).collect());
+    let has_advanced = full.as_ref().is_none_or(|(full, _)| applied.point() != full.header().at);
+    let wanted: Option<HashSet<ValueKey>> = (!spilled.is_empty() || has_advanced).then(|| values_in(state).collect());
     let is_wanted = |key: &ValueKey| wanted.as_ref().is_none_or(|wanted| wanted.contains(key));
     let mut written = 0;
     let mut push = |record: &[u8]| {
@@ -239,34 +244,34 @@ fn write_snapshot(
     };
     match &full {
         Some((full, _)) if wanted.is_none() => copy_values(full, &mut push)?,
-        Some((full, _)) => Standing::read_values(full, |environment, key, payload| {
-            if spilled.holds(key) || !is_wanted(&key) {
+        Some((full, _)) => AppliedState::read_values(full, |environment, key, payload| {
+            if spilled.contains(key) || !is_wanted(&key) {
                 return Ok(());
             }
             push(&Record::Value(environment, key, payload).encode())
         })?,
         None => {}
     }
-    spilled.each(
+    spilled.for_each(
         |environment, key, payload| {
             if is_wanted(&key) { push(&Record::Value(environment.clone(), key, payload).encode()) } else { Ok(()) }
         },
     )?;
-    let mut gone = HashSet::new();
+    let mut missing = HashSet::new();
     if written < value_count {
-        gone = values_in(state).filter(|key| !spilled.holds(*key)).collect();
+        missing = values_in(state).filter(|key| !spilled.contains(*key)).collect();
         if let Some((full, _)) = &full {
-            Standing::read_values(full, |_, key, _| {
-                gone.remove(&key);
+            AppliedState::read_values(full, |_, key, _| {
+                missing.remove(&key);
                 Ok(())
             })?;
         }
     }
-    if written + gone.len() as u64 != value_count {
+    if written + missing.len() as u64 != value_count {
         return Err(io::Error::other(format!("the state has {value_count} values, the snapshots hold {written} of them")));
     }
-    writer.finish(&beginning.local.sealing.signer()).map_err(io::Error::other)?;
-    Ok(gone)
+    writer.finish(&start.local.barrier.signer()).map_err(io::Error::other)?;
+    Ok(missing)
 }
 
 /// Passes on every value of a snapshot, authenticated but not decoded.
@@ -278,10 +283,10 @@ fn copy_values(snapshot: &SnapshotReader, mut push: impl FnMut(&[u8]) -> io::Res
 }
 
 /// That values are not there is on the journal, as it was on that of the old cluster.
-fn destroyed<'a>(state: &'a State, gone: &'a HashSet<ValueKey>) -> impl Iterator<Item = Event> + 'a {
-    let secrets = state.environments().flat_map(|home| home.secrets.values().map(|secret| (&home.about.name, secret)));
-    secrets.filter(|_| !gone.is_empty()).filter_map(|(environment, secret)| {
-        let versions: Vec<u64> = values_of(secret).filter(|key| gone.contains(key)).map(|(_, version)| version).collect();
+fn destroy_events<'a>(state: &'a State, missing: &'a HashSet<ValueKey>) -> impl Iterator<Item = Event> + 'a {
+    let secrets = state.environments().flat_map(|env| env.secrets.values().map(|secret| (&env.metadata.name, secret)));
+    secrets.filter(|_| !missing.is_empty()).filter_map(|(environment, secret)| {
+        let versions: Vec<u64> = values_of(secret).filter(|key| missing.contains(key)).map(|(_, version)| version).collect();
         (!versions.is_empty()).then(|| Event::SecretVersionsDestroyed {
             environment: environment.clone(),
             path: secret.path.clone(),
@@ -302,41 +307,42 @@ fn not_destroyed_by(events: &[Event], values: &HashSet<ValueKey>) -> HashSet<Val
     values
 }
 
-fn header(beginning: &Beginning<'_>, state: &State, standing: &Standing) -> SnapshotHeader {
+fn header(start: &TimelineStart<'_>, state: &State, applied: &AppliedState) -> SnapshotHeader {
     SnapshotHeader {
         format: snapshot_format(state),
         cluster: *state.cluster(),
         epoch: state.epoch(),
-        created_ms: beginning.ambient.clock.now().as_ms(),
+        created_ms: start.platform.clock.now().as_ms(),
         key_version: state.keys().root(),
         contents: Contents::Full,
-        at: standing.point(),
+        at: applied.point(),
         secrets: state.secret_count(),
-        position: beginning.position.clone(),
+        position: start.position.clone(),
     }
 }
 
 /// The first record, the root token, the role, what is carried over or `gone`, and an alert. A test copy loses its sinks and streams.
-fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey>) -> io::Result<Batch> {
-    let stamp = beginning.ambient.clock.now().as_stamp().max(node_domain::ids::Stamp(state.stamp().0 + 1));
-    let founder = || PrincipalName::parse(node_domain::decide::FOUNDER).map_err(|error| io::Error::other(error.to_string()));
-    let mut events = vec![Event::Recovery(beginning.event.clone())];
-    if let Some(hash) = beginning.root_token {
-        events.push(Event::TokenCreated { token: Box::new(root_token(hash, stamp, founder()?)?) });
+fn first_batch(start: &TimelineStart<'_>, state: &State, missing: &HashSet<ValueKey>) -> io::Result<Batch> {
+    let stamp = start.platform.clock.now().as_stamp().max(node_domain::ids::Stamp(state.stamp().0 + 1));
+    let system_actor =
+        || PrincipalName::parse(node_domain::decide::SYSTEM_PRINCIPAL).map_err(|error| io::Error::other(error.to_string()));
+    let mut events = vec![Event::Recovery(start.event.clone())];
+    if let Some(hash) = start.root_token {
+        events.push(Event::TokenCreated { token: Box::new(root_token(hash, stamp, system_actor()?)?) });
     }
-    let is_promotion = matches!(beginning.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
+    let is_promotion = matches!(start.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
     // The other standbys may run an older release.
-    let level = if is_promotion { RECOVERY_LEVEL } else { beginning.ambient.build.level.max(RECOVERY_LEVEL) };
+    let level = if is_promotion { RECOVERY_LEVEL } else { start.platform.build.level.max(RECOVERY_LEVEL) };
     events.extend(node_domain::decide::start_at_level(state, level));
-    events.push(Event::Recovery(RecoveryEvent::Forked(Box::new(beginning.fork.clone()))));
-    events.extend(beginning.carried_over.iter().cloned());
-    events.extend(destroyed(state, &not_destroyed_by(&beginning.carried_over, gone)));
-    let sinks = state.guard().outbox.sinks().filter(|_| beginning.fork.is_test_copy);
+    events.push(Event::Recovery(RecoveryEvent::Forked(Box::new(start.fork.clone()))));
+    events.extend(start.carried_over.iter().cloned());
+    events.extend(destroy_events(state, &not_destroyed_by(&start.carried_over, missing)));
+    let sinks = state.guard().outbox.sinks().filter(|_| start.fork.is_test_copy);
     events.extend(sinks.map(|sink| Event::Guard(GuardEvent::SinkDeleted { name: sink.name.clone() })));
-    let streams = state.areas().audit_streams.all().filter(|_| beginning.fork.is_test_copy);
+    let streams = state.areas().audit_streams.all().filter(|_| start.fork.is_test_copy);
     events.extend(streams.map(|stream| Event::Area(AreaEvent::AuditStreams(AuditStreamsEvent::deleted(&stream.name)))));
     let (at, epoch) = (state.revision().0, state.epoch());
-    let (text, door) = match &beginning.event {
+    let (text, component) = match &start.event {
         _ if is_promotion => {
             (format!("the standbys were promoted by force at record {at}: a new epoch, {epoch}, begins"), "promote")
         }
@@ -350,23 +356,23 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     events.extend(node_domain::decide::alert(state, AlertKind::Recovery, Severity::Critical, &subject, text));
     let decision = Decision {
         stamp,
-        actor: Some(founder()?),
+        actor: Some(system_actor()?),
         accessor: None,
         policies: state.policies_changed(),
-        request: random(&*beginning.ambient.entropy),
+        request: random(&*start.platform.entropy),
         fingerprint: 0,
-        source: proto_record::source::Source::new(beginning.config.node.id, door).to_string(),
+        source: proto_record::source::Source::new(start.config.node.id, component).to_string(),
         events,
     };
     // What does not fit would stop every node of the new cluster.
-    state.clone().apply(&decision).map_err(|misfit| io::Error::other(misfit.to_string()))?;
+    state.clone().apply(&decision).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(Batch { based_on: state.revision(), decisions: vec![decision] })
 }
 
 fn root_token(hash: TokenHash, created: node_domain::ids::Stamp, created_by: PrincipalName) -> io::Result<Token> {
     let bad = |error: node_domain::ids::BadName| io::Error::other(error.to_string());
     Ok(Token {
-        accessor: Accessor::of(&hash),
+        accessor: Accessor::from_hash(&hash),
         hash,
         principal: PrincipalName::parse("root").map_err(bad)?,
         policies: vec![PolicyName::parse(ROOT).map_err(bad)?],
@@ -376,6 +382,6 @@ fn root_token(hash: TokenHash, created: node_domain::ids::Stamp, created_by: Pri
         login: Login::Founding,
         mfa: false,
         expires: None,
-        terms: Terms::default(),
+        terms: TokenLimits::default(),
     })
 }

@@ -12,25 +12,25 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 
 /// Values in a file that goes with it.
-pub(super) struct Spilled {
+pub(super) struct SpillFile {
     file: BufWriter<File>,
     bytes: u64,
-    places: HashMap<ValueKey, Place>,
+    index: HashMap<ValueKey, IndexEntry>,
 }
 
-struct Place {
+struct IndexEntry {
     environment: EnvironmentName,
     offset: u64,
     len: usize,
 }
 
-impl Spilled {
-    pub(super) fn new() -> io::Result<Spilled> {
-        Ok(Spilled { file: BufWriter::new(tempfile::tempfile()?), bytes: 0, places: HashMap::new() })
+impl SpillFile {
+    pub(super) fn new() -> io::Result<SpillFile> {
+        Ok(SpillFile { file: BufWriter::new(tempfile::tempfile()?), bytes: 0, index: HashMap::new() })
     }
 
     /// Keeps the values that an event brings; a later one of the same version takes the place of an earlier one.
-    pub(super) fn keep(&mut self, event: &Event) -> io::Result<()> {
+    pub(super) fn add_event(&mut self, event: &Event) -> io::Result<()> {
         match event {
             Event::SecretVersionAdded { environment, secret, version, sealed, .. } => {
                 sealed.payload.as_ref().map_or(Ok(()), |payload| self.add(environment, (*secret, *version), payload))
@@ -46,27 +46,30 @@ impl Spilled {
     fn add(&mut self, environment: &EnvironmentName, key: ValueKey, payload: &Payload) -> io::Result<()> {
         let bytes = codec::encode(Kind::Row, payload);
         self.file.write_all(&bytes)?;
-        let place = Place { environment: environment.clone(), offset: self.bytes, len: bytes.len() };
-        self.places.insert(key, place);
+        let entry = IndexEntry { environment: environment.clone(), offset: self.bytes, len: bytes.len() };
+        self.index.insert(key, entry);
         self.bytes += bytes.len() as u64;
         Ok(())
     }
 
-    pub(super) fn holds(&self, key: ValueKey) -> bool {
-        self.places.contains_key(&key)
+    pub(super) fn contains(&self, key: ValueKey) -> bool {
+        self.index.contains_key(&key)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.index.is_empty()
     }
 
     /// Every value, in no order.
-    pub(super) fn each(&mut self, mut take: impl FnMut(&EnvironmentName, ValueKey, Payload) -> io::Result<()>) -> io::Result<()> {
+    pub(super) fn for_each(
+        &mut self,
+        mut visit: impl FnMut(&EnvironmentName, ValueKey, Payload) -> io::Result<()>,
+    ) -> io::Result<()> {
         self.file.flush()?;
-        for (key, place) in &self.places {
-            let mut bytes = vec![0; place.len];
-            self.file.get_ref().read_exact_at(&mut bytes, place.offset)?;
-            take(&place.environment, *key, codec::decode(Kind::Row, &bytes)?)?;
+        for (key, entry) in &self.index {
+            let mut bytes = vec![0; entry.len];
+            self.file.get_ref().read_exact_at(&mut bytes, entry.offset)?;
+            visit(&entry.environment, *key, codec::decode(Kind::Row, &bytes)?)?;
         }
         Ok(())
     }

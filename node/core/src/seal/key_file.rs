@@ -13,7 +13,7 @@ use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
 /// Where a new key waits: beside the target of a symbolic link, which may be on another volume on purpose.
-pub(super) fn staged(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn staged_path(path: &Path) -> io::Result<PathBuf> {
     Ok(path.canonicalize()?.with_added_extension("staged"))
 }
 
@@ -26,7 +26,7 @@ pub(super) fn stage(disk: &dyn Disk, path: &Path, current: &SealFile, key: &Seal
         && current.open(key).is_err()
         && let Ok(old) = open_with_key_at(path, current)
     {
-        let written = staged(path).and_then(|staged| {
+        let written = staged_path(path).and_then(|staged| {
             write_key(disk, &staged.with_extension(format!("old-{}", current.generation())), &old.key)?;
             write_key(disk, &staged, key)
         });
@@ -36,7 +36,7 @@ pub(super) fn stage(disk: &dyn Disk, path: &Path, current: &SealFile, key: &Seal
 
 /// Moves a staged key into place if it opens `current`.
 pub(super) fn commit(disk: &dyn Disk, path: &Path, current: &SealFile) {
-    let Some(staged) = staged(path).ok().filter(|staged| open_with_key_at(staged, current).is_ok()) else { return };
+    let Some(staged) = staged_path(path).ok().filter(|staged| open_with_key_at(staged, current).is_ok()) else { return };
     let moved = disk.rename(&staged, &staged.with_extension(""));
     report(path, moved.and_then(|()| staged.parent().map_or(Ok(()), |directory| disk.sync_dir(directory))));
 }

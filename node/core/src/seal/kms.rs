@@ -3,13 +3,13 @@
 //! The service is away sometimes, and its answer may take a while: a node that cannot open its seal stays sealed, says why in its seal's
 //! status, and asks again, less and less often. See `node-kms` for what the service sees and what it is told.
 
-use super::manager::SealDesk;
+use super::manager::SealManager;
 use super::store::Unsealed;
 use super::{kms_clients, unseal_key};
 use crate::config::SealConfig;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use crate::status::Refused;
-use node_kms::{Context, KmsError, Patience};
+use node_kms::{Context, KmsError, Timeouts};
 use proto_time::Backoff;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use storage_crypto::{Entropy, Key, KmsSeal, SealFile, hex};
 use zeroize::Zeroizing;
 
 /// How long a service may take while somebody waits for a new seal: shorter than a caller waits for the node.
-const MAKING: Patience = Patience { attempt: Duration::from_secs(3), operation: Duration::from_secs(4) };
+const CREATE_TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(3), operation: Duration::from_secs(4) };
 /// A node comes back at most the longest delay after its service does.
 const RETRY: Backoff = Backoff::from_millis(1000, 30_000);
 
 /// Why a service did not open a seal.
 #[derive(Debug, thiserror::Error)]
-pub enum Unopened {
+pub enum KmsUnsealError {
     /// It did not give the key.
     #[error(transparent)]
     Service(#[from] KmsError),
@@ -35,34 +35,34 @@ pub enum Unopened {
     All(String),
 }
 
-impl Unopened {
+impl KmsUnsealError {
     /// For everybody: a sealed node cannot know who asks it.
-    fn briefly(&self) -> &'static str {
+    fn summary(&self) -> &'static str {
         match self {
-            Unopened::Service(error) => error.briefly(),
-            Unopened::Seal(_) => "the key management service gave a key that does not open this seal",
-            Unopened::All(_) => "none of the key management services opened the seal",
+            KmsUnsealError::Service(error) => error.public_message(),
+            KmsUnsealError::Seal(_) => "the key management service gave a key that does not open this seal",
+            KmsUnsealError::All(_) => "none of the key management services opened the seal",
         }
     }
 }
 
 /// The services, with what this node's settings say of where they are.
 #[derive(Clone)]
-pub struct Keeper {
-    ambient: Ambient,
+pub struct SealKms {
+    platform: Platform,
     config: Arc<SealConfig>,
     /// Why the seal still needs an old version of a KMS key. Only the leader finds out.
-    pub(super) behind: Arc<parking_lot::Mutex<Option<String>>>,
+    pub(super) rewrap_error: Arc<parking_lot::Mutex<Option<String>>>,
 }
 
-impl Keeper {
-    pub fn new(ambient: &Ambient, config: &SealConfig) -> Keeper {
-        Keeper { ambient: ambient.clone(), config: Arc::new(config.clone()), behind: Arc::default() }
+impl SealKms {
+    pub fn new(platform: &Platform, config: &SealConfig) -> SealKms {
+        SealKms { platform: platform.clone(), config: Arc::new(config.clone()), rewrap_error: Arc::default() }
     }
 
     #[cfg(test)]
-    pub fn of_test(ambient: &Ambient) -> Keeper {
-        Keeper::new(ambient, &SealConfig::default())
+    pub fn for_test(ambient: &Platform) -> SealKms {
+        SealKms::new(ambient, &SealConfig::default())
     }
 
     /// This node's settings.
@@ -81,8 +81,8 @@ impl Keeper {
     }
 
     /// Why the seal could not follow the rotation of a KMS key.
-    pub fn why_behind(&self) -> Option<String> {
-        self.behind.lock().clone()
+    pub fn rewrap_error(&self) -> Option<String> {
+        self.rewrap_error.lock().clone()
     }
 
     /// The seal with the same seal key under the newest version of its KMS key. It is unchanged if that key was not rotated, or cannot be used
@@ -97,23 +97,23 @@ impl Keeper {
         match self.is_rotated(seal, cluster, is_one_of_several).await {
             Ok(true) => {}
             // Azure and Vault decrypt without these permissions, so nothing else would report it.
-            Err(error @ KmsError::NotAllowed { action: "get" | "encrypt", .. }) => return Err(refused("", &error)),
+            Err(error @ KmsError::NotAllowed { action: "get" | "encrypt", .. }) => return Err(to_refused("", &error)),
             Ok(false) | Err(_) => return Ok(seal.clone()),
         }
         let new = self.encrypt(seal, cluster, key, is_one_of_several).await?;
         // A rotation takes time to reach all of a service. Until then, each try would be a new generation of the file.
-        let is_still_old = self.is_rotated(&new, cluster, is_one_of_several).await.map_err(|error| refused("", &error))?;
+        let is_still_old = self.is_rotated(&new, cluster, is_one_of_several).await.map_err(|error| to_refused("", &error))?;
         Ok(if is_still_old { seal.clone() } else { new })
     }
 
     async fn is_rotated(&self, seal: &KmsSeal, cluster: [u8; 16], is_one_of_several: bool) -> Result<bool, KmsError> {
-        let (seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::of_cluster(cluster));
-        let kms = kms_clients::connect(&seal, &self.config, &self.ambient, MAKING).await?;
+        let (seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::for_cluster(cluster));
+        let kms = kms_clients::connect(&seal, &self.config, &self.platform, CREATE_TIMEOUTS).await?;
         kms.is_rotated(&seal.kms.encrypted_seal_key, &context).await
     }
 
     pub(super) fn entropy(&self) -> Arc<dyn Entropy> {
-        self.ambient.entropy.clone()
+        self.platform.entropy.clone()
     }
 
     /// Encrypts `key` with the KMS key of `seal`, and decrypts it again: a seal that this node cannot open is not created.
@@ -125,9 +125,9 @@ impl Keeper {
         is_one_of_several: bool,
     ) -> Result<KmsSeal, Refused> {
         let name = if is_one_of_several { format!("{}: ", seal.name()) } else { String::new() };
-        let refused = |error: KmsError| refused(&name, &error);
-        let (mut seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::of_cluster(cluster));
-        let kms = kms_clients::connect(&seal, &self.config, &self.ambient, MAKING).await.map_err(refused)?;
+        let refused = |error: KmsError| to_refused(&name, &error);
+        let (mut seal, context) = (kms_clients::locate(seal, &self.config, is_one_of_several), Context::for_cluster(cluster));
+        let kms = kms_clients::connect(&seal, &self.config, &self.platform, CREATE_TIMEOUTS).await.map_err(refused)?;
         seal.kms.encrypted_seal_key = kms.encrypt(key, &context).await.map_err(refused)?;
         if kms.decrypt(&seal.kms.encrypted_seal_key, &context).await.map_err(refused)? != *key {
             return Err(Refused::failed_precondition(
@@ -138,11 +138,11 @@ impl Keeper {
     }
 
     /// Opens the file with the first of its KMS keys that works, starting with this node's own.
-    pub async fn open(&self, file: &SealFile) -> Result<Unsealed, Unopened> {
+    pub async fn open(&self, file: &SealFile) -> Result<Unsealed, KmsUnsealError> {
         let (mut seals, mut failures) = (file.kms_seals(), Vec::new());
         seals.sort_by_key(|seal| !self.is_own(seal));
         match seals[..] {
-            [] => return Err(Unopened::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()))),
+            [] => return Err(KmsUnsealError::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()))),
             [only] => return self.open_with(file, only).await,
             _ => {}
         }
@@ -152,59 +152,63 @@ impl Keeper {
                 Err(why) => failures.push(format!("{}: {why}", seal.name())),
             }
         }
-        Err(Unopened::All(failures.join("; ")))
+        Err(KmsUnsealError::All(failures.join("; ")))
     }
 
     /// Opens the file with this one of its KMS keys.
-    pub async fn open_with(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, Unopened> {
+    pub async fn open_with(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, KmsUnsealError> {
         let located = kms_clients::locate(seal, &self.config, file.kms_seals().len() > 1);
         let replica = kms_clients::local_replica(seal, &self.config).filter(|replica| *replica != located);
         match (self.open_at(file, &located).await, replica) {
             (Err(first), Some(replica)) => self
                 .open_at(file, &replica)
                 .await
-                .map_err(|second| Unopened::All(format!("{first}; in this node's region: {second}"))),
+                .map_err(|second| KmsUnsealError::All(format!("{first}; in this node's region: {second}"))),
             (opened, _) => opened,
         }
     }
 
-    async fn open_at(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, Unopened> {
-        let kms = kms_clients::connect(seal, &self.config, &self.ambient, Patience::default()).await?;
-        let key = kms.decrypt(&seal.kms.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?;
-        unseal_key::open(file, file.seal_key(key)).map_err(Unopened::Seal)
+    async fn open_at(&self, file: &SealFile, seal: &KmsSeal) -> Result<Unsealed, KmsUnsealError> {
+        let kms = kms_clients::connect(seal, &self.config, &self.platform, Timeouts::default()).await?;
+        let key = kms.decrypt(&seal.kms.encrypted_seal_key, &Context::for_cluster(file.cluster())).await?;
+        unseal_key::open(file, file.seal_key(key)).map_err(KmsUnsealError::Seal)
     }
 
     /// The seal key as `holdfast operator root` takes it, from whoever may use the service's key.
-    pub async fn shown(&self, file: &SealFile) -> Result<Zeroizing<String>, Unopened> {
+    pub async fn export_key(&self, file: &SealFile) -> Result<Zeroizing<String>, KmsUnsealError> {
         Ok(Zeroizing::new(hex::encode(self.open(file).await?.key.key().expose())))
     }
 
     /// Opens the seal of the node as soon as it has one that a service keeps, and the service answers.
-    pub async fn unseal(&self, desk: &SealDesk) -> Unsealed {
+    pub async fn unseal(&self, manager: &SealManager) -> Unsealed {
         let mut backoff = RETRY;
         loop {
-            let file = desk.awaits_service().await;
+            let file = manager.wait_for_kms_seal().await;
             // Somebody who asks while the service is slow to answer is not forgotten.
-            let mut asked = desk.watch_service();
+            let mut requests = manager.watch_auto_unseal();
             match self.open(&file).await {
-                Ok(unsealed) if desk.opening(&unsealed) => return unsealed,
+                Ok(unsealed) if manager.begin_unseal(&unsealed) => return unsealed,
                 // An operator was faster.
                 Ok(_) => {}
                 Err(why) => {
                     let pause = backoff.next_delay();
                     tracing::warn!(%why, "the key management service did not open the seal: retrying in {pause:?}");
-                    desk.trouble(format!("{} (see this node's log); retrying in {} s", why.briefly(), pause.as_secs()));
+                    manager.set_unseal_error(format!(
+                        "{} (see this node's log); retrying in {} s",
+                        why.summary(),
+                        pause.as_secs()
+                    ));
                     // Somebody who knows that it is back need not wait.
-                    let _ = tokio::time::timeout(pause, asked.changed()).await;
+                    let _ = tokio::time::timeout(pause, requests.changed()).await;
                 }
             }
         }
     }
 }
 
-fn refused(prefix: &str, error: &KmsError) -> Refused {
-    let words = format!("{prefix}{error}");
-    if error.is_passing() { Refused::unavailable(words) } else { Refused::failed_precondition(words) }
+fn to_refused(prefix: &str, error: &KmsError) -> Refused {
+    let message = format!("{prefix}{error}");
+    if error.is_transient() { Refused::unavailable(message) } else { Refused::failed_precondition(message) }
 }
 
 #[cfg(test)]
@@ -213,37 +217,37 @@ mod tests {
     use crate::key_services::KeyServices;
     use crate::seal::SealSpec;
     use crate::status::Code;
-    use node_kms::memory::{MemoryKms, Mood};
-    use node_kms::{Answer, AwsSettings, Kms};
+    use node_kms::memory::{KmsMode, MemoryKms};
+    use node_kms::{AwsSettings, Kms, KmsFuture};
     use storage_crypto::SealKey;
     use storage_crypto::entropy::OsEntropy;
-    use storage_crypto::root_keyring::Ring;
+    use storage_crypto::root_keyring::Keyring;
 
     /// One service, whatever the settings name.
     struct One(Arc<MemoryKms>);
 
     impl KeyServices for One {
-        fn connect<'a>(&'a self, _settings: &'a AwsSettings) -> Answer<'a, Arc<dyn Kms>> {
+        fn connect<'a>(&'a self, _settings: &'a AwsSettings) -> KmsFuture<'a, Arc<dyn Kms>> {
             Box::pin(async move { Ok(self.0.clone() as Arc<dyn Kms>) })
         }
     }
 
     const CLUSTER: [u8; 16] = [7; 16];
 
-    fn service() -> (Keeper, Arc<MemoryKms>, Ambient) {
+    fn service() -> (SealKms, Arc<MemoryKms>, Platform) {
         let kms = Arc::new(MemoryKms::new("the key", Arc::new(OsEntropy)));
-        let ambient = Ambient { kms: Arc::new(One(kms.clone())), ..Ambient::real() };
-        (Keeper::of_test(&ambient), kms, ambient)
+        let ambient = Platform { kms: Arc::new(One(kms.clone())), ..Platform::real() };
+        (SealKms::for_test(&ambient), kms, ambient)
     }
 
-    async fn make(service: &Keeper, name: &str) -> Result<SealKey, Refused> {
+    async fn make(service: &SealKms, name: &str) -> Result<SealKey, Refused> {
         let spec = SealSpec::for_init(proto::v1::InitRequest { kms: name.into(), ..Default::default() })?;
         Ok(spec.create(service, CLUSTER).await?.key)
     }
 
-    async fn sealed(service: &Keeper) -> SealFile {
+    async fn sealed(service: &SealKms) -> SealFile {
         let key = make(service, "aws:alias/holdfast").await.unwrap();
-        SealFile::create(&key, &CLUSTER, &Ring::generate(&OsEntropy), 1, &OsEntropy).unwrap()
+        SealFile::create(&key, &CLUSTER, &Keyring::generate(&OsEntropy), 1, &OsEntropy).unwrap()
     }
 
     #[tokio::test]
@@ -259,11 +263,11 @@ mod tests {
     async fn whoever_may_use_the_service_shows_what_opens_the_seal() {
         let (service, _, _) = service();
         let file = sealed(&service).await;
-        let shown = service.shown(&file).await.unwrap();
-        let open = |text: &str| unseal_key::key_from(file.sealed_with(), &[Zeroizing::new(text.to_owned())]);
+        let shown = service.export_key(&file).await.unwrap();
+        let open = |text: &str| unseal_key::derive_for_seal(file.sealed_with(), &[Zeroizing::new(text.to_owned())]);
         assert!(file.open(&open(&shown).unwrap()).is_ok());
         assert!(file.open(&open(&"0".repeat(64)).unwrap()).is_err());
-        let none = unseal_key::key_from(file.sealed_with(), &[]).unwrap_err().to_string();
+        let none = unseal_key::derive_for_seal(file.sealed_with(), &[]).unwrap_err().to_string();
         assert!(none.contains("holdfastd seal-key") && open("none").is_err(), "{none}");
     }
 
@@ -274,9 +278,9 @@ mod tests {
         for named in ["", "aws:", "alias/holdfast", "vault:transit", "azure:a.b/key", "gcp:key", "pkcs11:token"] {
             assert_eq!(made(named).await.err().unwrap().code(), Code::InvalidArgument, "{named}");
         }
-        kms.be(Mood::Disabled);
+        kms.set_mode(KmsMode::Disabled);
         assert_eq!(made("aws:k").await.err().unwrap().code(), Code::FailedPrecondition);
-        kms.be(Mood::Unreachable);
+        kms.set_mode(KmsMode::Unreachable);
         assert_eq!(made("aws:k").await.err().unwrap().code(), Code::Unavailable);
     }
 
@@ -285,20 +289,20 @@ mod tests {
         let (service, kms, ambient) = service();
         let directory = tempfile::tempdir().unwrap();
         let file = sealed(&service).await;
-        let desk = SealDesk::of_test(directory.path(), &ambient, &file);
-        kms.be(Mood::Unreachable);
+        let desk = SealManager::for_test(directory.path(), &ambient, &file);
+        kms.set_mode(KmsMode::Unreachable);
         let mut unsealing = std::pin::pin!(service.unseal(&desk));
         assert!(futures::poll!(&mut unsealing).is_pending());
         let status = desk.status();
         assert_eq!((status.phase.as_str(), status.kind.as_str()), ("sealed", "aws-kms"));
         let said = "the key management service was not reached (see this node's log); retrying in 1 s";
         assert_eq!(status.trouble, said, "neither where the service is nor what it said");
-        desk.ask_service(None).unwrap();
+        desk.request_auto_unseal(None).unwrap();
         assert_eq!(desk.status().trouble, "", "the answer is not there yet");
         assert!(futures::poll!(&mut unsealing).is_pending());
         assert!(desk.status().trouble.ends_with("retrying in 2 s"), "{}", desk.status().trouble);
-        kms.be(Mood::Willing);
-        desk.ask_service(None).unwrap();
+        kms.set_mode(KmsMode::Available);
+        desk.request_auto_unseal(None).unwrap();
         let unsealed = unsealing.await;
         assert_eq!((unsealed.file, desk.status().phase.as_str()), (file, "unsealing"));
     }
@@ -307,15 +311,15 @@ mod tests {
     async fn a_service_opens_a_node_that_was_sealed_on_purpose_only_for_its_own_machine() {
         let (service, _, ambient) = service();
         let directory = tempfile::tempdir().unwrap();
-        let desk = SealDesk::of_test(directory.path(), &ambient, &sealed(&service).await);
-        desk.ask_to_seal().unwrap();
+        let desk = SealManager::for_test(directory.path(), &ambient, &sealed(&service).await);
+        desk.request_seal().unwrap();
         let mut unsealing = std::pin::pin!(service.unseal(&desk));
         assert!(futures::poll!(&mut unsealing).is_pending());
         assert_eq!(desk.status().trouble, "", "the service was not even asked");
-        let elsewhere = desk.ask_service(Some("192.0.2.1".parse().unwrap())).unwrap_err();
+        let elsewhere = desk.request_auto_unseal(Some("192.0.2.1".parse().unwrap())).unwrap_err();
         assert_eq!(elsewhere.code(), Code::PermissionDenied);
         assert!(futures::poll!(&mut unsealing).is_pending());
-        desk.ask_service(Some("127.0.0.1".parse().unwrap())).unwrap();
+        desk.request_auto_unseal(Some("127.0.0.1".parse().unwrap())).unwrap();
         unsealing.await;
     }
 }

@@ -1,7 +1,7 @@
 //! From the name of a KMS key and this node's settings to a client of its service.
 
 use crate::config::SealConfig;
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use crate::status::Refused;
 use node_adapters::{http_client, stores::StoreContext};
 use node_kms::aws::replica_in;
@@ -9,7 +9,7 @@ use node_kms::azure::{self, AzureKms};
 use node_kms::gcp::{self, GcpKms};
 use node_kms::pkcs11::{self, Pkcs11Access, Pkcs11Kms};
 use node_kms::transit::{self, TransitKms, VaultAccess};
-use node_kms::{AwsSettings, CloudAccess, Kms, KmsError, Patience};
+use node_kms::{AwsSettings, CloudAccess, Kms, KmsError, Timeouts};
 use std::sync::Arc;
 use storage_crypto::{KmsReference, KmsSeal, SealKind};
 
@@ -46,10 +46,11 @@ pub(super) fn locate(seal: &KmsSeal, config: &SealConfig, is_one_of_several: boo
     let mut kms = seal.kms.clone();
     if seal.kind == SealKind::AwsKms {
         let is_fixed = is_one_of_several || !kms.key_id.contains(":key/mrk-");
-        let of_arn = region_of(&seal.kms.key_id).filter(|_| is_fixed || (config.kms_region.is_none() && kms.region.is_none()));
-        let is_elsewhere = of_arn.zip(config.kms_region.as_deref()).is_some_and(|(own, set)| own != set);
-        kms.region = of_arn.map(str::to_owned).or_else(|| config.kms_region.clone()).or(kms.region);
-        kms.endpoint = config.kms_endpoint.clone().filter(|_| !is_elsewhere).or(kms.endpoint);
+        let arn_region =
+            region_of(&seal.kms.key_id).filter(|_| is_fixed || (config.kms_region.is_none() && kms.region.is_none()));
+        let is_other_region = arn_region.zip(config.kms_region.as_deref()).is_some_and(|(own, configured)| own != configured);
+        kms.region = arn_region.map(str::to_owned).or_else(|| config.kms_region.clone()).or(kms.region);
+        kms.endpoint = config.kms_endpoint.clone().filter(|_| !is_other_region).or(kms.endpoint);
     }
     KmsSeal { kind: seal.kind, kms }
 }
@@ -77,13 +78,13 @@ fn region_of(key_id: &str) -> Option<&str> {
 pub(super) async fn connect(
     seal: &KmsSeal,
     config: &SealConfig,
-    ambient: &Ambient,
-    patience: Patience,
+    platform: &Platform,
+    timeouts: Timeouts,
 ) -> Result<Arc<dyn Kms>, KmsError> {
-    let (key_id, timeout, config, clock) = (&seal.kms.key_id, patience.operation, config.clone(), ambient.clock.clone());
+    let (key_id, timeout, config, clock) = (&seal.kms.key_id, timeouts.operation, config.clone(), platform.clock.clone());
     let context = || StoreContext::new(http_client::builder(), Arc::new(move || clock.now().as_ms()));
     let kms: Arc<dyn Kms> = match seal.kind {
-        SealKind::AwsKms => ambient.kms.connect(&AwsSettings { patience, ..AwsSettings::from(&seal.kms) }).await?,
+        SealKind::AwsKms => platform.kms.connect(&AwsSettings { timeouts, ..AwsSettings::from(&seal.kms) }).await?,
         SealKind::VaultTransit => {
             let access = VaultAccess {
                 address: config.vault_address,
@@ -105,7 +106,7 @@ pub(super) async fn connect(
         }
         SealKind::Pkcs11 => {
             let access = Pkcs11Access { module: config.pkcs11_module, pin_file: config.pkcs11_pin_file };
-            Arc::new(Pkcs11Kms::connect(key_id, &access, ambient.entropy.clone(), timeout)?)
+            Arc::new(Pkcs11Kms::connect(key_id, &access, platform.entropy.clone(), timeout)?)
         }
         SealKind::KeyFile | SealKind::Passphrase | SealKind::Shamir => {
             return Err(KmsError::Settings(format!("a seal of kind {} uses none", seal.kind)));

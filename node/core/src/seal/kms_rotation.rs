@@ -4,7 +4,7 @@
 //! the old file opens new backups for as long as its version of the KMS key is enabled.
 
 use super::Rotation;
-use super::rekey::Staged;
+use super::rekey::StagedSeal;
 use super::store::Unsealed;
 use crate::status::Refused;
 use node_domain::operation::MAINTENANCE_LEVEL;
@@ -20,10 +20,10 @@ const RETRY: Backoff = Backoff::from_millis(4000, 300_000);
 impl Rotation {
     /// Follows the rotations of the seal's KMS keys while this node leads.
     pub async fn follow_kms_keys(self: Arc<Self>) {
-        let (interval, mut retry) = (self.keeper.check_interval(), RETRY);
+        let (interval, mut retry) = (self.kms.check_interval(), RETRY);
         loop {
             let is_upgraded = self.engine.view().state.members().level() >= MAINTENANCE_LEVEL;
-            let is_active = is_upgraded && self.check_leading().is_ok() && self.holdings.custody.file().has_kms();
+            let is_active = is_upgraded && self.check_leader().is_ok() && self.keys.seal_store.file().has_kms();
             let failure = if is_active { self.follow_once().await.err() } else { None };
             let pause = if let Some(why) = &failure {
                 tracing::warn!(%why, "the seal cannot follow the rotation of its KMS key");
@@ -32,22 +32,22 @@ impl Rotation {
                 retry = RETRY;
                 if is_active { interval } else { POLL_INTERVAL }
             };
-            *self.keeper.behind.lock() = failure.map(|why| why.to_string());
+            *self.kms.rewrap_error.lock() = failure.map(|why| why.to_string());
             tokio::time::sleep(pause).await;
         }
     }
 
     async fn follow_once(&self) -> Result<(), Refused> {
-        let held = self.holdings.custody.unsealed();
+        let current = self.keys.seal_store.unsealed();
         // While a member is down, this node can still find out whether its own keys were rotated.
         let remote = self.remote_kms_keys().await.unwrap_or_default();
-        let (old, key) = (held.file.kms_seals(), held.key.key());
+        let (old, key) = (current.file.kms_seals(), current.key.key());
         let (mut seals, mut result, mut has_changed) = (Vec::new(), Ok(()), false);
         for &seal in &old {
             let owner = remote.iter().find(|remote| remote.name == seal.name());
             let rewrapped = match owner {
-                Some(owner) => owner.rewrap(&self.keeper, key, old.len() > 1).await,
-                None => self.keeper.rewrap(seal, held.file.cluster(), key, old.len() > 1).await,
+                Some(owner) => owner.rewrap(&self.kms, key, old.len() > 1).await,
+                None => self.kms.rewrap(seal, current.file.cluster(), key, old.len() > 1).await,
             };
             // One key that fails does not hold back the others.
             let new = rewrapped.unwrap_or_else(|why| {
@@ -58,37 +58,39 @@ impl Rotation {
             seals.push(new);
         }
         if has_changed || self.is_unrecorded() {
-            self.install(&held, has_changed.then_some(seals)).await?;
+            self.install(&current, has_changed.then_some(seals)).await?;
         }
         result
     }
 
     /// Whether a change of the file was interrupted before every member had it.
     fn is_unrecorded(&self) -> bool {
-        self.engine.view().state.keys().seal().is_some_and(|seal| seal.generation < self.holdings.custody.generation())
+        self.engine.view().state.keys().seal().is_some_and(|seal| seal.generation < self.keys.seal_store.generation())
     }
 
     /// Puts `seals` in place of the KMS seals of `held`, and gives the file to every member.
-    async fn install(&self, held: &Unsealed, seals: Option<Vec<KmsSeal>>) -> Result<(), Refused> {
-        let turn = self.turn.lock().await;
-        self.check_leading()?;
-        let others = self.all_described().await?;
+    async fn install(&self, current: &Unsealed, seals: Option<Vec<KmsSeal>>) -> Result<(), Refused> {
+        let staged = self.staged.lock().await;
+        self.check_leader()?;
+        let others = self.sync_with_peers().await?;
         // A new generation would invalidate shares that an operator is about to confirm.
-        if turn.as_ref().is_some_and(Staged::is_pending) || self.holdings.custody.file() != held.file {
+        if staged.as_ref().is_some_and(StagedSeal::is_pending) || self.keys.seal_store.file() != current.file {
             return Err(failed("another change of the seal is in progress"));
         }
         if let Some(mut seals) = seals {
-            let key = match held.file.kms() {
-                Some(_) => SealKey::from_service(held.key.key().duplicate(), SealedWith::Kms(seals.remove(0))).map_err(failed)?,
-                None => held.key.duplicate(),
+            let key = match current.file.kms() {
+                Some(_) => {
+                    SealKey::from_service(current.key.key().duplicate(), SealedWith::Kms(seals.remove(0))).map_err(failed)?
+                }
+                None => current.key.duplicate(),
             };
-            let (key, custody) = (key.with_additional(seals).map_err(failed)?, self.holdings.custody.clone());
-            raft::offload(move || custody.reseal(key)).await.map_err(failed)?.map_err(failed)?;
+            let (key, seal_store) = (key.with_additional(seals).map_err(failed)?, self.keys.seal_store.clone());
+            raft::offload(move || seal_store.reseal(key)).await.map_err(failed)?.map_err(failed)?;
         } else if !self.is_unrecorded() {
             return Ok(());
         }
-        self.hand_to(others.iter().map(|(member, _)| member)).await?;
-        self.journal_seal().await.map(drop)
+        self.distribute(others.iter().map(|(member, _)| member)).await?;
+        self.record_seal().await.map(drop)
     }
 }
 

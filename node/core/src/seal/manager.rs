@@ -2,17 +2,17 @@
 
 mod init;
 
-use super::kms::Keeper;
-use super::rate_limit::Attempts;
+use super::kms::SealKms;
+use super::rate_limit::UnsealLimiter;
 use super::setup_code;
-use super::share_pool::{self, Gathering, Origin};
-use super::store::{Custody, Unsealed, about};
-use super::unseal_key::{self, Given};
-use super::without_quorum::SealedAlone;
+use super::share_pool::{self, Origin, SharePool};
+use super::store::{SealStore, Unsealed, seal_metadata};
+use super::unseal_key::{self, UnsealInput};
+use super::without_quorum::UnrecordedSeal;
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::engine::Sealing;
-use crate::platform::Ambient;
+use crate::engine::Barrier;
+use crate::platform::Platform;
 use crate::status::Refused;
 use parking_lot::Mutex;
 use proto::v1;
@@ -27,36 +27,36 @@ use zeroize::Zeroizing;
 pub const FIRST_START: &str = "first-start";
 
 /// The desk of one node's seal.
-pub struct SealDesk {
+pub struct SealManager {
     node: u64,
     seal_path: PathBuf,
-    data: PathBuf,
-    ambient: Ambient,
+    data_dir: PathBuf,
+    platform: Platform,
     phase: Mutex<Phase>,
-    attempts: Mutex<Attempts>,
+    attempts: Mutex<UnsealLimiter>,
     /// Opened seals go to whoever starts the node with them; nobody does in a node that was started unsealed.
-    opened: Option<mpsc::Sender<Unsealed>>,
-    asked_to_seal: watch::Sender<bool>,
+    unseal_sender: Option<mpsc::Sender<Unsealed>>,
+    seal_requested: watch::Sender<bool>,
     /// The service that keeps the seal key, where one does.
-    keeper: Keeper,
+    kms: SealKms,
     /// Whether that service is to be asked, and how often that was said anew: by a new phase, or by somebody.
-    service: watch::Sender<(bool, u64)>,
+    auto_unseal: watch::Sender<(bool, u64)>,
 }
 
 enum Phase {
     Uninitialized,
     Sealed {
         file: Box<SealFile>,
-        shares: Gathering,
-        trouble: String,
+        shares: SharePool,
+        last_error: String,
     },
     /// Opened; the node is starting.
-    Opening {
+    Unsealing {
         file: Box<SealFile>,
     },
     Unsealed {
-        custody: Arc<Custody>,
-        sealing: Arc<Sealing>,
+        seal_store: Arc<SealStore>,
+        barrier: Arc<Barrier>,
     },
     /// The node is stopping; its keys go with it.
     Sealing {
@@ -70,55 +70,59 @@ fn seal_to_open(phase: &Phase) -> Result<Option<Box<SealFile>>, Refused> {
         Phase::Sealed { file, .. } => Ok(Some(file.clone())),
         Phase::Uninitialized => Err(uninitialized()),
         Phase::Sealing { .. } => Err(Refused::unavailable("the node is being sealed: try again in a moment")),
-        Phase::Opening { .. } | Phase::Unsealed { .. } => Ok(None),
+        Phase::Unsealing { .. } | Phase::Unsealed { .. } => Ok(None),
     }
 }
 
-impl SealDesk {
+impl SealManager {
     /// The desk of a node, in the phase that its files say.
-    pub fn new(config: &Config, ambient: &Ambient, opened: Option<mpsc::Sender<Unsealed>>) -> Result<SealDesk, String> {
-        let phase = match own_seal(config)? {
+    pub fn new(
+        config: &Config,
+        platform: &Platform,
+        unseal_sender: Option<mpsc::Sender<Unsealed>>,
+    ) -> Result<SealManager, String> {
+        let phase = match load_node_seal(config)? {
             None => Phase::Uninitialized,
-            Some(file) => sealed(file),
+            Some(file) => sealed_phase(file),
         };
         match &phase {
             // A crash between the first keys and the end of the code leaves it here.
-            Phase::Sealed { .. } => setup_code::use_up(&*ambient.disk, &config.node.data),
-            _ if !setup_code::is_asked_for(&config.node.data) => tracing::warn!(
+            Phase::Sealed { .. } => setup_code::remove(&*platform.disk, &config.node.data),
+            _ if !setup_code::is_required(&config.node.data) => tracing::warn!(
                 "this node is not initialized and has no setup code, so anyone who reaches it first can initialize it; a new \
                  kit includes a setup code"
             ),
             _ => {}
         }
-        Ok(SealDesk {
+        Ok(SealManager {
             node: config.node.id,
             seal_path: config.seal.file.clone(),
-            data: config.node.data.clone(),
-            ambient: ambient.clone(),
+            data_dir: config.node.data.clone(),
+            platform: platform.clone(),
             phase: Mutex::new(phase),
-            attempts: Mutex::new(Attempts::new(Instant::now())),
-            opened,
-            asked_to_seal: watch::channel(false).0,
-            keeper: Keeper::new(ambient, &config.seal),
-            service: watch::channel((true, 0)).0,
+            attempts: Mutex::new(UnsealLimiter::new(Instant::now())),
+            unseal_sender,
+            seal_requested: watch::channel(false).0,
+            kms: SealKms::new(platform, &config.seal),
+            auto_unseal: watch::channel((true, 0)).0,
         })
     }
 
     /// The service that keeps the seal key, where one does.
-    pub fn keeper(&self) -> &Keeper {
-        &self.keeper
+    pub fn kms(&self) -> &SealKms {
+        &self.kms
     }
 
     /// Waits until the node is sealed by a seal that a service is to open: not while it was sealed on purpose. That seal.
-    pub(crate) async fn awaits_service(&self) -> SealFile {
-        let mut service = self.service.subscribe();
+    pub(crate) async fn wait_for_kms_seal(&self) -> SealFile {
+        let mut auto_unseal = self.auto_unseal.subscribe();
         loop {
-            let wanted = service.borrow_and_update().0;
-            if let Some(file) = self.sealed_file().filter(|file| wanted && file.has_kms()) {
+            let enabled = auto_unseal.borrow_and_update().0;
+            if let Some(file) = self.sealed_file().filter(|file| enabled && file.has_kms()) {
                 return file;
             }
             // The sender lives as long as `self`, so waiting cannot fail.
-            let _ = service.changed().await;
+            let _ = auto_unseal.changed().await;
         }
     }
 
@@ -128,8 +132,8 @@ impl SealDesk {
     }
 
     /// Changes when somebody has the service asked, from now on, or the phase does.
-    pub(crate) fn watch_service(&self) -> watch::Receiver<(bool, u64)> {
-        self.service.subscribe()
+    pub(crate) fn watch_auto_unseal(&self) -> watch::Receiver<(bool, u64)> {
+        self.auto_unseal.subscribe()
     }
 
     /// Has the service asked now, though the node was sealed on purpose or the service did not open the seal before: until it answers,
@@ -137,9 +141,9 @@ impl SealDesk {
     ///
     /// # Errors
     /// When it was sealed on purpose and somebody elsewhere asks: no key shows who he is, and it may have been sealed because of him.
-    pub fn ask_service(&self, origin: Origin) -> Result<(), Refused> {
+    pub fn request_auto_unseal(&self, origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
-        if !self.service.borrow().0 && !share_pool::is_here(origin) {
+        if !self.auto_unseal.borrow().0 && !share_pool::is_local(origin) {
             return Err(Refused::permission_denied(
                 "this node was sealed on purpose, and auto-unseal would open it for any caller: unseal it from the node's own \
                  machine, or restart it",
@@ -152,36 +156,36 @@ impl SealDesk {
                     file.kind()
                 )));
             }
-            Phase::Sealed { trouble, .. } => trouble.clear(),
+            Phase::Sealed { last_error, .. } => last_error.clear(),
             _ => {}
         }
-        self.service.send_modify(|(wanted, said)| (*wanted, *said) = (true, *said + 1));
+        self.auto_unseal.send_modify(|(enabled, counter)| (*enabled, *counter) = (true, *counter + 1));
         Ok(())
     }
 
     /// The node is starting with a seal that its service opened.
     ///
     /// False if an operator has unsealed it meanwhile. Their seal must be used then, or it would stay queued and undo the next sealing.
-    pub(super) fn opening(&self, unsealed: &Unsealed) -> bool {
+    pub(super) fn begin_unseal(&self, unsealed: &Unsealed) -> bool {
         let mut phase = self.phase.lock();
         let is_sealed = matches!(*phase, Phase::Sealed { .. });
         if is_sealed {
-            *phase = Phase::Opening { file: Box::new(unsealed.file.clone()) };
+            *phase = Phase::Unsealing { file: Box::new(unsealed.file.clone()) };
         }
         is_sealed
     }
 
     /// The seal file of a node that is unsealed.
     pub fn unsealed_file(&self) -> Option<SealFile> {
-        let custody = match &*self.phase.lock() {
-            Phase::Unsealed { custody, .. } => custody.clone(),
+        let seal_store = match &*self.phase.lock() {
+            Phase::Unsealed { seal_store, .. } => seal_store.clone(),
             _ => return None,
         };
-        Some(custody.file())
+        Some(seal_store.file())
     }
 
-    fn is_sealed_now(&self) {
-        self.service.send_modify(|(_, said)| *said += 1);
+    fn notify_sealed(&self) {
+        self.auto_unseal.send_modify(|(_, counter)| *counter += 1);
     }
 
     /// The sealed file, where there is one and the node is sealed.
@@ -193,70 +197,70 @@ impl SealDesk {
     }
 
     /// Says why the node did not unseal by itself, in general words: everybody may ask for them.
-    pub fn trouble(&self, what: String) {
-        if let Phase::Sealed { trouble, .. } = &mut *self.phase.lock() {
-            *trouble = what;
+    pub fn set_unseal_error(&self, message: String) {
+        if let Phase::Sealed { last_error, .. } = &mut *self.phase.lock() {
+            *last_error = message;
         }
     }
 
     /// The node runs with this seal.
-    pub fn unsealed(&self, custody: Arc<Custody>, sealing: Arc<Sealing>) {
-        self.asked_to_seal.send_replace(false);
-        self.service.send_modify(|(wanted, _)| *wanted = true);
-        *self.phase.lock() = Phase::Unsealed { custody, sealing };
+    pub fn finish_unseal(&self, seal_store: Arc<SealStore>, barrier: Arc<Barrier>) {
+        self.seal_requested.send_replace(false);
+        self.auto_unseal.send_modify(|(enabled, _)| *enabled = true);
+        *self.phase.lock() = Phase::Unsealed { seal_store, barrier };
     }
 
     /// The node is about to forget its keys: what the desk knows of them goes now.
-    pub fn sealing(&self) {
+    pub fn begin_seal(&self) {
         let mut phase = self.phase.lock();
-        if let Phase::Unsealed { custody, .. } = &*phase {
-            let file = Box::new(custody.file());
+        if let Phase::Unsealed { seal_store, .. } = &*phase {
+            let file = Box::new(seal_store.file());
             *phase = Phase::Sealing { file };
         }
     }
 
     /// The node has forgotten its keys.
-    pub fn sealed_again(&self) -> Result<(), String> {
+    pub fn finish_seal(&self) -> Result<(), String> {
         let file = read_seal(&self.seal_path)?.ok_or_else(|| format!("{} is gone", self.seal_path.display()))?;
-        *self.phase.lock() = sealed(file);
-        self.is_sealed_now();
+        *self.phase.lock() = sealed_phase(file);
+        self.notify_sealed();
         Ok(())
     }
 
     /// What the node reads the time from.
     pub fn clock(&self) -> Arc<dyn Clock> {
-        self.ambient.clock.clone()
+        self.platform.clock.clone()
     }
 
     /// Whether the node can go on without its keys.
     pub fn check_sealable(&self) -> Result<(), Refused> {
-        match self.opened {
+        match self.unseal_sender {
             Some(_) => Ok(()),
             None => Err(Refused::failed_precondition("a development node cannot be sealed: stop it instead")),
         }
     }
 
     /// Notes that the node is sealed without a record of it. Blocking.
-    pub fn note(&self, alone: &SealedAlone) -> Result<(), Refused> {
-        let written = alone.write(&*self.ambient.disk, &self.data);
+    pub fn write_marker(&self, marker: &UnrecordedSeal) -> Result<(), Refused> {
+        let written = marker.write(&*self.platform.disk, &self.data_dir);
         written.map_err(|error| {
             Refused::internal(format!("cannot save the marker that this node was sealed without an audit record: {error}"))
         })
     }
 
     /// Asks for the keys to be forgotten.
-    pub fn ask_to_seal(&self) -> Result<(), Refused> {
+    pub fn request_seal(&self) -> Result<(), Refused> {
         self.check_sealable()?;
-        self.service.send_modify(|(wanted, _)| *wanted = false);
-        self.asked_to_seal.send_replace(true);
+        self.auto_unseal.send_modify(|(enabled, _)| *enabled = false);
+        self.seal_requested.send_replace(true);
         Ok(())
     }
 
     /// Waits until somebody asks for the keys to be forgotten.
-    pub async fn asked_to_seal(&self) {
-        let mut asked = self.asked_to_seal.subscribe();
+    pub async fn seal_requested(&self) {
+        let mut requested = self.seal_requested.subscribe();
         // The sender lives as long as `self`, so waiting cannot fail.
-        let _ = asked.wait_for(|asked| *asked).await;
+        let _ = requested.wait_for(|requested| *requested).await;
     }
 
     /// Where the node stands, in words that anybody may read.
@@ -270,48 +274,53 @@ impl SealDesk {
         };
         match &*self.phase.lock() {
             Phase::Uninitialized => v1::SealStatusResponse { phase: "uninitialized".into(), ..empty },
-            Phase::Sealed { file, shares, trouble } => {
-                let progress = u32::try_from(shares.have()).unwrap_or(u32::MAX);
-                v1::SealStatusResponse { phase: "sealed".into(), progress, trouble: trouble.clone(), ..described(file, empty) }
+            Phase::Sealed { file, shares, last_error } => {
+                let progress = u32::try_from(shares.progress()).unwrap_or(u32::MAX);
+                v1::SealStatusResponse {
+                    phase: "sealed".into(),
+                    progress,
+                    trouble: last_error.clone(),
+                    ..with_seal_details(file, empty)
+                }
             }
-            Phase::Opening { file } => v1::SealStatusResponse { phase: "unsealing".into(), ..described(file, empty) },
-            Phase::Sealing { file } => v1::SealStatusResponse { phase: "sealing".into(), ..described(file, empty) },
-            Phase::Unsealed { custody, sealing } => v1::SealStatusResponse {
+            Phase::Unsealing { file } => v1::SealStatusResponse { phase: "unsealing".into(), ..with_seal_details(file, empty) },
+            Phase::Sealing { file } => v1::SealStatusResponse { phase: "sealing".into(), ..with_seal_details(file, empty) },
+            Phase::Unsealed { seal_store, barrier } => v1::SealStatusResponse {
                 phase: "unsealed".into(),
-                root_versions: custody.roots(),
-                root_version: sealing.root_version(),
-                ..described(&custody.file(), empty)
+                root_versions: seal_store.roots(),
+                root_version: barrier.root_version(),
+                ..with_seal_details(&seal_store.file(), empty)
             },
         }
     }
 
     /// Takes a share, a passphrase or a key. When it is enough, the node starts. Blocking.
-    pub fn unseal(&self, given: Given, origin: Origin) -> Result<(), Refused> {
+    pub fn unseal(&self, credential: UnsealInput, origin: Origin) -> Result<(), Refused> {
         let refused = |why: String| Refused::invalid_argument(why);
         let Some(file) = seal_to_open(&self.phase.lock())? else { return Ok(()) };
-        if let (SealedWith::Shamir(set), Given::Share(text)) = (file.sealed_with(), &given) {
+        if let (SealedWith::Shamir(set), UnsealInput::Share(text)) = (file.sealed_with(), &credential) {
             // What is no share is told so, and takes from nobody's measure.
             share_pool::check(set, text).map_err(|error| refused(error.to_string()))?;
             self.attempts.lock().take(origin)?;
-            self.take_share(text, origin)?;
-            if !self.has_shares_that_do_not_fit() {
-                self.attempts.lock().give_back(origin);
+            self.add_share(text, origin)?;
+            if !self.has_mismatched_shares() {
+                self.attempts.lock().refund(origin);
             }
             return Ok(());
         }
         self.attempts.lock().take(origin)?;
         // It may take long: meanwhile the node tells where it stands.
-        let key = unseal_key::key_of(&file, &given).map_err(|error| error.answer(refused))?;
+        let key = unseal_key::from_input(&file, &credential).map_err(|error| error.into_refused(refused))?;
         let opened = unseal_key::open(&file, key).map_err(refused)?;
         let mut phase = self.phase.lock();
         match seal_to_open(&phase)? {
-            Some(now) if now == file => self.hand_on(&mut phase, opened),
+            Some(current) if current == file => self.start_node(&mut phase, opened),
             Some(_) => Err(Refused::unavailable("the seal was changed meanwhile: try again")),
             None => Ok(()),
         }
     }
 
-    fn take_share(&self, text: &str, origin: Origin) -> Result<(), Refused> {
+    fn add_share(&self, text: &str, origin: Origin) -> Result<(), Refused> {
         let refused = |why: String| Refused::invalid_argument(why);
         let mut phase = self.phase.lock();
         let Phase::Sealed { file, shares, .. } = &mut *phase else { return seal_to_open(&phase).map(drop) };
@@ -324,35 +333,38 @@ impl SealDesk {
         });
         let Some(key) = added? else { return Ok(()) };
         let opened = unseal_key::open(file, key).map_err(refused)?;
-        self.hand_on(&mut phase, opened)
+        self.start_node(&mut phase, opened)
     }
 
     /// Whether more shares were given than should be enough: then each further one is tried with many others.
-    fn has_shares_that_do_not_fit(&self) -> bool {
+    fn has_mismatched_shares(&self) -> bool {
         match &*self.phase.lock() {
-            Phase::Sealed { file, shares, .. } => file.shamir().is_some_and(|set| shares.have() >= usize::from(set.threshold)),
+            Phase::Sealed { file, shares, .. } => {
+                file.shamir().is_some_and(|set| shares.progress() >= usize::from(set.threshold))
+            }
             _ => false,
         }
     }
 
-    fn hand_on(&self, phase: &mut Phase, opened: Unsealed) -> Result<(), Refused> {
+    fn start_node(&self, phase: &mut Phase, opened: Unsealed) -> Result<(), Refused> {
         let file = Box::new(opened.file.clone());
-        let sender = self.opened.as_ref().ok_or_else(|| Refused::failed_precondition("this node was started unsealed"))?;
+        let sender = self.unseal_sender.as_ref().ok_or_else(|| Refused::failed_precondition("this node was started unsealed"))?;
         sender.try_send(opened).map_err(|_| Refused::unavailable("the node is starting already"))?;
-        *phase = Phase::Opening { file };
+        *phase = Phase::Unsealing { file };
         Ok(())
     }
 
     /// Whether these open the current seal, on a node that has opened it. Blocking.
-    pub fn prove(&self, current: &[Zeroizing<String>], origin: Origin) -> Result<(), Refused> {
+    pub fn verify_key(&self, credentials: &[Zeroizing<String>], origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
-        let custody = match &*self.phase.lock() {
-            Phase::Unsealed { custody, .. } => custody.clone(),
+        let seal_store = match &*self.phase.lock() {
+            Phase::Unsealed { seal_store, .. } => seal_store.clone(),
             _ => return Err(Refused::failed_precondition("this node is sealed: unseal it first")),
         };
-        let file = custody.file();
-        let proof = unseal_key::key_for(&file, current).map_err(|error| error.answer(Refused::permission_denied))?;
-        if custody.is_opened_by(&proof) {
+        let file = seal_store.file();
+        let proof =
+            unseal_key::derive_for_file(&file, credentials).map_err(|error| error.into_refused(Refused::permission_denied))?;
+        if seal_store.is_opened_by(&proof) {
             return Ok(());
         }
         Err(Refused::permission_denied(format!("this is not the {} of the current seal", file.kind())))
@@ -362,7 +374,7 @@ impl SealDesk {
     pub fn reset(&self, origin: Origin) -> Result<(), Refused> {
         self.attempts.lock().take(origin)?;
         if let Phase::Sealed { shares, .. } = &mut *self.phase.lock() {
-            shares.forget(origin);
+            shares.discard(origin);
         }
         Ok(())
     }
@@ -375,18 +387,18 @@ fn uninitialized() -> Refused {
     )
 }
 
-fn sealed(file: SealFile) -> Phase {
-    Phase::Sealed { file: Box::new(file), shares: Gathering::default(), trouble: String::new() }
+fn sealed_phase(file: SealFile) -> Phase {
+    Phase::Sealed { file: Box::new(file), shares: SharePool::default(), last_error: String::new() }
 }
 
 /// The seal file of a node; none where the node is still to get its first keys.
 ///
 /// # Errors
 /// When it cannot be read, or is missing beside the data of a node that had one.
-pub fn own_seal(config: &Config) -> Result<Option<SealFile>, String> {
+pub fn load_node_seal(config: &Config) -> Result<Option<SealFile>, String> {
     let (found, path) = (read_seal(&config.seal.file)?, config.seal.file.display());
-    match init::trace_of_keys(&config.node.data).filter(|_| found.is_none()) {
-        Some(trace) => Err(format!("seal file {path} is missing, and {trace} in the data directory says that this node had one")),
+    match init::find_existing_data(&config.node.data).filter(|_| found.is_none()) {
+        Some(name) => Err(format!("seal file {path} is missing, and {name} in the data directory says that this node had one")),
         None => Ok(found),
     }
 }
@@ -400,8 +412,8 @@ pub fn read_seal(path: &Path) -> Result<Option<SealFile>, String> {
     }
 }
 
-fn described(file: &SealFile, status: v1::SealStatusResponse) -> v1::SealStatusResponse {
-    let seal = about(file);
+fn with_seal_details(file: &SealFile, status: v1::SealStatusResponse) -> v1::SealStatusResponse {
+    let seal = seal_metadata(file);
     v1::SealStatusResponse {
         kind: file.kind().to_string(),
         additional_kinds: file.additional().iter().map(|seal| seal.kind.to_string()).collect(),
@@ -415,22 +427,22 @@ fn described(file: &SealFile, status: v1::SealStatusResponse) -> v1::SealStatusR
 }
 
 #[cfg(test)]
-impl SealDesk {
+impl SealManager {
     /// The desk of a sealed node, for tests of who opens its seal.
-    pub fn of_test(directory: &Path, ambient: &Ambient, file: &SealFile) -> SealDesk {
+    pub fn for_test(directory: &Path, ambient: &Platform, file: &SealFile) -> SealManager {
         let path = directory.join("seal.json");
         std::fs::write(&path, file.to_json()).expect("a fresh directory takes a file");
-        SealDesk {
+        SealManager {
             node: 1,
             seal_path: path,
-            data: directory.to_owned(),
-            ambient: ambient.clone(),
-            phase: Mutex::new(sealed(file.clone())),
-            attempts: Mutex::new(Attempts::new(Instant::now())),
-            opened: Some(mpsc::channel(1).0),
-            asked_to_seal: watch::channel(false).0,
-            keeper: Keeper::of_test(ambient),
-            service: watch::channel((true, 0)).0,
+            data_dir: directory.to_owned(),
+            platform: ambient.clone(),
+            phase: Mutex::new(sealed_phase(file.clone())),
+            attempts: Mutex::new(UnsealLimiter::new(Instant::now())),
+            unseal_sender: Some(mpsc::channel(1).0),
+            seal_requested: watch::channel(false).0,
+            kms: SealKms::for_test(ambient),
+            auto_unseal: watch::channel((true, 0)).0,
         }
     }
 }
@@ -439,18 +451,18 @@ impl SealDesk {
 mod tests {
     use super::*;
     use crate::status::Code;
-    use storage_crypto::{OsEntropy, Ring, SealKey};
+    use storage_crypto::{Keyring, OsEntropy, SealKey};
 
     #[test]
     fn whoever_brings_true_shares_again_and_again_uses_up_no_attempts_and_forged_ones_do() {
         let (key, shares) = SealKey::split(3, 5, &OsEntropy).unwrap();
-        let file = SealFile::create(&key, &[7; 16], &Ring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
+        let file = SealFile::create(&key, &[7; 16], &Keyring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
         let directory = tempfile::tempdir().unwrap();
-        let desk = SealDesk::of_test(directory.path(), &Ambient::real(), &file);
-        let give = |share: &str| desk.unseal(Given::Share(Zeroizing::new(share.to_owned())), None);
+        let desk = SealManager::for_test(directory.path(), &Platform::real(), &file);
+        let give = |share: &str| desk.unseal(UnsealInput::Share(Zeroizing::new(share.to_owned())), None);
         for _ in 0..20 {
             shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
-            *desk.phase.lock() = sealed(file.clone());
+            *desk.phase.lock() = sealed_phase(file.clone());
         }
         shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
         // The same share, once more each time.

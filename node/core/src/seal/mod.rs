@@ -23,8 +23,8 @@ pub mod unseal_key;
 pub mod without_quorum;
 
 pub use initial_state::PLAN_FILE;
-pub(crate) use initial_state::founding;
-pub use manager::SealDesk;
+pub(crate) use initial_state::initial_state;
+pub use manager::SealManager;
 pub use new_seal::{SealSpec, seal_names};
 pub use rotation::Rotation;
-pub use store::{Custody, Unsealed};
+pub use store::{SealStore, Unsealed};

@@ -3,11 +3,11 @@
 //! All seals of a file give the same seal key. Every change but an addition generates a new one, so that a seal that was removed
 //! opens no later file.
 
-use super::kms::Keeper;
+use super::kms::SealKms;
 use super::kms_clients;
 use super::remote_kms::RemoteKms;
 use super::store::Unsealed;
-use super::unseal_key::stretched;
+use super::unseal_key::stretch_passphrase;
 use crate::status::Refused;
 use futures::future::{Either, try_join_all};
 use node_domain::operation::RECOVERY_LEVEL;
@@ -51,7 +51,7 @@ impl SealSpec {
     }
 
     /// `kept` is the current seal, if the request keeps what it does not replace.
-    pub(super) fn parse(request: v1::RekeyRequest, mut kept: Option<Unsealed>) -> Result<SealSpec, Refused> {
+    pub(super) fn parse(request: v1::RekeyRequest, mut existing: Option<Unsealed>) -> Result<SealSpec, Refused> {
         let names = Some(&request.kms).filter(|name| !name.is_empty()).into_iter().chain(&request.additional_kms);
         let mut kms = names.map(|name| kms_clients::parse(name)).collect::<Result<Vec<_>, _>>()?;
         let offline = match (request.shares, request.passphrase.is_empty(), request.key_file) {
@@ -66,10 +66,10 @@ impl SealSpec {
                 ));
             }
         };
-        if let Some(replaced) = kept.take_if(|_| offline.is_some()) {
+        if let Some(replaced) = existing.take_if(|_| offline.is_some()) {
             kms = replaced.file.kms_seals().into_iter().cloned().chain(kms).collect();
         }
-        let spec = SealSpec { offline, kms, extended: kept, remote: Vec::new() };
+        let spec = SealSpec { offline, kms, extended: existing, remote: Vec::new() };
         let names = spec.kms_names();
         if names.len() > KMS_SEALS_MAX {
             return Err(Refused::invalid_argument(format!("a cluster can have at most {KMS_SEALS_MAX} KMS keys as seals")));
@@ -107,29 +107,29 @@ impl SealSpec {
     }
 
     /// Generates the seal key, and has each new KMS key encrypt it. Nothing is stored.
-    pub async fn create(self, keeper: &Keeper, cluster: [u8; 16]) -> Result<NewSeal, Refused> {
-        let (is_one_of_several, entropy) = (self.kms_names().len() > 1, keeper.entropy());
+    pub async fn create(self, seal_kms: &SealKms, cluster: [u8; 16]) -> Result<NewSeal, Refused> {
+        let (is_one_of_several, entropy) = (self.kms_names().len() > 1, seal_kms.entropy());
         let (first, mut additional) = match (self.offline, self.extended) {
             (Some(offline), _) => {
-                let made = tokio::task::spawn_blocking(move || offline.create(&*entropy)).await;
-                (Some(made.map_err(|error| Refused::internal(error.to_string()))??), Vec::new())
+                let created = tokio::task::spawn_blocking(move || offline.create(&*entropy)).await;
+                (Some(created.map_err(|error| Refused::internal(error.to_string()))??), Vec::new())
             }
-            (None, Some(current)) => (Some(NewSeal::of(current.key)), current.file.additional().to_vec()),
+            (None, Some(current)) => (Some(NewSeal::new(current.key)), current.file.additional().to_vec()),
             (None, None) => (None, Vec::new()),
         };
-        let key = first.as_ref().map_or_else(|| Key::generate(&*keeper.entropy()), |first| first.key.key().duplicate());
+        let key = first.as_ref().map_or_else(|| Key::generate(&*seal_kms.entropy()), |first| first.key.key().duplicate());
         let mut encrypted = Vec::new();
         for seal in &self.kms {
             encrypted.push(match self.remote.iter().find(|remote| remote.name == seal.name()) {
-                Some(remote) => Either::Left(remote.encrypt(keeper, &key, is_one_of_several)),
-                None => Either::Right(keeper.encrypt(seal, cluster, &key, is_one_of_several)),
+                Some(remote) => Either::Left(remote.encrypt(seal_kms, &key, is_one_of_several)),
+                None => Either::Right(seal_kms.encrypt(seal, cluster, &key, is_one_of_several)),
             });
         }
         additional.extend(try_join_all(encrypted).await?);
         let first = match first {
             Some(first) => first,
             // `parse` has refused a request without any seal.
-            None => NewSeal::of(SealKey::from_service(key, SealedWith::Kms(additional.remove(0))).map_err(invalid)?),
+            None => NewSeal::new(SealKey::from_service(key, SealedWith::Kms(additional.remove(0))).map_err(invalid)?),
         };
         Ok(NewSeal { key: first.key.with_additional(additional).map_err(invalid)?, ..first })
     }
@@ -146,7 +146,7 @@ pub fn seal_names(file: &SealFile) -> Vec<String> {
 }
 
 impl NewSeal {
-    fn of(key: SealKey) -> NewSeal {
+    fn new(key: SealKey) -> NewSeal {
         NewSeal { key, shares: Vec::new(), key_file: Zeroizing::default() }
     }
 }
@@ -158,15 +158,15 @@ impl OfflineSeal {
             OfflineSeal::Shares { shares, threshold } => {
                 let number = |number: u32| u8::try_from(number).unwrap_or(u8::MAX);
                 let (key, shares) = SealKey::split(number(threshold), number(shares), entropy).map_err(invalid)?;
-                Ok(NewSeal { shares: shares.iter().map(Share::text).collect(), ..NewSeal::of(key) })
+                Ok(NewSeal { shares: shares.iter().map(Share::text).collect(), ..NewSeal::new(key) })
             }
             OfflineSeal::Passphrase(text) => {
-                stretched(&text, &Kdf::new(entropy)).map(NewSeal::of).map_err(|error| error.answer(invalid))
+                stretch_passphrase(&text, &Kdf::new(entropy)).map(NewSeal::new).map_err(|error| error.into_refused(invalid))
             }
             OfflineSeal::KeyFile => {
                 let key_file = SealKey::generate_key_file(entropy);
                 let key = SealKey::from_key_file(&key_file).map_err(invalid)?;
-                Ok(NewSeal { key_file, ..NewSeal::of(key) })
+                Ok(NewSeal { key_file, ..NewSeal::new(key) })
             }
         }
     }

@@ -1,11 +1,11 @@
 //! Seal files between members: what a node tells the others, and how it asks them. Both have proven that they hold the ring, and the keys are
 //! sealed besides.
 
-use super::kms::Keeper;
-use super::{Custody, remote_kms};
+use super::kms::SealKms;
+use super::{SealStore, remote_kms};
 use crate::engine::snapshots::Snapshots;
-use crate::engine::{Published, Sealing};
-use crate::members::all_prove;
+use crate::engine::{Barrier, PublishedView};
+use crate::members::requires_proof;
 use proto::peer::v1 as peer;
 use proto::peer::v1::keys_client::KeysClient;
 use proto::peer::v1::keys_server::{Keys, KeysServer};
@@ -17,70 +17,70 @@ use std::time::Duration;
 use tonic::{Request, Response, Status};
 
 /// How long another member may take to answer; it makes a file durable meanwhile.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What this node needs of the ring, and where it lies.
 #[derive(Clone)]
-pub struct Holdings {
-    pub custody: Arc<Custody>,
-    pub sealing: Arc<Sealing>,
+pub struct NodeKeys {
+    pub seal_store: Arc<SealStore>,
+    pub barrier: Arc<Barrier>,
     pub snapshots: Arc<Snapshots>,
-    pub published: Arc<Published>,
+    pub published: Arc<PublishedView>,
 }
 
-impl Holdings {
+impl NodeKeys {
     /// Versions of the root key without which this node could not read something. Reads headers of files: blocking.
-    pub fn needed(&self) -> std::io::Result<BTreeSet<u32>> {
+    pub fn roots_needed(&self) -> std::io::Result<BTreeSet<u32>> {
         let mut needed = self.snapshots.roots()?;
-        needed.extend(self.sealing.roots_in(&self.published.view().state));
+        needed.extend(self.barrier.roots_in(&self.published.view().state));
         Ok(needed)
     }
 
     /// This node's seal file for another member, and the key that opens it, in a form that every member reads.
     pub(crate) fn offer(&self) -> (Vec<u8>, Vec<u8>) {
-        if all_prove(&self.published.view().state) { self.custody.offer() } else { self.custody.offer_to_older() }
+        if requires_proof(&self.published.view().state) { self.seal_store.offer() } else { self.seal_store.offer_to_older() }
     }
 
     /// Takes another node's seal file.
     pub async fn adopt(&self, file: Vec<u8>, handover: Vec<u8>) -> Result<u64, String> {
-        let holdings = self.clone();
+        let keys = self.clone();
         let adopted = raft::offload(move || {
-            let needed = holdings.needed().map_err(|error| error.to_string())?;
-            let root = holdings.sealing.root_version();
-            holdings.custody.adopt(&file, &handover, &needed, root).map_err(|error| error.to_string())
+            let needed = keys.roots_needed().map_err(|error| error.to_string())?;
+            let root = keys.barrier.root_version();
+            keys.seal_store.adopt(&file, &handover, &needed, root).map_err(|error| error.to_string())
         });
         adopted.await.map_err(|error| error.to_string())?
     }
 }
 
 /// The service on the port for other nodes.
-pub fn keys_service(holdings: Holdings, keeper: Keeper) -> KeysServer<KeysService> {
-    KeysServer::new(KeysService { holdings, keeper })
+pub fn keys_service(keys: NodeKeys, kms: SealKms) -> KeysServer<KeysService> {
+    KeysServer::new(KeysService { keys, kms })
 }
 
 pub struct KeysService {
-    holdings: Holdings,
-    keeper: Keeper,
+    keys: NodeKeys,
+    kms: SealKms,
 }
 
 #[tonic::async_trait]
 impl Keys for KeysService {
     async fn describe(&self, _request: Request<peer::DescribeRequest>) -> Result<Response<peer::DescribeResponse>, Status> {
-        let holdings = self.holdings.clone();
-        let needed = raft::offload(move || holdings.needed()).await;
+        let keys = self.keys.clone();
+        let needed = raft::offload(move || keys.roots_needed()).await;
         let needed = needed.map_err(|error| Status::internal(error.to_string()))?;
         let needed = needed.map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(peer::DescribeResponse {
-            generation: self.holdings.custody.generation(),
-            root_versions: self.holdings.custody.roots(),
+            generation: self.keys.seal_store.generation(),
+            root_versions: self.keys.seal_store.roots(),
             roots_needed: needed.into_iter().collect(),
-            own_kms_key: self.keeper.config().own_kms_key.clone().unwrap_or_default(),
+            own_kms_key: self.kms.config().own_kms_key.clone().unwrap_or_default(),
         }))
     }
 
     async fn adopt(&self, request: Request<peer::AdoptRequest>) -> Result<Response<peer::AdoptResponse>, Status> {
         let peer::AdoptRequest { seal_file, handover } = request.into_inner();
-        let adopted = self.holdings.adopt(seal_file.to_vec(), handover.to_vec()).await;
+        let adopted = self.keys.adopt(seal_file.to_vec(), handover.to_vec()).await;
         adopted.map(|generation| Response::new(peer::AdoptResponse { generation })).map_err(Status::failed_precondition)
     }
 
@@ -88,11 +88,11 @@ impl Keys for KeysService {
         &self,
         request: Request<peer::EncryptSealKeyRequest>,
     ) -> Result<Response<peer::EncryptSealKeyResponse>, Status> {
-        Ok(Response::new(remote_kms::encrypt_for_peer(&self.keeper, &self.holdings.custody, request.into_inner()).await?))
+        Ok(Response::new(remote_kms::encrypt_for_peer(&self.kms, &self.keys.seal_store, request.into_inner()).await?))
     }
 
     async fn fetch(&self, _request: Request<peer::FetchRequest>) -> Result<Response<peer::FetchResponse>, Status> {
-        let (seal_file, handover) = self.holdings.offer();
+        let (seal_file, handover) = self.keys.offer();
         Ok(Response::new(peer::FetchResponse { seal_file: seal_file.into(), handover: handover.into() }))
     }
 }
@@ -122,19 +122,19 @@ impl Peers {
         let mut client = self.client(member);
         // The first call after the other side began anew may only find out that the connection is gone.
         // Both share one timeout, or the client's deadline would pass before it learns which member is missing.
-        let described = async move {
+        let call = async move {
             match client.describe(peer::DescribeRequest {}).await {
                 Err(_) => client.describe(peer::DescribeRequest {}).await,
-                answer => answer,
+                response => response,
             }
         };
-        within(member, described).await
+        with_timeout(member, call).await
     }
 
     pub async fn adopt(&self, member: &MemberState, file: &[u8], handover: &[u8]) -> Result<u64, String> {
         let mut client = self.client(member);
         let request = peer::AdoptRequest { seal_file: file.to_vec().into(), handover: handover.to_vec().into() };
-        within(member, client.adopt(request)).await.map(|answer| answer.generation)
+        with_timeout(member, client.adopt(request)).await.map(|response| response.generation)
     }
 
     pub(super) async fn encrypt_seal_key(
@@ -143,21 +143,21 @@ impl Peers {
         request: peer::EncryptSealKeyRequest,
     ) -> Result<peer::EncryptSealKeyResponse, String> {
         let mut client = self.client(member);
-        within(member, client.encrypt_seal_key(request)).await
+        with_timeout(member, client.encrypt_seal_key(request)).await
     }
 
     pub async fn fetch(&self, member: &MemberState) -> Result<(Vec<u8>, Vec<u8>), String> {
         let mut client = self.client(member);
-        let answer = within(member, client.fetch(peer::FetchRequest {})).await?;
-        Ok((answer.seal_file.to_vec(), answer.handover.to_vec()))
+        let response = with_timeout(member, client.fetch(peer::FetchRequest {})).await?;
+        Ok((response.seal_file.to_vec(), response.handover.to_vec()))
     }
 }
 
-async fn within<T>(member: &MemberState, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, String> {
-    let place = || format!("node {} at {}", member.id, member.member.peer_address);
-    match tokio::time::timeout(PATIENCE, call).await {
-        Ok(Ok(answer)) => Ok(answer.into_inner()),
-        Ok(Err(status)) => Err(format!("{}: {}", place(), status.message())),
-        Err(_) => Err(format!("{}: no answer within {PATIENCE:?}", place())),
+async fn with_timeout<T>(member: &MemberState, call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, String> {
+    let peer_name = || format!("node {} at {}", member.id, member.member.peer_address);
+    match tokio::time::timeout(TIMEOUT, call).await {
+        Ok(Ok(response)) => Ok(response.into_inner()),
+        Ok(Err(status)) => Err(format!("{}: {}", peer_name(), status.message())),
+        Err(_) => Err(format!("{}: no answer within {TIMEOUT:?}", peer_name())),
     }
 }

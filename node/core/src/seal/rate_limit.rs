@@ -1,29 +1,29 @@
 //! How often a seal may be tried: each attempt may cost 64 MiB and half a second. All networks together have one measure, and each network
 //! less than that.
 
-use super::share_pool::{Origin, is_here};
+use super::share_pool::{Origin, is_local};
 use crate::network::network;
 use crate::status::Refused;
-use crate::unauthenticated::rate_limit::{Measure, Plan, Shares, UsedUp};
+use crate::unauthenticated::rate_limit::{Exhausted, NetworkLimiter, NetworkLimits, Rate};
 use tokio::time::Instant;
 
 /// Attempts at once, and how many come back each second.
-const ATTEMPTS: Plan = Plan {
-    all: Measure { most: 16.0, per_second: 2.0 },
-    each: Measure { most: 12.0, per_second: 1.0 },
-    kept: Measure { most: 8.0, per_second: 1.0 },
-    kept_each: Measure { most: 4.0, per_second: 1.0 / 60.0 },
+const ATTEMPTS: NetworkLimits = NetworkLimits {
+    global: Rate { burst: 16.0, per_second: 2.0 },
+    per_network: Rate { burst: 12.0, per_second: 1.0 },
+    reserve: Rate { burst: 8.0, per_second: 1.0 },
+    reserve_per_network: Rate { burst: 4.0, per_second: 1.0 / 60.0 },
 };
 
 /// What is left of the measures. The node's own machine has one for itself, so that people there always have their turn.
-pub(crate) struct Attempts {
-    elsewhere: Shares,
-    here: Shares,
+pub(crate) struct UnsealLimiter {
+    remote: NetworkLimiter,
+    local: NetworkLimiter,
 }
 
-impl Attempts {
-    pub(crate) fn new(now: Instant) -> Attempts {
-        Attempts { elsewhere: Shares::new(ATTEMPTS, now), here: Shares::new(ATTEMPTS, now) }
+impl UnsealLimiter {
+    pub(crate) fn new(now: Instant) -> UnsealLimiter {
+        UnsealLimiter { remote: NetworkLimiter::new(ATTEMPTS, now), local: NetworkLimiter::new(ATTEMPTS, now) }
     }
 
     /// Takes one attempt.
@@ -35,17 +35,17 @@ impl Attempts {
     }
 
     /// Gives an attempt back that has cost next to nothing.
-    pub(crate) fn give_back(&mut self, origin: Origin) {
-        let left = if is_here(origin) { &mut self.here } else { &mut self.elsewhere };
-        left.give_back(origin.map(network), 1.0, Instant::now());
+    pub(crate) fn refund(&mut self, origin: Origin) {
+        let budget = if is_local(origin) { &mut self.local } else { &mut self.remote };
+        budget.refund(origin.map(network), 1.0, Instant::now());
     }
 
     fn take_at(&mut self, origin: Origin, now: Instant) -> Result<(), Refused> {
-        let left = if is_here(origin) { &mut self.here } else { &mut self.elsewhere };
-        left.take(origin.map(network), 1.0, now).map_err(|used_up| {
-            Refused::resource_exhausted(match used_up {
-                UsedUp::Own(_) => "too many attempts to unseal from this address: try again in a second",
-                UsedUp::All(_) => "too many attempts to unseal: try again in a second",
+        let budget = if is_local(origin) { &mut self.local } else { &mut self.remote };
+        budget.take(origin.map(network), 1.0, now).map_err(|limit| {
+            Refused::resource_exhausted(match limit {
+                Exhausted::Network(_) => "too many attempts to unseal from this address: try again in a second",
+                Exhausted::Global(_) => "too many attempts to unseal: try again in a second",
             })
         })
     }
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn one_address_does_not_use_up_the_attempts_of_the_others() {
         let now = Instant::now();
-        let mut attempts = Attempts::new(now);
+        let mut attempts = UnsealLimiter::new(now);
         let taken = (0..20).filter(|_| attempts.take_at(address(1), now).is_ok()).count();
         assert_eq!(taken, 12);
         attempts.take_at(address(2), now).unwrap();
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn everybody_together_has_a_measure_too() {
         let now = Instant::now();
-        let mut attempts = Attempts::new(now);
+        let mut attempts = UnsealLimiter::new(now);
         let taken = (0..200).filter(|at| attempts.take_at(address(*at), now).is_ok()).count();
         assert_eq!(taken, 16 + 8);
     }
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn the_nodes_own_machine_has_its_turn_whatever_others_take() {
         let now = Instant::now();
-        let mut attempts = Attempts::new(now);
+        let mut attempts = UnsealLimiter::new(now);
         (0..=255).for_each(|last| while attempts.take_at(address(last), now).is_ok() {});
         assert!(attempts.take_at(address(7), now).is_err());
         attempts.take_at(Some("127.0.0.1".parse().unwrap()), now).unwrap();
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn addresses_that_go_on_asking_leave_something_for_one_that_comes() {
         let mut now = Instant::now();
-        let mut attempts = Attempts::new(now);
+        let mut attempts = UnsealLimiter::new(now);
         for _ in 0..60 {
             for last in 1..=3 {
                 while attempts.take_at(address(last), now).is_ok() {}
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_host_with_a_64_of_ipv6_has_the_attempts_of_one_network() {
         let now = Instant::now();
-        let mut attempts = Attempts::new(now);
+        let mut attempts = UnsealLimiter::new(now);
         let host = |host: u16| Some(format!("2001:db8::{host:x}").parse().unwrap());
         let taken = (0..200).filter(|at| attempts.take_at(host(*at), now).is_ok()).count();
         assert_eq!(taken, 12);

@@ -3,7 +3,7 @@
 
 use super::new_seal::{SealSpec, seal_names};
 use super::rotation::Rotation;
-use super::unseal_key::key_from;
+use super::unseal_key::derive_for_seal;
 use crate::fault;
 use crate::status::Refused;
 use proto::v1;
@@ -14,69 +14,70 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 /// How long a new seal waits to be proven.
-const STAGED_TIME: Duration = Duration::from_secs(15 * 60);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// A new seal that does not count yet.
-pub(crate) struct Staged {
+pub(crate) struct StagedSeal {
     id: String,
     key: SealKey,
     /// Whether it has new shares, a new passphrase or a new key file.
     needs_proof: bool,
     /// The seal that its maker was allowed to change. It takes the place of no other.
-    instead_of: SealFile,
-    since: Instant,
+    replaces: SealFile,
+    staged_at: Instant,
 }
 
-impl Staged {
+impl StagedSeal {
     /// Whether it can still be confirmed.
     pub(super) fn is_pending(&self) -> bool {
-        self.since.elapsed() < STAGED_TIME
+        self.staged_at.elapsed() < CONFIRM_TIMEOUT
     }
 }
 
-pub fn texts(given: &[String]) -> Vec<Zeroizing<String>> {
-    given.iter().map(|text| Zeroizing::new(text.clone())).collect()
+pub fn to_zeroizing(texts: &[String]) -> Vec<Zeroizing<String>> {
+    texts.iter().map(|text| Zeroizing::new(text.clone())).collect()
 }
 
 impl Rotation {
     /// Makes a new seal in place of `current`, which the caller is allowed to change. Nothing has changed when this returns.
     pub async fn stage(&self, request: v1::RekeyRequest, current: SealFile) -> Result<v1::RekeyResponse, Refused> {
-        let mut turn = self.turn.lock().await;
-        self.check_leading()?;
-        let kept = request.keep_others.then(|| self.holdings.custody.unsealed());
-        let spec = SealSpec::parse(request, kept)?;
+        let mut guard = self.staged.lock().await;
+        self.check_leader()?;
+        let existing = request.keep_others.then(|| self.keys.seal_store.unsealed());
+        let spec = SealSpec::parse(request, existing)?;
         spec.check_level(self.engine.view().state.members().level())?;
         let spec = spec.with_remote(self.remote_kms_keys().await?);
         let needs_proof = spec.has_offline_seal();
-        let made = spec.create(&self.keeper, current.cluster()).await?;
-        let planned = current.reseal(&made.key, &self.holdings.custody.unsealed().ring, &*self.keeper.entropy());
+        let new_seal = spec.create(&self.kms, current.cluster()).await?;
+        let planned = current.reseal(&new_seal.key, &self.keys.seal_store.unsealed().keyring, &*self.kms.entropy());
         let planned = planned.map_err(|error| Refused::failed_precondition(error.to_string()))?;
         let id = uuid::Uuid::new_v4().to_string();
-        let answer = v1::RekeyResponse {
+        let response = v1::RekeyResponse {
             id: id.clone(),
             seals: seal_names(&planned),
-            shares: made.shares.iter().map(|share| String::clone(share)).collect(),
-            key_file: String::clone(&made.key_file),
+            shares: new_seal.shares.iter().map(|share| String::clone(share)).collect(),
+            key_file: String::clone(&new_seal.key_file),
         };
-        *turn = Some(Staged { id, key: made.key, needs_proof, instead_of: current, since: Instant::now() });
-        Ok(answer)
+        *guard = Some(StagedSeal { id, key: new_seal.key, needs_proof, replaces: current, staged_at: Instant::now() });
+        Ok(response)
     }
 
     /// Makes the new seal count, on every member: generation and record.
     pub async fn confirm(&self, request: v1::ConfirmRekeyRequest) -> Result<(u64, u64), Refused> {
-        let mut turn = self.turn.lock().await;
-        self.check_leading()?;
-        let staged = turn.as_ref().filter(|staged| staged.id == request.id && staged.is_pending());
+        let mut guard = self.staged.lock().await;
+        self.check_leader()?;
+        let staged = guard.as_ref().filter(|staged| staged.id == request.id && staged.is_pending());
         let staged = staged.ok_or_else(|| {
             Refused::failed_precondition("no rekey with this id is in progress on this node: start the rekey again")
         })?;
         let key = staged.key.duplicate();
         // What a service keeps it has shown already that it gives back.
         if !request.without_proof && staged.needs_proof {
-            let (custody, proof) = (self.holdings.custody.clone(), texts(&request.proof));
+            let (seal_store, proof) = (self.keys.seal_store.clone(), to_zeroizing(&request.proof));
             let checked = tokio::task::spawn_blocking(move || {
-                let proof = key_from(key.sealed_with(), &proof).map_err(|error| error.answer(Refused::invalid_argument))?;
-                if custody.is_same_key(&key, &proof) {
+                let proof =
+                    derive_for_seal(key.sealed_with(), &proof).map_err(|error| error.into_refused(Refused::invalid_argument))?;
+                if seal_store.is_same_key(&key, &proof) {
                     Ok(())
                 } else {
                     Err(Refused::invalid_argument("the key given does not match the new seal"))
@@ -85,25 +86,25 @@ impl Rotation {
             checked.await.map_err(|error| Refused::internal(error.to_string()))??;
         }
         let key = staged.key.duplicate();
-        let others = self.all_described().await?;
+        let others = self.sync_with_peers().await?;
         // Looked at only now: another leader may have changed the seal, and this node has taken its file a moment ago.
-        if self.holdings.custody.file() != staged.instead_of {
+        if self.keys.seal_store.file() != staged.replaces {
             return Err(Refused::failed_precondition("the seal or the root key was changed meanwhile: begin again"));
         }
-        let custody = self.holdings.custody.clone();
-        let resealed = tokio::task::spawn_blocking(move || custody.reseal(key)).await;
+        let seal_store = self.keys.seal_store.clone();
+        let resealed = tokio::task::spawn_blocking(move || seal_store.reseal(key)).await;
         let resealed = resealed.map_err(|error| Refused::internal(error.to_string()))?;
         let generation = resealed.map_err(|error| Refused::failed_precondition(error.to_string()))?;
         // From here on the new seal counts somewhere: it must not be lost, and members that miss it now fetch it.
-        *turn = None;
+        *guard = None;
         fault::point("rekey: resealed");
-        self.hand_to(others.iter().map(|(member, _)| member)).await.map_err(|refused| {
+        self.distribute(others.iter().map(|(member, _)| member)).await.map_err(|refused| {
             Refused::aborted(format!(
                 "the new seal is active, but not on every node yet: {refused}; those nodes will fetch it when they reach \
                  another member"
             ))
         })?;
-        let index = self.journal_seal().await.map_err(|refused| {
+        let index = self.record_seal().await.map_err(|refused| {
             Refused::aborted(format!("the new seal is active, but has not been recorded in the journal yet: {refused}"))
         })?;
         Ok((generation, index))

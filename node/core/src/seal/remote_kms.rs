@@ -1,8 +1,8 @@
 //! KMS keys of another region, which the leader may be unable to reach. In a rekey, a member of that region encrypts the seal key.
 
-use super::kms::Keeper;
+use super::kms::SealKms;
 use super::peers::Peers;
-use super::{Custody, Rotation, kms_clients};
+use super::{Rotation, SealStore, kms_clients};
 use crate::status::Refused;
 use proto::peer::v1::{EncryptSealKeyRequest, EncryptSealKeyResponse};
 use raft::MemberState;
@@ -17,7 +17,7 @@ pub(super) struct RemoteKms {
     pub(super) name: String,
     owner: MemberState,
     peers: Peers,
-    custody: Arc<Custody>,
+    seal_store: Arc<SealStore>,
 }
 
 impl Rotation {
@@ -28,10 +28,10 @@ impl Rotation {
             return Ok(Vec::new());
         }
         let mut keys = Vec::new();
-        for (owner, described) in self.all_described().await? {
-            let name = described.own_kms_key;
-            if standbys.contains(&owner.id) && !name.is_empty() && self.keeper.config().own_kms_key.as_ref() != Some(&name) {
-                keys.push(RemoteKms { name, owner, peers: self.peers.clone(), custody: self.holdings.custody.clone() });
+        for (owner, status) in self.sync_with_peers().await? {
+            let name = status.own_kms_key;
+            if standbys.contains(&owner.id) && !name.is_empty() && self.kms.config().own_kms_key.as_ref() != Some(&name) {
+                keys.push(RemoteKms { name, owner, peers: self.peers.clone(), seal_store: self.keys.seal_store.clone() });
             }
         }
         Ok(keys)
@@ -40,22 +40,28 @@ impl Rotation {
 
 impl RemoteKms {
     /// Has the owner run [`Keeper::encrypt`].
-    pub(super) async fn encrypt(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
-        self.ask(keeper, key, is_one_of_several, false).await
+    pub(super) async fn encrypt(&self, kms: &SealKms, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
+        self.call_owner(kms, key, is_one_of_several, false).await
     }
 
     /// Has the owner run [`Keeper::rewrap`].
-    pub(super) async fn rewrap(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
-        self.ask(keeper, key, is_one_of_several, true).await
+    pub(super) async fn rewrap(&self, kms: &SealKms, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
+        self.call_owner(kms, key, is_one_of_several, true).await
     }
 
-    async fn ask(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool, only_if_rotated: bool) -> Result<KmsSeal, Refused> {
-        let (held, with) = (self.custody.unsealed(), SealedWith::Kms(kms_clients::parse(&self.name)?));
-        let key = SealKey::from_service(key.duplicate(), with).map_err(failed)?;
-        let handover = key.hand_over(&held.ring, &held.file.cluster(), NO_GENERATION, &*keeper.entropy());
+    async fn call_owner(
+        &self,
+        kms: &SealKms,
+        key: &Key,
+        is_one_of_several: bool,
+        only_if_rotated: bool,
+    ) -> Result<KmsSeal, Refused> {
+        let (unsealed, method) = (self.seal_store.unsealed(), SealedWith::Kms(kms_clients::parse(&self.name)?));
+        let key = SealKey::from_service(key.duplicate(), method).map_err(failed)?;
+        let handover = key.wrap_for_peer(&unsealed.keyring, &unsealed.file.cluster(), NO_GENERATION, &*kms.entropy());
         let request = EncryptSealKeyRequest { handover: handover.into(), is_one_of_several, only_if_rotated };
-        let answer = self.peers.encrypt_seal_key(&self.owner, request).await.map_err(failed)?;
-        let seal: KmsSeal = serde_json::from_slice(&answer.seal).map_err(failed)?;
+        let response = self.peers.encrypt_seal_key(&self.owner, request).await.map_err(failed)?;
+        let seal: KmsSeal = serde_json::from_slice(&response.seal).map_err(failed)?;
         if seal.name() != self.name {
             return Err(failed(format!("seal.own_kms_key of node {} has changed: start the rekey again", self.owner.id)));
         }
@@ -65,21 +71,22 @@ impl RemoteKms {
 
 /// The owner's side. It uses only the key in its own settings, so a caller cannot send the seal key elsewhere.
 pub(super) async fn encrypt_for_peer(
-    keeper: &Keeper,
-    custody: &Custody,
+    kms: &SealKms,
+    seal_store: &SealStore,
     request: EncryptSealKeyRequest,
 ) -> Result<EncryptSealKeyResponse, Refused> {
-    let name = keeper.config().own_kms_key.as_deref().ok_or_else(|| failed("seal.own_kms_key is not set"))?;
-    let (seal, held) = (kms_clients::parse(name)?, custody.unsealed());
-    let (cluster, with) = (held.file.cluster(), SealedWith::Kms(seal.clone()));
-    let key = SealKey::take_over(&request.handover, &held.ring, &cluster, NO_GENERATION, &with).map_err(failed)?;
+    let name = kms.config().own_kms_key.as_deref().ok_or_else(|| failed("seal.own_kms_key is not set"))?;
+    let (seal, unsealed) = (kms_clients::parse(name)?, seal_store.unsealed());
+    let (cluster, method) = (unsealed.file.cluster(), SealedWith::Kms(seal.clone()));
+    let key =
+        SealKey::unwrap_from_peer(&request.handover, &unsealed.keyring, &cluster, NO_GENERATION, &method).map_err(failed)?;
     let seal = if request.only_if_rotated {
         // The entry of an older file may hold another seal key.
-        let current = held.file.kms_seals().into_iter().find(|seal| seal.name() == name && held.key.key() == key.key());
+        let current = unsealed.file.kms_seals().into_iter().find(|seal| seal.name() == name && unsealed.key.key() == key.key());
         let current = current.ok_or_else(|| failed("this node does not have the current seal file yet"))?;
-        keeper.rewrap(current, cluster, key.key(), request.is_one_of_several).await?
+        kms.rewrap(current, cluster, key.key(), request.is_one_of_several).await?
     } else {
-        keeper.encrypt(&seal, cluster, key.key(), request.is_one_of_several).await?
+        kms.encrypt(&seal, cluster, key.key(), request.is_one_of_several).await?
     };
     Ok(EncryptSealKeyResponse { seal: serde_json::to_vec(&seal).map_err(failed)?.into() })
 }

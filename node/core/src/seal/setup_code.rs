@@ -14,36 +14,36 @@ use zeroize::Zeroizing;
 pub(crate) const SETUP_CODE_FILE: &str = "setup-code";
 
 /// A new code: 128 random bits as text.
-pub(crate) fn new(entropy: &dyn Entropy) -> Zeroizing<String> {
+pub(crate) fn generate(entropy: &dyn Entropy) -> Zeroizing<String> {
     Zeroizing::new(hex::encode(&*Zeroizing::new(random::<16>(entropy))))
 }
 
 /// Whether this node asks for a code. A directory that an earlier release laid out has none.
-pub(crate) fn is_asked_for(data: &Path) -> bool {
+pub(crate) fn is_required(data_dir: &Path) -> bool {
     // What cannot be read counts as one that nobody can show.
-    !matches!(read(data), Ok(None))
+    !matches!(read(data_dir), Ok(None))
 }
 
 /// # Errors
 /// When the node asks for a code and `shown` is another.
-pub(crate) fn check(data: &Path, shown: &str) -> Result<(), Refused> {
-    match read(data) {
+pub(crate) fn check(data_dir: &Path, presented: &str) -> Result<(), Refused> {
+    match read(data_dir) {
         Ok(None) => Ok(()),
         // Hashes are compared in constant time.
-        Ok(Some(code)) if blake3::hash(code.as_bytes()) == blake3::hash(shown.trim().as_bytes()) => Ok(()),
+        Ok(Some(code)) if blake3::hash(code.as_bytes()) == blake3::hash(presented.trim().as_bytes()) => Ok(()),
         Ok(Some(_)) => Err(Refused::permission_denied(format!(
             "initializing this node requires its setup code, which `holdfastd kit` wrote to the file {SETUP_CODE_FILE} beside \
              client.toml"
         ))),
         Err(error) => {
-            tracing::error!(%error, path = %data.join(SETUP_CODE_FILE).display(), "the setup code of this node cannot be read");
+            tracing::error!(%error, path = %data_dir.join(SETUP_CODE_FILE).display(), "the setup code of this node cannot be read");
             Err(Refused::failed_precondition("this node cannot read its setup code: its log says why"))
         }
     }
 }
 
-fn read(data: &Path) -> io::Result<Option<Zeroizing<String>>> {
-    let text = match text::read(&data.join(SETUP_CODE_FILE)) {
+fn read(data_dir: &Path) -> io::Result<Option<Zeroizing<String>>> {
+    let text = match text::read(&data_dir.join(SETUP_CODE_FILE)) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
@@ -55,14 +55,14 @@ fn read(data: &Path) -> io::Result<Option<Zeroizing<String>>> {
 }
 
 /// Removes the code for good, where there is one: the node has its keys.
-pub(crate) fn use_up(disk: &dyn Disk, data: &Path) {
-    let path = data.join(SETUP_CODE_FILE);
-    let removed = disk.exists(&path).and_then(|there| {
-        if !there {
+pub(crate) fn remove(disk: &dyn Disk, data_dir: &Path) {
+    let path = data_dir.join(SETUP_CODE_FILE);
+    let removed = disk.exists(&path).and_then(|exists| {
+        if !exists {
             return Ok(());
         }
         disk.remove(&path)?;
-        disk.sync_dir(data)
+        disk.sync_dir(data_dir)
     });
     if let Err(error) = removed {
         tracing::warn!(%error, path = %path.display(), "the used setup code could not be deleted: the next start removes it");
@@ -79,22 +79,22 @@ mod tests {
     fn only_the_code_beside_the_data_is_accepted_and_only_until_it_is_used_up() {
         let data = tempfile::tempdir().unwrap();
         let is_accepted = |shown: &str| check(data.path(), shown).is_ok();
-        assert!(is_accepted("") && !is_asked_for(data.path()), "an earlier release wrote none");
-        let code = new(&OsEntropy);
+        assert!(is_accepted("") && !is_required(data.path()), "an earlier release wrote none");
+        let code = generate(&OsEntropy);
         std::fs::write(data.path().join(SETUP_CODE_FILE), format!("{}\n", code.as_str())).unwrap();
-        assert!(is_asked_for(data.path()) && is_accepted(&code) && is_accepted(&format!(" {}\n", code.as_str())));
-        for wrong in ["", &code[1..], &new(&OsEntropy), &format!("{}0", code.as_str())] {
+        assert!(is_required(data.path()) && is_accepted(&code) && is_accepted(&format!(" {}\n", code.as_str())));
+        for wrong in ["", &code[1..], &generate(&OsEntropy), &format!("{}0", code.as_str())] {
             assert!(!is_accepted(wrong), "{wrong}");
         }
-        use_up(&RealDisk, data.path());
+        remove(&RealDisk, data.path());
         assert!(!data.path().join(SETUP_CODE_FILE).exists());
-        use_up(&RealDisk, data.path());
+        remove(&RealDisk, data.path());
     }
 
     #[test]
     fn a_code_that_cannot_be_read_lets_nobody_in() {
         let data = tempfile::tempdir().unwrap();
         std::fs::write(data.path().join(SETUP_CODE_FILE), "\n").unwrap();
-        assert!(is_asked_for(data.path()) && check(data.path(), "").is_err());
+        assert!(is_required(data.path()) && check(data.path(), "").is_err());
     }
 }

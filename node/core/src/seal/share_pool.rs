@@ -19,7 +19,7 @@ pub(crate) fn check(set: &ShareSet, text: &str) -> Result<(), ShareError> {
 }
 
 /// Shares kept, beyond those of a set once; more make the place that gave most forget its oldest.
-const SPARE: usize = 32;
+const EXTRA_SHARES_MAX: usize = 32;
 /// Shares that are combined to find the key that a new one may give: 10,000 combinations of three, 1,000 of 32, each about 40 ms of work.
 /// Shares of places that gave few are tried first, so that who gives many hides nothing.
 const COMBINED_MAX: usize = 32 << 10;
@@ -28,13 +28,13 @@ const COMBINED_MAX: usize = 32 << 10;
 pub(crate) type Origin = Network;
 
 /// Whether somebody asks on the node's own machine.
-pub(crate) fn is_here(origin: Origin) -> bool {
+pub(crate) fn is_local(origin: Origin) -> bool {
     origin.is_none_or(|address| address.to_canonical().is_loopback())
 }
 
 struct Candidate {
     origin: Origin,
-    is_here: bool,
+    is_local: bool,
     index: u8,
     text: Zeroizing<String>,
 }
@@ -48,20 +48,20 @@ impl Candidate {
 
 /// What was given so far, the oldest first.
 #[derive(Default)]
-pub(crate) struct Gathering {
-    given: Vec<Candidate>,
+pub(crate) struct SharePool {
+    submitted: Vec<Candidate>,
 }
 
-impl Gathering {
+impl SharePool {
     /// How many different shares were given.
-    pub(crate) fn have(&self) -> usize {
-        self.given.iter().map(|candidate| candidate.index).collect::<BTreeSet<_>>().len()
+    pub(crate) fn progress(&self) -> usize {
+        self.submitted.iter().map(|candidate| candidate.index).collect::<BTreeSet<_>>().len()
     }
 
     /// Forgets what was given from there.
-    pub(crate) fn forget(&mut self, origin: Origin) {
+    pub(crate) fn discard(&mut self, origin: Origin) {
         let origin = origin.map(network);
-        self.given.retain(|candidate| candidate.origin != origin);
+        self.submitted.retain(|candidate| candidate.origin != origin);
     }
 
     /// Takes one more share; the key, where some of what was given make it.
@@ -72,59 +72,65 @@ impl Gathering {
         check(set, text)?;
         let share = Share::parse(text)?;
         let (index, text) = (share.index(), share.text());
-        let known = self.given.iter().any(|candidate| blake3::hash(candidate.text.as_bytes()) == blake3::hash(text.as_bytes()));
-        if known {
-            let have = u8::try_from(self.have()).unwrap_or(u8::MAX);
+        let is_duplicate =
+            self.submitted.iter().any(|candidate| blake3::hash(candidate.text.as_bytes()) == blake3::hash(text.as_bytes()));
+        if is_duplicate {
+            let have = u8::try_from(self.progress()).unwrap_or(u8::MAX);
             return Err(ShareError::Duplicate { index, have, need: set.threshold });
         }
-        self.given.push(Candidate { origin: origin.map(network), is_here: is_here(origin), index, text });
-        if self.given.len() > usize::from(set.shares) + SPARE {
-            self.forget_one(set);
+        self.submitted.push(Candidate { origin: origin.map(network), is_local: is_local(origin), index, text });
+        if self.submitted.len() > usize::from(set.shares) + EXTRA_SHARES_MAX {
+            self.evict_one(set);
         }
-        if self.have() < usize::from(set.threshold) {
+        if self.progress() < usize::from(set.threshold) {
             return Ok(None);
         }
-        self.combined(set).map(Some)
+        self.combine(set).map(Some)
     }
 
-    fn by_origin(&self) -> BTreeMap<Origin, usize> {
+    fn count_by_origin(&self) -> BTreeMap<Origin, usize> {
         let mut counts = BTreeMap::new();
-        self.given.iter().for_each(|candidate| *counts.entry(candidate.origin).or_default() += 1);
+        self.submitted.iter().for_each(|candidate| *counts.entry(candidate.origin).or_default() += 1);
         counts
     }
 
     /// Makes room for the newest: by the oldest of the network that gave most. Who gives a whole set, as from one bastion, does not drive
     /// out his own.
-    fn forget_one(&mut self, set: &ShareSet) {
-        let counts = self.by_origin();
-        let Some(newest) = self.given.last().map(|newest| newest.origin) else { return };
-        let may_go = |candidate: &&Candidate| {
+    fn evict_one(&mut self, set: &ShareSet) {
+        let counts = self.count_by_origin();
+        let Some(newest) = self.submitted.last().map(|newest| newest.origin) else { return };
+        let is_evictable = |candidate: &&Candidate| {
             let is_whole_set = candidate.origin == newest && counts[&newest] <= usize::from(set.shares);
-            !candidate.is_here && !is_whole_set
+            !candidate.is_local && !is_whole_set
         };
-        let most = self.given.iter().filter(may_go).map(|candidate| counts[&candidate.origin]).max();
-        let goes = |candidate: &Candidate| may_go(&candidate) && Some(counts[&candidate.origin]) == most;
-        let at = self.given.iter().position(goes).unwrap_or_default();
-        self.given.remove(at);
+        let max_count = self.submitted.iter().filter(is_evictable).map(|candidate| counts[&candidate.origin]).max();
+        let is_victim = |candidate: &Candidate| is_evictable(&candidate) && Some(counts[&candidate.origin]) == max_count;
+        let at = self.submitted.iter().position(is_victim).unwrap_or_default();
+        self.submitted.remove(at);
     }
 
     /// The key of the first shares that fit together, the newest among them.
-    fn combined(&self, set: &ShareSet) -> Result<SealKey, ShareError> {
-        let counts = self.by_origin();
-        let Some((newest, older)) = self.given.split_last() else { return Err(ShareError::WrongKey) };
+    fn combine(&self, set: &ShareSet) -> Result<SealKey, ShareError> {
+        let counts = self.count_by_origin();
+        let Some((newest, older)) = self.submitted.split_last() else { return Err(ShareError::WrongKey) };
         let mut older: Vec<&Candidate> = older.iter().filter(|candidate| candidate.index != newest.index).collect();
         older.sort_by_key(|candidate| (candidate.origin != newest.origin, counts.get(&candidate.origin).copied().unwrap_or(0)));
-        let mut work = COMBINED_MAX;
+        let mut budget = COMBINED_MAX;
         let mut chosen = vec![newest];
-        pick(set, &older, &mut chosen, &mut work).ok_or(ShareError::WrongKey)
+        search(set, &older, &mut chosen, &mut budget).ok_or(ShareError::WrongKey)
     }
 }
 
 /// Adds shares to those that are chosen until there are enough, one way after the other. `work` is how many may still be combined.
-fn pick<'a>(set: &ShareSet, from: &[&'a Candidate], chosen: &mut Vec<&'a Candidate>, work: &mut usize) -> Option<SealKey> {
+fn search<'a>(
+    set: &ShareSet,
+    candidates: &[&'a Candidate],
+    chosen: &mut Vec<&'a Candidate>,
+    budget: &mut usize,
+) -> Option<SealKey> {
     let missing = u32::from(set.threshold).saturating_sub(u32::try_from(chosen.len()).unwrap_or(u32::MAX));
     if missing == 0 {
-        *work = work.saturating_sub(chosen.len());
+        *budget = budget.saturating_sub(chosen.len());
         let mut shares = Shares::new(set);
         chosen.iter().try_for_each(|candidate| shares.add(&candidate.text).map(drop)).ok()?;
         return SealKey::from_shares(&shares).ok();
@@ -132,8 +138,8 @@ fn pick<'a>(set: &ShareSet, from: &[&'a Candidate], chosen: &mut Vec<&'a Candida
     let taken = chosen.iter().fold(0, |taken, candidate| taken | candidate.bit());
     // The numbers of the shares before the next one. Where they are too few, no choice among them is ever enough.
     let mut before = 0;
-    for (at, next) in from.iter().enumerate() {
-        if *work == 0 {
+    for (at, next) in candidates.iter().enumerate() {
+        if *budget == 0 {
             return None;
         }
         let others = before & !taken & !next.bit();
@@ -142,7 +148,7 @@ fn pick<'a>(set: &ShareSet, from: &[&'a Candidate], chosen: &mut Vec<&'a Candida
             continue;
         }
         chosen.push(next);
-        let found = pick(set, &from[..at], chosen, work);
+        let found = search(set, &candidates[..at], chosen, budget);
         chosen.pop();
         if found.is_some() {
             return found;
@@ -156,7 +162,7 @@ mod tests {
     use super::*;
     use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
     use storage_crypto::entropy::{Entropy, OsEntropy};
-    use storage_crypto::root_keyring::Ring;
+    use storage_crypto::root_keyring::Keyring;
     use storage_crypto::seal_file::{SealFile, SealedWith};
 
     const ANA: Origin = Some(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)));
@@ -179,7 +185,7 @@ mod tests {
 
     fn split_into(threshold: u8, shares: u8) -> (ShareSet, Vec<String>) {
         let (key, shares) = SealKey::split(threshold, shares, &OneSet).unwrap();
-        let file = SealFile::create(&key, &[1; 16], &Ring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
+        let file = SealFile::create(&key, &[1; 16], &Keyring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
         let SealedWith::Shamir(set) = file.sealed_with().clone() else { panic!("it is a set of shares") };
         (set, shares.iter().map(|share| share.text().to_string()).collect())
     }
@@ -187,7 +193,7 @@ mod tests {
     #[test]
     fn shares_that_fit_together_are_the_key_whoever_gave_others_before() {
         let ((set, shares), (_, forged)) = (split(), split());
-        let mut gathering = Gathering::default();
+        let mut gathering = SharePool::default();
         for text in &forged[..2] {
             assert!(gathering.add(&set, text, EVE).unwrap().is_none());
         }
@@ -200,20 +206,20 @@ mod tests {
     #[test]
     fn a_share_counts_once_and_who_takes_his_back_takes_nobody_elses() {
         let (set, shares) = split();
-        let mut gathering = Gathering::default();
+        let mut gathering = SharePool::default();
         gathering.add(&set, &shares[0], ANA).unwrap();
         assert!(matches!(gathering.add(&set, &shares[0], BOB), Err(ShareError::Duplicate { index: 1, have: 1, need: 3 })));
         gathering.add(&set, &shares[1], BOB).unwrap();
-        gathering.forget(EVE);
-        assert_eq!(gathering.have(), 2);
-        gathering.forget(BOB);
-        assert_eq!(gathering.have(), 1);
+        gathering.discard(EVE);
+        assert_eq!(gathering.progress(), 2);
+        gathering.discard(BOB);
+        assert_eq!(gathering.progress(), 1);
     }
 
     #[test]
     fn a_flood_of_forged_shares_drives_out_only_its_own() {
         let (set, shares) = split();
-        let mut gathering = Gathering::default();
+        let mut gathering = SharePool::default();
         gathering.add(&set, &shares[0], ANA).unwrap();
         gathering.add(&set, &shares[1], BOB).unwrap();
         for _ in 0..12 {
@@ -221,7 +227,7 @@ mod tests {
                 drop(gathering.add(&set, &forged, EVE));
             }
         }
-        assert!(gathering.given.len() <= usize::from(set.shares) + SPARE);
+        assert!(gathering.submitted.len() <= usize::from(set.shares) + EXTRA_SHARES_MAX);
         assert!(gathering.add(&set, &shares[4], ANA).unwrap().is_some());
     }
 
@@ -230,11 +236,11 @@ mod tests {
         let (set, shares) = split();
         let eve = |last: u8| Some(IpAddr::V4(Ipv4Addr::new(203, 0, 113, last)));
         for people in [ANA, Some(IpAddr::V4(Ipv4Addr::LOCALHOST))] {
-            let mut gathering = Gathering::default();
+            let mut gathering = SharePool::default();
             (0..60).for_each(|last| drop(gathering.add(&set, &split().1[2], eve(last))));
             drop(gathering.add(&set, &shares[0], people));
             drop(gathering.add(&set, &shares[1], people));
-            if is_here(people) {
+            if is_local(people) {
                 (60..255).for_each(|last| drop(gathering.add(&set, &split().1[2], eve(last))));
             }
             assert!(gathering.add(&set, &shares[4], people).unwrap().is_some(), "{people:?}");
@@ -244,7 +250,7 @@ mod tests {
     #[test]
     fn forged_shares_that_make_no_key_are_given_up_soon_where_many_are_needed() {
         let (set, shares) = split_into(20, 20);
-        let mut gathering = Gathering::default();
+        let mut gathering = SharePool::default();
         // Three numbers many times, and all others once: without one of those, whatever is chosen of the rest is too little.
         let others = split_into(20, 20).1.split_off(3);
         let same = (0..10).flat_map(|_| split_into(20, 20).1.into_iter().take(3));
@@ -259,7 +265,7 @@ mod tests {
     #[test]
     fn a_flood_from_many_addresses_of_one_network_drives_out_only_its_own() {
         let (set, shares) = split();
-        let mut gathering = Gathering::default();
+        let mut gathering = SharePool::default();
         gathering.add(&set, &shares[0], ANA).unwrap();
         gathering.add(&set, &shares[1], ANA).unwrap();
         for host in 0..60 {

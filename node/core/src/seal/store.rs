@@ -7,8 +7,8 @@
 use super::key_file;
 use crate::backups::{SealParts, SealSource};
 use crate::config::SealConfig;
-use crate::engine::Sealing;
-use node_domain::keys::SealAbout;
+use crate::engine::Barrier;
+use node_domain::keys::SealMetadata;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use storage::Disk;
 use storage_crypto::entropy::Entropy;
 use storage_crypto::hex;
 use storage_crypto::key::Key;
-use storage_crypto::root_keyring::{Ring, RingError};
+use storage_crypto::root_keyring::{Keyring, KeyringError};
 use storage_crypto::seal_file::{SealFile, SealFileError, SealedWith};
 use storage_crypto::seal_key::SealKey;
 use storage_crypto::sealed::OpenError;
@@ -26,12 +26,12 @@ use storage_crypto::sealed::OpenError;
 pub struct Unsealed {
     pub file: SealFile,
     pub key: SealKey,
-    pub ring: Ring,
+    pub keyring: Keyring,
 }
 
 /// Why a seal file was not taken.
 #[derive(Debug, thiserror::Error)]
-pub enum CustodyError {
+pub enum SealStoreError {
     /// It cannot be read or opened.
     #[error("the seal file: {0}")]
     File(#[from] SealFileError),
@@ -40,7 +40,7 @@ pub enum CustodyError {
     Handover(OpenError),
     /// The ring does not take the change.
     #[error("the keyring: {0}")]
-    Ring(#[from] RingError),
+    Keyring(#[from] KeyringError),
     /// Another cluster's.
     #[error("the seal file belongs to cluster {found}, but this node belongs to cluster {expected}")]
     OtherCluster { found: String, expected: String },
@@ -49,171 +49,171 @@ pub enum CustodyError {
     NotNewer { held: u64, offered: u64 },
     /// The ring in it is not this one grown or trimmed.
     #[error("the seal file {0}")]
-    OtherRing(String),
+    OtherKeyring(String),
     /// It could not be written; nothing changed.
     #[error("write {path}: {cause}")]
     Write { path: String, cause: std::io::Error },
 }
 
 /// The seal of an unsealed node.
-pub struct Custody {
+pub struct SealStore {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     key_file: PathBuf,
     entropy: Arc<dyn Entropy>,
-    sealing: Arc<Sealing>,
-    held: Mutex<Unsealed>,
+    barrier: Arc<Barrier>,
+    seal: Mutex<Unsealed>,
 }
 
-impl Custody {
+impl SealStore {
     pub fn new(
         disk: Arc<dyn Disk>,
         config: &SealConfig,
         entropy: Arc<dyn Entropy>,
-        sealing: Arc<Sealing>,
-        held: Unsealed,
-    ) -> Custody {
-        key_file::commit(&*disk, &config.key_file, &held.file);
-        Custody { disk, path: config.file.clone(), key_file: config.key_file.clone(), entropy, sealing, held: Mutex::new(held) }
+        barrier: Arc<Barrier>,
+        seal: Unsealed,
+    ) -> SealStore {
+        key_file::commit(&*disk, &config.key_file, &seal.file);
+        SealStore { disk, path: config.file.clone(), key_file: config.key_file.clone(), entropy, barrier, seal: Mutex::new(seal) }
     }
 
     /// The same once more, for a node that starts again.
     pub fn unsealed(&self) -> Unsealed {
-        let held = self.held.lock();
-        Unsealed { file: held.file.clone(), key: held.key.duplicate(), ring: held.ring.duplicate() }
+        let seal = self.seal.lock();
+        Unsealed { file: seal.file.clone(), key: seal.key.duplicate(), keyring: seal.keyring.duplicate() }
     }
 
     /// What the journal keeps of the seal.
-    pub fn about(&self) -> SealAbout {
-        about(&self.held.lock().file)
+    pub fn metadata(&self) -> SealMetadata {
+        seal_metadata(&self.seal.lock().file)
     }
 
     pub fn file(&self) -> SealFile {
-        self.held.lock().file.clone()
+        self.seal.lock().file.clone()
     }
 
     pub fn generation(&self) -> u64 {
-        self.held.lock().file.generation()
+        self.seal.lock().file.generation()
     }
 
     pub(crate) fn roots(&self) -> Vec<u32> {
-        self.held.lock().ring.versions().collect()
+        self.seal.lock().keyring.versions().collect()
     }
 
     /// The seal file, and the key that opens it in a form that only members of this cluster can read.
     pub(crate) fn offer(&self) -> (Vec<u8>, Vec<u8>) {
-        let held = self.held.lock();
-        let handover = held.key.hand_over(&held.ring, &held.file.cluster(), held.file.generation(), &*self.entropy);
-        (held.file.to_json(), handover)
+        let seal = self.seal.lock();
+        let handover = seal.key.wrap_for_peer(&seal.keyring, &seal.file.cluster(), seal.file.generation(), &*self.entropy);
+        (seal.file.to_json(), handover)
     }
 
     /// The same in the form that older releases read.
     pub(crate) fn offer_to_older(&self) -> (Vec<u8>, Vec<u8>) {
-        let held = self.held.lock();
-        let handover = held.key.hand_over_to_older(&held.ring, &held.file.cluster(), held.file.generation(), &*self.entropy);
-        (held.file.to_json(), handover)
+        let seal = self.seal.lock();
+        let handover = seal.key.wrap_for_legacy_peer(&seal.keyring, &seal.file.cluster(), seal.file.generation(), &*self.entropy);
+        (seal.file.to_json(), handover)
     }
 
     /// Takes a newer seal file from another node. `needed` are versions of the root key without which this node could not read
     /// something; `root` is the version that counts. Blocking; durable on return.
-    pub fn adopt(&self, json: &[u8], handover: &[u8], needed: &BTreeSet<u32>, root: u32) -> Result<u64, CustodyError> {
+    pub fn adopt(&self, json: &[u8], handover: &[u8], needed: &BTreeSet<u32>, root: u32) -> Result<u64, SealStoreError> {
         let file = SealFile::parse(json)?;
-        let mut held = self.held.lock();
-        let (expected, found) = (held.file.cluster(), file.cluster());
+        let mut seal = self.seal.lock();
+        let (expected, found) = (seal.file.cluster(), file.cluster());
         if found != expected {
-            return Err(CustodyError::OtherCluster { found: hex::encode(&found), expected: hex::encode(&expected) });
+            return Err(SealStoreError::OtherCluster { found: hex::encode(&found), expected: hex::encode(&expected) });
         }
-        if file == held.file {
+        if file == seal.file {
             return Ok(file.generation());
         }
-        if file.generation() <= held.file.generation() {
-            return Err(CustodyError::NotNewer { held: held.file.generation(), offered: file.generation() });
+        if file.generation() <= seal.file.generation() {
+            return Err(SealStoreError::NotNewer { held: seal.file.generation(), offered: file.generation() });
         }
-        let key = SealKey::take_over(handover, &held.ring, &found, file.generation(), file.sealed_with());
-        let key = key.map_err(CustodyError::Handover)?;
-        let ring = file.open(&key)?;
-        check_successor(&held.ring, &ring, needed, root)?;
-        self.keep(&mut held, file, key, ring)
+        let key = SealKey::unwrap_from_peer(handover, &seal.keyring, &found, file.generation(), file.sealed_with());
+        let key = key.map_err(SealStoreError::Handover)?;
+        let keyring = file.open(&key)?;
+        check_successor(&seal.keyring, &keyring, needed, root)?;
+        self.persist(&mut seal, file, key, keyring)
     }
 
     /// Adds a version of the root key: the next generation.
-    pub(crate) fn add_root(&self, version: u32, key: Key) -> Result<u64, CustodyError> {
-        self.next(|ring| Ok(ring.add_root(version, key)?))
+    pub(crate) fn add_root(&self, version: u32, key: Key) -> Result<u64, SealStoreError> {
+        self.update_keyring(|keyring| Ok(keyring.add_root(version, key)?))
     }
 
     /// Forgets versions of the root key: the next generation.
-    pub(crate) fn drop_roots(&self, versions: &[u32], current: u32) -> Result<u64, CustodyError> {
-        self.next(|ring| {
-            ring.make_current(current)?;
+    pub(crate) fn drop_roots(&self, versions: &[u32], current: u32) -> Result<u64, SealStoreError> {
+        self.update_keyring(|keyring| {
+            keyring.make_current(current)?;
             for version in versions {
-                ring.drop_root(*version);
+                keyring.drop_root(*version);
             }
             Ok(())
         })
     }
 
-    fn next(&self, change: impl FnOnce(&mut Ring) -> Result<(), CustodyError>) -> Result<u64, CustodyError> {
-        let mut held = self.held.lock();
-        let mut ring = held.ring.duplicate();
-        change(&mut ring)?;
-        let file = held.file.reseal(&held.key, &ring, &*self.entropy)?;
-        let key = held.key.duplicate();
-        self.keep(&mut held, file, key, ring)
+    fn update_keyring(&self, change: impl FnOnce(&mut Keyring) -> Result<(), SealStoreError>) -> Result<u64, SealStoreError> {
+        let mut seal = self.seal.lock();
+        let mut keyring = seal.keyring.duplicate();
+        change(&mut keyring)?;
+        let file = seal.file.reseal(&seal.key, &keyring, &*self.entropy)?;
+        let key = seal.key.duplicate();
+        self.persist(&mut seal, file, key, keyring)
     }
 
     /// Another seal around the same ring: the next generation.
-    pub fn reseal(&self, key: SealKey) -> Result<u64, CustodyError> {
-        let mut held = self.held.lock();
-        let ring = held.ring.duplicate();
-        let file = held.file.reseal(&key, &ring, &*self.entropy)?;
-        self.keep(&mut held, file, key, ring)
+    pub fn reseal(&self, key: SealKey) -> Result<u64, SealStoreError> {
+        let mut seal = self.seal.lock();
+        let keyring = seal.keyring.duplicate();
+        let file = seal.file.reseal(&key, &keyring, &*self.entropy)?;
+        self.persist(&mut seal, file, key, keyring)
     }
 
     /// Whether `proof` opens what `key` seals: whoever proves it has the shares, the passphrase or the key file.
     pub(crate) fn is_same_key(&self, key: &SealKey, proof: &SealKey) -> bool {
-        let held = self.held.lock();
-        let tried = held.file.reseal(key, &held.ring, &*self.entropy);
-        tried.is_ok_and(|file| file.open(proof).is_ok())
+        let seal = self.seal.lock();
+        let resealed = seal.file.reseal(key, &seal.keyring, &*self.entropy);
+        resealed.is_ok_and(|file| file.open(proof).is_ok())
     }
 
     /// Whether `proof` opens the seal that counts.
     pub(crate) fn is_opened_by(&self, proof: &SealKey) -> bool {
-        self.held.lock().file.open(proof).is_ok()
+        self.seal.lock().file.open(proof).is_ok()
     }
 
-    fn keep(&self, held: &mut Unsealed, file: SealFile, key: SealKey, ring: Ring) -> Result<u64, CustodyError> {
-        key_file::stage(&*self.disk, &self.key_file, &held.file, &key);
+    fn persist(&self, seal: &mut Unsealed, file: SealFile, key: SealKey, keyring: Keyring) -> Result<u64, SealStoreError> {
+        key_file::stage(&*self.disk, &self.key_file, &seal.file, &key);
         let written = storage::disk::replace(&*self.disk, &self.path, &file.to_json());
-        written.map_err(|cause| CustodyError::Write { path: self.path.display().to_string(), cause })?;
+        written.map_err(|cause| SealStoreError::Write { path: self.path.display().to_string(), cause })?;
         key_file::commit(&*self.disk, &self.key_file, &file);
         let generation = file.generation();
-        tracing::info!(generation, kind = %file.kind(), roots = ?ring.versions().collect::<Vec<_>>(), "the seal file has a new generation");
-        self.sealing.replace_ring(ring.duplicate());
-        *held = Unsealed { file, key, ring };
+        tracing::info!(generation, kind = %file.kind(), roots = ?keyring.versions().collect::<Vec<_>>(), "the seal file has a new generation");
+        self.barrier.replace_keyring(keyring.duplicate());
+        *seal = Unsealed { file, key, keyring };
         Ok(generation)
     }
 }
 
-impl SealSource for Custody {
+impl SealSource for SealStore {
     fn generation(&self) -> u64 {
-        Custody::generation(self)
+        SealStore::generation(self)
     }
 
     fn parts(&self) -> SealParts {
-        let Unsealed { file, key, ring } = self.unsealed();
-        (file, key, ring)
+        let Unsealed { file, key, keyring } = self.unsealed();
+        (file, key, keyring)
     }
 }
 
 /// A newer ring holds all that the older one held, but for versions that nothing was ever wrapped by (above `root`) and those that
 /// nothing is wrapped by any more (below it).
-fn check_successor(held: &Ring, offered: &Ring, needed: &BTreeSet<u32>, root: u32) -> Result<(), CustodyError> {
-    let refused = |why: String| Err(CustodyError::OtherRing(why));
-    if held.identity() != offered.identity() || held.lookup() != offered.lookup() {
+fn check_successor(current: &Keyring, offered: &Keyring, needed: &BTreeSet<u32>, root: u32) -> Result<(), SealStoreError> {
+    let refused = |why: String| Err(SealStoreError::OtherKeyring(why));
+    if current.identity() != offered.identity() || current.lookup() != offered.lookup() {
         return refused("contains different identity keys: it belongs to another cluster".to_owned());
     }
-    for version in held.versions() {
-        match (held.root(version), offered.root(version)) {
+    for version in current.versions() {
+        match (current.root(version), offered.root(version)) {
             (Some(old), Some(new)) if old != new => {
                 return refused(format!("contains a different key as version {version} of the root key"));
             }
@@ -227,17 +227,17 @@ fn check_successor(held: &Ring, offered: &Ring, needed: &BTreeSet<u32>, root: u3
 }
 
 /// What the journal keeps of a seal.
-pub(crate) fn about(file: &SealFile) -> SealAbout {
+pub(crate) fn seal_metadata(file: &SealFile) -> SealMetadata {
     let generation = file.generation();
     let kind = file.kinds().map(storage_crypto::SealKind::name).collect::<Vec<_>>().join("+");
     match file.sealed_with() {
-        SealedWith::Shamir(set) => SealAbout {
+        SealedWith::Shamir(set) => SealMetadata {
             kind,
             shares: set.shares.into(),
             threshold: set.threshold.into(),
             set: hex::encode(&set.set_id),
             generation,
         },
-        _ => SealAbout { kind, generation, ..SealAbout::default() },
+        _ => SealMetadata { kind, generation, ..SealMetadata::default() },
     }
 }

@@ -1,11 +1,11 @@
 //! Opening a seal without a running node: by what lies beside it, by a service, or by what people give.
 
-use super::kms::Keeper;
+use super::kms::SealKms;
 use super::manager::read_seal;
 use super::store::Unsealed;
 use super::{key_file, unseal_key};
 use crate::config::{Config, SealConfig, text};
-use crate::platform::Ambient;
+use crate::platform::Platform;
 use storage_crypto::seal_file::{SealFile, SealKind};
 use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
@@ -13,23 +13,23 @@ use zeroize::Zeroizing;
 /// Opens the seal of a node that does not run: by what lies beside it, or by `texts` (shares, or a passphrase) where people hold the key.
 pub(crate) async fn unseal_offline(
     config: &Config,
-    ambient: &Ambient,
-    texts: Vec<Zeroizing<String>>,
+    platform: &Platform,
+    credentials: Vec<Zeroizing<String>>,
 ) -> Result<Unsealed, String> {
     let path = &config.seal.file;
     let file = read_seal(path)?
         .ok_or_else(|| format!("seal file {} is missing: copy it from another node of the cluster", path.display()))?;
     // What the operator gives comes first: the key management service may be the reason for the restore.
-    if !texts.is_empty() && file.kms().is_none() {
-        return unseal_key::open(&file, unseal_key::key_for(&file, &texts).map_err(|error| error.to_string())?);
+    if !credentials.is_empty() && file.kms().is_none() {
+        return unseal_key::open(&file, unseal_key::derive_for_file(&file, &credentials).map_err(|error| error.to_string())?);
     }
-    let manually = "give shares or the passphrase on standard input, one a line (--unseal-stdin)";
-    match by_itself(config, &Keeper::new(ambient, &config.seal), &file).await {
+    let hint = "give shares or the passphrase on standard input, one a line (--unseal-stdin)";
+    match auto_unseal(config, &SealKms::new(platform, &config.seal), &file).await {
         Some(Err(why)) if matches!(file.kind(), SealKind::Shamir | SealKind::Passphrase) => {
-            Err(format!("{why}. To use the other seal, {manually}"))
+            Err(format!("{why}. To use the other seal, {hint}"))
         }
-        Some(opened) => opened.map_err(|hindrance| hindrance.to_string()),
-        None => Err(format!("the seal is of kind {}: {manually}", file.kind())),
+        Some(opened) => opened.map_err(|error| error.to_string()),
+        None => Err(format!("the seal is of kind {}: {hint}", file.kind())),
     }
 }
 
@@ -37,62 +37,64 @@ pub(crate) async fn unseal_offline(
 ///
 /// # Errors
 /// When people or a file hold the key, or the service does not give it.
-pub async fn shown_seal_key(config: &Config, ambient: &Ambient) -> Result<Zeroizing<String>, String> {
-    decrypt_seal_key(&config.seal, ambient).await
+pub async fn export_seal_key(config: &Config, platform: &Platform) -> Result<Zeroizing<String>, String> {
+    decrypt_seal_key(&config.seal, platform).await
 }
 
 /// The same for a seal file that belongs to no node on this machine.
 ///
 /// # Errors
 /// When no KMS key opens it.
-pub async fn decrypt_seal_key(config: &SealConfig, ambient: &Ambient) -> Result<Zeroizing<String>, String> {
+pub async fn decrypt_seal_key(config: &SealConfig, platform: &Platform) -> Result<Zeroizing<String>, String> {
     let path = &config.file;
     let file = read_seal(path)?.ok_or_else(|| format!("seal file {} is missing", path.display()))?;
-    Keeper::new(ambient, config).shown(&file).await.map_err(|why| why.to_string())
+    SealKms::new(platform, config).export_key(&file).await.map_err(|why| why.to_string())
 }
 
 /// Why a seal did not open by itself.
 #[derive(Debug, thiserror::Error)]
-pub enum Hindrance {
+pub enum UnsealError {
     /// What opens it is not there now.
     #[error("{0}")]
-    Missing(String),
+    Unavailable(String),
     /// What should open it does not.
     #[error("{0}")]
-    Wrong(String),
+    Invalid(String),
 }
 
 /// The seal opened with what lies beside it; `None` where people are needed.
-pub async fn by_itself(config: &Config, keeper: &Keeper, file: &SealFile) -> Option<Result<Unsealed, Hindrance>> {
-    match by_key_file(config, file).await {
-        None | Some(Err(_)) if file.has_kms() => Some(keeper.open(file).await.map_err(|why| Hindrance::Missing(why.to_string()))),
+pub async fn auto_unseal(config: &Config, kms: &SealKms, file: &SealFile) -> Option<Result<Unsealed, UnsealError>> {
+    match try_key_file(config, file).await {
+        None | Some(Err(_)) if file.has_kms() => {
+            Some(kms.open(file).await.map_err(|why| UnsealError::Unavailable(why.to_string())))
+        }
         opened => opened,
     }
 }
 
 /// The seal opened with `seal.key_file`; `None` if no key file opens it.
-pub async fn by_key_file(config: &Config, file: &SealFile) -> Option<Result<Unsealed, Hindrance>> {
+pub async fn try_key_file(config: &Config, file: &SealFile) -> Option<Result<Unsealed, UnsealError>> {
     if file.kind() != SealKind::KeyFile {
         return None;
     }
     let (path, file) = (config.seal.key_file.clone(), file.clone());
     let opened = raft::offload(move || open_by_key_file(&path, &file)).await;
-    Some(opened.unwrap_or_else(|error| Err(Hindrance::Wrong(error.to_string()))))
+    Some(opened.unwrap_or_else(|error| Err(UnsealError::Invalid(error.to_string()))))
 }
 
 /// The seal opened by the key in the file at `path`, or by the one that an interrupted rekey has staged beside it.
-pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
-    let by_staged = || open_with_key_at(&key_file::staged(path).ok()?, file).ok();
-    open_with_key_at(path, file).or_else(|why| by_staged().ok_or(why))
+pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, UnsealError> {
+    let try_staged = || open_with_key_at(&key_file::staged_path(path).ok()?, file).ok();
+    open_with_key_at(path, file).or_else(|why| try_staged().ok_or(why))
 }
 
 /// The seal opened by the key in exactly this file.
-pub fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
+pub fn open_with_key_at(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, UnsealError> {
     let text = text::read(path).map_err(|error| {
         let why = format!("setting seal.key_file: read {}: {error}", path.display());
-        if error.kind() == std::io::ErrorKind::NotFound { Hindrance::Missing(why) } else { Hindrance::Wrong(why) }
+        if error.kind() == std::io::ErrorKind::NotFound { UnsealError::Unavailable(why) } else { UnsealError::Invalid(why) }
     })?;
-    let wrong = |error: String| Hindrance::Wrong(format!("seal key {}: {error}", path.display()));
-    let key = SealKey::from_key_file(&text).map_err(|error| wrong(error.to_string()))?;
-    unseal_key::open(file, key).map_err(wrong)
+    let invalid = |error: String| UnsealError::Invalid(format!("seal key {}: {error}", path.display()));
+    let key = SealKey::from_key_file(&text).map_err(|error| invalid(error.to_string()))?;
+    unseal_key::open(file, key).map_err(invalid)
 }

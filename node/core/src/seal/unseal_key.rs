@@ -14,12 +14,12 @@ use storage_crypto::shamir::Shares;
 use zeroize::Zeroizing;
 
 /// Held while a passphrase is stretched: 64 MiB and half a second each. One at a time in this process, whoever asks.
-static STRETCHING: Mutex<()> = Mutex::new(());
+static KDF_LOCK: Mutex<()> = Mutex::new(());
 /// How long a caller waits for its turn.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What somebody gives to unseal, or to prove that he could.
-pub enum Given {
+pub enum UnsealInput {
     Share(Zeroizing<String>),
     Passphrase(Zeroizing<String>),
     KeyFile(Zeroizing<String>),
@@ -27,92 +27,93 @@ pub enum Given {
 
 /// Why what was given is no seal key.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum KeyRefused {
+pub(crate) enum DeriveError {
     /// It cannot be one.
     #[error("{0}")]
-    Wrong(String),
+    Invalid(String),
     /// Too many passphrases are being checked; this one was not looked at.
     #[error("other passphrases are being checked: try again in a moment")]
     Busy,
 }
 
-impl KeyRefused {
+impl DeriveError {
     /// As an answer; `wrong` gives the one for what cannot be a key.
-    pub(crate) fn answer(self, wrong: impl FnOnce(String) -> Refused) -> Refused {
+    pub(crate) fn into_refused(self, on_invalid: impl FnOnce(String) -> Refused) -> Refused {
         match self {
-            KeyRefused::Wrong(why) => wrong(why),
-            KeyRefused::Busy => Refused::resource_exhausted(self.to_string()),
+            DeriveError::Invalid(why) => on_invalid(why),
+            DeriveError::Busy => Refused::resource_exhausted(self.to_string()),
         }
     }
 }
 
-fn wrong(error: impl std::fmt::Display) -> KeyRefused {
-    KeyRefused::Wrong(error.to_string())
+fn invalid(error: impl std::fmt::Display) -> DeriveError {
+    DeriveError::Invalid(error.to_string())
 }
 
 /// The seal key that a passphrase gives. Blocking: not on a thread that serves.
-pub(crate) fn stretched(passphrase: &Zeroizing<String>, kdf: &Kdf) -> Result<SealKey, KeyRefused> {
-    let _turn = STRETCHING.try_lock_for(PATIENCE).ok_or(KeyRefused::Busy)?;
+pub(crate) fn stretch_passphrase(passphrase: &Zeroizing<String>, kdf: &Kdf) -> Result<SealKey, DeriveError> {
+    let _guard = KDF_LOCK.try_lock_for(LOCK_TIMEOUT).ok_or(DeriveError::Busy)?;
     let passphrase = SecretBytes::from(String::clone(passphrase));
-    SealKey::from_passphrase(&passphrase, kdf).map_err(wrong)
+    SealKey::from_passphrase(&passphrase, kdf).map_err(invalid)
 }
 
 /// The seal key that a passphrase or a key file gives. Blocking.
-pub(crate) fn key_of(file: &SealFile, given: &Given) -> Result<SealKey, KeyRefused> {
-    let wrong = |what: &str| Err(KeyRefused::Wrong(format!("this seal is of kind {}: {what} cannot unseal it", file.kind())));
-    match (file.sealed_with(), given) {
-        (SealedWith::Passphrase(kdf), Given::Passphrase(text)) => stretched(text, kdf),
-        (SealedWith::KeyFile, Given::KeyFile(text)) => SealKey::from_key_file(text).map_err(self::wrong),
-        (_, Given::Share(_)) => wrong("a share"),
-        (_, Given::Passphrase(_)) => wrong("a passphrase"),
-        (_, Given::KeyFile(_)) => wrong("a key file"),
+pub(crate) fn from_input(file: &SealFile, input: &UnsealInput) -> Result<SealKey, DeriveError> {
+    let wrong_kind =
+        |what: &str| Err(DeriveError::Invalid(format!("this seal is of kind {}: {what} cannot unseal it", file.kind())));
+    match (file.sealed_with(), input) {
+        (SealedWith::Passphrase(kdf), UnsealInput::Passphrase(text)) => stretch_passphrase(text, kdf),
+        (SealedWith::KeyFile, UnsealInput::KeyFile(text)) => SealKey::from_key_file(text).map_err(self::invalid),
+        (_, UnsealInput::Share(_)) => wrong_kind("a share"),
+        (_, UnsealInput::Passphrase(_)) => wrong_kind("a passphrase"),
+        (_, UnsealInput::KeyFile(_)) => wrong_kind("a key file"),
     }
 }
 
 /// The seal key that these texts give by any seal of the file. Blocking.
-pub(crate) fn key_for(file: &SealFile, texts: &[Zeroizing<String>]) -> Result<SealKey, KeyRefused> {
+pub(crate) fn derive_for_file(file: &SealFile, texts: &[Zeroizing<String>]) -> Result<SealKey, DeriveError> {
     if let ([text], true) = (texts, file.has_kms())
-        && let Ok(printed) = SealKey::from_key_file(text)
+        && let Ok(exported) = SealKey::from_key_file(text)
     {
-        let key = file.seal_key(printed.key().duplicate());
+        let key = file.seal_key(exported.key().duplicate());
         // Otherwise it may be a passphrase that looks like a key.
         if file.open(&key).is_ok() {
             return Ok(key);
         }
     }
-    key_from(file.sealed_with(), texts)
+    derive_for_seal(file.sealed_with(), texts)
 }
 
 /// The seal key that these texts give together, by the kind of the seal that `with` describes. Blocking.
-pub(crate) fn key_from(with: &SealedWith, texts: &[Zeroizing<String>]) -> Result<SealKey, KeyRefused> {
-    let one = || texts.first().filter(|_| texts.len() == 1).ok_or_else(|| wrong("give exactly one"));
-    match with {
+pub(crate) fn derive_for_seal(method: &SealedWith, texts: &[Zeroizing<String>]) -> Result<SealKey, DeriveError> {
+    let single = || texts.first().filter(|_| texts.len() == 1).ok_or_else(|| invalid("give exactly one"));
+    match method {
         SealedWith::Shamir(set) => {
             let mut shares = Shares::new(set);
             for text in texts {
-                shares.add(text).map_err(wrong)?;
+                shares.add(text).map_err(invalid)?;
             }
-            SealKey::from_shares(&shares).map_err(wrong)
+            SealKey::from_shares(&shares).map_err(invalid)
         }
-        SealedWith::Passphrase(kdf) => stretched(one()?, kdf),
-        SealedWith::KeyFile => SealKey::from_key_file(one()?).map_err(wrong),
-        SealedWith::Kms(_) => decrypted(texts, with),
+        SealedWith::Passphrase(kdf) => stretch_passphrase(single()?, kdf),
+        SealedWith::KeyFile => SealKey::from_key_file(single()?).map_err(invalid),
+        SealedWith::Kms(_) => parse_exported_key(texts, method),
     }
 }
 
 /// The seal key as a node that may use the service has shown it.
-fn decrypted(texts: &[Zeroizing<String>], with: &SealedWith) -> Result<SealKey, KeyRefused> {
-    let none = "a key management service keeps this seal's key: `holdfastd seal-key` prints it where a node may use the service";
-    let [text] = texts else { return Err(wrong(none)) };
+fn parse_exported_key(texts: &[Zeroizing<String>], method: &SealedWith) -> Result<SealKey, DeriveError> {
+    let hint = "a key management service keeps this seal's key: `holdfastd seal-key` prints it where a node may use the service";
+    let [text] = texts else { return Err(invalid(hint)) };
     let bytes = hex::decode(text.trim()).map(Zeroizing::new).ok();
-    let key = bytes.and_then(|bytes| Key::from_slice(&bytes)).ok_or_else(|| wrong("this is not a valid seal key"))?;
-    SealKey::from_service(key, with.clone()).map_err(wrong)
+    let key = bytes.and_then(|bytes| Key::from_slice(&bytes)).ok_or_else(|| invalid("this is not a valid seal key"))?;
+    SealKey::from_service(key, method.clone()).map_err(invalid)
 }
 
 /// Opens a seal file.
 pub(crate) fn open(file: &SealFile, key: SealKey) -> Result<Unsealed, String> {
-    let ring = file.open(&key).map_err(|error| error.to_string())?;
-    Ok(Unsealed { file: file.clone(), key, ring })
+    let keyring = file.open(&key).map_err(|error| error.to_string())?;
+    Ok(Unsealed { file: file.clone(), key, keyring })
 }
 
 #[cfg(test)]
@@ -126,9 +127,9 @@ mod tests {
         let with = SealedWith::Passphrase(Kdf::with_cost(19 * 1024, 2, 1, &OsEntropy));
         let texts = [Zeroizing::new("correct horse".to_owned())];
         let (done, came) = mpsc::channel();
-        let other = STRETCHING.lock();
+        let other = KDF_LOCK.lock();
         std::thread::scope(|scope| {
-            scope.spawn(|| done.send(key_from(&with, &texts).is_ok()));
+            scope.spawn(|| done.send(derive_for_seal(&with, &texts).is_ok()));
             assert!(came.recv_timeout(Duration::from_millis(300)).is_err(), "two are stretched at once");
             drop(other);
             assert!(came.recv().unwrap());

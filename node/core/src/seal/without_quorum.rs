@@ -6,7 +6,7 @@
 use crate::engine::Engine;
 use crate::seal::rotation::submit;
 use node_domain::ids::{Accessor, Stamp};
-use node_domain::keys::KeysUpkeep;
+use node_domain::keys::KeysSystemCommand;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
@@ -16,23 +16,23 @@ const NOTE: &str = "sealed-alone.json";
 
 /// By which token the node was sealed, and when by its own clock, in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SealedAlone {
+pub struct UnrecordedSeal {
     accessor: String,
     at_ms: u64,
 }
 
-impl SealedAlone {
-    pub fn new(accessor: Accessor, now: Stamp) -> SealedAlone {
-        SealedAlone { accessor: accessor.to_string(), at_ms: now.as_ms() }
+impl UnrecordedSeal {
+    pub fn new(accessor: Accessor, now: Stamp) -> UnrecordedSeal {
+        UnrecordedSeal { accessor: accessor.to_string(), at_ms: now.as_ms() }
     }
 
     /// Durable when it returns.
     pub fn write(&self, disk: &dyn Disk, data: &Path) -> std::io::Result<()> {
-        storage::disk::replace(disk, &place(data), &serde_json::to_vec(self)?)
+        storage::disk::replace(disk, &note_path(data), &serde_json::to_vec(self)?)
     }
 }
 
-fn place(data: &Path) -> PathBuf {
+fn note_path(data: &Path) -> PathBuf {
     data.join(NOTE)
 }
 
@@ -40,20 +40,20 @@ fn place(data: &Path) -> PathBuf {
 ///
 /// # Errors
 /// When the journal cannot be told now: try again.
-pub async fn tell(engine: &Engine, data: &Path) -> Result<(), String> {
-    let place = place(data);
-    let note = match std::fs::read(&place) {
+pub async fn record_pending(engine: &Engine, data: &Path) -> Result<(), String> {
+    let path = note_path(data);
+    let note = match std::fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(format!("read {}: {error}", place.display())),
+        Err(error) => return Err(format!("read {}: {error}", path.display())),
     };
-    let parsed = serde_json::from_slice::<SealedAlone>(&note).ok();
+    let parsed = serde_json::from_slice::<UnrecordedSeal>(&note).ok();
     let parsed = parsed.and_then(|note| Some((Accessor::parse(&note.accessor).ok()?, note.at_ms)));
     // A note that says nothing is no reason to say nothing: the node was sealed, by whom and when is not known.
     let (accessor, at_ms) = parsed.unwrap_or((Accessor([0; 12]), 0));
-    let upkeep = KeysUpkeep::NodeSealedAlone { node: engine.node_id, accessor, at_ms };
-    let told = submit(engine, "seal", upkeep).await.map_err(|refused| refused.to_string())?;
-    told.map_err(|rejection| rejection.to_string())?;
+    let command = KeysSystemCommand::NodeSealedAlone { node: engine.node_id, accessor, at_ms };
+    let result = submit(engine, "seal", command).await.map_err(|refused| refused.to_string())?;
+    result.map_err(|rejection| rejection.to_string())?;
     // Told twice is better than not at all: the note goes when its record has committed.
-    std::fs::remove_file(&place).map_err(|error| format!("remove {}: {error}", place.display()))
+    std::fs::remove_file(&path).map_err(|error| format!("remove {}: {error}", path.display()))
 }

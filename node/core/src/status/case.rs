@@ -5,7 +5,7 @@
 use node_domain::Rejection;
 use node_domain::areas::protection::Restriction;
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::HOME;
+use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::rejection::{ABSENT, NO_RULE};
 use node_domain::state::State;
 
@@ -14,11 +14,11 @@ pub(super) const NO_POLICY: &str = "a token needs 1 to ";
 
 /// Names the cause of a denial in an environment that does not exist. Every token may list environments, so this reveals nothing.
 pub fn name_missing_environment(mut rejection: Rejection, state: &State) -> Rejection {
-    if Restriction::of(&rejection).is_none()
+    if Restriction::from_rejection(&rejection).is_none()
         && let Rejection::Denied { capability, environment, why, .. } = &mut rejection
         // These are authorized before their environment is created.
         && capability != "environments"
-        && environment != HOME
+        && environment != VAULT_ENV
         && EnvironmentName::parse(environment).is_ok_and(|name| state.environment(&name).is_err())
     {
         *why = no_environment(environment);
@@ -31,15 +31,15 @@ fn no_environment(name: &str) -> String {
 }
 
 /// The case, where the reason alone does not identify the cause.
-pub(super) fn of(rejection: &Rejection) -> Option<String> {
-    let word = |kind: &str| kind.to_ascii_lowercase().replace(' ', "-");
+pub(super) fn classify(rejection: &Rejection) -> Option<String> {
+    let slug = |kind: &str| kind.to_ascii_lowercase().replace(' ', "-");
     match rejection {
         Rejection::NotFound { what, name } if what == "environment" => Some(format!("missing-environment {name}")),
-        Rejection::NotFound { what, .. } => Some(format!("missing-{}", word(what))),
-        Rejection::Exists { what, .. } => Some(format!("existing-{}", word(what))),
-        Rejection::Denied { .. } if Restriction::of(rejection).is_some() => Some("restricted".to_owned()),
-        Rejection::Denied { capability, subject, environment, why, .. } => of_denial(capability, subject, environment, why),
-        Rejection::Conflict { path, found, expected } => of_conflict(path, found, expected),
+        Rejection::NotFound { what, .. } => Some(format!("missing-{}", slug(what))),
+        Rejection::Exists { what, .. } => Some(format!("existing-{}", slug(what))),
+        Rejection::Denied { .. } if Restriction::from_rejection(rejection).is_some() => Some("restricted".to_owned()),
+        Rejection::Denied { capability, subject, environment, why, .. } => classify_denial(capability, subject, environment, why),
+        Rejection::Conflict { path, found, expected } => classify_conflict(path, found, expected),
         Rejection::NotReadable { state, .. } => (state == "stale").then(|| "stale".to_owned()),
         Rejection::Invalid(why) => why.starts_with(NO_POLICY).then(|| "no-policy".to_owned()),
         Rejection::Sealed { hint, .. } if hint.starts_with(": it was sealed ") => Some("protective-seal".to_owned()),
@@ -58,7 +58,7 @@ pub(super) fn of(rejection: &Rejection) -> Option<String> {
     }
 }
 
-fn of_denial(capability: &str, subject: &str, environment: &str, why: &str) -> Option<String> {
+fn classify_denial(capability: &str, subject: &str, environment: &str, why: &str) -> Option<String> {
     if why == no_environment(environment) {
         return Some(format!("missing-environment {environment}"));
     }
@@ -66,7 +66,7 @@ fn of_denial(capability: &str, subject: &str, environment: &str, why: &str) -> O
     promotion.map(|id| format!("same-person {id}"))
 }
 
-fn of_conflict(path: &str, found: &str, expected: &str) -> Option<String> {
+fn classify_conflict(path: &str, found: &str, expected: &str) -> Option<String> {
     let is_version = |text: &str| text == ABSENT || text.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
     if let (Some(id), "approved") = (path.strip_prefix("promotion "), expected) {
         Some(format!("unapproved {id}"))

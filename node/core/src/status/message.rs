@@ -9,28 +9,29 @@ use node_domain::limits::TOKEN_POLICIES_MAX;
 use node_domain::rejection::{ABSENT, NO_RULE, SYSTEM};
 
 /// What the refusal says.
-pub(crate) fn sentence(rejection: &Rejection) -> String {
+pub(crate) fn describe(rejection: &Rejection) -> String {
     match rejection {
         Rejection::Denied { principal, capability, subject, environment, why } => {
-            format!("{principal} may not {}: {why}", deed(capability, subject, environment))
+            format!("{principal} may not {}: {why}", describe_action(capability, subject, environment))
         }
         Rejection::NotReadable { path, version, state, hint } => {
-            let ended = rejection.expired_at_ms();
-            let state = ended.map_or_else(|| format!("is {state}"), |ended_ms| format!("expired at {}", moment(ended_ms)));
+            let expired_at = rejection.expired_at_ms();
+            let state =
+                expired_at.map_or_else(|| format!("is {state}"), |expired_ms| format!("expired at {}", format_time(expired_ms)));
             format!("{path} v{version} {state}{hint}")
         }
-        Rejection::Conflict { path, found, expected } => conflict(path, found, expected),
+        Rejection::Conflict { path, found, expected } => describe_conflict(path, found, expected),
         Rejection::Violation { principal, subject, environment, hint } => {
-            let hint = hint.split_once(" is ").map(|(_, own)| format!(". Did you mean {own}?")).unwrap_or_default();
+            let hint = hint.split_once(" is ").map(|(_, suggestion)| format!(". Did you mean {suggestion}?")).unwrap_or_default();
             let subject = if subject.is_empty() { String::new() } else { format!(" ({subject})") };
             format!("{principal} has no access to {environment}{subject}; the attempt was recorded as a violation{hint}")
         }
         Rejection::UnwrappedBefore { at_ms } => format!(
             "it was unwrapped before, at {}: if that was not you, the token was intercepted; revoke what it contained and ask for \
              another",
-            moment(*at_ms)
+            format_time(*at_ms)
         ),
-        Rejection::AgainstRule { .. } => with_durations(&rejection.to_string()),
+        Rejection::AgainstRule { .. } => humanize_durations(&rejection.to_string()),
         Rejection::Invalid(why) if why.starts_with(NO_POLICY) => {
             format!("at least one policy or role is required, and at most {TOKEN_POLICIES_MAX} policies are allowed")
         }
@@ -41,7 +42,7 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
 /// What to do about it, where that is known here.
 pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
     if let Rejection::NotFound { what, .. } = rejection {
-        let (_, command) = LISTED.iter().find(|(kind, _)| kind == what)?;
+        let (_, command) = LIST_COMMANDS.iter().find(|(kind, _)| kind == what)?;
         return Some(format!("run `holdfast {command} list` to see what exists"));
     }
     let Rejection::Denied { capability, subject, environment, why, .. } = rejection else { return None };
@@ -53,13 +54,13 @@ pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
         (environment, subject) if subject.is_empty() || subject.ends_with('/') => (environment, format!("{subject}*")),
         (environment, subject) => (environment, subject.to_owned()),
     };
-    let words = if capability == "write" { "create,update" } else { capability };
-    let rule = format!("{environment}:{path}:{words}");
+    let capabilities = if capability == "write" { "create,update" } else { capability };
+    let rule = format!("{environment}:{path}:{capabilities}");
     Some(format!("ask for a policy that allows '{rule}'; `holdfast token lookup` shows this token's policies"))
 }
 
 /// Kinds of things that requests about something else refer to, each with the command that lists them.
-const LISTED: [(&str, &str); 6] = [
+const LIST_COMMANDS: [(&str, &str); 6] = [
     ("environment", "env"),
     ("policy", "policy"),
     ("role", "role"),
@@ -69,7 +70,7 @@ const LISTED: [(&str, &str); 6] = [
 ];
 
 /// A failed precondition. `found` and `expected` are versions such as `v2`, [`ABSENT`], feature levels, or states such as `paused`.
-fn conflict(path: &str, found: &str, expected: &str) -> String {
+fn describe_conflict(path: &str, found: &str, expected: &str) -> String {
     let version = |text: &str| text.strip_prefix('v')?.parse::<u64>().ok();
     let is_numbered = |text: &str| text.starts_with(|first: char| first.is_ascii_digit());
     match (version(found), version(expected)) {
@@ -84,8 +85,8 @@ fn conflict(path: &str, found: &str, expected: &str) -> String {
 }
 
 /// What a capability allows, on this subject, as the end of "ana may not …".
-fn deed(capability: &str, subject: &str, environment: &str) -> String {
-    let of_system = match capability {
+fn describe_action(capability: &str, subject: &str, environment: &str) -> String {
+    let action = match capability {
         "tokens" => "see or change tokens",
         "policies" => "see or change policies",
         "environments" => "create or delete environments",
@@ -100,16 +101,16 @@ fn deed(capability: &str, subject: &str, environment: &str) -> String {
         _ if subject.is_empty() => return format!("{capability} secrets in {environment}"),
         _ => return format!("{capability} {subject} in {environment}"),
     };
-    if subject.is_empty() { of_system.to_owned() } else { format!("{of_system} ({subject})") }
+    if subject.is_empty() { action.to_owned() } else { format!("{action} ({subject})") }
 }
 
-fn moment(ms: u64) -> String {
+fn format_time(ms: u64) -> String {
     let stamp = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     stamp.map_or_else(|| format!("{ms} ms"), |stamp| format!("{stamp:.0}"))
 }
 
 /// `86400000 ms` as `1d`.
-fn with_durations(text: &str) -> String {
+fn humanize_durations(text: &str) -> String {
     let mut words: Vec<String> = text.split(' ').map(str::to_owned).collect();
     for at in 1..words.len() {
         if let ("ms", Ok(ms)) = (words[at].as_str(), words[at - 1].parse::<u64>()) {
@@ -138,32 +139,32 @@ mod tests {
         for (_, word) in Capability::ALL {
             for (subject, environment) in [("", SYSTEM), ("ci/deploy", SYSTEM), ("", "production"), ("db/a", "production")] {
                 let rejection = denied(word, subject, environment);
-                let said = sentence(&rejection);
+                let said = describe(&rejection);
                 assert!(!said.contains("  ") && !said.contains(&format!("may not {word}s ")), "{said}");
                 assert!(hint(&rejection).unwrap().contains(&format!(":{word}'")));
             }
         }
-        assert_eq!(sentence(&denied("tokens", "", SYSTEM)), "ana may not see or change tokens: no rule allows it");
-        assert_eq!(sentence(&denied("read", "db/a", "production")), "ana may not read db/a in production: no rule allows it");
+        assert_eq!(describe(&denied("tokens", "", SYSTEM)), "ana may not see or change tokens: no rule allows it");
+        assert_eq!(describe(&denied("read", "db/a", "production")), "ana may not read db/a in production: no rule allows it");
         assert!(hint(&denied("list", "db/", "production")).unwrap().contains("'production:db/*:list'"));
     }
 
     #[test]
     fn a_failed_precondition_says_what_is_there() {
         let path = node_domain::ids::SecretPath::parse("db/a").unwrap();
-        let said = |found, expected| sentence(&Rejection::conflict(&path, found, expected));
+        let said = |found, expected| describe(&Rejection::conflict(&path, found, expected));
         assert_eq!(said(2, 1), "db/a is at v2, not v1");
         assert_eq!(said(1, 0), "db/a already exists (version 1)");
         assert_eq!(said(0, 3), "db/a does not exist, but version 3 was expected");
-        assert_eq!(conflict("db/a", "v3 (deleted)", "live"), "db/a is at v3 (deleted), not live");
-        assert_eq!(conflict("promotion 7", "applied", "open"), "promotion 7 is applied, but must be open");
+        assert_eq!(describe_conflict("db/a", "v3 (deleted)", "live"), "db/a is at v3 (deleted), not live");
+        assert_eq!(describe_conflict("promotion 7", "applied", "open"), "promotion 7 is applied, but must be open");
     }
 
     #[test]
     fn a_violation_without_a_path_names_only_the_environment() {
         let (principal, environment) = ("ana".to_owned(), "production".to_owned());
         let violation = Rejection::Violation { principal, environment, subject: String::new(), hint: String::new() };
-        assert!(sentence(&violation).starts_with("ana has no access to production; "));
+        assert!(describe(&violation).starts_with("ana has no access to production; "));
     }
 
     #[test]
@@ -177,11 +178,11 @@ mod tests {
     #[test]
     fn times_are_told_as_people_read_them() {
         let ended = Rejection::expired("db/a", 2, Stamp(1_797_608_577_750_000));
-        assert_eq!(sentence(&ended), "db/a v2 expired at 2026-12-18T15:42:57Z: put a new version");
-        assert!(sentence(&Rejection::UnwrappedBefore { at_ms: 1_797_608_577_000 }).contains("at 2026-12-18T15:42:57Z:"));
+        assert_eq!(describe(&ended), "db/a v2 expired at 2026-12-18T15:42:57Z: put a new version");
+        assert!(describe(&Rejection::UnwrappedBefore { at_ms: 1_797_608_577_000 }).contains("at 2026-12-18T15:42:57Z:"));
         let why = "a version may be valid for 86400000 ms at most".to_owned();
         let text = |text: &str| text.to_owned();
         let rule = Rejection::AgainstRule { path: text("a"), environment: text("b"), rule: text("c"), why };
-        assert!(sentence(&rule).ends_with("may be valid for 1d at most"), "{}", sentence(&rule));
+        assert!(describe(&rule).ends_with("may be valid for 1d at most"), "{}", describe(&rule));
     }
 }

@@ -33,7 +33,7 @@ struct Problem<'a> {
 
 /// The HTTP status that says the same as `status`.
 pub fn http_status(status: &Status) -> StatusCode {
-    match (status.code(), text(status, REASON)) {
+    match (status.code(), metadata_str(status, REASON)) {
         (_, Some("not-readable")) => StatusCode::GONE,
         (_, Some("request-reused" | "against-rule" | "approval-required" | "limit")) => StatusCode::UNPROCESSABLE_ENTITY,
         (_, Some("sealed")) | (Code::Unavailable, _) => StatusCode::SERVICE_UNAVAILABLE,
@@ -61,7 +61,7 @@ pub fn problem_text(status: &Status) -> Vec<u8> {
 }
 
 fn retry_after_ms(status: &Status) -> Option<u64> {
-    text(status, RETRY_AFTER)?.parse().ok()
+    metadata_str(status, RETRY_AFTER)?.parse().ok()
 }
 
 fn body(status: &Status, code: StatusCode) -> Vec<u8> {
@@ -69,10 +69,10 @@ fn body(status: &Status, code: StatusCode) -> Vec<u8> {
         title: code.canonical_reason().unwrap_or_default(),
         status: code.as_u16(),
         detail: status.message(),
-        reason: text(status, REASON).unwrap_or_else(|| word(status.code())),
-        hint: text(status, HINT),
-        outcome: text(status, OUTCOME),
-        final_for: text(status, proto::FINAL_METADATA),
+        reason: metadata_str(status, REASON).unwrap_or_else(|| default_reason(status.code())),
+        hint: metadata_str(status, HINT),
+        outcome: metadata_str(status, OUTCOME),
+        final_for: metadata_str(status, proto::FINAL_METADATA),
         retry_after_ms: retry_after_ms(status),
     };
     serde_json::to_vec(&problem).unwrap_or_default()
@@ -81,9 +81,9 @@ fn body(status: &Status, code: StatusCode) -> Vec<u8> {
 /// As `problem`, where the request itself decides the code.
 pub fn problem_with(status: &Status, code: StatusCode) -> Response<Body> {
     let is_unavailable = code == StatusCode::SERVICE_UNAVAILABLE;
-    let mut answer = Response::new(Body::new(http_body_util::Full::from(body(status, code))));
-    *answer.status_mut() = code;
-    let headers = answer.headers_mut();
+    let mut response = Response::new(Body::new(http_body_util::Full::from(body(status, code))));
+    *response.status_mut() = code;
+    let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     let seconds = retry_after_ms(status).map(|ms| ms.div_ceil(1000)).or(is_unavailable.then_some(UNAVAILABLE_SECONDS));
@@ -93,15 +93,15 @@ pub fn problem_with(status: &Status, code: StatusCode) -> Response<Body> {
     if code == StatusCode::UNAUTHORIZED {
         headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
-    answer
+    response
 }
 
-fn text<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
+fn metadata_str<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
     status.metadata().get(key).and_then(|value| value.to_str().ok())
 }
 
 /// The reason of a failure that is no refusal of the rules.
-fn word(code: Code) -> &'static str {
+fn default_reason(code: Code) -> &'static str {
     match code {
         Code::Ok => "ok",
         Code::Unauthenticated => "unauthenticated",

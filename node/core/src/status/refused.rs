@@ -1,7 +1,7 @@
 //! What a call gets that is no answer, whichever protocol it came by.
 
 use super::message;
-use crate::engine::{Lost, NotLive};
+use crate::engine::{NotLive, SubmitError};
 use node_domain::Rejection;
 use node_domain::ids::BadName;
 
@@ -9,20 +9,20 @@ use node_domain::ids::BadName;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Refused {
     /// The rules refuse it.
-    #[error("{}", message::sentence(.0))]
+    #[error("{}", message::describe(.0))]
     Rejected(Box<Rejection>),
     /// The rules refuse it, and every other attempt of this request. With `is_replay`, an earlier attempt was refused first.
-    #[error("{}", message::sentence(.rejection))]
+    #[error("{}", message::describe(.rejection))]
     Final { rejection: Box<Rejection>, request: uuid::Uuid, is_replay: bool },
     /// Its command has no outcome.
     #[error("{0}")]
-    Lost(Lost),
+    Submit(SubmitError),
     /// This node does not take it, and another one may.
     #[error("{0}")]
-    Elsewhere(String),
+    TryOtherNode(String),
     /// Something outside refused: asking again at once would only have it refuse once more.
     #[error("{0}")]
-    Later(String),
+    RetryLater(String),
     /// This unseal share was submitted before.
     #[error("{0}")]
     RepeatedShare(String),
@@ -72,15 +72,15 @@ codes! {
 
 impl Refused {
     /// A fault of this node: logged whole, told in few words.
-    pub fn fault(doing: &str, error: &dyn std::fmt::Display) -> Refused {
-        tracing::error!(%error, "cannot {doing}");
-        Refused::internal(format!("cannot {doing}: {error}"))
+    pub fn fault(action: &str, error: &dyn std::fmt::Display) -> Refused {
+        tracing::error!(%error, "cannot {action}");
+        Refused::internal(format!("cannot {action}: {error}"))
     }
 
     pub fn code(&self) -> Code {
         match self {
             Refused::Rejected(rejection) | Refused::Final { rejection, .. } => kind(rejection).0,
-            Refused::Lost(_) | Refused::Elsewhere(_) | Refused::Later(_) => Code::Unavailable,
+            Refused::Submit(_) | Refused::TryOtherNode(_) | Refused::RetryLater(_) => Code::Unavailable,
             Refused::RepeatedShare(_) => Code::InvalidArgument,
             Refused::Plain(code, _) => *code,
         }
@@ -94,8 +94,8 @@ impl From<Rejection> for Refused {
 }
 
 impl From<BadName> for Refused {
-    fn from(bad: BadName) -> Refused {
-        Rejection::from(bad).into()
+    fn from(error: BadName) -> Refused {
+        Rejection::from(error).into()
     }
 }
 
@@ -103,14 +103,14 @@ impl From<NotLive> for Refused {
     fn from(why: NotLive) -> Refused {
         match why {
             NotLive::TestCopy => Refused::failed_precondition(why.to_string()),
-            NotLive::Superseded(_) | NotLive::Starting => Refused::Elsewhere(why.to_string()),
+            NotLive::Superseded(_) | NotLive::Starting => Refused::TryOtherNode(why.to_string()),
         }
     }
 }
 
-impl From<Lost> for Refused {
-    fn from(lost: Lost) -> Refused {
-        Refused::Lost(lost)
+impl From<SubmitError> for Refused {
+    fn from(error: SubmitError) -> Refused {
+        Refused::Submit(error)
     }
 }
 

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 /// Maximum number of networks that are remembered, and of connections that count for each.
 const NETWORKS_MAX: usize = 4096;
-const EACH_MAX: u32 = 1024;
+const CREDITS_MAX: u32 = 1024;
 
 #[derive(Default)]
 pub struct KnownNetworks(Mutex<HashMap<Network, u32>>);
@@ -18,20 +18,20 @@ pub struct KnownNetworks(Mutex<HashMap<Network, u32>>);
 impl KnownNetworks {
     /// A connection from there has turned out to be a caller's.
     pub fn add(&self, network: Network) {
-        let mut known = self.0.lock();
-        if known.len() >= NETWORKS_MAX && !known.contains_key(&network) {
+        let mut networks = self.0.lock();
+        if networks.len() >= NETWORKS_MAX && !networks.contains_key(&network) {
             // Callers are let in among strangers once more, and are known again after that.
-            known.clear();
+            networks.clear();
         }
-        let connections = known.entry(network).or_default();
-        *connections = (*connections + 1).min(EACH_MAX);
+        let credits = networks.entry(network).or_default();
+        *credits = (*credits + 1).min(CREDITS_MAX);
     }
 
     /// Whether one more connection from there is taken for a caller's.
     pub fn take(&self, network: Network) -> bool {
-        let mut known = self.0.lock();
-        let Some(connections) = known.get_mut(&network).filter(|connections| **connections > 0) else { return false };
-        *connections -= 1;
+        let mut networks = self.0.lock();
+        let Some(credits) = networks.get_mut(&network).filter(|credits| **credits > 0) else { return false };
+        *credits -= 1;
         true
     }
 }
@@ -56,6 +56,6 @@ mod tests {
         (0..10_000).for_each(|number| known.add(Some(Ipv4Addr::from_bits(number).into())));
         assert!(known.0.lock().len() <= NETWORKS_MAX);
         (0..10_000).for_each(|_| known.add(None));
-        assert_eq!((0..10_000).filter(|_| known.take(None)).count(), EACH_MAX as usize);
+        assert_eq!((0..10_000).filter(|_| known.take(None)).count(), CREDITS_MAX as usize);
     }
 }

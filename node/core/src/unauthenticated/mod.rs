@@ -9,8 +9,8 @@ pub mod rate_limit;
 pub mod slots;
 pub mod threads;
 
-use rate_limit::{Measure, Plan};
-use slots::Places;
+use rate_limit::{NetworkLimits, Rate};
+use slots::SlotPool;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub const WAITING_MAX: usize = 8192;
 /// Connections to the port for health.
 pub const HEALTH_CONNECTIONS_MAX: usize = 96;
 /// How long a stranger's connection may lie idle.
-pub const IDLE: Duration = Duration::from_secs(60);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Calls of strangers under way at a time.
 pub const CALLS_MAX: usize = 1536;
 /// Those of them that take much: streams, and descriptions of the services. Up to 4 MiB that came wait until a stream goes on, and up to
@@ -34,48 +34,48 @@ pub const FIELDS_MAX: usize = 1024;
 /// As `FIELDS_MAX`, for values of JSON.
 pub const VALUES_MAX: usize = 256;
 /// How long a message may take to arrive.
-pub const MESSAGE_TIME: Duration = Duration::from_secs(10);
+pub const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an answer may wait until its caller takes it.
-pub const ANSWER_TIME: Duration = Duration::from_secs(30);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Calls without a valid token, in a row or at the same time, after which a connection is closed, once its network has used up `ANSWERS`.
-pub const UNKNOWN_MAX: u32 = 16;
+pub const TOKENLESS_CALLS_MAX: u32 = 16;
 
 /// Handshakes, each about 0.3 ms of processor time. A connection that shows a valid token gives its own back.
-pub const HANDSHAKES: Plan = Plan {
-    all: Measure { most: 1024.0, per_second: 40.0 },
-    each: Measure { most: 512.0, per_second: 15.0 },
-    kept: Measure { most: 128.0, per_second: 20.0 },
-    kept_each: Measure { most: 16.0, per_second: 1.0 },
+pub const HANDSHAKES: NetworkLimits = NetworkLimits {
+    global: Rate { burst: 1024.0, per_second: 40.0 },
+    per_network: Rate { burst: 512.0, per_second: 15.0 },
+    reserve: Rate { burst: 128.0, per_second: 20.0 },
+    reserve_per_network: Rate { burst: 16.0, per_second: 1.0 },
 };
 
 /// Handshakes that a network loses for a connection that was closed because of its calls: they have cost about as much.
-pub const CLOSED_HANDSHAKES: f64 = 20.0;
+pub const CLOSE_PENALTY: f64 = 20.0;
 
 /// Password hashes at normal priority. Each takes about 0.2 s at the default cost, so this rate is a tenth of one processor.
-pub const PASSWORD_HASHES: Measure = Measure { most: 16.0, per_second: 0.5 };
+pub const PASSWORD_HASHES: Rate = Rate { burst: 16.0, per_second: 0.5 };
 
 /// Answers to strangers, each about 0.05 ms of processor time. Beyond them the connections on which the calls come are closed.
-pub const ANSWERS: Plan = Plan {
-    all: Measure { most: 4000.0, per_second: 250.0 },
-    each: Measure { most: 2000.0, per_second: 30.0 },
-    kept: Measure { most: 400.0, per_second: 100.0 },
-    kept_each: Measure { most: 100.0, per_second: 1.0 },
+pub const RESPONSES: NetworkLimits = NetworkLimits {
+    global: Rate { burst: 4000.0, per_second: 250.0 },
+    per_network: Rate { burst: 2000.0, per_second: 30.0 },
+    reserve: Rate { burst: 400.0, per_second: 100.0 },
+    reserve_per_network: Rate { burst: 100.0, per_second: 1.0 },
 };
 
 /// Records of refused calls. Each node has this measure: five minutes at three nodes are fewer than 1,000 records.
-pub const RECORDS: Plan = Plan {
-    all: Measure { most: 100.0, per_second: 0.25 },
-    each: Measure { most: 100.0, per_second: 0.25 },
-    kept: Measure { most: 30.0, per_second: 0.1 },
-    kept_each: Measure { most: 4.0, per_second: 1.0 / 60.0 },
+pub const RECORDS: NetworkLimits = NetworkLimits {
+    global: Rate { burst: 100.0, per_second: 0.25 },
+    per_network: Rate { burst: 100.0, per_second: 0.25 },
+    reserve: Rate { burst: 30.0, per_second: 0.1 },
+    reserve_per_network: Rate { burst: 4.0, per_second: 1.0 / 60.0 },
 };
 
 const _: () = {
-    let lasting = RECORDS.all.per_second + RECORDS.kept.per_second;
-    assert!(3.0 * (RECORDS.all.most + RECORDS.kept.most + 300.0 * lasting) < 800.0);
+    let sustained = RECORDS.global.per_second + RECORDS.reserve.per_second;
+    assert!(3.0 * (RECORDS.global.burst + RECORDS.reserve.burst + 300.0 * sustained) < 800.0);
 };
 
 /// `all` places, two thirds of them for one network at most.
-pub fn places(all: usize) -> Arc<Places> {
-    Places::new(all, all * 2 / 3)
+pub fn slot_pool(capacity: usize) -> Arc<SlotPool> {
+    SlotPool::new(capacity, capacity * 2 / 3)
 }

@@ -8,20 +8,20 @@ use std::task::ready;
 use tokio::sync::Semaphore;
 use tokio_util::sync::PollSemaphore;
 
-pub struct Turns(Arc<Semaphore>);
+pub struct PollLimiter(Arc<Semaphore>);
 
-impl Turns {
+impl PollLimiter {
     /// `at_once` is the maximum number of calls that are worked on at the same time.
-    pub fn new(at_once: usize) -> Turns {
-        Turns(Arc::new(Semaphore::new(at_once)))
+    pub fn new(concurrency: usize) -> PollLimiter {
+        PollLimiter(Arc::new(Semaphore::new(concurrency)))
     }
 
     /// Works on a call whenever it can go on and has a turn. While it waits for a message, a disk or another node, others have the turn.
-    pub async fn take<F: Future>(&self, call: F) -> F::Output {
-        let mut turns = PollSemaphore::new(self.0.clone());
+    pub async fn run<F: Future>(&self, call: F) -> F::Output {
+        let mut semaphore = PollSemaphore::new(self.0.clone());
         let mut call = pin!(call);
         poll_fn(|context| {
-            let _turn = ready!(turns.poll_acquire(context));
+            let _permit = ready!(semaphore.poll_acquire(context));
             call.as_mut().poll(context)
         })
         .await
@@ -39,7 +39,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn calls_of_strangers_are_worked_on_one_by_one_and_wait_together() {
         const CALLS: usize = 20;
-        let world = Arc::new((Turns::new(1), AtomicU32::new(0), Barrier::new(CALLS)));
+        let world = Arc::new((PollLimiter::new(1), AtomicU32::new(0), Barrier::new(CALLS)));
         let mut calls = JoinSet::new();
         for _ in 0..CALLS {
             let world = world.clone();
@@ -57,7 +57,7 @@ mod tests {
                     all.wait().await;
                     before + work()
                 };
-                turns.take(call).await
+                turns.run(call).await
             });
         }
         let others = tokio::time::timeout(Duration::from_secs(20), calls.join_all()).await.expect("who waits has no turn");

@@ -10,38 +10,38 @@ use tokio::time::Instant;
 
 /// How much a full bucket holds, and how fast it fills.
 #[derive(Clone, Copy, Debug)]
-pub struct Measure {
-    pub most: f64,
+pub struct Rate {
+    pub burst: f64,
     pub per_second: f64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    left: f64,
-    counted: Instant,
+    tokens: f64,
+    updated_at: Instant,
 }
 
-impl Measure {
+impl Rate {
     fn full(&self, now: Instant) -> Bucket {
-        Bucket { left: self.most, counted: now }
+        Bucket { tokens: self.burst, updated_at: now }
     }
 
     /// What is in a bucket at `now`.
     fn refill(&self, bucket: Bucket, now: Instant) -> Bucket {
-        let since = now.saturating_duration_since(bucket.counted).as_secs_f64();
-        Bucket { left: (bucket.left + since * self.per_second).min(self.most), counted: now }
+        let elapsed = now.saturating_duration_since(bucket.updated_at).as_secs_f64();
+        Bucket { tokens: (bucket.tokens + elapsed * self.per_second).min(self.burst), updated_at: now }
     }
 
     /// How long until a bucket holds `weight`; `None` when it does.
     fn wait(&self, bucket: Bucket, weight: f64) -> Option<Duration> {
-        let missing = weight - bucket.left;
+        let missing = weight - bucket.tokens;
         (missing > 0.0).then(|| Duration::try_from_secs_f64(missing / self.per_second).unwrap_or(Duration::MAX))
     }
 }
 
 /// Buckets of one measure, one for each key. There are never more than a set number, and no call looks at more than a few of them.
 pub struct Buckets<K> {
-    measure: Measure,
+    rate: Rate,
     keys_max: usize,
     buckets: HashMap<K, Bucket>,
     /// Every key once, those first that have not been looked at for longest.
@@ -49,11 +49,11 @@ pub struct Buckets<K> {
 }
 
 /// Keys that a new one may have looked at to find one that can be forgotten.
-const LOOKS_MAX: usize = 4;
+const PROBES_MAX: usize = 4;
 
 impl<K: Hash + Eq + Clone> Buckets<K> {
-    pub fn new(measure: Measure, keys_max: usize) -> Buckets<K> {
-        Buckets { measure, keys_max, buckets: HashMap::new(), order: VecDeque::new() }
+    pub fn new(rate: Rate, keys_max: usize) -> Buckets<K> {
+        Buckets { rate, keys_max, buckets: HashMap::new(), order: VecDeque::new() }
     }
 
     /// Takes `weight`, a full bucket at most.
@@ -62,42 +62,42 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
     /// How long until there is so much.
     pub fn take(&mut self, key: &K, weight: f64, now: Instant) -> Result<(), Duration> {
         self.wait(key, weight, now).map_or(Ok(()), Err)?;
-        self.put(key, -weight.min(self.measure.most), now);
+        self.adjust(key, -weight.min(self.rate.burst), now);
         Ok(())
     }
 
     /// Gives back what was taken: it was not needed.
-    pub fn give_back(&mut self, key: &K, weight: f64, now: Instant) {
-        self.put(key, weight, now);
+    pub fn refund(&mut self, key: &K, weight: f64, now: Instant) {
+        self.adjust(key, weight, now);
     }
 
     /// How long until there is `weight` for this key; `None` when there is.
     fn wait(&self, key: &K, weight: f64, now: Instant) -> Option<Duration> {
         let bucket = *self.buckets.get(key)?;
-        self.measure.wait(self.measure.refill(bucket, now), weight.min(self.measure.most))
+        self.rate.wait(self.rate.refill(bucket, now), weight.min(self.rate.burst))
     }
 
     /// Adds to a bucket, or takes from it what is known to be there.
-    fn put(&mut self, key: &K, weight: f64, now: Instant) {
+    fn adjust(&mut self, key: &K, weight: f64, now: Instant) {
         if !self.buckets.contains_key(key) {
-            self.make_room(now);
+            self.evict_if_full(now);
             self.order.push_back(key.clone());
         }
-        let full = self.measure.full(now);
+        let full = self.rate.full(now);
         let bucket = self.buckets.entry(key.clone()).or_insert(full);
-        *bucket = self.measure.refill(*bucket, now);
-        bucket.left = (bucket.left + weight).min(self.measure.most);
+        *bucket = self.rate.refill(*bucket, now);
+        bucket.tokens = (bucket.tokens + weight).min(self.rate.burst);
     }
 
     /// Forgets a key where there is no room for another: one whose bucket is full again, if one is found soon.
-    fn make_room(&mut self, now: Instant) {
+    fn evict_if_full(&mut self, now: Instant) {
         if self.buckets.len() < self.keys_max {
             return;
         }
-        for look in 1..=LOOKS_MAX {
+        for probe in 1..=PROBES_MAX {
             let Some(key) = self.order.pop_front() else { return };
-            let is_full = |bucket: &Bucket| self.measure.refill(*bucket, now).left >= self.measure.most;
-            if look == LOOKS_MAX || self.buckets.get(&key).is_none_or(is_full) {
+            let is_full = |bucket: &Bucket| self.rate.refill(*bucket, now).tokens >= self.rate.burst;
+            if probe == PROBES_MAX || self.buckets.get(&key).is_none_or(is_full) {
                 self.buckets.remove(&key);
                 return;
             }
@@ -108,91 +108,99 @@ impl<K: Hash + Eq + Clone> Buckets<K> {
 
 /// The measures of one thing.
 #[derive(Clone, Copy, Debug)]
-pub struct Plan {
+pub struct NetworkLimits {
     /// Of all networks together, and of each.
-    pub all: Measure,
-    pub each: Measure,
+    pub global: Rate,
+    pub per_network: Rate,
     /// Kept for networks that took little of late, for when the measure of all is used up; and how much of it each has.
-    pub kept: Measure,
-    pub kept_each: Measure,
+    pub reserve: Rate,
+    pub reserve_per_network: Rate,
 }
 
 /// Networks remembered.
 const NETWORKS_MAX: usize = 4096;
 
 /// What is left of the measures of one thing.
-pub struct Shares {
-    plan: Plan,
-    all: Bucket,
-    kept: Bucket,
-    each: Buckets<Network>,
-    kept_each: Buckets<Network>,
+pub struct NetworkLimiter {
+    limits: NetworkLimits,
+    global: Bucket,
+    reserve: Bucket,
+    per_network: Buckets<Network>,
+    reserve_per_network: Buckets<Network>,
 }
 
 /// Whose measure is used up, and how long until there is more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UsedUp {
+pub enum Exhausted {
     /// That of the network itself.
-    Own(Duration),
+    Network(Duration),
     /// That of all networks together.
-    All(Duration),
+    Global(Duration),
 }
 
-impl UsedUp {
+impl Exhausted {
     pub fn wait(self) -> Duration {
-        let (UsedUp::Own(wait) | UsedUp::All(wait)) = self;
+        let (Exhausted::Network(wait) | Exhausted::Global(wait)) = self;
         wait
     }
 }
 
-impl Shares {
-    pub fn new(plan: Plan, now: Instant) -> Shares {
-        let (each, kept_each) = (Buckets::new(plan.each, NETWORKS_MAX), Buckets::new(plan.kept_each, NETWORKS_MAX));
-        Shares { plan, all: plan.all.full(now), kept: plan.kept.full(now), each, kept_each }
+impl NetworkLimiter {
+    pub fn new(limits: NetworkLimits, now: Instant) -> NetworkLimiter {
+        let (per_network, reserve_per_network) =
+            (Buckets::new(limits.per_network, NETWORKS_MAX), Buckets::new(limits.reserve_per_network, NETWORKS_MAX));
+        NetworkLimiter {
+            limits,
+            global: limits.global.full(now),
+            reserve: limits.reserve.full(now),
+            per_network,
+            reserve_per_network,
+        }
     }
 
     /// Whether this network could take `weight` now.
-    pub fn has(&self, network: Network, weight: f64, now: Instant) -> bool {
-        let has = |measure: Measure, bucket| measure.wait(measure.refill(bucket, now), weight).is_none();
-        let is_kept = || has(self.plan.kept, self.kept) && self.kept_each.wait(&network, weight, now).is_none();
-        self.each.wait(&network, weight, now).is_none() && (has(self.plan.all, self.all) || is_kept())
+    pub fn can_take(&self, network: Network, weight: f64, now: Instant) -> bool {
+        let has = |rate: Rate, bucket| rate.wait(rate.refill(bucket, now), weight).is_none();
+        let has_reserve =
+            || has(self.limits.reserve, self.reserve) && self.reserve_per_network.wait(&network, weight, now).is_none();
+        self.per_network.wait(&network, weight, now).is_none() && (has(self.limits.global, self.global) || has_reserve())
     }
 
     /// Takes `weight` for this network.
     ///
     /// # Errors
     /// Whose measure is used up. Nothing was taken then.
-    pub fn take(&mut self, network: Network, weight: f64, now: Instant) -> Result<(), UsedUp> {
-        self.all = self.plan.all.refill(self.all, now);
-        self.kept = self.plan.kept.refill(self.kept, now);
-        if let Some(wait) = self.each.wait(&network, weight, now) {
-            return Err(UsedUp::Own(wait));
+    pub fn take(&mut self, network: Network, weight: f64, now: Instant) -> Result<(), Exhausted> {
+        self.global = self.limits.global.refill(self.global, now);
+        self.reserve = self.limits.reserve.refill(self.reserve, now);
+        if let Some(wait) = self.per_network.wait(&network, weight, now) {
+            return Err(Exhausted::Network(wait));
         }
-        match self.plan.all.wait(self.all, weight) {
-            None => self.all.left -= weight,
-            Some(wait) if self.plan.kept.wait(self.kept, weight).is_some() => return Err(UsedUp::All(wait)),
+        match self.limits.global.wait(self.global, weight) {
+            None => self.global.tokens -= weight,
+            Some(wait) if self.limits.reserve.wait(self.reserve, weight).is_some() => return Err(Exhausted::Global(wait)),
             Some(wait) => {
-                self.kept_each.take(&network, weight, now).map_err(|own| UsedUp::All(own.min(wait)))?;
-                self.kept.left -= weight;
+                self.reserve_per_network.take(&network, weight, now).map_err(|own| Exhausted::Global(own.min(wait)))?;
+                self.reserve.tokens -= weight;
             }
         }
-        self.each.put(&network, -weight, now);
+        self.per_network.adjust(&network, -weight, now);
         Ok(())
     }
 
     /// Takes `weight` from the measure of this network alone, even if that is used up. The network then owes `weight` at most.
     pub fn charge(&mut self, network: Network, weight: f64, now: Instant) {
-        self.each.put(&network, -weight, now);
-        if let Some(bucket) = self.each.buckets.get_mut(&network) {
-            bucket.left = bucket.left.max(-weight);
+        self.per_network.adjust(&network, -weight, now);
+        if let Some(bucket) = self.per_network.buckets.get_mut(&network) {
+            bucket.tokens = bucket.tokens.max(-weight);
         }
     }
 
     /// Gives back what was taken: it was not needed.
-    pub fn give_back(&mut self, network: Network, weight: f64, now: Instant) {
-        self.all = self.plan.all.refill(self.all, now);
-        self.all.left = (self.all.left + weight).min(self.plan.all.most);
-        self.each.put(&network, weight, now);
+    pub fn refund(&mut self, network: Network, weight: f64, now: Instant) {
+        self.global = self.limits.global.refill(self.global, now);
+        self.global.tokens = (self.global.tokens + weight).min(self.limits.global.burst);
+        self.per_network.adjust(&network, weight, now);
     }
 }
 
@@ -200,7 +208,7 @@ impl Shares {
 mod tests {
     use super::*;
 
-    const MEASURE: Measure = Measure { most: 10.0, per_second: 1.0 };
+    const MEASURE: Rate = Rate { burst: 10.0, per_second: 1.0 };
 
     #[test]
     fn a_bucket_gives_what_it_holds_and_fills_again() {
@@ -236,26 +244,29 @@ mod tests {
     #[test]
     fn a_network_that_is_charged_waits_for_one_charge_at_most_and_others_do_not() {
         let now = Instant::now();
-        let mut shares = Shares::new(Plan { all: MEASURE, each: MEASURE, kept: MEASURE, kept_each: MEASURE }, now);
+        let mut shares = NetworkLimiter::new(
+            NetworkLimits { global: MEASURE, per_network: MEASURE, reserve: MEASURE, reserve_per_network: MEASURE },
+            now,
+        );
         (0..100).for_each(|_| shares.charge(None, 3.0, now));
-        assert_eq!(shares.take(None, 1.0, now), Err(UsedUp::Own(Duration::from_secs(4))));
+        assert_eq!(shares.take(None, 1.0, now), Err(Exhausted::Network(Duration::from_secs(4))));
         assert_eq!(shares.take(Some([192, 0, 2, 1].into()), 1.0, now), Ok(()));
     }
 
     #[test]
     fn what_is_given_back_was_never_taken() {
         let now = Instant::now();
-        let plan = Plan { all: MEASURE, each: MEASURE, kept: MEASURE, kept_each: MEASURE };
-        let mut shares = Shares::new(plan, now);
+        let plan = NetworkLimits { global: MEASURE, per_network: MEASURE, reserve: MEASURE, reserve_per_network: MEASURE };
+        let mut shares = NetworkLimiter::new(plan, now);
         for _ in 0..1000 {
             shares.take(None, 1.0, now).unwrap();
-            shares.give_back(None, 1.0, now);
+            shares.refund(None, 1.0, now);
         }
         for _ in 0..10 {
-            assert!(shares.has(None, 1.0, now));
+            assert!(shares.can_take(None, 1.0, now));
             shares.take(None, 1.0, now).unwrap();
         }
-        assert!(!shares.has(None, 1.0, now) && shares.has(None, 1.0, now + Duration::from_secs(1)));
-        assert_eq!(shares.take(None, 1.0, now), Err(UsedUp::Own(Duration::from_secs(1))));
+        assert!(!shares.can_take(None, 1.0, now) && shares.can_take(None, 1.0, now + Duration::from_secs(1)));
+        assert_eq!(shares.take(None, 1.0, now), Err(Exhausted::Network(Duration::from_secs(1))));
     }
 }

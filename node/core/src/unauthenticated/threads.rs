@@ -20,7 +20,7 @@ const NAME: &str = "strangers";
 
 /// By how much they give way to other threads. Where all processors are busy each still has about a tenth of one, and the handshakes that
 /// strangers are allowed take less. With the lowest priority nobody new might get in then, and worker threads would wait for their locks.
-const GIVES_WAY_BY: i32 = 10;
+const NICE: i32 = 10;
 
 /// Where strangers are let in. It starts when it is first needed, and ends with the process, whose nodes share it.
 static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
@@ -56,12 +56,12 @@ pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 }
 
 fn start() -> io::Result<&'static Handle> {
-    let give_way = || workers::give_way(GIVES_WAY_BY);
-    let runtime = Builder::new_current_thread().enable_time().thread_name(NAME).on_thread_start(give_way).build()?;
+    let lower_priority = || workers::lower_priority(NICE);
+    let runtime = Builder::new_current_thread().enable_time().thread_name(NAME).on_thread_start(lower_priority).build()?;
     // Never dropped, as its first thread never ends.
     let runtime: &'static Runtime = Box::leak(Box::new(runtime));
     std::thread::Builder::new().name(NAME.to_owned()).spawn(move || {
-        give_way();
+        lower_priority();
         runtime.block_on(pending::<()>());
     })?;
     Ok(runtime.handle())
@@ -75,12 +75,12 @@ mod tests {
     async fn handshakes_and_floods_of_hashes_have_low_priority_and_ordinary_hashes_do_not() {
         let look = || (std::thread::current().name().map(str::to_owned), rustix::process::getpriority_process(None).unwrap());
         let normal = look().1;
-        for _ in 0..PASSWORD_HASHES.most as usize {
+        for _ in 0..PASSWORD_HASHES.burst as usize {
             assert_eq!(spawn_blocking(look).await.unwrap().1, normal);
         }
         let looked = [handle().unwrap().spawn(async move { look() }).await, spawn_blocking(look).await];
         for (name, priority) in looked.map(Result::unwrap) {
-            assert!(name.as_deref() == Some(NAME) && priority >= GIVES_WAY_BY, "{name:?} has priority {priority}");
+            assert!(name.as_deref() == Some(NAME) && priority >= NICE, "{name:?} has priority {priority}");
         }
         tokio::time::advance(std::time::Duration::from_secs(3)).await;
         assert_eq!(spawn_blocking(look).await.unwrap().1, normal, "the budget refills after a flood");

@@ -8,7 +8,7 @@ use crate::ids::{EnvironmentName, PolicyName};
 use crate::operation::Operation;
 use crate::policy::Rule;
 use crate::policy::acl::AclPolicy;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub enum AclCommand {
 
 /// The leader asks nothing by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AclUpkeep {}
+pub enum AclSystemCommand {}
 
 /// What happens to Vault policies. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,7 +102,7 @@ impl Described for AclCommand {
     }
 }
 
-impl Described for AclUpkeep {
+impl Described for AclSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match *self {}
     }
@@ -113,9 +113,9 @@ impl Recorded for AclEvent {
         Operation::PolicyEnforce
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let AclEvent::Enforced(policy) = self;
-        What::system(policy.name.as_str())
+        AuditTarget::system(policy.name.as_str())
     }
 
     fn varying_bytes(&self) -> usize {
@@ -126,17 +126,17 @@ impl Recorded for AclEvent {
 
 impl Area for AclPolicies {
     type Command = AclCommand;
-    type Upkeep = AclUpkeep;
+    type SystemCommand = AclSystemCommand;
     type Event = AclEvent;
     type Row = Arc<AclPolicy>;
 
     const ROWS: u8 = 252;
 
-    fn fold(&mut self, event: &AclEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &AclEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let AclEvent::Enforced(policy) = event;
         self.remove(&policy.name, digest);
         digest.add(Self::ROWS, policy);
-        self.take(policy.clone());
+        self.load_row(policy.clone());
         Ok(())
     }
 
@@ -144,7 +144,7 @@ impl Area for AclPolicies {
         self.policies.values().cloned()
     }
 
-    fn take(&mut self, row: Arc<AclPolicy>) {
+    fn load_row(&mut self, row: Arc<AclPolicy>) {
         self.bytes += row.bytes();
         self.policies.insert(row.name.clone(), row);
     }

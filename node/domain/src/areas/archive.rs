@@ -3,7 +3,7 @@
 use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, Revision, Stamp};
 use crate::operation::Operation;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
@@ -56,16 +56,16 @@ impl Archive {
 
     /// The segment that holds this record, where one does.
     #[must_use]
-    pub fn holding(&self, record: Revision) -> Option<&ArchivedSegment> {
+    pub fn segment_of(&self, record: Revision) -> Option<&ArchivedSegment> {
         let (_, segment) = self.segments.range(record..).next()?;
         (segment.first <= record).then_some(segment)
     }
 
     /// The oldest record from which the store leads without a gap to `held`, the first that a node has itself; `held` where it does not.
     #[must_use]
-    pub fn oldest_before(&self, held: Revision) -> Revision {
-        let before = Revision(held.0.saturating_sub(1));
-        self.holding(before).and(self.starts.range(..=before).next_back()).copied().unwrap_or(held)
+    pub fn oldest_before(&self, first_local: Revision) -> Revision {
+        let before = Revision(first_local.0.saturating_sub(1));
+        self.segment_of(before).and(self.starts.range(..=before).next_back()).copied().unwrap_or(first_local)
     }
 
     /// The segments that end after this record, oldest first.
@@ -86,7 +86,7 @@ pub enum ArchiveCommand {}
 
 /// What the node that leads says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ArchiveUpkeep {
+pub enum ArchiveSystemCommand {
     /// The file is in the store: it was read back from there, and is whole.
     Stored(ArchivedSegment),
 }
@@ -109,9 +109,9 @@ impl Described for ArchiveCommand {
     }
 }
 
-impl Described for ArchiveUpkeep {
+impl Described for ArchiveSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let ArchiveUpkeep::Stored(segment) = self;
+        let ArchiveSystemCommand::Stored(segment) = self;
         (Operation::JournalArchived, String::new(), segment.file())
     }
 }
@@ -121,9 +121,9 @@ impl Recorded for ArchiveEvent {
         Operation::JournalArchived
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let ArchiveEvent::Stored { file, .. } = self;
-        What::system(file)
+        AuditTarget::system(file)
     }
 
     fn varying_bytes(&self) -> usize {
@@ -134,19 +134,19 @@ impl Recorded for ArchiveEvent {
 
 impl Area for Archive {
     type Command = ArchiveCommand;
-    type Upkeep = ArchiveUpkeep;
+    type SystemCommand = ArchiveSystemCommand;
     type Event = ArchiveEvent;
     type Row = ArchivedSegment;
 
     const ROWS: u8 = 208;
 
-    fn fold(&mut self, event: &ArchiveEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ArchiveEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let ArchiveEvent::Stored { segment, .. } = event;
         if segment.last <= self.newest() {
             return Err("these records are archived already");
         }
         digest.add(Self::ROWS, segment);
-        self.take(*segment);
+        self.load_row(*segment);
         Ok(())
     }
 
@@ -154,7 +154,7 @@ impl Area for Archive {
         self.segments.values().copied()
     }
 
-    fn take(&mut self, row: ArchivedSegment) {
+    fn load_row(&mut self, row: ArchivedSegment) {
         if self.segments.is_empty() || row.first.0.saturating_sub(1) > self.newest().0 {
             self.starts.insert(row.first);
         }

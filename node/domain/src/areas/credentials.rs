@@ -3,7 +3,7 @@
 use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::operation::Operation;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub enum CredentialsEvent {
 impl Credentials {
     /// What is recorded of this user.
     #[must_use]
-    pub fn of(&self, user: &PrincipalName) -> Option<&ResetHistory> {
+    pub fn history(&self, user: &PrincipalName) -> Option<&ResetHistory> {
         self.0.get(user).map(|history| &**history)
     }
 
@@ -65,14 +65,14 @@ impl Recorded for CredentialsEvent {
         Operation::UserCredentials
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            CredentialsEvent::Changed(history) => What::system(history.user.as_str()),
-            CredentialsEvent::Forgotten(user) => What::system(user.as_str()),
+            CredentialsEvent::Changed(history) => AuditTarget::system(history.user.as_str()),
+            CredentialsEvent::Forgotten(user) => AuditTarget::system(user.as_str()),
         }
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         true
     }
 
@@ -84,13 +84,13 @@ impl Recorded for CredentialsEvent {
 
 impl Area for Credentials {
     type Command = NoRequest;
-    type Upkeep = NoRequest;
+    type SystemCommand = NoRequest;
     type Event = CredentialsEvent;
     type Row = Arc<ResetHistory>;
 
     const ROWS: u8 = 234;
 
-    fn fold(&mut self, event: &CredentialsEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &CredentialsEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let old = match event {
             CredentialsEvent::Changed(history) => {
                 digest.add(Self::ROWS, history);
@@ -108,7 +108,7 @@ impl Area for Credentials {
         self.0.values().cloned()
     }
 
-    fn take(&mut self, row: Arc<ResetHistory>) {
+    fn load_row(&mut self, row: Arc<ResetHistory>) {
         self.0.insert(row.user.clone(), row);
     }
 

@@ -13,7 +13,7 @@ macro_rules! areas {
         /// What the node that leads asks of areas by itself.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs)]
-        pub enum AreaUpkeep { $($name(<$area as Area>::Upkeep),)* }
+        pub enum AreaSystemCommand { $($name(<$area as Area>::SystemCommand),)* }
 
         /// What happens in areas.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,9 +40,9 @@ macro_rules! areas {
             }
         }
 
-        impl Described for AreaUpkeep {
+        impl Described for AreaSystemCommand {
             fn describe(&self) -> (Operation, String, String) {
-                match *self { $(AreaUpkeep::$name(ref upkeep) => upkeep.describe(),)* }
+                match *self { $(AreaSystemCommand::$name(ref system_command) => system_command.describe(),)* }
             }
         }
 
@@ -58,7 +58,7 @@ macro_rules! areas {
 
         #[allow(unused_variables, reason = "nothing is asked of an empty list")]
         impl Areas {
-            pub(crate) fn fold(&mut self, event: &AreaEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+            pub(crate) fn fold(&mut self, event: &AreaEvent, at: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
                 match *event { $(AreaEvent::$name(ref event) => self.$field.fold(event, at, digest),)* }
             }
 
@@ -66,8 +66,8 @@ macro_rules! areas {
                 std::iter::empty::<AreaRow>()$(.chain(self.$field.rows().map(AreaRow::$name)))*
             }
 
-            pub(crate) fn take(&mut self, row: AreaRow) {
-                match row { $(AreaRow::$name(row) => self.$field.take(row),)* }
+            pub(crate) fn load_row(&mut self, row: AreaRow) {
+                match row { $(AreaRow::$name(row) => self.$field.load_row(row),)* }
             }
 
             /// Names in the event that stand in no record yet.

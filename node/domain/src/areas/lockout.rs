@@ -5,7 +5,7 @@ use super::{Area, Described, Recorded};
 use crate::ids::{EnvironmentName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 
 /// The system path by which policies and records refer to the setting.
@@ -66,23 +66,23 @@ impl Recorded for LockoutEvent {
         Operation::LockoutSet
     }
 
-    fn about_what(&self) -> What<'_> {
-        What::system(PATH)
+    fn audit_target(&self) -> AuditTarget<'_> {
+        AuditTarget::system(PATH)
     }
 }
 
 impl Area for Lockout {
     type Command = LockoutCommand;
-    type Upkeep = NoRequest;
+    type SystemCommand = NoRequest;
     type Event = LockoutEvent;
     type Row = LockoutRow;
 
     const ROWS: u8 = 227;
 
-    fn fold(&mut self, event: &LockoutEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &LockoutEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let LockoutEvent::PeriodSet { period_ms } = *event;
         if period_ms != self.period_ms() {
-            let row = LockoutRow::Period { period_ms, since: at.stamp };
+            let row = LockoutRow::Period { period_ms, since: ctx.stamp };
             digest.add(Self::ROWS, &row);
             if let Some(old) = self.0.replace(row) {
                 digest.subtract(Self::ROWS, &old);
@@ -95,7 +95,7 @@ impl Area for Lockout {
         self.0.into_iter()
     }
 
-    fn take(&mut self, row: LockoutRow) {
+    fn load_row(&mut self, row: LockoutRow) {
         self.0 = Some(row);
     }
 

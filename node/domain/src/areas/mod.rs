@@ -33,7 +33,7 @@ pub mod transit;
 pub use traits::{Area, Described, Recorded};
 
 use crate::operation::Operation;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 
 /// The list of areas. It is given to the macro `$given`, which makes the types here, and in `decide/areas` what finds the rules.

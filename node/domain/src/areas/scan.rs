@@ -4,7 +4,7 @@ use super::{Area, Described, Recorded};
 use crate::folder::Folder;
 use crate::ids::{EnvironmentName, SecretId, SecretPath};
 use crate::operation::Operation;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use crate::rejection::Rejection;
 use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
@@ -115,7 +115,7 @@ pub enum ScanCommand {
 
 /// The area has no background task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ScanUpkeep {}
+pub enum ScanSystemCommand {}
 
 /// What happens. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,7 +140,7 @@ impl Described for ScanCommand {
     }
 }
 
-impl Described for ScanUpkeep {
+impl Described for ScanSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match *self {}
     }
@@ -155,11 +155,13 @@ impl Recorded for ScanEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            ScanEvent::LeakFound { environment, path, secret, version } => What::secret(environment, path, *secret, *version),
+            ScanEvent::LeakFound { environment, path, secret, version } => {
+                AuditTarget::secret(environment, path, *secret, *version)
+            }
             ScanEvent::ConsentGiven(consent) | ScanEvent::ConsentWithdrawn(consent) => {
-                What { environment: consent.environment.as_str(), ..What::system(consent.scope.as_str()) }
+                AuditTarget { environment: consent.environment.as_str(), ..AuditTarget::system(consent.scope.as_str()) }
             }
         }
     }
@@ -169,20 +171,20 @@ impl Recorded for ScanEvent {
     }
 
     fn varying_bytes(&self) -> usize {
-        let what = self.about_what();
-        what.environment.len() + what.subject.len()
+        let target = self.audit_target();
+        target.environment.len() + target.subject.len()
     }
 }
 
 impl Area for Scan {
     type Command = ScanCommand;
-    type Upkeep = ScanUpkeep;
+    type SystemCommand = ScanSystemCommand;
     type Event = ScanEvent;
     type Row = Consent;
 
     const ROWS: u8 = 248;
 
-    fn fold(&mut self, event: &ScanEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ScanEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             ScanEvent::LeakFound { .. } => {}
             ScanEvent::ConsentGiven(consent) => {
@@ -202,7 +204,7 @@ impl Area for Scan {
         self.0.iter().cloned()
     }
 
-    fn take(&mut self, row: Consent) {
+    fn load_row(&mut self, row: Consent) {
         self.0.insert(row);
     }
 

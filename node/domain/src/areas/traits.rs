@@ -2,7 +2,7 @@
 
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
-use crate::record::{At, Digest, What};
+use crate::record::{AuditTarget, Digest, RecordContext};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
@@ -12,7 +12,7 @@ pub trait Area: Clone + Debug + Default {
     /// What callers ask of it.
     type Command: Described;
     /// What the node that leads asks by itself: an `enum` without variants where there is nothing.
-    type Upkeep: Described;
+    type SystemCommand: Described;
     /// What happens in it. New kinds are added at the end.
     type Event: Recorded;
     /// Its state in rows, as snapshots hold them.
@@ -25,13 +25,13 @@ pub trait Area: Clone + Debug + Default {
     ///
     /// # Errors
     /// When the event does not fit the state: the node stops.
-    fn fold(&mut self, event: &Self::Event, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str>;
+    fn fold(&mut self, event: &Self::Event, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str>;
 
     /// All rows, lazily.
     fn rows(&self) -> impl Iterator<Item = Self::Row> + '_;
 
     /// Takes in one row of a snapshot.
-    fn take(&mut self, row: Self::Row);
+    fn load_row(&mut self, row: Self::Row);
 
     /// Names in the event that stand in no record yet, because the area has nothing that is called so. None of them may look like a token.
     fn new_names<'a>(&self, event: &'a Self::Event) -> Vec<&'a str>;
@@ -52,7 +52,7 @@ pub trait Recorded {
     fn operation(&self) -> Operation;
 
     /// Environment, subject, secret and version.
-    fn about_what(&self) -> What<'_>;
+    fn audit_target(&self) -> AuditTarget<'_>;
 
     /// Whether the state changes by it.
     fn is_change(&self) -> bool {
@@ -60,7 +60,7 @@ pub trait Recorded {
     }
 
     /// Whether it goes along with a request instead of being what was asked.
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         false
     }
 

@@ -119,14 +119,14 @@ pub(super) static CAPS: &[Cap] = &[
         max: limits::CONNECTIONS_MAX,
         command: "connection list",
         remedy: "delete unused ones with `holdfast connection delete`",
-        measure: |state, meter| meter.per_environment(state, |name| state.rotation.of(name).connections.len()),
+        measure: |state, meter| meter.per_environment(state, |name| state.rotation.environment(name).connections.len()),
     },
     Cap {
         name: "rotation-schedules",
         max: limits::unreserved(limits::SCHEDULES_MAX),
         command: "rotate schedule list",
         remedy: "delete unused ones with `holdfast rotate schedule delete`",
-        measure: |state, meter| meter.per_environment(state, |name| state.rotation.of(name).schedules.len()),
+        measure: |state, meter| meter.per_environment(state, |name| state.rotation.environment(name).schedules.len()),
     },
     Cap {
         name: "stores",
@@ -184,8 +184,8 @@ pub(super) static CAPS: &[Cap] = &[
         remedy: "rewrap old ciphertexts, then trim the key through the Vault API",
         measure: |state, meter| {
             for name in state.environments.keys() {
-                for (holder, one) in state.areas.transit.keys(name) {
-                    meter.add(Some(name), holder.as_str(), one.versions.len());
+                for (holder, item) in state.areas.transit.keys(name) {
+                    meter.add(Some(name), holder.as_str(), item.versions.len());
                 }
             }
         },
@@ -204,8 +204,8 @@ pub(super) static CAPS: &[Cap] = &[
         remedy: "delete old issuers and keys through the Vault API",
         measure: |state, meter| {
             for name in state.environments.keys() {
-                for (holder, one) in state.areas.pki.authorities(name) {
-                    meter.add(Some(name), holder.as_str(), one.issuers.len().max(one.keys.len()));
+                for (holder, item) in state.areas.pki.authorities(name) {
+                    meter.add(Some(name), holder.as_str(), item.issuers.len().max(item.keys.len()));
                 }
             }
         },
@@ -217,8 +217,8 @@ pub(super) static CAPS: &[Cap] = &[
         remedy: "delete unused ones with `holdfast pki role delete`",
         measure: |state, meter| {
             for name in state.environments.keys() {
-                for (holder, one) in state.areas.pki.authorities(name) {
-                    meter.add(Some(name), holder.as_str(), one.roles.len());
+                for (holder, item) in state.areas.pki.authorities(name) {
+                    meter.add(Some(name), holder.as_str(), item.roles.len());
                 }
             }
         },
@@ -255,7 +255,7 @@ pub(super) static CAPS: &[Cap] = &[
         measure: |state, meter| {
             let now = meter.now;
             meter.per_environment(state, |name| {
-                state.rotation.of(name).emergencies.values().filter(|one| now < one.expires()).count()
+                state.rotation.environment(name).emergencies.values().filter(|item| now < item.expires()).count()
             });
         },
     },
@@ -288,7 +288,7 @@ pub(super) static CAPS: &[Cap] = &[
         max: limits::ENVIRONMENT_KEYS_MAX,
         command: "key status",
         remedy: "let the leader re-encrypt and retire old versions before the next rotation",
-        measure: |state, meter| meter.per_environment(state, |name| state.environments[name].about.keys.len()),
+        measure: |state, meter| meter.per_environment(state, |name| state.environments[name].metadata.keys.len()),
     },
     Cap {
         name: "system-key-versions",
@@ -299,10 +299,10 @@ pub(super) static CAPS: &[Cap] = &[
     },
     Cap {
         name: "vacated-paths",
-        max: limits::PATHS_LEFT_MAX,
+        max: limits::VACATED_PATHS_MAX,
         command: "audit query --operation secret.move --since 1d",
         remedy: "reuse those paths, or copy and delete secrets instead of moving them",
-        measure: |state, meter| meter.per_environment(state, |name| state.environments[name].left.len()),
+        measure: |state, meter| meter.per_environment(state, |name| state.environments[name].vacated.len()),
     },
     Cap {
         name: "distinct-people",

@@ -14,7 +14,7 @@ pub(super) static CAPS: &[Cap] = &[
         max: limits::TOKENS_MAX,
         command: "token list",
         remedy: "revoke unused tokens, and shorten TTLs",
-        measure: |state, meter| meter.total(state.tokens.len() - state.tokens_ended_by(meter.now).count()),
+        measure: |state, meter| meter.total(state.tokens.len() - state.expired_tokens(meter.now).count()),
     },
     Cap {
         name: "logins",
@@ -33,7 +33,7 @@ pub(super) static CAPS: &[Cap] = &[
         command: "token list",
         remedy: "revoke tokens that this one has created, or shorten their TTL",
         measure: |state, meter| {
-            for (parent, tokens) in &state.families {
+            for (parent, tokens) in &state.token_children {
                 meter.add(None, &parent.to_string(), valid_count(state, tokens, meter.now));
             }
         },
@@ -56,7 +56,7 @@ pub(super) static CAPS: &[Cap] = &[
         max: limits::ALL_SECRET_IDS_MAX,
         command: "machine list",
         remedy: "revoke unused ones with `holdfast machine secret-id revoke`, and give new ones a TTL",
-        measure: |state, meter| meter.total(state.identity.counts()[2] - state.identity.secret_ids_ended_by(meter.now).count()),
+        measure: |state, meter| meter.total(state.identity.counts()[2] - state.identity.expired_secret_ids(meter.now).count()),
     },
     Cap {
         name: "entities",
@@ -71,7 +71,7 @@ pub(super) static CAPS: &[Cap] = &[
         command: "group get HOLDER",
         remedy: "remove members, delete their entities, or split the group",
         measure: |state, meter| {
-            meter.per_holder(state.areas.entities.by_name(true, "", "").map(|group| (group.name(), group.needed().len())))
+            meter.per_holder(state.areas.entities.by_name(true, "", "").map(|group| (group.name(), group.references().len())))
         },
     },
     Cap {
@@ -121,14 +121,14 @@ pub(super) static CAPS: &[Cap] = &[
         max: limits::CUBBYHOLES_MAX,
         command: "token list",
         remedy: "delete values, or revoke their tokens",
-        measure: |state, meter| meter.total(state.identity.kept_counts().0),
+        measure: |state, meter| meter.total(state.identity.cubbyhole_usage().0),
     },
     Cap {
         name: "all-cubbyhole-bytes",
         max: limits::ALL_CUBBYHOLE_BYTES_MAX,
         command: "token list",
         remedy: "delete values, or revoke their tokens",
-        measure: |state, meter| meter.total(state.identity.kept_counts().1),
+        measure: |state, meter| meter.total(state.identity.cubbyhole_usage().1),
     },
     Cap {
         name: "leases",
@@ -185,7 +185,9 @@ pub(super) static CAPS: &[Cap] = &[
         command: "rotate status",
         remedy: "repair failing rotations, or cancel them with `holdfast rotate cancel`",
         measure: |state, meter| {
-            meter.per_environment(state, |name| state.rotation.of(name).unfinished().filter(|run| run.failures > 0).count())
+            meter.per_environment(state, |name| {
+                state.rotation.environment(name).unfinished().filter(|run| run.failures > 0).count()
+            })
         },
     },
     Cap {
@@ -221,8 +223,8 @@ fn wrappings(state: &State, now: Stamp) -> impl Iterator<Item = (&str, usize)> {
 fn cubbyholes(state: &State) -> impl Iterator<Item = (&str, usize)> {
     state
         .identity
-        .all_kept()
-        .filter_map(move |kept| Some((state.token_by_accessor(&kept.token)?.principal.as_str(), kept.payload.len())))
+        .cubbyhole_entries()
+        .filter_map(move |entry| Some((state.token_by_accessor(&entry.token)?.principal.as_str(), entry.payload.len())))
 }
 
 fn ssh_passwords(state: &State, now: Stamp) -> impl Iterator<Item = (&str, usize)> {

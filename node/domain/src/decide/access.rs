@@ -1,35 +1,35 @@
 //! Environments and tokens.
 
 use super::identity::admit;
-use super::{Answer, Decided, Desk, FOUNDER};
-use crate::command::TokenWish;
+use super::{CommandReply, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
+use crate::command::TokenSpec;
 use crate::event::Event;
-use crate::identity::TokenNote;
+use crate::identity::TokenAttributes;
 use crate::ids::{Accessor, EnvironmentId, EnvironmentName};
 use crate::limits;
-use crate::policy::vault_settings::{OF_SERVER, OWN_TOKENS};
-use crate::policy::{Asking, Capability, ROOT, Verdict};
+use crate::policy::vault_settings::{OWN_TOKENS, RESERVED_PATHS};
+use crate::policy::{AccessContext, Capability, ROOT, Verdict};
 use crate::rejection::Rejection;
 use crate::token::{Login, Token};
 use bytes::Bytes;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     pub(super) fn create_environment(
         &self,
         name: EnvironmentName,
         id: EnvironmentId,
         description: String,
         (key_version, wrapped_key): (u32, Bytes),
-    ) -> Decided {
+    ) -> DecideResult {
         self.permit_system(Capability::Environments, name.as_str())?;
         if self.state.environments.contains_key(&name) {
             return Err(Rejection::Exists { what: "environment".into(), name: name.to_string() });
         }
         // An environment takes over the path of its name, and the namespace `root` is the whole cluster.
-        if name.as_str() == ROOT || OF_SERVER.contains(&name.as_str()) {
+        if name.as_str() == ROOT || RESERVED_PATHS.contains(&name.as_str()) {
             return Err(Rejection::invalid(format!("the name {name} is reserved in the Vault API: choose another name")));
         }
-        if let Some(mount) = self.state.mount_in_place_of(&name) {
+        if let Some(mount) = self.state.shadowing_mount(&name) {
             let why = format!(
                 "in the Vault API, writes to {name} would go to the existing mount {mount}/: disable that mount, or choose \
                  another name"
@@ -45,67 +45,67 @@ impl Desk<'_> {
         if key_version != self.state.first_key_version(&name) {
             return Err(Rejection::NodeFault(format!("it has not yet applied the deletion of {name}; try again")));
         }
-        Ok((vec![Event::environment_created(name, id, description, wrapped_key)], Answer::Done))
+        Ok((vec![Event::environment_created(name, id, description, wrapped_key)], CommandReply::Done))
     }
 
-    pub(super) fn create_token(&self, wish: TokenWish, note: Option<TokenNote>) -> Decided {
-        self.check_may_make(&wish)?;
+    pub(super) fn create_token(&self, spec: TokenSpec, attributes: Option<TokenAttributes>) -> DecideResult {
+        self.check_may_create_token(&spec)?;
         self.check_no_batch("cannot create tokens")?;
-        self.check_principal(&wish)?;
-        self.check_may_hold_tokens(&wish.principal)?;
-        if note.as_ref().is_some_and(|note| self.is_copy_of_login(&wish, note)) {
-            self.check_grantable(None, &wish.policies, super::policies::PROPOSE)?;
+        self.check_principal(&spec)?;
+        self.check_may_hold_tokens(&spec.principal)?;
+        if attributes.as_ref().is_some_and(|attributes| self.is_copy_of_login(&spec, attributes)) {
+            self.check_grantable(None, &spec.policies, super::policies::PROPOSE)?;
         } else {
-            self.check_grants(&wish.policies, &wish.roles)?;
+            self.check_grants(&spec.policies, &spec.roles)?;
         }
-        let (expires, terms) = self.terms_of(&wish)?;
-        let is_orphan = wish.orphan;
+        let (expires, token_limits) = self.new_token_limits(&spec)?;
+        let is_orphan = spec.orphan;
         let token = Token {
-            accessor: Accessor::of(&wish.hash),
-            hash: wish.hash,
-            principal: wish.principal,
-            policies: wish.policies,
-            roles: wish.roles,
+            accessor: Accessor::from_hash(&spec.hash),
+            hash: spec.hash,
+            principal: spec.principal,
+            policies: spec.policies,
+            roles: spec.roles,
             created: self.context.stamp,
             created_by: self.token.principal.clone(),
             login: Login::Token,
             mfa: self.token.mfa,
             expires,
-            terms,
+            terms: token_limits,
         };
         let events = admit(self.state, self.context, token)?;
-        Ok((self.with_note(events, self.without_default(note), is_orphan)?, Answer::Done))
+        Ok((self.add_attributes(events, self.inherit_no_default(attributes), is_orphan)?, CommandReply::Done))
     }
 
     /// Refuses a token that the caller may not make.
     ///
     /// A token takes `tokens` on the name that it has. In his own name the caller makes one by a smaller right, too: that token may no more than
     /// his and ends with his. If it outlives his, he needs the right to make such tokens as well.
-    fn check_may_make(&self, wish: &TokenWish) -> Result<(), Rejection> {
-        self.check_delegated_name(wish)?;
-        let Err(denied) = self.permit_system(Capability::Tokens, wish.principal.as_str()) else { return Ok(()) };
+    fn check_may_create_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
+        self.check_delegated_name(spec)?;
+        let Err(denied) = self.permit_system(Capability::Tokens, spec.principal.as_str()) else { return Ok(()) };
         // The smaller right does not overrule a denial.
-        let verdict = self.state.judge(&self.asking(), Capability::Tokens, None, wish.principal.as_str());
+        let verdict = self.state.evaluate(&self.access(), Capability::Tokens, None, spec.principal.as_str());
         let is_denied = matches!(verdict, Verdict::Denied(_));
-        let is_own = wish.principal == self.token.principal && !is_denied && (!wish.orphan || self.may_make_orphans());
-        if is_own && self.may_as_in_vault(Capability::Tokens, OWN_TOKENS) { Ok(()) } else { Err(denied) }
+        let is_own = spec.principal == self.token.principal && !is_denied && (!spec.orphan || self.may_create_orphans());
+        if is_own && self.may_use_token_path(Capability::Tokens, OWN_TOKENS) { Ok(()) } else { Err(denied) }
     }
 
     /// A Vault policy lets its holder name an alias for a token. It never lets them create one in the name of somebody with native policies.
-    fn check_delegated_name(&self, wish: &TokenWish) -> Result<(), Rejection> {
-        let name = wish.principal.as_str();
-        let delegation = self.delegation().filter(|_| wish.principal != self.token.principal);
+    fn check_delegated_name(&self, spec: &TokenSpec) -> Result<(), Rejection> {
+        let name = spec.principal.as_str();
+        let delegation = self.delegation().filter(|_| spec.principal != self.token.principal);
         if delegation.is_none_or(|delegation| self.state.is_free_principal(self.token, delegation.request, name)) {
             return Ok(());
         }
-        self.state.authorize(&Asking { vault: None, ..self.asking() }, Capability::Tokens, None, name).map(drop)
+        self.state.authorize(&AccessContext { vault: None, ..self.access() }, Capability::Tokens, None, name).map(drop)
     }
 
     /// Refuses names that mean something else in the journal: the cluster itself, and a holder of the policy root.
-    fn check_principal(&self, TokenWish { principal, policies, .. }: &TokenWish) -> Result<(), Rejection> {
+    fn check_principal(&self, TokenSpec { principal, policies, .. }: &TokenSpec) -> Result<(), Rejection> {
         match principal.as_str() {
-            FOUNDER => Err(Rejection::invalid(format!(
-                "the principal {FOUNDER} is reserved for the cluster itself: choose another name"
+            SYSTEM_PRINCIPAL => Err(Rejection::invalid(format!(
+                "the principal {SYSTEM_PRINCIPAL} is reserved for the cluster itself: choose another name"
             ))),
             ROOT if !self.holds_root() => Err(Rejection::Denied {
                 principal: self.token.principal.to_string(),
@@ -122,10 +122,10 @@ impl Desk<'_> {
         }
     }
 
-    pub(super) fn revoke_token(&self, accessor: Accessor) -> Decided {
-        let own = self.token.accessor == accessor && self.check_not_bare().is_ok();
+    pub(super) fn revoke_token(&self, accessor: Accessor) -> DecideResult {
+        let is_own = self.token.accessor == accessor && self.check_default_policy().is_ok();
         let found = self.state.token_by_accessor(&accessor);
-        if !own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {
+        if !is_own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {
             // The same words whether there is such a token or not, and whosever it is.
             return Err(Rejection::Denied {
                 principal: self.token.principal.to_string(),
@@ -136,6 +136,6 @@ impl Desk<'_> {
             });
         }
         let token = found.ok_or_else(|| Rejection::not_found("token", accessor))?;
-        Ok((vec![Event::TokenRevoked { accessor, principal: token.principal.clone() }], Answer::Done))
+        Ok((vec![Event::TokenRevoked { accessor, principal: token.principal.clone() }], CommandReply::Done))
     }
 }

@@ -1,41 +1,46 @@
 //! The first decision of a cluster.
 
-use super::{Answer, Context, start_at_level};
-use crate::command::Founding;
+use super::{CommandReply, Context, start_at_level};
+use crate::command::BootstrapSpec;
 use crate::event::Event;
 use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Login, Terms, Token};
+use crate::token::{Login, Token, TokenLimits};
 use std::collections::BTreeSet;
 
-pub use crate::policy::FOUNDER;
+pub use crate::policy::SYSTEM_PRINCIPAL;
 
-pub(super) fn found(state: &State, context: &Context, founding: Founding, level: u32) -> Result<(Vec<Event>, Answer), Rejection> {
+pub(super) fn initialize(
+    state: &State,
+    context: &Context,
+    bootstrap: BootstrapSpec,
+    level: u32,
+) -> Result<(Vec<Event>, CommandReply), Rejection> {
     // Requests that came earlier were refused and are records already; what counts is that nothing was founded.
-    if state.is_founded() {
+    if state.is_initialized() {
         return Err(Rejection::invalid("the cluster is already initialized"));
     }
-    let names: BTreeSet<_> = founding.environments.iter().map(|(name, ..)| name).collect();
-    if names.len() < founding.environments.len() {
+    let names: BTreeSet<_> = bootstrap.environments.iter().map(|(name, ..)| name).collect();
+    if names.len() < bootstrap.environments.len() {
         return Err(Rejection::invalid("an environment is listed twice in the bootstrap data"));
     }
     if names.len() > limits::ENVIRONMENTS_MAX {
         return Err(Rejection::Limit(format!("a cluster has at most {} environments", limits::ENVIRONMENTS_MAX)));
     }
     let mut events = vec![Event::ClusterFounded { cluster: state.cluster }];
-    if let Some(keys) = founding.keys {
-        events.extend(super::keys::founding(keys)?);
+    if let Some(keys) = bootstrap.keys {
+        events.extend(super::keys::bootstrap_events(keys)?);
     }
-    for (name, id, wrapped_key) in founding.environments {
+    for (name, id, wrapped_key) in bootstrap.environments {
         events.push(Event::environment_created(name, id, String::new(), wrapped_key));
     }
-    let token = Token::of_root(founding.root_token, context.stamp, None)?;
+    let token = Token::new_root(bootstrap.root_token, context.stamp, None)?;
     events.push(Event::TokenCreated { token: Box::new(token) });
     events.extend(start_at_level(state, level));
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
 impl Token {
@@ -43,19 +48,19 @@ impl Token {
     ///
     /// # Errors
     /// Never: the names in it are names.
-    pub(crate) fn of_root(hash: TokenHash, created: Stamp, expires: Option<Stamp>) -> Result<Token, Rejection> {
+    pub(crate) fn new_root(hash: TokenHash, created: Stamp, expires: Option<Stamp>) -> Result<Token, Rejection> {
         Ok(Token {
-            accessor: Accessor::of(&hash),
+            accessor: Accessor::from_hash(&hash),
             hash,
             principal: PrincipalName::parse(ROOT)?,
             policies: vec![PolicyName::parse(ROOT)?],
             roles: Vec::new(),
             created,
-            created_by: PrincipalName::parse(FOUNDER)?,
+            created_by: PrincipalName::parse(SYSTEM_PRINCIPAL)?,
             login: Login::Founding,
             mfa: false,
             expires,
-            terms: Terms::default(),
+            terms: TokenLimits::default(),
         })
     }
 }

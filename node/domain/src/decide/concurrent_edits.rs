@@ -57,7 +57,7 @@ impl LastWrites {
         LastWrites { start, by_operation: HashMap::new() }
     }
 
-    pub(crate) fn note(&mut self, events: &[Event], revision: Revision) {
+    pub(crate) fn record(&mut self, events: &[Event], revision: Revision) {
         let writes = events.iter().filter(|event| !matches!(event, Event::SecretRead { .. } | Event::Refused { .. }));
         self.by_operation.extend(writes.map(|event| (event.operation(), revision)));
     }

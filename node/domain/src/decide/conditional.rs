@@ -1,16 +1,16 @@
 //! Writes of policies and roles that fail if another write came first.
 
 use super::concurrent_edits::own_version;
-use super::{Decided, Desk, decide_first, describe_briefly};
+use super::{DecideResult, RequestContext, describe_briefly, dispatch};
 use crate::command::{Command, Expectation};
 use crate::operation::Operation;
 use crate::rejection::Rejection;
 
-impl Desk<'_> {
-    pub(super) fn conditional(&self, expect: Expectation, command: Command) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn conditional(&self, expect: Expectation, command: Command) -> DecideResult {
         let (operation, _, name) = describe_briefly(&command);
         // First, so that a caller without the permission does not learn the version.
-        let decided = decide_first(self, command)?;
+        let decided = dispatch(self, command)?;
         let found = own_version(self.state, operation, &name)
             .ok_or_else(|| Rejection::invalid("this request takes no expected version"))?;
         let what = if operation == Operation::PolicyPut { "policy" } else { "role" };

@@ -1,17 +1,17 @@
 //! The operation, environment and subject of a command, for audit records.
 
 use crate::areas::Described;
-use crate::command::{Command, Upkeep};
+use crate::command::{Command, SystemCommand};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
-use crate::redaction::{path_or_placeholder, without_tokens};
+use crate::redaction::{mask_tokens, path_or_placeholder};
 
 /// As `describe`, and bounded: a request that does not parse, or asks for too much, may quote anything.
 pub(super) fn describe_briefly(command: &Command) -> (Operation, String, String) {
     let (operation, environment, subject) = describe(command);
-    let brief = |text, most| limits::cut(without_tokens(text), most);
-    (operation, brief(environment, limits::NAME_BYTES_MAX), brief(subject, limits::PATH_BYTES_MAX))
+    let truncate = |text, max| limits::truncate(mask_tokens(text), max);
+    (operation, truncate(environment, limits::NAME_BYTES_MAX), truncate(subject, limits::PATH_BYTES_MAX))
 }
 
 /// Operation, environment and subject of a command, for the record of a request that is not done.
@@ -50,7 +50,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::CatchUp => system(Operation::CatchUp, String::new()),
         C::ListEnvironments => system(Operation::EnvironmentList, String::new()),
         C::CreateEnvironment { name, .. } => (Operation::EnvironmentCreate, name.to_string(), String::new()),
-        C::CreateToken(wish) => system(Operation::TokenCreate, wish.principal.to_string()),
+        C::CreateToken(spec) => system(Operation::TokenCreate, spec.principal.to_string()),
         C::LookupSelf => system(Operation::TokenLookupSelf, String::new()),
         C::ListTokens => system(Operation::TokenList, String::new()),
         C::RevokeToken { accessor } => system(Operation::TokenRevoke, accessor.to_string()),
@@ -67,10 +67,10 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::ReadRole { name } => system(Operation::RoleRead, name.to_string()),
         C::ListRoles => system(Operation::RoleList, String::new()),
         C::DeleteRole { name } => system(Operation::RoleDelete, name.to_string()),
-        C::TestPolicy(question) => {
-            let environment = question.environment.as_ref().map(ToString::to_string).unwrap_or_default();
-            let subject = path_or_placeholder(&question.subject);
-            (Operation::PolicyTest, environment, format!("{} {subject}", question.capability.word()))
+        C::TestPolicy(request) => {
+            let environment = request.environment.as_ref().map(ToString::to_string).unwrap_or_default();
+            let subject = path_or_placeholder(&request.subject);
+            (Operation::PolicyTest, environment, format!("{} {subject}", request.capability.word()))
         }
         C::SimulatePolicy { name, .. } => system(Operation::PolicySimulate, name.to_string()),
         C::Keys(command) => command.describe(),
@@ -80,7 +80,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::Area(command) => command.describe(),
         C::Rotation(command) => command.describe(),
         C::Login(command) => command.describe(),
-        C::Upkeep(upkeep) => describe_upkeep(upkeep),
+        C::System(system_command) => describe_system_command(system_command),
         C::Vault { command, .. } | C::Attempt { command, .. } | C::Conditional { command, .. } => describe(command),
     }
 }
@@ -90,15 +90,15 @@ fn first(operation: Operation, environment: &EnvironmentName, path: Option<&Secr
     (operation, environment.to_string(), path.map(ToString::to_string).unwrap_or_default())
 }
 
-fn describe_upkeep(upkeep: &Upkeep) -> (Operation, String, String) {
-    match upkeep {
-        Upkeep::Keys(upkeep) => upkeep.describe(),
-        Upkeep::Identity(upkeep) => upkeep.describe(),
-        Upkeep::Guard(upkeep) => upkeep.describe(),
-        Upkeep::Recovery(upkeep) => upkeep.describe(),
-        Upkeep::Repair(upkeep) => upkeep.describe(),
-        Upkeep::Members(upkeep) => upkeep.describe(),
-        Upkeep::Area(upkeep) => upkeep.describe(),
-        Upkeep::Rotation(upkeep) => upkeep.describe(),
+fn describe_system_command(system_command: &SystemCommand) -> (Operation, String, String) {
+    match system_command {
+        SystemCommand::Keys(system_command) => system_command.describe(),
+        SystemCommand::Identity(system_command) => system_command.describe(),
+        SystemCommand::Guard(system_command) => system_command.describe(),
+        SystemCommand::Recovery(system_command) => system_command.describe(),
+        SystemCommand::Repair(system_command) => system_command.describe(),
+        SystemCommand::Members(system_command) => system_command.describe(),
+        SystemCommand::Area(system_command) => system_command.describe(),
+        SystemCommand::Rotation(system_command) => system_command.describe(),
     }
 }

@@ -5,7 +5,7 @@
 //! and a group or role counts only through members who have logged in.
 
 use super::two_person::{Person, logins, next_login};
-use super::{Context, Desk};
+use super::{Context, RequestContext};
 use crate::identity::LoginSource;
 use crate::ids::{ClockTime, EnvironmentName, PrincipalName, Stamp};
 use crate::limits;
@@ -66,7 +66,7 @@ impl State {
     ) -> bool {
         let may = |token: &Token| paths.iter().all(|path| self.token_could(token, Capability::Approve, Some(environment), path));
         self.recorded_login(who, now).is_some_and(|token| may(&token))
-            || self.tokens_of(who).any(|token| self.is_good_at(token, now) && may(token) && !self.has_outlived_approval(token))
+            || self.tokens_of(who).any(|token| self.is_active_at(token, now) && may(token) && !self.has_outlived_approval(token))
     }
 
     /// Up to `enough` of these names that are different people, and why others were left out.
@@ -77,7 +77,7 @@ impl State {
         enough: usize,
     ) -> (Vec<&'a PrincipalName>, Vec<String>) {
         // Users before their creators: an administrator excludes everyone whom they created, but those people do not exclude each other.
-        names.sort_by_cached_key(|name| Reverse(self.hands_of_login(name).len()));
+        names.sort_by_cached_key(|name| Reverse(self.login_controllers(name).len()));
         let (mut people, mut reasons) = (Vec::<Person<'a>>::new(), Vec::new());
         for name in names {
             if people.len() >= enough {
@@ -120,7 +120,7 @@ impl<'a> Approvers<'a> {
         let mut candidates: Vec<Candidate> = Vec::new();
         for who in names {
             let (first, login) = (candidates.len(), state.recorded_login(who, now).filter(|_| !state.awaits_enrolment(who)));
-            let is_usable = |token: &&Token| state.is_good_at(token, now) && state.restricting_grant(&token.accessor).is_none();
+            let is_usable = |token: &&Token| state.is_active_at(token, now) && state.restricting_grant(&token.accessor).is_none();
             for token in login.iter().chain(state.tokens_of(who).filter(is_usable)) {
                 let own = &candidates[first..];
                 if own.len() >= limits::APPROVER_TRIALS_MAX || own.iter().any(|known| are_alike(state, &known.token, token)) {
@@ -139,23 +139,23 @@ impl<'a> Approvers<'a> {
     pub(super) fn passing(
         &self,
         is_relevant: impl Fn(&Grants) -> bool,
-        check: impl Fn(&Desk<'_>) -> bool,
-        most: usize,
+        check: impl Fn(&RequestContext<'_>) -> bool,
+        max: usize,
     ) -> Vec<&PrincipalName> {
         let passes = |Candidate { token, grants }: &Candidate| {
             is_relevant(grants)
-                && contexts(grants, self.now).iter().any(|context| check(&Desk { state: self.state, context, token }))
+                && contexts(grants, self.now).iter().any(|context| check(&RequestContext { state: self.state, context, token }))
         };
         let by_principal = self.candidates.chunk_by(|one, other| one.token.principal == other.token.principal);
-        by_principal.filter(|own| own.iter().any(passes)).map(|own| &own[0].token.principal).take(most).collect()
+        by_principal.filter(|own| own.iter().any(passes)).map(|own| &own[0].token.principal).take(max).collect()
     }
 
     /// Who can approve future promotions and emergency rotations of a path. Tokens that expire are left out.
     #[must_use]
     pub fn of_path(&self, environment: &EnvironmentName, path: &str) -> Vec<&PrincipalName> {
-        let check = |desk: &Desk<'_>| {
-            desk.token.expires.is_none()
-                && desk.state.authorize(&desk.asking(), Capability::Approve, Some(environment), path).is_ok()
+        let check = |ctx: &RequestContext<'_>| {
+            ctx.token.expires.is_none()
+                && ctx.state.authorize(&ctx.access(), Capability::Approve, Some(environment), path).is_ok()
         };
         self.passing(|grants| grants.estimate_in(environment).has(Capability::Approve), check, usize::MAX)
     }
@@ -163,10 +163,10 @@ impl<'a> Approvers<'a> {
     /// Who can approve any future change of access, without a root token or one that expires.
     #[must_use]
     pub fn of_administration(&self) -> Vec<&PrincipalName> {
-        let check = |desk: &Desk<'_>| {
-            desk.token.expires.is_none()
-                && !is_root_token(desk)
-                && ADMINISTRATION.iter().all(|capability| desk.permit_system(*capability, "").is_ok())
+        let check = |ctx: &RequestContext<'_>| {
+            ctx.token.expires.is_none()
+                && !is_root_token(ctx)
+                && ADMINISTRATION.iter().all(|capability| ctx.permit_system(*capability, "").is_ok())
         };
         self.passing(|_| true, check, limits::LISTED_APPROVERS_MAX)
     }
@@ -185,15 +185,15 @@ pub(super) fn approving_rules(grants: &Grants) -> impl Iterator<Item = &Rule> {
 }
 
 /// A team is meant to revoke such a token, so it cannot rely on it.
-pub(super) fn is_root_token(desk: &Desk<'_>) -> bool {
-    desk.holds_root() && !desk.token.login.is_of_its_own()
+pub(super) fn is_root_token(ctx: &RequestContext<'_>) -> bool {
+    ctx.holds_root() && !ctx.token.login.is_auth_method()
 }
 
 /// Whether trying `other` would add nothing to trying `one`.
 fn are_alike(state: &State, one: &Token, other: &Token) -> bool {
     (&one.policies, &one.roles, &one.created_by, one.mfa) == (&other.policies, &other.roles, &other.created_by, other.mfa)
         && (&one.terms.environments, one.terms.parent) == (&other.terms.environments, other.terms.parent)
-        && one.login.is_of_its_own() == other.login.is_of_its_own()
+        && one.login.is_auth_method() == other.login.is_auth_method()
         && (one.expires.is_none() || other.expires.is_some())
         && state.provider_changes_behind(one) == state.provider_changes_behind(other)
 }
@@ -207,7 +207,7 @@ fn contexts(grants: &Grants, now: Stamp) -> Vec<Context> {
         if let Some(hours) = rule.conditions.hours {
             let minute = u64::from(if rule.deny { hours.to_minute } else { hours.from_minute });
             let mut week = (0..7_u64).map(|day| ClockTime(day * DAY_US + minute * MINUTE_US));
-            clocks.extend(week.find(|clock| hours.hold_at(*clock) != rule.deny));
+            clocks.extend(week.find(|clock| hours.contains(*clock) != rule.deny));
         }
     }
     let mut all = Vec::new();

@@ -1,6 +1,6 @@
 //! Deleting an environment. It destroys no value, and is refused while anything depends on the environment.
 
-use super::{Answer, Decided, Desk};
+use super::{CommandReply, DecideResult, RequestContext};
 use crate::areas::{
     AreaRow, break_glass::BreakGlassRow, changes::ChangesRow, leases::LeaseRow, pipelines::PipelinesRow, pki::PkiRow,
     protection::ProtectionRow, ssh::SshRow, stores::StoresRow, transit::TransitRow,
@@ -11,7 +11,7 @@ use crate::keys::KeysEvent;
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::policy::vault_settings::{HOME, LOGINS, MOUNTS};
+use crate::policy::vault_settings::{AUTH_MOUNTS, MOUNTS, VAULT_ENV};
 use crate::rejection::Rejection;
 use crate::secret::VersionState;
 use crate::state::Environment;
@@ -21,35 +21,37 @@ use std::fmt::Display;
 /// How many dependents of one kind a refusal names.
 const NAMED_MAX: usize = 3;
 
-impl Desk<'_> {
-    pub(super) fn delete_environment(&self, name: &EnvironmentName) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn delete_environment(&self, name: &EnvironmentName) -> DecideResult {
         let state = self.state;
         self.permit_system(Capability::Environments, name.as_str())?;
         state.check_level(Operation::EnvironmentDelete)?;
         let environment = state.environment(name)?;
-        if name.as_str() == HOME {
-            return Err(Rejection::invalid(format!("{HOME} stores the settings of the Vault API and cannot be deleted")));
+        if name.as_str() == VAULT_ENV {
+            return Err(Rejection::invalid(format!("{VAULT_ENV} stores the settings of the Vault API and cannot be deleted")));
         }
         self.gate().check_unsealed(name, "")?;
-        if state.guard.settings.of(name).approvals > limits::APPROVALS_DEFAULT || state.rotation.of(name).approvals > 0 {
+        if state.guard.settings.get(name).approvals > limits::APPROVALS_DEFAULT || state.rotation.environment(name).approvals > 0
+        {
             self.permit_system(Capability::Governance, name.as_str())
-                .map_err(|denial| denial.because("; deleting the environment would remove the approvals that it requires"))?;
+                .map_err(|denial| denial.with_detail("; deleting the environment would remove the approvals that it requires"))?;
         }
-        Dependents { desk: self, environment, by_kind: BTreeMap::new() }.check()?;
+        Dependents { ctx: self, environment, by_kind: BTreeMap::new() }.check()?;
         let events = vec![Event::Keys(KeysEvent::EnvironmentDeleted { environment: name.clone() })];
         let after = state.after_events(&events, self.context.stamp, &self.token.principal)?;
-        let [old, new] = [state, &after].map(|state| state.usual_environment().map(|usual| &usual.about.name));
+        let [old, new] = [state, &after].map(|state| state.default_environment().map(|env| &env.metadata.name));
         if let Some(new) = new.filter(|_| new != old) {
-            self.permit_system(Capability::Environments, new.as_str())
-                .map_err(|denial| denial.because(&format!("; without {name}, secret/ in the Vault API would lead to {new}")))?;
+            self.permit_system(Capability::Environments, new.as_str()).map_err(|denial| {
+                denial.with_detail(&format!("; without {name}, secret/ in the Vault API would lead to {new}"))
+            })?;
         }
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 }
 
 /// What still needs an environment.
 struct Dependents<'a> {
-    desk: &'a Desk<'a>,
+    ctx: &'a RequestContext<'a>,
     environment: &'a Environment,
     /// Up to one name more than is shown. Names that the caller may not see are left out.
     by_kind: BTreeMap<&'static str, BTreeSet<String>>,
@@ -57,7 +59,7 @@ struct Dependents<'a> {
 
 impl Dependents<'_> {
     fn check(mut self) -> Result<(), Rejection> {
-        let state = self.desk.state;
+        let state = self.ctx.state;
         self.add_built_in();
         state.areas.rows().for_each(|row| self.add_row(&row));
         if self.by_kind.is_empty() {
@@ -70,16 +72,16 @@ impl Dependents<'_> {
         });
         let found = format!("in use by {}", kinds.collect::<Vec<_>>().join(", "));
         Err(Rejection::Conflict {
-            path: format!("environment {}", self.environment.about.name),
+            path: format!("environment {}", self.environment.metadata.name),
             found,
             expected: "unused".into(),
         })
     }
 
     fn add_built_in(&mut self) {
-        let (state, environment) = (self.desk.state, self.environment);
-        let (name, now) = (&environment.about.name, self.desk.context.stamp);
-        let rotation = state.rotation.of(name);
+        let (state, environment) = (self.ctx.state, self.environment);
+        let (name, now) = (&environment.metadata.name, self.ctx.context.stamp);
+        let rotation = state.rotation.environment(name);
         for secret in environment.secrets.values() {
             if secret.versions.iter().any(|version| version.state != VersionState::Destroyed) {
                 let kind = if secret.live().is_some() { "secrets" } else { "deleted secrets that are not destroyed" };
@@ -99,38 +101,38 @@ impl Dependents<'_> {
             self.add_object("open promotions", &plan.id);
         }
         let prefix = format!("{name}/");
-        for (kind, folder) in [("Vault mounts", MOUNTS), ("Vault auth methods", LOGINS)] {
+        for (kind, folder) in [("Vault mounts", MOUNTS), ("Vault auth methods", AUTH_MOUNTS)] {
             for (path, _) in state.vault_mounts(folder).into_iter().filter(|(path, _)| path.starts_with(&prefix)) {
                 self.add_object(kind, &path);
             }
         }
         let prefix = format!("{}/", state.namespace_path(name.as_str()));
         for child in state.environments().filter(|other| other.namespace_path().is_some_and(|path| path.starts_with(&prefix))) {
-            self.add("environments of child namespaces", child.about.name.as_str(), || true);
+            self.add("environments of child namespaces", child.metadata.name.as_str(), || true);
         }
     }
 
     /// There is no wildcard for areas, so a new one does not compile until it is listed.
     fn add_row(&mut self, row: &AreaRow) {
-        let (own, now) = (&self.environment.about.name, self.desk.context.stamp);
+        let (own, now) = (&self.environment.metadata.name, self.ctx.context.stamp);
         match row {
-            AreaRow::Transit(TransitRow::Key(home, name, _)) if home == own => {
+            AreaRow::Transit(TransitRow::Key(env, name, _)) if env == own => {
                 self.add_path("transit keys", &format!("transit/keys/{name}"))
             }
-            AreaRow::Pki(PkiRow(home, name, _)) if home == own => self.add_path("PKI authorities", &format!("pki/{name}")),
-            AreaRow::Ssh(SshRow::Authority(home, name, _)) if home == own => {
+            AreaRow::Pki(PkiRow(env, name, _)) if env == own => self.add_path("PKI authorities", &format!("pki/{name}")),
+            AreaRow::Ssh(SshRow::Authority(env, name, _)) if env == own => {
                 self.add_path("SSH authorities", &format!("ssh/config/{name}"))
             }
-            AreaRow::Ssh(SshRow::Role(home, name, _)) if home == own => self.add_path("SSH roles", &format!("ssh/roles/{name}")),
+            AreaRow::Ssh(SshRow::Role(env, name, _)) if env == own => self.add_path("SSH roles", &format!("ssh/roles/{name}")),
             AreaRow::Ssh(SshRow::Password(otp)) if otp.environment == *own && otp.used.is_none() && now < otp.expires => {
                 self.add_object("one-time SSH passwords", &otp.accessor);
             }
-            AreaRow::Leases(LeaseRow::Role(home, role)) if home == own => {
+            AreaRow::Leases(LeaseRow::Role(env, role)) if env == own => {
                 self.add_path("database roles", &format!("creds/{}", role.name))
             }
             AreaRow::Leases(LeaseRow::Lease(lease)) if lease.environment == *own => self.add_object("leases", &lease.name),
-            AreaRow::Stores(StoresRow::Store(home, store)) if home == own => self.add_object("stores", &store.name),
-            AreaRow::Stores(StoresRow::Route(home, route)) if home == own => self.add_object("routes", &route.name),
+            AreaRow::Stores(StoresRow::Store(env, store)) if env == own => self.add_object("stores", &store.name),
+            AreaRow::Stores(StoresRow::Route(env, route)) if env == own => self.add_object("routes", &route.name),
             AreaRow::Pipelines(PipelinesRow::Pipeline(pipeline)) if pipeline.environment == *own => {
                 self.add_object("pipelines", &pipeline.name)
             }
@@ -175,9 +177,9 @@ impl Dependents<'_> {
     }
 
     fn add_change(&mut self, row: &ChangesRow) {
-        let own = &self.environment.about.name;
+        let own = &self.environment.metadata.name;
         match row {
-            ChangesRow::Rule(rule) if rule.environment == *own => self.add_object("protected folders", &rule.place()),
+            ChangesRow::Rule(rule) if rule.environment == *own => self.add_object("protected folders", &rule.location()),
             ChangesRow::Request(request) if request.closure.is_none() && request.change.environment() == Some(own) => {
                 self.add_object("open change requests", &request.id);
             }
@@ -190,13 +192,13 @@ impl Dependents<'_> {
     }
 
     fn add_path(&mut self, kind: &'static str, path: &str) {
-        let (desk, environment) = (self.desk, &self.environment.about.name);
-        self.add(kind, path, || desk.state.judge(&desk.asking(), Capability::List, Some(environment), path).is_allowed());
+        let (ctx, environment) = (self.ctx, &self.environment.metadata.name);
+        self.add(kind, path, || ctx.state.evaluate(&ctx.access(), Capability::List, Some(environment), path).is_allowed());
     }
 
     fn add_object(&mut self, kind: &'static str, name: &dyn Display) {
-        let (desk, environment) = (self.desk, &self.environment.about.name);
-        self.add(kind, &name.to_string(), || desk.permit_system(Capability::Governance, environment.as_str()).is_ok());
+        let (ctx, environment) = (self.ctx, &self.environment.metadata.name);
+        self.add(kind, &name.to_string(), || ctx.permit_system(Capability::Governance, environment.as_str()).is_ok());
     }
 
     fn add(&mut self, kind: &'static str, name: &str, is_visible: impl FnOnce() -> bool) {

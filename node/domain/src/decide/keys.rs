@@ -1,10 +1,12 @@
 //! What a request about keys leads to.
 
 use super::identity::admit;
-use super::{Answer, Context, Decided, Desk};
+use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::EnvironmentName;
-use crate::keys::{FoundingKeys, KeysAnswer, KeysCommand, KeysEvent, KeysUpkeep, Rewrap, SealAbout, WrappedRoots, digest_of};
+use crate::keys::{
+    BootstrapKeys, KeysCommand, KeysEvent, KeysReply, KeysSystemCommand, Rewrap, SealMetadata, WrappedKeys, wrapped_keys_digest,
+};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
@@ -14,8 +16,8 @@ use crate::state::State;
 use crate::token::Token;
 use bytes::Bytes;
 
-impl Desk<'_> {
-    pub(crate) fn decide_keys(&self, command: KeysCommand) -> Decided {
+impl RequestContext<'_> {
+    pub(crate) fn decide_keys(&self, command: KeysCommand) -> DecideResult {
         match command {
             KeysCommand::RotateEnvironment { environment, version, wrapped_key } => {
                 self.rotate_environment(environment, version, wrapped_key)
@@ -47,45 +49,45 @@ impl Desk<'_> {
                 let subject = self.permit_system(Capability::Keys, &subject)?.subject;
                 done(KeysEvent::NodeSealed { subject })
             }
-            KeysCommand::Ask { operation, subject } => self.ask_about_keys(operation, subject),
+            KeysCommand::Ask { operation, subject } => self.query_keys(operation, subject),
             KeysCommand::AskAsRoot { operation, subject } => {
-                let asked = self.ask_about_keys(operation, subject.clone())?;
-                if self.holds_root() { Ok(asked) } else { Err(self.needs_root(subject)) }
+                let decided = self.query_keys(operation, subject.clone())?;
+                if self.holds_root() { Ok(decided) } else { Err(self.needs_root(subject)) }
             }
         }
     }
 
-    fn rotate_environment(&self, environment: EnvironmentName, version: u32, wrapped_key: Bytes) -> Decided {
+    fn rotate_environment(&self, environment: EnvironmentName, version: u32, wrapped_key: Bytes) -> DecideResult {
         self.permit_system(Capability::Keys, environment.as_str())?;
-        let about = &self.state.environment(&environment)?.about;
-        self.state.keys.check_open(&environment)?;
-        let newest = about.newest_key();
-        check_next("the key of", environment.as_str(), newest, version)?;
-        if about.keys.len() >= limits::ENVIRONMENT_KEYS_MAX {
+        let info = &self.state.environment(&environment)?.metadata;
+        self.state.keys.check_unsealed(&environment)?;
+        let newest = info.newest_key();
+        check_next_version("the key of", environment.as_str(), newest, version)?;
+        if info.keys.len() >= limits::ENVIRONMENT_KEYS_MAX {
             return Err(Rejection::Limit(format!(
                 "{environment} has {} versions of its key already: wait until the older ones are retired",
-                about.keys.len()
+                info.keys.len()
             )));
         }
         check_wrapped(&wrapped_key)?;
         let event = KeysEvent::environment_key_added(environment, version, wrapped_key);
-        Ok((vec![Event::Keys(event)], Answer::Keys(Box::new(KeysAnswer::Version(version)))))
+        Ok((vec![Event::Keys(event)], CommandReply::Keys(Box::new(KeysReply::Version(version)))))
     }
 
-    fn rotate_system(&self, version: u32, wrapped_key: Bytes) -> Decided {
+    fn rotate_system(&self, version: u32, wrapped_key: Bytes) -> DecideResult {
         self.permit_system(Capability::Keys, "system")?;
         let newest = self.state.keys.system().last().map_or(0, |(version, _)| version);
-        check_next("the key of", "the system", newest, version)?;
+        check_next_version("the key of", "the system", newest, version)?;
         if self.state.keys.system.len() >= limits::SYSTEM_KEYS_MAX {
             return Err(Rejection::Limit(format!("the system has {} versions of its key already", limits::SYSTEM_KEYS_MAX)));
         }
         check_wrapped(&wrapped_key)?;
         let event = KeysEvent::system_key_added(version, wrapped_key);
-        Ok((vec![Event::Keys(event)], Answer::Keys(Box::new(KeysAnswer::Version(version)))))
+        Ok((vec![Event::Keys(event)], CommandReply::Keys(Box::new(KeysReply::Version(version)))))
     }
 
-    fn ask_about_keys(&self, operation: Operation, subject: String) -> Decided {
-        if !operation.is_of_keys() {
+    fn query_keys(&self, operation: Operation, subject: String) -> DecideResult {
+        if !operation.is_key_request() {
             return Err(Rejection::invalid(format!("{} is not a key query", operation.word())));
         }
         if subject.len() > limits::TEXT_BYTES_MAX {
@@ -105,11 +107,11 @@ impl Desk<'_> {
     }
 }
 
-fn done(event: KeysEvent) -> Decided {
-    Ok((vec![Event::Keys(event)], Answer::Done))
+fn done(event: KeysEvent) -> DecideResult {
+    Ok((vec![Event::Keys(event)], CommandReply::Done))
 }
 
-fn check_next(what: &str, name: &str, newest: u32, version: u32) -> Result<(), Rejection> {
+fn check_next_version(what: &str, name: &str, newest: u32, version: u32) -> Result<(), Rejection> {
     if version.checked_sub(1) == Some(newest) {
         return Ok(());
     }
@@ -125,39 +127,39 @@ fn check_wrapped(wrapped: &Bytes) -> Result<(), Rejection> {
 }
 
 /// What the cluster asks of itself.
-pub(crate) fn upkeep(state: &State, context: &Context, command: &KeysUpkeep) -> Decided {
+pub(crate) fn system_command(state: &State, context: &Context, command: &KeysSystemCommand) -> DecideResult {
     match command {
-        KeysUpkeep::RotateRoot { version, wrapped } => rotate_root(state, *version, wrapped),
-        KeysUpkeep::Rewrap { environment, items } => rewrap(state, environment, items),
-        KeysUpkeep::RetireEnvironmentKey { environment, version } => retire(state, environment, *version),
-        KeysUpkeep::SealChanged(seal) => change_seal(state, seal),
-        KeysUpkeep::NodeUnsealed { node, kind } => {
-            let kind = limits::cut(kind.clone(), limits::NAME_BYTES_MAX);
+        KeysSystemCommand::RotateRoot { version, wrapped } => rotate_root(state, *version, wrapped),
+        KeysSystemCommand::Rewrap { environment, items } => rewrap(state, environment, items),
+        KeysSystemCommand::RetireEnvironmentKey { environment, version } => retire(state, environment, *version),
+        KeysSystemCommand::SealChanged(seal) => change_seal(state, seal),
+        KeysSystemCommand::NodeUnsealed { node, kind } => {
+            let kind = limits::truncate(kind.clone(), limits::NAME_BYTES_MAX);
             done(KeysEvent::NodeUnsealed { subject: format!("node-{node}"), kind })
         }
-        KeysUpkeep::MintRoot { token, ttl_ms } => {
-            let token = Token::of_root(*token, context.stamp, (*ttl_ms > 0).then(|| context.stamp.plus_ms(*ttl_ms)))?;
+        KeysSystemCommand::MintRoot { token, ttl_ms } => {
+            let token = Token::new_root(*token, context.stamp, (*ttl_ms > 0).then(|| context.stamp.plus_ms(*ttl_ms)))?;
             let mut events = vec![Event::Keys(KeysEvent::RootMinted { subject: token.accessor.to_string() })];
             events.extend(admit(state, context, token.clone())?);
             events.extend(super::areas::break_glass::open_root_review(state, &token, events.len())?);
-            Ok((events, Answer::Done))
+            Ok((events, CommandReply::Done))
         }
-        KeysUpkeep::NodeSealedAlone { node, accessor, at_ms } => {
+        KeysSystemCommand::NodeSealedAlone { node, accessor, at_ms } => {
             done(KeysEvent::NodeSealedAlone { subject: format!("node-{node}"), accessor: *accessor, at_ms: *at_ms })
         }
     }
 }
 
 /// The events of a founding that are about keys.
-pub(crate) fn founding(keys: FoundingKeys) -> Result<[Event; 2], Rejection> {
-    let FoundingKeys { system_key, seal } = keys;
+pub(crate) fn bootstrap_events(keys: BootstrapKeys) -> Result<[Event; 2], Rejection> {
+    let BootstrapKeys { system_key, seal } = keys;
     check_wrapped(&system_key)?;
     check_seal(&seal)?;
     Ok([Event::Keys(KeysEvent::SealInitialized { seal }), Event::Keys(KeysEvent::system_key_added(1, system_key))])
 }
 
 /// What is wrapped must be all that there is and nothing else: a key that was added meanwhile would be left under the old root.
-fn rotate_root(state: &State, version: u32, wrapped: &WrappedRoots) -> Decided {
+fn rotate_root(state: &State, version: u32, wrapped: &WrappedKeys) -> DecideResult {
     let current = state.keys.root();
     // The same version once more takes in what was wrapped by an older one while the root was rotated.
     if version != current && version != current.saturating_add(1) {
@@ -167,15 +169,15 @@ fn rotate_root(state: &State, version: u32, wrapped: &WrappedRoots) -> Decided {
             expected: format!("v{}", i64::from(version) - 1),
         });
     }
-    let known = state.environments().map(|environment| (&environment.about.name, &environment.about.keys));
-    let same_environments = known.eq_by_versions(wrapped.environments.iter().map(|(name, keys)| (name, keys)));
+    let stored = state.environments().map(|environment| (&environment.metadata.name, &environment.metadata.keys));
+    let same_environments = stored.eq_by_versions(wrapped.environments.iter().map(|(name, keys)| (name, keys)));
     let same_system = state.keys.system().map(|(version, _)| version).eq(wrapped.system.iter().map(|(version, _)| *version));
     if !same_environments || !same_system {
         return Err(Rejection::invalid("keys were added or retired during the root key rotation: it will be retried"));
     }
     let keys = wrapped.environments.iter().flat_map(|(_, keys)| keys).chain(&wrapped.system);
     keys.map(|(_, key)| key).try_for_each(check_wrapped)?;
-    done(KeysEvent::RootRotated { version, wrapped: wrapped.clone(), keys_digest: digest_of(wrapped) })
+    done(KeysEvent::RootRotated { version, wrapped: wrapped.clone(), keys_digest: wrapped_keys_digest(wrapped) })
 }
 
 trait ByVersions<'a>: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)> + Sized {
@@ -191,37 +193,37 @@ trait ByVersions<'a>: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)
 impl<'a, T: Iterator<Item = (&'a EnvironmentName, &'a Vec<(u32, Bytes)>)>> ByVersions<'a> for T {}
 
 /// Items that no longer fit (moved, destroyed, written over, rewrapped before) are left out.
-fn rewrap(state: &State, environment: &EnvironmentName, items: &[Rewrap]) -> Decided {
-    let home = state.environment(environment)?;
-    state.keys.check_open(environment)?;
+fn rewrap(state: &State, environment: &EnvironmentName, items: &[Rewrap]) -> DecideResult {
+    let env = state.environment(environment)?;
+    state.keys.check_unsealed(environment)?;
     if items.is_empty() || items.len() > limits::REWRAP_ITEMS_MAX {
         return Err(Rejection::invalid(format!("1 to {} values are rewrapped at once", limits::REWRAP_ITEMS_MAX)));
     }
     if items.iter().map(Rewrap::bytes).sum::<usize>() > limits::TRANSACTION_BYTES_MAX {
         return Err(Rejection::Limit(format!("at most {} bytes are rewrapped at once", limits::TRANSACTION_BYTES_MAX)));
     }
-    let newest = home.about.newest_key();
-    let fits = |item: &&Rewrap| {
-        let secret = home.secrets.get(&item.path).filter(|secret| secret.id == item.secret);
+    let newest = env.metadata.newest_key();
+    let is_current = |item: &&Rewrap| {
+        let secret = env.secrets.get(&item.path).filter(|secret| secret.id == item.secret);
         let version = secret.and_then(|secret| secret.version(item.version));
         version.is_some_and(|version| {
             version.state != VersionState::Destroyed
-                && version.seal.is_renewed_by(&item.sealed.seal)
+                && version.seal.is_rewrapped_as(&item.sealed.seal)
                 && version.seal.structured == item.sealed.seal.structured
         }) && item.sealed.seal.key_version == newest
-            && item.sealed.is_whole()
+            && item.sealed.is_intact()
     };
-    let items: Vec<Rewrap> = items.iter().filter(fits).cloned().collect();
+    let items: Vec<Rewrap> = items.iter().filter(is_current).cloned().collect();
     if items.is_empty() {
         return Err(Rejection::invalid("all of the values changed while they were being re-encrypted"));
     }
     done(KeysEvent::Rewrapped { environment: environment.clone(), items })
 }
 
-fn retire(state: &State, environment: &EnvironmentName, version: u32) -> Decided {
-    let about = &state.environment(environment)?.about;
-    let newest = about.newest_key();
-    if version == newest || !about.keys.iter().any(|(known, _)| *known == version) {
+fn retire(state: &State, environment: &EnvironmentName, version: u32) -> DecideResult {
+    let info = &state.environment(environment)?.metadata;
+    let newest = info.newest_key();
+    if version == newest || !info.keys.iter().any(|(number, _)| *number == version) {
         return Err(Rejection::not_found("older key of environment", format!("{environment} v{version}")));
     }
     let uses = state.keys.uses(environment, version);
@@ -238,7 +240,7 @@ fn retire(state: &State, environment: &EnvironmentName, version: u32) -> Decided
     Err(Rejection::Conflict { path, found, expected: "none".into() })
 }
 
-fn change_seal(state: &State, seal: &SealAbout) -> Decided {
+fn change_seal(state: &State, seal: &SealMetadata) -> DecideResult {
     check_seal(seal)?;
     let before = state.keys.seal().map_or(0, |seal| seal.generation);
     if seal.generation < before {
@@ -251,7 +253,7 @@ fn change_seal(state: &State, seal: &SealAbout) -> Decided {
     done(KeysEvent::SealChanged { seal: seal.clone() })
 }
 
-fn check_seal(seal: &SealAbout) -> Result<(), Rejection> {
+fn check_seal(seal: &SealMetadata) -> Result<(), Rejection> {
     if seal.kind.len() > limits::NAME_BYTES_MAX || seal.set.len() > limits::NAME_BYTES_MAX {
         return Err(Rejection::invalid("the description of the seal is too long"));
     }

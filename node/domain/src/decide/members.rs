@@ -1,28 +1,28 @@
 //! What a report about members leads to.
 
 use super::areas::posture;
-use super::{Answer, Context, Decided};
+use super::{CommandReply, Context, DecideResult};
 use crate::event::Event;
 use crate::limits;
-use crate::members::{Build, MembersEvent, MembersUpkeep, NodeName, Seat};
+use crate::members::{Build, MembersEvent, MembersSystemCommand, NodeName, Placement};
 use crate::operation::Operation;
-use crate::record::At;
+use crate::record::RecordContext;
 use crate::rejection::Rejection;
 use crate::state::State;
 
 /// What the leader sees and what a node says of itself is taken as it is; the state keeps what is new in it.
-pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) -> Decided {
-    let mut supposed = state.members.clone();
-    let at = At { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
+pub(crate) fn system_command(state: &State, context: &Context, command: &MembersSystemCommand) -> DecideResult {
+    let mut projected = state.members.clone();
+    let record_ctx = RecordContext { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
     let mut events = match command {
-        MembersUpkeep::See { members } => seen(state, members)?,
-        MembersUpkeep::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
-        MembersUpkeep::AutoPromote { node } => {
+        MembersSystemCommand::See { members } => membership_changes(state, members)?,
+        MembersSystemCommand::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
+        MembersSystemCommand::AutoPromote { node } => {
             state.check_level(Operation::MemberAutoPromote)?;
-            vec![MembersEvent::AutoPromotionRequested { node: NodeName::of(*node) }]
+            vec![MembersEvent::AutoPromotionRequested { node: NodeName::from_id(*node) }]
         }
-        MembersUpkeep::Announce { node, build } => {
-            let version = limits::cut(build.version.clone(), limits::NAME_BYTES_MAX);
+        MembersSystemCommand::Announce { node, build } => {
+            let version = limits::truncate(build.version.clone(), limits::NAME_BYTES_MAX);
             let build = Build { level: build.level, version };
             if build.level < state.members.level {
                 let (level, needed) = (build.level, state.members.level);
@@ -30,40 +30,40 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) 
                     "node {node} understands features up to level {level}, the cluster uses {needed}"
                 )));
             }
-            vec![MembersEvent::MemberAnnounced { node: NodeName::of(*node), build }]
+            vec![MembersEvent::MemberAnnounced { node: NodeName::from_id(*node), build }]
         }
     };
-    events.iter().try_for_each(|event| supposed.fold(event, &at)).map_err(Rejection::invalid)?;
-    let common = supposed.common_level().filter(|level| *level > state.members.level);
+    events.iter().try_for_each(|event| projected.fold(event, &record_ctx)).map_err(Rejection::invalid)?;
+    let common = projected.common_level().filter(|level| *level > state.members.level);
     let raised = common.map(|common| posture::next_level(state, common));
     events.extend(raised.map(|level| MembersEvent::LevelRaised { level }));
     if events.is_empty() {
         let event = Event::Observed { operation: Operation::MemberSeen, environment: None, subject: "members".to_owned() };
-        return Ok((vec![event], Answer::Done));
+        return Ok((vec![event], CommandReply::Done));
     }
     let reached = raised.filter(|_| raised == common);
     let upgraded = posture::pending_upgrade(state).or_else(|| posture::on_level_raised(state, context.stamp, reached?));
-    Ok((events.into_iter().map(Event::Members).chain(upgraded).collect(), Answer::Done))
+    Ok((events.into_iter().map(Event::Members).chain(upgraded).collect(), CommandReply::Done))
 }
 
 /// What is different from what the state has.
-fn seen(state: &State, members: &[(u64, Seat)]) -> Result<Vec<MembersEvent>, Rejection> {
+fn membership_changes(state: &State, members: &[(u64, Placement)]) -> Result<Vec<MembersEvent>, Rejection> {
     if members.is_empty() || members.len() > limits::MEMBERS_MAX {
         return Err(Rejection::invalid(format!("a cluster has 1 to {} members", limits::MEMBERS_MAX)));
     }
-    let known = &state.members.members;
-    let new = members.iter().filter(|(node, seat)| known.get(node).is_none_or(|member| member.seat != *seat));
-    let new = new.map(|(node, seat)| {
-        let zone = limits::cut(seat.zone.clone(), limits::NAME_BYTES_MAX);
-        MembersEvent::MemberSeen { node: NodeName::of(*node), seat: Seat { zone, voter: seat.voter } }
+    let stored = &state.members.members;
+    let new = members.iter().filter(|(node, placement)| stored.get(node).is_none_or(|member| member.placement != *placement));
+    let new = new.map(|(node, placement)| {
+        let zone = limits::truncate(placement.zone.clone(), limits::NAME_BYTES_MAX);
+        MembersEvent::MemberSeen { node: NodeName::from_id(*node), seat: Placement { zone, voter: placement.voter } }
     });
-    let gone = known.keys().filter(|node| !members.iter().any(|(seen, _)| seen == *node));
-    Ok(new.chain(gone.map(|node| MembersEvent::MemberLeft { node: NodeName::of(*node) })).collect())
+    let removed = stored.keys().filter(|node| !members.iter().any(|(seen, _)| seen == *node));
+    Ok(new.chain(removed.map(|node| MembersEvent::MemberLeft { node: NodeName::from_id(*node) })).collect())
 }
 
 fn standby_marks(state: &State, nodes: &[u64], is_marked: bool) -> Result<Vec<MembersEvent>, Rejection> {
     state.check_level(Operation::StandbyMarked)?;
     let changed = nodes.iter().copied().filter(|node| state.members.is_marked_standby(*node) != is_marked);
     let event = |node| if is_marked { MembersEvent::StandbyMarked { node } } else { MembersEvent::StandbyUnmarked { node } };
-    Ok(changed.map(NodeName::of).map(event).collect())
+    Ok(changed.map(NodeName::from_id).map(event).collect())
 }

@@ -34,7 +34,7 @@ pub(crate) mod vault_actions;
 mod vault_settings;
 
 pub use areas::posture::start_at_level;
-pub use bootstrap::FOUNDER;
+pub use bootstrap::SYSTEM_PRINCIPAL;
 pub use disclosure::{Clearance, Purpose, Readable};
 pub use eligibility::{Approvers, Headcount};
 pub use guard::Approvals;
@@ -44,16 +44,16 @@ pub use rotation::custody::{Custody, Origin, Pin, Trigger};
 
 use describe::describe_briefly;
 
-use crate::command::{Attempt, Command, Upkeep};
+use crate::command::{Attempt, Command, SystemCommand};
 use crate::event::Event;
-use crate::guard::GuardAnswer;
-use crate::identity::{IdentityAnswer, IdentityCommand, LoginCommand};
+use crate::guard::GuardReply;
+use crate::identity::{IdentityCommand, IdentityReply, LoginCommand};
 use crate::ids::{ClockTime, EnvironmentName, RequestId, Revision, SecretPath, Stamp, Times, TokenHash};
-use crate::keys::KeysAnswer;
+use crate::keys::KeysReply;
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::AclRequest;
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
 use crate::state::{Permit, State};
@@ -115,7 +115,7 @@ impl Context {
     }
 
     /// Moves what a command says about its request into the context.
-    pub(crate) fn of(self, command: Command) -> (Context, Command) {
+    pub(crate) fn unwrap_command(self, command: Command) -> (Context, Command) {
         let (context, command) = match command {
             Command::Vault { request, command } => (Context { vault: Some(request), ..self }, *command),
             command => (self, command),
@@ -129,7 +129,7 @@ impl Context {
 
 /// What the caller is told when the records have committed. Listings are read from the view by the node that took the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
+pub enum CommandReply {
     /// Done; nothing more to say.
     Done,
     /// A version was added.
@@ -144,19 +144,19 @@ pub enum Answer {
     /// What may be opened, item by item, in the order asked.
     Readable(Vec<Result<Readable, Rejection>>),
     /// What only requests about keys are answered with.
-    Keys(Box<KeysAnswer>),
+    Keys(Box<KeysReply>),
     /// What only requests about identities are answered with.
-    Identity(Box<IdentityAnswer>),
+    Identity(Box<IdentityReply>),
     /// What only requests about alerts, promotions and rules for values are answered with.
-    Guard(Box<GuardAnswer>),
+    Guard(Box<GuardReply>),
 }
 
-impl Answer {
+impl CommandReply {
     /// The first version that it allows a node to decrypt.
     #[must_use]
     pub fn into_readable(self) -> Option<Readable> {
         match self {
-            Answer::Readable(readables) => readables.into_iter().flatten().next(),
+            CommandReply::Readable(readables) => readables.into_iter().flatten().next(),
             _ => None,
         }
     }
@@ -166,8 +166,8 @@ impl Answer {
 ///
 /// # Errors
 /// The refusal. The caller journals it (see [`refusal`]) before anybody is told.
-pub fn decide(state: &State, context: &Context, command: Command) -> Result<(Vec<Event>, Answer), Rejection> {
-    let (context, command) = context.clone().of(command);
+pub fn decide(state: &State, context: &Context, command: Command) -> Result<(Vec<Event>, CommandReply), Rejection> {
+    let (context, command) = context.clone().unwrap_command(command);
     let token = authenticate(state, &context, &command);
     decide_as(state, &context, token.ok(), command)
 }
@@ -178,125 +178,125 @@ pub(crate) fn decide_as(
     context: &Context,
     token: Option<&Arc<Token>>,
     command: Command,
-) -> Result<(Vec<Event>, Answer), Rejection> {
+) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let command = match command {
-        Command::Found(founding) => return bootstrap::found(state, context, *founding, 0),
-        Command::FoundAtLevel { founding, level } => return bootstrap::found(state, context, *founding, level),
+        Command::Found(spec) => return bootstrap::initialize(state, context, *spec, 0),
+        Command::FoundAtLevel { founding: spec, level } => return bootstrap::initialize(state, context, *spec, level),
         Command::Login(login) => return log_in(state, context, &login),
-        Command::Upkeep(upkeep) => return decide_upkeep(state, context, &upkeep),
+        Command::System(system_command) => return decide_system_command(state, context, &system_command),
         command => command,
     };
     let token = token.ok_or(Rejection::NotAuthenticated)?;
-    let desk = Desk { state, context, token };
-    areas::protection::check_not_suspended(&desk, &command)?;
-    areas::acl::check_command(&desk, &command)?;
+    let ctx = RequestContext { state, context, token };
+    areas::protection::check_not_suspended(&ctx, &command)?;
+    areas::acl::check_command(&ctx, &command)?;
     if let Some(receipt) = state.receipts.find(&context.request) {
-        return desk.answer_again(receipt, &command);
+        return ctx.replay_receipt(receipt, &command);
     }
-    match desk.final_answer() {
-        Some(first) => desk.replay_final(first, command),
-        None => decide_new(&desk, command),
+    match ctx.final_answer() {
+        Some(first) => ctx.replay_final(first, command),
+        None => decide_new(&ctx, command),
     }
 }
 
 /// Decides a command as if its request id were new, and checks its effects.
-fn decide_new(desk: &Desk<'_>, command: Command) -> Decided {
-    areas::break_glass::check_report_has_room(desk, &command)?;
-    let (mut events, answer) = decide_first(desk, command)?;
-    areas::acl::check_effects(desk, &events)?;
-    areas::break_glass::check_effects(desk, &events)?;
-    areas::pipelines::check_effects(desk, &events)?;
-    areas::stores::check_effects(desk, &events)?;
-    areas::changes::check_effects(desk, &mut events)?;
-    new_names::check(desk.state, &events)?;
-    disclosure::review(desk, &mut events)?;
-    Ok((events, answer))
+fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
+    areas::break_glass::check_report_capacity(ctx, &command)?;
+    let (mut events, reply) = dispatch(ctx, command)?;
+    areas::acl::check_effects(ctx, &events)?;
+    areas::break_glass::check_effects(ctx, &events)?;
+    areas::pipelines::check_effects(ctx, &events)?;
+    areas::stores::check_effects(ctx, &events)?;
+    areas::changes::check_effects(ctx, &mut events)?;
+    new_names::check(ctx.state, &events)?;
+    disclosure::review(ctx, &mut events)?;
+    Ok((events, reply))
 }
 
 /// Decides a command whose request id is new.
-fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
+fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     match command {
-        Command::Put { environment, path, sealed, expect, about, patch } => {
-            desk.put(environment, path, sealed, expect, about, patch)
+        Command::Put { environment, path, sealed, expect, about: metadata, patch } => {
+            ctx.put(environment, path, sealed, expect, metadata, patch)
         }
-        Command::Read { environment, path, version } => desk.read(environment, path, version),
-        Command::ReadMany { environment, items } => desk.read_many(environment, items),
-        Command::SetMetadata { environment, path, about, held } => desk.set_metadata(environment, path, about, held.as_deref()),
-        Command::History { environment, path } => desk.history(environment, path),
-        Command::Rollback { environment, path, to, sealed, expect } => desk.rollback(environment, path, to, sealed, expect),
-        Command::Delete { environment, path, versions } => desk.delete(environment, path, &versions),
-        Command::Undelete { environment, path, versions } => desk.undelete(environment, path, &versions),
-        Command::Destroy { environment, path, versions } => desk.destroy(environment, path, &versions),
-        Command::Copy { environment, from, to, sealed, expect } => desk.copy(environment, from, to, sealed, expect),
-        Command::Move { environment, from, to, held } => desk.rename(environment, from, to, held.as_deref()),
-        Command::Transact { environment, items } => desk.transact(environment, items),
-        Command::TransactMany { parts } => desk.transact_many(parts),
-        Command::Transfer { commands } => desk.transfer(commands),
-        Command::Conditional { expect, command } => desk.conditional(expect, *command),
-        Command::List { environment, prefix } => desk.list(environment, prefix, Operation::SecretList),
-        Command::Search { environment, prefix } => desk.list(environment, prefix, Operation::SecretSearch),
-        Command::Watch { environment, prefix, .. } => desk.list(environment, prefix, Operation::SecretWatch),
-        Command::WatchPaths { environment, paths, prefix } => desk.watch_paths(environment, &paths, prefix),
-        Command::ListEnvironments => desk.list_environments(),
-        Command::CatchUp => desk.catch_up(),
+        Command::Read { environment, path, version } => ctx.read(environment, path, version),
+        Command::ReadMany { environment, items } => ctx.read_many(environment, items),
+        Command::SetMetadata { environment, path, about: metadata, held: value_check } => {
+            ctx.set_metadata(environment, path, metadata, value_check.as_deref())
+        }
+        Command::History { environment, path } => ctx.history(environment, path),
+        Command::Rollback { environment, path, to, sealed, expect } => ctx.rollback(environment, path, to, sealed, expect),
+        Command::Delete { environment, path, versions } => ctx.delete(environment, path, &versions),
+        Command::Undelete { environment, path, versions } => ctx.undelete(environment, path, &versions),
+        Command::Destroy { environment, path, versions } => ctx.destroy(environment, path, &versions),
+        Command::Copy { environment, from, to, sealed, expect } => ctx.copy(environment, from, to, sealed, expect),
+        Command::Move { environment, from, to, held: value_check } => ctx.rename(environment, from, to, value_check.as_deref()),
+        Command::Transact { environment, items } => ctx.transact(environment, items),
+        Command::TransactMany { parts } => ctx.transact_many(parts),
+        Command::Transfer { commands } => ctx.transfer(commands),
+        Command::Conditional { expect, command } => ctx.conditional(expect, *command),
+        Command::List { environment, prefix } => ctx.list(environment, prefix, Operation::SecretList),
+        Command::Search { environment, prefix } => ctx.list(environment, prefix, Operation::SecretSearch),
+        Command::Watch { environment, prefix, .. } => ctx.list(environment, prefix, Operation::SecretWatch),
+        Command::WatchPaths { environment, paths, prefix } => ctx.watch_paths(environment, &paths, prefix),
+        Command::ListEnvironments => ctx.list_environments(),
+        Command::CatchUp => ctx.catch_up(),
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
-            desk.create_environment(name, id, description, (1, wrapped_key))
+            ctx.create_environment(name, id, description, (1, wrapped_key))
         }
-        Command::CreateToken(wish) => desk.create_token(*wish, None),
-        Command::LookupSelf => desk.lookup_self(),
-        Command::ListTokens => desk.observe_system(Capability::Tokens, Operation::TokenList, String::new()),
-        Command::RevokeToken { accessor } => desk.revoke_token(accessor),
-        Command::PutPolicy { name, rules } => desk.put_policy(name, rules),
-        Command::ReadPolicy { name } => desk.read_policy(&name),
-        Command::ListPolicies => desk.observe_system(Capability::Policies, Operation::PolicyList, String::new()),
-        Command::DeletePolicy { name } => desk.delete_policy(name),
-        Command::AwaitPolicy { name } => desk.await_policy(name),
-        Command::Audit { operation, subject } => desk.look_at_journal(operation, subject),
-        Command::AskReaders { environment, path } => desk.ask_readers(environment, path),
-        Command::Cluster { operation, node } => desk.ask_of_cluster(operation, node),
+        Command::CreateToken(spec) => ctx.create_token(*spec, None),
+        Command::LookupSelf => ctx.lookup_self(),
+        Command::ListTokens => ctx.observe_system(Capability::Tokens, Operation::TokenList, String::new()),
+        Command::RevokeToken { accessor } => ctx.revoke_token(accessor),
+        Command::PutPolicy { name, rules } => ctx.put_policy(name, rules),
+        Command::ReadPolicy { name } => ctx.read_policy(&name),
+        Command::ListPolicies => ctx.observe_system(Capability::Policies, Operation::PolicyList, String::new()),
+        Command::DeletePolicy { name } => ctx.delete_policy(name),
+        Command::AwaitPolicy { name } => ctx.ensure_policy(name),
+        Command::Audit { operation, subject } => ctx.query_journal(operation, subject),
+        Command::AskReaders { environment, path } => ctx.query_readers(environment, path),
+        Command::Cluster { operation, node } => ctx.decide_cluster(operation, node),
         Command::Malformed { environment, subject, rejection, .. } => {
-            Err(desk.sharpened_where(&environment, &subject, rejection))
+            Err(ctx.classify_api_denial(&environment, &subject, rejection))
         }
-        Command::PutRole { name, description, policies } => desk.put_role(name, description, policies),
-        Command::ReadRole { name } => desk.read_role(&name),
-        Command::ListRoles => desk.observe_system(Capability::Policies, Operation::RoleList, String::new()),
-        Command::DeleteRole { name } => desk.delete_role(name),
-        Command::TestPolicy(question) => desk.test_policy(&question),
-        Command::SimulatePolicy { name, rules } => desk.simulate_policy(&name, &rules),
-        Command::Keys(command) => desk.decide_keys(*command),
-        Command::Identity(command) => desk.decide_identity(*command),
-        Command::Guard(command) => desk.decide_guard(*command),
-        Command::Recovery(command) => desk.decide_recovery(*command),
-        Command::Area(command) => areas::decide(desk, &command),
-        Command::Rotation(command) => desk.decide_rotation(*command),
+        Command::PutRole { name, description, policies } => ctx.put_role(name, description, policies),
+        Command::ReadRole { name } => ctx.read_role(&name),
+        Command::ListRoles => ctx.observe_system(Capability::Policies, Operation::RoleList, String::new()),
+        Command::DeleteRole { name } => ctx.delete_role(name),
+        Command::TestPolicy(request) => ctx.test_policy(&request),
+        Command::SimulatePolicy { name, rules } => ctx.simulate_policy(&name, &rules),
+        Command::Keys(command) => ctx.decide_keys(*command),
+        Command::Identity(command) => ctx.decide_identity(*command),
+        Command::Guard(command) => ctx.decide_guard(*command),
+        Command::Recovery(command) => ctx.decide_recovery(*command),
+        Command::Area(command) => areas::decide(ctx, &command),
+        Command::Rotation(command) => ctx.decide_rotation(*command),
         Command::Vault { .. } | Command::Attempt { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
-        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Login(_) | Command::Upkeep(_) => {
+        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Login(_) | Command::System(_) => {
             Err(Rejection::invalid("this request must be sent without a token"))
         }
     }
 }
 
-fn log_in(state: &State, context: &Context, login: &LoginCommand) -> Result<(Vec<Event>, Answer), Rejection> {
+fn log_in(state: &State, context: &Context, login: &LoginCommand) -> Result<(Vec<Event>, CommandReply), Rejection> {
     match login {
-        LoginCommand::SshPassword { environment, folder, hash } => {
-            areas::log_in_once(state, context, (environment, folder), hash)
-        }
-        LoginCommand::Pipeline(asked) => areas::pipelines::begin(state, context, asked),
+        LoginCommand::SshPassword { environment, folder, hash } => areas::redeem_otp(state, context, (environment, folder), hash),
+        LoginCommand::Pipeline(request) => areas::pipelines::begin(state, context, request),
         login => identity::login::log_in(state, context, login),
     }
 }
 
 /// What nodes and managers ask by themselves.
-fn decide_upkeep(state: &State, context: &Context, upkeep: &Upkeep) -> Decided {
-    match upkeep {
-        Upkeep::Keys(upkeep) => keys::upkeep(state, context, upkeep),
-        Upkeep::Identity(upkeep) => identity::upkeep(state, context, upkeep),
-        Upkeep::Guard(upkeep) => guard::upkeep(state, context, upkeep),
-        Upkeep::Recovery(upkeep) => recovery::upkeep(state, context, upkeep),
-        Upkeep::Repair(upkeep) => repair::upkeep(state, upkeep),
-        Upkeep::Members(upkeep) => members::upkeep(state, context, upkeep),
-        Upkeep::Area(upkeep) => areas::upkeep(state, context, upkeep),
-        Upkeep::Rotation(upkeep) => rotation::upkeep(state, context, upkeep),
+fn decide_system_command(state: &State, context: &Context, system_command: &SystemCommand) -> DecideResult {
+    match system_command {
+        SystemCommand::Keys(system_command) => keys::system_command(state, context, system_command),
+        SystemCommand::Identity(system_command) => identity::system_command(state, context, system_command),
+        SystemCommand::Guard(system_command) => guard::system_command(state, context, system_command),
+        SystemCommand::Recovery(system_command) => recovery::system_command(state, context, system_command),
+        SystemCommand::Repair(system_command) => repair::system_command(state, system_command),
+        SystemCommand::Members(system_command) => members::system_command(state, context, system_command),
+        SystemCommand::Area(system_command) => areas::upkeep(state, context, system_command),
+        SystemCommand::Rotation(system_command) => rotation::system_command(state, context, system_command),
     }
 }
 
@@ -307,23 +307,23 @@ fn decide_upkeep(state: &State, context: &Context, upkeep: &Upkeep) -> Decided {
 pub(crate) fn authenticate<'a>(state: &'a State, context: &Context, command: &Command) -> Result<&'a Arc<Token>, Rejection> {
     let (credential, address, now) = (context.credential.as_ref(), context.address, context.stamp);
     match state.authenticate(credential, address, now) {
-        Err(rejection) if is_of_answer(command) => state.spent(credential, address, now).ok_or(rejection),
+        Err(rejection) if wraps_response(command) => state.just_spent_token(credential, address, now).ok_or(rejection),
         authenticated => authenticated,
     }
 }
 
 /// Whether it is the second half of a request that has been counted: wrapping what the caller was given.
-fn is_of_answer(command: &Command) -> bool {
+fn wraps_response(command: &Command) -> bool {
     matches!(command, Command::Identity(command) if matches!(**command, IdentityCommand::Wrap(_)))
 }
 
 /// Whether it counts as a use of the token it is asked with: what a node asks for its own sake does not.
-pub(crate) fn is_a_use(command: &Command, answer: Option<&Rejection>) -> bool {
-    let asked_again = matches!(answer, Some(Rejection::RulesMoved { .. }));
+pub(crate) fn is_token_use(command: &Command, rejection: Option<&Rejection>) -> bool {
+    let is_retried = matches!(rejection, Some(Rejection::RulesMoved { .. }));
     // A cache reopens its watch after reading another secret, which would halve the reads that a token is good for.
-    let is_free = areas::acl::is_question(command) || matches!(command, Command::WatchPaths { prefix: None, .. });
-    let is_granted = answer.is_none() && is_free;
-    !asked_again && !is_granted && !is_of_answer(command) && !matches!(command, Command::CatchUp)
+    let is_free = areas::acl::is_authorization_check(command) || matches!(command, Command::WatchPaths { prefix: None, .. });
+    let is_granted = rejection.is_none() && is_free;
+    !is_retried && !is_granted && !wraps_response(command) && !matches!(command, Command::CatchUp)
 }
 
 /// The event that journals a refusal of `command`.
@@ -336,7 +336,7 @@ pub fn refusal(command: &Command, rejection: &Rejection) -> Event {
             if operation == Operation::PromotionPlan
                 || matches!(command, Command::TransactMany { .. } | Command::WatchPaths { .. }) =>
         {
-            let cut = |text: &str, most| limits::cut(text.to_owned(), most);
+            let cut = |text: &str, max| limits::truncate(text.to_owned(), max);
             (cut(environment, limits::NAME_BYTES_MAX), cut(subject, limits::PATH_BYTES_MAX))
         }
         _ => (environment, subject),
@@ -345,29 +345,29 @@ pub fn refusal(command: &Command, rejection: &Rejection) -> Event {
 }
 
 /// One request at the desk: who asks, on which state, when.
-pub(crate) struct Desk<'a> {
+pub(crate) struct RequestContext<'a> {
     pub(crate) state: &'a State,
     pub(crate) context: &'a Context,
     pub(crate) token: &'a Arc<Token>,
 }
 
-pub(crate) type Decided = Result<(Vec<Event>, Answer), Rejection>;
+pub(crate) type DecideResult = Result<(Vec<Event>, CommandReply), Rejection>;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Who asks, from where, when.
-    pub(crate) fn asking(&self) -> Asking<'_> {
+    pub(crate) fn access(&self) -> AccessContext<'_> {
         let Context { address, stamp: now, clock, .. } = *self.context;
-        Asking { token: self.token, address, now, clock, vault: self.context.vault.as_deref() }
+        AccessContext { token: self.token, address, now, clock, vault: self.context.vault.as_deref() }
     }
 
     /// The caller's request to the Vault API, if their Vault policies allow it.
     pub(crate) fn delegation(&self) -> Option<Delegation<'_>> {
-        self.state.delegation(&self.asking())
+        self.state.delegation(&self.access())
     }
 
     /// Number of the record that the `at`-th event of this decision will be.
-    pub(crate) fn seq(&self, at: usize) -> Revision {
-        Revision(self.state.revision.0 + 1 + at as u64)
+    pub(crate) fn seq(&self, index: usize) -> Revision {
+        Revision(self.state.revision.0 + 1 + index as u64)
     }
 
     pub(crate) fn permit(
@@ -377,8 +377,8 @@ impl Desk<'_> {
         path: SecretPath,
     ) -> Result<Permit<SecretPath>, Rejection> {
         // A path is a counted reference: keeping it costs nothing.
-        let permit = self.state.authorize(&self.asking(), capability, Some(environment), path.clone());
-        let permit = permit.map_err(|rejection| self.sharpened(environment, path.as_str(), rejection))?;
+        let permit = self.state.authorize(&self.access(), capability, Some(environment), path.clone());
+        let permit = permit.map_err(|rejection| self.classify_denial(environment, path.as_str(), rejection))?;
         // After the rules, so that whoever may do nothing there is not told that it is sealed; root is no exception.
         self.gate().check_unsealed(environment, path.as_str())?;
         self.check_vault_setting(capability, environment, path.as_str())?;
@@ -386,35 +386,35 @@ impl Desk<'_> {
     }
 
     pub(crate) fn permit_system(&self, capability: Capability, subject: &str) -> Result<Permit<String>, Rejection> {
-        self.state.authorize(&self.asking(), capability, None, subject.to_owned())
+        self.state.authorize(&self.access(), capability, None, subject.to_owned())
     }
 
     /// A denial in an environment that the caller has nothing to do with is told as what it is.
-    pub(crate) fn sharpened(&self, environment: &EnvironmentName, subject: &str, rejection: Rejection) -> Rejection {
-        guard::isolation::sharpened(self.state, &self.asking(), environment, subject, rejection)
+    pub(crate) fn classify_denial(&self, environment: &EnvironmentName, subject: &str, rejection: Rejection) -> Rejection {
+        guard::isolation::classify_denial(self.state, &self.access(), environment, subject, rejection)
     }
 
     /// As `sharpened`, for a denial at the door: it says itself where it was, which need not be what the request is about.
-    fn sharpened_where(&self, environment: &str, subject: &str, rejection: Rejection) -> Rejection {
-        let (place, at) = match &rejection {
+    fn classify_api_denial(&self, environment: &str, subject: &str, rejection: Rejection) -> Rejection {
+        let (name, path) = match &rejection {
             Rejection::Denied { environment, subject, .. } => (environment.clone(), subject.clone()),
             _ => (environment.to_owned(), subject.to_owned()),
         };
-        match EnvironmentName::parse(&place) {
-            Ok(place) => self.sharpened(&place, &at, rejection),
+        match EnvironmentName::parse(&name) {
+            Ok(name) => self.classify_denial(&name, &path, rejection),
             Err(_) => rejection,
         }
     }
 }
 
 /// What does not fit a batch would take everything down that is decided beside it.
-pub(crate) fn check_size((events, answer): (Vec<Event>, Answer)) -> Result<(Vec<Event>, Answer), Rejection> {
+pub(crate) fn check_size((events, reply): (Vec<Event>, CommandReply)) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let bytes = codec::encoded_bytes(&events);
     if bytes <= limits::DECISION_BYTES_MAX {
-        return Ok((events, answer));
+        return Ok((events, reply));
     }
-    let most = limits::DECISION_BYTES_MAX;
+    let max = limits::DECISION_BYTES_MAX;
     Err(Rejection::Limit(format!(
-        "the request needs {bytes} bytes in the log, but the limit is {most}: split it into smaller requests"
+        "the request needs {bytes} bytes in the log, but the limit is {max}: split it into smaller requests"
     )))
 }

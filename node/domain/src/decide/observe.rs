@@ -1,6 +1,6 @@
 //! Looking: what changes no state and is journalled all the same.
 
-use super::{Answer, Decided, Desk};
+use super::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
@@ -12,21 +12,21 @@ use crate::rejection::Rejection;
 /// `cluster` on this system path allows what a read node needs to join and leave, and nothing else.
 pub(super) const READ_NODES: &str = "read-nodes";
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// A listing, search or watch of what stands under `prefix`.
-    pub(super) fn list(&self, environment: EnvironmentName, prefix: String, operation: Operation) -> Decided {
+    pub(super) fn list(&self, environment: EnvironmentName, prefix: String, operation: Operation) -> DecideResult {
         if prefix.len() > limits::PATH_BYTES_MAX {
             return Err(Rejection::invalid(format!("a prefix is at most {} bytes", limits::PATH_BYTES_MAX)));
         }
-        let permit = self.state.authorize_listing(&self.asking(), &environment, prefix.clone());
-        let permit = permit.map_err(|rejection| self.sharpened(&environment, &prefix, rejection))?;
+        let permit = self.state.authorize_listing(&self.access(), &environment, prefix.clone());
+        let permit = permit.map_err(|rejection| self.classify_denial(&environment, &prefix, rejection))?;
         self.state.environment(&environment)?;
         self.gate().check_unsealed(&environment, &prefix)?;
-        Ok((vec![Event::Observed { operation, environment: Some(environment), subject: permit.subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: Some(environment), subject: permit.subject }], CommandReply::Done))
     }
 
     /// A watch of named secrets, which need not exist. Only the first is recorded, because a cache names them all again for each new one.
-    pub(super) fn watch_paths(&self, environment: EnvironmentName, paths: &[SecretPath], prefix: Option<String>) -> Decided {
+    pub(super) fn watch_paths(&self, environment: EnvironmentName, paths: &[SecretPath], prefix: Option<String>) -> DecideResult {
         self.state.check_feature(FOLDERS_LEVEL, "watching named secrets")?;
         let Some(first) = paths.first().filter(|_| paths.len() <= limits::WATCH_PATHS_MAX) else {
             return Err(Rejection::invalid(format!("a watch can name 1 to {} secrets", limits::WATCH_PATHS_MAX)));
@@ -38,12 +38,12 @@ impl Desk<'_> {
         if let Some(prefix) = prefix {
             events.extend(self.list(environment, prefix, operation)?.0);
         }
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 
     /// Reading the journal. It is no path that is asked about, so whoever may `audit` some paths may not ask.
-    pub(super) fn look_at_journal(&self, operation: Operation, subject: String) -> Decided {
-        if !operation.is_of_journal() {
+    pub(super) fn query_journal(&self, operation: Operation, subject: String) -> DecideResult {
+        if !operation.is_journal_query() {
             return Err(Rejection::invalid(format!("{} is not a journal query", operation.word())));
         }
         if subject.len() > limits::TEXT_BYTES_MAX {
@@ -51,22 +51,25 @@ impl Desk<'_> {
         }
         self.permit_system(Capability::Audit, "")?;
         self.state.check_level(operation)?;
-        Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
     }
 
     /// Who has read a secret. Whoever may `audit` its path may ask, so that a team can look after what is its own. That the environment is
     /// sealed hides nothing: no value is shown.
-    pub(super) fn ask_readers(&self, environment: EnvironmentName, path: SecretPath) -> Decided {
-        let permit = self.state.authorize(&self.asking(), Capability::Audit, Some(&environment), path.clone());
-        let permit = permit.map_err(|rejection| self.sharpened(&environment, path.as_str(), rejection))?;
+    pub(super) fn query_readers(&self, environment: EnvironmentName, path: SecretPath) -> DecideResult {
+        let permit = self.state.authorize(&self.access(), Capability::Audit, Some(&environment), path.clone());
+        let permit = permit.map_err(|rejection| self.classify_denial(&environment, path.as_str(), rejection))?;
         self.state.environment(&environment)?.secret(&permit.subject)?;
         let subject = permit.subject.to_string();
-        Ok((vec![Event::Observed { operation: Operation::AuditReaders, environment: Some(environment), subject }], Answer::Done))
+        Ok((
+            vec![Event::Observed { operation: Operation::AuditReaders, environment: Some(environment), subject }],
+            CommandReply::Done,
+        ))
     }
 
     /// Looking at the cluster, or changing its members: what changes is no part of this state.
-    pub(super) fn ask_of_cluster(&self, operation: Operation, node: u64) -> Decided {
-        if !operation.is_of_cluster() {
+    pub(super) fn decide_cluster(&self, operation: Operation, node: u64) -> DecideResult {
+        if !operation.is_cluster_request() {
             return Err(Rejection::invalid(format!("{} is not an operation of the cluster", operation.word())));
         }
         let subject = format!("node-{node}");
@@ -76,36 +79,36 @@ impl Desk<'_> {
             Operation::ClusterAddLearner | Operation::ClusterRemove => READ_NODE_IDS.contains(&node),
             _ => false,
         };
-        let judge = |subject: &str| self.state.judge(&self.asking(), Capability::Cluster, None, subject);
-        let is_read_node = is_for_read_nodes && judge(&subject) == Verdict::NoRule && judge(READ_NODES).is_allowed();
+        let verdict = |subject: &str| self.state.evaluate(&self.access(), Capability::Cluster, None, subject);
+        let is_read_node = is_for_read_nodes && verdict(&subject) == Verdict::NoRule && verdict(READ_NODES).is_allowed();
         self.permit_system(Capability::Cluster, if is_read_node { READ_NODES } else { &subject })?;
         self.state.check_level(operation)?;
         if operation == Operation::ClusterAddLearner {
-            self.state.check_number(node)?;
+            self.state.check_node_id(node)?;
         }
-        Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
     }
 
-    pub(crate) fn observe_system(&self, capability: Capability, operation: Operation, subject: String) -> Decided {
+    pub(crate) fn observe_system(&self, capability: Capability, operation: Operation, subject: String) -> DecideResult {
         let permit = self.permit_system(capability, &subject)?;
-        Ok((vec![Event::Observed { operation, environment: None, subject: permit.subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: None, subject: permit.subject }], CommandReply::Done))
     }
 
     /// Everybody with a token may have a node look again before it answers.
-    pub(super) fn catch_up(&self) -> Decided {
+    pub(super) fn catch_up(&self) -> DecideResult {
         let event = Event::Observed { operation: Operation::CatchUp, environment: None, subject: String::new() };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
     /// Names of environments are not secret: any valid token may list them.
-    pub(super) fn list_environments(&self) -> Decided {
+    pub(super) fn list_environments(&self) -> DecideResult {
         let event = Event::Observed { operation: Operation::EnvironmentList, environment: None, subject: String::new() };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
-    pub(super) fn lookup_self(&self) -> Decided {
+    pub(super) fn lookup_self(&self) -> DecideResult {
         self.check_own_token()?;
         let subject = self.token.accessor.to_string();
-        Ok((vec![Event::Observed { operation: Operation::TokenLookupSelf, environment: None, subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation: Operation::TokenLookupSelf, environment: None, subject }], CommandReply::Done))
     }
 }

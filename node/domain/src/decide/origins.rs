@@ -3,11 +3,11 @@
 //! Both are visible without `read`. So a value that a client sends is compared only with those that the caller may read: otherwise its
 //! due date would confirm a guess.
 
-use super::{Desk, FOUNDER};
+use super::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Cause;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
-use crate::policy::{Asking, Capability};
-use crate::secret::fingerprints::{Fingerprints, Generated, Origin, ValueKind};
+use crate::policy::{AccessContext, Capability};
+use crate::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, ValueKind};
 use crate::secret::{Secret, SecretType, Version};
 use crate::state::State;
 
@@ -16,7 +16,7 @@ const COMPARED_SECRETS: usize = 8;
 
 type Source<'a> = (&'a EnvironmentName, &'a Secret, &'a Version);
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// The origin of a value that is about to be written over `existing`.
     pub(super) fn origin(
         &self,
@@ -27,50 +27,53 @@ impl Desk<'_> {
         new.kind()?;
         let now = self.context.stamp;
         let own = existing.and_then(|secret| {
-            let version = secret.versions.iter().rfind(|old| continues(secret, old, new))?;
+            let version = secret.versions.iter().rfind(|old| shares_credential(secret, old, new))?;
             self.may_compare(environment, secret).then_some((environment, secret, version))
         });
-        let of = |source| self.state.origin_from(source, new);
+        let inherit = |source| self.state.origin_from(source, new);
         let mut origin = match cause {
-            Cause::Rollback { to } => of((environment, existing?, existing?.version(*to)?)),
-            Cause::Copy { from, version } => of(self.source_at(environment, from, *version)?),
-            Cause::Promotion(from) => of(self.source_at(&from.environment, &from.path, from.version)?),
+            Cause::Rollback { to } => inherit((environment, existing?, existing?.version(*to)?)),
+            Cause::Copy { from, version } => inherit(self.source_at(environment, from, *version)?),
+            Cause::Promotion(from) => inherit(self.source_at(&from.environment, &from.path, from.version)?),
             // A restore from a snapshot states it.
             Cause::Transaction if new.origin().is_some() => new.origin()?.clone(),
-            _ => of(own.or_else(|| self.source_elsewhere(new))?),
+            _ => inherit(own.or_else(|| self.source_by_credential(new))?),
         };
         for (created, credential) in origin.created.iter_mut().zip(new.primary()) {
             *created = own.and_then(|(.., old)| old.credential_created(credential)).unwrap_or(now).min(*created);
         }
-        let rotation = self.state.rotation.of(environment);
+        let rotation = self.state.rotation.environment(environment);
         // Someone who has cancelled a rotation gets a new interval.
-        let continued = own.filter(|(_, secret, old)| old.number == secret.newest && !rotation.kept.contains_key(&secret.id));
+        let continued =
+            own.filter(|(_, secret, old)| old.number == secret.newest && !rotation.cancelled.contains_key(&secret.id));
         origin.in_use_since = continued.map_or(now, |(.., old)| old.in_use_since()).max(*origin.created.iter().min()?);
         origin.generated = match existing {
-            Some(secret) if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() => Generated::No,
+            Some(secret) if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() => {
+                GeneratedFor::No
+            }
             Some(secret) if secret.id == origin.source.0 => origin.generated,
-            _ if origin.generated == Generated::No => Generated::No,
-            _ => Generated::Elsewhere,
+            _ if origin.generated == GeneratedFor::No => GeneratedFor::No,
+            _ => GeneratedFor::Elsewhere,
         };
         Some(origin)
     }
 
     fn source_at(&self, environment: &EnvironmentName, path: &SecretPath, number: u64) -> Option<Source<'_>> {
-        let home = self.state.environments.get(environment)?;
-        let secret = home.secrets.get(path)?;
-        Some((&home.about.name, secret, secret.version(number)?))
+        let env = self.state.environments.get(environment)?;
+        let secret = env.secrets.get(path)?;
+        Some((&env.metadata.name, secret, secret.version(number)?))
     }
 
-    fn source_elsewhere(&self, new: &Fingerprints) -> Option<Source<'_>> {
+    fn source_by_credential(&self, new: &Fingerprints) -> Option<Source<'_>> {
         let credential = new.primary().first().filter(|_| new.kind() == Some(ValueKind::Credential))?;
         self.state.secrets_with_credential(*credential).take(COMPARED_SECRETS).find_map(|(environment, secret)| {
-            let version = secret.versions.last().filter(|old| continues(secret, old, new))?;
+            let version = secret.versions.last().filter(|old| shares_credential(secret, old, new))?;
             self.may_compare(environment, secret).then_some((environment, secret, version))
         })
     }
 
     fn may_compare(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.state.may_compare(&self.asking(), environment, secret.path.as_str())
+        self.state.may_compare(&self.access(), environment, secret.path.as_str())
     }
 }
 
@@ -80,27 +83,28 @@ impl State {
     pub fn origin_from(&self, source: Source<'_>, new: &Fingerprints) -> Origin {
         let (_, secret, version) = source;
         let unparsed = version.reuse.kind().is_none().then_some(version.created);
-        let created: Vec<_> = new.primary().iter().map(|one| version.credential_created(one).or(unparsed)).collect();
+        let created: Vec<_> =
+            new.primary().iter().map(|credential| version.credential_created(credential).or(unparsed)).collect();
         Origin {
             source: (secret.id, version.number),
-            generated: if created.contains(&None) { Generated::No } else { self.generated(source) },
+            generated: if created.contains(&None) { GeneratedFor::No } else { self.generated(source) },
             created: created.into_iter().map(|stamp| stamp.unwrap_or(Stamp(u64::MAX))).collect(),
             in_use_since: version.in_use_since(),
         }
     }
 
     /// Whether a caller may learn that a value equals this secret's.
-    pub(crate) fn may_compare(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &str) -> bool {
-        self.authorize(asking, Capability::Read, Some(environment), path).is_ok()
-            && self.is_unsealed_for(asking, environment, path)
+    pub(crate) fn may_compare(&self, access: &AccessContext<'_>, environment: &EnvironmentName, path: &str) -> bool {
+        self.authorize(access, Capability::Read, Some(environment), path).is_ok()
+            && self.is_unsealed_for(access, environment, path)
     }
 
-    fn generated(&self, (environment, secret, version): Source<'_>) -> Generated {
-        let rotation = self.rotation.of(environment);
+    fn generated(&self, (environment, secret, version): Source<'_>) -> GeneratedFor {
+        let rotation = self.rotation.environment(environment);
         if rotation.in_target.contains_key(&secret.id) || rotation.target_of(secret).is_some() {
-            return Generated::No;
+            return GeneratedFor::No;
         }
-        let is_rotated = |version: &Version| version.created_by.as_str() == FOUNDER;
+        let is_rotated = |version: &Version| version.created_by.as_str() == SYSTEM_PRINCIPAL;
         // The stored generator names its latest version, and has moved there by rotations and by inheritance.
         let latest = rotation.generated.get(&secret.id).and_then(|(number, _)| secret.version(*number));
         let mut ancestors = std::iter::successors(latest, |later| match later.reuse.origin() {
@@ -110,14 +114,14 @@ impl State {
             None => secret.version(later.number - 1).filter(|_| is_rotated(later)),
         });
         match version.inherited_generator() {
-            Generated::No if is_rotated(version) || ancestors.any(|old| old.number == version.number) => Generated::Here,
+            GeneratedFor::No if is_rotated(version) || ancestors.any(|old| old.number == version.number) => GeneratedFor::Here,
             inherited => inherited,
         }
     }
 }
 
 /// A certificate that is renewed for the same key is a new value.
-fn continues(secret: &Secret, old: &Version, new: &Fingerprints) -> bool {
+fn shares_credential(secret: &Secret, old: &Version, new: &Fingerprints) -> bool {
     old.reuse.is_same_value(new)
         || (secret.about.kind != SecretType::Tls && new.primary().iter().any(|credential| old.credentials().contains(credential)))
 }

@@ -6,7 +6,7 @@
 //! The exceptions, for approved requests and for callers who already have every capability, are in `areas/administration`.
 
 use super::two_person::{logins, next_login};
-use super::{Answer, Decided, Desk};
+use super::{CommandReply, DecideResult, RequestContext};
 use crate::areas::administration::Grantee;
 use crate::event::Event;
 use crate::identity::Grants;
@@ -14,8 +14,8 @@ use crate::ids::{PolicyName, PrincipalName, RoleName};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::{DEFAULT_POLICY, Scope};
-use crate::policy::{Capability, Question, ROOT, Rule, Whom};
-use crate::redaction::{path_or_placeholder, without_tokens};
+use crate::policy::{AccessRequest, Capability, ROOT, Rule, TestedCaller};
+use crate::redaction::{mask_tokens, path_or_placeholder};
 use crate::rejection::Rejection;
 use crate::state::acl::Delegation;
 use crate::token::Token;
@@ -26,66 +26,65 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const PROPOSE: &str = "--propose";
 pub(super) const DELEGATE: &str = "--delegate --propose";
 
-impl Desk<'_> {
-    pub(super) fn put_policy(&self, name: PolicyName, rules: Vec<Rule>) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn put_policy(&self, name: PolicyName, rules: Vec<Rule>) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
-        self.check_changeable(&name)
-            .map_err(|denial| denial.because(&self.how_to_propose_edit(&name, Some(rules.as_slice()))))?;
+        self.check_changeable(&name).map_err(|denial| denial.with_detail(&self.edit_hint(&name, Some(rules.as_slice()))))?;
         self.write_policy(name, rules)
     }
 
     /// Writes a policy for a caller who may change it, alone or with an approval.
-    pub(super) fn write_policy(&self, name: PolicyName, rules: Vec<Rule>) -> Decided {
+    pub(super) fn write_policy(&self, name: PolicyName, rules: Vec<Rule>) -> DecideResult {
         check_rules(&rules)?;
         let old = self.state.policies.get(&name);
         if old.is_none() && self.state.policies.len() >= limits::POLICIES_MAX {
             return Err(Rejection::Limit(format!("the limit of {} policies is reached", limits::POLICIES_MAX)));
         }
         let version = old.map_or(1, |policy| policy.version + 1);
-        Ok((vec![Event::PolicyPut { name, rules, version }], Answer::Versions(vec![version])))
+        Ok((vec![Event::PolicyPut { name, rules, version }], CommandReply::Versions(vec![version])))
     }
 
-    pub(super) fn await_policy(&self, name: PolicyName) -> Decided {
+    pub(super) fn ensure_policy(&self, name: PolicyName) -> DecideResult {
         if !self.state.policies.contains_key(&name) {
             return self.put_policy(name, Vec::new());
         }
         self.permit_system(Capability::Policies, name.as_str())?;
-        Ok(looked(Operation::PolicyRead, name.to_string()))
+        Ok(observed(Operation::PolicyRead, name.to_string()))
     }
 
-    pub(super) fn read_policy(&self, name: &PolicyName) -> Decided {
+    pub(super) fn read_policy(&self, name: &PolicyName) -> DecideResult {
         // The holder of a policy may know what it says.
         if !self.holds_policy(name) {
             self.permit_system(Capability::Policies, name.as_str())?;
         }
         self.state.policies.get(name).ok_or_else(|| Rejection::not_found("policy", name))?;
-        Ok(looked(Operation::PolicyRead, name.to_string()))
+        Ok(observed(Operation::PolicyRead, name.to_string()))
     }
 
-    pub(super) fn delete_policy(&self, name: PolicyName) -> Decided {
+    pub(super) fn delete_policy(&self, name: PolicyName) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
-        self.check_changeable(&name).map_err(|denial| denial.because(&self.how_to_propose_edit(&name, None)))?;
+        self.check_changeable(&name).map_err(|denial| denial.with_detail(&self.edit_hint(&name, None)))?;
         self.remove_policy(name)
     }
 
     /// As `write_policy`, for a deletion.
-    pub(super) fn remove_policy(&self, name: PolicyName) -> Decided {
+    pub(super) fn remove_policy(&self, name: PolicyName) -> DecideResult {
         self.state.policies.get(&name).ok_or_else(|| Rejection::not_found("policy", &name))?;
-        Ok((vec![Event::PolicyDeleted { name }], Answer::Done))
+        Ok((vec![Event::PolicyDeleted { name }], CommandReply::Done))
     }
 
-    pub(super) fn put_role(&self, name: RoleName, description: String, policies: Vec<PolicyName>) -> Decided {
+    pub(super) fn put_role(&self, name: RoleName, description: String, policies: Vec<PolicyName>) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
         self.check_not_held("role", name.as_str(), |token| token.roles.contains(&name))?;
-        self.check_no_login("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
+        self.check_not_in_logins("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
         if description.len() > limits::TEXT_BYTES_MAX || policies.len() > limits::TOKEN_POLICIES_MAX {
-            let (bytes, most) = (limits::TEXT_BYTES_MAX, limits::TOKEN_POLICIES_MAX);
+            let (bytes, max) = (limits::TEXT_BYTES_MAX, limits::TOKEN_POLICIES_MAX);
             return Err(Rejection::invalid(format!(
-                "a role has a description of at most {bytes} bytes and at most {most} policies"
+                "a role has a description of at most {bytes} bytes and at most {max} policies"
             )));
         }
         if !self.holds_root() && policies.iter().any(|policy| policy.as_str() == ROOT) {
-            return Err(self.may_not_write("role", name.as_str(), "only a holder of the policy root may put it into a role"));
+            return Err(self.write_denied("role", name.as_str(), "only a holder of the policy root may put it into a role"));
         }
         if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
             return Err(Rejection::not_found("policy", unknown));
@@ -95,48 +94,48 @@ impl Desk<'_> {
             return Err(Rejection::Limit(format!("the limit of {} roles is reached", limits::ROLES_MAX)));
         }
         let version = old.map_or(1, |role| role.version + 1);
-        Ok((vec![Event::RolePut { name, description, policies, version }], Answer::Versions(vec![version])))
+        Ok((vec![Event::RolePut { name, description, policies, version }], CommandReply::Versions(vec![version])))
     }
 
-    pub(super) fn read_role(&self, name: &RoleName) -> Decided {
+    pub(super) fn read_role(&self, name: &RoleName) -> DecideResult {
         if !self.token.roles.contains(name) {
             self.permit_system(Capability::Policies, name.as_str())?;
         }
         self.state.roles.get(name).ok_or_else(|| Rejection::not_found("role", name))?;
-        Ok(looked(Operation::RoleRead, name.to_string()))
+        Ok(observed(Operation::RoleRead, name.to_string()))
     }
 
-    pub(super) fn delete_role(&self, name: RoleName) -> Decided {
+    pub(super) fn delete_role(&self, name: RoleName) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
         self.check_not_held("role", name.as_str(), |token| token.roles.contains(&name))?;
-        self.check_no_login("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
+        self.check_not_in_logins("role", name.as_str(), |grants| grants.roles.contains(&name), None)?;
         self.state.roles.get(&name).ok_or_else(|| Rejection::not_found("role", &name))?;
-        Ok((vec![Event::RoleDeleted { name }], Answer::Done))
+        Ok((vec![Event::RoleDeleted { name }], CommandReply::Done))
     }
 
     /// What somebody may do. Whoever asks about himself needs no right: he would find out by trying.
-    pub(super) fn test_policy(&self, question: &Question) -> Decided {
-        if question.whom != Whom::Oneself {
+    pub(super) fn test_policy(&self, request: &AccessRequest) -> DecideResult {
+        if request.whom != TestedCaller::Oneself {
             self.permit_system(Capability::Policies, "")?;
         }
-        if question.subject.len() > limits::PATH_BYTES_MAX {
+        if request.subject.len() > limits::PATH_BYTES_MAX {
             return Err(Rejection::invalid(format!("a path is at most {} bytes", limits::PATH_BYTES_MAX)));
         }
-        if let Whom::Holder { policies, roles } = &question.whom {
+        if let TestedCaller::Holder { policies, roles } = &request.whom {
             check_counts(policies, roles)?;
         }
-        let subject = format!("{} {} as {}", question.capability.word(), path_or_placeholder(&question.subject), question.whom);
-        let subject = limits::cut(without_tokens(subject), limits::TEXT_BYTES_MAX);
-        let environment = question.environment.clone();
-        Ok((vec![Event::Observed { operation: Operation::PolicyTest, environment, subject }], Answer::Done))
+        let subject = format!("{} {} as {}", request.capability.word(), path_or_placeholder(&request.subject), request.whom);
+        let subject = limits::truncate(mask_tokens(subject), limits::TEXT_BYTES_MAX);
+        let environment = request.environment.clone();
+        Ok((vec![Event::Observed { operation: Operation::PolicyTest, environment, subject }], CommandReply::Done))
     }
 
     /// What a policy would change: a look at policies, and at the journal.
-    pub(super) fn simulate_policy(&self, name: &PolicyName, rules: &[Rule]) -> Decided {
+    pub(super) fn simulate_policy(&self, name: &PolicyName, rules: &[Rule]) -> DecideResult {
         self.permit_system(Capability::Policies, name.as_str())?;
         self.permit_system(Capability::Audit, "")?;
         check_rules(rules)?;
-        Ok(looked(Operation::PolicySimulate, name.to_string()))
+        Ok(observed(Operation::PolicySimulate, name.to_string()))
     }
 
     /// Whoever gives policies and roles on gives no more than he holds himself, and does not learn which there are.
@@ -159,23 +158,23 @@ impl Desk<'_> {
         if let Some(unknown) = policies.iter().find(|policy| !self.state.policies.contains_key(*policy)) {
             return Err(Rejection::not_found("policy", unknown));
         }
-        let gives_root = |name: &RoleName| {
+        let grants_root = |name: &RoleName| {
             self.state.role(name).is_some_and(|role| role.policies.iter().any(|policy| policy.as_str() == ROOT))
         };
         for role in roles {
             // By name: what a role gives today is no right to what it will give tomorrow.
             let may_grant = self.holds_root()
                 || self.token.roles.contains(role)
-                || (self.state.is_unrestricted(self.token) && !gives_root(role));
+                || (self.state.is_unrestricted(self.token) && !grants_root(role));
             if !may_grant {
-                return Err(self.may_not_grant("role", role.as_str()));
+                return Err(self.grant_denied("role", role.as_str()));
             }
             if !self.state.roles.contains_key(role) {
                 return Err(Rejection::not_found("role", role));
             }
         }
         check_counts(policies, roles)?;
-        self.check_denials_stay(policies, roles, &BTreeSet::new())
+        self.check_denials_kept(policies, roles, &BTreeSet::new())
     }
 
     pub(super) fn check_grantable(&self, to: Option<&Grantee>, policies: &[PolicyName], flags: &str) -> Result<(), Rejection> {
@@ -190,15 +189,15 @@ impl Desk<'_> {
         }
         let Some(first) = missing.first() else { return Ok(()) };
         let denial = if self.holds_policy(first) {
-            self.may_not_grant_because(
+            self.grant_denied_because(
                 "policy",
                 first.as_str(),
                 "a policy that is held for a limited time cannot be passed on".into(),
             )
         } else {
-            self.may_not_grant("policy", first.as_str())
+            self.grant_denied("policy", first.as_str())
         };
-        Err(denial.because(&self.how_to_propose(to, &missing, flags)))
+        Err(denial.with_detail(&self.grant_hint(to, &missing, flags)))
     }
 
     /// Which policies the caller may grant: their own, and Vault policies in a request that Vault would let grant them.
@@ -215,56 +214,56 @@ impl Desk<'_> {
 
     /// The policies that entities give to people whom others vouch for: one set for each person. Refuses a caller who lacks any of these policies.
     /// Whoever decides whom a role lets in can log in as any of these people.
-    pub(super) fn held_by_vouched(&self, role: Option<&Grantee>) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
-        let given = self.state.areas.entities.given_to_vouched();
-        let all: BTreeSet<PolicyName> = given.iter().flatten().cloned().collect();
+    pub(super) fn check_federated_policies(&self, role: Option<&Grantee>) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
+        let granted = self.state.areas.entities.external_policy_sets();
+        let all: BTreeSet<PolicyName> = granted.iter().flatten().cloned().collect();
         self.check_grantable(role, &Vec::from_iter(all), DELEGATE)?;
-        Ok(given)
+        Ok(granted)
     }
 
     /// Refuses to give rights without their denials. If a policy denies the caller some of what he gives, he has to give that policy, too.
     ///
     /// People who get these rights may have more policies by their entities: `besides` has one set for each person. A denial in one of these sets
     /// binds that person only.
-    pub(super) fn check_denials_stay(
+    pub(super) fn check_denials_kept(
         &self,
         policies: &[PolicyName],
         roles: &[RoleName],
-        besides: &BTreeSet<BTreeSet<PolicyName>>,
+        entity_policies: &BTreeSet<BTreeSet<PolicyName>>,
     ) -> Result<(), Rejection> {
         if self.holds_root() {
             return Ok(());
         }
-        let given: Vec<_> = self.state.policies_of(policies, roles).collect();
+        let granted: Vec<_> = self.state.policies_of(policies, roles).collect();
         let by_entity = self.state.policies_by_entity(self.token);
         let held = self.state.policies_of(&self.token.policies, &self.token.roles).chain(self.state.policies_of(&by_entity, &[]));
-        let left_out = held.filter(|held| given.iter().all(|policy| policy.name() != held.name()));
+        let left_out = held.filter(|held| granted.iter().all(|policy| policy.name() != held.name()));
         let mut compared = 0;
         for held in left_out.filter(|held| held.has_denials()) {
-            let more: BTreeSet<_> = besides.iter().filter(|policies| !policies.contains(held.name())).flatten().collect();
+            let more: BTreeSet<_> = entity_policies.iter().filter(|policies| !policies.contains(held.name())).flatten().collect();
             let more = more.into_iter().filter_map(|name| self.state.policy(name));
-            let (of_vault, native): (Vec<_>, Vec<_>) =
-                given.iter().copied().chain(more).partition(|policy| policy.native().is_none());
+            let (vault, native): (Vec<_>, Vec<_>) =
+                granted.iter().copied().chain(more).partition(|policy| policy.native().is_none());
             let allowed: Vec<_> = native.iter().flat_map(|policy| policy.native_rules()).filter(|rule| !rule.deny).collect();
             // Beyond what is worth comparing, all that denies has to go along.
-            let meets_rules = held.native_rules().iter().filter(|rule| rule.deny).any(|denial| {
+            let rules_overlap = held.native_rules().iter().filter(|rule| rule.deny).any(|denial| {
                 allowed.iter().any(|rule| {
                     compared += 1;
-                    compared > limits::DENIALS_COMPARED_MAX || rule.may_meet(denial)
+                    compared > limits::DENIALS_COMPARED_MAX || rule.may_overlap(denial)
                 })
             });
             // Rules of the two kinds cannot be compared. Among Vault policies, Vault lets a caller leave out a deny rule.
-            let meets = match held.native().is_none() {
-                true => !allowed.is_empty() || (!of_vault.is_empty() && self.delegation().is_none()),
-                false => meets_rules || !of_vault.is_empty(),
+            let overlaps = match held.native().is_none() {
+                true => !allowed.is_empty() || (!vault.is_empty() && self.delegation().is_none()),
+                false => rules_overlap || !vault.is_empty(),
             };
-            if meets {
+            if overlaps {
                 let why = format!(
                     "policy {} denies {} part of what this would grant: grant that policy, too",
                     held.name(),
                     self.token.principal
                 );
-                return Err(self.may_not_grant_because("fewer denials than", held.name().as_str(), why));
+                return Err(self.grant_denied_because("fewer denials than", held.name().as_str(), why));
             }
         }
         Ok(())
@@ -274,7 +273,7 @@ impl Desk<'_> {
     ///
     /// # Errors
     /// When there is such a policy among these.
-    pub(crate) fn check_taking(&self, policies: &BTreeSet<PolicyName>) -> Result<(), Rejection> {
+    pub(crate) fn check_policy_removal(&self, policies: &BTreeSet<PolicyName>) -> Result<(), Rejection> {
         let mut denying = policies.iter().filter(|name| self.state.has_denials(name));
         denying.try_for_each(|name| self.check_changeable(name)).map_err(|mut rejection| {
             if let Rejection::Denied { capability, .. } = &mut rejection {
@@ -284,11 +283,11 @@ impl Desk<'_> {
         })
     }
 
-    fn may_not_grant(&self, what: &str, name: &str) -> Rejection {
-        self.may_not_grant_because(what, name, format!("only the holder of a {what} may grant it"))
+    fn grant_denied(&self, what: &str, name: &str) -> Rejection {
+        self.grant_denied_because(what, name, format!("only the holder of a {what} may grant it"))
     }
 
-    fn may_not_grant_because(&self, what: &str, name: &str, why: String) -> Rejection {
+    fn grant_denied_because(&self, what: &str, name: &str, why: String) -> Rejection {
         Rejection::Denied {
             principal: self.token.principal.to_string(),
             capability: "grant".into(),
@@ -300,12 +299,12 @@ impl Desk<'_> {
 
     /// Whether the token may everything.
     pub(crate) fn holds_root(&self) -> bool {
-        self.state.gives_root(self.token)
+        self.state.has_root(self.token)
     }
 
     /// Whether the token names the policy, or a role that gives it.
     pub(crate) fn holds_policy(&self, name: &PolicyName) -> bool {
-        self.state.gives_policy(self.token, name)
+        self.state.has_policy(self.token, name)
     }
 
     /// Refuses a change of a policy that the caller holds, by this token or by another way that is open to him.
@@ -317,15 +316,16 @@ impl Desk<'_> {
         }
         if self.has_requested_for_role(name) && !self.holds_root() && !self.state.is_unrestricted(self.token) {
             let why = "a login role got it at your request: another administrator must change it";
-            return Err(self.may_not_write("policy", name.as_str(), why));
+            return Err(self.write_denied("policy", name.as_str(), why));
         }
         // Once for all tokens: there may be many.
-        let entities = self.state.areas.entities.principals_given(name);
+        let entities = self.state.areas.entities.principals_with(name);
         let has_by_entity = |token: &Token| self.state.holder_of(token).is_some_and(|holder| entities.contains(holder));
         self.check_not_held("policy", name.as_str(), |token| self.state.names_policy(token, name) || has_by_entity(token))?;
-        let gives =
-            |grants: &Grants| grants.policies.contains(name) || grants.roles.iter().any(|role| self.state.gives(role, name));
-        self.check_no_login("policy", name.as_str(), gives, entities.iter().cloned())
+        let is_granted_by = |grants: &Grants| {
+            grants.policies.contains(name) || grants.roles.iter().any(|role| self.state.role_has_policy(role, name))
+        };
+        self.check_not_in_logins("policy", name.as_str(), is_granted_by, entities.iter().cloned())
     }
 
     /// Nobody changes what counts for himself, nor for a token that he has in hand another way: one that made his, one that his made,
@@ -335,7 +335,7 @@ impl Desk<'_> {
             return Ok(());
         }
         if holds(self.token) {
-            return Err(self.may_not_write(
+            return Err(self.write_denied(
                 what,
                 name,
                 "you cannot change a policy that you hold, unless you hold the policy root",
@@ -345,72 +345,74 @@ impl Desk<'_> {
             return Ok(());
         }
         let own = self.token;
-        let (hands, vouched_for) = (self.state.hands(own), self.state.is_vouched_for(own));
+        let (controllers, is_indirect) = (self.state.controllers(own), self.state.has_indirect_login(own));
         // Many tokens are of few names.
-        let made_by_own = RefCell::new(BTreeMap::new());
-        let is_of_own = |token: &Token| {
-            let mut known = made_by_own.borrow_mut();
-            let of = |name: &PrincipalName| {
-                let find = || self.state.hands_of_login(name).contains(&own.principal);
-                known.get(name).copied().unwrap_or_else(|| *known.entry(name.clone()).or_insert_with(find))
+        let controlled = RefCell::new(BTreeMap::new());
+        let is_controlled = |token: &Token| {
+            let mut cache = controlled.borrow_mut();
+            let controls = |name: &PrincipalName| {
+                let find = || self.state.login_controllers(name).contains(&own.principal);
+                cache.get(name).copied().unwrap_or_else(|| *cache.entry(name.clone()).or_insert_with(find))
             };
-            self.state.names_behind(token).into_iter().any(of)
+            self.state.lineage_principals(token).into_iter().any(controls)
         };
         let is_related = |token: &Token| {
-            hands.contains(&token.principal)
-                || is_of_own(token)
-                || self.state.lineage(token).any(|maker| maker.accessor == own.accessor)
-                || self.state.lineage(own).any(|maker| maker.accessor == token.accessor)
+            controllers.contains(&token.principal)
+                || is_controlled(token)
+                || self.state.lineage(token).any(|ancestor| ancestor.accessor == own.accessor)
+                || self.state.lineage(own).any(|ancestor| ancestor.accessor == token.accessor)
         };
         for token in self.state.tokens().filter(|token| token.is_valid_at(self.context.stamp) && holds(token)) {
             if is_related(token) {
                 let why = "it is held by a token with your name, or by a parent or child of your token: another administrator must \
                      change it";
-                return Err(self.may_not_write(what, name, why));
+                return Err(self.write_denied(what, name, why));
             }
-            if vouched_for && self.state.may_vouch(token) {
+            if is_indirect && self.state.may_manage_logins(token) {
                 let why = "it is held by someone who controls logins by machine, certificate or issuer, and so could log in as you: a \
                      user must change it";
-                return Err(self.may_not_write(what, name, why));
+                return Err(self.write_denied(what, name, why));
             }
         }
         Ok(())
     }
 
     /// Nor what his next login would give him, by itself or by an entity: `by_entity` are all that one gives it to.
-    fn check_no_login(
+    fn check_not_in_logins(
         &self,
         what: &str,
         name: &str,
-        gives: impl Fn(&Grants) -> bool,
+        is_granted_by: impl Fn(&Grants) -> bool,
         by_entity: impl IntoIterator<Item = PrincipalName>,
     ) -> Result<(), Rejection> {
         if self.holds_root() || self.state.is_unrestricted(self.token) {
             return Ok(());
         }
         let own = &self.token.principal;
-        let hands = self.state.hands(self.token);
+        let controllers = self.state.controllers(self.token);
         let identity = &self.state.identity;
         // `logins` are users and machines. `hands` also has the names of people whom an issuer or a certificate role lets in.
-        let by_own = hands.iter().any(|who| next_login(identity, who).is_some_and(&gives));
-        let giving = logins(identity).filter(|(_, grants)| gives(grants)).map(|(who, _)| who);
+        let by_own = controllers.iter().any(|who| next_login(identity, who).is_some_and(&is_granted_by));
+        let grantees = logins(identity).filter(|(_, grants)| is_granted_by(grants)).map(|(who, _)| who);
         let is_related = |who: &PrincipalName| {
-            hands.contains(who) || self.state.hands_of_login(who).contains(own) || self.state.reset_by(who, None).contains(&own)
+            controllers.contains(who)
+                || self.state.login_controllers(who).contains(own)
+                || self.state.resetters(who, None).contains(&own)
         };
-        if by_own || giving.chain(by_entity).any(|who| is_related(&who)) {
+        if by_own || grantees.chain(by_entity).any(|who| is_related(&who)) {
             let why = "it is granted by a login with your name, or with the name of a parent or child of your token: another \
                  administrator must change it";
-            return Err(self.may_not_write(what, name, why));
+            return Err(self.write_denied(what, name, why));
         }
-        if self.state.may_get_by_directory(self.token, self.context.stamp, &gives) {
+        if self.state.may_gain_by_ldap(self.token, self.context.stamp, &is_granted_by) {
             let why = "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change \
                  it";
-            return Err(self.may_not_write(what, name, why));
+            return Err(self.write_denied(what, name, why));
         }
         Ok(())
     }
 
-    pub(super) fn may_not_write(&self, what: &str, name: &str, why: &str) -> Rejection {
+    pub(super) fn write_denied(&self, what: &str, name: &str, why: &str) -> Rejection {
         Rejection::Denied {
             principal: self.token.principal.to_string(),
             capability: "write".into(),
@@ -421,8 +423,8 @@ impl Desk<'_> {
     }
 }
 
-fn looked(operation: Operation, subject: String) -> (Vec<Event>, Answer) {
-    (vec![Event::Observed { operation, environment: None, subject }], Answer::Done)
+fn observed(operation: Operation, subject: String) -> (Vec<Event>, CommandReply) {
+    (vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done)
 }
 
 pub(super) fn check_not_root(name: &PolicyName) -> Result<(), Rejection> {

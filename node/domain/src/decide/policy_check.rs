@@ -1,65 +1,70 @@
 //! Questions about rights: would a request be allowed? Nothing is done.
 
-use super::{Context, Desk};
+use super::{Context, RequestContext};
 use crate::ids::{ClockTime, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::acl::AclRequest;
-use crate::policy::{Asking, Explanation, Question, Whom};
+use crate::policy::{AccessContext, AccessRequest, Explanation, TestedCaller};
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Token, holder};
+use crate::token::{Token, synthetic_token};
 use std::sync::Arc;
 
-impl Question {
+impl AccessRequest {
     /// The answer, by the rules in `state`. `own` is the token of the caller.
     ///
     /// # Errors
     /// When there is nobody to ask it about.
-    pub fn answer(&self, state: &State, own: &Token) -> Result<Vec<(Token, Explanation)>, Rejection> {
-        self.answer_during(state, own, None, state.stamp().as_clock_time())
+    pub fn evaluate(&self, state: &State, own: &Token) -> Result<Vec<(Token, Explanation)>, Rejection> {
+        self.evaluate_during(state, own, None, state.stamp().as_clock_time())
     }
 
     /// As `answer`. A question about the caller is answered for the request to the Vault API that it is part of.
     ///
     /// # Errors
     /// When there is nobody to ask it about.
-    pub fn answer_during(
+    pub fn evaluate_during(
         &self,
         state: &State,
         own: &Token,
         request: Option<&AclRequest>,
         clock: ClockTime,
     ) -> Result<Vec<(Token, Explanation)>, Rejection> {
-        let vault = request.filter(|_| self.whom == Whom::Oneself);
+        let vault = request.filter(|_| self.whom == TestedCaller::Oneself);
         let now = self.at.unwrap_or(state.stamp());
         let tokens = self.tokens(state, own, now)?;
-        let answer = |mut token: Token| {
+        let explain = |mut token: Token| {
             token.mfa = self.mfa.unwrap_or(token.mfa);
             if let Some(age_ms) = self.token_age_ms {
                 token.created = Stamp(now.0.saturating_sub(age_ms.saturating_mul(1000)));
             }
-            let asking =
-                Asking { token: &token, address: self.address, now, clock: self.at.map_or(clock, Stamp::as_clock_time), vault };
-            let explanation = state.explain(&asking, self.capability, self.environment.as_ref(), &self.subject);
+            let access = AccessContext {
+                token: &token,
+                address: self.address,
+                now,
+                clock: self.at.map_or(clock, Stamp::as_clock_time),
+                vault,
+            };
+            let explanation = state.explain(&access, self.capability, self.environment.as_ref(), &self.subject);
             (token, explanation)
         };
-        Ok(tokens.into_iter().map(answer).collect())
+        Ok(tokens.into_iter().map(explain).collect())
     }
 
     fn tokens(&self, state: &State, own: &Token, now: Stamp) -> Result<Vec<Token>, Rejection> {
         match &self.whom {
-            Whom::Oneself => Ok(vec![own.clone()]),
-            Whom::Token(accessor) => {
+            TestedCaller::Oneself => Ok(vec![own.clone()]),
+            TestedCaller::Token(accessor) => {
                 Ok(vec![state.token_by_accessor(accessor).ok_or_else(|| Rejection::not_found("token", accessor))?.clone()])
             }
-            Whom::Principal(principal) => {
-                let live = state.tokens().filter(|token| token.principal == *principal && state.is_good_at(token, now));
+            TestedCaller::Principal(principal) => {
+                let live = state.tokens().filter(|token| token.principal == *principal && state.is_active_at(token, now));
                 let tokens: Vec<Token> = live.take(limits::TESTED_TOKENS_MAX).cloned().collect();
                 if tokens.is_empty() { Err(Rejection::not_found("active token of", principal)) } else { Ok(tokens) }
             }
-            Whom::Holder { policies, roles } => {
+            TestedCaller::Holder { policies, roles } => {
                 check_known(state, policies, roles)?;
-                Ok(vec![holder(policies.clone(), roles.clone(), now)?])
+                Ok(vec![synthetic_token(policies.clone(), roles.clone(), now)?])
             }
         }
     }
@@ -71,13 +76,13 @@ impl State {
     #[must_use]
     pub fn could_change(&self, token: &Arc<Token>, policy: &PolicyName) -> bool {
         let context = Context::at(self.stamp());
-        Desk { state: self, context: &context, token }.check_changeable(policy).is_ok()
+        RequestContext { state: self, context: &context, token }.check_changeable(policy).is_ok()
     }
 
     /// As `could_change`, for somebody who logs in under this name.
     #[must_use]
     pub fn could_change_as(&self, who: &PrincipalName, policy: &PolicyName) -> bool {
-        let token = holder(Vec::new(), Vec::new(), self.stamp());
+        let token = synthetic_token(Vec::new(), Vec::new(), self.stamp());
         let token = token.map(|token| Arc::new(Token { principal: who.clone(), created_by: who.clone(), ..token }));
         token.is_ok_and(|token| self.could_change(&token, policy))
     }

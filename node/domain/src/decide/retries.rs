@@ -3,19 +3,19 @@
 //! An applied change leaves a receipt under its request id. A change that is refused, or has nothing to do, leaves a final answer under its
 //! id, message and token together. So the id stays usable with a corrected message or after a new login.
 
-use super::{Answer, Context, Decided, Desk, areas, decide_new, describe_briefly};
+use super::{CommandReply, Context, DecideResult, RequestContext, areas, decide_new, describe_briefly};
 use crate::batch::leaves_receipt;
 use crate::command::Command;
 use crate::event::Event;
 use crate::identity::IdentityCommand;
 use crate::ids::{Revision, Stamp};
-use crate::keys::KeysAnswer;
+use crate::keys::KeysReply;
 use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
 use crate::rejection::Rejection;
 use crate::state::{FinalAnswer, Receipt, State};
 
 /// From this feature level on, a receipt's fingerprint includes the token.
-const TOKEN_COUNTED: u32 = 2;
+const TOKEN_FINGERPRINT_LEVEL: u32 = 2;
 
 /// Whether a refusal ends its request. After the others, clients are told to send the same request again.
 fn is_final(rejection: &Rejection) -> bool {
@@ -50,9 +50,9 @@ fn short_hash(parts: &[&[u8]]) -> u64 {
 impl Context {
     /// The fingerprint in a receipt. It includes the token, so that another token of the same principal cannot test a guess of the value.
     /// The leader adds that, because the nodes that receive a request may be at different levels for a moment.
-    fn kept_fingerprint(&self, state: &State) -> u64 {
+    fn receipt_fingerprint(&self, state: &State) -> u64 {
         match self.credential {
-            Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_COUNTED => {
+            Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_FINGERPRINT_LEVEL => {
                 short_hash(&[&self.fingerprint.to_be_bytes(), &credential])
             }
             _ => self.fingerprint,
@@ -73,7 +73,7 @@ impl Context {
     /// releases cannot disagree about it.
     pub(crate) fn recorded_fingerprint(&self, state: &State, is_authenticated: bool, events: &[Event]) -> u64 {
         if state.members.level() < FINAL_ANSWERS_LEVEL || leaves_receipt(events) {
-            return self.kept_fingerprint(state);
+            return self.receipt_fingerprint(state);
         }
         let is_remembered = || match events.first() {
             // A refused read can be the answer to a change that it is part of.
@@ -89,21 +89,21 @@ impl Context {
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
-    fn check_still_shown(&self, command: &Command, operation: Operation, subject: &str) -> Result<(), Rejection> {
-        if let Some(capability) = operation.capability().filter(|_| operation.answers_with_what_stands()) {
+    fn check_still_visible(&self, command: &Command, operation: Operation, subject: &str) -> Result<(), Rejection> {
+        if let Some(capability) = operation.capability().filter(|_| operation.returns_current_state()) {
             self.permit_system(capability, subject)?;
         }
         match command {
             Command::Identity(command) => match &**command {
                 IdentityCommand::RenewToken { accessor: Some(accessor), .. }
-                | IdentityCommand::ExtendToken { accessor: Some(accessor), .. } => self.token_at(*accessor).map(drop),
+                | IdentityCommand::ExtendToken { accessor: Some(accessor), .. } => self.find_token(*accessor).map(drop),
                 _ => Ok(()),
             },
             Command::Guard(command) => command.changed_promotion().map_or(Ok(()), |id| self.promotion(id).map(drop)),
-            Command::Rotation(command) => self.check_still_seen(command),
-            Command::Area(command) => areas::permit_again(self, command),
+            Command::Rotation(command) => self.check_rotation_visible(command),
+            Command::Area(command) => areas::permit_retry(self, command),
             // The caller may no longer see this promotion.
             Command::Malformed { operation: Operation::PromotionApply, rejection, .. } => Err(rejection.clone()),
             // The receiving node denied the permission, or did not check it because of a rate limit.
@@ -115,11 +115,11 @@ impl Desk<'_> {
         }
     }
 
-    pub(super) fn answer_again(&self, receipt: &Receipt, command: &Command) -> Decided {
+    pub(super) fn replay_receipt(&self, receipt: &Receipt, command: &Command) -> DecideResult {
         // A read has no fingerprint, and never matches. Receipts of the first feature level do not include the token.
-        let asked = self.context.fingerprint;
-        let same = asked != 0
-            && [asked, self.context.kept_fingerprint(self.state)].contains(&receipt.fingerprint)
+        let fingerprint = self.context.fingerprint;
+        let same = fingerprint != 0
+            && [fingerprint, self.context.receipt_fingerprint(self.state)].contains(&receipt.fingerprint)
             && receipt.actor == self.token.principal;
         if !same {
             return Err(Rejection::RequestReused(receipt.index));
@@ -128,12 +128,12 @@ impl Desk<'_> {
     }
 
     /// Answers a request that changed nothing at first. A success is decided again, because its answer is not stored, but is never applied.
-    pub(super) fn replay_final(&self, first: &FinalAnswer, command: Command) -> Decided {
+    pub(super) fn replay_final(&self, first: &FinalAnswer, command: Command) -> DecideResult {
         if let Some(refusal) = &first.refusal {
             return Err(refusal.clone());
         }
-        let (events, answer) = decide_new(self, command.clone())?;
-        if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, answer)) }
+        let (events, reply) = decide_new(self, command.clone())?;
+        if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, reply)) }
     }
 
     /// A read has no fingerprint. It is decided again, even if it is part of a change.
@@ -142,10 +142,10 @@ impl Desk<'_> {
         self.state.final_answers.find(key, self.context.stamp)
     }
 
-    fn replay(&self, first: Revision, versions: &[(u64, Option<Stamp>)], command: &Command) -> Decided {
+    fn replay(&self, first: Revision, versions: &[(u64, Option<Stamp>)], command: &Command) -> DecideResult {
         let (operation, environment, subject) = describe_briefly(command);
-        self.check_still_shown(command, operation, &subject)?;
-        let answer = match (command, versions) {
+        self.check_still_visible(command, operation, &subject)?;
+        let reply = match (command, versions) {
             (
                 Command::Transact { .. }
                 | Command::TransactMany { .. }
@@ -157,17 +157,17 @@ impl Desk<'_> {
                 | Command::PutPolicy { .. }
                 | Command::PutRole { .. },
                 versions,
-            ) => Answer::Versions(versions.iter().map(|(version, _)| *version).collect()),
-            (Command::Guard(command), versions) if command.is_answered_with_versions() => {
-                Answer::Versions(versions.iter().map(|(version, _)| *version).collect())
+            ) => CommandReply::Versions(versions.iter().map(|(version, _)| *version).collect()),
+            (Command::Guard(command), versions) if command.returns_versions() => {
+                CommandReply::Versions(versions.iter().map(|(version, _)| *version).collect())
             }
             (Command::Keys(_), [(version, _)]) => {
                 let version = u32::try_from(*version).unwrap_or(u32::MAX);
-                Answer::Keys(Box::new(KeysAnswer::Version(version)))
+                CommandReply::Keys(Box::new(KeysReply::Version(version)))
             }
-            (_, [(version, expires)]) => Answer::Written { version: *version, expires: *expires },
-            _ => Answer::Done,
+            (_, [(version, expires)]) => CommandReply::Written { version: *version, expires: *expires },
+            _ => CommandReply::Done,
         };
-        Ok((vec![Event::AnsweredAgain { operation, first, environment, subject }], answer))
+        Ok((vec![Event::AnsweredAgain { operation, first, environment, subject }], reply))
     }
 }

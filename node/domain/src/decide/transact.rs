@@ -1,7 +1,7 @@
 //! Several changes in one or more environments, all or nothing.
 
-use super::secrets::{Adding, check_expectation};
-use super::{Answer, Decided, Desk};
+use super::secrets::{NewVersion, check_expectation};
+use super::{CommandReply, DecideResult, RequestContext};
 use crate::command::{TransactChange, TransactItem};
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, Stamp};
@@ -11,26 +11,30 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 use std::collections::BTreeSet;
 
-impl Desk<'_> {
-    pub(super) fn transact(&self, environment: EnvironmentName, items: Vec<TransactItem>) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn transact(&self, environment: EnvironmentName, items: Vec<TransactItem>) -> DecideResult {
         check_shape(&items)?;
         self.check_one_mount(&environment, &items)?;
         let mut events = Vec::with_capacity(items.len());
         let mut versions = Vec::with_capacity(items.len());
         for item in items {
-            let (mut decided, answer) = self.transact_one(&environment, item, events.len())?;
+            let (mut decided, reply) = self.transact_one(&environment, item, events.len())?;
             events.append(&mut decided);
-            match answer {
-                Answer::Versions(mut more) => versions.append(&mut more),
-                Answer::Written { version, .. } => versions.push(version),
-                Answer::Done | Answer::Readable(_) | Answer::Keys(_) | Answer::Identity(_) | Answer::Guard(_) => {}
+            match reply {
+                CommandReply::Versions(mut more) => versions.append(&mut more),
+                CommandReply::Written { version, .. } => versions.push(version),
+                CommandReply::Done
+                | CommandReply::Readable(_)
+                | CommandReply::Keys(_)
+                | CommandReply::Identity(_)
+                | CommandReply::Guard(_) => {}
             }
         }
-        Ok((events, Answer::Versions(versions)))
+        Ok((events, CommandReply::Versions(versions)))
     }
 
     /// Each part is decided on the result of those before it, so that rules which compare environments see the whole transaction.
-    pub(super) fn transact_many(&self, parts: Vec<(EnvironmentName, Vec<TransactItem>)>) -> Decided {
+    pub(super) fn transact_many(&self, parts: Vec<(EnvironmentName, Vec<TransactItem>)>) -> DecideResult {
         check_size(&parts.iter().flat_map(|(_, items)| items).collect::<Vec<_>>())?;
         let mut environments = BTreeSet::new();
         if let Some((twice, _)) = parts.iter().find(|(environment, _)| !environments.insert(environment.clone())) {
@@ -39,8 +43,9 @@ impl Desk<'_> {
         let mut state = self.state.clone();
         let (mut context, mut events, mut versions) = (self.context.clone(), Vec::new(), Vec::new());
         for (environment, items) in parts {
-            let decided = Desk { state: &state, context: &context, token: self.token }.transact(environment.clone(), items);
-            let (decided, answer) = decided.map_err(|rejection| match rejection {
+            let decided =
+                RequestContext { state: &state, context: &context, token: self.token }.transact(environment.clone(), items);
+            let (decided, reply) = decided.map_err(|rejection| match rejection {
                 Rejection::Conflict { path, found, expected } => {
                     Rejection::Conflict { path: format!("{environment}:{path}"), found, expected }
                 }
@@ -49,14 +54,14 @@ impl Desk<'_> {
             state = state.after_events(&decided, context.stamp, &self.token.principal)?;
             context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
             events.extend(decided);
-            if let Answer::Versions(more) = answer {
+            if let CommandReply::Versions(more) = reply {
                 versions.extend(more);
             }
         }
-        Ok((events, Answer::Versions(versions)))
+        Ok((events, CommandReply::Versions(versions)))
     }
 
-    fn transact_one(&self, environment: &EnvironmentName, item: TransactItem, at: usize) -> Decided {
+    fn transact_one(&self, environment: &EnvironmentName, item: TransactItem, event_index: usize) -> DecideResult {
         let TransactItem { path, expect, change } = item;
         let permit = match change {
             TransactChange::Put { .. } => self.permit_write(environment, path)?,
@@ -67,14 +72,14 @@ impl Desk<'_> {
         let existing = self.state.environment(environment)?.secrets.get(&path);
         check_expectation(&path, existing, expect)?;
         match change {
-            TransactChange::Put { sealed, about } => self.added(Adding {
+            TransactChange::Put { sealed, about } => self.add_version(NewVersion {
                 environment: environment.clone(),
                 path,
                 existing,
                 sealed: *sealed,
-                about: about.normalized()?,
+                metadata: about.normalized()?,
                 cause: Cause::Transaction,
-                at,
+                event_index,
             }),
             TransactChange::Delete => {
                 let secret = existing.ok_or_else(|| Rejection::not_found("secret", &path))?;
@@ -85,7 +90,7 @@ impl Desk<'_> {
                     secret: secret.id,
                     versions: versions.clone(),
                 };
-                Ok((vec![event], Answer::Versions(versions)))
+                Ok((vec![event], CommandReply::Versions(versions)))
             }
             TransactChange::Check => {
                 // A check is a look, and a look is journalled.
@@ -93,7 +98,7 @@ impl Desk<'_> {
                 let (operation, subject) = (Operation::SecretTransact, path.to_string());
                 Ok((
                     vec![Event::Observed { operation, environment: Some(environment.clone()), subject }],
-                    Answer::Versions(versions),
+                    CommandReply::Versions(versions),
                 ))
             }
         }

@@ -2,7 +2,7 @@
 
 use super::areas::acl;
 use super::areas::protection::ReadBudget;
-use super::{Answer, Context, Decided, Desk, authenticate, check_size, decide};
+use super::{CommandReply, Context, DecideResult, RequestContext, authenticate, check_size, decide};
 use crate::command::Command;
 use crate::ids::Stamp;
 use crate::limits;
@@ -11,28 +11,28 @@ use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Each is decided on the result of those before it, and has the records that it would have alone.
-    pub(super) fn transfer(&self, commands: Vec<Command>) -> Decided {
+    pub(super) fn transfer(&self, commands: Vec<Command>) -> DecideResult {
         self.state.check_feature(FOLDERS_LEVEL, "moving or copying a folder")?;
         if commands.is_empty() || commands.len() > limits::TRANSFER_BATCH_MAX {
             return Err(Rejection::invalid(format!("a batch must move or copy 1 to {} secrets", limits::TRANSFER_BATCH_MAX)));
         }
         let (mut state, mut context, mut events) = (self.state.clone(), self.context.clone(), Vec::new());
-        state.digest = Digest::idle();
+        state.digest = Digest::disabled();
         for command in commands {
-            let desk = Desk { state: &state, context: &context, token: self.token };
-            acl::check_command(&desk, &command)?;
+            let ctx = RequestContext { state: &state, context: &context, token: self.token };
+            acl::check_command(&ctx, &command)?;
             let (decided, _) = match command {
-                Command::Copy { environment, from, to, sealed, expect } => desk.copy(environment, from, to, sealed, expect),
-                Command::Move { environment, from, to, held } => desk.rename(environment, from, to, held.as_deref()),
+                Command::Copy { environment, from, to, sealed, expect } => ctx.copy(environment, from, to, sealed, expect),
+                Command::Move { environment, from, to, held } => ctx.rename(environment, from, to, held.as_deref()),
                 _ => Err(Rejection::invalid("a batch can only move or copy secrets")),
             }?;
             state.fold_events(&decided, context.stamp, &self.token.principal)?;
             context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
             events.extend(decided);
         }
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 }
 
@@ -46,11 +46,11 @@ impl State {
         let context = Context { stamp: context.stamp.max(Stamp(self.stamp().0 + 1)), ..context.clone() };
         let token = authenticate(self, &context, &command)?;
         let (mut events, _) = decide(self, &context, command).and_then(check_size)?;
-        let mut budget = ReadBudget::of(self, token, context.stamp);
-        events.iter().try_for_each(|event| budget.take(event))?;
+        let mut budget = ReadBudget::new(self, token, context.stamp);
+        events.iter().try_for_each(|event| budget.charge(event))?;
         events.extend(budget.records());
         let mut after = self.clone();
-        after.digest = Digest::idle();
+        after.digest = Digest::disabled();
         after.fold_events(&events, context.stamp, &token.principal)?;
         Ok(after)
     }

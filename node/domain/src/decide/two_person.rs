@@ -10,7 +10,7 @@ pub(crate) use person::Person;
 
 use crate::areas::administration::Grantee;
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
@@ -20,16 +20,16 @@ use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Everybody who led to the caller's token, without the caller.
-    pub(crate) fn makers(&self) -> Vec<PrincipalName> {
-        let mut makers = self.state.leading_to(self.token);
-        makers.extend(self.state.provider_authors(self.token).into_iter().cloned());
-        makers.into_iter().filter(|maker| *maker != self.token.principal).collect()
+    pub(crate) fn token_creators(&self) -> Vec<PrincipalName> {
+        let mut creators = self.state.creator_chain(self.token);
+        creators.extend(self.state.provider_authors(self.token).into_iter().cloned());
+        creators.into_iter().filter(|creator| *creator != self.token.principal).collect()
     }
 
     /// How to separate two users of whom one has invited or reset the other. Empty for other ties.
-    fn how_to_confirm(&self, requester: &PrincipalName, asked: Stamp) -> String {
+    fn how_to_confirm(&self, requester: &PrincipalName, requested_at: Stamp) -> String {
         let (state, own) = (self.state, &self.token.principal);
         let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
             matches!(state.identity.login_source(user), Some(LoginSource::User(_)))
@@ -37,7 +37,7 @@ impl Desk<'_> {
                 && state.person(user).possible_users().contains(*on)
         };
         let tied = [(own, requester), (requester, own)].into_iter().find(depends);
-        if tied.is_none() && own != requester && state.confirmed_at(requester).is_some_and(|confirmed| asked < confirmed) {
+        if tied.is_none() && own != requester && state.confirmed_at(requester).is_some_and(|confirmed| requested_at < confirmed) {
             let requester = state.label(requester);
             return format!(". The request is older than the confirmation of {requester}, who can cancel and repeat it");
         }
@@ -47,36 +47,39 @@ impl Desk<'_> {
     }
 
     /// Why the caller cannot approve `what` as a further person. `makers` led to the token with which `asked_by` requested it at `asked`.
-    pub(crate) fn why_not_another(
+    pub(crate) fn why_not_independent(
         &self,
         what: &str,
-        (asked_by, makers, asked): (&PrincipalName, &[PrincipalName], Stamp),
+        (requested_by, chain, requested_at): (&PrincipalName, &[PrincipalName], Stamp),
         approved_by: &[PrincipalName],
     ) -> Option<String> {
         if self.state.has_outlived_approval(self.token) {
             return Some("the login that created this token has lost its policy for approving".to_owned());
         }
-        let participants = std::iter::once(asked_by).chain(approved_by);
+        let participants = std::iter::once(requested_by).chain(approved_by);
         let mut others = participants.filter(|other| **other != self.token.principal);
-        if let Some(why) = others.find_map(|other| self.state.why_tied_by_provider(self.token, other, makers)) {
+        if let Some(why) = others.find_map(|other| self.state.why_tied_by_provider(self.token, other, chain)) {
             return Some(why);
         }
-        if let Some(why) = self.why_requester(what, asked_by, makers) {
-            return Some(why + &self.how_to_confirm(asked_by, asked));
+        if let Some(why) = self.why_requester(what, requested_by, chain) {
+            return Some(why + &self.how_to_confirm(requested_by, requested_at));
         }
         let (state, now) = (self.state, self.context.stamp);
         let caller = state.person(&self.token.principal).with_tokens(now);
         // The requester's token may be gone by now.
-        let creators = state.hands_of_login(asked_by);
-        let requester = state.person(asked_by).with_tokens(now).through(makers.iter().filter(|name| !creators.contains(*name)));
-        if let Some(why) = caller.why_same(&requester.since(asked)) {
-            let (advice, asked_by) = (self.how_to_confirm(asked_by, asked), state.label(asked_by));
+        let login_controllers = state.login_controllers(requested_by);
+        let requester = state
+            .person(requested_by)
+            .with_tokens(now)
+            .with_ancestors(chain.iter().filter(|name| !login_controllers.contains(*name)));
+        if let Some(why) = caller.why_same(&requester.since(requested_at)) {
+            let (advice, requested_by) = (self.how_to_confirm(requested_by, requested_at), state.label(requested_by));
             return Some(format!(
-                "you and the requester {asked_by} count as one person, because {why}: ask another approver{advice}"
+                "you and the requester {requested_by} count as one person, because {why}: ask another approver{advice}"
             ));
         }
         approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
-            let earlier = state.person(other).with_tokens(now).since(asked);
+            let earlier = state.person(other).with_tokens(now).since(requested_at);
             let why = caller.why_same_by_reset(&earlier).or_else(|| caller.why_duplicate_of(&earlier))?;
             let other = state.label(other);
             Some(format!("{other} has already approved it, and you count as one person, because {why}: ask another approver"))
@@ -84,27 +87,27 @@ impl Desk<'_> {
     }
 
     /// Why the caller controls the token that requested `what`, or the requester controls the caller's.
-    fn why_requester(&self, what: &str, asked_by: &PrincipalName, makers: &[PrincipalName]) -> Option<String> {
+    fn why_requester(&self, what: &str, requested_by: &PrincipalName, creators: &[PrincipalName]) -> Option<String> {
         let who = &self.token.principal;
         // Whoever asked may have made the caller's token, in another name.
-        let is_requester = who == asked_by || self.state.areas.entities.all_logins_of(who).contains(asked_by);
-        if !is_requester && self.state.hands(self.token).contains(asked_by) {
-            let (asked_by, who) = (self.state.label(asked_by), self.state.label(who));
+        let is_requester = who == requested_by || self.state.areas.entities.all_logins_of(who).contains(requested_by);
+        if !is_requester && self.state.controllers(self.token).contains(requested_by) {
+            let (requested_by, who) = (self.state.label(requested_by), self.state.label(who));
             return Some(format!(
-                "{asked_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
-                 login {asked_by} did not create"
+                "{requested_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
+                 login {requested_by} did not create"
             ));
         }
         if is_requester {
             return Some(format!("the requester of {what} cannot approve it: another principal must"));
         }
         let all_names = self.state.areas.entities.all_logins_of(who);
-        if makers.iter().any(|maker| all_names.contains(maker)) {
+        if creators.iter().any(|creator| all_names.contains(creator)) {
             return Some(format!("the creator of the token that requested {what} cannot approve it: another principal must"));
         }
-        let may_say_who =
-            !self.holds_root() && makers.iter().chain([asked_by]).any(|name| self.state.may_log_in_as(self.token, name));
-        may_say_who.then(|| {
+        let controls_login =
+            !self.holds_root() && creators.iter().chain([requested_by]).any(|name| self.state.may_log_in_as(self.token, name));
+        controls_login.then(|| {
             "it was requested through a machine, issuer or certificate login that you control, so you cannot approve it: \
              another principal must"
                 .to_owned()
@@ -114,8 +117,8 @@ impl Desk<'_> {
 
 impl State {
     /// Everybody who led to a token, under all names by which these people log in.
-    pub(crate) fn hands(&self, token: &Token) -> BTreeSet<PrincipalName> {
-        self.by_all_names(&self.leading_to(token))
+    pub(crate) fn controllers(&self, token: &Token) -> BTreeSet<PrincipalName> {
+        self.with_all_logins(&self.creator_chain(token))
     }
 
     /// Whether a person's child token has a policy for approving that their login has lost, as by leaving a group.
@@ -125,79 +128,80 @@ impl State {
             let rules = self.policy(name).map(|policy| policy.native_rules()).unwrap_or_default();
             rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Approve))
         };
-        login.login.is_of_its_own()
+        login.login.is_auth_method()
             && login.principal == token.principal
-            && token.policies.iter().filter(approves).any(|name| !self.gives_policy(login, name))
-            && !(self.gives_root(login) || self.is_unrestricted(login))
+            && token.policies.iter().filter(approves).any(|name| !self.has_policy(login, name))
+            && !(self.has_root(login) || self.is_unrestricted(login))
     }
 
     /// As `hands`, of whoever will log in under this name.
-    pub(crate) fn hands_of_login(&self, principal: &PrincipalName) -> BTreeSet<PrincipalName> {
-        self.by_all_names(&self.closed(vec![principal]))
+    pub(crate) fn login_controllers(&self, principal: &PrincipalName) -> BTreeSet<PrincipalName> {
+        self.with_all_logins(&self.with_creators(vec![principal]))
     }
 
     /// Everybody who led to a token: all who are named on it and on the tokens before it, and who made the users and machines of these names.
-    pub(crate) fn leading_to(&self, token: &Token) -> BTreeSet<PrincipalName> {
-        self.closed(self.names_behind(token))
+    pub(crate) fn creator_chain(&self, token: &Token) -> BTreeSet<PrincipalName> {
+        self.with_creators(self.lineage_principals(token))
     }
 
     /// These people under all names by which they log in. Whoever made their other logins is left out: he did not lead to this token.
-    fn by_all_names(&self, people: &BTreeSet<PrincipalName>) -> BTreeSet<PrincipalName> {
+    fn with_all_logins(&self, people: &BTreeSet<PrincipalName>) -> BTreeSet<PrincipalName> {
         people.iter().flat_map(|name| self.areas.entities.all_logins_of(name)).collect()
     }
 
-    fn closed<'a>(&'a self, mut open: Vec<&'a PrincipalName>) -> BTreeSet<PrincipalName> {
-        let mut hands = BTreeSet::new();
-        while let Some(name) = open.pop().filter(|_| hands.len() < limits::HANDS_MAX) {
-            if hands.insert(name.clone()) {
-                open.extend(makers(self, name));
+    fn with_creators<'a>(&'a self, mut pending: Vec<&'a PrincipalName>) -> BTreeSet<PrincipalName> {
+        let mut found = BTreeSet::new();
+        while let Some(name) = pending.pop().filter(|_| found.len() < limits::CONTROLLERS_MAX) {
+            if found.insert(name.clone()) {
+                pending.extend(direct_creators(self, name));
             }
         }
-        hands
+        found
     }
 
     /// Whether the state does not tell which person logged in for a token. A certificate role or an issuer vouched for him, or he had a
     /// secret id, which is forgotten once it ends. Then it may have been anybody who may say who logs in.
-    pub(crate) fn is_vouched_for(&self, token: &Token) -> bool {
+    pub(crate) fn has_indirect_login(&self, token: &Token) -> bool {
         let by_login = |token: &Token| matches!(token.login, Login::Certificate | Login::Jwt | Login::Machine);
-        self.lineage(token).any(by_login) || self.leading_to(token).iter().any(is_vouched_name)
+        self.lineage(token).any(by_login) || self.creator_chain(token).iter().any(is_indirect_principal)
     }
 
     /// Whether the token names the policy root, or a role that gives it.
     #[must_use]
-    pub fn gives_root(&self, token: &Token) -> bool {
+    pub fn has_root(&self, token: &Token) -> bool {
         // No entity gives it.
         PolicyName::parse(ROOT).is_ok_and(|root| self.names_policy(token, &root))
     }
 
     /// Whether the token names the policy, or a role that gives it, or its entity has it.
-    pub(crate) fn gives_policy(&self, token: &Token, name: &PolicyName) -> bool {
+    pub(crate) fn has_policy(&self, token: &Token, name: &PolicyName) -> bool {
         self.names_policy(token, name) || self.policies_by_entity(token).contains(name)
     }
 
     /// Whether the token names the policy, or a role that gives it.
     pub(crate) fn names_policy(&self, token: &Token, name: &PolicyName) -> bool {
-        token.policies.contains(name) || token.roles.iter().any(|role| self.gives(role, name))
+        token.policies.contains(name) || token.roles.iter().any(|role| self.role_has_policy(role, name))
     }
 
     /// Whether the holder of a token may get this by his next login by a directory (LDAP).
     ///
     /// Only the directory knows which groups he is in. While he is logged in by it, his token tells: it has the policies of all roles that were about
     /// him then. So only roles count that were changed since. Without such a token, each role for a group may be about him.
-    pub(crate) fn may_get_by_directory(&self, token: &Token, now: Stamp, gives: impl Fn(&Grants) -> bool) -> bool {
+    pub(crate) fn may_gain_by_ldap(&self, token: &Token, now: Stamp, is_granted_by: impl Fn(&Grants) -> bool) -> bool {
         let own: BTreeSet<_> = [Some(&token.principal), self.holder_of(token)].into_iter().flatten().cloned().collect();
-        self.by_all_names(&own).iter().any(|who| {
-            let all = match self.identity.login_source(who) {
-                Some(LoginSource::Issuer(all)) if all.is_directory() => all,
+        self.with_all_logins(&own).iter().any(|who| {
+            let base = match self.identity.login_source(who) {
+                Some(LoginSource::Issuer(base)) if base.is_ldap() => base,
                 _ => return false,
             };
-            let is_about_another = |(claim, wanted): (&String, &String)| {
-                claim == PERSON && jwt_principal(&all.name, wanted).is_ok_and(|principal| principal != *who)
+            let is_other_user = |(claim, wanted): (&String, &String)| {
+                claim == PERSON && jwt_principal(&base.name, wanted).is_ok_and(|principal| principal != *who)
             };
-            let may_count =
-                |role: &&Issuer| role.keys == all.keys && gives(&role.grants) && !role.bound_claims.iter().any(is_about_another);
-            let Some(changed) = self.identity.issuers().filter(may_count).map(|role| role.updated).max() else { return false };
-            let is_login = |token: &&Token| token.login.is_of_its_own() && token.principal == *who && token.is_valid_at(now);
+            let may_apply = |role: &&Issuer| {
+                role.keys == base.keys && is_granted_by(&role.grants) && !role.bound_claims.iter().any(is_other_user)
+            };
+            let Some(changed) = self.identity.issuers().filter(may_apply).map(|role| role.updated).max() else { return false };
+            let is_login = |token: &&Token| token.login.is_auth_method() && token.principal == *who && token.is_valid_at(now);
             self.tokens().filter(is_login).map(|token| token.created).max().is_none_or(|last| last < changed)
         })
     }
@@ -206,20 +210,20 @@ impl State {
     /// unconfirmed change could. For a workload, anyone could who may say who logs in.
     pub(crate) fn may_log_in_as(&self, token: &Token, name: &PrincipalName) -> bool {
         let is_author = |authors: &Vec<PrincipalName>| {
-            self.names_behind(token).into_iter().any(|own| authors.iter().any(|author| self.is_same_person(own, author)))
+            self.lineage_principals(token).into_iter().any(|own| authors.iter().any(|author| self.is_same_person(own, author)))
         };
         let Some(role) = self.issuer_of(name).filter(|issuer| issuer.is_interactive()) else {
-            return is_vouched_name(name) && self.may_vouch(token);
+            return is_indirect_principal(name) && self.may_manage_logins(token);
         };
         if self.members().level() < APPROVALS_LEVEL {
             let authors = self.areas.people.role(&role.name).and_then(|role| role.authors.as_ref());
-            return self.may_vouch(token) && authors.is_none_or(is_author);
+            return self.may_manage_logins(token) && authors.is_none_or(is_author);
         }
         self.unconfirmed_change(&Grantee::Issuer(role.name.clone())).is_some_and(|change| is_author(&change.authors))
     }
 
     /// Whether a token may say who logs in, at some hour or from some place.
-    pub(crate) fn may_vouch(&self, token: &Token) -> bool {
+    pub(crate) fn may_manage_logins(&self, token: &Token) -> bool {
         let grants = self.grants_of(token);
         let mut rules = grants.policies().flat_map(|policy| &policy.rules);
         rules.any(|rule| !rule.deny && rule.capabilities.has(Capability::Identities))
@@ -228,12 +232,12 @@ impl State {
 }
 
 /// Whether the state does not tell which person logs in under this name.
-pub(crate) fn is_vouched_name(principal: &PrincipalName) -> bool {
+pub(crate) fn is_indirect_principal(principal: &PrincipalName) -> bool {
     ["machine/", "cert/", "jwt/", PRINCIPAL_PREFIX].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
 /// Who created the user or machine of this name, or what it logs in with. A confirmed user is independent of their creator.
-fn makers<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<&'a PrincipalName> {
+fn direct_creators<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<&'a PrincipalName> {
     let identity = &state.identity;
     let created = match identity.login_source(principal) {
         Some(LoginSource::Machine(machine)) => {
@@ -243,19 +247,19 @@ fn makers<'a>(state: &'a State, principal: &PrincipalName) -> BTreeSet<&'a Princ
         Some(LoginSource::User(user)) if state.confirmed_at(principal).is_none() => vec![(&user.created_by, user.created)],
         _ => Vec::new(),
     };
-    let mut makers = BTreeSet::new();
+    let mut creators = BTreeSet::new();
     for (mut by, mut at) in created {
-        makers.insert(by);
+        creators.insert(by);
         // What a user created before being confirmed may be the work of their inviter.
         while state.confirmed_at(by).is_some_and(|confirmed| at < confirmed)
             && let Some(LoginSource::User(user)) = identity.login_source(by)
             && user.created < at
         {
             (by, at) = (&user.created_by, user.created);
-            makers.insert(by);
+            creators.insert(by);
         }
     }
-    makers
+    creators
 }
 
 /// What the next login under this name would give, where one is possible as far as the state knows.

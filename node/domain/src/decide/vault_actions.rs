@@ -11,7 +11,9 @@ use crate::operation::Operation::{
     PasswordPolicyPut, QuotaDelete, QuotaPut, TokenRoleDelete, TokenRolePut,
 };
 use crate::operation::RECOVERY_LEVEL;
-use crate::policy::vault_settings::{BUILT_IN_MOUNTS, HOME, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, SECRET, USERS};
+use crate::policy::vault_settings::{
+    AUTH_MOUNTS, BUILT_IN_MOUNTS, EXTERNAL_AUTH, MACHINES, MOUNTS, SECRET_MOUNT, UNMOUNTED, USERS, VAULT_ENV,
+};
 use crate::state::State;
 use std::collections::BTreeMap;
 
@@ -23,8 +25,8 @@ const FOLDERS: [(&str, Operation, Operation); 14] = [
     (BUILT_IN_MOUNTS, MountPut, MountDelete),
     ("config/", MountPut, MountPut),
     ("ssh-open/", MountPut, MountPut),
-    (LOGINS, AuthMethodPut, AuthMethodDelete),
-    (LOGINS_ELSEWHERE, AuthMethodPut, AuthMethodPut),
+    (AUTH_MOUNTS, AuthMethodPut, AuthMethodDelete),
+    (EXTERNAL_AUTH, AuthMethodPut, AuthMethodPut),
     (MACHINES, LoginSettingsPut, LoginSettingsDelete),
     (USERS, LoginSettingsPut, LoginSettingsDelete),
     ("token-roles/", TokenRolePut, TokenRoleDelete),
@@ -48,11 +50,12 @@ pub(crate) fn records(state: &State, events: &[Event]) -> Vec<Event> {
     if state.members().level() < RECOVERY_LEVEL {
         return records;
     }
-    for event in events.iter().filter(|event| event.about_what().environment == HOME) {
+    for event in events.iter().filter(|event| event.audit_target().environment == VAULT_ENV) {
         let mut add = |path, change| records.extend(record(state, path, change));
         match event {
-            Event::SecretVersionAdded { path, about, .. } | Event::SecretMetadataChanged { path, about, .. } => {
-                add(path, Change::Write(about.custom.as_ref()));
+            Event::SecretVersionAdded { path, about: metadata, .. }
+            | Event::SecretMetadataChanged { path, about: metadata, .. } => {
+                add(path, Change::Write(metadata.custom.as_ref()));
             }
             Event::SecretVersionsUndeleted { path, .. } => add(path, Change::Write(None)),
             Event::SecretVersionsDeleted { path, versions, .. } | Event::SecretVersionsDestroyed { path, versions, .. }
@@ -74,17 +77,17 @@ fn record(state: &State, path: &SecretPath, change: Change<'_>) -> Option<Event>
     let (folder, put, delete) = FOLDERS.into_iter().find(|(folder, ..)| path.as_str().starts_with(folder))?;
     let (name, before) = (&path.as_str()[folder.len()..], current(state, path).map(|(_, settings)| settings));
     // An event leaves out settings that stay the same.
-    let stored = state.environments.get(HOME).and_then(|home| home.secrets.get(path)).map(|entry| &entry.about.custom);
+    let stored = state.environments.get(VAULT_ENV).and_then(|env| env.secrets.get(path)).map(|entry| &entry.about.custom);
     let operation = match change {
         // Before a mount is disabled or moved, it is written unchanged to check the permission.
-        Change::Write(after) if [MOUNTS, LOGINS].contains(&folder) && before.is_some() && before == after.or(stored) => {
+        Change::Write(after) if [MOUNTS, AUTH_MOUNTS].contains(&folder) && before.is_some() && before == after.or(stored) => {
             return None;
         }
         Change::Write(after) if after.or(stored).is_some_and(is_tombstone) => delete,
         Change::Write(_) => put,
         // Without the tombstone, the built-in mount at this path is back, if there is one.
         Change::Delete if before.is_some_and(is_tombstone) => {
-            (folder != MOUNTS || name == SECRET || state.environments.contains_key(name)).then_some(put)?
+            (folder != MOUNTS || name == SECRET_MOUNT || state.environments.contains_key(name)).then_some(put)?
         }
         Change::Delete => delete,
     };
@@ -92,11 +95,11 @@ fn record(state: &State, path: &SecretPath, change: Change<'_>) -> Option<Event>
 }
 
 fn current<'a>(state: &'a State, path: &SecretPath) -> Option<(u64, &'a Settings)> {
-    let entry = state.environments.get(HOME)?.secrets.get(path)?;
+    let entry = state.environments.get(VAULT_ENV)?.secrets.get(path)?;
     entry.live().map(|_| (entry.newest, &entry.about.custom))
 }
 
 /// Whether an entry only says that a mount is disabled, or a namespace deleted.
 fn is_tombstone(settings: &Settings) -> bool {
-    settings.contains_key(OFF) || settings.contains_key("deleted")
+    settings.contains_key(UNMOUNTED) || settings.contains_key("deleted")
 }

@@ -4,7 +4,7 @@ use super::counter::period;
 use super::table::key_of;
 use crate::areas::AreaEvent;
 use crate::areas::protection::{ProtectionEvent, Restriction};
-use crate::decide::FOUNDER;
+use crate::decide::SYSTEM_PRINCIPAL;
 use crate::event::Event;
 use crate::guard::network_of;
 use crate::ids::{PrincipalName, Stamp};
@@ -41,8 +41,8 @@ pub(super) enum AccessKind {
 }
 
 impl<'a> Access<'a> {
-    pub(super) fn of(leaf: &'a Leaf<'a>) -> Option<Access<'a>> {
-        if leaf.actor == "-" || leaf.actor == FOUNDER {
+    pub(super) fn from_leaf(leaf: &'a Leaf<'a>) -> Option<Access<'a>> {
+        if leaf.actor == "-" || leaf.actor == SYSTEM_PRINCIPAL {
             return None;
         }
         let event = || codec::decode::<Event>(Kind::Event, leaf.detail).ok();
@@ -58,7 +58,7 @@ impl<'a> Access<'a> {
             (Outcome::Done, _) => AccessKind::Other,
             (Outcome::Violation, _) => AccessKind::Violation,
             (Outcome::Denied | Outcome::Refused, operation) => match event()? {
-                Event::Refused { rejection, .. } => of_rejection(&rejection, operation),
+                Event::Refused { rejection, .. } => classify_rejection(&rejection, operation),
                 _ => AccessKind::Other,
             },
         };
@@ -96,7 +96,7 @@ impl<'a> Access<'a> {
     }
 
     /// Its environment and subject.
-    pub(super) fn place(&self) -> (&'a str, &'a str) {
+    pub(super) fn target(&self) -> (&'a str, &'a str) {
         (self.leaf.environment, self.leaf.subject)
     }
 
@@ -109,8 +109,8 @@ impl<'a> Access<'a> {
     }
 }
 
-fn of_rejection(rejection: &Rejection, operation: Option<Operation>) -> AccessKind {
-    match (Restriction::of(rejection), rejection) {
+fn classify_rejection(rejection: &Rejection, operation: Option<Operation>) -> AccessKind {
+    match (Restriction::from_rejection(rejection), rejection) {
         // A suspended service goes on trying. If that counted, its suspension would never end.
         (Some(Restriction::Suspended), _) => AccessKind::Other,
         (Some(Restriction::LimitReached), _) => AccessKind::LimitReached,

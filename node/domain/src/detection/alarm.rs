@@ -15,7 +15,7 @@ pub(super) struct Alarm {
     reported: u32,
     matched: u32,
     /// Tells whether the rule has been changed since.
-    settings: u32,
+    rule_version: u32,
 }
 
 /// The rules, applied to one record.
@@ -36,7 +36,7 @@ impl<'a> Evaluation<'a> {
     }
 
     pub(super) fn is_silenced(&self, kind: RuleKind) -> bool {
-        self.settings.is_silenced(kind, self.access.leaf.actor, self.access.place(), self.access.now)
+        self.settings.is_silenced(kind, self.access.leaf.actor, self.access.target(), self.access.now)
     }
 
     /// The rule matches at this record. Returns the finding about its principal, unless that is silenced or has been reported.
@@ -47,17 +47,17 @@ impl<'a> Evaluation<'a> {
         text: impl FnOnce(&Rule) -> String,
     ) -> Option<&mut Finding> {
         let (rule, access) = (self.rule(kind), self.access);
-        let (now, settings) = (seconds(access.now), if rule.updated < access.now { rule.updated.0 as u32 } else { 0 });
+        let (now, rule_version) = (seconds(access.now), if rule.updated < access.now { rule.updated.0 as u32 } else { 0 });
         let repeat = if rule.actions.is_empty() { REPEAT_SECONDS } else { (rule.duration_ms / 1000) as u32 };
         let is_same = now < alarm.matched.saturating_add(QUIET_SECONDS) && now < alarm.reported.saturating_add(repeat);
-        if alarm.reported > 0 && alarm.settings == settings && is_same {
+        if alarm.reported > 0 && alarm.rule_version == rule_version && is_same {
             alarm.matched = now;
             return None;
         }
         if !rule.enabled || self.is_silenced(kind) {
             return None;
         }
-        *alarm = Alarm { reported: now, matched: now, settings };
+        *alarm = Alarm { reported: now, matched: now, rule_version };
         let (leaf, has_permission) = (access.leaf, matches!(access.kind, AccessKind::Read | AccessKind::LimitReached));
         self.findings.push(Finding {
             rule: kind,

@@ -30,18 +30,18 @@ impl Counter {
 
 /// A value that is kept for one to two baseline periods.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Aging {
+pub(super) struct Generations {
     period: u32,
     pub(super) current: u32,
     pub(super) previous: u32,
 }
 
-impl Aging {
+impl Generations {
     /// Time in which a principal is idle ages nothing further: it would otherwise come back without any baseline.
     pub(super) fn advance(&mut self, now: Stamp) {
         let period = period(now, BASELINE_MS);
         if period != self.period {
-            *self = Aging { period, current: 0, previous: self.current };
+            *self = Generations { period, current: 0, previous: self.current };
         }
     }
 }
@@ -53,7 +53,7 @@ pub(super) struct Baseline {
     period: u32,
     /// The peaks of this settling period and of the one before.
     unsettled: [u32; 2],
-    peaks: Aging,
+    peaks: Generations,
 }
 
 impl Baseline {

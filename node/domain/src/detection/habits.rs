@@ -1,6 +1,6 @@
 //! When and from where a principal usually works.
 
-use super::counter::{Aging, period};
+use super::counter::{Generations, period};
 use crate::ids::Stamp;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
@@ -13,9 +13,9 @@ const NETWORKS_MAX: usize = 8;
 /// The hours of the day (UTC) at which a principal has read, one bit each.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Hours {
-    seen: Aging,
+    seen: Generations,
     /// Those seen on two occasions. One night on call does not make the night usual.
-    known: Aging,
+    usual: Generations,
     unsettled: u32,
     unsettled_since: Stamp,
 }
@@ -24,15 +24,15 @@ impl Hours {
     /// Notes a read, and returns whether its hour is unusual.
     pub(super) fn observe(&mut self, now: Stamp) -> bool {
         if self.unsettled_since.plus_ms(SETTLING_MS) <= now {
-            self.known.current |= self.unsettled & (self.seen.current | self.seen.previous);
+            self.usual.current |= self.unsettled & (self.seen.current | self.seen.previous);
             self.seen.current |= self.unsettled;
-            self.known.advance(now);
+            self.usual.advance(now);
             self.seen.advance(now);
             (self.unsettled, self.unsettled_since) = (0, now);
         }
-        let (hour, known) = (hour_of(now), self.mask());
+        let (hour, usual) = (hour_of(now), self.mask());
         self.unsettled |= 1 << hour;
-        known != 0 && (24 - MARGIN_HOURS..=24 + MARGIN_HOURS).all(|shift| known & (1 << ((hour + shift) % 24)) == 0)
+        usual != 0 && (24 - MARGIN_HOURS..=24 + MARGIN_HOURS).all(|shift| usual & (1 << ((hour + shift) % 24)) == 0)
     }
 
     /// The known hours as ranges: `08-12, 13-18`.
@@ -44,7 +44,7 @@ impl Hours {
     }
 
     fn mask(&self) -> u32 {
-        self.known.current | self.known.previous
+        self.usual.current | self.usual.previous
     }
 }
 

@@ -52,8 +52,8 @@ impl Detector {
 
     /// For past records: evaluates every rule, with these settings in the place of the stored ones.
     #[must_use]
-    pub fn for_replay(settings: &Protection, replacing: &[Rule]) -> Detector {
-        let rule = |kind: &RuleKind| replacing.iter().find(|rule| rule.kind == *kind).unwrap_or(settings.rule(*kind)).clone();
+    pub fn for_replay(settings: &Protection, overrides: &[Rule]) -> Detector {
+        let rule = |kind: &RuleKind| overrides.iter().find(|rule| rule.kind == *kind).unwrap_or(settings.rule(*kind)).clone();
         Detector::with_rules(settings, RuleKind::ALL.iter().map(rule).collect())
     }
 
@@ -67,18 +67,18 @@ impl Detector {
     #[must_use]
     pub fn reconfigure(&mut self, settings: &Protection) -> bool {
         let rules = live_rules(settings);
-        let fits = rules.iter().zip(&self.rules).all(|(new, old)| !new.enabled || new.window_ms == old.window_ms);
-        if fits {
+        let is_compatible = rules.iter().zip(&self.rules).all(|(new, old)| !new.enabled || new.window_ms == old.window_ms);
+        if is_compatible {
             // A rule that is off goes on counting in the window that it had.
             let kept = rules.into_iter().zip(&self.rules).map(|(new, old)| Rule { window_ms: old.window_ms, ..new });
             (self.rules, self.settings) = (kept.collect(), settings.clone());
         }
-        fits
+        is_compatible
     }
 
     /// Takes in the next record, and adds what it leads to, in the order of [`Finding::position`].
     pub fn observe(&mut self, leaf: &Leaf<'_>, findings: &mut Vec<Finding>) {
-        let Some(access) = Access::of(leaf) else { return };
+        let Some(access) = Access::from_leaf(leaf) else { return };
         let mut evaluation = Evaluation { settings: &self.settings, rules: &self.rules, access: &access, findings };
         if let AccessKind::Lift(principal) = &access.kind {
             self.principals.entry(key_of(principal.as_str())).restart();
@@ -98,7 +98,7 @@ impl Detector {
         }
         if access.kind == AccessKind::Read && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret))
         {
-            let text = |_: &Rule| Finding::canary_text(leaf.actor, access.place(), access.address());
+            let text = |_: &Rule| Finding::canary_text(leaf.actor, access.target(), access.address());
             evaluation.raise(RuleKind::Canary, &mut Alarm::default(), text);
         }
         if evaluation.is_on(RuleKind::DistinctSecrets) && access.is_restrictable() && is_over_limit(&mut self.counts, &evaluation)

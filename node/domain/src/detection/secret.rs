@@ -47,7 +47,7 @@ impl SecretActivity {
         if count <= rule.threshold || evaluation.findings.len() > before {
             return;
         }
-        let (environment, path) = access.place();
+        let (environment, path) = access.target();
         let raised = evaluation.raise(kind, alarm, |rule| {
             let (window, threshold) = (single_unit(rule.window_ms), rule.threshold);
             let start = Finding::WITH_REPLICAS;
@@ -79,7 +79,7 @@ impl SecretActivity {
         }
         // The last caller is not responsible for the accesses of the others.
         let is_to_blame = tally.leader == principal && tally.lead > count / 2;
-        let (who, (environment, path)) = (access.leaf.actor, access.place());
+        let (who, (environment, path)) = (access.leaf.actor, access.target());
         let raised = evaluation.raise(kind, &mut tally.alarm, |rule| {
             let by = if is_to_blame { format!("mostly by {who}") } else { format!("by several principals, the last by {who}") };
             let (window, threshold) = (single_unit(rule.window_ms), rule.threshold);

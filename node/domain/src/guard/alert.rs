@@ -4,7 +4,7 @@ use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::rejection::Rejection;
 use crate::words::words;
 use imbl::OrdMap;
@@ -236,9 +236,8 @@ impl Outbox {
     #[must_use]
     pub fn incomplete_until(&self) -> Option<Stamp> {
         // Earlier releases only counted them. Each made room for a new alert, so it is older than the newest one.
-        let of_earlier_release =
-            || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts.dropped > 0);
-        self.dropped_until.or_else(of_earlier_release).filter(|until| *until > Stamp::default())
+        let legacy_bound = || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts.dropped > 0);
+        self.dropped_until.or_else(legacy_bound).filter(|until| *until > Stamp::default())
     }
 
     /// What was counted.
@@ -249,7 +248,7 @@ impl Outbox {
 
     /// The alert that another one of this kind and subject at `now` would count up, if there is one.
     #[must_use]
-    pub fn repeated(&self, kind: AlertKind, subject: &str, now: Stamp) -> Option<&Arc<Alert>> {
+    pub fn find_duplicate(&self, kind: AlertKind, subject: &str, now: Stamp) -> Option<&Arc<Alert>> {
         let alert = self.alerts.get(self.newest.get(&(kind, subject.to_owned()))?)?;
         (now < alert.first.plus_ms(limits::ALERT_REPEAT_MS)).then_some(alert)
     }
@@ -258,44 +257,45 @@ impl Outbox {
     pub fn due(&self, now: Stamp) -> impl Iterator<Item = (&Arc<Sink>, &Arc<Alert>)> {
         let ready = self.sinks.values().filter(move |sink| sink.resumes <= now);
         ready.filter_map(|sink| {
-            let owed = self.alerts.values().filter(|alert| alert.owed.contains(&sink.name));
-            owed.min_by_key(|alert| (alert.attempts, Reverse(alert.severity), alert.id)).map(|alert| (sink, alert))
+            let pending = self.alerts.values().filter(|alert| alert.owed.contains(&sink.name));
+            pending.min_by_key(|alert| (alert.attempts, Reverse(alert.severity), alert.id)).map(|alert| (sink, alert))
         })
     }
 
-    pub(super) fn raise(&mut self, raised: (AlertKind, Severity, &str, &str), at: &At<'_>, digest: &mut Digest) {
+    pub(super) fn raise(&mut self, raised: (AlertKind, Severity, &str, &str), ctx: &RecordContext<'_>, digest: &mut Digest) {
         let (kind, severity, subject, text) = raised;
         // A higher severity is a new alert: it has other sinks and another text, and receivers discard an id that they have seen.
-        let is_repetition = |alert: &&Arc<Alert>| severity <= alert.severity || at.level < MAINTENANCE_LEVEL;
-        if let Some(id) = self.repeated(kind, subject, at.stamp).filter(is_repetition).map(|alert| alert.id) {
+        let is_repetition = |alert: &&Arc<Alert>| severity <= alert.severity || ctx.level < MAINTENANCE_LEVEL;
+        if let Some(id) = self.find_duplicate(kind, subject, ctx.stamp).filter(is_repetition).map(|alert| alert.id) {
             self.change(id, digest, |alert| {
                 alert.count += 1;
-                alert.last = at.stamp;
+                alert.last = ctx.stamp;
                 alert.severity = alert.severity.max(severity);
             });
             return;
         }
         if self.alerts.len() >= limits::ALERTS_MAX {
-            self.drop_one(at, digest);
+            self.evict_one(ctx, digest);
         }
         // Earlier releases route violations by severity alone, and every node must fold alike.
-        let is_owed = |sink: &&Arc<Sink>| at.level >= APPROVALS_LEVEL || kind != AlertKind::Violation || sink.least <= severity;
-        let owed: Vec<SinkName> = self.sinks_for(kind, severity).filter(is_owed).map(|sink| sink.name.clone()).collect();
-        if at.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
+        let is_recipient =
+            |sink: &&Arc<Sink>| ctx.level >= APPROVALS_LEVEL || kind != AlertKind::Violation || sink.least <= severity;
+        let owed: Vec<SinkName> = self.sinks_for(kind, severity).filter(is_recipient).map(|sink| sink.name.clone()).collect();
+        if ctx.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
             // A sink may have recovered during its back-off.
             for name in &owed {
-                self.change_sink(name, digest, |sink| sink.resumes = sink.resumes.min(at.stamp));
+                self.change_sink(name, digest, |sink| sink.resumes = sink.resumes.min(ctx.stamp));
             }
         }
         self.insert(
             Alert {
-                id: at.seq.0,
+                id: ctx.seq.0,
                 kind,
                 severity,
                 subject: subject.to_owned(),
                 text: text.to_owned(),
-                first: at.stamp,
-                last: at.stamp,
+                first: ctx.stamp,
+                last: ctx.stamp,
                 count: 1,
                 owed,
                 attempts: 0,
@@ -316,34 +316,36 @@ impl Outbox {
     /// there is most of, so that many alerts of one kind never drive out the few of another, and of that the oldest.
     ///
     /// A series with more than its share goes right after the notes, so that a request in a loop pushes out only its own alerts.
-    fn drop_one(&mut self, at: &At<'_>, digest: &mut Digest) {
-        let mut of_series: BTreeMap<_, usize> = BTreeMap::new();
-        self.series.values().for_each(|series| *of_series.entry(*series).or_default() += 1);
-        let mut of_kind: BTreeMap<AlertKind, usize> = BTreeMap::new();
-        self.alerts.values().for_each(|alert| *of_kind.entry(alert.kind).or_default() += 1);
-        let worth = |alert: &Alert, series: &(AlertKind, u64)| {
-            let rarity = Reverse(of_kind[&alert.kind]);
-            let is_flood = at.level >= CONTROLS_LEVEL && of_series[series] > SERIES_SHARE;
+    fn evict_one(&mut self, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        let mut per_series: BTreeMap<_, usize> = BTreeMap::new();
+        self.series.values().for_each(|series| *per_series.entry(*series).or_default() += 1);
+        let mut per_kind: BTreeMap<AlertKind, usize> = BTreeMap::new();
+        self.alerts.values().for_each(|alert| *per_kind.entry(alert.kind).or_default() += 1);
+        let priority = |alert: &Alert, series: &(AlertKind, u64)| {
+            let rarity = Reverse(per_kind[&alert.kind]);
+            let is_flood = ctx.level >= CONTROLS_LEVEL && per_series[series] > SERIES_SHARE;
             let urgency = (alert.severity > Severity::Note, !is_flood, alert.severity);
             (alert.acknowledged.is_none(), urgency, !alert.is_delivered(), rarity, alert.id)
         };
-        let least = self.alerts.values().zip(self.series.values()).min_by_key(|(alert, series)| worth(alert, series));
-        let Some(gone) = least.map(|(alert, _)| Arc::clone(alert)) else { return };
-        if at.level >= EVIDENCE_LEVEL {
-            let until = self.incomplete_until().max(gone.needs_response().then_some(gone.last)).unwrap_or_default();
+        let lowest = self.alerts.values().zip(self.series.values()).min_by_key(|(alert, series)| priority(alert, series));
+        let Some(evicted) = lowest.map(|(alert, _)| Arc::clone(alert)) else { return };
+        if ctx.level >= EVIDENCE_LEVEL {
+            let until = self.incomplete_until().max(evicted.needs_response().then_some(evicted.last)).unwrap_or_default();
             if let Some(earlier) = self.dropped_until.replace(until) {
                 digest.subtract(row::DROPPED_UNTIL, &earlier);
             }
             digest.add(row::DROPPED_UNTIL, &until);
         }
-        self.alerts.remove(&gone.id);
-        self.series.remove(&gone.id);
-        digest.subtract(row::ALERT, &*gone);
-        let key = (gone.kind, gone.subject.clone());
-        if self.newest.get(&key) == Some(&gone.id) {
+        self.alerts.remove(&evicted.id);
+        self.series.remove(&evicted.id);
+        digest.subtract(row::ALERT, &*evicted);
+        let key = (evicted.kind, evicted.subject.clone());
+        if self.newest.get(&key) == Some(&evicted.id) {
             self.newest.remove(&key);
             // A less severe one may still count up, as it does on a node that has loaded a snapshot.
-            if let Some(earlier) = self.alerts.values().rfind(|alert| alert.kind == gone.kind && alert.subject == gone.subject) {
+            if let Some(earlier) =
+                self.alerts.values().rfind(|alert| alert.kind == evicted.kind && alert.subject == evicted.subject)
+            {
                 self.newest.insert(key, earlier.id);
             }
         }
@@ -353,14 +355,14 @@ impl Outbox {
         }
         self.counts.dropped += 1;
         // Without a sink for its kind nothing was delivered to anybody.
-        let told = gone.is_delivered() && self.is_wanted(gone.kind, Severity::Critical);
-        self.counts.lost += u64::from(!told && gone.acknowledged.is_none());
+        let was_sent = evicted.is_delivered() && self.has_sink_for(evicted.kind, Severity::Critical);
+        self.counts.lost += u64::from(!was_sent && evicted.acknowledged.is_none());
         digest.add(row::COUNTS, &self.counts);
     }
 
     /// Whether there is a sink for alerts of this kind and severity.
     #[must_use]
-    pub fn is_wanted(&self, kind: AlertKind, severity: Severity) -> bool {
+    pub fn has_sink_for(&self, kind: AlertKind, severity: Severity) -> bool {
         self.sinks_for(kind, severity).next().is_some()
     }
 
@@ -387,41 +389,47 @@ impl Outbox {
         &mut self,
         id: u64,
         by: PrincipalName,
-        at: &At<'_>,
+        ctx: &RecordContext<'_>,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        let known = self.change(id, digest, |alert| alert.acknowledged = Some((by, at.stamp)));
-        if known { Ok(()) } else { Err("its alert does not exist") }
+        let exists = self.change(id, digest, |alert| alert.acknowledged = Some((by, ctx.stamp)));
+        if exists { Ok(()) } else { Err("its alert does not exist") }
     }
 
-    pub(super) fn delivered(&mut self, id: u64, name: &SinkName, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
-        let known = self.change(id, digest, |alert| alert.owed.retain(|owed| owed != name));
-        let known = known
+    pub(super) fn record_delivery(
+        &mut self,
+        id: u64,
+        name: &SinkName,
+        ctx: &RecordContext<'_>,
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
+        let exists = self.change(id, digest, |alert| alert.owed.retain(|sink| sink != name));
+        let exists = exists
             && self.change_sink(name, digest, |sink| {
                 sink.delivered += 1;
                 sink.failures = 0;
-                sink.resumes = at.stamp;
+                sink.resumes = ctx.stamp;
                 sink.last_error = String::new();
             });
-        if known { Ok(()) } else { Err("its alert or its sink does not exist") }
+        if exists { Ok(()) } else { Err("its alert or its sink does not exist") }
     }
 
-    pub(super) fn attempted(
+    pub(super) fn record_failure(
         &mut self,
         id: u64,
         name: &SinkName,
         error: &str,
-        at: &At<'_>,
+        ctx: &RecordContext<'_>,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        let known = self.change(id, digest, |alert| alert.attempts = alert.attempts.saturating_add(1));
-        let known = known
+        let exists = self.change(id, digest, |alert| alert.attempts = alert.attempts.saturating_add(1));
+        let exists = exists
             && self.change_sink(name, digest, |sink| {
                 sink.failures = sink.failures.saturating_add(1);
-                sink.resumes = at.stamp.plus_ms(sink.wait_ms());
+                sink.resumes = ctx.stamp.plus_ms(sink.backoff_ms());
                 error.clone_into(&mut sink.last_error);
             });
-        if known { Ok(()) } else { Err("its alert or its sink does not exist") }
+        if exists { Ok(()) } else { Err("its alert or its sink does not exist") }
     }
 
     /// A sink is there from now on, or another one under its name. What was owed to the old one is owed to the new one.
@@ -451,7 +459,7 @@ impl Outbox {
         self.routes.iter()
     }
 
-    pub(super) fn take_route(&mut self, name: SinkName, kinds: Vec<AlertKind>) {
+    pub(super) fn load_route(&mut self, name: SinkName, kinds: Vec<AlertKind>) {
         self.routes.insert(name, kinds);
     }
 
@@ -459,25 +467,25 @@ impl Outbox {
         let old = self.sinks.remove(name).ok_or("its sink does not exist")?;
         digest.subtract(row::SINK, &*old);
         self.remove_route(name, digest);
-        let owing: Vec<u64> = self.alerts.values().filter(|alert| alert.owed.contains(name)).map(|alert| alert.id).collect();
-        for id in owing {
-            self.change(id, digest, |alert| alert.owed.retain(|owed| owed != name));
+        let pending: Vec<u64> = self.alerts.values().filter(|alert| alert.owed.contains(name)).map(|alert| alert.id).collect();
+        for id in pending {
+            self.change(id, digest, |alert| alert.owed.retain(|sink| sink != name));
         }
         Ok(())
     }
 
-    pub(super) fn take_alert(&mut self, alert: Arc<Alert>) {
+    pub(super) fn load_alert(&mut self, alert: Arc<Alert>) {
         // Pieces come oldest first, so that the newest of a kind and subject comes last.
         self.newest.insert((alert.kind, alert.subject.clone()), alert.id);
         self.series.insert(alert.id, alert.series());
         self.alerts.insert(alert.id, alert);
     }
 
-    pub(super) fn take_sink(&mut self, sink: Arc<Sink>) {
+    pub(super) fn load_sink(&mut self, sink: Arc<Sink>) {
         self.sinks.insert(sink.name.clone(), sink);
     }
 
-    pub(super) fn take_counts(&mut self, counts: AlertCounts) {
+    pub(super) fn load_counts(&mut self, counts: AlertCounts) {
         self.counts = counts;
     }
 

@@ -1,6 +1,6 @@
 //! What can be asked about guard.
 
-use super::{AlertKind, EnvironmentChange, PromotionItem, Severity, SinkWish, ValueRule};
+use super::{AlertKind, EnvironmentChange, PromotionItem, Severity, SinkSpec, ValueRule};
 use crate::ids::{EnvironmentName, RuleName, SinkName};
 use crate::operation::Operation;
 use crate::sealed::Sealed;
@@ -21,7 +21,7 @@ pub enum GuardCommand {
         text: String,
     },
     ListSinks,
-    PutSink(SinkWish),
+    PutSink(SinkSpec),
     DeleteSink {
         name: SinkName,
     },
@@ -63,7 +63,7 @@ pub enum GuardCommand {
     },
     /// Like `PutSink`, for a sink that receives only alerts of these kinds.
     PutRoutedSink {
-        sink: SinkWish,
+        sink: SinkSpec,
         kinds: Vec<AlertKind>,
     },
 }
@@ -71,7 +71,7 @@ pub enum GuardCommand {
 /// What the cluster asks of itself: the leader's managers, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum GuardUpkeep {
+pub enum GuardSystemCommand {
     /// An alert was delivered.
     Delivered { alert: u64, sink: SinkName },
     /// It could not be.
@@ -82,11 +82,11 @@ pub enum GuardUpkeep {
 
 /// What the caller is told beyond that it is done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GuardAnswer {}
+pub enum GuardReply {}
 
 impl GuardCommand {
     /// Whether its answer is numbers: the id of a plan, the versions that it wrote, the version of a rule.
-    pub(crate) fn is_answered_with_versions(&self) -> bool {
+    pub(crate) fn returns_versions(&self) -> bool {
         use GuardCommand::{ApplyPromotion, PlanPromotion, PutRule};
         matches!(self, PlanPromotion { .. } | ApplyPromotion { .. } | PutRule(_))
     }
@@ -139,15 +139,15 @@ impl GuardCommand {
     }
 }
 
-impl GuardUpkeep {
+impl GuardSystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {
-            GuardUpkeep::Delivered { sink, .. } | GuardUpkeep::Attempted { sink, .. } => {
+            GuardSystemCommand::Delivered { sink, .. } | GuardSystemCommand::Attempted { sink, .. } => {
                 (Operation::AlertDeliver, String::new(), sink.to_string())
             }
-            GuardUpkeep::Raise { subject, .. } => (Operation::AlertRaise, String::new(), subject.clone()),
+            GuardSystemCommand::Raise { subject, .. } => (Operation::AlertRaise, String::new(), subject.clone()),
         }
     }
 }

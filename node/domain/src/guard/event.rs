@@ -3,7 +3,7 @@
 use super::{AlertKind, EnvironmentChange, Promotion, Severity, Sink, ValueRule};
 use crate::ids::{EnvironmentName, PrincipalName, RuleName, SinkName};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -120,7 +120,7 @@ impl GuardEvent {
 
     /// Whether it goes along with a request rather than being asked for: it is nothing that a receipt answers with.
     #[must_use]
-    pub fn is_aside(&self) -> bool {
+    pub fn is_side_effect(&self) -> bool {
         match self {
             GuardEvent::AlertRaised { kind, .. } => *kind != AlertKind::Test,
             GuardEvent::AddressSeen { .. } | GuardEvent::PromotionMakersNoted { .. } | GuardEvent::SinkRouted { .. } => true,
@@ -140,7 +140,9 @@ impl GuardEvent {
             GuardEvent::PromotionRejected { reason, .. } => reason.len(),
             GuardEvent::PromotionApplied { versions, .. } => versions.len() * 9,
             GuardEvent::RulePut { rule } => rule.size_hint(),
-            GuardEvent::PromotionMakersNoted { makers, .. } => makers.iter().map(|maker| maker.as_str().len() + 4).sum(),
+            GuardEvent::PromotionMakersNoted { makers: creators, .. } => {
+                creators.iter().map(|creator| creator.as_str().len() + 4).sum()
+            }
             _ => 0,
         }
     }
@@ -159,30 +161,32 @@ impl GuardEvent {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            GuardEvent::AlertRaised { subject, .. } => What::system(subject),
-            GuardEvent::AlertAcknowledged { alert } => What { version: *alert, ..What::system("") },
+            GuardEvent::AlertRaised { subject, .. } => AuditTarget::system(subject),
+            GuardEvent::AlertAcknowledged { alert } => AuditTarget { version: *alert, ..AuditTarget::system("") },
             GuardEvent::AlertDelivered { alert, sink } | GuardEvent::AlertAttempted { alert, sink, .. } => {
-                What { version: *alert, ..What::system(sink.as_str()) }
+                AuditTarget { version: *alert, ..AuditTarget::system(sink.as_str()) }
             }
-            GuardEvent::SinkPut { sink, .. } => What::system(sink.name.as_str()),
-            GuardEvent::SinkDeleted { name } | GuardEvent::SinkRouted { name, .. } => What::system(name.as_str()),
-            GuardEvent::AddressSeen { principal, .. } => What::system(principal.as_str()),
-            GuardEvent::EnvironmentSet { environment, .. } => What { environment: environment.as_str(), ..What::system("") },
-            GuardEvent::PromotionPlanned { plan } => promotion(&plan.to, plan.id),
+            GuardEvent::SinkPut { sink, .. } => AuditTarget::system(sink.name.as_str()),
+            GuardEvent::SinkDeleted { name } | GuardEvent::SinkRouted { name, .. } => AuditTarget::system(name.as_str()),
+            GuardEvent::AddressSeen { principal, .. } => AuditTarget::system(principal.as_str()),
+            GuardEvent::EnvironmentSet { environment, .. } => {
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system("") }
+            }
+            GuardEvent::PromotionPlanned { plan } => promotion_target(&plan.to, plan.id),
             GuardEvent::PromotionApproved { promotion: id, to }
             | GuardEvent::PromotionRejected { promotion: id, to, .. }
             | GuardEvent::PromotionCancelled { promotion: id, to }
             | GuardEvent::PromotionMakersNoted { promotion: id, to, .. }
-            | GuardEvent::PromotionApplied { promotion: id, to, .. } => promotion(to, *id),
-            GuardEvent::RulePut { rule } => What::system(rule.name.as_str()),
-            GuardEvent::RuleDeleted { name } => What::system(name.as_str()),
+            | GuardEvent::PromotionApplied { promotion: id, to, .. } => promotion_target(to, *id),
+            GuardEvent::RulePut { rule } => AuditTarget::system(rule.name.as_str()),
+            GuardEvent::RuleDeleted { name } => AuditTarget::system(name.as_str()),
         }
     }
 }
 
 /// A promotion as a record shows it: where it goes, and its id where versions stand.
-fn promotion(to: &EnvironmentName, id: u64) -> What<'_> {
-    What { environment: to.as_str(), version: id, ..What::system("promotion") }
+fn promotion_target(to: &EnvironmentName, id: u64) -> AuditTarget<'_> {
+    AuditTarget { environment: to.as_str(), version: id, ..AuditTarget::system("promotion") }
 }

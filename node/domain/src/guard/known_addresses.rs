@@ -46,12 +46,12 @@ pub(crate) fn network_of(address: IpAddr) -> IpNet {
 
 /// All that is remembered. Invariant: at most `limits::KNOWN_PRINCIPALS_MAX`.
 #[derive(Clone, Debug, Default)]
-pub struct Known(OrdMap<PrincipalName, Arc<KnownAddresses>>);
+pub struct AddressHistory(OrdMap<PrincipalName, Arc<KnownAddresses>>);
 
-impl Known {
+impl AddressHistory {
     /// What is remembered of this principal.
     #[must_use]
-    pub fn of(&self, principal: &PrincipalName) -> Option<&KnownAddresses> {
+    pub fn get(&self, principal: &PrincipalName) -> Option<&KnownAddresses> {
         self.0.get(principal).map(|known| &**known)
     }
 
@@ -59,8 +59,8 @@ impl Known {
         if !self.0.contains_key(principal) && self.0.len() >= limits::KNOWN_PRINCIPALS_MAX {
             // Whoever showed nothing new for longest is forgotten.
             let oldest = self.0.values().min_by_key(|known| known.changed).map(|known| known.principal.clone());
-            if let Some(gone) = oldest.and_then(|oldest| self.0.remove(&oldest)) {
-                digest.subtract(ROW, &*gone);
+            if let Some(evicted) = oldest.and_then(|oldest| self.0.remove(&oldest)) {
+                digest.subtract(ROW, &*evicted);
             }
         }
         let old = self.0.get(principal).cloned();
@@ -74,10 +74,10 @@ impl Known {
             digest.subtract(ROW, &*old);
         }
         digest.add(ROW, &new);
-        self.take(Arc::new(new));
+        self.load_row(Arc::new(new));
     }
 
-    pub(super) fn take(&mut self, known: Arc<KnownAddresses>) {
+    pub(super) fn load_row(&mut self, known: Arc<KnownAddresses>) {
         self.0.insert(known.principal.clone(), known);
     }
 

@@ -1,15 +1,15 @@
 //! The reference to the manual at the end of an alert's text. A stored alert cannot get a field for it.
 
-const OPENING: &str = " (manual: ";
+const PREFIX: &str = " (manual: ";
 
 /// `text` with a reference to a section of the manual, such as `operate/alerts.md#a-disk-fills-up`.
 #[must_use]
 pub fn with_manual(text: &str, section: &str) -> String {
-    format!("{text}{OPENING}{section})")
+    format!("{text}{PREFIX}{section})")
 }
 
 /// The section that [`with_manual`] added to a text.
 #[must_use]
 pub fn manual_section(text: &str) -> Option<&str> {
-    text.rsplit_once(OPENING)?.1.strip_suffix(')')
+    text.rsplit_once(PREFIX)?.1.strip_suffix(')')
 }

@@ -2,13 +2,13 @@
 
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 const ROW: u8 = 68;
-const MAKERS_ROW: u8 = 72;
+const CREATORS_ROW: u8 = 72;
 
 /// What a plan would do to one secret, without anything of its value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub struct Difference {
 impl Difference {
     /// What a caller without read permission on the target may know.
     #[must_use]
-    pub(crate) fn of_the_whole(&self) -> Difference {
+    pub(crate) fn masked(&self) -> Difference {
         Difference { kind: self.kind.masked(), from_bytes: self.from_bytes, ..Difference::default() }
     }
 }
@@ -153,7 +153,7 @@ impl Promotion {
     }
 
     /// Items that applying the plan writes.
-    pub fn writing(&self) -> impl Iterator<Item = &PromotionItem> {
+    pub fn items_to_write(&self) -> impl Iterator<Item = &PromotionItem> {
         self.items.iter().filter(|item| item.is_written())
     }
 
@@ -174,7 +174,7 @@ impl Promotion {
 pub struct Promotions {
     plans: OrdMap<u64, Arc<Promotion>>,
     /// Who made the tokens that plans were asked for with. Invariant: only of plans that are remembered.
-    makers: OrdMap<u64, Arc<Vec<PrincipalName>>>,
+    creators: OrdMap<u64, Arc<Vec<PrincipalName>>>,
 }
 
 impl Promotions {
@@ -191,36 +191,41 @@ impl Promotions {
 
     /// Who made the token that this plan was asked for with, and the tokens before it; empty where its holder had logged in.
     #[must_use]
-    pub fn makers(&self, id: u64) -> &[PrincipalName] {
-        self.makers.get(&id).map_or(&[], |makers| makers)
+    pub fn creators(&self, id: u64) -> &[PrincipalName] {
+        self.creators.get(&id).map_or(&[], |creators| creators)
     }
 
     /// As `makers`, of every plan that has some.
-    pub(super) fn all_makers(&self) -> impl Iterator<Item = (u64, &Arc<Vec<PrincipalName>>)> {
-        self.makers.iter().map(|(id, makers)| (*id, makers))
+    pub(super) fn all_creators(&self) -> impl Iterator<Item = (u64, &Arc<Vec<PrincipalName>>)> {
+        self.creators.iter().map(|(id, creators)| (*id, creators))
     }
 
-    pub(super) fn add(&mut self, plan: Promotion, at: &At<'_>, digest: &mut Digest) {
+    pub(super) fn add(&mut self, plan: Promotion, ctx: &RecordContext<'_>, digest: &mut Digest) {
         if self.plans.len() >= limits::PROMOTIONS_MAX {
-            let done = self.plans.values().find(|plan| !plan.is_open(at.stamp)).map(|plan| plan.id);
-            if let Some(gone) = done.and_then(|id| self.plans.remove(&id)) {
-                digest.subtract(ROW, &*gone);
-                if let Some(makers) = self.makers.remove(&gone.id) {
-                    digest.subtract(MAKERS_ROW, &(gone.id, &*makers));
+            let closed = self.plans.values().find(|plan| !plan.is_open(ctx.stamp)).map(|plan| plan.id);
+            if let Some(evicted) = closed.and_then(|id| self.plans.remove(&id)) {
+                digest.subtract(ROW, &*evicted);
+                if let Some(creators) = self.creators.remove(&evicted.id) {
+                    digest.subtract(CREATORS_ROW, &(evicted.id, &*creators));
                 }
             }
         }
-        let plan = Promotion { created: at.stamp, ..plan };
+        let plan = Promotion { created: ctx.stamp, ..plan };
         digest.add(ROW, &plan);
         self.plans.insert(plan.id, Arc::new(plan));
     }
 
-    pub(super) fn note_makers(&mut self, id: u64, makers: Vec<PrincipalName>, digest: &mut Digest) -> Result<(), &'static str> {
-        if !self.plans.contains_key(&id) || self.makers.contains_key(&id) {
+    pub(super) fn record_creators(
+        &mut self,
+        id: u64,
+        creators: Vec<PrincipalName>,
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
+        if !self.plans.contains_key(&id) || self.creators.contains_key(&id) {
             return Err("its promotion does not exist, or its makers are noted");
         }
-        digest.add(MAKERS_ROW, &(id, &makers));
-        self.makers.insert(id, Arc::new(makers));
+        digest.add(CREATORS_ROW, &(id, &creators));
+        self.creators.insert(id, Arc::new(creators));
         Ok(())
     }
 
@@ -238,24 +243,24 @@ impl Promotions {
         Ok(())
     }
 
-    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, at: &At<'_>, digest: &mut Digest) {
-        let theirs = self.plans().filter(|plan| plan.is_open(at.stamp) && plan.requested_by == *leaver);
-        let ids: Vec<u64> = theirs.map(|plan| plan.id).collect();
+    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        let open = self.plans().filter(|plan| plan.is_open(ctx.stamp) && plan.requested_by == *leaver);
+        let ids: Vec<u64> = open.map(|plan| plan.id).collect();
         for id in ids {
             self.change(id, digest, |plan| plan.state = PromotionState::Cancelled).expect("the promotion exists");
         }
     }
 
-    pub(super) fn take(&mut self, plan: Arc<Promotion>) {
+    pub(super) fn load_row(&mut self, plan: Arc<Promotion>) {
         self.plans.insert(plan.id, plan);
     }
 
-    pub(super) fn take_makers(&mut self, id: u64, makers: Arc<Vec<PrincipalName>>) {
-        self.makers.insert(id, makers);
+    pub(super) fn load_creators(&mut self, id: u64, creators: Arc<Vec<PrincipalName>>) {
+        self.creators.insert(id, creators);
     }
 
     pub(super) fn add_rows(&self, digest: &mut Digest) {
         self.plans.values().for_each(|plan| digest.add(ROW, &**plan));
-        self.makers.iter().for_each(|(id, makers)| digest.add(MAKERS_ROW, &(*id, &**makers)));
+        self.creators.iter().for_each(|(id, creators)| digest.add(CREATORS_ROW, &(*id, &**creators)));
     }
 }

@@ -29,8 +29,9 @@ struct Entry {
 }
 
 impl Entry {
-    fn of(secret: &Secret, environment: u32) -> impl Iterator<Item = Entry> {
-        let (whole, credentials) = (secret.fingerprint(), secret.indexed().map_or(&[][..], Fingerprints::credentials));
+    fn for_secret(secret: &Secret, environment: u32) -> impl Iterator<Item = Entry> {
+        let (whole, credentials) =
+            (secret.fingerprint(), secret.indexed_fingerprints().map_or(&[][..], Fingerprints::credentials));
         let all = credentials.iter().copied().filter(move |credential| Some(*credential) != whole).chain(whole);
         all.map(move |fingerprint| Entry { prefix: prefix(fingerprint), secret: secret.id, environment })
     }
@@ -44,12 +45,12 @@ impl Keyed<Entry> for Entry {
 
 impl ReuseIndex {
     /// The index of all these secrets, built in one pass.
-    pub(crate) fn of(secrets: &BTreeMap<EnvironmentName, Vec<Arc<Secret>>>) -> ReuseIndex {
+    pub(crate) fn build(secrets: &BTreeMap<EnvironmentName, Vec<Arc<Secret>>>) -> ReuseIndex {
         let mut index = ReuseIndex::default();
         let mut entries: Vec<Entry> = Vec::with_capacity(secrets.values().map(Vec::len).sum());
         for (environment, secrets) in secrets {
             let position = index.position(environment);
-            entries.extend(secrets.iter().flat_map(|secret| Entry::of(secret, position)));
+            entries.extend(secrets.iter().flat_map(|secret| Entry::for_secret(secret, position)));
             index.unparsed += secrets.iter().filter(|secret| secret.is_unparsed()).count();
         }
         entries.sort_unstable();
@@ -60,14 +61,14 @@ impl ReuseIndex {
     /// The newest version of `secret` is this from now on.
     pub(crate) fn add(&mut self, environment: &EnvironmentName, secret: &Secret) {
         self.unparsed += usize::from(secret.is_unparsed());
-        for entry in Entry::of(secret, self.position(environment)) {
+        for entry in Entry::for_secret(secret, self.position(environment)) {
             self.entries.insert(entry);
         }
     }
 
     /// A secret has changed.
     pub(crate) fn replace(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
-        if old.indexed() != new.indexed() || old.is_unparsed() != new.is_unparsed() {
+        if old.indexed_fingerprints() != new.indexed_fingerprints() || old.is_unparsed() != new.is_unparsed() {
             self.remove(environment, old);
             self.add(environment, new);
         }
@@ -75,7 +76,7 @@ impl ReuseIndex {
 
     fn remove(&mut self, environment: &EnvironmentName, secret: &Secret) {
         self.unparsed -= usize::from(secret.is_unparsed());
-        for entry in Entry::of(secret, self.position(environment)) {
+        for entry in Entry::for_secret(secret, self.position(environment)) {
             self.entries.remove(&entry);
         }
     }
@@ -101,10 +102,10 @@ impl ReuseIndex {
 impl Secret {
     /// The fingerprint of the newest version, unless that is destroyed.
     pub(crate) fn fingerprint(&self) -> Option<Fingerprint> {
-        self.indexed()?.whole()
+        self.indexed_fingerprints()?.whole()
     }
 
-    pub(crate) fn indexed(&self) -> Option<&Fingerprints> {
+    pub(crate) fn indexed_fingerprints(&self) -> Option<&Fingerprints> {
         self.versions.last().filter(|newest| newest.state != VersionState::Destroyed).map(|newest| &newest.reuse)
     }
 

@@ -4,7 +4,7 @@
 use crate::ids::{EnvironmentName, Revision, RuleName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::PathPattern;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::rejection::Rejection;
 use crate::secret::SecretType;
 use crate::words::words;
@@ -33,20 +33,20 @@ words! {
 /// Which kinds of characters a text must hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub struct Classes {
+pub struct CharacterClasses {
     pub lower: bool,
     pub upper: bool,
     pub digit: bool,
     pub symbol: bool,
 }
 
-impl Classes {
+impl CharacterClasses {
     /// The classes of these words.
     ///
     /// # Errors
     /// When a word is unknown; the error lists them.
-    pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<Classes, Rejection> {
-        let mut classes = Classes::default();
+    pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<CharacterClasses, Rejection> {
+        let mut classes = CharacterClasses::default();
         for word in words {
             let slot = match word {
                 "lower" => &mut classes.lower,
@@ -83,7 +83,7 @@ pub struct ValueRule {
     /// Most characters; 0: any.
     pub length_max: u32,
     /// Kinds of characters that must be there.
-    pub classes: Classes,
+    pub classes: CharacterClasses,
     /// The whole text matches it.
     pub regex: Option<String>,
     /// A structured value fits this JSON schema.
@@ -101,7 +101,7 @@ pub struct ValueRule {
 impl ValueRule {
     /// Whether it is about what stands, or would stand, there.
     #[must_use]
-    pub fn is_about(&self, environment: &EnvironmentName, path: &SecretPath, kind: SecretType) -> bool {
+    pub fn applies_to(&self, environment: &EnvironmentName, path: &SecretPath, kind: SecretType) -> bool {
         self.kind.is_none_or(|own| own == kind)
             && self.environment.as_ref().is_none_or(|own| own == environment)
             && self.path.as_ref().is_none_or(|own| own.matches(path.as_str()))
@@ -109,9 +109,9 @@ impl ValueRule {
 
     /// Whether it is about what is in a value, not only about how long it is valid or where else it is.
     #[must_use]
-    pub fn looks_into_values(&self) -> bool {
-        let is_of_text = self.length_min > 0 || self.length_max > 0 || self.classes != Classes::default();
-        is_of_text || self.regex.is_some() || self.json_schema.is_some()
+    pub fn checks_content(&self) -> bool {
+        let checks_text = self.length_min > 0 || self.length_max > 0 || self.classes != CharacterClasses::default();
+        checks_text || self.regex.is_some() || self.json_schema.is_some()
     }
 
     /// Whether a validity from `created` to `expires` is longer than the rule allows.
@@ -183,32 +183,32 @@ impl ValueRules {
     }
 
     /// Rules about what stands, or would stand, there.
-    pub fn about<'a>(
+    pub fn rules_for<'a>(
         &'a self,
         environment: &'a EnvironmentName,
         path: &'a SecretPath,
         kind: SecretType,
     ) -> impl Iterator<Item = &'a Arc<ValueRule>> {
-        self.rules.values().filter(move |rule| rule.is_about(environment, path, kind))
+        self.rules.values().filter(move |rule| rule.applies_to(environment, path, kind))
     }
 
-    pub(super) fn put(&mut self, rule: ValueRule, at: &At<'_>, digest: &mut Digest) {
-        let rule = ValueRule { updated: at.stamp, ..rule };
+    pub(super) fn put(&mut self, rule: ValueRule, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        let rule = ValueRule { updated: ctx.stamp, ..rule };
         digest.add(row::RULE, &rule);
         if let Some(old) = self.rules.insert(rule.name.clone(), Arc::new(rule)) {
             digest.subtract(row::RULE, &*old);
         }
-        self.move_to(at.seq, digest);
+        self.set_changed(ctx.seq, digest);
     }
 
-    pub(super) fn delete(&mut self, name: &RuleName, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    pub(super) fn delete(&mut self, name: &RuleName, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let old = self.rules.remove(name).ok_or("its rule does not exist")?;
         digest.subtract(row::RULE, &*old);
-        self.move_to(at.seq, digest);
+        self.set_changed(ctx.seq, digest);
         Ok(())
     }
 
-    fn move_to(&mut self, seq: Revision, digest: &mut Digest) {
+    fn set_changed(&mut self, seq: Revision, digest: &mut Digest) {
         if self.changed != Revision(0) {
             digest.subtract(row::CHANGED, &self.changed);
         }
@@ -216,21 +216,21 @@ impl ValueRules {
         digest.add(row::CHANGED, &self.changed);
     }
 
-    pub(super) fn changed_piece(&self) -> Option<Revision> {
+    pub(super) fn changed_row(&self) -> Option<Revision> {
         (self.changed != Revision(0)).then_some(self.changed)
     }
 
-    pub(super) fn take(&mut self, rule: Arc<ValueRule>) {
+    pub(super) fn load_row(&mut self, rule: Arc<ValueRule>) {
         self.rules.insert(rule.name.clone(), rule);
     }
 
-    pub(super) fn take_changed(&mut self, revision: Revision) {
+    pub(super) fn load_changed(&mut self, revision: Revision) {
         self.changed = revision;
     }
 
     pub(super) fn add_rows(&self, digest: &mut Digest) {
         self.rules.values().for_each(|rule| digest.add(row::RULE, &**rule));
-        if let Some(changed) = self.changed_piece() {
+        if let Some(changed) = self.changed_row() {
             digest.add(row::CHANGED, &changed);
         }
     }

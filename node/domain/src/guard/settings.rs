@@ -48,7 +48,7 @@ pub struct Settings(OrdMap<EnvironmentName, EnvironmentSettings>);
 impl Settings {
     /// What is set of this environment.
     #[must_use]
-    pub fn of(&self, environment: &EnvironmentName) -> EnvironmentSettings {
+    pub fn get(&self, environment: &EnvironmentName) -> EnvironmentSettings {
         self.0.get(environment).copied().unwrap_or_default()
     }
 
@@ -66,7 +66,7 @@ impl Settings {
     }
 
     /// Promotions into this environment need so many approvals from now on.
-    pub(crate) fn need_approvals(&mut self, environment: &EnvironmentName, approvals: u32, digest: &mut Digest) {
+    pub(crate) fn set_approvals(&mut self, environment: &EnvironmentName, approvals: u32, digest: &mut Digest) {
         self.change(environment, &EnvironmentChange { approvals: Some(approvals) }, digest);
     }
 
@@ -80,7 +80,7 @@ impl Settings {
         self.0.iter()
     }
 
-    pub(super) fn take(&mut self, environment: EnvironmentName, settings: EnvironmentSettings) {
+    pub(super) fn load_row(&mut self, environment: EnvironmentName, settings: EnvironmentSettings) {
         self.0.insert(environment, settings);
     }
 

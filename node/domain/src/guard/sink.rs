@@ -52,7 +52,7 @@ pub struct Sink {
 
 /// A sink that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SinkWish {
+pub struct SinkSpec {
     /// Its name.
     pub name: SinkName,
     /// How it is reached.
@@ -65,7 +65,7 @@ pub struct SinkWish {
     pub least: Severity,
 }
 
-impl SinkWish {
+impl SinkSpec {
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         if self.place.len() > limits::TEXT_BYTES_MAX || self.sealed.len() > limits::SINK_BYTES_MAX {
             return Err(Rejection::Limit(format!(
@@ -78,13 +78,13 @@ impl SinkWish {
 }
 
 impl Sink {
-    pub(crate) fn new(wish: SinkWish) -> Sink {
-        let SinkWish { name, kind, place, sealed, least } = wish;
+    pub(crate) fn new(spec: SinkSpec) -> Sink {
+        let SinkSpec { name, kind, place, sealed, least } = spec;
         Sink { name, kind, place, sealed, least, delivered: 0, failures: 0, resumes: Stamp(0), last_error: String::new() }
     }
 
     /// How long a sink that failed is left alone: it doubles from a second to ten minutes.
-    pub(super) fn wait_ms(&self) -> u64 {
+    pub(super) fn backoff_ms(&self) -> u64 {
         Backoff::from_millis(limits::SINK_WAIT_MS_MIN, limits::SINK_WAIT_MS_MAX).delay_ms(self.failures.saturating_sub(1))
     }
 }

@@ -1,11 +1,11 @@
 //! What all records so far amount to, as far as guard goes.
 
 use super::{
-    Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, Known, KnownAddresses, Outbox, Promotion, PromotionState,
-    Promotions, Settings, Sink, ValueRule, ValueRules,
+    AddressHistory, Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, KnownAddresses, Outbox, Promotion,
+    PromotionState, Promotions, Settings, Sink, ValueRule, ValueRules,
 };
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SinkName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub struct GuardState {
     /// Alerts and where they go.
     pub outbox: Outbox,
     /// Where principals came from before.
-    pub known: Known,
+    pub addresses: AddressHistory,
     /// Settings of environments.
     pub settings: Settings,
     /// Plans to carry values from one environment to another.
@@ -27,7 +27,7 @@ pub struct GuardState {
 /// One piece of it in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum GuardPiece {
+pub enum GuardRow {
     Sink(Arc<Sink>),
     /// Oldest first.
     Alert(Arc<Alert>),
@@ -48,18 +48,18 @@ pub enum GuardPiece {
 
 impl GuardState {
     /// Folds an event.
-    pub(crate) fn fold(&mut self, event: &GuardEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    pub(crate) fn fold(&mut self, event: &GuardEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             GuardEvent::AlertRaised { kind, severity, subject, text } => {
-                self.outbox.raise((*kind, *severity, subject, text), at, digest);
+                self.outbox.raise((*kind, *severity, subject, text), ctx, digest);
                 Ok(())
             }
             GuardEvent::AlertAcknowledged { alert } => {
-                let by = at.actor.cloned().ok_or("it acknowledges an alert but has no actor")?;
-                self.outbox.acknowledge(*alert, by, at, digest)
+                let by = ctx.actor.cloned().ok_or("it acknowledges an alert but has no actor")?;
+                self.outbox.acknowledge(*alert, by, ctx, digest)
             }
-            GuardEvent::AlertDelivered { alert, sink } => self.outbox.delivered(*alert, sink, at, digest),
-            GuardEvent::AlertAttempted { alert, sink, error } => self.outbox.attempted(*alert, sink, error, at, digest),
+            GuardEvent::AlertDelivered { alert, sink } => self.outbox.record_delivery(*alert, sink, ctx, digest),
+            GuardEvent::AlertAttempted { alert, sink, error } => self.outbox.record_failure(*alert, sink, error, ctx, digest),
             GuardEvent::SinkPut { sink, .. } => {
                 self.outbox.put_sink(Sink::clone(sink), digest);
                 Ok(())
@@ -67,7 +67,7 @@ impl GuardState {
             GuardEvent::SinkDeleted { name } => self.outbox.delete_sink(name, digest),
             GuardEvent::SinkRouted { name, kinds } => self.outbox.route_sink(name, kinds, digest),
             GuardEvent::AddressSeen { principal, address } => {
-                self.known.add(principal, *address, at.stamp, digest);
+                self.addresses.add(principal, *address, ctx.stamp, digest);
                 Ok(())
             }
             GuardEvent::EnvironmentSet { environment, change } => {
@@ -75,23 +75,23 @@ impl GuardState {
                 Ok(())
             }
             GuardEvent::RulePut { rule } => {
-                self.rules.put(ValueRule::clone(rule), at, digest);
+                self.rules.put(ValueRule::clone(rule), ctx, digest);
                 Ok(())
             }
-            GuardEvent::RuleDeleted { name } => self.rules.delete(name, at, digest),
-            event => self.fold_promotion(event, at, digest),
+            GuardEvent::RuleDeleted { name } => self.rules.delete(name, ctx, digest),
+            event => self.fold_promotion(event, ctx, digest),
         }
     }
 
-    fn fold_promotion(&mut self, event: &GuardEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
-        let by = || at.actor.cloned().ok_or("it changes a promotion but has no actor");
+    fn fold_promotion(&mut self, event: &GuardEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let by = || ctx.actor.cloned().ok_or("it changes a promotion but has no actor");
         match event {
             GuardEvent::PromotionPlanned { plan } => {
-                self.promotions.add(Promotion::clone(plan), at, digest);
+                self.promotions.add(Promotion::clone(plan), ctx, digest);
                 Ok(())
             }
-            GuardEvent::PromotionMakersNoted { promotion, makers, .. } => {
-                self.promotions.note_makers(*promotion, makers.clone(), digest)
+            GuardEvent::PromotionMakersNoted { promotion, makers: creators, .. } => {
+                self.promotions.record_creators(*promotion, creators.clone(), digest)
             }
             GuardEvent::PromotionApproved { promotion, .. } => {
                 let by = by()?;
@@ -113,44 +113,44 @@ impl GuardState {
     }
 
     /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = GuardPiece> + '_ {
+    pub(crate) fn rows(&self) -> impl Iterator<Item = GuardRow> + '_ {
         let counts = self.outbox.counts();
-        let counts = (counts != AlertCounts::default()).then_some(GuardPiece::Counts(counts));
-        let sinks = self.outbox.sinks().map(|sink| GuardPiece::Sink(sink.clone()));
+        let counts = (counts != AlertCounts::default()).then_some(GuardRow::Counts(counts));
+        let sinks = self.outbox.sinks().map(|sink| GuardRow::Sink(sink.clone()));
         sinks
-            .chain(self.outbox.alerts().map(|alert| GuardPiece::Alert(alert.clone())))
+            .chain(self.outbox.alerts().map(|alert| GuardRow::Alert(alert.clone())))
             .chain(counts)
-            .chain(self.known.rows().map(|known| GuardPiece::Known(known.clone())))
-            .chain(self.settings.rows().map(|(environment, set)| GuardPiece::Settings(environment.clone(), *set)))
-            .chain(self.promotions.plans().map(|plan| GuardPiece::Promotion(plan.clone())))
-            .chain(self.rules.rules().map(|rule| GuardPiece::Rule(rule.clone())))
-            .chain(self.rules.changed_piece().map(GuardPiece::RulesChanged))
-            .chain(self.promotions.all_makers().map(|(id, makers)| GuardPiece::PromotionMakers(id, makers.clone())))
-            .chain(self.outbox.routes().map(|(name, kinds)| GuardPiece::SinkRoute(name.clone(), kinds.clone())))
-            .chain(self.outbox.dropped_until.map(GuardPiece::AlertsDroppedUntil))
+            .chain(self.addresses.rows().map(|known| GuardRow::Known(known.clone())))
+            .chain(self.settings.rows().map(|(environment, set)| GuardRow::Settings(environment.clone(), *set)))
+            .chain(self.promotions.plans().map(|plan| GuardRow::Promotion(plan.clone())))
+            .chain(self.rules.rules().map(|rule| GuardRow::Rule(rule.clone())))
+            .chain(self.rules.changed_row().map(GuardRow::RulesChanged))
+            .chain(self.promotions.all_creators().map(|(id, creators)| GuardRow::PromotionMakers(id, creators.clone())))
+            .chain(self.outbox.routes().map(|(name, kinds)| GuardRow::SinkRoute(name.clone(), kinds.clone())))
+            .chain(self.outbox.dropped_until.map(GuardRow::AlertsDroppedUntil))
     }
 
     /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: GuardPiece) {
-        match piece {
-            GuardPiece::Sink(sink) => self.outbox.take_sink(sink),
-            GuardPiece::Alert(alert) => self.outbox.take_alert(alert),
-            GuardPiece::Counts(counts) => self.outbox.take_counts(counts),
-            GuardPiece::Known(known) => self.known.take(known),
-            GuardPiece::Settings(environment, settings) => self.settings.take(environment, settings),
-            GuardPiece::Promotion(plan) => self.promotions.take(plan),
-            GuardPiece::Rule(rule) => self.rules.take(rule),
-            GuardPiece::RulesChanged(revision) => self.rules.take_changed(revision),
-            GuardPiece::PromotionMakers(id, makers) => self.promotions.take_makers(id, makers),
-            GuardPiece::SinkRoute(name, kinds) => self.outbox.take_route(name, kinds),
-            GuardPiece::AlertsDroppedUntil(until) => self.outbox.dropped_until = Some(until),
+    pub(crate) fn load_row(&mut self, row: GuardRow) {
+        match row {
+            GuardRow::Sink(sink) => self.outbox.load_sink(sink),
+            GuardRow::Alert(alert) => self.outbox.load_alert(alert),
+            GuardRow::Counts(counts) => self.outbox.load_counts(counts),
+            GuardRow::Known(known) => self.addresses.load_row(known),
+            GuardRow::Settings(environment, settings) => self.settings.load_row(environment, settings),
+            GuardRow::Promotion(plan) => self.promotions.load_row(plan),
+            GuardRow::Rule(rule) => self.rules.load_row(rule),
+            GuardRow::RulesChanged(revision) => self.rules.load_changed(revision),
+            GuardRow::PromotionMakers(id, creators) => self.promotions.load_creators(id, creators),
+            GuardRow::SinkRoute(name, kinds) => self.outbox.load_route(name, kinds),
+            GuardRow::AlertsDroppedUntil(until) => self.outbox.dropped_until = Some(until),
         }
     }
 
     /// Adds all rows to a digest that is computed anew.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
         self.outbox.add_rows(digest);
-        self.known.add_rows(digest);
+        self.addresses.add_rows(digest);
         self.settings.add_rows(digest);
         self.promotions.add_rows(digest);
         self.rules.add_rows(digest);

@@ -16,7 +16,7 @@ pub struct NameGlob(String);
 /// Stands behind the names of a role whose URIs are compared with the case of their paths, and before the same names in lower case, for
 /// nodes that know nothing of it. A role without it is older: its names were kept in lower case, and fit in any case. No certificate shows
 /// this name.
-const WITH_CASE: &str = "with-case:";
+const CASE_MARKER: &str = "with-case:";
 
 /// Beginning of a name that all certificates of one authority have. The SHA-256 of the authority's own certificate follows.
 pub const SIGNED_BY: &str = "signed-by:";
@@ -28,13 +28,13 @@ impl NameGlob {
     /// When it is empty, too long, has signs that no name has, or fits every name.
     pub fn parse(text: &str) -> Result<NameGlob, Rejection> {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@:/*".contains(&byte);
-        let fits = (1..=limits::CERTIFICATE_NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(legal);
-        if !fits || text.bytes().all(|byte| b"*.".contains(&byte)) {
+        let is_valid = (1..=limits::CERTIFICATE_NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(legal);
+        if !is_valid || text.bytes().all(|byte| b"*.".contains(&byte)) {
             return Err(Rejection::invalid(
                 "a name pattern must have 1 to 255 ASCII letters, digits and -_.@:/*, and not only * and dots",
             ));
         }
-        Ok(NameGlob(folded(text)))
+        Ok(NameGlob(normalize_case(text)))
     }
 
     /// Parses the names of one role.
@@ -46,7 +46,7 @@ impl NameGlob {
         if names.iter().any(|name| kind(&name.0) == Kind::Uri) {
             let lower = names.iter().map(|name| NameGlob(name.0.to_ascii_lowercase()));
             let lower: Vec<_> = lower.filter(|lower| !names.contains(lower)).collect();
-            names.push(NameGlob(WITH_CASE.to_owned()));
+            names.push(NameGlob(CASE_MARKER.to_owned()));
             names.extend(lower);
         }
         Ok(names)
@@ -55,16 +55,16 @@ impl NameGlob {
     /// Whether `name` fits.
     #[must_use]
     pub fn matches(&self, name: &str) -> bool {
-        self.fits(&folded(name))
+        self.matches_normalized(&normalize_case(name))
     }
 
     /// Whether there is more in it than what every name of its kind has.
-    pub(super) fn says_who(&self) -> bool {
-        let own = self.0.split_once(':').map_or(self.0.as_str(), |(_, own)| own);
-        own.contains(|letter: char| letter.is_ascii_alphanumeric())
+    pub(super) fn is_specific(&self) -> bool {
+        let rest = self.0.split_once(':').map_or(self.0.as_str(), |(_, rest)| rest);
+        rest.contains(|letter: char| letter.is_ascii_alphanumeric())
     }
 
-    fn fits(&self, name: &str) -> bool {
+    fn matches_normalized(&self, name: &str) -> bool {
         if kind(&self.0) != kind(name) {
             return false;
         }
@@ -72,7 +72,7 @@ impl NameGlob {
         loop {
             match (glob.next(), labels.next()) {
                 (None, None) => return true,
-                (Some(pattern), Some(label)) if fits_label(pattern, label) => {}
+                (Some(pattern), Some(label)) if label_matches(pattern, label) => {}
                 _ => return false,
             }
         }
@@ -96,7 +96,7 @@ fn kind(name: &str) -> Kind {
 }
 
 /// A name in lower case, but for what follows the host of a URI, or its scheme where it has no host: there case counts (RFC 3986).
-pub(crate) fn folded(name: &str) -> String {
+pub(crate) fn normalize_case(name: &str) -> String {
     let path = match (name.find("://").map(|at| at + 3), name.find(':')) {
         (Some(host), _) => name[host..].find(['/', '?', '#']).map_or(name.len(), |path| host + path),
         (None, Some(scheme)) => scheme,
@@ -106,8 +106,8 @@ pub(crate) fn folded(name: &str) -> String {
 }
 
 /// Whether one label fits. An empty one, as in `.example.org`, fits no star.
-fn fits_label(pattern: &str, label: &str) -> bool {
-    pattern == label || (!label.is_empty() && glob::fits(pattern, label))
+fn label_matches(pattern: &str, label: &str) -> bool {
+    pattern == label || (!label.is_empty() && glob::is_match(pattern, label))
 }
 
 impl std::fmt::Display for NameGlob {
@@ -136,21 +136,21 @@ pub struct CertificateLogin {
 impl CertificateLogin {
     /// What it is called in the journal.
     #[must_use]
-    pub fn shown(&self) -> &str {
+    pub fn display_name(&self) -> &str {
         if self.common_name.is_empty() { self.names.first().map_or("", String::as_str) } else { &self.common_name }
     }
 
     /// The name by which it fits a role. If that is only the name of its authority, which others have too, it is the name that the certificate
     /// shows.
-    pub(crate) fn fits(&self, role: &CertRole) -> Option<&str> {
-        let with_case = role.names().count() < role.names.len();
-        let as_compared = |name: &str| if with_case { folded(name) } else { name.to_ascii_lowercase() };
+    pub(crate) fn matching_name(&self, role: &CertRole) -> Option<&str> {
+        let case_sensitive = role.names().count() < role.names.len();
+        let normalize = |name: &str| if case_sensitive { normalize_case(name) } else { name.to_ascii_lowercase() };
         let by_name = self.names.iter().find(|name| {
-            let name = as_compared(name);
-            role.names().any(|glob| glob.fits(&name))
+            let name = normalize(name);
+            role.names().any(|glob| glob.matches_normalized(&name))
         });
         if by_name.is_some_and(|name| name.starts_with(SIGNED_BY)) {
-            return Some(self.shown());
+            return Some(self.display_name());
         }
         let by_common_name = || role.common_names.contains(&self.common_name).then_some(&self.common_name);
         by_name.or_else(by_common_name).map(String::as_str)
@@ -160,6 +160,6 @@ impl CertificateLogin {
 impl CertRole {
     /// The names that it matches, as they were asked for.
     pub fn names(&self) -> impl Iterator<Item = &NameGlob> {
-        self.names.iter().take_while(|name| name.0 != WITH_CASE)
+        self.names.iter().take_while(|name| name.0 != CASE_MARKER)
     }
 }

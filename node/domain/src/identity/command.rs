@@ -1,6 +1,6 @@
 //! What can be asked about identities.
 
-use super::{Grants, Invite, Invitee, Issuer, NameGlob, NotedWish, PasswordHash, SecretIdTerms, Wrapped};
+use super::{Grants, Invite, Invitee, Issuer, NameGlob, PasswordHash, SecretIdOptions, VaultTokenSpec, Wrapped};
 use crate::ids::{Accessor, EnvironmentName, IdentityName, SecretId, SecretPath, TokenHash};
 use crate::operation::Operation;
 use bytes::Bytes;
@@ -18,7 +18,7 @@ pub enum IdentityCommand {
     LookupToken {
         accessor: Accessor,
     },
-    CreateUser(UserWish),
+    CreateUser(UserSpec),
     ListUsers,
     ReadUser {
         name: IdentityName,
@@ -36,7 +36,7 @@ pub enum IdentityCommand {
         name: IdentityName,
     },
     SetPassword(PasswordChange),
-    EnrolTotp(TotpWish),
+    EnrolTotp(TotpSpec),
     /// `steps` are those that the code fits, by the door's reckoning, for the secret with this digest.
     ConfirmTotp {
         name: IdentityName,
@@ -72,7 +72,7 @@ pub enum IdentityCommand {
         accessor: Accessor,
     },
     /// The door drew the text and sealed the contents.
-    Wrap(WrapWish),
+    Wrap(WrapSpec),
     PutCertRole {
         name: IdentityName,
         names: Vec<NameGlob>,
@@ -99,13 +99,13 @@ pub enum IdentityCommand {
         grants: Grants,
     },
     /// As [`Wrap`](IdentityCommand::Wrap), for what the caller brings: not the second half of an answer, but a use of its own.
-    WrapGiven(WrapWish),
+    WrapGiven(WrapSpec),
     /// As [`IssueSecretId`](IdentityCommand::IssueSecretId), with terms of its own.
-    IssueSecretIdWith(Box<SecretIdWish>),
+    IssueSecretIdWith(Box<SecretIdSpec>),
     /// About the cubbyhole of the token that is shown.
-    Cubbyhole(CubbyholeWish),
+    Cubbyhole(CubbyholeCommand),
     /// Makes a token with a note on it.
-    CreateToken(Box<NotedWish>),
+    CreateToken(Box<VaultTokenSpec>),
     /// Ends a token, but not the tokens that it made.
     RevokeAlone {
         accessor: Accessor,
@@ -149,7 +149,7 @@ pub enum RoleUpdate {
 impl RoleUpdate {
     /// The same change as a command that revokes the tokens of earlier logins.
     #[must_use]
-    pub fn revoking(self) -> IdentityCommand {
+    pub fn into_revoking_command(self) -> IdentityCommand {
         match self {
             RoleUpdate::User { name, grants } => IdentityCommand::SetUserGrants { name, grants },
             RoleUpdate::Machine { name, grants } => IdentityCommand::SetMachineGrants { name, grants },
@@ -179,7 +179,7 @@ impl RoleUpdate {
 
 /// A secret id that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecretIdWish {
+pub struct SecretIdSpec {
     /// Whose.
     pub machine: IdentityName,
     /// How long it counts; 0 for how the machine says.
@@ -187,13 +187,13 @@ pub struct SecretIdWish {
     /// How many logins it is good for; 0 for how the machine says.
     pub uses: u32,
     /// What it says beyond that.
-    pub terms: SecretIdTerms,
+    pub terms: SecretIdOptions,
 }
 
 /// What the holder of a token asks of its cubbyhole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum CubbyholeWish {
+pub enum CubbyholeCommand {
     /// The door sealed the value.
     Write {
         path: SecretPath,
@@ -212,7 +212,7 @@ pub enum CubbyholeWish {
 
 /// A user that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UserWish {
+pub struct UserSpec {
     /// The name.
     pub name: IdentityName,
     /// The password, hashed at the door.
@@ -236,7 +236,7 @@ pub struct PasswordChange {
 
 /// A second factor that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TotpWish {
+pub struct TotpSpec {
     /// Whose.
     pub name: IdentityName,
     /// The secret that the door drew, sealed.
@@ -247,7 +247,7 @@ pub struct TotpWish {
 
 /// Something to be wrapped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WrapWish {
+pub struct WrapSpec {
     /// Keyed hash of the wrapping token's text.
     pub hash: TokenHash,
     /// The contents, sealed.
@@ -262,11 +262,11 @@ pub struct WrapWish {
 
 /// What the cluster asks of itself: the leader's managers, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IdentityUpkeep {}
+pub enum IdentitySystemCommand {}
 
 /// What the caller is told beyond that it is done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum IdentityAnswer {
+pub enum IdentityReply {
     /// What was wrapped, still sealed: the node that took the request opens it.
     Unwrapped(Box<Wrapped>),
 }
@@ -281,7 +281,7 @@ impl IdentityCommand {
                 (Operation::TokenRenew, accessor.map_or_else(String::new, |accessor| accessor.to_string()))
             }
             C::LookupToken { accessor } => (Operation::TokenLookup, accessor.to_string()),
-            C::CreateUser(wish) => (Operation::UserCreate, wish.name.to_string()),
+            C::CreateUser(spec) => (Operation::UserCreate, spec.name.to_string()),
             C::Invite(invite) => match invite.invitee {
                 Invitee::New { .. } => (Operation::UserCreate, invite.name.to_string()),
                 Invitee::Existing { .. } => (Operation::UserPassword, invite.name.to_string()),
@@ -293,7 +293,7 @@ impl IdentityCommand {
             C::DeleteUser { name } => (Operation::UserDelete, name.to_string()),
             C::UnlockUser { name } => (Operation::UserUnlock, name.to_string()),
             C::SetPassword(change) => (Operation::UserPassword, change.name.to_string()),
-            C::EnrolTotp(wish) => (Operation::UserTotpEnrol, wish.name.to_string()),
+            C::EnrolTotp(spec) => (Operation::UserTotpEnrol, spec.name.to_string()),
             C::ConfirmTotp { name, .. } => (Operation::UserTotpConfirm, name.to_string()),
             C::RemoveTotp { name } => (Operation::UserTotpRemove, name.to_string()),
             C::RequireTotp { name, .. } => (Operation::UserRequireTotp, name.to_string()),
@@ -303,7 +303,7 @@ impl IdentityCommand {
             C::IssueSecretId { machine, .. } => (Operation::MachineSecretId, machine.to_string()),
             C::ListSecretIds { machine } => (Operation::MachineSecretIds, machine.to_string()),
             C::RevokeSecretId { machine, .. } => (Operation::MachineRevokeSecretId, machine.to_string()),
-            C::Wrap(wish) | C::WrapGiven(wish) => (Operation::Wrap, wish.about.clone()),
+            C::Wrap(spec) | C::WrapGiven(spec) => (Operation::Wrap, spec.about.clone()),
             C::PutCertRole { name, .. } => (Operation::CertRolePut, name.to_string()),
             C::ListCertRoles => (Operation::CertRoleList, String::new()),
             C::DeleteCertRole { name } => (Operation::CertRoleDelete, name.to_string()),
@@ -312,22 +312,22 @@ impl IdentityCommand {
             C::DeleteIssuer { name } => (Operation::IssuerDelete, name.to_string()),
             C::SetUserGrants { name, .. } => (Operation::UserGrant, name.to_string()),
             C::SetMachineGrants { name, .. } => (Operation::MachineGrant, name.to_string()),
-            C::IssueSecretIdWith(wish) => (Operation::MachineSecretId, wish.machine.to_string()),
-            C::CreateToken(noted) => (Operation::TokenCreate, noted.wish.principal.to_string()),
+            C::IssueSecretIdWith(spec) => (Operation::MachineSecretId, spec.machine.to_string()),
+            C::CreateToken(request) => (Operation::TokenCreate, request.spec.principal.to_string()),
             C::RevokeAlone { accessor } | C::RevokeWrapped { accessor } => (Operation::TokenRevoke, accessor.to_string()),
             C::UpdateRole(update) => update.describe(),
-            C::Cubbyhole(wish) => match wish {
-                CubbyholeWish::Write { path, .. } => (Operation::CubbyholeWrite, path.to_string()),
-                CubbyholeWish::Read { path } => (Operation::CubbyholeRead, path.to_string()),
-                CubbyholeWish::List { prefix } => (Operation::CubbyholeList, prefix.clone()),
-                CubbyholeWish::Delete { path } => (Operation::CubbyholeDelete, path.to_string()),
+            C::Cubbyhole(spec) => match spec {
+                CubbyholeCommand::Write { path, .. } => (Operation::CubbyholeWrite, path.to_string()),
+                CubbyholeCommand::Read { path } => (Operation::CubbyholeRead, path.to_string()),
+                CubbyholeCommand::List { prefix } => (Operation::CubbyholeList, prefix.clone()),
+                CubbyholeCommand::Delete { path } => (Operation::CubbyholeDelete, path.to_string()),
             },
         };
         (operation, String::new(), subject)
     }
 }
 
-impl IdentityUpkeep {
+impl IdentitySystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// One value in the cubbyhole of a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct CubbyholeEntry {
     /// Whose.
     pub token: Accessor,
     /// Under which path.
@@ -25,67 +25,67 @@ pub struct Kept {
 /// All cubbyholes.
 #[derive(Clone, Debug)]
 pub(super) struct Cubbyholes {
-    kept: Table<(Accessor, String), Kept>,
+    entries: Table<(Accessor, String), CubbyholeEntry>,
     /// Invariant: the sum of all payloads in `kept`.
     bytes: usize,
 }
 
 impl Default for Cubbyholes {
     fn default() -> Cubbyholes {
-        Cubbyholes { kept: Table::new(row::KEPT), bytes: 0 }
+        Cubbyholes { entries: Table::new(row::CUBBYHOLE), bytes: 0 }
     }
 }
 
 impl Cubbyholes {
-    pub(super) fn find(&self, token: Accessor, path: &SecretPath) -> Option<&Kept> {
-        self.kept.find(&key(token, path)).map(|kept| &**kept)
+    pub(super) fn find(&self, token: Accessor, path: &SecretPath) -> Option<&CubbyholeEntry> {
+        self.entries.find(&key(token, path)).map(|entry| &**entry)
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Kept>> {
-        self.kept.values()
+    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<CubbyholeEntry>> {
+        self.entries.values()
     }
 
     /// What the holder of this token keeps, by path.
-    pub(super) fn of(&self, token: Accessor) -> impl Iterator<Item = &Kept> {
-        let theirs = self.kept.from(&(token, String::new())).map(|kept| &**kept);
-        theirs.take_while(move |kept| kept.token == token)
+    pub(super) fn list(&self, token: Accessor) -> impl Iterator<Item = &CubbyholeEntry> {
+        let entries = self.entries.values_from(&(token, String::new())).map(|entry| &**entry);
+        entries.take_while(move |entry| entry.token == token)
     }
 
     /// Values, and their bytes.
     pub(super) fn counts(&self) -> (usize, usize) {
-        (self.kept.len(), self.bytes)
+        (self.entries.len(), self.bytes)
     }
 
-    pub(super) fn write(&mut self, kept: Kept, digest: &mut Digest) {
-        let key = key(kept.token, &kept.path);
-        self.bytes -= self.kept.find(&key).map_or(0, |before| before.payload.len());
-        self.bytes += kept.payload.len();
-        self.kept.put(key, kept, digest);
+    pub(super) fn write(&mut self, entry: CubbyholeEntry, digest: &mut Digest) {
+        let key = key(entry.token, &entry.path);
+        self.bytes -= self.entries.find(&key).map_or(0, |before| before.payload.len());
+        self.bytes += entry.payload.len();
+        self.entries.put(key, entry, digest);
     }
 
     pub(super) fn delete(&mut self, token: Accessor, path: &SecretPath, digest: &mut Digest) -> Result<(), &'static str> {
-        let gone = self.kept.remove(&key(token, path), digest)?;
-        self.bytes -= gone.payload.len();
+        let removed = self.entries.remove(&key(token, path), digest)?;
+        self.bytes -= removed.payload.len();
         Ok(())
     }
 
     /// Takes away all that the holder of this token keeps.
-    pub(super) fn end(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
-        if self.kept.len() == 0 {
+    pub(super) fn clear(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
+        if self.entries.len() == 0 {
             return Ok(());
         }
-        let theirs: Vec<SecretPath> = self.of(token).map(|kept| kept.path.clone()).collect();
-        theirs.iter().try_for_each(|path| self.delete(token, path, digest))
+        let paths: Vec<SecretPath> = self.list(token).map(|entry| entry.path.clone()).collect();
+        paths.iter().try_for_each(|path| self.delete(token, path, digest))
     }
 
     /// Takes in a row that the digest knows already.
-    pub(super) fn take(&mut self, kept: Arc<Kept>) {
-        self.bytes += kept.payload.len();
-        self.kept.take(key(kept.token, &kept.path), kept);
+    pub(super) fn load_row(&mut self, entry: Arc<CubbyholeEntry>) {
+        self.bytes += entry.payload.len();
+        self.entries.load_row(key(entry.token, &entry.path), entry);
     }
 
     pub(super) fn add_rows(&self, digest: &mut Digest) {
-        self.kept.add_rows(digest);
+        self.entries.add_rows(digest);
     }
 }
 

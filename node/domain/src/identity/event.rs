@@ -2,13 +2,13 @@
 
 use super::rows::{certificate_principals, jwt_principals};
 use super::{
-    CertRole, Grants, Issuer, IssuerKeys, Kept, Machine, PasswordHash, SecretId, SecretIdTerms, TokenNote, Totp, User, Wrapped,
-    WrappedOf, machine_principal, user_principal,
+    CertRole, CubbyholeEntry, Grants, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdOptions, TokenAttributes,
+    Totp, User, WrapSource, Wrapped, machine_principal, user_principal,
 };
 use crate::ids::{Accessor, IdentityName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::token::{Login, Token};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -71,7 +71,7 @@ pub enum IdentityEvent {
     LoginFailed {
         login: Login,
         user: Option<IdentityName>,
-        cause: FailedBy,
+        cause: LoginFailure,
     },
     UserLoggedIn {
         name: IdentityName,
@@ -153,15 +153,15 @@ pub enum IdentityEvent {
     /// The value of a secret.
     SecretWrapped {
         wrapped: Box<Wrapped>,
-        of: WrappedOf,
+        of: WrapSource,
     },
     /// As `SecretIdIssued`, with terms of its own.
     SecretIdIssuedWith {
         secret: Box<SecretId>,
-        terms: SecretIdTerms,
+        terms: SecretIdOptions,
     },
     CubbyholeWritten {
-        kept: Box<Kept>,
+        kept: Box<CubbyholeEntry>,
     },
     CubbyholeDeleted {
         token: Accessor,
@@ -170,7 +170,7 @@ pub enum IdentityEvent {
     /// As `TokenCreated`, with a note.
     TokenCreatedWith {
         token: Box<Token>,
-        note: Box<TokenNote>,
+        note: Box<TokenAttributes>,
     },
     /// A token was ended, but not the tokens that it made.
     TokenRevokedAlone {
@@ -210,7 +210,7 @@ pub enum IdentityEvent {
 
 /// What was wrong with a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FailedBy {
+pub enum LoginFailure {
     /// Nobody has this name, role id or certificate.
     Unknown,
     /// The user is locked after too many failures.
@@ -235,28 +235,28 @@ pub enum FailedBy {
     Keys,
 }
 
-impl FailedBy {
+impl LoginFailure {
     /// Whether it is one of the failures after which a user is locked.
     #[must_use]
-    pub fn counts(self) -> bool {
-        matches!(self, FailedBy::Secret | FailedBy::Code)
+    pub fn affects_lockout(self) -> bool {
+        matches!(self, LoginFailure::Secret | LoginFailure::Code)
     }
 
     /// The word for the journal.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
-            FailedBy::Unknown => "unknown",
-            FailedBy::Locked => "locked",
-            FailedBy::Disabled => "disabled",
-            FailedBy::Secret => "secret",
-            FailedBy::Code => "code",
-            FailedBy::NoCode => "no-code",
-            FailedBy::Address => "address",
-            FailedBy::Signature => "signature",
-            FailedBy::Claims => "claims",
-            FailedBy::Time => "time",
-            FailedBy::Keys => "keys",
+            LoginFailure::Unknown => "unknown",
+            LoginFailure::Locked => "locked",
+            LoginFailure::Disabled => "disabled",
+            LoginFailure::Secret => "secret",
+            LoginFailure::Code => "code",
+            LoginFailure::NoCode => "no-code",
+            LoginFailure::Address => "address",
+            LoginFailure::Signature => "signature",
+            LoginFailure::Claims => "claims",
+            LoginFailure::Time => "time",
+            LoginFailure::Keys => "keys",
         }
     }
 }
@@ -309,14 +309,14 @@ impl IdentityEvent {
     pub fn is_change(&self) -> bool {
         match self {
             IdentityEvent::CertificateLoggedIn { .. } | IdentityEvent::JwtLoggedIn { .. } => false,
-            IdentityEvent::LoginFailed { user, cause, .. } => user.is_some() && cause.counts(),
+            IdentityEvent::LoginFailed { user, cause, .. } => user.is_some() && cause.affects_lockout(),
             _ => true,
         }
     }
 
     /// Whose tokens, made by logging in, end with it; a name that ends in `/` stands for all below it.
     #[must_use]
-    pub fn ends_logins_of(&self) -> Option<PrincipalName> {
+    pub fn revoked_principal(&self) -> Option<PrincipalName> {
         match self {
             IdentityEvent::UserDisabled { name }
             | IdentityEvent::UserDeleted { name }
@@ -356,13 +356,13 @@ impl IdentityEvent {
             | IdentityEvent::MachineGrantsSet { before, after, .. }
             | IdentityEvent::UserGrantsUpdated { before, after, .. }
             | IdentityEvent::MachineGrantsUpdated { before, after, .. } => before.size_hint() + after.size_hint(),
-            IdentityEvent::SecretIdIssuedWith { terms, .. } => {
-                let metadata: usize = terms.metadata.iter().map(|(name, value)| name.len() + value.len() + 8).sum();
-                metadata + terms.networks.len() * 20
+            IdentityEvent::SecretIdIssuedWith { terms: options, .. } => {
+                let metadata: usize = options.metadata.iter().map(|(name, value)| name.len() + value.len() + 8).sum();
+                metadata + options.networks.len() * 20
             }
             IdentityEvent::GroupsClaimSet { claim } => claim.claim.len(),
-            IdentityEvent::CubbyholeWritten { kept } => kept.payload.len() + kept.path.as_str().len(),
-            IdentityEvent::TokenCreatedWith { token, note } => token.varying_bytes() + note.varying_bytes(),
+            IdentityEvent::CubbyholeWritten { kept: entry } => entry.payload.len() + entry.path.as_str().len(),
+            IdentityEvent::TokenCreatedWith { token, note: attributes } => token.varying_bytes() + attributes.varying_bytes(),
             _ => 0,
         }
     }
@@ -372,9 +372,9 @@ impl IdentityEvent {
     pub fn without_payload(&self) -> Option<IdentityEvent> {
         match self {
             IdentityEvent::UserCreated { user } if user.password.is_some() => {
-                let bare = |totp: &Totp| Totp { sealed: Bytes::new(), ..totp.clone() };
-                let totp = user.totp.as_ref().map(bare);
-                let totp_pending = user.totp_pending.as_ref().map(bare);
+                let strip = |totp: &Totp| Totp { sealed: Bytes::new(), ..totp.clone() };
+                let totp = user.totp.as_ref().map(strip);
+                let totp_pending = user.totp_pending.as_ref().map(strip);
                 Some(IdentityEvent::UserCreated {
                     user: Box::new(User { password: None, totp, totp_pending, ..User::clone(user) }),
                 })
@@ -390,13 +390,13 @@ impl IdentityEvent {
                 let wrapped = Wrapped { payload: Bytes::new(), ..Wrapped::clone(wrapped) };
                 Some(IdentityEvent::Wrapped { wrapped: Box::new(wrapped) })
             }
-            IdentityEvent::SecretWrapped { wrapped, of } if !wrapped.payload.is_empty() => {
+            IdentityEvent::SecretWrapped { wrapped, of: source } if !wrapped.payload.is_empty() => {
                 let wrapped = Wrapped { payload: Bytes::new(), ..Wrapped::clone(wrapped) };
-                Some(IdentityEvent::SecretWrapped { wrapped: Box::new(wrapped), of: of.clone() })
+                Some(IdentityEvent::SecretWrapped { wrapped: Box::new(wrapped), of: source.clone() })
             }
-            IdentityEvent::CubbyholeWritten { kept } if !kept.payload.is_empty() => {
-                let kept = Kept { payload: Bytes::new(), ..Kept::clone(kept) };
-                Some(IdentityEvent::CubbyholeWritten { kept: Box::new(kept) })
+            IdentityEvent::CubbyholeWritten { kept: entry } if !entry.payload.is_empty() => {
+                let entry = CubbyholeEntry { payload: Bytes::new(), ..CubbyholeEntry::clone(entry) };
+                Some(IdentityEvent::CubbyholeWritten { kept: Box::new(entry) })
             }
             _ => None,
         }
@@ -404,9 +404,9 @@ impl IdentityEvent {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         use IdentityEvent as E;
-        What::system(match self {
+        AuditTarget::system(match self {
             E::TokenRenewed { principal, .. } | E::TokenUsed { principal, .. } | E::TokenRevokedAlone { principal, .. } => {
                 principal.as_str()
             }
@@ -430,17 +430,17 @@ impl IdentityEvent {
             E::SecretIdIssued { secret } | E::SecretIdIssuedWith { secret, .. } => secret.machine.as_str(),
             E::SecretIdRevoked { machine, .. } | E::SecretIdUsed { machine, .. } => machine.as_str(),
             E::Wrapped { wrapped } | E::SecretWrapped { wrapped, .. } => &wrapped.about,
-            E::Unwrapped { about, .. } | E::WrappedEnded { about, .. } => about,
+            E::Unwrapped { about: description, .. } | E::WrappedEnded { about: description, .. } => description,
             E::CertRolePut { role } | E::CertRoleUpdated { role } => role.name.as_str(),
             E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => issuer.name.as_str(),
             E::GroupsClaimSet { claim } => claim.issuer.as_str(),
-            E::CertificateLoggedIn { shown, .. } => shown,
+            E::CertificateLoggedIn { shown: display_name, .. } => display_name,
             E::JwtLoggedIn { subject, .. } => subject,
             E::UserGrantsSet { name, .. }
             | E::MachineGrantsSet { name, .. }
             | E::UserGrantsUpdated { name, .. }
             | E::MachineGrantsUpdated { name, .. } => name.as_str(),
-            E::CubbyholeWritten { kept } => kept.path.as_str(),
+            E::CubbyholeWritten { kept: entry } => entry.path.as_str(),
             E::CubbyholeDeleted { path, .. } => path.as_str(),
         })
     }

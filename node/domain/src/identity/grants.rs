@@ -37,9 +37,9 @@ impl Grants {
 }
 
 fn add_missing<T: Clone + PartialEq>(all: &mut Vec<T>, more: &[T]) {
-    for one in more {
-        if !all.contains(one) {
-            all.push(one.clone());
+    for item in more {
+        if !all.contains(item) {
+            all.push(item.clone());
         }
     }
 }

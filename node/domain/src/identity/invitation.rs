@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The salt of a placeholder password, whose `hash` is the hash of the invitation's token. Real salts are random.
 pub const INVITATION_SALT: [u8; 16] = *b"invitation-token";
 /// Followed by the user's name, it describes the wrapping token.
-pub(crate) const INVITATION_OF: &str = "invitation of ";
+pub(crate) const INVITATION_PREFIX: &str = "invitation of ";
 
 /// A request for an invitation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ impl Wrapped {
     /// The invited user, if this is an invitation.
     #[must_use]
     pub fn invitee(&self) -> Option<IdentityName> {
-        IdentityName::parse(self.about.strip_prefix(INVITATION_OF).filter(|_| self.payload.is_empty())?).ok()
+        IdentityName::parse(self.about.strip_prefix(INVITATION_PREFIX).filter(|_| self.payload.is_empty())?).ok()
     }
 }
 

@@ -1,6 +1,6 @@
 //! What can be asked without a token, and what a node has verified of it.
 
-use super::{Acceptance, BeginRun, CertificateLogin, FailedBy, ProviderLogin, pipeline_path};
+use super::{Acceptance, BeginRun, CertificateLogin, LoginFailure, ProviderLogin, pipeline_path};
 use crate::ids::{ClockTime, EnvironmentName, IdentityName, TokenHash};
 use crate::operation::Operation;
 use crate::rejection::Rejection;
@@ -33,7 +33,7 @@ pub enum LoginCommand {
     JwtRefused {
         issuer: IdentityName,
         version: u64,
-        cause: FailedBy,
+        cause: LoginFailure,
     },
     /// A host asks for whom a password counts that somebody has typed there. Its role stands in this folder, which is empty or ends in `/`.
     SshPassword {
@@ -42,14 +42,14 @@ pub enum LoginCommand {
         hash: TokenHash,
     },
     /// Somebody whose password a directory (LDAP) has taken.
-    Directory(Box<DirectoryLogin>),
+    Directory(Box<LdapLogin>),
     /// A CI job asks for a run of a pipeline.
     Pipeline(Box<BeginRun>),
     /// An LDAP login of the account `name` that the directory did not confirm. Sent from feature level 10 on.
     DirectoryRefused {
         issuer: IdentityName,
         version: u64,
-        cause: FailedBy,
+        cause: LoginFailure,
         name: String,
     },
     /// Accepts an invitation, or without `acceptance` only checks it. It needs `RECOVERY_LEVEL`.
@@ -117,7 +117,7 @@ pub struct JwtLogin {
 
 /// What a directory (LDAP) has said of somebody whose password it took.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DirectoryLogin {
+pub struct LdapLogin {
     /// The login by the role that all people of the directory have.
     pub person: JwtLogin,
     /// Groups that he is in.
@@ -137,19 +137,19 @@ impl LoginCommand {
         let (operation, subject) = match self {
             LoginCommand::Password(login) => (Operation::LoginPassword, login.user.to_string()),
             LoginCommand::Machine(_) => (Operation::LoginMachine, String::new()),
-            LoginCommand::Certificate(login) => (Operation::LoginCertificate, login.shown().to_owned()),
+            LoginCommand::Certificate(login) => (Operation::LoginCertificate, login.display_name().to_owned()),
             LoginCommand::Jwt(login) => (Operation::LoginJwt, login.subject.clone()),
             LoginCommand::Directory(login) => (Operation::LoginLdap, login.person.subject.clone()),
             LoginCommand::DirectoryRefused { name, .. } => (Operation::LoginLdap, name.clone()),
             LoginCommand::JwtRefused { issuer, .. } => (Operation::LoginJwt, issuer.to_string()),
-            LoginCommand::Pipeline(asked) => (Operation::PipelineBegin, pipeline_path(asked.pipeline.as_str())),
+            LoginCommand::Pipeline(run) => (Operation::PipelineBegin, pipeline_path(run.pipeline.as_str())),
             LoginCommand::Unwrap { .. } | LoginCommand::Invitation { acceptance: Some(_), .. } => {
                 (Operation::Unwrap, String::new())
             }
             LoginCommand::LookupWrapped { .. } | LoginCommand::Invitation { acceptance: None, .. } => {
                 (Operation::WrapLookup, String::new())
             }
-            LoginCommand::Provider(provided) => return provided.login.describe(),
+            LoginCommand::Provider(provider) => return provider.login.describe(),
             LoginCommand::Flawed { operation, subject, .. } => (*operation, subject.clone()),
             LoginCommand::SshPassword { environment, folder, .. } => {
                 return (Operation::SshPasswordUse, environment.to_string(), folder.clone());
@@ -166,8 +166,8 @@ impl LoginCommand {
             LoginCommand::Certificate(login) => Some(&login.token),
             LoginCommand::Jwt(login) => Some(&login.token),
             LoginCommand::Directory(login) => Some(&login.person.token),
-            LoginCommand::Pipeline(asked) => Some(&asked.token),
-            LoginCommand::Provider(provided) => provided.login.token(),
+            LoginCommand::Pipeline(run) => Some(&run.token),
+            LoginCommand::Provider(provider) => provider.login.token(),
             LoginCommand::Unwrap { .. }
             | LoginCommand::LookupWrapped { .. }
             | LoginCommand::Invitation { .. }
@@ -178,7 +178,7 @@ impl LoginCommand {
         }
     }
 
-    pub(crate) fn login(&self) -> Login {
+    pub(crate) fn auth_method(&self) -> Login {
         match self {
             LoginCommand::Password(_) => Login::Password,
             LoginCommand::Machine(_) => Login::Machine,

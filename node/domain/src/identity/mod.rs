@@ -17,27 +17,27 @@ mod state;
 mod table;
 mod token_attributes;
 
-pub(crate) use bindings::is_same_for_all;
-pub use bindings::{ANY_ISSUER, AWS_IAM_KEYS, GROUPS, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, PERSON, say_nothing};
-pub(crate) use certificates::folded;
+pub(crate) use bindings::is_generic_claim;
+pub use bindings::{ANY_ISSUER, AWS_IAM_KEYS, GROUPS, NO_AUDIENCE, NONCE, OIDC_ONLY, OWN_KEYS, PERSON, has_no_identity_claim};
+pub(crate) use certificates::normalize_case;
 pub use certificates::{CertificateLogin, NameGlob, SIGNED_BY};
 pub use claim_patterns::GLOB_PREFIX;
 pub use command::{
-    CubbyholeWish, IdentityAnswer, IdentityCommand, IdentityUpkeep, PasswordChange, RoleUpdate, SecretIdWish, TotpWish, UserWish,
-    WrapWish,
+    CubbyholeCommand, IdentityCommand, IdentityReply, IdentitySystemCommand, PasswordChange, RoleUpdate, SecretIdSpec, TotpSpec,
+    UserSpec, WrapSpec,
 };
-pub use cubbyhole::Kept;
-pub use event::{FailedBy, IdentityEvent};
+pub use cubbyhole::CubbyholeEntry;
+pub use event::{IdentityEvent, LoginFailure};
 pub use grants::Grants;
-pub(crate) use invitation::INVITATION_OF;
+pub(crate) use invitation::INVITATION_PREFIX;
 pub use invitation::{Acceptance, Enrolment, INVITATION_SALT, Invite, Invitee};
-pub use login::{DirectoryLogin, JwtLogin, LoginCommand, MachineLogin, PasswordLogin, SecondFactor};
+pub use login::{JwtLogin, LdapLogin, LoginCommand, MachineLogin, PasswordLogin, SecondFactor};
 pub use login_source::LoginSource;
 pub use pipeline_login::{BeginRun, IdentityToken, Job, PIPELINES_FOLDER, pipeline_path};
-pub use provider_login::{Attributes, ProviderLogin, ProviderReport, Statement};
+pub use provider_login::{Attributes, ProviderAssertion, ProviderLogin, ProviderReport};
 pub use rows::{
-    CertRole, Failures, GroupsClaim, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdTerms, Totp, User, Wrapped,
-    WrappedOf, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
+    CertRole, Failures, GroupsClaim, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdOptions, Totp, User,
+    WrapSource, Wrapped, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
 };
-pub use state::{IdentityPiece, IdentityState};
-pub use token_attributes::{NotedWish, TokenNote};
+pub use state::{IdentityRow, IdentityState};
+pub use token_attributes::{TokenAttributes, VaultTokenSpec};

@@ -16,14 +16,14 @@ pub struct ProviderLogin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProviderReport {
     /// The provider has authenticated the user.
-    Stated(Box<Statement>),
+    Stated(Box<ProviderAssertion>),
     /// Why the node did not accept the login, for the audit log.
     Refused(String),
 }
 
 /// What the provider stated about a user whom it has authenticated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Statement {
+pub struct ProviderAssertion {
     /// Who they are.
     pub attributes: Attributes,
     /// Their name at the auth mount: the user claim, or the name in the directory.

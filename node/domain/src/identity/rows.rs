@@ -87,12 +87,12 @@ impl Totp {
 
     /// The one of the steps that a code fits which counts at `now`: in the window, and later than every step before it.
     #[must_use]
-    pub fn accepted(&self, steps: &[u64], now: ClockTime) -> Option<u64> {
+    pub fn valid_step(&self, steps: &[u64], now: ClockTime) -> Option<u64> {
         let current = now.0 / limits::TOTP_STEP_US;
         // A step that was accepted while the clocks were far ahead must not lock the user out until then.
         let last_step = if self.last_step > current + TOTP_STEPS_AHEAD_MAX { 0 } else { self.last_step };
-        let counts = |step: &&u64| step.abs_diff(current) <= limits::TOTP_WINDOW && **step > last_step;
-        steps.iter().find(counts).copied()
+        let is_valid = |step: &&u64| step.abs_diff(current) <= limits::TOTP_WINDOW && **step > last_step;
+        steps.iter().find(is_valid).copied()
     }
 }
 
@@ -162,7 +162,7 @@ pub struct SecretId {
 
 /// What a secret id says beyond its end and its uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecretIdTerms {
+pub struct SecretIdOptions {
     /// Keyed hash of its text.
     pub hash: TokenHash,
     /// Networks from where it logs in, and from where the tokens count that come of it. Empty: as the machine says.
@@ -171,7 +171,7 @@ pub struct SecretIdTerms {
     pub metadata: BTreeMap<String, String>,
 }
 
-impl SecretIdTerms {
+impl SecretIdOptions {
     /// Whether there is nothing in it.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -205,7 +205,7 @@ pub struct Wrapped {
 /// Which version of which secret a wrapping holds: it opens only while that can be read. Where it is [`NO_SECRET`](WrappedOf::NO_SECRET),
 /// something else of the environment is in it, and it opens unless that is sealed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WrappedOf {
+pub struct WrapSource {
     /// Keyed hash of the wrapping token's text.
     pub hash: TokenHash,
     /// Where the secret stands.
@@ -216,7 +216,7 @@ pub struct WrappedOf {
     pub version: u64,
 }
 
-impl WrappedOf {
+impl WrapSource {
     /// No secret has this id.
     pub const NO_SECRET: crate::ids::SecretId = crate::ids::SecretId(0);
 }
@@ -297,8 +297,8 @@ pub fn machine_principal(name: &IdentityName) -> PrincipalName {
 ///
 /// # Errors
 /// Never in practice: whatever is shown is cut and spelt so that it fits.
-pub fn certificate_principal(role: &IdentityName, shown: &str) -> Result<PrincipalName, BadName> {
-    PrincipalName::parse(&spelt(&format!("cert/{role}/"), shown))
+pub fn certificate_principal(role: &IdentityName, name: &str) -> Result<PrincipalName, BadName> {
+    PrincipalName::parse(&encode_principal(&format!("cert/{role}/"), name))
 }
 
 /// The principal of who logs in by a token of `issuer` for `subject`.
@@ -306,7 +306,7 @@ pub fn certificate_principal(role: &IdentityName, shown: &str) -> Result<Princip
 /// # Errors
 /// Never in practice: whatever is shown is cut and spelt so that it fits.
 pub fn jwt_principal(issuer: &IdentityName, subject: &str) -> Result<PrincipalName, BadName> {
-    PrincipalName::parse(&spelt(&format!("jwt/{issuer}/"), subject))
+    PrincipalName::parse(&encode_principal(&format!("jwt/{issuer}/"), subject))
 }
 
 /// The principal of an alias at Vault's mount for tokens. A token that is made for the alias belongs to its entity. Nobody logs in as this
@@ -315,7 +315,7 @@ pub fn jwt_principal(issuer: &IdentityName, subject: &str) -> Result<PrincipalNa
 /// # Errors
 /// Never in practice: whatever is named is cut and spelt so that it fits.
 pub fn token_principal(alias: &str) -> Result<PrincipalName, BadName> {
-    PrincipalName::parse(&spelt("token/", alias))
+    PrincipalName::parse(&encode_principal("token/", alias))
 }
 
 /// All who log in by a certificate role.
@@ -333,26 +333,26 @@ pub(crate) fn jwt_principals(issuer: &IdentityName) -> Option<PrincipalName> {
 ///
 /// The hash has 48 bits, and names of the first release are spelt so: the journal is asked by them, and who made or approved what is held
 /// against them. What that allows somebody who chooses his name stands in `ops/docs/audit/threat-model.md`.
-fn spelt(prefix: &str, name: &str) -> String {
+fn encode_principal(prefix: &str, name: &str) -> String {
     let legal = |letter: char| letter.is_ascii_alphanumeric() || "-_.@:/".contains(letter);
-    let room = limits::NAME_BYTES_MAX - prefix.len();
-    if name.chars().all(legal) && name.len() <= room && !name.is_empty() && !ends_like_a_cut_name(name) {
+    let bytes_max = limits::NAME_BYTES_MAX - prefix.len();
+    if name.chars().all(legal) && name.len() <= bytes_max && !name.is_empty() && !has_hash_suffix(name) {
         return format!("{prefix}{name}");
     }
     let hash = blake3::hash(name.as_bytes()).to_hex();
-    let kept: String =
-        name.chars().map(|letter| if legal(letter) { letter } else { '-' }).take(room.saturating_sub(13)).collect();
-    let cut = format!("{kept}-{}", &hash[..12]);
-    match kept.rsplit_once('-') {
+    let sanitized: String =
+        name.chars().map(|letter| if legal(letter) { letter } else { '-' }).take(bytes_max.saturating_sub(13)).collect();
+    let hashed = format!("{sanitized}-{}", &hash[..12]);
+    match sanitized.rsplit_once('-') {
         // With the hash behind it the name would look like a UUID. Such names are not cut, so somebody else could have just this one.
-        Some((start, end)) if !ends_like_a_cut_name(&cut) => format!("{prefix}{start}.{end}-{}", &hash[..12]),
-        _ => prefix.to_owned() + &cut,
+        Some((start, end)) if !has_hash_suffix(&hashed) => format!("{prefix}{start}.{end}-{}", &hash[..12]),
+        _ => prefix.to_owned() + &hashed,
     }
 }
 
 /// Whether a name looks like one that was cut, so that somebody could choose it to be taken for another. A UUID ends in the same way, but is
 /// accepted as it is.
-fn ends_like_a_cut_name(name: &str) -> bool {
+fn has_hash_suffix(name: &str) -> bool {
     let is_hex = |text: &str, digits| text.len() == digits && text.bytes().all(|byte| b"0123456789abcdef".contains(&byte));
     let mut parts = name.rsplit('-');
     let ends_in_hash = parts.next().is_some_and(|last| is_hex(last, 12));

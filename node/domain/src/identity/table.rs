@@ -15,10 +15,10 @@ pub(super) mod row {
     pub(in crate::identity) const WRAPPED: u8 = 35;
     pub(in crate::identity) const CERT_ROLE: u8 = 36;
     pub(in crate::identity) const ISSUER: u8 = 37;
-    pub(in crate::identity) const WRAPPED_OF: u8 = 38;
-    pub(in crate::identity) const SECRET_ID_TERMS: u8 = 39;
-    pub(in crate::identity) const KEPT: u8 = 40;
-    pub(in crate::identity) const NOTE: u8 = 41;
+    pub(in crate::identity) const WRAP_SOURCE: u8 = 38;
+    pub(in crate::identity) const SECRET_ID_OPTIONS: u8 = 39;
+    pub(in crate::identity) const CUBBYHOLE: u8 = 40;
+    pub(in crate::identity) const TOKEN_ATTRIBUTES: u8 = 41;
     pub(in crate::identity) const GROUPS_CLAIM: u8 = 45;
 }
 
@@ -47,7 +47,7 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
     }
 
     /// The rows from this key on.
-    pub(super) fn from<'a>(&'a self, key: &K) -> impl Iterator<Item = &'a Arc<V>> + use<'a, K, V> {
+    pub(super) fn values_from<'a>(&'a self, key: &K) -> impl Iterator<Item = &'a Arc<V>> + use<'a, K, V> {
         self.rows.range(key.clone()..).map(|(_, row)| row)
     }
 
@@ -60,7 +60,7 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
     }
 
     /// Takes in a row that the digest knows already.
-    pub(super) fn take(&mut self, key: K, value: Arc<V>) {
+    pub(super) fn load_row(&mut self, key: K, value: Arc<V>) {
         self.rows.insert(key, value);
     }
 
@@ -97,7 +97,7 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
     }
 
     /// Takes a row away, where there is one.
-    pub(super) fn forget(&mut self, key: &K, digest: &mut Digest) {
+    pub(super) fn remove_if_present(&mut self, key: &K, digest: &mut Digest) {
         if let Some(old) = self.rows.get(key).cloned() {
             self.rows.remove(key);
             digest.subtract(self.kind, &*old);

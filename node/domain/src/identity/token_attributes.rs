@@ -2,13 +2,13 @@
 
 use crate::ids::{Accessor, PrincipalName};
 use crate::limits;
-use crate::token::TokenWish;
+use crate::token::TokenSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A note on a token. It ends with the token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokenNote {
+pub struct TokenAttributes {
     /// Which token.
     pub token: Accessor,
     /// The name by which the token belongs to an entity, if it does: see [`token_principal`](super::token_principal).
@@ -26,22 +26,22 @@ pub struct TokenNote {
 
 /// A token with a note that somebody asks for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotedWish {
+pub struct VaultTokenSpec {
     /// The token.
-    pub wish: TokenWish,
+    pub spec: TokenSpec,
     /// What is said of it.
-    pub note: TokenNote,
+    pub note: TokenAttributes,
 }
 
-impl TokenNote {
+impl TokenAttributes {
     /// A reserved name in `metadata`, which clients do not see: `true` or `false`. The stored terms of a token cannot tell a period from a TTL.
     pub const PERIODIC: &str = "holdfast:periodic";
 
     /// A note that says nothing yet.
     #[must_use]
-    pub fn new(token: Accessor) -> TokenNote {
-        let (metadata, makers) = (BTreeMap::new(), Vec::new());
-        TokenNote { token, holder: None, is_bare: false, is_batch: false, metadata, makers }
+    pub fn new(token: Accessor) -> TokenAttributes {
+        let (metadata, creators) = (BTreeMap::new(), Vec::new());
+        TokenAttributes { token, holder: None, is_bare: false, is_batch: false, metadata, makers: creators }
     }
 
     pub(super) fn varying_bytes(&self) -> usize {

@@ -1,7 +1,7 @@
 //! What can be asked about keys.
 
 use super::event::Rewrap;
-use super::state::SealAbout;
+use super::state::SealMetadata;
 use crate::ids::{Accessor, EnvironmentId, EnvironmentName, TokenHash};
 use crate::operation::Operation;
 use bytes::Bytes;
@@ -58,11 +58,11 @@ pub enum KeysCommand {
 /// What the cluster asks of itself: the leader's managers, without a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum KeysUpkeep {
+pub enum KeysSystemCommand {
     /// Every member holds this version of the root key, and all that the state has wrapped is wrapped by it here.
     RotateRoot {
         version: u32,
-        wrapped: WrappedRoots,
+        wrapped: WrappedKeys,
     },
     /// The same values under the newest key of their environment.
     Rewrap {
@@ -73,7 +73,7 @@ pub enum KeysUpkeep {
         environment: EnvironmentName,
         version: u32,
     },
-    SealChanged(SealAbout),
+    SealChanged(SealMetadata),
     /// A node says that it was unsealed, as soon as it can.
     NodeUnsealed {
         node: u64,
@@ -94,14 +94,14 @@ pub enum KeysUpkeep {
 
 /// Everything that the root key wraps, in the order of the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WrappedRoots {
+pub struct WrappedKeys {
     /// Each environment with all versions of its key.
     pub environments: Vec<(EnvironmentName, Vec<(u32, Bytes)>)>,
     /// All versions of the system's key.
     pub system: Vec<(u32, Bytes)>,
 }
 
-impl WrappedRoots {
+impl WrappedKeys {
     /// Bytes of all wrapped keys, with their names and numbers.
     #[must_use]
     pub fn bytes(&self) -> usize {
@@ -112,16 +112,16 @@ impl WrappedRoots {
 
 /// What a cluster is founded with besides environments and a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundingKeys {
+pub struct BootstrapKeys {
     /// The first key for what the system itself keeps sealed, wrapped by the root key.
     pub system_key: Bytes,
     /// What holds the root key.
-    pub seal: SealAbout,
+    pub seal: SealMetadata,
 }
 
 /// What the caller is told beyond that it is done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum KeysAnswer {
+pub enum KeysReply {
     /// The version of a key that counts from now on.
     Version(u32),
 }
@@ -130,14 +130,14 @@ impl KeysCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
-        let of = |operation, environment: &EnvironmentName| (operation, environment.to_string(), String::new());
+        let fields = |operation, environment: &EnvironmentName| (operation, environment.to_string(), String::new());
         match self {
-            KeysCommand::RotateEnvironment { environment, .. } => of(Operation::KeyRotate, environment),
+            KeysCommand::RotateEnvironment { environment, .. } => fields(Operation::KeyRotate, environment),
             KeysCommand::RotateSystem { .. } => (Operation::KeyRotateSystem, String::new(), String::new()),
-            KeysCommand::SealEnvironment { environment } => of(Operation::EnvironmentSeal, environment),
-            KeysCommand::UnsealEnvironment { environment } => of(Operation::EnvironmentUnseal, environment),
-            KeysCommand::DeleteEnvironment { environment } => of(Operation::EnvironmentDelete, environment),
-            KeysCommand::RecreateEnvironment { environment, .. } => of(Operation::EnvironmentCreate, environment),
+            KeysCommand::SealEnvironment { environment } => fields(Operation::EnvironmentSeal, environment),
+            KeysCommand::UnsealEnvironment { environment } => fields(Operation::EnvironmentUnseal, environment),
+            KeysCommand::DeleteEnvironment { environment } => fields(Operation::EnvironmentDelete, environment),
+            KeysCommand::RecreateEnvironment { environment, .. } => fields(Operation::EnvironmentCreate, environment),
             KeysCommand::SealNode { node } => (Operation::SealSeal, String::new(), format!("node-{node}")),
             KeysCommand::Ask { operation, subject } | KeysCommand::AskAsRoot { operation, subject } => {
                 (*operation, String::new(), subject.clone())
@@ -146,22 +146,26 @@ impl KeysCommand {
     }
 }
 
-impl KeysUpkeep {
+impl KeysSystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
-        let of =
+        let fields =
             |operation, environment: &EnvironmentName, version: &u32| (operation, environment.to_string(), format!("k{version}"));
         match self {
-            KeysUpkeep::RotateRoot { version, .. } => (Operation::KeyRotateRoot, String::new(), format!("k{version}")),
-            KeysUpkeep::Rewrap { environment, items } => {
-                of(Operation::KeyRewrap, environment, &items.first().map_or(0, |item| item.sealed.seal.key_version))
+            KeysSystemCommand::RotateRoot { version, .. } => (Operation::KeyRotateRoot, String::new(), format!("k{version}")),
+            KeysSystemCommand::Rewrap { environment, items } => {
+                fields(Operation::KeyRewrap, environment, &items.first().map_or(0, |item| item.sealed.seal.key_version))
             }
-            KeysUpkeep::RetireEnvironmentKey { environment, version } => of(Operation::KeyRetire, environment, version),
-            KeysUpkeep::SealChanged(seal) => (Operation::SealRekey, String::new(), seal.kind.clone()),
-            KeysUpkeep::NodeUnsealed { node, .. } => (Operation::SealUnseal, String::new(), format!("node-{node}")),
-            KeysUpkeep::MintRoot { token, .. } => (Operation::RootMint, String::new(), Accessor::of(token).to_string()),
-            KeysUpkeep::NodeSealedAlone { node, .. } => (Operation::SealSeal, String::new(), format!("node-{node}")),
+            KeysSystemCommand::RetireEnvironmentKey { environment, version } => {
+                fields(Operation::KeyRetire, environment, version)
+            }
+            KeysSystemCommand::SealChanged(seal) => (Operation::SealRekey, String::new(), seal.kind.clone()),
+            KeysSystemCommand::NodeUnsealed { node, .. } => (Operation::SealUnseal, String::new(), format!("node-{node}")),
+            KeysSystemCommand::MintRoot { token, .. } => {
+                (Operation::RootMint, String::new(), Accessor::from_hash(token).to_string())
+            }
+            KeysSystemCommand::NodeSealedAlone { node, .. } => (Operation::SealSeal, String::new(), format!("node-{node}")),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! What happened to keys.
 
-use super::command::WrappedRoots;
-use super::state::SealAbout;
+use super::command::WrappedKeys;
+use super::state::SealMetadata;
 use crate::ids::{Accessor, EnvironmentName, SecretId, SecretPath};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -44,11 +44,11 @@ pub enum KeysEvent {
     /// Every member holds this version of the root key, and everything is wrapped by it from now on.
     RootRotated {
         version: u32,
-        wrapped: WrappedRoots,
+        wrapped: WrappedKeys,
         keys_digest: [u8; 32],
     },
     SealChanged {
-        seal: SealAbout,
+        seal: SealMetadata,
     },
     NodeUnsealed {
         subject: String,
@@ -59,7 +59,7 @@ pub enum KeysEvent {
     },
     /// What the cluster was founded under.
     SealInitialized {
-        seal: SealAbout,
+        seal: SealMetadata,
     },
     /// It happened before, by this token and at this time of the node's own clock, when no quorum could record it.
     NodeSealedAlone {
@@ -92,7 +92,7 @@ pub struct Rewrap {
 
 /// Stands for wrapped keys in the journal.
 #[must_use]
-pub fn digest_of(wrapped: &WrappedRoots) -> [u8; 32] {
+pub fn wrapped_keys_digest(wrapped: &WrappedKeys) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new_derive_key("holdfast/v1/wrapped-roots");
     hasher.update(&proto_record::codec::encode(proto_record::codec::Kind::Row, wrapped));
     *hasher.finalize().as_bytes()
@@ -170,7 +170,7 @@ impl KeysEvent {
                 Some(KeysEvent::Rewrapped { environment: environment.clone(), items })
             }
             KeysEvent::RootRotated { version, keys_digest, .. } => {
-                let wrapped = WrappedRoots::default();
+                let wrapped = WrappedKeys::default();
                 Some(KeysEvent::RootRotated { version: *version, wrapped, keys_digest: *keys_digest })
             }
             _ => None,
@@ -179,29 +179,31 @@ impl KeysEvent {
 
     /// Environment, subject, secret and version as a record shows them. The version of a key stands where that of a secret does.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
             KeysEvent::EnvironmentKeyAdded { environment, version, .. }
             | KeysEvent::EnvironmentKeyRetired { environment, version } => {
-                What { environment: environment.as_str(), version: u64::from(*version), ..What::system("") }
+                AuditTarget { environment: environment.as_str(), version: u64::from(*version), ..AuditTarget::system("") }
             }
             KeysEvent::Rewrapped { environment, items } => {
                 let version = items.first().map_or(0, |item| u64::from(item.sealed.seal.key_version));
-                What { environment: environment.as_str(), version, ..What::system("") }
+                AuditTarget { environment: environment.as_str(), version, ..AuditTarget::system("") }
             }
             KeysEvent::EnvironmentSealed { environment }
             | KeysEvent::EnvironmentUnsealed { environment }
-            | KeysEvent::EnvironmentDeleted { environment } => What { environment: environment.as_str(), ..What::system("") },
+            | KeysEvent::EnvironmentDeleted { environment } => {
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system("") }
+            }
             KeysEvent::SystemKeyAdded { version, .. } | KeysEvent::RootRotated { version, .. } => {
-                What { version: u64::from(*version), ..What::system("") }
+                AuditTarget { version: u64::from(*version), ..AuditTarget::system("") }
             }
             KeysEvent::SealChanged { seal } | KeysEvent::SealInitialized { seal } => {
-                What { version: seal.generation, ..What::system(&seal.kind) }
+                AuditTarget { version: seal.generation, ..AuditTarget::system(&seal.kind) }
             }
             KeysEvent::NodeUnsealed { subject, .. }
             | KeysEvent::NodeSealed { subject }
             | KeysEvent::NodeSealedAlone { subject, .. }
-            | KeysEvent::RootMinted { subject } => What::system(subject),
+            | KeysEvent::RootMinted { subject } => AuditTarget::system(subject),
         }
     }
 }

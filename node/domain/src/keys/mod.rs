@@ -6,8 +6,8 @@ mod event;
 mod state;
 mod uses;
 
-pub use command::{FoundingKeys, KeysAnswer, KeysCommand, KeysUpkeep, WrappedRoots};
-pub use event::{KeysEvent, Rewrap, digest_of};
-pub use state::{EnvironmentSeal, KeysPiece, KeysState, SealAbout};
+pub use command::{BootstrapKeys, KeysCommand, KeysReply, KeysSystemCommand, WrappedKeys};
+pub use event::{KeysEvent, Rewrap, wrapped_keys_digest};
+pub use state::{EnvironmentSeal, KeysRow, KeysState, SealMetadata};
 pub(crate) use state::{FIRST_ROOT, row};
 pub(crate) use uses::tally;

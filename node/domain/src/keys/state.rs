@@ -29,7 +29,7 @@ pub struct KeysState {
     /// Wrapped by the root key.
     pub(crate) system: OrdMap<u32, Bytes>,
     pub(crate) sealed: OrdMap<EnvironmentName, EnvironmentSeal>,
-    pub(crate) seal: Option<SealAbout>,
+    pub(crate) seal: Option<SealMetadata>,
     /// When a version of an environment's key was added, for all but the first.
     pub(crate) added: OrdMap<(EnvironmentName, u32), Stamp>,
     /// The newest key version of each deleted environment, and when it was deleted.
@@ -49,7 +49,7 @@ pub struct EnvironmentSeal {
 
 /// What holds the root key: no part of the seal itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SealAbout {
+pub struct SealMetadata {
     /// `key-file`, `passphrase`, `shamir` …
     pub kind: String,
     /// How many shares there are; 0 where there are none.
@@ -65,11 +65,11 @@ pub struct SealAbout {
 /// One piece of it in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum KeysPiece {
+pub enum KeysRow {
     Root(u32),
     System(u32, Bytes),
     Sealed(EnvironmentName, EnvironmentSeal),
-    Seal(SealAbout),
+    Seal(SealMetadata),
     Added(EnvironmentName, u32, Stamp),
     Deleted(EnvironmentName, u32, Stamp),
 }
@@ -108,19 +108,19 @@ impl KeysState {
 
     /// What holds the root key, as the journal last had it.
     #[must_use]
-    pub fn seal(&self) -> Option<&SealAbout> {
+    pub fn seal(&self) -> Option<&SealMetadata> {
         self.seal.as_ref()
     }
 
     /// How many values of an environment have data keys that this version of its key wraps.
     #[must_use]
     pub fn uses(&self, environment: &EnvironmentName, version: u32) -> u64 {
-        self.uses.of(environment, version)
+        self.uses.count(environment, version)
     }
 
     /// When a version of an environment's key was added; `None` for the first.
     #[must_use]
-    pub fn added(&self, environment: &EnvironmentName, version: u32) -> Option<Stamp> {
+    pub fn added_at(&self, environment: &EnvironmentName, version: u32) -> Option<Stamp> {
         self.added.get(&(environment.clone(), version)).copied()
     }
 
@@ -134,7 +134,7 @@ impl KeysState {
     ///
     /// # Errors
     /// When it is; the refusal says what to do.
-    pub fn check_open(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
+    pub fn check_unsealed(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
         if self.sealed.is_empty() || !self.sealed.contains_key(environment) {
             return Ok(());
         }
@@ -143,39 +143,39 @@ impl KeysState {
     }
 
     /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = KeysPiece> + '_ {
-        let root = (self.root != FIRST_ROOT).then_some(KeysPiece::Root(self.root));
-        let system = self.system.iter().map(|(version, wrapped)| KeysPiece::System(*version, wrapped.clone()));
-        let sealed = self.sealed.iter().map(|(name, seal)| KeysPiece::Sealed(name.clone(), seal.clone()));
-        let added = self.added.iter().map(|((name, version), stamp)| KeysPiece::Added(name.clone(), *version, *stamp));
-        let deleted = self.deleted.iter().map(|(name, (version, stamp))| KeysPiece::Deleted(name.clone(), *version, *stamp));
-        root.into_iter().chain(system).chain(sealed).chain(self.seal.clone().map(KeysPiece::Seal)).chain(added).chain(deleted)
+    pub(crate) fn rows(&self) -> impl Iterator<Item = KeysRow> + '_ {
+        let root = (self.root != FIRST_ROOT).then_some(KeysRow::Root(self.root));
+        let system = self.system.iter().map(|(version, wrapped)| KeysRow::System(*version, wrapped.clone()));
+        let sealed = self.sealed.iter().map(|(name, seal)| KeysRow::Sealed(name.clone(), seal.clone()));
+        let added = self.added.iter().map(|((name, version), stamp)| KeysRow::Added(name.clone(), *version, *stamp));
+        let deleted = self.deleted.iter().map(|(name, (version, stamp))| KeysRow::Deleted(name.clone(), *version, *stamp));
+        root.into_iter().chain(system).chain(sealed).chain(self.seal.clone().map(KeysRow::Seal)).chain(added).chain(deleted)
     }
 
     /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: KeysPiece) {
-        match piece {
-            KeysPiece::Root(version) => self.root = version,
-            KeysPiece::System(version, wrapped) => drop(self.system.insert(version, wrapped)),
-            KeysPiece::Sealed(name, seal) => drop(self.sealed.insert(name, seal)),
-            KeysPiece::Deleted(name, version, stamp) => drop(self.deleted.insert(name, (version, stamp))),
-            KeysPiece::Seal(seal) => self.seal = Some(seal),
-            KeysPiece::Added(name, version, stamp) => drop(self.added.insert((name, version), stamp)),
+    pub(crate) fn load_row(&mut self, row: KeysRow) {
+        match row {
+            KeysRow::Root(version) => self.root = version,
+            KeysRow::System(version, wrapped) => drop(self.system.insert(version, wrapped)),
+            KeysRow::Sealed(name, seal) => drop(self.sealed.insert(name, seal)),
+            KeysRow::Deleted(name, version, stamp) => drop(self.deleted.insert(name, (version, stamp))),
+            KeysRow::Seal(seal) => self.seal = Some(seal),
+            KeysRow::Added(name, version, stamp) => drop(self.added.insert((name, version), stamp)),
         }
     }
 
     /// Adds all rows to a digest that is computed anew.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
-        for piece in self.pieces() {
-            let kind = match &piece {
-                KeysPiece::Root(_) => row::ROOT,
-                KeysPiece::System(..) => row::SYSTEM,
-                KeysPiece::Sealed(..) => row::SEALED,
-                KeysPiece::Seal(_) => row::SEAL,
-                KeysPiece::Added(..) => row::ADDED,
-                KeysPiece::Deleted(..) => row::DELETED,
+        for row in self.rows() {
+            let kind = match &row {
+                KeysRow::Root(_) => row::ROOT,
+                KeysRow::System(..) => row::SYSTEM,
+                KeysRow::Sealed(..) => row::SEALED,
+                KeysRow::Seal(_) => row::SEAL,
+                KeysRow::Added(..) => row::ADDED,
+                KeysRow::Deleted(..) => row::DELETED,
             };
-            digest.add(kind, &piece);
+            digest.add(kind, &row);
         }
     }
 }

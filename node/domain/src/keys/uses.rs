@@ -27,12 +27,12 @@ pub(crate) fn tally(secret: &Secret) -> Tally {
 }
 
 impl KeyUses {
-    pub(crate) fn of(&self, environment: &EnvironmentName, version: u32) -> u64 {
+    pub(crate) fn count(&self, environment: &EnvironmentName, version: u32) -> u64 {
         self.counts.get(&(environment.clone(), version)).copied().unwrap_or(0)
     }
 
     /// A secret used `before`, and uses `after`.
-    pub(crate) fn shift(&mut self, environment: &EnvironmentName, before: &Tally, after: &Tally) {
+    pub(crate) fn update(&mut self, environment: &EnvironmentName, before: &Tally, after: &Tally) {
         if before == after {
             return;
         }
@@ -41,7 +41,7 @@ impl KeyUses {
         }
         for (version, count) in before {
             let key = (environment.clone(), *version);
-            let left = self.of(environment, *version).saturating_sub(*count);
+            let left = self.count(environment, *version).saturating_sub(*count);
             if left == 0 {
                 self.counts.remove(&key)
             } else {

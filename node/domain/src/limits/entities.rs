@@ -17,8 +17,8 @@ pub const ENTITY_PAGE_MAX: usize = 1_000;
 /// Most entries changed at once.
 pub const ENTITY_CHANGES_MAX: usize = 1_024;
 /// A CI identity is idle after this long without a login, in milliseconds: longer than the pause of a monthly job.
-pub const IDENTITY_IDLE_MS: u64 = 35 * LOGIN_NOTED_MS;
+pub const IDENTITY_IDLE_MS: u64 = 35 * LOGIN_RECORD_INTERVAL_MS;
 /// How often its alias records a login, in milliseconds: once a day.
-pub const LOGIN_NOTED_MS: u64 = 24 * 60 * 60 * 1000;
+pub const LOGIN_RECORD_INTERVAL_MS: u64 = 24 * 60 * 60 * 1000;
 
 const _: () = assert!(GROUP_MEMBERS_MAX * 32 < TRANSACTION_BYTES_MAX, "a group is written by one decision");

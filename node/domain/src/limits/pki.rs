@@ -23,13 +23,13 @@ pub const SERIAL_BYTES_MAX: usize = 21 * 3 - 1;
 /// Longest time that a certificate is valid, in milliseconds: 50 years.
 pub const CERTIFICATE_MS_MAX: u64 = 50 * 365 * 24 * 60 * 60 * 1000;
 /// How long it may take from the moment by which a certificate begins to its record, in milliseconds.
-pub const PKI_MAKING_MS_MAX: u64 = 60 * 1000;
+pub const PKI_ISSUE_MS_MAX: u64 = 60 * 1000;
 /// Shortest and longest time that a list of revoked certificates is good, in milliseconds: a minute and a year.
 pub const CRL_MS_MIN: u64 = 60 * 1000;
 /// See [`CRL_MS_MIN`].
 pub const CRL_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
 /// How long certificates are kept after their end, in milliseconds: a week.
-pub const PKI_KEPT_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+pub const PKI_RETENTION_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 /// Most certificates that one record takes away.
 pub const PKI_TIDIED_MAX: usize = 10_000;
 

@@ -9,7 +9,7 @@ pub const TRANSIT_VERSIONS_MAX: usize = 1_000;
 /// Highest version that a key comes back with: it can go on from there.
 pub const TRANSIT_VERSION_MAX: u32 = 1 << 30;
 /// Most texts that one request has encrypted, decrypted or signed.
-pub const TRANSIT_TEXTS_MAX: usize = 10_000;
+pub const TRANSIT_BATCH_MAX: usize = 10_000;
 /// Largest version of a key, sealed, in bytes: one of RSA with 4096 bits takes 3300.
 pub const TRANSIT_VERSION_BYTES_MAX: usize = 4 << 10;
 /// Longest name of a key, in bytes: what is done with it stands beside it in a path.

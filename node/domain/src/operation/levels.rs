@@ -23,13 +23,13 @@ pub const ENTITIES_LEVEL: u32 = 5;
 pub const EMERGENCIES_LEVEL: u32 = 5;
 /// From this feature level on, a rotation that somebody has cancelled waits until its schedule comes round again. And what is wanted while a rotation
 /// is given up is another one, which follows it.
-pub const KEEPING_LEVEL: u32 = 6;
+pub const ROTATION_CANCEL_LEVEL: u32 = 6;
 /// From this feature level on, a generated value can be rotated without a schedule.
 pub const GENERATORS_LEVEL: u32 = 7;
 /// The feature level of Slack and PagerDuty sinks, and of routing alerts by kind.
 pub const SINK_ROUTING_LEVEL: u32 = 7;
 /// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
-pub const DIRECTORIES_LEVEL: u32 = 6;
+pub const LDAP_LEVEL: u32 = 6;
 /// From this feature level on, the journal does not record role ids.
 pub const ROLE_IDS_LEVEL: u32 = 7;
 /// The feature level of operations 412 to 619: break-glass, pipelines, other stores, proofs, protection and posture.
@@ -45,7 +45,7 @@ pub const STANDBY_LEVEL: u32 = 11;
 /// From this feature level on, a login through an identity provider records what that stated, and is tied to its entity in one decision.
 pub const PEOPLE_LEVEL: u32 = 12;
 /// From this feature level on, a rotation target can issue the new value.
-pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
+pub const ISSUED_KEYS_LEVEL: u32 = PEOPLE_LEVEL;
 /// From this feature level on, environments can be deleted, and a new TTL never applies to existing versions.
 pub const LIFECYCLE_LEVEL: u32 = 13;
 /// From this feature level on, the state keeps exposures, and backup locations have an owner.
@@ -68,7 +68,7 @@ pub const NEWEST_LEVEL: u32 = 18;
 impl Operation {
     /// Whether it is a look at the journal.
     #[must_use]
-    pub fn is_of_journal(self) -> bool {
+    pub fn is_journal_query(self) -> bool {
         self.has(Flag::OfJournal)
     }
 
@@ -80,13 +80,13 @@ impl Operation {
 
     /// Whether a node is asked to make, list or delete snapshots.
     #[must_use]
-    pub fn is_of_snapshots(self) -> bool {
+    pub fn is_snapshot_request(self) -> bool {
         self.has(Flag::OfSnapshots)
     }
 
     /// Whether it looks at the cluster or changes its members.
     #[must_use]
-    pub fn is_of_cluster(self) -> bool {
+    pub fn is_cluster_request(self) -> bool {
         self.has(Flag::OfCluster)
     }
 }
@@ -121,7 +121,7 @@ impl Operation {
 
     /// What a record calls it that a cluster of this level has to read: something older that comes close.
     #[must_use]
-    pub fn as_known_at(self, level: u32) -> Operation {
+    pub fn for_level(self, level: u32) -> Operation {
         match self as u16 {
             _ if level >= self.level() => self,
             142..=145 => Operation::TokenLookupSelf,
@@ -134,18 +134,18 @@ impl Operation {
 
     /// Whether it is asked about all that is below its subject, a prefix: the right to anything there is enough.
     #[must_use]
-    pub fn is_asked_below(self) -> bool {
+    pub fn has_prefix_subject(self) -> bool {
         self.has(Flag::Below)
     }
 
     /// Whether whoever did it is shown what it changed as it stands now.
-    pub(crate) fn answers_with_what_stands(self) -> bool {
+    pub(crate) fn returns_current_state(self) -> bool {
         self.has(Flag::Shown)
     }
 
     /// Whether it looks at keys, or begins what nodes then do among themselves.
     #[must_use]
-    pub fn is_of_keys(self) -> bool {
+    pub fn is_key_request(self) -> bool {
         self.has(Flag::OfKeys)
     }
 }

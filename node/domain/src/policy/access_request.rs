@@ -8,9 +8,9 @@ use std::fmt;
 
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Question {
+pub struct AccessRequest {
     /// Who would do it.
-    pub whom: Whom,
+    pub whom: TestedCaller,
     /// What.
     pub capability: Capability,
     /// Where; `None` for the system.
@@ -29,7 +29,7 @@ pub struct Question {
 
 /// Who would do it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Whom {
+pub enum TestedCaller {
     /// Whoever asks, with the token shown.
     Oneself,
     /// Each live token of this principal.
@@ -46,13 +46,13 @@ pub enum Whom {
 }
 
 /// As the journal names it.
-impl fmt::Display for Whom {
+impl fmt::Display for TestedCaller {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Whom::Oneself => formatter.write_str("oneself"),
-            Whom::Principal(principal) => write!(formatter, "{principal}"),
-            Whom::Token(accessor) => write!(formatter, "token {accessor}"),
-            Whom::Holder { policies, roles } => {
+            TestedCaller::Oneself => formatter.write_str("oneself"),
+            TestedCaller::Principal(principal) => write!(formatter, "{principal}"),
+            TestedCaller::Token(accessor) => write!(formatter, "token {accessor}"),
+            TestedCaller::Holder { policies, roles } => {
                 let names = policies.iter().map(PolicyName::as_str).chain(roles.iter().map(RoleName::as_str));
                 write!(formatter, "holder of {}", names.collect::<Vec<_>>().join(","))
             }

@@ -76,7 +76,7 @@ impl Capability {
     }
 
     /// The capability as the only one of a list.
-    pub(crate) fn alone(self) -> &'static [Capability] {
+    pub(crate) fn singleton(self) -> &'static [Capability] {
         let at = Capability::LIST.iter().position(|known| *known == self);
         at.map_or(&[], |at| &Capability::LIST[at..=at])
     }
@@ -138,13 +138,13 @@ impl Capabilities {
 
     /// Whether some capability is in both sets.
     #[must_use]
-    pub fn meets(self, other: Capabilities) -> bool {
+    pub fn intersects(self, other: Capabilities) -> bool {
         self.0 & other.0 != 0
     }
 
     /// What is in either set.
     #[must_use]
-    pub fn with(self, other: Capabilities) -> Capabilities {
+    pub fn union(self, other: Capabilities) -> Capabilities {
         Capabilities(self.0 | other.0)
     }
 

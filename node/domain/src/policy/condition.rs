@@ -28,7 +28,7 @@ pub struct Conditions {
 
 /// What conditions are judged on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Circumstances {
+pub struct ConditionContext {
     /// Where the request came from, where that is known.
     pub address: Option<IpAddr>,
     /// The leader's stamp.
@@ -43,7 +43,7 @@ pub struct Circumstances {
 
 /// The first condition of a rule that does not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unmet {
+pub enum UnmetCondition {
     /// The address is known and outside.
     Address(IpAddr),
     /// The address is not known: an allowing rule does not count.
@@ -73,25 +73,25 @@ impl Conditions {
     /// Where the caller's address is not known, an address condition holds for a rule that denies and does not hold for one that
     /// allows: doubt never gives anything away.
     #[must_use]
-    pub fn unmet(&self, deny: bool, at: &Circumstances) -> Option<Unmet> {
+    pub fn unmet(&self, deny: bool, context: &ConditionContext) -> Option<UnmetCondition> {
         if !self.addresses.is_empty() {
-            match at.address {
-                None if !deny => return Some(Unmet::AddressUnknown),
+            match context.address {
+                None if !deny => return Some(UnmetCondition::AddressUnknown),
                 Some(address) if !self.addresses.iter().any(|network| network.contains(&address)) => {
-                    return Some(Unmet::Address(address));
+                    return Some(UnmetCondition::Address(address));
                 }
                 _ => {}
             }
         }
-        if let Some(hours) = self.hours.filter(|hours| !hours.hold_at(at.clock)) {
-            return Some(Unmet::Hours(hours, at.clock));
+        if let Some(hours) = self.hours.filter(|hours| !hours.contains(context.clock)) {
+            return Some(UnmetCondition::Hours(hours, context.clock));
         }
-        if self.mfa && !at.mfa {
-            return Some(Unmet::Mfa);
+        if self.mfa && !context.mfa {
+            return Some(UnmetCondition::Mfa);
         }
-        let age_ms = at.now.0.saturating_sub(at.token_created.0) / 1000;
-        let age_ms_max = self.token_age_ms_max.filter(|most| age_ms > *most)?;
-        Some(Unmet::TokenAge { age_ms, age_ms_max })
+        let age_ms = context.now.0.saturating_sub(context.token_created.0) / 1000;
+        let age_ms_max = self.token_age_ms_max.filter(|max| age_ms > *max)?;
+        Some(UnmetCondition::TokenAge { age_ms, age_ms_max })
     }
 
     /// Whether conditions that came from another node are ones that a door makes.
@@ -100,8 +100,8 @@ impl Conditions {
     /// When they are not; the error names the condition.
     pub fn check(&self) -> Result<(), Rejection> {
         if self.addresses.len() > limits::RULE_NETWORKS_MAX {
-            let (found, most) = (self.addresses.len(), limits::RULE_NETWORKS_MAX);
-            return Err(Rejection::invalid(format!("a rule can have at most {most} networks, not {found}")));
+            let (found, max) = (self.addresses.len(), limits::RULE_NETWORKS_MAX);
+            return Err(Rejection::invalid(format!("a rule can have at most {max} networks, not {found}")));
         }
         if self.token_age_ms_max == Some(0) {
             return Err(Rejection::invalid("a maximum token age of 0 matches no token: omit it, or give a larger one"));
@@ -128,19 +128,19 @@ impl fmt::Display for Conditions {
             parts.push(format!("address in {}", networks.join(" or ")));
         }
         parts.extend(self.hours.map(|hours| format!("hours {hours} UTC")));
-        parts.extend(self.token_age_ms_max.map(|most| format!("token at most {} s old", most.div_ceil(1000))));
+        parts.extend(self.token_age_ms_max.map(|max| format!("token at most {} s old", max.div_ceil(1000))));
         formatter.write_str(&parts.join(", "))
     }
 }
 
-impl fmt::Display for Unmet {
+impl fmt::Display for UnmetCondition {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Unmet::Address(address) => write!(formatter, "the address {address} is not in the rule's networks"),
-            Unmet::AddressUnknown => formatter.write_str("the address of the caller is not known"),
-            Unmet::Hours(hours, at) => write!(formatter, "{} is outside {hours} UTC", clock(*at)),
-            Unmet::Mfa => formatter.write_str("the login did not use a second factor"),
-            Unmet::TokenAge { age_ms, age_ms_max } => {
+            UnmetCondition::Address(address) => write!(formatter, "the address {address} is not in the rule's networks"),
+            UnmetCondition::AddressUnknown => formatter.write_str("the address of the caller is not known"),
+            UnmetCondition::Hours(hours, at) => write!(formatter, "{} is outside {hours} UTC", format_time(*at)),
+            UnmetCondition::Mfa => formatter.write_str("the login did not use a second factor"),
+            UnmetCondition::TokenAge { age_ms, age_ms_max } => {
                 write!(
                     formatter,
                     "the token is {} s old, and the rule allows at most {} s",
@@ -153,7 +153,7 @@ impl fmt::Display for Unmet {
 }
 
 /// Day and time, as hours are written.
-fn clock(time: ClockTime) -> String {
+fn format_time(time: ClockTime) -> String {
     let (day, minute) = day_and_minute(time);
     format!("{} {:02}:{:02}", DAYS[day], minute / 60, minute % 60)
 }
@@ -184,29 +184,33 @@ impl Hours {
     /// # Errors
     /// When the text is anything else; the error shows the form.
     pub fn parse(text: &str) -> Result<Hours, Rejection> {
-        let wrong = || {
+        let invalid = || {
             let quoted: String = text.chars().take(limits::QUOTE_BYTES_MAX / 4).collect();
             Rejection::invalid(format!(
                 "hours {quoted:?}: write days and times in UTC, such as mon-fri/08:00-18:00 or 22:00-06:00"
             ))
         };
         let (days, times) = text.split_once('/').map_or((None, text), |(days, times)| (Some(days), times));
-        let days = days.map_or(Some(EVERY_DAY), days_of).ok_or_else(wrong)?;
-        let (from, to) = times.split_once('-').ok_or_else(wrong)?;
-        let hours = Hours { days, from_minute: minute_of(from).ok_or_else(wrong)?, to_minute: minute_of(to).ok_or_else(wrong)? };
-        hours.check().map_err(|_| wrong())?;
+        let days = days.map_or(Some(EVERY_DAY), parse_days).ok_or_else(invalid)?;
+        let (from, to) = times.split_once('-').ok_or_else(invalid)?;
+        let hours = Hours {
+            days,
+            from_minute: parse_minute(from).ok_or_else(invalid)?,
+            to_minute: parse_minute(to).ok_or_else(invalid)?,
+        };
+        hours.check().map_err(|_| invalid())?;
         Ok(hours)
     }
 
     fn check(self) -> Result<(), Rejection> {
-        let fits =
+        let is_valid =
             self.days != 0 && self.days <= EVERY_DAY && self.from_minute < MINUTES_A_DAY && self.to_minute <= MINUTES_A_DAY;
-        if fits { Ok(()) } else { Err(Rejection::invalid("hours need at least one day, and times from 00:00 to 24:00")) }
+        if is_valid { Ok(()) } else { Err(Rejection::invalid("hours need at least one day, and times from 00:00 to 24:00")) }
     }
 
     /// Whether the window is open at this time. A window past midnight belongs to the day on which it starts.
     #[must_use]
-    pub fn hold_at(self, time: ClockTime) -> bool {
+    pub fn contains(self, time: ClockTime) -> bool {
         let (day, minute) = day_and_minute(time);
         let starts_on = |day: usize| self.days & (1 << day) != 0;
         if self.from_minute < self.to_minute {
@@ -216,7 +220,7 @@ impl Hours {
     }
 }
 
-fn days_of(text: &str) -> Option<u8> {
+fn parse_days(text: &str) -> Option<u8> {
     let number = |word: &str| DAYS.iter().position(|day| day.eq_ignore_ascii_case(word.trim()));
     let mut days = 0;
     for part in text.split(',') {
@@ -229,7 +233,7 @@ fn days_of(text: &str) -> Option<u8> {
     Some(days)
 }
 
-fn minute_of(text: &str) -> Option<u16> {
+fn parse_minute(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
     let number = |digits: &str| digits.parse::<u16>().ok().filter(|_| digits.len() == 2 && digits.is_ascii());
     let (hour, minute) = (number(hour)?, number(minute)?);

@@ -2,10 +2,10 @@
 
 use super::acl::index::RuleSet;
 use super::capability::{Capabilities, Capability};
-use super::condition::{Circumstances, Conditions};
+use super::condition::{ConditionContext, Conditions};
 use super::rule::{Policy, Rule};
-use super::tree::{Found, Number, Tree};
-use super::verdict::{Ground, Verdict};
+use super::tree::{Matches, RuleNumber, Tree};
+use super::verdict::{RuleRef, Verdict};
 use super::view::PolicyView;
 use crate::ids::EnvironmentName;
 use crate::limits;
@@ -36,22 +36,22 @@ pub struct Grants {
 #[derive(Debug, Default)]
 struct Trees {
     /// Rules for every environment and for the system.
-    every: Tree,
+    global: Tree,
     /// Rules for one.
-    one: BTreeMap<EnvironmentName, Tree>,
+    by_environment: BTreeMap<EnvironmentName, Tree>,
 }
 
 impl Grants {
     /// The rules of these policies.
     #[must_use]
-    pub fn of(policies: impl IntoIterator<Item = Arc<Policy>>) -> Grants {
+    pub fn compile(policies: impl IntoIterator<Item = Arc<Policy>>) -> Grants {
         let mut policies: Vec<Arc<Policy>> = policies.into_iter().collect();
         policies.sort_by(|one, other| one.name.cmp(&other.name));
         policies.dedup_by(|one, other| one.name == other.name);
-        let places =
+        let positions =
             policies.iter().zip(0_u32..).flat_map(|(policy, at)| (0_u32..).zip(&policy.rules).map(move |(rule, _)| (at, rule)));
-        let rules: Vec<(u32, u32)> = places.collect();
-        let trees = (rules.len() <= limits::COMPILED_RULES_MAX).then(|| Trees::of(&policies));
+        let rules: Vec<(u32, u32)> = positions.collect();
+        let trees = (rules.len() <= limits::COMPILED_RULES_MAX).then(|| Trees::build(&policies));
         let allows_something = policies.iter().flat_map(|policy| &policy.rules).any(|rule| !rule.deny);
         Grants {
             policies,
@@ -65,7 +65,7 @@ impl Grants {
     }
 
     /// As `of`, for policies of both languages.
-    pub(crate) fn of_views<'a>(policies: impl Iterator<Item = PolicyView<'a>>) -> Grants {
+    pub(crate) fn from_views<'a>(policies: impl Iterator<Item = PolicyView<'a>>) -> Grants {
         let (mut summaries, mut native) = (Vec::new(), Vec::new());
         for policy in policies {
             match policy {
@@ -75,7 +75,7 @@ impl Grants {
         }
         summaries.sort_by(|one, other| one.name.cmp(&other.name));
         summaries.dedup_by(|one, other| one.name == other.name);
-        Grants { summaries, ..Grants::of(native) }
+        Grants { summaries, ..Grants::compile(native) }
     }
 
     pub(crate) fn has_acl(&self) -> bool {
@@ -98,12 +98,12 @@ impl Grants {
             let mut all = BTreeMap::new();
             for rule in self.estimate().filter(|rule| !rule.deny) {
                 let allowed: &mut Capabilities = all.entry(rule.environment.clone()).or_default();
-                *allowed = allowed.with(rule.capabilities);
+                *allowed = allowed.union(rule.capabilities);
             }
             all
         });
-        let allowed = |place: Option<EnvironmentName>| estimated.get(&place).copied().unwrap_or_default();
-        allowed(None).with(allowed(Some(environment.clone())))
+        let allowed = |scope: Option<EnvironmentName>| estimated.get(&scope).copied().unwrap_or_default();
+        allowed(None).union(allowed(Some(environment.clone())))
     }
 
     pub(crate) fn allows_something(&self) -> bool {
@@ -128,31 +128,32 @@ impl Grants {
 
     /// Which rule decides about `capability` on `subject`; a system subject has no environment.
     #[must_use]
-    pub fn judge(
+    pub fn evaluate(
         &self,
         capability: Capability,
         environment: Option<&EnvironmentName>,
         subject: &str,
-        circumstances: &Circumstances,
+        context: &ConditionContext,
     ) -> Verdict {
-        self.judge_where((capability, environment, subject), |deny, conditions| conditions.unmet(deny, circumstances).is_none())
+        self.evaluate_with((capability, environment, subject), |deny, conditions| conditions.unmet(deny, context).is_none())
     }
 
     /// As `judge`. `counts` says whether a denying or an allowing rule with such conditions applies.
-    pub(crate) fn judge_where(
+    pub(crate) fn evaluate_with(
         &self,
         (capability, environment, subject): (Capability, Option<&EnvironmentName>, &str),
-        counts: impl Fn(bool, &Conditions) -> bool,
+        applies: impl Fn(bool, &Conditions) -> bool,
     ) -> Verdict {
-        let mut found = Found::default();
+        let mut found = Matches::default();
         match &self.trees {
-            Some(trees) => trees.about(environment).for_each(|tree| {
-                tree.fitting(subject, &mut |slot| slot.weigh(capability, &counts, &mut found));
+            Some(trees) => trees.for_environment(environment).for_each(|tree| {
+                tree.visit_matching(subject, &mut |slot| slot.evaluate(capability, &applies, &mut found));
             }),
             None => {
-                let about = |rule: &Rule| rule.is_about(capability, environment, subject) && counts(rule.deny, &rule.conditions);
-                found.denying = self.first(|rule| rule.deny && about(rule));
-                found.allowing = self.first(|rule| !rule.deny && about(rule));
+                let is_match =
+                    |rule: &Rule| rule.matches(capability, environment, subject) && applies(rule.deny, &rule.conditions);
+                found.deny = self.find_rule(|rule| rule.deny && is_match(rule));
+                found.allow = self.find_rule(|rule| !rule.deny && is_match(rule));
             }
         }
         self.verdict(found)
@@ -160,35 +161,35 @@ impl Grants {
 
     /// Which rule decides whether anything at all may be listed under `prefix`, whatever stands there.
     #[must_use]
-    pub fn judge_listing(&self, environment: &EnvironmentName, prefix: &str, circumstances: &Circumstances) -> Verdict {
-        self.judge_under(Capability::List, environment, prefix, circumstances)
+    pub fn evaluate_listing(&self, environment: &EnvironmentName, prefix: &str, context: &ConditionContext) -> Verdict {
+        self.evaluate_under(Capability::List, environment, prefix, context)
     }
 
     /// Which rule decides whether `capability` can be used on anything at all under `prefix`, whatever stands there.
     #[must_use]
-    pub fn judge_under(
+    pub fn evaluate_under(
         &self,
         capability: Capability,
         environment: &EnvironmentName,
         prefix: &str,
-        circumstances: &Circumstances,
+        context: &ConditionContext,
     ) -> Verdict {
-        let counts = |deny: bool, conditions: &Conditions| conditions.unmet(deny, circumstances).is_none();
+        let applies = |deny: bool, conditions: &Conditions| conditions.unmet(deny, context).is_none();
         let environment = Some(environment);
-        let mut found = Found::default();
+        let mut found = Matches::default();
         match &self.trees {
             Some(trees) => {
-                let mut covering = Found::default();
-                trees.about(environment).for_each(|tree| {
-                    tree.covering(prefix, &mut |slot| slot.weigh(capability, &counts, &mut covering));
+                let mut covering = Matches::default();
+                trees.for_environment(environment).for_each(|tree| {
+                    tree.visit_covering(prefix, &mut |slot| slot.evaluate(capability, &applies, &mut covering));
                 });
-                let allowing = |tree: &Tree| tree.allowing_under(prefix, capability, &|conditions| counts(false, conditions));
-                found = Found { denying: covering.denying, allowing: trees.about(environment).find_map(allowing) };
+                let allowing = |tree: &Tree| tree.find_allow_under(prefix, capability, &|conditions| applies(false, conditions));
+                found = Matches { deny: covering.deny, allow: trees.for_environment(environment).find_map(allowing) };
             }
             None => {
-                let about = |rule: &Rule| rule.is_of(capability, environment) && counts(rule.deny, &rule.conditions);
-                found.denying = self.first(|rule| rule.deny && about(rule) && rule.path.matches_all_under(prefix));
-                found.allowing = self.first(|rule| !rule.deny && about(rule) && rule.path.matches_some_under(prefix));
+                let is_match = |rule: &Rule| rule.matches_scope(capability, environment) && applies(rule.deny, &rule.conditions);
+                found.deny = self.find_rule(|rule| rule.deny && is_match(rule) && rule.path.matches_all_under(prefix));
+                found.allow = self.find_rule(|rule| !rule.deny && is_match(rule) && rule.path.matches_some_under(prefix));
             }
         }
         self.verdict(found)
@@ -196,20 +197,20 @@ impl Grants {
 
     /// Which rule decides whether `capability` can be used on all that could ever stand under `prefix`. Asked seldom: it looks at every rule.
     #[must_use]
-    pub fn judge_all_under(
+    pub fn evaluate_all_under(
         &self,
         capability: Capability,
         environment: &EnvironmentName,
         prefix: &str,
-        circumstances: &Circumstances,
+        context: &ConditionContext,
     ) -> Verdict {
-        let is_of = |rule: &Rule| rule.is_of(capability, Some(environment));
+        let in_scope = |rule: &Rule| rule.matches_scope(capability, Some(environment));
         let allows = |rule: &Rule| {
-            is_of(rule) && rule.path.matches_all_under(prefix) && rule.conditions.unmet(false, circumstances).is_none()
+            in_scope(rule) && rule.path.matches_all_under(prefix) && rule.conditions.unmet(false, context).is_none()
         };
-        self.verdict(Found {
-            denying: self.first(|rule| rule.deny && is_of(rule) && rule.path.matches_some_under(prefix)),
-            allowing: self.first(|rule| !rule.deny && allows(rule)),
+        self.verdict(Matches {
+            deny: self.find_rule(|rule| rule.deny && in_scope(rule) && rule.path.matches_some_under(prefix)),
+            allow: self.find_rule(|rule| !rule.deny && allows(rule)),
         })
     }
 
@@ -222,60 +223,61 @@ impl Grants {
     ) -> bool {
         let covers = |rule: &Rule| {
             if is_prefix {
-                rule.is_of(capability, Some(environment)) && rule.path.matches_all_under(subject)
+                rule.matches_scope(capability, Some(environment)) && rule.path.matches_all_under(subject)
             } else {
-                rule.is_about(capability, Some(environment), subject)
+                rule.matches(capability, Some(environment), subject)
             }
         };
         let has = |deny, is_conditional| {
-            self.first(|rule| rule.deny == deny && rule.conditions.is_empty() != is_conditional && covers(rule)).is_some()
+            self.find_rule(|rule| rule.deny == deny && rule.conditions.is_empty() != is_conditional && covers(rule)).is_some()
         };
         has(true, true) || (has(false, true) && !has(false, false))
     }
 
     /// For each conditional rule about `read` there, whether it applies now.
-    pub(crate) fn read_conditions_met(&self, environment: &EnvironmentName, circumstances: &Circumstances) -> Vec<bool> {
-        let rules = self.rules.iter().map(|place| self.rule(*place));
-        let conditional = rules.filter(|rule| !rule.conditions.is_empty() && rule.is_of(Capability::Read, Some(environment)));
-        conditional.map(|rule| rule.conditions.unmet(rule.deny, circumstances).is_none()).collect()
+    pub(crate) fn read_conditions_met(&self, environment: &EnvironmentName, context: &ConditionContext) -> Vec<bool> {
+        let rules = self.rules.iter().map(|position| self.rule(*position));
+        let conditional =
+            rules.filter(|rule| !rule.conditions.is_empty() && rule.matches_scope(Capability::Read, Some(environment)));
+        conditional.map(|rule| rule.conditions.unmet(rule.deny, context).is_none()).collect()
     }
 
     /// Whether there may be circumstances under which `capability` can be used on `to` and not on `from`. Asked seldom: it looks at every rule.
-    pub(crate) fn favours(&self, capability: Capability, environment: &EnvironmentName, to: &str, from: &str) -> bool {
-        let is_about = |rule: &Rule, subject: &str| rule.is_about(capability, Some(environment), subject);
-        let is_barred = |rule: &Rule| rule.deny && rule.conditions.is_empty() && is_about(rule, to);
-        let is_better = |rule: &Rule| is_about(rule, to) != rule.deny && is_about(rule, from) == rule.deny;
-        self.first(is_barred).is_none() && self.first(is_better).is_some()
+    pub(crate) fn may_gain_access(&self, capability: Capability, environment: &EnvironmentName, to: &str, from: &str) -> bool {
+        let matches = |rule: &Rule, subject: &str| rule.matches(capability, Some(environment), subject);
+        let is_denied = |rule: &Rule| rule.deny && rule.conditions.is_empty() && matches(rule, to);
+        let widens = |rule: &Rule| matches(rule, to) != rule.deny && matches(rule, from) == rule.deny;
+        self.find_rule(is_denied).is_none() && self.find_rule(widens).is_some()
     }
 
-    fn first(&self, fits: impl Fn(&Rule) -> bool) -> Option<Number> {
-        (0..).zip(&self.rules).find(|(_, place)| fits(self.rule(**place))).map(|(number, _)| number)
+    fn find_rule(&self, predicate: impl Fn(&Rule) -> bool) -> Option<RuleNumber> {
+        (0..).zip(&self.rules).find(|(_, position)| predicate(self.rule(**position))).map(|(number, _)| number)
     }
 
     fn rule(&self, (policy, rule): (u32, u32)) -> &Rule {
         &self.policies[policy as usize].rules[rule as usize]
     }
 
-    fn verdict(&self, found: Found) -> Verdict {
-        let ground = |number: Number| {
+    fn verdict(&self, found: Matches) -> Verdict {
+        let rule_ref = |number: RuleNumber| {
             let (policy, rule) = self.rules[number as usize];
-            Ground { policy: self.policies[policy as usize].clone(), at: rule as usize }
+            RuleRef { policy: self.policies[policy as usize].clone(), index: rule as usize }
         };
-        match (found.denying, found.allowing) {
-            (Some(number), _) => Verdict::Denied(ground(number)),
-            (None, Some(number)) => Verdict::Allowed(ground(number)),
+        match (found.deny, found.allow) {
+            (Some(number), _) => Verdict::Denied(rule_ref(number)),
+            (None, Some(number)) => Verdict::Allowed(rule_ref(number)),
             (None, None) => Verdict::NoRule,
         }
     }
 }
 
 impl Trees {
-    fn of(policies: &[Arc<Policy>]) -> Trees {
+    fn build(policies: &[Arc<Policy>]) -> Trees {
         let mut trees = Trees::default();
         for (number, rule) in (0..).zip(policies.iter().flat_map(|policy| &policy.rules)) {
             let tree = match &rule.environment {
-                None => &mut trees.every,
-                Some(name) => trees.one.entry(name.clone()).or_default(),
+                None => &mut trees.global,
+                Some(name) => trees.by_environment.entry(name.clone()).or_default(),
             };
             tree.insert(rule, number);
         }
@@ -283,7 +285,7 @@ impl Trees {
     }
 
     /// The trees whose rules are about this environment.
-    fn about(&self, environment: Option<&EnvironmentName>) -> impl Iterator<Item = &Tree> {
-        std::iter::once(&self.every).chain(environment.and_then(|name| self.one.get(name)))
+    fn for_environment(&self, environment: Option<&EnvironmentName>) -> impl Iterator<Item = &Tree> {
+        std::iter::once(&self.global).chain(environment.and_then(|name| self.by_environment.get(name)))
     }
 }

@@ -40,19 +40,19 @@ pub mod vault_settings;
 mod verdict;
 mod view;
 
-pub use access_request::{Question, Whom};
-pub(crate) use cache::Memo;
+pub use access_request::{AccessRequest, TestedCaller};
+pub(crate) use cache::GrantsCache;
 pub use capability::{Capabilities, Capability};
-pub use condition::{Circumstances, Conditions, Hours, Unmet};
-pub use explain::{Considered, Explanation};
+pub use condition::{ConditionContext, Conditions, Hours, UnmetCondition};
+pub use explain::{Explanation, MatchedRule};
 pub use grants::Grants;
 pub use pattern::PathPattern;
 pub use role::Role;
 pub use rule::{Policy, Rule};
-pub use verdict::{Asking, Ground, Verdict};
+pub use verdict::{AccessContext, RuleRef, Verdict};
 pub use view::{PolicyView, Summary};
 
 /// The policy that allows everything. It exists from the start and cannot be changed.
 pub const ROOT: &str = "root";
 /// The principal under which the audit log records what the cluster itself does, such as its initialization and rotations.
-pub const FOUNDER: &str = "holdfast";
+pub const SYSTEM_PRINCIPAL: &str = "holdfast";

@@ -1,6 +1,6 @@
 //! Which paths a rule is about.
 
-use crate::ids::{bad_unquoted, check_segment};
+use crate::ids::{bad_name_redacted, check_segment};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
@@ -22,24 +22,24 @@ impl PathPattern {
     /// # Errors
     /// When it has a `*` elsewhere than at its end, an empty segment, or is too long.
     pub fn parse(text: &str) -> Result<PathPattern, Rejection> {
-        let wrong = |why: &str| Rejection::from(bad_unquoted("path pattern", text, why));
+        let invalid = |why: &str| Rejection::from(bad_name_redacted("path pattern", text, why));
         if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
-            return Err(wrong("use 1 to 512 bytes; * matches every path"));
+            return Err(invalid("use 1 to 512 bytes; * matches every path"));
         }
         if text.ends_with('/') {
-            return Err(wrong("to match everything below a folder, end the pattern with /*, as in app/*"));
+            return Err(invalid("to match everything below a folder, end the pattern with /*, as in app/*"));
         }
         let (stem, open) = text.strip_suffix('*').map_or((text, false), |stem| (stem, true));
         let mut segments = stem.split('/').peekable();
         while let Some(segment) = segments.next() {
-            let unfinished = open && segments.peek().is_none();
-            if segment == "+" || (unfinished && segment.is_empty()) {
+            let is_glob = open && segments.peek().is_none();
+            if segment == "+" || (is_glob && segment.is_empty()) {
                 continue;
             }
             if segment.contains('*') {
-                return Err(wrong("* is allowed only at the end; use + to match one segment, as in app/+/db"));
+                return Err(invalid("* is allowed only at the end; use + to match one segment, as in app/+/db"));
             }
-            check_segment(segment).map_err(wrong)?;
+            check_segment(segment).map_err(invalid)?;
         }
         Ok(PathPattern { stem: stem.to_owned(), open, wild: stem.split('/').any(|segment| segment == "+") })
     }
@@ -61,12 +61,12 @@ impl PathPattern {
     }
 
     /// Whether it ended in `*`.
-    pub(super) fn is_open(&self) -> bool {
+    pub(super) fn ends_with_star(&self) -> bool {
         self.open
     }
 
     /// The pattern of everything that has this folder before what fits this one. The folder ends in `/`.
-    pub(super) fn below(&self, folder: &str) -> PathPattern {
+    pub(super) fn with_prefix(&self, folder: &str) -> PathPattern {
         PathPattern { stem: format!("{folder}{}", self.stem), open: self.open, wild: self.wild }
     }
 
@@ -85,9 +85,9 @@ impl PathPattern {
     }
 
     /// Whether `path` stands for all that a final `+` fits one by one. An empty path does, and `entity/` stands for all entities.
-    pub(super) fn is_of_each(&self, path: &str) -> bool {
-        let is_of_all = path.is_empty() || path.ends_with('/');
-        is_of_all && self.ends_with_any_segment() && self.matches(&format!("{path}x"))
+    pub(super) fn matches_collection(&self, path: &str) -> bool {
+        let is_collection = path.is_empty() || path.ends_with('/');
+        is_collection && self.ends_with_any_segment() && self.matches(&format!("{path}x"))
     }
 
     /// Whether every path that starts with `prefix` fits.
@@ -104,13 +104,13 @@ impl PathPattern {
         while let Some(candidate) = found.next() {
             let Some(segment) = wanted.next() else { return false };
             // The last segment of a prefix is the start of one, and so is that of a pattern before its `*`.
-            let (begun, unfinished) = (found.peek().is_none(), self.open && wanted.peek().is_none());
-            let fits = segment == "+"
+            let (is_partial, is_glob) = (found.peek().is_none(), self.open && wanted.peek().is_none());
+            let is_match = segment == "+"
                 || segment == candidate
-                || (begun && segment.starts_with(candidate))
-                || (unfinished && candidate.starts_with(segment));
-            if !fits || unfinished {
-                return fits;
+                || (is_partial && segment.starts_with(candidate))
+                || (is_glob && candidate.starts_with(segment));
+            if !is_match || is_glob {
+                return is_match;
             }
         }
         true
@@ -118,23 +118,23 @@ impl PathPattern {
 
     /// Whether some path fits both patterns.
     #[must_use]
-    pub fn meets(&self, other: &PathPattern) -> bool {
-        let (mut one, mut two) = (self.stem.split('/').peekable(), other.stem.split('/').peekable());
+    pub fn overlaps(&self, other: &PathPattern) -> bool {
+        let (mut left, mut right) = (self.stem.split('/').peekable(), other.stem.split('/').peekable());
         loop {
-            let (this, that) = match (one.next(), two.next()) {
+            let (this, that) = match (left.next(), right.next()) {
                 (Some(this), Some(that)) => (this, that),
                 (None, None) => return true,
                 _ => return false,
             };
             // The last segment of an open pattern is the start of one, and anything may follow.
-            let (this_open, that_open) = (self.open && one.peek().is_none(), other.open && two.peek().is_none());
-            let fits = this == "+"
+            let (this_glob, that_glob) = (self.open && left.peek().is_none(), other.open && right.peek().is_none());
+            let is_match = this == "+"
                 || that == "+"
                 || this == that
-                || (this_open && that.starts_with(this))
-                || (that_open && this.starts_with(that));
-            if !fits || this_open || that_open {
-                return fits;
+                || (this_glob && that.starts_with(this))
+                || (that_glob && this.starts_with(that));
+            if !is_match || this_glob || that_glob {
+                return is_match;
             }
         }
     }
@@ -144,13 +144,13 @@ impl PathPattern {
         let mut wanted = self.stem.split('/').peekable();
         while let Some(segment) = wanted.next() {
             let Some(candidate) = found.next() else { return false };
-            let unfinished = self.open && wanted.peek().is_none();
-            let fits = match segment {
+            let is_glob = self.open && wanted.peek().is_none();
+            let is_match = match segment {
                 // Before a `*` it also fits an empty segment.
-                "+" => unfinished || !candidate.is_empty(),
-                segment => segment == candidate || (unfinished && candidate.starts_with(segment)),
+                "+" => is_glob || !candidate.is_empty(),
+                segment => segment == candidate || (is_glob && candidate.starts_with(segment)),
             };
-            if !fits {
+            if !is_match {
                 return false;
             }
         }

@@ -41,12 +41,13 @@ impl Rule {
     /// Some requests are about everything at once, such as `token list`. A rule that allows `+` does not allow them, but one that denies `+`
     /// denies them.
     #[must_use]
-    pub fn is_about(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
-        self.is_of(capability, environment) && (self.path.matches(subject) || (self.deny && self.path.is_of_each(subject)))
+    pub fn matches(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
+        self.matches_scope(capability, environment)
+            && (self.path.matches(subject) || (self.deny && self.path.matches_collection(subject)))
     }
 
     /// Whether the rule is about `capability` there, on some subject.
-    pub(crate) fn is_of(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
+    pub(crate) fn matches_scope(&self, capability: Capability, environment: Option<&EnvironmentName>) -> bool {
         self.capabilities.effective().has(capability) && (self.environment.is_none() || self.environment.as_ref() == environment)
     }
 

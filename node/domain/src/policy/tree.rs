@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// The number of a rule among those of its grants: lower stands earlier.
-pub(super) type Number = u32;
+pub(super) type RuleNumber = u32;
 
 /// Rules that are all about one environment, or about every one.
 #[derive(Debug)]
@@ -21,13 +21,13 @@ struct Node {
     /// By the next segment. In order, so that those that start so are found by range.
     children: BTreeMap<Box<str>, usize>,
     /// Where `+` leads.
-    any: Option<usize>,
+    wildcard: Option<usize>,
     /// Patterns that end here.
-    here: Slot,
+    exact: Slot,
     /// Patterns with a final `*`, by what the next segment starts with.
-    open: BTreeMap<Box<str>, Slot>,
+    globs: BTreeMap<Box<str>, Slot>,
     /// Invariant: the lengths of the keys of `open`, ascending.
-    open_lengths: Vec<usize>,
+    glob_lengths: Vec<usize>,
     /// What allowing rules at this node and below it are about.
     allowed_below: Capabilities,
 }
@@ -35,22 +35,22 @@ struct Node {
 /// The rules of one pattern.
 #[derive(Debug, Default)]
 pub(super) struct Slot {
-    allowing: Side,
-    denying: Side,
+    allow: RuleList,
+    deny: RuleList,
 }
 
 /// Invariant: ascending numbers; a rule that can never be the first to count is left out.
 #[derive(Debug, Default)]
-struct Side {
-    always: Vec<(Capabilities, Number)>,
-    sometimes: Vec<(Capabilities, Number, Conditions)>,
+struct RuleList {
+    unconditional: Vec<(Capabilities, RuleNumber)>,
+    conditional: Vec<(Capabilities, RuleNumber, Conditions)>,
 }
 
 /// The first rules found that count.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Found {
-    pub(super) allowing: Option<Number>,
-    pub(super) denying: Option<Number>,
+pub(super) struct Matches {
+    pub(super) allow: Option<RuleNumber>,
+    pub(super) deny: Option<RuleNumber>,
 }
 
 impl Default for Tree {
@@ -61,41 +61,41 @@ impl Default for Tree {
 
 impl Tree {
     /// Takes in a rule. Rules come in the order of their numbers.
-    pub(super) fn insert(&mut self, rule: &Rule, number: Number) {
+    pub(super) fn insert(&mut self, rule: &Rule, number: RuleNumber) {
         let mut segments: Vec<&str> = rule.path.stem().split('/').collect();
-        let last = if rule.path.is_open() { segments.pop() } else { None };
+        let last = if rule.path.ends_with_star() { segments.pop() } else { None };
         let mut node = 0;
-        self.note(node, rule);
+        self.mark_allowed(node, rule);
         let mut before_last = node;
         for segment in segments {
             before_last = node;
-            node = self.child(node, segment);
-            self.note(node, rule);
+            node = self.ensure_child(node, segment);
+            self.mark_allowed(node, rule);
         }
         if rule.deny && rule.path.ends_with_any_segment() {
             // The subject of a request about all at once ends before that segment.
-            let all = self.child(before_last, "");
-            self.nodes[all].here.insert(rule, number);
+            let all = self.ensure_child(before_last, "");
+            self.nodes[all].exact.insert(rule, number);
         }
         let slot = match last {
-            None => &mut self.nodes[node].here,
+            None => &mut self.nodes[node].exact,
             // `db/+*` and `db/*` are the same: any next segment, and anything after it.
-            Some("+") => self.nodes[node].opening(""),
-            Some(start) => self.nodes[node].opening(start),
+            Some("+") => self.nodes[node].glob_slot(""),
+            Some(start) => self.nodes[node].glob_slot(start),
         };
         slot.insert(rule, number);
     }
 
-    fn note(&mut self, node: usize, rule: &Rule) {
+    fn mark_allowed(&mut self, node: usize, rule: &Rule) {
         if !rule.deny {
-            self.nodes[node].allowed_below = self.nodes[node].allowed_below.with(rule.capabilities.effective());
+            self.nodes[node].allowed_below = self.nodes[node].allowed_below.union(rule.capabilities.effective());
         }
     }
 
-    fn child(&mut self, node: usize, segment: &str) -> usize {
+    fn ensure_child(&mut self, node: usize, segment: &str) -> usize {
         let fresh = self.nodes.len();
         let found = if segment == "+" {
-            *self.nodes[node].any.get_or_insert(fresh)
+            *self.nodes[node].wildcard.get_or_insert(fresh)
         } else {
             match self.nodes[node].children.get(segment) {
                 Some(child) => *child,
@@ -109,149 +109,156 @@ impl Tree {
     }
 
     /// Looks at the rules of every pattern that `path` fits.
-    pub(super) fn fitting(&self, path: &str, look: &mut impl FnMut(&Slot)) {
-        self.walk(0, Some(path), &mut |slot, _| look(slot));
+    pub(super) fn visit_matching(&self, path: &str, visit: &mut impl FnMut(&Slot)) {
+        self.walk(0, Some(path), &mut |slot, _| visit(slot));
     }
 
     /// Looks at the rules of every pattern that all paths fit which start with `prefix`.
-    pub(super) fn covering(&self, prefix: &str, look: &mut impl FnMut(&Slot)) {
-        self.walk(0, Some(prefix), &mut |slot, is_open| {
-            if is_open {
-                look(slot);
+    pub(super) fn visit_covering(&self, prefix: &str, visit: &mut impl FnMut(&Slot)) {
+        self.walk(0, Some(prefix), &mut |slot, is_glob| {
+            if is_glob {
+                visit(slot);
             }
         });
     }
 
     /// `rest` is what is left of the path behind this node: `None` where it ends here.
-    fn walk(&self, node: usize, rest: Option<&str>, look: &mut impl FnMut(&Slot, bool)) {
+    fn walk(&self, node: usize, rest: Option<&str>, visit: &mut impl FnMut(&Slot, bool)) {
         let node = &self.nodes[node];
-        let Some(rest) = rest else { return look(&node.here, false) };
-        let (segment, behind) = split(rest);
-        for length in node.open_lengths.iter().take_while(|length| **length <= segment.len()) {
-            if let Some(slot) = segment.get(..*length).and_then(|start| node.open.get(start)) {
-                look(slot, true);
+        let Some(rest) = rest else { return visit(&node.exact, false) };
+        let (segment, tail) = split(rest);
+        for length in node.glob_lengths.iter().take_while(|length| **length <= segment.len()) {
+            if let Some(slot) = segment.get(..*length).and_then(|start| node.globs.get(start)) {
+                visit(slot, true);
             }
         }
         if let Some(child) = node.children.get(segment) {
-            self.walk(*child, behind, look);
+            self.walk(*child, tail, visit);
         }
-        if let Some(child) = node.any.filter(|_| !segment.is_empty()) {
-            self.walk(child, behind, look);
+        if let Some(child) = node.wildcard.filter(|_| !segment.is_empty()) {
+            self.walk(child, tail, visit);
         }
     }
 
     /// An allowing rule that counts with a pattern that some path could fit which starts with `prefix`.
-    pub(super) fn allowing_under(
+    pub(super) fn find_allow_under(
         &self,
         prefix: &str,
         capability: Capability,
-        counts: &impl Fn(&Conditions) -> bool,
-    ) -> Option<Number> {
-        self.under(0, prefix, &|slot| slot.allowing.first(capability, counts), capability)
+        applies: &impl Fn(&Conditions) -> bool,
+    ) -> Option<RuleNumber> {
+        self.find_under(0, prefix, &|slot| slot.allow.first(capability, applies), capability)
     }
 
-    fn under(
+    fn find_under(
         &self,
         node: usize,
         prefix: &str,
-        pick: &impl Fn(&Slot) -> Option<Number>,
+        pick: &impl Fn(&Slot) -> Option<RuleNumber>,
         capability: Capability,
-    ) -> Option<Number> {
+    ) -> Option<RuleNumber> {
         let node = &self.nodes[node];
         if !node.allowed_below.has(capability) {
             return None;
         }
-        let (segment, behind) = split(prefix);
-        let Some(behind) = behind else {
+        let (segment, tail) = split(prefix);
+        let Some(tail) = tail else {
             // The last segment of a prefix is the start of one.
-            let open = node.open.iter().filter(|(start, _)| start.starts_with(segment) || segment.starts_with(&***start));
-            let begun = node
+            let globs = node.globs.iter().filter(|(start, _)| start.starts_with(segment) || segment.starts_with(&***start));
+            let prefixed = node
                 .children
                 .range::<str, _>((Bound::Included(segment), Bound::Unbounded))
                 .take_while(|(name, _)| name.starts_with(segment));
-            let below = begun.map(|(_, child)| *child).chain(node.any);
-            return open
+            let below = prefixed.map(|(_, child)| *child).chain(node.wildcard);
+            return globs
                 .map(|(_, slot)| slot)
                 .find_map(pick)
-                .or_else(|| below.into_iter().find_map(|child| self.anywhere(child, pick, capability)));
+                .or_else(|| below.into_iter().find_map(|child| self.find_in_subtree(child, pick, capability)));
         };
-        let open = node.open.iter().filter(|(start, _)| segment.starts_with(&***start)).map(|(_, slot)| slot);
-        let named = node.children.get(segment).copied().into_iter().chain(node.any);
-        open.into_iter()
+        let globs = node.globs.iter().filter(|(start, _)| segment.starts_with(&***start)).map(|(_, slot)| slot);
+        let children = node.children.get(segment).copied().into_iter().chain(node.wildcard);
+        globs
+            .into_iter()
             .find_map(pick)
-            .or_else(|| named.into_iter().find_map(|child| self.under(child, behind, pick, capability)))
+            .or_else(|| children.into_iter().find_map(|child| self.find_under(child, tail, pick, capability)))
     }
 
     /// Of this node or any below it.
-    fn anywhere(&self, node: usize, pick: &impl Fn(&Slot) -> Option<Number>, capability: Capability) -> Option<Number> {
+    fn find_in_subtree(
+        &self,
+        node: usize,
+        pick: &impl Fn(&Slot) -> Option<RuleNumber>,
+        capability: Capability,
+    ) -> Option<RuleNumber> {
         let node = &self.nodes[node];
         if !node.allowed_below.has(capability) {
             return None;
         }
-        let below = node.children.values().copied().chain(node.any);
-        pick(&node.here)
-            .or_else(|| node.open.values().find_map(pick))
-            .or_else(|| below.into_iter().find_map(|child| self.anywhere(child, pick, capability)))
+        let below = node.children.values().copied().chain(node.wildcard);
+        pick(&node.exact)
+            .or_else(|| node.globs.values().find_map(pick))
+            .or_else(|| below.into_iter().find_map(|child| self.find_in_subtree(child, pick, capability)))
     }
 }
 
 fn split(path: &str) -> (&str, Option<&str>) {
-    path.split_once('/').map_or((path, None), |(segment, behind)| (segment, Some(behind)))
+    path.split_once('/').map_or((path, None), |(segment, tail)| (segment, Some(tail)))
 }
 
 impl Node {
-    fn opening(&mut self, start: &str) -> &mut Slot {
-        if !self.open.contains_key(start)
-            && let Err(at) = self.open_lengths.binary_search(&start.len())
+    fn glob_slot(&mut self, start: &str) -> &mut Slot {
+        if !self.globs.contains_key(start)
+            && let Err(at) = self.glob_lengths.binary_search(&start.len())
         {
-            self.open_lengths.insert(at, start.len());
+            self.glob_lengths.insert(at, start.len());
         }
-        self.open.entry(start.into()).or_default()
+        self.globs.entry(start.into()).or_default()
     }
 }
 
 impl Slot {
-    fn insert(&mut self, rule: &Rule, number: Number) {
-        let side = if rule.deny { &mut self.denying } else { &mut self.allowing };
-        let first = |same: &mut dyn Iterator<Item = Capabilities>| same.fold(Capabilities::default(), Capabilities::with);
+    fn insert(&mut self, rule: &Rule, number: RuleNumber) {
+        let list = if rule.deny { &mut self.deny } else { &mut self.allow };
+        let union = |sets: &mut dyn Iterator<Item = Capabilities>| sets.fold(Capabilities::default(), Capabilities::union);
         // What earlier rules say already, this one is never the first to say.
-        let always = first(&mut side.always.iter().map(|(capabilities, _)| *capabilities));
+        let always = union(&mut list.unconditional.iter().map(|(capabilities, _)| *capabilities));
         if rule.conditions.is_empty() {
             if !always.covers(rule.capabilities.effective()) {
-                side.always.push((rule.capabilities.effective(), number));
+                list.unconditional.push((rule.capabilities.effective(), number));
             }
             return;
         }
-        let alike = side.sometimes.iter().rev().take(ALIKE_LOOKED_AT_MAX).filter(|(.., known)| *known == rule.conditions);
-        let said = first(&mut alike.map(|(capabilities, ..)| *capabilities)).with(always);
-        if !said.covers(rule.capabilities.effective()) {
-            side.sometimes.push((rule.capabilities.effective(), number, rule.conditions.clone()));
+        let similar = list.conditional.iter().rev().take(SHADOW_CHECKS_MAX).filter(|(.., existing)| *existing == rule.conditions);
+        let shadowed = union(&mut similar.map(|(capabilities, ..)| *capabilities)).union(always);
+        if !shadowed.covers(rule.capabilities.effective()) {
+            list.conditional.push((rule.capabilities.effective(), number, rule.conditions.clone()));
         }
     }
 
     /// Keeps the first rules that are about `capability` and count.
-    pub(super) fn weigh(&self, capability: Capability, counts: &impl Fn(bool, &Conditions) -> bool, found: &mut Found) {
-        let earlier = |known: Option<Number>, other: Option<Number>| match (known, other) {
-            (Some(known), Some(other)) => Some(known.min(other)),
-            (known, other) => known.or(other),
+    pub(super) fn evaluate(&self, capability: Capability, applies: &impl Fn(bool, &Conditions) -> bool, found: &mut Matches) {
+        let earlier = |current: Option<RuleNumber>, other: Option<RuleNumber>| match (current, other) {
+            (Some(current), Some(other)) => Some(current.min(other)),
+            (current, other) => current.or(other),
         };
-        found.allowing = earlier(found.allowing, self.allowing.first(capability, &|conditions| counts(false, conditions)));
-        found.denying = earlier(found.denying, self.denying.first(capability, &|conditions| counts(true, conditions)));
+        found.allow = earlier(found.allow, self.allow.first(capability, &|conditions| applies(false, conditions)));
+        found.deny = earlier(found.deny, self.deny.first(capability, &|conditions| applies(true, conditions)));
     }
 }
 
 /// How many conditional rules of one pattern a new one is compared with: leaving one in costs a little time, never a verdict.
-const ALIKE_LOOKED_AT_MAX: usize = 64;
+const SHADOW_CHECKS_MAX: usize = 64;
 
-impl Side {
-    fn first(&self, capability: Capability, counts: &impl Fn(&Conditions) -> bool) -> Option<Number> {
-        let always = self.always.iter().find(|(capabilities, _)| capabilities.has(capability)).map(|(_, number)| *number);
-        let before = always.unwrap_or(Number::MAX);
-        let sometimes = self.sometimes.iter().take_while(|(_, number, _)| *number < before);
-        let first = sometimes
+impl RuleList {
+    fn first(&self, capability: Capability, applies: &impl Fn(&Conditions) -> bool) -> Option<RuleNumber> {
+        let unconditional =
+            self.unconditional.iter().find(|(capabilities, _)| capabilities.has(capability)).map(|(_, number)| *number);
+        let before = unconditional.unwrap_or(RuleNumber::MAX);
+        let conditional = self.conditional.iter().take_while(|(_, number, _)| *number < before);
+        let first = conditional
             .filter(|(capabilities, ..)| capabilities.has(capability))
-            .find(|(.., conditions)| counts(conditions))
+            .find(|(.., conditions)| applies(conditions))
             .map(|(_, number, _)| *number);
-        first.or(always)
+        first.or(unconditional)
     }
 }

@@ -24,20 +24,20 @@ pub struct Digest {
 /// What a row has added to the digest, if that is known. It saves hashing the row again when the row is removed. All summands are equal, so that
 /// two rows with the same content are, too.
 #[derive(Clone, Debug, Default)]
-pub struct Summand(Option<Box<Lanes>>);
+pub struct RowHash(Option<Box<Lanes>>);
 
-impl PartialEq for Summand {
-    fn eq(&self, _: &Summand) -> bool {
+impl PartialEq for RowHash {
+    fn eq(&self, _: &RowHash) -> bool {
         true
     }
 }
 
-impl Eq for Summand {}
+impl Eq for RowHash {}
 
 impl Digest {
     /// For a state whose digest nobody asks for: its changes hash no rows.
     #[must_use]
-    pub fn idle() -> Digest {
+    pub fn disabled() -> Digest {
         Digest { is_idle: true, ..Digest::default() }
     }
 
@@ -47,8 +47,8 @@ impl Digest {
     }
 
     /// As [`add`](Digest::add); what was added can be kept with the row.
-    pub fn add_noted(&mut self, kind: u8, row: &impl Serialize) -> Summand {
-        Summand(self.add_lanes(kind, row).map(Box::new))
+    pub fn add_cached(&mut self, kind: u8, row: &impl Serialize) -> RowHash {
+        RowHash(self.add_lanes(kind, row).map(Box::new))
     }
 
     fn add_lanes(&mut self, kind: u8, row: &impl Serialize) -> Option<Lanes> {
@@ -62,13 +62,13 @@ impl Digest {
 
     /// Takes out a row that was added.
     pub fn subtract(&mut self, kind: u8, row: &impl Serialize) {
-        self.subtract_noted(kind, row, &Summand::default());
+        self.subtract_cached(kind, row, &RowHash::default());
     }
 
     /// As [`subtract`](Digest::subtract), for a row with which was kept what it had added.
-    pub fn subtract_noted(&mut self, kind: u8, row: &impl Serialize, Summand(noted): &Summand) {
+    pub fn subtract_cached(&mut self, kind: u8, row: &impl Serialize, RowHash(cached): &RowHash) {
         if !self.is_idle {
-            let lanes = noted.as_deref().copied().unwrap_or_else(|| lanes(kind, row));
+            let lanes = cached.as_deref().copied().unwrap_or_else(|| lanes(kind, row));
             self.lanes.iter_mut().zip(lanes).for_each(|(lane, part)| *lane = lane.wrapping_sub(part));
         }
     }

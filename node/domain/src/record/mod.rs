@@ -2,13 +2,13 @@
 
 mod digest;
 
-pub use digest::{Digest, Summand};
+pub use digest::{Digest, RowHash};
 
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 
 /// Which record is being folded.
 #[derive(Clone, Copy, Debug)]
-pub struct At<'a> {
+pub struct RecordContext<'a> {
     /// Its number.
     pub seq: Revision,
     /// Its stamp.
@@ -23,23 +23,23 @@ pub struct At<'a> {
 /// What an event is about, for the fields of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct What<'a> {
+pub struct AuditTarget<'a> {
     pub environment: &'a str,
     pub subject: &'a str,
     pub secret: u64,
     pub version: u64,
 }
 
-impl<'a> What<'a> {
+impl<'a> AuditTarget<'a> {
     /// Something of the system.
     #[must_use]
-    pub fn system(subject: &'a str) -> What<'a> {
-        What { environment: "", subject, secret: 0, version: 0 }
+    pub fn system(subject: &'a str) -> AuditTarget<'a> {
+        AuditTarget { environment: "", subject, secret: 0, version: 0 }
     }
 
     /// A secret, and a version of it or 0.
     #[must_use]
-    pub fn secret(environment: &'a EnvironmentName, path: &'a SecretPath, secret: SecretId, version: u64) -> What<'a> {
-        What { environment: environment.as_str(), subject: path.as_str(), secret: secret.0, version }
+    pub fn secret(environment: &'a EnvironmentName, path: &'a SecretPath, secret: SecretId, version: u64) -> AuditTarget<'a> {
+        AuditTarget { environment: environment.as_str(), subject: path.as_str(), secret: secret.0, version }
     }
 }

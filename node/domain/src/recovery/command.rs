@@ -29,7 +29,7 @@ pub enum RecoveryCommand {
 /// What the cluster asks of itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum RecoveryUpkeep {
+pub enum RecoverySystemCommand {
     Saved(SavedSnapshot),
     Failed { to: String, why: String },
     Pruned { from: String, count: u64, bytes: u64 },
@@ -52,15 +52,15 @@ impl RecoveryCommand {
     }
 }
 
-impl RecoveryUpkeep {
+impl RecoverySystemCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         match self {
-            RecoveryUpkeep::Saved(saved) => (Operation::SnapshotSaved, String::new(), saved.file.clone()),
-            RecoveryUpkeep::Failed { to, .. } => (Operation::SnapshotFailed, String::new(), to.clone()),
-            RecoveryUpkeep::Pruned { from, .. } => (Operation::SnapshotPruned, String::new(), from.clone()),
-            RecoveryUpkeep::KeepBranch(_) => (Operation::BranchKept, String::new(), BRANCHES.to_owned()),
+            RecoverySystemCommand::Saved(saved) => (Operation::SnapshotSaved, String::new(), saved.file.clone()),
+            RecoverySystemCommand::Failed { to, .. } => (Operation::SnapshotFailed, String::new(), to.clone()),
+            RecoverySystemCommand::Pruned { from, .. } => (Operation::SnapshotPruned, String::new(), from.clone()),
+            RecoverySystemCommand::KeepBranch(_) => (Operation::BranchKept, String::new(), BRANCHES.to_owned()),
         }
     }
 }

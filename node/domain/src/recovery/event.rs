@@ -3,7 +3,7 @@
 use super::{BRANCHES, Branch, Failover, Fork, ReservedVersions};
 use crate::ids::{Revision, Stamp};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
 /// One thing that happened. New kinds are added at the end.
@@ -178,19 +178,23 @@ impl RecoveryEvent {
 
     /// What it is about, for the fields of a record.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            RecoveryEvent::SnapshotSaved(saved) => What::system(&saved.file),
-            RecoveryEvent::SnapshotFailed { to, .. } => What::system(to),
-            RecoveryEvent::Restored(restored) => What::system(&restored.from),
-            RecoveryEvent::Recovered(recovered) => What::system(&recovered.by),
-            RecoveryEvent::DrillReported(drill) => What::system(&drill.from),
-            RecoveryEvent::SnapshotsPruned { from, .. } => What::system(from),
-            RecoveryEvent::Forked(fork) => What::system(fork.role().word()),
-            RecoveryEvent::StandbyPromoted(failover) => What { version: failover.epoch.into(), ..What::system("epoch") },
-            RecoveryEvent::BranchKept(branch) => What { version: branch.epoch.into(), ..What::system(BRANCHES) },
-            RecoveryEvent::BranchClosed { epoch } => What { version: (*epoch).into(), ..What::system(BRANCHES) },
-            RecoveryEvent::VersionsReserved(reserved) => What { environment: reserved.environment.as_str(), ..What::system("") },
+            RecoveryEvent::SnapshotSaved(saved) => AuditTarget::system(&saved.file),
+            RecoveryEvent::SnapshotFailed { to, .. } => AuditTarget::system(to),
+            RecoveryEvent::Restored(restored) => AuditTarget::system(&restored.from),
+            RecoveryEvent::Recovered(recovered) => AuditTarget::system(&recovered.by),
+            RecoveryEvent::DrillReported(drill) => AuditTarget::system(&drill.from),
+            RecoveryEvent::SnapshotsPruned { from, .. } => AuditTarget::system(from),
+            RecoveryEvent::Forked(fork) => AuditTarget::system(fork.role().word()),
+            RecoveryEvent::StandbyPromoted(failover) => {
+                AuditTarget { version: failover.epoch.into(), ..AuditTarget::system("epoch") }
+            }
+            RecoveryEvent::BranchKept(branch) => AuditTarget { version: branch.epoch.into(), ..AuditTarget::system(BRANCHES) },
+            RecoveryEvent::BranchClosed { epoch } => AuditTarget { version: (*epoch).into(), ..AuditTarget::system(BRANCHES) },
+            RecoveryEvent::VersionsReserved(reserved) => {
+                AuditTarget { environment: reserved.environment.as_str(), ..AuditTarget::system("") }
+            }
         }
     }
 }

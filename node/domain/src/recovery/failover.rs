@@ -73,14 +73,14 @@ impl Failback {
 
     /// The time after which the old primary answered nothing. `None` while it may still run.
     #[must_use]
-    pub fn ended(&self) -> Option<Stamp> {
+    pub fn stopped_at(&self) -> Option<Stamp> {
         let last = self.branch.as_ref().map(|branch| branch.stamp);
         if self.is_complete() { last } else { self.closed.and(self.closed.max(last)) }
     }
 
     pub(super) fn add(&mut self, branch: &Branch) {
         self.nodes.insert(branch.node);
-        if self.branch.as_ref().is_none_or(|known| known.log_end <= branch.log_end) {
+        if self.branch.as_ref().is_none_or(|current| current.log_end <= branch.log_end) {
             self.branch = Some(branch.clone());
         }
     }

@@ -6,8 +6,8 @@ mod failover;
 mod state;
 mod timeline;
 
-pub use command::{RecoveryCommand, RecoveryUpkeep};
+pub use command::{RecoveryCommand, RecoverySystemCommand};
 pub use event::{Drill, Recovered, RecoveryEvent, Restored, SavedSnapshot};
 pub use failover::{BRANCHES, Branch, ChainPoint, Failback, Failover};
-pub use state::{DrillAt, RecoveryPiece, RecoveryState, SavedAt, Timeline};
-pub use timeline::{FOUNDING_EPOCH, Fork, ReservedVersions, TimelineRole};
+pub use state::{RecordedDrill, RecordedSnapshot, RecoveryRow, RecoveryState, Timeline};
+pub use timeline::{BOOTSTRAP_EPOCH, Fork, ReservedVersions, TimelineRole};

@@ -1,27 +1,27 @@
 //! What the state knows of snapshots, restores and drills.
 
-use super::{Drill, FOUNDING_EPOCH, Failback, Fork, RecoveryEvent, SavedSnapshot};
+use super::{BOOTSTRAP_EPOCH, Drill, Failback, Fork, RecoveryEvent, SavedSnapshot};
 use crate::ids::{Revision, Stamp};
 use crate::limits;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Kinds of rows in the digest: 112 to 119 are of recovery.
 mod row {
-    pub(super) const PIECE: u8 = 112;
+    pub(super) const RECOVERY: u8 = 112;
 }
 
 /// The part of the state that is about recovery.
 #[derive(Clone, Debug, Default)]
 pub struct RecoveryState {
     /// The newest snapshot that was saved, whole or not.
-    saved: Option<Arc<SavedAt>>,
+    saved: Option<Arc<RecordedSnapshot>>,
     /// The newest that holds a whole state.
-    full: Option<Arc<SavedAt>>,
+    full: Option<Arc<RecordedSnapshot>>,
     /// The last drill.
-    drill: Option<Arc<DrillAt>>,
+    drill: Option<Arc<RecordedDrill>>,
     /// When a snapshot failed that was due, and none was saved since.
     failed: Option<Stamp>,
     /// Where timelines started, oldest first. Invariant: at most `limits::TIMELINES_MAX`.
@@ -33,7 +33,7 @@ pub struct RecoveryState {
 
 /// A snapshot, and when the journal heard of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SavedAt {
+pub struct RecordedSnapshot {
     /// Which one.
     pub snapshot: SavedSnapshot,
     /// When.
@@ -42,7 +42,7 @@ pub struct SavedAt {
 
 /// A drill, and when the journal heard of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DrillAt {
+pub struct RecordedDrill {
     /// What it found.
     pub drill: Drill,
     /// When.
@@ -65,10 +65,10 @@ pub struct Timeline {
 /// One piece of it in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum RecoveryPiece {
-    Saved(Arc<SavedAt>),
-    Full(Arc<SavedAt>),
-    Drill(Arc<DrillAt>),
+pub enum RecoveryRow {
+    Saved(Arc<RecordedSnapshot>),
+    Full(Arc<RecordedSnapshot>),
+    Drill(Arc<RecordedDrill>),
     Failed(Stamp),
     /// Oldest first.
     Timeline(Timeline),
@@ -80,25 +80,25 @@ pub enum RecoveryPiece {
 impl RecoveryState {
     /// The newest snapshot that was saved, whole or not.
     #[must_use]
-    pub fn saved(&self) -> Option<&SavedAt> {
+    pub fn last_snapshot(&self) -> Option<&RecordedSnapshot> {
         self.saved.as_deref()
     }
 
     /// The newest that holds a whole state.
     #[must_use]
-    pub fn full(&self) -> Option<&SavedAt> {
+    pub fn last_full_snapshot(&self) -> Option<&RecordedSnapshot> {
         self.full.as_deref()
     }
 
     /// The last drill that was reported.
     #[must_use]
-    pub fn drill(&self) -> Option<&DrillAt> {
+    pub fn drill(&self) -> Option<&RecordedDrill> {
         self.drill.as_deref()
     }
 
     /// When a snapshot failed that was due, where none was saved since.
     #[must_use]
-    pub fn failed(&self) -> Option<Stamp> {
+    pub fn failed_at(&self) -> Option<Stamp> {
         self.failed
     }
 
@@ -111,7 +111,7 @@ impl RecoveryState {
     /// The epoch of the newest timeline whose first record has been applied.
     #[must_use]
     pub fn started_epoch(&self) -> u32 {
-        self.timelines.last().map_or(FOUNDING_EPOCH, |timeline| timeline.epoch)
+        self.timelines.last().map_or(BOOTSTRAP_EPOCH, |timeline| timeline.epoch)
     }
 
     /// How that timeline began. `None` for the founding one, and for one that began below feature level 10.
@@ -150,26 +150,31 @@ impl RecoveryState {
         }
     }
 
-    pub(crate) fn fold(&mut self, event: &RecoveryEvent, at: &At<'_>, digest: &mut Digest) {
+    pub(crate) fn fold(&mut self, event: &RecoveryEvent, ctx: &RecordContext<'_>, digest: &mut Digest) {
         // There are a handful of rows: all of them out, and in again.
-        self.pieces().for_each(|piece| digest.subtract(row::PIECE, &piece));
+        self.rows().for_each(|row| digest.subtract(row::RECOVERY, &row));
         match event {
             RecoveryEvent::SnapshotSaved(snapshot) => {
-                let saved = Arc::new(SavedAt { snapshot: SavedSnapshot::clone(snapshot), at: at.stamp });
+                let saved = Arc::new(RecordedSnapshot { snapshot: SavedSnapshot::clone(snapshot), at: ctx.stamp });
                 if snapshot.after.is_none() {
                     self.full = Some(saved.clone());
                 }
                 (self.saved, self.failed) = (Some(saved), None);
             }
-            RecoveryEvent::SnapshotFailed { .. } => self.failed = Some(at.stamp),
+            RecoveryEvent::SnapshotFailed { .. } => self.failed = Some(ctx.stamp),
             RecoveryEvent::DrillReported(drill) => {
-                self.drill = Some(Arc::new(DrillAt { drill: Drill::clone(drill), at: at.stamp }));
+                self.drill = Some(Arc::new(RecordedDrill { drill: Drill::clone(drill), at: ctx.stamp }));
             }
             RecoveryEvent::Restored(restored) => {
-                self.start_timeline(Timeline { epoch: restored.epoch, after: restored.revision, since: at.stamp, anew: true });
+                self.start_timeline(Timeline { epoch: restored.epoch, after: restored.revision, since: ctx.stamp, anew: true });
             }
             RecoveryEvent::Recovered(recovered) => {
-                self.start_timeline(Timeline { epoch: recovered.epoch, after: recovered.revision, since: at.stamp, anew: false });
+                self.start_timeline(Timeline {
+                    epoch: recovered.epoch,
+                    after: recovered.revision,
+                    since: ctx.stamp,
+                    anew: false,
+                });
             }
             RecoveryEvent::Forked(fork) => self.fork = Some(Arc::new(Fork::clone(fork))),
             RecoveryEvent::StandbyPromoted(failover) => {
@@ -177,48 +182,48 @@ impl RecoveryState {
                 self.failbacks.push(Arc::new(failback));
             }
             RecoveryEvent::BranchKept(branch) => self.change_failback(branch.epoch, |failback| failback.add(branch)),
-            RecoveryEvent::BranchClosed { epoch } => self.change_failback(*epoch, |failback| failback.closed = Some(at.stamp)),
+            RecoveryEvent::BranchClosed { epoch } => self.change_failback(*epoch, |failback| failback.closed = Some(ctx.stamp)),
             RecoveryEvent::SnapshotsPruned { .. } | RecoveryEvent::VersionsReserved(_) => {}
         }
-        self.pieces().for_each(|piece| digest.add(row::PIECE, &piece));
+        self.rows().for_each(|row| digest.add(row::RECOVERY, &row));
     }
 
     /// An increment after a snapshot of another timeline would prove nothing.
     fn start_timeline(&mut self, timeline: Timeline) {
         (self.saved, self.full, self.failed, self.fork) = (None, None, None, None);
         self.timelines.push(timeline);
-        let beyond = self.timelines.len().saturating_sub(limits::TIMELINES_MAX);
-        self.timelines.drain(..beyond);
+        let excess = self.timelines.len().saturating_sub(limits::TIMELINES_MAX);
+        self.timelines.drain(..excess);
         self.failbacks.retain(|failback| self.timelines.iter().any(|timeline| timeline.epoch == failback.failover.epoch));
     }
 
     /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = RecoveryPiece> + '_ {
-        let saved = self.saved.iter().cloned().map(RecoveryPiece::Saved);
+    pub(crate) fn rows(&self) -> impl Iterator<Item = RecoveryRow> + '_ {
+        let saved = self.saved.iter().cloned().map(RecoveryRow::Saved);
         saved
-            .chain(self.full.iter().cloned().map(RecoveryPiece::Full))
-            .chain(self.drill.iter().cloned().map(RecoveryPiece::Drill))
-            .chain(self.failed.map(RecoveryPiece::Failed))
-            .chain(self.timelines.iter().cloned().map(RecoveryPiece::Timeline))
-            .chain(self.fork.iter().cloned().map(RecoveryPiece::Fork))
-            .chain(self.failbacks.iter().cloned().map(RecoveryPiece::Failback))
+            .chain(self.full.iter().cloned().map(RecoveryRow::Full))
+            .chain(self.drill.iter().cloned().map(RecoveryRow::Drill))
+            .chain(self.failed.map(RecoveryRow::Failed))
+            .chain(self.timelines.iter().cloned().map(RecoveryRow::Timeline))
+            .chain(self.fork.iter().cloned().map(RecoveryRow::Fork))
+            .chain(self.failbacks.iter().cloned().map(RecoveryRow::Failback))
     }
 
     /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: RecoveryPiece) {
-        match piece {
-            RecoveryPiece::Saved(saved) => self.saved = Some(saved),
-            RecoveryPiece::Full(full) => self.full = Some(full),
-            RecoveryPiece::Drill(drill) => self.drill = Some(drill),
-            RecoveryPiece::Failed(at) => self.failed = Some(at),
-            RecoveryPiece::Timeline(timeline) => self.timelines.push(timeline),
-            RecoveryPiece::Fork(fork) => self.fork = Some(fork),
-            RecoveryPiece::Failback(failback) => self.failbacks.push(failback),
+    pub(crate) fn load_row(&mut self, row: RecoveryRow) {
+        match row {
+            RecoveryRow::Saved(saved) => self.saved = Some(saved),
+            RecoveryRow::Full(full) => self.full = Some(full),
+            RecoveryRow::Drill(drill) => self.drill = Some(drill),
+            RecoveryRow::Failed(at) => self.failed = Some(at),
+            RecoveryRow::Timeline(timeline) => self.timelines.push(timeline),
+            RecoveryRow::Fork(fork) => self.fork = Some(fork),
+            RecoveryRow::Failback(failback) => self.failbacks.push(failback),
         }
     }
 
     /// Adds all rows to a digest that is computed anew.
     pub(crate) fn add_rows(&self, digest: &mut Digest) {
-        self.pieces().for_each(|piece| digest.add(row::PIECE, &piece));
+        self.rows().for_each(|row| digest.add(row::RECOVERY, &row));
     }
 }

@@ -4,7 +4,7 @@ use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use serde::{Deserialize, Serialize};
 
 /// The epoch of a cluster that was never restored or recovered.
-pub const FOUNDING_EPOCH: u32 = 1;
+pub const BOOTSTRAP_EPOCH: u32 = 1;
 
 /// Whether a timeline may act outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,12 +2,12 @@
 
 mod permission;
 
-pub use permission::{Asked, Right};
+pub use permission::{Permission, Requirement};
 
 use crate::event::Event;
 use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp};
 use crate::limits;
-use crate::policy::{Asking, Policy, Rule};
+use crate::policy::{AccessContext, Policy, Rule};
 use crate::state::State;
 use crate::token::Token;
 use core::net::IpAddr;
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// One record, as far as a replay needs it.
 #[derive(Clone, Copy, Debug)]
-pub struct Recorded<'a> {
+pub struct RecordedRequest<'a> {
     /// Its number.
     pub seq: u64,
     /// When it was decided.
@@ -33,7 +33,7 @@ pub struct Recorded<'a> {
 /// Two states that differ in one policy, and what requests make of the difference.
 #[derive(Debug)]
 pub struct Replay {
-    now: State,
+    current: State,
     proposed: State,
     changes: BTreeMap<(bool, String, &'static str, String, String), Change>,
     counts: ReplayCounts,
@@ -78,9 +78,9 @@ impl Replay {
     #[must_use]
     pub fn new(state: &State, name: PolicyName, rules: Vec<Rule>) -> Replay {
         let version = state.policy(&name).map_or(1, |policy| policy.version() + 1);
-        let proposed = state.supposing(Policy { name, rules, version, updated: state.stamp() });
+        let proposed = state.with_policy(Policy { name, rules, version, updated: state.stamp() });
         Replay {
-            now: state.clone(),
+            current: state.clone(),
             proposed,
             changes: BTreeMap::new(),
             counts: ReplayCounts::default(),
@@ -89,38 +89,38 @@ impl Replay {
     }
 
     /// Judges one request again.
-    pub fn replay(&mut self, record: &Recorded<'_>) {
-        let rights = match Asked::of(record.event) {
-            Asked::Nothing => return self.counts.need_nothing += 1,
-            Asked::Unknown => return self.counts.unknown += 1,
-            Asked::All(rights) => rights,
+    pub fn replay(&mut self, record: &RecordedRequest<'_>) {
+        let permissions = match Requirement::from_event(record.event) {
+            Requirement::Nothing => return self.counts.need_nothing += 1,
+            Requirement::Unknown => return self.counts.unknown += 1,
+            Requirement::All(permissions) => permissions,
         };
         let Some(accessor) = record.accessor else { return self.counts.without_token += 1 };
-        let denied_then = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());
-        let (now, proposed) = (&self.now, &self.proposed);
-        let judge = |token: &Token| {
-            let asking = Asking { address: record.address, ..Asking::at(token, record.stamp) };
-            let held = |state: &State| rights.iter().all(|right| right.is_held(state, &asking));
-            (held(now), held(proposed))
+        let was_denied = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());
+        let (current, proposed) = (&self.current, &self.proposed);
+        let evaluate = |token: &Token| {
+            let access = AccessContext { address: record.address, ..AccessContext::at(token, record.stamp) };
+            let allows = |state: &State| permissions.iter().all(|permission| permission.is_held(state, &access));
+            (allows(current), allows(proposed))
         };
-        let verdicts = match now.token_by_accessor(&accessor) {
-            Some(token) => Some(judge(token)),
+        let verdicts = match current.token_by_accessor(&accessor) {
+            Some(token) => Some(evaluate(token)),
             None => {
-                let login = self.logins.entry(record.actor.to_owned()).or_insert_with(|| next_login(now, record.actor));
+                let login = self.logins.entry(record.actor.to_owned()).or_insert_with(|| next_login(current, record.actor));
                 let login = login.as_ref().filter(|(since, _)| *since <= record.stamp);
-                login.and_then(|(_, token)| judge_by_login(token, record.stamp, !denied_then, judge))
+                login.and_then(|(_, token)| evaluate_by_login(token, record.stamp, !was_denied, evaluate))
             }
         };
         let Some((before, after)) = verdicts else { return self.counts.token_gone += 1 };
-        self.counts.differ_from_record += u64::from(denied_then == before);
+        self.counts.differ_from_record += u64::from(was_denied == before);
         match (before, after) {
             (true, false) => self.counts.denied += 1,
             (false, true) => self.counts.allowed += 1,
             _ => return self.counts.same += 1,
         }
-        let what = record.event.about_what();
+        let target = record.event.audit_target();
         let operation = record.event.operation().word();
-        let key = (after, record.actor.to_owned(), operation, what.environment.to_owned(), what.subject.to_owned());
+        let key = (after, record.actor.to_owned(), operation, target.environment.to_owned(), target.subject.to_owned());
         if self.changes.len() >= limits::REPLAYED_CHANGES_MAX && !self.changes.contains_key(&key) {
             self.counts.not_listed += 1;
             return;
@@ -151,9 +151,14 @@ fn next_login(state: &State, actor: &str) -> Option<(Stamp, Token)> {
 
 /// The verdicts, today and under the proposal, on a request whose token is gone. The record does not tell the token's age or second
 /// factor, so the login is tried with each. Those tries that explain the recorded outcome must exist, and agree.
-fn judge_by_login(login: &Token, at: Stamp, was_allowed: bool, judge: impl Fn(&Token) -> (bool, bool)) -> Option<(bool, bool)> {
+fn evaluate_by_login(
+    login: &Token,
+    at: Stamp,
+    was_allowed: bool,
+    evaluate: impl Fn(&Token) -> (bool, bool),
+) -> Option<(bool, bool)> {
     let tries = [(false, at), (true, at), (false, Stamp(0)), (true, Stamp(0))];
-    let verdicts = tries.map(|(mfa, created)| judge(&Token { mfa, created, ..login.clone() }));
+    let verdicts = tries.map(|(mfa, created)| evaluate(&Token { mfa, created, ..login.clone() }));
     let mut possible = verdicts.into_iter().filter(|(today, _)| *today == was_allowed);
     let first = possible.next()?;
     possible.all(|other| other == first).then_some(first)

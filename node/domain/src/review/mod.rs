@@ -7,7 +7,7 @@ mod needs;
 mod rule_use;
 
 use crate::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
-use crate::decide::FOUNDER;
+use crate::decide::SYSTEM_PRINCIPAL;
 use crate::identity::{machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, RoleName};
 use crate::limits;
@@ -24,7 +24,7 @@ const OFFLINE_CACHE: &str = "offline-cache";
 /// Equal requests that were allowed, as the audit log's index counts them.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
-pub struct Requests<'a> {
+pub struct RequestGroup<'a> {
     pub actor: &'a str,
     pub operation: Operation,
     pub environment: &'a str,
@@ -37,7 +37,7 @@ pub struct Requests<'a> {
 #[derive(Debug)]
 pub struct AccessReview<'a> {
     state: &'a State,
-    holders: BTreeMap<PrincipalName, Holder>,
+    holders: BTreeMap<PrincipalName, PrincipalUsage>,
     /// For each policy that was used, one entry per rule.
     uses: BTreeMap<PolicyName, Vec<RuleUse>>,
     unattributed: u64,
@@ -45,7 +45,7 @@ pub struct AccessReview<'a> {
 
 /// One principal.
 #[derive(Debug, Default)]
-pub struct Holder {
+pub struct PrincipalUsage {
     /// The policies of its tokens and its login, each with the capabilities that it used of each rule.
     policies: BTreeMap<PolicyName, (Arc<Policy>, Vec<Capabilities>)>,
     /// Its allowed requests.
@@ -56,16 +56,17 @@ impl<'a> AccessReview<'a> {
     /// A review of everyone who has a token, of all users and machines, and of all who have logged in through an identity provider.
     #[must_use]
     pub fn new(state: &'a State) -> AccessReview<'a> {
-        let mut holders = BTreeMap::<PrincipalName, Holder>::new();
+        let mut holders = BTreeMap::<PrincipalName, PrincipalUsage>::new();
         let users = state.identity.users().map(|user| user_principal(&user.name));
-        let provided = state.areas.people.profiles().map(|profile| profile.principal.clone());
-        for principal in users.chain(provided).chain(state.identity.machines().map(|machine| machine_principal(&machine.name))) {
-            holders.extend(Holder::of_login(state, &principal).map(|holder| (principal, holder)));
+        let external = state.areas.people.profiles().map(|profile| profile.principal.clone());
+        for principal in users.chain(external).chain(state.identity.machines().map(|machine| machine_principal(&machine.name))) {
+            holders.extend(PrincipalUsage::from_login(state, &principal).map(|holder| (principal, holder)));
         }
         for token in state.tokens() {
             let principal = &token.principal;
-            let holder =
-                holders.entry(principal.clone()).or_insert_with(|| Holder::of_login(state, principal).unwrap_or_default());
+            let holder = holders
+                .entry(principal.clone())
+                .or_insert_with(|| PrincipalUsage::from_login(state, principal).unwrap_or_default());
             holder.add(state, &token.policies, &token.roles);
             holder.add(state, &state.policies_by_entity(token), &[]);
         }
@@ -73,15 +74,15 @@ impl<'a> AccessReview<'a> {
     }
 
     /// Counts requests as uses of the rules that allow them.
-    pub fn record(&mut self, requests: &Requests<'_>) {
+    pub fn record(&mut self, requests: &RequestGroup<'_>) {
         if !self.holders.contains_key(requests.actor) {
             let Ok(principal) = PrincipalName::parse(requests.actor) else { return };
-            self.holders.extend(Holder::of_login(self.state, &principal).map(|holder| (principal, holder)));
+            self.holders.extend(PrincipalUsage::from_login(self.state, &principal).map(|holder| (principal, holder)));
         }
-        let known = self.holders.get(requests.actor);
-        let needs = needs::of(self.state, requests, |need| known.is_some_and(|holder| holder.meets(need)));
+        let existing = self.holders.get(requests.actor);
+        let needs = needs::infer(self.state, requests, |need| existing.is_some_and(|holder| holder.satisfies(need)));
         let Some(holder) = self.holders.get_mut(requests.actor) else {
-            if !needs.is_empty() && ![FOUNDER, ROOT].contains(&requests.actor) {
+            if !needs.is_empty() && ![SYSTEM_PRINCIPAL, ROOT].contains(&requests.actor) {
                 self.unattributed += requests.count;
             }
             return;
@@ -89,9 +90,9 @@ impl<'a> AccessReview<'a> {
         holder.requests += requests.count;
         for (name, (policy, used)) in &mut holder.policies {
             for (at, rule) in policy.rules.iter().enumerate() {
-                let everything = needs::of_unrestricted(requests.operation, rule);
+                let everything = needs::for_unrestricted(requests.operation, rule);
                 for need in everything.as_ref().unwrap_or(&needs).iter().filter(|need| need.is_met_by(rule)) {
-                    used[at] = used[at].with(need.capability.into());
+                    used[at] = used[at].union(need.capability.into());
                     let uses = self.uses.entry(name.clone()).or_insert_with(|| vec![RuleUse::default(); policy.rules.len()]);
                     uses[at].add(rule, need);
                 }
@@ -100,7 +101,7 @@ impl<'a> AccessReview<'a> {
     }
 
     /// All principals, by name.
-    pub fn holders(&self) -> impl Iterator<Item = (&PrincipalName, &Holder)> {
+    pub fn holders(&self) -> impl Iterator<Item = (&PrincipalName, &PrincipalUsage)> {
         self.holders.iter()
     }
 
@@ -116,7 +117,7 @@ impl<'a> AccessReview<'a> {
         let uses = self.uses.get(&policy.name);
         let narrowed = |(at, rule): (usize, &Rule)| match uses {
             _ if !is_use_recorded(rule) => vec![rule.clone()],
-            Some(uses) => uses[at].narrowed(rule),
+            Some(uses) => uses[at].narrow(rule),
             None => Vec::new(),
         };
         let rules: Vec<Rule> = policy.rules.iter().enumerate().flat_map(narrowed).collect();
@@ -127,7 +128,7 @@ impl<'a> AccessReview<'a> {
     }
 }
 
-impl Holder {
+impl PrincipalUsage {
     /// Its policies, by name.
     pub fn policies(&self) -> impl Iterator<Item = &PolicyName> {
         self.policies.keys()
@@ -142,13 +143,13 @@ impl Holder {
         })
     }
 
-    fn meets(&self, need: &needs::Need) -> bool {
+    fn satisfies(&self, need: &needs::Need) -> bool {
         self.policies.values().any(|(policy, _)| policy.rules.iter().any(|rule| need.is_met_by(rule)))
     }
 
     /// What the principal gets when it logs in, if it can.
-    fn of_login(state: &State, principal: &PrincipalName) -> Option<Holder> {
-        let mut holder = Holder::default();
+    fn from_login(state: &State, principal: &PrincipalName) -> Option<PrincipalUsage> {
+        let mut holder = PrincipalUsage::default();
         if let Some(name) = principal.as_str().strip_prefix(PRINCIPAL_PREFIX) {
             let pipeline = state.areas.pipelines.all().find(|pipeline| pipeline.name.as_str() == name)?;
             holder.add(state, &[pipeline.policies.as_slice(), &[pipeline.policy_name()]].concat(), &[]);
@@ -156,7 +157,7 @@ impl Holder {
         }
         let grants = state.possible_grants(principal)?;
         holder.add(state, &grants.policies, &grants.roles);
-        holder.add(state, &Vec::from_iter(state.areas.entities.given_by_logins_of(principal)), &[]);
+        holder.add(state, &Vec::from_iter(state.areas.entities.login_policies(principal)), &[]);
         Some(holder)
     }
 

@@ -1,12 +1,12 @@
 //! The permissions that recorded requests may have needed.
 
-use super::Requests;
+use super::RequestGroup;
 use crate::event::Event;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
-use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, besides};
+use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, OWN_TOKENS, VAULT_ENV, extra_permission};
 use crate::policy::{Capabilities, Capability, PathPattern, Rule};
-use crate::replay::{Asked, Right};
+use crate::replay::{Permission, Requirement};
 use crate::state::State;
 
 /// One capability at one place.
@@ -15,11 +15,11 @@ pub(super) struct Need {
     pub(super) capability: Capability,
     /// `None` is the system; with `Reach::Unknown` it is any environment too.
     pub(super) environment: Option<EnvironmentName>,
-    pub(super) reach: Reach,
+    pub(super) scope: PathScope,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Reach {
+pub(super) enum PathScope {
     Path(String),
     Below(String),
     /// The record does not name the path.
@@ -28,69 +28,77 @@ pub(super) enum Reach {
 
 impl Need {
     pub(super) fn is_met_by(&self, rule: &Rule) -> bool {
-        let is_there = rule.environment.is_none() || rule.environment == self.environment;
-        let fits = match &self.reach {
-            Reach::Path(path) => is_there && rule.path.matches(path),
-            Reach::Below(prefix) => is_there && rule.path.matches_some_under(prefix),
-            Reach::Unknown => is_there || self.environment.is_none(),
+        let in_environment = rule.environment.is_none() || rule.environment == self.environment;
+        let is_match = match &self.scope {
+            PathScope::Path(path) => in_environment && rule.path.matches(path),
+            PathScope::Below(prefix) => in_environment && rule.path.matches_some_under(prefix),
+            PathScope::Unknown => in_environment || self.environment.is_none(),
         };
-        fits && !rule.deny && rule.capabilities.effective().has(self.capability)
+        is_match && !rule.deny && rule.capabilities.effective().has(self.capability)
     }
 }
 
 /// `is_held` says whether a rule of the principal meets a need.
-pub(super) fn of(state: &State, requests: &Requests<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
-    if let Some(needs) = of_promotion(state, requests) {
+pub(super) fn infer(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
+    if let Some(needs) = for_promotion(state, requests) {
         return needs;
     }
-    let Requests { operation, subject, .. } = *requests;
+    let RequestGroup { operation, subject, .. } = *requests;
     let environment = EnvironmentName::parse(requests.environment).ok();
-    let at = |capabilities: &[Capability], environment: &Option<EnvironmentName>, reach: &Reach| -> Vec<Need> {
+    let needs_at = |capabilities: &[Capability], environment: &Option<EnvironmentName>, scope: &PathScope| -> Vec<Need> {
         let need =
-            |capability: &Capability| Need { capability: *capability, environment: environment.clone(), reach: reach.clone() };
+            |capability: &Capability| Need { capability: *capability, environment: environment.clone(), scope: scope.clone() };
         capabilities.iter().map(need).collect()
     };
-    let of_right = |right: &Right| {
-        let subject = right.subject.clone();
-        at(right.any_of, &right.environment, &if right.below { Reach::Below(subject) } else { Reach::Path(subject) })
+    let to_needs = |permission: &Permission| {
+        let subject = permission.subject.clone();
+        needs_at(
+            permission.any_of,
+            &permission.environment,
+            &if permission.is_prefix { PathScope::Below(subject) } else { PathScope::Path(subject) },
+        )
     };
-    let mut needs = match of_write(requests) {
-        Some(capabilities) => at(capabilities, &environment, &Reach::Path(subject.to_owned())),
-        None => match Asked::of(&Event::Observed { operation, environment: environment.clone(), subject: subject.to_owned() }) {
-            Asked::Nothing => Vec::new(),
-            Asked::All(rights) => rights.iter().flat_map(of_right).collect(),
-            Asked::Unknown => at(operation.capability().as_slice(), &None, &Reach::Unknown),
+    let mut needs = match write_capabilities(requests) {
+        Some(capabilities) => needs_at(capabilities, &environment, &PathScope::Path(subject.to_owned())),
+        None => match Requirement::from_event(&Event::Observed {
+            operation,
+            environment: environment.clone(),
+            subject: subject.to_owned(),
+        }) {
+            Requirement::Nothing => Vec::new(),
+            Requirement::All(permissions) => permissions.iter().flat_map(to_needs).collect(),
+            Requirement::Unknown => needs_at(operation.capability().as_slice(), &None, &PathScope::Unknown),
         },
     };
     // No rule explains why it was allowed, so its object has another name in policies, as connections and read nodes do. Secrets have only one.
     if !operation.word().starts_with("secret.") && !needs.iter().any(is_held) {
         for need in &mut needs {
-            need.reach = Reach::Unknown;
+            need.scope = PathScope::Unknown;
         }
     }
-    let second = |need: &Need| {
-        let (Some(environment), Reach::Path(path)) = (&need.environment, &need.reach) else { return None };
-        let also = besides(need.capability, environment, path, |setting| state.said_at(environment, setting))?;
-        Some(at(also.any_of, &also.environment, &Reach::Unknown))
+    let extra = |need: &Need| {
+        let (Some(environment), PathScope::Path(path)) = (&need.environment, &need.scope) else { return None };
+        let also = extra_permission(need.capability, environment, path, |setting| state.custom_metadata(environment, setting))?;
+        Some(needs_at(also.any_of, &also.environment, &PathScope::Unknown))
     };
-    let seconds: Vec<Need> = needs.iter().filter_map(second).flatten().collect();
-    needs.extend(seconds);
-    needs.extend(at(unnamed_in_environment(operation), &environment, &Reach::Unknown));
-    needs.extend(at(unnamed_anywhere(operation), &None, &Reach::Unknown));
+    let extras: Vec<Need> = needs.iter().filter_map(extra).flatten().collect();
+    needs.extend(extras);
+    needs.extend(needs_at(implicit_in_environment(operation), &environment, &PathScope::Unknown));
+    needs.extend(needs_at(implicit_anywhere(operation), &None, &PathScope::Unknown));
     match operation {
         // The record does not say whether the token is the caller's own, or an orphan.
         Operation::TokenCreate => {
-            let home = EnvironmentName::parse(HOME).ok();
-            needs.extend(at(&[Capability::Tokens], &home, &Reach::Path(OWN_TOKENS.to_owned())));
-            for path in [ORPHANS, ORPHANS_APART] {
-                needs.extend(at(&[Capability::Identities], &home, &Reach::Path(path.to_owned())));
+            let vault_env = EnvironmentName::parse(VAULT_ENV).ok();
+            needs.extend(needs_at(&[Capability::Tokens], &vault_env, &PathScope::Path(OWN_TOKENS.to_owned())));
+            for path in [ORPHANS, ORPHAN_ENDPOINT] {
+                needs.extend(needs_at(&[Capability::Identities], &vault_env, &PathScope::Path(path.to_owned())));
             }
         }
         // The request may be for a grant or a policy.
         Operation::ChangePropose | Operation::ChangeApprove | Operation::ChangeReject | Operation::ChangeApply
             if environment.is_none() =>
         {
-            needs.extend(at(&[Capability::Identities, Capability::Policies], &None, &Reach::Unknown));
+            needs.extend(needs_at(&[Capability::Identities, Capability::Policies], &None, &PathScope::Unknown));
         }
         _ => {}
     }
@@ -98,9 +106,9 @@ pub(super) fn of(state: &State, requests: &Requests<'_>, is_held: impl Fn(&Need)
 }
 
 /// What an operation may have needed of a rule that allows everything, if that is all of it: only such a rule lets its holder grant any policy.
-pub(super) fn of_unrestricted(operation: Operation, rule: &Rule) -> Option<Vec<Need>> {
+pub(super) fn for_unrestricted(operation: Operation, rule: &Rule) -> Option<Vec<Need>> {
     use Operation as O;
-    const GRANTING: &[Operation] = &[
+    const GRANT_OPERATIONS: &[Operation] = &[
         O::TokenCreate,
         O::UserCreate,
         O::UserGrant,
@@ -119,17 +127,20 @@ pub(super) fn of_unrestricted(operation: Operation, rule: &Rule) -> Option<Vec<N
     ];
     let allows_all =
         rule.capabilities.covers(Capabilities::EVERY) && rule.environment.is_none() && rule.path == PathPattern::every();
-    let anywhere = |(capability, _): (Capability, &str)| Need { capability, environment: None, reach: Reach::Unknown };
-    (allows_all && GRANTING.contains(&operation)).then(|| Vec::from(Capability::ALL.map(anywhere)))
+    let anywhere = |(capability, _): (Capability, &str)| Need { capability, environment: None, scope: PathScope::Unknown };
+    (allows_all && GRANT_OPERATIONS.contains(&operation)).then(|| Vec::from(Capability::ALL.map(anywhere)))
 }
 
 /// A promotion needs permissions only in its two environments. `None` for other requests, and for a plan that is no longer stored.
-fn of_promotion(state: &State, requests: &Requests<'_>) -> Option<Vec<Need>> {
+fn for_promotion(state: &State, requests: &RequestGroup<'_>) -> Option<Vec<Need>> {
     use Capability::{Approve, Promote, Read};
     use Operation as O;
-    let Requests { operation, subject, version, .. } = *requests;
-    let need =
-        |capability: Capability, environment: Option<EnvironmentName>| Need { capability, environment, reach: Reach::Unknown };
+    let RequestGroup { operation, subject, version, .. } = *requests;
+    let need = |capability: Capability, environment: Option<EnvironmentName>| Need {
+        capability,
+        environment,
+        scope: PathScope::Unknown,
+    };
     match operation {
         // Any token may list them. An approver does so to find work, but it promotes nothing.
         O::PromotionRead | O::ApprovalList if subject.is_empty() => Some(vec![need(Approve, None)]),
@@ -152,7 +163,7 @@ fn of_promotion(state: &State, requests: &Requests<'_>) -> Option<Vec<Need>> {
 }
 
 /// The index does not say whether a write changed metadata, or which kind of item of a transaction a record is.
-fn of_write(requests: &Requests<'_>) -> Option<&'static [Capability]> {
+fn write_capabilities(requests: &RequestGroup<'_>) -> Option<&'static [Capability]> {
     use Capability::{Create, Delete, List, Metadata, Update};
     match requests.operation {
         Operation::SecretPut if requests.version == 0 => Some(&[Create, Update]),
@@ -167,7 +178,7 @@ fn of_write(requests: &Requests<'_>) -> Option<&'static [Capability]> {
 }
 
 /// What an operation also needs in its environment, at paths that its record does not name.
-fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
+fn implicit_in_environment(operation: Operation) -> &'static [Capability] {
     use Capability::{Create, Delete, Governance, Metadata, Read, Update};
     use Operation as O;
     match operation {
@@ -189,7 +200,7 @@ fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
 }
 
 /// What an operation also needs in the system or in other environments.
-fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
+fn implicit_anywhere(operation: Operation) -> &'static [Capability] {
     use Capability::{Approve, Audit, Cluster, Create, Delete, Governance, List, Policies, Promote, Read, Update};
     use Operation as O;
     match operation {

@@ -1,38 +1,38 @@
 //! Where one rule was used, and the narrower rules that cover those places.
 
-use super::needs::{Need, Reach};
+use super::needs::{Need, PathScope};
 use crate::ids::EnvironmentName;
 use crate::policy::{Capabilities, PathPattern, Rule};
 use std::collections::BTreeMap;
 
 /// A rule is split into about this many. Further uses keep the rule's own path in their environment.
-const PLACES_MAX: usize = 32;
+const LOCATIONS_MAX: usize = 32;
 
 /// An environment and a top-level folder or secret. `None` keeps what the rule has.
-type Place = (Option<EnvironmentName>, Option<String>);
+type Location = (Option<EnvironmentName>, Option<String>);
 
 /// The capabilities that were used at each place.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RuleUse(BTreeMap<Place, Capabilities>);
+pub(super) struct RuleUse(BTreeMap<Location, Capabilities>);
 
 impl RuleUse {
     /// `rule` meets `need`.
     pub(super) fn add(&mut self, rule: &Rule, need: &Need) {
         let is_narrowed = need.environment.is_some() && rule.path == PathPattern::every();
-        let mut place =
-            (need.environment.clone().or_else(|| rule.environment.clone()), pattern_of(&need.reach).filter(|_| is_narrowed));
-        if self.0.len() >= PLACES_MAX && !self.0.contains_key(&place) {
-            place.1 = None;
+        let mut location =
+            (need.environment.clone().or_else(|| rule.environment.clone()), pattern_of(&need.scope).filter(|_| is_narrowed));
+        if self.0.len() >= LOCATIONS_MAX && !self.0.contains_key(&location) {
+            location.1 = None;
         }
-        let used = self.0.entry(place).or_default();
-        *used = used.with(need.capability.into());
+        let used = self.0.entry(location).or_default();
+        *used = used.union(need.capability.into());
     }
 
     /// Rules that allow the same uses as `rule`, under the same conditions.
-    pub(super) fn narrowed(&self, rule: &Rule) -> Vec<Rule> {
-        let narrowed = |(place, used): (&Place, &Capabilities)| {
-            let (environment, pattern) = place;
-            let wider = [(None, None), (environment.clone(), None)].into_iter().filter(|wider| wider != place);
+    pub(super) fn narrow(&self, rule: &Rule) -> Vec<Rule> {
+        let narrowed = |(location, used): (&Location, &Capabilities)| {
+            let (environment, pattern) = location;
+            let wider = [(None, None), (environment.clone(), None)].into_iter().filter(|wider| wider != location);
             let capabilities = wider.filter_map(|wider| self.0.get(&wider)).fold(*used, |left, covered| left.without(*covered));
             let path = pattern.as_ref().and_then(|text| PathPattern::parse(text).ok()).unwrap_or_else(|| rule.path.clone());
             (capabilities != Capabilities::default()).then(|| Rule {
@@ -47,10 +47,10 @@ impl RuleUse {
 }
 
 /// A whole top-level folder is kept, so that an application can still read the secrets that are added beside its own.
-fn pattern_of(reach: &Reach) -> Option<String> {
-    let (Reach::Path(subject) | Reach::Below(subject)) = reach else { return None };
+fn pattern_of(scope: &PathScope) -> Option<String> {
+    let (PathScope::Path(subject) | PathScope::Below(subject)) = scope else { return None };
     match subject.split_once('/') {
         Some((folder, _)) => Some(format!("{folder}/*")),
-        None => (matches!(reach, Reach::Path(_)) && !subject.is_empty()).then(|| subject.clone()),
+        None => (matches!(scope, PathScope::Path(_)) && !subject.is_empty()).then(|| subject.clone()),
     }
 }

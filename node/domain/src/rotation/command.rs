@@ -2,7 +2,7 @@
 
 use super::CONNECTION_PRINCIPALS;
 use super::connection::Connection;
-use super::run::{Beginning, RunStep};
+use super::run::{RunStart, RunStep};
 use super::schedule::{Generator, Schedule, Target};
 use crate::ids::{ConnectionName, EnvironmentName, PrincipalName, SecretId, SecretPath};
 use crate::limits;
@@ -98,10 +98,10 @@ pub enum RotationCommand {
 /// What the node that leads asks of the cluster. It has seen an older state: what it decided on has to hold still.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum RotationUpkeep {
+pub enum RotationSystemCommand {
     /// `schedule` is the one that counts for the secret, with its version. Where no outside system has to accept the new value, readers
     /// have it at once. `failure` says why there is none.
-    Begin { environment: EnvironmentName, secret: SecretId, schedule: (Target, u64), beginning: Box<Beginning>, failure: String },
+    Begin { environment: EnvironmentName, secret: SecretId, schedule: (Target, u64), beginning: Box<RunStart>, failure: String },
     /// `turn` is that of the rotation when this was decided, and `newest` the newest version of its secret.
     Step { environment: EnvironmentName, secret: SecretId, run: u64, turn: u32, newest: u64, step: RunStep },
     /// Readers get the new value: the one that waits, or this one where no outside system had to accept it.
@@ -116,61 +116,61 @@ impl RotationCommand {
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
-        let of = |operation, environment: &EnvironmentName, subject: String| (operation, environment.to_string(), subject);
+        let fields = |operation, environment: &EnvironmentName, subject: String| (operation, environment.to_string(), subject);
         match self {
             RotationCommand::CheckConnection { environment, name, .. }
             | RotationCommand::ResumeConnection { environment, name } => {
-                of(Operation::ConnectionCheck, environment, name.to_string())
+                fields(Operation::ConnectionCheck, environment, name.to_string())
             }
             RotationCommand::PutConnection { environment, connection } => {
-                of(Operation::ConnectionPut, environment, connection.name.to_string())
+                fields(Operation::ConnectionPut, environment, connection.name.to_string())
             }
             RotationCommand::DeleteConnection { environment, name } => {
-                of(Operation::ConnectionDelete, environment, name.to_string())
+                fields(Operation::ConnectionDelete, environment, name.to_string())
             }
-            RotationCommand::ListConnections { environment } => of(Operation::ConnectionList, environment, String::new()),
+            RotationCommand::ListConnections { environment } => fields(Operation::ConnectionList, environment, String::new()),
             RotationCommand::PutSchedule { environment, schedule } => {
-                of(Operation::SchedulePut, environment, schedule.target.to_string())
+                fields(Operation::SchedulePut, environment, schedule.target.to_string())
             }
             RotationCommand::DeleteSchedule { environment, target } => {
-                of(Operation::ScheduleDelete, environment, target.to_string())
+                fields(Operation::ScheduleDelete, environment, target.to_string())
             }
-            RotationCommand::ListSchedules { environment } => of(Operation::ScheduleList, environment, String::new()),
+            RotationCommand::ListSchedules { environment } => fields(Operation::ScheduleList, environment, String::new()),
             RotationCommand::Now { environment, paths, .. } => {
-                of(Operation::RotationNow, environment, paths.first().map(ToString::to_string).unwrap_or_default())
+                fields(Operation::RotationNow, environment, paths.first().map(ToString::to_string).unwrap_or_default())
             }
-            RotationCommand::Status { environment, prefix } => of(Operation::RotationStatus, environment, prefix.clone()),
-            RotationCommand::Resume { environment, path } => of(Operation::RotationResume, environment, path.to_string()),
-            RotationCommand::Cancel { environment, path } => of(Operation::RotationCancel, environment, path.to_string()),
+            RotationCommand::Status { environment, prefix } => fields(Operation::RotationStatus, environment, prefix.clone()),
+            RotationCommand::Resume { environment, path } => fields(Operation::RotationResume, environment, path.to_string()),
+            RotationCommand::Cancel { environment, path } => fields(Operation::RotationCancel, environment, path.to_string()),
             RotationCommand::SetApprovals { environment, .. } | RotationCommand::SetAllApprovals { environment, .. } => {
-                of(Operation::EnvironmentSet, environment, String::new())
+                fields(Operation::EnvironmentSet, environment, String::new())
             }
             RotationCommand::SetGenerator { environment, path, .. } => {
-                of(Operation::SecretSetMetadata, environment, path.to_string())
+                fields(Operation::SecretSetMetadata, environment, path.to_string())
             }
             RotationCommand::Approve { environment, emergency } => {
-                of(Operation::RotationApprove, environment, format!("emergency-{emergency}"))
+                fields(Operation::RotationApprove, environment, format!("emergency-{emergency}"))
             }
             RotationCommand::Reject { environment, emergency, .. } => {
-                of(Operation::RotationReject, environment, format!("emergency-{emergency}"))
+                fields(Operation::RotationReject, environment, format!("emergency-{emergency}"))
             }
         }
     }
 }
 
-impl RotationUpkeep {
+impl RotationSystemCommand {
     /// The webhook, where a read is recorded under its name.
     pub(crate) fn actor(&self) -> Option<PrincipalName> {
-        let RotationUpkeep::Disclose { connection, .. } = self else { return None };
-        PrincipalName::parse(&limits::cut(format!("{CONNECTION_PRINCIPALS}{connection}"), limits::NAME_BYTES_MAX)).ok()
+        let RotationSystemCommand::Disclose { connection, .. } = self else { return None };
+        PrincipalName::parse(&limits::truncate(format!("{CONNECTION_PRINCIPALS}{connection}"), limits::NAME_BYTES_MAX)).ok()
     }
 
     /// Operation, environment and subject, for the record of a request that is not done.
     #[must_use]
     pub fn describe(&self) -> (Operation, String, String) {
         let (operation, environment, secret) = match self {
-            RotationUpkeep::Begin { environment, secret, .. } => (Operation::RotationBegin, environment, secret),
-            RotationUpkeep::Step { environment, secret, step, .. } => match step {
+            RotationSystemCommand::Begin { environment, secret, .. } => (Operation::RotationBegin, environment, secret),
+            RotationSystemCommand::Step { environment, secret, step, .. } => match step {
                 RunStep::Drawn { .. } => (Operation::RotationBegin, environment, secret),
                 RunStep::Failed { .. } | RunStep::Refused { .. } | RunStep::KeysLeft { .. } => {
                     (Operation::RotationFail, environment, secret)
@@ -183,9 +183,9 @@ impl RotationUpkeep {
                 }
                 RunStep::Ending | RunStep::Ended => (Operation::RotationEnd, environment, secret),
             },
-            RotationUpkeep::Finish { environment, secret, .. } => (Operation::RotationFinish, environment, secret),
-            RotationUpkeep::Disclose { environment, secret, .. } => (Operation::SecretRead, environment, secret),
-            RotationUpkeep::Drop { environment, secret, .. } => (Operation::RotationEnd, environment, secret),
+            RotationSystemCommand::Finish { environment, secret, .. } => (Operation::RotationFinish, environment, secret),
+            RotationSystemCommand::Disclose { environment, secret, .. } => (Operation::SecretRead, environment, secret),
+            RotationSystemCommand::Drop { environment, secret, .. } => (Operation::RotationEnd, environment, secret),
         };
         (operation, environment.to_string(), format!("secret {}", secret.0))
     }

@@ -119,11 +119,11 @@ impl Connection {
             )));
         }
         if let SystemTls::Verified { authorities } | SystemTls::CaOnly { authorities } = &self.tls {
-            let fits = authorities.is_empty() || authorities.contains("-----BEGIN CERTIFICATE-----");
-            if !fits || authorities.len() > limits::AUTHORITIES_BYTES_MAX || authorities.contains("PRIVATE KEY") {
+            let is_pem = authorities.is_empty() || authorities.contains("-----BEGIN CERTIFICATE-----");
+            if !is_pem || authorities.len() > limits::CA_BUNDLE_BYTES_MAX || authorities.contains("PRIVATE KEY") {
                 return Err(Rejection::invalid(format!(
                     "connection {name}: the CA file must contain only PEM certificates, at most {} bytes, and no private key",
-                    limits::AUTHORITIES_BYTES_MAX
+                    limits::CA_BUNDLE_BYTES_MAX
                 )));
             }
         }

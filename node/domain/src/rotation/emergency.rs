@@ -34,7 +34,7 @@ impl Emergency {
 
     pub(crate) fn size_hint(&self) -> usize {
         let paths = self.paths.iter().map(|path| path.as_str().len() + 4).sum::<usize>();
-        let makers = self.makers.iter().map(|maker| maker.as_str().len() + 4).sum::<usize>();
-        paths + makers + self.reason.len() + limits::NAME_BYTES_MAX
+        let creators = self.makers.iter().map(|creator| creator.as_str().len() + 4).sum::<usize>();
+        paths + creators + self.reason.len() + limits::NAME_BYTES_MAX
     }
 }

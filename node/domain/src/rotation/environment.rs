@@ -3,11 +3,11 @@
 use super::connection::{Connection, SystemKind};
 use super::emergency::Emergency;
 use super::ledger::KeyLedger;
-use super::run::{Asked, Beginning, Run};
+use super::run::{RotationCause, Run, RunStart};
 use super::schedule::{Schedule, Target, When};
 use crate::ids::{ConnectionName, SecretId, SecretPath, Stamp};
 use crate::policy::vault_settings::ADMINISTRATORS;
-use crate::secret::fingerprints::Generated;
+use crate::secret::fingerprints::GeneratedFor;
 use crate::secret::{Secret, SecretType};
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
@@ -17,30 +17,30 @@ use std::sync::Arc;
 
 /// That somebody wants a secret changed as soon as possible.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
+pub struct QueuedRotation {
     /// Which secret.
     pub secret: SecretId,
     /// Who wants it.
-    pub asked: Asked,
+    pub asked: RotationCause,
     /// Since when.
     pub since: Stamp,
 }
 
 /// The rotations of one environment.
 #[derive(Clone, Debug, Default)]
-pub struct Home {
+pub struct EnvironmentRotations {
     /// Outside systems, by name.
     pub connections: OrdMap<ConnectionName, Arc<Connection>>,
     /// By what they are about.
     pub schedules: OrdMap<Target, Arc<Schedule>>,
     /// Secrets that somebody wants changed. Invariant: none of them has a rotation that may still bring readers a new value.
-    pub wishes: OrdMap<SecretId, Arc<Wish>>,
+    pub queued: OrdMap<SecretId, Arc<QueuedRotation>>,
     /// Rotations under way: one of a secret at most.
     pub runs: OrdMap<SecretId, Arc<Run>>,
     /// Which version was read for the first time and when, of secrets whose schedule wants to know.
-    pub reads: OrdMap<SecretId, (u64, Stamp)>,
+    pub first_reads: OrdMap<SecretId, (u64, Stamp)>,
     /// Which version somebody has kept by cancelling a rotation, and when. Its next rotation ends that.
-    pub kept: OrdMap<SecretId, (u64, Stamp)>,
+    pub cancelled: OrdMap<SecretId, (u64, Stamp)>,
     /// Which version of a secret was generated, and how the next one is. Each rotation of that version moves it on.
     pub generated: OrdMap<SecretId, (u64, Arc<Schedule>)>,
     /// The latest consecutive versions of a secret that were replaced in a rotation target. The end is the version that was set there last.
@@ -54,33 +54,34 @@ pub struct Home {
     /// Invariant: those of `runs` that have not given readers their value yet.
     pub(super) unfinished: OrdSet<SecretId>,
     /// Invariant: those of `runs` whose old value is being shut out.
-    pub(super) ending: OrdSet<SecretId>,
+    pub(super) revoking: OrdSet<SecretId>,
     /// Invariant: how many schedules want to know of reads.
-    pub(super) of_reads: usize,
+    pub(super) after_read_count: usize,
 }
 
-impl Home {
+impl EnvironmentRotations {
     /// The schedule that counts for what stands there.
     #[must_use]
-    pub fn schedule_of(&self, path: &SecretPath, kind: SecretType) -> Option<&Arc<Schedule>> {
+    pub fn schedule_for(&self, path: &SecretPath, kind: SecretType) -> Option<&Arc<Schedule>> {
         if self.schedules.is_empty() {
             return None;
         }
-        let own = self.schedules.get(&Target::Secret(path.clone()));
+        let exact = self.schedules.get(&Target::Secret(path.clone()));
         if path.as_str().starts_with(ADMINISTRATORS) {
             // Each is the business of whoever governs its connection. Nobody asks that of one who makes a schedule for many secrets.
-            return own;
+            return exact;
         }
-        let ends = path.as_str().rmatch_indices('/').map(|(at, _)| &path.as_str()[..=at]);
-        let folders = || ends.map(|folder| Target::Folder(folder.to_owned()));
-        own.or_else(|| folders().find_map(|folder| self.schedules.get(&folder)))
+        let prefixes = path.as_str().rmatch_indices('/').map(|(at, _)| &path.as_str()[..=at]);
+        let folders = || prefixes.map(|folder| Target::Folder(folder.to_owned()));
+        exact
+            .or_else(|| folders().find_map(|folder| self.schedules.get(&folder)))
             .or_else(|| self.schedules.get(&Target::Kind(kind)))
     }
 
     /// The schedule that counts for a secret.
     #[must_use]
     pub fn schedule(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
-        self.schedule_of(&secret.path, secret.about.kind)
+        self.schedule_for(&secret.path, secret.about.kind)
     }
 
     /// How a secret is rotated on request: by its schedule, or else in the way that its newest version was generated.
@@ -92,7 +93,7 @@ impl Home {
     /// How the current value was generated for this secret, if it was: by `put --generate`, or by a rotation of such a value.
     #[must_use]
     pub fn generator_of(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
-        let is_copy = || secret.versions.last().is_some_and(|newest| newest.inherited_generator() == Generated::Elsewhere);
+        let is_copy = || secret.versions.last().is_some_and(|newest| newest.inherited_generator() == GeneratedFor::Elsewhere);
         self.stored_generator(secret).filter(|_| !is_copy())
     }
 
@@ -118,8 +119,8 @@ impl Home {
 
     /// The connection of a rotation, if it issues keys.
     #[must_use]
-    pub fn issuer_of(&self, beginning: &Beginning) -> Option<&Arc<Connection>> {
-        self.issuer(&beginning.account.as_ref()?.connection)
+    pub fn issuer_of(&self, start: &RunStart) -> Option<&Arc<Connection>> {
+        self.issuer(&start.account.as_ref()?.connection)
     }
 
     /// The connections that log in by what stands there.
@@ -130,15 +131,16 @@ impl Home {
     /// A connection that would not get in any more if this schedule drew a value there, because its system would not be told. The program behind
     /// a webhook may read its key from Holdfast, so a schedule for that very secret may change it.
     #[must_use]
-    pub fn cut_off_by<'a>(&'a self, schedule: &Schedule, path: &'a SecretPath) -> Option<&'a Arc<Connection>> {
-        let is_cut_off = |connection: &&Arc<Connection>| !schedule.is_of_one() || connection.kind != SystemKind::Webhook;
-        if schedule.outside.is_some() { None } else { self.administered_by(path).find(is_cut_off) }
+    pub fn locked_out_by<'a>(&'a self, schedule: &Schedule, path: &'a SecretPath) -> Option<&'a Arc<Connection>> {
+        let is_locked_out =
+            |connection: &&Arc<Connection>| !schedule.is_single_secret() || connection.kind != SystemKind::Webhook;
+        if schedule.outside.is_some() { None } else { self.administered_by(path).find(is_locked_out) }
     }
 
     /// Whether somebody wants a secret changed who cannot wait until programs have moved over from its old value.
     #[must_use]
     pub fn is_urgent(&self, secret: SecretId) -> bool {
-        self.wishes.get(&secret).is_some_and(|wish| wish.asked.is_emergency)
+        self.queued.get(&secret).is_some_and(|queued| queued.asked.is_emergency)
     }
 
     /// Rotations that have not given readers their value yet.
@@ -147,12 +149,12 @@ impl Home {
     }
 
     /// Rotations whose old value is being shut out.
-    pub fn ending(&self) -> impl Iterator<Item = &Arc<Run>> {
-        self.ending.iter().filter_map(|secret| self.runs.get(secret))
+    pub fn revoking(&self) -> impl Iterator<Item = &Arc<Run>> {
+        self.revoking.iter().filter_map(|secret| self.runs.get(secret))
     }
 
     /// Secrets whose rotation, wish, generator or first read has changed since `before`. It costs what has changed, not what is there.
-    pub fn changed_since<'a>(&'a self, before: &'a Home) -> impl Iterator<Item = SecretId> + 'a {
+    pub fn changed_since<'a>(&'a self, before: &'a EnvironmentRotations) -> impl Iterator<Item = SecretId> + 'a {
         fn changed<'a, V: PartialEq>(
             old: &'a OrdMap<SecretId, V>,
             new: &'a OrdMap<SecretId, V>,
@@ -162,11 +164,11 @@ impl Home {
             })
         }
         let runs = changed(&before.runs, &self.runs).chain(changed(&before.generated, &self.generated));
-        runs.chain(changed(&before.wishes, &self.wishes)).chain(changed(&before.reads, &self.reads))
+        runs.chain(changed(&before.queued, &self.queued)).chain(changed(&before.first_reads, &self.first_reads))
     }
 
     /// What the schedules are about that have changed since `before`.
-    pub fn rescheduled_since<'a>(&'a self, before: &'a Home) -> impl Iterator<Item = &'a Target> {
+    pub fn rescheduled_since<'a>(&'a self, before: &'a EnvironmentRotations) -> impl Iterator<Item = &'a Target> {
         before.schedules.diff(&self.schedules).map(|difference| match difference {
             DiffItem::Add(target, _) | DiffItem::Remove(target, _) | DiffItem::Update { new: (target, _), .. } => target,
         })
@@ -175,14 +177,14 @@ impl Home {
     /// Whether nothing changes here by itself.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.schedules.is_empty() && self.runs.is_empty() && self.wishes.is_empty()
+        self.schedules.is_empty() && self.runs.is_empty() && self.queued.is_empty()
     }
 
     /// Whether this is the first read of a version that its schedule waits for.
     pub(crate) fn awaits_read(&self, secret: &Secret, version: u64) -> bool {
-        self.of_reads > 0
+        self.after_read_count > 0
             && version == secret.newest
-            && self.reads.get(&secret.id).is_none_or(|(known, _)| *known != version)
+            && self.first_reads.get(&secret.id).is_none_or(|(recorded, _)| *recorded != version)
             && self.schedule(secret).is_some_and(|schedule| matches!(schedule.when, When::AfterRead(_)))
     }
 }

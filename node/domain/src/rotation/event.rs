@@ -2,11 +2,11 @@
 
 use super::connection::Connection;
 use super::emergency::Emergency;
-use super::run::{Beginning, RunStep};
+use super::run::{RunStart, RunStep};
 use super::schedule::{Schedule, Target};
 use crate::ids::{ConnectionName, EnvironmentName, SecretId, SecretPath};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
@@ -61,7 +61,7 @@ pub enum RotationEvent {
         environment: EnvironmentName,
         path: SecretPath,
         secret: SecretId,
-        beginning: Box<Beginning>,
+        beginning: Box<RunStart>,
     },
     RunStepped {
         environment: EnvironmentName,
@@ -143,7 +143,7 @@ impl RotationEvent {
 
     /// Whether it goes along with a request rather than being asked for.
     #[must_use]
-    pub fn is_aside(&self) -> bool {
+    pub fn is_side_effect(&self) -> bool {
         matches!(self, RotationEvent::FirstRead { .. })
     }
 
@@ -176,10 +176,10 @@ impl RotationEvent {
             RotationEvent::Wanted { reason: text, .. }
             | RotationEvent::EmergencyRejected { reason: text, .. }
             | RotationEvent::Unwanted { why: text, .. } => text.len(),
-            RotationEvent::RunBegun { beginning, .. } => {
-                let users = beginning.account.as_ref().map_or(0, |account| account.user.len() + account.other.len());
-                let reason = beginning.asked.as_ref().map_or(0, |asked| asked.reason.len());
-                users + reason + beginning.candidate.as_ref().map_or(0, |sealed| sealed.payload_bytes())
+            RotationEvent::RunBegun { beginning: start, .. } => {
+                let users = start.account.as_ref().map_or(0, |account| account.user.len() + account.other.len());
+                let reason = start.asked.as_ref().map_or(0, |request| request.reason.len());
+                users + reason + start.candidate.as_ref().map_or(0, |sealed| sealed.payload_bytes())
             }
             RotationEvent::RunStepped { step, .. } => match step {
                 RunStep::Drawn { account, candidate } => candidate.payload_bytes() + account.user.len() + account.other.len(),
@@ -199,19 +199,19 @@ impl RotationEvent {
     /// The event as a journal leaf holds it, where that is not all of it.
     #[must_use]
     pub fn without_payload(&self) -> Option<RotationEvent> {
-        let without = |sealed: &Sealed| {
+        let strip = |sealed: &Sealed| {
             Box::new(Sealed { payload: None, reuse: Default::default(), checked: None, seal: sealed.seal.clone() })
         };
         match self {
-            RotationEvent::RunBegun { environment, path, secret, beginning } => {
-                let candidate = beginning.candidate.as_deref().map(without)?;
-                let beginning = Box::new(Beginning { candidate: Some(candidate), ..Beginning::clone(beginning) });
+            RotationEvent::RunBegun { environment, path, secret, beginning: start } => {
+                let candidate = start.candidate.as_deref().map(strip)?;
+                let start = Box::new(RunStart { candidate: Some(candidate), ..RunStart::clone(start) });
                 let (environment, path) = (environment.clone(), path.clone());
-                Some(RotationEvent::RunBegun { environment, path, secret: *secret, beginning })
+                Some(RotationEvent::RunBegun { environment, path, secret: *secret, beginning: start })
             }
             RotationEvent::RunStepped { environment, path, secret, run, step: RunStep::Drawn { account, candidate } } => {
                 let (environment, path) = (environment.clone(), path.clone());
-                let step = RunStep::Drawn { account: account.clone(), candidate: without(candidate) };
+                let step = RunStep::Drawn { account: account.clone(), candidate: strip(candidate) };
                 Some(RotationEvent::RunStepped { environment, path, secret: *secret, run: *run, step })
             }
             _ => None,
@@ -220,45 +220,47 @@ impl RotationEvent {
 
     /// Environment, subject, secret and version as a record shows them.
     #[must_use]
-    pub fn about_what(&self) -> What<'_> {
+    pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            RotationEvent::ConnectionPut { environment, connection } => {
-                What { environment: environment.as_str(), version: connection.version, ..What::system(connection.name.as_str()) }
-            }
+            RotationEvent::ConnectionPut { environment, connection } => AuditTarget {
+                environment: environment.as_str(),
+                version: connection.version,
+                ..AuditTarget::system(connection.name.as_str())
+            },
             RotationEvent::ConnectionDeleted { environment, name } | RotationEvent::ConnectionResumed { environment, name } => {
-                What { environment: environment.as_str(), ..What::system(name.as_str()) }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system(name.as_str()) }
             }
-            RotationEvent::SchedulePut { environment, schedule } => What {
+            RotationEvent::SchedulePut { environment, schedule } => AuditTarget {
                 environment: environment.as_str(),
                 version: schedule.version,
-                ..What::system(subject_of(&schedule.target))
+                ..AuditTarget::system(subject_of(&schedule.target))
             },
             RotationEvent::ScheduleDeleted { environment, target } => {
-                What { environment: environment.as_str(), ..What::system(subject_of(target)) }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system(subject_of(target)) }
             }
             RotationEvent::FirstRead { environment, path, secret, version }
             | RotationEvent::GeneratorSet { environment, path, secret, version, .. } => {
-                What::secret(environment, path, *secret, *version)
+                AuditTarget::secret(environment, path, *secret, *version)
             }
-            RotationEvent::RunBegun { environment, path, secret, beginning } => {
-                What::secret(environment, path, *secret, beginning.from)
+            RotationEvent::RunBegun { environment, path, secret, beginning: start } => {
+                AuditTarget::secret(environment, path, *secret, start.from)
             }
             RotationEvent::Wanted { environment, path, secret, .. }
             | RotationEvent::Unwanted { environment, path, secret, .. }
-            | RotationEvent::RunStepped { environment, path, secret, .. } => What::secret(environment, path, *secret, 0),
+            | RotationEvent::RunStepped { environment, path, secret, .. } => AuditTarget::secret(environment, path, *secret, 0),
             RotationEvent::ApprovalsSet { environment, .. } | RotationEvent::AllApprovalsSet { environment, .. } => {
-                What { environment: environment.as_str(), ..What::system("") }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system("") }
             }
-            RotationEvent::EmergencyAsked { environment, emergency } => of_emergency(environment, emergency.id),
+            RotationEvent::EmergencyAsked { environment, emergency } => emergency_target(environment, emergency.id),
             RotationEvent::EmergencyApproved { environment, emergency, .. }
-            | RotationEvent::EmergencyRejected { environment, emergency, .. } => of_emergency(environment, *emergency),
+            | RotationEvent::EmergencyRejected { environment, emergency, .. } => emergency_target(environment, *emergency),
         }
     }
 }
 
 /// What a record shows of an emergency. The id stands where other records have a version.
-fn of_emergency(environment: &EnvironmentName, id: u64) -> What<'_> {
-    What { environment: environment.as_str(), version: id, ..What::system("emergency") }
+fn emergency_target(environment: &EnvironmentName, id: u64) -> AuditTarget<'_> {
+    AuditTarget { environment: environment.as_str(), version: id, ..AuditTarget::system("emergency") }
 }
 
 /// What a schedule is about, as a record names it: a path, a folder or the word of a type.

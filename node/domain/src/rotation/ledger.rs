@@ -52,15 +52,15 @@ impl KeyLedger {
     /// The key in this version, if the ledger knows it.
     #[must_use]
     pub fn key_of(&self, version: u64) -> Option<&String> {
-        self.current.as_ref().filter(|(known, _)| *known == version).map(|(_, id)| id)
+        self.current.as_ref().filter(|(recorded, _)| *recorded == version).map(|(_, id)| id)
     }
 
-    pub(super) fn has_labelled(&self, key: &ListedKey) -> bool {
+    pub(super) fn matches_label(&self, key: &ListedKey) -> bool {
         key.label.as_ref().and_then(|label| label.strip_prefix(&self.tag)).is_some_and(|rest| rest.starts_with('-'))
     }
 
     /// The ledger for the next request. `working` is the key that the target recognized in `version`; it is adopted.
-    pub(super) fn requesting(&self, version: u64, working: Option<&String>, listed: &[ListedKey]) -> KeyLedger {
+    pub(super) fn for_next_request(&self, version: u64, working: Option<&String>, listed: &[ListedKey]) -> KeyLedger {
         let before: Vec<String> = listed.iter().map(|key| key.id.clone()).collect();
         let current = working.or(self.key_of(version));
         let others = self.owned.iter().filter(|id| before.contains(id) && Some(*id) != current);
@@ -76,8 +76,8 @@ impl KeyLedger {
 
     /// The ledger after a step; `None` if the step does not concern it.
     #[must_use]
-    pub fn after(known: Option<&KeyLedger>, step: &RunStep) -> Option<KeyLedger> {
-        let mut ledger = if let RunStep::KeyRequested { ledger } = step { KeyLedger::clone(ledger) } else { known?.clone() };
+    pub fn after_step(existing: Option<&KeyLedger>, step: &RunStep) -> Option<KeyLedger> {
+        let mut ledger = if let RunStep::KeyRequested { ledger } = step { KeyLedger::clone(ledger) } else { existing?.clone() };
         match step {
             RunStep::KeyRequested { .. } => {}
             RunStep::KeyIssued { id, .. } => {
@@ -96,7 +96,7 @@ impl KeyLedger {
 
     /// The ledger once readers get the issued key as `version`.
     #[must_use]
-    pub fn published(&self, version: u64) -> KeyLedger {
+    pub fn after_publish(&self, version: u64) -> KeyLedger {
         KeyLedger { current: self.issued.clone().map(|id| (version, id)), before: Vec::new(), issued: None, ..self.clone() }
     }
 

@@ -20,7 +20,7 @@ pub struct Account {
 
 /// Who asked for a rotation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Asked {
+pub struct RotationCause {
     /// Who.
     pub by: PrincipalName,
     /// Why.
@@ -31,13 +31,13 @@ pub struct Asked {
 
 /// What a rotation begins with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Beginning {
+pub struct RunStart {
     /// The version that it replaces.
     pub from: u64,
     /// Since when it has been due.
     pub due: Stamp,
     /// Who asked for it; `None`: its schedule did.
-    pub asked: Option<Asked>,
+    pub asked: Option<RotationCause>,
     /// How long the old value goes on at least and at most, in milliseconds.
     pub grace_ms: (u64, u64),
     /// Where it has to be accepted.
@@ -69,7 +69,7 @@ pub struct Run {
     /// Of which secret.
     pub secret: SecretId,
     /// What it began with; the new value is there as long as it is needed.
-    pub beginning: Beginning,
+    pub beginning: RunStart,
     /// When it began.
     pub begun: Stamp,
     /// Where it stands …
@@ -155,12 +155,12 @@ pub enum RunStep {
 }
 
 impl Run {
-    pub(crate) fn new(id: u64, secret: SecretId, beginning: Beginning, now: Stamp) -> Run {
-        let phase = if beginning.candidate.is_some() { Phase::Setting } else { Phase::Waiting };
+    pub(crate) fn new(id: u64, secret: SecretId, start: RunStart, now: Stamp) -> Run {
+        let phase = if start.candidate.is_some() { Phase::Setting } else { Phase::Waiting };
         Run {
             id,
             secret,
-            beginning,
+            beginning: start,
             begun: now,
             phase,
             since: now,
@@ -176,22 +176,22 @@ impl Run {
 
     /// Whether readers have the new value.
     #[must_use]
-    pub fn is_finished(&self) -> bool {
+    pub fn is_published(&self) -> bool {
         matches!(self.phase, Phase::Grace | Phase::Ending)
     }
 
     /// Whether somebody may know the old value.
     #[must_use]
     pub fn is_emergency(&self) -> bool {
-        self.beginning.asked.as_ref().is_some_and(|asked| asked.is_emergency)
+        self.beginning.asked.as_ref().is_some_and(|cause| cause.is_emergency)
     }
 
     /// Nothing is tried before. Halfway through and in an emergency, where each minute hurts, a rotation waits for a minute at most, however often
     /// it has failed.
     #[must_use]
-    pub fn tried_from(&self) -> Stamp {
-        let is_halfway = matches!(self.phase, Phase::Setting | Phase::Undoing | Phase::Ending);
-        if (is_halfway || self.is_emergency()) && self.failures > 0 {
+    pub fn retry_at(&self) -> Stamp {
+        let is_mid_change = matches!(self.phase, Phase::Setting | Phase::Undoing | Phase::Ending);
+        if (is_mid_change || self.is_emergency()) && self.failures > 0 {
             return self.next_try.min(self.failed.plus_ms(limits::HALFWAY_WAIT_MS_MAX));
         }
         self.next_try
@@ -215,7 +215,7 @@ impl Run {
             RunStep::KeyRevoked { .. } => matches!(self.phase, Phase::Waiting | Phase::Undoing | Phase::Ending),
             RunStep::Failed { .. } => self.phase != Phase::Grace,
             RunStep::Refused { .. } => self.phase == Phase::Setting,
-            RunStep::GivenUp { .. } | RunStep::Cancelled { .. } => !self.is_finished() && !self.is_given_up,
+            RunStep::GivenUp { .. } | RunStep::Cancelled { .. } => !self.is_published() && !self.is_given_up,
             RunStep::Undone | RunStep::KeysLeft { .. } => self.phase == Phase::Undoing,
             RunStep::Ending => self.phase == Phase::Grace && has_account,
             RunStep::Ended => self.phase == Phase::Ending || (self.phase == Phase::Grace && !has_account),
@@ -225,13 +225,13 @@ impl Run {
 
     /// Whether the new value can go to readers where the rotation stands.
     #[must_use]
-    pub fn allows_finish(&self) -> bool {
+    pub fn can_publish(&self) -> bool {
         let has_account = self.beginning.account.is_some();
         self.phase == if has_account { Phase::Setting } else { Phase::Waiting }
     }
 
     /// Folds a step; whether the rotation is still there after it.
-    pub(crate) fn follow(&mut self, step: &RunStep, now: Stamp) -> bool {
+    pub(crate) fn apply(&mut self, step: &RunStep, now: Stamp) -> bool {
         self.turn += 1;
         match step {
             RunStep::Drawn { account, candidate } => {
@@ -241,7 +241,7 @@ impl Run {
             }
             RunStep::Failed { why } => {
                 self.fail(why, now);
-                self.next_try = now.plus_ms(self.wait_ms());
+                self.next_try = now.plus_ms(self.backoff_ms());
             }
             RunStep::Refused { why } => {
                 self.fail(why, now);
@@ -261,7 +261,7 @@ impl Run {
                 }
                 self.beginning.candidate = None;
                 self.enter(Phase::Waiting, now);
-                self.next_try = now.plus_ms(self.wait_ms());
+                self.next_try = now.plus_ms(self.backoff_ms());
             }
             RunStep::Ending => self.enter(Phase::Ending, now),
             RunStep::Ended => return false,
@@ -273,7 +273,7 @@ impl Run {
     }
 
     /// Readers have the new value.
-    pub(crate) fn finish(&mut self, version: u64, now: Stamp) {
+    pub(crate) fn publish(&mut self, version: u64, now: Stamp) {
         self.turn += 1;
         self.version = version;
         self.beginning.candidate = None;
@@ -282,13 +282,13 @@ impl Run {
     }
 
     /// Somebody cannot wait for it.
-    pub(crate) fn hurry(&mut self, asked: Asked, now: Stamp) {
+    pub(crate) fn expedite(&mut self, cause: RotationCause, now: Stamp) {
         self.turn += 1;
         self.next_try = now;
-        if asked.is_emergency {
+        if cause.is_emergency {
             self.beginning.grace_ms = (0, 0);
         }
-        self.beginning.asked = Some(asked);
+        self.beginning.asked = Some(cause);
     }
 
     fn enter(&mut self, phase: Phase, now: Stamp) {
@@ -302,9 +302,9 @@ impl Run {
     }
 
     /// Where nobody can say which value the outside system has, readers may have the wrong one: that does not wait for long.
-    fn wait_ms(&self) -> u64 {
+    fn backoff_ms(&self) -> u64 {
         let is_in_doubt = matches!(self.phase, Phase::Setting | Phase::Undoing);
-        let first = if is_in_doubt { limits::DOUBT_WAIT_MS_MIN } else { limits::FAILURE_WAIT_MS_MIN };
+        let first = if is_in_doubt { limits::IN_DOUBT_WAIT_MS_MIN } else { limits::FAILURE_WAIT_MS_MIN };
         Backoff::from_millis(first, limits::FAILURE_WAIT_MS_MAX).delay_ms(self.failures.saturating_sub(1))
     }
 }

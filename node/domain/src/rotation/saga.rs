@@ -3,13 +3,13 @@
 //! Two leaders may believe for a moment that they lead, and an outside system may do late what it was asked. So there is one rule: until
 //! all that was sent before has arrived or is lost, nothing is set outside but the new value, which is the same for whoever sets it.
 
-use super::issued_keys::{self, KeyAction, KeyFacts, KeysSeen};
+use super::issued_keys::{self, KeyAction, KeyFacts, ObservedKeys};
 use super::run::{Account, Phase, Run, RunStep};
 use crate::ids::Stamp;
 
 /// What the state and the journal say of a secret while it changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Facts {
+pub struct SecretFacts {
     /// The version that readers get.
     pub newest: u64,
     /// It was deleted: readers get nothing, and no new value can follow it.
@@ -28,7 +28,7 @@ pub struct Facts {
 
 /// What a leader has seen outside since the last record of a rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Seen {
+pub struct TargetObservations {
     /// Nothing that an earlier leader, or an earlier try, has sent can arrive any more.
     pub is_quiet: bool,
     /// Whether the password works that the phase is about, where that was asked since it was last set.
@@ -36,18 +36,18 @@ pub struct Seen {
     /// It was set.
     pub was_set: bool,
     /// Users that were shut out.
-    pub shut_out: Vec<String>,
+    pub disabled_users: Vec<String>,
     /// The sessions have ended of a user that stays.
     pub have_sessions_ended: bool,
     /// The outside system did not do what it was asked: what it said, and whether it said no.
-    pub trouble: Option<(String, bool)>,
+    pub failure: Option<(String, bool)>,
     /// What a target that issues keys has answered.
-    pub keys: KeysSeen,
+    pub keys: ObservedKeys,
 }
 
 /// Whose password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Whose {
+pub enum WhichPassword {
     /// The new value, which readers do not have yet.
     New,
     /// The value that readers get.
@@ -58,19 +58,19 @@ pub enum Whose {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Nothing, for now.
-    Rest,
+    Wait,
     /// Ask the outside system whether this password works.
-    Test(Whose),
+    Test(WhichPassword),
     /// Have it accept this password.
-    Set(Whose),
+    Set(WhichPassword),
     /// Have it accept no password of this user.
-    ShutOut(String),
+    DisableUser(String),
     /// Have it end the sessions of this user, who stays: somebody may be in by the old password.
     EndSessions(String),
     /// Draw another value, and record it.
-    Draw,
+    Generate,
     /// Give readers the new value.
-    Finish,
+    Publish,
     /// Record a step.
     Record(RunStep),
     /// Ask a target that issues keys.
@@ -79,62 +79,64 @@ pub enum Action {
 
 /// What comes next at `now`.
 #[must_use]
-pub fn next(run: &Run, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
-    if now < run.tried_from() {
-        return Action::Rest;
+pub fn next_action(run: &Run, facts: &SecretFacts, observed: &TargetObservations, now: Stamp) -> Action {
+    if now < run.retry_at() {
+        return Action::Wait;
     }
     if let Some(keys) = &facts.keys {
-        return issued_keys::next(run, (facts, keys), seen, now);
+        return issued_keys::next_action(run, (facts, keys), observed, now);
     }
-    let is_overtaken = facts.newest != if run.is_finished() { run.version } else { run.beginning.from };
+    let is_superseded = facts.newest != if run.is_published() { run.version } else { run.beginning.from };
     let Some(account) = &run.beginning.account else {
         return match run.phase {
-            Phase::Grace if is_over(run, facts, now) => Action::Record(RunStep::Ended),
-            Phase::Grace => Action::Rest,
-            _ if is_overtaken => give_up(facts),
-            _ => Action::Draw,
+            Phase::Grace if is_grace_over(run, facts, now) => Action::Record(RunStep::Ended),
+            Phase::Grace => Action::Wait,
+            _ if is_superseded => give_up(facts),
+            _ => Action::Generate,
         };
     };
     if run.phase == Phase::Setting {
-        return if is_overtaken || facts.is_deleted { give_up(facts) } else { set(seen) };
+        return if is_superseded || facts.is_deleted { give_up(facts) } else { set_new(observed) };
     }
-    if let Some((why, _)) = &seen.trouble {
+    if let Some((why, _)) = &observed.failure {
         return Action::Record(RunStep::Failed { why: why.clone() });
     }
-    if !seen.is_quiet {
-        return Action::Rest;
+    if !observed.is_quiet {
+        return Action::Wait;
     }
     match run.phase {
-        Phase::Waiting | Phase::Setting if is_overtaken => give_up(facts),
-        Phase::Waiting | Phase::Setting => Action::Draw,
-        Phase::Undoing => undo(run, account, facts, seen, now),
+        Phase::Waiting | Phase::Setting if is_superseded => give_up(facts),
+        Phase::Waiting | Phase::Setting => Action::Generate,
+        Phase::Undoing => roll_back(run, account, facts, observed, now),
         // With one user a value that somebody brought back has to reach the outside system at once.
-        Phase::Grace if is_over(run, facts, now) || (is_overtaken && account.other.is_empty()) => Action::Record(RunStep::Ending),
-        Phase::Grace => Action::Rest,
-        Phase::Ending => end(run, account, facts, seen),
+        Phase::Grace if is_grace_over(run, facts, now) || (is_superseded && account.other.is_empty()) => {
+            Action::Record(RunStep::Ending)
+        }
+        Phase::Grace => Action::Wait,
+        Phase::Ending => revoke_old(run, account, facts, observed),
     }
 }
 
-pub(super) fn is_over(run: &Run, facts: &Facts, now: Stamp) -> bool {
+pub(super) fn is_grace_over(run: &Run, facts: &SecretFacts, now: Stamp) -> bool {
     let is_due = now >= run.since.plus_ms(run.beginning.grace_ms.0);
     // A store extends even the longest grace period, but gives none to a rotation that has none.
     let is_extended = facts.is_missing_in_store && run.beginning.grace_ms.1 > 0;
     facts.is_urgent || (!is_extended && (now >= run.grace_ends() || (is_due && facts.is_read_by_all)))
 }
 
-pub(super) fn give_up(facts: &Facts) -> Action {
-    let did = if facts.is_deleted { "deleted" } else { "put" };
-    Action::Record(RunStep::GivenUp { why: format!("somebody {did} v{} meanwhile", facts.newest) })
+pub(super) fn give_up(facts: &SecretFacts) -> Action {
+    let verb = if facts.is_deleted { "deleted" } else { "put" };
+    Action::Record(RunStep::GivenUp { why: format!("somebody {verb} v{} meanwhile", facts.newest) })
 }
 
 /// Looks before it sets: an earlier leader may have come so far.
-fn set(seen: &Seen) -> Action {
-    match (&seen.trouble, seen.works) {
+fn set_new(observed: &TargetObservations) -> Action {
+    match (&observed.failure, observed.works) {
         (Some((why, true)), _) => Action::Record(RunStep::Refused { why: why.clone() }),
         (Some((why, false)), _) => Action::Record(RunStep::Failed { why: why.clone() }),
-        (None, None) => Action::Test(Whose::New),
-        (None, Some(true)) => Action::Finish,
-        (None, Some(false)) if !seen.was_set => Action::Set(Whose::New),
+        (None, None) => Action::Test(WhichPassword::New),
+        (None, Some(true)) => Action::Publish,
+        (None, Some(false)) if !observed.was_set => Action::Set(WhichPassword::New),
         (None, Some(false)) => {
             Action::Record(RunStep::Refused { why: "the new password was accepted, but logging in with it fails".to_owned() })
         }
@@ -144,39 +146,41 @@ fn set(seen: &Seen) -> Action {
 /// The outside system has the current value, and not the one that readers never got.
 ///
 /// Somebody may have put a value of the user whose turn it is. Programs have that of the other one still, which goes on for the minimum of the grace.
-fn undo(run: &Run, account: &Account, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
-    let is_others_end = !account.other.is_empty() && facts.user.as_ref() == Some(&account.user);
-    let is_kept = !facts.is_urgent && now < run.since.plus_ms(run.beginning.grace_ms.0);
-    match settle([&account.user], facts, seen) {
+fn roll_back(run: &Run, account: &Account, facts: &SecretFacts, observed: &TargetObservations, now: Stamp) -> Action {
+    let disables_other = !account.other.is_empty() && facts.user.as_ref() == Some(&account.user);
+    let is_in_grace = !facts.is_urgent && now < run.since.plus_ms(run.beginning.grace_ms.0);
+    match reconcile([&account.user], facts, observed) {
         Some(action) => action,
-        None if !is_others_end => Action::Record(RunStep::Undone),
-        None if is_kept => Action::Rest,
-        None => settle([&account.other], facts, seen).unwrap_or(Action::Record(RunStep::Undone)),
+        None if !disables_other => Action::Record(RunStep::Undone),
+        None if is_in_grace => Action::Wait,
+        None => reconcile([&account.other], facts, observed).unwrap_or(Action::Record(RunStep::Undone)),
     }
 }
 
 /// The outside system has the current value, and no other. In an emergency nobody stays who came by another one.
-fn end(run: &Run, account: &Account, facts: &Facts, seen: &Seen) -> Action {
-    let is_left = run.is_emergency() && account.other.is_empty() && !seen.have_sessions_ended;
-    settle([&account.other, &account.user], facts, seen)
-        .unwrap_or_else(|| if is_left { Action::EndSessions(account.user.clone()) } else { Action::Record(RunStep::Ended) })
+fn revoke_old(run: &Run, account: &Account, facts: &SecretFacts, observed: &TargetObservations) -> Action {
+    let must_end_sessions = run.is_emergency() && account.other.is_empty() && !observed.have_sessions_ended;
+    reconcile([&account.other, &account.user], facts, observed).unwrap_or_else(|| {
+        if must_end_sessions { Action::EndSessions(account.user.clone()) } else { Action::Record(RunStep::Ended) }
+    })
 }
 
 /// What it still takes until the value works that readers get, and none of these users but its own logs in.
-fn settle<const N: usize>(users: [&String; N], facts: &Facts, seen: &Seen) -> Option<Action> {
-    let back = facts.user.as_ref().and_then(|_| bring_back(seen));
-    back.or_else(|| {
-        let is_over = |user: &&&String| !user.is_empty() && facts.user.as_ref() != Some(**user) && !seen.shut_out.contains(user);
-        users.iter().find(is_over).map(|user| Action::ShutOut((*user).clone()))
+fn reconcile<const N: usize>(users: [&String; N], facts: &SecretFacts, observed: &TargetObservations) -> Option<Action> {
+    let restore = facts.user.as_ref().and_then(|_| restore_current(observed));
+    restore.or_else(|| {
+        let is_stale =
+            |user: &&&String| !user.is_empty() && facts.user.as_ref() != Some(**user) && !observed.disabled_users.contains(user);
+        users.iter().find(is_stale).map(|user| Action::DisableUser((*user).clone()))
     })
 }
 
 /// What it still takes until the value works that readers get.
-fn bring_back(seen: &Seen) -> Option<Action> {
-    match seen.works {
-        None => Some(Action::Test(Whose::Current)),
+fn restore_current(observed: &TargetObservations) -> Option<Action> {
+    match observed.works {
+        None => Some(Action::Test(WhichPassword::Current)),
         Some(true) => None,
-        Some(false) if !seen.was_set => Some(Action::Set(Whose::Current)),
+        Some(false) if !observed.was_set => Some(Action::Set(WhichPassword::Current)),
         Some(false) => Some(Action::Record(RunStep::Failed {
             why: "the current password was accepted, but logging in with it fails".to_owned(),
         })),

@@ -1,7 +1,7 @@
 //! Schedules: which secrets change, when and how.
 
 use crate::folder::Folder;
-use crate::guard::Classes;
+use crate::guard::CharacterClasses;
 use crate::ids::{ConnectionName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::vault_settings::ADMINISTRATORS;
@@ -127,7 +127,7 @@ words! {
 impl GeneratorKind {
     /// What is drawn for secrets of this type where nobody says it.
     #[must_use]
-    pub fn of_type(kind: SecretType) -> GeneratorKind {
+    pub fn for_type(kind: SecretType) -> GeneratorKind {
         match kind {
             SecretType::Generic | SecretType::Password | SecretType::Database => GeneratorKind::Password,
             SecretType::ApiKey | SecretType::Token => GeneratorKind::Token,
@@ -138,10 +138,10 @@ impl GeneratorKind {
 
     /// The refusal of something that only others of these have.
     #[must_use]
-    pub fn has_no(self, what: &str, others: &[GeneratorKind]) -> Rejection {
+    pub fn unsupported_option(self, option: &str, others: &[GeneratorKind]) -> Rejection {
         let others: Vec<&str> = others.iter().map(|kind| kind.word()).collect();
         Rejection::invalid(format!(
-            "a generated {} has no {what}: omit that option, or generate {}",
+            "a generated {} has no {option}: omit that option, or generate {}",
             self.word(),
             others.join(" or ")
         ))
@@ -156,7 +156,7 @@ pub struct Generator {
     /// Characters without the prefix.
     pub length: u32,
     /// Kinds of characters, each of them there.
-    pub classes: Classes,
+    pub classes: CharacterClasses,
     /// What a token starts with.
     pub prefix: String,
     /// What a token is drawn from.
@@ -171,7 +171,7 @@ pub struct Generator {
 
 /// The outside system that has to accept new values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outside {
+pub struct TargetBinding {
     /// Which one.
     pub connection: ConnectionName,
     /// Whose password changes there; empty: the value says it.
@@ -198,7 +198,7 @@ pub struct Schedule {
     /// How long it goes on at most, in milliseconds.
     pub grace_ms_max: u64,
     /// Who has to accept new values.
-    pub outside: Option<Outside>,
+    pub outside: Option<TargetBinding>,
     /// How they are drawn.
     pub generator: Generator,
     /// Counts changes, from 1.
@@ -211,45 +211,45 @@ pub struct Schedule {
 
 impl Schedule {
     /// Whether it names one secret, and no folder or type.
-    pub(crate) fn is_of_one(&self) -> bool {
+    pub(crate) fn is_single_secret(&self) -> bool {
         matches!(self.target, Target::Secret(_))
     }
 
     /// What is drawn, where that is the same for all of its secrets.
     #[must_use]
-    pub fn draws(&self) -> Option<GeneratorKind> {
-        let of_target = if let Target::Kind(kind) = self.target { Some(GeneratorKind::of_type(kind)) } else { None };
-        self.generator.kind.or(of_target)
+    pub fn generator_kind(&self) -> Option<GeneratorKind> {
+        let type_default = if let Target::Kind(kind) = self.target { Some(GeneratorKind::for_type(kind)) } else { None };
+        self.generator.kind.or(type_default)
     }
 
     /// `known` is the type of the one secret that it is about.
-    pub(crate) fn check(&self, known: Option<SecretType>) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, secret_type: Option<SecretType>) -> Result<(), Rejection> {
         self.check_times()?;
         self.generator.check()?;
         if matches!(&self.target, Target::Folder(folder) if folder.starts_with(ADMINISTRATORS)) {
             return Err(Rejection::invalid("each database administrator needs its own schedule: name one secret"));
         }
-        if let Some(kind) = self.draws().or(known.map(GeneratorKind::of_type)) {
-            self.generator.check_use(kind)?;
+        if let Some(kind) = self.generator_kind().or(secret_type.map(GeneratorKind::for_type)) {
+            self.generator.check_options(kind)?;
         }
-        let Some(outside) = &self.outside else {
+        let Some(binding) = &self.outside else {
             if self.strategy == Strategy::TwoUsers {
                 return Err(Rejection::invalid("the two-user strategy needs a rotation target: name its connection"));
             }
             return Ok(());
         };
-        let users = [&outside.user, &outside.second_user];
+        let users = [&binding.user, &binding.second_user];
         if users.iter().any(|user| user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control)) {
             return Err(Rejection::invalid(format!(
                 "the user name in a rotation target can have at most {} bytes",
                 limits::USER_BYTES_MAX
             )));
         }
-        if !outside.user.is_empty() && outside.user == outside.second_user {
+        if !binding.user.is_empty() && binding.user == binding.second_user {
             return Err(Rejection::invalid("the two-user strategy needs two different users"));
         }
-        let is_about_many = !self.is_of_one();
-        if is_about_many && users.iter().any(|user| !user.is_empty()) {
+        let covers_many = !self.is_single_secret();
+        if covers_many && users.iter().any(|user| !user.is_empty()) {
             return Err(Rejection::invalid(
                 "several secrets with the same user would lock each other out: omit the user, so that each value names its own",
             ));
@@ -258,13 +258,13 @@ impl Schedule {
     }
 
     fn check_times(&self) -> Result<(), Rejection> {
-        let fits = match &self.when {
+        let is_in_range = match &self.when {
             When::Every(ms) => (limits::ROTATION_MS_MIN..=limits::ROTATION_MS_MAX).contains(ms),
             When::AfterRead(ms) => *ms <= limits::ROTATION_MS_MAX,
             When::BeforeExpiry(days) => (1..=3653).contains(days),
             When::Never | When::Monthly | When::Cron(_) => true,
         };
-        if !fits {
+        if !is_in_range {
             return Err(Rejection::invalid("the rotation interval must be between one minute and ten years"));
         }
         let cron = if let When::Cron(text) = &self.when { text.as_str() } else { "" };
@@ -294,11 +294,11 @@ impl Schedule {
     }
 
     pub(crate) fn size_hint(&self) -> usize {
-        let drawn = &self.generator;
-        let names = drawn.names.iter().map(|name| name.len() + 4).sum::<usize>();
-        let outside = self.outside.as_ref().map_or(0, |outside| outside.user.len() + outside.second_user.len());
+        let generator = &self.generator;
+        let names = generator.names.iter().map(|name| name.len() + 4).sum::<usize>();
+        let binding = self.outside.as_ref().map_or(0, |binding| binding.user.len() + binding.second_user.len());
         let cron = if let When::Cron(text) = &self.when { text.len() } else { 0 };
-        names + outside + cron + self.time_zone.len() + drawn.prefix.len() + 2 * limits::PATH_BYTES_MAX
+        names + binding + cron + self.time_zone.len() + generator.prefix.len() + 2 * limits::PATH_BYTES_MAX
     }
 }
 
@@ -307,7 +307,7 @@ impl Default for Generator {
         Generator {
             kind: None,
             length: 0,
-            classes: Classes::default(),
+            classes: CharacterClasses::default(),
             prefix: String::new(),
             alphabet: Alphabet::Letters,
             authority: None,
@@ -319,39 +319,39 @@ impl Default for Generator {
 
 impl Generator {
     /// Refuses what would have no effect.
-    fn check_use(&self, kind: GeneratorKind) -> Result<(), Rejection> {
+    fn check_options(&self, kind: GeneratorKind) -> Result<(), Rejection> {
         use GeneratorKind::{Password, SshKey, Tls, Token};
-        let asked: [(bool, &str, &[GeneratorKind]); 7] = [
+        let options: [(bool, &str, &[GeneratorKind]); 7] = [
             (self.length > 0, "length", &[Password, Token]),
-            (self.classes != Classes::default(), "classes", &[Password]),
+            (self.classes != CharacterClasses::default(), "classes", &[Password]),
             (!self.prefix.is_empty(), "prefix", &[Token]),
             (self.alphabet != Alphabet::Letters, "alphabet", &[Token]),
             (self.authority.is_some(), "ca", &[Tls]),
             (!self.names.is_empty(), "name", &[SshKey, Tls]),
             (self.valid_days > 0, "days", &[Tls]),
         ];
-        match asked.iter().find(|(is_asked, _, kinds)| *is_asked && !kinds.contains(&kind)) {
+        match options.iter().find(|(is_set, _, kinds)| *is_set && !kinds.contains(&kind)) {
             None => Ok(()),
-            Some((_, what, kinds)) => Err(kind.has_no(what, kinds)),
+            Some((_, option, kinds)) => Err(kind.unsupported_option(option, kinds)),
         }
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        let (fewest, most) = (limits::DRAWN_CHARS_MIN, limits::DRAWN_CHARS_MAX);
-        if self.length != 0 && !(fewest..=most).contains(&self.length) {
-            return Err(Rejection::invalid(format!("a generated value must have {fewest} to {most} characters")));
+        let (min, max) = (limits::GENERATED_CHARS_MIN, limits::GENERATED_CHARS_MAX);
+        if self.length != 0 && !(min..=max).contains(&self.length) {
+            return Err(Rejection::invalid(format!("a generated value must have {min} to {max} characters")));
         }
-        if self.prefix.len() > limits::USER_BYTES_MAX || !self.prefix.chars().all(|sign| sign.is_ascii_graphic()) {
+        if self.prefix.len() > limits::USER_BYTES_MAX || !self.prefix.chars().all(|character| character.is_ascii_graphic()) {
             return Err(Rejection::invalid(format!(
                 "a prefix can have at most {} printable ASCII characters",
                 limits::USER_BYTES_MAX
             )));
         }
-        let is_long = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;
-        if self.names.len() > limits::DRAWN_NAMES_MAX || self.names.iter().any(is_long) {
+        let is_invalid = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;
+        if self.names.len() > limits::GENERATED_NAMES_MAX || self.names.iter().any(is_invalid) {
             return Err(Rejection::invalid(format!(
                 "at most {} names of 1 to {} bytes",
-                limits::DRAWN_NAMES_MAX,
+                limits::GENERATED_NAMES_MAX,
                 limits::CERTIFICATE_NAME_BYTES_MAX
             )));
         }

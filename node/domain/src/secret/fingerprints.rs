@@ -20,7 +20,7 @@ pub enum Fingerprints {
     /// A new value without parts. It needs no allocation.
     Whole(ValueKind, Fingerprint),
     /// Any other value.
-    Detailed(Arc<Details>),
+    Detailed(Arc<CredentialDetails>),
 }
 
 /// What a value looks like. It decides whether an equal value in another secret is the same credential or a coincidence.
@@ -36,7 +36,7 @@ pub enum ValueKind {
 
 /// The credentials in a value, and their history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Details {
+pub struct CredentialDetails {
     /// What it looks like.
     pub kind: ValueKind,
     /// Of all its bytes.
@@ -61,12 +61,12 @@ pub struct Origin {
     /// Since when readers of this secret have been getting it without interruption.
     pub in_use_since: Stamp,
     /// Whether Holdfast can generate a successor.
-    pub generated: Generated,
+    pub generated: GeneratedFor,
 }
 
 /// For which secret Holdfast generated a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Generated {
+pub enum GeneratedFor {
     /// It did not.
     No,
     /// For this one.
@@ -124,8 +124,10 @@ impl Fingerprints {
         let origin = origin.map(Box::new);
         Self::Detailed(Arc::new(match self {
             Self::None | Self::Unparsed(_) => return self,
-            Self::Whole(kind, whole) => Details { kind, whole, credentials: [whole].into(), primary: 1, account: 0, origin },
-            Self::Detailed(details) => Details { origin, ..Arc::unwrap_or_clone(details) },
+            Self::Whole(kind, whole) => {
+                CredentialDetails { kind, whole, credentials: [whole].into(), primary: 1, account: 0, origin }
+            }
+            Self::Detailed(details) => CredentialDetails { origin, ..Arc::unwrap_or_clone(details) },
         }))
     }
 
@@ -143,7 +145,7 @@ impl Fingerprints {
         self.details().map_or(0, |details| 48 + 25 * details.credentials.len())
     }
 
-    fn details(&self) -> Option<&Details> {
+    fn details(&self) -> Option<&CredentialDetails> {
         if let Self::Detailed(details) = self { Some(details) } else { None }
     }
 }

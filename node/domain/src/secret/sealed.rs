@@ -40,12 +40,12 @@ pub struct Sealed {
     /// What finds the same value or credential in other versions.
     pub reuse: Fingerprints,
     /// What the node that had the plaintext found; only on the way to the leader.
-    pub checked: Option<Box<Checked>>,
+    pub checked: Option<Box<RuleCheck>>,
 }
 
 /// A value held against the rules for values, by the node that took it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Checked {
+pub struct RuleCheck {
     /// The record that changed a rule last, as that node knew it.
     pub rules: Revision,
     /// The type that the secret has with this version.
@@ -56,17 +56,17 @@ pub struct Checked {
 
 /// A value that stands already, held against the rules for where it is about to stand or what it is about to be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct StoredValueCheck {
     /// The id that the value was sealed under: it must still be the newest.
     pub value_id: [u8; 16],
     /// What was found.
-    pub checked: Checked,
+    pub checked: RuleCheck,
 }
 
 impl SealRef {
     /// Whether `newer` is the same value under a newer key.
     #[must_use]
-    pub fn is_renewed_by(&self, newer: &SealRef) -> bool {
+    pub fn is_rewrapped_as(&self, newer: &SealRef) -> bool {
         (self.value_id, self.size_bytes) == (newer.value_id, newer.size_bytes) && self.key_version < newer.key_version
     }
 }
@@ -86,7 +86,7 @@ impl Sealed {
 
     /// Whether the payload is there and is the one that the reference names.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         self.payload
             .as_ref()
             .is_some_and(|payload| payload.digest(self.seal.key_version, &self.seal.value_id) == self.seal.digest)

@@ -1,6 +1,6 @@
 //! The metadata of a secret as the state keeps it in memory.
 
-use super::{About, AboutChange, SecretType};
+use super::{MetadataPatch, SecretMetadata, SecretType};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,12 +8,12 @@ use std::ops::Deref;
 
 /// An [`About`] that takes one word while it is the default. It is read, printed and encoded as an `About`.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct StoredAbout(
+pub struct StoredMetadata(
     /// Invariant: never the default.
-    Option<Box<About>>,
+    Option<Box<SecretMetadata>>,
 );
 
-static DEFAULT: About = About {
+static DEFAULT: SecretMetadata = SecretMetadata {
     description: String::new(),
     owner: String::new(),
     kind: SecretType::Generic,
@@ -23,45 +23,45 @@ static DEFAULT: About = About {
     ttl_ms: None,
 };
 
-impl StoredAbout {
+impl StoredMetadata {
     /// Folds a change in.
-    pub(crate) fn change(&mut self, change: &AboutChange) {
+    pub(crate) fn apply(&mut self, change: &MetadataPatch) {
         if !change.is_empty() {
-            let mut about = self.0.take().map_or_else(About::default, |about| *about);
-            about.change(change);
-            *self = about.into();
+            let mut metadata = self.0.take().map_or_else(SecretMetadata::default, |metadata| *metadata);
+            metadata.apply(change);
+            *self = metadata.into();
         }
     }
 }
 
-impl From<About> for StoredAbout {
-    fn from(about: About) -> StoredAbout {
-        StoredAbout((about != DEFAULT).then(|| Box::new(about)))
+impl From<SecretMetadata> for StoredMetadata {
+    fn from(metadata: SecretMetadata) -> StoredMetadata {
+        StoredMetadata((metadata != DEFAULT).then(|| Box::new(metadata)))
     }
 }
 
-impl Deref for StoredAbout {
-    type Target = About;
+impl Deref for StoredMetadata {
+    type Target = SecretMetadata;
 
-    fn deref(&self) -> &About {
+    fn deref(&self) -> &SecretMetadata {
         self.0.as_deref().unwrap_or(&DEFAULT)
     }
 }
 
-impl fmt::Debug for StoredAbout {
+impl fmt::Debug for StoredMetadata {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        About::fmt(self, formatter)
+        SecretMetadata::fmt(self, formatter)
     }
 }
 
-impl Serialize for StoredAbout {
+impl Serialize for StoredMetadata {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        About::serialize(self, serializer)
+        SecretMetadata::serialize(self, serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for StoredAbout {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<StoredAbout, D::Error> {
-        About::deserialize(deserializer).map(StoredAbout::from)
+impl<'de> Deserialize<'de> for StoredMetadata {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<StoredMetadata, D::Error> {
+        SecretMetadata::deserialize(deserializer).map(StoredMetadata::from)
     }
 }

@@ -1,6 +1,6 @@
 //! One version of a secret, and the age of its value.
 
-use super::fingerprints::{Fingerprint, Fingerprints, Generated};
+use super::fingerprints::{Fingerprint, Fingerprints, GeneratedFor};
 use super::sealed::SealRef;
 use crate::ids::{PrincipalName, Revision, Stamp};
 use serde::{Deserialize, Serialize};
@@ -105,7 +105,7 @@ impl Version {
         Some(self.reuse.origin().and_then(|origin| origin.created.get(position).copied()).unwrap_or(self.created))
     }
 
-    pub(crate) fn inherited_generator(&self) -> Generated {
-        self.reuse.origin().map_or(Generated::No, |origin| origin.generated)
+    pub(crate) fn inherited_generator(&self) -> GeneratedFor {
+        self.reuse.origin().map_or(GeneratedFor::No, |origin| origin.generated)
     }
 }

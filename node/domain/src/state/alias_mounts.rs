@@ -5,12 +5,12 @@ use crate::areas::entities::Provider;
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
 use crate::ids::PrincipalName;
 use crate::mount_names::{BUILT_IN, name_in_mount};
-use crate::policy::vault_settings::{LOGIN_TYPE, LOGINS, OFF, accessor};
+use crate::policy::vault_settings::{AUTH_MOUNTS, AUTH_TYPE, UNMOUNTED, accessor};
 use crate::token::Login;
 
 const LDAP: &str = "ldap";
 /// Setting of a role: the claim that gives its users their alias name.
-pub(super) const NAMED_BY: &str = "named_by";
+pub(super) const USER_CLAIM: &str = "named_by";
 
 /// An auth mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,9 +39,10 @@ impl State {
     /// All enabled auth mounts.
     #[must_use]
     pub fn auth_mounts(&self) -> Vec<AliasMount> {
-        let stored = self.vault_mounts(LOGINS).into_iter().map(|(path, _)| path).filter(|path| !BUILT_IN.contains(path));
-        let is_on =
-            |path: &&str| self.vault_setting(&format!("{LOGINS}{path}")).is_none_or(|settings| !settings.contains_key(OFF));
+        let stored = self.vault_mounts(AUTH_MOUNTS).into_iter().map(|(path, _)| path).filter(|path| !BUILT_IN.contains(path));
+        let is_on = |path: &&str| {
+            self.vault_setting(&format!("{AUTH_MOUNTS}{path}")).is_none_or(|settings| !settings.contains_key(UNMOUNTED))
+        };
         BUILT_IN.into_iter().filter(is_on).chain(stored).map(|path| self.mount_at(path)).collect()
     }
 
@@ -50,7 +51,7 @@ impl State {
     pub fn user_claim(&self, issuer: &Issuer) -> Option<&str> {
         self.mount_of_role(issuer).filter(|mount| mount.kind != LDAP)?;
         let role = self.vault_setting(&self.auth_mount(Login::Jwt, issuer.name.as_str())?.role_entry)?;
-        Some(role.get(NAMED_BY).map_or("", String::as_str))
+        Some(role.get(USER_CLAIM).map_or("", String::as_str))
     }
 
     /// The values of `Alias::mount` whose group aliases apply to the logins of an issuer.
@@ -80,7 +81,7 @@ impl State {
         let found = self.auth_mount(Login::Jwt, issuer.name.as_str())?;
         let mount = self.mount_at(&found.path);
         let is_role = match mount.kind.as_str() {
-            LDAP => issuer.keys == IssuerKeys::of_directory(&mount.path),
+            LDAP => issuer.keys == IssuerKeys::for_ldap(&mount.path),
             kind => {
                 has_groups(kind)
                     && self.vault_setting(&found.role_entry).is_some()
@@ -92,7 +93,7 @@ impl State {
 
     /// A built-in mount has no settings, and its path is its type.
     fn mount_at(&self, path: &str) -> AliasMount {
-        let kind = self.vault_setting(&format!("{LOGINS}{path}")).and_then(|settings| settings.get(LOGIN_TYPE));
+        let kind = self.vault_setting(&format!("{AUTH_MOUNTS}{path}")).and_then(|settings| settings.get(AUTH_TYPE));
         AliasMount { kind: kind.map_or(path, String::as_str).to_owned(), path: path.to_owned() }
     }
 }

@@ -1,29 +1,29 @@
 //! Folding: what each event changes. Nothing here may refuse; an event that does not fit is a bug, and the node stops.
 
-use super::{EnvironmentAbout, Left, Receipt, State};
+use super::{EnvironmentMetadata, PathTombstone, Receipt, State};
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::BreakGlassEvent;
 use crate::areas::changes::ChangesEvent;
 use crate::batch::{Batch, Decision, leaves_receipt};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
-use crate::identity::{IdentityEvent, TokenNote};
+use crate::identity::{IdentityEvent, TokenAttributes};
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, SecretPath, Stamp};
 use crate::keys::{KeysEvent, tally};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::{Memo, Policy, ROOT, Role};
-use crate::record::{At, Digest, Summand};
+use crate::policy::{GrantsCache, Policy, ROOT, Role};
+use crate::record::{Digest, RecordContext, RowHash};
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
-use crate::secret::{Secret, StoredAbout, Version, VersionState};
+use crate::secret::{Secret, StoredMetadata, Version, VersionState};
 use crate::token::Token;
 use std::sync::Arc;
 
 /// A record that does not fit the state: replicas have diverged, or the code has a bug. Never a user's doing.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("record {} does not fit the state: {what}", .at.0)]
-pub struct Misfit {
+pub struct ApplyError {
     /// The record.
     pub at: Revision,
     /// Which of its claims is not so.
@@ -37,7 +37,7 @@ pub(super) mod row {
     pub(in crate::state) const TOKEN: u8 = 3;
     pub(in crate::state) const POLICY: u8 = 4;
     pub(in crate::state) const ROLE: u8 = 5;
-    pub(in crate::state) const LEFT: u8 = 6;
+    pub(in crate::state) const VACATED: u8 = 6;
     pub(in crate::state) const RESERVED: u8 = 7;
     // 16 to 31: keys; 32 to 63: identities; 64 to 95: guard; 112 to 119: recovery; 120 to 127: members;
     // 128 to 135: rotation.
@@ -48,7 +48,7 @@ impl State {
     ///
     /// # Errors
     /// When a record does not fit: the caller must stop the node.
-    pub fn apply_batch(&mut self, batch: &Batch) -> Result<bool, Misfit> {
+    pub fn apply_batch(&mut self, batch: &Batch) -> Result<bool, ApplyError> {
         if batch.based_on != self.revision {
             return Ok(false);
         }
@@ -60,15 +60,15 @@ impl State {
     ///
     /// # Errors
     /// When a record does not fit: the caller must stop the node.
-    pub fn apply(&mut self, decision: &Decision) -> Result<(), Misfit> {
-        for (at, event) in decision.events.iter().enumerate() {
-            let stamp = Stamp(decision.stamp.0 + at as u64);
+    pub fn apply(&mut self, decision: &Decision) -> Result<(), ApplyError> {
+        for (offset, event) in decision.events.iter().enumerate() {
+            let stamp = Stamp(decision.stamp.0 + offset as u64);
             let seq = Revision(self.revision.0 + 1);
-            let misfit = |what| Misfit { at: seq, what };
+            let error = |what| ApplyError { at: seq, what };
             if stamp <= self.stamp {
-                return Err(misfit("its stamp is not later than the one before"));
+                return Err(error("its stamp is not later than the one before"));
             }
-            self.fold(event, seq, stamp, decision.actor.as_ref()).map_err(misfit)?;
+            self.fold(event, seq, stamp, decision.actor.as_ref()).map_err(error)?;
             self.revision = seq;
             self.stamp = stamp;
         }
@@ -84,8 +84,8 @@ impl State {
 
     /// As `after_events`, in place.
     pub(crate) fn fold_events(&mut self, events: &[Event], stamp: Stamp, actor: &PrincipalName) -> Result<(), Rejection> {
-        for (at, event) in (0..).zip(events) {
-            let (seq, stamp) = (Revision(self.revision.0 + 1), Stamp(stamp.0 + at));
+        for (offset, event) in (0..).zip(events) {
+            let (seq, stamp) = (Revision(self.revision.0 + 1), Stamp(stamp.0 + offset));
             self.fold(event, seq, stamp, Some(actor)).map_err(|what| Rejection::NodeFault(what.to_owned()))?;
             (self.revision, self.stamp) = (seq, stamp);
         }
@@ -97,7 +97,7 @@ impl State {
         if !leaves_receipt(&decision.events) {
             return self.remember_final_answer(decision);
         }
-        let versions: Vec<_> = decision.events.iter().flat_map(|event| self.answered_versions(event)).collect();
+        let versions: Vec<_> = decision.events.iter().flat_map(|event| self.receipt_versions(event)).collect();
         self.receipts.remember(Receipt {
             request: decision.request,
             actor: actor.clone(),
@@ -115,13 +115,13 @@ impl State {
         stamp: Stamp,
         actor: Option<&PrincipalName>,
     ) -> Result<(), &'static str> {
-        let at = At { seq, stamp, actor, level: self.members.level() };
-        self.fold_offboarding(event, &at)?;
-        self.fold_exposures(event, &at);
+        let ctx = RecordContext { seq, stamp, actor, level: self.members.level() };
+        self.fold_offboarding(event, &ctx)?;
+        self.fold_exposures(event, &ctx);
         let actor = || actor.cloned().ok_or("it changes something without an actor");
         match event {
-            Event::ClusterFounded { cluster } => self.fold_founding(*cluster, stamp),
-            Event::EnvironmentCreated { name, id, description, wrapped_key, .. } => self.fold_environment(EnvironmentAbout {
+            Event::ClusterFounded { cluster } => self.fold_bootstrap(*cluster, stamp),
+            Event::EnvironmentCreated { name, id, description, wrapped_key, .. } => self.fold_environment(EnvironmentMetadata {
                 name: name.clone(),
                 id: *id,
                 description: description.clone(),
@@ -131,25 +131,27 @@ impl State {
             Event::SecretVersionAdded { environment, secret, version, cause, .. } => {
                 self.fold_version(event, seq, stamp, actor()?)?;
                 let Cause::Rotation { run } = cause else { return Ok(()) };
-                self.rotation.finish(environment, (*secret, *run), *version, stamp, &mut self.digest)
+                self.rotation.publish(environment, (*secret, *run), *version, stamp, &mut self.digest)
             }
-            Event::SecretMetadataChanged { environment, path, about, .. } => self.with_secret(environment, path, |secret| {
-                secret.change_metadata(about, at.level);
-                secret.updated = stamp;
-                Ok(())
-            }),
+            Event::SecretMetadataChanged { environment, path, about: metadata, .. } => {
+                self.update_secret(environment, path, |secret| {
+                    secret.change_metadata(metadata, ctx.level);
+                    secret.updated = stamp;
+                    Ok(())
+                })
+            }
             Event::SecretVersionsDeleted { environment, path, versions, .. } => {
-                self.fold_states(environment, path, versions, VersionState::Deleted, stamp)
+                self.fold_version_states(environment, path, versions, VersionState::Deleted, stamp)
             }
             Event::SecretVersionsUndeleted { environment, path, versions, .. } => {
-                self.fold_states(environment, path, versions, VersionState::Live, stamp)
+                self.fold_version_states(environment, path, versions, VersionState::Live, stamp)
             }
             Event::SecretVersionsDestroyed { environment, path, versions, .. } => {
-                self.fold_states(environment, path, versions, VersionState::Destroyed, stamp)
+                self.fold_version_states(environment, path, versions, VersionState::Destroyed, stamp)
             }
             Event::SecretMoved { .. } | Event::SecretRenamed { .. } => self.fold_moved(event, stamp),
             Event::TokenCreated { token } => self.fold_token(token, stamp),
-            Event::TokenRevoked { accessor, .. } => self.end_token(accessor),
+            Event::TokenRevoked { accessor, .. } => self.revoke_token(accessor),
             Event::PolicyPut { name, rules, version } => {
                 self.policies_changed = seq;
                 self.fold_policy(Policy { name: name.clone(), rules: rules.clone(), version: *version, updated: stamp });
@@ -163,13 +165,13 @@ impl State {
                 Ok(())
             }
             Event::RoleDeleted { name } => self.drop_role(name, seq),
-            Event::Keys(event) => self.fold_keys(event, &at),
-            Event::Identity(event) => self.fold_identity(event, &at),
-            Event::Guard(event) => self.guard.fold(event, &at, &mut self.digest),
-            Event::Recovery(event) => self.fold_recovery(event, &at),
-            Event::Members(event) => self.fold_members(event, &at),
-            Event::Area(event) => self.fold_area(event, &at),
-            Event::Rotation(event) => self.fold_rotation(event, &at),
+            Event::Keys(event) => self.fold_keys(event, &ctx),
+            Event::Identity(event) => self.fold_identity(event, &ctx),
+            Event::Guard(event) => self.guard.fold(event, &ctx, &mut self.digest),
+            Event::Recovery(event) => self.fold_recovery(event, &ctx),
+            Event::Members(event) => self.fold_members(event, &ctx),
+            Event::Area(event) => self.fold_area(event, &ctx),
+            Event::Rotation(event) => self.fold_rotation(event, &ctx),
             Event::SecretRead { .. }
             | Event::SecretForwarded { .. }
             | Event::Observed { .. }
@@ -179,22 +181,22 @@ impl State {
         }
     }
 
-    fn fold_rotation(&mut self, event: &RotationEvent, at: &At<'_>) -> Result<(), &'static str> {
+    fn fold_rotation(&mut self, event: &RotationEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         if let RotationEvent::AllApprovalsSet { environment, promotions, .. } = event {
-            self.guard.settings.need_approvals(environment, *promotions, &mut self.digest);
+            self.guard.settings.set_approvals(environment, *promotions, &mut self.digest);
         }
-        self.rotation.fold(event, at, &mut self.digest)
+        self.rotation.fold(event, ctx, &mut self.digest)
     }
 
-    fn fold_area(&mut self, event: &AreaEvent, at: &At<'_>) -> Result<(), &'static str> {
+    fn fold_area(&mut self, event: &AreaEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         if matches!(event, AreaEvent::Acl(_)) {
-            (self.policies_changed, self.memo) = (at.seq, Memo::default());
+            (self.policies_changed, self.grants_cache) = (ctx.seq, GrantsCache::default());
         }
-        self.areas.fold(event, at, &mut self.digest)
+        self.areas.fold(event, ctx, &mut self.digest)
     }
 
-    fn fold_founding(&mut self, cluster: crate::ids::ClusterId, stamp: Stamp) -> Result<(), &'static str> {
-        if self.is_founded() {
+    fn fold_bootstrap(&mut self, cluster: crate::ids::ClusterId, stamp: Stamp) -> Result<(), &'static str> {
+        if self.is_initialized() {
             return Err("the cluster is already initialized");
         }
         self.cluster = cluster;
@@ -204,7 +206,7 @@ impl State {
     }
 
     pub(super) fn fold_policy(&mut self, policy: Policy) {
-        self.memo = Memo::default();
+        self.grants_cache = GrantsCache::default();
         self.areas.acl.remove(&policy.name, &mut self.digest);
         self.digest.add(row::POLICY, &policy);
         if let Some(old) = self.policies.insert(policy.name.clone(), Arc::new(policy)) {
@@ -214,7 +216,7 @@ impl State {
 
     fn drop_policy(&mut self, name: &PolicyName, seq: Revision) -> Result<(), &'static str> {
         self.policies_changed = seq;
-        self.memo = Memo::default();
+        self.grants_cache = GrantsCache::default();
         self.areas.acl.remove(name, &mut self.digest);
         let old = self.policies.remove(name).ok_or("its policy does not exist")?;
         self.digest.subtract(row::POLICY, &old);
@@ -223,14 +225,14 @@ impl State {
 
     fn drop_role(&mut self, name: &RoleName, seq: Revision) -> Result<(), &'static str> {
         self.policies_changed = seq;
-        self.memo = Memo::default();
+        self.grants_cache = GrantsCache::default();
         let old = self.roles.remove(name).ok_or("its role does not exist")?;
         self.digest.subtract(row::ROLE, &old);
         Ok(())
     }
 
     fn fold_role(&mut self, role: Role) {
-        self.memo = Memo::default();
+        self.grants_cache = GrantsCache::default();
         self.digest.add(row::ROLE, &role);
         if let Some(old) = self.roles.insert(role.name.clone(), Arc::new(role)) {
             self.digest.subtract(row::ROLE, &old);
@@ -240,33 +242,43 @@ impl State {
     fn fold_token(&mut self, token: &Token, stamp: Stamp) -> Result<(), &'static str> {
         let token = Token { created: stamp, ..Token::clone(token) };
         self.digest.add(row::TOKEN, &token);
-        self.remember_token(Arc::new(token)).map_or(Ok(()), |_| Err("its token exists already"))
+        self.insert_token(Arc::new(token)).map_or(Ok(()), |_| Err("its token exists already"))
     }
 
-    fn fold_identity(&mut self, event: &IdentityEvent, at: &At<'_>) -> Result<(), &'static str> {
+    fn fold_identity(&mut self, event: &IdentityEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         match event {
             IdentityEvent::TokenRenewed { accessor, expires, .. } => {
                 self.change_token(accessor, |token| token.expires = Some(*expires))
             }
-            IdentityEvent::TokenUsed { accessor, left, .. } => self.use_token(accessor, *left, at.stamp),
-            IdentityEvent::TokenCreatedWith { token, note } => {
-                self.identity.keep_note(TokenNote::clone(note), &mut self.digest)?;
-                self.fold_token(token, at.stamp)
+            IdentityEvent::TokenUsed { accessor, left, .. } => self.use_token(accessor, *left, ctx.stamp),
+            IdentityEvent::TokenCreatedWith { token, note: attributes } => {
+                self.identity.add_attributes(TokenAttributes::clone(attributes), &mut self.digest)?;
+                self.fold_token(token, ctx.stamp)
             }
-            IdentityEvent::TokenRevokedAlone { accessor, .. } => self.end_token_alone(accessor),
-            IdentityEvent::LoginFailed { user: Some(name), cause, .. } if cause.counts() => {
-                self.identity.count_failure(name, at.stamp, self.areas.lockout.period_ms(), &mut self.digest)
+            IdentityEvent::TokenRevokedAlone { accessor, .. } => self.revoke_and_orphan(accessor),
+            IdentityEvent::LoginFailed { user: Some(name), cause, .. } if cause.affects_lockout() => {
+                self.identity.count_failure(name, ctx.stamp, self.areas.lockout.period_ms(), &mut self.digest)
             }
             event => {
-                let changed = self.identity.changes_logins_of(event);
-                self.identity.fold(event, at, &mut self.digest)?;
-                event.ends_logins_of().or(changed).map_or(Ok(()), |principal| self.end_logins(&principal))
+                let changed = self.identity.revoked_prefix(event);
+                self.identity.fold(event, ctx, &mut self.digest)?;
+                event.revoked_principal().or(changed).map_or(Ok(()), |principal| self.revoke_logins(&principal))
             }
         }
     }
 
     fn fold_version(&mut self, event: &Event, seq: Revision, stamp: Stamp, actor: PrincipalName) -> Result<(), &'static str> {
-        let Event::SecretVersionAdded { environment, path, secret: id, version, sealed, expires, oldest_kept, about, .. } = event
+        let Event::SecretVersionAdded {
+            environment,
+            path,
+            secret: id,
+            version,
+            sealed,
+            expires,
+            oldest_kept,
+            about: metadata,
+            ..
+        } = event
         else {
             return Err("it adds no version");
         };
@@ -280,46 +292,46 @@ impl State {
             reuse: sealed.reuse.clone(),
             index: seq,
         };
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let first = home.first_version(path);
-        if let Some(lost) = home.reserved.remove(path) {
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        let first = env.first_version(path);
+        if let Some(lost) = env.reserved.remove(path) {
             self.digest.subtract(row::RESERVED, &(environment, path, lost));
         }
-        if !home.secrets.contains_key(path) {
+        if !env.secrets.contains_key(path) {
             if *version != 1 && *version != first {
                 return Err("the first version of a secret is 1, or follows those that its path has had");
             }
-            if let Some(left) = home.left.remove(path) {
-                self.digest.subtract(row::LEFT, &(environment, path, left));
+            if let Some(tombstone) = env.vacated.remove(path) {
+                self.digest.subtract(row::VACATED, &(environment, path, tombstone));
             }
             let mut secret = Secret {
                 id: *id,
                 path: path.clone(),
-                about: StoredAbout::default(),
+                about: StoredMetadata::default(),
                 created: stamp,
                 updated: stamp,
                 newest: *version,
                 versions: Box::new([added]),
-                summand: Summand::default(),
+                summand: RowHash::default(),
             };
-            secret.about.change(about);
+            secret.about.apply(metadata);
             // Its summand is not kept: many secrets never change, and one version is quickly hashed again.
             self.digest.add(row::SECRET, &(environment, &secret));
-            self.keys.uses.shift(environment, &Vec::new(), &tally(&secret));
+            self.keys.uses.update(environment, &Vec::new(), &tally(&secret));
             self.reuse.add(environment, &secret);
-            home.place(Arc::new(secret));
+            env.insert(Arc::new(secret));
             self.mount_index.note_change(environment, path);
             return Ok(());
         }
         let (writer, level) = (self.areas.entities.all_logins_of(&added.created_by), self.members.level());
-        self.with_secret(environment, path, |secret| {
+        self.update_secret(environment, path, |secret| {
             if secret.id != *id || *version != first.max(secret.newest + 1) {
                 return Err("its version is not the next of its secret");
             }
             let skips_numbers = *version > secret.newest + 1;
             secret.newest = *version;
             secret.updated = stamp;
-            secret.change_metadata(about, level);
+            secret.change_metadata(metadata, level);
             secret.push_version(added);
             // Versions are pruned by their numbers, so a jump would remove the value that was current until now.
             if !skips_numbers || secret.versions.len() > limits::VERSIONS_MAX as usize {
@@ -329,7 +341,7 @@ impl State {
         })
     }
 
-    fn fold_states(
+    fn fold_version_states(
         &mut self,
         environment: &EnvironmentName,
         path: &SecretPath,
@@ -337,7 +349,7 @@ impl State {
         state: VersionState,
         stamp: Stamp,
     ) -> Result<(), &'static str> {
-        self.with_secret(environment, path, |secret| {
+        self.update_secret(environment, path, |secret| {
             secret.updated = stamp;
             for number in versions {
                 let version = secret.version_mut(*number).ok_or("its version does not exist")?;
@@ -356,18 +368,18 @@ impl State {
         from: &SecretPath,
         to: &SecretPath,
         stamp: Stamp,
-    ) -> Result<Left, &'static str> {
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        if home.secrets.contains_key(to) {
+    ) -> Result<PathTombstone, &'static str> {
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        if env.secrets.contains_key(to) {
             return Err("something stands where the secret moves to");
         }
-        let secret = home.secrets.remove(from).ok_or("its secret does not exist")?;
-        self.digest.subtract_noted(row::SECRET, &(environment, &*secret), &secret.summand);
+        let secret = env.secrets.remove(from).ok_or("its secret does not exist")?;
+        self.digest.subtract_cached(row::SECRET, &(environment, &*secret), &secret.summand);
         let mut moved = Secret { path: to.clone(), updated: stamp, ..Secret::clone(&secret) };
-        moved.summand = self.digest.add_noted(row::SECRET, &(environment, &moved));
-        home.place(Arc::new(moved));
+        moved.summand = self.digest.add_cached(row::SECRET, &(environment, &moved));
+        env.insert(Arc::new(moved));
         [from, to].into_iter().for_each(|path| self.mount_index.note_change(environment, path));
-        Ok(Left { secret: secret.id, newest: secret.newest })
+        Ok(PathTombstone { secret: secret.id, newest: secret.newest })
     }
 
     fn fold_moved(&mut self, event: &Event, stamp: Stamp) -> Result<(), &'static str> {
@@ -379,55 +391,55 @@ impl State {
             Event::SecretRenamed { environment, from, to, .. } => (environment, from, to),
             _ => return Err("it moves nothing"),
         };
-        let left = self.fold_move(environment, from, to, stamp)?;
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        if let Some(gone) = home.left.remove(to) {
-            self.digest.subtract(row::LEFT, &(environment, to, gone));
+        let tombstone = self.fold_move(environment, from, to, stamp)?;
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        if let Some(old) = env.vacated.remove(to) {
+            self.digest.subtract(row::VACATED, &(environment, to, old));
         }
-        home.left.insert(from.clone(), left);
-        self.digest.add(row::LEFT, &(environment, from, left));
+        env.vacated.insert(from.clone(), tombstone);
+        self.digest.add(row::VACATED, &(environment, from, tombstone));
         Ok(())
     }
 
     /// Changes what does not change with every write of an environment.
-    pub(crate) fn with_about(
+    pub(crate) fn update_environment(
         &mut self,
         environment: &EnvironmentName,
-        change: impl FnOnce(&mut EnvironmentAbout) -> Result<(), &'static str>,
+        change: impl FnOnce(&mut EnvironmentMetadata) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        self.digest.subtract(row::ENVIRONMENT, &*home.about);
-        let about = Arc::make_mut(&mut home.about);
-        change(about)?;
-        self.digest.add(row::ENVIRONMENT, &*about);
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        self.digest.subtract(row::ENVIRONMENT, &*env.metadata);
+        let metadata = Arc::make_mut(&mut env.metadata);
+        change(metadata)?;
+        self.digest.add(row::ENVIRONMENT, &*metadata);
         Ok(())
     }
 
-    pub(crate) fn with_secret(
+    pub(crate) fn update_secret(
         &mut self,
         environment: &EnvironmentName,
         path: &SecretPath,
         change: impl FnOnce(&mut Secret) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
-        let old = &*Arc::clone(home.secrets.get(path).ok_or("its secret does not exist")?);
-        self.digest.subtract_noted(row::SECRET, &(environment, old), &old.summand);
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        let old = &*Arc::clone(env.secrets.get(path).ok_or("its secret does not exist")?);
+        self.digest.subtract_cached(row::SECRET, &(environment, old), &old.summand);
         self.mount_index.note_change(environment, path);
         let mut secret = old.clone();
         // A replay continues after a record that fits only in part, and keeps that part.
         let outcome = change(&mut secret);
-        secret.summand = self.digest.add_noted(row::SECRET, &(environment, &secret));
-        self.keys.uses.shift(environment, &tally(old), &tally(&secret));
+        secret.summand = self.digest.add_cached(row::SECRET, &(environment, &secret));
+        self.keys.uses.update(environment, &tally(old), &tally(&secret));
         self.reuse.replace(environment, old, &secret);
         let secret = Arc::new(secret);
-        home.place(secret.clone());
-        self.follow_credentials(environment, old, &secret);
+        env.insert(secret.clone());
+        self.track_credentials(environment, old, &secret);
         outcome
     }
 
     /// The versions that an event made, changed or looked at, with the expiry of new ones: what a receipt answers a second asking
     /// with. `self` is the state after the event.
-    fn answered_versions(&self, event: &Event) -> Vec<(u64, Option<Stamp>)> {
+    fn receipt_versions(&self, event: &Event) -> Vec<(u64, Option<Stamp>)> {
         match event {
             // The record of a promotion says it once more, in the order of its items and with those that were the same already.
             Event::SecretVersionAdded { cause: Cause::Promotion { .. }, .. } => Vec::new(),
@@ -460,7 +472,7 @@ impl State {
 
     /// Number of the newest version of what stands there, 0 where nothing does.
     fn newest(&self, environment: &EnvironmentName, path: &str) -> u64 {
-        let secret = self.environments.get(environment).and_then(|home| home.secrets.get(path));
+        let secret = self.environments.get(environment).and_then(|env| env.secrets.get(path));
         secret.map_or(0, |secret| secret.newest)
     }
 
@@ -469,15 +481,15 @@ impl State {
     pub fn recomputed_digest(&self) -> Digest {
         let mut digest = Digest::default();
         for environment in self.environments.values() {
-            digest.add(row::ENVIRONMENT, &*environment.about);
+            digest.add(row::ENVIRONMENT, &*environment.metadata);
             for secret in environment.secrets.values() {
-                digest.add(row::SECRET, &(&environment.about.name, &**secret));
+                digest.add(row::SECRET, &(&environment.metadata.name, &**secret));
             }
             for (path, lost) in &environment.reserved {
-                digest.add(row::RESERVED, &(&environment.about.name, path, *lost));
+                digest.add(row::RESERVED, &(&environment.metadata.name, path, *lost));
             }
-            for (path, left) in &environment.left {
-                digest.add(row::LEFT, &(&environment.about.name, path, *left));
+            for (path, tombstone) in &environment.vacated {
+                digest.add(row::VACATED, &(&environment.metadata.name, path, *tombstone));
             }
         }
         self.tokens.values().for_each(|token| digest.add(row::TOKEN, &**token));

@@ -1,7 +1,7 @@
 //! Where a break-glass request stands. That follows from the time and the state, so access never waits for a background task to end it.
 
 use super::State;
-use crate::areas::break_glass::{AccessRequest, Closure, Ending, Incident, RequestKind, Status};
+use crate::areas::break_glass::{AccessRequest, Closure, ClosureKind, Incident, RequestKind, Status};
 use crate::ids::{Accessor, Stamp};
 use std::sync::Arc;
 
@@ -25,14 +25,16 @@ impl State {
             return incident.closure.clone();
         }
         let (ending, deadline, timed_out) = match &incident.grant {
-            Some(grant) => (Ending::Ended, grant.ends, "its time was up"),
-            None if incident.approved.is_some() => (Ending::Expired, Some(incident.expires()), "it was not activated in time"),
-            None => (Ending::Expired, Some(incident.expires()), "it was not approved in time"),
+            Some(grant) => (ClosureKind::Ended, grant.ends, "its time was up"),
+            None if incident.approved.is_some() => {
+                (ClosureKind::Expired, Some(incident.expires()), "it was not activated in time")
+            }
+            None => (ClosureKind::Expired, Some(incident.expires()), "it was not approved in time"),
         };
         let (at, reason) = match deadline.filter(|deadline| *deadline <= now) {
             Some(deadline) => (deadline, timed_out),
             None if incident.token().is_some_and(|token| !self.accessors.contains_key(&token)) => (now, "its token was revoked"),
-            None => (now, self.changed_terms(&incident.request)?),
+            None => (now, self.invalidation_reason(&incident.request)?),
         };
         Some(Closure { ending, at, by: None, reason: reason.to_owned() })
     }
@@ -72,7 +74,7 @@ impl State {
     }
 
     /// Why a request no longer means what its approvers saw.
-    fn changed_terms(&self, request: &AccessRequest) -> Option<&'static str> {
+    fn invalidation_reason(&self, request: &AccessRequest) -> Option<&'static str> {
         if request.kind == RequestKind::Root {
             return None;
         }

@@ -1,7 +1,7 @@
 //! What entities add to the tokens of their logins.
 
 use super::State;
-use crate::areas::entities::{Entity, Owned};
+use crate::areas::entities::{Entity, EntryAndBody};
 use crate::ids::{PolicyName, PrincipalName};
 use crate::operation::ACL_LEVEL;
 use crate::rejection::Rejection;
@@ -19,23 +19,23 @@ impl State {
     /// The entity that a token belongs to: that of the login from which it came. A token that was made by another one has no entity, unless its
     /// maker has named an alias for it.
     #[must_use]
-    pub fn entity_of(&self, token: &Token) -> Option<Owned<'_, Entity>> {
-        self.areas.entities.of_principal(self.holder_of(token)?)
+    pub fn entity_of(&self, token: &Token) -> Option<EntryAndBody<'_, Entity>> {
+        self.areas.entities.entity_for(self.holder_of(token)?)
     }
 
     /// The name by which a token belongs to an entity, if an entity has this name.
     pub(crate) fn holder_of<'a>(&'a self, token: &'a Token) -> Option<&'a PrincipalName> {
-        if token.login.is_of_its_own() {
+        if token.login.is_auth_method() {
             return Some(&token.principal);
         }
-        self.identity.token_note(&token.accessor)?.holder.as_ref()
+        self.identity.token_attributes(&token.accessor)?.holder.as_ref()
     }
 
     /// The policies that count for a token besides its own: those of its entity, and of all groups that this is in.
     #[must_use]
     pub fn policies_by_entity(&self, token: &Token) -> Vec<PolicyName> {
-        let known = self.entity_of(token).map(|(entry, _)| self.areas.entities.policies_of(entry.id));
-        known.into_iter().flatten().filter(|policy| !token.policies.contains(policy)).collect()
+        let inherited = self.entity_of(token).map(|(entry, _)| self.areas.entities.policies_of(entry.id));
+        inherited.into_iter().flatten().filter(|policy| !token.policies.contains(policy)).collect()
     }
 
     /// Whether a token or one of its parents has the name of a login whose entity is disabled, or comes from a break-glass grant that has ended.

@@ -1,8 +1,8 @@
 //! How the state changes when an environment is created or deleted.
 
-use super::{Environment, EnvironmentAbout, State, row};
+use super::{Environment, EnvironmentMetadata, State, row};
 use crate::ids::{EnvironmentName, Stamp};
-use crate::keys::{self, KeysPiece};
+use crate::keys::{self, KeysRow};
 use crate::limits;
 use crate::operation::CREDENTIALS_LEVEL;
 use std::sync::Arc;
@@ -14,44 +14,44 @@ impl State {
     /// Versions therefore continue, so that such a value is refused instead of being stored unreadably.
     #[must_use]
     pub fn first_key_version(&self, name: &EnvironmentName) -> u32 {
-        let current = self.environments.get(name).map(|environment| environment.about.newest_key());
+        let current = self.environments.get(name).map(|environment| environment.metadata.newest_key());
         current.or(self.keys.deleted.get(name).map(|(version, _)| *version)).unwrap_or(0).saturating_add(1)
     }
 
-    pub(super) fn fold_environment(&mut self, about: EnvironmentAbout) -> Result<(), &'static str> {
-        self.forget_deletion(&about.name);
-        self.digest.add(row::ENVIRONMENT, &about);
-        self.mount_index.usual.invalidate();
-        let (name, fresh) = (about.name.clone(), Environment::fresh(Arc::new(about)));
-        self.environments.insert(name, fresh).map_or(Ok(()), |_| Err("its environment exists already"))
+    pub(super) fn fold_environment(&mut self, metadata: EnvironmentMetadata) -> Result<(), &'static str> {
+        self.forget_deletion(&metadata.name);
+        self.digest.add(row::ENVIRONMENT, &metadata);
+        self.mount_index.default_environment.invalidate();
+        let (name, environment) = (metadata.name.clone(), Environment::new(Arc::new(metadata)));
+        self.environments.insert(name, environment).map_or(Ok(()), |_| Err("its environment exists already"))
     }
 
     /// All its versions are destroyed, so the indexes of key uses and reused values have no entry for it.
     pub(super) fn drop_environment(&mut self, name: &EnvironmentName, now: Stamp) -> Result<(), &'static str> {
         let deleted = self.environments.remove(name).ok_or("its environment does not exist")?;
-        self.mount_index.usual.invalidate();
+        self.mount_index.default_environment.invalidate();
         if self.members.level() >= CREDENTIALS_LEVEL {
             for secret in deleted.secrets.values() {
                 secret.versions.iter().for_each(|version| self.remember_pruned(secret.id, version, &[]));
             }
         }
         let digest = &mut self.digest;
-        digest.subtract(row::ENVIRONMENT, &*deleted.about);
+        digest.subtract(row::ENVIRONMENT, &*deleted.metadata);
         for secret in deleted.secrets.values() {
-            digest.subtract_noted(row::SECRET, &(name, &**secret), &secret.summand);
+            digest.subtract_cached(row::SECRET, &(name, &**secret), &secret.summand);
             self.areas.posture.remove_notice(secret.id, digest);
         }
-        deleted.left.iter().for_each(|(path, left)| digest.subtract(row::LEFT, &(name, path, *left)));
-        deleted.reserved.iter().for_each(|(path, lost)| digest.subtract(row::RESERVED, &(name, path, *lost)));
-        for (version, _) in &deleted.about.keys {
+        deleted.vacated.iter().for_each(|(path, tombstone)| digest.subtract(row::VACATED, &(name, path, *tombstone)));
+        deleted.reserved.iter().for_each(|(path, reserved)| digest.subtract(row::RESERVED, &(name, path, *reserved)));
+        for (version, _) in &deleted.metadata.keys {
             if let Some(added) = self.keys.added.remove(&(name.clone(), *version)) {
-                digest.subtract(keys::row::ADDED, &KeysPiece::Added(name.clone(), *version, added));
+                digest.subtract(keys::row::ADDED, &KeysRow::Added(name.clone(), *version, added));
             }
         }
         self.guard.settings.remove_environment(name, digest);
         self.rotation.remove_environment(name, digest);
         self.areas.scan.remove_environment(name, digest);
-        self.remember_deletion(name, deleted.about.newest_key(), now);
+        self.remember_deletion(name, deleted.metadata.newest_key(), now);
         Ok(())
     }
 
@@ -61,13 +61,13 @@ impl State {
         {
             self.forget_deletion(&oldest);
         }
-        self.digest.add(keys::row::DELETED, &KeysPiece::Deleted(name.clone(), key_version, now));
+        self.digest.add(keys::row::DELETED, &KeysRow::Deleted(name.clone(), key_version, now));
         self.keys.deleted.insert(name.clone(), (key_version, now));
     }
 
     fn forget_deletion(&mut self, name: &EnvironmentName) {
         if let Some((key_version, at)) = self.keys.deleted.remove(name) {
-            self.digest.subtract(keys::row::DELETED, &KeysPiece::Deleted(name.clone(), key_version, at));
+            self.digest.subtract(keys::row::DELETED, &KeysRow::Deleted(name.clone(), key_version, at));
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::offboarding::{Item, ItemId, ItemKind, Leaver};
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::PrincipalName;
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::token::Token;
 use std::collections::BTreeSet;
@@ -16,8 +16,8 @@ impl State {
     #[must_use]
     pub fn leaver(&self, name: &PrincipalName) -> Leaver {
         let entities = &self.areas.entities;
-        let by_name = || entities.named(false, name.as_str()).filter(|_| self.identity.login_source(name).is_none());
-        let entity = entities.of_principal(name).map(|(entry, _)| entry).or_else(by_name).map(|entry| entry.id);
+        let by_name = || entities.find(false, name.as_str()).filter(|_| self.identity.login_source(name).is_none());
+        let entity = entities.entity_for(name).map(|(entry, _)| entry).or_else(by_name).map(|entry| entry.id);
         let mut principals = entities.principals_below(entity.into_iter().collect());
         principals.insert(name.clone());
         Leaver { principals, entity }
@@ -33,16 +33,16 @@ impl State {
     ///
     /// # Errors
     /// The denial.
-    pub fn authorize_item(&self, asking: &Asking<'_>, item: &Item) -> Result<(), Rejection> {
+    pub fn authorize_item(&self, access: &AccessContext<'_>, item: &Item) -> Result<(), Rejection> {
         use ItemKind as K;
         let capability = match (item.id.kind, &item.id.environment) {
-            (K::Connection, Some(environment)) => return self.authorize_connection(asking, environment, &item.subject),
+            (K::Connection, Some(environment)) => return self.authorize_connection(access, environment, &item.subject),
             (K::User | K::Entity | K::SecretId | K::Pipeline | K::Login | K::Account | K::Duplicate, _) => Capability::Identities,
             (K::Tokens | K::OrphanToken | K::Wrapping | K::ChildName, _) => Capability::Tokens,
             (K::Route | K::Store | K::Connection | K::Schedule | K::BreakGlass, _) => Capability::Governance,
             (K::Lease, _) => Capability::List,
         };
-        self.authorize(asking, capability, item.id.environment.as_ref(), item.subject.as_str()).map(drop)
+        self.authorize(access, capability, item.id.environment.as_ref(), item.subject.as_str()).map(drop)
     }
 
     /// The items of one kind.
@@ -74,7 +74,7 @@ impl State {
                 Item { is_active: !user.disabled, ..item(ItemKind::User, name, name, "logs in with a password") }
             }
             _ => {
-                let who = self.display_name(name.as_str()).map(|shown| format!("{shown} ")).unwrap_or_default();
+                let who = self.display_name(name.as_str()).map(|display| format!("{display} ")).unwrap_or_default();
                 let detail =
                     format!("{who}is blocked only while it is linked to a disabled entity; also remove it at its source");
                 Item { is_active: !self.is_principal_disabled(name), ..item(ItemKind::Login, name, name, detail) }
@@ -98,7 +98,7 @@ impl State {
 
     fn tokens_item(&self, name: &PrincipalName) -> Option<Item> {
         let tokens: Vec<&Token> = self.tokens_named(name).filter(|token| token.is_valid_at(self.stamp)).collect();
-        let logins = tokens.iter().filter(|token| token.login.is_of_its_own()).count();
+        let logins = tokens.iter().filter(|token| token.login.is_auth_method()).count();
         let children: usize = tokens.iter().map(|token| self.children_count(&token.accessor)).sum();
         let detail = format!("from logins: {logins}, issued: {}, their children: {children}", tokens.len() - logins);
         let is_active = tokens.iter().any(|token| !self.is_disabled(token));
@@ -108,7 +108,7 @@ impl State {
     fn child_name_items(&self, person: &Leaver) -> Vec<Item> {
         let tokens =
             self.token_holders(person).into_iter().flat_map(|name| self.tokens_named(name)).map(|token| token.accessor).collect();
-        let names = self.names_below(tokens).into_iter().filter(|name| !person.principals.contains(name));
+        let names = self.descendant_principals(tokens).into_iter().filter(|name| !person.principals.contains(name));
         let detail = "they have child tokens in this name: offboard it too, for what these set up";
         names.map(|name| item(ItemKind::ChildName, &name, &name, detail)).collect()
     }
@@ -125,11 +125,11 @@ impl State {
     }
 
     fn orphan_items(&self, person: &Leaver) -> Vec<Item> {
-        let is_theirs = |name: &PrincipalName| person.principals.contains(name);
-        let orphans = self.tokens.values().filter(|token| token.terms.parent.is_none() && !token.login.is_of_its_own());
+        let is_leaver = |name: &PrincipalName| person.principals.contains(name);
+        let orphans = self.tokens.values().filter(|token| token.terms.parent.is_none() && !token.login.is_auth_method());
         let mut items: Vec<Item> = orphans
-            .filter(|token| token.is_valid_at(self.stamp) && !is_theirs(&token.principal))
-            .filter(|token| self.names_behind(token).into_iter().any(is_theirs))
+            .filter(|token| token.is_valid_at(self.stamp) && !is_leaver(&token.principal))
+            .filter(|token| self.lineage_principals(token).into_iter().any(is_leaver))
             .map(|token| item(ItemKind::OrphanToken, token.accessor, &token.principal, format!("for {}", token.principal)))
             .collect();
         items.sort_by(|one, other| one.id.cmp(&other.id));
@@ -138,8 +138,8 @@ impl State {
 
     fn wrapping_items(&self, person: &Leaver) -> Vec<Item> {
         let unused = self.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_none() && self.stamp < wrapped.expires);
-        let theirs = unused.filter(|wrapped| person.principals.contains(&wrapped.created_by));
-        theirs.map(|wrapped| item(ItemKind::Wrapping, wrapped.accessor, "", "not unwrapped yet")).collect()
+        let owned = unused.filter(|wrapped| person.principals.contains(&wrapped.created_by));
+        owned.map(|wrapped| item(ItemKind::Wrapping, wrapped.accessor, "", "not unwrapped yet")).collect()
     }
 
     fn secret_id_items(&self, person: &Leaver) -> Vec<Item> {
@@ -169,7 +169,7 @@ impl State {
         let leases = person.principals.iter().flat_map(|name| self.areas.leases.owned_by(name));
         let items = leases.map(|lease| Item {
             id: ItemId::within(ItemKind::Lease, &lease.environment, &lease.name),
-            subject: crate::areas::leases::path_under(lease.name.as_str().split('/').next().unwrap_or_default()),
+            subject: crate::areas::leases::creds_prefix(lease.name.as_str().split('/').next().unwrap_or_default()),
             is_active: true,
             detail: "its database user is removed after its token is revoked".to_owned(),
         });
@@ -191,8 +191,8 @@ impl State {
         let created = self.identity.users().filter(|user| {
             let name = user_principal(&user.name);
             // The creator knew only the first password.
-            let is_first = self.areas.credentials.of(&name).is_none_or(|history| history.replaced.0 == 0);
-            let mut setters = self.reset_by(&name, None).into_iter().chain(is_first.then_some(&user.created_by));
+            let is_first = self.areas.credentials.history(&name).is_none_or(|history| history.replaced.0 == 0);
+            let mut setters = self.resetters(&name, None).into_iter().chain(is_first.then_some(&user.created_by));
             setters.any(|setter| person.principals.contains(setter) && !self.areas.exposures.is_account_signed_off(&name, setter))
         });
         let others = created.filter(|user| !user.disabled && !person.principals.contains(&user_principal(&user.name)));

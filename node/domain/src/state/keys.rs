@@ -2,34 +2,34 @@
 
 use super::State;
 use crate::ids::EnvironmentName;
-use crate::keys::{EnvironmentSeal, FIRST_ROOT, KeysEvent, KeysPiece, Rewrap, SealAbout, WrappedRoots, row};
-use crate::record::At;
+use crate::keys::{EnvironmentSeal, FIRST_ROOT, KeysEvent, KeysRow, Rewrap, SealMetadata, WrappedKeys, row};
+use crate::record::RecordContext;
 use crate::secret::VersionState;
 use bytes::Bytes;
 
 impl State {
-    pub(crate) fn fold_keys(&mut self, event: &KeysEvent, at: &At<'_>) -> Result<(), &'static str> {
+    pub(crate) fn fold_keys(&mut self, event: &KeysEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         match event {
             KeysEvent::EnvironmentKeyAdded { environment, version, wrapped_key, .. } => {
-                self.fold_environment_key(environment, *version, wrapped_key, at)
+                self.fold_environment_key(environment, *version, wrapped_key, ctx)
             }
             KeysEvent::Rewrapped { environment, items } => items.iter().try_for_each(|item| self.fold_rewrap(environment, item)),
             KeysEvent::EnvironmentKeyRetired { environment, version } => self.fold_retirement(environment, *version),
-            KeysEvent::EnvironmentDeleted { environment } => self.drop_environment(environment, at.stamp),
+            KeysEvent::EnvironmentDeleted { environment } => self.drop_environment(environment, ctx.stamp),
             KeysEvent::EnvironmentSealed { environment } => {
-                let by = at.actor.cloned().ok_or("it seals an environment but has no actor")?;
-                let seal = EnvironmentSeal { since: at.stamp, by };
-                self.digest.add(row::SEALED, &KeysPiece::Sealed(environment.clone(), seal.clone()));
+                let by = ctx.actor.cloned().ok_or("it seals an environment but has no actor")?;
+                let seal = EnvironmentSeal { since: ctx.stamp, by };
+                self.digest.add(row::SEALED, &KeysRow::Sealed(environment.clone(), seal.clone()));
                 let before = self.keys.sealed.insert(environment.clone(), seal);
                 before.map_or(Ok(()), |_| Err("its environment is sealed already"))
             }
             KeysEvent::EnvironmentUnsealed { environment } => {
                 let seal = self.keys.sealed.remove(environment).ok_or("its environment is not sealed")?;
-                self.digest.subtract(row::SEALED, &KeysPiece::Sealed(environment.clone(), seal));
+                self.digest.subtract(row::SEALED, &KeysRow::Sealed(environment.clone(), seal));
                 Ok(())
             }
             KeysEvent::SystemKeyAdded { version, wrapped_key, .. } => {
-                self.digest.add(row::SYSTEM, &KeysPiece::System(*version, wrapped_key.clone()));
+                self.digest.add(row::SYSTEM, &KeysRow::System(*version, wrapped_key.clone()));
                 let before = self.keys.system.insert(*version, wrapped_key.clone());
                 before.map_or(Ok(()), |_| Err("its version of the system's key is there already"))
             }
@@ -50,22 +50,22 @@ impl State {
         environment: &EnvironmentName,
         version: u32,
         wrapped: &Bytes,
-        at: &At<'_>,
+        ctx: &RecordContext<'_>,
     ) -> Result<(), &'static str> {
-        self.with_about(environment, |about| {
-            if about.keys.last().is_some_and(|(newest, _)| *newest >= version) {
+        self.update_environment(environment, |metadata| {
+            if metadata.keys.last().is_some_and(|(newest, _)| *newest >= version) {
                 return Err("its version of the key is not the next");
             }
-            about.keys.push((version, wrapped.clone()));
+            metadata.keys.push((version, wrapped.clone()));
             Ok(())
         })?;
-        self.digest.add(row::ADDED, &KeysPiece::Added(environment.clone(), version, at.stamp));
-        self.keys.added.insert((environment.clone(), version), at.stamp);
+        self.digest.add(row::ADDED, &KeysRow::Added(environment.clone(), version, ctx.stamp));
+        self.keys.added.insert((environment.clone(), version), ctx.stamp);
         Ok(())
     }
 
     fn fold_rewrap(&mut self, environment: &EnvironmentName, item: &Rewrap) -> Result<(), &'static str> {
-        self.with_secret(environment, &item.path, |secret| {
+        self.update_secret(environment, &item.path, |secret| {
             if secret.id != item.secret {
                 return Err("another secret stands at its path");
             }
@@ -79,46 +79,46 @@ impl State {
     }
 
     fn fold_retirement(&mut self, environment: &EnvironmentName, version: u32) -> Result<(), &'static str> {
-        self.with_about(environment, |about| {
-            let before = about.keys.len();
-            about.keys.retain(|(known, _)| *known != version);
-            if about.keys.len() + 1 == before { Ok(()) } else { Err("its version of the key does not exist") }
+        self.update_environment(environment, |metadata| {
+            let before = metadata.keys.len();
+            metadata.keys.retain(|(number, _)| *number != version);
+            if metadata.keys.len() + 1 == before { Ok(()) } else { Err("its version of the key does not exist") }
         })?;
         if let Some(stamp) = self.keys.added.remove(&(environment.clone(), version)) {
-            self.digest.subtract(row::ADDED, &KeysPiece::Added(environment.clone(), version, stamp));
+            self.digest.subtract(row::ADDED, &KeysRow::Added(environment.clone(), version, stamp));
         }
         Ok(())
     }
 
-    fn fold_root(&mut self, version: u32, wrapped: &WrappedRoots) -> Result<(), &'static str> {
+    fn fold_root(&mut self, version: u32, wrapped: &WrappedKeys) -> Result<(), &'static str> {
         for (environment, keys) in &wrapped.environments {
-            self.with_about(environment, |about| {
-                if !about.keys.iter().map(|(version, _)| version).eq(keys.iter().map(|(version, _)| version)) {
+            self.update_environment(environment, |metadata| {
+                if !metadata.keys.iter().map(|(version, _)| version).eq(keys.iter().map(|(version, _)| version)) {
                     return Err("it wraps other versions of an environment's key than there are");
                 }
-                about.keys.clone_from(keys);
+                metadata.keys.clone_from(keys);
                 Ok(())
             })?;
         }
         for (number, key) in &wrapped.system {
             let old = self.keys.system.insert(*number, key.clone()).ok_or("it wraps a system key that does not exist")?;
-            self.digest.subtract(row::SYSTEM, &KeysPiece::System(*number, old));
-            self.digest.add(row::SYSTEM, &KeysPiece::System(*number, key.clone()));
+            self.digest.subtract(row::SYSTEM, &KeysRow::System(*number, old));
+            self.digest.add(row::SYSTEM, &KeysRow::System(*number, key.clone()));
         }
         if self.keys.root != FIRST_ROOT {
-            self.digest.subtract(row::ROOT, &KeysPiece::Root(self.keys.root));
+            self.digest.subtract(row::ROOT, &KeysRow::Root(self.keys.root));
         }
         self.keys.root = version;
         if version != FIRST_ROOT {
-            self.digest.add(row::ROOT, &KeysPiece::Root(version));
+            self.digest.add(row::ROOT, &KeysRow::Root(version));
         }
         Ok(())
     }
 
-    fn fold_seal(&mut self, seal: SealAbout) {
-        self.digest.add(row::SEAL, &KeysPiece::Seal(seal.clone()));
+    fn fold_seal(&mut self, seal: SealMetadata) {
+        self.digest.add(row::SEAL, &KeysRow::Seal(seal.clone()));
         if let Some(old) = self.keys.seal.replace(seal) {
-            self.digest.subtract(row::SEAL, &KeysPiece::Seal(old));
+            self.digest.subtract(row::SEAL, &KeysRow::Seal(old));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Builds a state from its pieces. The maps of secrets are built at the end and in key order, which avoids most cache misses.
 
-use super::{BadPieces, Piece, State};
+use super::{LoadStateError, State, StateRow};
 use crate::guard::ReuseIndex;
 use crate::ids::EnvironmentName;
 use crate::keys::tally;
@@ -20,20 +20,20 @@ impl StateLoader {
     ///
     /// # Errors
     /// When the piece is not a head.
-    pub fn start(piece: Piece) -> Result<StateLoader, BadPieces> {
-        Ok(StateLoader { state: State::start(piece)?, secrets: BTreeMap::new() })
+    pub fn start(row: StateRow) -> Result<StateLoader, LoadStateError> {
+        Ok(StateLoader { state: State::from_header(row)?, secrets: BTreeMap::new() })
     }
 
     /// Takes in one more piece.
     ///
     /// # Errors
     /// When the piece cannot stand here.
-    pub fn take(&mut self, piece: Piece) -> Result<(), BadPieces> {
-        let Piece::Secret(name, secret) = piece else { return self.state.take(piece) };
+    pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
+        let StateRow::Secret(name, secret) = row else { return self.state.load_row(row) };
         if !self.state.environments.contains_key(&name) {
-            return Err(BadPieces::OutOfPlace);
+            return Err(LoadStateError::OutOfOrder);
         }
-        self.state.keys.uses.shift(&name, &Vec::new(), &tally(&secret));
+        self.state.keys.uses.update(&name, &Vec::new(), &tally(&secret));
         self.secrets.entry(name).or_default().push(secret);
         Ok(())
     }
@@ -42,7 +42,7 @@ impl StateLoader {
     #[must_use]
     pub fn finish(self) -> State {
         let StateLoader { mut state, secrets } = self;
-        state.reuse = ReuseIndex::of(&secrets);
+        state.reuse = ReuseIndex::build(&secrets);
         for (name, secrets) in secrets {
             let environment = state.environments.get_mut(&name).expect("take checked that the environment exists");
             environment.by_id = secrets.clone().into();

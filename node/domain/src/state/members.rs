@@ -4,14 +4,14 @@ use super::State;
 use crate::limits::READ_NODES_MAX;
 use crate::members::{MembersEvent, MembersState, READ_NODE_IDS, READ_NODES_LEVEL};
 use crate::operation::MAINTENANCE_LEVEL;
-use crate::record::At;
+use crate::record::RecordContext;
 use crate::rejection::Rejection;
 
 impl State {
-    pub(crate) fn fold_members(&mut self, event: &MembersEvent, at: &At<'_>) -> Result<(), &'static str> {
+    pub(crate) fn fold_members(&mut self, event: &MembersEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         // There are a handful of rows: all of them out, and in again.
         self.members.subtract_rows(&mut self.digest);
-        let folded = self.members.fold(event, at);
+        let folded = self.members.fold(event, ctx);
         self.members.add_rows(&mut self.digest);
         folded
     }
@@ -24,8 +24,8 @@ impl State {
     }
 
     /// Lets the members that a recovery or a promotion has `lost` rejoin once.
-    pub(crate) fn leave_behind(&mut self, lost: &[u64], at: &At<'_>) {
-        if at.level < MAINTENANCE_LEVEL {
+    pub(crate) fn allow_rejoin(&mut self, lost: &[u64], ctx: &RecordContext<'_>) {
+        if ctx.level < MAINTENANCE_LEVEL {
             return;
         }
         self.members.subtract_rows(&mut self.digest);
@@ -39,12 +39,12 @@ impl State {
     }
 
     /// Makes sure that a node may become a member under this number.
-    pub(crate) fn check_number(&self, node: u64) -> Result<(), Rejection> {
+    pub(crate) fn check_node_id(&self, node: u64) -> Result<(), Rejection> {
         if READ_NODE_IDS.contains(&node) {
-            return self.check_read_node_fits(node);
+            return self.check_read_node(node);
         }
         if self.members.has_left(node) && !self.members.may_rejoin(node) {
-            let free = self.members.next_number();
+            let free = self.members.next_id();
             return Err(Rejection::invalid(format!(
                 "node {node} was removed from the cluster, and node ids cannot be reused; {free} is free"
             )));
@@ -52,7 +52,7 @@ impl State {
         Ok(())
     }
 
-    fn check_read_node_fits(&self, node: u64) -> Result<(), Rejection> {
+    fn check_read_node(&self, node: u64) -> Result<(), Rejection> {
         if self.members.level() < READ_NODES_LEVEL {
             return Err(Rejection::invalid(
                 "read nodes cannot join until every member runs this release: finish the upgrade first",

@@ -34,15 +34,15 @@ use final_answers::FinalAnswers;
 use mount_index::MountIndex;
 
 pub use alias_mounts::{AliasMount, has_groups};
-pub use apply::Misfit;
-pub use exposures::{Exposed, ExposureView, Standing, ValuePlace};
+pub use apply::ApplyError;
+pub use exposures::{CredentialStatus, ExposedCredential, ExposureView, ValueLocation};
 pub use final_answers::FinalAnswer;
-pub use listing::Sight;
+pub use listing::ListFilter;
 pub use loader::StateLoader;
 pub use people::{Duplicate, FoundPerson, NameMatch};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
-pub use rows::{BadPieces, Piece};
-pub(crate) use vault_mounts::TokenLimits;
+pub use rows::{LoadStateError, StateRow};
+pub(crate) use vault_mounts::AuthMountLimits;
 pub use vault_mounts::{AuthMount, MountTtls};
 
 use crate::areas::{Area, Areas};
@@ -57,7 +57,7 @@ use crate::ids::{
 use crate::keys::KeysState;
 use crate::members::MembersState;
 use crate::policy::acl::AclPolicy;
-use crate::policy::{Memo, Policy, Role};
+use crate::policy::{GrantsCache, Policy, Role};
 use crate::record::Digest;
 use crate::recovery::RecoveryState;
 use crate::rejection::Rejection;
@@ -80,9 +80,9 @@ pub struct State {
     pub(crate) tokens: HashMap<TokenHash, Arc<Token>>,
     pub(crate) accessors: OrdMap<Accessor, TokenHash>,
     /// Invariant: the tokens that end, each with its end; follows from `tokens`.
-    pub(crate) ends: OrdSet<(Stamp, Accessor)>,
+    pub(crate) token_expiries: OrdSet<(Stamp, Accessor)>,
     /// Invariant: the tokens that each token made and that end with it; follows from `tokens`.
-    pub(crate) families: HashMap<Accessor, OrdSet<Accessor>>,
+    pub(crate) token_children: HashMap<Accessor, OrdSet<Accessor>>,
     /// Invariant: the tokens that came of logins, by principal, and no principal without any; follows from `tokens`.
     pub(crate) logins: OrdMap<PrincipalName, OrdSet<Accessor>>,
     /// Invariant: as `logins`, for all other tokens.
@@ -92,7 +92,7 @@ pub struct State {
     /// The record that changed a policy or role last: which rules were in force.
     pub(crate) policies_changed: Revision,
     /// Rules made ready to be asked. Follows from `policies` and `roles`: whoever changes them puts an empty one here.
-    pub(crate) memo: Memo,
+    pub(crate) grants_cache: GrantsCache,
     /// Follows from `environments`.
     pub(crate) mount_index: MountIndex,
     pub(crate) keys: KeysState,
@@ -113,21 +113,21 @@ pub struct State {
 #[derive(Clone, Debug)]
 pub struct Environment {
     /// What does not change with every write.
-    pub about: Arc<EnvironmentAbout>,
+    pub metadata: Arc<EnvironmentMetadata>,
     /// By path, in order.
     pub secrets: Secrets,
     /// Paths that a secret moved away from, and where its versions had come to by then: numbers at a path never go back, so that
     /// who expects one there never meets another secret under it. Invariant: none of them is a path of `secrets`.
-    pub left: OrdMap<SecretPath, Left>,
+    pub vacated: OrdMap<SecretPath, PathTombstone>,
     /// Paths whose newest versions a restore has lost, until they are written again.
-    pub reserved: OrdMap<SecretPath, Left>,
+    pub reserved: OrdMap<SecretPath, PathTombstone>,
     /// Invariant: follows from `secrets`.
     by_id: CompactTree<SecretId, Arc<Secret>>,
 }
 
 /// What stood at a path before it was moved away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Left {
+pub struct PathTombstone {
     /// Which secret.
     pub secret: SecretId,
     /// Its newest version then.
@@ -136,11 +136,11 @@ pub struct Left {
 
 impl Environment {
     /// An environment without secrets.
-    pub(crate) fn fresh(about: Arc<EnvironmentAbout>) -> Environment {
+    pub(crate) fn new(metadata: Arc<EnvironmentMetadata>) -> Environment {
         Environment {
-            about,
+            metadata,
             secrets: Secrets::default(),
-            left: OrdMap::new(),
+            vacated: OrdMap::new(),
             reserved: OrdMap::new(),
             by_id: CompactTree::default(),
         }
@@ -159,7 +159,7 @@ impl Environment {
     }
 
     /// A secret stands at its path from now on; where it stood before, it has been taken away.
-    pub(crate) fn place(&mut self, secret: Arc<Secret>) {
+    pub(crate) fn insert(&mut self, secret: Arc<Secret>) {
         self.by_id.insert(secret.clone());
         self.secrets.insert(secret);
     }
@@ -167,7 +167,7 @@ impl Environment {
     /// The number of the first version of a secret that is made here.
     #[must_use]
     pub fn first_version(&self, path: &SecretPath) -> u64 {
-        self.earlier_at(path).map(|earlier| earlier.newest).max().unwrap_or(0) + 1
+        self.tombstones_at(path).map(|earlier| earlier.newest).max().unwrap_or(0) + 1
     }
 
     /// The number of the next version that is written to this path.
@@ -177,14 +177,14 @@ impl Environment {
     }
 
     /// What a move or a restore has taken away from this path.
-    pub fn earlier_at(&self, path: &SecretPath) -> impl Iterator<Item = &Left> {
-        self.left.get(path).into_iter().chain(self.reserved.get(path))
+    pub fn tombstones_at(&self, path: &SecretPath) -> impl Iterator<Item = &PathTombstone> {
+        self.vacated.get(path).into_iter().chain(self.reserved.get(path))
     }
 }
 
 /// What an environment is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EnvironmentAbout {
+pub struct EnvironmentMetadata {
     /// Its name.
     pub name: EnvironmentName,
     /// What its keys and ciphertexts are bound to.
@@ -197,7 +197,7 @@ pub struct EnvironmentAbout {
     pub keys: Vec<(u32, Bytes)>,
 }
 
-impl EnvironmentAbout {
+impl EnvironmentMetadata {
     /// The newest version of its key, which seals new values; 0 where it has none.
     #[must_use]
     pub fn newest_key(&self) -> u32 {
@@ -226,14 +226,14 @@ impl State {
             environments: OrdMap::new(),
             tokens: HashMap::new(),
             accessors: OrdMap::new(),
-            ends: OrdSet::new(),
-            families: HashMap::new(),
+            token_expiries: OrdSet::new(),
+            token_children: HashMap::new(),
             logins: OrdMap::new(),
             issued: OrdMap::new(),
             policies: OrdMap::new(),
             roles: OrdMap::new(),
             policies_changed: Revision(0),
-            memo: Memo::default(),
+            grants_cache: GrantsCache::default(),
             mount_index: MountIndex::default(),
             keys: KeysState::default(),
             identity: IdentityState::default(),
@@ -263,7 +263,7 @@ impl State {
 
     /// Whether the cluster has been founded: its first policy is there.
     #[must_use]
-    pub fn is_founded(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         !self.policies.is_empty()
     }
 
@@ -297,8 +297,8 @@ impl State {
     }
 
     /// All environments that are not sealed.
-    pub fn open_environments(&self) -> impl Iterator<Item = &Environment> {
-        self.environments.values().filter(|home| self.keys.sealed(&home.about.name).is_none())
+    pub fn unsealed_environments(&self) -> impl Iterator<Item = &Environment> {
+        self.environments.values().filter(|env| self.keys.sealed(&env.metadata.name).is_none())
     }
 
     /// How many secrets there are in all environments; hidden ones count.
@@ -323,7 +323,7 @@ impl State {
 
     /// This version, if it is remembered and was not destroyed: then its bytes must be somewhere.
     #[must_use]
-    pub fn held_version(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Option<&Version> {
+    pub fn stored_version(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Option<&Version> {
         let found = self.environments.get(environment)?.secret_by_id(secret)?.version(version)?;
         (found.state != VersionState::Destroyed).then_some(found)
     }
@@ -331,7 +331,7 @@ impl State {
     /// Whether the bytes of this version must be somewhere.
     #[must_use]
     pub fn holds_value(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> bool {
-        self.held_version(environment, secret, version).is_some()
+        self.stored_version(environment, secret, version).is_some()
     }
 
     /// All roles, by name.
@@ -389,45 +389,45 @@ impl State {
 
     /// Another environment whose newest versions have this value too, as far as fingerprints tell.
     #[must_use]
-    pub fn reused_elsewhere(&self, environment: &EnvironmentName, version: &Version) -> Option<&EnvironmentName> {
+    pub fn reused_in(&self, environment: &EnvironmentName, version: &Version) -> Option<&EnvironmentName> {
         self.other_environment_with(version.reuse.whole()?, environment)
     }
 
     /// Another environment in which the newest version of a secret has this fingerprint.
     pub(crate) fn other_environment_with(&self, fingerprint: [u8; 16], own: &EnvironmentName) -> Option<&EnvironmentName> {
         let mut candidates = self.reuse.candidates(fingerprint);
-        candidates.find(|(id, home)| *home != own && self.has_fingerprint(home, *id, fingerprint)).map(|(_, home)| home)
+        candidates.find(|(id, env)| *env != own && self.has_fingerprint(env, *id, fingerprint)).map(|(_, env)| env)
     }
 
     /// The secrets of all environments whose newest version has this fingerprint, by id.
     pub(crate) fn secrets_with(&self, fingerprint: [u8; 16]) -> impl Iterator<Item = (SecretId, &EnvironmentName)> {
-        self.reuse.candidates(fingerprint).filter(move |(id, home)| self.has_fingerprint(home, *id, fingerprint))
+        self.reuse.candidates(fingerprint).filter(move |(id, env)| self.has_fingerprint(env, *id, fingerprint))
     }
 
     /// The same in one environment.
     pub(crate) fn secrets_within(&self, fingerprint: [u8; 16], own: &EnvironmentName) -> impl Iterator<Item = SecretId> {
         let candidates = self.reuse.candidates(fingerprint);
-        candidates.filter(move |(id, home)| *home == own && self.has_fingerprint(home, *id, fingerprint)).map(|(id, _)| id)
+        candidates.filter(move |(id, env)| *env == own && self.has_fingerprint(env, *id, fingerprint)).map(|(id, _)| id)
     }
 
     fn has_fingerprint(&self, environment: &EnvironmentName, id: SecretId, fingerprint: [u8; 16]) -> bool {
-        let secret = self.environments.get(environment).and_then(|home| home.secret_by_id(id));
+        let secret = self.environments.get(environment).and_then(|env| env.secret_by_id(id));
         secret.is_some_and(|secret| secret.fingerprint() == Some(fingerprint))
     }
 
     /// The state as it would be with this policy.
     #[must_use]
-    pub fn supposing(&self, policy: Policy) -> State {
-        let mut supposed = self.clone();
-        supposed.fold_policy(policy);
-        supposed
+    pub fn with_policy(&self, policy: Policy) -> State {
+        let mut state = self.clone();
+        state.fold_policy(policy);
+        state
     }
 
     /// The state as it would be if these policies were evaluated by their text.
-    pub(crate) fn supposing_acl(&self, policies: &[AclPolicy]) -> State {
-        let mut supposed = State { memo: Memo::default(), ..self.clone() };
-        policies.iter().for_each(|policy| supposed.areas.acl.take(Arc::new(policy.clone())));
-        supposed
+    pub(crate) fn with_acl_policies(&self, policies: &[AclPolicy]) -> State {
+        let mut state = State { grants_cache: GrantsCache::default(), ..self.clone() };
+        policies.iter().for_each(|policy| state.areas.acl.load_row(Arc::new(policy.clone())));
+        state
     }
 }
 
@@ -451,6 +451,6 @@ impl Environment {
         self.secrets
             .values_from(cursor.max(folder.as_str()))
             .skip_while(move |secret| secret.path.as_str() == cursor)
-            .take_while(move |secret| folder.holds(secret.path.as_str()))
+            .take_while(move |secret| folder.contains(secret.path.as_str()))
     }
 }

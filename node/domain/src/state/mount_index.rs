@@ -6,9 +6,9 @@ use super::State;
 use crate::cached::Cached;
 use crate::folder::Folder;
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::mount_names::{BUILT_IN, short_start, start_of_names};
+use crate::mount_names::{BUILT_IN, name_prefix, short_prefix};
 use crate::policy::vault_settings::{
-    FOLDER, HOME, LOGINS, LOGINS_ELSEWHERE, MOUNTS, OFF, ROLES_ELSEWHERE, accessor, identities_of,
+    AUTH_MOUNTS, EXTERNAL_AUTH, EXTERNAL_ROLES, FOLDER, MOUNTS, UNMOUNTED, VAULT_ENV, accessor, role_names,
 };
 use crate::prefix_map::PrefixMap;
 use crate::secret::Secret;
@@ -27,22 +27,22 @@ pub(crate) struct MountIndex {
     config_by_accessor: Cached<BTreeMap<String, SecretPath>>,
     roles_by_identity: Cached<BTreeMap<String, BTreeSet<SecretPath>>>,
     /// The environment of `secret/`. It depends on the names, descriptions and number of environments.
-    pub(crate) usual: Cached<Option<EnvironmentName>>,
+    pub(crate) default_environment: Cached<Option<EnvironmentName>>,
 }
 
 impl MountIndex {
     /// Must be called when the secret at this path is created, changed or moved.
     pub(super) fn note_change(&mut self, environment: &EnvironmentName, path: &SecretPath) {
-        let is_in = |folder: &str| environment.as_str() == HOME && path.as_str().starts_with(folder);
+        let is_in = |folder: &str| environment.as_str() == VAULT_ENV && path.as_str().starts_with(folder);
         if is_in(MOUNTS) {
             self.by_folder.invalidate();
-        } else if is_in(LOGINS) {
+        } else if is_in(AUTH_MOUNTS) {
             self.auth_by_name.invalidate();
             self.auth_by_accessor.invalidate();
-        } else if is_in(LOGINS_ELSEWHERE) {
+        } else if is_in(EXTERNAL_AUTH) {
             self.config_by_name.invalidate();
             self.config_by_accessor.invalidate();
-        } else if is_in(ROLES_ELSEWHERE) {
+        } else if is_in(EXTERNAL_ROLES) {
             self.roles_by_identity.invalidate();
         }
     }
@@ -51,15 +51,15 @@ impl MountIndex {
 impl State {
     /// The stored paths of the enabled auth mounts whose users, machines or roles can have this name, in order.
     pub fn auth_mounts_naming<'a>(&'a self, identity: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-        let index = || by_start_of_names(self.vault_mounts(LOGINS).into_iter().map(|(path, _)| path));
+        let index = || index_by_name_prefix(self.vault_mounts(AUTH_MOUNTS).into_iter().map(|(path, _)| path));
         self.mount_index.auth_by_name.get(index).matching(identity).map(String::as_str)
     }
 
     /// The same for the mounts that have a JWT, Kubernetes or LDAP configuration, enabled or not.
     pub fn configured_mounts_naming<'a>(&'a self, identity: &str) -> impl Iterator<Item = &'a str> + use<'a> {
         let index = || {
-            let entries = self.live_settings(LOGINS_ELSEWHERE).into_iter();
-            by_start_of_names(entries.map(|entry| &entry.path.as_str()[LOGINS_ELSEWHERE.len()..]))
+            let entries = self.live_settings(EXTERNAL_AUTH).into_iter();
+            index_by_name_prefix(entries.map(|entry| &entry.path.as_str()[EXTERNAL_AUTH.len()..]))
         };
         self.mount_index.config_by_name.get(index).matching(identity).map(String::as_str)
     }
@@ -69,15 +69,15 @@ impl State {
     pub fn role_entries_of(&self, identity: &str) -> Vec<&Secret> {
         let index = self.mount_index.roles_by_identity.get(|| {
             let mut index: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-            for role in self.live_settings(ROLES_ELSEWHERE) {
-                for name in identities_of(&role.path.as_str()[ROLES_ELSEWHERE.len()..]) {
+            for role in self.live_settings(EXTERNAL_ROLES) {
+                for name in role_names(&role.path.as_str()[EXTERNAL_ROLES.len()..]) {
                     index.entry(name).or_default().insert(role.path.clone());
                 }
             }
             index
         });
         let paths = index.get(identity).into_iter().flatten();
-        paths.filter_map(|path| Some(&**self.environments.get(HOME)?.secrets.get(path)?)).collect()
+        paths.filter_map(|path| Some(&**self.environments.get(VAULT_ENV)?.secrets.get(path)?)).collect()
     }
 
     /// The path of the enabled auth mount with this accessor.
@@ -90,9 +90,9 @@ impl State {
     /// The configuration of the JWT, Kubernetes or LDAP mount with this accessor.
     pub(crate) fn auth_mount_config(&self, mount: &str) -> Option<&Settings> {
         let index = self.mount_index.config_by_accessor.get(|| {
-            let with_accessors = self.live_settings(LOGINS_ELSEWHERE).into_iter().flat_map(|entry| {
+            let with_accessors = self.live_settings(EXTERNAL_AUTH).into_iter().flat_map(|entry| {
                 // Names of issuers begin with the path of such a mount, so it has only characters that are stored unchanged.
-                let path = format!("auth/{}/", &entry.path.as_str()[LOGINS_ELSEWHERE.len()..]);
+                let path = format!("auth/{}/", &entry.path.as_str()[EXTERNAL_AUTH.len()..]);
                 // The configuration does not say which type its mount has.
                 BUILT_IN.into_iter().chain(["aws", "ldap", "oidc"]).map(move |kind| (accessor(kind, &path), entry.path.clone()))
             });
@@ -104,7 +104,7 @@ impl State {
     /// The enabled ones of [`State::mount_entries_above`].
     pub(super) fn mounts_above(&self, engine: &str, name: &str) -> Vec<(&str, &Settings)> {
         let mut found = self.mount_entries_above(engine, name);
-        found.retain(|(_, settings)| !settings.contains_key(OFF));
+        found.retain(|(_, settings)| !settings.contains_key(UNMOUNTED));
         found
     }
 
@@ -122,13 +122,13 @@ impl State {
 
     /// The entries in a folder of the environment `vault` that are not deleted.
     pub(super) fn live_settings(&self, folder: &str) -> Vec<&Secret> {
-        let (Some(home), Ok(folder)) = (self.environments.get(HOME), Folder::parse(folder)) else { return Vec::new() };
-        home.under(&folder, "").filter(|entry| entry.live().is_some()).map(|entry| &**entry).collect()
+        let (Some(env), Ok(folder)) = (self.environments.get(VAULT_ENV), Folder::parse(folder)) else { return Vec::new() };
+        env.under(&folder, "").filter(|entry| entry.live().is_some()).map(|entry| &**entry).collect()
     }
 }
 
 /// The Vault API shortens the path as its clients write it, and the domain shortens the stored path.
-fn by_start_of_names<'a>(paths: impl Iterator<Item = &'a str>) -> PrefixMap<String> {
-    let starts = |path: &str| BTreeSet::from([start_of_names(path), short_start(path), short_start(&to_vault(path))]);
-    paths.flat_map(|path| starts(path).into_iter().map(move |start| (start, path.to_owned()))).collect()
+fn index_by_name_prefix<'a>(paths: impl Iterator<Item = &'a str>) -> PrefixMap<String> {
+    let prefixes = |path: &str| BTreeSet::from([name_prefix(path), short_prefix(path), short_prefix(&to_vault(path))]);
+    paths.flat_map(|path| prefixes(path).into_iter().map(move |prefix| (prefix, path.to_owned()))).collect()
 }

@@ -20,16 +20,17 @@ pub fn environment_name(path: &str) -> String {
     if EnvironmentName::parse(&joined).is_ok() {
         return joined;
     }
-    let letters = joined.chars().map(|sign| if sign.is_ascii_alphanumeric() { sign.to_ascii_lowercase() } else { '-' });
-    let kept: String = letters.take(12).collect();
-    format!("ns-{kept}-{}", &blake3::hash(path.as_bytes()).to_hex()[..8])
+    let letters =
+        joined.chars().map(|character| if character.is_ascii_alphanumeric() { character.to_ascii_lowercase() } else { '-' });
+    let stem: String = letters.take(12).collect();
+    format!("ns-{stem}-{}", &blake3::hash(path.as_bytes()).to_hex()[..8])
 }
 
 impl Environment {
     /// The path of the namespace, if the Vault API created this environment.
     #[must_use]
     pub fn namespace_path(&self) -> Option<&str> {
-        self.about.description.strip_prefix(DESCRIPTION).filter(|path| environment_name(path) == self.about.name.as_str())
+        self.metadata.description.strip_prefix(DESCRIPTION).filter(|path| environment_name(path) == self.metadata.name.as_str())
     }
 }
 

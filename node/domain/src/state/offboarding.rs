@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, Wrapped, machine_principal, user_principal};
 use crate::ids::{Accessor, PrincipalName, Stamp};
 use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::token::Token;
 use std::collections::BTreeSet;
 
@@ -42,66 +42,66 @@ impl State {
     }
 
     /// The principals of these tokens and of all their descendants.
-    pub(super) fn names_below(&self, mut open: Vec<Accessor>) -> BTreeSet<PrincipalName> {
+    pub(super) fn descendant_principals(&self, mut pending: Vec<Accessor>) -> BTreeSet<PrincipalName> {
         let mut names = BTreeSet::new();
-        while let Some(accessor) = open.pop() {
+        while let Some(accessor) = pending.pop() {
             names.extend(self.token_by_accessor(&accessor).map(|token| token.principal.clone()));
-            open.extend(self.families.get(&accessor).into_iter().flatten().copied());
+            pending.extend(self.token_children.get(&accessor).into_iter().flatten().copied());
         }
         names
     }
 
     /// The effects of a record on owners and on a leaver's credentials. It runs before the record itself is folded.
-    pub(super) fn fold_offboarding(&mut self, event: &Event, at: &At<'_>) -> Result<(), &'static str> {
-        if at.level < CONTROLS_LEVEL {
+    pub(super) fn fold_offboarding(&mut self, event: &Event, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
+        if ctx.level < CONTROLS_LEVEL {
             return Ok(());
         }
         match event {
-            Event::Identity(IdentityEvent::UserDisabled { name }) => self.end_credentials(&user_principal(name), at)?,
+            Event::Identity(IdentityEvent::UserDisabled { name }) => self.revoke_credentials(&user_principal(name), ctx)?,
             Event::Identity(IdentityEvent::UserDeleted { name }) => {
                 let principal = user_principal(name);
-                self.end_credentials(&principal, at)?;
+                self.revoke_credentials(&principal, ctx)?;
                 self.mark_owner_deleted(&principal);
-                if let Some((alias, _)) = self.areas.entities.login_of(&principal) {
+                if let Some((alias, _)) = self.areas.entities.alias_for(&principal) {
                     self.areas.offboarding.set_alias_stale(alias.id, true, &mut self.digest);
                 }
             }
             Event::Identity(IdentityEvent::MachineDeleted { name }) => {
                 let principal = machine_principal(name);
-                self.end_credentials(&principal, at)?;
+                self.revoke_credentials(&principal, ctx)?;
                 self.mark_owner_deleted(&principal);
             }
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => {
-                self.track_readmissions(changes, at)?;
-                changes.iter().try_for_each(|change| self.follow_entity_change(change, at))?;
+                self.track_readmissions(changes, ctx)?;
+                changes.iter().try_for_each(|change| self.follow_entity_change(change, ctx))?;
             }
             Event::Area(AreaEvent::Offboarding(event)) => match event {
-                OffboardingEvent::TokensRevoked { principal } => self.end_tokens_named(principal, Stamp(0), at)?,
-                OffboardingEvent::LoginsRevoked { principal } => self.end_logins(principal)?,
+                OffboardingEvent::TokensRevoked { principal } => self.revoke_tokens_named(principal, Stamp(0), ctx)?,
+                OffboardingEvent::LoginsRevoked { principal } => self.revoke_logins(principal)?,
                 OffboardingEvent::Paused { item, .. } => self.pause(item)?,
                 OffboardingEvent::Transferred { .. } => {}
             },
-            event => self.track_owner(event, at.actor),
+            event => self.track_owner(event, ctx.actor),
         }
         Ok(())
     }
 
     /// The tokens of a disabled entity are only refused, as in Vault. Its wrappings are used without a token, so they have to go.
-    fn follow_entity_change(&mut self, change: &Change, at: &At<'_>) -> Result<(), &'static str> {
+    fn follow_entity_change(&mut self, change: &Change, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         self.areas.offboarding.set_alias_stale(change.id(), false, &mut self.digest);
         let Change::Put(entry) = change else { return Ok(()) };
         if entry.entity().is_some_and(|entity| entity.disabled) {
             for principal in self.areas.entities.principals_below(vec![entry.id]) {
-                self.end_wrappings_by(&principal, at)?;
+                self.revoke_wrappings_by(&principal, ctx)?;
             }
         }
         Ok(())
     }
 
     /// A provider may still know a leaver whose disabled entity is removed. They remain a leaver until an entity of theirs is enabled.
-    fn track_readmissions(&mut self, changes: &[Change], at: &At<'_>) -> Result<(), &'static str> {
+    fn track_readmissions(&mut self, changes: &[Change], ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let before = &self.areas.entities;
-        if at.level < APPROVALS_LEVEL || !before.has_disabled() {
+        if ctx.level < APPROVALS_LEVEL || !before.has_disabled() {
             return Ok(());
         }
         let mut logins =
@@ -114,48 +114,57 @@ impl State {
             return Ok(());
         }
         let mut after = before.clone();
-        after.change(changes, at.stamp, &mut Digest::idle())?;
+        after.apply(changes, ctx.stamp, &mut Digest::disabled())?;
         for login in &logins {
-            self.areas.offboarding.set_readmitted(login, after.of_principal(login).is_none(), &mut self.digest);
+            self.areas.offboarding.set_readmitted(login, after.entity_for(login).is_none(), &mut self.digest);
         }
         Ok(())
     }
 
-    fn end_credentials(&mut self, principal: &PrincipalName, at: &At<'_>) -> Result<(), &'static str> {
+    fn revoke_credentials(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let since = self.login_exists_since(principal).ok_or("its row does not exist")?;
-        self.end_tokens_named(principal, since, at)?;
-        self.end_wrappings_by(principal, at)
+        self.revoke_tokens_named(principal, since, ctx)?;
+        self.revoke_wrappings_by(principal, ctx)
     }
 
     /// A wrapping names only the principal that created it. It ends too if that principal had no login and no token but these.
-    fn end_tokens_named(&mut self, principal: &PrincipalName, since: Stamp, at: &At<'_>) -> Result<(), &'static str> {
+    fn revoke_tokens_named(
+        &mut self,
+        principal: &PrincipalName,
+        since: Stamp,
+        ctx: &RecordContext<'_>,
+    ) -> Result<(), &'static str> {
         let named = self.tokens_named(principal).filter(|token| token.created >= since);
         let accessors: Vec<Accessor> = named.map(|token| token.accessor).collect();
-        let mut gone = self.names_below(accessors.clone());
+        let mut gone = self.descendant_principals(accessors.clone());
         for accessor in accessors {
             // It may have ended with its parent.
             if self.accessors.contains_key(&accessor) {
-                self.end_token(&accessor)?;
+                self.revoke_token(&accessor)?;
             }
         }
         gone.retain(|name| self.identity.login_source(name).is_none());
-        for token in self.tokens.values().filter(|token| token.is_valid_at(at.stamp)) {
+        for token in self.tokens.values().filter(|token| token.is_valid_at(ctx.stamp)) {
             gone.remove(&token.principal);
         }
-        self.end_unused_wrappings(|wrapped| gone.contains(&wrapped.created_by), at)
+        self.revoke_unused_wrappings(|wrapped| gone.contains(&wrapped.created_by), ctx)
     }
 
-    fn end_wrappings_by(&mut self, principal: &PrincipalName, at: &At<'_>) -> Result<(), &'static str> {
+    fn revoke_wrappings_by(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let Some(since) = self.login_exists_since(principal) else { return Ok(()) };
-        self.end_unused_wrappings(|wrapped| wrapped.created_by == *principal && wrapped.created >= since, at)
+        self.revoke_unused_wrappings(|wrapped| wrapped.created_by == *principal && wrapped.created >= since, ctx)
     }
 
     /// Those that were unwrapped stay, so that a second use still raises its alert.
-    fn end_unused_wrappings(&mut self, is_theirs: impl Fn(&Wrapped) -> bool, at: &At<'_>) -> Result<(), &'static str> {
-        let theirs = self.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_none() && is_theirs(wrapped));
-        for accessor in theirs.map(|wrapped| wrapped.accessor).collect::<Vec<Accessor>>() {
+    fn revoke_unused_wrappings(
+        &mut self,
+        is_match: impl Fn(&Wrapped) -> bool,
+        ctx: &RecordContext<'_>,
+    ) -> Result<(), &'static str> {
+        let matching = self.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_none() && is_match(wrapped));
+        for accessor in matching.map(|wrapped| wrapped.accessor).collect::<Vec<Accessor>>() {
             let ended = IdentityEvent::WrappedEnded { accessor, about: String::new(), was_unwrapped: false };
-            self.identity.fold(&ended, at, &mut self.digest)?;
+            self.identity.fold(&ended, ctx, &mut self.digest)?;
         }
         Ok(())
     }

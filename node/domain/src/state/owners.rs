@@ -33,10 +33,10 @@ impl State {
         if let Some(recorded) = self.areas.offboarding.ownership(item) {
             return Some(recorded.clone());
         }
-        let home = self.rotation.of(item.environment.as_ref()?);
+        let rotations = self.rotation.environment(item.environment.as_ref()?);
         match item.kind {
-            ItemKind::Connection => Some(Ownership::new(&home.connections.get(item.name.as_str())?.updated_by)),
-            ItemKind::Schedule => Some(Ownership::new(&home.schedules.get(&schedule_target(&item.name)?)?.updated_by)),
+            ItemKind::Connection => Some(Ownership::new(&rotations.connections.get(item.name.as_str())?.updated_by)),
+            ItemKind::Schedule => Some(Ownership::new(&rotations.schedules.get(&schedule_target(&item.name)?)?.updated_by)),
             _ => None,
         }
     }
@@ -53,7 +53,7 @@ impl State {
         }
         let mut items = Vec::new();
         for environment in self.environments.keys() {
-            let (stores, rotation) = (self.areas.stores.of(environment), self.rotation.of(environment));
+            let (stores, rotation) = (self.areas.stores.of(environment), self.rotation.environment(environment));
             match kind {
                 ItemKind::Route => items.extend(stores.routes.values().map(|route| Item {
                     id: ItemId::within(kind, environment, &route.name),
@@ -78,7 +78,7 @@ impl State {
                     subject: schedule.target.prefix().to_owned(),
                     is_active: true,
                     detail: match &schedule.outside {
-                        Some(outside) => format!("sends values to connection {}", outside.connection),
+                        Some(binding) => format!("sends values to connection {}", binding.connection),
                         None => "has no connection".to_owned(),
                     },
                 })),
@@ -92,7 +92,7 @@ impl State {
     pub(super) fn track_owner(&mut self, event: &Event, actor: Option<&PrincipalName>) {
         let Some((item, exists)) = changed_object(event) else { return };
         let ownership = actor.filter(|_| exists).map(|actor| match self.ownership(&item) {
-            Some(known) if !known.is_owner_deleted => Ownership { editor: actor.clone(), ..known },
+            Some(existing) if !existing.is_owner_deleted => Ownership { editor: actor.clone(), ..existing },
             _ => Ownership::new(actor),
         });
         self.areas.offboarding.set_ownership(&item, ownership, &mut self.digest);
@@ -103,8 +103,8 @@ impl State {
 
     pub(super) fn mark_owner_deleted(&mut self, principal: &PrincipalName) {
         for item in self.owned_objects().collect::<Vec<_>>() {
-            if let Some(known) = self.ownership(&item.id).filter(|known| known.owner == *principal) {
-                let deleted = Ownership { is_owner_deleted: true, ..known };
+            if let Some(existing) = self.ownership(&item.id).filter(|existing| existing.owner == *principal) {
+                let deleted = Ownership { is_owner_deleted: true, ..existing };
                 self.areas.offboarding.set_ownership(&item.id, Some(deleted), &mut self.digest);
             }
         }

@@ -4,7 +4,7 @@ use super::State;
 use crate::identity::Grants;
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, RoleName};
 use crate::policy::{Capability, PolicyView};
-use crate::token::{Login, Token, holder};
+use crate::token::{Login, Token, synthetic_token};
 
 impl State {
     /// All policies, by name.
@@ -24,29 +24,29 @@ impl State {
         policies: &'a [PolicyName],
         roles: &'a [RoleName],
     ) -> impl Iterator<Item = PolicyView<'a>> {
-        let of_roles = roles.iter().filter_map(|name| self.roles.get(name)).flat_map(|role| &role.policies);
-        policies.iter().chain(of_roles).filter_map(|name| self.policy(name))
+        let from_roles = roles.iter().filter_map(|name| self.roles.get(name)).flat_map(|role| &role.policies);
+        policies.iter().chain(from_roles).filter_map(|name| self.policy(name))
     }
 
     /// As [`State::token_could`], for the token that a login of `who` with these grants would get.
     pub(crate) fn login_could(
         &self,
-        (who, grants): (&PrincipalName, &Grants),
+        (principal, grants): (&PrincipalName, &Grants),
         capability: Capability,
         environment: Option<&EnvironmentName>,
         subject: &str,
     ) -> bool {
-        self.login_token(Some(who), grants)
+        self.login_token(Some(principal), grants)
             .is_some_and(|token| !self.is_disabled(&token) && self.token_could(&token, capability, environment, subject))
     }
 
     /// The token that a login with these grants would get, for questions about it. Without a principal it has no entity.
     #[must_use]
-    pub fn login_token(&self, who: Option<&PrincipalName>, grants: &Grants) -> Option<Token> {
-        let mut token = holder(grants.policies.clone(), grants.roles.clone(), self.stamp).ok()?;
-        if let Some(who) = who {
+    pub fn login_token(&self, principal: Option<&PrincipalName>, grants: &Grants) -> Option<Token> {
+        let mut token = synthetic_token(grants.policies.clone(), grants.roles.clone(), self.stamp).ok()?;
+        if let Some(principal) = principal {
             // Every kind of login has the entity of its principal.
-            (token.principal, token.login) = (who.clone(), Login::Password);
+            (token.principal, token.login) = (principal.clone(), Login::Password);
         }
         token.terms.networks.clone_from(&grants.networks);
         token.terms.environments.clone_from(&grants.environments);

@@ -4,7 +4,7 @@ use super::State;
 use crate::areas::protection::{Action, Measure, Restriction, measure_path};
 use crate::identity::{Wrapped, user_principal};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::{Rejection, SYSTEM};
 use crate::token::Token;
 
@@ -15,16 +15,16 @@ impl State {
     }
 
     /// Denies a caller who is suspended.
-    pub(crate) fn check_not_suspended(&self, asking: &Asking<'_>) -> Result<(), Rejection> {
-        let Some(measure) = self.suspension(asking.token, asking.now) else { return Ok(()) };
-        Err(suspended(&asking.token.principal, measure, asking.now))
+    pub(crate) fn check_not_suspended(&self, access: &AccessContext<'_>) -> Result<(), Rejection> {
+        let Some(measure) = self.suspension(access.token, access.now) else { return Ok(()) };
+        Err(suspension_error(&access.token.principal, measure, access.now))
     }
 
     /// Denies unwrapping while the creator of the wrapping is suspended, unless it derives from break-glass.
     pub(crate) fn check_creator_not_suspended(&self, wrapped: &Wrapped, now: Stamp) -> Result<(), Rejection> {
         let measure = self.areas.protection.measure_against(&wrapped.created_by, Action::Suspend, now);
         let measure = measure.filter(|_| self.areas.break_glass.origin_of(&wrapped.accessor).is_none());
-        measure.map_or(Ok(()), |measure| Err(suspended(&wrapped.created_by, measure, now)))
+        measure.map_or(Ok(()), |measure| Err(suspension_error(&wrapped.created_by, measure, now)))
     }
 
     /// Refuses a request in an environment that a measure has sealed.
@@ -40,7 +40,7 @@ impl State {
         match self.areas.protection.seal_of(environment, now).filter(|_| !is_break_glass()) {
             Some(measure) => Err(Rejection::Sealed {
                 what: format!("environment {environment}"),
-                hint: format!(": it was sealed {}", terms(measure, now)),
+                hint: format!(": it was sealed {}", describe_measure(measure, now)),
             }),
             None => Ok(()),
         }
@@ -72,7 +72,7 @@ impl State {
             let name = user_principal(&user.name);
             self.login_could((&name, &user.grants), Capability::Governance, None, &measure_path(0)).then_some(name)
         });
-        let tokens = self.tokens().filter(move |token| self.token_can_lift(token) && self.is_good_at(token, now));
+        let tokens = self.tokens().filter(move |token| self.token_can_lift(token) && self.is_active_at(token, now));
         users.chain(tokens.map(|token| token.principal.clone()))
     }
 
@@ -81,18 +81,18 @@ impl State {
     }
 }
 
-fn suspended(principal: &PrincipalName, measure: &Measure, now: Stamp) -> Rejection {
+fn suspension_error(principal: &PrincipalName, measure: &Measure, now: Stamp) -> Rejection {
     Rejection::Denied {
         principal: principal.to_string(),
         capability: "make".to_owned(),
         subject: "requests".to_owned(),
         environment: SYSTEM.to_owned(),
-        why: format!("{} {}", Restriction::Suspended.opening(), terms(measure, now)),
+        why: format!("{} {}", Restriction::Suspended.message_prefix(), describe_measure(measure, now)),
     }
 }
 
 /// Which measure it is, when it ends, and how it is lifted.
-fn terms(measure: &Measure, now: Stamp) -> String {
+fn describe_measure(measure: &Measure, now: Stamp) -> String {
     let (id, minutes) = (measure.id, measure.ends.as_ms().saturating_sub(now.as_ms()).div_ceil(60_000));
     format!(
         "by protective measure {id}, which ends in {minutes}m; an administrator can lift it with `holdfast protect lift {id}`"

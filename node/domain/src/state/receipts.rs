@@ -25,17 +25,17 @@ pub struct Receipt {
 }
 
 /// The number of a version, and its expiry.
-type Written = (u64, Option<Stamp>);
+type VersionExpiry = (u64, Option<Stamp>);
 
 /// The versions of a receipt. They are run-length encoded in memory, because those of an import are all equal, and stored as a plain list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Vec<Written>", into = "Vec<Written>")]
+#[serde(from = "Vec<VersionExpiry>", into = "Vec<VersionExpiry>")]
 pub struct ReceiptVersions {
-    runs: Vec<(Written, usize)>,
+    runs: Vec<(VersionExpiry, usize)>,
 }
 
-impl From<Vec<Written>> for ReceiptVersions {
-    fn from(versions: Vec<Written>) -> ReceiptVersions {
+impl From<Vec<VersionExpiry>> for ReceiptVersions {
+    fn from(versions: Vec<VersionExpiry>) -> ReceiptVersions {
         let equal = || versions.chunk_by(|one, next| one == next);
         let mut runs = Vec::with_capacity(equal().count());
         runs.extend(equal().map(|run| (run[0], run.len())));
@@ -43,8 +43,8 @@ impl From<Vec<Written>> for ReceiptVersions {
     }
 }
 
-impl From<ReceiptVersions> for Vec<Written> {
-    fn from(versions: ReceiptVersions) -> Vec<Written> {
+impl From<ReceiptVersions> for Vec<VersionExpiry> {
+    fn from(versions: ReceiptVersions) -> Vec<VersionExpiry> {
         versions.runs.into_iter().flat_map(|(version, count)| std::iter::repeat_n(version, count)).collect()
     }
 }
@@ -55,50 +55,51 @@ pub struct Receipts {
     /// Oldest first.
     order: Vector<(RequestId, Arc<Receipt>)>,
     /// How many there were before the oldest.
-    forgotten: usize,
+    evicted: usize,
     /// For each request id, how many receipts there were before its newest one. Only a head has this map, because it costs time at each change: every
     /// node remembers receipts, but only the leader looks them up.
-    places: Option<Arc<HashMap<RequestId, usize>>>,
+    index: Option<Arc<HashMap<RequestId, usize>>>,
 }
 
 impl Receipts {
     /// What this request id led to.
     #[must_use]
     pub fn find(&self, request: &RequestId) -> Option<&Receipt> {
-        let found = match &self.places {
-            Some(places) => self.order.get(places.get(request)? - self.forgotten),
-            None => self.order.iter().rev().find(|(known, _)| known == request),
+        let found = match &self.index {
+            Some(index) => self.order.get(index.get(request)? - self.evicted),
+            None => self.order.iter().rev().find(|(id, _)| id == request),
         };
         found.map(|(_, receipt)| &**receipt)
     }
 
     /// The same receipts, to be looked up often.
-    pub(crate) fn with_places(self) -> Receipts {
-        let places = self.order.iter().map(|(request, _)| *request).zip(self.forgotten..).collect();
-        Receipts { places: Some(Arc::new(places)), ..self }
+    pub(crate) fn with_index(self) -> Receipts {
+        let index = self.order.iter().map(|(request, _)| *request).zip(self.evicted..).collect();
+        Receipts { index: Some(Arc::new(index)), ..self }
     }
 
     /// Takes over the lookup map of another list of the same receipts, instead of building it again.
-    pub(crate) fn take_places(&mut self, same: &mut Receipts) {
-        (self.places, self.forgotten) = (same.places.take(), same.forgotten);
+    pub(crate) fn take_index(&mut self, same: &mut Receipts) {
+        (self.index, self.evicted) = (same.index.take(), same.evicted);
     }
 
     /// Remembers a receipt and forgets those beyond the bounds.
     pub(crate) fn remember(&mut self, receipt: Receipt) {
         let (now, request) = (receipt.stamp, receipt.request);
-        if let Some(places) = &mut self.places {
-            Arc::make_mut(places).insert(request, self.forgotten + self.order.len());
+        if let Some(index) = &mut self.index {
+            Arc::make_mut(index).insert(request, self.evicted + self.order.len());
         }
         self.order.push_back((request, Arc::new(receipt)));
-        let is_aged = |(_, oldest): &(RequestId, Arc<Receipt>)| now.0.saturating_sub(oldest.stamp.0) > limits::RECEIPT_AGE_US_MAX;
-        while self.order.len() > limits::RECEIPTS_MAX || self.order.front().is_some_and(is_aged) {
-            let Some((gone, _)) = self.order.pop_front() else { break };
-            if let Some(places) = &mut self.places
-                && places.get(&gone) == Some(&self.forgotten)
+        let is_expired =
+            |(_, oldest): &(RequestId, Arc<Receipt>)| now.0.saturating_sub(oldest.stamp.0) > limits::RECEIPT_AGE_US_MAX;
+        while self.order.len() > limits::RECEIPTS_MAX || self.order.front().is_some_and(is_expired) {
+            let Some((evicted, _)) = self.order.pop_front() else { break };
+            if let Some(index) = &mut self.index
+                && index.get(&evicted) == Some(&self.evicted)
             {
-                Arc::make_mut(places).remove(&gone);
+                Arc::make_mut(index).remove(&evicted);
             }
-            self.forgotten += 1;
+            self.evicted += 1;
         }
     }
 

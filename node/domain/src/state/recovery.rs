@@ -1,18 +1,18 @@
 //! Folding: where a new timeline starts, and what ends there.
 
 use super::apply::row;
-use super::{Left, State};
-use crate::record::At;
+use super::{PathTombstone, State};
+use crate::record::RecordContext;
 use crate::recovery::{RecoveryEvent, ReservedVersions};
 
 impl State {
-    pub(crate) fn fold_recovery(&mut self, event: &RecoveryEvent, at: &At<'_>) -> Result<(), &'static str> {
-        let starts = match event {
+    pub(crate) fn fold_recovery(&mut self, event: &RecoveryEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
+        let new_timeline = match event {
             RecoveryEvent::Restored(restored) => Some((restored.epoch, restored.revision)),
             RecoveryEvent::Recovered(recovered) => Some((recovered.epoch, recovered.revision)),
             _ => None,
         };
-        if let Some((epoch, after)) = starts {
+        if let Some((epoch, after)) = new_timeline {
             // The snapshot that a timeline starts from carries its epoch already; epochs between belong to timelines that were left.
             if epoch < self.epoch {
                 return Err("its epoch was before");
@@ -23,7 +23,7 @@ impl State {
             self.epoch = epoch;
         }
         if matches!(event, RecoveryEvent::Restored(_)) {
-            self.end_everything_lent()?;
+            self.revoke_all_tokens()?;
             self.forget_members();
         }
         if matches!(event, RecoveryEvent::Restored(_) | RecoveryEvent::Forked(_)) {
@@ -31,22 +31,22 @@ impl State {
             self.areas.stores.pause_all(&mut self.digest);
         }
         if let RecoveryEvent::Recovered(recovered) = event {
-            self.leave_behind(&recovered.lost, at);
+            self.allow_rejoin(&recovered.lost, ctx);
         }
         if let RecoveryEvent::VersionsReserved(reserved) = event {
             self.reserve_versions(reserved)?;
         }
-        self.recovery.fold(event, at, &mut self.digest);
+        self.recovery.fold(event, ctx, &mut self.digest);
         Ok(())
     }
 
     fn reserve_versions(&mut self, reserved: &ReservedVersions) -> Result<(), &'static str> {
         let ReservedVersions { environment, secrets, transit_keys } = reserved;
-        let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
+        let env = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
         for (path, secret, newest) in secrets {
-            let lost = Left { secret: *secret, newest: *newest };
+            let lost = PathTombstone { secret: *secret, newest: *newest };
             self.digest.add(row::RESERVED, &(environment, path, lost));
-            if let Some(old) = home.reserved.insert(path.clone(), lost) {
+            if let Some(old) = env.reserved.insert(path.clone(), lost) {
                 self.digest.subtract(row::RESERVED, &(environment, path, old));
             }
         }
@@ -54,11 +54,11 @@ impl State {
     }
 
     /// Whoever holds a token or a wrapping from before a restore may be whom it was restored because of.
-    fn end_everything_lent(&mut self) -> Result<(), &'static str> {
+    fn revoke_all_tokens(&mut self) -> Result<(), &'static str> {
         while let Some(accessor) = self.accessors.keys().next().copied() {
-            self.end_token(&accessor)?;
+            self.revoke_token(&accessor)?;
         }
-        self.identity.end_wrappings(&mut self.digest)
+        self.identity.clear_wrappings(&mut self.digest)
     }
 
     /// The same state as the beginning of a later timeline. Its first record says where that came from.

@@ -1,6 +1,6 @@
 //! Rebuilding a past state from the journal.
 
-use super::{Left, Misfit, State};
+use super::{ApplyError, PathTombstone, State};
 use crate::event::Event;
 use crate::ids::{PrincipalName, Revision, Stamp};
 
@@ -10,17 +10,23 @@ impl State {
     ///
     /// # Errors
     /// When the record needs one that was left out.
-    pub fn replay(&mut self, event: &Event, seq: Revision, stamp: Stamp, actor: Option<&PrincipalName>) -> Result<(), Misfit> {
+    pub fn replay(
+        &mut self,
+        event: &Event,
+        seq: Revision,
+        stamp: Stamp,
+        actor: Option<&PrincipalName>,
+    ) -> Result<(), ApplyError> {
         // Its numbers may continue those of a secret that was left out.
         if let Event::SecretVersionAdded { environment, path, secret, version, .. } = event
-            && let Some(home) = self.environments.get_mut(environment).filter(|home| !home.secrets.contains_key(path))
+            && let Some(env) = self.environments.get_mut(environment).filter(|env| !env.secrets.contains_key(path))
         {
-            home.left.insert(path.clone(), Left { secret: *secret, newest: version.saturating_sub(1) });
+            env.vacated.insert(path.clone(), PathTombstone { secret: *secret, newest: version.saturating_sub(1) });
         }
         self.revision = Revision(seq.0.saturating_sub(1));
         let folded = self.fold(event, seq, stamp, actor);
         (self.revision, self.stamp) = (seq, stamp);
-        folded.map_err(|what| Misfit { at: seq, what })
+        folded.map_err(|what| ApplyError { at: seq, what })
     }
 
     /// Moves the time of a [replayed](State::replay) state forward, without a record.

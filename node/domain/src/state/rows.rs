@@ -1,16 +1,16 @@
 //! The state as a stream of bounded pieces, for snapshots, and back.
 
-use super::{Environment, EnvironmentAbout, FinalAnswer, Left, Receipt, State};
+use super::{Environment, EnvironmentMetadata, FinalAnswer, PathTombstone, Receipt, State};
 use crate::areas::AreaRow;
-use crate::guard::GuardPiece;
-use crate::identity::IdentityPiece;
+use crate::guard::GuardRow;
+use crate::identity::IdentityRow;
 use crate::ids::{ClusterId, EnvironmentName, Revision, SecretPath, Stamp};
-use crate::keys::{KeysPiece, tally};
-use crate::members::MembersPiece;
-use crate::policy::{Memo, Policy, Role};
+use crate::keys::{KeysRow, tally};
+use crate::members::MembersRow;
+use crate::policy::{GrantsCache, Policy, Role};
 use crate::record::Digest;
-use crate::recovery::RecoveryPiece;
-use crate::rotation::RotationPiece;
+use crate::recovery::RecoveryRow;
+use crate::rotation::RotationRow;
 use crate::secret::Secret;
 use crate::token::Token;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// One piece of a state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Piece {
+pub enum StateRow {
     /// Always the first.
     Head {
         cluster: ClusterId,
@@ -30,38 +30,38 @@ pub enum Piece {
         policies_changed: Revision,
     },
     /// Comes before its secrets.
-    Environment(Arc<EnvironmentAbout>),
+    Environment(Arc<EnvironmentMetadata>),
     Secret(EnvironmentName, Arc<Secret>),
     Token(Arc<Token>),
     Policy(Arc<Policy>),
     /// Oldest first.
     Receipt(Receipt),
     Role(Arc<Role>),
-    Keys(KeysPiece),
-    Identity(IdentityPiece),
-    Guard(GuardPiece),
+    Keys(KeysRow),
+    Identity(IdentityRow),
+    Guard(GuardRow),
     /// Comes after its environment.
-    Left(EnvironmentName, SecretPath, Left),
-    Recovery(RecoveryPiece),
-    Members(MembersPiece),
-    Rotation(RotationPiece),
+    Left(EnvironmentName, SecretPath, PathTombstone),
+    Recovery(RecoveryRow),
+    Members(MembersRow),
+    Rotation(RotationRow),
     /// Every area that came later.
     Area(Box<AreaRow>),
     /// Comes after its environment.
-    Reserved(EnvironmentName, SecretPath, Left),
+    Reserved(EnvironmentName, SecretPath, PathTombstone),
     /// Oldest first.
     FinalAnswer(Box<FinalAnswer>),
 }
 
 /// Why pieces do not make a state.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum BadPieces {
+pub enum LoadStateError {
     /// The first piece is not a head.
     #[error("the stored state has no header")]
-    NoHead,
+    NoHeader,
     /// A piece stands where it cannot.
     #[error("the rows of the stored state are out of order")]
-    OutOfPlace,
+    OutOfOrder,
     /// The rows do not add up to the digest in the head.
     #[error("the stored state does not match its checksum")]
     Digest,
@@ -69,8 +69,8 @@ pub enum BadPieces {
 
 impl State {
     /// All pieces, the head first. Lazy: holds one piece at a time.
-    pub fn pieces(&self) -> impl Iterator<Item = Piece> + '_ {
-        let head = Piece::Head {
+    pub fn rows(&self) -> impl Iterator<Item = StateRow> + '_ {
+        let head = StateRow::Head {
             cluster: self.cluster,
             epoch: self.epoch,
             revision: self.revision,
@@ -79,36 +79,40 @@ impl State {
             policies_changed: self.policies_changed,
         };
         let environments = self.environments.values().flat_map(|environment| {
-            let name = environment.about.name.clone();
-            let (left, reserved) = (environment.left.iter(), environment.reserved.iter());
-            std::iter::once(Piece::Environment(environment.about.clone()))
-                .chain(environment.secrets.values().map(move |secret| Piece::Secret(name.clone(), secret.clone())))
-                .chain(left.map(move |(path, left)| Piece::Left(environment.about.name.clone(), path.clone(), *left)))
-                .chain(reserved.map(move |(path, lost)| Piece::Reserved(environment.about.name.clone(), path.clone(), *lost)))
+            let name = environment.metadata.name.clone();
+            let (vacated, reserved) = (environment.vacated.iter(), environment.reserved.iter());
+            std::iter::once(StateRow::Environment(environment.metadata.clone()))
+                .chain(environment.secrets.values().map(move |secret| StateRow::Secret(name.clone(), secret.clone())))
+                .chain(
+                    vacated.map(move |(path, vacated)| StateRow::Left(environment.metadata.name.clone(), path.clone(), *vacated)),
+                )
+                .chain(
+                    reserved.map(move |(path, lost)| StateRow::Reserved(environment.metadata.name.clone(), path.clone(), *lost)),
+                )
         });
         std::iter::once(head)
             .chain(environments)
-            .chain(self.accessors.values().filter_map(|hash| self.tokens.get(hash)).map(|token| Piece::Token(token.clone())))
-            .chain(self.policies.values().map(|policy| Piece::Policy(policy.clone())))
-            .chain(self.roles.values().map(|role| Piece::Role(role.clone())))
-            .chain(self.keys.pieces().map(Piece::Keys))
-            .chain(self.identity.pieces().map(Piece::Identity))
-            .chain(self.guard.pieces().map(Piece::Guard))
-            .chain(self.recovery.pieces().map(Piece::Recovery))
-            .chain(self.members.pieces().map(Piece::Members))
-            .chain(self.areas.rows().map(|row| Piece::Area(Box::new(row))))
-            .chain(self.rotation.pieces().map(Piece::Rotation))
-            .chain(self.receipts.iter().map(|receipt| Piece::Receipt(receipt.clone())))
-            .chain(self.final_answers.iter().map(|answer| Piece::FinalAnswer(Box::new(answer.clone()))))
+            .chain(self.accessors.values().filter_map(|hash| self.tokens.get(hash)).map(|token| StateRow::Token(token.clone())))
+            .chain(self.policies.values().map(|policy| StateRow::Policy(policy.clone())))
+            .chain(self.roles.values().map(|role| StateRow::Role(role.clone())))
+            .chain(self.keys.rows().map(StateRow::Keys))
+            .chain(self.identity.rows().map(StateRow::Identity))
+            .chain(self.guard.rows().map(StateRow::Guard))
+            .chain(self.recovery.rows().map(StateRow::Recovery))
+            .chain(self.members.rows().map(StateRow::Members))
+            .chain(self.areas.rows().map(|row| StateRow::Area(Box::new(row))))
+            .chain(self.rotation.rows().map(StateRow::Rotation))
+            .chain(self.receipts.iter().map(|receipt| StateRow::Receipt(receipt.clone())))
+            .chain(self.final_answers.iter().map(|answer| StateRow::FinalAnswer(Box::new(answer.clone()))))
     }
 
     /// The state that starts with this piece.
     ///
     /// # Errors
     /// When the piece is not a head.
-    pub fn start(piece: Piece) -> Result<State, BadPieces> {
-        let Piece::Head { cluster, epoch, revision, stamp, digest, policies_changed } = piece else {
-            return Err(BadPieces::NoHead);
+    pub fn from_header(row: StateRow) -> Result<State, LoadStateError> {
+        let StateRow::Head { cluster, epoch, revision, stamp, digest, policies_changed } = row else {
+            return Err(LoadStateError::NoHeader);
         };
         Ok(State { epoch, revision, stamp, digest, policies_changed, ..State::empty(cluster) })
     }
@@ -117,45 +121,45 @@ impl State {
     ///
     /// # Errors
     /// When the piece cannot stand here.
-    pub fn take(&mut self, piece: Piece) -> Result<(), BadPieces> {
-        match piece {
-            Piece::Head { .. } => return Err(BadPieces::OutOfPlace),
-            Piece::Environment(about) => {
-                self.mount_index.usual.invalidate();
-                self.environments.insert(about.name.clone(), Environment::fresh(about));
+    pub fn load_row(&mut self, row: StateRow) -> Result<(), LoadStateError> {
+        match row {
+            StateRow::Head { .. } => return Err(LoadStateError::OutOfOrder),
+            StateRow::Environment(metadata) => {
+                self.mount_index.default_environment.invalidate();
+                self.environments.insert(metadata.name.clone(), Environment::new(metadata));
             }
-            Piece::Secret(name, secret) => {
+            StateRow::Secret(name, secret) => {
                 self.mount_index.note_change(&name, &secret.path);
-                let environment = self.environments.get_mut(&name).ok_or(BadPieces::OutOfPlace)?;
-                self.keys.uses.shift(&name, &Vec::new(), &tally(&secret));
+                let environment = self.environments.get_mut(&name).ok_or(LoadStateError::OutOfOrder)?;
+                self.keys.uses.update(&name, &Vec::new(), &tally(&secret));
                 self.reuse.add(&name, &secret);
-                environment.place(secret);
+                environment.insert(secret);
             }
-            Piece::Token(token) => {
-                self.remember_token(token);
+            StateRow::Token(token) => {
+                self.insert_token(token);
             }
-            Piece::Policy(policy) => {
-                self.memo = Memo::default();
+            StateRow::Policy(policy) => {
+                self.grants_cache = GrantsCache::default();
                 self.policies.insert(policy.name.clone(), policy);
             }
-            Piece::Role(role) => {
-                self.memo = Memo::default();
+            StateRow::Role(role) => {
+                self.grants_cache = GrantsCache::default();
                 self.roles.insert(role.name.clone(), role);
             }
-            Piece::Keys(piece) => self.keys.take(piece),
-            Piece::Identity(piece) => self.identity.take(piece),
-            Piece::Guard(piece) => self.guard.take(piece),
-            Piece::Recovery(piece) => self.recovery.take(piece),
-            Piece::Members(piece) => self.members.take(piece),
-            Piece::Area(row) => self.areas.take(*row),
-            Piece::Rotation(piece) => self.rotation.take(piece),
-            Piece::Receipt(receipt) => self.receipts.remember(receipt),
-            Piece::FinalAnswer(answer) => self.final_answers.remember(*answer),
-            Piece::Reserved(name, path, lost) => {
-                self.environments.get_mut(&name).ok_or(BadPieces::OutOfPlace)?.reserved.insert(path, lost);
+            StateRow::Keys(row) => self.keys.load_row(row),
+            StateRow::Identity(row) => self.identity.load_row(row),
+            StateRow::Guard(row) => self.guard.load_row(row),
+            StateRow::Recovery(row) => self.recovery.load_row(row),
+            StateRow::Members(row) => self.members.load_row(row),
+            StateRow::Area(area_row) => self.areas.take(*area_row),
+            StateRow::Rotation(row) => self.rotation.load_row(row),
+            StateRow::Receipt(receipt) => self.receipts.remember(receipt),
+            StateRow::FinalAnswer(answer) => self.final_answers.remember(*answer),
+            StateRow::Reserved(name, path, lost) => {
+                self.environments.get_mut(&name).ok_or(LoadStateError::OutOfOrder)?.reserved.insert(path, lost);
             }
-            Piece::Left(name, path, left) => {
-                self.environments.get_mut(&name).ok_or(BadPieces::OutOfPlace)?.left.insert(path, left);
+            StateRow::Left(name, path, tombstone) => {
+                self.environments.get_mut(&name).ok_or(LoadStateError::OutOfOrder)?.vacated.insert(path, tombstone);
             }
         }
         Ok(())
@@ -165,7 +169,7 @@ impl State {
     ///
     /// # Errors
     /// When they differ.
-    pub fn check_digest(&self) -> Result<(), BadPieces> {
-        if self.recomputed_digest() == self.digest { Ok(()) } else { Err(BadPieces::Digest) }
+    pub fn check_digest(&self) -> Result<(), LoadStateError> {
+        if self.recomputed_digest() == self.digest { Ok(()) } else { Err(LoadStateError::Digest) }
     }
 }

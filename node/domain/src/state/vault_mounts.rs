@@ -3,12 +3,13 @@
 //! The limits are looked up by identity, not by the path of a request, so they apply through every API.
 
 use super::State;
-use crate::identity::TokenNote;
+use crate::identity::TokenAttributes;
 use crate::ids::{EnvironmentName, IdentityName, Stamp};
 use crate::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::operation::ACL_LEVEL;
 use crate::policy::vault_settings::{
-    BUILT_IN_MOUNTS, DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, OFF, PKI, ROLES_ELSEWHERE, USERS,
+    AUTH_MOUNTS, AUTH_TYPE, BUILT_IN_MOUNTS, DATABASE, EXTERNAL_AUTH, EXTERNAL_ROLES, FOLDER, MACHINES, PKI, UNMOUNTED, USERS,
+    VAULT_ENV,
 };
 use crate::rejection::Rejection;
 use crate::token::{Login, Token};
@@ -48,7 +49,7 @@ impl AuthMount {
     /// Where the configuration of a JWT, Kubernetes or LDAP mount is stored, in the environment `vault`.
     #[must_use]
     pub fn config_entry(&self) -> String {
-        format!("{LOGINS_ELSEWHERE}{}", self.path)
+        format!("{EXTERNAL_AUTH}{}", self.path)
     }
 }
 
@@ -62,7 +63,7 @@ pub struct MountTtls {
 }
 
 impl MountTtls {
-    fn of(settings: &Settings) -> MountTtls {
+    fn from_settings(settings: &Settings) -> MountTtls {
         MountTtls { default_ms: lease_ms(settings, "default_lease_ttl"), max_ms: lease_ms(settings, "max_lease_ttl") }
     }
 
@@ -82,12 +83,12 @@ impl MountTtls {
 
 /// The settings that limit a token: those of its auth mount, and those of its user or role.
 #[derive(Default)]
-pub(crate) struct TokenLimits<'a> {
+pub(crate) struct AuthMountLimits<'a> {
     mount: Option<&'a Settings>,
     pub(crate) role: Option<&'a Settings>,
 }
 
-impl TokenLimits<'_> {
+impl AuthMountLimits<'_> {
     pub(crate) fn role_has(&self, setting: &str) -> bool {
         self.role.is_some_and(|role| role.contains_key(setting))
     }
@@ -109,8 +110,8 @@ impl TokenLimits<'_> {
     /// token, but not their number.
     pub(crate) fn deadline(&self, created: Stamp) -> Option<Stamp> {
         let explicit = self.role.and_then(|role| number(role, AuthMount::EXPLICIT_MAX_MS));
-        let of_mount = self.max_ms().filter(|_| !self.is_periodic());
-        explicit.into_iter().chain(of_mount).min().map(|ms| created.plus_ms(ms))
+        let mount_max = self.max_ms().filter(|_| !self.is_periodic());
+        explicit.into_iter().chain(mount_max).min().map(|ms| created.plus_ms(ms))
     }
 
     /// A type that the mount fixes wins over that of the role, and that of the role over the default of the mount.
@@ -135,42 +136,48 @@ impl State {
             _ => return None,
         };
         let enabled = self.auth_mounts_naming(name).find_map(|path| {
-            let kind = self.vault_setting(&format!("{LOGINS}{path}"))?.get(LOGIN_TYPE)?.as_str();
+            let kind = self.vault_setting(&format!("{AUTH_MOUNTS}{path}"))?.get(AUTH_TYPE)?.as_str();
             let has_prefix = kinds.contains(&kind) && !(kind == path && BUILT_IN.contains(&kind));
             Some((path, name_in_mount(path, name).filter(|_| has_prefix)?))
         });
         // Roles of the built-in mounts have no prefix. Only its entry tells a role of `kubernetes` from one of `jwt`.
-        let has_role = |mount: &str| self.vault_setting(&format!("{ROLES_ELSEWHERE}{mount}/{name}")).is_some();
+        let has_role = |mount: &str| self.vault_setting(&format!("{EXTERNAL_ROLES}{mount}/{name}")).is_some();
         let is_kubernetes = login == Login::Jwt && has_role("kubernetes") && !has_role("jwt");
         let (path, role) = enabled.unwrap_or((if is_kubernetes { "kubernetes" } else { kinds[0] }, name));
         let role_entry = match login {
             Login::Machine => format!("{MACHINES}{name}"),
             Login::Password => format!("{USERS}{name}"),
-            _ => format!("{ROLES_ELSEWHERE}{path}/{role}"),
+            _ => format!("{EXTERNAL_ROLES}{path}/{role}"),
         };
         Some(AuthMount { path: path.to_owned(), role_entry })
     }
 
-    pub(crate) fn token_limits(&self, token: &Token) -> TokenLimits<'_> {
+    pub(crate) fn token_limits(&self, token: &Token) -> AuthMountLimits<'_> {
         let principal = token.principal.as_str();
         let name = match token.login {
             // Without a latest expiry, it was exempt when it was created.
             Login::Token if token.terms.expires_latest.is_some() => return self.token_store_limits(),
-            Login::Jwt if self.areas.pipelines.run_of_token(&token.accessor).is_some() => return TokenLimits::default(),
+            Login::Jwt if self.areas.pipelines.run_of_token(&token.accessor).is_some() => return AuthMountLimits::default(),
             Login::Password => principal,
             Login::Machine => principal.strip_prefix("machine/").unwrap_or(principal),
             _ => principal.split('/').nth(1).unwrap_or_default(),
         };
-        let Some(found) = self.auth_mount(token.login, name) else { return TokenLimits::default() };
-        TokenLimits { mount: self.vault_setting(&format!("{LOGINS}{}", found.path)), role: self.vault_setting(&found.role_entry) }
+        let Some(found) = self.auth_mount(token.login, name) else { return AuthMountLimits::default() };
+        AuthMountLimits {
+            mount: self.vault_setting(&format!("{AUTH_MOUNTS}{}", found.path)),
+            role: self.vault_setting(&found.role_entry),
+        }
     }
 
     /// Whether each renewal of a token lasts one period, whatever increment is requested.
     #[must_use]
     pub fn is_periodic(&self, token: &Token) -> bool {
-        let noted = self.identity.token_note(&token.accessor).and_then(|note| note.metadata.get(TokenNote::PERIODIC));
+        let flag = self
+            .identity
+            .token_attributes(&token.accessor)
+            .and_then(|attributes| attributes.metadata.get(TokenAttributes::PERIODIC));
         let has_period = match token.login {
-            Login::Token | Login::Founding => noted.map_or(token.terms.expires_latest.is_none(), |noted| noted == "true"),
+            Login::Token | Login::Founding => flag.map_or(token.terms.expires_latest.is_none(), |flag| flag == "true"),
             _ => self.token_limits(token).is_periodic() || self.areas.pipelines.run_of_token(&token.accessor).is_some(),
         };
         has_period && token.terms.renewal_ms > 0
@@ -191,31 +198,33 @@ impl State {
     }
 
     /// The limits of `auth/token`, for tokens that are created with another token.
-    pub(crate) fn token_store_limits(&self) -> TokenLimits<'_> {
-        TokenLimits { mount: self.vault_setting(&format!("{LOGINS}token")), role: None }
+    pub(crate) fn token_store_limits(&self) -> AuthMountLimits<'_> {
+        AuthMountLimits { mount: self.vault_setting(&format!("{AUTH_MOUNTS}token")), role: None }
     }
 
     /// The name that a database role has in its mount, and the `max_lease_ttl` of that mount in milliseconds.
     #[must_use]
     pub fn database_role_in_mount<'n>(&self, environment: &EnvironmentName, role: &'n str) -> (&'n str, Option<u64>) {
-        let mounts = if environment.as_str() == HOME { self.mounts_above(DATABASE, role) } else { Vec::new() };
+        let mounts = if environment.as_str() == VAULT_ENV { self.mounts_above(DATABASE, role) } else { Vec::new() };
         let found = mounts.into_iter().find_map(|(_, settings)| {
             let prefix = settings.get(FOLDER)?.strip_prefix(DATABASE)?.strip_prefix('/')?.replace('/', ".");
             Some((role.strip_prefix(&prefix)?, lease_ms(settings, "max_lease_ttl")))
         });
-        found.unwrap_or_else(|| (role, self.built_in(environment, DATABASE).and_then(|mount| MountTtls::of(mount).max_ms)))
+        found.unwrap_or_else(|| {
+            (role, self.built_in(environment, DATABASE).and_then(|mount| MountTtls::from_settings(mount).max_ms))
+        })
     }
 
     /// The TTLs of the mount of `engine` that contains `path`: an SSH role, or a CA's name followed by a slash.
     #[must_use]
     pub fn mount_ttls(&self, environment: &EnvironmentName, engine: &str, path: &str) -> MountTtls {
-        self.mount_settings(environment, engine, path).map(MountTtls::of).unwrap_or_default()
+        self.mount_settings(environment, engine, path).map(MountTtls::from_settings).unwrap_or_default()
     }
 
     /// All settings of that mount.
     #[must_use]
     pub fn mount_settings(&self, environment: &EnvironmentName, engine: &str, path: &str) -> Option<&Settings> {
-        let mounts = if environment.as_str() == HOME { self.mounts_above(engine, path) } else { Vec::new() };
+        let mounts = if environment.as_str() == VAULT_ENV { self.mounts_above(engine, path) } else { Vec::new() };
         let found = mounts.into_iter().find_map(|(_, settings)| {
             let folder = settings.get(FOLDER)?.strip_prefix(engine)?.strip_prefix('/')?;
             (!folder.is_empty() && path.starts_with(folder)).then_some(settings)
@@ -230,12 +239,12 @@ impl State {
     }
 
     pub(super) fn vault_setting(&self, path: &str) -> Option<&Settings> {
-        self.said_at(&EnvironmentName::parse(HOME).ok()?, path)
+        self.custom_metadata(&EnvironmentName::parse(VAULT_ENV).ok()?, path)
     }
 
     /// The enabled mounts whose entries are in this folder, by path.
     pub(crate) fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
-        let enabled = self.live_settings(folder).into_iter().filter(|entry| !entry.about.custom.contains_key(OFF));
+        let enabled = self.live_settings(folder).into_iter().filter(|entry| !entry.about.custom.contains_key(UNMOUNTED));
         enabled.map(|entry| (&entry.path.as_str()[folder.len()..], &entry.about.custom)).collect()
     }
 }

@@ -4,8 +4,8 @@
 //! in turn, as an engine without an index does. Both are timed in the same run, round after round, and the median round is told.
 
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
-use node_domain::policy::{Asking, Capabilities, Capability, Conditions, PathPattern, Policy, Rule};
-use node_domain::token::{Login, Terms, Token};
+use node_domain::policy::{AccessContext, Capabilities, Capability, Conditions, PathPattern, Policy, Rule};
+use node_domain::token::{Login, Token, TokenLimits};
 use node_domain::{Decision, Event, State};
 use std::hint::black_box;
 use std::io::Write;
@@ -38,21 +38,22 @@ fn main() -> std::io::Result<()> {
 fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
     let production = EnvironmentName::parse("production").expect("it is a name");
     let address = Some("10.1.2.3".parse().expect("it is an address"));
-    let asking = Asking { address, ..Asking::at(token, Stamp(1_795_000_000_000_000)) };
+    let asking = AccessContext { address, ..AccessContext::at(token, Stamp(1_795_000_000_000_000)) };
     // Paths of all teams, half of them nobody's.
     let paths: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/db/password", at % (2 * POLICIES), at % 7)).collect();
     let prefixes: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/", at % (2 * POLICIES), at % 7)).collect();
     let policies: Vec<&Policy> = (0..count).filter_map(|at| state.policy(&policy_name(at))?.native()).collect();
-    let circumstances = asking.circumstances();
+    let circumstances = asking.condition_context();
     let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
-        rounds[0]
-            .push(timed(CALLS, |at| state.judge(&asking, Capability::Read, Some(&production), &paths[at % 1024]).is_allowed()));
-        rounds[1].push(timed(CALLS, |at| state.judge_listing(&asking, &production, &prefixes[at % 1024]).is_allowed()));
+        rounds[0].push(timed(CALLS, |at| {
+            state.evaluate(&asking, Capability::Read, Some(&production), &paths[at % 1024]).is_allowed()
+        }));
+        rounds[1].push(timed(CALLS, |at| state.evaluate_listing(&asking, &production, &prefixes[at % 1024]).is_allowed()));
         rounds[2].push(timed(CALLS / 100, |at| {
             let mut allowed = false;
             for rule in policies.iter().flat_map(|policy| &policy.rules) {
-                let about = rule.is_about(Capability::Read, Some(&production), &paths[at % 1024]);
+                let about = rule.matches(Capability::Read, Some(&production), &paths[at % 1024]);
                 if about && rule.conditions.unmet(rule.deny, &circumstances).is_none() {
                     if rule.deny {
                         return false;
@@ -166,6 +167,6 @@ fn token(count: usize, through_roles: bool) -> Token {
         login: Login::Token,
         mfa: false,
         expires: None,
-        terms: Terms::default(),
+        terms: TokenLimits::default(),
     }
 }

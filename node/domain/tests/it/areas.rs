@@ -6,7 +6,7 @@ use imbl::OrdSet;
 use node_domain::areas::{Area, Described, Recorded};
 use node_domain::ids::{EnvironmentName, Revision, Stamp};
 use node_domain::operation::Operation;
-use node_domain::record::{At, Digest, What};
+use node_domain::record::{AuditTarget, Digest, RecordContext};
 use serde::{Deserialize, Serialize};
 
 /// Words that somebody wants to be remembered.
@@ -27,8 +27,8 @@ impl Recorded for Said {
         Operation::CatchUp
     }
 
-    fn about_what(&self) -> What<'_> {
-        What::system(&self.0)
+    fn audit_target(&self) -> AuditTarget<'_> {
+        AuditTarget::system(&self.0)
     }
 
     fn texts(&mut self) -> Vec<&mut String> {
@@ -38,13 +38,13 @@ impl Recorded for Said {
 
 impl<const KIND: u8> Area for Words<KIND> {
     type Command = Said;
-    type Upkeep = Said;
+    type SystemCommand = Said;
     type Event = Said;
     type Row = String;
 
     const ROWS: u8 = KIND;
 
-    fn fold(&mut self, event: &Said, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &Said, _at: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         if self.0.insert(event.0.clone()).is_some() {
             return Err("it is known already");
         }
@@ -56,7 +56,7 @@ impl<const KIND: u8> Area for Words<KIND> {
         self.0.iter().cloned()
     }
 
-    fn take(&mut self, row: String) {
+    fn load_row(&mut self, row: String) {
         self.0.insert(row);
     }
 
@@ -76,11 +76,11 @@ node_domain::areas! {
 
 #[test]
 fn an_area_is_asked_folded_and_brought_back_by_its_line_in_the_list() {
-    let at = At { seq: Revision(1), stamp: Stamp(1), actor: None, level: 0 };
+    let at = RecordContext { seq: Revision(1), stamp: Stamp(1), actor: None, level: 0 };
     let (mut areas, mut digest) = (Areas::default(), Digest::default());
     let mut event = AreaEvent::Others(Said("a word".to_owned()));
     event.recorded_mut().texts().into_iter().for_each(|text| text.push('!'));
-    assert_eq!((event.recorded().about_what().subject, event.recorded().varying_bytes()), ("a word!", 0));
+    assert_eq!((event.recorded().audit_target().subject, event.recorded().varying_bytes()), ("a word!", 0));
     assert_eq!(areas.new_names(&event), ["a word!"]);
     areas.fold(&event, &at, &mut digest).unwrap();
     assert!(areas.new_names(&event).is_empty());
@@ -102,5 +102,5 @@ fn a_command_is_described_by_its_area() {
     let said = Said("a word".to_owned());
     let told = (Operation::CatchUp, String::new(), "a word".to_owned());
     assert_eq!(AreaCommand::Words(said.clone()).describe(), told);
-    assert_eq!(AreaUpkeep::Others(said).describe(), told);
+    assert_eq!(AreaSystemCommand::Others(said).describe(), told);
 }

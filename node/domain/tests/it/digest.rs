@@ -14,10 +14,10 @@ fn what_a_row_adds_never_drifts_and_an_idle_digest_stays_as_it_is() {
         digest.bytes().chunks(8).map(|lane| lane.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))).collect();
     let [one, two, three, four] = lanes[..] else { panic!("{lanes:?}") };
     assert_eq!(codec::encode(Kind::Row, &digest), codec::encode(Kind::Row, &[one, two, three, four]), "as snapshots have it");
-    let noted = digest.add_noted(8, &"another");
-    digest.subtract_noted(8, &"what is known is not hashed", &noted);
+    let noted = digest.add_cached(8, &"another");
+    digest.subtract_cached(8, &"what is known is not hashed", &noted);
     assert_eq!(digest.bytes(), *hasher.finalize().as_bytes());
-    let mut idle = Digest::idle();
+    let mut idle = Digest::disabled();
     idle.add(7, &"a row");
     assert_eq!(idle.bytes(), [0; 32]);
 }

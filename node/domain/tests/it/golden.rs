@@ -3,16 +3,16 @@
 //! Each file in `tests/golden` holds lines `name: text`. A line that was ever released may not change, or journals and logs of that
 //! release would no longer open. To bless new lines: `cargo xtask bless`.
 
-use node_domain::command::{Expectation, Founding, TransactChange, TransactItem};
+use node_domain::command::{BootstrapSpec, Expectation, TransactChange, TransactItem};
 use node_domain::event::Cause;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, Sealed};
-use node_domain::secret::{AboutChange, SecretType};
-use node_domain::state::{Left, Piece};
-use node_domain::token::{Login, Terms, Token};
-use node_domain::{Ask, Batch, Command, Decision, Event, Head, Rejection, State};
+use node_domain::secret::{MetadataPatch, SecretType};
+use node_domain::state::{PathTombstone, StateRow};
+use node_domain::token::{Login, Token, TokenLimits};
+use node_domain::{Batch, Command, Decision, Event, Head, Rejection, RequestMeta, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use std::path::PathBuf;
@@ -128,8 +128,8 @@ fn sealed() -> Sealed {
     Sealed::new(3, [0xCC; 16], 300, true, payload)
 }
 
-fn about() -> AboutChange {
-    AboutChange {
+fn about() -> MetadataPatch {
+    MetadataPatch {
         description: Some("the password".into()),
         owner: Some("team-db".into()),
         kind: Some(SecretType::Database),
@@ -151,7 +151,7 @@ fn rule(words: &str, pattern: &str, deny: bool) -> Rule {
     }
 }
 
-fn added(cause: Cause, about: AboutChange) -> Event {
+fn added(cause: Cause, about: MetadataPatch) -> Event {
     Event::SecretVersionAdded {
         environment: environment(),
         path: path("db/password"),
@@ -233,11 +233,11 @@ fn events() -> Vec<(String, Event)> {
     let (name, description) = (environment(), "where it counts".to_owned());
     add("", Event::environment_created(name, [0xE1; 16], description, vec![0xDD; 6].into()));
     for cause in causes() {
-        add(kinds::cause::name(&cause), added(cause, AboutChange::default()));
+        add(kinds::cause::name(&cause), added(cause, MetadataPatch::default()));
     }
     add("about", added(Cause::Put, about()));
     for kind in SecretType::ALL {
-        let about = AboutChange { kind: Some(kind), ..AboutChange::default() };
+        let about = MetadataPatch { kind: Some(kind), ..MetadataPatch::default() };
         add(kind.word(), Event::SecretMetadataChanged { environment: environment(), path: path("db/password"), secret, about });
     }
     let place = || (environment(), path("db/password"), versions.clone());
@@ -266,7 +266,7 @@ fn events_of_access() -> Vec<(String, Event)> {
     let created = |expires| {
         let token = Token {
             hash,
-            accessor: Accessor::of(&hash),
+            accessor: Accessor::from_hash(&hash),
             principal: principal("ana"),
             policies: vec![policy("readers"), policy("team/db")],
             roles: vec![role("operator")],
@@ -275,7 +275,7 @@ fn events_of_access() -> Vec<(String, Event)> {
             login: Login::Password,
             mfa: true,
             expires,
-            terms: Terms {
+            terms: TokenLimits {
                 renewal_ms: 3_600_000,
                 expires_latest: expires,
                 uses_left: Some(3),
@@ -292,7 +292,7 @@ fn events_of_access() -> Vec<(String, Event)> {
     vec![
         ("TokenCreated".into(), created(None)),
         ("TokenCreated/expires".into(), created(Some(Stamp(1_790_000_000_000_000)))),
-        ("TokenRevoked".into(), Event::TokenRevoked { accessor: Accessor::of(&hash), principal: principal("ana") }),
+        ("TokenRevoked".into(), Event::TokenRevoked { accessor: Accessor::from_hash(&hash), principal: principal("ana") }),
         ("PolicyPut".into(), Event::PolicyPut { name: policy("readers"), rules, version: 7 }),
         (
             "RolePut".into(),
@@ -366,12 +366,12 @@ fn small_state() -> State {
     };
     let items = vec![TransactItem { path: path("db/password"), expect: Some(Expectation::Absent), change: put }];
     let commands = [
-        Command::Found(Box::new(Founding { environments, root_token: [1; 32], keys: None })),
+        Command::Found(Box::new(BootstrapSpec { environments, root_token: [1; 32], keys: None })),
         Command::PutPolicy { name: policy("readers"), rules: vec![rule("read", "db/+/x*", true)] },
         Command::Transact { environment: environment(), items },
     ];
     for (at, command) in commands.into_iter().enumerate() {
-        let ask = Ask {
+        let ask = RequestMeta {
             credential: Some([1; 32]),
             request: [at as u8; 16],
             fingerprint: at as u64,
@@ -455,55 +455,55 @@ fn every_golden_leaf_still_decodes_to_what_it_was() {
 fn the_pieces_of_a_state_never_drift() {
     let state = small_state();
     let lines: Vec<_> = state
-        .pieces()
+        .rows()
         .enumerate()
-        .map(|(at, piece)| (format!("{at} {}", piece_name(&piece)), hex(&codec::encode(Kind::StatePiece, &piece))))
+        .map(|(at, piece)| (format!("{at} {}", piece_name(&piece)), hex(&codec::encode(Kind::StateRow, &piece))))
         .collect();
     assert_golden("pieces", &lines);
 }
 
 #[test]
 fn the_piece_of_a_path_that_was_left_never_drifts() {
-    let piece = Piece::Left(environment(), path("db/old"), Left { secret: SecretId(70_000), newest: 300 });
-    assert_golden("left_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StatePiece, &piece)))]);
+    let piece = StateRow::Left(environment(), path("db/old"), PathTombstone { secret: SecretId(70_000), newest: 300 });
+    assert_golden("left_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StateRow, &piece)))]);
 }
 
 #[test]
 fn the_piece_of_a_final_answer_never_drifts() {
     let refusal = Some(Rejection::not_found("secret", "db/old"));
     let answer = node_domain::state::FinalAnswer { key: 70_001, index: Revision(300), stamp: Stamp(9), refusal };
-    let piece = Piece::FinalAnswer(Box::new(answer));
-    assert_golden("final_answer_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StatePiece, &piece)))]);
+    let piece = StateRow::FinalAnswer(Box::new(answer));
+    assert_golden("final_answer_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StateRow, &piece)))]);
 }
 
 #[test]
 fn the_golden_pieces_still_make_a_state() {
     let mut pieces =
-        read_golden("pieces").into_iter().map(|(_, text)| codec::decode::<Piece>(Kind::StatePiece, &unhex(&text)).unwrap());
-    let mut state = State::start(pieces.next().unwrap()).unwrap();
-    pieces.for_each(|piece| state.take(piece).unwrap());
+        read_golden("pieces").into_iter().map(|(_, text)| codec::decode::<StateRow>(Kind::StateRow, &unhex(&text)).unwrap());
+    let mut state = State::from_header(pieces.next().unwrap()).unwrap();
+    pieces.for_each(|piece| state.load_row(piece).unwrap());
     assert_eq!(state.check_digest(), Ok(()));
     crate::invariants::assert_same_state(&state, &small_state());
 }
 
-fn piece_name(piece: &Piece) -> &'static str {
+fn piece_name(piece: &StateRow) -> &'static str {
     match piece {
-        Piece::Head { .. } => "Head",
-        Piece::Environment(_) => "Environment",
-        Piece::Secret(..) => "Secret",
-        Piece::Token(_) => "Token",
-        Piece::Policy(_) => "Policy",
-        Piece::Receipt(_) => "Receipt",
-        Piece::FinalAnswer(_) => "FinalAnswer",
-        Piece::Role(_) => "Role",
-        Piece::Keys(_) => "Keys",
-        Piece::Identity(_) => "Identity",
-        Piece::Guard(_) => "Guard",
-        Piece::Left(..) => "Left",
-        Piece::Reserved(..) => "Reserved",
-        Piece::Recovery(_) => "Recovery",
-        Piece::Members(_) => "Members",
-        Piece::Area(_) => "Area",
-        Piece::Rotation(_) => "Rotation",
+        StateRow::Head { .. } => "Head",
+        StateRow::Environment(_) => "Environment",
+        StateRow::Secret(..) => "Secret",
+        StateRow::Token(_) => "Token",
+        StateRow::Policy(_) => "Policy",
+        StateRow::Receipt(_) => "Receipt",
+        StateRow::FinalAnswer(_) => "FinalAnswer",
+        StateRow::Role(_) => "Role",
+        StateRow::Keys(_) => "Keys",
+        StateRow::Identity(_) => "Identity",
+        StateRow::Guard(_) => "Guard",
+        StateRow::Left(..) => "Left",
+        StateRow::Reserved(..) => "Reserved",
+        StateRow::Recovery(_) => "Recovery",
+        StateRow::Members(_) => "Members",
+        StateRow::Area(_) => "Area",
+        StateRow::Rotation(_) => "Rotation",
     }
 }

@@ -6,7 +6,7 @@ use node_domain::ids::{EnvironmentName, Revision, Stamp};
 use node_domain::keys::KeysEvent;
 use node_domain::limits;
 use node_domain::secret::VersionState;
-use node_domain::state::{Piece, StateLoader};
+use node_domain::state::{StateLoader, StateRow};
 use node_domain::{Batch, Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
@@ -26,12 +26,12 @@ pub(crate) struct Step<'a> {
 /// A state with its pieces. Listing them is slow without optimization, so the checks of one step share the list.
 struct Listed<'a> {
     state: &'a State,
-    pieces: Vec<Piece>,
+    pieces: Vec<StateRow>,
 }
 
 impl<'a> Listed<'a> {
     fn of(state: &'a State) -> Listed<'a> {
-        Listed { state, pieces: state.pieces().collect() }
+        Listed { state, pieces: state.rows().collect() }
     }
 }
 
@@ -74,11 +74,11 @@ pub(crate) fn uses_of_keys_are_counted(state: &State) {
             *counted.entry(version.seal.key_version).or_default() += 1;
         }
         for (version, count) in &counted {
-            assert_eq!(state.keys().uses(&home.about.name, *version), *count, "{} k{version}", home.about.name);
-            assert!(home.about.keys.iter().any(|(known, _)| known == version), "{} has lost k{version}", home.about.name);
+            assert_eq!(state.keys().uses(&home.metadata.name, *version), *count, "{} k{version}", home.metadata.name);
+            assert!(home.metadata.keys.iter().any(|(known, _)| known == version), "{} has lost k{version}", home.metadata.name);
         }
-        for (version, _) in home.about.keys.iter().filter(|(version, _)| !counted.contains_key(version)) {
-            assert_eq!(state.keys().uses(&home.about.name, *version), 0, "{} k{version}", home.about.name);
+        for (version, _) in home.metadata.keys.iter().filter(|(version, _)| !counted.contains_key(version)) {
+            assert_eq!(state.keys().uses(&home.metadata.name, *version), 0, "{} k{version}", home.metadata.name);
         }
     }
 }
@@ -124,32 +124,32 @@ fn listed_pieces_round_trip(listed: &Listed<'_>) {
 
 /// The state as a node has it that was handed its pieces.
 pub(crate) fn restored(state: &State) -> State {
-    rebuilt(state.pieces())
+    rebuilt(state.rows())
 }
 
 /// As `pieces_round_trip`, through the bytes that a snapshot holds.
 pub(crate) fn encoded_pieces_round_trip(state: &State) {
-    let bytes: Vec<Vec<u8>> = state.pieces().map(|piece| codec::encode(Kind::StatePiece, &piece)).collect();
+    let bytes: Vec<Vec<u8>> = state.rows().map(|piece| codec::encode(Kind::StateRow, &piece)).collect();
     let pieces =
-        bytes.iter().map(|bytes| codec::decode::<Piece>(Kind::StatePiece, bytes).expect("a piece that was encoded decodes"));
+        bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("a piece that was encoded decodes"));
     assert_same_state(state, &rebuilt(pieces));
 }
 
 /// As `encoded_pieces_round_trip`, of a state that was not reached by records: its digest is not looked at.
 pub(crate) fn encoded_pieces_round_trip_of(state: &State) {
-    let bytes: Vec<Vec<u8>> = state.pieces().map(|piece| codec::encode(Kind::StatePiece, &piece)).collect();
-    let mut pieces = bytes.iter().map(|bytes| codec::decode::<Piece>(Kind::StatePiece, bytes).expect("a piece decodes"));
-    let mut again = State::start(pieces.next().expect("pieces start with a head")).expect("the first piece is the head");
-    pieces.for_each(|piece| again.take(piece).expect("every other piece finds its place"));
+    let bytes: Vec<Vec<u8>> = state.rows().map(|piece| codec::encode(Kind::StateRow, &piece)).collect();
+    let mut pieces = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("a piece decodes"));
+    let mut again = State::from_header(pieces.next().expect("pieces start with a head")).expect("the first piece is the head");
+    pieces.for_each(|piece| again.load_row(piece).expect("every other piece finds its place"));
     assert_same_state(state, &again);
     assert_eq!(state.identity().counts(), again.identity().counts());
 }
 
-fn rebuilt(mut pieces: impl Iterator<Item = Piece>) -> State {
+fn rebuilt(mut pieces: impl Iterator<Item = StateRow>) -> State {
     let head = pieces.next().expect("pieces start with a head");
     let mut loader = StateLoader::start(head).expect("the first piece is the head");
     for piece in pieces {
-        loader.take(piece).expect("every other piece finds its place");
+        loader.load_row(piece).expect("every other piece finds its place");
     }
     let state = loader.finish();
     for environment in state.environments() {
@@ -211,14 +211,14 @@ pub(crate) fn what_changes_nothing_leaves_the_digest(step: &Step<'_>) {
 pub(crate) fn environments_do_not_touch_each_other(step: &Step<'_>) {
     let touched: Vec<&EnvironmentName> = step.decision.events.iter().filter_map(environment_of).collect();
     for environment in step.before.environments() {
-        let name = &environment.about.name;
+        let name = &environment.metadata.name;
         if step.decision.events.contains(&Event::Keys(KeysEvent::EnvironmentDeleted { environment: name.clone() })) {
-            assert!(environment.about.keys.iter().all(|(version, _)| step.before.keys().uses(name, *version) == 0));
+            assert!(environment.metadata.keys.iter().all(|(version, _)| step.before.keys().uses(name, *version) == 0));
             continue;
         }
         let after = step.after.environment(name).expect("only a deletion removes an environment");
         if !step.decision.events.iter().any(|event| matches!(event, Event::Keys(_))) {
-            assert_eq!(environment.about, after.about, "{name} itself was changed");
+            assert_eq!(environment.metadata, after.metadata, "{name} itself was changed");
         }
         if !touched.contains(&name) {
             assert!(environment.secrets == after.secrets, "{name} was changed by {:?}", step.decision.events);
@@ -259,8 +259,11 @@ pub(crate) fn receipts_are_bounded(state: &State) {
 }
 
 fn listed_receipts_are_bounded(listed: &Listed<'_>) {
-    let receipts: Vec<_> =
-        listed.pieces.iter().filter_map(|piece| if let Piece::Receipt(receipt) = piece { Some(receipt) } else { None }).collect();
+    let receipts: Vec<_> = listed
+        .pieces
+        .iter()
+        .filter_map(|piece| if let StateRow::Receipt(receipt) = piece { Some(receipt) } else { None })
+        .collect();
     assert!(receipts.len() <= limits::RECEIPTS_MAX);
     let newest = receipts.last().map_or(0, |receipt| receipt.stamp.0);
     for receipt in &receipts {
@@ -271,7 +274,7 @@ fn listed_receipts_are_bounded(listed: &Listed<'_>) {
 
 /// The tokens that end are found in the order in which they do, and none is forgotten.
 pub(crate) fn tokens_end_in_order(state: &State) {
-    let found: Vec<_> = state.tokens_ended_by(Stamp(u64::MAX)).map(|token| (token.expires, token.accessor)).collect();
+    let found: Vec<_> = state.expired_tokens(Stamp(u64::MAX)).map(|token| (token.expires, token.accessor)).collect();
     let mut expected: Vec<_> =
         state.tokens().filter(|token| token.expires.is_some()).map(|token| (token.expires, token.accessor)).collect();
     expected.sort();
@@ -290,8 +293,8 @@ fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
     for pair in one.pieces.iter().zip(&other.pieces) {
         let same = match pair {
             (
-                Piece::Head { cluster, epoch, revision, stamp, digest, policies_changed: _ },
-                Piece::Head {
+                StateRow::Head { cluster, epoch, revision, stamp, digest, policies_changed: _ },
+                StateRow::Head {
                     cluster: cluster2,
                     epoch: epoch2,
                     revision: revision2,
@@ -300,24 +303,24 @@ fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
                     policies_changed: _,
                 },
             ) => (cluster, epoch, revision, stamp, digest) == (cluster2, epoch2, revision2, stamp2, digest2),
-            (Piece::Environment(one), Piece::Environment(other)) => one == other,
-            (Piece::Secret(name, one), Piece::Secret(name2, other)) => name == name2 && one == other,
-            (Piece::Token(one), Piece::Token(other)) => one == other,
-            (Piece::Policy(one), Piece::Policy(other)) => one == other,
-            (Piece::Receipt(one), Piece::Receipt(other)) => one == other,
-            (Piece::FinalAnswer(one), Piece::FinalAnswer(other)) => one == other,
-            (Piece::Role(one), Piece::Role(other)) => one == other,
-            (Piece::Identity(one), Piece::Identity(other)) => one == other,
-            (Piece::Keys(one), Piece::Keys(other)) => one == other,
-            (Piece::Guard(one), Piece::Guard(other)) => one == other,
-            (Piece::Left(name, path, one), Piece::Left(name2, path2, other))
-            | (Piece::Reserved(name, path, one), Piece::Reserved(name2, path2, other)) => {
+            (StateRow::Environment(one), StateRow::Environment(other)) => one == other,
+            (StateRow::Secret(name, one), StateRow::Secret(name2, other)) => name == name2 && one == other,
+            (StateRow::Token(one), StateRow::Token(other)) => one == other,
+            (StateRow::Policy(one), StateRow::Policy(other)) => one == other,
+            (StateRow::Receipt(one), StateRow::Receipt(other)) => one == other,
+            (StateRow::FinalAnswer(one), StateRow::FinalAnswer(other)) => one == other,
+            (StateRow::Role(one), StateRow::Role(other)) => one == other,
+            (StateRow::Identity(one), StateRow::Identity(other)) => one == other,
+            (StateRow::Keys(one), StateRow::Keys(other)) => one == other,
+            (StateRow::Guard(one), StateRow::Guard(other)) => one == other,
+            (StateRow::Left(name, path, one), StateRow::Left(name2, path2, other))
+            | (StateRow::Reserved(name, path, one), StateRow::Reserved(name2, path2, other)) => {
                 (name, path, one) == (name2, path2, other)
             }
-            (Piece::Recovery(one), Piece::Recovery(other)) => one == other,
-            (Piece::Members(one), Piece::Members(other)) => one == other,
-            (Piece::Area(one), Piece::Area(other)) => one == other,
-            (Piece::Rotation(one), Piece::Rotation(other)) => one == other,
+            (StateRow::Recovery(one), StateRow::Recovery(other)) => one == other,
+            (StateRow::Members(one), StateRow::Members(other)) => one == other,
+            (StateRow::Area(one), StateRow::Area(other)) => one == other,
+            (StateRow::Rotation(one), StateRow::Rotation(other)) => one == other,
             _ => false,
         };
         assert!(same, "pieces differ: {pair:?}");
@@ -326,10 +329,10 @@ fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
 
 /// What is carried along of rotations is what counting says, and nobody wants what is being done.
 fn rotations_are_counted(state: &State) {
-    for (name, home) in state.rotation().homes() {
-        assert!(home.unfinished().eq(home.runs.values().filter(|run| !run.is_finished())), "{name}");
-        let is_under_way = |secret| home.runs.get(secret).is_some_and(|run| !run.is_finished() && !run.is_given_up);
-        assert!(!home.wishes.keys().any(is_under_way), "{name} wants what is under way");
+    for (name, home) in state.rotation().environments() {
+        assert!(home.unfinished().eq(home.runs.values().filter(|run| !run.is_published())), "{name}");
+        let is_under_way = |secret| home.runs.get(secret).is_some_and(|run| !run.is_published() && !run.is_given_up);
+        assert!(!home.queued.keys().any(is_under_way), "{name} wants what is under way");
     }
 }
 

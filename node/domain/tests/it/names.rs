@@ -46,7 +46,7 @@ fn an_error_about_a_name_quotes_a_bounded_piece_of_it() {
 
 #[test]
 fn an_accessor_reads_back() {
-    let accessor = Accessor::of(&[9; 32]);
+    let accessor = Accessor::from_hash(&[9; 32]);
     assert_eq!(Accessor::parse(&accessor.to_string()).unwrap(), accessor);
     let pasted = format!("hf_{}", "0123456789abcdef".repeat(4));
     assert!(!Accessor::parse(&pasted).unwrap_err().to_string().contains("0123"), "a token in its place is not quoted");
@@ -82,10 +82,10 @@ fn a_folder_is_the_same_with_and_without_its_slash_and_never_its_neighbour() {
     for text in ["app", "app/"] {
         let folder = Folder::parse(text).unwrap();
         assert_eq!(folder.as_str(), "app/");
-        assert!(folder.holds("app/key") && folder.holds("app/db/password"));
-        assert!(!folder.holds("app") && !folder.holds("app2/key") && !folder.holds("app-billing/stripe"));
+        assert!(folder.contains("app/key") && folder.contains("app/db/password"));
+        assert!(!folder.contains("app") && !folder.contains("app2/key") && !folder.contains("app-billing/stripe"));
     }
-    assert!(Folder::parse("").unwrap().holds("anything/at/all"));
+    assert!(Folder::parse("").unwrap().contains("anything/at/all"));
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn a_star_stands_for_any_text() {
         ("a*c*e", "abde", false),
         ("ab*b", "ab", false),
     ] {
-        assert_eq!(glob::fits(pattern, text), does_fit, "{pattern} {text}");
+        assert_eq!(glob::is_match(pattern, text), does_fit, "{pattern} {text}");
     }
 }
 
@@ -182,7 +182,7 @@ fn patterns_meet_where_one_path_fits_both() {
         for two in patterns {
             let (first, second) = (PathPattern::parse(one).unwrap(), PathPattern::parse(two).unwrap());
             let tried = paths.iter().any(|path| first.matches(path) && second.matches(path));
-            assert_eq!(first.meets(&second), tried, "{one} and {two}");
+            assert_eq!(first.overlaps(&second), tried, "{one} and {two}");
         }
     }
 }

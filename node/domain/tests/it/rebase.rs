@@ -1,8 +1,8 @@
 //! A head that is rebased decides exactly as one that is not. The specifications in `spec` decide on both.
 
 use node_domain::ids::{Revision, Stamp};
-use node_domain::state::Misfit;
-use node_domain::{Answer, Ask, Command, Decision, Head, Rejection, State};
+use node_domain::state::ApplyError;
+use node_domain::{Command, CommandReply, Decision, Head, Rejection, RequestMeta, State};
 
 /// A head, and a second one that is rebased before every decision.
 #[derive(Clone)]
@@ -31,9 +31,9 @@ impl ComparedHead {
     pub(crate) fn decide(
         &mut self,
         now: Stamp,
-        ask: Ask,
+        ask: RequestMeta,
         command: Command,
-    ) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
+    ) -> Result<(Decision, Result<CommandReply, Rejection>), ApplyError> {
         let Some(rebased) = &mut self.rebased else { return self.plain.decide(now, ask, command) };
         // Zero to two decisions stay pending.
         let commits = self.pending.len().saturating_sub(self.plain.revision().0 as usize % 3);
@@ -51,7 +51,7 @@ fn a_rebase_with_missing_repeated_or_reordered_decisions_changes_nothing() {
     let committed = State::empty([7; 16]);
     let mut head = Head::new(committed.clone());
     let [first, second] = [1, 2].map(|number| {
-        let ask = Ask { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
+        let ask = RequestMeta { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
         head.decide(Stamp(1), ask, Command::LookupSelf).unwrap().0
     });
     let revision = head.revision();

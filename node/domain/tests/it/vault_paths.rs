@@ -26,9 +26,9 @@ fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
     for path in paths {
         let written = to_holdfast(path);
         assert!(SecretPath::parse(&written).is_ok(), "{path} is {written}");
-        assert_eq!(name_at(&written).as_deref(), Some(path));
+        assert_eq!(to_vault_strict(&written).as_deref(), Some(path));
         assert!(seen.insert(written));
     }
     assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "what fits stays as it is");
-    assert_eq!((to_vault("~74eam").as_str(), name_at("~74eam")), ("team", None), "a name has one path");
+    assert_eq!((to_vault("~74eam").as_str(), to_vault_strict("~74eam")), ("team", None), "a name has one path");
 }

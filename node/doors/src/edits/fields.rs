@@ -82,7 +82,7 @@ pub(super) fn text(name: &str, value: &Value) -> String {
             format!("{effect} {environment}:{path}:{}{when}{conditions}", capabilities.join(","))
         }
         Value::Message(marker) if marker.descriptor().fields().len() == 0 => "true".to_owned(),
-        Value::Message(inner) => pairs(inner),
+        Value::Message(inner) => format_pairs(inner),
         other => format!("{other:?}"),
     }
 }
@@ -96,7 +96,7 @@ fn conditions_text(v1::Conditions { addresses, hours, mfa, token_age_ms_max }: v
     words.join(",")
 }
 
-fn pairs(message: &DynamicMessage) -> String {
+fn format_pairs(message: &DynamicMessage) -> String {
     let mut fields = flatten(message);
     let name = fields.remove("name").map(|name| name.items.concat());
     let others = fields.iter().map(|(path, field)| format!("{path}={}", field.items.join(",")));

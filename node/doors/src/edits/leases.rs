@@ -1,6 +1,6 @@
 //! The leases that an edit revokes together with their tokens.
 
-use node_domain::areas::leases::path_under;
+use node_domain::areas::leases::creds_prefix;
 use node_domain::policy::Capability;
 use node_domain::quantity;
 use node_services::request::Transition;
@@ -11,14 +11,14 @@ const NAMED_MAX: usize = 10;
 pub(super) fn risk(transition: &Transition) -> Option<String> {
     let (before, after) = (transition.before(), transition.after());
     let now = after.stamp();
-    let active = before.areas().leases.all().filter(|lease| before.is_over(lease, now).is_none());
-    let revoked: Vec<_> = active.filter(|lease| after.is_over(lease, now).is_some()).collect();
+    let active = before.areas().leases.all().filter(|lease| before.revocation_reason(lease, now).is_none());
+    let revoked: Vec<_> = active.filter(|lease| after.revocation_reason(lease, now).is_some()).collect();
     if revoked.is_empty() {
         return None;
     }
     let visible = revoked.iter().filter(|lease| {
         let role = lease.name.as_str().split('/').next().unwrap_or_default();
-        transition.caller_may_in(Capability::List, Some(&lease.environment), &path_under(role))
+        transition.caller_may_in(Capability::List, Some(&lease.environment), &creds_prefix(role))
     });
     let mut names: Vec<String> = visible.take(NAMED_MAX).map(|lease| format!("{}:{}", lease.environment, lease.name)).collect();
     let unnamed = revoked.len() - names.len();

@@ -42,13 +42,14 @@ pub(super) fn merge(
     if updates.is_empty() || updates.iter().map(|update| update.values.len()).sum::<usize>() > VALUES_MAX {
         return Err(Rejection::invalid(format!("an update needs at least one field, and has at most {VALUES_MAX} values")));
     }
-    let body = schema.body_of(request);
-    let is_updated = |name: &str| updates.iter().any(|update| top(update) == name);
+    let body = schema.body_mut(request);
+    let is_updated = |name: &str| updates.iter().any(|update| top_field(update) == name);
     for (field, value) in stored.fields().filter(|(field, _)| fields::is_setting(field) && !schema.key.contains(&field.name())) {
-        if let Some(own) =
-            body.descriptor().get_field_by_name(field.name()).filter(|own| !schema.is_partial || is_updated(own.name()))
+        if let Some(target) =
+            body.descriptor().get_field_by_name(field.name()).filter(|target| !schema.is_partial || is_updated(target.name()))
         {
-            body.try_set_field(&own, value.clone()).map_err(|_| Rejection::NodeFault(format!("cannot copy {}", own.name())))?;
+            body.try_set_field(&target, value.clone())
+                .map_err(|_| Rejection::NodeFault(format!("cannot copy {}", target.name())))?;
         }
     }
     for update in updates {
@@ -57,17 +58,17 @@ pub(super) fn merge(
     check_credentials(schema, stored, body, updates)
 }
 
-fn top(update: &v1::FieldUpdate) -> &str {
+fn top_field(update: &v1::FieldUpdate) -> &str {
     update.field.split('.').next().unwrap_or_default()
 }
 
 fn apply(schema: &Schema, body: &mut DynamicMessage, update: &v1::FieldUpdate) -> Result<(), UpdateError> {
-    if schema.key.contains(&top(update)) {
+    if schema.key.contains(&top_field(update)) {
         return Err(UpdateError::Key);
     }
     change(body, &update.field, update)?;
     // The method would take the empty field for an omitted one.
-    if schema.is_partial && !body.has_field_by_name(top(update)) { Err(UpdateError::NotClearable) } else { Ok(()) }
+    if schema.is_partial && !body.has_field_by_name(top_field(update)) { Err(UpdateError::NotClearable) } else { Ok(()) }
 }
 
 fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) -> Result<(), UpdateError> {
@@ -82,7 +83,7 @@ fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) ->
     if action == "unset" && !update.values.is_empty() {
         return Err(UpdateError::Value("no value with unset"));
     }
-    let one = || match update.values.as_slice() {
+    let single_value = || match update.values.as_slice() {
         [value] => Ok(value),
         _ => Err(UpdateError::Value("exactly one value")),
     };
@@ -93,10 +94,10 @@ fn change(message: &mut DynamicMessage, path: &str, update: &v1::FieldUpdate) ->
     let key = || MapKey::String(rest.to_owned());
     match (message.get_field_mut(&field), rest, action) {
         (Value::Map(_), "", _) => return Err(UpdateError::Value("the name of an entry after a dot")),
-        (Value::Map(entries), _, "set") => drop(entries.insert(key(), Value::String(one()?.clone()))),
+        (Value::Map(entries), _, "set") => drop(entries.insert(key(), Value::String(single_value()?.clone()))),
         (Value::Map(entries), _, "unset") => drop(entries.remove(&key()).ok_or(UpdateError::NoSuchEntry)?),
         (Value::List(items), "", _) => change_list(items, &field, action, &update.values)?,
-        (value, "", "set") => *value = parse(&field, one()?)?,
+        (value, "", "set") => *value = parse(&field, single_value()?)?,
         (Value::Map(_), ..) | (_, "", _) => return Err(UpdateError::Action),
         (Value::Message(inner), ..) => change(inner, rest, update)?,
         _ => return Err(unknown()),
@@ -158,7 +159,7 @@ fn parse(field: &FieldDescriptor, text: &str) -> Result<Value, UpdateError> {
         Kind::Uint64 => text.parse().map(Value::U64).map_err(|_| UpdateError::Value("a whole number")),
         Kind::Message(descriptor) => {
             let mut message = DynamicMessage::new(descriptor);
-            from_json::document(text, &mut message).map_err(UpdateError::Json)?;
+            from_json::parse_document(text, &mut message).map_err(UpdateError::Json)?;
             Ok(Value::Message(message))
         }
         _ => Err(UpdateError::Value("a field of another type")),

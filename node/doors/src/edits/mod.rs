@@ -11,8 +11,8 @@ mod report;
 mod schema;
 
 use crate::descriptors;
-use crate::http::rest::call::{Answered, Call};
-use crate::in_process::{Asker, Inside};
+use crate::http::rest::call::{Rpc, RpcResponse};
+use crate::in_process::{InProcess, Requester};
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
@@ -35,12 +35,12 @@ const MERGES_MAX: usize = 32;
 /// Adds the service to the services that it calls.
 pub fn with_edits(routes: Routes, services: &Arc<ServiceContext>, catalog: ObjectCatalog) -> Routes {
     let service =
-        EditsService { inside: Inside::new(routes.clone(), Some(services.clone())), services: services.clone(), catalog };
+        EditsService { in_process: InProcess::new(routes.clone(), Some(services.clone())), services: services.clone(), catalog };
     routes.add_service(gated!(services.gate, EditsServer::new(service)))
 }
 
 struct EditsService {
-    inside: Inside,
+    in_process: InProcess,
     services: Arc<ServiceContext>,
     catalog: ObjectCatalog,
 }
@@ -48,30 +48,30 @@ struct EditsService {
 #[tonic::async_trait]
 impl Edits for EditsService {
     async fn apply(&self, request: Request<v1::ApplyEditRequest>) -> Result<Response<v1::ApplyEditResponse>, Status> {
-        let (asker, request) = self.receive(request)?;
+        let (requester, request) = self.receive(request)?;
         let object =
             ObjectMethods::edited_by(&request.method).ok_or_else(|| Status::unimplemented("this method is not an edit"))?;
-        let call = call_of(&request.method)?;
-        let (asker, payload) = match crate::limits::grpc::reduce(call.path(), &request.payload) {
-            Some((rejection, names)) => (asker.oversized(rejection), names.into()),
-            None => (asker, request.payload),
+        let call = find_call(&request.method)?;
+        let (requester, payload) = match crate::limits::grpc::reduce(call.path(), &request.payload) {
+            Some((rejection, names)) => (requester.with_rejection(rejection), names.into()),
+            None => (requester, request.payload),
         };
         let message = DynamicMessage::decode(call.method.input(), payload);
         let message = message.map_err(|_| Status::invalid_argument("the payload is not a request of this method"))?;
-        let edit = self.edit(object, Schema::of(object.kind).key_of(&message), request.options, None, &[]);
-        let (answer, warnings) = call.ask(asker.editing(edit.clone()), message).await?;
-        let report = Some(reported(&edit)?);
-        Ok(respond(v1::ApplyEditResponse { payload: answer.encode_to_vec().into(), report }, warnings))
+        let edit = self.edit(object, Schema::for_kind(object.kind).extract_key(&message), request.options, None, &[]);
+        let (response, warnings) = call.unary(requester.with_edit(edit.clone()), message).await?;
+        let report = Some(take_report(&edit)?);
+        Ok(respond(v1::ApplyEditResponse { payload: response.encode_to_vec().into(), report }, warnings))
     }
 
     async fn update(&self, request: Request<v1::UpdateObjectRequest>) -> Result<Response<v1::EditReport>, Status> {
-        let (asker, request) = self.receive(request)?;
-        let asker = asker.identified_by(&[&request.encode_to_vec()]);
-        let (object, read, write) = updatable(&request.kind)?;
-        let (schema, mut key) = (Schema::of(object.kind), ObjectKey(request.key));
+        let (requester, request) = self.receive(request)?;
+        let requester = requester.with_request_hash(&[&request.encode_to_vec()]);
+        let (object, read, write) = find_updatable(&request.kind)?;
+        let (schema, mut key) = (Schema::for_kind(object.kind), ObjectKey(request.key));
         // The read checks the permission before anything is said about the object, and brings this node up to date.
-        let reader = asker.clone().with_request_id(uuid::Uuid::new_v4());
-        let (found, _) = read.ask(reader, schema.request(&read.method, &key)).await.map_err(|mut status| {
+        let reader = requester.clone().with_request_id(uuid::Uuid::new_v4());
+        let (found, _) = read.unary(reader, schema.request(&read.method, &key)).await.map_err(|mut status| {
             // The read has another id, so it cannot tell whether an earlier attempt was applied.
             status.metadata_mut().remove(proto::FINAL_METADATA);
             status
@@ -89,14 +89,16 @@ impl Edits for EditsService {
                 .and(stored)
                 .and_then(|stored| merge::merge(&schema, &stored, &request.updates, &mut message));
             let edit = self.edit(object, key.clone(), request.options.clone(), Some(view), &request.updates);
-            let answer = match merged {
-                Ok(()) => write.ask(asker.clone().editing(edit.clone()), message).await,
+            let response = match merged {
+                Ok(()) => write.unary(requester.clone().with_edit(edit.clone()), message).await,
                 // The method records the refusal.
-                Err(rejection) => write.ask(asker.clone().oversized(rejection), schema.request(&write.method, &key)).await,
+                Err(rejection) => {
+                    write.unary(requester.clone().with_rejection(rejection), schema.request(&write.method, &key)).await
+                }
             };
-            if !matches!(*edit.outcome.lock(), Some(EditOutcome::Overtaken)) {
-                let warnings = all_warnings(answer?);
-                return Ok(respond(reported(&edit)?, warnings));
+            if !matches!(*edit.outcome.lock(), Some(EditOutcome::Conflict)) {
+                let warnings = all_warnings(response?);
+                return Ok(respond(take_report(&edit)?, warnings));
             }
         }
         Err(Status::aborted(format!("other requests keep changing objects of the kind {}; try again", object.word)))
@@ -104,7 +106,7 @@ impl Edits for EditsService {
 }
 
 impl EditsService {
-    fn receive<T>(&self, request: Request<T>) -> Result<(Asker, T), Status> {
+    fn receive<T>(&self, request: Request<T>) -> Result<(Requester, T), Status> {
         let (metadata, extensions, message) = request.into_parts();
         // Its message has lost all but its names, and so its options too.
         if let Some(oversized) = extensions.get::<Oversized>() {
@@ -112,7 +114,7 @@ impl EditsService {
         }
         let (mut parts, ()) = http::Request::new(()).into_parts();
         (parts.headers, parts.extensions) = (metadata.into_headers(), extensions);
-        Ok((self.inside.asked_by(&parts).relaying(&parts), message))
+        Ok((self.in_process.requester(&parts).with_timeouts_of(&parts), message))
     }
 
     fn edit(
@@ -138,21 +140,21 @@ fn adds_grant(update: &v1::FieldUpdate) -> bool {
     update.action == "add" && matches!(update.field.as_str(), "grants.policies" | "grants.roles")
 }
 
-fn call_of(method: &str) -> Result<Call, Status> {
-    descriptors::method(method).map(Call::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
+fn find_call(method: &str) -> Result<Rpc, Status> {
+    descriptors::method(method).map(Rpc::new).ok_or_else(|| Status::internal(format!("the contract has no method {method}")))
 }
 
 /// A kind, with the methods that read and write it.
-fn updatable(word: &str) -> Result<(&'static ObjectMethods, Call, Call), Status> {
+fn find_updatable(word: &str) -> Result<(&'static ObjectMethods, Rpc, Rpc), Status> {
     let all = || OBJECTS.iter().filter_map(|object| Some((object, object.read_and_write?)));
     let (object, (read, write)) = all().find(|(object, _)| object.word == word).ok_or_else(|| {
         let words: Vec<_> = all().map(|(object, _)| object.word).collect();
         Status::invalid_argument(format!("unknown kind of object; expected one of: {}", words.join(", ")))
     })?;
-    Ok((object, call_of(read)?, call_of(write)?))
+    Ok((object, find_call(read)?, find_call(write)?))
 }
 
-fn reported(edit: &Edit) -> Result<v1::EditReport, Status> {
+fn take_report(edit: &Edit) -> Result<v1::EditReport, Status> {
     let Some(EditOutcome::Reported(report)) = edit.outcome.lock().take() else {
         return Err(Status::internal("the method has not submitted an edit"));
     };
@@ -169,11 +171,11 @@ fn reported(edit: &Edit) -> Result<v1::EditReport, Status> {
 }
 
 /// An update does not return the method's response, so the warnings in its fields go with the others.
-fn all_warnings((answer, mut warnings): Answered) -> Vec<String> {
-    let listed = answer.get_field_by_name("warnings");
+fn all_warnings((response, mut warnings): RpcResponse) -> Vec<String> {
+    let listed = response.get_field_by_name("warnings");
     let listed = listed.as_deref().and_then(prost_reflect::Value::as_list).unwrap_or_default();
     warnings.extend(listed.iter().filter_map(|warning| warning.as_str().map(str::to_owned)));
-    warnings.extend(crate::http::rest::warnings::in_fields(&answer, ""));
+    warnings.extend(crate::http::rest::warnings::in_fields(&response, ""));
     warnings
 }
 

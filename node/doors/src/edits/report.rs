@@ -21,7 +21,7 @@ pub(super) fn describe(
     (object, key): (&ObjectMethods, &ObjectKey),
     transition: &Transition,
 ) -> v1::EditReport {
-    let (schema, states) = (Schema::of(object.kind), [transition.before(), transition.after()]);
+    let (schema, states) = (Schema::for_kind(object.kind), [transition.before(), transition.after()]);
     let [old, new] = states.map(|state| (catalog.find)(services, state, object.kind, key).and_then(fields::decode));
     let action = match (&old, &new) {
         (None, Some(_)) => "create",
@@ -54,31 +54,31 @@ pub(super) fn describe(
 }
 
 fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>, report: &mut v1::EditReport) {
-    let (schema, empty) = (Schema::of(kind), Field::default());
+    let (schema, empty) = (Schema::for_kind(kind), Field::default());
     let (before, after) = (fields::flatten(old), new.map(fields::flatten).unwrap_or_default());
     let paths: BTreeSet<&str> = before.keys().chain(after.keys()).map(String::as_str).collect();
     for path in paths.into_iter().filter(|path| !schema.key.contains(path)) {
         let values = (before.get(path).unwrap_or(&empty), after.get(path).unwrap_or(&empty));
         let Some(change) = field_change(&schema, path, values) else { continue };
-        let is_about = |name: &&str| path.strip_prefix(*name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
-        let mut own = schema::restrictions(kind).iter().filter(|(_, names)| names.iter().any(is_about));
-        if new.is_some() && own.any(|(how, _)| is_weakened(*how, values)) {
+        let covers_path = |name: &&str| path.strip_prefix(*name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+        let mut restrictions = schema::restrictions(kind).iter().filter(|(_, names)| names.iter().any(covers_path));
+        if new.is_some() && restrictions.any(|(how, _)| is_weakened(*how, values)) {
             let verb = if values.1.items.is_empty() { "dropped" } else { "relaxed" };
             report.risks.push(format!("a restriction is {verb}: {}", change.text));
         }
         report.changes.push(change);
     }
     match new {
-        Some(new) if kind == ObjectKind::Policy => report.risks.extend(dropped_from_policy(old, new)),
+        Some(new) if kind == ObjectKind::Policy => report.risks.extend(policy_risks(old, new)),
         None if schema.is_safeguard => report.risks.push(format!("a safeguard is removed: {} {}", report.kind, report.name)),
         _ => {}
     }
 }
 
 fn field_change(schema: &Schema, path: &str, (old, new): (&Field, &Field)) -> Option<v1::FieldChange> {
-    let only_in = |one: &Field, other: &Field| -> Vec<String> {
+    let only_in = |field: &Field, other: &Field| -> Vec<String> {
         let others: BTreeSet<&String> = other.items.iter().collect();
-        one.items.iter().filter(|item| !others.contains(item)).map(|item| shown(schema, path, item)).collect()
+        field.items.iter().filter(|item| !others.contains(item)).map(|item| display_value(schema, path, item)).collect()
     };
     let (removed, added) = (only_in(old, new), only_in(new, old));
     let (was, now) = (removed.join(", "), added.join(", "));
@@ -94,7 +94,7 @@ fn field_change(schema: &Schema, path: &str, (old, new): (&Field, &Field)) -> Op
     Some(v1::FieldChange { field: path.to_owned(), removed, added, text: format!("{path}: {text}") })
 }
 
-fn shown(schema: &Schema, path: &str, value: &str) -> String {
+fn display_value(schema: &Schema, path: &str, value: &str) -> String {
     if schema.credentials.contains(&path) {
         return "a hidden value".to_owned();
     }
@@ -110,8 +110,8 @@ fn shown(schema: &Schema, path: &str, value: &str) -> String {
 fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
     match how {
         Weakened::Cleared => new.items.is_empty(),
-        Weakened::Widened => admits_more(&new.items, &old.items),
-        Weakened::Narrowed => admits_more(&old.items, &new.items),
+        Weakened::Widened => allows_more(&new.items, &old.items),
+        Weakened::Narrowed => allows_more(&old.items, &new.items),
         Weakened::Increased => new.number > old.number,
         Weakened::Set => old.items.is_empty(),
         Weakened::Shrunk => old.items.iter().any(|item| !new.items.contains(item)),
@@ -122,45 +122,46 @@ fn is_weakened(how: Weakened, (old, new): (&Field, &Field)) -> bool {
 }
 
 /// Whether `one` admits something that `other` does not. An empty list admits everything.
-fn admits_more(one: &[String], other: &[String]) -> bool {
+fn allows_more(list: &[String], other: &[String]) -> bool {
     let covers = |wide: &String, item: &String| match (wide.parse::<IpNet>(), item.parse::<IpNet>()) {
         (Ok(wide), Ok(item)) => wide.contains(&item),
-        _ => glob::fits(wide, item),
+        _ => glob::is_match(wide, item),
     };
-    !other.is_empty() && (one.is_empty() || one.iter().any(|item| !other.iter().any(|wide| covers(wide, item))))
+    !other.is_empty() && (list.is_empty() || list.iter().any(|item| !other.iter().any(|wide| covers(wide, item))))
 }
 
 /// Deny rules that are gone, and conditions that a new rule for the same paths relaxes.
-fn dropped_from_policy(old: &DynamicMessage, new: &DynamicMessage) -> BTreeSet<String> {
+fn policy_risks(old: &DynamicMessage, new: &DynamicMessage) -> BTreeSet<String> {
     let [old, new] = [old, new].map(|policy| policy.transcode_to::<v1::Policy>().unwrap_or_default().rules);
     let added: Vec<&v1::Rule> = new.iter().filter(|rule| !rule.deny && !old.contains(rule)).collect();
     let mut risks = BTreeSet::new();
     for rule in &old {
         let target = format!("{}:{}", rule.environment, rule.path);
         if rule.deny {
-            let successors = || new.iter().filter(|other| other.deny && covers(other, rule) && relaxed(other, rule).is_empty());
+            let successors =
+                || new.iter().filter(|other| other.deny && covers(other, rule) && relaxed_conditions(other, rule).is_empty());
             let is_kept = rule.capabilities.iter().all(|word| successors().any(|other| other.capabilities.contains(word)));
             risks.extend((!is_kept).then(|| format!("a restriction is dropped: the deny rule for {target}")));
             continue;
         }
         let overlapping = added.iter().filter(|other| covers(other, rule) || covers(rule, other));
         let overlapping = overlapping.filter(|other| rule.capabilities.iter().any(|word| other.capabilities.contains(word)));
-        let names = overlapping.flat_map(|other| relaxed(rule, other));
+        let names = overlapping.flat_map(|other| relaxed_conditions(rule, other));
         risks.extend(names.map(|name| format!("a restriction is relaxed: the condition {name} of the rule for {target}")));
     }
     risks
 }
 
 fn covers(wide: &v1::Rule, narrow: &v1::Rule) -> bool {
-    (wide.environment == "*" || wide.environment == narrow.environment) && glob::fits(&wide.path, &narrow.path)
+    (wide.environment == "*" || wide.environment == narrow.environment) && glob::is_match(&wide.path, &narrow.path)
 }
 
 /// The conditions of `old` that need not hold where `new` applies.
-fn relaxed(old: &v1::Rule, new: &v1::Rule) -> Vec<&'static str> {
+fn relaxed_conditions(old: &v1::Rule, new: &v1::Rule) -> Vec<&'static str> {
     let [old, new] = [old, new].map(|rule| rule.conditions.clone().unwrap_or_default());
     let all = [
         ("mfa", old.mfa && !new.mfa),
-        ("address", admits_more(&new.addresses, &old.addresses)),
+        ("address", allows_more(&new.addresses, &old.addresses)),
         ("hours", !old.hours.is_empty() && old.hours != new.hours),
         ("token-age", old.token_age_ms_max > 0 && !(1..=old.token_age_ms_max).contains(&new.token_age_ms_max)),
     ];

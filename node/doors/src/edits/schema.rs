@@ -54,18 +54,18 @@ const NAMED: Schema = Schema {
     credentials: &[],
     destinations: &[],
 };
-const OF_ACCESS: Schema = Schema { changes_access: true, ..NAMED };
+const ACCESS_CONTROL: Schema = Schema { changes_access: true, ..NAMED };
 const IN_ENVIRONMENT: Schema = Schema { key: &["environment", "name"], ..NAMED };
 
 impl Schema {
-    pub(super) fn of(kind: ObjectKind) -> Schema {
+    pub(super) fn for_kind(kind: ObjectKind) -> Schema {
         use ObjectKind as K;
         match kind {
-            K::Policy => Schema { body: "policy", ..OF_ACCESS },
-            K::Role | K::User | K::Machine | K::CertRole | K::Issuer | K::Entity | K::Group | K::Pipeline => OF_ACCESS,
-            K::BreakGlassProfile | K::Person => OF_ACCESS,
-            K::Token => Schema { key: &["accessor"], ..OF_ACCESS },
-            K::Environment => Schema { is_partial: true, ..OF_ACCESS },
+            K::Policy => Schema { body: "policy", ..ACCESS_CONTROL },
+            K::Role | K::User | K::Machine | K::CertRole | K::Issuer | K::Entity | K::Group | K::Pipeline => ACCESS_CONTROL,
+            K::BreakGlassProfile | K::Person => ACCESS_CONTROL,
+            K::Token => Schema { key: &["accessor"], ..ACCESS_CONTROL },
+            K::Environment => Schema { is_partial: true, ..ACCESS_CONTROL },
             K::ValueRule => Schema { body: "rule", is_safeguard: true, ..NAMED },
             K::AlertSink => Schema {
                 is_safeguard: true,
@@ -92,14 +92,14 @@ impl Schema {
         }
     }
 
-    pub(super) fn body_of<'a>(&self, request: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
+    pub(super) fn body_mut<'a>(&self, request: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
         match request.descriptor().get_field_by_name(self.body) {
             Some(field) => request.get_field_mut(&field).as_message_mut().expect("the body of a request is a message"),
             None => request,
         }
     }
 
-    pub(super) fn key_of(&self, request: &DynamicMessage) -> ObjectKey {
+    pub(super) fn extract_key(&self, request: &DynamicMessage) -> ObjectKey {
         let body = request.get_field_by_name(self.body);
         let body = body.as_deref().and_then(Value::as_message).unwrap_or(request);
         let entry = |field: &&str| Some(((*field).to_owned(), body.get_field_by_name(field)?.as_str()?.to_owned()));
@@ -109,7 +109,7 @@ impl Schema {
     /// A request that has only those fields of the key that the method takes.
     pub(super) fn request(&self, method: &MethodDescriptor, key: &ObjectKey) -> DynamicMessage {
         let mut request = DynamicMessage::new(method.input());
-        let body = self.body_of(&mut request);
+        let body = self.body_mut(&mut request);
         for field in body.descriptor().fields().filter(|field| self.key.contains(&field.name())) {
             body.set_field(&field, Value::String(key.get(field.name()).to_owned()));
         }

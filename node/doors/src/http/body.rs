@@ -12,37 +12,37 @@ use tonic::Status;
 
 pub(crate) const BYTES_MAX: usize = crate::limits::BODY_BYTES_MAX;
 /// What is set aside for the body of an answer at first: to grow, it is copied, and its old place is cleared.
-pub(crate) const ANSWER_BYTES_USUAL: usize = 2048;
+pub(crate) const RESPONSE_CAPACITY: usize = 2048;
 /// How long the body of a request may take to arrive.
-const TIME: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a door refuses by itself: nobody else has seen the request.
 #[derive(Debug)]
-pub(crate) struct Refused {
+pub(crate) struct HttpError {
     pub(crate) status: Status,
     pub(crate) code: StatusCode,
 }
 
-impl Refused {
+impl HttpError {
     /// The request makes no sense.
-    pub(crate) fn invalid(why: impl Into<String>) -> Refused {
-        Refused { status: Status::invalid_argument(why), code: StatusCode::BAD_REQUEST }
+    pub(crate) fn invalid(why: impl Into<String>) -> HttpError {
+        HttpError { status: Status::invalid_argument(why), code: StatusCode::BAD_REQUEST }
     }
 }
 
-impl From<Status> for Refused {
-    fn from(status: Status) -> Refused {
-        Refused { code: http_status(&status), status }
+impl From<Status> for HttpError {
+    fn from(status: Status) -> HttpError {
+        HttpError { code: http_status(&status), status }
     }
 }
 
-impl From<Rejection> for Refused {
-    fn from(rejection: Rejection) -> Refused {
+impl From<Rejection> for HttpError {
+    fn from(rejection: Rejection) -> HttpError {
         Status::from(status::Refused::from(rejection)).into()
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         problem_with(&self.status, self.code).map(Body::new)
     }
@@ -52,39 +52,41 @@ impl IntoResponse for Refused {
 ///
 /// # Errors
 /// When it is too large, comes too slowly, or breaks off.
-pub(crate) async fn read(body: Body) -> Result<Bytes, Refused> {
+pub(crate) async fn read(body: Body) -> Result<Bytes, HttpError> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
-    let reading = Limited::new(body, BYTES_MAX).collect();
-    match tokio::time::timeout(TIME, reading).await {
-        Ok(Ok(whole)) => Ok(whole.to_bytes()),
-        Ok(Err(error)) => Err(refusal(&*error)),
-        Err(_) => Err(late(Status::deadline_exceeded(format!("the body did not arrive within {} s", TIME.as_secs())))),
+    let collect = Limited::new(body, BYTES_MAX).collect();
+    match tokio::time::timeout(READ_TIMEOUT, collect).await {
+        Ok(Ok(collected)) => Ok(collected.to_bytes()),
+        Ok(Err(error)) => Err(read_error(&*error)),
+        Err(_) => {
+            Err(timeout_error(Status::deadline_exceeded(format!("the body did not arrive within {} s", READ_TIMEOUT.as_secs()))))
+        }
     }
 }
 
 /// What stopped it: whoever stands before this door, or a limit here, or the other side.
-fn refusal(error: &(dyn Error + 'static)) -> Refused {
+fn read_error(error: &(dyn Error + 'static)) -> HttpError {
     let mut next = Some(error);
     while let Some(cause) = next {
         if let Some(status) = cause.downcast_ref::<Status>() {
             return match status.code() {
-                tonic::Code::DeadlineExceeded => late(status.clone()),
-                _ => Refused::from(status.clone()),
+                tonic::Code::DeadlineExceeded => timeout_error(status.clone()),
+                _ => HttpError::from(status.clone()),
             };
         }
         if cause.is::<LengthLimitError>() {
             let status = Status::out_of_range(format!("a request body can be at most {} MiB", BYTES_MAX >> 20));
-            return Refused { status, code: StatusCode::PAYLOAD_TOO_LARGE };
+            return HttpError { status, code: StatusCode::PAYLOAD_TOO_LARGE };
         }
         next = cause.source();
     }
-    Refused::invalid("the request body was cut off")
+    HttpError::invalid("the request body was cut off")
 }
 
-fn late(status: Status) -> Refused {
-    Refused { status, code: StatusCode::REQUEST_TIMEOUT }
+fn timeout_error(status: Status) -> HttpError {
+    HttpError { status, code: StatusCode::REQUEST_TIMEOUT }
 }
 
 #[cfg(test)]

@@ -26,24 +26,26 @@ static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
     let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
     let single = methods.filter(|method| !method.is_client_streaming());
     single
-        .map(|method| (format!("/{}/{}", method.parent_service().full_name(), method.name()), Schema::of(&method.input())))
+        .map(|method| (format!("/{}/{}", method.parent_service().full_name(), method.name()), Schema::new(&method.input())))
         .collect()
 });
 
 /// Calls a service. If the message exceeds a limit, the service gets only its names, and records the refusal.
 pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Response<Body> {
-    let request = match checked(request).await {
+    let request = match check_request(request).await {
         Ok(request) => request,
         Err(status) => return status.into_http(),
     };
     let oversized = request.extensions().get::<Oversized>().cloned();
-    let Ok(answer) = routes.call(request).await;
+    let Ok(response) = routes.call(request).await;
     // A handler that needs no record answers the reduced message, which is not what was asked.
-    let comes_first =
+    let takes_precedence =
         |status: Status| matches!(status.code(), Code::Unauthenticated | Code::Unavailable | Code::ResourceExhausted);
     match oversized {
-        Some(oversized) if !Status::from_header_map(answer.headers()).is_some_and(comes_first) => refusal(oversized).into_http(),
-        _ => answer,
+        Some(oversized) if !Status::from_header_map(response.headers()).is_some_and(takes_precedence) => {
+            refusal(oversized).into_http()
+        }
+        _ => response,
     }
 }
 
@@ -60,7 +62,7 @@ pub(crate) fn reduce(path: &str, message: &[u8]) -> Option<(Rejection, Vec<u8>)>
     Some((Rejection::invalid(format!("the request is too large: {excess}")), schema.names_only(message)))
 }
 
-async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
+async fn check_request(request: Request<Body>) -> Result<Request<Body>, Status> {
     if !SCHEMAS.contains_key(request.uri().path()) {
         return Ok(request);
     }
@@ -68,7 +70,7 @@ async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
     let mut frame = first_message(body).await?;
     let message = frame.get(PREFIX_BYTES..).unwrap_or_default();
     if let Some((rejection, names)) = reduce(parts.uri.path(), message) {
-        frame = framed(&names);
+        frame = encode_frame(&names);
         parts.extensions.insert(Oversized(Box::new(rejection)));
     }
     if let Some(oversized) = parts.extensions.get::<Oversized>()
@@ -102,7 +104,7 @@ async fn first_message(mut body: Body) -> Result<Bytes, Status> {
     Ok(frame.into())
 }
 
-fn framed(message: &[u8]) -> Bytes {
+fn encode_frame(message: &[u8]) -> Bytes {
     let length = u32::try_from(message.len()).expect("a message of names is short");
     [&[0][..], &length.to_be_bytes(), message].concat().into()
 }

@@ -34,7 +34,7 @@ enum Content {
 }
 
 impl Schema {
-    pub(super) fn of(message: &MessageDescriptor) -> Schema {
+    pub(super) fn new(message: &MessageDescriptor) -> Schema {
         Schema::nested(message, None, 0)
     }
 
@@ -84,8 +84,8 @@ impl Schema {
                 return Err(format!("field {name:?} has more than {count_max} {what}"));
             }
             match (content, payload) {
-                (Content::Text(most), Some(text)) if text.len() > *most => {
-                    return Err(format!("field {name:?} has more than {most} bytes"));
+                (Content::Text(max), Some(text)) if text.len() > *max => {
+                    return Err(format!("field {name:?} has more than {max} bytes"));
                 }
                 (Content::Message(schema), Some(inner)) => schema.check_within(inner, total)?,
                 _ => {}
@@ -153,7 +153,7 @@ mod tests {
     use storage_crypto::entropy::random;
 
     fn schema(name: &str) -> Schema {
-        Schema::of(
+        Schema::new(
             &DescriptorPool::decode(proto::DESCRIPTORS).unwrap().get_message_by_name(&format!("holdfast.v1.{name}")).unwrap(),
         )
     }

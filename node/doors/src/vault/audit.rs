@@ -5,9 +5,9 @@
 
 use super::Vault;
 use super::call::{Call, Verb};
-use super::operations::Asked;
+use super::operations::RequestSummary;
 use super::reply::{Denial, Refusal};
-use super::settings_store::HOME;
+use super::settings_store::VAULT_ENV;
 use axum::http::StatusCode;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -22,19 +22,19 @@ use proto::v1;
 
 impl Vault {
     /// Makes sure that the journal has the refusal. A caller without a valid token is told only that.
-    pub(super) async fn on_record(&self, call: &Call, mut refusal: Refusal) -> Refusal {
-        let mut asked = Asked::by(self, call);
+    pub(super) async fn audit_refusal(&self, call: &Call, mut refusal: Refusal) -> Refusal {
+        let mut target = RequestSummary::new(self, call);
         if let Some(denial) = refusal.denial.take() {
-            let rejection = self.denied(call, &mut asked, *denial);
-            return self.record(call, asked, rejection).await.err().unwrap_or(refusal);
+            let rejection = self.to_rejection(call, &mut target, *denial);
+            return self.record(call, target, rejection).await.err().unwrap_or(refusal);
         }
         // The text of the refusal may quote the body, which can be secret.
-        let rejection = Rejection::invalid(format!("{} was refused with status {}", asked.request, refusal.code.as_u16()));
-        if self.is_for_strangers(&call.path) {
+        let rejection = Rejection::invalid(format!("{} was refused with status {}", target.request, refusal.code.as_u16()));
+        if self.is_login_path(&call.path) {
             return refusal;
         }
-        if refusal.is_own {
-            return self.record(call, asked, rejection).await.err().unwrap_or(refusal);
+        if refusal.needs_record {
+            return self.record(call, target, rejection).await.err().unwrap_or(refusal);
         }
         let is_change = !matches!(call.verb, Verb::Read | Verb::List);
         // A request often starts with a lookup. If that is denied, its record does not say what the client wanted.
@@ -42,49 +42,59 @@ impl Vault {
             (method.starts_with("List") && call.verb != Verb::List)
                 || (is_change && (method.starts_with("Get") || method == "Lookup"))
         };
-        let missing = match call.asker().last_refused() {
-            _ if self.is_stranger(call) => None,
+        let unrecorded = match call.requester().last_refused() {
+            _ if self.is_unauthenticated(call) => None,
             Some(method) if refusal.code == StatusCode::FORBIDDEN && is_lookup(&method) => {
-                let capability = asked.operation.capability().unwrap_or(Capability::Read).word();
-                Some(self.denied(call, &mut asked, Denial::of_request(capability, "a lookup that the request needs was denied")))
+                let capability = target.operation.capability().unwrap_or(Capability::Read).word();
+                Some(self.to_rejection(
+                    call,
+                    &mut target,
+                    Denial::for_request(capability, "a lookup that the request needs was denied"),
+                ))
             }
             // The service has recorded only that a secret was not written.
-            Some(_) if refusal.code == StatusCode::FORBIDDEN && asked.operation.is_vault_setting() => Some(self.denied(
+            Some(_) if refusal.code == StatusCode::FORBIDDEN && target.operation.is_vault_setting() => Some(self.to_rejection(
                 call,
-                &mut asked,
-                Denial::of_request(Capability::Update.word(), "the setting may not be changed"),
+                &mut target,
+                Denial::for_request(Capability::Update.word(), "the setting may not be changed"),
             )),
-            None if is_change && !refusal.is_of_service && refusal.code.is_client_error() => Some(rejection),
+            None if is_change && !refusal.is_from_service && refusal.code.is_client_error() => Some(rejection),
             _ => None,
         };
-        if let Some(rejection) = missing {
-            drop(self.record(call, asked, rejection).await);
+        if let Some(rejection) = unrecorded {
+            drop(self.record(call, target, rejection).await);
         }
         refusal
     }
 
     /// Records that a request was refused because of a quota.
     pub(super) async fn record_quota(&self, call: &Call) {
-        let asked = Asked::by(self, call);
-        let rejection = Rejection::Limit(format!("{} exceeded a rate limit quota", asked.request));
-        drop(self.record(call, asked, rejection).await);
+        let target = RequestSummary::new(self, call);
+        let rejection = Rejection::Limit(format!("{} exceeded a rate limit quota", target.request));
+        drop(self.record(call, target, rejection).await);
     }
 
     /// Refuses a caller without a valid token, and records what was asked.
     pub(super) async fn refuse_unauthenticated(&self, call: &Call) -> Result<(), Refusal> {
-        if !self.is_stranger(call) {
+        if !self.is_unauthenticated(call) {
             return Ok(());
         }
         // The leader records this reason only if it knows a token that has not reached this node.
-        self.record(call, Asked::by(self, call), Rejection::invalid("the node did not know the token yet, and tries again")).await
+        self.record(
+            call,
+            RequestSummary::new(self, call),
+            Rejection::invalid("the node did not know the token yet, and tries again"),
+        )
+        .await
     }
 
     /// Refuses a caller who has none of these capabilities, each on its path. No environment is the system. An allowed caller costs no
     /// record, and is checked again by the service that does the work.
-    pub(super) async fn check_any(&self, call: &Call, environment: &str, needed: &[(&str, &str)]) -> Result<(), Refusal> {
+    pub(super) async fn authorize_any(&self, call: &Call, environment: &str, needed: &[(&str, &str)]) -> Result<(), Refusal> {
         self.refuse_unauthenticated(call).await?;
         let denial = || {
-            let all: Option<Vec<_>> = needed.iter().map(|(right, path)| self.denial(call, right, environment, path)).collect();
+            let all: Option<Vec<_>> =
+                needed.iter().map(|(capability, path)| self.local_denial(call, capability, environment, path)).collect();
             all?.into_iter().next()
         };
         if denial().is_some() {
@@ -95,27 +105,27 @@ impl Vault {
 
     /// Refuses a change that the leader would refuse, before settings are written for it.
     pub(super) async fn check_command(&self, call: &Call, command: &Command) -> Result<(), Refusal> {
-        let asked = Asked::by(self, call);
-        let (caller, _) = self.caller(call, &asked);
-        if self.door.foresee(&caller, command).is_some() {
+        let target = RequestSummary::new(self, call);
+        let (caller, _) = self.caller(call, &target);
+        if self.services.predict_rejection(&caller, command).is_some() {
             self.catch_up(call).await;
         }
-        let Some(rejection) = self.door.foresee(&caller, command) else { return Ok(()) };
-        self.record(call, asked, rejection.clone()).await?;
+        let Some(rejection) = self.services.predict_rejection(&caller, command) else { return Ok(()) };
+        self.record(call, target, rejection.clone()).await?;
         Err(Refused::from(rejection).into())
     }
 
     /// Why this node's state does not give the caller a capability.
-    fn denial(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Option<Denial> {
-        let ((credential, address), view) = (call.introduction(), self.door.view());
+    fn local_denial(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Option<Denial> {
+        let ((credential, address), view) = (call.token_and_ip(), self.services.view());
         let now = view.state.stamp().max(call.now);
         let token = view.state.authenticate(credential.as_ref(), address, now).ok()?;
-        let home = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
-        let asking = call.asking(token, now);
-        match view.state.authorize(&asking, Capability::parse(capability).ok()?, home.as_ref(), path) {
+        let env = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
+        let access = call.access(token, now);
+        match view.state.authorize(&access, Capability::parse(capability).ok()?, env.as_ref(), path) {
             // The reason may quote a part of the path.
             Err(Rejection::Denied { capability, .. }) if vault_path_or_placeholder(path) != path => {
-                Some(Denial::of_request(&capability, node_domain::rejection::NO_RULE))
+                Some(Denial::for_request(&capability, node_domain::rejection::NO_RULE))
             }
             Err(Rejection::Denied { capability, subject, why, .. }) => {
                 Some(Denial { capability, environment: environment.to_owned(), subject, why })
@@ -126,41 +136,41 @@ impl Vault {
 
     /// The permission may have been granted a moment ago, through another node.
     pub(super) async fn catch_up(&self, call: &Call) {
-        let (caller, _) = self.door.receive(call.asker().direct(v1::LookupSelfRequest {}), Operation::CatchUp);
-        if caller.admitted().is_ok() {
-            self.door.catch_up(&caller).await;
+        let (caller, _) = self.services.receive(call.requester().direct_call(v1::LookupSelfRequest {}), Operation::CatchUp);
+        if caller.check_admitted().is_ok() {
+            self.services.catch_up(&caller).await;
         }
     }
 
-    fn denied(&self, call: &Call, asked: &mut Asked, denial: Denial) -> Rejection {
+    fn to_rejection(&self, call: &Call, target: &mut RequestSummary, denial: Denial) -> Rejection {
         let Denial { capability, environment, subject, why } = denial;
-        let (view, (credential, _)) = (self.door.view(), call.introduction());
+        let (view, (credential, _)) = (self.services.view(), call.token_and_ip());
         let token = credential.and_then(|hash| view.state.token(&hash));
         let principal = token.map(|token| token.principal.to_string()).unwrap_or_default();
         if !subject.is_empty() {
-            (asked.environment, asked.subject) = (environment, subject);
+            (target.environment, target.subject) = (environment, subject);
         }
-        let place = match asked.environment.as_str() {
+        let scope = match target.environment.as_str() {
             "" => "the system".to_owned(),
             // Not the bare name: a mistyped mount is checked there, and must not raise the alert for crossing into another environment.
-            HOME => format!("the environment {HOME}"),
+            VAULT_ENV => format!("the environment {VAULT_ENV}"),
             name => name.to_owned(),
         };
-        let why = format!("{why} ({})", asked.request);
-        Rejection::Denied { principal, capability, subject: asked.subject.clone(), environment: place, why }
+        let why = format!("{why} ({})", target.request);
+        Rejection::Denied { principal, capability, subject: target.subject.clone(), environment: scope, why }
     }
 
-    pub(super) fn caller(&self, call: &Call, asked: &Asked) -> (Caller, v1::GetRequest) {
-        let about = v1::GetRequest { environment: asked.environment.clone(), path: asked.subject.clone(), version: 0 };
-        self.door.receive(call.asker().direct(about), asked.operation)
+    pub(super) fn caller(&self, call: &Call, target: &RequestSummary) -> (Caller, v1::GetRequest) {
+        let request = v1::GetRequest { environment: target.environment.clone(), path: target.subject.clone(), version: 0 };
+        self.services.receive(call.requester().direct_call(request), target.operation)
     }
 
     /// # Errors
     /// When the token is not valid, the caller is rate limited, or there is no leader.
-    fn record<'a>(&'a self, call: &'a Call, asked: Asked, rejection: Rejection) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn record<'a>(&'a self, call: &'a Call, target: RequestSummary, rejection: Rejection) -> BoxFuture<'a, Result<(), Refusal>> {
         async move {
-            let (caller, _) = self.caller(call, &asked);
-            match self.door.decided(&caller, &asked, Err(rejection)).await? {
+            let (caller, _) = self.caller(call, &target);
+            match self.services.try_submit(&caller, &target, Err(rejection)).await? {
                 Err(first @ (Rejection::NotAuthenticated | Rejection::Throttled { .. })) => Err(Refused::from(first).into()),
                 _ => Ok(()),
             }
@@ -172,13 +182,13 @@ impl Vault {
 impl Refusal {
     /// The refusal of a caller who lacks a permission.
     pub(super) fn denied(denial: Denial) -> Refusal {
-        Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denial.why)]).for_lack_of(denial)
+        Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denial.why)]).with_denial(denial)
     }
 }
 
 impl Denial {
     /// The lack of a permission that no single rule stands for. The record names the path of the request.
-    pub(super) fn of_request(capability: &str, why: impl Into<String>) -> Denial {
+    pub(super) fn for_request(capability: &str, why: impl Into<String>) -> Denial {
         Denial { capability: capability.to_owned(), environment: String::new(), subject: String::new(), why: why.into() }
     }
 }

@@ -4,7 +4,7 @@ use super::fields::FieldUsage;
 use super::reply::Refusal;
 use super::times;
 use crate::http::body;
-use crate::in_process::{Asker, Inside};
+use crate::in_process::{InProcess, Requester};
 use axum::body::Bytes;
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
@@ -30,7 +30,7 @@ pub(super) enum Verb {
 
 impl Verb {
     /// What a method of HTTP asks for. Clients that cannot send LIST send GET and say in the query that they want a list.
-    fn of(method: &str, is_listing: bool) -> Option<Verb> {
+    fn from_method(method: &str, is_listing: bool) -> Option<Verb> {
         match method {
             "GET" if is_listing => Some(Verb::List),
             "GET" | "HEAD" => Some(Verb::Read),
@@ -65,35 +65,35 @@ pub(super) struct Call {
     pub(super) query: BTreeMap<String, String>,
     /// Which fields were used. `None` for stored settings that are read like a request.
     pub(super) usage: Option<Arc<FieldUsage>>,
-    asker: Asker,
+    requester: Requester,
 }
 
 impl Call {
-    pub(super) async fn read(inside: &Inside, request: Request, times: Times) -> Result<Call, Refusal> {
-        let (parts, sent) = request.into_parts();
+    pub(super) async fn read(in_process: &InProcess, request: Request, times: Times) -> Result<Call, Refusal> {
+        let (parts, bytes) = request.into_parts();
         let raw = parts.uri.path().strip_prefix("/v1/").unwrap_or_default();
-        let path = percent_decode_str(raw).decode_utf8().map_err(|_| Refusal::bad("the path is not UTF-8"))?.into_owned();
+        let path = percent_decode_str(raw).decode_utf8().map_err(|_| Refusal::invalid("the path is not UTF-8"))?.into_owned();
         let query: BTreeMap<_, _> =
             url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-        let is_on = |name: &str| query.get(name).is_some_and(|word| flag(word) == Some(true));
+        let is_on = |name: &str| query.get(name).is_some_and(|word| parse_bool(word) == Some(true));
         let is_scan = parts.method.as_str() == "SCAN" || (parts.method.as_str() == "GET" && is_on("scan"));
         if is_scan && is_on("list") {
-            return Err(Refusal::bad("a request cannot be both a list and a scan"));
+            return Err(Refusal::invalid("a request cannot be both a list and a scan"));
         }
-        let verb = Verb::of(parts.method.as_str(), is_scan || is_on("list"));
+        let verb = Verb::from_method(parts.method.as_str(), is_scan || is_on("list"));
         let verb = verb.ok_or_else(|| Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Vec::new()))?;
         let content_type = header(&parts.headers, CONTENT_TYPE.as_str());
         if verb == Verb::Patch && content_type.is_none() {
-            return Err(Refusal::bad("mime: no media type"));
+            return Err(Refusal::invalid("mime: no media type"));
         }
-        let is_sent_as = |kind: &str| content_type.is_some_and(|said| said.starts_with(kind));
-        let sent = match body::read(sent).await {
+        let has_content_type = |kind: &str| content_type.is_some_and(|value| value.starts_with(kind));
+        let bytes = match body::read(bytes).await {
             // A snapshot is no JSON and may be too large. Its sender is told how to restore instead.
             _ if path.starts_with("sys/storage/raft/snapshot") => Bytes::new(),
-            sent => sent.map_err(|unread| Refusal::new(unread.code, vec![unread.status.message().to_owned()]))?,
+            bytes => bytes.map_err(|error| Refusal::new(error.code, vec![error.status.message().to_owned()]))?,
         };
-        let body = fields(&sent, is_sent_as("application/x-www-form-urlencoded"))?;
-        let token = header(&parts.headers, AUTHORIZATION.as_str()).and_then(|shown| shown.strip_prefix("Bearer "));
+        let body = parse_body(&bytes, has_content_type("application/x-www-form-urlencoded"))?;
+        let token = header(&parts.headers, AUTHORIZATION.as_str()).and_then(|bearer| bearer.strip_prefix("Bearer "));
         Ok(Call {
             verb,
             is_scan,
@@ -103,35 +103,35 @@ impl Call {
                 .map(str::to_owned),
             path,
             body,
-            is_merge_patch: is_sent_as("application/merge-patch+json"),
-            wrap_ms: single_header(&parts.headers, "x-vault-wrap-ttl")?.map(wrap_ms).transpose()?.flatten(),
+            is_merge_patch: has_content_type("application/merge-patch+json"),
+            wrap_ms: single_header(&parts.headers, "x-vault-wrap-ttl")?.map(parse_wrap_ttl).transpose()?.flatten(),
             token: Zeroizing::new(token.unwrap_or_default().to_owned()),
             now: times.log,
             clock: times.clock,
             query,
             usage: None,
-            asker: inside.asked_by(&parts),
+            requester: in_process.requester(&parts),
         })
     }
 
     /// Whoever asks, for one of the calls that this request leads to. Each has an id of its own: clients of Vault send none, and proxies
     /// send one with many requests.
-    pub(super) fn asker(&self) -> Asker {
-        self.asker.clone().with_request_id(uuid::Uuid::new_v4())
+    pub(super) fn requester(&self) -> Requester {
+        self.requester.clone().with_request_id(uuid::Uuid::new_v4())
     }
 
     /// The request as the token's Vault policies see it, if it has any.
     pub(super) fn acl(&self) -> Option<&Arc<AclRequest>> {
-        self.asker.vault.as_ref()
+        self.requester.vault.as_ref()
     }
 
     pub(super) fn set_acl(&mut self, request: AclRequest) {
-        self.asker.vault = Some(Arc::new(request));
+        self.requester.vault = Some(Arc::new(request));
     }
 
     /// The token that the caller shows, as its hash, and the address that he comes from.
-    pub(super) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
-        self.asker.introduction()
+    pub(super) fn token_and_ip(&self) -> (Option<TokenHash>, Option<IpAddr>) {
+        self.requester.token_and_ip()
     }
 
     /// The time after the request was handled, given that of the newest applied record. A renewal counts from then, not from its arrival.
@@ -140,8 +140,8 @@ impl Call {
     }
 
     /// Whether the client asks for a description of the path (`?help=1`), not for what is there.
-    pub(super) fn asks_for_help(&self) -> bool {
-        self.verb == Verb::Read && self.query.get("help").is_some_and(|word| flag(word) == Some(true))
+    pub(super) fn is_help(&self) -> bool {
+        self.verb == Verb::Read && self.query.get("help").is_some_and(|word| parse_bool(word) == Some(true))
     }
 
     /// The same request, with these fields alone.
@@ -159,29 +159,29 @@ impl Call {
             clock: self.clock,
             query: BTreeMap::new(),
             usage: None,
-            asker: self.asker.clone(),
+            requester: self.requester.clone(),
         }
     }
 
     /// A path or name in the request's namespace, as it is without one.
-    pub(super) fn whole(&self, name: &str) -> String {
+    pub(super) fn qualify(&self, name: &str) -> String {
         self.namespace.as_ref().map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"))
     }
 
     /// The same request in this namespace, or in none.
-    pub(super) fn within(&self, namespace: Option<String>) -> Call {
+    pub(super) fn with_namespace(&self, namespace: Option<String>) -> Call {
         Call { namespace, ..self.rewritten(self.body.clone()) }
     }
 
     /// A parameter, from the body or the address.
     pub(super) fn field(&self, name: &str) -> Option<Value> {
-        self.sent(name).inspect(|_| self.mark_read(name))
+        self.peek(name).inspect(|_| self.mark_read(name))
     }
 
     /// As `field`, without counting as a use of it.
-    pub(super) fn sent(&self, name: &str) -> Option<Value> {
-        let named = self.body.get(name).filter(|value| !value.is_null()).cloned();
-        named.or_else(|| self.query.get(name).cloned().map(Value::String))
+    pub(super) fn peek(&self, name: &str) -> Option<Value> {
+        let in_body = self.body.get(name).filter(|value| !value.is_null()).cloned();
+        in_body.or_else(|| self.query.get(name).cloned().map(Value::String))
     }
 
     /// A text. Numbers are taken for one, as Vault does.
@@ -191,7 +191,7 @@ impl Call {
             Some(Value::String(text)) => Ok(Some(text)),
             Some(Value::Number(number)) => Ok(Some(number.to_string())),
             Some(Value::Bool(flag)) => Ok(Some(flag.to_string())),
-            Some(_) => Err(wrong(name, "a string")),
+            Some(_) => Err(type_error(name, "a string")),
         }
     }
 
@@ -211,8 +211,8 @@ impl Call {
                 .iter()
                 .map(|item| item.as_str().map(str::to_owned))
                 .collect::<Option<Vec<_>>>()
-                .ok_or_else(|| wrong(name, "strings"))?,
-            Some(_) => return Err(wrong(name, "strings")),
+                .ok_or_else(|| type_error(name, "strings"))?,
+            Some(_) => return Err(type_error(name, "strings")),
         };
         let words = words.iter().map(|word| word.trim().to_owned()).filter(|word| !word.is_empty());
         Ok(Some(words.collect()))
@@ -223,15 +223,15 @@ impl Call {
         match self.raw(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::Object(fields)) => Ok(Some(fields)),
-            Some(_) => Err(wrong(name, "a map")),
+            Some(_) => Err(type_error(name, "a map")),
         }
     }
 
     /// Texts by name: a JSON object, or a string with one in it.
-    pub(super) fn named_texts(&self, name: &str) -> Result<BTreeMap<String, String>, Refusal> {
-        let said = match self.field(name) {
+    pub(super) fn text_map(&self, name: &str) -> Result<BTreeMap<String, String>, Refusal> {
+        let parsed = match self.field(name) {
             Some(Value::String(text)) if !text.is_empty() => serde_json::from_str(&text).unwrap_or(Value::Bool(false)),
-            Some(said) if said != "" => said,
+            Some(parsed) if parsed != "" => parsed,
             _ => return Ok(BTreeMap::new()),
         };
         let text = |(name, value): (String, Value)| match value {
@@ -239,14 +239,14 @@ impl Call {
             Value::Number(_) | Value::Bool(_) => Some((name, value.to_string())),
             _ => None,
         };
-        let texts = if let Value::Object(fields) = said { fields.into_iter().map(text).collect() } else { None };
-        texts.ok_or_else(|| Refusal::bad(format!("failed to parse {name}: expected a JSON object of strings")))
+        let texts = if let Value::Object(fields) = parsed { fields.into_iter().map(text).collect() } else { None };
+        texts.ok_or_else(|| Refusal::invalid(format!("failed to parse {name}: expected a JSON object of strings")))
     }
 
     pub(super) fn flag(&self, name: &str) -> Result<Option<bool>, Refusal> {
         match self.text(name)?.as_deref() {
             None | Some("") => Ok(None),
-            Some(word) => flag(word).map(Some).ok_or_else(|| wrong(name, "a boolean")),
+            Some(word) => parse_bool(word).map(Some).ok_or_else(|| type_error(name, "a boolean")),
         }
     }
 
@@ -256,7 +256,7 @@ impl Call {
     }
 
     pub(super) fn number(&self, name: &str) -> Result<Option<u64>, Refusal> {
-        self.nonempty_text(name)?.map(|text| text.parse().map_err(|_| wrong(name, "a number"))).transpose()
+        self.nonempty_text(name)?.map(|text| text.parse().map_err(|_| type_error(name, "a number"))).transpose()
     }
 
     /// A number for a field of 32 bits. Instead of a larger number, the largest that fits is taken.
@@ -265,47 +265,47 @@ impl Call {
     }
 
     /// A duration, in milliseconds.
-    pub(super) fn duration_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
-        self.nonempty_text(name)?.map(|text| times::parse_ms(&text).ok_or_else(|| wrong(name, "a duration"))).transpose()
+    pub(super) fn signed_duration_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
+        self.nonempty_text(name)?.map(|text| times::parse_ms(&text).ok_or_else(|| type_error(name, "a duration"))).transpose()
     }
 
     /// As `duration_ms`, for fields in which a negative duration makes no sense.
-    pub(super) fn span_ms(&self, name: &str) -> Result<Option<u64>, Refusal> {
-        let ms = self.duration_ms(name)?;
-        ms.map(|ms| u64::try_from(ms).map_err(|_| wrong(name, "a duration of 0 or more"))).transpose()
+    pub(super) fn duration_ms(&self, name: &str) -> Result<Option<u64>, Refusal> {
+        let ms = self.signed_duration_ms(name)?;
+        ms.map(|ms| u64::try_from(ms).map_err(|_| type_error(name, "a duration of 0 or more"))).transpose()
     }
 }
 
-fn wrong(name: &str, wanted: &str) -> Refusal {
-    Refusal::bad(format!("Field validation failed: error converting input for field {name:?}: expected {wanted}"))
+fn type_error(name: &str, expected: &str) -> Refusal {
+    Refusal::invalid(format!("Field validation failed: error converting input for field {name:?}: expected {expected}"))
 }
 
 /// The fields that a body names: as JSON, or as a form.
-fn fields(sent: &[u8], is_form: bool) -> Result<Map<String, Value>, Refusal> {
-    if sent.iter().all(u8::is_ascii_whitespace) {
+fn parse_body(bytes: &[u8], is_form: bool) -> Result<Map<String, Value>, Refusal> {
+    if bytes.iter().all(u8::is_ascii_whitespace) {
         return Ok(Map::new());
     }
-    if is_form && is_no_json(sent) {
-        return Ok(form(sent));
+    if is_form && is_not_json(bytes) {
+        return Ok(parse_form(bytes));
     }
     // What is in it may be secret: the error says where, not what.
-    let fields: Option<Map<String, Value>> = serde_json::from_slice(sent).map_err(|error| {
-        Refusal::bad(format!("failed to decode JSON input: line {}, column {}", error.line(), error.column()))
+    let fields: Option<Map<String, Value>> = serde_json::from_slice(bytes).map_err(|error| {
+        Refusal::invalid(format!("failed to decode JSON input: line {}, column {}", error.line(), error.column()))
     })?;
     // `write -f` sends null.
     Ok(fields.unwrap_or_default())
 }
 
 /// `curl -d` declares every body to be a form, even if it is JSON.
-fn is_no_json(sent: &[u8]) -> bool {
-    !sent.trim_ascii_start().starts_with(b"{") && sent.trim_ascii() != b"null"
+fn is_not_json(bytes: &[u8]) -> bool {
+    !bytes.trim_ascii_start().starts_with(b"{") && bytes.trim_ascii() != b"null"
 }
 
 /// The fields of a form, as `curl -d name=text` sends it. One that is there more than once is a list.
-fn form(sent: &[u8]) -> Map<String, Value> {
+fn parse_form(bytes: &[u8]) -> Map<String, Value> {
     let mut fields = Map::new();
-    for (name, text) in url::form_urlencoded::parse(sent).into_owned() {
-        let both = match fields.remove(&name) {
+    for (name, text) in url::form_urlencoded::parse(bytes).into_owned() {
+        let merged = match fields.remove(&name) {
             None => text.into(),
             Some(Value::Array(mut texts)) => {
                 texts.push(text.into());
@@ -313,13 +313,13 @@ fn form(sent: &[u8]) -> Map<String, Value> {
             }
             Some(first) => vec![first, text.into()].into(),
         };
-        fields.insert(name, both);
+        fields.insert(name, merged);
     }
     fields
 }
 
 /// Yes or no, in each of the ways in which clients write it.
-fn flag(word: &str) -> Option<bool> {
+fn parse_bool(word: &str) -> Option<bool> {
     match word {
         "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
         "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
@@ -335,25 +335,25 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Refusal> {
     let mut all = headers.get_all(name).iter();
     let first = all.next().map(|value| value.to_str()).transpose();
-    let first = first.map_err(|_| Refusal::bad(format!("the header {name} has characters that are not ASCII")))?;
+    let first = first.map_err(|_| Refusal::invalid(format!("the header {name} has characters that are not ASCII")))?;
     if all.next().is_some() {
-        return Err(Refusal::bad(format!("the header {name} is there more than once")));
+        return Err(Refusal::invalid(format!("the header {name} is there more than once")));
     }
     Ok(first.filter(|text| !text.is_empty()))
 }
 
-fn wrap_ms(text: &str) -> Result<Option<u64>, Refusal> {
+fn parse_wrap_ttl(text: &str) -> Result<Option<u64>, Refusal> {
     let ms = times::parse_ms(text).and_then(|ms| u64::try_from(ms).ok());
-    let ms = ms.ok_or_else(|| Refusal::bad("error parsing X-Vault-Wrap-TTL header: invalid duration"))?;
+    let ms = ms.ok_or_else(|| Refusal::invalid("error parsing X-Vault-Wrap-TTL header: invalid duration"))?;
     Ok((ms > 0).then_some(ms))
 }
 
 #[cfg(test)]
 impl Call {
     /// A request to write this.
-    pub(super) async fn writing(body: Value) -> Call {
+    pub(super) async fn test_write(body: Value) -> Call {
         let request = Request::post("/v1/any/path").body(body.to_string().into()).unwrap();
-        Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap()
+        Call::read(&InProcess::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap()
     }
 }
 
@@ -365,14 +365,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_is_handled_at_the_newest_record_but_not_before_it_arrived() {
-        let call = Call::writing(json!({})).await;
+        let call = Call::test_write(json!({})).await;
         let later = call.now.plus_ms(5_000);
         assert_eq!([call.handled_at(Stamp(0)), call.handled_at(later)], [call.now, later]);
     }
 
     #[tokio::test]
     async fn a_text_in_place_of_an_object_is_refused_and_not_taken_for_none() {
-        let call = Call::writing(json!({ "options": "version=2", "config": { "a": 1 }, "none": null })).await;
+        let call = Call::test_write(json!({ "options": "version=2", "config": { "a": 1 }, "none": null })).await;
         assert!(call.object("options").is_err());
         assert_eq!(call.object("config").unwrap().unwrap()["a"], 1);
         assert!(call.object("none").unwrap().is_none() && call.object("other").unwrap().is_none());
@@ -380,8 +380,9 @@ mod tests {
 
     #[tokio::test]
     async fn named_texts_are_an_object_or_the_text_of_one() {
-        let call = Call::writing(json!({ "a": { "x": "1", "y": 2 }, "b": r#"{"x": "1"}"#, "c": "x=1", "d": { "x": [] } })).await;
-        let read = |name: &str| call.named_texts(name).ok().map(|texts| texts.into_values().collect::<Vec<_>>().join(","));
+        let call =
+            Call::test_write(json!({ "a": { "x": "1", "y": 2 }, "b": r#"{"x": "1"}"#, "c": "x=1", "d": { "x": [] } })).await;
+        let read = |name: &str| call.text_map(name).ok().map(|texts| texts.into_values().collect::<Vec<_>>().join(","));
         assert_eq!(["a", "b", "c", "d", "e"].map(read), [Some("1,2".into()), Some("1".into()), None, None, Some(String::new())]);
     }
 
@@ -391,7 +392,7 @@ mod tests {
         {
             let request = Request::get(format!("/v1/secret/app?{query}")).body(axum::body::Body::empty()).unwrap();
             let call =
-                Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap();
+                Call::read(&InProcess::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await.unwrap();
             assert!(call.verb == verb, "{query}");
         }
     }
@@ -407,15 +408,18 @@ mod tests {
         ] {
             let request = Request::builder().method(method).uri(format!("/v1/secret/app?{query}"));
             let request = request.body(axum::body::Body::empty()).unwrap();
-            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await;
+            let call = Call::read(&InProcess::new(tonic::service::Routes::default(), None), request, Times::at(Stamp(1))).await;
             assert_eq!(call.ok().map(|call| (call.verb, call.is_scan)), meant, "{method} {query}");
         }
     }
 
     #[test]
     fn a_form_is_read_as_its_fields_and_json_stays_json() {
-        assert_eq!(Value::Object(form(b"ttl=1h&policies=a&policies=b+c")), json!({ "ttl": "1h", "policies": ["a", "b c"] }));
-        assert!(is_no_json(b"a=1") && !is_no_json(b" {}") && !is_no_json(b"null\n"));
+        assert_eq!(
+            Value::Object(parse_form(b"ttl=1h&policies=a&policies=b+c")),
+            json!({ "ttl": "1h", "policies": ["a", "b c"] })
+        );
+        assert!(is_not_json(b"a=1") && !is_not_json(b" {}") && !is_not_json(b"null\n"));
     }
 
     #[test]

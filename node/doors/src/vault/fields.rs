@@ -7,8 +7,8 @@ mod defaults;
 mod differences;
 
 use super::call::{Call, Verb};
-use super::reply::{Answer, Envelope, Refusal};
-use defaults::asks_for_nothing;
+use super::reply::{Envelope, Refusal, Reply};
+use defaults::is_default;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -76,14 +76,14 @@ impl Call {
     }
 
     /// Declares which fields are used in the object `parent`, or in each object of that list.
-    pub(super) fn uses_within(&self, parent: &str, used: &[&str]) {
+    pub(super) fn mark_nested_read(&self, parent: &str, used: &[&str]) {
         let objects = match self.raw(parent) {
             Some(Value::Array(items)) => items.as_slice(),
             other => other.map(std::slice::from_ref).unwrap_or_default(),
         };
         let fields = objects.iter().filter_map(Value::as_object).flatten();
-        let unused = fields.filter(|(name, value)| !used.contains(&name.as_str()) && !asks_for_nothing(name, value));
-        let names: Vec<String> = unused.take(NAMES_MAX).map(|(name, _)| format!("{parent}.{}", shortened(name))).collect();
+        let unused = fields.filter(|(name, value)| !used.contains(&name.as_str()) && !is_default(name, value));
+        let names: Vec<String> = unused.take(NAMES_MAX).map(|(name, _)| format!("{parent}.{}", truncate_name(name))).collect();
         self.with_usage(|usage| usage.nested.extend(names));
     }
 
@@ -98,14 +98,14 @@ impl Call {
     }
 
     /// Whether the request has this field with a value other than its default. This does not count as a use.
-    pub(super) fn asks_for(&self, name: &str) -> bool {
-        self.sent(name).is_some_and(|value| !asks_for_nothing(name, &value))
+    pub(super) fn is_set(&self, name: &str) -> bool {
+        self.peek(name).is_some_and(|value| !is_default(name, &value))
     }
 
     /// Refuses a request that asks for one of these unsupported settings. `advice` says what to do instead.
     pub(super) fn refuse_any(&self, names: &[&str], advice: &str) -> Result<(), Refusal> {
-        match names.iter().find(|name| self.asks_for(name)) {
-            Some(name) => Err(Refusal::bad(format!("{name} is not supported. {advice}"))),
+        match names.iter().find(|name| self.is_set(name)) {
+            Some(name) => Err(Refusal::invalid(format!("{name} is not supported. {advice}"))),
             None => Ok(()),
         }
     }
@@ -123,16 +123,15 @@ impl Call {
 }
 
 /// All warnings about a request that led to `answer`.
-pub(super) fn warnings(call: &Call, answer: &Answer) -> Vec<String> {
-    let mut warnings = if call.body.is_empty() { Vec::new() } else { differences::of(call, answer) };
+pub(super) fn warnings(call: &Call, reply: &Reply) -> Vec<String> {
+    let mut warnings = if call.body.is_empty() { Vec::new() } else { differences::warnings(call, reply) };
     let usage = call.with_usage(std::mem::take).unwrap_or_default();
-    let is_unused = |name: &str, value: &Value| {
-        !usage.read.contains(name) && !asks_for_nothing(name, value) && !call.repeats_path(name, value)
-    };
+    let is_unused =
+        |name: &str, value: &Value| !usage.read.contains(name) && !is_default(name, value) && !call.repeats_path(name, value);
     let in_body = call.body.iter().filter(|(name, value)| !usage.is_body_read && is_unused(name, value)).map(|(name, _)| name);
     let in_query = call.query.iter().filter(|(name, text)| is_unused(name, &text.as_str().into())).map(|(name, _)| name);
     let ignored = in_body.chain(in_query).chain(&usage.nested).take(NAMES_MAX);
-    let ignored: Vec<&str> = ignored.map(|name| shortened(name)).collect();
+    let ignored: Vec<&str> = ignored.map(|name| truncate_name(name)).collect();
     if !ignored.is_empty() {
         // Clients of OpenBao know these words.
         warnings.push(format!("Endpoint ignored these unrecognized parameters: [{}]", ignored.join(" ")));
@@ -142,20 +141,20 @@ pub(super) fn warnings(call: &Call, answer: &Answer) -> Vec<String> {
 }
 
 /// The answer with these warnings. Files and plain text have no place for them, and status pages answer probes.
-pub(super) fn attach(call: &Call, answer: Answer, warnings: Vec<String>) -> Answer {
-    match answer {
-        answer if warnings.is_empty() => answer,
-        Answer::Nothing => Envelope { warnings, ..Envelope::default() }.into(),
-        Answer::Enveloped(mut envelope) => {
+pub(super) fn attach(call: &Call, reply: Reply, warnings: Vec<String>) -> Reply {
+    match reply {
+        reply if warnings.is_empty() => reply,
+        Reply::NoContent => Envelope { warnings, ..Envelope::default() }.into(),
+        Reply::Enveloped(mut envelope) => {
             envelope.warnings.extend(warnings);
-            Answer::Enveloped(envelope)
+            Reply::Enveloped(envelope)
         }
-        Answer::Bare(code, Value::Object(mut body)) if call.verb != Verb::Read => {
+        Reply::Json(code, Value::Object(mut body)) if call.verb != Verb::Read => {
             let earlier = body.get("warnings").and_then(Value::as_array).cloned().unwrap_or_default();
             body.insert("warnings".to_owned(), earlier.into_iter().chain(warnings.into_iter().map(Value::from)).collect());
-            Answer::Bare(code, body.into())
+            Reply::Json(code, body.into())
         }
-        answer => answer,
+        reply => reply,
     }
 }
 
@@ -164,6 +163,6 @@ pub(super) fn has_template(value: &Value) -> bool {
     value.to_string().contains("{{")
 }
 
-fn shortened(name: &str) -> &str {
+fn truncate_name(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
 }

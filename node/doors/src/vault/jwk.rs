@@ -13,33 +13,33 @@ const CURVES: [(&str, &str, usize); 3] =
     [("1.2.840.10045.3.1.7", "P-256", 32), ("1.3.132.0.34", "P-384", 48), ("1.3.132.0.35", "P-521", 66)];
 
 /// The JSON Web Key of a public key. `None` if it is neither RSA nor Ed25519 nor on one of the [`CURVES`].
-pub(super) fn of_public_key(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
+pub(super) fn from_public_key(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
     match key.parsed().ok()? {
-        PublicKey::RSA(rsa) => Some(json!({ "kty": "RSA", "n": number(rsa.modulus), "e": number(rsa.exponent) })),
+        PublicKey::RSA(rsa) => Some(json!({ "kty": "RSA", "n": encode_uint(rsa.modulus), "e": encode_uint(rsa.exponent) })),
         PublicKey::EC(point) => {
             let id = key.algorithm.parameters.as_ref()?.as_oid().ok()?.to_id_string();
-            let (_, curve, length) = CURVES.iter().find(|(known, ..)| *known == id)?;
+            let (_, curve, length) = CURVES.iter().find(|(oid, ..)| *oid == id)?;
             let (x, y) = point.data().strip_prefix(&[4])?.split_at_checked(*length)?;
-            Some(json!({ "kty": "EC", "crv": curve, "x": text(x), "y": text(y) }))
+            Some(json!({ "kty": "EC", "crv": curve, "x": base64url(x), "y": base64url(y) }))
         }
-        PublicKey::Unknown(bytes) if key.algorithm.algorithm.to_id_string() == ED25519 => Some(of_ed25519(bytes)),
+        PublicKey::Unknown(bytes) if key.algorithm.algorithm.to_id_string() == ED25519 => Some(from_ed25519(bytes)),
         _ => None,
     }
 }
 
 /// The JSON Web Key of the 32 bytes that are an Ed25519 key.
-pub(super) fn of_ed25519(key: &[u8]) -> Value {
-    json!({ "kty": "OKP", "crv": "Ed25519", "x": text(key) })
+pub(super) fn from_ed25519(key: &[u8]) -> Value {
+    json!({ "kty": "OKP", "crv": "Ed25519", "x": base64url(key) })
 }
 
 /// Bytes in Base64 for URLs, as keys and signed tokens have them.
-pub(super) fn text(bytes: impl AsRef<[u8]>) -> String {
+pub(super) fn base64url(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
 /// A number, without leading zero bytes.
-fn number(bytes: &[u8]) -> String {
-    text(&bytes[bytes.iter().take_while(|byte| **byte == 0).count()..])
+fn encode_uint(bytes: &[u8]) -> String {
+    base64url(&bytes[bytes.iter().take_while(|byte| **byte == 0).count()..])
 }
 
 #[cfg(test)]
@@ -56,7 +56,7 @@ mod tests {
             (&PKCS_ECDSA_P521_SHA512, "P-521", 66),
         ] {
             let public = KeyPair::generate_for(algorithm).unwrap().subject_public_key_info();
-            let key = of_public_key(&SubjectPublicKeyInfo::from_der(&public).unwrap().1).unwrap();
+            let key = from_public_key(&SubjectPublicKeyInfo::from_der(&public).unwrap().1).unwrap();
             let bytes = ["x", "y"].map(|name| URL_SAFE_NO_PAD.decode(key[name].as_str().unwrap()).unwrap().len());
             assert_eq!((&key["crv"], bytes), (&json!(curve), [length; 2]));
         }

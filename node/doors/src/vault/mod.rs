@@ -40,7 +40,7 @@ pub use sys::password_policies::password_of_policy;
 #[doc(hidden)]
 pub use {identity::check_identity_template, node_adapters::ldap::is_filter as is_ldap_filter};
 
-use super::in_process::{Inside, client};
+use super::in_process::{InProcess, client};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::routing::any;
@@ -57,9 +57,9 @@ use node_domain::policy::{Capability, Verdict};
 use node_domain::redaction::PLACEHOLDER;
 use node_services::api::convert;
 use node_services::api::seal::SealService;
-use node_services::request::{self, ServiceContext, Shown};
+use node_services::request::{self, ServiceContext, TokenStatus};
 use proto::v1;
-use reply::{Answer, Denial, Refusal};
+use reply::{Denial, Refusal, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 use sys::shares::Attempts;
@@ -70,169 +70,178 @@ use tokio::time::Instant;
 #[doc(hidden)]
 #[must_use]
 pub fn patterns_in_policy(text: &str) -> Option<usize> {
-    node_services::vault_policy::parse(text).ok().map(|rules| legacy_policies::lines(&rules).len())
+    node_services::vault_policy::parse(text).ok().map(|rules| legacy_policies::from_rules(&rules).len())
 }
 
 /// How long a request waits for a cluster that is being founded, and how often it looks.
-const FOUNDING: Duration = Duration::from_secs(5);
-const LOOK: Duration = Duration::from_millis(25);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The parts of the node that requests are answered with.
 #[derive(Clone)]
 pub struct Vault {
-    inside: Inside,
-    door: Arc<ServiceContext>,
+    in_process: InProcess,
+    services: Arc<ServiceContext>,
     seal: SealService,
     attempts: Arc<Attempts>,
     completion: Completion,
     counters: Arc<quotas::Counters>,
-    parsed_quotas: Arc<quotas::Parsed>,
+    parsed_quotas: Arc<quotas::QuotaCache>,
     /// Held while this node reads, translates and writes a policy, so that no other request to it changes the policy meanwhile.
-    policies: Arc<Mutex<()>>,
+    policy_lock: Arc<Mutex<()>>,
     /// Since when the node is unsealed.
-    since: Instant,
+    unsealed_at: Instant,
     /// Whether callers without a token may begin to change the seal, or to make a root token.
-    takes_strangers_shares: bool,
+    allows_unauthenticated_rekey: bool,
 }
 
 impl Vault {
-    pub fn new(inside: Inside, door: Arc<ServiceContext>, seal: SealService, takes_strangers_shares: bool) -> Vault {
-        door.authn.learn_own_keys(identity::key_set);
-        let (attempts, counters, parsed_quotas, policies) = Default::default();
-        let completion = Completion::new(door.gate.clone());
+    pub fn new(
+        in_process: InProcess,
+        services: Arc<ServiceContext>,
+        seal: SealService,
+        allows_unauthenticated_rekey: bool,
+    ) -> Vault {
+        services.authn.set_own_keys(identity::key_set);
+        let (attempts, counters, parsed_quotas, policy_lock) = Default::default();
+        let completion = Completion::new(services.gate.clone());
         Vault {
-            inside,
-            door,
+            in_process,
+            services,
             seal,
             attempts,
             completion,
             counters,
             parsed_quotas,
-            policies,
-            since: Instant::now(),
-            takes_strangers_shares,
+            policy_lock,
+            unsealed_at: Instant::now(),
+            allows_unauthenticated_rekey,
         }
     }
 }
 
 /// The routes of a running node.
-pub fn running(vault: Vault) -> Router {
-    Router::new().route("/v1/{*path}", any(answer_running)).with_state(Arc::new(vault))
+pub fn running_routes(vault: Vault) -> Router {
+    Router::new().route("/v1/{*path}", any(serve_running)).with_state(Arc::new(vault))
 }
 
 /// The routes of a node that is not unsealed.
-pub fn sealed(inside: Inside, clock: Arc<dyn Clock>) -> Router {
-    Router::new().route("/v1/{*path}", any(answer_sealed)).with_state((inside, clock))
+pub fn sealed_routes(in_process: InProcess, clock: Arc<dyn Clock>) -> Router {
+    Router::new().route("/v1/{*path}", any(serve_sealed)).with_state((in_process, clock))
 }
 
-async fn answer_sealed(State((inside, clock)): State<(Inside, Arc<dyn Clock>)>, request: Request) -> Result<Answer, Refusal> {
-    let mut call = Call::read(&inside, request, Times::at(clock.now().as_stamp())).await?;
+async fn serve_sealed(
+    State((in_process, clock)): State<(InProcess, Arc<dyn Clock>)>,
+    request: Request,
+) -> Result<Reply, Refusal> {
+    let mut call = Call::read(&in_process, request, Times::at(clock.now().as_stamp())).await?;
     call.track_fields();
-    let answer = sys::seal::of_sealed(&call).await?;
-    let warnings = fields::warnings(&call, &answer);
-    Ok(fields::attach(&call, answer, warnings))
+    let reply = sys::seal::route_sealed(&call).await?;
+    let warnings = fields::warnings(&call, &reply);
+    Ok(fields::attach(&call, reply, warnings))
 }
 
-async fn answer_running(State(vault): State<Arc<Vault>>, request: Request) -> Result<Answer, Refusal> {
-    vault.answer(request).await
+async fn serve_running(State(vault): State<Arc<Vault>>, request: Request) -> Result<Reply, Refusal> {
+    vault.serve(request).await
 }
 
 impl Vault {
-    async fn answer(self: Arc<Self>, request: Request) -> Result<Answer, Refusal> {
-        self.founded().await;
+    async fn serve(self: Arc<Self>, request: Request) -> Result<Reply, Refusal> {
+        self.await_bootstrap().await;
         let request = self.admit(request).boxed().await?;
-        let times = self.door.authn.clock.times(&self.door.view().state);
-        let mut call = Call::read(&self.inside, request, times).await?;
-        if let Err(refusal) = self.find_namespace(&mut call) {
+        let times = self.services.authn.clock.times(&self.services.view().state);
+        let mut call = Call::read(&self.in_process, request, times).await?;
+        if let Err(refusal) = self.resolve_namespace(&mut call) {
             // Strangers do not learn which environments there are.
-            return Err(self.on_record(&call, refusal).await);
+            return Err(self.audit_refusal(&call, refusal).await);
         }
-        if matches!(call.verb, Verb::Read | Verb::List) || self.is_stranger(&call) || self.is_open(&call.path) {
-            return self.answer_call(call).await;
+        if matches!(call.verb, Verb::Read | Verb::List) || self.is_unauthenticated(&call) || self.is_public(&call.path) {
+            return self.serve_call(call).await;
         }
         let vault = self.clone();
-        self.completion.run(async move { vault.answer_call(call).await }.boxed()).await
+        self.completion.run(async move { vault.serve_call(call).await }.boxed()).await
     }
 
-    async fn answer_call(&self, mut call: Call) -> Result<Answer, Refusal> {
-        let (asked, namespace) = (call.whole(&call.path), call.namespace.clone());
-        let of_logins = namespace.clone().filter(|_| call.path.starts_with("auth/"));
+    async fn serve_call(&self, mut call: Call) -> Result<Reply, Refusal> {
+        let (full_path, namespace) = (call.qualify(&call.path), call.namespace.clone());
+        let auth_namespace = namespace.clone().filter(|_| call.path.starts_with("auth/"));
         let refused = self.attach_acl(&mut call);
-        self.lead(&mut call);
+        self.qualify_path(&mut call);
         if call.path.starts_with("auth/") {
-            auth::spell_policies(self, &mut call);
+            auth::normalize_policy_names(self, &mut call);
         }
-        self.check_quotas(&call, asked, namespace.is_some()).await?;
-        if let Some(sent) = refused {
-            self.appeal(&sent, &mut call).boxed().await?;
+        self.check_quotas(&call, full_path, namespace.is_some()).await?;
+        if let Some(original) = refused {
+            self.authorize_on_leader(&original, &mut call).boxed().await?;
         }
-        if let Some(namespace) = &of_logins
-            && let Err(refusal) = self.check_named(&call, namespace).await
+        if let Some(namespace) = &auth_namespace
+            && let Err(refusal) = self.check_policy_names(&call, namespace).await
         {
-            return Err(self.on_record(&call, refusal).await);
+            return Err(self.audit_refusal(&call, refusal).await);
         }
         call.track_fields();
-        let answer = match self.route(&call).await {
-            Ok(answer) => answer,
-            Err(refusal) => return Err(self.on_record(&call, refusal).await),
+        let reply = match self.route(&call).await {
+            Ok(reply) => reply,
+            Err(refusal) => return Err(self.audit_refusal(&call, refusal).await),
         };
-        let answer = if let Some(namespace) = of_logins { namespaces::shown_in(&namespace, answer) } else { answer };
-        let warnings = fields::warnings(&call, &answer);
-        let answer = match call.wrap_ms {
-            Some(ttl_ms) => sys::wrapping::wrapped(self, &call, answer, ttl_ms).await?,
-            None => answer,
+        let reply = if let Some(namespace) = auth_namespace { namespaces::unqualify_policies(&namespace, reply) } else { reply };
+        let warnings = fields::warnings(&call, &reply);
+        let reply = match call.wrap_ms {
+            Some(ttl_ms) => sys::wrapping::wrap_response(self, &call, reply, ttl_ms).await?,
+            None => reply,
         };
-        Ok(fields::attach(&call, answer, warnings))
+        Ok(fields::attach(&call, reply, warnings))
     }
 
     /// A node that was unsealed a moment ago may not know yet that its cluster is founded, nor the first token.
-    async fn founded(&self) {
-        let until = Instant::now() + FOUNDING;
-        while !self.door.view().state.is_founded() && Instant::now() < until {
-            tokio::time::sleep(LOOK).await;
+    async fn await_bootstrap(&self) {
+        let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
+        while !self.services.view().state.is_initialized() && Instant::now() < deadline {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Each part is boxed: a request then takes the memory of its own part only, and the compiler looks at each part once.
-    async fn route(&self, call: &Call) -> Result<Answer, Refusal> {
+    async fn route(&self, call: &Call) -> Result<Reply, Refusal> {
         sys::wrapping::check_ttl(call)?;
         kv::check_scan(self, call)?;
-        if call.asks_for_help() {
-            return help::answer(self, call).boxed().await;
+        if call.is_help() {
+            return help::respond(self, call).boxed().await;
         }
         match call.path.split_once('/').unwrap_or((&call.path, "")) {
-            ("sys", rest) => sys::answer(self, call, rest).boxed().await,
-            ("auth", rest) => auth::answer(self, call, rest).boxed().await,
-            ("cubbyhole", rest) => cubbyhole::answer(self, call, rest).boxed().await,
+            ("sys", rest) => sys::route(self, call, rest).boxed().await,
+            ("auth", rest) => auth::route(self, call, rest).boxed().await,
+            ("cubbyhole", rest) => cubbyhole::route(self, call, rest).boxed().await,
             // Somebody may have secrets under that name.
-            ("database", rest) if self.mount_of(call, &call.path).is_none() => database::answer(self, call, rest).boxed().await,
-            ("identity", rest) if self.mount_of(call, &call.path).is_none() => identity::answer(self, call, rest).boxed().await,
-            _ => self.answer_mount(call).await,
+            ("database", rest) if self.mount_of(call, &call.path).is_none() => database::route(self, call, rest).boxed().await,
+            ("identity", rest) if self.mount_of(call, &call.path).is_none() => identity::route(self, call, rest).boxed().await,
+            _ => self.route_mount(call).await,
         }
     }
 
     /// Answers a request below a mount. Each engine knows its own paths.
-    async fn answer_mount(&self, call: &Call) -> Result<Answer, Refusal> {
-        let (mount, rest) = self.asked_mount(call).await?;
+    async fn route_mount(&self, call: &Call) -> Result<Reply, Refusal> {
+        let (mount, rest) = self.resolve_mount(call).await?;
         match mount.engine() {
             Some(DATABASE) => database::answer_mount(self, call, &mount, &rest).boxed().await,
-            Some(SSH) => ssh::answer(self, call, &mount, &rest).boxed().await,
-            Some(PKI) => pki::answer(self, call, &mount, &rest).boxed().await,
-            Some(_) => transit::answer(self, call, &mount, &rest).boxed().await,
-            None => kv::answer(self, call, &mount, &rest).boxed().await,
+            Some(SSH) => ssh::route(self, call, &mount, &rest).boxed().await,
+            Some(PKI) => pki::route(self, call, &mount, &rest).boxed().await,
+            Some(_) => transit::route(self, call, &mount, &rest).boxed().await,
+            None => kv::route(self, call, &mount, &rest).boxed().await,
         }
     }
 
     /// What this door asks of the node itself, in the name of whoever has the token.
-    fn asked_by<T>(&self, call: &Call, token: &str, message: T) -> request::Call<T> {
-        let (_, address) = call.introduction();
-        let credential = (!token.is_empty()).then(|| self.door.sealing.token_hash(token.trim()));
+    fn direct_call<T>(&self, call: &Call, token: &str, message: T) -> request::Call<T> {
+        let (_, address) = call.token_and_ip();
+        let credential = (!token.is_empty()).then(|| self.services.barrier.token_hash(token.trim()));
         let acl = call.acl().filter(|_| token == *call.token).cloned();
-        request::Call::by(Shown { credential, ..Shown::default() }, address, message).during(acl)
+        request::Call::on_behalf_of(TokenStatus { credential, ..TokenStatus::default() }, address, message)
+            .with_vault_request(acl)
     }
 
     /// Refuses whoever may not do this, before anything is done that leads to it. No environment is the system.
-    fn check_may(
+    fn authorize(
         &self,
         call: &Call,
         capability: &str,
@@ -240,97 +249,98 @@ impl Vault {
         path: &str,
     ) -> impl Future<Output = Result<(), Refusal>> + Send {
         async move {
-            self.check_any(call, environment, &[(capability, path)]).boxed().await?;
-            let asked = v1::TestPolicyRequest {
+            self.authorize_any(call, environment, &[(capability, path)]).boxed().await?;
+            let request = v1::TestPolicyRequest {
                 capability: capability.to_owned(),
                 environment: environment.to_owned(),
                 path: path.to_owned(),
                 ..Default::default()
             };
-            let answer = client!(call.asker(), policies_client::PoliciesClient).test(asked).await?.into_inner();
-            match answer.judgements.into_iter().find(|judgement| !judgement.allowed) {
+            let response = client!(call.requester(), policies_client::PoliciesClient).test(request).await?.into_inner();
+            match response.judgements.into_iter().find(|decision| !decision.allowed) {
                 None => Ok(()),
-                Some(denied) => Err(Refusal::denied(Denial::of_request(capability, denied.why))),
+                Some(denied) => Err(Refusal::denied(Denial::for_request(capability, denied.why))),
             }
         }
     }
 
     /// Refuses callers to whom policies deny all of these rights, each on its path. In Vault a policy denies paths, and the service that is asked
     /// may know the same thing by another path.
-    async fn check_not_denied(&self, call: &Call, environment: &str, rights: &[(&str, String)]) -> Result<(), Refusal> {
-        match rights.first() {
-            Some((right, path)) if self.is_denied(call, environment, rights) => {
-                self.check_may(call, right, environment, path).await
+    async fn check_not_denied(&self, call: &Call, environment: &str, permissions: &[(&str, String)]) -> Result<(), Refusal> {
+        match permissions.first() {
+            Some((capability, path)) if self.is_denied(call, environment, permissions) => {
+                self.authorize(call, capability, environment, path).await
             }
             _ => Ok(()),
         }
     }
 
-    fn is_denied(&self, call: &Call, environment: &str, rights: &[(&str, String)]) -> bool {
-        let ((credential, _), view) = (call.introduction(), self.door.view());
+    fn is_denied(&self, call: &Call, environment: &str, permissions: &[(&str, String)]) -> bool {
+        let ((credential, _), view) = (call.token_and_ip(), self.services.view());
         let token = credential.and_then(|hash| view.state.token(&hash));
-        token.zip(EnvironmentName::parse(environment).ok()).is_some_and(|(token, home)| {
-            let asking = call.asking(token, call.now);
-            let judge = |right: Capability, path: &str| view.state.judge(&asking, right, Some(&home), path);
-            let is_denied = |right: &str, path: &str| {
-                Capability::parse(right).is_ok_and(|right| matches!(judge(right, path), Verdict::Denied(_)))
+        token.zip(EnvironmentName::parse(environment).ok()).is_some_and(|(token, env)| {
+            let access = call.access(token, call.now);
+            let evaluate = |capability: Capability, path: &str| view.state.evaluate(&access, capability, Some(&env), path);
+            let is_denied = |capability: &str, path: &str| {
+                Capability::parse(capability).is_ok_and(|capability| matches!(evaluate(capability, path), Verdict::Denied(_)))
             };
-            rights.iter().all(|(right, path)| is_denied(right, path))
+            permissions.iter().all(|(capability, path)| is_denied(capability, path))
         })
     }
 
     /// As `check_not_denied`, for all that could be done at a path of a mount.
     async fn check_path(&self, call: &Call, mount: &Mount, rest: &str) -> Result<(), Refusal> {
-        let rights = legacy_policies::rights(mount, rest.trim_end_matches('/')).into_iter();
-        let rights = rights.flat_map(|(_, needed, path)| needed.split(',').map(move |right| (right, path.clone())));
-        self.check_not_denied(call, &mount.place.environment, &rights.collect::<Vec<_>>()).await
+        let permissions = legacy_policies::permissions(mount, rest.trim_end_matches('/')).into_iter();
+        let permissions =
+            permissions.flat_map(|(_, needed, path)| needed.split(',').map(move |capability| (capability, path.clone())));
+        self.check_not_denied(call, &mount.location.environment, &permissions.collect::<Vec<_>>()).await
     }
 
     /// Whether the caller could use this capability on something below a path, as far as this node knows. It says which service to ask, and
     /// never what is answered.
-    fn could(&self, call: &Call, capability: Capability, environment: &str, below: &str) -> bool {
-        let ((credential, address), view) = (call.introduction(), self.door.view());
-        let (now, home) = (view.state.stamp(), EnvironmentName::parse(environment));
-        let known = view.state.authenticate(credential.as_ref(), address, now).ok().zip(home.ok());
-        known.is_some_and(|(token, home)| {
-            view.state.authorize_under(&call.asking(token, now), capability, &home, below.to_owned()).is_ok()
+    fn is_allowed_under(&self, call: &Call, capability: Capability, environment: &str, prefix: &str) -> bool {
+        let ((credential, address), view) = (call.token_and_ip(), self.services.view());
+        let (now, env) = (view.state.stamp(), EnvironmentName::parse(environment));
+        let authenticated = view.state.authenticate(credential.as_ref(), address, now).ok().zip(env.ok());
+        authenticated.is_some_and(|(token, env)| {
+            view.state.authorize_under(&call.access(token, now), capability, &env, prefix.to_owned()).is_ok()
         })
     }
 
     /// Refuses a request until every node runs a release that can read its record.
-    fn check_entities(&self, what: &str) -> Result<(), Refusal> {
+    fn check_entities_level(&self, what: &str) -> Result<(), Refusal> {
         self.check_level(ENTITIES_LEVEL, what)
     }
 
     /// The same, for what needs this feature level.
     fn check_level(&self, needed: u32, what: &str) -> Result<(), Refusal> {
-        if self.door.view().state.members().level() >= needed {
+        if self.services.view().state.members().level() >= needed {
             return Ok(());
         }
-        Err(Refusal::bad(format!("{what} once every node of the cluster runs this release")).recorded())
+        Err(Refusal::invalid(format!("{what} once every node of the cluster runs this release")).recorded())
     }
 
     /// The policy that a client means by this name. Upper and lower case are the same in Vault, and not in Holdfast: a policy with
     /// capitals was written by other means.
-    fn spelt(&self, policy: &str) -> String {
-        let view = self.door.view();
-        let is_written = |name: PolicyName| view.state.policy(&name).is_some_and(|policy| !policy.is_empty());
-        if PolicyName::parse(policy).is_ok_and(is_written) { policy.to_owned() } else { policy.to_lowercase() }
+    fn resolve_policy_name(&self, policy: &str) -> String {
+        let view = self.services.view();
+        let exists = |name: PolicyName| view.state.policy(&name).is_some_and(|policy| !policy.is_empty());
+        if PolicyName::parse(policy).is_ok_and(exists) { policy.to_owned() } else { policy.to_lowercase() }
     }
 
     /// In Vault a policy may be named before it is written. One that allows nothing takes its place until then, where the caller may write it.
-    async fn await_policy(&self, call: &Call, name: &str) -> Result<(), Refusal> {
+    async fn ensure_policy(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         let Ok(name) = PolicyName::parse(name) else { return Ok(()) };
-        if self.door.view().state.policy(&name).is_some() {
+        if self.services.view().state.policy(&name).is_some() {
             return Ok(());
         }
-        if self.door.view().state.members().level() < CUBBYHOLE_LEVEL {
+        if self.services.view().state.members().level() < CUBBYHOLE_LEVEL {
             return Ok(());
         }
-        let request = self.asked_by(call, &call.token, v1::GetPolicyRequest { name: name.to_string() });
-        let (caller, asked) = self.door.receive_change(request, Operation::PolicyPut);
-        let made = self.door.submit(&caller, &asked, Ok(Command::AwaitPolicy { name })).await;
-        match made {
+        let request = self.direct_call(call, &call.token, v1::GetPolicyRequest { name: name.to_string() });
+        let (caller, message) = self.services.receive_change(request, Operation::PolicyPut);
+        let result = self.services.submit(&caller, &message, Ok(Command::AwaitPolicy { name })).await;
+        match result {
             // That there is none is for whoever wants to give it to hear.
             Err(refused) if refused.code() != Code::PermissionDenied => Err(refused.into()),
             _ => Ok(()),
@@ -338,51 +348,51 @@ impl Vault {
     }
 
     /// The caller's token. Afterwards the journal says that he was here.
-    fn recognize(&self, call: &Call) -> impl Future<Output = Result<v1::Token, Refusal>> + Send {
+    fn authenticate(&self, call: &Call) -> impl Future<Output = Result<v1::Token, Refusal>> + Send {
         async move {
             self.refuse_unauthenticated(call).boxed().await?;
-            if self.bare(call).is_some() {
+            if self.token_without_default(call).is_some() {
                 // This token may not look itself up. It may list environments, as every token, and that puts the caller on record.
-                client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
-                if let Some(token) = self.bare(call) {
+                client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+                if let Some(token) = self.token_without_default(call) {
                     return Ok(token);
                 }
             }
-            self.look_at_self(call).await
+            self.lookup_self(call).await
         }
     }
 
     /// The caller's token as this node knows it, if it was made without the default policy: such a token may not look itself up.
-    fn bare(&self, call: &Call) -> Option<v1::Token> {
-        let (credential, _) = call.introduction();
-        let view = self.door.view();
+    fn token_without_default(&self, call: &Call) -> Option<v1::Token> {
+        let (credential, _) = call.token_and_ip();
+        let view = self.services.view();
         let token = view.state.token(&credential?)?;
-        let note = view.state.identity().token_note(&token.accessor)?;
-        note.is_bare.then(|| convert::show_token(&view.state, token))
+        let attributes = view.state.identity().token_attributes(&token.accessor)?;
+        attributes.is_bare.then(|| convert::token_to_proto(&view.state, token))
     }
 
     /// The caller's token, which looks itself up. Where this is its last use and so its end, clients are shown when it would have ended.
-    async fn look_at_self(&self, call: &Call) -> Result<v1::Token, Refusal> {
-        let (credential, _) = call.introduction();
-        let view = self.door.view();
-        let end = credential.and_then(|hash| view.state.token(&hash)).map(|token| convert::show_end(token.expires));
-        let found = client!(call.asker(), tokens_client::TokensClient).lookup_self(v1::LookupSelfRequest {}).await;
+    async fn lookup_self(&self, call: &Call) -> Result<v1::Token, Refusal> {
+        let (credential, _) = call.token_and_ip();
+        let view = self.services.view();
+        let expires_ms = credential.and_then(|hash| view.state.token(&hash)).map(|token| convert::ms_or_zero(token.expires));
+        let found = client!(call.requester(), tokens_client::TokensClient).lookup_self(v1::LookupSelfRequest {}).await;
         let mut found = found?.into_inner();
         if found.uses_left == Some(0) {
-            found.expires_at_ms = end.unwrap_or(found.expires_at_ms);
+            found.expires_at_ms = expires_ms.unwrap_or(found.expires_at_ms);
         }
         Ok(found)
     }
 
     /// A namespace may stand before the path, too: `production/secret/data/db`.
-    fn find_namespace(&self, call: &mut Call) -> Result<(), Refusal> {
-        self.enter_nested(call);
+    fn resolve_namespace(&self, call: &mut Call) -> Result<(), Refusal> {
+        self.resolve_nested(call);
         // To strangers every name is that of an environment, or they would learn which there are.
         if let Some((first, rest)) = call.path.split_once('/')
             && call.namespace.is_none()
-            && self.is_open(rest)
-            && !ssh::is_open(self, &call.path)
-            && self.is_stranger(call)
+            && self.is_public(rest)
+            && !ssh::is_public(self, &call.path)
+            && self.is_unauthenticated(call)
         {
             (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
         }
@@ -401,7 +411,7 @@ impl Vault {
         }
         self.clean_path(call);
         match &call.namespace {
-            Some(name) if !self.is_open(&call.path) && !self.has_namespace(name) => {
+            Some(name) if !self.is_public(&call.path) && !self.has_namespace(name) => {
                 Err(Refusal::unsupported(format!("no handler for route: namespace {name:?} is not an environment")))
             }
             _ => Ok(()),
@@ -409,21 +419,21 @@ impl Vault {
     }
 
     /// Whether a path is answered without a token: a namespace makes no difference there.
-    fn is_open(&self, path: &str) -> bool {
-        let open = ["health", "seal-status", "init", "unseal", "leader", "wrapping/lookup", "wrapping/unwrap"];
-        self.is_for_strangers(path)
-            || path.strip_prefix("sys/").is_some_and(|path| open.contains(&path))
-            || path.strip_prefix("identity/").is_some_and(identity::is_open)
+    fn is_public(&self, path: &str) -> bool {
+        let public = ["health", "seal-status", "init", "unseal", "leader", "wrapping/lookup", "wrapping/unwrap"];
+        self.is_login_path(path)
+            || path.strip_prefix("sys/").is_some_and(|path| public.contains(&path))
+            || path.strip_prefix("identity/").is_some_and(identity::is_public)
     }
 
     /// Whether callers without a token use this path: to log in here, or to let somebody log in to a host by SSH.
-    fn is_for_strangers(&self, path: &str) -> bool {
-        auth::is_login(self, path) || ssh::is_open(self, path)
+    fn is_login_path(&self, path: &str) -> bool {
+        auth::is_login(self, path) || ssh::is_public(self, path)
     }
 
     /// Whether the caller has no valid token, as far as this node knows.
-    fn is_stranger(&self, call: &Call) -> bool {
-        let (credential, address) = call.introduction();
-        !self.door.knows(credential.as_ref(), address)
+    fn is_unauthenticated(&self, call: &Call) -> bool {
+        let (credential, address) = call.token_and_ip();
+        !self.services.is_valid_token(credential.as_ref(), address)
     }
 }

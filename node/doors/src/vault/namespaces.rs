@@ -2,24 +2,24 @@
 //! under paths and names that begin with that of the namespace. Whoever names the namespace leaves this out.
 
 use super::call::{Call, Verb};
-use super::mounts::SHELF;
+use super::mounts::MOUNT_KIND;
 use super::paths::to_holdfast;
-use super::reply::{Answer, Refusal};
-use super::sys::policies::{is_written, meant};
+use super::reply::{Refusal, Reply};
+use super::sys::policies::{is_written, resolve_policy};
 use super::{Vault, auth};
 use node_domain::folder::Folder;
 use node_domain::policy::PolicyView;
-use node_domain::policy::vault_settings::{FOLDER, OFF};
+use node_domain::policy::vault_settings::{FOLDER, UNMOUNTED};
 use node_domain::state::namespaces::environment_name;
 use serde_json::Value;
 
 /// Fields that name policies.
-const POLICIES: [&str; 3] = ["identity_policies", "policies", "token_policies"];
+const POLICY_FIELDS: [&str; 3] = ["identity_policies", "policies", "token_policies"];
 /// Policies that are the same everywhere.
-const EVERYWHERE: [&str; 2] = ["default", "root"];
+const CLUSTER_WIDE: [&str; 2] = ["default", "root"];
 
 /// The kind of entries for namespaces, by the name of their environment. Not every namespace has one.
-pub(super) const ENTRIES: &str = "namespaces";
+pub(super) const NAMESPACE_KIND: &str = "namespaces";
 /// Setting of a namespace: it was deleted. If its environment remains, that is hidden from Vault clients.
 pub(super) const DELETED: &str = "deleted";
 
@@ -31,13 +31,13 @@ impl Vault {
 
     pub(super) fn is_deleted_namespace(&self, environment: &str) -> bool {
         // The entry outlives `env delete`, and must not hide a native environment that reuses the name.
-        self.shelved(ENTRIES, environment).is_some_and(|entry| entry.contains_key(DELETED))
+        self.entry(NAMESPACE_KIND, environment).is_some_and(|entry| entry.contains_key(DELETED))
             && self.environment(environment).is_none_or(|found| found.namespace_path().is_some())
     }
 
     /// The path of the namespace of an environment, such as `team/app`.
     pub(super) fn namespace_path(&self, environment: &str) -> String {
-        self.door.view().state.namespace_path(environment).to_owned()
+        self.services.view().state.namespace_path(environment).to_owned()
     }
 
     /// The environment of the namespace at `path`, if that exists.
@@ -47,21 +47,21 @@ impl Vault {
 
     /// Gives a request the environment of a namespace whose path is not its name. That path may be in the header, before the request's
     /// path, or partly in each.
-    pub(super) fn enter_nested(&self, call: &mut Call) {
+    pub(super) fn resolve_nested(&self, call: &mut Call) {
         call.path = call.path.trim_start_matches('/').to_owned();
         let mut path = call.namespace.clone();
         if let Some(found) = path.as_deref().and_then(|path| self.namespace_at(path)) {
             call.namespace = Some(found);
         }
-        let whole = call.path.clone();
-        let mut rest = whole.as_str();
+        let full_path = call.path.clone();
+        let mut rest = full_path.as_str();
         while let Some((first, after)) = rest.split_once('/') {
-            let below = path.map_or_else(|| first.to_owned(), |path| format!("{path}/{first}"));
-            let Some(found) = self.namespace_at(&below) else { return };
-            if found != below {
+            let child = path.map_or_else(|| first.to_owned(), |path| format!("{path}/{first}"));
+            let Some(found) = self.namespace_at(&child) else { return };
+            if found != child {
                 (call.namespace, call.path) = (Some(found), after.to_owned());
             }
-            (path, rest) = (Some(below), after);
+            (path, rest) = (Some(child), after);
         }
     }
 
@@ -78,99 +78,103 @@ impl Vault {
         let Some((mount, rest)) = self.mount_of(call, &call.path).filter(|(mount, _)| mount.engine().is_none()) else {
             return false;
         };
-        let Some(home) = self.environment(&mount.place.environment) else { return false };
+        let Some(env) = self.environment(&mount.location.environment) else { return false };
         let rest = if mount.is_versioned { rest.split_once('/').map_or("", |(_, rest)| rest) } else { &rest };
-        let path = format!("{}{}", mount.place.folder, to_holdfast(rest.strip_suffix('/').unwrap_or(rest)));
-        let is_folder = || Folder::parse(&path).is_ok_and(|folder| home.under(&folder, "").next().is_some());
-        home.secrets.contains_key(path.as_str()) || is_folder()
+        let path = format!("{}{}", mount.location.folder, to_holdfast(rest.strip_suffix('/').unwrap_or(rest)));
+        let is_folder = || Folder::parse(&path).is_ok_and(|folder| env.under(&folder, "").next().is_some());
+        env.secrets.contains_key(path.as_str()) || is_folder()
     }
 
     /// Gives a request the whole path of what its namespace has of its own: then it needs no namespace.
-    pub(super) fn lead(&self, call: &mut Call) {
+    pub(super) fn qualify_path(&self, call: &mut Call) {
         let Some(namespace) = call.namespace.clone() else { return };
         // An entry without a folder is no mount.
         let is_mount = |path: &str| {
-            let above = self.shelf_above(&format!("{SHELF}/{namespace}"), path);
-            above.iter().any(|(_, about)| about.contains_key(FOLDER) && !about.contains_key(OFF))
+            let entries = self.entries_above(&format!("{MOUNT_KIND}/{namespace}"), path);
+            entries.iter().any(|(_, entry)| entry.contains_key(FOLDER) && !entry.contains_key(UNMOUNTED))
         };
-        let is_login = |path: &str| auth::is_of_namespace(self, &namespace, path);
-        let (path, is_writing) = (call.path.clone(), call.verb == Verb::Write);
-        let is_new = |path: &str| is_writing && !path.is_empty() && !path.ends_with("/tune");
+        let is_auth_mount = |path: &str| auth::is_in_namespace(self, &namespace, path);
+        let (path, is_write) = (call.path.clone(), call.verb == Verb::Write);
+        let is_new = |path: &str| is_write && !path.is_empty() && !path.ends_with("/tune");
         let parts: Vec<&str> = path.splitn(3, '/').collect();
-        let whole = match parts.as_slice() {
-            ["sys", "mounts", path] if path.strip_prefix("auth/").is_some_and(is_login) => {
+        let qualified = match parts.as_slice() {
+            ["sys", "mounts", path] if path.strip_prefix("auth/").is_some_and(is_auth_mount) => {
                 format!("sys/mounts/auth/{namespace}/{}", &path["auth/".len()..])
             }
             ["sys", "mounts", path] if is_mount(path) => format!("sys/mounts/{namespace}/{path}"),
-            ["sys", "auth", path] if is_login(path) || is_new(path) => format!("sys/auth/{namespace}/{path}"),
-            ["auth", "token", work] if work.starts_with("create") => return self.name_policies(call, &namespace, false),
-            ["auth", rest @ ..] if is_login(&rest.join("/")) => format!("auth/{namespace}/{}", rest.join("/")),
+            ["sys", "auth", path] if is_auth_mount(path) || is_new(path) => format!("sys/auth/{namespace}/{path}"),
+            ["auth", "token", operation] if operation.starts_with("create") => {
+                return self.qualify_policies(call, &namespace, false);
+            }
+            ["auth", rest @ ..] if is_auth_mount(&rest.join("/")) => format!("auth/{namespace}/{}", rest.join("/")),
             ["auth" | "cubbyhole" | "identity" | "sys", ..] => return,
             _ if is_mount(&path) => format!("{namespace}/{path}"),
             _ => return,
         };
-        (call.namespace, call.path) = (None, whole);
+        (call.namespace, call.path) = (None, qualified);
         if path.starts_with("auth/") {
-            self.name_policies(call, &namespace, true);
+            self.qualify_policies(call, &namespace, true);
         }
     }
 
     /// Gives policies of the namespace their whole names. Roles (`can_wait`) name only these, also before they are written.
-    fn name_policies(&self, call: &mut Call, namespace: &str, can_wait: bool) {
-        for field in POLICIES {
+    fn qualify_policies(&self, call: &mut Call, namespace: &str, is_role: bool) {
+        for field in POLICY_FIELDS {
             let Ok(Some(names)) = call.texts(field) else { continue };
-            let whole = |name: String| {
-                let whole = self.spelt(&format!("{namespace}/{name}"));
-                if EVERYWHERE.iter().any(|known| name.eq_ignore_ascii_case(known)) {
+            let qualified = |name: String| {
+                let qualified = self.resolve_policy_name(&format!("{namespace}/{name}"));
+                if CLUSTER_WIDE.iter().any(|known| name.eq_ignore_ascii_case(known)) {
                     name
-                } else if can_wait {
-                    whole
+                } else if is_role {
+                    qualified
                 } else {
-                    meant(self, whole, &self.spelt(&name))
+                    resolve_policy(self, qualified, &self.resolve_policy_name(&name))
                 }
             };
-            call.body.insert(field.to_owned(), names.into_iter().map(whole).collect::<Vec<_>>().into());
+            call.body.insert(field.to_owned(), names.into_iter().map(qualified).collect::<Vec<_>>().into());
         }
     }
 
     /// Refuses a role or user of a namespace by a policy that only the whole cluster has, if that denies something. It does not count there: the role
     /// would wait for one of the namespace, and be denied nothing.
-    pub(super) async fn check_named(&self, call: &Call, namespace: &str) -> Result<(), Refusal> {
+    pub(super) async fn check_policy_names(&self, call: &Call, namespace: &str) -> Result<(), Refusal> {
         // About a token, or a way to log in of the whole cluster: these do not wait.
         if call.namespace.is_some() {
             return Ok(());
         }
-        let start = format!("{namespace}/");
-        let named = POLICIES.into_iter().filter_map(|field| call.texts(field).ok().flatten()).flatten();
-        let awaited: Vec<String> = named.filter(|whole| whole.starts_with(&start) && !is_written(self, whole)).collect();
+        let prefix = format!("{namespace}/");
+        let names = POLICY_FIELDS.into_iter().filter_map(|field| call.texts(field).ok().flatten()).flatten();
+        let missing: Vec<String> =
+            names.filter(|qualified| qualified.starts_with(&prefix) && !is_written(self, qualified)).collect();
         // Whoever may not list the policies of the whole cluster does not learn of them.
-        if awaited.is_empty() || self.check_may(call, "policies", "", "").await.is_err() {
+        if missing.is_empty() || self.authorize(call, "policies", "", "").await.is_err() {
             return Ok(());
         }
-        let view = self.door.view();
-        let is_meant = |policy: &PolicyView<'_>| {
+        let view = self.services.view();
+        let is_shadowed = |policy: &PolicyView<'_>| {
             let name = policy.name().as_str();
-            policy.has_denials() && awaited.iter().any(|whole| whole[start.len()..].eq_ignore_ascii_case(name))
+            policy.has_denials() && missing.iter().any(|qualified| qualified[prefix.len()..].eq_ignore_ascii_case(name))
         };
-        let Some(policy) = view.state.policies().find(is_meant) else { return Ok(()) };
+        let Some(policy) = view.state.policies().find(is_shadowed) else { return Ok(()) };
         let why =
             "contains a denial and does not apply to logins in a namespace: first write a policy of that name in the namespace";
-        Err(Refusal::bad(format!("policy {:?} of the whole cluster {why}", policy.name().as_str())).recorded())
+        Err(Refusal::invalid(format!("policy {:?} of the whole cluster {why}", policy.name().as_str())).recorded())
     }
 }
 
 /// An answer about logins in a namespace: its policies have the names that they have there.
-pub(super) fn shown_in(namespace: &str, answer: Answer) -> Answer {
-    let Answer::Enveloped(mut envelope) = answer else { return answer };
-    let start = format!("{namespace}/");
+pub(super) fn unqualify_policies(namespace: &str, reply: Reply) -> Reply {
+    let Reply::Enveloped(mut envelope) = reply else { return reply };
+    let prefix = format!("{namespace}/");
     for part in [&mut envelope.data, &mut envelope.auth] {
-        let named = POLICIES.into_iter().filter_map(|field| part.get(field)?.as_array().cloned().map(|names| (field, names)));
-        for (field, names) in named.collect::<Vec<_>>() {
-            let short = |name: &Value| name.as_str().and_then(|name| name.strip_prefix(&start)).map(Value::from);
-            part[field] = names.iter().map(|name| short(name).unwrap_or_else(|| name.clone())).collect();
+        let lists =
+            POLICY_FIELDS.into_iter().filter_map(|field| part.get(field)?.as_array().cloned().map(|names| (field, names)));
+        for (field, names) in lists.collect::<Vec<_>>() {
+            let strip = |name: &Value| name.as_str().and_then(|name| name.strip_prefix(&prefix)).map(Value::from);
+            part[field] = names.iter().map(|name| strip(name).unwrap_or_else(|| name.clone())).collect();
         }
     }
-    Answer::Enveloped(envelope)
+    Reply::Enveloped(envelope)
 }
 
 #[cfg(test)]
@@ -182,7 +186,9 @@ mod tests {
     #[test]
     fn whoever_names_a_namespace_sees_the_names_that_policies_have_there() {
         let data = json!({ "token_policies": ["default", "staging/app", "other"], "policies": "none" });
-        let Answer::Enveloped(shown) = shown_in("staging", Envelope { data, ..Envelope::default() }.into()) else { panic!() };
+        let Reply::Enveloped(shown) = unqualify_policies("staging", Envelope { data, ..Envelope::default() }.into()) else {
+            panic!()
+        };
         assert_eq!(shown.data, json!({ "token_policies": ["default", "app", "other"], "policies": "none" }));
     }
 }

@@ -3,7 +3,7 @@
 use super::Vault;
 use super::call::{Call, Verb};
 use super::mounts::{DATABASE, PKI, SSH};
-use super::settings_store::HOME;
+use super::settings_store::VAULT_ENV;
 use node_domain::operation::Operation::{self, *};
 use node_domain::redaction::vault_path_or_placeholder;
 
@@ -19,7 +19,7 @@ const fn setting(put: Operation, delete: Operation) -> ByVerb {
     [SecretRead, SecretList, put, delete]
 }
 
-const OF_SYSTEM: Table = &[
+const SYS_TABLE: Table = &[
     ("audit/", setting(AuditDevicePut, AuditDeviceDelete)),
     ("auth/", setting(AuthMethodPut, AuthMethodDelete)),
     ("capabilities", [PolicyTest; 4]),
@@ -52,7 +52,7 @@ const OF_SYSTEM: Table = &[
     ("", SECRETS),
 ];
 
-const OF_TOKENS: Table = &[
+const TOKEN_TABLE: Table = &[
     ("create", [TokenCreate; 4]),
     ("lookup-self", [TokenLookupSelf; 4]),
     ("lookup", [TokenLookup; 4]),
@@ -62,7 +62,7 @@ const OF_TOKENS: Table = &[
     ("", [TokenList; 4]),
 ];
 
-const OF_IDENTITY: Table = &[
+const IDENTITY_TABLE: Table = &[
     ("group", [GroupRead, GroupRead, GroupPut, GroupDelete]),
     ("lookup/group", [GroupRead; 4]),
     ("lookup", [EntityRead; 4]),
@@ -73,7 +73,7 @@ const OF_IDENTITY: Table = &[
     ("", [EntityRead, EntityRead, EntityPut, EntityDelete]),
 ];
 
-const OF_DATABASE: Table = &[
+const DATABASE_TABLE: Table = &[
     ("config", [ConnectionList, ConnectionList, ConnectionPut, ConnectionDelete]),
     ("creds", [CredsCreate; 4]),
     ("roles", [CredsRoleList, CredsRoleList, CredsRolePut, CredsRoleDelete]),
@@ -82,7 +82,7 @@ const OF_DATABASE: Table = &[
     ("", SECRETS),
 ];
 
-const OF_SSH: Table = &[
+const SSH_TABLE: Table = &[
     ("config", [SshAuthorityRead, SshAuthorityRead, SshAuthorityPut, SshAuthorityDelete]),
     ("creds", [SshPasswordCreate; 4]),
     ("issue", [SshSign; 4]),
@@ -91,7 +91,7 @@ const OF_SSH: Table = &[
     ("", [SshRoleRead, SshRoleList, SshRolePut, SshRoleDelete]),
 ];
 
-const OF_PKI: Table = &[
+const PKI_TABLE: Table = &[
     ("intermediate/generate", [PkiCreate; 4]),
     ("issue/", [PkiIssue; 4]),
     ("revoke", [PkiRevoke; 4]),
@@ -103,7 +103,7 @@ const OF_PKI: Table = &[
     ("", [PkiRead, PkiList, PkiConfigure, PkiDelete]),
 ];
 
-const OF_TRANSIT: Table = &[
+const TRANSIT_TABLE: Table = &[
     ("backup", [TransitBackup; 4]),
     ("datakey", [TransitDataKey; 4]),
     ("decrypt", [TransitDecrypt; 4]),
@@ -117,7 +117,7 @@ const OF_TRANSIT: Table = &[
     ("", [TransitRead, TransitList, TransitConfigure, TransitDelete]),
 ];
 
-const OF_VERSIONED: Table = &[
+const KV_V2_TABLE: Table = &[
     ("config", setting(MountPut, MountPut)),
     ("delete/", [SecretDelete; 4]),
     ("destroy/", [SecretDestroy; 4]),
@@ -127,7 +127,7 @@ const OF_VERSIONED: Table = &[
 ];
 
 /// What a record says of a request.
-pub(super) struct Asked {
+pub(super) struct RequestSummary {
     pub(super) operation: Operation,
     pub(super) environment: String,
     /// The path of the request, unless a more exact subject is known.
@@ -136,26 +136,26 @@ pub(super) struct Asked {
     pub(super) request: String,
 }
 
-impl Asked {
-    pub(super) fn by(vault: &Vault, call: &Call) -> Asked {
+impl RequestSummary {
+    pub(super) fn new(vault: &Vault, call: &Call) -> RequestSummary {
         let (first, rest) = call.path.split_once('/').unwrap_or((&call.path, ""));
         let (operations, environment) = match (first, vault.mount_of(call, &call.path)) {
-            ("sys", _) => (find(OF_SYSTEM, rest), None),
-            ("auth", _) => (of_login(vault, rest), None),
+            ("sys", _) => (find(SYS_TABLE, rest), None),
+            ("auth", _) => (auth_operations(vault, rest), None),
             ("cubbyhole", _) => ([CubbyholeRead, CubbyholeList, CubbyholeWrite, CubbyholeDelete], None),
             (_, Some((mount, rest))) => {
                 let table = match mount.engine() {
-                    None if mount.is_versioned => OF_VERSIONED,
+                    None if mount.is_versioned => KV_V2_TABLE,
                     None => &[],
-                    Some(DATABASE) => OF_DATABASE,
-                    Some(SSH) => OF_SSH,
-                    Some(PKI) => OF_PKI,
-                    Some(_) => OF_TRANSIT,
+                    Some(DATABASE) => DATABASE_TABLE,
+                    Some(SSH) => SSH_TABLE,
+                    Some(PKI) => PKI_TABLE,
+                    Some(_) => TRANSIT_TABLE,
                 };
-                (find(table, &rest), Some(mount.place.environment))
+                (find(table, &rest), Some(mount.location.environment))
             }
-            ("database", None) => (find(OF_DATABASE, rest), vault.environment_of(call)),
-            ("identity", None) => (find(OF_IDENTITY, rest), None),
+            ("database", None) => (find(DATABASE_TABLE, rest), vault.environment_of(call)),
+            ("identity", None) => (find(IDENTITY_TABLE, rest), None),
             _ => (SECRETS, None),
         };
         let (column, verb) = match call.verb {
@@ -165,43 +165,43 @@ impl Asked {
             Verb::Patch => (2, "patch"),
             Verb::Delete => (3, "delete"),
         };
-        let environment =
-            environment.unwrap_or_else(|| if SECRETS.contains(&operations[column]) { HOME.to_owned() } else { String::new() });
-        let subject = call.whole(vault_path_or_placeholder(without_credential(&call.path)));
-        Asked { operation: operations[column], environment, request: format!("Vault API: {verb} {subject}"), subject }
+        let environment = environment
+            .unwrap_or_else(|| if SECRETS.contains(&operations[column]) { VAULT_ENV.to_owned() } else { String::new() });
+        let subject = call.qualify(vault_path_or_placeholder(without_credential(&call.path)));
+        RequestSummary { operation: operations[column], environment, request: format!("Vault API: {verb} {subject}"), subject }
     }
 }
 
-impl node_services::request::Asked for Asked {
+impl node_services::request::RequestScope for RequestSummary {
     fn environment(&self) -> &str {
         &self.environment
     }
 
     fn quotable_subject(&self, _operation: Operation) -> String {
-        node_domain::limits::cut(vault_path_or_placeholder(&self.subject).to_owned(), node_domain::limits::PATH_BYTES_MAX)
+        node_domain::limits::truncate(vault_path_or_placeholder(&self.subject).to_owned(), node_domain::limits::PATH_BYTES_MAX)
     }
 }
 
 fn find(table: Table, path: &str) -> ByVerb {
-    table.iter().find(|(start, _)| path.starts_with(start)).map_or(SECRETS, |(_, operations)| *operations)
+    table.iter().find(|(prefix, _)| path.starts_with(prefix)).map_or(SECRETS, |(_, operations)| *operations)
 }
 
-fn of_login(vault: &Vault, rest: &str) -> ByVerb {
-    let logins = vault.logins_above(rest);
-    let mounts = logins
+fn auth_operations(vault: &Vault, rest: &str) -> ByVerb {
+    let auth_mounts = vault.auth_mounts_above(rest);
+    let mounts = auth_mounts
         .iter()
-        .filter_map(|(path, about)| Some((rest.strip_prefix(path.as_str())?.strip_prefix('/')?, about.get("type")?)));
-    match mounts.min_by_key(|(below, _)| below.len()).map(|(below, kind)| (kind.as_str(), below)) {
-        Some(("token", below)) => find(OF_TOKENS, below),
-        Some(("approle", below)) if below.ends_with("/destroy") => [MachineRevokeSecretId; 4],
-        Some(("approle", below)) if below.ends_with("/lookup") => [MachineSecretIds; 4],
-        Some(("approle", below)) if below.ends_with("secret-id") => {
+        .filter_map(|(path, entry)| Some((rest.strip_prefix(path.as_str())?.strip_prefix('/')?, entry.get("type")?)));
+    match mounts.min_by_key(|(subpath, _)| subpath.len()).map(|(subpath, kind)| (kind.as_str(), subpath)) {
+        Some(("token", subpath)) => find(TOKEN_TABLE, subpath),
+        Some(("approle", subpath)) if subpath.ends_with("/destroy") => [MachineRevokeSecretId; 4],
+        Some(("approle", subpath)) if subpath.ends_with("/lookup") => [MachineSecretIds; 4],
+        Some(("approle", subpath)) if subpath.ends_with("secret-id") => {
             [MachineSecretIds, MachineSecretIds, MachineSecretId, MachineRevokeSecretId]
         }
-        Some(("approle", below)) if below.matches('/').count() > 1 => [MachineList, MachineList, MachineGrant, MachineGrant],
+        Some(("approle", subpath)) if subpath.matches('/').count() > 1 => [MachineList, MachineList, MachineGrant, MachineGrant],
         Some(("approle", _)) => [MachineList, MachineList, MachineCreate, MachineDelete],
-        Some(("userpass", below)) if below.ends_with("/password") => [UserPassword; 4],
-        Some(("userpass", below)) if below.ends_with("/policies") => [UserGrant; 4],
+        Some(("userpass", subpath)) if subpath.ends_with("/password") => [UserPassword; 4],
+        Some(("userpass", subpath)) if subpath.ends_with("/policies") => [UserGrant; 4],
         Some(("userpass", _)) => [UserRead, UserList, UserCreate, UserDelete],
         Some(("cert", _)) => [CertRoleList, CertRoleList, CertRolePut, CertRoleDelete],
         _ => [IssuerList, IssuerList, IssuerPut, IssuerDelete],
@@ -212,6 +212,6 @@ fn of_login(vault: &Vault, rest: &str) -> ByVerb {
 pub(super) fn without_credential(path: &str) -> &str {
     let takes_token = ["lookup", "renew", "revoke"]
         .iter()
-        .any(|work| path.strip_prefix("auth/token/").is_some_and(|rest| rest.starts_with(work)));
+        .any(|operation| path.strip_prefix("auth/token/").is_some_and(|rest| rest.starts_with(operation)));
     path.match_indices('/').nth(2).filter(|_| takes_token).map_or(path, |(end, _)| &path[..end])
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-pub(super) use node_domain::vault_paths::{folder_to_holdfast, name_at, to_holdfast, to_vault};
+pub(super) use node_domain::vault_paths::{folder_to_holdfast, to_holdfast, to_vault, to_vault_strict};
 
 /// What stands in a folder of these paths, each name once.
 pub(super) fn entries<'a>(paths: impl Iterator<Item = &'a str>, folder: &str) -> Vec<String> {

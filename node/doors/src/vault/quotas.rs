@@ -3,10 +3,10 @@
 
 use super::call::Call;
 use super::reply::Refusal;
-use super::settings_store::{Entry, HOME, all_of, entry, mark, one_of};
+use super::settings_store::{Entry, VAULT_ENV, encode_flag, entry, read_entries, read_entry};
 use super::{Vault, auth};
 use node_core::network::{Network, network};
-use node_core::unauthenticated::rate_limit::{Buckets, Measure};
+use node_core::unauthenticated::rate_limit::{Buckets, Rate};
 use node_domain::prefix_map::PrefixMap;
 use node_domain::state::Environment;
 use parking_lot::{Mutex, RwLock};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The kind of entries for quotas.
-pub(super) const SHELF: &str = "quotas/rate-limit";
+pub(super) const QUOTA_KIND: &str = "quotas/rate-limit";
 /// The kind and the name of the entry with settings for all quotas.
 pub(super) const SETTINGS: (&str, &str) = ("quotas", "config");
 
@@ -51,60 +51,60 @@ pub(super) struct Quota {
 }
 
 impl Quota {
-    pub(super) fn kept(&self) -> Entry {
+    pub(super) fn to_entry(&self) -> Entry {
         entry([
             ("path", self.path.clone()),
             ("role", self.role.clone()),
             ("rate", self.rate.to_string()),
             ("interval_ms", self.interval_ms.to_string()),
             ("block_ms", self.block_ms.to_string()),
-            ("inheritable", mark(self.is_inherited)),
+            ("inheritable", encode_flag(self.is_inherited)),
         ])
     }
 
-    pub(super) fn of(kept: &Entry) -> Option<Quota> {
-        let text = |name: &str| kept.get(name).cloned().unwrap_or_default();
+    pub(super) fn from_entry(stored: &Entry) -> Option<Quota> {
+        let text = |name: &str| stored.get(name).cloned().unwrap_or_default();
         Some(Quota {
             path: text("path"),
             role: text("role"),
             rate: text("rate").parse().ok().filter(|rate: &f64| rate.is_finite() && *rate > 0.0)?,
             interval_ms: text("interval_ms").parse().ok().filter(|ms| *ms > 0)?,
             block_ms: text("block_ms").parse().unwrap_or(0),
-            is_inherited: kept.contains_key("inheritable"),
+            is_inherited: stored.contains_key("inheritable"),
         })
     }
 
     /// How specific the quota is for a request; `None` where it is not about it. A role counts more than a long path, and that
     /// more than an exact one.
-    fn closeness(&self, asked: &Asked) -> Option<(bool, usize, bool)> {
-        let is_about = match &asked.login {
-            _ if self.path.is_empty() => self.is_inherited || !asked.is_in_namespace,
+    fn specificity(&self, request: &QuotaRequest) -> Option<(bool, usize, bool)> {
+        let is_match = match &request.login {
+            _ if self.path.is_empty() => self.is_inherited || !request.is_in_namespace,
             // Directories take another case for the same name, and spaces around it.
             Some((mount, role)) if !self.role.is_empty() => {
                 *mount == self.path && role.trim().to_lowercase() == self.role.trim().to_lowercase()
             }
-            _ => self.role.is_empty() && asked.everywhere.iter().chain([&asked.path]).any(|path| covers(&self.path, path)),
+            _ => self.role.is_empty() && request.global_path.iter().chain([&request.path]).any(|path| covers(&self.path, path)),
         };
-        let named = self.path.trim_end_matches('*');
-        is_about.then_some((!self.role.is_empty(), named.len(), named == self.path))
+        let stem = self.path.trim_end_matches('*');
+        is_match.then_some((!self.role.is_empty(), stem.len(), stem == self.path))
     }
 }
 
 /// Whether a pattern is about a path.
 fn covers(pattern: &str, path: &str) -> bool {
     match pattern.strip_suffix('*') {
-        Some(start) => path.starts_with(start),
+        Some(prefix) => path.starts_with(prefix),
         None if pattern.ends_with('/') => format!("{path}/").starts_with(pattern),
         None => path == pattern,
     }
 }
 
 /// What quotas see of a request.
-struct Asked {
+struct QuotaRequest {
     /// With the namespace before it.
     path: String,
     /// The path without the namespace, if it leads to the same in all of them. So nobody avoids a quota by naming a namespace.
-    everywhere: Option<String>,
+    global_path: Option<String>,
     is_in_namespace: bool,
     /// The mount and role of somebody who logs in, where there are quotas for roles.
     login: Option<(String, String)>,
@@ -134,12 +134,15 @@ pub(super) struct Quotas {
 }
 
 impl Quotas {
-    fn of(home: &Environment) -> Quotas {
-        let all = all_of(home, SHELF).into_iter().filter_map(|(name, kept)| Some((name, Quota::of(&kept)?))).collect();
-        let kept = one_of(home, SETTINGS.0, SETTINGS.1).unwrap_or_default();
-        let exempt = kept.get("exempt").and_then(|json| serde_json::from_str(json).ok());
+    fn load(env: &Environment) -> Quotas {
+        let all = read_entries(env, QUOTA_KIND)
+            .into_iter()
+            .filter_map(|(name, stored)| Some((name, Quota::from_entry(&stored)?)))
+            .collect();
+        let stored = read_entry(env, SETTINGS.0, SETTINGS.1).unwrap_or_default();
+        let exempt = stored.get("exempt").and_then(|json| serde_json::from_str(json).ok());
         let exempt = exempt.unwrap_or_else(|| Settings::default().exempt);
-        Quotas::new(all, Settings { is_recorded: kept.contains_key("recorded"), exempt })
+        Quotas::new(all, Settings { is_recorded: stored.contains_key("recorded"), exempt })
     }
 
     fn new(all: Vec<(String, Quota)>, settings: Settings) -> Quotas {
@@ -148,66 +151,66 @@ impl Quotas {
     }
 
     /// The most specific quota for a request; of equal ones, the last by name.
-    fn closest(&self, asked: &Asked) -> Option<&(String, Quota)> {
-        let paths = asked.everywhere.iter().chain([&asked.path]).chain(asked.login.as_ref().map(|(mount, _)| mount));
+    fn best_match(&self, request: &QuotaRequest) -> Option<&(String, Quota)> {
+        let paths = request.global_path.iter().chain([&request.path]).chain(request.login.as_ref().map(|(mount, _)| mount));
         let candidates = paths.flat_map(|path| self.by_path.matching(path));
-        let (_, at) = candidates.filter_map(|at| Some((self.all[*at].1.closeness(asked)?, *at))).max()?;
+        let (_, at) = candidates.filter_map(|at| Some((self.all[*at].1.specificity(request)?, *at))).max()?;
         self.all.get(at)
     }
 }
 
 /// The quotas as they were parsed last, with the environment that says them. They are parsed again only after one has changed.
 #[derive(Default)]
-pub(super) struct Parsed(RwLock<Option<(Environment, Arc<Quotas>)>>);
+pub(super) struct QuotaCache(RwLock<Option<(Environment, Arc<Quotas>)>>);
 
-impl Parsed {
-    fn of(&self, home: &Environment) -> Arc<Quotas> {
-        let known = self.0.read().clone();
-        let is_quota = |path: &str| path.starts_with(SHELF) || path.starts_with(SETTINGS.0);
-        let fresh = match known {
-            Some((known, quotas)) if known.secrets.ptr_eq(&home.secrets) => return quotas,
+impl QuotaCache {
+    fn current(&self, env: &Environment) -> Arc<Quotas> {
+        let cached = self.0.read().clone();
+        let is_quota = |path: &str| path.starts_with(QUOTA_KIND) || path.starts_with(SETTINGS.0);
+        let fresh = match cached {
+            Some((cached, quotas)) if cached.secrets.ptr_eq(&env.secrets) => return quotas,
             // The secrets of all mounts are in the same environment.
-            Some((known, quotas)) if !home.changed_since(&known).any(|entry| is_quota(entry.path.as_str())) => quotas,
-            _ => Arc::new(Quotas::of(home)),
+            Some((cached, quotas)) if !env.changed_since(&cached).any(|entry| is_quota(entry.path.as_str())) => quotas,
+            _ => Arc::new(Quotas::load(env)),
         };
-        *self.0.write() = Some((home.clone(), fresh.clone()));
+        *self.0.write() = Some((env.clone(), fresh.clone()));
         fresh
     }
 }
 
 /// What each address has left of one quota.
 struct Counter {
-    of: Quota,
-    left: Buckets<Network>,
+    quota: Quota,
+    buckets: Buckets<Network>,
     blocked: HashMap<Network, Instant>,
 }
 
 impl Counter {
-    fn new(of: Quota) -> Counter {
-        let seconds = Duration::from_millis(of.interval_ms).as_secs_f64();
-        let measure = Measure { most: of.rate.round().max(1.0), per_second: of.rate / seconds };
-        Counter { of, left: Buckets::new(measure, ADDRESSES_MAX), blocked: HashMap::new() }
+    fn new(quota: Quota) -> Counter {
+        let seconds = Duration::from_millis(quota.interval_ms).as_secs_f64();
+        let limit = Rate { burst: quota.rate.round().max(1.0), per_second: quota.rate / seconds };
+        Counter { quota, buckets: Buckets::new(limit, ADDRESSES_MAX), blocked: HashMap::new() }
     }
 
     /// Counts one request.
     ///
     /// # Errors
     /// How long until there may be another.
-    fn take(&mut self, from: Network, now: Instant) -> Result<(), Duration> {
-        if let Some(until) = self.blocked.get(&from).filter(|until| **until > now) {
+    fn take(&mut self, source: Network, now: Instant) -> Result<(), Duration> {
+        if let Some(until) = self.blocked.get(&source).filter(|until| **until > now) {
             return Err(*until - now);
         }
-        let Err(wait) = self.left.take(&from, 1.0, now) else { return Ok(()) };
-        if self.of.block_ms == 0 {
+        let Err(wait) = self.buckets.take(&source, 1.0, now) else { return Ok(()) };
+        if self.quota.block_ms == 0 {
             return Err(wait);
         }
         if self.blocked.len() >= ADDRESSES_MAX {
             self.blocked.retain(|_, until| *until > now);
         }
-        let block = Duration::from_millis(self.of.block_ms);
+        let block = Duration::from_millis(self.quota.block_ms);
         // With too many blocked addresses this one is not blocked: it only waits for its share.
         if let Some(until) = now.checked_add(block).filter(|_| self.blocked.len() < ADDRESSES_MAX) {
-            self.blocked.insert(from, until);
+            self.blocked.insert(source, until);
         }
         Err(block)
     }
@@ -219,23 +222,23 @@ pub(super) struct Counters(Mutex<HashMap<String, Counter>>);
 
 impl Counters {
     /// Counts a request for the quota that names it most closely.
-    fn take(&self, quotas: &Quotas, asked: &Asked, from: Network, now: Instant) -> Result<(), Duration> {
-        let Some((name, quota)) = quotas.closest(asked) else { return Ok(()) };
+    fn take(&self, quotas: &Quotas, request: &QuotaRequest, source: Network, now: Instant) -> Result<(), Duration> {
+        let Some((name, quota)) = quotas.best_match(request) else { return Ok(()) };
         let (all, mut counters) = (&quotas.all, self.0.lock());
         if counters.len() > all.len() {
             counters.retain(|name, _| all.iter().any(|(known, _)| known == name));
         }
         let counter = counters.entry(name.clone()).or_insert_with(|| Counter::new(quota.clone()));
-        if counter.of != *quota {
+        if counter.quota != *quota {
             *counter = Counter::new(quota.clone());
         }
-        counter.take(from, now)
+        counter.take(source, now)
     }
 }
 
 impl Vault {
     pub(super) fn quotas(&self) -> Arc<Quotas> {
-        self.environment(HOME).map(|home| self.parsed_quotas.of(&home)).unwrap_or_default()
+        self.environment(VAULT_ENV).map(|env| self.parsed_quotas.current(&env)).unwrap_or_default()
     }
 
     /// Refuses a request of an address that has sent too many. `path` is the one that it had, with the namespace before it.
@@ -245,21 +248,21 @@ impl Vault {
         if all.is_empty() {
             return Ok(());
         }
-        let everywhere = self.is_open(&call.path).then(|| call.path.clone());
-        if settings.exempt.iter().any(|pattern| covers(pattern, everywhere.as_ref().unwrap_or(&path))) {
+        let global_path = self.is_public(&call.path).then(|| call.path.clone());
+        if settings.exempt.iter().any(|pattern| covers(pattern, global_path.as_ref().unwrap_or(&path))) {
             return Ok(());
         }
-        let login = if quotas.has_roles { auth::login_of(self, call) } else { None };
-        let is_in_namespace = is_in_namespace && everywhere.is_none();
-        let asked = Asked { path, everywhere, is_in_namespace, login };
-        let (_, address) = call.introduction();
-        let Err(wait) = self.counters.take(&quotas, &asked, address.map(network), Instant::now()) else { return Ok(()) };
+        let login = if quotas.has_roles { auth::login_mount_and_role(self, call) } else { None };
+        let is_in_namespace = is_in_namespace && global_path.is_none();
+        let request = QuotaRequest { path, global_path, is_in_namespace, login };
+        let (_, address) = call.token_and_ip();
+        let Err(wait) = self.counters.take(&quotas, &request, address.map(network), Instant::now()) else { return Ok(()) };
         metrics::counter!("holdfast_throttled_total").increment(1);
         if settings.is_recorded {
             // This is for the record. Even a caller without a valid token is told about the quota.
             self.record_quota(call).await;
         }
-        Err(Refusal::throttled(format!("request path {:?}: rate limit quota exceeded", asked.path), wait))
+        Err(Refusal::throttled(format!("request path {:?}: rate limit quota exceeded", request.path), wait))
     }
 }
 
@@ -267,53 +270,53 @@ impl Vault {
 mod tests {
     use super::*;
     use axum::body::Bytes;
-    use node_core::testing::unasked;
+    use node_core::testing::system_decision;
     use node_domain::event::Cause;
     use node_domain::ids::{EnvironmentName, PrincipalName, SecretId, SecretPath, Stamp};
     use node_domain::sealed::{Payload, Sealed};
-    use node_domain::secret::AboutChange;
+    use node_domain::secret::MetadataPatch;
     use node_domain::{Decision, Event, State};
     use std::net::IpAddr;
 
     /// The environment that keeps this quota.
     fn home(quota: &Quota) -> Environment {
-        let (name, mut state) = (EnvironmentName::parse(HOME).unwrap(), State::empty([1; 16]));
+        let (name, mut state) = (EnvironmentName::parse(VAULT_ENV).unwrap(), State::empty([1; 16]));
         let made = Event::environment_created(name.clone(), [1; 16], String::new(), Bytes::new());
-        state.apply(&unasked(Stamp(1), made)).unwrap();
+        state.apply(&system_decision(Stamp(1), made)).unwrap();
         let payload = Payload { wrapped_key: Bytes::new(), ciphertext: Bytes::new() };
         let added = Event::SecretVersionAdded {
             environment: name.clone(),
-            path: SecretPath::parse(&format!("{SHELF}/all")).unwrap(),
+            path: SecretPath::parse(&format!("{QUOTA_KIND}/all")).unwrap(),
             secret: SecretId(1),
             version: 1,
             sealed: Sealed::new(1, [1; 16], 0, false, payload),
             expires: None,
             oldest_kept: 1,
-            about: AboutChange { custom: Some(quota.kept()), ..AboutChange::default() },
+            about: MetadataPatch { custom: Some(quota.to_entry()), ..MetadataPatch::default() },
             cause: Cause::Put,
         };
         let actor = PrincipalName::parse("ana").ok();
-        state.apply(&Decision { actor, ..unasked(Stamp(2), added) }).unwrap();
+        state.apply(&Decision { actor, ..system_decision(Stamp(2), added) }).unwrap();
         state.environment(&name).unwrap().clone()
     }
 
     #[test]
     fn quotas_are_parsed_again_only_when_something_changes_beside_them() {
         let (slow, fast) = (quota("", "", 1.0), quota("", "", 9.0));
-        let (parsed, before, after) = (Parsed::default(), home(&slow), home(&fast));
-        let first = parsed.of(&before);
+        let (parsed, before, after) = (QuotaCache::default(), home(&slow), home(&fast));
+        let first = parsed.current(&before);
         assert_eq!(first.all, [("all".to_owned(), slow)]);
-        assert!(Arc::ptr_eq(&first, &parsed.of(&before.clone())), "nothing has changed");
-        assert_eq!(parsed.of(&after).all, [("all".to_owned(), fast)]);
+        assert!(Arc::ptr_eq(&first, &parsed.current(&before.clone())), "nothing has changed");
+        assert_eq!(parsed.current(&after).all, [("all".to_owned(), fast)]);
     }
 
     fn quota(path: &str, role: &str, rate: f64) -> Quota {
         Quota { path: path.into(), role: role.into(), rate, interval_ms: 1000, block_ms: 0, is_inherited: path.is_empty() }
     }
 
-    fn asked(path: &str, login: Option<(&str, &str)>) -> Asked {
+    fn asked(path: &str, login: Option<(&str, &str)>) -> QuotaRequest {
         let login = login.map(|(mount, role)| (mount.to_owned(), role.to_owned()));
-        Asked { path: path.to_owned(), everywhere: None, is_in_namespace: false, login }
+        QuotaRequest { path: path.to_owned(), global_path: None, is_in_namespace: false, login }
     }
 
     #[test]
@@ -345,8 +348,9 @@ mod tests {
 
     #[test]
     fn a_namespace_leads_around_no_quota_for_what_is_the_same_in_all() {
-        let login = Asked { everywhere: Some("auth/userpass/login/ana".into()), ..asked("x/auth/userpass/login/ana", None) };
-        let is_counted = |path: &str| quota(path, "", 1.0).closeness(&login).is_some();
+        let login =
+            QuotaRequest { global_path: Some("auth/userpass/login/ana".into()), ..asked("x/auth/userpass/login/ana", None) };
+        let is_counted = |path: &str| quota(path, "", 1.0).specificity(&login).is_some();
         assert!(is_counted("auth/userpass/") && is_counted("x/auth/") && !is_counted("y/auth/") && !is_counted("auth/approle/"));
     }
 
@@ -372,7 +376,7 @@ mod tests {
     #[test]
     fn a_quota_is_kept_as_it_is() {
         let quota = Quota { block_ms: 5, ..quota("secret/", "", 16.7) };
-        assert_eq!(Quota::of(&quota.kept()), Some(quota));
-        assert_eq!(Quota::of(&entry([("rate", "0".into()), ("interval_ms", "1000".into())])), None);
+        assert_eq!(Quota::from_entry(&quota.to_entry()), Some(quota));
+        assert_eq!(Quota::from_entry(&entry([("rate", "0".into()), ("interval_ms", "1000".into())])), None);
     }
 }

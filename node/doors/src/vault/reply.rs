@@ -1,7 +1,7 @@
 //! Answers and refusals in Vault's form.
 
-use super::times::moment_ms;
-use crate::http::body::ANSWER_BYTES_USUAL;
+use super::times::rfc3339_ms;
+use crate::http::body::RESPONSE_CAPACITY;
 use axum::body::{Body, Bytes};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderName, HeaderValue, StatusCode};
@@ -18,13 +18,13 @@ const HEADERS: [(HeaderName, HeaderValue); 2] =
     [(CONTENT_TYPE, HeaderValue::from_static("application/json")), (CACHE_CONTROL, HeaderValue::from_static("no-store"))];
 
 /// What a request led to.
-pub(super) enum Answer {
+pub(super) enum Reply {
     /// It is done; there is nothing to say.
-    Nothing,
+    NoContent,
     /// What most requests are answered with.
     Enveloped(Box<Envelope>),
     /// JSON without an envelope.
-    Bare(StatusCode, Value),
+    Json(StatusCode, Value),
     /// An answer as it was wrapped once.
     Unwrapped(Bytes),
     /// A file.
@@ -32,7 +32,7 @@ pub(super) enum Answer {
     /// Text by itself, for programs that keep it as it is.
     Text(String),
     /// Bytes of this content type by themselves, for programs that keep them as they are.
-    Plain(&'static str, Bytes),
+    Raw(&'static str, Bytes),
 }
 
 /// Environment, secret and version that an answer tells of.
@@ -50,24 +50,35 @@ pub(super) struct Envelope {
     pub(super) lease_id: String,
     pub(super) lease_seconds: u64,
     /// Whether nobody can renew the lease.
-    pub(super) is_fixed: bool,
+    pub(super) is_nonrenewable: bool,
     pub(super) warnings: Vec<String>,
     /// What is in `data` stands beside it, too: older clients look there.
-    pub(super) is_open: bool,
+    pub(super) is_flattened: bool,
     /// The version of a secret whose value is in `data`. A wrapped answer can be opened only as long as that version can be read.
-    pub(super) of: Option<Source>,
+    pub(super) source: Option<Source>,
 }
 
 impl Envelope {
     pub(super) fn into_json(self) -> Value {
-        let Envelope { data, auth, wrap_info, lease_id, lease_seconds, is_fixed, warnings, is_open, code: _, of: _ } = self;
-        let mut whole = if is_open { data.as_object().cloned().unwrap_or_default() } else { serde_json::Map::new() };
+        let Envelope {
+            data,
+            auth,
+            wrap_info,
+            lease_id,
+            lease_seconds,
+            is_nonrenewable,
+            warnings,
+            is_flattened,
+            code: _,
+            source: _,
+        } = self;
+        let mut body = if is_flattened { data.as_object().cloned().unwrap_or_default() } else { serde_json::Map::new() };
         let warnings = if warnings.is_empty() { Value::Null } else { warnings.into() };
         // What is wrapped has the id.
         let request_id = if wrap_info.is_null() { uuid::Uuid::new_v4().to_string() } else { String::new() };
-        let fixed = [
+        let standard = [
             ("request_id", request_id.into()),
-            ("renewable", (!lease_id.is_empty() && !is_fixed).into()),
+            ("renewable", (!lease_id.is_empty() && !is_nonrenewable).into()),
             ("lease_id", lease_id.into()),
             ("lease_duration", lease_seconds.into()),
             ("data", data),
@@ -75,87 +86,87 @@ impl Envelope {
             ("warnings", warnings),
             ("auth", auth),
         ];
-        whole.extend(fixed.map(|(name, value)| (name.to_owned(), value)));
-        Value::Object(whole)
+        body.extend(standard.map(|(name, value)| (name.to_owned(), value)));
+        Value::Object(body)
     }
 }
 
-impl Answer {
-    pub(super) fn data(data: Value) -> Answer {
+impl Reply {
+    pub(super) fn data(data: Value) -> Reply {
         Envelope { data, ..Envelope::default() }.into()
     }
 
     /// As `data`, with a value in it.
-    pub(super) fn value(data: Value, of: Option<Source>) -> Answer {
-        Envelope { data, of, ..Envelope::default() }.into()
+    pub(super) fn secret(data: Value, source: Option<Source>) -> Reply {
+        Envelope { data, source, ..Envelope::default() }.into()
     }
 
     /// As `data`, also without the envelope.
-    pub(super) fn open(data: Value) -> Answer {
-        Envelope { data, is_open: true, ..Envelope::default() }.into()
+    pub(super) fn flattened(data: Value) -> Reply {
+        Envelope { data, is_flattened: true, ..Envelope::default() }.into()
     }
 
     /// The request is done. Without warnings there is nothing to say.
-    pub(super) fn done(warnings: Vec<String>) -> Answer {
-        if warnings.is_empty() { Answer::Nothing } else { Envelope { warnings, ..Envelope::default() }.into() }
+    pub(super) fn done(warnings: Vec<String>) -> Reply {
+        if warnings.is_empty() { Reply::NoContent } else { Envelope { warnings, ..Envelope::default() }.into() }
     }
 
     /// For requests to remove what has ended, which happens by itself.
-    pub(super) fn tidied() -> Answer {
+    pub(super) fn tidy() -> Reply {
         let warnings = vec!["expired entries are removed automatically".to_owned()];
-        Answer::Bare(StatusCode::ACCEPTED, Envelope { warnings, ..Envelope::default() }.into_json())
+        Reply::Json(StatusCode::ACCEPTED, Envelope { warnings, ..Envelope::default() }.into_json())
     }
 
     /// A lease, as it is looked up. `end_ms` is 0 where it has no end.
-    pub(super) fn lease(id: &str, (begun_ms, end_ms): (u64, u64), is_renewable: bool, now: Stamp) -> Answer {
-        Answer::data(json!({
+    pub(super) fn lease(id: &str, (issued_ms, expires_ms): (u64, u64), is_renewable: bool, now: Stamp) -> Reply {
+        Reply::data(json!({
             "id": id,
-            "issue_time": moment_ms(begun_ms),
-            "expire_time": (end_ms > 0).then(|| moment_ms(end_ms)),
+            "issue_time": rfc3339_ms(issued_ms),
+            "expire_time": (expires_ms > 0).then(|| rfc3339_ms(expires_ms)),
             "last_renewal": null,
             "renewable": is_renewable,
-            "ttl": end_ms.saturating_sub(now.as_ms()) / 1000,
+            "ttl": expires_ms.saturating_sub(now.as_ms()) / 1000,
         }))
     }
 
     /// A list of names. Vault has no empty lists: it says that nothing is there.
-    pub(super) fn keys(keys: Vec<String>) -> Result<Answer, Refusal> {
-        if keys.is_empty() { Err(Refusal::missing()) } else { Ok(Answer::data(json!({ "keys": keys }))) }
+    pub(super) fn keys(keys: Vec<String>) -> Result<Reply, Refusal> {
+        if keys.is_empty() { Err(Refusal::not_found()) } else { Ok(Reply::data(json!({ "keys": keys }))) }
     }
 }
 
-impl From<Envelope> for Answer {
-    fn from(envelope: Envelope) -> Answer {
-        Answer::Enveloped(Box::new(envelope))
+impl From<Envelope> for Reply {
+    fn from(envelope: Envelope) -> Reply {
+        Reply::Enveloped(Box::new(envelope))
     }
 }
 
-impl IntoResponse for Answer {
+impl IntoResponse for Reply {
     fn into_response(self) -> Response {
         match self {
-            Answer::Nothing => StatusCode::NO_CONTENT.into_response(),
-            Answer::Enveloped(envelope) => told(envelope.code, &envelope.into_json()),
-            Answer::Bare(code, value) => told(code, &value),
-            Answer::Unwrapped(bytes) => as_json(StatusCode::OK, bytes.into()),
-            Answer::File(body) => ([(CONTENT_TYPE, "application/gzip")], body).into_response(),
-            Answer::Text(text) => ([(CONTENT_TYPE, "text/plain"), (CACHE_CONTROL, "no-store")], text).into_response(),
-            Answer::Plain(_, bytes) if bytes.is_empty() => StatusCode::NO_CONTENT.into_response(),
-            Answer::Plain(kind, bytes) => ([(CONTENT_TYPE, kind), (CACHE_CONTROL, "no-store")], bytes).into_response(),
+            Reply::NoContent => StatusCode::NO_CONTENT.into_response(),
+            Reply::Enveloped(envelope) => json_response(envelope.code, &envelope.into_json()),
+            Reply::Json(code, value) => json_response(code, &value),
+            Reply::Unwrapped(bytes) => with_json_headers(StatusCode::OK, bytes.into()),
+            Reply::File(body) => ([(CONTENT_TYPE, "application/gzip")], body).into_response(),
+            Reply::Text(text) => ([(CONTENT_TYPE, "text/plain"), (CACHE_CONTROL, "no-store")], text).into_response(),
+            Reply::Raw(_, bytes) if bytes.is_empty() => StatusCode::NO_CONTENT.into_response(),
+            Reply::Raw(kind, bytes) => ([(CONTENT_TYPE, kind), (CACHE_CONTROL, "no-store")], bytes).into_response(),
         }
     }
 }
 
-fn told(code: StatusCode, value: &Value) -> Response {
-    let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
+fn json_response(code: StatusCode, value: &Value) -> Response {
+    let mut text = Vec::with_capacity(RESPONSE_CAPACITY);
     serde_json::to_writer(&mut text, value).expect("a value is JSON, and a vector takes every byte");
-    as_json(code, text.into())
+    with_json_headers(code, text.into())
 }
 
-fn as_json(code: StatusCode, body: Body) -> Response {
-    let mut answer = Response::new(body);
-    *answer.status_mut() = code;
-    answer.headers_mut().extend(HEADERS);
-    answer
+fn with_json_headers(code: StatusCode, body: Body) -> Response {
+    let mut response = Response::new(body);
+    *response.status_mut() = code;
+    response.headers_mut().extend(HEADERS);
+    response
 }
 
 /// Why a request was not done.
@@ -168,11 +179,11 @@ pub(super) struct Refusal {
     warnings: Vec<String>,
     retry_seconds: Option<u64>,
     /// Whether this door found it, before any service was asked.
-    pub(super) is_own: bool,
+    pub(super) needs_record: bool,
     /// Whether the secret has another version than the client expects.
-    pub(super) is_mismatch: bool,
+    pub(super) is_cas_mismatch: bool,
     /// Whether a service made it, and so has recorded it.
-    pub(super) is_of_service: bool,
+    pub(super) is_from_service: bool,
     /// The permission that this API found missing. It is recorded if the request ends with this refusal.
     pub(super) denial: Option<Box<Denial>>,
 }
@@ -194,38 +205,38 @@ impl Refusal {
             data: None,
             warnings: Vec::new(),
             retry_seconds: None,
-            is_own: true,
-            is_mismatch: false,
-            is_of_service: false,
+            needs_record: true,
+            is_cas_mismatch: false,
+            is_from_service: false,
             denial: None,
         }
     }
 
     /// What was asked can never be right.
-    pub(super) fn bad(why: impl Into<String>) -> Refusal {
+    pub(super) fn invalid(why: impl Into<String>) -> Refusal {
         Refusal::new(StatusCode::BAD_REQUEST, vec![why.into()])
     }
 
     /// Nothing is there.
-    pub(super) fn missing() -> Refusal {
-        Refusal { is_own: false, ..Refusal::new(StatusCode::NOT_FOUND, Vec::new()) }
+    pub(super) fn not_found() -> Refusal {
+        Refusal { needs_record: false, ..Refusal::new(StatusCode::NOT_FOUND, Vec::new()) }
     }
 
     /// Nothing is there any more, and this is known of what was.
     pub(super) fn gone(data: Value) -> Refusal {
-        Refusal { data: Some(data), ..Refusal::missing() }
+        Refusal { data: Some(data), ..Refusal::not_found() }
     }
 
     /// The secret has another version than the client expects.
-    pub(super) fn mismatched() -> Refusal {
+    pub(super) fn cas_mismatch() -> Refusal {
         let why = "check-and-set parameter did not match the current version";
-        Refusal { is_mismatch: true, ..Refusal::bad(why).recorded() }
+        Refusal { is_cas_mismatch: true, ..Refusal::invalid(why).recorded() }
     }
 
     /// The caller has sent too many requests, and may send another after `wait`.
     pub(super) fn throttled(why: String, wait: Duration) -> Refusal {
         let retry_seconds = Some(wait.as_secs().saturating_add(1));
-        Refusal { retry_seconds, is_own: false, ..Refusal::new(StatusCode::TOO_MANY_REQUESTS, vec![why]) }
+        Refusal { retry_seconds, needs_record: false, ..Refusal::new(StatusCode::TOO_MANY_REQUESTS, vec![why]) }
     }
 
     /// No part of this API answers the path.
@@ -249,7 +260,7 @@ impl Refusal {
     }
 
     /// No part of this API answers the path. The warning says what the client may have meant.
-    pub(super) fn mistaken(warning: &str) -> Refusal {
+    pub(super) fn unsupported_with_hint(warning: &str) -> Refusal {
         Refusal { data: Some(Value::Null), warnings: vec![warning.to_owned()], ..Refusal::unsupported("") }
     }
 
@@ -270,16 +281,16 @@ impl Refusal {
 
     /// The same, after a service has been asked.
     pub(super) fn recorded(self) -> Refusal {
-        Refusal { is_own: false, ..self }
+        Refusal { needs_record: false, ..self }
     }
 
     /// The same, where a service has recorded the failure.
-    pub(super) fn of_service(self) -> Refusal {
-        Refusal { is_of_service: true, ..self.recorded() }
+    pub(super) fn recorded_by_service(self) -> Refusal {
+        Refusal { is_from_service: true, ..self.recorded() }
     }
 
     /// The same, to be recorded as this denial.
-    pub(super) fn for_lack_of(self, denial: Denial) -> Refusal {
+    pub(super) fn with_denial(self, denial: Denial) -> Refusal {
         Refusal { denial: Some(Box::new(denial)), ..self.recorded() }
     }
 }
@@ -294,15 +305,15 @@ impl From<Status> for Refusal {
             code => code,
         };
         // Clients look for these words.
-        let said = status.message();
-        let said = if code == StatusCode::FORBIDDEN { format!("permission denied: {said}") } else { said.to_owned() };
+        let message = status.message();
+        let message = if code == StatusCode::FORBIDDEN { format!("permission denied: {message}") } else { message.to_owned() };
         // Here a policy that the request names is missing. By a 404 clients would think that nothing is at the path.
         let code =
             if node_core::status::is_case(&status, node_core::status::MISSING_POLICY) { StatusCode::BAD_REQUEST } else { code };
         let retry_ms =
             status.metadata().get(node_core::status::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
         let retry_seconds = retry_ms.map(|ms| ms.div_ceil(1000));
-        Refusal { retry_seconds, ..Refusal::new(code, vec![said]).of_service() }
+        Refusal { retry_seconds, ..Refusal::new(code, vec![message]).recorded_by_service() }
     }
 }
 
@@ -319,24 +330,24 @@ impl IntoResponse for Refusal {
             Some(data) => Envelope { data, warnings, ..Envelope::default() }.into_json(),
             None => json!({ "errors": errors }),
         };
-        let mut answer = told(code, &body);
+        let mut response = json_response(code, &body);
         if let Some(seconds) = retry_seconds {
-            answer.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
-        answer
+        response
     }
 }
 
 /// The answer of a service to a request for one thing. Where the thing is missing, clients of Vault get a refusal without words.
-pub(super) fn found<T>(answer: Result<tonic::Response<T>, Status>) -> Result<T, Refusal> {
-    match answer {
-        Err(status) if status.code() == Code::NotFound => Err(Refusal::missing()),
-        answer => Ok(answer?.into_inner()),
+pub(super) fn or_not_found<T>(response: Result<tonic::Response<T>, Status>) -> Result<T, Refusal> {
+    match response {
+        Err(status) if status.code() == Code::NotFound => Err(Refusal::not_found()),
+        response => Ok(response?.into_inner()),
     }
 }
 
 /// The outcome of a change. A refusal with this code is no error: the thing to be deleted is missing already, or the thing to be made exists.
-pub(super) fn done_or<T>(outcome: Result<T, Status>, code: Code) -> Result<(), Refusal> {
+pub(super) fn ignore_code<T>(outcome: Result<T, Status>, code: Code) -> Result<(), Refusal> {
     match outcome {
         Err(status) if status.code() != code => Err(status.into()),
         _ => Ok(()),
@@ -344,13 +355,13 @@ pub(super) fn done_or<T>(outcome: Result<T, Status>, code: Code) -> Result<(), R
 }
 
 /// Turns the refusal of a service into one for clients of Vault. Where the thing is missing, they get a status 400 with these words.
-pub(super) fn missing_is(why: impl Into<String>) -> impl FnOnce(Status) -> Refusal {
+pub(super) fn invalid_if_missing(why: impl Into<String>) -> impl FnOnce(Status) -> Refusal {
     let why = why.into();
-    move |status| if status.code() == Code::NotFound { Refusal::bad(why).recorded() } else { status.into() }
+    move |status| if status.code() == Code::NotFound { Refusal::invalid(why).recorded() } else { status.into() }
 }
 
 /// What Vault answers with a fault of the server, though the request was wrong.
-pub(super) fn fault(why: &str) -> Refusal {
+pub(super) fn internal_error(why: &str) -> Refusal {
     Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, vec![format!("1 error occurred:\n\t* {why}\n\n")])
 }
 
@@ -371,7 +382,7 @@ mod tests {
 
     #[test]
     fn an_open_answer_says_everything_twice() {
-        let whole = Envelope { data: json!({ "secret/": 1 }), is_open: true, ..Envelope::default() }.into_json();
+        let whole = Envelope { data: json!({ "secret/": 1 }), is_flattened: true, ..Envelope::default() }.into_json();
         assert_eq!((&whole["secret/"], &whole["data"]["secret/"], &whole["warnings"]), (&json!(1), &json!(1), &Value::Null));
     }
 }

@@ -6,11 +6,11 @@ use node_domain::ids::Stamp;
 pub(super) use node_services::vault_policy::duration::parse_ms;
 
 /// As Go prints a duration: `30m0s`, `0s`.
-pub(super) fn of_go(ms: u64) -> String {
+pub(super) fn go_duration(ms: u64) -> String {
     let (hours, minutes, rest) = (ms / 3_600_000, ms / 60_000 % 60, ms % 60_000);
     let seconds = match rest % 1000 {
         0 => format!("{}s", rest / 1000),
-        part => format!("{}.{}s", rest / 1000, format!("{part:03}").trim_end_matches('0')),
+        millis => format!("{}.{}s", rest / 1000, format!("{millis:03}").trim_end_matches('0')),
     };
     match (hours, minutes) {
         (0, 0) if (1..1000).contains(&ms) => format!("{ms}ms"),
@@ -21,14 +21,14 @@ pub(super) fn of_go(ms: u64) -> String {
 }
 
 /// `2026-12-19T22:22:19.502359Z`; empty where there is none.
-pub(super) fn moment(stamp: Option<Stamp>) -> String {
+pub(super) fn rfc3339(stamp: Option<Stamp>) -> String {
     let time = stamp.and_then(|stamp| Timestamp::from_microsecond(i64::try_from(stamp.0).ok()?).ok());
     time.map_or_else(String::new, |time| time.to_string())
 }
 
 /// As [`moment`], from milliseconds as the services tell them; 0 is none.
-pub(super) fn moment_ms(ms: u64) -> String {
-    moment((ms > 0).then_some(Stamp(ms.saturating_mul(1000))))
+pub(super) fn rfc3339_ms(ms: u64) -> String {
+    rfc3339((ms > 0).then_some(Stamp(ms.saturating_mul(1000))))
 }
 
 /// The time from `from_ms` to `to_ms`, to the nearest second; 0 if `to_ms` is earlier.
@@ -65,13 +65,13 @@ mod tests {
         for (ms, text) in
             [(0, "0s"), (1_800_000, "30m0s"), (3_600_000, "1h0m0s"), (250, "250ms"), (1500, "1.5s"), (61_050, "1m1.05s")]
         {
-            assert_eq!(of_go(ms), text);
+            assert_eq!(go_duration(ms), text);
         }
     }
 
     #[test]
     fn a_moment_is_in_utc_and_none_is_empty() {
-        assert_eq!(moment(Some(Stamp(1_797_718_939_502_359))), "2026-12-19T22:22:19.502359Z");
-        assert_eq!((moment(None), moment_ms(0)), (String::new(), String::new()));
+        assert_eq!(rfc3339(Some(Stamp(1_797_718_939_502_359))), "2026-12-19T22:22:19.502359Z");
+        assert_eq!((rfc3339(None), rfc3339_ms(0)), (String::new(), String::new()));
     }
 }

@@ -8,17 +8,17 @@ use super::Vault;
 use super::call::Call;
 use super::paths::to_holdfast;
 use super::reply::Refusal;
-use super::settings_store::{Entry, HOME};
+use super::settings_store::{Entry, VAULT_ENV};
 use axum::http::StatusCode;
 use node_core::status::Refused;
 use node_domain::policy::Capability;
 use serde_json::{Map, Value, json};
 
-const SHELF: &str = "written";
+const FOLDER: &str = "written";
 
 /// The JSON type in which Vault returns a setting.
 #[derive(Clone, Copy)]
-pub(super) enum Form {
+pub(super) enum JsonType {
     Text,
     Flag,
     Number,
@@ -33,43 +33,43 @@ pub(super) enum Form {
 /// A field that is read back as it was written.
 pub(super) struct Setting {
     name: &'static str,
-    form: Form,
+    json_type: JsonType,
     /// Why it has no effect, if it has none.
     unused_because: Option<&'static str>,
 }
 
 impl Setting {
     /// A setting that the engine enforces, and stores in its own form.
-    pub(super) const fn spelled(name: &'static str, form: Form) -> Setting {
-        Setting { name, form, unused_because: None }
+    pub(super) const fn enforced(name: &'static str, json_type: JsonType) -> Setting {
+        Setting { name, json_type, unused_because: None }
     }
 
     /// A setting without effect. Writing it causes a warning, so it must not be one that restricts access.
-    pub(super) const fn unused(name: &'static str, form: Form, why: &'static str) -> Setting {
-        Setting { name, form, unused_because: Some(why) }
+    pub(super) const fn unused(name: &'static str, json_type: JsonType, why: &'static str) -> Setting {
+        Setting { name, json_type, unused_because: Some(why) }
     }
 
     /// `None` if the request lacks it or has it in another type.
     fn value_in(&self, call: &Call) -> Option<Value> {
         let name = self.name;
-        match self.form {
-            Form::Text => call.text(name).ok()?.map(Value::from),
-            Form::Flag => call.flag(name).ok()?.map(Value::from),
-            Form::Number => call.text(name).ok()??.parse::<i64>().ok().map(Value::from),
-            Form::Seconds => call.span_ms(name).ok()?.map(|ms| (ms / 1000).into()),
-            Form::List => call.texts(name).ok()?.map(Value::from),
-            Form::Statements => match call.field(name)? {
+        match self.json_type {
+            JsonType::Text => call.text(name).ok()?.map(Value::from),
+            JsonType::Flag => call.flag(name).ok()?.map(Value::from),
+            JsonType::Number => call.text(name).ok()??.parse::<i64>().ok().map(Value::from),
+            JsonType::Seconds => call.duration_ms(name).ok()?.map(|ms| (ms / 1000).into()),
+            JsonType::List => call.texts(name).ok()?.map(Value::from),
+            JsonType::Statements => match call.field(name)? {
                 Value::String(text) => Some(Vec::from_iter((!text.is_empty()).then_some(text)).into()),
                 Value::Array(texts) => texts.iter().all(Value::is_string).then(|| texts.into()),
                 _ => None,
             },
-            Form::Object => call.object(name).ok()?.cloned().map(Value::from),
+            JsonType::Object => call.object(name).ok()?.cloned().map(Value::from),
         }
     }
 }
 
 /// What was written for one object. `reported` is always the object as its engine reports it.
-pub(super) struct Written<'a> {
+pub(super) struct VerbatimSettings<'a> {
     vault: &'a Vault,
     call: &'a Call,
     name: String,
@@ -77,58 +77,58 @@ pub(super) struct Written<'a> {
     stored: Value,
 }
 
-impl<'a> Written<'a> {
+impl<'a> VerbatimSettings<'a> {
     /// Loads it without a permission check: show it only after a service has let the caller see the object.
     pub(super) async fn load(
         vault: &'a Vault,
         call: &'a Call,
         (environment, path): (&str, &str),
         settings: &'static [Setting],
-    ) -> Result<Written<'a>, Refusal> {
+    ) -> Result<VerbatimSettings<'a>, Refusal> {
         let name = format!("{environment}/{path}");
-        let stored = vault.door.opened_words(&vault.door.view(), &entry_path(&name)).await.map_err(Refused::from)?;
-        Ok(Written { vault, call, name, settings, stored: stored.map_or(Value::Null, Value::Object) })
+        let stored = vault.services.read_config(&vault.services.view(), &entry_path(&name)).await.map_err(Refused::from)?;
+        Ok(VerbatimSettings { vault, call, name, settings, stored: stored.map_or(Value::Null, Value::Object) })
     }
 
     /// The object as clients read it.
-    pub(super) fn shown(&self, mut reported: Value) -> Value {
-        for (name, value) in valid(self.settings, &self.stored, &reported) {
+    pub(super) fn overlay(&self, mut reported: Value) -> Value {
+        for (name, value) in valid_settings(self.settings, &self.stored, &reported) {
             reported[name] = value;
         }
         reported
     }
 
     /// The request of a partial update, completed with what was written before.
-    pub(super) fn completed(&self, reported: &Value) -> Call {
-        let mut body = valid(self.settings, &self.stored, reported);
-        body.retain(|name, _| self.call.sent(name).is_none());
-        let mut whole = self.call.body.clone();
-        whole.extend(body);
-        self.call.rewritten(whole)
+    pub(super) fn complete_request(&self, reported: &Value) -> Call {
+        let mut body = valid_settings(self.settings, &self.stored, reported);
+        body.retain(|name, _| self.call.peek(name).is_none());
+        let mut merged = self.call.body.clone();
+        merged.extend(body);
+        self.call.rewritten(merged)
     }
 
     /// Replaces it with the settings in `request`, after the engine has accepted them. Returns the object as clients read it.
     pub(super) async fn store(mut self, request: &Call, reported: Value) -> Result<Value, Refusal> {
-        let record = record(self.settings, &request.with_body(request.body.clone()), &reported);
-        self.account_for(request, &record["fields"]);
+        let record = build_record(self.settings, &request.with_body(request.body.clone()), &reported);
+        self.warn_unused(request, &record["fields"]);
         if record != self.stored {
             if self.save(&record).await? {
                 self.stored = record;
             } else {
                 let why = "are not read back as written, because the token may not write";
-                self.call.warn(format!("some settings {why} {HOME}:{}", entry_path(&self.name)));
+                self.call.warn(format!("some settings {why} {VAULT_ENV}:{}", entry_path(&self.name)));
             }
         }
-        Ok(self.shown(reported))
+        Ok(self.overlay(reported))
     }
 
     /// Marks the request's settings as used, and warns about those without effect.
-    fn account_for(&self, request: &Call, differing: &Value) {
+    fn warn_unused(&self, request: &Call, differing: &Value) {
         let untracked = request.with_body(request.body.clone());
-        for setting in self.settings.iter().filter(|setting| self.call.sent(setting.name).is_some()) {
+        for setting in self.settings.iter().filter(|setting| self.call.peek(setting.name).is_some()) {
             let Some(why) = setting.unused_because.filter(|_| setting.value_in(&untracked).is_some()) else { continue };
             self.call.mark_read(setting.name);
-            if differing.get(setting.name).is_some() && self.call.asks_for(setting.name) {
+            if differing.get(setting.name).is_some() && self.call.is_set(setting.name) {
                 self.call.warn(format!("{} is stored but has no effect: {why}", setting.name));
             }
         }
@@ -141,28 +141,28 @@ impl<'a> Written<'a> {
             return remove(vault, call, &self.name).await;
         }
         let needed = if self.stored.is_null() { Capability::Create } else { Capability::Update };
-        if !vault.could(call, needed, HOME, &entry_path(&self.name)) {
+        if !vault.is_allowed_under(call, needed, VAULT_ENV, &entry_path(&self.name)) {
             return Ok(false);
         }
-        unless_denied(vault.shelve(call, SHELF, &self.name, Entry::new(), &record.to_string()).await)
+        unless_denied(vault.put_entry(call, FOLDER, &self.name, Entry::new(), &record.to_string()).await)
     }
 }
 
 /// Removes what was written for an object that was deleted, and for those below its path.
-pub(super) async fn forget(vault: &Vault, call: &Call, (environment, path): (&str, &str)) -> Result<(), Refusal> {
+pub(super) async fn remove_all(vault: &Vault, call: &Call, (environment, path): (&str, &str)) -> Result<(), Refusal> {
     let name = format!("{environment}/{}", path.trim_end_matches('/'));
-    let below = vault.shelf(&format!("{SHELF}/{}", to_holdfast(&name))).into_iter().map(|(rest, _)| format!("{name}/{rest}"));
-    for name in below.chain(vault.shelved(SHELF, &name).map(|_| name.clone())).collect::<Vec<_>>() {
+    let below = vault.entries(&format!("{FOLDER}/{}", to_holdfast(&name))).into_iter().map(|(rest, _)| format!("{name}/{rest}"));
+    for name in below.chain(vault.entry(FOLDER, &name).map(|_| name.clone())).collect::<Vec<_>>() {
         remove(vault, call, &name).await?;
     }
     Ok(())
 }
 
 async fn remove(vault: &Vault, call: &Call, name: &str) -> Result<bool, Refusal> {
-    if !vault.could(call, Capability::Delete, HOME, &entry_path(name)) {
+    if !vault.is_allowed_under(call, Capability::Delete, VAULT_ENV, &entry_path(name)) {
         return Ok(false);
     }
-    unless_denied(vault.unshelve(call, SHELF, name).await)
+    unless_denied(vault.delete_entry(call, FOLDER, name).await)
 }
 
 fn unless_denied(outcome: Result<(), Refusal>) -> Result<bool, Refusal> {
@@ -173,28 +173,28 @@ fn unless_denied(outcome: Result<(), Refusal>) -> Result<bool, Refusal> {
 }
 
 fn entry_path(name: &str) -> String {
-    format!("{SHELF}/{}", to_holdfast(name))
+    format!("{FOLDER}/{}", to_holdfast(name))
 }
 
 /// The settings of a request that differ from the report, with the report's values of all enforced ones. Null if none differs.
-fn record(settings: &[Setting], request: &Call, reported: &Value) -> Value {
+fn build_record(settings: &[Setting], request: &Call, reported: &Value) -> Value {
     let is_empty = |value: &Value| *value == "" || *value == json!([]) || *value == json!({});
     let differing = |setting: &Setting| {
-        let (value, known) = (setting.value_in(request)?, &reported[setting.name]);
-        (value != *known && !(known.is_null() && is_empty(&value))).then(|| (setting.name.to_owned(), value))
+        let (value, current) = (setting.value_in(request)?, &reported[setting.name]);
+        (value != *current && !(current.is_null() && is_empty(&value))).then(|| (setting.name.to_owned(), value))
     };
     let fields: Map<String, Value> = settings.iter().filter_map(differing).collect();
-    if fields.is_empty() { Value::Null } else { json!({ "fields": fields, "reported": enforced(settings, reported) }) }
+    if fields.is_empty() { Value::Null } else { json!({ "fields": fields, "reported": enforced_values(settings, reported) }) }
 }
 
-fn enforced(settings: &[Setting], reported: &Value) -> Value {
+fn enforced_values(settings: &[Setting], reported: &Value) -> Value {
     let enforced = settings.iter().filter(|setting| setting.unused_because.is_none());
     enforced.map(|setting| (setting.name, reported[setting.name].clone())).collect()
 }
 
 /// The stored settings that still describe the object.
-fn valid(settings: &[Setting], stored: &Value, reported: &Value) -> Map<String, Value> {
-    let is_unchanged = stored["reported"] == enforced(settings, reported);
+fn valid_settings(settings: &[Setting], stored: &Value, reported: &Value) -> Map<String, Value> {
+    let is_unchanged = stored["reported"] == enforced_values(settings, reported);
     let settings = settings.iter().filter(|setting| is_unchanged || setting.unused_because.is_some());
     settings.filter_map(|setting| Some((setting.name.to_owned(), stored["fields"].get(setting.name)?.clone()))).collect()
 }
@@ -204,22 +204,22 @@ mod tests {
     use super::*;
 
     const SETTINGS: &[Setting] = &[
-        Setting::spelled("usages", Form::List),
-        Setting::spelled("ttl", Form::Seconds),
-        Setting::unused("cleanup", Form::Statements, "it is not run"),
+        Setting::enforced("usages", JsonType::List),
+        Setting::enforced("ttl", JsonType::Seconds),
+        Setting::unused("cleanup", JsonType::Statements, "it is not run"),
     ];
 
     #[tokio::test]
     async fn nothing_is_stored_if_the_engine_reports_what_was_written() {
-        let request = Call::writing(json!({ "usages": "a, b", "ttl": "1m", "cleanup": [], "password": "secret" })).await;
-        assert_eq!(record(SETTINGS, &request, &json!({ "usages": ["a", "b"], "ttl": 60 })), Value::Null);
+        let request = Call::test_write(json!({ "usages": "a, b", "ttl": "1m", "cleanup": [], "password": "secret" })).await;
+        assert_eq!(build_record(SETTINGS, &request, &json!({ "usages": ["a", "b"], "ttl": 60 })), Value::Null);
     }
 
     #[tokio::test]
     async fn a_spelling_never_hides_a_change_through_another_api() {
-        let request = Call::writing(json!({ "usages": ["b", "a"], "cleanup": "DROP a, b" })).await;
-        let stored = record(SETTINGS, &request, &json!({ "usages": ["a", "b"], "ttl": 60 }));
-        let shown = |reported: Value| Value::from(valid(SETTINGS, &stored, &reported));
+        let request = Call::test_write(json!({ "usages": ["b", "a"], "cleanup": "DROP a, b" })).await;
+        let stored = build_record(SETTINGS, &request, &json!({ "usages": ["a", "b"], "ttl": 60 }));
+        let shown = |reported: Value| Value::from(valid_settings(SETTINGS, &stored, &reported));
         assert_eq!(shown(json!({ "usages": ["a", "b"], "ttl": 60 })), json!({ "usages": ["b", "a"], "cleanup": ["DROP a, b"] }));
         assert_eq!(shown(json!({ "usages": ["a", "b", "c"], "ttl": 60 })), json!({ "cleanup": ["DROP a, b"] }));
     }

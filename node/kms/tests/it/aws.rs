@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use node_adapters::{http_client, stores::StoreContext};
 use node_kms::aws::AwsKms;
-use node_kms::{AwsSettings, Context, Kms, KmsError, Patience};
+use node_kms::{AwsSettings, Context, Kms, KmsError, Timeouts};
 use storage_crypto::{Key, KmsReference, OsEntropy};
 
 const VARIABLES: &[(&str, &str)] = &[
@@ -26,8 +26,8 @@ pub(crate) async fn connect(key_id: &str, endpoint: &str) -> AwsKms {
 }
 
 fn settings(key_id: &str, endpoint: &str) -> AwsSettings {
-    let patience = Patience { attempt: Duration::from_secs(2), operation: Duration::from_secs(5) };
-    AwsSettings { key_id: key_id.to_owned(), region: None, endpoint: Some(endpoint.to_owned()), patience }
+    let patience = Timeouts { attempt: Duration::from_secs(2), operation: Duration::from_secs(5) };
+    AwsSettings { key_id: key_id.to_owned(), region: None, endpoint: Some(endpoint.to_owned()), timeouts: patience }
 }
 
 /// An address on this machine where nobody listens any more.
@@ -40,29 +40,29 @@ pub(crate) fn closed_endpoint() -> String {
 async fn a_server_that_never_answers_is_given_up_in_time() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", silent.local_addr().unwrap());
-    let patience = Patience { attempt: Duration::from_millis(200), operation: Duration::from_millis(500) };
-    let settings = AwsSettings { patience, ..settings("alias/holdfast", &endpoint) };
+    let patience = Timeouts { attempt: Duration::from_millis(200), operation: Duration::from_millis(500) };
+    let settings = AwsSettings { timeouts: patience, ..settings("alias/holdfast", &endpoint) };
     let kms = AwsKms::connect(&settings, node_without("")).await.unwrap();
-    let refusal = kms.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap_err();
+    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
     assert_eq!(refusal, KmsError::TimedOut { endpoint, after: Duration::from_millis(500) });
-    assert!(refusal.is_passing());
+    assert!(refusal.is_transient());
 }
 
 #[tokio::test]
 async fn an_address_where_nobody_listens_is_named() {
     let endpoint = closed_endpoint();
     let kms = connect("alias/holdfast", &endpoint).await;
-    let refusal = kms.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap_err();
+    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
     assert!(matches!(&refusal, KmsError::Unreachable { endpoint: named, .. } if *named == endpoint), "{refusal}");
-    assert!(refusal.is_passing());
+    assert!(refusal.is_transient());
 }
 
 #[tokio::test]
 async fn missing_credentials_and_a_missing_region_are_said_in_words() {
     let kms = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_ACCESS_KEY_ID")).await.unwrap();
-    let refusal = kms.encrypt(&Key::generate(&OsEntropy), &Context::of_cluster([1; 16])).await.unwrap_err();
+    let refusal = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err();
     assert!(matches!(refusal, KmsError::Credentials(_)), "{refusal}");
-    assert!(refusal.to_string().contains("check the role of this machine") && !refusal.is_passing(), "{refusal}");
+    assert!(refusal.to_string().contains("check the role of this machine") && !refusal.is_transient(), "{refusal}");
     let refusal = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_REGION"))
         .await
         .map(|_| ())
@@ -91,12 +91,12 @@ async fn what_the_service_refuses_is_told_apart_by_its_code() {
         let endpoint = answering(status, format!(r#"{{"__type":"{code}","message":"because"}}"#)).await;
         let kms = connect("alias/holdfast", &endpoint).await;
         let key = Key::generate(&OsEntropy);
-        let said = kms.encrypt(&key, &Context::of_cluster([1; 16])).await.unwrap_err().to_string();
+        let said = kms.encrypt(&key, &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
         assert!(said.contains(expected) && !said.contains(&storage_crypto::hex::encode(key.expose())), "{code}: {said}");
     }
     let endpoint = answering(200, r#"{"KeyId":"k","Plaintext":"c2hvcnQ="}"#.to_owned()).await;
     let kms = connect("alias/holdfast", &endpoint).await;
-    let refusal = kms.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap_err();
+    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
     assert!(matches!(refusal, KmsError::Mismatch { .. }), "five bytes are no seal key: {refusal}");
 }
 
@@ -104,7 +104,7 @@ async fn what_the_service_refuses_is_told_apart_by_its_code() {
 async fn an_error_that_quotes_the_request_does_not_show_the_seal_key() {
     let quoting = |request: &str| serde_json::json!({ "__type": "Invalid", "message": request.lines().last() }).to_string();
     let kms = connect("k", &answering_by(move |request| (400, quoting(request))).await).await;
-    let said = kms.encrypt(&Key::generate(&OsEntropy), &Context::of_cluster([1; 16])).await.unwrap_err().to_string();
+    let said = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
     assert!(said.contains(r#""Plaintext":"[redacted]""#), "{said}");
 }
 
@@ -118,12 +118,12 @@ async fn what_was_encrypted_under_an_alias_opens_when_the_alias_leads_to_another
         (200, format!(r#"{{"KeyId":"the first key","Plaintext":"{}="}}"#, "A".repeat(43)))
     });
     let endpoint = endpoint.await;
-    let opened = connect("alias/holdfast", &endpoint).await.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap();
+    let opened = connect("alias/holdfast", &endpoint).await.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap();
     assert_eq!(opened.expose(), &[0; 32]);
-    assert!(connect("alias/holdfast", &endpoint).await.is_rotated(&[1; 64], &Context::of_cluster([1; 16])).await.unwrap());
+    assert!(connect("alias/holdfast", &endpoint).await.is_rotated(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap());
     // A key that was named by itself is the one that is meant.
     let refused =
-        connect("00000000-0000-0000-0000-000000000000", &endpoint).await.decrypt(&[1; 64], &Context::of_cluster([1; 16])).await;
+        connect("00000000-0000-0000-0000-000000000000", &endpoint).await.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await;
     assert!(matches!(refused, Err(KmsError::Mismatch { .. })));
 }
 
@@ -176,5 +176,5 @@ fn settings_come_from_what_the_seal_file_says() {
         (settings.key_id.as_str(), settings.region.as_deref(), settings.endpoint),
         ("alias/holdfast", Some("eu-west-1"), None)
     );
-    assert!(settings.patience.attempt < settings.patience.operation);
+    assert!(settings.timeouts.attempt < settings.timeouts.operation);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use node_adapters::{http_client, stores::StoreContext};
-use node_kms::{AwsSettings, CloudAccess, Kms, Patience, aws::AwsKms, azure::AzureKms, gcp::GcpKms};
+use node_kms::{AwsSettings, CloudAccess, Kms, Timeouts, aws::AwsKms, azure::AzureKms, gcp::GcpKms};
 use serde_json::Value;
 
 use crate::aws::closed_endpoint;
@@ -14,12 +14,13 @@ use crate::conformance::{World, holds};
 async fn connect(account: &Value, field: &str) -> Box<dyn Kms> {
     let (service, key_id) = account[field].as_str().unwrap().split_once(':').unwrap();
     let now_ms = Arc::new(|| u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap());
-    let (context, patience) = (StoreContext::new(http_client::builder(), now_ms), Patience::default());
+    let (context, patience) = (StoreContext::new(http_client::builder(), now_ms), Timeouts::default());
     let text = |name: &str| account[name].as_str().map(str::to_owned);
     let access = CloudAccess { endpoint: text("endpoint"), credential_file: text("credential").map(PathBuf::from) };
     match service {
         "aws" => {
-            let settings = AwsSettings { key_id: key_id.to_owned(), region: text("region"), endpoint: access.endpoint, patience };
+            let settings =
+                AwsSettings { key_id: key_id.to_owned(), region: text("region"), endpoint: access.endpoint, timeouts: patience };
             Box::new(AwsKms::connect(&settings, context).await.unwrap())
         }
         "azure" => Box::new(AzureKms::connect(key_id, &access, context, patience.operation).unwrap()),

@@ -32,7 +32,7 @@ pub(crate) async fn holds(world: &World<'_>) {
 }
 
 async fn a_seal_key_comes_back(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster(HERE));
+    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     assert!(!encrypted.windows(32).any(|window| window == key.expose()), "the ciphertext holds the key");
     assert!(!world.kms.is_rotated(&encrypted, &context).await.unwrap());
@@ -43,9 +43,9 @@ async fn a_seal_key_comes_back(world: &World<'_>) {
 }
 
 async fn nothing_else_decrypts(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster(HERE));
+    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
-    let elsewhere = world.kms.decrypt(&encrypted, &Context::of_cluster([2; 16])).await;
+    let elsewhere = world.kms.decrypt(&encrypted, &Context::for_cluster([2; 16])).await;
     assert!(matches!(elsewhere, Err(KmsError::Mismatch { .. })), "another cluster: {elsewhere:?}");
     let other = world.other_key.decrypt(&encrypted, &context).await;
     if world.has_unique_versions && matches!(other, Err(KmsError::UnknownKey { .. })) {
@@ -56,28 +56,28 @@ async fn nothing_else_decrypts(world: &World<'_>) {
 }
 
 async fn damage_is_found(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster(HERE));
+    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
     let mut flipped = encrypted.clone();
     *flipped.last_mut().unwrap() ^= 1;
     for damaged in [&flipped[..], &encrypted[..encrypted.len() - 1]] {
         let refusal = world.kms.decrypt(damaged, &context).await.unwrap_err();
         assert!(matches!(refusal, KmsError::Mismatch { .. }), "{refusal}");
-        assert!(!refusal.is_passing());
+        assert!(!refusal.is_transient());
     }
 }
 
 async fn refusals_say_what_to_check(world: &World<'_>) {
-    let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster(HERE));
+    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster(HERE));
     if let Some(kms) = world.disabled {
         let disabled = kms.encrypt(&key, &context).await.unwrap_err();
         assert!(matches!(disabled, KmsError::UnusableKey { .. }), "{disabled}");
-        assert!(disabled.to_string().contains("enable it") && !disabled.is_passing());
+        assert!(disabled.to_string().contains("enable it") && !disabled.is_transient());
     }
     let unknown = world.unknown.encrypt(&key, &context).await.unwrap_err();
     assert!(matches!(unknown, KmsError::UnknownKey { .. }), "{unknown}");
-    assert!(unknown.to_string().contains("check the key's id") && !unknown.is_passing());
+    assert!(unknown.to_string().contains("check the key's id") && !unknown.is_transient());
     let unreachable = world.unreachable.decrypt(&[1; 64], &context).await.unwrap_err();
     assert!(matches!(unreachable, KmsError::Unreachable { .. }), "{unreachable}");
-    assert!(unreachable.to_string().contains("check the network") && unreachable.is_passing());
+    assert!(unreachable.to_string().contains("check the network") && unreachable.is_transient());
 }

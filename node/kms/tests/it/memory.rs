@@ -2,28 +2,28 @@
 
 use std::sync::Arc;
 
-use node_kms::memory::{MemoryKms, Mood};
+use node_kms::memory::{KmsMode, MemoryKms};
 use storage_crypto::OsEntropy;
 
 use crate::conformance::{World, holds};
 
-fn service(mood: Mood) -> MemoryKms {
+fn service(mood: KmsMode) -> MemoryKms {
     let service = MemoryKms::new("alias/test", Arc::new(OsEntropy));
-    service.be(mood);
+    service.set_mode(mood);
     service
 }
 
 #[tokio::test]
 async fn the_twin_in_memory_conforms() {
-    let kms = service(Mood::Willing);
+    let kms = service(KmsMode::Available);
     let world = World {
         kms: &kms,
         again: &kms,
-        other_key: &service(Mood::Willing),
+        other_key: &service(KmsMode::Available),
         has_unique_versions: false,
-        disabled: Some(&service(Mood::Disabled)),
-        unknown: &service(Mood::Forgotten),
-        unreachable: &service(Mood::Unreachable),
+        disabled: Some(&service(KmsMode::Disabled)),
+        unknown: &service(KmsMode::Deleted),
+        unreachable: &service(KmsMode::Unreachable),
     };
     holds(&world).await;
 }

@@ -94,7 +94,7 @@ async fn the_transit_engine_conforms() {
     };
     holds(&world).await;
 
-    let (key, context) = (Key::generate(&OsEntropy), Context::of_cluster([1; 16]));
+    let (key, context) = (Key::generate(&OsEntropy), Context::for_cluster([1; 16]));
     assert_eq!(derived.decrypt(&derived.encrypt(&key, &context).await.unwrap(), &context).await.unwrap(), key);
     let encrypted = seal.encrypt(&key, &context).await.unwrap();
     let refused = client(&bao.address, "revoked-token", "transit/seal").decrypt(&encrypted, &context).await.unwrap_err();
@@ -106,5 +106,5 @@ async fn the_transit_engine_conforms() {
     bao.call(Method::POST, "transit/keys/seal/config", json!({ "min_decryption_version": 2 })).await;
     assert!(matches!(seal.decrypt(&encrypted, &context).await, Err(KmsError::UnusableKey { .. })));
     bao.call(Method::POST, "sys/seal", json!({})).await;
-    assert!(seal.decrypt(&encrypted, &context).await.unwrap_err().is_passing());
+    assert!(seal.decrypt(&encrypted, &context).await.unwrap_err().is_transient());
 }

@@ -13,7 +13,7 @@ use proto::v1::{self, admin_request::Kind};
 ///
 /// # Errors
 /// When a name is invalid.
-pub fn grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Rejection> {
+pub fn parse_grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Rejection> {
     let policies = message.policies.iter().map(|name| PolicyName::parse(name)).collect::<Result<_, _>>()?;
     Ok(PolicyGrant { to: Grantee::parse(&message.grantee)?, policies, ttl_ms: message.ttl_ms })
 }
@@ -24,21 +24,21 @@ pub fn grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Rejectio
 /// If the name is ambiguous, or if users can choose it themselves.
 pub async fn resolve_grantee(services: &ServiceContext, caller: &Caller, text: &str) -> Result<String, Rejection> {
     let name = match Grantee::parse(text) {
-        Ok(Grantee::Entity(name)) if services.view().state.areas().entities.named(false, &name).is_none() => name,
+        Ok(Grantee::Entity(name)) if services.view().state.areas().entities.find(false, &name).is_none() => name,
         Err(_) if !text.is_empty() => text.strip_prefix("user/").unwrap_or(text).to_owned(),
         _ => return Ok(text.to_owned()),
     };
     let found = people::resolve(services, caller, |state| grantee_of_person(state, &name)).await;
     let view = services.view();
     let may_look_up =
-        caller.token(&view).is_ok_and(|token| people::may_look_up(&view.state, &caller.asking(&view, token), &name));
+        caller.token(&view).is_ok_and(|token| people::may_look_up(&view.state, &caller.access(&view, token), &name));
     if may_look_up && !matches!(found, Err(Rejection::NotFound { .. })) { found } else { Ok(text.to_owned()) }
 }
 
 /// The person's entity, which covers all their logins, or else their user.
 fn grantee_of_person(state: &State, name: &str) -> Result<String, Rejection> {
     let (person, entities) = (state.person_to_trust(name)?, &state.areas().entities);
-    if entities.named(true, name).is_some() {
+    if entities.find(true, name).is_some() {
         return Err(Rejection::invalid(format!("{name} names both a person and a group: write the grantee as KIND/NAME")));
     }
     let entity = person.entity.and_then(|id| entities.entry(id)).map(|entry| format!("entity/{}", entry.name()));
@@ -67,14 +67,14 @@ pub(super) async fn prepare(
 }
 
 /// `own` is the caller, whom an empty grantee means.
-pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
+pub(super) fn parse(message: &v1::AdminRequest, caller: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
     match &message.kind {
         Some(Kind::Grant(message)) if message.grantee.is_empty() => {
-            let grantee = own.map(ToString::to_string).unwrap_or_default();
-            grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }).map(AdminRequest::Grant)
+            let grantee = caller.map(ToString::to_string).unwrap_or_default();
+            parse_grant(&v1::GrantPoliciesRequest { grantee, ..message.clone() }).map(AdminRequest::Grant)
         }
-        Some(Kind::Grant(message)) => grant(message).map(AdminRequest::Grant),
-        Some(Kind::Delegate(message)) => grant(message).map(AdminRequest::Delegate),
+        Some(Kind::Grant(message)) => parse_grant(message).map(AdminRequest::Grant),
+        Some(Kind::Delegate(message)) => parse_grant(message).map(AdminRequest::Delegate),
         Some(Kind::Confirm(user)) => Ok(AdminRequest::Confirm(IdentityName::parse(&user.name)?)),
         Some(Kind::ConfirmIssuer(name)) => {
             let role = match name.strip_prefix("cert-role/") {
@@ -102,19 +102,19 @@ pub(super) fn parse(message: &v1::AdminRequest, own: Option<&Grantee>) -> Result
     }
 }
 
-pub(super) fn message(request: &AdminRequest) -> v1::AdminRequest {
-    let of_grant = |grant: &PolicyGrant| v1::GrantPoliciesRequest {
+pub(super) fn to_proto(request: &AdminRequest) -> v1::AdminRequest {
+    let convert_grant = |grant: &PolicyGrant| v1::GrantPoliciesRequest {
         grantee: grant.to.to_string(),
         policies: grant.policies.iter().map(ToString::to_string).collect(),
         ttl_ms: grant.ttl_ms,
     };
     let kind = match request {
-        AdminRequest::Grant(grant) => Kind::Grant(of_grant(grant)),
-        AdminRequest::Delegate(grant) => Kind::Delegate(of_grant(grant)),
+        AdminRequest::Grant(grant) => Kind::Grant(convert_grant(grant)),
+        AdminRequest::Delegate(grant) => Kind::Delegate(convert_grant(grant)),
         AdminRequest::Confirm(user) => Kind::Confirm(v1::ConfirmUserRequest { name: user.to_string() }),
         AdminRequest::Edit(PolicyEdit { name, rules: Some(rules), if_version }) => Kind::PutPolicy(v1::ProposedPolicy {
             name: name.to_string(),
-            rules: rules.iter().map(policy_rules::show_rule).collect(),
+            rules: rules.iter().map(policy_rules::rule_to_proto).collect(),
             expect: if_version.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
         }),
         AdminRequest::Edit(edit) => Kind::DeletePolicy(v1::DeletePolicyRequest { name: edit.name.to_string() }),
@@ -131,7 +131,7 @@ pub(super) fn message(request: &AdminRequest) -> v1::AdminRequest {
 pub(super) fn logins_of_entity(state: &State, request: &AdminRequest) -> String {
     let Some(Grantee::Entity(name)) = request.target() else { return String::new() };
     let entities = &state.areas().entities;
-    let aliases = entities.named(false, &name).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
+    let aliases = entities.find(false, &name).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
     let logins: Vec<String> = aliases.flat_map(|(_, alias)| &alias.principals).map(|login| state.label(login)).collect();
     if logins.is_empty() { String::new() } else { format!("; that entity is {}", logins.join(", ")) }
 }

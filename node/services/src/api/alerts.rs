@@ -4,7 +4,7 @@ use crate::api::convert;
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::tasks::alerts::Target;
 use node_core::status::Refused;
-use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkWish};
+use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkSpec};
 use node_domain::ids::SinkName;
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
 use node_domain::{Command, Rejection, limits};
@@ -15,9 +15,9 @@ use std::sync::Arc;
 pub(crate) struct AlertsService(pub(crate) Arc<ServiceContext>);
 
 /// Alerts shown where nothing else is said.
-const SHOWN_DEFAULT: usize = 100;
+const LIMIT_DEFAULT: usize = 100;
 
-fn guard(command: GuardCommand) -> Command {
+fn guard_command(command: GuardCommand) -> Command {
     Command::Guard(Box::new(command))
 }
 
@@ -35,35 +35,36 @@ served! {
 impl AlertsService {
     async fn list(&self, call: Call<v1::ListAlertsRequest>) -> Reply<v1::ListAlertsResponse> {
         let (caller, message) = self.0.receive(call, Operation::AlertList);
-        let done = self.0.submit(&caller, &message, Ok(guard(GuardCommand::ListAlerts))).await?;
-        let outbox = &done.view.state.guard().outbox;
+        let committed = self.0.submit(&caller, &message, Ok(guard_command(GuardCommand::ListAlerts))).await?;
+        let outbox = &committed.view.state.guard().outbox;
         let wanted = |alert: &&Arc<Alert>| {
             (message.id == 0 || alert.id == message.id) && !(message.open_only && alert.acknowledged.is_some())
         };
-        let limit = if message.limit == 0 { SHOWN_DEFAULT } else { (message.limit as usize).min(limits::ALERTS_MAX) };
-        let mut alerts: Vec<_> = outbox.alerts().rev().filter(wanted).take(limit).map(|alert| show(alert, outbox)).collect();
+        let limit = if message.limit == 0 { LIMIT_DEFAULT } else { (message.limit as usize).min(limits::ALERTS_MAX) };
+        let mut alerts: Vec<_> =
+            outbox.alerts().rev().filter(wanted).take(limit).map(|alert| alert_to_proto(alert, outbox)).collect();
         alerts.reverse();
         if message.id > 0 && alerts.is_empty() {
             return Err(Rejection::not_found("alert", message.id).into());
         }
         let counts = outbox.counts();
-        Ok(v1::ListAlertsResponse { alerts, dropped: counts.dropped, lost: counts.lost, index: done.index })
+        Ok(v1::ListAlertsResponse { alerts, dropped: counts.dropped, lost: counts.lost, index: committed.index })
     }
 
     async fn acknowledge(&self, call: Call<v1::AcknowledgeAlertRequest>) -> Reply<v1::AcknowledgeAlertResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::AlertAcknowledge);
-        let command = guard(GuardCommand::Acknowledge { alert: message.id });
-        let done = self.0.submit(&caller, &message, Ok(command)).await?;
-        Ok(v1::AcknowledgeAlertResponse { index: done.index })
+        let command = guard_command(GuardCommand::Acknowledge { alert: message.id });
+        let committed = self.0.submit(&caller, &message, Ok(command)).await?;
+        Ok(v1::AcknowledgeAlertResponse { index: committed.index })
     }
 
     async fn test(&self, call: Call<v1::TestAlertRequest>) -> Reply<v1::TestAlertResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::AlertTest);
         let text =
             if message.text.is_empty() { "this is a test alert; no action is needed".to_owned() } else { message.text.clone() };
-        let command = severity(&message.severity).map(|severity| guard(GuardCommand::TestAlert { severity, text }));
-        let done = self.0.submit(&caller, &message, command).await?;
-        Ok(v1::TestAlertResponse { index: done.index })
+        let command = parse_severity(&message.severity).map(|severity| guard_command(GuardCommand::TestAlert { severity, text }));
+        let committed = self.0.submit(&caller, &message, command).await?;
+        Ok(v1::TestAlertResponse { index: committed.index })
     }
 
     async fn put_sink(&self, call: Call<v1::PutSinkRequest>) -> Reply<v1::AlertSink> {
@@ -71,9 +72,9 @@ impl AlertsService {
         self.0.await_system_key(&caller).await?;
         let parse = || {
             let name = SinkName::parse(&message.name)?;
-            let (target, kind, place) = Target::parse(message.to.as_ref())?;
-            let sealed = target.seal(&self.0.sealing, &name).map_err(|error| Rejection::NodeFault(error.to_string()))?.into();
-            let wish = SinkWish { name, kind, place, sealed, least: severity(&message.least)? };
+            let (target, kind, destination) = Target::parse(message.to.as_ref())?;
+            let sealed = target.seal(&self.0.barrier, &name).map_err(|error| Rejection::NodeFault(error.to_string()))?.into();
+            let spec = SinkSpec { name, kind, place: destination, sealed, least: parse_severity(&message.least)? };
             let kinds = message.kinds.iter().map(|word| AlertKind::parse(word)).collect::<Result<Vec<_>, _>>()?;
             // Checked here too, because a leader of an older release could not decode the command.
             self.0.view().state.check_sink_level(kind, &kinds)?;
@@ -81,37 +82,37 @@ impl AlertsService {
                 self.0.check_feature(MAINTENANCE_LEVEL, "a mail sink with OAuth")?;
             }
             let command =
-                if kinds.is_empty() { GuardCommand::PutSink(wish) } else { GuardCommand::PutRoutedSink { sink: wish, kinds } };
-            Ok::<_, Rejection>(guard(command))
+                if kinds.is_empty() { GuardCommand::PutSink(spec) } else { GuardCommand::PutRoutedSink { sink: spec, kinds } };
+            Ok::<_, Rejection>(guard_command(command))
         };
-        let done = self.0.submit(&caller, &message, parse()).await?;
-        let outbox = &done.view.state.guard().outbox;
+        let committed = self.0.submit(&caller, &message, parse()).await?;
+        let outbox = &committed.view.state.guard().outbox;
         let name = SinkName::parse(&message.name)?;
         let sink = outbox.sink(&name).ok_or_else(|| Refused::not_found(format!("sink {name} was deleted meanwhile")))?;
-        Ok(show_sink(outbox, sink))
+        Ok(sink_to_proto(outbox, sink))
     }
 
     async fn delete_sink(&self, call: Call<v1::DeleteSinkRequest>) -> Reply<v1::DeleteSinkResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SinkDelete);
-        let parse = || Ok::<_, Rejection>(guard(GuardCommand::DeleteSink { name: SinkName::parse(&message.name)? }));
-        let done = self.0.submit(&caller, &message, parse()).await?;
-        Ok(v1::DeleteSinkResponse { index: done.index })
+        let parse = || Ok::<_, Rejection>(guard_command(GuardCommand::DeleteSink { name: SinkName::parse(&message.name)? }));
+        let committed = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::DeleteSinkResponse { index: committed.index })
     }
 
     async fn list_sinks(&self, call: Call<v1::ListSinksRequest>) -> Reply<v1::ListSinksResponse> {
         let (caller, message) = self.0.receive(call, Operation::SinkList);
-        let done = self.0.submit(&caller, &message, Ok(guard(GuardCommand::ListSinks))).await?;
-        let outbox = &done.view.state.guard().outbox;
-        let sinks = outbox.sinks().map(|sink| show_sink(outbox, sink)).collect();
-        Ok(v1::ListSinksResponse { sinks, index: done.index })
+        let committed = self.0.submit(&caller, &message, Ok(guard_command(GuardCommand::ListSinks))).await?;
+        let outbox = &committed.view.state.guard().outbox;
+        let sinks = outbox.sinks().map(|sink| sink_to_proto(outbox, sink)).collect();
+        Ok(v1::ListSinksResponse { sinks, index: committed.index })
     }
 }
 
-fn severity(word: &str) -> Result<Severity, Rejection> {
+fn parse_severity(word: &str) -> Result<Severity, Rejection> {
     if word.is_empty() { Ok(Severity::Warning) } else { Severity::parse(word) }
 }
 
-fn show(alert: &Alert, outbox: &Outbox) -> v1::Alert {
+fn alert_to_proto(alert: &Alert, outbox: &Outbox) -> v1::Alert {
     let (by, at) = alert.acknowledged.as_ref().map(|(by, at)| (by.to_string(), at.as_ms())).unwrap_or_default();
     v1::Alert {
         id: alert.id,
@@ -126,12 +127,12 @@ fn show(alert: &Alert, outbox: &Outbox) -> v1::Alert {
         attempts: alert.attempts,
         acknowledged_by: by,
         acknowledged_at_ms: at,
-        no_sink: alert.is_delivered() && !outbox.is_wanted(alert.kind, alert.severity),
+        no_sink: alert.is_delivered() && !outbox.has_sink_for(alert.kind, alert.severity),
     }
 }
 
 /// A sink, with how far it lags behind.
-fn show_sink(outbox: &Outbox, sink: &Sink) -> v1::AlertSink {
+fn sink_to_proto(outbox: &Outbox, sink: &Sink) -> v1::AlertSink {
     let mut waiting = outbox.alerts().filter(|alert| alert.owed.contains(&sink.name)).peekable();
     let oldest = waiting.peek().map_or(0, |alert| alert.first.as_ms());
     v1::AlertSink {
@@ -149,7 +150,7 @@ fn show_sink(outbox: &Outbox, sink: &Sink) -> v1::AlertSink {
     }
 }
 
-convert::asked_of_system! {
+convert::audited_globally! {
     v1::ListAlertsRequest, v1::AcknowledgeAlertRequest, v1::TestAlertRequest, v1::ListSinksRequest,
     v1::PutSinkRequest: name, v1::DeleteSinkRequest: name,
 }

@@ -11,10 +11,10 @@ mod reader;
 mod search;
 
 pub use feed::{Feed, FeedRecord};
-pub use reader::unreached;
+pub use reader::archive_error;
 
 use crate::api::people;
-use crate::api::watch::{READ_RECORDS, unread};
+use crate::api::watch::{READ_RECORDS, journal_error};
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use bytes::Bytes;
@@ -28,7 +28,7 @@ use node_domain::{Command, Rejection};
 use proto::v1;
 use proto_record::leaf::Leaf;
 use proto_record::source::Source;
-use reader::Reading;
+use reader::RecordReader;
 use std::sync::Arc;
 use storage::journal::{JournalError, StoredRecord};
 use tokio::sync::mpsc;
@@ -67,40 +67,40 @@ served! {
 impl AuditService {
     async fn tail(&self, call: Call<v1::TailRequest>) -> Reply<Records<v1::AuditRecord>> {
         let (caller, message) = self.0.receive(call, Operation::AuditTail);
-        let open = self.0.streams.open(&self.0.view(), &caller);
-        let command = open.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
-        let done = self.0.submit(&caller, &message, command).await?;
-        let open = open?;
+        let permit = self.0.streams.open(&self.0.view(), &caller);
+        let command = permit.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let permit = permit?;
         let first = self.0.archive.first_seq();
-        check_held(message.from_seq, first)?;
-        let last = done.index.saturating_sub(u64::from(message.last)).max(first);
+        check_retained(message.from_seq, first)?;
+        let last = committed.index.saturating_sub(u64::from(message.last)).max(first);
         let from = if message.from_seq == 0 { last } else { message.from_seq };
-        Ok(stream(|sender| tail(self.0.clone(), caller, from, (sender, open))))
+        Ok(spawn_stream(|sender| tail(self.0.clone(), caller, from, (sender, permit))))
     }
 
     async fn export(&self, call: Call<v1::ExportRequest>) -> Reply<Records<v1::ExportedRecord>> {
         let (caller, message) = self.0.receive(call, Operation::AuditExport);
-        let open = self.0.streams.open(&self.0.view(), &caller);
-        let command = open.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
-        let done = self.0.submit(&caller, &message, command).await?;
-        let open = open?;
+        let permit = self.0.streams.open(&self.0.view(), &caller);
+        let command = permit.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let permit = permit?;
         let first = self.0.archive.first_seq();
-        check_held(message.from_seq, first)?;
+        check_retained(message.from_seq, first)?;
         let from = message.from_seq.max(first);
-        let to = if message.to_seq == 0 { done.index } else { message.to_seq.min(done.index) };
-        Ok(stream(|sender| export(self.0.clone(), caller, from..=to, (sender, open))))
+        let to = if message.to_seq == 0 { committed.index } else { message.to_seq.min(committed.index) };
+        Ok(spawn_stream(|sender| export(self.0.clone(), caller, from..=to, (sender, permit))))
     }
 
     async fn head(&self, call: Call<v1::HeadRequest>) -> Reply<v1::HeadResponse> {
         let (caller, message) = self.0.receive(call, Operation::AuditHead);
         let command = Self::command(caller.operation, "");
-        let done = self.0.submit(&caller, &message, Ok(command)).await?;
-        let state = &done.view.state;
+        let committed = self.0.submit(&caller, &message, Ok(command)).await?;
+        let state = &committed.view.state;
         Ok(v1::HeadResponse {
             cluster_id: state.cluster().to_vec().into(),
             epoch: state.epoch(),
             seq: state.revision().0,
-            chain: done.view.chain.to_vec().into(),
+            chain: committed.view.chain.to_vec().into(),
             first_seq: self.0.archive.first_seq(),
             state_digest: state.digest().to_vec().into(),
             node_id: self.0.node_id,
@@ -110,7 +110,7 @@ impl AuditService {
 }
 
 /// Refuses a record that this node cannot read any more; 0 is none.
-fn check_held(from_seq: u64, first: u64) -> Result<(), Refused> {
+fn check_retained(from_seq: u64, first: u64) -> Result<(), Refused> {
     if from_seq == 0 || from_seq >= first {
         return Ok(());
     }
@@ -118,7 +118,7 @@ fn check_held(from_seq: u64, first: u64) -> Result<(), Refused> {
 }
 
 /// Runs `work` beside the answer; an error it ends with is the stream's last item.
-fn stream<T: Send + 'static, F>(work: impl FnOnce(mpsc::Sender<Reply<T>>) -> F) -> Records<T>
+fn spawn_stream<T: Send + 'static, F>(work: impl FnOnce(mpsc::Sender<Reply<T>>) -> F) -> Records<T>
 where
     F: Future<Output = Result<(), Refused>> + Send + 'static,
 {
@@ -133,18 +133,20 @@ where
 }
 
 /// Reads the journal off the threads that serve.
-pub async fn offloaded<T: Send + 'static>(work: impl FnOnce() -> Result<T, JournalError> + Send + 'static) -> Result<T, Refused> {
-    let done = raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))?;
-    done.map_err(|error| unread(&error))
+pub async fn offload_read<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, JournalError> + Send + 'static,
+) -> Result<T, Refused> {
+    let result = raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))?;
+    result.map_err(|error| journal_error(&error))
 }
 
 /// Records `from..=to`, at most one reading of them, all of those asked for when they are at most that many.
-async fn read_range(reading: &mut Reading, from: u64, to: u64) -> Result<Vec<StoredRecord>, Refused> {
+async fn read_range(reader: &mut RecordReader, from: u64, to: u64) -> Result<Vec<StoredRecord>, Refused> {
     let wanted = usize::try_from(to + 1 - from).unwrap_or(usize::MAX).min(READ_RECORDS);
     let mut records: Vec<StoredRecord> = Vec::with_capacity(wanted);
     while records.len() < wanted {
         let next = records.last().map_or(from, |record| record.seq + 1);
-        let more = reading.read(next, wanted - records.len()).await?;
+        let more = reader.read(next, wanted - records.len()).await?;
         if more.is_empty() {
             break;
         }
@@ -155,22 +157,22 @@ async fn read_range(reading: &mut Reading, from: u64, to: u64) -> Result<Vec<Sto
 }
 
 async fn tail(
-    door: Arc<ServiceContext>,
+    services: Arc<ServiceContext>,
     caller: Caller,
     from: u64,
-    (sender, _open): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
+    (sender, _permit): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
 ) -> Result<(), Refused> {
-    let (mut next, mut reading) = (from, Reading::new(door.clone()));
-    let mut revision = door.conduit.published().watch();
+    let (mut next, mut reader) = (from, RecordReader::new(services.clone()));
+    let mut revision = services.forwarder.published().watch();
     loop {
         let applied = *revision.borrow_and_update();
         while next <= applied {
-            check_still_allowed(&door, &caller)?;
-            let records = reading.read(next, READ_RECORDS).await?;
+            check_still_allowed(&services, &caller)?;
+            let records = reader.read(next, READ_RECORDS).await?;
             let Some(last) = records.last() else { break };
             next = last.seq + 1;
             for record in &records {
-                if sender.send(Ok(shown_with_name(&door, &record.leaf)?)).await.is_err() {
+                if sender.send(Ok(to_proto_with_name(&services, &record.leaf)?)).await.is_err() {
                     return Ok(());
                 }
             }
@@ -178,38 +180,38 @@ async fn tail(
         tokio::select! {
             changed = revision.changed() => if changed.is_err() { return Ok(()) },
             () = sender.closed() => return Ok(()),
-            () = door.gate.clone().closed() => return Err(door.gate.elsewhere()),
+            () = services.gate.clone().closed() => return Err(services.gate.refusal()),
         }
     }
 }
 
-fn check_still_allowed(door: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
-    let view = door.view();
+fn check_still_allowed(services: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
+    let view = services.view();
     check_allowed(&view, caller, caller.token(&view))
 }
 
 /// As `check_still_allowed`, for an answer that ends: the use of a token that it was asked with counts for all of it.
-pub fn check_answer_allowed(door: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
-    let view = door.view();
-    check_allowed(&view, caller, caller.token_of_answer(&view))
+pub fn check_response_allowed(services: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
+    let view = services.view();
+    check_allowed(&view, caller, caller.token_for_reply(&view))
 }
 
 fn check_allowed(view: &View, caller: &Caller, token: Result<&Token, Rejection>) -> Result<(), Refused> {
-    let may = |token| view.state.authorize(&caller.asking(view, token), Capability::Audit, None, String::new());
-    token.and_then(may).map(drop).map_err(Refused::from)
+    let authorize = |token| view.state.authorize(&caller.access(view, token), Capability::Audit, None, String::new());
+    token.and_then(authorize).map(drop).map_err(Refused::from)
 }
 
 async fn export(
-    door: Arc<ServiceContext>,
+    services: Arc<ServiceContext>,
     caller: Caller,
     range: std::ops::RangeInclusive<u64>,
-    (sender, _open): (mpsc::Sender<Reply<v1::ExportedRecord>>, OpenStream),
+    (sender, _permit): (mpsc::Sender<Reply<v1::ExportedRecord>>, OpenStream),
 ) -> Result<(), Refused> {
     let (mut next, to) = range.into_inner();
-    let mut reading = Reading::new(door.clone());
+    let mut reader = RecordReader::new(services.clone());
     while next <= to {
-        check_answer_allowed(&door, &caller)?;
-        let records = read_range(&mut reading, next, to).await?;
+        check_response_allowed(&services, &caller)?;
+        let records = read_range(&mut reader, next, to).await?;
         let Some(last) = records.last() else { break };
         next = last.seq + 1;
         for StoredRecord { seq, leaf, chain } in records {
@@ -223,12 +225,12 @@ async fn export(
 }
 
 /// The name is looked up now, so that records from before the person's profile have it too.
-fn shown_with_name(services: &ServiceContext, leaf: &Bytes) -> Reply<v1::AuditRecord> {
-    let record = shown(leaf)?;
+fn to_proto_with_name(services: &ServiceContext, leaf: &Bytes) -> Reply<v1::AuditRecord> {
+    let record = to_proto(leaf)?;
     Ok(v1::AuditRecord { actor_name: people::display_name(&services.view().state, &record.actor), ..record })
 }
 
-fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
+fn to_proto(leaf: &Bytes) -> Reply<v1::AuditRecord> {
     let leaf = Leaf::decode(leaf).map_err(|error| Refused::fault("read the journal", &error))?;
     let source = Source::parse(leaf.source);
     Ok(v1::AuditRecord {
@@ -239,7 +241,7 @@ fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         source: Source { program: "", ..source }.to_string(),
         program: source.program.to_owned(),
         epoch: leaf.epoch,
-        operation: word(leaf.operation).to_owned(),
+        operation: operation_name(leaf.operation).to_owned(),
         environment: leaf.environment.to_owned(),
         subject: leaf.subject.to_owned(),
         version: leaf.version,
@@ -250,10 +252,10 @@ fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         accessor: if leaf.accessor == [0; 12] { String::new() } else { Accessor(leaf.accessor).to_string() },
         policies: leaf.policies,
         archived: false,
-        detail: detail::of(&leaf),
+        detail: detail::to_json(&leaf),
     })
 }
 
-fn word(operation: u16) -> &'static str {
+fn operation_name(operation: u16) -> &'static str {
     Operation::from_number(operation).map_or("unknown", Operation::word)
 }

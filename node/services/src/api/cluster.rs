@@ -5,10 +5,10 @@ use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::backups::SettingsBackup;
 use node_core::failover::Promoter;
 use node_core::leadership;
-use node_core::members::liveness::Silence;
+use node_core::members::liveness::Outages;
 use node_core::members::{self, placement, standby};
 use node_core::network::check_address;
-use node_core::repair::{UnderWay, records, service::span_of};
+use node_core::repair::{ActiveRepair, records, service::span_of};
 use node_core::status::Refused;
 use node_domain::Command;
 use node_domain::operation::Operation;
@@ -19,18 +19,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long nodes may take to answer before one of them is taken out.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
-const ANSWER_LOOK: Duration = Duration::from_millis(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a change of members may take to be on the journal.
-const TOLD_MAX: Duration = Duration::from_secs(5);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 const NOT_RECORDED: &str = "the member list has not been recorded in the journal yet: try again in a moment";
 
 /// The service, behind the door.
 pub(crate) struct ClusterService {
-    pub(crate) door: Arc<ServiceContext>,
+    pub(crate) services: Arc<ServiceContext>,
     pub(crate) replica: Replica,
     pub(crate) health: Arc<Health>,
-    pub(crate) silence: Arc<Silence>,
+    pub(crate) outages: Arc<Outages>,
     pub(crate) promoter: Arc<Promoter>,
     pub(crate) settings: Arc<SettingsBackup>,
 }
@@ -56,15 +56,15 @@ served! {
 
 impl ClusterService {
     async fn status(&self, call: Call<v1::StatusRequest>) -> Reply<v1::StatusResponse> {
-        let (caller, message) = self.door.receive(call, Operation::ClusterStatus);
-        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
-        let done = self.door.submit(&caller, &message, Ok(command)).await?;
+        let (caller, message) = self.services.receive(call, Operation::ClusterStatus);
+        let command = Command::Cluster { operation: caller.operation, node: self.services.node_id };
+        let done = self.services.submit(&caller, &message, Ok(command)).await?;
         self.health.standbys().refresh().await;
         let status = self.replica.status();
         let state = &done.view.state;
         Ok(v1::StatusResponse {
             cluster_id: state.cluster().to_vec().into(),
-            node_id: self.door.node_id,
+            node_id: self.services.node_id,
             leader_id: status.leader.unwrap_or(0),
             term: status.term,
             last_log_index: status.last_log.unwrap_or(0),
@@ -76,27 +76,27 @@ impl ClusterService {
             state_digest: state.digest().to_vec().into(),
             members: self.members(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            journal_first_seq: self.door.journal.first_seq(),
+            journal_first_seq: self.services.journal.first_seq(),
             epoch: state.epoch(),
-            timeline_role: self.door.conduit.published().role().word().to_owned(),
-            draining: self.door.gate.is_closed(),
+            timeline_role: self.services.forwarder.published().role().word().to_owned(),
+            draining: self.services.gate.is_closed(),
             damages: self.damages(),
         })
     }
 
     async fn export_settings(&self, call: Call<v1::ExportSettingsRequest>) -> Reply<v1::ExportSettingsResponse> {
-        let (caller, message) = self.door.receive(call, Operation::ClusterStatus);
-        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
-        self.door.submit(&caller, &message, Ok(command)).await?;
-        Ok(v1::ExportSettingsResponse { settings: self.settings.export(self.door.sealing.entropy()) })
+        let (caller, message) = self.services.receive(call, Operation::ClusterStatus);
+        let command = Command::Cluster { operation: caller.operation, node: self.services.node_id };
+        self.services.submit(&caller, &message, Ok(command)).await?;
+        Ok(v1::ExportSettingsResponse { settings: self.settings.export(self.services.barrier.entropy()) })
     }
 
     async fn add_learner(&self, call: Call<v1::AddLearnerRequest>) -> Reply<v1::MembershipResponse> {
-        let (caller, message) = self.door.receive_change(call, Operation::ClusterAddLearner);
+        let (caller, message) = self.services.receive_change(call, Operation::ClusterAddLearner);
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
         // Which numbers were taken once stands in the state, and a node that left a moment ago not yet.
-        let told = !self.leads() || self.is_told().await;
-        self.door.submit(&caller, &message, Ok(command)).await?;
+        let is_recorded = !self.is_leader() || self.await_recorded().await;
+        self.services.submit(&caller, &message, Ok(command)).await?;
         if message.node_id == 0 || message.peer_address.is_empty() || message.client_address.is_empty() {
             return Err(Refused::invalid_argument("a member needs a node id above 0, a peer address and a client address"));
         }
@@ -104,124 +104,125 @@ impl ClusterService {
         if let Some(why) = addresses.into_iter().find_map(|address| check_address(address).err()) {
             return Err(Refused::invalid_argument(why));
         }
-        if !told {
+        if !is_recorded {
             return Err(Refused::unavailable(NOT_RECORDED));
         }
         let member = Member { peer_address: message.peer_address, client_address: message.client_address, zone: message.zone };
         if message.auto_promote {
             return self.add_future_voter(message.node_id, member).await;
         }
-        self.changed(self.replica.add_learner(message.node_id, member).await)
+        self.respond(self.replica.add_learner(message.node_id, member).await)
     }
 
     async fn add_standby(&self, call: Call<v1::AddStandbyRequest>) -> Reply<v1::MembershipResponse> {
-        let (caller, message) = self.door.receive_change(call, Operation::ClusterAddStandby);
+        let (caller, message) = self.services.receive_change(call, Operation::ClusterAddStandby);
         let node = message.node_id;
-        self.door.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node })).await?;
-        if !self.leads() {
-            return self.changed(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
+        self.services.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node })).await?;
+        if !self.is_leader() {
+            return self.respond(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
         }
         let Some(member) = self.replica.members().remove(&node) else {
-            return self.changed(Err(MembershipError::NotMember(node)));
+            return self.respond(Err(MembershipError::NotMember(node)));
         };
         if member.voter {
             return Err(Refused::failed_precondition(format!(
                 "node {node} is a voter: run `holdfast cluster demote {node}` first"
             )));
         }
-        if !self.is_told().await {
+        if !self.await_recorded().await {
             return Err(Refused::unavailable(NOT_RECORDED));
         }
-        standby::mark(&self.door.engine, vec![node], true).await?;
-        self.changed(Ok(()))
+        standby::mark(&self.services.engine, vec![node], true).await?;
+        self.respond(Ok(()))
     }
 
     async fn switch_voters(&self, call: Call<v1::SwitchVotersRequest>) -> Reply<v1::MembershipResponse> {
-        let (caller, message) = self.door.receive_change(call, Operation::ClusterSwitch);
+        let (caller, message) = self.services.receive_change(call, Operation::ClusterSwitch);
         // It concerns all members, so the permission for one node is not enough.
-        self.door.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node: 0 })).await?;
-        if self.leads() {
+        self.services.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node: 0 })).await?;
+        if self.is_leader() {
             self.check_not_drained(&message.node_ids).await?;
         }
         let voters = message.node_ids.iter().copied().collect();
-        self.health.standbys().clone().switch(self.door.engine.clone(), voters, message.even_so).await?;
-        self.changed(Ok(()))
+        self.health.standbys().clone().switch(self.services.engine.clone(), voters, message.even_so).await?;
+        self.respond(Ok(()))
     }
 
     async fn promote(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        let even_so = call.message.even_so;
-        let node = self.permitted(call, Operation::ClusterPromote).await?;
-        if !even_so && self.health.standbys().ids().contains(&node) {
+        let force = call.message.even_so;
+        let node = self.authorize_call(call, Operation::ClusterPromote).await?;
+        if !force && self.health.standbys().ids().contains(&node) {
             return Err(Refused::failed_precondition(format!(
                 "node {node} is a standby, and its vote would make the quorum depend on its region: move all votes with \
                  `holdfast cluster standby switch`, or use --even-so"
             )));
         }
-        if !even_so && let Some((why, instead)) = placement::better_than(&self.health.standbys().primary_members(), node) {
-            return Err(Refused::failed_precondition(format!("{why}: promote node {instead} instead, or use --even-so")));
+        if !force && let Some((why, better)) = placement::better_candidate(&self.health.standbys().primary_members(), node) {
+            return Err(Refused::failed_precondition(format!("{why}: promote node {better} instead, or use --even-so")));
         }
-        if !even_so && self.leads() {
-            self.check_answering(|members, status, since| placement::can_vote(members, status, node, since)).await?;
+        if !force && self.is_leader() {
+            self.check_responsive(|members, status, since| placement::check_promotion(members, status, node, since)).await?;
         }
-        self.changed(self.replica.promote(node).await)
+        self.respond(self.replica.promote(node).await)
     }
 
     async fn demote(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        let even_so = call.message.even_so;
-        let node = self.permitted(call, Operation::ClusterDemote).await?;
-        if !even_so && self.leads() {
-            self.check_spared(node).await?;
+        let force = call.message.even_so;
+        let node = self.authorize_call(call, Operation::ClusterDemote).await?;
+        if !force && self.is_leader() {
+            self.check_quorum_without(node).await?;
         }
         // Without a vote it could not lead, and the others would have to notice first.
-        if self.leads() && node == self.door.node_id {
-            let leader = leadership::hand_over(&self.replica).await;
-            return self.changed(leader.and_then(|leader| Err(MembershipError::NotLeader { leader: Some(leader) })));
+        if self.is_leader() && node == self.services.node_id {
+            let leader = leadership::transfer(&self.replica).await;
+            return self.respond(leader.and_then(|leader| Err(MembershipError::NotLeader { leader: Some(leader) })));
         }
-        self.changed(self.replica.demote(node).await)
+        self.respond(self.replica.demote(node).await)
     }
 
     async fn remove(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        let even_so = call.message.even_so;
-        let node = self.permitted(call, Operation::ClusterRemove).await?;
-        if !even_so && self.leads() {
-            self.check_spared(node).await?;
-            self.check_kept(node).await?;
+        let force = call.message.even_so;
+        let node = self.authorize_call(call, Operation::ClusterRemove).await?;
+        if !force && self.is_leader() {
+            self.check_quorum_without(node).await?;
+            self.check_journal_copies(node).await?;
         }
-        self.changed(self.replica.remove(node).await)
+        self.respond(self.replica.remove(node).await)
     }
 
     async fn replace(&self, call: Call<v1::ReplaceRequest>) -> Reply<v1::MembershipResponse> {
-        let (caller, message) = self.door.receive_change(call, Operation::ClusterReplace);
+        let (caller, message) = self.services.receive_change(call, Operation::ClusterReplace);
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
-        self.door.submit(&caller, &message, Ok(command)).await?;
-        let (old, by) = (message.node_id, message.by_node_id);
-        if let Some(node) = self.health.standbys().ids().into_iter().find(|node| [old, by].contains(node)) {
+        self.services.submit(&caller, &message, Ok(command)).await?;
+        let (old, new) = (message.node_id, message.by_node_id);
+        if let Some(node) = self.health.standbys().ids().into_iter().find(|node| [old, new].contains(node)) {
             return Err(Refused::failed_precondition(format!(
                 "node {node} is a standby, which neither gives nor takes a vote: to replace a standby, add another and remove it"
             )));
         }
-        if self.leads() {
-            self.check_answering(|members, status, since| placement::can_take_over(members, status, (old, by), since)).await?;
-            self.check_kept(old).await?;
+        if self.is_leader() {
+            self.check_responsive(|members, status, since| placement::check_replacement(members, status, (old, new), since))
+                .await?;
+            self.check_journal_copies(old).await?;
         }
-        self.changed(self.replica.replace(old, by).await)
+        self.respond(self.replica.replace(old, new).await)
     }
 
     async fn transfer_leader(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        let node = self.permitted(call, Operation::ClusterTransferLeader).await?;
+        let node = self.authorize_call(call, Operation::ClusterTransferLeader).await?;
         if node == 0 {
-            return self.changed(leadership::hand_over(&self.replica).await.map(drop));
+            return self.respond(leadership::transfer(&self.replica).await.map(drop));
         }
-        self.changed(self.replica.transfer_leader(node).await)
+        self.respond(self.replica.transfer_leader(node).await)
     }
 
     async fn health(&self, call: Call<v1::HealthRequest>) -> Reply<v1::HealthResponse> {
         // The cache bounds the work that unauthenticated clients can cause.
-        let report = if self.door.is_known(&call) {
-            self.door.backup.check_for_health().await;
-            self.health.current_report().await.in_full()
+        let report = if self.services.is_authenticated(&call) {
+            self.services.backup.check_for_health().await;
+            self.health.current_report().await.with_details()
         } else {
-            self.health.report().await.for_strangers()
+            self.health.report().await.redacted()
         };
         let indicators = report.indicators.into_iter().map(|indicator| v1::Indicator {
             name: indicator.name.to_owned(),
@@ -242,25 +243,25 @@ impl ClusterService {
     }
 
     async fn drain(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        self.permitted_here(call, Operation::ClusterDrain).await?;
+        self.authorize_local(call, Operation::ClusterDrain).await?;
         // First, so that there is a leader to forward requests to.
-        leadership::let_go(&self.replica).await;
-        self.door.gate.drain().await;
-        tracing::info!(node = self.door.node_id, "drained: this node accepts no requests until it is resumed or restarted");
-        self.changed(Ok(()))
+        leadership::step_down(&self.replica).await;
+        self.services.gate.drain().await;
+        tracing::info!(node = self.services.node_id, "drained: this node accepts no requests until it is resumed or restarted");
+        self.respond(Ok(()))
     }
 
     async fn resume(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
-        self.permitted_here(call, Operation::ClusterResume).await?;
-        self.door.gate.open();
-        tracing::info!(node = self.door.node_id, "this node accepts requests again");
-        self.changed(Ok(()))
+        self.authorize_local(call, Operation::ClusterResume).await?;
+        self.services.gate.open();
+        tracing::info!(node = self.services.node_id, "this node accepts requests again");
+        self.respond(Ok(()))
     }
 
     async fn trigger_snapshot(&self, call: Call<v1::TriggerSnapshotRequest>) -> Reply<v1::TriggerSnapshotResponse> {
-        let (caller, message) = self.door.receive_change(call, Operation::ClusterSnapshot);
-        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
-        self.door.submit(&caller, &message, Ok(command)).await?;
+        let (caller, message) = self.services.receive_change(call, Operation::ClusterSnapshot);
+        let command = Command::Cluster { operation: caller.operation, node: self.services.node_id };
+        self.services.submit(&caller, &message, Ok(command)).await?;
         let index = self.replica.trigger_snapshot().await.map_err(|error| Refused::fault("take a snapshot", &error))?;
         Ok(v1::TriggerSnapshotResponse { index: index.unwrap_or(0) })
     }
@@ -268,8 +269,8 @@ impl ClusterService {
 
 impl ClusterService {
     /// Only a node itself can be drained: a caller who meant another one goes on to it.
-    fn is_meant(&self, node: u64) -> Result<(), Refused> {
-        let own = self.door.node_id;
+    fn check_is_local(&self, node: u64) -> Result<(), Refused> {
+        let own = self.services.node_id;
         if node == own {
             return Ok(());
         }
@@ -280,32 +281,32 @@ impl ClusterService {
     }
 
     fn damages(&self) -> Vec<v1::Damage> {
-        let under_way = self.door.mending.repairs.under_way().into_iter();
-        let damage = |UnderWay { part, found, failed }| v1::Damage {
+        let repairs = self.services.value_repair.repairs.active().into_iter();
+        let damage = |ActiveRepair { part, found, failed }| v1::Damage {
             part: part.word().to_owned(),
             found,
             failed: failed.unwrap_or_default(),
         };
-        under_way.map(damage).collect()
+        repairs.map(damage).collect()
     }
 
-    async fn permitted(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
-        let (caller, message) = self.door.receive_change(call, operation);
-        self.permit(&caller, &message).await
+    async fn authorize_call(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
+        let (caller, message) = self.services.receive_change(call, operation);
+        self.authorize(&caller, &message).await
     }
 
     /// As `permitted`, for what only the node itself can do. Strangers are not told who belongs to the cluster.
-    async fn permitted_here(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
-        let (caller, message) = self.door.receive_change(call, operation);
-        if self.door.check_known(&caller).await.is_ok() {
-            self.is_meant(message.node_id)?;
+    async fn authorize_local(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
+        let (caller, message) = self.services.receive_change(call, operation);
+        if self.services.check_authenticated(&caller).await.is_ok() {
+            self.check_is_local(message.node_id)?;
         }
-        self.permit(&caller, &message).await
+        self.authorize(&caller, &message).await
     }
 
-    async fn permit(&self, caller: &Caller, message: &v1::MemberRequest) -> Result<u64, Refused> {
+    async fn authorize(&self, caller: &Caller, message: &v1::MemberRequest) -> Result<u64, Refused> {
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
-        self.door.submit(caller, message, Ok(command)).await?;
+        self.services.submit(caller, message, Ok(command)).await?;
         Ok(message.node_id)
     }
 
@@ -318,99 +319,99 @@ impl ClusterService {
     }
 
     /// Those left vote on without it.
-    async fn check_spared(&self, node: u64) -> Result<(), Refused> {
-        self.check_answering(|members, status, since| placement::can_spare(members, status, node, since)).await
+    async fn check_quorum_without(&self, node: u64) -> Result<(), Refused> {
+        self.check_responsive(|members, status, since| placement::check_removal(members, status, node, since)).await
     }
 
     /// Those left must answer now: that they did a moment ago says nothing of a node that has just died.
-    async fn check_answering(
+    async fn check_responsive(
         &self,
         check: impl Fn(&[MemberState], &ReplicaStatus, Duration) -> Result<(), String>,
     ) -> Result<(), Refused> {
-        let asked = Instant::now();
+        let started = Instant::now();
         loop {
-            let elapsed = asked.elapsed();
+            let elapsed = started.elapsed();
             // Who leads now has to be asked, and will be.
-            if !self.leads() {
+            if !self.is_leader() {
                 return Ok(());
             }
             match check(&self.member_states(), &self.replica.status(), elapsed) {
                 Ok(()) => return Ok(()),
-                Err(why) if elapsed > ANSWER_MAX => return Err(Refused::failed_precondition(why)),
-                Err(_) => tokio::time::sleep(ANSWER_LOOK).await,
+                Err(why) if elapsed > RESPONSE_TIMEOUT => return Err(Refused::failed_precondition(why)),
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }
 
     /// A repeated call completes one that was interrupted between its two steps.
     async fn add_future_voter(&self, node: u64, member: Member) -> Reply<v1::MembershipResponse> {
-        self.door.view().state.check_level(Operation::MemberAutoPromote)?;
+        self.services.view().state.check_level(Operation::MemberAutoPromote)?;
         if is_read_node(node) {
             return Err(Refused::invalid_argument("a read node never votes: omit auto_promote"));
         }
-        let is_added = self.replica.members().get(&node).is_some_and(|known| !known.voter && known.member == member);
-        if !self.leads() {
-            return self.changed(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
+        let is_added = self.replica.members().get(&node).is_some_and(|existing| !existing.voter && existing.member == member);
+        if !self.is_leader() {
+            return self.respond(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
         }
         if !is_added {
-            self.changed(self.replica.add_learner(node, member).await)?;
+            self.respond(self.replica.add_learner(node, member).await)?;
         }
         // Raft answers a change before it publishes it, so `is_told` could still compare with the earlier members.
-        let is_recorded = || self.door.view().state.members().members().any(|(id, _)| id == node);
-        let began = Instant::now();
+        let is_recorded = || self.services.view().state.members().members().any(|(id, _)| id == node);
+        let started = Instant::now();
         while !is_recorded() {
-            if began.elapsed() > TOLD_MAX {
+            if started.elapsed() > RECORD_TIMEOUT {
                 return Err(Refused::unavailable(NOT_RECORDED));
             }
-            tokio::time::sleep(ANSWER_LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        members::auto_promotion::request(&self.door.engine, node).await?;
-        self.changed(Ok(()))
+        members::auto_promotion::request(&self.services.engine, node).await?;
+        self.respond(Ok(()))
     }
 
     /// Waits until the state knows all changes of members; whether it does.
-    async fn is_told(&self) -> bool {
-        let told = async {
-            while !members::are_told(&self.door.view().state, &self.replica) {
-                tokio::time::sleep(ANSWER_LOOK).await;
+    async fn await_recorded(&self) -> bool {
+        let recorded = async {
+            while !members::is_recorded(&self.services.view().state, &self.replica) {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(TOLD_MAX, told).await.is_ok()
+        tokio::time::timeout(RECORD_TIMEOUT, recorded).await.is_ok()
     }
 
     /// The journal must not go with a node.
-    async fn check_kept(&self, leaving: u64) -> Result<(), Refused> {
+    async fn check_journal_copies(&self, leaving: u64) -> Result<(), Refused> {
         // A read node may vanish at any time, so its copy is never needed and never sufficient.
         if is_read_node(leaving) {
             return Ok(());
         }
-        let own = span_of(&self.door.journal).await.map_err(Refused::unavailable)?;
+        let own = span_of(&self.services.journal).await.map_err(Refused::unavailable)?;
         let spans = self
-            .door
-            .mending
+            .services
+            .value_repair
             .peers
             .spans()
             .await
             .into_iter()
             .map(|(id, _, span)| (id, span))
             .filter(|(id, _)| !is_read_node(*id));
-        let spans = spans.chain([(self.door.node_id, own)]);
-        let spans: Vec<_> = spans.map(|(id, span)| (id, records::without_archived(&self.door, span))).collect();
-        let view = self.door.view();
+        let spans = spans.chain([(self.services.node_id, own)]);
+        let spans: Vec<_> = spans.map(|(id, span)| (id, records::without_archived(&self.services, span))).collect();
+        let view = self.services.view();
         let archived = view.state.areas().archive.newest().0;
-        let is_beginning = |first| first <= archived + 1 || records::is_beginning(first, view.state.recovery().timelines());
-        records::check_kept(&spans, leaving, is_beginning).map_err(Refused::failed_precondition)
+        let is_start = |first| first <= archived + 1 || records::starts_timeline(first, view.state.recovery().timelines());
+        records::check_replicated(&spans, leaving, is_start).map_err(Refused::failed_precondition)
     }
 
     fn member_states(&self) -> Vec<MemberState> {
         self.replica.members().into_values().collect()
     }
 
-    fn leads(&self) -> bool {
-        self.replica.leader().is_some_and(|leader| leader.id == self.door.node_id)
+    fn is_leader(&self) -> bool {
+        self.replica.leader().is_some_and(|leader| leader.id == self.services.node_id)
     }
 
-    fn changed(&self, outcome: Result<(), MembershipError>) -> Reply<v1::MembershipResponse> {
+    fn respond(&self, outcome: Result<(), MembershipError>) -> Reply<v1::MembershipResponse> {
         outcome.map_err(|error| match error {
             // Another endpoint may be the leader: clients go on to it.
             MembershipError::NotLeader { .. } | MembershipError::Stopped(_) => Refused::unavailable(error.to_string()),
@@ -425,9 +426,10 @@ impl ClusterService {
     fn members(&self) -> Vec<v1::Member> {
         let status = self.replica.status();
         let lag_of = |id| status.followers.iter().find(|follower| follower.id == id).map(|follower| follower.lag);
-        let leads = status.leader == Some(self.door.engine.node_id);
-        let silence_of =
-            |id| self.silence.of(id).filter(|_| leads).map(|silent| u64::try_from(silent.as_millis()).unwrap_or(u64::MAX));
+        let is_leader = status.leader == Some(self.services.engine.node_id);
+        let silence_of = |id| {
+            self.outages.duration(id).filter(|_| is_leader).map(|silent| u64::try_from(silent.as_millis()).unwrap_or(u64::MAX))
+        };
         let standbys = self.health.standbys().progress();
         let progress_of = |id: u64| standbys.iter().find(|progress| progress.node_id == id);
         let members = self.replica.members();

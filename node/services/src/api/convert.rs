@@ -1,14 +1,14 @@
 //! Between the contract and the domain: parsing what came in, showing what goes out. Every text is checked here.
 
 pub use super::fields::check_fields;
-use crate::request::Asked;
+use crate::request::RequestScope;
 use bytes::Bytes;
 use ipnet::IpNet;
 use node_domain::areas::posture::{ExpirySettings, MaintenanceWindow};
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, SecretPath, Stamp};
 use node_domain::limits;
-use node_domain::secret::{AboutChange, Secret, SecretType, Version, VersionState};
+use node_domain::secret::{MetadataPatch, Secret, SecretType, Version, VersionState};
 use node_domain::token::Token;
 use node_domain::{Rejection, State};
 use prost::Message;
@@ -18,9 +18,9 @@ use std::net::IpAddr;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::Zeroizing;
 
-macro_rules! asked {
+macro_rules! audited_in_env {
     ($($message:ty: $subject:ident $(in $folder:expr)?),* $(,)?) => {
-        $(impl $crate::request::Asked for $message {
+        $(impl $crate::request::RequestScope for $message {
             fn environment(&self) -> &str { &self.environment }
             fn subject(&self) -> &str { &self.$subject }
             $(fn recorded_subject(&self, _operation: node_domain::operation::Operation) -> String {
@@ -30,16 +30,16 @@ macro_rules! asked {
     };
 }
 
-pub(crate) use asked;
+pub(crate) use audited_in_env;
 
-asked! {
+audited_in_env! {
     v1::PutRequest: path, v1::PatchRequest: path, v1::GetRequest: path, v1::SetMetadataRequest: path, v1::ListRequest: prefix,
     v1::SearchRequest: prefix, v1::HistoryRequest: path, v1::RollbackRequest: path, v1::VersionsRequest: path,
     v1::CopyRequest: from, v1::WatchRequest: prefix, v1::TestPolicyRequest: path, v1::ReadersRequest: path, v1::TotalsRequest: prefix,
     v1::FindNamesRequest: prefix,
 }
 
-impl Asked for v1::WatchPathsRequest {
+impl RequestScope for v1::WatchPathsRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -49,22 +49,22 @@ impl Asked for v1::WatchPathsRequest {
     }
 }
 
-impl Asked for v1::TestManyRequest {
+impl RequestScope for v1::TestManyRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-macro_rules! asked_of_system {
+macro_rules! audited_globally {
     ($($message:ty $(: $subject:ident)?),* $(,)?) => {
-        $(impl $crate::request::Asked for $message {
+        $(impl $crate::request::RequestScope for $message {
             $(fn subject(&self) -> &str { &self.$subject })?
         })*
     };
 }
-pub(crate) use asked_of_system;
+pub(crate) use audited_globally;
 
-asked_of_system! {
+audited_globally! {
     v1::ListEnvironmentsRequest, v1::LookupSelfRequest, v1::ListTokensRequest, v1::ListPoliciesRequest, v1::CheckPolicyUpgradeRequest,
     v1::ConfirmPolicyUpgradeRequest, v1::StatusRequest, v1::AddStandbyRequest, v1::SwitchVotersRequest, v1::ExportSettingsRequest,
     v1::HeadRequest, v1::TailRequest, v1::ExportRequest, v1::TriggerSnapshotRequest, v1::AddLearnerRequest, v1::MemberRequest, v1::ReplaceRequest,
@@ -73,16 +73,16 @@ asked_of_system! {
     v1::ListRolesRequest, v1::PutRoleRequest: name, v1::GetRoleRequest: name, v1::DeleteRoleRequest: name,
 }
 
-asked_of_system! {
+audited_globally! {
     v1::KeyStatusRequest, v1::RotateRootRequest, v1::DropRootsRequest, v1::RekeyRequest, v1::ConfirmRekeyRequest, v1::SealFileRequest,
     v1::SealRequest, v1::RootTokenRequest,
     v1::PromoteStandbysRequest, v1::ListBranchesRequest, v1::UploadBranchRequest, v1::BranchRequest,
 }
 
 // What does not parse as an accessor is not quoted: people paste the token itself.
-macro_rules! asked_of_accessor {
+macro_rules! audited_by_accessor {
     ($($message:ty),* $(,)?) => {
-        $(impl Asked for $message {
+        $(impl RequestScope for $message {
             fn subject(&self) -> &str {
                 if Accessor::parse(&self.accessor).is_ok() { &self.accessor } else { "" }
             }
@@ -90,35 +90,21 @@ macro_rules! asked_of_accessor {
     };
 }
 
-asked_of_accessor! { v1::RevokeTokenRequest, v1::RenewTokenRequest, v1::LookupTokenRequest }
+audited_by_accessor! { v1::RevokeTokenRequest, v1::RenewTokenRequest, v1::LookupTokenRequest }
 
-impl Asked for v1::RotateKeyRequest {
+impl RequestScope for v1::RotateKeyRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::SealEnvironmentRequest {
+impl RequestScope for v1::SealEnvironmentRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::GetManyRequest {
-    fn environment(&self) -> &str {
-        &self.environment
-    }
-
-    fn subject(&self) -> &str {
-        self.items.first().map_or("", |item| &item.path)
-    }
-
-    fn weight(&self) -> usize {
-        self.items.len()
-    }
-}
-
-impl Asked for v1::TransactRequest {
+impl RequestScope for v1::GetManyRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -132,27 +118,41 @@ impl Asked for v1::TransactRequest {
     }
 }
 
-impl Asked for v1::TransactManyRequest {
+impl RequestScope for v1::TransactRequest {
     fn environment(&self) -> &str {
-        self.transactions.first().map_or("", Asked::environment)
+        &self.environment
     }
 
     fn subject(&self) -> &str {
-        self.transactions.first().map_or("", Asked::subject)
+        self.items.first().map_or("", |item| &item.path)
     }
 
     fn weight(&self) -> usize {
-        self.transactions.iter().map(Asked::weight).sum()
+        self.items.len()
     }
 }
 
-impl Asked for v1::PutPolicyRequest {
+impl RequestScope for v1::TransactManyRequest {
+    fn environment(&self) -> &str {
+        self.transactions.first().map_or("", RequestScope::environment)
+    }
+
+    fn subject(&self) -> &str {
+        self.transactions.first().map_or("", RequestScope::subject)
+    }
+
+    fn weight(&self) -> usize {
+        self.transactions.iter().map(RequestScope::weight).sum()
+    }
+}
+
+impl RequestScope for v1::PutPolicyRequest {
     fn subject(&self) -> &str {
         self.policy.as_ref().map_or("", |policy| &policy.name)
     }
 }
 
-impl Asked for v1::SimulatePolicyRequest {
+impl RequestScope for v1::SimulatePolicyRequest {
     fn subject(&self) -> &str {
         self.policy.as_ref().map_or("", |policy| &policy.name)
     }
@@ -176,14 +176,14 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
         }
     };
     if plaintext.bytes.len() > limits::VALUE_BYTES_MAX {
-        let (found, most) = (plaintext.bytes.len(), limits::VALUE_BYTES_MAX);
-        return Err(Rejection::Limit(format!("the value has {found} bytes; the limit is {most}")));
+        let (found, max) = (plaintext.bytes.len(), limits::VALUE_BYTES_MAX);
+        return Err(Rejection::Limit(format!("the value has {found} bytes; the limit is {max}")));
     }
     Ok(plaintext)
 }
 
 /// A plaintext as the contract shows it.
-pub(crate) fn value(plaintext: &SecretBytes, structured: bool) -> Result<v1::Value, prost::DecodeError> {
+pub(crate) fn value_to_proto(plaintext: &SecretBytes, structured: bool) -> Result<v1::Value, prost::DecodeError> {
     let kind = if structured {
         v1::value::Kind::Fields(v1::Fields::decode(plaintext.expose())?)
     } else {
@@ -206,9 +206,9 @@ pub(crate) fn expectation(expect: Option<&v1::Expectation>) -> Result<Option<Exp
     }
 }
 
-pub(crate) fn about_change(metadata: Option<&v1::Metadata>) -> Result<AboutChange, Rejection> {
-    let Some(metadata) = metadata.cloned() else { return Ok(AboutChange::default()) };
-    let change = AboutChange {
+pub(crate) fn metadata_patch(metadata: Option<&v1::Metadata>) -> Result<MetadataPatch, Rejection> {
+    let Some(metadata) = metadata.cloned() else { return Ok(MetadataPatch::default()) };
+    let change = MetadataPatch {
         description: metadata.description,
         owner: metadata.owner,
         kind: metadata.r#type.map(|word| SecretType::parse(&word)).transpose()?,
@@ -246,8 +246,8 @@ pub fn environment(name: &str) -> Result<EnvironmentName, Rejection> {
 }
 
 /// Whether no more is given than can be taken: asked before anything is made of it.
-pub fn check_count(what: &str, found: usize, most: usize) -> Result<(), Rejection> {
-    if found <= most { Ok(()) } else { Err(Rejection::invalid(format!("{found} {what} were given; the limit is {most}"))) }
+pub fn check_count(what: &str, count: usize, max: usize) -> Result<(), Rejection> {
+    if count <= max { Ok(()) } else { Err(Rejection::invalid(format!("{count} {what} were given; the limit is {max}"))) }
 }
 
 pub fn policies(names: &[String]) -> Result<Vec<PolicyName>, Rejection> {
@@ -301,7 +301,7 @@ pub(crate) fn environments(names: &[String]) -> Result<Vec<EnvironmentName>, Rej
     Ok(environments)
 }
 
-pub fn show_token(state: &State, token: &Token) -> v1::Token {
+pub fn token_to_proto(state: &State, token: &Token) -> v1::Token {
     v1::Token {
         display_name: super::people::display_name(state, token.principal.as_str()),
         warnings: Vec::new(),
@@ -309,13 +309,13 @@ pub fn show_token(state: &State, token: &Token) -> v1::Token {
         principal: token.principal.to_string(),
         policies: token.policies.iter().map(ToString::to_string).collect(),
         created_at_ms: token.created.as_ms(),
-        expires_at_ms: show_end(token.expires),
+        expires_at_ms: ms_or_zero(token.expires),
         created_by: token.created_by.to_string(),
         roles: token.roles.iter().map(ToString::to_string).collect(),
         login: token.login.word().to_owned(),
         mfa: token.mfa,
         renewal_ms: token.terms.renewal_ms,
-        expires_latest_at_ms: show_end(token.terms.expires_latest),
+        expires_latest_at_ms: ms_or_zero(token.terms.expires_latest),
         uses_left: token.terms.uses_left,
         networks: token.terms.networks.iter().map(ToString::to_string).collect(),
         environments: token.terms.environments.iter().map(ToString::to_string).collect(),
@@ -326,11 +326,11 @@ pub fn show_token(state: &State, token: &Token) -> v1::Token {
 }
 
 /// The end of a validity, 0 for never.
-pub fn show_end(expires: Option<Stamp>) -> u64 {
+pub fn ms_or_zero(expires: Option<Stamp>) -> u64 {
     expires.map_or(0, Stamp::as_ms)
 }
 
-pub fn show_maintenance(window: &MaintenanceWindow) -> v1::PlannedMaintenance {
+pub fn maintenance_to_proto(window: &MaintenanceWindow) -> v1::PlannedMaintenance {
     v1::PlannedMaintenance {
         id: window.id,
         text: window.text.clone(),
@@ -340,7 +340,7 @@ pub fn show_maintenance(window: &MaintenanceWindow) -> v1::PlannedMaintenance {
     }
 }
 
-pub(crate) fn show_version(expiry: &ExpirySettings, secret: &Secret, version: &Version) -> v1::Version {
+pub(crate) fn version_to_proto(expiry: &ExpirySettings, secret: &Secret, version: &Version) -> v1::Version {
     let state = match version.state {
         VersionState::Live => v1::VersionState::Live,
         VersionState::Deleted => v1::VersionState::Deleted,
@@ -351,31 +351,31 @@ pub(crate) fn show_version(expiry: &ExpirySettings, secret: &Secret, version: &V
         state: state.into(),
         created_at_ms: version.created.as_ms(),
         created_by: version.created_by.to_string(),
-        expires_at_ms: show_end(secret.end_of(version)),
+        expires_at_ms: ms_or_zero(secret.expires_at(version)),
         size_bytes: version.seal.size_bytes,
         structured: version.seal.structured,
         index: version.index.0,
-        rotation_due_at_ms: show_end(expiry.due_of(secret, version)),
+        rotation_due_at_ms: ms_or_zero(expiry.due_of(secret, version)),
     }
 }
 
-pub(crate) fn show_secret(expiry: &ExpirySettings, secret: &Secret) -> v1::SecretSummary {
-    let (about, newest) = (&secret.about, secret.versions.last());
+pub(crate) fn secret_to_proto(expiry: &ExpirySettings, secret: &Secret) -> v1::SecretSummary {
+    let (metadata, newest) = (&secret.about, secret.versions.last());
     v1::SecretSummary {
         id: secret.id.0,
         path: secret.path.to_string(),
         newest_version: secret.newest,
-        description: about.description.clone(),
-        owner: about.owner.clone(),
-        r#type: about.kind.word().to_owned(),
-        tags: about.tags.clone(),
-        custom: about.custom.clone().into_iter().collect(),
-        max_versions: u32::try_from(about.versions_kept()).unwrap_or(u32::MAX),
+        description: metadata.description.clone(),
+        owner: metadata.owner.clone(),
+        r#type: metadata.kind.word().to_owned(),
+        tags: metadata.tags.clone(),
+        custom: metadata.custom.clone().into_iter().collect(),
+        max_versions: u32::try_from(metadata.versions_kept()).unwrap_or(u32::MAX),
         created_at_ms: secret.created.as_ms(),
         updated_at_ms: secret.updated.as_ms(),
         deleted: secret.live().is_none(),
-        expires_at_ms: show_end(newest.and_then(|newest| secret.end_of(newest))),
-        rotation_due_at_ms: show_end(newest.and_then(|newest| expiry.due_of(secret, newest))),
+        expires_at_ms: ms_or_zero(newest.and_then(|newest| secret.expires_at(newest))),
+        rotation_due_at_ms: ms_or_zero(newest.and_then(|newest| expiry.due_of(secret, newest))),
     }
 }
 

@@ -8,21 +8,21 @@ use node_domain::State;
 use node_domain::operation::CONTROLS_LEVEL;
 
 /// The start of an encoded cursor. No path begins with it.
-const ENCODED: &str = "./";
+const ENCODED_PREFIX: &str = "./";
 
 /// The cursor for a position. It is not encoded while a node of release 0.2.0 could receive it.
 #[must_use]
 pub fn encode(state: &State, position: String) -> String {
     let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte);
-    if (position.bytes().all(is_safe) && !position.starts_with(ENCODED)) || state.members().level() < CONTROLS_LEVEL {
+    if (position.bytes().all(is_safe) && !position.starts_with(ENCODED_PREFIX)) || state.members().level() < CONTROLS_LEVEL {
         return position;
     }
-    format!("{ENCODED}{}", URL_SAFE_NO_PAD.encode(position))
+    format!("{ENCODED_PREFIX}{}", URL_SAFE_NO_PAD.encode(position))
 }
 
 /// The position that a cursor of this or an earlier release stands for.
 #[must_use]
 pub fn decode(cursor: &str) -> String {
-    let decoded = cursor.strip_prefix(ENCODED).and_then(|text| String::from_utf8(URL_SAFE_NO_PAD.decode(text).ok()?).ok());
+    let decoded = cursor.strip_prefix(ENCODED_PREFIX).and_then(|text| String::from_utf8(URL_SAFE_NO_PAD.decode(text).ok()?).ok());
     decoded.unwrap_or_else(|| cursor.to_owned())
 }

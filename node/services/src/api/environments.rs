@@ -29,22 +29,22 @@ impl EnvironmentsService {
     async fn list(&self, call: Call<v1::ListEnvironmentsRequest>) -> Reply<v1::ListEnvironmentsResponse> {
         let (caller, message) = self.0.receive(call, Operation::EnvironmentList);
         let done = self.0.submit(&caller, &message, Ok(Command::ListEnvironments)).await?;
-        let environments = done.view.state.environments().map(|environment| show(&done.view, environment)).collect();
+        let environments = done.view.state.environments().map(|environment| to_proto(&done.view, environment)).collect();
         Ok(v1::ListEnvironmentsResponse { environments, index: done.index })
     }
 
     async fn create(&self, call: Call<v1::CreateEnvironmentRequest>) -> Reply<v1::Environment> {
         let (caller, message) = self.0.receive_change(call, Operation::EnvironmentCreate);
-        let command = convert::environment(&message.name).map(|name| self.creation(name, message.description.clone()));
+        let command = convert::environment(&message.name).map(|name| self.create_command(name, message.description.clone()));
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = done.view.state.environment(&convert::environment(&message.name)?)?;
-        Ok(show(&done.view, environment))
+        Ok(to_proto(&done.view, environment))
     }
 
-    fn creation(&self, name: EnvironmentName, description: String) -> Command {
+    fn create_command(&self, name: EnvironmentName, description: String) -> Command {
         let state = &self.0.view().state;
         let version = if state.members().level() >= LIFECYCLE_LEVEL { state.first_key_version(&name) } else { 1 };
-        let (id, wrapped_key) = self.0.sealing.new_environment_at(version);
+        let (id, wrapped_key) = self.0.barrier.new_environment_at(version);
         if version == 1 {
             return Command::CreateEnvironment { name, id, description, wrapped_key };
         }
@@ -63,9 +63,9 @@ impl EnvironmentsService {
 
     async fn set(&self, call: Call<v1::SetEnvironmentRequest>) -> Reply<v1::Environment> {
         let (caller, message) = self.0.receive_change(call, Operation::EnvironmentSet);
-        let named = convert::environment(&message.name);
+        let name = convert::environment(&message.name);
         let rotation = |command| Command::Rotation(Box::new(command));
-        let command = named.clone().map(|environment| match (message.approvals, message.emergency_approvals) {
+        let command = name.clone().map(|environment| match (message.approvals, message.emergency_approvals) {
             (Some(promotions), Some(emergencies)) => {
                 rotation(RotationCommand::SetAllApprovals { environment, promotions, emergencies })
             }
@@ -76,8 +76,8 @@ impl EnvironmentsService {
             }
         });
         let done = self.0.submit(&caller, &message, command).await?;
-        let environment = done.view.state.environment(&named?)?;
-        Ok(show(&done.view, environment))
+        let environment = done.view.state.environment(&name?)?;
+        Ok(to_proto(&done.view, environment))
     }
 }
 
@@ -88,21 +88,21 @@ fn warn_after_deletion(caller: &Caller, name: &EnvironmentName, before: &State, 
     {
         caller.warn(format!("policies still grant access to {name}, and would apply to a new environment of that name"));
     }
-    let [old, new] = [before, after].map(|state| state.usual_environment().map(|usual| usual.about.name.as_str()));
+    let [old, new] = [before, after].map(|state| state.default_environment().map(|default| default.metadata.name.as_str()));
     if old != new {
         caller.warn(format!("for Vault clients without a namespace, secret/ now leads to {}", new.unwrap_or("no environment")));
     }
 }
 
-fn show(view: &View, environment: &Environment) -> v1::Environment {
-    let about = &environment.about;
+fn to_proto(view: &View, environment: &Environment) -> v1::Environment {
+    let metadata = &environment.metadata;
     v1::Environment {
-        name: about.name.to_string(),
-        description: about.description.clone(),
-        created_at_ms: about.created.as_ms(),
+        name: metadata.name.to_string(),
+        description: metadata.description.clone(),
+        created_at_ms: metadata.created.as_ms(),
         secrets: environment.secrets.len() as u64,
-        key_version: about.newest_key(),
-        approvals: view.state.guard().settings.of(&about.name).approvals,
-        emergency_approvals: view.state.rotation().of(&about.name).approvals,
+        key_version: metadata.newest_key(),
+        approvals: view.state.guard().settings.get(&metadata.name).approvals,
+        emergency_approvals: view.state.rotation().environment(&metadata.name).approvals,
     }
 }

@@ -28,7 +28,7 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSED_MAX: usize = 100;
 
 pub(super) struct FailoverService {
-    pub(super) door: Arc<ServiceContext>,
+    pub(super) services: Arc<ServiceContext>,
     pub(super) seal: SealService,
     pub(super) promoter: Arc<Promoter>,
 }
@@ -43,20 +43,20 @@ served! {
 impl FailoverService {
     async fn promote(&self, call: Call<v1::PromoteStandbysRequest>) -> Reply<v1::PromoteStandbysResponse> {
         let origin = call.address;
-        let (caller, message) = self.door.receive_login(call, Operation::StandbyPromote);
-        if let Some(flaw) = caller.flaw.clone() {
-            self.record_refusal(caller, flaw.clone()).await;
-            return Err(flaw.into());
+        let (caller, message) = self.services.receive_login(call, Operation::StandbyPromote);
+        if let Some(error) = caller.error.clone() {
+            self.record_refusal(caller, error.clone()).await;
+            return Err(error.into());
         }
-        let answer = self.start(&caller, message, origin).await;
-        let rejection = match &answer {
+        let response = self.start(&caller, message, origin).await;
+        let rejection = match &response {
             Err(refused) if refused.code() == Code::PermissionDenied => Rejection::NotLoggedIn(refused.to_string()),
             Err(refused) if refused.code() == Code::FailedPrecondition => Rejection::invalid(refused.to_string()),
-            _ => return answer,
+            _ => return response,
         };
         tracing::warn!(%rejection, ?origin, "a promotion of the standbys was refused");
         self.record_refusal(caller, rejection).await;
-        answer
+        response
     }
 
     async fn start(
@@ -66,10 +66,11 @@ impl FailoverService {
         origin: Network,
     ) -> Reply<v1::PromoteStandbysResponse> {
         let v1::PromoteStandbysRequest { current, accept_loss, without } = message;
-        self.seal.prove(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
-        let (place, view) = (self.door.archive.place(), self.door.view());
+        self.seal.verify_unseal_key(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
+        let (location, view) = (self.services.archive.location(), self.services.view());
         let epoch = view.state.recovery().started_epoch();
-        let backup = BackupSurvey::preview(self.promoter.disk(), &place, self.door.sealing.clone(), &view, self.door.node_id);
+        let backup =
+            BackupSurvey::preview(self.promoter.disk(), &location, self.services.barrier.clone(), &view, self.services.node_id);
         let (plan, backup) = tokio::join!(self.promoter.plan(&without), backup);
         let backup = backup.map_err(|error| Refused::fault("read the backup location", &error))?;
         let plan = plan.map_err(Refused::failed_precondition)?;
@@ -78,8 +79,9 @@ impl FailoverService {
             let by = origin.map_or("a holder of the seal".to_owned(), |address| format!("a holder of the seal at {address}"));
             self.promoter.execute(&plan, by).await.map_err(Refused::aborted)?;
             let voters = plan.order.voters.iter().copied().filter(|id| !without.contains(id)).collect();
-            let expires_at_ms = self.seal.desk.clock().now().as_ms() + RECEIPT_LIFETIME_MS;
-            receipt = Receipt { voters, after_epoch: plan.order.after_epoch, expires_at_ms }.sign(&self.door.sealing.signer());
+            let expires_at_ms = self.seal.manager.clock().now().as_ms() + RECEIPT_LIFETIME_MS;
+            receipt =
+                Receipt { voters, after_epoch: plan.order.after_epoch, expires_at_ms }.sign(&self.services.barrier.signer());
         }
         if let Some(first) = plan.standbys.iter().map(|report| report.missing_before).min().filter(|first| *first > 0) {
             caller.warn(format!(
@@ -87,10 +89,10 @@ impl FailoverService {
                  the audit backup or a failback provides them"
             ));
         }
-        let is_of_parent = epoch <= plan.order.after_epoch;
+        let is_parent_epoch = epoch <= plan.order.after_epoch;
         let received = plan.standbys.iter().map(|report| report.revision).max().unwrap_or(0);
-        let (backup_revision, backup_us) = backup.usable_from(received).filter(|_| is_of_parent).unwrap_or_default();
-        if is_of_parent {
+        let (backup_revision, backup_us) = backup.usable_from(received).filter(|_| is_parent_epoch).unwrap_or_default();
+        if is_parent_epoch {
             backup.warnings(received.max(backup_revision), Vec::new()).into_iter().for_each(|warning| caller.warn(warning));
         }
         let position = |report: &SurveyResponse| v1::StandbyPosition {
@@ -112,24 +114,25 @@ impl FailoverService {
 
     async fn record_refusal(&self, mut caller: Caller, rejection: Rejection) {
         caller.deadline = Instant::now() + RECORD_TIMEOUT;
-        let flawed = LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection };
-        let _ = self.door.submit(&caller, &v1::PromoteStandbysRequest::default(), Ok(Command::Login(Box::new(flawed)))).await;
+        let invalid = LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection };
+        let _ =
+            self.services.submit(&caller, &v1::PromoteStandbysRequest::default(), Ok(Command::Login(Box::new(invalid)))).await;
     }
 
     async fn progress(&self, call: Call<v1::FailoverProgressRequest>) -> Reply<v1::FailoverProgressResponse> {
-        let receipt = Receipt::verify(&call.message.receipt, &self.door.sealing.signer());
-        let receipt = receipt.filter(|receipt| self.seal.desk.clock().now().as_ms() < receipt.expires_at_ms);
+        let receipt = Receipt::verify(&call.message.receipt, &self.services.barrier.signer());
+        let receipt = receipt.filter(|receipt| self.seal.manager.clock().now().as_ms() < receipt.expires_at_ms);
         let receipt = receipt.ok_or_else(|| Refused::invalid_argument("the receipt is invalid or has expired: promote again"))?;
-        if !receipt.voters.contains(&self.door.node_id) {
-            return Err(Refused::Elsewhere(format!(
+        if !receipt.voters.contains(&self.services.node_id) {
+            return Err(Refused::TryOtherNode(format!(
                 "node {} is not part of this promotion: use another node",
-                self.door.node_id
+                self.services.node_id
             )));
         }
         let reports = self.promoter.reports(&receipt.voters).await;
         let (ahead, behind): (Vec<_>, Vec<_>) = reports.iter().partition(|report| report.epoch > receipt.after_epoch);
         let serves = |id: u64| {
-            ahead.iter().any(|one| one.node_id == id && one.is_started && one.leader_id != 0 && !one.standbys.contains(&id))
+            ahead.iter().any(|node| node.node_id == id && node.is_started && node.leader_id != 0 && !node.standbys.contains(&id))
         };
         let waiting_for: Vec<u64> = receipt.voters.iter().copied().filter(|id| !serves(*id)).collect();
         if !waiting_for.is_empty() {
@@ -139,21 +142,21 @@ impl FailoverService {
             });
             return Ok(v1::FailoverProgressResponse { waiting_for, error: error.unwrap_or_default(), ..Default::default() });
         }
-        let view = self.door.view();
+        let view = self.services.view();
         let revision = view.state.recovery().fork().map_or(0, |fork| fork.revision.0);
         let stamp_ms = self.fork_time_ms(revision).await.unwrap_or(0);
         Ok(v1::FailoverProgressResponse {
             epoch: view.state.epoch(),
             revision,
             stamp_ms,
-            paused: paused(&view.state),
+            paused: paused_systems(&view.state),
             ..Default::default()
         })
     }
 
     /// From the epoch's first record, because this node may still be fetching the earlier ones.
     async fn fork_time_ms(&self, revision: u64) -> Option<u64> {
-        let record = self.door.read_journal(revision + 1, 1).await.ok()?.into_iter().next()?;
+        let record = self.services.read_journal(revision + 1, 1).await.ok()?.into_iter().next()?;
         match codec::decode::<Event>(Kind::Event, Leaf::decode(&record.leaf).ok()?.detail).ok()? {
             Event::Recovery(RecoveryEvent::Recovered(recovered)) => Some(recovered.stamp.as_ms()),
             _ => None,
@@ -182,12 +185,15 @@ impl Receipt {
     }
 }
 
-fn paused(state: &State) -> Vec<v1::PausedSystem> {
-    let connections = state.rotation().homes().flat_map(|(environment, home)| {
-        home.connections.values().filter(|one| one.is_paused).map(move |one| ("connection", environment, one.name.to_string()))
+fn paused_systems(state: &State) -> Vec<v1::PausedSystem> {
+    let connections = state.rotation().environments().flat_map(|(environment, env)| {
+        env.connections
+            .values()
+            .filter(|system| system.is_paused)
+            .map(move |system| ("connection", environment, system.name.to_string()))
     });
-    let stores = state.areas().stores.homes().flat_map(|(environment, home)| {
-        home.stores.values().filter(|one| one.is_paused).map(move |one| ("store", environment, one.name.to_string()))
+    let stores = state.areas().stores.environments().flat_map(|(environment, env)| {
+        env.stores.values().filter(|system| system.is_paused).map(move |system| ("store", environment, system.name.to_string()))
     });
     let all = connections.chain(stores).take(PAUSED_MAX);
     all.map(|(kind, environment, name)| v1::PausedSystem { kind: kind.to_owned(), environment: environment.to_string(), name })

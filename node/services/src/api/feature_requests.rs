@@ -3,7 +3,7 @@
 //! Rust's orphan rule keeps these lines out of that crate. They change only with the contract.
 
 use crate::api::convert;
-use crate::request::Asked;
+use crate::request::RequestScope;
 use node_domain::areas::audit_streams::{retention_path, snapshot_name_path, stream_path};
 use node_domain::areas::break_glass::{audit_tag, profile_path};
 use node_domain::areas::entities::{ENTITIES_FOLDER, GROUPS_FOLDER};
@@ -11,41 +11,41 @@ use node_domain::areas::lockout;
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
-use node_domain::areas::ssh::Part;
+use node_domain::areas::ssh::PathKind;
 use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
 use node_domain::redaction::environment_or_placeholder;
 use proto::v1;
 
-convert::asked! {
+convert::audited_in_env! {
     v1::ExportScanIndexRequest: prefix, v1::ReportScanMatchesRequest: prefix, v1::SetScanConsentRequest: scope, v1::ListScanConsentsRequest: prefix,
-    v1::SshAuthorityRequest: name in Part::Authority.folder(), v1::PutSshAuthorityRequest: name in Part::Authority.folder(),
-    v1::SshRoleRequest: name in Part::Role.folder(), v1::SshRole: name in Part::Role.folder(), v1::ListSshRolesRequest: prefix in Part::Role.folder(),
-    v1::CreateSshPasswordRequest: role in Part::Password.folder(), v1::UseSshPasswordRequest: folder,
-    v1::ListSshPasswordsRequest: roles in Part::Password.folder(), v1::RevokeSshPasswordsRequest: roles in Part::Password.folder(),
+    v1::SshAuthorityRequest: name in PathKind::Authority.folder(), v1::PutSshAuthorityRequest: name in PathKind::Authority.folder(),
+    v1::SshRoleRequest: name in PathKind::Role.folder(), v1::SshRole: name in PathKind::Role.folder(), v1::ListSshRolesRequest: prefix in PathKind::Role.folder(),
+    v1::CreateSshPasswordRequest: role in PathKind::Password.folder(), v1::UseSshPasswordRequest: folder,
+    v1::ListSshPasswordsRequest: roles in PathKind::Password.folder(), v1::RevokeSshPasswordsRequest: roles in PathKind::Password.folder(),
 }
 
-convert::asked! { v1::CanaryRequest: path, v1::ListAccessRequest: path }
-convert::asked! {
+convert::audited_in_env! { v1::CanaryRequest: path, v1::ListAccessRequest: path }
+convert::audited_in_env! {
     v1::PutStoreRequest: name in STORES_FOLDER, v1::CheckStoreRequest: name in STORES_FOLDER, v1::DeleteStoreRequest: name in STORES_FOLDER,
     v1::PutRouteRequest: name in ROUTES_FOLDER, v1::RouteRequest: name in ROUTES_FOLDER, v1::DeleteRouteRequest: name in ROUTES_FOLDER,
     v1::RouteStatusRequest: name in ROUTES_FOLDER, v1::ListStoreCopiesRequest: prefix, v1::ResolveDriftRequest: path,
     v1::RotateByStoreRequest: path,
 }
 
-impl Asked for v1::ListStoresRequest {
+impl RequestScope for v1::ListStoresRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::ListRoutesRequest {
+impl RequestScope for v1::ListRoutesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::SignSshKeyRequest {
+impl RequestScope for v1::SignSshKeyRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -55,30 +55,30 @@ impl Asked for v1::SignSshKeyRequest {
     }
 
     fn recorded_subject(&self, _operation: Operation) -> String {
-        let part = if self.new_key_type.is_empty() { Part::Sign } else { Part::Issue };
+        let part = if self.new_key_type.is_empty() { PathKind::Sign } else { PathKind::Issue };
         format!("{}{}", part.folder(), self.role)
     }
 }
 
-convert::asked_of_system! {
+convert::audited_globally! {
     v1::CreateCheckpointRequest, v1::GetCheckpointRequest, v1::GetCheckpointKeysRequest, v1::ProveRequest, v1::ProveConsistencyRequest,
     v1::SummarizeRequest, v1::RecordReportRequest,
 }
-convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
-convert::asked_of_system! { v1::GrantPoliciesRequest: grantee, v1::ListPolicyGrantsRequest, v1::ConfirmUserRequest: name }
-convert::asked_of_system! { v1::ListExposuresRequest: person, v1::SignOffAccountRequest: name }
-convert::asked! { v1::SignOffExposureRequest: path }
-convert::asked_of_system! { v1::GetOffboardingRequest: name, v1::ApplyOffboardingRequest: name }
-convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
-convert::asked_of_system! {
+convert::audited_globally! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
+convert::audited_globally! { v1::GrantPoliciesRequest: grantee, v1::ListPolicyGrantsRequest, v1::ConfirmUserRequest: name }
+convert::audited_globally! { v1::ListExposuresRequest: person, v1::SignOffAccountRequest: name }
+convert::audited_in_env! { v1::SignOffExposureRequest: path }
+convert::audited_globally! { v1::GetOffboardingRequest: name, v1::ApplyOffboardingRequest: name }
+convert::audited_globally! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
+convert::audited_globally! {
     v1::ListDetectionRulesRequest, v1::SilenceDetectionRequest, v1::UnsilenceDetectionRequest, v1::ListCanariesRequest,
     v1::ReplayDetectionRequest, v1::ListMeasuresRequest, v1::ListPersonMeasuresRequest,
 }
 
 /// `Message: field by function`, where the function turns the field into the subject of its records.
-macro_rules! asked_with_subject {
+macro_rules! audited_by_field {
     ($($message:ty: $field:ident by $subject:expr),* $(,)?) => {
-        $(impl Asked for $message {
+        $(impl RequestScope for $message {
             fn recorded_subject(&self, _operation: Operation) -> String {
                 $subject(&self.$field)
             }
@@ -86,7 +86,7 @@ macro_rules! asked_with_subject {
     };
 }
 
-asked_with_subject! {
+audited_by_field! {
     v1::PutBreakGlassProfileRequest: name by profile_path, v1::GetBreakGlassProfileRequest: name by profile_path,
     v1::DeleteBreakGlassProfileRequest: name by profile_path, v1::CreateBreakGlassRequest: profile by profile_path,
     v1::GetBreakGlassRequest: id by request_tag, v1::ApproveBreakGlassRequest: id by request_tag, v1::CloseBreakGlassRequest: id by request_tag,
@@ -101,21 +101,21 @@ fn measure_tag(id: &u64) -> String {
     measure_path(*id)
 }
 
-convert::asked_of_system! { v1::ListAuditStreamsRequest, v1::GetAuditRetentionRequest, v1::ListSnapshotNamesRequest }
+convert::audited_globally! { v1::ListAuditStreamsRequest, v1::GetAuditRetentionRequest, v1::ListSnapshotNamesRequest }
 
-asked_with_subject! {
+audited_by_field! {
     v1::PutAuditStreamRequest: name by stream_path, v1::DeleteAuditStreamRequest: name by stream_path,
     v1::SetAuditRetentionRequest: environment by retention_subject,
     v1::PutSnapshotNameRequest: name by snapshot_name_path, v1::DeleteSnapshotNameRequest: name by snapshot_name_path,
 }
 
-asked_with_subject! { v1::PdcaCycleRequest: id by cycle_tag, v1::CancelMaintenanceRequest: id by maintenance_tag }
-convert::asked_of_system! { v1::ReviewAccessRequest: policy }
+audited_by_field! { v1::PdcaCycleRequest: id by cycle_tag, v1::CancelMaintenanceRequest: id by maintenance_tag }
+convert::audited_globally! { v1::ReviewAccessRequest: policy }
 
 /// `Message: subject`, for requests whose records always have the same subject.
-macro_rules! asked_about {
+macro_rules! audited_as {
     ($($message:ty: $subject:expr),* $(,)?) => {
-        $(impl Asked for $message {
+        $(impl RequestScope for $message {
             fn subject(&self) -> &str {
                 $subject
             }
@@ -123,7 +123,7 @@ macro_rules! asked_about {
     };
 }
 
-asked_about! {
+audited_as! {
     v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER,
     v1::GetLockoutRequest: lockout::PATH, v1::SetLockoutRequest: lockout::PATH,
     v1::SetExpiryRequest: posture::EXPIRY_PATH, v1::PlanPdcaRequest: posture::CYCLES_FOLDER, v1::ListPdcaCyclesRequest: posture::CYCLES_FOLDER,
@@ -131,26 +131,26 @@ asked_about! {
     v1::AnnounceMaintenanceRequest: posture::MAINTENANCE_FOLDER, v1::ListMaintenanceRequest: posture::MAINTENANCE_FOLDER,
 }
 
-asked_with_subject! {
+audited_by_field! {
     v1::PutEntityRequest: name by entity_path, v1::EntityRequest: name by entity_path, v1::LinkEntityRequest: name by entity_path,
     v1::UnlinkEntityRequest: name by entity_path, v1::MergeEntitiesRequest: name by entity_path,
     v1::PutGroupRequest: name by group_path, v1::GroupRequest: name by group_path,
     v1::ListEntitiesRequest: prefix by entity_path, v1::ListGroupsRequest: prefix by group_path,
 }
 
-impl Asked for v1::PostureReportRequest {
+impl RequestScope for v1::PostureReportRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::ExpiryStatusRequest {
+impl RequestScope for v1::ExpiryStatusRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-asked_with_subject! {
+audited_by_field! {
     v1::CreateEnvironmentRequest: name by environment_subject, v1::SetEnvironmentRequest: name by environment_subject,
     v1::DeleteEnvironmentRequest: name by environment_subject,
 }

@@ -1,6 +1,6 @@
 //! The values that a principal has read or entered, from the audit log on this node and the summary of the archived records.
 
-use crate::api::audit::coverage::{self, Reach};
+use crate::api::audit::coverage::{self, SearchDepth};
 use crate::api::people::{self, Logins};
 use crate::request::{Reply, ServiceContext};
 use node_core::journal_index::{self, count_since};
@@ -20,22 +20,22 @@ pub type KnownValues = BTreeMap<ValueId, Access>;
 ///
 /// # Errors
 /// When this node's audit log cannot answer.
-pub async fn of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
-    of_names(services, &names_of(services, principal, since).await?, since).await
+pub async fn for_principal(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
+    for_names(services, &principal_names(services, principal, since).await?, since).await
 }
 
 /// As [`of`], for a caller that already has the result of [`names_of`].
 ///
 /// # Errors
 /// When this node's audit log cannot answer.
-pub async fn of_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>, since: Stamp) -> Reply<KnownValues> {
+pub async fn for_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>, since: Stamp) -> Reply<KnownValues> {
     let mut on_disk = Vec::new();
     for name in names {
-        let known = count_since(services, since, |start| journal_index::known_to(services, name, start)).await;
+        let known = count_since(services, since, |start| journal_index::accessed_by(services, name, start)).await;
         on_disk.extend(known.map_err(|why| Refused::unavailable(why.to_string()))?);
     }
     // After the search, so that the summary covers records which left the disk meanwhile.
-    let (is_archived, view) = (journal_index::countable(&services.engine, since) > since, services.view());
+    let (is_archived, view) = (journal_index::countable_since(&services.engine, since) > since, services.view());
     let mut all = view.state.areas().exposures.held_by(names);
     // Only the summary names the proposer of a value that someone else has applied.
     all.retain(|(value, _)| is_archived || view.state.first_written(*value).is_some_and(|written| written >= since));
@@ -52,13 +52,17 @@ pub async fn of_names(services: &ServiceContext, names: &BTreeSet<PrincipalName>
 ///
 /// # Errors
 /// When this node's audit log cannot answer.
-pub async fn names_of(services: &ServiceContext, principal: &PrincipalName, since: Stamp) -> Reply<BTreeSet<PrincipalName>> {
+pub async fn principal_names(
+    services: &ServiceContext,
+    principal: &PrincipalName,
+    since: Stamp,
+) -> Reply<BTreeSet<PrincipalName>> {
     let (mut names, mut creators) = (BTreeSet::from([principal.clone()]), vec![principal.clone()]);
     while let Some(creator) = creators.pop() {
         let found = count_since(services, since, |start| journal_index::token_names(services, &creator, start)).await;
         let mut found = found.map_err(|why| Refused::unavailable(why.to_string()))?;
-        if journal_index::countable(&services.engine, since) > since {
-            found.extend(services.view().state.areas().exposures.token_names.of(&creator));
+        if journal_index::countable_since(&services.engine, since) > since {
+            found.extend(services.view().state.areas().exposures.token_names.created_by(&creator));
         }
         creators.extend(found.into_iter().filter(|name| names.insert(name.clone())));
     }
@@ -69,10 +73,11 @@ pub async fn names_of(services: &ServiceContext, principal: &PrincipalName, sinc
 ///
 /// # Errors
 /// When the journal cannot be read.
-pub async fn covered(services: &ServiceContext, logins: &Logins, from_ms: u64) -> Reply<v1::Coverage> {
+pub async fn coverage_for(services: &ServiceContext, logins: &Logins, from_ms: u64) -> Reply<v1::Coverage> {
     let view = services.view();
     let is_summarized = view.state.members().level() >= MAINTENANCE_LEVEL && !view.state.areas().exposures.has_backlog();
-    let mut covered = coverage::of_period(services, from_ms, 0, if is_summarized { Reach::Archive } else { Reach::Disk }).await?;
+    let mut covered =
+        coverage::for_period(services, from_ms, 0, if is_summarized { SearchDepth::Archive } else { SearchDepth::Disk }).await?;
     people::duplicate_gaps(&view.state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
     if let Some(why) = view.state.comparison_gap() {
         add_gap(&mut covered, why);
@@ -96,10 +101,10 @@ pub fn add_gap(covered: &mut v1::Coverage, why: &str) {
 
 /// The versions by which records declare these values exposed. A leaver's are declared only once.
 #[must_use]
-pub fn to_record(state: &State, known: &KnownValues, cause: &ExposureCause) -> Vec<(VersionId, Access)> {
+pub fn versions_to_record(state: &State, known: &KnownValues, cause: &ExposureCause) -> Vec<(VersionId, Access)> {
     let is_recorded = |value: ValueId| matches!(cause, ExposureCause::Leaver(_)) && state.is_exposed_by(value, cause);
     let new = known.iter().filter(|(value, _)| !is_recorded(**value));
-    let named =
+    let versions =
         new.filter_map(|(value, access)| Some((state.version_naming(*value, |other| known.contains_key(other))?, *access)));
-    named.collect::<BTreeSet<_>>().into_iter().collect()
+    versions.collect::<BTreeSet<_>>().into_iter().collect()
 }

@@ -4,19 +4,19 @@ mod allowed_roles;
 mod create;
 pub(crate) mod to_proto;
 
-use crate::api::audit::coverage::Reach;
+use crate::api::audit::coverage::SearchDepth;
 use crate::api::convert;
 use crate::api::cursor;
 use crate::api::listing::page_size;
 use crate::api::people;
 use crate::api::rotation::warnings;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use node_domain::areas::AreaCommand;
-use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
+use node_domain::areas::leases::{CredsRole, LeaseSelector, LeasesCommand, creds_prefix};
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::redaction::prefix_or_placeholder;
-use node_domain::{Answer, Command, Rejection};
+use node_domain::{Command, CommandReply, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -27,12 +27,12 @@ pub(crate) struct CredentialsService(pub(crate) Arc<ServiceContext>);
 pub(crate) struct LeasesService(pub(crate) Arc<ServiceContext>);
 
 /// How long a lease lasts where nobody says it, and how long with renewals, in milliseconds.
-const TTL_MS: u64 = 60 * 60 * 1000;
-const TTL_MS_MAX: u64 = 24 * TTL_MS;
+const DEFAULT_TTL_MS: u64 = 60 * 60 * 1000;
+const DEFAULT_MAX_TTL_MS: u64 = 24 * DEFAULT_TTL_MS;
 /// Who stands in a role before the cluster has put the name of its caller there.
-const NOBODY: &str = "nobody";
+const PLACEHOLDER_PRINCIPAL: &str = "nobody";
 /// So often one call goes on ending leases: one record ends a part of them.
-const ROUNDS_MAX: usize = 16;
+const BATCHES_MAX: usize = 16;
 
 fn leases(command: LeasesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Leases(command)))
@@ -69,10 +69,10 @@ impl CredentialsService {
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
         let state = &done.view.state;
-        let asking = caller.asking(&done.view, caller.token_of_answer(&done.view)?);
-        let sight = state.sight(&asking, &environment);
-        let known = state.areas().leases.roles(&environment);
-        let roles = known.filter(|role| sight.shows(&path_under(role.name.as_str())));
+        let access = caller.access(&done.view, caller.token_for_reply(&done.view)?);
+        let filter = state.list_filter(&access, &environment);
+        let stored = state.areas().leases.roles(&environment);
+        let roles = stored.filter(|role| filter.allows(&creds_prefix(role.name.as_str())));
         let roles = roles.map(|role| to_proto::role(&environment, role)).collect();
         Ok(v1::ListCredentialRolesResponse { roles, index: done.index })
     }
@@ -86,13 +86,13 @@ impl CredentialsService {
         let done = self.0.submit(&caller, &message, parse()).await?;
         let named = EnvironmentName::parse(&message.environment).ok().zip(CredsRoleName::parse(&message.name).ok());
         let leases_remaining =
-            named.map_or(0, |(environment, name)| warnings::leases_of_role(&done.view.state, &environment, &name));
+            named.map_or(0, |(environment, name)| warnings::count_role_leases(&done.view.state, &environment, &name));
         Ok(v1::DeleteCredentialRoleResponse { index: done.index, leases_remaining })
     }
 
     async fn create(&self, call: Call<v1::CreateCredentialsRequest>) -> Reply<v1::CreateCredentialsResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsCreate);
-        create::make(&self.0, caller, &message).await
+        create::issue(&self.0, caller, &message).await
     }
 }
 
@@ -113,24 +113,24 @@ impl LeasesService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = parsed?;
-        let (state, token) = (&done.view.state, caller.token_of_answer(&done.view)?);
+        let (state, token) = (&done.view.state, caller.token_for_reply(&done.view)?);
         let logins = match message.principal.as_str() {
             "" => None,
-            name if people::may_look_up(state, &caller.asking(&done.view, token), name) => {
-                Some(self.holders_named(&caller, state, name).await?)
+            name if people::may_look_up(state, &caller.access(&done.view, token), name) => {
+                Some(self.resolve_holders(&caller, state, name).await?)
             }
-            name => Some(people::literal(&caller, name)?),
+            name => Some(people::literal_login(&caller, name)?),
         };
-        let sight = state.sight(&caller.asking(&done.view, token), &environment);
+        let filter = state.list_filter(&caller.access(&done.view, token), &environment);
         let after = cursor::decode(&message.cursor);
-        let known = state.areas().leases.under(&environment, &message.prefix, &after);
-        let meant = known.filter(|lease| logins.as_ref().is_none_or(|logins| logins.contains(&lease.principal)));
+        let stored = state.areas().leases.with_prefix(&environment, &message.prefix, &after);
+        let owned = stored.filter(|lease| logins.as_ref().is_none_or(|logins| logins.contains(&lease.principal)));
         let visible = |lease: &node_domain::areas::leases::Lease| {
-            lease.principal == token.principal || sight.shows(&path_under(lease.name.role()))
+            lease.principal == token.principal || filter.allows(&creds_prefix(lease.name.role()))
         };
-        let mut fitting = meant.filter(|lease| visible(lease)).map(|lease| to_proto::lease(lease)).peekable();
-        let leases: Vec<v1::Lease> = fitting.by_ref().take(page_size(message.limit)).collect();
-        let is_last = fitting.peek().is_none();
+        let mut matching = owned.filter(|lease| visible(lease)).map(|lease| to_proto::lease(lease)).peekable();
+        let leases: Vec<v1::Lease> = matching.by_ref().take(page_size(message.limit)).collect();
+        let is_last = matching.peek().is_none();
         let next_cursor =
             leases.last().filter(|_| !is_last).map(|last| cursor::encode(state, last.name.clone())).unwrap_or_default();
         let display_names = people::display_names(state, leases.iter().map(|lease| &lease.principal));
@@ -158,30 +158,35 @@ impl LeasesService {
     async fn revoke(&self, call: Call<v1::RevokeLeasesRequest>) -> Reply<v1::RevokeLeasesResponse> {
         let operation = if call.message.forget { Operation::LeaseForget } else { Operation::LeaseRevoke };
         let (caller, message) = self.0.receive_change(call, operation);
-        let mut ended = v1::RevokeLeasesResponse::default();
+        let mut revoked = v1::RevokeLeasesResponse::default();
         let commands = self.revocations(&caller, &message).await;
         for (at, command) in commands.iter().enumerate() {
             // The last command has the request id, so the request counts as answered only after all the others.
-            let mut caller = if at + 1 == commands.len() { caller.clone() } else { caller.again() };
-            for _ in 0..ROUNDS_MAX {
+            let mut caller = if at + 1 == commands.len() { caller.clone() } else { caller.follow_up() };
+            for _ in 0..BATCHES_MAX {
                 let done = self.0.submit(&caller, &message, command.clone()).await?;
-                let count = count_of(&done);
-                ended = v1::RevokeLeasesResponse { count: ended.count + count, index: done.index };
-                caller = caller.again();
-                if count < node_domain::limits::LEASES_ENDED_MAX as u64 {
+                let count = revoked_count(&done);
+                revoked = v1::RevokeLeasesResponse { count: revoked.count + count, index: done.index };
+                caller = caller.follow_up();
+                if count < node_domain::limits::LEASES_REVOKED_MAX as u64 {
                     break;
                 }
             }
         }
-        Ok(ended)
+        Ok(revoked)
     }
 
     /// The logins that a name means. An unknown person is an error, but a clean-up job may name a principal that has never logged in.
-    async fn holders_named(&self, caller: &Caller, state: &node_domain::State, name: &str) -> Result<people::Logins, Rejection> {
-        match people::logins(&self.0, caller, state, name, Reach::Disk).await {
+    async fn resolve_holders(
+        &self,
+        caller: &Caller,
+        state: &node_domain::State,
+        name: &str,
+    ) -> Result<people::Logins, Rejection> {
+        match people::resolve_logins(&self.0, caller, state, name, SearchDepth::Disk).await {
             Err(Rejection::NotFound { .. }) if name.contains('/') && PrincipalName::parse(name).is_ok() => {
                 caller.warn(format!("the principal {name} is unknown, so it has no leases"));
-                people::literal(caller, name)
+                people::literal_login(caller, name)
             }
             found => found,
         }
@@ -189,20 +194,20 @@ impl LeasesService {
 
     /// The commands of a request, at least one: for a person, one for each login that has leases.
     async fn revocations(&self, caller: &Caller, message: &v1::RevokeLeasesRequest) -> Vec<Result<Command, Rejection>> {
-        let literal = match which(message, &message.principal) {
+        let literal = match revoke_command(message, &message.principal) {
             Ok(command) if !message.principal.is_empty() => command,
             other => return vec![other],
         };
-        if let Err(rejection) = self.0.check_known(caller).await {
+        if let Err(rejection) = self.0.check_authenticated(caller).await {
             return vec![Err(rejection)];
         }
         let view = self.0.catch_up(caller).await;
-        if view.state.has_answered(&caller.ask) {
+        if view.state.has_answered(&caller.meta) {
             return vec![Ok(literal)];
         }
-        let logins = match self.holders_named(caller, &view.state, &message.principal).await {
+        let logins = match self.resolve_holders(caller, &view.state, &message.principal).await {
             Ok(logins) => logins,
-            Err(why) => return vec![Err(people::unless_denied(&self.0, caller, &literal, why))],
+            Err(why) => return vec![Err(people::denial_or(&self.0, caller, &literal, why))],
         };
         let mut holders: Vec<&PrincipalName> =
             logins.iter().filter(|login| view.state.areas().leases.owned_count(login) > 0).collect();
@@ -210,35 +215,39 @@ impl LeasesService {
             // Callers need no permission for their own leases.
             holders.extend(caller.token(&view).ok().and_then(|token| logins.get(&token.principal)));
         }
-        if holders.is_empty() { vec![Ok(literal)] } else { holders.iter().map(|login| which(message, login.as_str())).collect() }
+        if holders.is_empty() {
+            vec![Ok(literal)]
+        } else {
+            holders.iter().map(|login| revoke_command(message, login.as_str())).collect()
+        }
     }
 }
 
-fn count_of(done: &Done) -> u64 {
-    if let Answer::Versions(counts) = &done.answer { counts.first().copied().unwrap_or(0) } else { 0 }
+fn revoked_count(done: &Committed) -> u64 {
+    if let CommandReply::Versions(counts) = &done.reply { counts.first().copied().unwrap_or(0) } else { 0 }
 }
 
 /// Which leases somebody wants ended, or forgotten.
-fn which(message: &v1::RevokeLeasesRequest, principal: &str) -> Result<Command, Rejection> {
+fn revoke_command(message: &v1::RevokeLeasesRequest, principal: &str) -> Result<Command, Rejection> {
     let environment = EnvironmentName::parse(&message.environment)?;
-    let which = match (message.lease.as_str(), message.prefix.as_str(), principal) {
-        (lease, "", "") if !lease.is_empty() => Which::One(LeaseName::parse(lease)?),
-        ("", prefix, "") if !prefix.is_empty() => Which::Under(prefix_or_placeholder(prefix)?),
-        ("", "", principal) if !principal.is_empty() => Which::Of(people::as_principal(principal)?),
+    let selector = match (message.lease.as_str(), message.prefix.as_str(), principal) {
+        (lease, "", "") if !lease.is_empty() => LeaseSelector::One(LeaseName::parse(lease)?),
+        ("", prefix, "") if !prefix.is_empty() => LeaseSelector::Under(prefix_or_placeholder(prefix)?),
+        ("", "", principal) if !principal.is_empty() => LeaseSelector::Of(people::as_principal(principal)?),
         _ => return Err(Rejection::invalid("name one lease, a prefix of leases, or a principal")),
     };
     Ok(leases(if message.forget {
-        LeasesCommand::Forget { environment, which }
+        LeasesCommand::Forget { environment, which: selector }
     } else {
-        LeasesCommand::Revoke { environment, which }
+        LeasesCommand::Revoke { environment, which: selector }
     }))
 }
 
 fn parse_role(message: &v1::CredentialRole) -> Result<(EnvironmentName, CredsRole), Rejection> {
     let (ttl_ms, ttl_ms_max) = match (message.ttl_ms, message.ttl_ms_max) {
-        (0, 0) => (TTL_MS, TTL_MS_MAX),
-        (0, most) => (TTL_MS.min(most), most),
-        (ttl, 0) => (ttl, TTL_MS_MAX.max(ttl)),
+        (0, 0) => (DEFAULT_TTL_MS, DEFAULT_MAX_TTL_MS),
+        (0, max) => (DEFAULT_TTL_MS.min(max), max),
+        (ttl, 0) => (ttl, DEFAULT_MAX_TTL_MS.max(ttl)),
         both => both,
     };
     let role = CredsRole {
@@ -249,19 +258,19 @@ fn parse_role(message: &v1::CredentialRole) -> Result<(EnvironmentName, CredsRol
         ttl_ms_max,
         version: 0,
         updated: Stamp(0),
-        updated_by: PrincipalName::parse(NOBODY)?,
+        updated_by: PrincipalName::parse(PLACEHOLDER_PRINCIPAL)?,
     };
     role.check()?;
     Ok((EnvironmentName::parse(&message.environment)?, role))
 }
 
-impl Asked for v1::ListCredentialRolesRequest {
+impl RequestScope for v1::ListCredentialRolesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-impl Asked for v1::RevokeLeasesRequest {
+impl RequestScope for v1::RevokeLeasesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -271,7 +280,7 @@ impl Asked for v1::RevokeLeasesRequest {
     }
 }
 
-convert::asked! {
+convert::audited_in_env! {
     v1::CredentialRole: name, v1::DeleteCredentialRoleRequest: name, v1::CreateCredentialsRequest: role, v1::ListLeasesRequest: prefix,
     v1::RenewLeaseRequest: lease,
 }

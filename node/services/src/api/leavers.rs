@@ -1,6 +1,6 @@
 //! Warnings about what a disabled or deleted person leaves behind, and about what a new user finds under their name.
 
-use crate::request::{Caller, Done};
+use crate::request::{Caller, Committed};
 use node_domain::State;
 use node_domain::areas::Area;
 use node_domain::areas::offboarding::{Item, ItemKind, Leaver};
@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 const NAMED_MAX: usize = 5;
 
 /// Whether the caller may know an item by its name. The others are only counted.
-pub fn visible_to(caller: &Caller, done: &Done, item: &Item) -> bool {
+pub fn is_visible_to(caller: &Caller, done: &Committed, item: &Item) -> bool {
     let view = &done.view;
-    caller.token_of_answer(view).is_ok_and(|token| view.state.authorize_item(&caller.asking(view, token), item).is_ok())
+    caller.token_for_reply(view).is_ok_and(|token| view.state.authorize_item(&caller.access(view, token), item).is_ok())
 }
 
 /// The logins that belong to an entity, or that an identity provider has described.
@@ -41,14 +41,14 @@ pub fn all(state: &State) -> Vec<PrincipalName> {
 }
 
 /// Those of these leavers who still have active items, each with the items.
-pub fn unfinished(state: &State, names: &[PrincipalName]) -> Vec<(PrincipalName, Vec<Item>)> {
+pub fn with_active_items(state: &State, names: &[PrincipalName]) -> Vec<(PrincipalName, Vec<Item>)> {
     // An inventory looks at all tokens, and most leavers have nothing left. So groups are ruled out together.
     let group = Leaver { principals: names.iter().flat_map(|name| state.leaver(name).principals).collect(), entity: None };
     let items = if names.is_empty() { Vec::new() } else { active_items(state, &group) };
     match names {
         _ if items.is_empty() => Vec::new(),
         [name] => vec![(name.clone(), items)],
-        _ => names.chunks(names.len().div_ceil(2)).flat_map(|half| unfinished(state, half)).collect(),
+        _ => names.chunks(names.len().div_ceil(2)).flat_map(|half| with_active_items(state, half)).collect(),
     }
 }
 
@@ -64,7 +64,7 @@ fn active_items(state: &State, person: &Leaver) -> Vec<Item> {
 }
 
 /// Names what is still active of a person who was disabled or deleted.
-pub fn remaining(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
+pub fn leftover_warning(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
     let items = summary(&active_items(state, &state.leaver(name)), is_visible)?;
     Some(format!(
         "{name} leaves these behind, and they stay active: {items}. Run `holdfast offboard {name}` before you rotate secrets"
@@ -72,14 +72,14 @@ pub fn remaining(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item)
 }
 
 /// As [`remaining`], if the entity of this name is disabled.
-pub fn remaining_of_entity(state: &State, entity: &str, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
+pub fn entity_warning(state: &State, entity: &str, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
     let entities = &state.areas().entities;
-    let entry = entities.named(false, entity).filter(|entry| entry.entity().is_some_and(|entity| entity.disabled))?;
-    remaining(state, entities.aliases_of(entry.id).find_map(|(_, alias)| alias.principals.first())?, is_visible)
+    let entry = entities.find(false, entity).filter(|entry| entry.entity().is_some_and(|entity| entity.disabled))?;
+    leftover_warning(state, entities.aliases_of(entry.id).find_map(|(_, alias)| alias.principals.first())?, is_visible)
 }
 
 /// Says what referred to the name of a new user before it was created.
-pub(crate) fn inherited(
+pub(crate) fn reuse_warnings(
     was_linked: bool,
     state: &State,
     name: &PrincipalName,

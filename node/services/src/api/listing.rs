@@ -9,7 +9,7 @@ use node_domain::{Rejection, limits};
 use proto::v1;
 
 /// Whether a search asks for no more than a secret can have.
-pub(crate) fn check(search: &v1::SearchRequest) -> Result<(), Rejection> {
+pub(crate) fn check_search(search: &v1::SearchRequest) -> Result<(), Rejection> {
     let (tags, entries) = (limits::TAGS_MAX, limits::CUSTOM_ENTRIES_MAX);
     if search.tags.len() > tags || search.custom.len() > entries {
         return Err(Rejection::invalid(format!(
@@ -20,7 +20,7 @@ pub(crate) fn check(search: &v1::SearchRequest) -> Result<(), Rejection> {
 }
 
 /// A name without its case and punctuation.
-pub(crate) fn normalized(name: &str) -> Vec<u8> {
+pub(crate) fn normalize(name: &str) -> Vec<u8> {
     name.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase()).collect()
 }
 
@@ -31,73 +31,73 @@ pub(crate) struct Page {
 }
 
 /// How many entries a page holds when `asked`.
-pub(crate) fn page_size(asked: u32) -> usize {
-    match asked as usize {
+pub(crate) fn page_size(limit: u32) -> usize {
+    match limit as usize {
         0 => limits::PAGE_ENTRIES_DEFAULT,
-        asked => asked.min(limits::PAGE_ENTRIES_MAX),
+        limit => limit.min(limits::PAGE_ENTRIES_MAX),
     }
 }
 
 /// Makes the entry of a secret.
-pub(crate) type Show = fn(&ExpirySettings, &Secret) -> v1::ListEntry;
+pub(crate) type EntryFn = fn(&ExpirySettings, &Secret) -> v1::ListEntry;
 
 /// An entry with the path and the metadata of a secret.
-pub(crate) fn described(expiry: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
-    v1::ListEntry { path: secret.path.to_string(), secret: Some(convert::show_secret(expiry, secret)) }
+pub(crate) fn full_entry(expiry: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
+    v1::ListEntry { path: secret.path.to_string(), secret: Some(convert::secret_to_proto(expiry, secret)) }
 }
 
 /// An entry with the path of a secret only.
-pub(crate) fn named(_: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
+pub(crate) fn path_entry(_: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
     v1::ListEntry { path: secret.path.to_string(), secret: None }
 }
 
 /// What a page is asked to hold: secrets of a folder that `fits` accepts.
-pub(crate) struct Wanted<'a, F> {
-    pub(crate) home: &'a Environment,
+pub(crate) struct PageQuery<'a, F> {
+    pub(crate) env: &'a Environment,
     pub(crate) folder: &'a Folder,
     /// The last entry of the page before; empty for the first page.
     pub(crate) cursor: &'a str,
     /// Maximum number of entries.
     pub(crate) size: usize,
-    pub(crate) fits: F,
-    pub(crate) show: Show,
+    pub(crate) filter: F,
+    pub(crate) to_entry: EntryFn,
     pub(crate) expiry: &'a ExpirySettings,
 }
 
-impl<F: Fn(&Secret) -> bool> Wanted<'_, F> {
+impl<F: Fn(&Secret) -> bool> PageQuery<'_, F> {
     /// Secrets at any depth below the folder.
-    pub(crate) fn deep(&self) -> Page {
-        let mut matching = self.home.under(self.folder, self.cursor).filter(|secret| (self.fits)(secret)).peekable();
+    pub(crate) fn list_recursive(&self) -> Page {
+        let mut matching = self.env.under(self.folder, self.cursor).filter(|secret| (self.filter)(secret)).peekable();
         let mut entries = Vec::new();
         while entries.len() < self.size {
             let Some(secret) = matching.next() else { break };
-            entries.push((self.show)(self.expiry, secret));
+            entries.push((self.to_entry)(self.expiry, secret));
         }
         let more = matching.peek().is_some();
         page(entries, more)
     }
 
     /// The secrets and folders directly in the folder.
-    pub(crate) fn shallow(&self) -> Page {
+    pub(crate) fn list_children(&self) -> Page {
         let mut entries: Vec<v1::ListEntry> = Vec::new();
         let start = self.folder.as_str().len();
-        let mut behind = after(self.cursor);
+        let mut position = position_after(self.cursor);
         loop {
-            let mut folder_met = None;
-            for secret in self.home.under(self.folder, &behind).filter(|secret| (self.fits)(secret)) {
+            let mut subfolder = None;
+            for secret in self.env.under(self.folder, &position).filter(|secret| (self.filter)(secret)) {
                 if entries.len() == self.size {
                     return page(entries, true);
                 }
                 let path = secret.path.as_str();
                 if let Some(end) = path[start..].find('/') {
-                    folder_met = Some(path[..=start + end].to_owned());
+                    subfolder = Some(path[..=start + end].to_owned());
                     break;
                 }
-                entries.push((self.show)(self.expiry, secret));
+                entries.push((self.to_entry)(self.expiry, secret));
             }
             // Behind a folder the search begins anew, past everything in it.
-            let Some(path) = folder_met else { return page(entries, false) };
-            behind = after(&path);
+            let Some(path) = subfolder else { return page(entries, false) };
+            position = position_after(&path);
             entries.push(v1::ListEntry { path, secret: None });
         }
     }
@@ -105,7 +105,7 @@ impl<F: Fn(&Secret) -> bool> Wanted<'_, F> {
 
 /// Where to go on after an entry: behind a secret, or behind everything in a folder. Nothing in a folder sorts after its path with the
 /// last character of Unicode.
-fn after(cursor: &str) -> String {
+fn position_after(cursor: &str) -> String {
     if cursor.ends_with('/') { format!("{cursor}\u{10FFFF}") } else { cursor.to_owned() }
 }
 
@@ -116,10 +116,10 @@ fn page(entries: Vec<v1::ListEntry>, more: bool) -> Page {
 
 /// Whether a secret is what a search asks for.
 pub(crate) fn matches(search: &v1::SearchRequest, secret: &Secret) -> bool {
-    let about = &secret.about;
-    search.tags.iter().all(|tag| about.tags.contains(tag))
-        && search.custom.iter().all(|(key, value)| about.custom.get(key) == Some(value))
-        && (search.owner.is_empty() || about.owner == search.owner)
-        && (search.r#type.is_empty() || about.kind.word() == search.r#type)
+    let metadata = &secret.about;
+    search.tags.iter().all(|tag| metadata.tags.contains(tag))
+        && search.custom.iter().all(|(key, value)| metadata.custom.get(key) == Some(value))
+        && (search.owner.is_empty() || metadata.owner == search.owner)
+        && (search.r#type.is_empty() || metadata.kind.word() == search.r#type)
         && secret.live().is_some()
 }

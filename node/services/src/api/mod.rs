@@ -43,9 +43,9 @@ pub mod write;
 use crate::health::Health;
 use crate::request::grpc::Routes;
 use crate::request::{ServiceContext, gated, sized};
-use node_core::backups::Saving;
+use node_core::backups::BackupManager;
 use node_core::failover::Promoter;
-use node_core::members::liveness::Silence;
+use node_core::members::liveness::Outages;
 use node_core::seal::Rotation;
 use proto::v1;
 use raft::Replica;
@@ -53,44 +53,50 @@ use std::sync::Arc;
 
 /// What clients are served with.
 pub struct Services {
-    pub door: Arc<ServiceContext>,
+    pub context: Arc<ServiceContext>,
     pub replica: Replica,
     pub seal: seal::SealService,
     pub rotation: Arc<Rotation>,
     pub health: Arc<Health>,
-    pub silence: Arc<Silence>,
-    pub saving: Arc<Saving>,
+    pub outages: Arc<Outages>,
+    pub backup: Arc<BackupManager>,
 }
 
 impl Services {
     /// All of them, each behind the gate where it has to be.
     pub fn routes(self, promoter: Arc<Promoter>) -> Routes {
-        let Services { door, replica, seal, rotation, saving, health, silence } = self;
-        let snapshots = snapshots::SnapshotsService { door: door.clone(), saving: saving.clone() };
-        let settings = saving.settings.clone();
-        let keys = keys::KeysService { door: door.clone(), rotation, seal: seal.clone(), saving };
-        let cluster =
-            cluster::ClusterService { door: door.clone(), replica, health, silence, promoter: promoter.clone(), settings };
-        let failover = failover::FailoverService { door: door.clone(), seal: seal.clone(), promoter };
-        of_areas(&door)
+        let Services { context: services, replica, seal, rotation, backup, health, outages } = self;
+        let snapshots = snapshots::SnapshotsService { services: services.clone(), manager: backup.clone() };
+        let settings = backup.settings.clone();
+        let keys = keys::KeysService { services: services.clone(), rotation, seal: seal.clone(), backups: backup };
+        let cluster = cluster::ClusterService {
+            services: services.clone(),
+            replica,
+            health,
+            outages,
+            promoter: promoter.clone(),
+            settings,
+        };
+        let failover = failover::FailoverService { services: services.clone(), seal: seal.clone(), promoter };
+        area_routes(&services)
             .add_service(v1::failover_server::FailoverServer::new(failover))
-            .add_service(gated!(door.gate, v1::snapshots_server::SnapshotsServer::new(snapshots)))
+            .add_service(gated!(services.gate, v1::snapshots_server::SnapshotsServer::new(snapshots)))
             .add_service(sized!(v1::cluster_server::ClusterServer::new(cluster)))
-            .add_service(gated!(door.gate, v1::keys_server::KeysServer::new(keys)))
+            .add_service(gated!(services.gate, v1::keys_server::KeysServer::new(keys)))
             .add_service(v1::seal_server::SealServer::new(seal))
     }
 }
 
 /// Services that need nothing but the door, each with the server that the contract has for it.
 macro_rules! services {
-    ($door:ident; $($module:ident::$server:ident: $service:path,)*) => {
-        Routes::default()$(.add_service(gated!($door.gate, v1::$module::$server::new($service($door.clone())))))*
+    ($services:ident; $($module:ident::$server:ident: $service:path,)*) => {
+        Routes::default()$(.add_service(gated!($services.gate, v1::$module::$server::new($service($services.clone())))))*
     };
 }
 
 /// The services of all areas.
-fn of_areas(door: &Arc<ServiceContext>) -> Routes {
-    services! { door;
+fn area_routes(services: &Arc<ServiceContext>) -> Routes {
+    services! { services;
         secrets_server::SecretsServer: secrets::SecretsService,
         environments_server::EnvironmentsServer: environments::EnvironmentsService,
         tokens_server::TokensServer: tokens::TokensService,

@@ -1,6 +1,6 @@
 //! Configuration objects as edits see them: each as a message with the fields of the request that writes it.
 
-use super::identity::{roles, show_grants};
+use super::identity::{grants_to_proto, roles};
 use super::rotation::{connections, schedules};
 use super::{convert, leases, pki, policies, policy_rules, transit, value_rules};
 use crate::request::{ServiceContext, Transition};
@@ -47,24 +47,24 @@ pub struct StoredObject {
 }
 
 impl StoredObject {
-    pub fn of<T: prost::Message>(message: &T) -> StoredObject {
+    pub fn encode<T: prost::Message>(message: &T) -> StoredObject {
         let message_name = std::any::type_name::<T>().rsplit("::").next().unwrap_or_default();
         StoredObject { message_name, bytes: message.encode_to_vec().into() }
     }
 }
 
 pub fn policy(state: &State, key: &ObjectKey) -> Option<v1::Policy> {
-    Some(policies::with_text(state, state.policy(&PolicyName::parse(key.get("name")).ok()?)?.for_display()))
+    Some(policies::with_vault_text(state, state.policy(&PolicyName::parse(key.get("name")).ok()?)?.for_display()))
 }
 
 pub fn role(state: &State, key: &ObjectKey) -> Option<v1::Role> {
-    Some(policy_rules::show_role(state.role(&RoleName::parse(key.get("name")).ok()?)?))
+    Some(policy_rules::role_to_proto(state.role(&RoleName::parse(key.get("name")).ok()?)?))
 }
 
 pub fn user(state: &State, key: &ObjectKey) -> Option<v1::User> {
     let user = state.identity().user(&key.identity()?)?;
     Some(v1::User {
-        grants: Some(show_grants(&user.grants)),
+        grants: Some(grants_to_proto(&user.grants)),
         disabled: user.disabled,
         requires_totp: user.requires_totp,
         has_totp: user.totp.is_some(),
@@ -75,28 +75,28 @@ pub fn user(state: &State, key: &ObjectKey) -> Option<v1::User> {
 pub fn machine(state: &State, key: &ObjectKey) -> Option<v1::Machine> {
     let machine = state.identity().machine(&key.identity()?)?;
     let (secret_id_ttl_ms, secret_id_uses) = (machine.secret_ttl_ms, machine.secret_uses);
-    Some(v1::Machine { grants: Some(show_grants(&machine.grants)), secret_id_ttl_ms, secret_id_uses, ..Default::default() })
+    Some(v1::Machine { grants: Some(grants_to_proto(&machine.grants)), secret_id_ttl_ms, secret_id_uses, ..Default::default() })
 }
 
 pub fn cert_role(state: &State, key: &ObjectKey) -> Option<v1::CertRole> {
-    Some(roles::show_role(state.identity().cert_role(&key.identity()?)?))
+    Some(roles::role_to_proto(state.identity().cert_role(&key.identity()?)?))
 }
 
 pub fn issuer(state: &State, key: &ObjectKey) -> Option<v1::Issuer> {
-    Some(roles::show_issuer(state.identity().issuer(&key.identity()?)?, state.identity()))
+    Some(roles::issuer_to_proto(state.identity().issuer(&key.identity()?)?, state.identity()))
 }
 
 pub fn environment(state: &State, key: &ObjectKey) -> Option<v1::SetEnvironmentRequest> {
-    let name = &state.environment(&EnvironmentName::parse(key.get("name")).ok()?).ok()?.about.name;
+    let name = &state.environment(&EnvironmentName::parse(key.get("name")).ok()?).ok()?.metadata.name;
     Some(v1::SetEnvironmentRequest {
         name: name.to_string(),
-        approvals: Some(state.guard().settings.of(name).approvals),
-        emergency_approvals: Some(state.rotation().of(name).approvals),
+        approvals: Some(state.guard().settings.get(name).approvals),
+        emergency_approvals: Some(state.rotation().environment(name).approvals),
     })
 }
 
 pub fn value_rule(state: &State, key: &ObjectKey) -> Option<v1::ValueRule> {
-    Some(value_rules::show(state.guard().rules.rule(&RuleName::parse(key.get("name")).ok()?)?))
+    Some(value_rules::to_proto(state.guard().rules.rule(&RuleName::parse(key.get("name")).ok()?)?))
 }
 
 pub fn alert_sink(services: &ServiceContext, state: &State, key: &ObjectKey) -> Option<v1::PutSinkRequest> {
@@ -105,20 +105,20 @@ pub fn alert_sink(services: &ServiceContext, state: &State, key: &ObjectKey) -> 
     Some(v1::PutSinkRequest {
         name: sink.name.to_string(),
         least: sink.least.word().to_owned(),
-        to: Target::open(&services.sealing, sink).ok().map(Target::into_message),
+        to: Target::open(&services.barrier, sink).ok().map(Target::into_message),
         kinds: outbox.kinds_of(&sink.name).iter().map(|kind| kind.word().to_owned()).collect(),
     })
 }
 
 pub fn connection(state: &State, key: &ObjectKey) -> Option<v1::Connection> {
     let (environment, name) = (key.environment()?, ConnectionName::parse(key.get("name")).ok()?);
-    Some(connections::show(state, &environment, state.rotation().of(&environment).connections.get(&name)?))
+    Some(connections::to_proto(state, &environment, state.rotation().environment(&environment).connections.get(&name)?))
 }
 
 pub fn schedule(state: &State, key: &ObjectKey) -> Option<v1::Schedule> {
     let (environment, target) =
-        (key.environment()?, schedules::target(key.get("path"), key.get("folder"), key.get("type")).ok()?);
-    Some(schedules::show(&environment, state.rotation().of(&environment).schedules.get(&target)?))
+        (key.environment()?, schedules::parse_target(key.get("path"), key.get("folder"), key.get("type")).ok()?);
+    Some(schedules::to_proto(&environment, state.rotation().environment(&environment).schedules.get(&target)?))
 }
 
 pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialRole> {
@@ -129,22 +129,22 @@ pub fn credential_role(state: &State, key: &ObjectKey) -> Option<v1::CredentialR
 pub fn pki_role(state: &State, key: &ObjectKey) -> Option<v1::PkiRole> {
     let authority = (key.environment()?, PkiName::parse(key.get("authority")).ok()?);
     let role = state.areas().pki.authority(&authority.0, &authority.1)?.roles.get(key.get("name"))?;
-    Some(pki::roles::show(&authority, role, 0))
+    Some(pki::roles::to_proto(&authority, role, 0))
 }
 
 pub fn pki_authority(state: &State, key: &ObjectKey) -> Option<v1::ConfigurePkiRequest> {
-    let terms = state.areas().pki.authority(&key.environment()?, &PkiName::parse(key.get("authority")).ok()?)?.terms();
+    let settings = state.areas().pki.authority(&key.environment()?, &PkiName::parse(key.get("authority")).ok()?)?.settings();
     Some(v1::ConfigurePkiRequest {
-        issuer: Some(terms.issuer),
-        urls: Some(v1::PkiUrls { issuing: terms.issuing_urls, crl: terms.crl_urls, ocsp: terms.ocsp_urls }),
-        crl_ttl_ms: Some(terms.crl_ttl_ms),
-        crl_off: Some(terms.crl_off),
+        issuer: Some(settings.issuer),
+        urls: Some(v1::PkiUrls { issuing: settings.issuing_urls, crl: settings.crl_urls, ocsp: settings.ocsp_urls }),
+        crl_ttl_ms: Some(settings.crl_ttl_ms),
+        crl_off: Some(settings.crl_off),
         ..Default::default()
     })
 }
 
 pub fn transit_key(state: &State, key: &ObjectKey) -> Option<v1::TransitKey> {
     let (environment, name) = (key.environment()?, convert::path(key.get("name")).ok()?);
-    let shown = transit::to_proto::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
-    Some(v1::TransitKey { versions: Vec::new(), ..shown })
+    let message = transit::to_proto::key(&environment, &name, state.areas().transit.key(&environment, &name)?, 0);
+    Some(v1::TransitKey { versions: Vec::new(), ..message })
 }

@@ -3,18 +3,18 @@
 //! An error about a name tells who exists. So a handler resolves after its command was allowed, or else checks the permission before it
 //! submits the error for the record.
 
-use crate::api::audit::coverage::Reach;
-use crate::api::audit::offloaded;
+use crate::api::audit::coverage::SearchDepth;
+use crate::api::audit::offload_read;
 use crate::request::{Caller, ServiceContext};
-use node_core::archive::{PastSearch, UnrestoredSearch};
+use node_core::archive::{ArchiveSearch, UnrestoredSearch};
 use node_domain::ids::PrincipalName;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::state::{Duplicate, FoundPerson, NameMatch};
 use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use storage::journal_index::{Page, Search, Wanted};
+use storage::journal_index::{Page, RecordFilter, Search};
 use tokio::time::Instant;
 
 /// How long the archive is searched for a name. It has no index, and a mistyped name must not read years of records.
@@ -37,12 +37,12 @@ pub fn display_names<'a>(state: &State, principals: impl IntoIterator<Item = &'a
 ///
 /// # Errors
 /// If the name is ambiguous or unknown, and no record within `reach` has it as its actor.
-pub async fn logins(
+pub async fn resolve_logins(
     services: &ServiceContext,
     caller: &Caller,
     state: &State,
     name: &str,
-    reach: Reach,
+    depth: SearchDepth,
 ) -> Result<Logins, Rejection> {
     if name.trim().is_empty() {
         return Err(Rejection::invalid("name a person or a principal"));
@@ -55,7 +55,7 @@ pub async fn logins(
     };
     let Some(literal) = literal else { return Err(why) };
     let has_leases = state.areas().leases.owned_count(&literal) > 0;
-    let is_recorded = if has_leases { Some(true) } else { has_acted(services, &literal, reach).await };
+    let is_recorded = if has_leases { Some(true) } else { has_acted(services, &literal, depth).await };
     match (is_recorded, matches!(why, Rejection::NotFound { .. })) {
         (Some(true), true) => {}
         (Some(true), false) => caller.warn(format!("this answer is only about the former principal {literal}. Today, {why}")),
@@ -68,18 +68,18 @@ pub async fn logins(
 }
 
 /// Whether a caller may learn whom a name means, or that nobody has it: they audit or manage identities, or it is their own.
-pub fn may_look_up(state: &State, asking: &Asking<'_>, name: &str) -> bool {
-    let may = |capability| state.authorize(asking, capability, None, "").is_ok();
+pub fn may_look_up(state: &State, access: &AccessContext<'_>, name: &str) -> bool {
+    let may = |capability| state.authorize(access, capability, None, "").is_ok();
     may(Capability::Audit)
         || may(Capability::Identities)
-        || state.find_person(name).ok().flatten().is_some_and(|found| found.principals.contains(&asking.token.principal))
+        || state.find_person(name).ok().flatten().is_some_and(|found| found.principals.contains(&access.token.principal))
 }
 
 /// A name as a principal, for a caller who may not look people up.
 ///
 /// # Errors
 /// If it is not a valid principal.
-pub fn literal(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
+pub fn literal_login(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
     if !name.contains('/') {
         caller
             .warn("this name was compared with principals only: finding a person by another name needs `audit` or `identities`");
@@ -89,29 +89,30 @@ pub fn literal(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
 
 /// Whether a record within `reach` has this actor. The archive includes the records that a restore left behind. `None` if
 /// not all of them could be searched.
-pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, reach: Reach) -> Option<bool> {
-    let wanted = Wanted { actor: Some(principal.to_string()), ..Wanted::default() };
-    let (index, on_disk) = (services.index.clone(), wanted.clone());
-    let held = offloaded(move || {
+pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, depth: SearchDepth) -> Option<bool> {
+    let filter = RecordFilter { actor: Some(principal.to_string()), ..RecordFilter::default() };
+    let (index, on_disk) = (services.index.clone(), filter.clone());
+    let local = offload_read(move || {
         let mut search = Search::new(index, on_disk, 1..u64::MAX, false);
         while let Some(page) = search.next_page(1)? {
             if matches!(page, Page::Found(found) if !found.is_empty()) {
-                return Ok((true, search.held_from()));
+                return Ok((true, search.retained_from()));
             }
         }
-        Ok((false, search.held_from()))
+        Ok((false, search.retained_from()))
     });
-    let (is_held, held_from) = held.await.ok()?;
-    if is_held || reach == Reach::Disk {
-        return Some(is_held);
+    let (is_on_disk, first_local) = local.await.ok()?;
+    if is_on_disk || depth == SearchDepth::Disk {
+        return Some(is_on_disk);
     }
-    if services.view().state.areas().exposures.names(principal) {
+    if services.view().state.areas().exposures.has_holder(principal) {
         return Some(true);
     }
-    let (archive, until) = (&services.archive, Instant::now() + ARCHIVE_SEARCH_MAX);
-    let in_time = || (Instant::now() <= until).then_some(());
-    let mut past = PastSearch::new(archive.clone(), vec![wanted.clone()], (archive.first_seq()..held_from, 0..u64::MAX), false);
-    while let Some(found) = past.next(1).await.ok()? {
+    let (archive, deadline) = (&services.archive, Instant::now() + ARCHIVE_SEARCH_MAX);
+    let in_time = || (Instant::now() <= deadline).then_some(());
+    let mut archived =
+        ArchiveSearch::new(archive.clone(), vec![filter.clone()], (archive.first_seq()..first_local, 0..u64::MAX), false);
+    while let Some(found) = archived.next(1).await.ok()? {
         if !found.is_empty() {
             return Some(true);
         }
@@ -122,8 +123,9 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, rea
         (!view.state.recovery().timelines().is_empty(), view.state.recovery().is_test_copy())
     };
     if was_restored {
-        let mut lost = UnrestoredSearch::new(archive.clone(), Box::new(move |leaf| wanted.fits(leaf)), false).await.ok()?;
-        while let Some(found) = lost.next(1).await.ok()? {
+        let mut unrestored =
+            UnrestoredSearch::new(archive.clone(), Box::new(move |leaf| filter.matches(leaf)), false).await.ok()?;
+        while let Some(found) = unrestored.next(1).await.ok()? {
             if !found.is_empty() {
                 return Some(true);
             }
@@ -163,7 +165,7 @@ pub async fn resolve<T>(
     caller: &Caller,
     find: impl Fn(&State) -> Result<T, Rejection>,
 ) -> Result<T, Rejection> {
-    services.check_known(caller).await?;
+    services.check_authenticated(caller).await?;
     if let Ok(found) = find(&services.view().state) {
         return Ok(found);
     }
@@ -172,8 +174,8 @@ pub async fn resolve<T>(
 }
 
 /// The error about a name, unless the caller would be denied `command` anyway: then that denial.
-pub fn unless_denied(services: &ServiceContext, caller: &Caller, command: &Command, why: Rejection) -> Rejection {
-    services.foresee(caller, command).filter(Rejection::is_denial).unwrap_or(why)
+pub fn denial_or(services: &ServiceContext, caller: &Caller, command: &Command, why: Rejection) -> Rejection {
+    services.predict_rejection(caller, command).filter(Rejection::is_denial).unwrap_or(why)
 }
 
 /// A name as a principal, for a command that only records it or is only checked. Characters that no principal has become `_`.
@@ -181,10 +183,10 @@ pub fn unless_denied(services: &ServiceContext, caller: &Caller, command: &Comma
 /// # Errors
 /// None in practice: the result is always a valid principal.
 pub fn as_principal(name: &str) -> Result<PrincipalName, Rejection> {
-    let plain =
+    let sanitized =
         name.trim().chars().map(|letter| if letter.is_ascii_alphanumeric() || "-.@".contains(letter) { letter } else { '_' });
-    let marked: String = "person:".chars().chain(plain).take(node_domain::limits::NAME_BYTES_MAX).collect();
-    Ok(PrincipalName::parse(name.trim()).or_else(|_| PrincipalName::parse(&marked))?)
+    let prefixed: String = "person:".chars().chain(sanitized).take(node_domain::limits::NAME_BYTES_MAX).collect();
+    Ok(PrincipalName::parse(name.trim()).or_else(|_| PrincipalName::parse(&prefixed))?)
 }
 
 /// The name itself, if it needs no resolving: it is a user, or a principal with a slash.
@@ -205,20 +207,20 @@ pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> 
         return Ok(literal.clone());
     }
     state.person_to_trust(name)?;
-    let is_called_so = |login: &&PrincipalName| {
-        let shown = state.label(login).to_lowercase();
-        let is_account = state.areas().entities.login_of(login).is_some_and(|(_, alias)| alias.name.to_lowercase() == wanted);
-        all.len() == 1 || is_account || shown == wanted || shown.starts_with(&format!("{wanted} ("))
+    let has_name = |login: &&PrincipalName| {
+        let label = state.label(login).to_lowercase();
+        let is_account = state.areas().entities.alias_for(login).is_some_and(|(_, alias)| alias.name.to_lowercase() == wanted);
+        all.len() == 1 || is_account || label == wanted || label.starts_with(&format!("{wanted} ("))
     };
-    match all.iter().filter(is_called_so).collect::<Vec<_>>().as_slice() {
+    match all.iter().filter(has_name).collect::<Vec<_>>().as_slice() {
         [only] => Ok((*only).clone()),
         _ if all.is_empty() => Err(Rejection::not_found("a login of", name)),
-        _ => Err(several_logins(name, &all)),
+        _ => Err(ambiguous_name(name, &all)),
     }
 }
 
 /// The error for a name that must mean one login.
-pub fn several_logins<'a>(name: &str, logins: impl IntoIterator<Item = &'a PrincipalName>) -> Rejection {
+pub fn ambiguous_name<'a>(name: &str, logins: impl IntoIterator<Item = &'a PrincipalName>) -> Rejection {
     let listed: Vec<&str> = logins.into_iter().map(PrincipalName::as_str).collect();
     Rejection::invalid(format!("{name} has several logins: name one of {}", listed.join(", ")))
 }

@@ -1,13 +1,13 @@
 //! The services of policies and roles.
 
-use crate::api::audit::coverage::Reach;
+use crate::api::audit::coverage::SearchDepth;
 use crate::api::{convert, people, policy_rules, policy_simulation, warnings};
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
-use node_domain::policy::{Capability, Explanation, Policy, Question, Whom};
+use node_domain::policy::{AccessRequest, Capability, Explanation, Policy, TestedCaller};
 use node_domain::replay::Replay;
 use node_domain::token::Token;
 use node_domain::{Command, Rejection, State, limits};
@@ -44,30 +44,32 @@ impl PoliciesService {
             if policy.vault_text.is_empty() {
                 return Ok(Command::PutPolicy { name, rules });
             }
-            self.0.check_may(&caller, Capability::Policies, (None, name.as_str())).await?;
+            self.0.authorize(&caller, Capability::Policies, (None, name.as_str())).await?;
             vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
         };
-        let command = conditional(&self.0, parse.await, message.expect.as_ref());
+        let command = with_expectation(&self.0, parse.await, message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         // The rules of a Vault policy are only a summary.
         for rule in policy.rules.iter().filter(|_| policy.vault_text.is_empty()) {
             warnings::check_environment(&caller, &done.view.state, &rule.environment);
         }
-        show_policy(&done.view.state, &policy.name)
+        policy_response(&done.view.state, &policy.name)
     }
 
     async fn get(&self, call: Call<v1::GetPolicyRequest>) -> Reply<v1::Policy> {
         let (caller, message) = self.0.receive(call, Operation::PolicyRead);
         let parse = || Ok::<_, Rejection>(Command::ReadPolicy { name: PolicyName::parse(&message.name)? });
         let done = self.0.submit(&caller, &message, parse()).await?;
-        show_policy(&done.view.state, &message.name)
+        policy_response(&done.view.state, &message.name)
     }
 
     async fn list(&self, call: Call<v1::ListPoliciesRequest>) -> Reply<v1::ListPoliciesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyList);
         let done = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?;
         let state = &done.view.state;
-        Ok(v1::ListPoliciesResponse { policies: state.policies().map(|policy| with_text(state, policy.for_display())).collect() })
+        Ok(v1::ListPoliciesResponse {
+            policies: state.policies().map(|policy| with_vault_text(state, policy.for_display())).collect(),
+        })
     }
 
     async fn delete(&self, call: Call<v1::DeletePolicyRequest>) -> Reply<v1::DeletePolicyResponse> {
@@ -79,36 +81,36 @@ impl PoliciesService {
 
     async fn test(&self, call: Call<v1::TestPolicyRequest>) -> Reply<v1::TestPolicyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
-        let parsed = self.question(&message);
-        let parsed = parsed.map(|mut question| {
+        let parsed = self.build_query(&message);
+        let parsed = parsed.map(|mut query| {
             // A question about oneself comes from where one is.
-            if question.whom == Whom::Oneself && message.address.is_empty() {
-                question.address = caller.ask.address;
+            if query.whom == TestedCaller::Oneself && message.address.is_empty() {
+                query.address = caller.meta.address;
             }
-            question
+            query
         });
-        let command = parsed.clone().map(|question| Command::TestPolicy(Box::new(question)));
+        let command = parsed.clone().map(|query| Command::TestPolicy(Box::new(query)));
         let done = self.0.submit(&caller, &message, command).await?;
-        let question = parsed?;
-        let own = caller.token(&done.view)?.clone();
+        let query = parsed?;
+        let own_token = caller.token(&done.view)?.clone();
         let (view, request, clock) = (done.view.clone(), caller.vault.clone(), self.0.authn.clock.now());
         let logins = match message.principal.as_str() {
             "" => None,
-            name => Some(people::logins(&self.0, &caller, &done.view.state, name, Reach::Disk).await?),
+            name => Some(people::resolve_logins(&self.0, &caller, &done.view.state, name, SearchDepth::Disk).await?),
         };
         // Looking for the tokens of a principal looks at all of them.
-        let answer = move || match logins {
-            Some(logins) => answer_for_each(&view.state, &question, &own, logins, &message.principal, clock),
-            None => question.answer_during(&view.state, &own, request.as_deref(), clock),
+        let evaluate = move || match logins {
+            Some(logins) => evaluate_logins(&view.state, &query, &own_token, logins, &message.principal, clock),
+            None => query.evaluate_during(&view.state, &own_token, request.as_deref(), clock),
         };
-        let answered = tokio::task::spawn_blocking(answer).await;
-        let answers = answered.map_err(|error| Refused::fault("test a policy", &error))??;
+        let evaluated = tokio::task::spawn_blocking(evaluate).await;
+        let results = evaluated.map_err(|error| Refused::fault("test a policy", &error))??;
         let policies = done.view.state.policies_changed().0;
-        let judgements = answers
+        let verdicts = results
             .iter()
-            .map(|(token, explanation)| policy_rules::show_judgement(&done.view.state, token, explanation))
+            .map(|(token, explanation)| policy_rules::verdict_to_proto(&done.view.state, token, explanation))
             .collect();
-        Ok(v1::TestPolicyResponse { judgements, policies })
+        Ok(v1::TestPolicyResponse { judgements: verdicts, policies })
     }
 
     /// It is recorded as one ordinary test, which a leader of any release can decide.
@@ -116,33 +118,33 @@ impl PoliciesService {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
         let v1::TestManyRequest { environment, capability, paths } = message;
         let summary = v1::TestPolicyRequest { environment, capability, path: covering_pattern(&paths), ..Default::default() };
-        let parsed = self.question(&summary);
-        let command = parsed.clone().map(|question| Command::TestPolicy(Box::new(question)));
+        let parsed = self.build_query(&summary);
+        let command = parsed.clone().map(|query| Command::TestPolicy(Box::new(query)));
         let view = self.0.submit(&caller, &summary, command).await?.view;
-        let Question { capability, environment, .. } = parsed?;
-        let token = caller.token_of_answer(&view)?.clone();
+        let AccessRequest { capability, environment, .. } = parsed?;
+        let token = caller.token_for_reply(&view)?.clone();
         // A token can have thousands of rules.
-        let answer = move || -> Vec<bool> {
-            let asking = caller.asking(&view, &token);
-            let judge = |path: &str| match &environment {
+        let evaluate_all = move || -> Vec<bool> {
+            let access = caller.access(&view, &token);
+            let evaluate = |path: &str| match &environment {
                 Some(environment) if capability == Capability::List && (path.is_empty() || path.ends_with('/')) => {
-                    view.state.judge_listing(&asking, environment, path)
+                    view.state.evaluate_listing(&access, environment, path)
                 }
-                environment => view.state.judge(&asking, capability, environment.as_ref(), path),
+                environment => view.state.evaluate(&access, capability, environment.as_ref(), path),
             };
-            paths.iter().map(|path| path.len() <= limits::PATH_BYTES_MAX && judge(path).is_allowed()).collect()
+            paths.iter().map(|path| path.len() <= limits::PATH_BYTES_MAX && evaluate(path).is_allowed()).collect()
         };
-        let allowed = tokio::task::spawn_blocking(answer).await.map_err(|error| Refused::fault("test a policy", &error))?;
+        let allowed = tokio::task::spawn_blocking(evaluate_all).await.map_err(|error| Refused::fault("test a policy", &error))?;
         Ok(v1::TestManyResponse { allowed })
     }
 
-    fn question(&self, message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {
-        let question = parse_question(message)?;
-        if question.capability == Capability::Scan {
+    fn build_query(&self, message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejection> {
+        let query = parse_query(message)?;
+        if query.capability == Capability::Scan {
             // An older leader could not decode the question.
             self.0.view().state.check_level(Operation::ScanExport)?;
         }
-        Ok(question)
+        Ok(query)
     }
 
     async fn simulate(&self, call: Call<v1::SimulatePolicyRequest>) -> Reply<v1::SimulatePolicyResponse> {
@@ -160,24 +162,26 @@ impl PoliciesService {
 }
 
 /// The answers for the active tokens of all logins of a person.
-fn answer_for_each(
+fn evaluate_logins(
     state: &State,
-    question: &Question,
-    own: &Token,
+    query: &AccessRequest,
+    own_token: &Token,
     logins: people::Logins,
     name: &str,
     clock: ClockTime,
 ) -> Result<Vec<(Token, Explanation)>, Rejection> {
     // The only error is that a login has no active token.
-    let of_login = |login| {
-        Question { whom: Whom::Principal(login), ..question.clone() }.answer_during(state, own, None, clock).unwrap_or_default()
+    let evaluate = |login| {
+        AccessRequest { whom: TestedCaller::Principal(login), ..query.clone() }
+            .evaluate_during(state, own_token, None, clock)
+            .unwrap_or_default()
     };
-    let answers: Vec<_> = logins.into_iter().flat_map(of_login).collect();
-    if answers.is_empty() { Err(Rejection::not_found("active token of", name)) } else { Ok(answers) }
+    let results: Vec<_> = logins.into_iter().flat_map(evaluate).collect();
+    if results.is_empty() { Err(Rejection::not_found("active token of", name)) } else { Ok(results) }
 }
 
 /// The write, made conditional if the request expects a version.
-fn conditional(
+fn with_expectation(
     context: &ServiceContext,
     command: Result<Command, Rejection>,
     expect: Option<&v1::Expectation>,
@@ -187,15 +191,15 @@ fn conditional(
     Ok(Command::Conditional { expect, command: Box::new(command?) })
 }
 
-fn show_policy(state: &State, name: &str) -> Reply<v1::Policy> {
-    let name = PolicyName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+fn policy_response(state: &State, name: &str) -> Reply<v1::Policy> {
+    let name = PolicyName::parse(name).map_err(|error| Refused::invalid_argument(error.to_string()))?;
     let policy = state.policy(&name).ok_or_else(|| Refused::not_found(format!("policy {name} was deleted meanwhile")))?;
-    Ok(with_text(state, policy.for_display()))
+    Ok(with_vault_text(state, policy.for_display()))
 }
 
-pub(crate) fn with_text(state: &State, policy: &Policy) -> v1::Policy {
+pub(crate) fn with_vault_text(state: &State, policy: &Policy) -> v1::Policy {
     let vault_text = state.areas().acl.get(policy.name.as_str()).map(|written| written.text.clone()).unwrap_or_default();
-    v1::Policy { vault_text, ..policy_rules::show_policy(policy) }
+    v1::Policy { vault_text, ..policy_rules::policy_to_proto(policy) }
 }
 
 /// The innermost valid folder that contains all paths, as in `app/*`.
@@ -207,20 +211,20 @@ fn covering_pattern(paths: &[String]) -> String {
     format!("{}*", &first[..ends.take_while(covers).last().unwrap_or(0)])
 }
 
-fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {
-    let holder = !message.policies.is_empty() || !message.roles.is_empty();
-    let whom = match (message.principal.as_str(), message.accessor.as_str(), holder) {
-        ("", "", false) => Whom::Oneself,
-        (principal, "", false) => Whom::Principal(people::as_principal(principal)?),
-        ("", accessor, false) => Whom::Token(Accessor::parse(accessor)?),
+fn parse_query(message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejection> {
+    let has_grants = !message.policies.is_empty() || !message.roles.is_empty();
+    let target = match (message.principal.as_str(), message.accessor.as_str(), has_grants) {
+        ("", "", false) => TestedCaller::Oneself,
+        (principal, "", false) => TestedCaller::Principal(people::as_principal(principal)?),
+        ("", accessor, false) => TestedCaller::Token(Accessor::parse(accessor)?),
         ("", "", true) => {
-            Whom::Holder { policies: convert::policies(&message.policies)?, roles: convert::roles(&message.roles)? }
+            TestedCaller::Holder { policies: convert::policies(&message.policies)?, roles: convert::roles(&message.roles)? }
         }
         _ => return Err(Rejection::invalid("specify exactly one of: a principal, a token, or policies and roles")),
     };
     let environment = (!message.environment.is_empty()).then(|| EnvironmentName::parse(&message.environment)).transpose()?;
-    Ok(Question {
-        whom,
+    Ok(AccessRequest {
+        whom: target,
         capability: Capability::parse(&message.capability)?,
         environment,
         subject: message.path.clone(),
@@ -233,8 +237,8 @@ fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection
 
 /// An address without the IPv6 form of IPv4 addresses, such as `::ffff:10.0.0.5`. No caller's address has that form.
 fn parse_address(text: &str) -> Result<Option<IpAddr>, Rejection> {
-    let wrong = |_| Rejection::invalid("invalid IP address: write it like 10.1.2.3 or fd00::1");
-    (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(wrong)).transpose()
+    let invalid = |_| Rejection::invalid("invalid IP address: write it like 10.1.2.3 or fd00::1");
+    (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(invalid)).transpose()
 }
 
 served! {
@@ -253,22 +257,22 @@ impl RolesService {
             let (name, policies) = (RoleName::parse(&message.name)?, convert::policies(&message.policies)?);
             Ok::<_, Rejection>(Command::PutRole { name, description: message.description.clone(), policies })
         };
-        let command = conditional(&self.0, parse(), message.expect.as_ref());
+        let command = with_expectation(&self.0, parse(), message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
-        show_role(&done.view.state, &message.name)
+        role_response(&done.view.state, &message.name)
     }
 
     async fn get(&self, call: Call<v1::GetRoleRequest>) -> Reply<v1::Role> {
         let (caller, message) = self.0.receive(call, Operation::RoleRead);
         let parse = || Ok::<_, Rejection>(Command::ReadRole { name: RoleName::parse(&message.name)? });
         let done = self.0.submit(&caller, &message, parse()).await?;
-        show_role(&done.view.state, &message.name)
+        role_response(&done.view.state, &message.name)
     }
 
     async fn list(&self, call: Call<v1::ListRolesRequest>) -> Reply<v1::ListRolesResponse> {
         let (caller, message) = self.0.receive(call, Operation::RoleList);
         let done = self.0.submit(&caller, &message, Ok(Command::ListRoles)).await?;
-        Ok(v1::ListRolesResponse { roles: done.view.state.roles().map(policy_rules::show_role).collect() })
+        Ok(v1::ListRolesResponse { roles: done.view.state.roles().map(policy_rules::role_to_proto).collect() })
     }
 
     async fn delete(&self, call: Call<v1::DeleteRoleRequest>) -> Reply<v1::DeleteRoleResponse> {
@@ -279,10 +283,10 @@ impl RolesService {
     }
 }
 
-fn show_role(state: &State, name: &str) -> Reply<v1::Role> {
-    let name = RoleName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+fn role_response(state: &State, name: &str) -> Reply<v1::Role> {
+    let name = RoleName::parse(name).map_err(|error| Refused::invalid_argument(error.to_string()))?;
     let role = state.role(&name).ok_or_else(|| Refused::not_found(format!("role {name} was deleted meanwhile")))?;
-    Ok(policy_rules::show_role(role))
+    Ok(policy_rules::role_to_proto(role))
 }
 
 #[cfg(test)]

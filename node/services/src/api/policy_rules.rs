@@ -3,7 +3,7 @@
 use crate::api::{convert, people};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::{
-    Capabilities, Conditions, Considered, Explanation, Ground, Hours, PathPattern, Policy, Role, Rule, Unmet,
+    Capabilities, Conditions, Explanation, Hours, MatchedRule, PathPattern, Policy, Role, Rule, RuleRef, UnmetCondition,
 };
 use node_domain::token::Token;
 use node_domain::{Rejection, State, limits};
@@ -12,10 +12,10 @@ use proto::v1;
 /// Rules as they came in.
 pub fn parse(rules: &[v1::Rule]) -> Result<Vec<Rule>, Rejection> {
     convert::check_count("rules", rules.len(), limits::POLICY_RULES_MAX)?;
-    rules.iter().map(rule).collect()
+    rules.iter().map(parse_rule).collect()
 }
 
-fn rule(rule: &v1::Rule) -> Result<Rule, Rejection> {
+fn parse_rule(rule: &v1::Rule) -> Result<Rule, Rejection> {
     let environment = match rule.environment.as_str() {
         "*" => None,
         name => Some(EnvironmentName::parse(name)?),
@@ -25,24 +25,24 @@ fn rule(rule: &v1::Rule) -> Result<Rule, Rejection> {
         path: PathPattern::parse(&rule.path)?,
         capabilities: Capabilities::parse(rule.capabilities.iter().map(String::as_str))?,
         deny: rule.deny,
-        conditions: rule.conditions.as_ref().map(conditions).transpose()?.unwrap_or_default(),
+        conditions: rule.conditions.as_ref().map(parse_conditions).transpose()?.unwrap_or_default(),
     })
 }
 
-fn conditions(named: &v1::Conditions) -> Result<Conditions, Rejection> {
+fn parse_conditions(message: &v1::Conditions) -> Result<Conditions, Rejection> {
     let conditions = Conditions {
-        addresses: convert::networks(&named.addresses)?,
-        hours: (!named.hours.is_empty()).then(|| Hours::parse(&named.hours)).transpose()?,
-        mfa: named.mfa,
-        token_age_ms_max: (named.token_age_ms_max > 0).then_some(named.token_age_ms_max),
+        addresses: convert::networks(&message.addresses)?,
+        hours: (!message.hours.is_empty()).then(|| Hours::parse(&message.hours)).transpose()?,
+        mfa: message.mfa,
+        token_age_ms_max: (message.token_age_ms_max > 0).then_some(message.token_age_ms_max),
     };
     conditions.check()?;
     Ok(conditions)
 }
 
-pub fn show_rule(rule: &Rule) -> v1::Rule {
+pub fn rule_to_proto(rule: &Rule) -> v1::Rule {
     let conditions = &rule.conditions;
-    let shown = || v1::Conditions {
+    let to_proto = || v1::Conditions {
         addresses: conditions.addresses.iter().map(ToString::to_string).collect(),
         hours: conditions.hours.map(|hours| hours.to_string()).unwrap_or_default(),
         mfa: conditions.mfa,
@@ -53,21 +53,21 @@ pub fn show_rule(rule: &Rule) -> v1::Rule {
         path: rule.path.to_string(),
         capabilities: rule.capabilities.words().map(str::to_owned).collect(),
         deny: rule.deny,
-        conditions: (!conditions.is_empty()).then(shown),
+        conditions: (!conditions.is_empty()).then(to_proto),
     }
 }
 
-pub(crate) fn show_policy(policy: &Policy) -> v1::Policy {
+pub(crate) fn policy_to_proto(policy: &Policy) -> v1::Policy {
     v1::Policy {
         vault_text: String::new(),
         name: policy.name.to_string(),
-        rules: policy.rules.iter().map(show_rule).collect(),
+        rules: policy.rules.iter().map(rule_to_proto).collect(),
         version: policy.version,
         updated_at_ms: policy.updated.as_ms(),
     }
 }
 
-pub(crate) fn show_role(role: &Role) -> v1::Role {
+pub(crate) fn role_to_proto(role: &Role) -> v1::Role {
     v1::Role {
         name: role.name.to_string(),
         description: role.description.clone(),
@@ -78,35 +78,39 @@ pub(crate) fn show_role(role: &Role) -> v1::Role {
 }
 
 /// What would come of a request, and every rule that is about it. A token that nobody holds has an accessor of zeros.
-pub(crate) fn show_judgement(state: &State, token: &Token, explanation: &Explanation) -> v1::Judgement {
+pub(crate) fn verdict_to_proto(state: &State, token: &Token, explanation: &Explanation) -> v1::Judgement {
     let verdict = &explanation.verdict;
-    let nobody = token.accessor.0 == [0; 12];
-    let decided = |ground: &Ground| {
-        let known = explanation.considered.iter().find(|rule| rule.ground == *ground);
-        known.map_or_else(|| considered(ground, &[], None), show_considered)
+    let is_hypothetical = token.accessor.0 == [0; 12];
+    let deciding_rule = |rule_ref: &RuleRef| {
+        let found = explanation.considered.iter().find(|rule| rule.rule_ref == *rule_ref);
+        found.map_or_else(|| rule_ref_to_proto(rule_ref, &[], None), considered_to_proto)
     };
     v1::Judgement {
-        accessor: if nobody { String::new() } else { token.accessor.to_string() },
-        principal: if nobody { String::new() } else { token.principal.to_string() },
+        accessor: if is_hypothetical { String::new() } else { token.accessor.to_string() },
+        principal: if is_hypothetical { String::new() } else { token.principal.to_string() },
         display_name: people::display_name(state, token.principal.as_str()),
         allowed: verdict.is_allowed(),
-        why: verdict.why(token),
-        decided_by: verdict.ground().map(decided),
-        considered: explanation.considered.iter().map(show_considered).collect(),
-        left_out: explanation.left_out as u64,
+        why: verdict.reason(token),
+        decided_by: verdict.deciding_rule().map(deciding_rule),
+        considered: explanation.considered.iter().map(considered_to_proto).collect(),
+        left_out: explanation.omitted as u64,
     }
 }
 
-fn show_considered(rule: &Considered) -> v1::ConsideredRule {
-    considered(&rule.ground, &rule.roles, rule.unmet)
+fn considered_to_proto(rule: &MatchedRule) -> v1::ConsideredRule {
+    rule_ref_to_proto(&rule.rule_ref, &rule.roles, rule.unmet)
 }
 
-fn considered(ground: &Ground, roles: &[node_domain::ids::RoleName], unmet: Option<Unmet>) -> v1::ConsideredRule {
+fn rule_ref_to_proto(
+    rule_ref: &RuleRef,
+    roles: &[node_domain::ids::RoleName],
+    unmet: Option<UnmetCondition>,
+) -> v1::ConsideredRule {
     v1::ConsideredRule {
-        policy: ground.policy.name.to_string(),
-        policy_version: ground.policy.version,
-        number: u32::try_from(ground.at + 1).unwrap_or(u32::MAX),
-        rule: Some(show_rule(ground.rule())),
+        policy: rule_ref.policy.name.to_string(),
+        policy_version: rule_ref.policy.version,
+        number: u32::try_from(rule_ref.index + 1).unwrap_or(u32::MAX),
+        rule: Some(rule_to_proto(rule_ref.rule())),
         roles: roles.iter().map(ToString::to_string).collect(),
         counts: unmet.is_none(),
         why_not: unmet.map(|unmet| unmet.to_string()).unwrap_or_default(),
@@ -131,14 +135,14 @@ mod tests {
                 token_age_ms_max: 3_600_000,
             }),
         };
-        assert_eq!(show_rule(&rule(&written).unwrap()), written);
+        assert_eq!(rule_to_proto(&parse_rule(&written).unwrap()), written);
     }
 
     #[test]
     fn an_address_is_a_network_of_one_and_host_bits_are_cut() {
         let written = |network: &str| v1::Conditions { addresses: vec![network.into()], ..v1::Conditions::default() };
-        assert_eq!(conditions(&written("10.1.2.3")).unwrap().addresses[0].to_string(), "10.1.2.3/32");
-        assert_eq!(conditions(&written("10.1.2.3/8")).unwrap().addresses[0].to_string(), "10.0.0.0/8");
-        assert!(conditions(&written("10.1.2")).is_err());
+        assert_eq!(parse_conditions(&written("10.1.2.3")).unwrap().addresses[0].to_string(), "10.1.2.3/32");
+        assert_eq!(parse_conditions(&written("10.1.2.3/8")).unwrap().addresses[0].to_string(), "10.0.0.0/8");
+        assert!(parse_conditions(&written("10.1.2")).is_err());
     }
 }

@@ -8,7 +8,7 @@ use node_core::status::Refused;
 use node_domain::Event;
 use node_domain::ids::{Accessor, Stamp};
 use node_domain::limits;
-use node_domain::replay::{Recorded, Replay};
+use node_domain::replay::{RecordedRequest, Replay};
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
@@ -20,35 +20,40 @@ use storage::journal::StoredRecord;
 const RECORDS_DEFAULT: usize = 1_000;
 
 /// Replays the `last` records up to `to_seq`.
-pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, last: u32) -> Reply<v1::SimulatePolicyResponse> {
+pub(crate) async fn run(
+    services: &ServiceContext,
+    mut replay: Replay,
+    to_seq: u64,
+    last: u32,
+) -> Reply<v1::SimulatePolicyResponse> {
     let wanted = if last == 0 { RECORDS_DEFAULT } else { last as usize };
     if wanted > limits::REPLAYED_RECORDS_MAX {
         return Err(Refused::invalid_argument(format!("at most {} records are replayed at once", limits::REPLAYED_RECORDS_MAX)));
     }
     let first_wanted = (to_seq + 1).saturating_sub(wanted as u64);
-    let _pin = door.journal_pins.pin().await;
-    let from_seq = first_wanted.max(door.journal.first_seq());
+    let _pin = services.journal_pins.pin().await;
+    let from_seq = first_wanted.max(services.journal.first_seq());
     let mut next = from_seq;
     while next <= to_seq {
         let count = usize::try_from(to_seq + 1 - next).unwrap_or(READ_RECORDS).min(READ_RECORDS);
-        let records = door.read_journal(next, count).await?;
+        let records = services.read_journal(next, count).await?;
         let Some(newest) = records.last() else { break };
         next = newest.seq + 1;
         let replayed = tokio::task::spawn_blocking(move || replay_all(replay, &records)).await;
         replay = replayed.map_err(|error| Refused::fault("replay the journal", &error))??;
     }
     let last_read = next.saturating_sub(1);
-    let covered = coverage::of_records(door, first_wanted, last_read).await?;
-    let shown = show(&replay, from_seq, last_read, covered);
-    let display_names = people::display_names(&door.view().state, shown.changes.iter().map(|change| &change.actor));
-    Ok(v1::SimulatePolicyResponse { display_names, ..shown })
+    let covered = coverage::for_records(services, first_wanted, last_read).await?;
+    let response = to_proto(&replay, from_seq, last_read, covered);
+    let display_names = people::display_names(&services.view().state, response.changes.iter().map(|change| &change.actor));
+    Ok(v1::SimulatePolicyResponse { display_names, ..response })
 }
 
 fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Refused> {
     for record in records {
         let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;
         let event: Event = codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?;
-        replay.replay(&Recorded {
+        replay.replay(&RecordedRequest {
             seq: record.seq,
             stamp: Stamp(leaf.stamp_us),
             actor: leaf.actor,
@@ -60,7 +65,7 @@ fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Re
     Ok(replay)
 }
 
-fn show(replay: &Replay, from_seq: u64, to_seq: u64, covered: v1::Coverage) -> v1::SimulatePolicyResponse {
+fn to_proto(replay: &Replay, from_seq: u64, to_seq: u64, covered: v1::Coverage) -> v1::SimulatePolicyResponse {
     let counts = replay.counts();
     let change = |(allowed, actor, operation, environment, subject, change): (bool, &str, &str, &str, &str, _)| {
         let node_domain::replay::Change { count, seq_last } = change;

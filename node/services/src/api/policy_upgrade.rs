@@ -10,8 +10,8 @@ use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::policy::acl::AclPolicy;
-use node_domain::policy::vault_settings::HOME;
-use node_domain::state::acl::{Difference, StoredPolicy};
+use node_domain::policy::vault_settings::VAULT_ENV;
+use node_domain::state::acl::{Difference, TranslatedPolicy};
 use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -29,22 +29,22 @@ impl PoliciesService {
     pub(crate) async fn check_upgrade(&self, call: Call<v1::CheckPolicyUpgradeRequest>) -> Reply<v1::CheckPolicyUpgradeResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyList);
         let view = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?.view;
-        let (mut answer, mut upgraded) = (v1::CheckPolicyUpgradeResponse::default(), Vec::new());
-        for stored in view.state.stored_policies() {
-            match self.parsed(&caller, &stored).await? {
+        let (mut response, mut upgraded) = (v1::CheckPolicyUpgradeResponse::default(), Vec::new());
+        for stored in view.state.translated_policies() {
+            match self.parse_stored(&caller, &stored).await? {
                 Ok(policy) => upgraded.push(policy),
-                Err(why) => answer.problems.push(format!("{}: {why}", stored.policy.name)),
+                Err(why) => response.problems.push(format!("{}: {why}", stored.policy.name)),
             }
         }
-        answer.policies = upgraded.iter().map(|policy| policy.name.to_string()).collect();
-        answer.notes = NOTES.iter().filter(|_| !upgraded.is_empty()).map(ToString::to_string).collect();
+        response.policies = upgraded.iter().map(|policy| policy.name.to_string()).collect();
+        response.notes = NOTES.iter().filter(|_| !upgraded.is_empty()).map(ToString::to_string).collect();
         // The comparison looks at all tokens.
         let compared = tokio::task::spawn_blocking(move || view.state.upgrade_differences(&upgraded)).await;
         let (differences, is_complete) = compared.map_err(|error| Refused::fault("compare the policies", &error))?;
         Ok(v1::CheckPolicyUpgradeResponse {
-            differences: differences.into_iter().map(show).collect(),
+            differences: differences.into_iter().map(to_proto).collect(),
             truncated: !is_complete,
-            ..answer
+            ..response
         })
     }
 
@@ -54,7 +54,7 @@ impl PoliciesService {
     ) -> Reply<v1::ConfirmPolicyUpgradeResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyEnforce);
         let names = async {
-            self.0.check_may(&caller, Capability::Policies, (None, "")).await?;
+            self.0.authorize(&caller, Capability::Policies, (None, "")).await?;
             if message.policies.is_empty() {
                 return Err(Rejection::invalid("name at least one policy to confirm"));
             }
@@ -67,24 +67,24 @@ impl PoliciesService {
             return Err(Rejection::not_found("policy", unknown).into());
         }
         let mut confirmed = Vec::new();
-        for stored in view.state.stored_policies().filter(|stored| names.contains(&stored.policy.name)) {
+        for stored in view.state.translated_policies().filter(|stored| names.contains(&stored.policy.name)) {
             let (name, version) = (&stored.policy.name, stored.policy.version);
-            let command = match self.parsed(&caller, &stored).await? {
+            let command = match self.parse_stored(&caller, &stored).await? {
                 Ok(policy) => {
                     Ok(Command::Area(Box::new(AreaCommand::Acl(AclCommand::Confirm { policy: Arc::new(policy), version }))))
                 }
                 Err(why) => Err(Rejection::invalid(format!("policy {name} must be written again: {why}"))),
             };
-            self.0.submit(&caller.again(), &v1::GetPolicyRequest { name: name.to_string() }, command).await?;
+            self.0.submit(&caller.follow_up(), &v1::GetPolicyRequest { name: name.to_string() }, command).await?;
             confirmed.push(name.to_string());
         }
         Ok(v1::ConfirmPolicyUpgradeResponse { confirmed })
     }
 
     /// The stored text as a policy, or why it is none. It is read with the caller's permissions.
-    async fn parsed(&self, caller: &Caller, stored: &StoredPolicy<'_>) -> Result<Result<AclPolicy, String>, Refused> {
-        let asked = v1::GetRequest { environment: HOME.to_owned(), path: stored.text_path.clone(), version: 0 };
-        let read = match self.0.get(&caller.again().doing(Operation::SecretRead), &asked).await {
+    async fn parse_stored(&self, caller: &Caller, stored: &TranslatedPolicy<'_>) -> Result<Result<AclPolicy, String>, Refused> {
+        let request = v1::GetRequest { environment: VAULT_ENV.to_owned(), path: stored.text_path.clone(), version: 0 };
+        let read = match self.0.get(&caller.follow_up().with_operation(Operation::SecretRead), &request).await {
             Err(refused) if matches!(refused.code(), Code::NotFound | Code::FailedPrecondition) => None,
             read => read?.value.and_then(|value| value.kind),
         };
@@ -100,7 +100,7 @@ impl PoliciesService {
     }
 }
 
-fn show(difference: Difference) -> v1::PolicyDifference {
+fn to_proto(difference: Difference) -> v1::PolicyDifference {
     v1::PolicyDifference {
         policies: difference.policies.iter().map(ToString::to_string).collect(),
         gained: difference.is_gain,

@@ -4,8 +4,8 @@ pub(super) mod compare;
 mod to_proto;
 
 use crate::api::convert;
-use crate::api::write::Holding;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use crate::api::write::WriteTarget;
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use compare::difference;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -17,7 +17,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::Version;
 use node_domain::state::Environment;
-use node_domain::{Answer, Command, Rejection, limits};
+use node_domain::{Command, CommandReply, Rejection, limits};
 use proto::v1;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,9 +27,9 @@ use storage_crypto::secret_bytes::SecretBytes;
 pub(crate) struct PromotionsService(pub(crate) Arc<ServiceContext>);
 
 /// What a promotion takes where its values come from: it reads them.
-const AT_SOURCE: [Capability; 2] = [Capability::Promote, Capability::Read];
+const SOURCE_CAPABILITIES: [Capability; 2] = [Capability::Promote, Capability::Read];
 
-fn guard(command: GuardCommand) -> Command {
+fn guard_command(command: GuardCommand) -> Command {
     Command::Guard(Box::new(command))
 }
 
@@ -49,29 +49,32 @@ impl PromotionsService {
     async fn plan(&self, call: Call<v1::PlanPromotionRequest>) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive_change(call, Operation::PromotionPlan);
         let done = self.0.submit_rebuilding(&caller, &message, true, || self.0.parse_plan(&caller, &message)).await?;
-        let Answer::Versions(ids) = &done.answer else {
+        let CommandReply::Versions(ids) = &done.reply else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };
-        show(&caller, &done, ids.first().copied().unwrap_or(0))
+        build_response(&caller, &done, ids.first().copied().unwrap_or(0))
     }
 
     async fn get(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive(call, Operation::PromotionRead);
-        let command = guard(GuardCommand::ReadPromotion { id: message.id });
+        let command = guard_command(GuardCommand::ReadPromotion { id: message.id });
         let done = self.0.submit(&caller, &message, Ok(command)).await?;
-        Ok(v1::Promotion { actions: self.actions(&caller, &done.view, message.id), ..show(&caller, &done, message.id)? })
+        Ok(v1::Promotion {
+            actions: self.actions(&caller, &done.view, message.id),
+            ..build_response(&caller, &done, message.id)?
+        })
     }
 
     async fn list(&self, call: Call<v1::ListPromotionsRequest>) -> Reply<v1::ListPromotionsResponse> {
         let (caller, message) = self.0.receive(call, Operation::PromotionRead);
-        let command = guard(GuardCommand::ListPromotions);
+        let command = guard_command(GuardCommand::ListPromotions);
         let done = self.0.submit(&caller, &message, Ok(command)).await?;
         let token = caller.token(&done.view)?;
-        let (state, asking) = (&done.view.state, caller.asking(&done.view, token));
+        let (state, access) = (&done.view.state, caller.access(&done.view, token));
         let plans = state.guard().promotions.plans();
-        let seen = plans.filter(|plan| state.may_see_promotion(&asking, plan));
-        let wanted = seen.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
-        let promotions = wanted.map(|plan| to_proto::promotion((state, Some(&asking)), plan, done.index)).collect();
+        let visible = plans.filter(|plan| state.may_see_promotion(&access, plan));
+        let wanted = visible.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
+        let promotions = wanted.map(|plan| to_proto::promotion((state, Some(&access)), plan, done.index)).collect();
         Ok(v1::ListPromotionsResponse { promotions, index: done.index })
     }
 
@@ -93,14 +96,14 @@ impl PromotionsService {
         let (caller, message) = self.0.receive_change(call, Operation::PromotionApply);
         let parse = || self.0.parse_apply(&caller, message.id);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        show(&caller, &done, message.id)
+        build_response(&caller, &done, message.id)
     }
 }
 
 impl PromotionsService {
     /// What the caller may do with a promotion now, according to the rules that would decide it.
     fn actions(&self, caller: &Caller, view: &View, id: u64) -> Vec<String> {
-        let would_succeed = |command: GuardCommand| self.0.foresee(caller, &guard(command)).is_none();
+        let would_succeed = |command: GuardCommand| self.0.predict_rejection(caller, &guard_command(command)).is_none();
         let actions = [
             ("approve", would_succeed(GuardCommand::ApprovePromotion { id })),
             ("reject", would_succeed(GuardCommand::RejectPromotion { id, reason: String::new() })),
@@ -117,41 +120,42 @@ impl PromotionsService {
         command: impl FnOnce(&v1::PromotionRequest) -> GuardCommand,
     ) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive_change(call, operation);
-        let command = guard(command(&message));
-        show(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
+        let command = guard_command(command(&message));
+        build_response(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
     }
 }
 
 fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
     let now = view.state.stamp();
     plan.is_open(now)
-        && view.state.approvals(plan, now).counting.len() >= view.state.approvals_needed(plan) as usize
-        && plan.items.iter().all(|item| may_promote(view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok())
+        && view.state.approvals(plan, now).valid.len() >= view.state.approvals_needed(plan) as usize
+        && plan.items.iter().all(|item| authorize_promotion(view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok())
 }
 
-fn show(caller: &Caller, done: &Done, id: u64) -> Reply<v1::Promotion> {
+fn build_response(caller: &Caller, done: &Committed, id: u64) -> Reply<v1::Promotion> {
     let state = &done.view.state;
     let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
     // It is done, whatever has become of the token since.
-    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
-    Ok(to_proto::promotion((state, asking.as_ref()), plan, done.index))
+    let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
+    Ok(to_proto::promotion((state, access.as_ref()), plan, done.index))
 }
 
 impl ServiceContext {
     async fn parse_plan(&self, caller: &Caller, message: &v1::PlanPromotionRequest) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let (from, _) = self.environment(caller, &message.from).await?;
         let (to, _) = self.environment(caller, &message.to).await?;
         let view = self.view();
-        let (seen, asker, ends, asked) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
+        let (state, actor, envs, request) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
         // It looks at everything that stands under the prefixes: off the threads that serve.
-        let looked = tokio::task::spawn_blocking(move || mapping(&seen, &asker, &ends.0, &ends.1, &asked)).await;
-        let mapping = looked.map_err(|_| Rejection::NodeFault("the secrets under the prefixes could not be listed".into()))??;
+        let scanned = tokio::task::spawn_blocking(move || map_paths(&state, &actor, &envs.0, &envs.1, &request)).await;
+        let mapping =
+            scanned.map_err(|_| Rejection::NodeFault("the secrets under the prefixes could not be listed".into()))??;
         let mut items = Vec::with_capacity(mapping.len());
         for (target, source) in mapping {
             items.push(self.compare(&view, (&from, source), (&to, target)).await?);
         }
-        Ok(guard(GuardCommand::PlanPromotion { from, to, items }))
+        Ok(guard_command(GuardCommand::PlanPromotion { from, to, items }))
     }
 
     /// Opens both values in memory and says how they differ.
@@ -162,127 +166,128 @@ impl ServiceContext {
         (to, target): (&EnvironmentName, SecretPath),
     ) -> Result<PromotionItem, Rejection> {
         let (secret, version) = newest(view.state.environment(from)?, &source)?;
-        let (_, value) = self.opened(view, from, secret, &version, Purpose::Comparison.clearance(&version.seal)).await?;
-        let there = view.state.environment(to)?;
-        let standing = there.secrets.get(&target);
-        let difference = match standing.and_then(|standing| standing.live().map(|version| (standing.id, version.clone()))) {
+        let (_, value) = self.decrypt_version(view, from, secret, &version, Purpose::Comparison.clearance(&version.seal)).await?;
+        let target_env = view.state.environment(to)?;
+        let existing = target_env.secrets.get(&target);
+        let difference = match existing.and_then(|existing| existing.live().map(|version| (existing.id, version.clone()))) {
             None => Difference { from_bytes: version.seal.size_bytes, ..Difference::default() },
             Some((secret, old)) => {
-                let (_, old_value) = self.opened(view, to, secret, &old, Purpose::Comparison.clearance(&old.seal)).await?;
+                let (_, old_value) =
+                    self.decrypt_version(view, to, secret, &old, Purpose::Comparison.clearance(&old.seal)).await?;
                 difference((&version.seal, &value), (&old.seal, &old_value))
             }
         };
-        let to_version = standing.map_or(0, |standing| standing.newest);
+        let to_version = existing.map_or(0, |existing| existing.newest);
         Ok(PromotionItem { from: source, from_version: version.number, to: target, to_version, difference })
     }
 
     /// Opens what was planned and seals it for where it goes; the plaintext lives in between, in this node's memory.
     async fn parse_apply(&self, caller: &Caller, id: u64) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let view = self.catch_up(caller).await;
         let token = caller.token(&view)?;
-        let asking = caller.asking(&view, token);
+        let access = caller.access(&view, token);
         let found = view.state.guard().promotions.plan(id);
-        let plan = found.filter(|plan| view.state.may_see_promotion(&asking, plan));
+        let plan = found.filter(|plan| view.state.may_see_promotion(&access, plan));
         let plan = plan.ok_or_else(|| Rejection::not_found("promotion", id))?;
         // What cannot be applied is not opened; the leader says why.
         let sealed = if may_apply(&view, caller, plan) { self.reseal(&view, plan).await? } else { Vec::new() };
-        Ok(guard(GuardCommand::ApplyPromotion { id, sealed }))
+        Ok(guard_command(GuardCommand::ApplyPromotion { id, sealed }))
     }
 
     pub(super) async fn reseal(&self, view: &View, plan: &Promotion) -> Result<Vec<node_domain::sealed::Sealed>, Rejection> {
         let target = view.state.environment(&plan.to)?;
         let mut sealed = Vec::new();
-        for item in plan.writing() {
-            let home = view.state.environment(&plan.from)?;
-            let source = home.secret(&item.from)?;
+        for item in plan.items_to_write() {
+            let env = view.state.environment(&plan.from)?;
+            let source = env.secret(&item.from)?;
             let version = source.readable(Some(item.from_version))?.clone();
             let (_, value): (_, SecretBytes) =
-                self.opened(view, &plan.from, source.id, &version, Purpose::Rewrite.clearance(&version.seal)).await?;
-            let kind = target.secrets.get(&item.to).map_or(source.about.kind, |standing| standing.about.kind);
-            let holding = Holding { environment: &plan.to, path: &item.to, kind, structured: version.seal.structured };
-            sealed.push(self.seal_checked(view, &target.about, &holding, value.expose())?);
+                self.decrypt_version(view, &plan.from, source.id, &version, Purpose::Rewrite.clearance(&version.seal)).await?;
+            let kind = target.secrets.get(&item.to).map_or(source.about.kind, |existing| existing.about.kind);
+            let destination = WriteTarget { environment: &plan.to, path: &item.to, kind, structured: version.seal.structured };
+            sealed.push(self.seal_checked(view, &target.metadata, &destination, value.expose())?);
         }
         Ok(sealed)
     }
 }
 
-fn newest(home: &Environment, path: &SecretPath) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
-    let secret = home.secret(path)?;
+fn newest(env: &Environment, path: &SecretPath) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
+    let secret = env.secret(path)?;
     Ok((secret.id, secret.readable(None)?.clone()))
 }
 
 /// Nothing is opened for whoever may not promote it and read it where it comes from, nor looked for.
-pub(super) fn may_promote(
+pub(super) fn authorize_promotion(
     view: &View,
     caller: &Caller,
     (from, source): (&EnvironmentName, &SecretPath),
     (to, target): (&EnvironmentName, &SecretPath),
 ) -> Result<(), Rejection> {
     let token = caller.token(view)?;
-    let asking = caller.asking(view, token);
-    for capability in AT_SOURCE {
-        view.state.authorize(&asking, capability, Some(from), source.as_str())?;
+    let access = caller.access(view, token);
+    for capability in SOURCE_CAPABILITIES {
+        view.state.authorize(&access, capability, Some(from), source.as_str())?;
     }
-    view.state.authorize(&asking, Capability::Promote, Some(to), target.as_str())?;
+    view.state.authorize(&access, Capability::Promote, Some(to), target.as_str())?;
     Ok(())
 }
 
 /// Whether there could be anything to promote below a folder; what is there makes no difference.
-fn may_promote_under(
+fn authorize_folder(
     view: &View,
     caller: &Caller,
     (from, to): (&EnvironmentName, &EnvironmentName),
     folder: &Folder,
 ) -> Result<(), Rejection> {
     let token = caller.token(view)?;
-    let asking = caller.asking(view, token);
-    for capability in AT_SOURCE {
-        view.state.authorize_under(&asking, capability, from, folder.clone().into())?;
+    let access = caller.access(view, token);
+    for capability in SOURCE_CAPABILITIES {
+        view.state.authorize_under(&access, capability, from, folder.clone().into())?;
     }
-    view.state.authorize_under(&asking, Capability::Promote, to, folder.clone().into())?;
+    view.state.authorize_under(&access, Capability::Promote, to, folder.clone().into())?;
     Ok(())
 }
 
 /// After the rules: whoever may do nothing there is not told that it is sealed.
-fn check_both_open(view: &View, from: &EnvironmentName, to: &EnvironmentName) -> Result<(), Rejection> {
-    view.state.keys().check_open(from)?;
-    view.state.keys().check_open(to)
+fn check_unsealed(view: &View, from: &EnvironmentName, to: &EnvironmentName) -> Result<(), Rejection> {
+    view.state.keys().check_unsealed(from)?;
+    view.state.keys().check_unsealed(to)
 }
 
 /// Targets with their sources: those that are named, and every live secret below a folder that the caller may promote.
-fn mapping(
+fn map_paths(
     view: &View,
     caller: &Caller,
     from: &EnvironmentName,
     to: &EnvironmentName,
     message: &v1::PlanPromotionRequest,
 ) -> Result<BTreeMap<SecretPath, SecretPath>, Rejection> {
-    let most = limits::PROMOTION_ITEMS_MAX;
-    let too_many = || Rejection::invalid(format!("a promotion must include 1 to {most} secrets"));
-    if message.items.len() > most {
+    let max = limits::PROMOTION_ITEMS_MAX;
+    let too_many = || Rejection::invalid(format!("a promotion must include 1 to {max} secrets"));
+    if message.items.len() > max {
         return Err(too_many());
     }
     let mut mapping = BTreeMap::new();
     for item in &message.items {
         let (source, target) = (convert::path(&item.from)?, convert::path(&item.to)?);
-        may_promote(view, caller, (from, &source), (to, &target))?;
-        check_both_open(view, from, to)?;
+        authorize_promotion(view, caller, (from, &source), (to, &target))?;
+        check_unsealed(view, from, to)?;
         if mapping.insert(target, source).is_some() {
             return Err(Rejection::invalid(format!("{} is listed twice as a target", item.to)));
         }
     }
-    let home = view.state.environment(from)?;
-    for folder in outermost(&message.prefixes)? {
-        may_promote_under(view, caller, (from, to), &folder)?;
-        check_both_open(view, from, to)?;
-        for secret in home.under(&folder, "").filter(|secret| secret.live().is_some()) {
+    let env = view.state.environment(from)?;
+    for folder in outermost_folders(&message.prefixes)? {
+        authorize_folder(view, caller, (from, to), &folder)?;
+        check_unsealed(view, from, to)?;
+        for secret in env.under(&folder, "").filter(|secret| secret.live().is_some()) {
             // One that the caller may not promote is not there for him, as in a listing.
-            if may_promote(view, caller, (from, &secret.path), (to, &secret.path)).is_err() {
+            if authorize_promotion(view, caller, (from, &secret.path), (to, &secret.path)).is_err() {
                 continue;
             }
             mapping.entry(secret.path.clone()).or_insert_with(|| secret.path.clone());
-            if mapping.len() > most {
+            if mapping.len() > max {
                 return Err(too_many());
             }
         }
@@ -294,23 +299,23 @@ fn mapping(
 }
 
 /// The folders that are in no other of them, so that nothing is looked at twice.
-fn outermost(prefixes: &[String]) -> Result<Vec<Folder>, Rejection> {
-    let most = limits::PROMOTION_PREFIXES_MAX;
-    if prefixes.len() > most {
-        return Err(Rejection::invalid(format!("a promotion can have at most {most} prefixes")));
+fn outermost_folders(prefixes: &[String]) -> Result<Vec<Folder>, Rejection> {
+    let max = limits::PROMOTION_PREFIXES_MAX;
+    if prefixes.len() > max {
+        return Err(Rejection::invalid(format!("a promotion can have at most {max} prefixes")));
     }
     let mut sorted = prefixes.iter().map(|prefix| Folder::parse(prefix)).collect::<Result<Vec<_>, _>>()?;
     sorted.sort_unstable();
     let mut outer: Vec<Folder> = Vec::new();
     for folder in sorted {
-        if outer.last().is_none_or(|last| !last.holds(folder.as_str())) {
+        if outer.last().is_none_or(|last| !last.contains(folder.as_str())) {
             outer.push(folder);
         }
     }
     Ok(outer)
 }
 
-impl Asked for v1::PlanPromotionRequest {
+impl RequestScope for v1::PlanPromotionRequest {
     fn environment(&self) -> &str {
         &self.to
     }
@@ -324,7 +329,7 @@ impl Asked for v1::PlanPromotionRequest {
     }
 }
 
-convert::asked_of_system! { v1::PromotionRequest, v1::ListPromotionsRequest }
+convert::audited_globally! { v1::PromotionRequest, v1::ListPromotionsRequest }
 
 #[cfg(test)]
 mod tests {
@@ -334,11 +339,11 @@ mod tests {
     fn nothing_is_looked_at_twice_and_prefixes_are_counted() {
         let outer = |texts: &[&str]| {
             let texts: Vec<String> = texts.iter().map(|text| (*text).to_owned()).collect();
-            outermost(&texts).unwrap().into_iter().map(String::from).collect::<Vec<_>>()
+            outermost_folders(&texts).unwrap().into_iter().map(String::from).collect::<Vec<_>>()
         };
         assert_eq!(outer(&["db/", "app", "db/main/", "db", "d", "db-old"]), ["app/", "d/", "db-old/", "db/"]);
         assert_eq!(outer(&["a", "", "b"]), [""]);
         let many = vec![String::new(); limits::PROMOTION_PREFIXES_MAX + 1];
-        assert!(outermost(&many).unwrap_err().to_string().contains("at most 64 prefixes"));
+        assert!(outermost_folders(&many).unwrap_err().to_string().contains("at most 64 prefixes"));
     }
 }

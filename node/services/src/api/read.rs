@@ -1,10 +1,10 @@
 //! Opening values after the record of who asked has committed, one by one, many at once, and over a stream.
 
 use crate::api::convert;
-use crate::api::write::sealing;
+use crate::api::write::crypto_rejection;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
-use node_core::engine::barrier::SealingError;
+use node_core::engine::barrier::BarrierError;
 use node_core::engine::values::ValueKey;
 use node_core::status::{Code, Refused, name_missing_environment};
 use node_domain::decide::Readable;
@@ -13,22 +13,22 @@ use node_domain::limits;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::sealed::Payload;
-use node_domain::{Answer, Command, Rejection};
+use node_domain::{Command, CommandReply, Rejection};
 use proto::v1;
 use std::sync::Arc;
 use storage::materialized::MaterializedError;
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// Plaintext that one answer may hold.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
+const RESPONSE_BYTES_MAX: usize = 16 << 20;
 
 impl ServiceContext {
     pub async fn get(&self, caller: &Caller, message: &v1::GetRequest) -> Reply<v1::GetResponse> {
-        self.read_from(caller, message).await.map(|(answer, _)| answer)
+        self.read_with_source(caller, message).await.map(|(response, _)| response)
     }
 
     /// As `get`, with which version of which secret it is.
-    pub(crate) async fn read_from(
+    pub(crate) async fn read_with_source(
         &self,
         caller: &Caller,
         message: &v1::GetRequest,
@@ -36,32 +36,33 @@ impl ServiceContext {
         let command = parse_get(message);
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
-        let mut readables = readables(done.answer)?;
+        let mut readables = readable_versions(done.reply)?;
         let readable = readables.pop().ok_or_else(|| Refused::internal("the read returned no version"))?;
         let readable = readable.map_err(|rejection| name_missing_environment(rejection, &done.view.state))?;
         let (secret, version) = (readable.secret, readable.version.number);
-        let answer = self.open(&done.view, &environment, readable).await?;
-        Ok((answer, (environment, secret, version)))
+        let response = self.read_version(&done.view, &environment, readable).await?;
+        Ok((response, (environment, secret, version)))
     }
 
     /// Has it on the journal that the caller read these, before what they hold reaches him another way. The refusal of the first that he
     /// may not read.
-    pub(crate) async fn account_for(
+    pub(crate) async fn record_reads(
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
         paths: &[SecretPath],
     ) -> Result<Result<(), Rejection>, Refused> {
-        for some in paths.chunks(limits::READ_MANY_MAX) {
-            let (environment, items) = (environment.clone(), some.iter().map(|path| (path.clone(), None)).collect());
-            let asked = v1::GetManyRequest { environment: environment.to_string(), ..Default::default() };
+        for batch in paths.chunks(limits::READ_MANY_MAX) {
+            let (environment, items) = (environment.clone(), batch.iter().map(|path| (path.clone(), None)).collect());
+            let request = v1::GetManyRequest { environment: environment.to_string(), ..Default::default() };
             let command = Command::ReadMany { environment, items };
-            let done = match self.decided(&caller.again().doing(Operation::SecretRead), &asked, Ok(command)).await? {
-                Ok(done) => done,
-                Err(refused) => return Ok(Err(refused)),
-            };
+            let done =
+                match self.try_submit(&caller.follow_up().with_operation(Operation::SecretRead), &request, Ok(command)).await? {
+                    Ok(done) => done,
+                    Err(refused) => return Ok(Err(refused)),
+                };
             // What is deleted there is not read there; whether the caller might is asked all the same.
-            let refused = readables(done.answer)?.into_iter().filter_map(Result::err);
+            let refused = readable_versions(done.reply)?.into_iter().filter_map(Result::err);
             if let Some(denied) = refused.into_iter().find(|refused| !matches!(refused, Rejection::NotReadable { .. })) {
                 return Ok(Err(denied));
             }
@@ -81,23 +82,23 @@ impl ServiceContext {
         message: &v1::GetManyRequest,
         fails_all: fn(&Refused) -> bool,
     ) -> Reply<v1::GetManyResponse> {
-        let command = parse_get_many(message).and_then(|command| self.check_answer_size(caller, &command).map(|()| command));
+        let command = parse_get_many(message).and_then(|command| self.check_response_size(caller, &command).map(|()| command));
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
-        let readables = readables(done.answer)?;
+        let readables = readable_versions(done.reply)?;
         let sizes = readables.iter().flatten().map(|readable| readable.version.seal.size_bytes as usize);
-        if sizes.sum::<usize>() > ANSWER_BYTES_MAX {
+        if sizes.sum::<usize>() > RESPONSE_BYTES_MAX {
             return Err(Refused::resource_exhausted(too_large()));
         }
         let mut results = Vec::with_capacity(message.items.len());
         for readable in readables {
-            let opened = match readable {
-                Ok(readable) => self.open(&done.view, &environment, readable).await,
+            let decrypted = match readable {
+                Ok(readable) => self.read_version(&done.view, &environment, readable).await,
                 Err(rejection) => Err(name_missing_environment(rejection, &done.view.state).into()),
             };
-            match opened {
+            match decrypted {
                 Err(refused) if fails_all(&refused) => return Err(refused),
-                opened => results.push(result(opened)),
+                decrypted => results.push(batch_result(decrypted)),
             }
         }
         Ok(v1::GetManyResponse { results, index: done.index })
@@ -105,49 +106,50 @@ impl ServiceContext {
 
     /// Refuses a batch that is too large before its reads are recorded, because the client will request them again in parts. Only values
     /// that the caller may read are counted, so the refusal reveals nothing about the others.
-    fn check_answer_size(&self, caller: &Caller, command: &Command) -> Result<(), Rejection> {
+    fn check_response_size(&self, caller: &Caller, command: &Command) -> Result<(), Rejection> {
         let Command::ReadMany { environment, items } = command else { return Ok(()) };
         let view = self.view();
-        let (Ok(home), Ok(token)) = (view.state.environment(environment), caller.token(&view)) else { return Ok(()) };
+        let (Ok(env), Ok(token)) = (view.state.environment(environment), caller.token(&view)) else { return Ok(()) };
         let size = |(path, version): &(SecretPath, Option<u64>)| {
-            Some(home.secret(path).ok()?.readable(*version).ok()?.seal.size_bytes as usize)
+            Some(env.secret(path).ok()?.readable(*version).ok()?.seal.size_bytes as usize)
         };
-        if items.iter().filter_map(size).sum::<usize>() <= ANSWER_BYTES_MAX {
+        if items.iter().filter_map(size).sum::<usize>() <= RESPONSE_BYTES_MAX {
             return Ok(());
         }
-        let asking = caller.asking(&view, token);
+        let access = caller.access(&view, token);
         let permitted = items
             .iter()
-            .filter(|(path, _)| view.state.judge(&asking, Capability::Read, Some(environment), path.as_str()).is_allowed());
-        if permitted.filter_map(size).sum::<usize>() > ANSWER_BYTES_MAX { Err(Rejection::Limit(too_large())) } else { Ok(()) }
+            .filter(|(path, _)| view.state.evaluate(&access, Capability::Read, Some(environment), path.as_str()).is_allowed());
+        if permitted.filter_map(size).sum::<usize>() > RESPONSE_BYTES_MAX { Err(Rejection::Limit(too_large())) } else { Ok(()) }
     }
 
     /// Opens a version whose record has committed.
-    pub(crate) async fn open(
+    pub(crate) async fn read_version(
         &self,
         view: &Arc<View>,
         environment: &EnvironmentName,
         readable: Readable,
     ) -> Reply<v1::GetResponse> {
         let (secret, version, index) = (readable.secret, &readable.version, readable.index);
-        let opened = match self.open_here(view, environment, &readable).await {
-            Ok(opened) => opened,
-            Err(Unopened::Damaged(why)) => {
-                let fetched = self.mending.fetch(environment, (secret, version.number), &version.seal, why).await;
+        let decrypted = match self.decrypt_local(view, environment, &readable).await {
+            Ok(decrypted) => decrypted,
+            Err(LocalReadError::Damaged(why)) => {
+                let fetched = self.value_repair.fetch(environment, (secret, version.number), &version.seal, why).await;
                 let payload = fetched.map_err(|error| Refused::fault("read a value", &error))?;
                 let view = self.view();
-                let home = view.state.environment(environment)?;
-                let opened = self.sealing.open(&home.about, readable.clearance(), &payload);
-                opened.map_err(sealing)?
+                let env = view.state.environment(environment)?;
+                let decrypted = self.barrier.open(&env.metadata, readable.clearance(), &payload);
+                decrypted.map_err(crypto_rejection)?
             }
-            Err(Unopened::Refused(refused)) => return Err(refused),
+            Err(LocalReadError::Refused(refused)) => return Err(refused),
         };
-        let value =
-            convert::value(&opened, version.seal.structured).map_err(|error| Refused::fault("decrypt a value", &error))?;
-        let home = view.state.environment(environment)?;
-        let version =
-            home.secret_by_id(secret).map(|secret| convert::show_version(view.state.areas().posture.expiry(), secret, version));
-        let path = home.secret_by_id(secret).map(|secret| &secret.path);
+        let value = convert::value_to_proto(&decrypted, version.seal.structured)
+            .map_err(|error| Refused::fault("decrypt a value", &error))?;
+        let env = view.state.environment(environment)?;
+        let version = env
+            .secret_by_id(secret)
+            .map(|secret| convert::version_to_proto(view.state.areas().posture.expiry(), secret, version));
+        let path = env.secret_by_id(secret).map(|secret| &secret.path);
         let freshness = path.and_then(|path| view.state.areas().stores.of(environment).freshness(path, view.state.stamp()));
         let source = freshness.map(|freshness| v1::StoreSource {
             store: freshness.store.to_string(),
@@ -159,67 +161,67 @@ impl ServiceContext {
 }
 
 /// Why a value was not opened from what lies here.
-enum Unopened {
+enum LocalReadError {
     /// This copy of it is damaged or lost: another member has another.
     Damaged(String),
     Refused(Refused),
 }
 
-impl From<Refused> for Unopened {
-    fn from(refused: Refused) -> Unopened {
-        Unopened::Refused(refused)
+impl From<Refused> for LocalReadError {
+    fn from(refused: Refused) -> LocalReadError {
+        LocalReadError::Refused(refused)
     }
 }
 
-impl From<Rejection> for Unopened {
-    fn from(rejection: Rejection) -> Unopened {
-        Unopened::Refused(rejection.into())
+impl From<Rejection> for LocalReadError {
+    fn from(rejection: Rejection) -> LocalReadError {
+        LocalReadError::Refused(rejection.into())
     }
 }
 
 impl ServiceContext {
-    async fn open_here(
+    async fn decrypt_local(
         &self,
         view: &Arc<View>,
         environment: &EnvironmentName,
         readable: &Readable,
-    ) -> Result<SecretBytes, Unopened> {
+    ) -> Result<SecretBytes, LocalReadError> {
         let (secret, key) = (readable.secret, (readable.secret, readable.version.number));
-        let payload = self.payload(environment, key).await?;
-        let home = view.state.environment(environment)?;
-        if let Ok(opened) = self.sealing.open(&home.about, readable.clearance(), &payload) {
-            return Ok(opened);
+        let payload = self.load_payload(environment, key).await?;
+        let env = view.state.environment(environment)?;
+        if let Ok(decrypted) = self.barrier.open(&env.metadata, readable.clearance(), &payload) {
+            return Ok(decrypted);
         }
         // It may have been rewrapped since, by a key that came after the view: once more, with everything as new as it gets.
-        self.values.forget(key);
-        let payload = self.payload(environment, key).await?;
+        self.values.evict(key);
+        let payload = self.load_payload(environment, key).await?;
         let view = self.view();
-        let home = view.state.environment(environment)?;
-        self.sealing.open(&home.about, readable.clearance(), &payload).map_err(|error| {
+        let env = view.state.environment(environment)?;
+        self.barrier.open(&env.metadata, readable.clearance(), &payload).map_err(|error| {
             if error.is_damage() {
-                return Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", secret.0, key.1));
+                return LocalReadError::Damaged(format!("secret {} v{} of {environment}: {error}", secret.0, key.1));
             }
             // A node that catches up gets a rotated root key after the state that uses it. Clients retry this code on another node.
-            if matches!(error, SealingError::NoRoot { .. }) {
+            if matches!(error, BarrierError::NoRoot { .. }) {
                 return Refused::unavailable(format!("cannot read a value on this node: {error}")).into();
             }
             // The environment may have been sealed since the read was decided.
-            sealing(error).into()
+            crypto_rejection(error).into()
         })
     }
 
     /// The sealed bytes of a version, off the threads that serve where the disk has to be read.
-    async fn payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Arc<Payload>, Unopened> {
+    async fn load_payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Arc<Payload>, LocalReadError> {
         if let Some(payload) = self.values.find_in_memory(key) {
             return Ok(payload);
         }
-        let (values, home) = (self.values.clone(), environment.clone());
-        let found = raft::offload(move || values.find(&home, key)).await;
+        let (values, env) = (self.values.clone(), environment.clone());
+        let found = raft::offload(move || values.find(&env, key)).await;
         match found.map_err(|error| Refused::fault("read a value", &error))? {
             Ok(Some(payload)) => Ok(payload),
-            Ok(None) => Err(self.missing(environment, key.0, key.1)),
+            Ok(None) => Err(self.missing_payload(environment, key.0, key.1)),
             Err(error @ (MaterializedError::Damaged { .. } | MaterializedError::Unusable { .. })) => {
-                Err(Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", key.0.0, key.1)))
+                Err(LocalReadError::Damaged(format!("secret {} v{} of {environment}: {error}", key.0.0, key.1)))
             }
             // A closed database does not reopen on a full disk. Clients retry this code on another node.
             Err(error @ MaterializedError::Io { .. }) => {
@@ -231,9 +233,12 @@ impl ServiceContext {
     }
 
     /// A value without bytes was destroyed, or dropped as too old, after the read was decided; otherwise this copy is damaged.
-    fn missing(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Unopened {
+    fn missing_payload(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> LocalReadError {
         if self.view().state.holds_value(environment, secret, version) {
-            return Unopened::Damaged(format!("secret {} v{version} of {environment} is missing from the database", secret.0));
+            return LocalReadError::Damaged(format!(
+                "secret {} v{version} of {environment} is missing from the database",
+                secret.0
+            ));
         }
         Refused::not_found(format!("v{version} was destroyed meanwhile")).into()
     }
@@ -241,7 +246,7 @@ impl ServiceContext {
 
 /// Clients recognize this refusal by the word "fewer".
 fn too_large() -> String {
-    format!("the requested values exceed {ANSWER_BYTES_MAX} bytes in total: request fewer at once")
+    format!("the requested values exceed {RESPONSE_BYTES_MAX} bytes in total: request fewer at once")
 }
 
 fn parse_get(message: &v1::GetRequest) -> Result<Command, Rejection> {
@@ -263,17 +268,17 @@ fn parse_get_many(message: &v1::GetManyRequest) -> Result<Command, Rejection> {
     })
 }
 
-pub(crate) fn readables(answer: Answer) -> Result<Vec<Result<Readable, Rejection>>, Refused> {
-    match answer {
-        Answer::Readable(readables) => Ok(readables),
+pub(crate) fn readable_versions(reply: CommandReply) -> Result<Vec<Result<Readable, Rejection>>, Refused> {
+    match reply {
+        CommandReply::Readable(readables) => Ok(readables),
         // The request id was used before, for something that changed the state.
         _ => Err(Refused::failed_precondition("this request id was used for another request")),
     }
 }
 
 /// One result among many.
-pub(crate) fn result(opened: Reply<v1::GetResponse>) -> v1::GetManyResult {
-    let result = match opened {
+pub(crate) fn batch_result(outcome: Reply<v1::GetResponse>) -> v1::GetManyResult {
+    let result = match outcome {
         Ok(found) => v1::get_many_result::Result::Found(found),
         Err(refused) => refusal(refused.code(), refused.to_string()),
     };

@@ -4,17 +4,17 @@ use crate::member_list::MemberList;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::barrier::new_token;
 use node_core::network::Network;
-use node_core::seal::unseal_key::Given;
-use node_core::seal::without_quorum::SealedAlone;
-use node_core::seal::{SealDesk, SealSpec};
+use node_core::seal::unseal_key::UnsealInput;
+use node_core::seal::without_quorum::UnrecordedSeal;
+use node_core::seal::{SealManager, SealSpec};
 use node_core::status::{Code, Refused};
 use node_core::unauthenticated::threads;
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::Accessor;
-use node_domain::keys::{KeysCommand, KeysUpkeep};
+use node_domain::keys::{KeysCommand, KeysSystemCommand};
 use node_domain::operation::Operation;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -23,37 +23,37 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 /// How long a node that is to be sealed waits for the record of it.
-const RECORD_PATIENCE: Duration = Duration::from_secs(3);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The service. Without a door the node is not unsealed.
 #[derive(Clone)]
 pub struct SealService {
-    pub desk: Arc<SealDesk>,
-    pub door: Option<Arc<ServiceContext>>,
+    pub manager: Arc<SealManager>,
+    pub services: Option<Arc<ServiceContext>>,
     pub members: Arc<MemberList>,
 }
 
 impl SealService {
     /// Asks the desk, off the threads that serve: files are written there, and a sealed node stretches passphrases.
-    pub(crate) async fn at_desk<T: Send + 'static>(
+    pub(crate) async fn offload<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&SealDesk) -> Result<T, Refused> + Send + 'static,
+        operation: impl FnOnce(&SealManager) -> Result<T, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
-        let desk = self.desk.clone();
-        let asked = tokio::task::spawn_blocking(move || ask(&desk)).await;
-        asked.map_err(|error| Refused::internal(error.to_string()))?
+        let manager = self.manager.clone();
+        let result = tokio::task::spawn_blocking(move || operation(&manager)).await;
+        result.map_err(|error| Refused::internal(error.to_string()))?
     }
 
     /// Checks that these open the current seal of an unsealed node. Strangers may guess, and each guess costs as much as one at a password. So
     /// it shares their budget and their threads.
-    pub(crate) async fn prove(&self, current: Vec<Zeroizing<String>>, origin: Network) -> Result<(), Refused> {
-        let desk = self.desk.clone();
-        let proven = threads::spawn_blocking(move || desk.prove(&current, origin)).await;
+    pub(crate) async fn verify_unseal_key(&self, current: Vec<Zeroizing<String>>, origin: Network) -> Result<(), Refused> {
+        let manager = self.manager.clone();
+        let proven = threads::spawn_blocking(move || manager.verify_key(&current, origin)).await;
         proven.map_err(|error| Refused::internal(error.to_string()))?
     }
 
-    async fn standing(&self) -> Reply<v1::SealStatusResponse> {
-        self.at_desk(|desk| Ok(desk.status())).await
+    async fn current_status(&self) -> Reply<v1::SealStatusResponse> {
+        self.offload(|manager| Ok(manager.status())).await
     }
 }
 
@@ -71,12 +71,12 @@ served! {
 
 impl SealService {
     async fn status(&self, call: Call<v1::SealStatusRequest>) -> Reply<v1::SealStatusResponse> {
-        let is_known = self.door.as_ref().is_some_and(|door| door.is_known(&call));
-        let mut answer = self.standing().await?;
-        if is_known {
-            answer.version = env!("CARGO_PKG_VERSION").to_owned();
+        let is_authenticated = self.services.as_ref().is_some_and(|services| services.is_authenticated(&call));
+        let mut response = self.current_status().await?;
+        if is_authenticated {
+            response.version = env!("CARGO_PKG_VERSION").to_owned();
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn members(&self, call: Call<v1::MembersRequest>) -> Reply<v1::MembersResponse> {
@@ -86,129 +86,135 @@ impl SealService {
     async fn init(&self, call: Call<v1::InitRequest>) -> Reply<v1::InitResponse> {
         let (origin, mut request) = (call.address, call.message);
         let setup_code = Zeroizing::new(std::mem::take(&mut request.setup_code));
-        let cluster = self.at_desk(move |desk| desk.begin_init(&setup_code, origin)).await?;
-        let made = SealSpec::for_init(request)?.create(self.desk.keeper(), cluster).await?;
-        self.at_desk(move |desk| desk.init(cluster, &made)).await
+        let cluster = self.offload(move |manager| manager.begin_init(&setup_code, origin)).await?;
+        let seal = SealSpec::for_init(request)?.create(self.manager.kms(), cluster).await?;
+        self.offload(move |manager| manager.init(cluster, &seal)).await
     }
 
     async fn adopt(&self, call: Call<v1::AdoptRequest>) -> Reply<v1::SealStatusResponse> {
         let (origin, v1::AdoptRequest { seal_file, setup_code }) = (call.address, call.message);
         let setup_code = Zeroizing::new(setup_code);
-        self.at_desk(move |desk| desk.adopt(&seal_file, &setup_code, origin)).await?;
-        self.standing().await
+        self.offload(move |manager| manager.adopt(&seal_file, &setup_code, origin)).await?;
+        self.current_status().await
     }
 
     async fn unseal(&self, call: Call<v1::UnsealRequest>) -> Reply<v1::SealStatusResponse> {
         let origin = call.address;
         let v1::UnsealRequest { share, passphrase, key_file, reset, service } = call.message;
-        let given = [(share, Given::Share as fn(_) -> _), (passphrase, Given::Passphrase), (key_file, Given::KeyFile)];
-        let mut given: Vec<Given> =
-            given.into_iter().filter(|(text, _)| !text.is_empty()).map(|(text, kind)| kind(Zeroizing::new(text))).collect();
-        if service && given.is_empty() {
-            self.at_desk(move |desk| desk.ask_service(origin)).await?;
-            return self.standing().await;
+        let keys =
+            [(share, UnsealInput::Share as fn(_) -> _), (passphrase, UnsealInput::Passphrase), (key_file, UnsealInput::KeyFile)];
+        let mut keys: Vec<UnsealInput> =
+            keys.into_iter().filter(|(text, _)| !text.is_empty()).map(|(text, kind)| kind(Zeroizing::new(text))).collect();
+        if service && keys.is_empty() {
+            self.offload(move |manager| manager.request_auto_unseal(origin)).await?;
+            return self.current_status().await;
         }
-        if service || given.len() > 1 || (given.is_empty() && !reset) {
+        if service || keys.len() > 1 || (keys.is_empty() && !reset) {
             return Err(Refused::invalid_argument("give a share, or a passphrase, or the text of a key file"));
         }
-        self.at_desk(move |desk| {
+        self.offload(move |manager| {
             if reset {
-                desk.reset(origin)?;
+                manager.reset(origin)?;
             }
-            given.pop().map_or(Ok(()), |given| desk.unseal(given, origin))
+            keys.pop().map_or(Ok(()), |keys| manager.unseal(keys, origin))
         })
         .await?;
-        self.standing().await
+        self.current_status().await
     }
 
     async fn seal(&self, call: Call<v1::SealRequest>) -> Reply<v1::SealStatusResponse> {
-        let Some(door) = self.door.clone() else {
-            let status = self.standing().await?;
+        let Some(services) = self.services.clone() else {
+            let status = self.current_status().await?;
             // A paused node still has its keys, and must not appear to have been sealed.
             let paused =
                 "this node is paused or restarting and cannot be sealed now; stop its process to remove the keys from memory";
             return if status.phase == "unsealed" { Err(Refused::failed_precondition(paused)) } else { Ok(status) };
         };
-        self.desk.check_sealable()?;
+        self.manager.check_sealable()?;
         let service = self.clone();
         // Once it is on record the node seals itself, even if the caller disconnects.
-        let sealed = tokio::spawn(async move { service.record_and_seal(&door, call).await });
+        let sealed = tokio::spawn(async move { service.record_and_seal(&services, call).await });
         sealed.await.map_err(|error| Refused::internal(error.to_string()))??;
-        self.standing().await
+        self.current_status().await
     }
 
     async fn root_token(&self, call: Call<v1::RootTokenRequest>) -> Reply<v1::RootTokenResponse> {
-        match &self.door {
-            Some(door) => self.mint_root(door, call, new_token(door.sealing.entropy())).await,
+        match &self.services {
+            Some(services) => self.generate_root(services, call, new_token(services.barrier.entropy())).await,
             None => Err(Refused::failed_precondition("this node is sealed: unseal it first")),
         }
     }
 }
 
 impl SealService {
-    async fn record_and_seal(&self, door: &ServiceContext, call: Call<v1::SealRequest>) -> Result<(), Refused> {
-        let (mut caller, message) = door.receive_change(call, Operation::SealSeal);
-        let command = Command::Keys(Box::new(KeysCommand::SealNode { node: door.node_id }));
+    async fn record_and_seal(&self, services: &ServiceContext, call: Call<v1::SealRequest>) -> Result<(), Refused> {
+        let (mut caller, message) = services.receive_change(call, Operation::SealSeal);
+        let command = Command::Keys(Box::new(KeysCommand::SealNode { node: services.node_id }));
         // The record first, as long as there is time left to do without: a node that has forgotten its keys cannot say so any more.
         let now = Instant::now();
-        caller.deadline = now + (caller.deadline.saturating_duration_since(now) / 2).min(RECORD_PATIENCE);
-        match door.decided(&caller, &message, Ok(command)).await {
+        caller.deadline = now + (caller.deadline.saturating_duration_since(now) / 2).min(RECORD_TIMEOUT);
+        match services.try_submit(&caller, &message, Ok(command)).await {
             Ok(decided) => drop(decided?),
-            Err(lost) if caller.flaw.is_some() => return Err(lost),
-            Err(lost) => self.note_alone(door, &caller, &lost).await?,
+            Err(error) if caller.error.is_some() => return Err(error),
+            Err(error) => self.defer_record(services, &caller, &error).await?,
         }
-        self.desk.ask_to_seal()
+        self.manager.request_seal()
     }
 
     /// What opens the seal is shown at the desk, and what does not is on the journal as any other failure to log in. `text` is the random text
     /// that the token is to have.
-    pub async fn mint_root(
+    pub async fn generate_root(
         &self,
-        door: &ServiceContext,
+        services: &ServiceContext,
         call: Call<v1::RootTokenRequest>,
         text: Zeroizing<String>,
     ) -> Reply<v1::RootTokenResponse> {
         let origin = call.address;
         // No fingerprint of it is kept: shares and passphrases are in it.
-        let (caller, message) = door.receive_login(call, Operation::RootMint);
+        let (caller, message) = services.receive_login(call, Operation::RootMint);
         let v1::RootTokenRequest { current, ttl_ms } = message;
         let current: Vec<_> = current.into_iter().map(Zeroizing::new).collect();
-        let asked = v1::RootTokenRequest::default();
-        let flawed = |rejection| {
+        let request = v1::RootTokenRequest::default();
+        let reject = |rejection| {
             Ok(Command::Login(Box::new(LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection })))
         };
-        if let Some(flaw) = &caller.flaw {
-            door.submit(&caller, &asked, flawed(flaw.clone())).await?;
+        if let Some(error) = &caller.error {
+            services.submit(&caller, &request, reject(error.clone())).await?;
         }
-        if let Err(refused) = self.prove(current, origin).await {
+        if let Err(refused) = self.verify_unseal_key(current, origin).await {
             if refused.code() == Code::PermissionDenied {
-                door.submit(&caller, &asked, flawed(Rejection::NotLoggedIn(refused.to_string()))).await?;
+                services.submit(&caller, &request, reject(Rejection::NotLoggedIn(refused.to_string()))).await?;
             }
             return Err(refused);
         }
-        let token = door.sealing.token_hash(&text);
-        let upkeep = Upkeep::Keys(KeysUpkeep::MintRoot { token, ttl_ms });
-        let done = door.submit(&caller, &asked, Ok(Command::Upkeep(Box::new(upkeep)))).await?;
-        let made = done.view.state.token_by_accessor(&Accessor::of(&token));
-        let made = made.ok_or_else(|| Refused::failed_precondition("the token was revoked meanwhile: ask for another"))?;
+        let token = services.barrier.token_hash(&text);
+        let command = SystemCommand::Keys(KeysSystemCommand::MintRoot { token, ttl_ms });
+        let done = services.submit(&caller, &request, Ok(Command::System(Box::new(command)))).await?;
+        let created = done.view.state.token_by_accessor(&Accessor::from_hash(&token));
+        let created = created.ok_or_else(|| Refused::failed_precondition("the token was revoked meanwhile: ask for another"))?;
         Ok(v1::RootTokenResponse {
             token: text.to_string(),
-            accessor: made.accessor.to_string(),
-            expires_at_ms: made.expires.map_or(0, |end| end.as_ms()),
+            accessor: created.accessor.to_string(),
+            expires_at_ms: created.expires.map_or(0, |end| end.as_ms()),
             index: done.index,
         })
     }
 
     /// Nobody can record it: whoever may seal this node, as far as it knows, does so all the same, and it is noted for the journal.
-    async fn note_alone(&self, door: &ServiceContext, caller: &Caller, lost: &Refused) -> Result<(), Refused> {
-        let view = door.view();
-        let now = door.authn.clock.log_time(&view.state);
-        let token = view.state.authenticate(caller.ask.credential.as_ref(), caller.ask.address, now)?;
-        let asking =
-            Asking { token, address: caller.ask.address, now, clock: door.authn.clock.now(), vault: caller.vault.as_deref() };
-        view.state.authorize(&asking, Capability::Keys, None, format!("node-{}", door.node_id))?;
-        tracing::warn!(accessor = %token.accessor, why = %lost, "this node was sealed without an audit record: the record will be written when it is unsealed");
-        let alone = SealedAlone::new(token.accessor, now);
-        self.at_desk(move |desk| desk.note(&alone)).await
+    async fn defer_record(&self, services: &ServiceContext, caller: &Caller, cause: &Refused) -> Result<(), Refused> {
+        let view = services.view();
+        let now = services.authn.clock.log_time(&view.state);
+        let token = view.state.authenticate(caller.meta.credential.as_ref(), caller.meta.address, now)?;
+        let access = AccessContext {
+            token,
+            address: caller.meta.address,
+            now,
+            clock: services.authn.clock.now(),
+            vault: caller.vault.as_deref(),
+        };
+        view.state.authorize(&access, Capability::Keys, None, format!("node-{}", services.node_id))?;
+        tracing::warn!(accessor = %token.accessor, why = %cause, "this node was sealed without an audit record: the record will be written when it is unsealed");
+        let note = UnrecordedSeal::new(token.accessor, now);
+        self.offload(move |manager| manager.write_marker(&note)).await
     }
 }

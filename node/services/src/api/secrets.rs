@@ -4,7 +4,7 @@ use crate::api::cursor;
 use crate::api::rotation::{copies, warnings};
 use crate::api::{convert, listing, read, watch};
 use crate::request::grpc::Messages;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use futures::{Stream, StreamExt};
 use node_core::status::{Code, Refused};
 use node_domain::areas::posture::ExpirySettings;
@@ -14,8 +14,8 @@ use node_domain::operation::{FOLDERS_LEVEL, Operation};
 use node_domain::policy::Capability;
 use node_domain::secret::{Secret, VersionState};
 use node_domain::state::Environment;
-use node_domain::state::Sight;
-use node_domain::{Answer, Command, Rejection};
+use node_domain::state::ListFilter;
+use node_domain::{Command, CommandReply, Rejection};
 use proto::v1;
 use proto::v1::transact_item::Change;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,58 +23,63 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 /// Maximum number of secrets that a listing looks at on a thread that also answers other calls. It takes a millisecond or two.
-const QUICK_MAX: usize = 5000;
+const INLINE_SCAN_MAX: usize = 5000;
 /// Reads of one stream that are decided together.
-const STREAM_GATHER_MAX: usize = 64;
+const STREAM_BATCH_SIZE: usize = 64;
 /// Groups of reads of one stream under way.
-const STREAM_GROUPS_MAX: usize = 8;
+const STREAM_BATCHES_MAX: usize = 8;
 
 /// Answers to reads, in the order in which they are ready.
-type Reads = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
+type ReadStream = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
 
 /// The service, behind the door.
 pub struct SecretsService(pub Arc<ServiceContext>);
 
 /// The version that was added, and what becomes of it.
-pub(super) fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply<v1::PutResponse> {
-    let Answer::Written { version, expires } = done.answer else {
+pub(super) fn put_response(caller: &Caller, done: &Committed, environment: &str, path: &str) -> Reply<v1::PutResponse> {
+    let CommandReply::Written { version, expires } = done.reply else {
         return Err(Refused::failed_precondition("this request id was used for another request"));
     };
-    let mut answer =
-        v1::PutResponse { version, index: done.index, expires_at_ms: convert::show_end(expires), ..Default::default() };
-    let secret = home(done, environment)?.secrets.get(path);
+    let mut response =
+        v1::PutResponse { version, index: done.index, expires_at_ms: convert::ms_or_zero(expires), ..Default::default() };
+    let secret = find_env(done, environment)?.secrets.get(path);
     // It has gone again where other writers were quick and few versions are kept.
-    let Some((secret, added)) = secret.and_then(|secret| Some((secret, secret.version(version)?))) else { return Ok(answer) };
+    let Some((secret, added)) = secret.and_then(|secret| Some((secret, secret.version(version)?))) else { return Ok(response) };
     let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live);
     let same =
         before.is_some_and(|before| before.reuse.is_same_value(&added.reuse) && before.seal.structured == added.seal.structured);
-    answer.expires_at_ms = convert::show_end(secret.end_of(added));
-    answer.rotation_due_at_ms = convert::show_end(done.view.state.areas().posture.expiry().due_of(secret, added));
-    answer.unchanged = same && may_read(caller, done, &secret.path, environment);
-    answer.warning = warnings::of_new_version(&done.view.state, environment, path).filter(|_| !answer.unchanged).map(i32::from);
-    Ok(answer)
+    response.expires_at_ms = convert::ms_or_zero(secret.expires_at(added));
+    response.rotation_due_at_ms = convert::ms_or_zero(done.view.state.areas().posture.expiry().due_of(secret, added));
+    response.unchanged = same && may_read(caller, done, &secret.path, environment);
+    response.warning =
+        warnings::for_new_version(&done.view.state, environment, path).filter(|_| !response.unchanged).map(i32::from);
+    Ok(response)
 }
 
 /// A caller who may write and not read could try values until the answer says that one is there already.
-fn may_read(caller: &Caller, done: &Done, path: &SecretPath, environment: &str) -> bool {
+fn may_read(caller: &Caller, done: &Committed, path: &SecretPath, environment: &str) -> bool {
     let state = &done.view.state;
-    let (Ok(environment), Ok(token)) = (EnvironmentName::parse(environment), caller.token_of_answer(&done.view)) else {
+    let (Ok(environment), Ok(token)) = (EnvironmentName::parse(environment), caller.token_for_reply(&done.view)) else {
         return false;
     };
-    state.authorize(&caller.asking(&done.view, token), Capability::Read, Some(&environment), path.as_str()).is_ok()
+    state.authorize(&caller.access(&done.view, token), Capability::Read, Some(&environment), path.as_str()).is_ok()
 }
 
-fn transacted(done: &Done, message: &v1::TransactRequest, versions: Vec<u64>) -> v1::TransactResponse {
+fn transact_response(done: &Committed, message: &v1::TransactRequest, versions: Vec<u64>) -> v1::TransactResponse {
     let changed = message.items.iter().filter(|item| matches!(item.change, Some(Change::Put(_) | Change::Delete(_))));
-    let warnings = changed.filter_map(|item| warnings::of_change(&done.view.state, &message.environment, &item.path)).collect();
+    let warnings = changed.filter_map(|item| warnings::for_change(&done.view.state, &message.environment, &item.path)).collect();
     v1::TransactResponse { versions, index: done.index, warnings }
 }
 
-pub(super) fn versions(done: &Done) -> Vec<u64> {
-    match &done.answer {
-        Answer::Versions(versions) => versions.clone(),
-        Answer::Written { version, .. } => vec![*version],
-        Answer::Done | Answer::Readable(_) | Answer::Keys(_) | Answer::Identity(_) | Answer::Guard(_) => Vec::new(),
+pub(super) fn versions(done: &Committed) -> Vec<u64> {
+    match &done.reply {
+        CommandReply::Versions(versions) => versions.clone(),
+        CommandReply::Written { version, .. } => vec![*version],
+        CommandReply::Done
+        | CommandReply::Readable(_)
+        | CommandReply::Keys(_)
+        | CommandReply::Identity(_)
+        | CommandReply::Guard(_) => Vec::new(),
     }
 }
 
@@ -88,47 +93,49 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, operation);
         let parsed = parse_versions(&message).map(|(environment, path, selection)| command(environment, path, selection));
         let done = self.0.submit(&caller, &message, parsed).await?;
-        let is_gone =
-            home(&done, &message.environment)?.secrets.get(message.path.as_str()).is_some_and(|secret| secret.live().is_none());
-        let warning = warnings::of_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
-        let (place, versions) = ((message.environment.as_str(), message.path.as_str()), versions(&done));
-        let (is_destroy, has_backup) = (operation == Operation::SecretDestroy, self.0.archive.has_place());
-        let copies = if is_destroy { copies::of_destroyed(&caller, &done, place, &versions, has_backup) } else { Vec::new() };
+        let is_gone = find_env(&done, &message.environment)?
+            .secrets
+            .get(message.path.as_str())
+            .is_some_and(|secret| secret.live().is_none());
+        let warning = warnings::for_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
+        let (location, versions) = ((message.environment.as_str(), message.path.as_str()), versions(&done));
+        let (is_destroy, has_backup) = (operation == Operation::SecretDestroy, self.0.archive.has_location());
+        let copies = if is_destroy { copies::for_destroyed(&caller, &done, location, &versions, has_backup) } else { Vec::new() };
         Ok(v1::VersionsResponse { versions, index: done.index, warning, copies })
     }
 
     async fn list_page(
         &self,
         caller: &Caller,
-        asked: &(dyn Asked + Sync),
-        within: Result<(EnvironmentName, Folder), Rejection>,
-        page: impl FnOnce(&Environment, &Folder, &Sight<'_>, &ExpirySettings) -> listing::Page,
+        request: &(dyn RequestScope + Sync),
+        target: Result<(EnvironmentName, Folder), Rejection>,
+        page: impl FnOnce(&Environment, &Folder, &ListFilter<'_>, &ExpirySettings) -> listing::Page,
     ) -> Reply<v1::ListResponse> {
-        let folder = within.as_ref().map(|(_, folder)| folder.clone()).unwrap_or_default();
-        let command = within.map(|(environment, folder)| match caller.operation {
+        let folder = target.as_ref().map(|(_, folder)| folder.clone()).unwrap_or_default();
+        let command = target.map(|(environment, folder)| match caller.operation {
             Operation::SecretSearch => Command::Search { environment, prefix: folder.into() },
             _ => Command::List { environment, prefix: folder.into() },
         });
-        let done = self.0.submit(caller, asked, command).await?;
-        let home = home(&done, asked.environment())?;
-        let token = caller.token_of_answer(&done.view)?;
-        let sight = done.view.state.sight(&caller.asking(&done.view, token), &home.about.name);
-        let look = || page(home, &folder, &sight, done.view.state.areas().posture.expiry());
+        let done = self.0.submit(caller, request, command).await?;
+        let env = find_env(&done, request.environment())?;
+        let token = caller.token_for_reply(&done.view)?;
+        let visible = done.view.state.list_filter(&caller.access(&done.view, token), &env.metadata.name);
+        let scan = || page(env, &folder, &visible, done.view.state.areas().posture.expiry());
         // A listing may look at every secret of the environment. Where these are many, other threads take over the calls that would wait for it.
         // In a simulation there are no others.
-        let is_quick = home.secrets.len() <= QUICK_MAX || storage::workers::are_simulated();
-        let listing::Page { entries, next_cursor } = if is_quick { look() } else { tokio::task::block_in_place(look) };
+        let is_small = env.secrets.len() <= INLINE_SCAN_MAX || storage::workers::are_simulated();
+        let listing::Page { entries, next_cursor } = if is_small { scan() } else { tokio::task::block_in_place(scan) };
         Ok(v1::ListResponse { entries, next_cursor: cursor::encode(&done.view.state, next_cursor), index: done.index })
     }
 }
 
-fn home<'a>(done: &'a Done, environment: &str) -> Result<&'a Environment, Refused> {
-    let name = EnvironmentName::parse(environment).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+fn find_env<'a>(done: &'a Committed, environment: &str) -> Result<&'a Environment, Refused> {
+    let name = EnvironmentName::parse(environment).map_err(|error| Refused::invalid_argument(error.to_string()))?;
     done.view.state.environment(&name).map_err(Refused::from)
 }
 
 /// What a listing, a search or a watch is about.
-fn within(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
+fn parse_folder(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
     Ok((EnvironmentName::parse(environment)?, Folder::parse(prefix)?))
 }
 
@@ -159,7 +166,7 @@ served! {
         transact_many(v1::TransactManyRequest) -> v1::TransactManyResponse;
     }
     streams {
-        get_stream(Messages<v1::GetStreamRequest>) -> GetStreamStream = Reads;
+        get_stream(Messages<v1::GetStreamRequest>) -> GetStreamStream = ReadStream;
         watch(v1::WatchRequest) -> WatchStream = watch::Events;
         watch_paths(v1::WatchPathsRequest) -> WatchPathsStream = watch::Events;
     }
@@ -170,7 +177,7 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretPut);
         let parse = || self.0.parse_put(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        written(&caller, &done, &message.environment, &message.path)
+        put_response(&caller, &done, &message.environment, &message.path)
     }
 
     async fn patch(&self, call: Call<v1::PatchRequest>) -> Reply<v1::PutResponse> {
@@ -178,7 +185,7 @@ impl SecretsService {
         // Without an expectation of the caller's own, what was merged into a version that was not the newest is merged again.
         let build = || self.0.parse_patch(&caller, &message);
         let done = self.0.submit_rebuilding(&caller, &message, message.expect.is_none(), build).await?;
-        written(&caller, &done, &message.environment, &message.path)
+        put_response(&caller, &done, &message.environment, &message.path)
     }
 
     pub async fn get(&self, call: Call<v1::GetRequest>) -> Reply<v1::GetResponse> {
@@ -191,27 +198,27 @@ impl SecretsService {
         self.0.get_many(&caller, &message).await
     }
 
-    async fn get_stream(&self, call: Call<Messages<v1::GetStreamRequest>>) -> Reply<Reads> {
+    async fn get_stream(&self, call: Call<Messages<v1::GetStreamRequest>>) -> Reply<ReadStream> {
         let (caller, messages) = self.0.receive(call, Operation::SecretRead);
-        self.0.check_known(&caller).await?;
-        let door = self.0.clone();
-        let open = door.streams.open(&door.view(), &caller)?;
+        self.0.check_authenticated(&caller).await?;
+        let services = self.0.clone();
+        let open = services.streams.open(&services.view(), &caller)?;
         // A broken message ends the stream; what came before it is answered.
-        let asked = messages
-            .take_until(door.gate.clone().closed())
+        let requests = messages
+            .take_until(services.gate.clone().closed())
             .take_while(|message| futures::future::ready(message.is_ok()))
             .filter_map(|message| async { message.ok() });
-        let answers = asked
-            .ready_chunks(STREAM_GATHER_MAX)
-            .map(move |group| answer_group(door.clone(), caller.again(), group))
-            .buffer_unordered(STREAM_GROUPS_MAX)
+        let responses = requests
+            .ready_chunks(STREAM_BATCH_SIZE)
+            .map(move |batch| read_stream_batch(services.clone(), caller.follow_up(), batch))
+            .buffer_unordered(STREAM_BATCHES_MAX)
             .flat_map(futures::stream::iter)
             // It is counted for as long as it lives.
-            .map(move |answer| {
-                let _counted = &open;
-                answer
+            .map(move |response| {
+                let _guard = &open;
+                response
             });
-        Ok(Box::pin(answers))
+        Ok(Box::pin(responses))
     }
 
     async fn set_metadata(&self, call: Call<v1::SetMetadataRequest>) -> Reply<v1::SetMetadataResponse> {
@@ -223,43 +230,43 @@ impl SecretsService {
 
     async fn list(&self, call: Call<v1::ListRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretList);
-        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
-            let all = sight.shows_all(folder.as_str());
-            let is_shown = |secret: &Secret| all || sight.shows(secret.path.as_str());
-            let fits = |secret: &Secret| (message.include_deleted || secret.live().is_some()) && is_shown(secret);
-            let show: listing::Show = if message.names_only { listing::named } else { listing::described };
+        let page = |env: &Environment, folder: &Folder, visible: &ListFilter<'_>, expiry: &ExpirySettings| {
+            let all = visible.allows_all(folder.as_str());
+            let is_visible = |secret: &Secret| all || visible.allows(secret.path.as_str());
+            let filter = |secret: &Secret| (message.include_deleted || secret.live().is_some()) && is_visible(secret);
+            let to_entry: listing::EntryFn = if message.names_only { listing::path_entry } else { listing::full_entry };
             let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(message.limit));
-            let wanted = listing::Wanted { home, folder, cursor, size, fits, show, expiry };
-            if message.recursive { wanted.deep() } else { wanted.shallow() }
+            let query = listing::PageQuery { env, folder, cursor, size, filter, to_entry, expiry };
+            if message.recursive { query.list_recursive() } else { query.list_children() }
         };
-        let within = within(&message.environment, &message.prefix);
-        self.list_page(&caller, &message, within, page).await
+        let target = parse_folder(&message.environment, &message.prefix);
+        self.list_page(&caller, &message, target, page).await
     }
 
     async fn search(&self, call: Call<v1::SearchRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretSearch);
-        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
-            let fits = |secret: &Secret| listing::matches(&message, secret) && sight.shows(secret.path.as_str());
+        let page = |env: &Environment, folder: &Folder, visible: &ListFilter<'_>, expiry: &ExpirySettings| {
+            let filter = |secret: &Secret| listing::matches(&message, secret) && visible.allows(secret.path.as_str());
             let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(message.limit));
-            listing::Wanted { home, folder, cursor, size, fits, show: listing::described, expiry }.deep()
+            listing::PageQuery { env, folder, cursor, size, filter, to_entry: listing::full_entry, expiry }.list_recursive()
         };
-        let within = listing::check(&message).and_then(|()| within(&message.environment, &message.prefix));
-        self.list_page(&caller, &message, within, page).await
+        let target = listing::check_search(&message).and_then(|()| parse_folder(&message.environment, &message.prefix));
+        self.list_page(&caller, &message, target, page).await
     }
 
     async fn find_names(&self, call: Call<v1::FindNamesRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretSearch);
-        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
-            let names: BTreeSet<Vec<u8>> = message.names.iter().map(|name| listing::normalized(name)).collect();
-            let fits = |secret: &Secret| {
+        let page = |env: &Environment, folder: &Folder, visible: &ListFilter<'_>, expiry: &ExpirySettings| {
+            let names: BTreeSet<Vec<u8>> = message.names.iter().map(|name| listing::normalize(name)).collect();
+            let filter = |secret: &Secret| {
                 let path = secret.path.as_str();
-                let is_named = path.strip_prefix(folder.as_str()).is_some_and(|name| names.contains(&listing::normalized(name)));
-                is_named && secret.live().is_some() && sight.shows(path)
+                let is_named = path.strip_prefix(folder.as_str()).is_some_and(|name| names.contains(&listing::normalize(name)));
+                is_named && secret.live().is_some() && visible.allows(path)
             };
             let (cursor, size) = (&cursor::decode(&message.cursor), listing::page_size(u32::MAX));
-            listing::Wanted { home, folder, cursor, size, fits, show: listing::described, expiry }.deep()
+            listing::PageQuery { env, folder, cursor, size, filter, to_entry: listing::full_entry, expiry }.list_recursive()
         };
-        self.list_page(&caller, &message, within(&message.environment, &message.prefix), page).await
+        self.list_page(&caller, &message, parse_folder(&message.environment, &message.prefix), page).await
     }
 
     async fn history(&self, call: Call<v1::HistoryRequest>) -> Reply<v1::HistoryResponse> {
@@ -272,18 +279,23 @@ impl SecretsService {
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
         let path = convert::path(&message.path)?;
-        let secret = home(&done, &message.environment)?.secret(&path)?;
+        let secret = find_env(&done, &message.environment)?.secret(&path)?;
         let expiry = done.view.state.areas().posture.expiry();
-        let versions: Vec<_> = secret.versions.iter().map(|version| convert::show_version(expiry, secret, version)).collect();
+        let versions: Vec<_> = secret.versions.iter().map(|version| convert::version_to_proto(expiry, secret, version)).collect();
         let display_names = super::people::display_names(&done.view.state, versions.iter().map(|version| &version.created_by));
-        Ok(v1::HistoryResponse { secret: Some(convert::show_secret(expiry, secret)), versions, index: done.index, display_names })
+        Ok(v1::HistoryResponse {
+            secret: Some(convert::secret_to_proto(expiry, secret)),
+            versions,
+            index: done.index,
+            display_names,
+        })
     }
 
     async fn rollback(&self, call: Call<v1::RollbackRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretRollback);
         let parse = || self.0.parse_rollback(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        written(&caller, &done, &message.environment, &message.path)
+        put_response(&caller, &done, &message.environment, &message.path)
     }
 
     async fn delete(&self, call: Call<v1::VersionsRequest>) -> Reply<v1::VersionsResponse> {
@@ -305,7 +317,7 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretCopy);
         let parse = || self.0.parse_copy(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        written(&caller, &done, &message.environment, &message.to)
+        put_response(&caller, &done, &message.environment, &message.to)
     }
 
     async fn r#move(&self, call: Call<v1::CopyRequest>) -> Reply<v1::PutResponse> {
@@ -320,7 +332,7 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretTransact);
         let parse = || self.0.parse_transact(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        Ok(transacted(&done, &message, versions(&done)))
+        Ok(transact_response(&done, &message, versions(&done)))
     }
 
     async fn transact_many(&self, call: Call<v1::TransactManyRequest>) -> Reply<v1::TransactManyResponse> {
@@ -329,7 +341,7 @@ impl SecretsService {
         let done = self.0.submit_checked(&caller, &message, parse).await?;
         let (mut versions, mut results) = (versions(&done).into_iter(), Vec::new());
         for part in &message.transactions {
-            let result = transacted(&done, part, versions.by_ref().take(part.items.len()).collect());
+            let result = transact_response(&done, part, versions.by_ref().take(part.items.len()).collect());
             result.warnings.iter().for_each(|warning| caller.warn(format!("{}: {warning}", part.environment)));
             results.push(result);
         }
@@ -338,16 +350,16 @@ impl SecretsService {
 
     async fn watch(&self, call: Call<v1::WatchRequest>) -> Reply<watch::Events> {
         let (caller, message) = self.0.receive(call, Operation::SecretWatch);
-        let within = within(&message.environment, &message.prefix);
+        let target = parse_folder(&message.environment, &message.prefix);
         let open = self.0.streams.open_watch(&self.0.view(), &caller, 0);
-        let command = within.clone().and_then(|(environment, folder)| {
+        let command = target.clone().and_then(|(environment, folder)| {
             let command = Command::Watch { environment, prefix: folder.into(), after: message.after_index };
             open.as_ref().map(|_| command).map_err(Clone::clone)
         });
         let done = self.0.submit(&caller, &message, command).await?;
-        let (environment, folder) = within?;
+        let (environment, folder) = target?;
         let scope = watch::Scope { environment, folder: Some(folder), paths: BTreeSet::new() };
-        watch::changes(self.0.clone(), caller, scope, (message.after_index, done.index), open?)
+        watch::start(self.0.clone(), caller, scope, (message.after_index, done.index), open?)
     }
 
     async fn watch_paths(&self, call: Call<v1::WatchPathsRequest>) -> Reply<watch::Events> {
@@ -368,42 +380,42 @@ impl SecretsService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let (scope, open) = opened?;
-        watch::changes(self.0.clone(), caller, scope, (message.after_index, done.index), open)
+        watch::start(self.0.clone(), caller, scope, (message.after_index, done.index), open)
     }
 }
 
 /// Decides the reads of one group together and opens what may be seen.
-async fn answer_group(
-    door: Arc<ServiceContext>,
+async fn read_stream_batch(
+    services: Arc<ServiceContext>,
     caller: Caller,
-    group: Vec<v1::GetStreamRequest>,
+    batch: Vec<v1::GetStreamRequest>,
 ) -> Vec<Reply<v1::GetStreamResponse>> {
     let mut by_environment: BTreeMap<String, (Vec<u64>, Vec<v1::GetManyItem>)> = BTreeMap::new();
-    for v1::GetStreamRequest { id, get } in group {
+    for v1::GetStreamRequest { id, get } in batch {
         let get = get.unwrap_or_default();
         let (ids, items) = by_environment.entry(get.environment).or_default();
         ids.push(id);
         items.push(v1::GetManyItem { path: get.path, version: get.version });
     }
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for (environment, (ids, items)) in by_environment {
         let message = v1::GetManyRequest { environment, items };
-        let many = door.read_batch(&door.measured(caller.again(), &message), &message, |_| false).await;
+        let many = services.read_batch(&services.apply_rate_limit(caller.follow_up(), &message), &message, |_| false).await;
         let results = match many {
             Ok(many) => many.results,
-            Err(refused) if ids.len() == 1 => vec![read::result(Err(refused))],
+            Err(refused) if ids.len() == 1 => vec![read::batch_result(Err(refused))],
             // One of them is malformed, or they are too much together: each is asked by itself, so that it spoils only its own answer.
             Err(refused) if matches!(refused.code(), Code::InvalidArgument | Code::ResourceExhausted) => {
-                one_by_one(&door, &caller, &message).await
+                read_each(&services, &caller, &message).await
             }
-            Err(refused) => ids.iter().map(|_| read::result(Err(refused.clone()))).collect(),
+            Err(refused) => ids.iter().map(|_| read::batch_result(Err(refused.clone()))).collect(),
         };
-        answers.extend(ids.into_iter().zip(results).map(|(id, result)| Ok(v1::GetStreamResponse { id, result: Some(result) })));
+        responses.extend(ids.into_iter().zip(results).map(|(id, result)| Ok(v1::GetStreamResponse { id, result: Some(result) })));
     }
-    answers
+    responses
 }
 
-async fn one_by_one(door: &ServiceContext, caller: &Caller, message: &v1::GetManyRequest) -> Vec<v1::GetManyResult> {
+async fn read_each(services: &ServiceContext, caller: &Caller, message: &v1::GetManyRequest) -> Vec<v1::GetManyResult> {
     let gets = message.items.iter().map(|item| v1::GetRequest {
         environment: message.environment.clone(),
         path: item.path.clone(),
@@ -411,8 +423,8 @@ async fn one_by_one(door: &ServiceContext, caller: &Caller, message: &v1::GetMan
     });
     futures::stream::iter(gets)
         .then(|get| async move {
-            let caller = door.measured(caller.again(), &get);
-            read::result(door.get(&caller, &get).await)
+            let caller = services.apply_rate_limit(caller.follow_up(), &get);
+            read::batch_result(services.get(&caller, &get).await)
         })
         .collect()
         .await

@@ -2,12 +2,12 @@
 
 use crate::api::convert;
 use crate::api::identity::check_ttl;
-use crate::request::{Call, Done, Reply, ServiceContext, served};
+use crate::request::{Call, Committed, Reply, ServiceContext, served};
 use node_core::engine::barrier::new_token;
-use node_core::journal_index::{Whose, last_uses};
+use node_core::journal_index::{UsageKey, last_uses};
 use node_core::status::Refused;
-use node_domain::command::TokenWish;
-use node_domain::identity::{IdentityCommand, NotedWish, TokenNote};
+use node_domain::command::TokenSpec;
+use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::{Accessor, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
@@ -20,10 +20,10 @@ pub(crate) struct TokensService(pub(crate) Arc<ServiceContext>);
 
 impl TokensService {
     async fn add_last_uses(&self, tokens: &mut [v1::Token]) {
-        let whose = tokens.iter().filter_map(|token| Accessor::parse(&token.accessor).ok()).map(Whose::Token).collect();
+        let subjects = tokens.iter().filter_map(|token| Accessor::parse(&token.accessor).ok()).map(UsageKey::Token).collect();
         let created_ms = tokens.iter().map(|token| token.created_at_ms).min().unwrap_or_default();
-        let uses = last_uses(&self.0, whose, Stamp(created_ms * 1000)).await;
-        tokens.iter_mut().zip(uses).for_each(|(token, last)| token.last_used_at_ms = convert::show_end(last));
+        let uses = last_uses(&self.0, subjects, Stamp(created_ms * 1000)).await;
+        tokens.iter_mut().zip(uses).for_each(|(token, last)| token.last_used_at_ms = convert::ms_or_zero(last));
     }
 }
 
@@ -40,15 +40,15 @@ served! {
 
 impl TokensService {
     async fn create(&self, call: Call<v1::CreateTokenRequest>) -> Reply<v1::CreateTokenResponse> {
-        let text = new_token(self.0.sealing.entropy());
-        make_token(&self.0, call, text, None).await
+        let text = new_token(self.0.barrier.entropy());
+        create_token(&self.0, call, text, None).await
     }
 
     async fn lookup_self(&self, call: Call<v1::LookupSelfRequest>) -> Reply<v1::Token> {
         let (caller, message) = self.0.receive(call, Operation::TokenLookupSelf);
-        let done = self.0.submit(&caller, &message, Ok(Command::LookupSelf)).await?;
-        let token = caller.token_of_answer(&done.view)?;
-        Ok(with_identity_policies(&done, token))
+        let committed = self.0.submit(&caller, &message, Ok(Command::LookupSelf)).await?;
+        let token = caller.token_for_reply(&committed.view)?;
+        Ok(with_identity_policies(&committed, token))
     }
 
     async fn lookup(&self, call: Call<v1::LookupTokenRequest>) -> Reply<v1::Token> {
@@ -57,8 +57,8 @@ impl TokensService {
             let accessor = Accessor::parse(&message.accessor)?;
             Ok::<_, Rejection>(Command::Identity(Box::new(IdentityCommand::LookupToken { accessor })))
         };
-        let done = self.0.submit(&caller, &message, parse()).await?;
-        let mut token = shown(&done, Accessor::parse(&message.accessor).ok())?;
+        let committed = self.0.submit(&caller, &message, parse()).await?;
+        let mut token = token_response(&committed, Accessor::parse(&message.accessor).ok())?;
         self.add_last_uses(std::slice::from_mut(&mut token)).await;
         Ok(token)
     }
@@ -69,27 +69,28 @@ impl TokensService {
 
     async fn list(&self, call: Call<v1::ListTokensRequest>) -> Reply<v1::ListTokensResponse> {
         let (caller, message) = self.0.receive(call, Operation::TokenList);
-        let done = self.0.submit(&caller, &message, Ok(Command::ListTokens)).await?;
+        let committed = self.0.submit(&caller, &message, Ok(Command::ListTokens)).await?;
         let mut tokens: Vec<v1::Token> =
-            done.view.state.tokens().map(|token| convert::show_token(&done.view.state, token)).collect();
+            committed.view.state.tokens().map(|token| convert::token_to_proto(&committed.view.state, token)).collect();
         self.add_last_uses(&mut tokens).await;
         Ok(v1::ListTokensResponse { tokens })
     }
 
     async fn revoke(&self, call: Call<v1::RevokeTokenRequest>) -> Reply<v1::RevokeTokenResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::TokenRevoke);
-        let own = caller.ask.credential.as_ref().map(Accessor::of).filter(|_| message.accessor.is_empty());
+        let own_accessor = caller.meta.credential.as_ref().map(Accessor::from_hash).filter(|_| message.accessor.is_empty());
         let parse = || {
-            let accessor = own.map_or_else(|| Accessor::parse(&message.accessor), Ok)?;
+            let accessor = own_accessor.map_or_else(|| Accessor::parse(&message.accessor), Ok)?;
             Ok::<_, Rejection>(Command::RevokeToken { accessor })
         };
         let (before, command) = (self.0.view(), parse());
         let token =
             if let Ok(Command::RevokeToken { accessor }) = &command { before.state.token_by_accessor(accessor) } else { None };
-        let done = self.0.submit(&caller, &message, command).await?;
-        let leases_ended =
-            token.map_or(0, |token| super::rotation::warnings::leases_ended(&before.state, &done.view.state, &token.principal));
-        Ok(v1::RevokeTokenResponse { index: done.index, leases_ended })
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let leases_ended = token.map_or(0, |token| {
+            super::rotation::warnings::count_revoked_leases(&before.state, &committed.view.state, &token.principal)
+        });
+        Ok(v1::RevokeTokenResponse { index: committed.index, leases_ended })
     }
 }
 
@@ -98,25 +99,26 @@ const ENTITY_POLICIES: &str = "(entity)";
 
 /// Makes a token. `text` is random, unless somebody with the policy `root` has chosen it. `note` has what only some tokens have,
 /// such as metadata.
-pub async fn make_token(
-    door: &ServiceContext,
+pub async fn create_token(
+    services: &ServiceContext,
     call: Call<v1::CreateTokenRequest>,
     text: Zeroizing<String>,
-    note: Option<TokenNote>,
+    attributes: Option<TokenAttributes>,
 ) -> Reply<v1::CreateTokenResponse> {
-    let (caller, message) = door.receive_change(call, Operation::TokenCreate);
-    let hash = door.sealing.token_hash(&text);
+    let (caller, message) = services.receive_change(call, Operation::TokenCreate);
+    let hash = services.barrier.token_hash(&text);
     let parse = || {
         if message.wrap_ttl_ms > 0 {
             check_ttl(message.wrap_ttl_ms)?;
         }
         let principal = PrincipalName::parse(&message.principal)?;
-        let (of_entity, named): (Vec<String>, Vec<String>) =
-            message.policies.iter().cloned().partition(|name| note.is_none() && name == ENTITY_POLICIES);
-        let shared =
-            of_entity.first().map(|_| TokenNote { holder: Some(principal.clone()), ..TokenNote::new(Accessor::of(&hash)) });
-        let (policies, note) = (convert::policies(&named)?, note.or(shared));
-        let wish = TokenWish {
+        let (markers, policy_names): (Vec<String>, Vec<String>) =
+            message.policies.iter().cloned().partition(|name| attributes.is_none() && name == ENTITY_POLICIES);
+        let shared = markers
+            .first()
+            .map(|_| TokenAttributes { holder: Some(principal.clone()), ..TokenAttributes::new(Accessor::from_hash(&hash)) });
+        let (policies, attributes) = (convert::policies(&policy_names)?, attributes.or(shared));
+        let spec = TokenSpec {
             roles: convert::roles(&message.roles)?,
             renewal_ms: message.renewal_ms,
             ttl_ms_max: message.ttl_ms_max,
@@ -124,59 +126,63 @@ pub async fn make_token(
             networks: convert::networks(&message.networks)?,
             environments: convert::environments(&message.environments)?,
             orphan: message.orphan,
-            ..TokenWish::plain(hash, principal, policies, message.ttl_ms)
+            ..TokenSpec::plain(hash, principal, policies, message.ttl_ms)
         };
-        Ok::<_, Rejection>(match note {
-            Some(note) => Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(NotedWish { wish, note })))),
-            None => Command::CreateToken(Box::new(wish)),
+        Ok::<_, Rejection>(match attributes {
+            Some(attributes) => {
+                Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note: attributes }))))
+            }
+            None => Command::CreateToken(Box::new(spec)),
         })
     };
-    let done = door.submit(&caller, &message, parse()).await?;
+    let committed = services.submit(&caller, &message, parse()).await?;
     // A repeated request finds the token that the first one made. Only the answer to the first had its text.
-    let token = done.view.state.token_by_accessor(&Accessor::of(&hash)).ok_or_else(|| {
+    let token = committed.view.state.token_by_accessor(&Accessor::from_hash(&hash)).ok_or_else(|| {
         Refused::failed_precondition(
             "this request already created a token, which only the first response contained: revoke it and create a new one",
         )
     })?;
-    let details = convert::show_token(&done.view.state, token);
-    let (warnings, details) = (super::warnings::of_new_token(&message, &details), Some(details));
-    let made =
+    let details = convert::token_to_proto(&committed.view.state, token);
+    let (warnings, details) = (super::warnings::for_new_token(&message, &details), Some(details));
+    let response =
         v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None, warnings: warnings.clone() };
     if message.wrap_ttl_ms == 0 {
-        return Ok(made);
+        return Ok(response);
     }
-    let about = format!("token of {}", message.principal);
-    let contents = v1::unwrap_response::Contents::Token(made);
-    let wrapped = door.wrap(&caller.again().doing(Operation::Wrap), about, contents, (message.wrap_ttl_ms, None)).await?;
+    let description = format!("token of {}", message.principal);
+    let contents = v1::unwrap_response::Contents::Token(response);
+    let wrapped = services
+        .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, (message.wrap_ttl_ms, None))
+        .await?;
     Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped), warnings })
 }
 
 /// Renews a token with the command that `command` builds from the accessor and the increment.
 pub async fn renew_token(
-    door: &ServiceContext,
+    services: &ServiceContext,
     call: Call<v1::RenewTokenRequest>,
     command: fn(Option<Accessor>, u64) -> IdentityCommand,
 ) -> Reply<v1::Token> {
-    let (caller, message) = door.receive_change(call, Operation::TokenRenew);
-    let named = (!message.accessor.is_empty()).then(|| Accessor::parse(&message.accessor)).transpose();
-    let own = caller.ask.credential.as_ref().map(Accessor::of);
-    let renewed = named.as_ref().ok().copied().flatten().or(own);
+    let (caller, message) = services.receive_change(call, Operation::TokenRenew);
+    let requested = (!message.accessor.is_empty()).then(|| Accessor::parse(&message.accessor)).transpose();
+    let own_accessor = caller.meta.credential.as_ref().map(Accessor::from_hash);
+    let renewed = requested.as_ref().ok().copied().flatten().or(own_accessor);
     let increment_ms = message.increment_ms;
-    let parse = || Ok::<_, Rejection>(Command::Identity(Box::new(command(named?, increment_ms))));
-    let done = door.submit(&caller, &message, parse()).await?;
-    let token = shown(&done, renewed)?;
-    let warnings = super::warnings::of_renewed_token(increment_ms, done.view.state.stamp().as_ms(), &token);
+    let parse = || Ok::<_, Rejection>(Command::Identity(Box::new(command(requested?, increment_ms))));
+    let committed = services.submit(&caller, &message, parse()).await?;
+    let token = token_response(&committed, renewed)?;
+    let warnings = super::warnings::for_renewed_token(increment_ms, committed.view.state.stamp().as_ms(), &token);
     Ok(v1::Token { warnings, ..token })
 }
 
 /// A token as the view that holds the answer's record knows it.
-fn shown(done: &Done, accessor: Option<Accessor>) -> Reply<v1::Token> {
-    let token = accessor.and_then(|accessor| done.view.state.token_by_accessor(&accessor));
+fn token_response(committed: &Committed, accessor: Option<Accessor>) -> Reply<v1::Token> {
+    let token = accessor.and_then(|accessor| committed.view.state.token_by_accessor(&accessor));
     let token = token.ok_or_else(|| Refused::not_found("the token has expired or was revoked in the meantime"))?;
-    Ok(with_identity_policies(done, token))
+    Ok(with_identity_policies(committed, token))
 }
 
-fn with_identity_policies(done: &Done, token: &node_domain::token::Token) -> v1::Token {
-    let identity_policies = done.view.state.policies_by_entity(token).iter().map(ToString::to_string).collect();
-    v1::Token { identity_policies, ..convert::show_token(&done.view.state, token) }
+fn with_identity_policies(committed: &Committed, token: &node_domain::token::Token) -> v1::Token {
+    let identity_policies = committed.view.state.policies_by_entity(token).iter().map(ToString::to_string).collect();
+    v1::Token { identity_policies, ..convert::token_to_proto(&committed.view.state, token) }
 }

@@ -8,8 +8,8 @@ mod plan;
 mod runner;
 
 use super::rotation::warnings;
-use super::secrets::{versions, written};
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served, why_held};
+use super::secrets::{put_response, versions};
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, hold_reason, served};
 use node_core::status::Refused;
 use node_domain::operation::Operation;
 use node_domain::{Rejection, limits};
@@ -37,8 +37,8 @@ impl TransfersService {
         let transfer = Transfer { services: &self.0, caller: &caller, message: &message };
         let rejection = match transfer.run().await {
             Ok(response) => return Ok(response),
-            Err(Stop::Recorded(refused)) => return Err(refused),
-            Err(Stop::Unrecorded(rejection)) => *rejection,
+            Err(TransferError::Recorded(refused)) => return Err(refused),
+            Err(TransferError::Unrecorded(rejection)) => *rejection,
         };
         // The leader accepts a refusal only if it has a receipt for this request.
         let done = self.0.submit(&transfer.with_new_deadline(), &message, Err(rejection)).await?;
@@ -46,25 +46,25 @@ impl TransfersService {
             caller.warn("an earlier attempt has already done this, so the secrets are not listed");
         }
         let report = Some(v1::EditReport { applied: true, ..Default::default() });
-        Ok(v1::TransferResponse { report, written: transfer.written(Some(&done))?, ..Default::default() })
+        Ok(v1::TransferResponse { report, written: transfer.direct_response(Some(&done))?, ..Default::default() })
     }
 }
 
 /// Why a transfer fails, and whether the leader has been asked to record that.
-enum Stop {
+enum TransferError {
     Recorded(Refused),
     Unrecorded(Box<Rejection>),
 }
 
-impl From<Refused> for Stop {
-    fn from(refused: Refused) -> Stop {
-        Stop::Recorded(refused)
+impl From<Refused> for TransferError {
+    fn from(refused: Refused) -> TransferError {
+        TransferError::Recorded(refused)
     }
 }
 
-impl From<Rejection> for Stop {
-    fn from(rejection: Rejection) -> Stop {
-        Stop::Unrecorded(Box::new(rejection))
+impl From<Rejection> for TransferError {
+    fn from(rejection: Rejection) -> TransferError {
+        TransferError::Unrecorded(Box::new(rejection))
     }
 }
 
@@ -77,14 +77,14 @@ struct Transfer<'a> {
 }
 
 impl Transfer<'_> {
-    async fn run(&self) -> Result<v1::TransferResponse, Stop> {
+    async fn run(&self) -> Result<v1::TransferResponse, TransferError> {
         let Transfer { services, caller, message } = *self;
         let plan = Arc::new(self.plan().await?);
         let mut report = self.preview(&plan).await?;
         let mut response = plan.response();
-        if let Some(why) = message.options.as_ref().and_then(|options| why_held(options, &report)) {
+        if let Some(why) = message.options.as_ref().and_then(|options| hold_reason(options, &report)) {
             self.record_inspections(&plan).await?;
-            let recorded = services.decided(&self.with_new_deadline(), message, Err(Rejection::invalid(why))).await?;
+            let recorded = services.try_submit(&self.with_new_deadline(), message, Err(Rejection::invalid(why))).await?;
             return match recorded {
                 Err(rejection) if rejection != Rejection::invalid(why) => Err(services.refusal(caller, rejection).into()),
                 _ => Ok(v1::TransferResponse { report: Some(report), ..response }),
@@ -94,43 +94,43 @@ impl Transfer<'_> {
         response.awaiting_approval = runner.run().await?;
         report.applied = response.awaiting_approval.is_empty();
         for item in plan.items.iter().filter(|item| report.applied && item.to_version > 0) {
-            if let Some(warning) = warnings::of_write(&runner.view.state, &plan.to, item.to.as_str()) {
+            if let Some(warning) = warnings::for_write(&runner.view.state, &plan.to, item.to.as_str()) {
                 caller.warn(warning);
             }
         }
-        Ok(v1::TransferResponse { report: Some(report), written: self.written(runner.last.as_ref())?, ..response })
+        Ok(v1::TransferResponse { report: Some(report), written: self.direct_response(runner.last.as_ref())?, ..response })
     }
 
-    async fn preview(&self, plan: &Arc<Plan>) -> Result<v1::EditReport, Stop> {
+    async fn preview(&self, plan: &Arc<Plan>) -> Result<v1::EditReport, TransferError> {
         let mut runner = Runner::simulated(*self, plan);
-        if let Err(stop) = runner.run().await {
-            if matches!(&stop, Stop::Unrecorded(rejection) if matches!(**rejection, Rejection::AgainstRule { .. })) {
+        if let Err(failure) = runner.run().await {
+            if matches!(&failure, TransferError::Unrecorded(rejection) if matches!(**rejection, Rejection::AgainstRule { .. })) {
                 self.record_inspections(plan).await?;
             }
-            return Err(stop);
+            return Err(failure);
         }
         let (caller, message, plan, after) = (self.caller.clone(), self.message.clone(), plan.clone(), runner.view);
         let report = tokio::task::spawn_blocking(move || effects::report(&caller, &message, &plan, &after.state)).await;
         let report = report.map_err(|error| Refused::fault("describing a transfer", &error))?;
-        report.map_err(Stop::from)
+        report.map_err(TransferError::from)
     }
 
     /// The caller with their own request id, after work that may have taken longer than a call may wait for the leader.
     fn with_new_deadline(&self) -> Caller {
-        Caller { deadline: self.caller.deadline.max(self.caller.again().deadline), ..self.caller.clone() }
+        Caller { deadline: self.caller.deadline.max(self.caller.follow_up().deadline), ..self.caller.clone() }
     }
 
-    fn written(&self, done: Option<&Done>) -> Reply<Option<v1::PutResponse>> {
+    fn direct_response(&self, done: Option<&Committed>) -> Reply<Option<v1::PutResponse>> {
         let Some(done) = done.filter(|_| self.message.is_direct()) else { return Ok(None) };
         if !self.message.is_move {
-            return written(self.caller, done, &self.message.environment, &self.message.to).map(Some);
+            return put_response(self.caller, done, &self.message.environment, &self.message.to).map(Some);
         }
         let version = versions(done).first().copied().unwrap_or(0);
         Ok(Some(v1::PutResponse { version, index: done.index, ..Default::default() }))
     }
 }
 
-impl Asked for v1::TransferRequest {
+impl RequestScope for v1::TransferRequest {
     fn environment(&self) -> &str {
         &self.environment
     }

@@ -5,7 +5,7 @@ use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::View;
 use node_core::engine::rules::check_rule;
 use node_core::status::Refused;
-use node_domain::guard::{Classes, GuardCommand, Reuse, ValueRule};
+use node_domain::guard::{CharacterClasses, GuardCommand, Reuse, ValueRule};
 use node_domain::ids::{EnvironmentName, RuleName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::{Capability, PathPattern};
@@ -21,16 +21,16 @@ pub(crate) struct ValueRulesService(pub(crate) Arc<ServiceContext>);
 /// Findings shown of one check.
 const FINDINGS_MAX: usize = 1000;
 
-fn guard(command: GuardCommand) -> Command {
+fn guard_command(command: GuardCommand) -> Command {
     Command::Guard(Box::new(command))
 }
 
 impl ValueRulesService {
     /// The rule, if expression and schema can be used. To find that out takes time: it is done for nobody who may not put rules, and not
     /// on the threads that serve.
-    async fn usable(&self, caller: &Caller, asked: v1::ValueRule) -> Result<ValueRule, Rejection> {
-        self.0.check_may(caller, Capability::Governance, (None, &asked.name)).await?;
-        let parsed = tokio::task::spawn_blocking(move || parse(&asked)).await;
+    async fn validate_rule(&self, caller: &Caller, requested: v1::ValueRule) -> Result<ValueRule, Rejection> {
+        self.0.authorize(caller, Capability::Governance, (None, &requested.name)).await?;
+        let parsed = tokio::task::spawn_blocking(move || parse(&requested)).await;
         parsed.map_err(|error| Rejection::NodeFault(Refused::fault("test a value rule", &error).to_string()))?
     }
 }
@@ -47,66 +47,67 @@ served! {
 impl ValueRulesService {
     async fn put(&self, call: Call<v1::PutValueRuleRequest>) -> Reply<v1::ValueRule> {
         let (caller, message) = self.0.receive_change(call, Operation::RulePut);
-        let asked = message.rule.clone().unwrap_or_default();
-        let command = self.usable(&caller, asked.clone()).await.map(|rule| guard(GuardCommand::PutRule(Box::new(rule))));
+        let requested = message.rule.clone().unwrap_or_default();
+        let command =
+            self.validate_rule(&caller, requested.clone()).await.map(|rule| guard_command(GuardCommand::PutRule(Box::new(rule))));
         let done = self.0.submit(&caller, &message, command).await?;
-        let name = RuleName::parse(&asked.name)?;
+        let name = RuleName::parse(&requested.name)?;
         let rule = done.view.state.guard().rules.rule(&name);
         let rule = rule.ok_or_else(|| Refused::not_found(format!("rule {name} was deleted meanwhile")))?;
-        let shown = show(rule);
-        let has_bounds = shown.min_length > 0 || shown.max_length > 0 || shown.ttl_ms_max > 0;
-        let has_format = !shown.classes.is_empty() || !shown.regex.is_empty() || !shown.json_schema.is_empty();
-        if !has_bounds && !has_format && shown.reuse == "allow" {
+        let response = to_proto(rule);
+        let has_bounds = response.min_length > 0 || response.max_length > 0 || response.ttl_ms_max > 0;
+        let has_format = !response.classes.is_empty() || !response.regex.is_empty() || !response.json_schema.is_empty();
+        if !has_bounds && !has_format && response.reuse == "allow" {
             caller.warn(format!(
                 "the rule {name} has no constraints, so it accepts every value: add one, such as a minimum length"
             ));
         }
-        Ok(shown)
+        Ok(response)
     }
 
     async fn delete(&self, call: Call<v1::DeleteValueRuleRequest>) -> Reply<v1::DeleteValueRuleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::RuleDelete);
-        let parse = || Ok::<_, Rejection>(guard(GuardCommand::DeleteRule { name: RuleName::parse(&message.name)? }));
+        let parse = || Ok::<_, Rejection>(guard_command(GuardCommand::DeleteRule { name: RuleName::parse(&message.name)? }));
         let done = self.0.submit(&caller, &message, parse()).await?;
         Ok(v1::DeleteValueRuleResponse { index: done.index })
     }
 
     async fn list(&self, call: Call<v1::ListValueRulesRequest>) -> Reply<v1::ListValueRulesResponse> {
         let (caller, message) = self.0.receive(call, Operation::RuleList);
-        let done = self.0.submit(&caller, &message, Ok(guard(GuardCommand::ListRules))).await?;
-        let rules = done.view.state.guard().rules.rules().map(|rule| show(rule)).collect();
+        let done = self.0.submit(&caller, &message, Ok(guard_command(GuardCommand::ListRules))).await?;
+        let rules = done.view.state.guard().rules.rules().map(|rule| to_proto(rule)).collect();
         Ok(v1::ListValueRulesResponse { rules, index: done.index })
     }
 
     async fn check(&self, call: Call<v1::CheckValueRulesRequest>) -> Reply<v1::CheckValueRulesResponse> {
         let (caller, message) = self.0.receive(call, Operation::RuleCheck);
         let environment = convert::optional(&message.environment, EnvironmentName::parse);
-        let command = environment.clone().map(|environment| guard(GuardCommand::CheckRules { environment }));
+        let command = environment.clone().map(|environment| guard_command(GuardCommand::CheckRules { environment }));
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
         let view = done.view;
         // It looks at every secret: not on the threads that serve.
-        let looked = tokio::task::spawn_blocking(move || look(&view, environment.as_ref())).await;
-        let mut answer = looked.map_err(|error| Refused::fault("look for values that break rules", &error))?;
-        answer.index = done.index;
-        Ok(answer)
+        let scanned = tokio::task::spawn_blocking(move || scan_secrets(&view, environment.as_ref())).await;
+        let mut response = scanned.map_err(|error| Refused::fault("look for values that break rules", &error))?;
+        response.index = done.index;
+        Ok(response)
     }
 }
 
-pub fn parse(asked: &v1::ValueRule) -> Result<ValueRule, Rejection> {
+pub fn parse(requested: &v1::ValueRule) -> Result<ValueRule, Rejection> {
     let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let rule = ValueRule {
-        name: RuleName::parse(&asked.name)?,
-        kind: convert::optional(&asked.r#type, SecretType::parse)?,
-        environment: convert::optional(&asked.environment, EnvironmentName::parse)?,
-        path: convert::optional(&asked.path, PathPattern::parse)?,
-        length_min: asked.min_length,
-        length_max: asked.max_length,
-        classes: Classes::parse(asked.classes.iter().map(String::as_str))?,
-        regex: text(&asked.regex),
-        json_schema: text(&asked.json_schema),
-        reuse: convert::optional(&asked.reuse, Reuse::parse)?.unwrap_or(Reuse::Allow),
-        ttl_ms_max: (asked.ttl_ms_max > 0).then_some(asked.ttl_ms_max),
+        name: RuleName::parse(&requested.name)?,
+        kind: convert::optional(&requested.r#type, SecretType::parse)?,
+        environment: convert::optional(&requested.environment, EnvironmentName::parse)?,
+        path: convert::optional(&requested.path, PathPattern::parse)?,
+        length_min: requested.min_length,
+        length_max: requested.max_length,
+        classes: CharacterClasses::parse(requested.classes.iter().map(String::as_str))?,
+        regex: text(&requested.regex),
+        json_schema: text(&requested.json_schema),
+        reuse: convert::optional(&requested.reuse, Reuse::parse)?.unwrap_or(Reuse::Allow),
+        ttl_ms_max: (requested.ttl_ms_max > 0).then_some(requested.ttl_ms_max),
         version: 0,
         updated: Stamp(0),
     };
@@ -114,7 +115,7 @@ pub fn parse(asked: &v1::ValueRule) -> Result<ValueRule, Rejection> {
     Ok(rule)
 }
 
-pub fn show(rule: &ValueRule) -> v1::ValueRule {
+pub fn to_proto(rule: &ValueRule) -> v1::ValueRule {
     v1::ValueRule {
         name: rule.name.to_string(),
         r#type: rule.kind.map(|kind| kind.word().to_owned()).unwrap_or_default(),
@@ -133,31 +134,31 @@ pub fn show(rule: &ValueRule) -> v1::ValueRule {
 }
 
 /// What metadata tells of every newest version; what is in the values is checked when they are next written.
-fn look(view: &View, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
-    let mut answer = v1::CheckValueRulesResponse::default();
-    let homes = view.state.environments().filter(|home| only.is_none_or(|only| *only == home.about.name));
-    for home in homes {
-        for secret in home.secrets.values() {
-            answer.checked += 1;
-            for finding in findings(view, home, secret) {
-                if answer.findings.len() >= FINDINGS_MAX {
-                    answer.more = true;
-                    return answer;
+fn scan_secrets(view: &View, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
+    let mut response = v1::CheckValueRulesResponse::default();
+    let envs = view.state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name));
+    for env in envs {
+        for secret in env.secrets.values() {
+            response.checked += 1;
+            for finding in findings(view, env, secret) {
+                if response.findings.len() >= FINDINGS_MAX {
+                    response.more = true;
+                    return response;
                 }
-                answer.findings.push(finding);
+                response.findings.push(finding);
             }
         }
     }
-    answer
+    response
 }
 
-fn findings(view: &View, home: &Environment, secret: &Secret) -> Vec<v1::ValueFinding> {
+fn findings(view: &View, env: &Environment, secret: &Secret) -> Vec<v1::ValueFinding> {
     let Some(newest) = secret.live() else { return Vec::new() };
-    let environment = &home.about.name;
+    let environment = &env.metadata.name;
     let mut findings = Vec::new();
-    let elsewhere = view.state.reused_elsewhere(environment, newest);
-    for rule in view.state.guard().rules.about(environment, &secret.path, secret.about.kind) {
-        let mut found = |why: String| {
+    let reused_in = view.state.reused_in(environment, newest);
+    for rule in view.state.guard().rules.rules_for(environment, &secret.path, secret.about.kind) {
+        let mut report = |why: String| {
             findings.push(v1::ValueFinding {
                 environment: environment.to_string(),
                 path: secret.path.to_string(),
@@ -168,25 +169,25 @@ fn findings(view: &View, home: &Environment, secret: &Secret) -> Vec<v1::ValueFi
         };
         if rule.is_too_long(newest.created, newest.expires.get()) {
             let end = if newest.expires.get().is_some() { "longer than the rule allows" } else { "without an expiry" };
-            found(format!("it is valid {end}"));
+            report(format!("it is valid {end}"));
         }
-        if let (Some(other), true) = (elsewhere, rule.reuse != Reuse::Allow) {
-            found(format!("the same value is used in {other}"));
+        if let (Some(other), true) = (reused_in, rule.reuse != Reuse::Allow) {
+            report(format!("the same value is used in {other}"));
         }
     }
     findings
 }
 
-impl crate::request::Asked for v1::PutValueRuleRequest {
+impl crate::request::RequestScope for v1::PutValueRuleRequest {
     fn subject(&self) -> &str {
         self.rule.as_ref().map_or("", |rule| &rule.name)
     }
 }
 
-impl crate::request::Asked for v1::CheckValueRulesRequest {
+impl crate::request::RequestScope for v1::CheckValueRulesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-convert::asked_of_system! { v1::ListValueRulesRequest, v1::DeleteValueRuleRequest: name }
+convert::audited_globally! { v1::ListValueRulesRequest, v1::DeleteValueRuleRequest: name }

@@ -11,54 +11,56 @@ const TOLERANCE_MS: u64 = 2_000;
 /// A warning if something that expires at `expires_at_ms` (0: never) lasts less than `asked_ms` from `from_ms` on. `limit` names what
 /// can shorten it.
 #[must_use]
-pub fn shorter_lifetime(asked_ms: u64, (from_ms, expires_at_ms): (u64, u64), limit: &str) -> Option<String> {
+pub fn shorter_lifetime(requested_ms: u64, (from_ms, expires_at_ms): (u64, u64), limit: &str) -> Option<String> {
     let granted_ms = expires_at_ms.saturating_sub(from_ms);
-    (expires_at_ms > 0 && granted_ms.saturating_add(TOLERANCE_MS) < asked_ms).then(|| {
-        let (granted, asked) = (duration::rounded(granted_ms), duration::rounded(asked_ms));
-        format!("it expires in {granted}, not in the requested {asked}: its lifetime is limited by {limit}")
+    (expires_at_ms > 0 && granted_ms.saturating_add(TOLERANCE_MS) < requested_ms).then(|| {
+        let (granted, requested) = (duration::rounded(granted_ms), duration::rounded(requested_ms));
+        format!("it expires in {granted}, not in the requested {requested}: its lifetime is limited by {limit}")
     })
 }
 
-pub(super) fn of_new_token(asked: &v1::CreateTokenRequest, token: &v1::Token) -> Vec<String> {
+pub(super) fn for_new_token(request: &v1::CreateTokenRequest, token: &v1::Token) -> Vec<String> {
     let limit = "its maximum TTL, the expiry of the token that created it, and max_lease_ttl of auth/token";
-    let asked_ms = if asked.ttl_ms > 0 { asked.ttl_ms } else { asked.renewal_ms };
-    shorter_lifetime(asked_ms, (token.created_at_ms, token.expires_at_ms), limit).into_iter().collect()
+    let requested_ms = if request.ttl_ms > 0 { request.ttl_ms } else { request.renewal_ms };
+    shorter_lifetime(requested_ms, (token.created_at_ms, token.expires_at_ms), limit).into_iter().collect()
 }
 
-pub(super) fn of_renewed_token(increment_ms: u64, now_ms: u64, token: &v1::Token) -> Vec<String> {
+pub(super) fn for_renewed_token(increment_ms: u64, now_ms: u64, token: &v1::Token) -> Vec<String> {
     let limit = "its renewal period, its maximum TTL, and the expiry of the token that created it";
     shorter_lifetime(increment_ms, (now_ms, token.expires_at_ms), limit).into_iter().collect()
 }
 
-pub(super) fn of_secret_id(asked: &v1::IssueSecretIdRequest, secret: &v1::SecretId) -> Vec<String> {
+pub(super) fn for_secret_id(requested: &v1::IssueSecretIdRequest, secret: &v1::SecretId) -> Vec<String> {
     let lifetime = (secret.created_at_ms, secret.expires_at_ms);
-    let shorter = shorter_lifetime(asked.ttl_ms, lifetime, "the machine's TTL for secret ids");
-    let (asked, granted) = (asked.uses, secret.uses_left);
-    let fewer = (1..asked).contains(&granted);
-    let fewer = fewer.then(|| format!("its number of uses is {granted}, not the requested {asked}: the machine allows no more"));
+    let shorter = shorter_lifetime(requested.ttl_ms, lifetime, "the machine's TTL for secret ids");
+    let (requested, granted) = (requested.uses, secret.uses_left);
+    let fewer = (1..requested).contains(&granted);
+    let fewer =
+        fewer.then(|| format!("its number of uses is {granted}, not the requested {requested}: the machine allows no more"));
     shorter.into_iter().chain(fewer).collect()
 }
 
 /// The certificate, with a warning if it expires earlier than requested.
 pub(super) fn with_certificate(
-    asked: Option<&v1::CertificateWish>,
+    requested: Option<&v1::CertificateWish>,
     now_ms: u64,
     mut issued: v1::IssuedCertificate,
 ) -> v1::IssuedCertificate {
-    let asked_ms = asked.map_or(0, |wish| if wish.ends_at_ms > 0 { wish.ends_at_ms.saturating_sub(now_ms) } else { wish.ttl_ms });
+    let requested_ms =
+        requested.map_or(0, |spec| if spec.ends_at_ms > 0 { spec.ends_at_ms.saturating_sub(now_ms) } else { spec.ttl_ms });
     let lifetime = (now_ms, issued.certificate.as_ref().map_or(0, |certificate| certificate.ends_at_ms));
-    issued.warnings.extend(shorter_lifetime(asked_ms, lifetime, "the maximum TTL of its role or mount"));
+    issued.warnings.extend(shorter_lifetime(requested_ms, lifetime, "the maximum TTL of its role or mount"));
     issued
 }
 
 /// Warns of an environment that does not exist: a deny rule for it denies nothing. Every token may list the environments.
 pub(super) fn check_environment(caller: &Caller, state: &State, name: &str) {
-    let known = || state.environments().map(|environment| environment.about.name.as_str());
+    let known = || state.environments().map(|environment| environment.metadata.name.as_str());
     if matches!(name, "" | "*") || known().any(|known| known == name) {
         return;
     }
     caller.warn(match proto_text::nearest(name, known()) {
-        Some(meant) => format!("there is no environment {name}, so this has no effect there: did you mean {meant}?"),
+        Some(suggestion) => format!("there is no environment {name}, so this has no effect there: did you mean {suggestion}?"),
         None => format!("there is no environment {name}, so this has no effect until you run `holdfast env create {name}`"),
     });
 }

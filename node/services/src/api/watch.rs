@@ -9,8 +9,8 @@ use node_core::status::Refused;
 use node_domain::areas::AreaEvent;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::policy::{Asking, Capability};
-use node_domain::state::Sight;
+use node_domain::policy::{AccessContext, Capability};
+use node_domain::state::ListFilter;
 use node_domain::{Event, Rejection};
 use proto::v1;
 use proto_record::codec::{self, Kind};
@@ -32,7 +32,7 @@ pub(crate) const READ_RECORDS: usize = 1024;
 /// Bytes read from the journal at once, at least one record.
 pub(crate) const READ_BYTES: usize = 4 << 20;
 /// A watch says this often how far it has come, however much happens elsewhere.
-const PROGRESS: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// The memory of a path besides its text.
 const PATH_OVERHEAD_BYTES: usize = 64;
 
@@ -58,27 +58,27 @@ impl Scope {
 }
 
 /// Follows the journal after the record that is asked for, or where none is, after the watch's own.
-pub(crate) fn changes(
-    door: Arc<ServiceContext>,
+pub(crate) fn start(
+    services: Arc<ServiceContext>,
     caller: Caller,
     scope: Scope,
-    (asked, own): (u64, u64),
+    (after_index, own_index): (u64, u64),
     open: OpenStream,
 ) -> Reply<Events> {
-    let first = door.journal.first_seq();
-    if asked > 0 && asked.saturating_add(1) < first {
+    let first = services.journal.first_seq();
+    if after_index > 0 && after_index.saturating_add(1) < first {
         return Err(Refused::out_of_range(format!(
             "this node's journal starts at index {first}: list what there is, then watch from the list's index"
         )));
     }
-    let after = if asked > 0 { asked } else { own };
+    let after = if after_index > 0 { after_index } else { own_index };
     let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-    if asked == 0 {
+    if after_index == 0 {
         // Whoever goes on by another node before anything has changed needs to know from where. A new queue has room for it.
         let _ = sender.try_send(Ok(progress(after)));
     }
     tokio::spawn(async move {
-        let watch = Watch { door, caller, scope, sender, _open: open };
+        let watch = Watch { services, caller, scope, sender, _open: open };
         if let Err(refused) = watch.run(after).await {
             let _ = watch.sender.send(Err(refused)).await;
         }
@@ -91,7 +91,7 @@ fn progress(index: u64) -> v1::WatchEvent {
 }
 
 struct Watch {
-    door: Arc<ServiceContext>,
+    services: Arc<ServiceContext>,
     caller: Caller,
     scope: Scope,
     sender: mpsc::Sender<Reply<v1::WatchEvent>>,
@@ -103,38 +103,38 @@ impl Watch {
     /// Ends when the watcher goes, or with the refusal that it is told.
     async fn run(&self, after: u64) -> Result<(), Refused> {
         let mut cursor = after;
-        let context = self.door.clone();
-        let mut feed = self.door.streams.feed.subscribe(self.door.conduit.published().follow_writes(), move |from| {
+        let context = self.services.clone();
+        let mut feed = self.services.streams.feed.subscribe(self.services.forwarder.published().follow_writes(), move |from| {
             let context = context.clone();
             async move { context.read_journal(from, READ_RECORDS).await }
         });
-        let mut next_progress = std::pin::pin!(tokio::time::sleep(PROGRESS));
+        let mut next_progress = std::pin::pin!(tokio::time::sleep(PROGRESS_INTERVAL));
         let mut is_progress_due = false;
         let mut announced = BTreeSet::new();
         // The watcher may have cached values since `after`, and its access may have changed before this watch began.
-        let (mut access, began) = (self.read_access(), self.door.view().state.revision().0);
+        let (mut access, began) = (self.read_access(), self.services.view().state.revision().0);
         let mut has_missed_change = access.is_none();
         loop {
             let mut is_behind = true;
             while is_behind {
                 let recent = feed.borrow_and_update().since(cursor);
                 is_behind = recent.is_none();
-                let mut turn = None;
+                let mut permit = None;
                 let (records, next) = if let Some(recent) = recent {
                     recent
                 } else {
-                    turn = self.door.streams.journal_reads.acquire().await.ok();
-                    let records = self.door.read_journal(cursor + 1, READ_RECORDS).await?;
+                    permit = self.services.streams.journal_reads.acquire().await.ok();
+                    let records = self.services.read_journal(cursor + 1, READ_RECORDS).await?;
                     let Some(last) = records.last().map(|last| last.seq) else { break };
                     // Hundreds of watches may resume at once, and must leave the runtime time for pings.
-                    let kept = raft::offload(move || Vec::from_iter(records.into_iter().filter(may_concern_watches))).await;
-                    (kept.map_err(|error| Refused::fault("read the journal", &error))?, last)
+                    let relevant = raft::offload(move || Vec::from_iter(records.into_iter().filter(may_concern_watches))).await;
+                    (relevant.map_err(|error| Refused::fault("read the journal", &error))?, last)
                 };
                 cursor = next;
                 has_missed_change |= records.iter().take_while(|record| record.seq <= began).any(changes_permissions);
-                let events = self.shown(&records)?;
+                let events = self.visible_events(&records)?;
                 // A slow watcher must hold neither.
-                drop((records, turn));
+                drop((records, permit));
                 for event in events {
                     if self.sender.send(Ok(event)).await.is_err() {
                         return Ok(());
@@ -159,12 +159,12 @@ impl Watch {
             tokio::select! {
                 changed = feed.changed() => if changed.is_err() { return Ok(()) },
                 () = self.sender.closed() => return Ok(()),
-                () = self.door.gate.clone().closed() => return Err(self.door.gate.elsewhere()),
+                () = self.services.gate.clone().closed() => return Err(self.services.gate.refusal()),
                 () = &mut next_progress => {
                     self.check_quorum().await?;
                     self.check_access()?;
                     is_progress_due = true;
-                    next_progress.set(tokio::time::sleep(PROGRESS));
+                    next_progress.set(tokio::time::sleep(PROGRESS_INTERVAL));
                 }
             }
         }
@@ -176,10 +176,10 @@ impl Watch {
         if self.scope.paths.is_empty() {
             return Ok(());
         }
-        let conduit = &self.door.conduit;
+        let forwarder = &self.services.forwarder;
         let is_current = tokio::select! {
-            is_current = self.door.streams.quorum.passes(move || conduit.is_current()) => is_current,
-            () = self.door.gate.clone().closed() => return Err(self.door.gate.elsewhere()),
+            is_current = self.services.streams.quorum.passes(move || forwarder.is_current()) => is_current,
+            () = self.services.gate.clone().closed() => return Err(self.services.gate.refusal()),
         };
         if is_current {
             Ok(())
@@ -189,74 +189,76 @@ impl Watch {
     }
 
     fn read_access(&self) -> Option<u64> {
-        let view = self.door.view();
-        let asking = self.caller.asking(&view, self.caller.token(&view).ok()?);
+        let view = self.services.view();
+        let access = self.caller.access(&view, self.caller.token(&view).ok()?);
         // Conditions also lapse while no request advances the time of the log.
-        let times = self.door.authn.clock.times(&view.state);
-        view.state.read_access(&Asking { now: times.log, clock: times.clock, ..asking }, &self.scope.environment)
+        let times = self.services.authn.clock.times(&view.state);
+        view.state.read_access(&AccessContext { now: times.log, clock: times.clock, ..access }, &self.scope.environment)
     }
 
     /// The announcements and cancellations of maintenance that are not in `announced` yet. A watcher whose access has ended gets none.
     fn new_maintenance(&self, announced: &mut BTreeSet<(u64, bool)>) -> Vec<v1::PlannedMaintenance> {
-        let view = self.door.view();
-        let now = self.door.authn.clock.now();
+        let view = self.services.view();
+        let now = self.services.authn.clock.now();
         let current = || view.state.areas().posture.windows().filter(|window| window.ends.as_clock_time() > now);
         let before = std::mem::replace(announced, current().map(|window| (window.id, window.is_cancelled)).collect());
-        let new = current().filter(|window| !before.contains(&(window.id, window.is_cancelled)) && self.sight(&view).is_ok());
-        new.map(convert::show_maintenance).collect()
+        let new =
+            current().filter(|window| !before.contains(&(window.id, window.is_cancelled)) && self.list_filter(&view).is_ok());
+        new.map(convert::maintenance_to_proto).collect()
     }
 
     /// What the watcher may see. A token that was revoked, or a right that was taken away, ends the watch.
-    fn sight<'a>(&'a self, view: &'a View) -> Result<Sight<'a>, Refused> {
+    fn list_filter<'a>(&'a self, view: &'a View) -> Result<ListFilter<'a>, Refused> {
         let Scope { environment, folder, paths } = &self.scope;
-        let asking = self.caller.asking(view, self.caller.token(view)?);
+        let access = self.caller.access(view, self.caller.token(view)?);
         if let Some(folder) = folder {
-            view.state.authorize_listing(&asking, environment, folder.clone().into())?;
-            view.state.check_open_at(environment, folder.as_str())?;
+            view.state.authorize_listing(&access, environment, folder.clone().into())?;
+            view.state.check_unsealed_at(environment, folder.as_str())?;
         }
         // This runs for every write in the cluster, and one path is enough to notice a suspension or a seal.
         if let Some(first) = paths.first() {
             self.check_readable(view, first.as_str())?;
         }
-        Ok(view.state.sight(&asking, environment))
+        Ok(view.state.list_filter(&access, environment))
     }
 
     fn check_access(&self) -> Result<(), Refused> {
-        let view = self.door.view();
-        self.sight(&view)?;
+        let view = self.services.view();
+        self.list_filter(&view)?;
         self.scope.paths.iter().try_for_each(|path| self.check_readable(&view, path.as_str()))
     }
 
     fn check_readable(&self, view: &View, path: &str) -> Result<(), Refused> {
-        let asking = self.caller.asking(view, self.caller.token(view)?);
-        view.state.authorize(&asking, Capability::Read, Some(&self.scope.environment), path)?;
-        Ok(view.state.check_open_at(&self.scope.environment, path)?)
+        let access = self.caller.access(view, self.caller.token(view)?);
+        view.state.authorize(&access, Capability::Read, Some(&self.scope.environment), path)?;
+        Ok(view.state.check_unsealed_at(&self.scope.environment, path)?)
     }
 
     /// The changes among `records` that the watcher asked for and may see by the rules of now.
-    fn shown(&self, records: &[StoredRecord]) -> Result<Vec<v1::WatchEvent>, Refused> {
-        let view = self.door.view();
-        let (sight, mut events) = (self.sight(&view)?, Vec::new());
+    fn visible_events(&self, records: &[StoredRecord]) -> Result<Vec<v1::WatchEvent>, Refused> {
+        let view = self.services.view();
+        let (filter, mut events) = (self.list_filter(&view)?, Vec::new());
         for record in records {
-            events.extend(self.events(record, &view, &sight)?);
+            events.extend(self.events(record, &view, &filter)?);
         }
         Ok(events)
     }
 
-    fn events(&self, record: &StoredRecord, view: &View, sight: &Sight<'_>) -> Result<Vec<v1::WatchEvent>, Refused> {
+    fn events(&self, record: &StoredRecord, view: &View, filter: &ListFilter<'_>) -> Result<Vec<v1::WatchEvent>, Refused> {
         let leaf = Leaf::decode(&record.leaf).map_err(|error| Refused::fault("read the journal", &error))?;
         if leaf.environment != self.scope.environment.as_str() {
             return Ok(Vec::new());
         }
         let event: Event = codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?;
-        let Some((change, versions)) = change(&event) else { return Ok(Vec::new()) };
+        let Some((change, versions)) = describe_change(&event) else { return Ok(Vec::new()) };
         let moved_to = match &event {
             Event::SecretMoved { to, .. } | Event::SecretRenamed { to, .. } => Some(to.as_str()),
             _ => None,
         };
-        let is_seen = |path: &&str| self.scope.folder.as_ref().is_some_and(|folder| folder.holds(path)) && sight.shows(path);
+        let is_visible =
+            |path: &&str| self.scope.folder.as_ref().is_some_and(|folder| folder.contains(path)) && filter.allows(path);
         // In a folder, a move is seen where it arrived, or else where it left; the other end may be out of sight.
-        let listed = moved_to.filter(is_seen).or(Some(leaf.subject).filter(is_seen));
+        let listed = moved_to.filter(is_visible).or(Some(leaf.subject).filter(is_visible));
         let mut events = Vec::new();
         for path in std::iter::once(leaf.subject).chain(moved_to) {
             if self.scope.paths.contains(path) {
@@ -279,9 +281,9 @@ impl Watch {
 }
 
 fn changes_permissions(record: &StoredRecord) -> bool {
-    let of_system = Leaf::decode(&record.leaf).ok().filter(|leaf| leaf.environment.is_empty());
+    let system_leaf = Leaf::decode(&record.leaf).ok().filter(|leaf| leaf.environment.is_empty());
     matches!(
-        of_system.and_then(|leaf| codec::decode::<Event>(Kind::Event, leaf.detail).ok()),
+        system_leaf.and_then(|leaf| codec::decode::<Event>(Kind::Event, leaf.detail).ok()),
         Some(
             Event::PolicyPut { .. }
                 | Event::PolicyDeleted { .. }
@@ -292,7 +294,7 @@ fn changes_permissions(record: &StoredRecord) -> bool {
     )
 }
 
-fn change(event: &Event) -> Option<(&'static str, Vec<u64>)> {
+fn describe_change(event: &Event) -> Option<(&'static str, Vec<u64>)> {
     Some(match event {
         Event::SecretVersionAdded { version, .. } => ("put", vec![*version]),
         Event::SecretMetadataChanged { .. } => ("metadata", Vec::new()),
@@ -310,12 +312,12 @@ impl ServiceContext {
         let journal = self.journal.clone();
         let read = raft::offload(move || journal.read(from, count, READ_BYTES)).await;
         let read = read.map_err(|error| Refused::fault("read the journal", &error))?;
-        read.map_err(|error| unread(&error))
+        read.map_err(|error| journal_error(&error))
     }
 }
 
 /// Why the journal of this node does not give a record.
-pub(crate) fn unread(error: &JournalError) -> Refused {
+pub(crate) fn journal_error(error: &JournalError) -> Refused {
     if let JournalError::NotKept { first_seq, .. } = error {
         return Refused::out_of_range(format!("this node's journal starts at record {first_seq}: ask another node"));
     }

@@ -3,7 +3,7 @@
 use crate::api::convert;
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::View;
-use node_core::engine::barrier::SealingError;
+use node_core::engine::barrier::BarrierError;
 use node_core::engine::rules::Candidate;
 use node_core::status::Refused;
 use node_domain::command::{Expectation, TransactChange, TransactItem};
@@ -12,9 +12,9 @@ use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::limits;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::Capability;
-use node_domain::sealed::{Checked, Held, Sealed};
+use node_domain::sealed::{RuleCheck, Sealed, StoredValueCheck};
 use node_domain::secret::{Secret, SecretType, Version, VersionState};
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use node_domain::{Command, Rejection};
 use prost::Message;
 use proto::v1;
@@ -29,8 +29,8 @@ impl ServiceContext {
     /// Denies a caller who may neither create nor update the secret, as the leader would.
     async fn check_may_write(&self, caller: &Caller, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
         let may = |view: &View| {
-            let asking = caller.asking(view, caller.token(view)?);
-            let authorize = |capability| view.state.authorize(&asking, capability, Some(environment), path.as_str()).map(drop);
+            let access = caller.access(view, caller.token(view)?);
+            let authorize = |capability| view.state.authorize(&access, capability, Some(environment), path.as_str()).map(drop);
             if caller.operation == Operation::ChangePropose && authorize(Capability::Promote).is_ok() {
                 return Ok(());
             }
@@ -40,22 +40,22 @@ impl ServiceContext {
                 other => other,
             }
         };
-        self.settled(caller, may).await
+        self.check_with_catch_up(caller, may).await
     }
 
     pub(crate) async fn parse_put(&self, caller: &Caller, message: &v1::PutRequest) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let path = convert::path(&message.path)?;
-        let (environment, about) = self.environment(caller, &message.environment).await?;
+        let (environment, metadata) = self.environment(caller, &message.environment).await?;
         if message.encoded_len() > UNCHECKED_BYTES_MAX {
             self.check_may_write(caller, &environment, &path).await?;
         }
         let plaintext = convert::plaintext(message.value.as_ref())?;
-        let change = convert::about_change(message.metadata.as_ref())?;
+        let change = convert::metadata_patch(message.metadata.as_ref())?;
         let view = self.view();
-        let kind = change.kind.unwrap_or_else(|| kind_of(&view, &environment, &path));
-        let holding = Holding { environment: &environment, path: &path, kind, structured: plaintext.structured };
-        let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+        let kind = change.kind.unwrap_or_else(|| secret_type(&view, &environment, &path));
+        let target = WriteTarget { environment: &environment, path: &path, kind, structured: plaintext.structured };
+        let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
         let expect = convert::expectation(message.expect.as_ref())?;
         Ok(Command::Put { environment, path, sealed, expect, about: change, patch: false })
     }
@@ -63,7 +63,7 @@ impl ServiceContext {
     /// Merges fields into the newest version, which is the one that the caller expects where he expects one. The merged value is
     /// sealed for exactly that version: if it moved on meanwhile, the leader refuses, and the caller of this may try again.
     pub(crate) async fn parse_patch(&self, caller: &Caller, message: &v1::PatchRequest) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let path = convert::path(&message.path)?;
         let set = message.set.clone().unwrap_or_default();
         convert::check_fields(&set)?;
@@ -72,49 +72,49 @@ impl ServiceContext {
             Some(Expectation::Version(version)) => Some(version),
             None => None,
         };
-        let (environment, about) = self.environment(caller, &message.environment).await?;
-        let start = (Capability::Update, Start::Newest { expected });
-        let (version, _, opened) = self.stored(caller, &environment, &path, start).await?;
+        let (environment, metadata) = self.environment(caller, &message.environment).await?;
+        let base = (Capability::Update, BaseVersion::Newest { expected });
+        let (version, _, decrypted) = self.load_base_version(caller, &environment, &path, base).await?;
         if !version.seal.structured {
             return Err(Rejection::invalid(format!("{path} v{} has no fields: put the whole value", version.number)));
         }
-        let mut fields = v1::Fields::decode(opened.expose()).map_err(|error| Rejection::invalid(error.to_string()))?;
+        let mut fields = v1::Fields::decode(decrypted.expose()).map_err(|error| Rejection::invalid(error.to_string()))?;
         fields.json.extend(set.json);
         message.remove.iter().for_each(|name| drop(fields.json.remove(name)));
         let merged = v1::Value { kind: Some(v1::value::Kind::Fields(fields)) };
         let plaintext = convert::plaintext(Some(&merged)).map_err(without_length)?;
         let view = self.view();
-        let kind = kind_of(&view, &environment, &path);
-        let holding = Holding { environment: &environment, path: &path, kind, structured: true };
-        let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+        let kind = secret_type(&view, &environment, &path);
+        let target = WriteTarget { environment: &environment, path: &path, kind, structured: true };
+        let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
         let expect = Some(Expectation::Version(version.number));
         Ok(Command::Put { environment, path, sealed, expect, about: Default::default(), patch: true })
     }
 
     pub(crate) async fn parse_rollback(&self, caller: &Caller, message: &v1::RollbackRequest) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let path = convert::path(&message.path)?;
         let (environment, _) = self.environment(caller, &message.environment).await?;
-        let start = (Capability::Update, Start::Version(message.to_version));
-        let (_, mut sealed, opened) = self.stored(caller, &environment, &path, start).await?;
+        let base = (Capability::Update, BaseVersion::Version(message.to_version));
+        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &path, base).await?;
         let view = self.view();
-        let kind = kind_of(&view, &environment, &path);
-        let holding = Holding { environment: &environment, path: &path, kind, structured: sealed.seal.structured };
-        sealed.checked = self.held(&view, &holding, opened.expose());
+        let kind = secret_type(&view, &environment, &path);
+        let target = WriteTarget { environment: &environment, path: &path, kind, structured: sealed.seal.structured };
+        sealed.checked = self.check_rules(&view, &target, decrypted.expose());
         let expect = convert::expectation(message.expect.as_ref())?;
         Ok(Command::Rollback { environment, path, to: message.to_version, sealed, expect })
     }
 
     pub(crate) async fn parse_copy(&self, caller: &Caller, message: &v1::CopyRequest) -> Result<Command, Rejection> {
-        self.check_known(caller).await?;
+        self.check_authenticated(caller).await?;
         let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
         let (environment, _) = self.environment(caller, &message.environment).await?;
-        let start = (Capability::Read, Start::Newest { expected: None });
-        let (_, mut sealed, opened) = self.stored(caller, &environment, &from, start).await?;
+        let base = (Capability::Read, BaseVersion::Newest { expected: None });
+        let (_, mut sealed, decrypted) = self.load_base_version(caller, &environment, &from, base).await?;
         let view = self.view();
-        let kind = kind_of(&view, &environment, &from);
-        let holding = Holding { environment: &environment, path: &to, kind, structured: sealed.seal.structured };
-        sealed.checked = self.held(&view, &holding, opened.expose());
+        let kind = secret_type(&view, &environment, &from);
+        let target = WriteTarget { environment: &environment, path: &to, kind, structured: sealed.seal.structured };
+        sealed.checked = self.check_rules(&view, &target, decrypted.expose());
         Ok(Command::Copy { environment, from, to, sealed, expect: convert::expectation(message.expect.as_ref())? })
     }
 
@@ -147,8 +147,8 @@ impl ServiceContext {
         message: &v1::TransactRequest,
         request_bytes: usize,
     ) -> Result<(EnvironmentName, Vec<TransactItem>), Rejection> {
-        self.check_known(caller).await?;
-        let (environment, about) = self.environment(caller, &message.environment).await?;
+        self.check_authenticated(caller).await?;
+        let (environment, metadata) = self.environment(caller, &message.environment).await?;
         if message.items.len() > limits::TRANSACTION_ITEMS_MAX {
             return Err(Rejection::invalid(format!("a transaction must have 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
         }
@@ -166,11 +166,11 @@ impl ServiceContext {
             {
                 v1::transact_item::Change::Put(put) => {
                     let plaintext = convert::plaintext(put.value.as_ref())?;
-                    let change = convert::about_change(put.metadata.as_ref())?;
+                    let change = convert::metadata_patch(put.metadata.as_ref())?;
                     let (view, path) = (self.view(), convert::path(&item.path)?);
-                    let kind = change.kind.unwrap_or_else(|| kind_of(&view, &environment, &path));
-                    let holding = Holding { environment: &environment, path: &path, kind, structured: plaintext.structured };
-                    let sealed = self.seal_checked(&view, &about, &holding, &plaintext.bytes)?;
+                    let kind = change.kind.unwrap_or_else(|| secret_type(&view, &environment, &path));
+                    let target = WriteTarget { environment: &environment, path: &path, kind, structured: plaintext.structured };
+                    let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
                     TransactChange::Put { sealed: Box::new(sealed), about: Box::new(change) }
                 }
                 v1::transact_item::Change::Delete(true) => TransactChange::Delete,
@@ -190,8 +190,9 @@ impl ServiceContext {
         let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
         let environment = EnvironmentName::parse(&message.environment)?;
         let needed = [Capability::Delete, Capability::Read];
-        let held = self.held_standing(caller, &environment, (&from, &needed), |secret| (to.clone(), secret.about.kind)).await?;
-        Ok(Command::Move { environment, from, to, held })
+        let check =
+            self.check_stored_value(caller, &environment, (&from, &needed), |secret| (to.clone(), secret.about.kind)).await?;
+        Ok(Command::Move { environment, from, to, held: check })
     }
 
     pub(crate) async fn parse_set_metadata(
@@ -201,82 +202,83 @@ impl ServiceContext {
     ) -> Result<Command, Rejection> {
         let environment = EnvironmentName::parse(&message.environment)?;
         let path = convert::path(&message.path)?;
-        let about = convert::about_change(message.metadata.as_ref())?;
-        let held = match about.kind {
+        let metadata = convert::metadata_patch(message.metadata.as_ref())?;
+        let check = match metadata.kind {
             Some(kind) => {
                 // A rule that looks into the value tells of it: so may only somebody who may read it.
                 let needed = [Capability::Metadata, Capability::Read];
-                self.held_standing(caller, &environment, (&path, &needed), |_| (path.clone(), kind)).await?
+                self.check_stored_value(caller, &environment, (&path, &needed), |_| (path.clone(), kind)).await?
             }
             None => None,
         };
-        Ok(Command::SetMetadata { environment, path, about, held })
+        Ok(Command::SetMetadata { environment, path, about: metadata, held: check })
     }
 
     /// The newest value that stands there, held against the rules for where and as what it is going to stand. Nothing where there are
     /// no rules; and nothing is opened where none looks into it, nor for whoever may not do it: the leader says why.
-    async fn held_standing(
+    async fn check_stored_value(
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
         (path, needed): (&SecretPath, &[Capability]),
-        going: impl Fn(&Secret) -> (SecretPath, SecretType),
-    ) -> Result<Option<Box<Held>>, Rejection> {
-        caller.admitted()?;
+        destination: impl Fn(&Secret) -> (SecretPath, SecretType),
+    ) -> Result<Option<Box<StoredValueCheck>>, Rejection> {
+        caller.check_admitted()?;
         let view = self.view();
         let rules = &view.state.guard().rules;
         if rules.is_empty() {
             return Ok(None);
         }
-        let Some(secret) = view.state.environment(environment).ok().and_then(|home| home.secrets.get(path)) else {
+        let Some(secret) = view.state.environment(environment).ok().and_then(|env| env.secrets.get(path)) else {
             return Ok(None);
         };
         let newest = secret.versions.last().filter(|newest| newest.state != VersionState::Destroyed);
         let Some(newest) = newest else { return Ok(None) };
-        let (to, kind) = going(secret);
+        let (to, kind) = destination(secret);
         let value_id = newest.seal.value_id;
-        if !rules.about(environment, &to, kind).any(|rule| rule.looks_into_values()) {
-            let checked = Checked { rules: rules.changed(), kind, broken: None };
-            return Ok(Some(Box::new(Held { value_id, checked })));
+        if !rules.rules_for(environment, &to, kind).any(|rule| rule.checks_content()) {
+            let checked = RuleCheck { rules: rules.changed(), kind, broken: None };
+            return Ok(Some(Box::new(StoredValueCheck { value_id, checked })));
         }
         let may = caller.token(&view).is_ok_and(|token| {
-            let asking = caller.asking(&view, token);
-            let may = |capability: &Capability| view.state.authorize(&asking, *capability, Some(environment), path.clone());
+            let access = caller.access(&view, token);
+            let may = |capability: &Capability| view.state.authorize(&access, *capability, Some(environment), path.clone());
             needed.iter().all(|capability| may(capability).is_ok())
         });
         if !may {
             return Ok(None);
         }
-        let (_, opened) = self.opened(&view, environment, secret.id, newest, Purpose::Comparison.clearance(&newest.seal)).await?;
-        let holding = Holding { environment, path: &to, kind, structured: newest.seal.structured };
-        let checked = self.held(&view, &holding, opened.expose());
-        Ok(checked.map(|checked| Box::new(Held { value_id, checked: *checked })))
+        let (_, decrypted) =
+            self.decrypt_version(&view, environment, secret.id, newest, Purpose::Comparison.clearance(&newest.seal)).await?;
+        let target = WriteTarget { environment, path: &to, kind, structured: newest.seal.structured };
+        let checked = self.check_rules(&view, &target, decrypted.expose());
+        Ok(checked.map(|checked| Box::new(StoredValueCheck { value_id, checked: *checked })))
     }
 
     /// A stored version as this node has it: for changes that start from an existing value. Nobody is shown anything of it, and the
     /// caller's right is checked first, so that a refusal tells nothing. A node on which there is nothing to start from may be
     /// behind: it catches up once before it says so.
-    async fn stored(
+    async fn load_base_version(
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
         path: &SecretPath,
-        start: (Capability, Start),
+        base: (Capability, BaseVersion),
     ) -> Result<(Version, Sealed, SecretBytes), Rejection> {
         let mut view = self.view();
-        let mut found = version_in(&view, caller, environment, path, start);
+        let mut found = find_version(&view, caller, environment, path, base);
         if found.is_err() {
             view = self.catch_up(caller).await;
-            found = version_in(&view, caller, environment, path, start);
+            found = find_version(&view, caller, environment, path, base);
         }
         let (secret, version) = found?;
-        let (sealed, opened) =
-            self.opened(&view, environment, secret, &version, Purpose::Rewrite.clearance(&version.seal)).await?;
-        Ok((version, sealed, opened))
+        let (sealed, decrypted) =
+            self.decrypt_version(&view, environment, secret, &version, Purpose::Rewrite.clearance(&version.seal)).await?;
+        Ok((version, sealed, decrypted))
     }
 
     /// A stored version, sealed and opened.
-    pub async fn opened(
+    pub async fn decrypt_version(
         &self,
         view: &View,
         environment: &EnvironmentName,
@@ -285,69 +287,69 @@ impl ServiceContext {
         clearance: Clearance<'_>,
     ) -> Result<(Sealed, SecretBytes), Rejection> {
         let values = self.values.clone();
-        let (home, key) = (environment.clone(), (secret, version.number));
-        let payload = raft::offload(move || values.find(&home, key)).await;
+        let (env, key) = (environment.clone(), (secret, version.number));
+        let payload = raft::offload(move || values.find(&env, key)).await;
         let io_error = match &payload {
             Ok(Err(error @ MaterializedError::Io { .. })) => Some(error.to_string()),
             _ => None,
         };
         let found = payload.ok().and_then(Result::ok).flatten();
-        let about = &view.state.environment(environment)?.about;
-        let opened = found.as_ref().map(|payload| self.sealing.open(about, clearance, payload));
-        let (payload, opened) = match (found, opened) {
-            (Some(payload), Some(Ok(opened))) => (payload, opened),
-            (_, Some(Err(error))) if !error.is_damage() => return Err(sealing(error)),
+        let metadata = &view.state.environment(environment)?.metadata;
+        let decrypted = found.as_ref().map(|payload| self.barrier.open(metadata, clearance, payload));
+        let (payload, decrypted) = match (found, decrypted) {
+            (Some(payload), Some(Ok(decrypted))) => (payload, decrypted),
+            (_, Some(Err(error))) if !error.is_damage() => return Err(crypto_rejection(error)),
             (None, _) if !self.view().state.holds_value(environment, secret, version.number) => {
                 return Err(Rejection::not_found("value of", format!("{environment} v{}", version.number)));
             }
             _ => {
                 // A full disk is not reported as damage, but another member can still provide the value.
                 let fetched = if let Some(error) = io_error {
-                    self.mending.fetch_quietly(environment, key, &version.seal).await.map_err(|_| error)
+                    self.value_repair.fetch_quietly(environment, key, &version.seal).await.map_err(|_| error)
                 } else {
                     let why = format!("secret {} v{} of {environment} cannot be decrypted", secret.0, version.number);
-                    self.mending.fetch(environment, key, &version.seal, why).await.map_err(|lost| lost.to_string())
+                    self.value_repair.fetch(environment, key, &version.seal, why).await.map_err(|lost| lost.to_string())
                 };
                 let payload = fetched.map_err(Rejection::NodeFault)?;
-                let opened = self.sealing.open(about, clearance, &payload).map_err(sealing)?;
-                (payload, opened)
+                let decrypted = self.barrier.open(metadata, clearance, &payload).map_err(crypto_rejection)?;
+                (payload, decrypted)
             }
         };
-        let sealed = self.sealing.as_stored(&version.seal, &payload).map_err(sealing)?;
-        Ok((Sealed { reuse: version.reuse.clone().with_origin(None), ..sealed }, opened))
+        let sealed = self.barrier.as_stored(&version.seal, &payload).map_err(crypto_rejection)?;
+        Ok((Sealed { reuse: version.reuse.clone().with_origin(None), ..sealed }, decrypted))
     }
 
     /// Seals a plaintext for an environment, with what the rules for values say of it.
     pub(crate) fn seal_checked(
         &self,
         view: &View,
-        about: &EnvironmentAbout,
-        holding: &Holding<'_>,
+        metadata: &EnvironmentMetadata,
+        target: &WriteTarget<'_>,
         plaintext: &[u8],
     ) -> Result<Sealed, Rejection> {
-        let mut sealed = self.sealing.seal(about, plaintext, holding.structured).map_err(sealing)?;
-        sealed.checked = self.held(view, holding, plaintext);
+        let mut sealed = self.barrier.seal(metadata, plaintext, target.structured).map_err(crypto_rejection)?;
+        sealed.checked = self.check_rules(view, target, plaintext);
         Ok(sealed)
     }
 
     /// A plaintext held against the rules that this node knows.
-    pub(crate) fn held(&self, view: &View, holding: &Holding<'_>, plaintext: &[u8]) -> Option<Box<Checked>> {
-        let Holding { environment, path, kind, structured } = *holding;
+    pub(crate) fn check_rules(&self, view: &View, target: &WriteTarget<'_>, plaintext: &[u8]) -> Option<Box<RuleCheck>> {
+        let WriteTarget { environment, path, kind, structured } = *target;
         self.rules.check(&view.state.guard().rules, &Candidate { environment, path, kind, plaintext, structured })
     }
 }
 
 /// Whoever patches need not read: how long the other fields are is not told.
 fn without_length(rejection: Rejection) -> Rejection {
-    let most = limits::VALUE_BYTES_MAX;
+    let max = limits::VALUE_BYTES_MAX;
     match rejection {
-        Rejection::Limit(_) => Rejection::Limit(format!("with these fields the value has more than {most} bytes")),
+        Rejection::Limit(_) => Rejection::Limit(format!("with these fields the value has more than {max} bytes")),
         other => other,
     }
 }
 
 /// Where a value comes to stand, for the rules that are about it.
-pub(crate) struct Holding<'a> {
+pub(crate) struct WriteTarget<'a> {
     pub(crate) environment: &'a EnvironmentName,
     pub(crate) path: &'a SecretPath,
     pub(crate) kind: SecretType,
@@ -355,46 +357,46 @@ pub(crate) struct Holding<'a> {
 }
 
 /// The type of what stands there, as this node knows it.
-pub(crate) fn kind_of(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
-    let home = view.state.environment(environment).ok();
-    home.and_then(|home| home.secrets.get(path)).map_or(SecretType::default(), |secret| secret.about.kind)
+pub(crate) fn secret_type(view: &View, environment: &EnvironmentName, path: &SecretPath) -> SecretType {
+    let env = view.state.environment(environment).ok();
+    env.and_then(|env| env.secrets.get(path)).map_or(SecretType::default(), |secret| secret.about.kind)
 }
 
 /// From which version a change starts.
 #[derive(Clone, Copy)]
-enum Start {
+enum BaseVersion {
     /// The newest, which must be the expected one where one is expected.
     Newest { expected: Option<u64> },
     /// This one.
     Version(u64),
 }
 
-fn version_in(
+fn find_version(
     view: &View,
     caller: &Caller,
     environment: &EnvironmentName,
     path: &SecretPath,
-    (needed, start): (Capability, Start),
+    (needed, base): (Capability, BaseVersion),
 ) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
     let state = &view.state;
     let token = caller.token(view)?;
-    let asking = caller.asking(view, token);
-    state.authorize(&asking, needed, Some(environment), path.clone())?;
-    state.keys().check_open(environment)?;
+    let access = caller.access(view, token);
+    state.authorize(&access, needed, Some(environment), path.clone())?;
+    state.keys().check_unsealed(environment)?;
     let secret = state.environment(environment)?.secret(path)?;
-    let version = match start {
-        Start::Newest { expected: Some(expected) } if expected != secret.newest => {
+    let version = match base {
+        BaseVersion::Newest { expected: Some(expected) } if expected != secret.newest => {
             return Err(Rejection::conflict(path, secret.newest, expected));
         }
-        Start::Newest { .. } => secret.readable(None)?,
-        Start::Version(number) => secret.readable(Some(number))?,
+        BaseVersion::Newest { .. } => secret.readable(None)?,
+        BaseVersion::Version(number) => secret.readable(Some(number))?,
     };
     Ok((secret.id, version.clone()))
 }
 
 /// A value that cannot be sealed or opened is a fault of this node or of its disk; the caller learns that much.
-pub fn sealing(error: SealingError) -> Rejection {
-    if let SealingError::Sealed { environment } = &error {
+pub fn crypto_rejection(error: BarrierError) -> Rejection {
+    if let BarrierError::Sealed { environment } = &error {
         let hint = format!(": run holdfast env unseal {environment}");
         return Rejection::Sealed { what: format!("environment {environment}"), hint };
     }

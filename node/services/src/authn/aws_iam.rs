@@ -9,7 +9,7 @@ pub use reply::CallerIdentity;
 pub use request::SignedRequest;
 
 use super::key_sets::{KeySets, check_address};
-use super::providers::NoAnswer;
+use super::providers::RequestError;
 use super::queue::{Busy, Waiter};
 use proto_cloud::aws::partition::{Partition, service_address};
 use serde_json::{Map, Value};
@@ -42,7 +42,7 @@ pub(crate) enum Failure {
 impl Sts {
     /// `None` if they lack the server id.
     #[must_use]
-    pub fn of(settings: &Map<String, Value>) -> Option<Sts> {
+    pub fn from_settings(settings: &Map<String, Value>) -> Option<Sts> {
         let text = |name: &str| settings.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty());
         let endpoint = text("sts_endpoint").unwrap_or(GLOBAL_ENDPOINT).trim_end_matches('/').to_owned();
         Some(Sts { endpoint, server_id: text(SERVER_ID)?.to_owned() })
@@ -63,21 +63,23 @@ impl Sts {
         signed: &SignedRequest,
         waiter: Waiter,
     ) -> Result<CallerIdentity, Failure> {
-        let request::Validated { region, headers, form } = signed.validate(self)?;
+        let request::ValidatedRequest { region, headers, form } = signed.validate(self)?;
         let url = self.url(&region);
         check_address(&url).map_err(Failure::Unavailable)?;
-        let _slot = sets.providers.turns.wait(&url, waiter).await.map_err(Failure::Busy)?;
+        let _slot = sets.providers.queues.wait(&url, waiter).await.map_err(Failure::Busy)?;
         let post = |http: &reqwest::Client| http.post(url.as_str()).headers(headers.clone()).body(form.clone());
-        let answer =
+        let response =
             sets.providers.send_idempotent((url.as_str(), ""), waiter.finish_by, post).await.map_err(|why| match why {
-                NoAnswer::Failed(cause) => Failure::Unavailable(cause),
+                RequestError::Failed(cause) => Failure::Unavailable(cause),
                 overload => Failure::Busy(Busy::report(&url, &overload.to_string())),
             })?;
         let identity =
-            reply::parse(answer.status.as_u16(), &String::from_utf8_lossy(&answer.body)).map_err(|failure| match failure {
-                Failure::Unavailable(code) if code.starts_with("Throttling") => Failure::Busy(Busy::report(&url, &code)),
-                other => other,
-            })?;
+            reply::parse(response.status.as_u16(), &String::from_utf8_lossy(&response.body)).map_err(
+                |failure| match failure {
+                    Failure::Unavailable(code) if code.starts_with("Throttling") => Failure::Busy(Busy::report(&url, &code)),
+                    other => other,
+                },
+            )?;
         // Partitions have different operators, so none vouches for another's accounts.
         if identity.principal.partition != Partition::of(&region).name {
             return Err(Failure::Unavailable("the answer names an identity of another partition".to_owned()));
@@ -92,7 +94,7 @@ mod tests {
 
     #[test]
     fn the_default_address_follows_from_the_region_and_its_partition() {
-        let sts = Sts::of(&Map::from_iter([(SERVER_ID.to_owned(), Value::from("holdfast"))])).unwrap();
+        let sts = Sts::from_settings(&Map::from_iter([(SERVER_ID.to_owned(), Value::from("holdfast"))])).unwrap();
         assert_eq!(sts.url("eu-west-1"), "https://sts.eu-west-1.amazonaws.com/");
         assert_eq!(sts.url("cn-north-1"), "https://sts.cn-north-1.amazonaws.com.cn/");
         assert_eq!(sts.url("eusc-de-east-1"), "https://sts.eusc-de-east-1.amazonaws.eu/");

@@ -11,31 +11,31 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 /// What stands before the SHA-256 of a certificate where that is a name of it.
-pub const FINGERPRINT: &str = "sha256:";
+pub const FINGERPRINT_PREFIX: &str = "sha256:";
 
 /// Maximum number of intermediate certificates between a client and its authority.
 const DEPTH_MAX: usize = 8;
 
 /// Maximum number of chains that are tried between a client and its authority. Certificates that were renewed make several possible.
-const WAYS_MAX: usize = 32;
+const PATHS_MAX: usize = 32;
 
 /// The name that all certificates of an authority get at a login, so that a role can be about all of them.
-pub fn of_authority(der: &[u8]) -> String {
+pub fn ca_name(der: &[u8]) -> String {
     format!("{SIGNED_BY}{}", hex::encode(&Sha256::digest(der)))
 }
 
 /// A certificate, with what it says.
-struct Parsed<'a> {
+struct ParsedCert<'a> {
     der: &'a [u8],
     certificate: X509Certificate<'a>,
 }
 
-impl<'a> Parsed<'a> {
-    fn new(der: &'a CertificateDer<'_>) -> Option<Parsed<'a>> {
-        X509Certificate::from_der(der).ok().map(|(_, certificate)| Parsed { der, certificate })
+impl<'a> ParsedCert<'a> {
+    fn new(der: &'a CertificateDer<'_>) -> Option<ParsedCert<'a>> {
+        X509Certificate::from_der(der).ok().map(|(_, certificate)| ParsedCert { der, certificate })
     }
 
-    fn has_signed(&self, other: &Parsed<'_>) -> bool {
+    fn has_signed(&self, other: &ParsedCert<'_>) -> bool {
         let (signer, signed) = (&self.certificate, &other.certificate);
         signer.subject().as_raw() == signed.issuer().as_raw() && crate::pki::is_signed_by(signed, signer.public_key())
     }
@@ -55,37 +55,37 @@ impl<'a> Parsed<'a> {
 pub(crate) fn authority_names(
     chain: &[CertificateDer<'_>],
     authorities: &[CertificateDer<'_>],
-    counts: impl Fn(&[CertificateDer<'_>]) -> bool,
+    is_trusted: impl Fn(&[CertificateDer<'_>]) -> bool,
 ) -> Vec<String> {
-    let Some(own) = chain.first().and_then(Parsed::new) else { return Vec::new() };
-    let between: Vec<Parsed<'_>> = chain.iter().skip(1).take(DEPTH_MAX).filter_map(Parsed::new).collect();
-    let authorities: Vec<Parsed<'_>> = authorities.iter().filter_map(Parsed::new).collect();
-    let mut ways = VecDeque::from([vec![&own]]);
-    for _ in 0..WAYS_MAX {
-        let Some(way) = ways.pop_front() else { break };
-        let last = way[way.len() - 1];
-        let signers: Vec<&Parsed<'_>> = authorities.iter().filter(|authority| authority.has_signed(last)).collect();
-        let shown = || way.iter().map(|one| CertificateDer::from(one.der)).collect::<Vec<_>>();
+    let Some(leaf) = chain.first().and_then(ParsedCert::new) else { return Vec::new() };
+    let intermediates: Vec<ParsedCert<'_>> = chain.iter().skip(1).take(DEPTH_MAX).filter_map(ParsedCert::new).collect();
+    let authorities: Vec<ParsedCert<'_>> = authorities.iter().filter_map(ParsedCert::new).collect();
+    let mut paths = VecDeque::from([vec![&leaf]]);
+    for _ in 0..PATHS_MAX {
+        let Some(path) = paths.pop_front() else { break };
+        let last = path[path.len() - 1];
+        let signers: Vec<&ParsedCert<'_>> = authorities.iter().filter(|authority| authority.has_signed(last)).collect();
+        let path_der = || path.iter().map(|cert| CertificateDer::from(cert.der)).collect::<Vec<_>>();
         if let Some(first) = signers.first()
-            && counts(&shown())
+            && is_trusted(&path_der())
         {
             // TLS makes no difference between certificates of one authority that limit names in the same way.
-            let limits = first.certificate.name_constraints().ok();
-            let same = signers.iter().filter(|signer| signer.certificate.name_constraints().ok() == limits);
-            return same.map(|signer| of_authority(signer.der)).collect();
+            let constraints = first.certificate.name_constraints().ok();
+            let same = signers.iter().filter(|signer| signer.certificate.name_constraints().ok() == constraints);
+            return same.map(|signer| ca_name(signer.der)).collect();
         }
-        let is_new = |next: &&Parsed<'_>| way.iter().all(|known| known.der != next.der);
-        let next = between.iter().filter(is_new).filter(|next| next.may_sign() && next.has_signed(last));
-        ways.extend(next.map(|next| way.iter().copied().chain([next]).collect::<Vec<_>>()));
+        let is_new = |next: &&ParsedCert<'_>| path.iter().all(|known| known.der != next.der);
+        let next = intermediates.iter().filter(is_new).filter(|next| next.may_sign() && next.has_signed(last));
+        paths.extend(next.map(|next| path.iter().copied().chain([next]).collect::<Vec<_>>()));
     }
     Vec::new()
 }
 
 /// Reads the names of a certificate.
-pub fn login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result<CertificateLogin, String> {
+pub fn parse_login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result<CertificateLogin, String> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
-    let alternative = certificate.subject_alternative_name().map_err(|error| error.to_string())?;
-    let names = alternative.iter().flat_map(|extension| &extension.value.general_names).filter_map(|name| match name {
+    let sans = certificate.subject_alternative_name().map_err(|error| error.to_string())?;
+    let names = sans.iter().flat_map(|extension| &extension.value.general_names).filter_map(|name| match name {
         // Roles tell URIs by their colon and mail addresses by their `@`. An authority may sign any text as a DNS name, and still no URI.
         GeneralName::DNSName(name) if !name.contains([':', '@']) => Some(*name),
         GeneralName::RFC822Name(name) if !name.contains(':') => Some(*name),
@@ -94,16 +94,16 @@ pub fn login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result
     });
     let fingerprint: [u8; 32] = Sha256::digest(der).into();
     // A role may be about this certificate alone. What it says itself is never taken for that.
-    let own = format!("{FINGERPRINT}{}", hex::encode(&fingerprint));
+    let fingerprint_name = format!("{FINGERPRINT_PREFIX}{}", hex::encode(&fingerprint));
     // A name that is too long is left out, not cut: its beginning may be the name of somebody else.
-    let is_own = |name: &&str| {
-        let is_ours = [FINGERPRINT, SIGNED_BY].iter().any(|start| name.to_ascii_lowercase().starts_with(start));
-        !is_ours && name.len() <= limits::CERTIFICATE_NAME_BYTES_MAX
+    let is_usable = |name: &&str| {
+        let is_reserved = [FINGERPRINT_PREFIX, SIGNED_BY].iter().any(|prefix| name.to_ascii_lowercase().starts_with(prefix));
+        !is_reserved && name.len() <= limits::CERTIFICATE_NAME_BYTES_MAX
     };
-    let names = names.filter(is_own).map(str::to_owned);
+    let names = names.filter(is_usable).map(str::to_owned);
     // One place stays free for the name of its authority, which the login adds. Only an authority that was renewed has more names.
-    let names: Vec<String> = names.take(limits::CERTIFICATE_NAMES_MAX - 2).chain([own]).collect();
-    let common_name = certificate.subject().iter_common_name().next().and_then(|name| name.as_str().ok()).filter(is_own);
+    let names: Vec<String> = names.take(limits::CERTIFICATE_NAMES_MAX - 2).chain([fingerprint_name]).collect();
+    let common_name = certificate.subject().iter_common_name().next().and_then(|name| name.as_str().ok()).filter(is_usable);
     let not_after = u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0);
     Ok(CertificateLogin {
         role,
@@ -126,7 +126,7 @@ mod tests {
     fn a_name_that_is_too_long_is_not_taken_for_its_beginning() {
         let params = CertificateParams::new(vec!["a".repeat(limits::CERTIFICATE_NAME_BYTES_MAX + 1), "ci".to_owned()]).unwrap();
         let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        assert_eq!(login(own.der(), None, [0; 32]).unwrap().names[0], "ci");
+        assert_eq!(parse_login(own.der(), None, [0; 32]).unwrap().names[0], "ci");
     }
 
     #[test]
@@ -135,7 +135,7 @@ mod tests {
         let mut params = CertificateParams::new(hosts.to_vec()).unwrap();
         params.subject_alt_names.push(SanType::URI("spiffe://prod/ci".try_into().unwrap()));
         let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        assert_eq!(login(own.der(), None, [0; 32]).unwrap().names[..2], ["ci.example.org", "spiffe://prod/ci"]);
+        assert_eq!(parse_login(own.der(), None, [0; 32]).unwrap().names[..2], ["ci.example.org", "spiffe://prod/ci"]);
     }
 
     fn of_authorities() -> CertificateParams {
@@ -166,7 +166,7 @@ mod tests {
         let own = KeyPair::generate().unwrap();
         let own = CertificateParams::new(vec!["ci".to_owned()]).unwrap().signed_by(&own, &issuer).unwrap().der().clone();
         let trusted = [other.clone(), ours.clone()];
-        assert_eq!(found(std::slice::from_ref(&own), &trusted), [of_authority(&ours)]);
+        assert_eq!(found(std::slice::from_ref(&own), &trusted), [ca_name(&ours)]);
         assert!(found(&[own, ours.clone()], &[other]).is_empty());
         let (client, key) = (CertificateParams::new(vec!["ci".to_owned()]).unwrap(), KeyPair::generate().unwrap());
         let shown = client.signed_by(&key, &issuer).unwrap().der().clone();
@@ -184,7 +184,7 @@ mod tests {
         let ended = between.signed_by(&key, &by_partners).unwrap().der().clone();
         let own = client(&Issuer::new(between, key));
         let (chain, trusted) = ([own, ended, lasting], [partners, people.clone()]);
-        assert_eq!(found(&chain, &trusted), [of_authority(&people)]);
+        assert_eq!(found(&chain, &trusted), [ca_name(&people)]);
         assert!(authority_names(&chain, &trusted, |_| false).is_empty(), "nor by what it has revoked");
     }
 
@@ -195,7 +195,7 @@ mod tests {
         let [revoked, lasting] = [&by_partners, &by_people].map(|by| between.signed_by(&key, by).unwrap().der().clone());
         let chain = [client(&Issuer::new(between, key)), revoked.clone(), lasting];
         let names = authority_names(&chain, &[partners, people.clone()], |way| !way.contains(&revoked));
-        assert_eq!(names, [of_authority(&people)]);
+        assert_eq!(names, [ca_name(&people)]);
     }
 
     #[test]
@@ -208,7 +208,7 @@ mod tests {
         let permitted_subtrees = vec![GeneralSubtree::DnsName("example.org".to_owned())];
         params.name_constraints = Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
         let limited = params.self_signed(&key).unwrap().der().clone();
-        let names = [&old, &new].map(|authority| of_authority(authority));
+        let names = [&old, &new].map(|authority| ca_name(authority));
         assert_eq!(found(&[client(&Issuer::new(params, key))], &[old, new, limited]), names);
     }
 }

@@ -4,7 +4,7 @@
 //! a login gets once its certificate meets them all. The rules are stored as the role's common names. Both begin with [`SIGNED_BY`], which
 //! is never taken from a certificate, so a node of an earlier release matches no certificate with such a role.
 
-use super::certificate::of_authority;
+use super::certificate::ca_name;
 use node_domain::glob;
 use node_domain::identity::{CertRole, SIGNED_BY};
 use x509_parser::der_parser::asn1_rs::Any;
@@ -16,7 +16,7 @@ const TRUSTED: &str = "certificate";
 const EXTENSIONS: &str = "required_extensions";
 
 /// Vault's names of the other rules. A certificate must match one pattern of each, and all of `required_extensions`.
-pub const LISTS: [&str; 7] = [
+pub const CONSTRAINT_FIELDS: [&str; 7] = [
     "allowed_common_names",
     "allowed_dns_sans",
     "allowed_email_sans",
@@ -49,23 +49,23 @@ pub fn name_if_met(role: &CertRole, der: &[u8], names: &[String]) -> Option<Stri
         if list == EXTENSIONS {
             return has_extension(&certificate, pattern);
         }
-        let shown = shown(&certificate, list);
-        rules.iter().any(|(other, pattern)| *other == list && shown.iter().any(|name| glob::fits(pattern, name)))
+        let names_in_cert = values_for(&certificate, list);
+        rules.iter().any(|(other, pattern)| *other == list && names_in_cert.iter().any(|name| glob::is_match(pattern, name)))
     };
     rules.iter().all(is_met).then(|| digest(&role.common_names))
 }
 
 fn digest(rules: &[String]) -> String {
-    of_authority(serde_json::json!(rules).to_string().as_bytes())
+    ca_name(serde_json::json!(rules).to_string().as_bytes())
 }
 
 /// The texts of a certificate that the patterns of a list are compared with.
-fn shown<'a>(certificate: &'a X509Certificate<'_>, list: &str) -> Vec<&'a str> {
+fn values_for<'a>(certificate: &'a X509Certificate<'_>, list: &str) -> Vec<&'a str> {
     let subject = certificate.subject();
     let common_name = subject.iter_common_name().next().and_then(|name| name.as_str().ok());
-    let alternative = certificate.subject_alternative_name().ok().flatten();
-    let alternative = alternative.into_iter().flat_map(|extension| &extension.value.general_names);
-    let alternative = alternative.filter_map(|name| match (list, name) {
+    let sans = certificate.subject_alternative_name().ok().flatten();
+    let sans = sans.into_iter().flat_map(|extension| &extension.value.general_names);
+    let sans = sans.filter_map(|name| match (list, name) {
         ("allowed_dns_sans" | "allowed_names", GeneralName::DNSName(name))
         | ("allowed_email_sans" | "allowed_names", GeneralName::RFC822Name(name))
         | ("allowed_uri_sans", GeneralName::URI(name)) => Some(*name),
@@ -73,8 +73,8 @@ fn shown<'a>(certificate: &'a X509Certificate<'_>, list: &str) -> Vec<&'a str> {
     });
     match list {
         "allowed_organizational_units" => subject.iter_organizational_unit().filter_map(|unit| unit.as_str().ok()).collect(),
-        "allowed_common_names" | "allowed_names" => common_name.into_iter().chain(alternative).collect(),
-        _ => alternative.collect(),
+        "allowed_common_names" | "allowed_names" => common_name.into_iter().chain(sans).collect(),
+        _ => sans.collect(),
     }
 }
 
@@ -83,6 +83,6 @@ fn has_extension(certificate: &X509Certificate<'_>, wanted: &str) -> bool {
     let Some((oid, pattern)) = wanted.split_once(':') else { return false };
     certificate.extensions().iter().filter(|extension| extension.oid.to_id_string() == oid).any(|extension| {
         let value = Any::from_der(extension.value).ok().filter(|(_, value)| value.header.is_primitive());
-        glob::fits(pattern, value.and_then(|(_, value)| std::str::from_utf8(value.data).ok()).unwrap_or_default())
+        glob::is_match(pattern, value.and_then(|(_, value)| std::str::from_utf8(value.data).ok()).unwrap_or_default())
     })
 }

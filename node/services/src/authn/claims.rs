@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 ///
 /// # Errors
 /// When it is anything else: a condition that is not understood must not become none.
-pub fn bound(said: &Value) -> Result<BTreeMap<String, String>, String> {
+pub fn parse_bound(value: &Value) -> Result<BTreeMap<String, String>, String> {
     let not_an_object = || r#"bound_claims has to be an object, such as {"project": "shop"}"#.to_owned();
-    let wanted: Map<String, Value> = match said {
+    let wanted: Map<String, Value> = match value {
         Value::Null => return Ok(BTreeMap::new()),
         Value::Object(wanted) => wanted.clone(),
         Value::String(text) => serde_json::from_str(text).map_err(|_| not_an_object())?,
@@ -19,7 +19,7 @@ pub fn bound(said: &Value) -> Result<BTreeMap<String, String>, String> {
     let claims = wanted.into_iter().map(|(name, wanted)| {
         let texts = match &wanted {
             Value::Array(texts) => texts.iter().map(text).collect::<Option<Vec<_>>>(),
-            one => text(one).map(|one| vec![one]),
+            single => text(single).map(|single| vec![single]),
         };
         let texts = texts.filter(|texts| !texts.is_empty());
         let texts = texts.ok_or_else(|| format!("bound_claims: {name:?} has to be a string, or a list of strings"))?;
@@ -78,14 +78,14 @@ mod tests {
     fn claims_are_an_object_or_its_text_and_never_silently_none() {
         let shop = BTreeMap::from([("project".to_owned(), "shop".to_owned())]);
         for said in [json!({ "project": "shop" }), json!({ "project": ["shop"] }), json!(r#"{"project": "shop"}"#)] {
-            assert_eq!(bound(&said), Ok(shop.clone()), "{said}");
+            assert_eq!(parse_bound(&said), Ok(shop.clone()), "{said}");
         }
         for nothing in [json!(null), json!({}), json!("{}")] {
-            assert_eq!(bound(&nothing), Ok(BTreeMap::new()), "{nothing}");
+            assert_eq!(parse_bound(&nothing), Ok(BTreeMap::new()), "{nothing}");
         }
         let wrong = [json!(""), json!("null"), json!("project=shop"), json!(["project"]), json!(7), json!({ "project": [] })];
         for said in wrong.into_iter().chain([json!({ "project": {} }), json!({ "project": null })]) {
-            assert!(bound(&said).is_err(), "{said}");
+            assert!(parse_bound(&said).is_err(), "{said}");
         }
     }
 }

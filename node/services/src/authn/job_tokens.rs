@@ -1,7 +1,7 @@
 //! Identity tokens of CI jobs.
 
 use super::jwt_rules::JwtRules;
-use super::key_sets::NotNow;
+use super::key_sets::FetchError;
 use super::queue::Waiter;
 use super::{Authn, claims, jwt, key_sets};
 use node_domain::areas::pipelines::{IdentityToken, Job, Pipeline};
@@ -26,18 +26,18 @@ impl Authn {
     /// # Errors
     /// When the pipeline does not accept it.
     pub async fn verify_job(&self, pipeline: &Pipeline, text: &str, waiter: Waiter) -> Result<(IdentityToken, Job), Refusal> {
-        let invalid = |(_, why): jwt::Wrong| Refusal::Invalid(format!("the identity token was not accepted: {why}"));
+        let invalid = |(_, why): jwt::JwtError| Refusal::Invalid(format!("the identity token was not accepted: {why}"));
         let key = jwt::key_id(text).map_err(invalid)?;
-        check_addressing(pipeline, text).map_err(Refusal::Invalid)?;
+        check_iss_and_aud(pipeline, text).map_err(Refusal::Invalid)?;
         let keys = match &pipeline.keys {
             IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(Refusal::Invalid)?),
             IssuerKeys::Url(url) => self.key_sets.fetch((url, ""), key.as_deref(), waiter).await.map_err(|why| match why {
-                NotNow::Busy => Refusal::Busy,
-                NotNow::Unreachable => Refusal::KeysUnavailable,
+                FetchError::Busy => Refusal::Busy,
+                FetchError::Unreachable => Refusal::KeysUnavailable,
             })?,
         };
         let (verified, expires) =
-            jwt::signed(&issuer_of(pipeline), &JwtRules::default(), text, &keys, self.clock.now()).map_err(invalid)?;
+            jwt::verify_signed(&issuer_of(pipeline), &JwtRules::default(), text, &keys, self.clock.now()).map_err(invalid)?;
         let job = pipeline
             .admit(&|name| jwt::claim(&verified, name).map(claims::texts).unwrap_or_default())
             .map_err(Refusal::Invalid)?;
@@ -49,8 +49,8 @@ impl Authn {
 }
 
 /// Names the two claims that are most often wrong, which the check of the signature would report only in general words.
-fn check_addressing(pipeline: &Pipeline, text: &str) -> Result<(), String> {
-    let unverified = jwt::said(text);
+fn check_iss_and_aud(pipeline: &Pipeline, text: &str) -> Result<(), String> {
+    let unverified = jwt::unverified_claims(text);
     for (name, accepted) in [("iss", std::slice::from_ref(&pipeline.url)), ("aud", pipeline.audiences.as_slice())] {
         if !unverified.get(name).map(claims::texts).unwrap_or_default().iter().any(|value| accepted.contains(value)) {
             return Err(format!("the claim {name} of the identity token does not match pipeline {}", pipeline.name));

@@ -1,14 +1,14 @@
 //! Signed tokens of other issuers: signature, times, issuer, audience, bound claims.
 
 use super::claims::{alternatives, patterns, texts};
-use super::jwt_rules::{JwtRules, SUPPORTED};
+use super::jwt_rules::{JwtRules, SUPPORTED_ALGS};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
 use jsonwebtoken::{DecodingKey, Header, Validation};
 use node_domain::glob;
-use node_domain::identity::{FailedBy, Issuer};
+use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 
@@ -17,16 +17,16 @@ const BYTES_MAX: usize = 16 << 10;
 
 /// What a verified token says.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Verified {
+pub struct VerifiedJwt {
     pub subject: String,
     pub id: String,
     pub expires: ClockTime,
 }
 
 /// Why a token does not count: for the journal, and in words for this node's log. Whoever shows it is told neither.
-pub type Wrong = (FailedBy, String);
+pub type JwtError = (LoginFailure, String);
 
-pub(super) fn wrong<T>(cause: FailedBy, why: impl Into<String>) -> Result<T, Wrong> {
+pub(super) fn reject<T>(cause: LoginFailure, why: impl Into<String>) -> Result<T, JwtError> {
     Err((cause, why.into()))
 }
 
@@ -34,97 +34,97 @@ pub(super) fn wrong<T>(cause: FailedBy, why: impl Into<String>) -> Result<T, Wro
 ///
 /// # Errors
 /// When it is no token, or its algorithm does not count.
-pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, Wrong> {
+pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, JwtError> {
     if jwt.len() > BYTES_MAX {
-        return wrong(FailedBy::Signature, format!("the token is larger than {BYTES_MAX} bytes"));
+        return reject(LoginFailure::Signature, format!("the token is larger than {BYTES_MAX} bytes"));
     }
     let header = header(jwt)?;
-    if !SUPPORTED.contains(&header.alg) {
-        return wrong(FailedBy::Signature, format!("its algorithm {:?} is not supported", header.alg));
+    if !SUPPORTED_ALGS.contains(&header.alg) {
+        return reject(LoginFailure::Signature, format!("its algorithm {:?} is not supported", header.alg));
     }
     Ok(header.kid)
 }
 
 /// Checks a token of `issuer` with its keys, at `now` by this node's clock.
-pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<Verified, Wrong> {
-    let (claims, expires) = signed(issuer, &JwtRules::default(), jwt, keys, now)?;
-    fitting(issuer, &claims, expires)
+pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<VerifiedJwt, JwtError> {
+    let (claims, expires) = verify_signed(issuer, &JwtRules::default(), jwt, keys, now)?;
+    verify_claims(issuer, &claims, expires)
 }
 
 /// What a token says that `issuer` has signed for its audience, and when it expires. Whom it is about makes no difference.
-pub(crate) fn signed(
+pub(crate) fn verify_signed(
     issuer: &Issuer,
     rules: &JwtRules,
     jwt: &str,
     keys: &JwkSet,
     now: ClockTime,
-) -> Result<(Map<String, Value>, ClockTime), Wrong> {
+) -> Result<(Map<String, Value>, ClockTime), JwtError> {
     let key_id = key_id(jwt)?;
     let algorithm = header(jwt)?.alg;
     if !rules.algorithms.contains(&algorithm) {
-        return wrong(
-            FailedBy::Signature,
+        return reject(
+            LoginFailure::Signature,
             format!("its algorithm {algorithm:?} is not among {:?} (jwt_supported_algs)", rules.algorithms),
         );
     }
-    let mut claims = wrong(FailedBy::Keys, "the issuer has no such key");
+    let mut claims = reject(LoginFailure::Keys, "the issuer has no such key");
     for key in keys_for(keys, key_id.as_deref()) {
-        claims = signed_claims(issuer, jwt, key);
+        claims = decode_with_key(issuer, jwt, key);
         // With another key the signature may be right.
-        if !matches!(claims, Err((FailedBy::Signature | FailedBy::Keys, _))) {
+        if !matches!(claims, Err((LoginFailure::Signature | LoginFailure::Keys, _))) {
             break;
         }
     }
     let claims = claims?;
-    let expires = end(&claims, rules, now)?;
+    let expires = check_validity(&claims, rules, now)?;
     Ok((claims, expires))
 }
 
 /// Who logs in with these claims, if they are those that `issuer` is bound to.
-pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: ClockTime) -> Result<Verified, Wrong> {
+pub(crate) fn verify_claims(issuer: &Issuer, claims: &Map<String, Value>, expires: ClockTime) -> Result<VerifiedJwt, JwtError> {
     check_bound(issuer, claims)?;
     if !issuer.has_audience() && claims.get("aud").is_some_and(|audience| !audience.is_null()) {
-        return wrong(FailedBy::Claims, "the token has an audience, but none is configured for its issuer");
+        return reject(LoginFailure::Claims, "the token has an audience, but none is configured for its issuer");
     }
     let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let subject = Some(text("sub")).filter(|subject| issuer.is_named() || !subject.is_empty()).unwrap_or_else(|| text("iss"));
+    let subject = Some(text("sub")).filter(|subject| issuer.requires_iss() || !subject.is_empty()).unwrap_or_else(|| text("iss"));
     if subject.is_empty() {
-        return wrong(FailedBy::Claims, "the token has no subject");
+        return reject(LoginFailure::Claims, "the token has no subject");
     }
-    Ok(Verified { subject, id: text("jti"), expires })
+    Ok(VerifiedJwt { subject, id: text("jti"), expires })
 }
 
 /// When a token expires by its own claims. One that is not valid at `now` is refused.
-fn end(claims: &Map<String, Value>, rules: &JwtRules, now: ClockTime) -> Result<ClockTime, Wrong> {
+fn check_validity(claims: &Map<String, Value>, rules: &JwtRules, now: ClockTime) -> Result<ClockTime, JwtError> {
     let now = now.as_ms() / 1000;
-    let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "the token has no expiry time"), Ok)?;
+    let expires = seconds(claims, "exp").map_or_else(|| reject(LoginFailure::Claims, "the token has no expiry time"), Ok)?;
     if now >= expires.saturating_add(rules.after_expiry_seconds) {
-        return wrong(FailedBy::Time, "the token has expired");
+        return reject(LoginFailure::Time, "the token has expired");
     }
     if seconds(claims, "nbf").is_some_and(|from| from > now.saturating_add(rules.before_start_seconds)) {
-        return wrong(FailedBy::Time, "the token is not valid yet");
+        return reject(LoginFailure::Time, "the token is not valid yet");
     }
     Ok(ClockTime(expires.saturating_add(rules.after_expiry_seconds).saturating_mul(1_000_000)))
 }
 
 /// The claims of a token, without a check of its signature.
-pub fn said(jwt: &str) -> Map<String, Value> {
+pub fn unverified_claims(jwt: &str) -> Map<String, Value> {
     let payload = jwt.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
     payload.and_then(|payload| serde_json::from_slice(&payload).ok()).unwrap_or_default()
 }
 
 /// Refuses a token that has expired or never does, without a check of its signature.
-pub(super) fn check_time(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
-    end(&said(jwt), &JwtRules::default(), now).map(drop)
+pub(super) fn check_time(jwt: &str, now: ClockTime) -> Result<(), JwtError> {
+    check_validity(&unverified_claims(jwt), &JwtRules::default(), now).map(drop)
 }
 
 /// Refuses a token whose claims are not those that the issuer is bound to.
-pub(crate) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), Wrong> {
+pub(crate) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), JwtError> {
     for (name, wanted) in &issuer.bound_claims {
         let found = claim(claims, name);
-        if !found.is_some_and(|found| fits(found, wanted)) {
-            return wrong(
-                FailedBy::Claims,
+        if !found.is_some_and(|found| claim_matches(found, wanted)) {
+            return reject(
+                LoginFailure::Claims,
                 format!("the token's claim {name} does not match the bound claim of issuer {}", issuer.name),
             );
         }
@@ -132,13 +132,14 @@ pub(crate) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Resul
     Ok(())
 }
 
-fn header(jwt: &str) -> Result<Header, Wrong> {
-    jsonwebtoken::decode_header(jwt).or_else(|_| wrong(FailedBy::Signature, "the token is not a signed JWT"))
+fn header(jwt: &str) -> Result<Header, JwtError> {
+    jsonwebtoken::decode_header(jwt).or_else(|_| reject(LoginFailure::Signature, "the token is not a signed JWT"))
 }
 
 /// What a token says that this key has signed for this issuer.
-fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Value>, Wrong> {
-    let decoding = DecodingKey::from_jwk(key).or_else(|_| wrong(FailedBy::Keys, "the token's signing key cannot be used"))?;
+fn decode_with_key(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Value>, JwtError> {
+    let decoding =
+        DecodingKey::from_jwk(key).or_else(|_| reject(LoginFailure::Keys, "the token's signing key cannot be used"))?;
     let mut validation = Validation::new(header(jwt)?.alg);
     let mut required = vec!["exp"];
     validation.validate_aud = issuer.has_audience();
@@ -146,7 +147,7 @@ fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Va
         validation.set_audience(&alternatives(&issuer.audience));
         required.push("aud");
     }
-    if issuer.is_named() {
+    if issuer.requires_iss() {
         validation.set_issuer(&alternatives(&issuer.url));
         required.extend(["iss", "sub"]);
     }
@@ -162,7 +163,7 @@ fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Va
                 | ErrorKind::InvalidSubject
                 | ErrorKind::MissingRequiredClaim(_)
         );
-        let cause = if by_claims { FailedBy::Claims } else { FailedBy::Signature };
+        let cause = if by_claims { LoginFailure::Claims } else { LoginFailure::Signature };
         (cause, format!("the token's signature or claims are invalid: {error}"))
     })
 }
@@ -198,14 +199,14 @@ pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value
 }
 
 /// Whether a claim is what it has to be. A list of texts, as JSON, stands for any one of them.
-pub(super) fn fits(found: &Value, wanted: &str) -> bool {
+pub(super) fn claim_matches(found: &Value, wanted: &str) -> bool {
     match patterns(wanted) {
-        Some(patterns) => texts(found).iter().any(|text| patterns.iter().any(|pattern| glob::fits(pattern, text))),
-        None => alternatives(wanted).iter().any(|wanted| is(found, wanted)),
+        Some(patterns) => texts(found).iter().any(|text| patterns.iter().any(|pattern| glob::is_match(pattern, text))),
+        None => alternatives(wanted).iter().any(|wanted| claim_equals(found, wanted)),
     }
 }
 
-fn is(found: &Value, wanted: &str) -> bool {
+fn claim_equals(found: &Value, wanted: &str) -> bool {
     match found {
         Value::String(text) => text == wanted,
         Value::Bool(_) | Value::Number(_) => serde_json::from_str::<Value>(wanted).is_ok_and(|wanted| wanted == *found),
@@ -232,7 +233,7 @@ mod tests {
             (json!(5), "5", true),
             (json!("[1]"), "[1]", true),
         ] {
-            assert_eq!(fits(&found, wanted), is_so, "{found} and {wanted}");
+            assert_eq!(claim_matches(&found, wanted), is_so, "{found} and {wanted}");
         }
     }
 

@@ -1,14 +1,14 @@
 //! Which algorithms, which CAs and how much clock skew an issuer accepts. Clients of Vault set these on the mount and on the role.
 
-use super::claims::bound;
-use super::jwt::{claim, fits};
+use super::claims::parse_bound;
+use super::jwt::{claim, claim_matches};
 use jsonwebtoken::Algorithm;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// The algorithms that a mount can name. Each has a public key: `none` and those with a shared secret are never accepted.
-pub(super) const SUPPORTED: [Algorithm; 9] = [
+pub(super) const SUPPORTED_ALGS: [Algorithm; 9] = [
     Algorithm::RS256,
     Algorithm::RS384,
     Algorithm::RS512,
@@ -20,7 +20,7 @@ pub(super) const SUPPORTED: [Algorithm; 9] = [
     Algorithm::EdDSA,
 ];
 /// Those of an issuer that names none.
-const DEFAULT: [Algorithm; 4] = [Algorithm::RS256, Algorithm::ES256, Algorithm::ES384, Algorithm::EdDSA];
+const DEFAULT_ALGS: [Algorithm; 4] = [Algorithm::RS256, Algorithm::ES256, Algorithm::ES384, Algorithm::EdDSA];
 /// How far the clocks of issuer and node may be apart by default, in seconds.
 pub const LEEWAY_SECONDS: u64 = 60;
 
@@ -43,7 +43,7 @@ pub struct JwtRules {
 impl Default for JwtRules {
     fn default() -> JwtRules {
         JwtRules {
-            algorithms: DEFAULT.to_vec(),
+            algorithms: DEFAULT_ALGS.to_vec(),
             after_expiry_seconds: LEEWAY_SECONDS,
             before_start_seconds: LEEWAY_SECONDS,
             ca_pem: String::new(),
@@ -56,7 +56,7 @@ impl Default for JwtRules {
 impl JwtRules {
     /// The rules in the stored settings of a mount and of its role. `clock_skew_leeway` applies to both ends of a token's validity, and
     /// the other two settings can only narrow it.
-    pub(crate) fn of(mount: &Map<String, Value>, role: &Map<String, Value>) -> JwtRules {
+    pub(crate) fn from_settings(mount: &Map<String, Value>, role: &Map<String, Value>) -> JwtRules {
         let names: Vec<&str> = match mount.get("jwt_supported_algs") {
             Some(Value::String(text)) => text.split(',').collect(),
             Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),
@@ -66,7 +66,7 @@ impl JwtRules {
         let skew = leeway_seconds(role.get("clock_skew_leeway")).unwrap_or(LEEWAY_SECONDS);
         let narrowed = |name: &str| leeway_seconds(role.get(name)).map_or(skew, |seconds| seconds.min(skew));
         JwtRules {
-            algorithms: if names.is_empty() { DEFAULT.to_vec() } else { names.into_iter().filter_map(algorithm).collect() },
+            algorithms: if names.is_empty() { DEFAULT_ALGS.to_vec() } else { names.into_iter().filter_map(algorithm).collect() },
             after_expiry_seconds: narrowed("expiration_leeway"),
             before_start_seconds: narrowed("not_before_leeway"),
             ca_pem: ca_pem(mount).to_owned(),
@@ -77,7 +77,7 @@ impl JwtRules {
 
     /// Whether these verified claims prove a second factor.
     pub(crate) fn proves_mfa(&self, claims: &Map<String, Value>) -> bool {
-        self.mfa_claims.iter().any(|(name, wanted)| claim(claims, name).is_some_and(|found| fits(found, wanted)))
+        self.mfa_claims.iter().any(|(name, wanted)| claim(claims, name).is_some_and(|found| claim_matches(found, wanted)))
     }
 
     /// The claims that the role reads, besides those that it binds.
@@ -92,7 +92,7 @@ impl JwtRules {
 /// If the setting is not an object of strings or lists of strings.
 pub fn mfa_claims(role: &Map<String, Value>) -> Result<BTreeMap<String, String>, String> {
     let setting = role.get(AuthMount::MFA_CLAIMS).filter(|setting| **setting != "").unwrap_or(&Value::Null);
-    bound(setting)
+    parse_bound(setting)
         .map_err(|_| r#"mfa_claims must be an object of claims and their values, such as {"amr": ["mfa", "hwk"]}"#.to_owned())
 }
 
@@ -123,7 +123,7 @@ pub fn is_supported(name: &str) -> bool {
 }
 
 fn algorithm(name: &str) -> Option<Algorithm> {
-    name.parse().ok().filter(|algorithm| SUPPORTED.contains(algorithm))
+    name.parse().ok().filter(|algorithm| SUPPORTED_ALGS.contains(algorithm))
 }
 
 /// A leeway as Vault defines it: 0 means the default (`None`), and a negative number means no leeway. Earlier releases stored

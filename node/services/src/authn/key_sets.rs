@@ -1,6 +1,6 @@
 //! Key sets of issuers: parsed from the state, or fetched, kept for a while, and fetched again when a key is not in them.
 
-use super::providers::{NoAnswer, Providers, TIMEOUT};
+use super::providers::{Providers, RequestError, TIMEOUT};
 use super::queue::{Busy, Waiter};
 use crate::outgoing::Outgoing;
 use jsonwebtoken::jwk::JwkSet;
@@ -12,27 +12,27 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The pause after a fetch that did not bring the key that was asked for: nobody makes this node ask others without end.
-const AGAIN: Duration = Duration::from_secs(30);
+const REFETCH_DELAY: Duration = Duration::from_secs(30);
 /// The same where logins wait for it: the issuer did not answer, and there is no set to go on with.
-const AGAIN_WITHOUT: Duration = Duration::from_secs(3);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 /// A set that is older is fetched anew: a key that the issuer has withdrawn counts so long at most.
 const AGE_MAX: Duration = Duration::from_secs(600);
 /// The same while the issuer does not answer.
-const AGE_UNANSWERED_MAX: Duration = Duration::from_secs(3600);
+const STALE_AGE_MAX: Duration = Duration::from_secs(3600);
 /// Addresses that are remembered.
 const ADDRESSES_MAX: usize = 1024;
 
-const _: () = assert!(AGAIN_WITHOUT.as_secs() < AGAIN.as_secs() && AGE_MAX.as_secs() < AGE_UNANSWERED_MAX.as_secs());
+const _: () = assert!(RETRY_DELAY.as_secs() < REFETCH_DELAY.as_secs() && AGE_MAX.as_secs() < STALE_AGE_MAX.as_secs());
 
 /// The sets of issuers that publish them at an address.
 pub struct KeySets {
     pub(super) providers: Providers,
-    known: Mutex<HashMap<String, Arc<Place>>>,
+    cache: Mutex<HashMap<String, Arc<CacheEntry>>>,
 }
 
 /// The key of a token is not known here, and the issuer cannot be asked for it now: the token may be good.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum NotNow {
+pub(crate) enum FetchError {
     /// The issuer is slow, or has reported overload.
     Busy,
     Unreachable,
@@ -40,60 +40,60 @@ pub(crate) enum NotNow {
 
 /// What is known of one address.
 #[derive(Default)]
-struct Place {
-    kept: Mutex<Kept>,
+struct CacheEntry {
+    cached: Mutex<CachedSet>,
     /// Held by who fetches.
-    fetching: tokio::sync::Mutex<()>,
+    fetch_lock: tokio::sync::Mutex<()>,
 }
 
 #[derive(Clone, Default)]
-struct Kept {
+struct CachedSet {
     set: Option<(Arc<JwkSet>, Instant)>,
-    tried: Option<Instant>,
+    last_attempt: Option<Instant>,
     /// Whether the last try brought nothing.
-    unanswered: bool,
+    failed: bool,
     /// Whether overload was the cause of that.
     busy: bool,
     /// Whether the last try lacked the key that it was made for. Otherwise an unknown key may be new, and is fetched at once.
     missed: bool,
 }
 
-impl Kept {
+impl CachedSet {
     /// The set, where it is no older than that and holds the key.
-    fn set_of(&self, key: Option<&str>, now: Instant, age_max: Duration) -> Option<Arc<JwkSet>> {
+    fn usable_set(&self, key: Option<&str>, now: Instant, age_max: Duration) -> Option<Arc<JwkSet>> {
         let (set, fetched) = self.set.as_ref()?;
-        let fits = now.duration_since(*fetched) < age_max && key.is_none_or(|key| set.find(key).is_some());
-        fits.then(|| set.clone())
+        let is_usable = now.duration_since(*fetched) < age_max && key.is_none_or(|key| set.find(key).is_some());
+        is_usable.then(|| set.clone())
     }
 
     /// What there is to say without another fetch; nothing where it is time for one.
-    fn settled(&self, key: Option<&str>, now: Instant) -> Option<Result<Arc<JwkSet>, NotNow>> {
-        if let Some(set) = self.set_of(key, now, AGE_MAX) {
+    fn lookup(&self, key: Option<&str>, now: Instant) -> Option<Result<Arc<JwkSet>, FetchError>> {
+        if let Some(set) = self.usable_set(key, now, AGE_MAX) {
             return Some(Ok(set));
         }
-        let going_on = self.set_of(key, now, AGE_UNANSWERED_MAX).filter(|_| self.unanswered);
-        let pause = if self.unanswered && going_on.is_none() { AGAIN_WITHOUT } else { AGAIN };
-        self.tried.filter(|tried| (self.missed || self.unanswered) && now.duration_since(*tried) < pause)?;
-        if self.unanswered {
-            return Some(going_on.ok_or(if self.busy { NotNow::Busy } else { NotNow::Unreachable }));
+        let stale = self.usable_set(key, now, STALE_AGE_MAX).filter(|_| self.failed);
+        let pause = if self.failed && stale.is_none() { RETRY_DELAY } else { REFETCH_DELAY };
+        self.last_attempt.filter(|tried| (self.missed || self.failed) && now.duration_since(*tried) < pause)?;
+        if self.failed {
+            return Some(stale.ok_or(if self.busy { FetchError::Busy } else { FetchError::Unreachable }));
         }
         // The newest there is does not hold the key.
-        self.set_of(None, now, AGE_MAX).map(Ok)
+        self.usable_set(None, now, AGE_MAX).map(Ok)
     }
 }
 
 impl KeySets {
     pub fn new(outgoing: Outgoing) -> KeySets {
-        KeySets { providers: Providers::new(outgoing), known: Mutex::default() }
+        KeySets { providers: Providers::new(outgoing), cache: Mutex::default() }
     }
 
     /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
     /// goes on counting for an hour.
     ///
     /// `server` is its URL, and the only CAs to trust as PEM. Without any, the node's own apply.
-    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>, waiter: Waiter) -> Result<Arc<JwkSet>, NotNow> {
+    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>, waiter: Waiter) -> Result<Arc<JwkSet>, FetchError> {
         let fetched = self.fetch_at(server, key, Instant::now(), waiter.start_by).await;
-        if matches!(fetched, Err(NotNow::Busy)) {
+        if matches!(fetched, Err(FetchError::Busy)) {
             Busy::report(server.0, "its key set could not be fetched");
         }
         fetched
@@ -105,81 +105,81 @@ impl KeySets {
         key: Option<&str>,
         now: Instant,
         deadline: Instant,
-    ) -> Result<Arc<JwkSet>, NotNow> {
+    ) -> Result<Arc<JwkSet>, FetchError> {
         // What was fetched under one mount's authority is never used for another's.
-        let place = self.place(&format!("{url} {}", blake3::hash(ca_pem.as_bytes())));
-        if let Some(settled) = place.kept.lock().settled(key, now) {
-            return settled;
+        let entry = self.entry(&format!("{url} {}", blake3::hash(ca_pem.as_bytes())));
+        if let Some(result) = entry.cached.lock().lookup(key, now) {
+            return result;
         }
         // One fetch of one address at a time. Nobody waits for it who can go on without.
-        let _fetching = match place.fetching.try_lock() {
-            Ok(fetching) => fetching,
+        let _guard = match entry.fetch_lock.try_lock() {
+            Ok(guard) => guard,
             Err(_) => {
-                if let Some(set) = place.kept.lock().set_of(key, now, AGE_UNANSWERED_MAX) {
+                if let Some(set) = entry.cached.lock().usable_set(key, now, STALE_AGE_MAX) {
                     return Ok(set);
                 }
-                tokio::time::timeout_at(deadline, place.fetching.lock()).await.map_err(|_| NotNow::Busy)?
+                tokio::time::timeout_at(deadline, entry.fetch_lock.lock()).await.map_err(|_| FetchError::Busy)?
             }
         };
         // Whoever waited finds what it brought.
-        if let Some(settled) = place.kept.lock().settled(key, now) {
-            return settled;
+        if let Some(result) = entry.cached.lock().lookup(key, now) {
+            return result;
         }
         // The result applies to all logins, so a caller's deadline can only extend the time limit.
-        let (has_fallback, limit) = (place.kept.lock().set_of(key, now, AGE_UNANSWERED_MAX).is_some(), Instant::now() + TIMEOUT);
+        let (has_fallback, limit) = (entry.cached.lock().usable_set(key, now, STALE_AGE_MAX).is_some(), Instant::now() + TIMEOUT);
         let fetched = self.get(url, ca_pem, if has_fallback { limit } else { limit.max(deadline) }).await;
-        let fetched = fetched.and_then(|json| parse(&json).map_err(NoAnswer::Failed));
-        let mut kept = place.kept.lock();
-        kept.tried = Some(now);
-        kept.unanswered = fetched.is_err();
-        kept.busy = matches!(fetched, Err(NoAnswer::Overloaded(_) | NoAnswer::Late));
+        let fetched = fetched.and_then(|json| parse(&json).map_err(RequestError::Failed));
+        let mut cached = entry.cached.lock();
+        cached.last_attempt = Some(now);
+        cached.failed = fetched.is_err();
+        cached.busy = matches!(fetched, Err(RequestError::Overloaded(_) | RequestError::TimedOut));
         match fetched {
-            Ok(set) => kept.set = Some((Arc::new(set), now)),
+            Ok(set) => cached.set = Some((Arc::new(set), now)),
             Err(cause) => tracing::warn!(host = host_of(url), %cause, "the key set of an issuer could not be fetched"),
         }
-        kept.missed = kept.set_of(key, now, AGE_MAX).is_none();
-        kept.settled(key, now).unwrap_or(Err(NotNow::Unreachable))
+        cached.missed = cached.usable_set(key, now, AGE_MAX).is_none();
+        cached.lookup(key, now).unwrap_or(Err(FetchError::Unreachable))
     }
 
-    fn place(&self, url: &str) -> Arc<Place> {
-        let mut known = self.known.lock();
-        if known.len() >= ADDRESSES_MAX && !known.contains_key(url) {
-            known.clear();
+    fn entry(&self, url: &str) -> Arc<CacheEntry> {
+        let mut cache = self.cache.lock();
+        if cache.len() >= ADDRESSES_MAX && !cache.contains_key(url) {
+            cache.clear();
         }
-        known.entry(url.to_owned()).or_default().clone()
+        cache.entry(url.to_owned()).or_default().clone()
     }
 
     /// What the issuer at this address says of itself (OpenID Connect Discovery), and where its keys are.
     ///
     /// # Errors
     /// When it does not answer, or is another.
-    pub async fn configuration(&self, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
+    pub async fn discover(&self, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let json = self.get(&url, ca_pem, Instant::now() + TIMEOUT).await.map_err(|why| why.to_string())?;
-        let told = serde_json::from_slice(&json);
-        let told: Map<String, Value> = told.map_err(|_| "its response is not valid JSON".to_owned())?;
-        let text = |name: &str| told.get(name).and_then(Value::as_str);
+        let document = serde_json::from_slice(&json);
+        let document: Map<String, Value> = document.map_err(|_| "its response is not valid JSON".to_owned())?;
+        let text = |name: &str| document.get(name).and_then(Value::as_str);
         if text("issuer").map(|named| named.trim_end_matches('/')) != Some(issuer.trim_end_matches('/')) {
             return Err("the discovery document names a different issuer".to_owned());
         }
         let keys = text("jwks_uri").ok_or("the discovery document has no jwks_uri")?.to_owned();
-        check_named(issuer, &keys).map(|()| (told, keys))
+        check_discovered_url(issuer, &keys).map(|()| (document, keys))
     }
 
-    async fn get(&self, url: &str, ca_pem: &str, deadline: Instant) -> Result<Vec<u8>, NoAnswer> {
-        check_address(url).map_err(NoAnswer::Failed)?;
-        let answer = self.providers.send_idempotent((url, ca_pem), deadline, |http| http.get(url)).await?;
-        Ok(answer.success()?.to_vec())
+    async fn get(&self, url: &str, ca_pem: &str, deadline: Instant) -> Result<Vec<u8>, RequestError> {
+        check_address(url).map_err(RequestError::Failed)?;
+        let response = self.providers.send_idempotent((url, ca_pem), deadline, |http| http.get(url)).await?;
+        Ok(response.success()?.to_vec())
     }
 
     /// Notes that an API server could not be reached.
     pub(super) fn note_unreachable(&self, host: &str) {
-        self.place(host).kept.lock().tried = Some(Instant::now());
+        self.entry(host).cached.lock().last_attempt = Some(Instant::now());
     }
 
     /// Whether an API server could not be reached a moment ago. Logins that can do without it do not wait for it again.
     pub(super) fn was_unreachable(&self, host: &str) -> bool {
-        self.place(host).kept.lock().tried.is_some_and(|tried| tried.elapsed() < AGAIN)
+        self.entry(host).cached.lock().last_attempt.is_some_and(|tried| tried.elapsed() < REFETCH_DELAY)
     }
 }
 
@@ -204,21 +204,21 @@ pub fn check_address(url: &str) -> Result<(), String> {
     }
     match url.scheme() {
         "https" => Ok(()),
-        "http" if is_here(&url) => Ok(()),
+        "http" if is_loopback(&url) => Ok(()),
         _ => Err("the key set URL must use https".to_owned()),
     }
 }
 
-fn is_here(url: &reqwest::Url) -> bool {
+fn is_loopback(url: &reqwest::Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// As `check_address`, for an address that an issuer names. One that is elsewhere has no business on this machine.
-pub(super) fn check_named(issuer: &str, address: &str) -> Result<(), String> {
+pub(super) fn check_discovered_url(issuer: &str, address: &str) -> Result<(), String> {
     check_address(address)?;
-    let is_own = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| is_here(&url));
-    if is_own(address) && !is_own(issuer) {
+    let is_local = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| is_loopback(&url));
+    if is_local(address) && !is_local(issuer) {
         Err("the URL points to this machine, but the issuer is remote".to_owned())
     } else {
         Ok(())
@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn an_issuer_elsewhere_names_no_keys_on_this_machine() {
         let keys = ["http://127.0.0.1:8080/keys", "https://localhost/keys", "http://[::1]/keys", "https://keys.example.com/"];
-        let named = |issuer: &str| keys.map(|keys| check_named(issuer, keys).is_ok());
+        let named = |issuer: &str| keys.map(|keys| check_discovered_url(issuer, keys).is_ok());
         assert_eq!(named("https://issuer.example.com"), [false, false, false, true]);
         assert_eq!(named("http://localhost:8080"), [true; 4]);
     }
@@ -284,15 +284,15 @@ mod tests {
         let fetch = async |key, seconds| {
             sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds), start).await.map(drop)
         };
-        assert_eq!(fetch("one", 0).await, Err(NotNow::Busy), "there is none yet");
-        assert_eq!(fetch("one", 2).await, Err(NotNow::Busy), "asked a moment ago");
+        assert_eq!(fetch("one", 0).await, Err(FetchError::Busy), "there is none yet");
+        assert_eq!(fetch("one", 2).await, Err(FetchError::Busy), "asked a moment ago");
         assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");
         assert_eq!(fetch("two", 5).await, Ok(()), "the newest there is: that it lacks the key is the token's fault");
         assert_eq!(fetch("three", 6).await, Ok(()), "not fetched again, which would fail");
         assert_eq!(fetch("one", 700).await, Ok(()));
-        assert_eq!(fetch("two", 701).await, Err(NotNow::Busy), "it may have been made since");
+        assert_eq!(fetch("two", 701).await, Err(FetchError::Busy), "it may have been made since");
         assert_eq!(fetch("one", 3600).await, Ok(()));
-        assert_eq!(fetch("one", 3605).await, Err(NotNow::Busy));
+        assert_eq!(fetch("one", 3605).await, Err(FetchError::Busy));
     }
 
     #[tokio::test]

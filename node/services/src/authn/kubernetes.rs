@@ -6,13 +6,13 @@
 //! | keys only | the signature, and a review with the pod's own token where the API allows that |
 //! | neither | a review with the pod's own token |
 
-use super::jwt::{self, Verified, Wrong, wrong};
+use super::jwt::{self, JwtError, VerifiedJwt, reject};
 use super::key_sets::{self, KeySets};
-use super::providers::{NoAnswer, TIMEOUT};
+use super::providers::{RequestError, TIMEOUT};
 use super::queue::{Busy, Waiter};
-use super::token_reviews::{self, Unanswered, check_authenticated, review};
+use super::token_reviews::{self, ReviewError, check_authenticated, review};
 use jsonwebtoken::jwk::JwkSet;
-use node_domain::identity::{ANY_ISSUER, FailedBy, Issuer, IssuerKeys};
+use node_domain::identity::{ANY_ISSUER, Issuer, IssuerKeys, LoginFailure};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub(crate) struct Cluster {
 
 /// Why a token does not log in.
 pub(crate) enum Failure {
-    Invalid(Wrong),
+    Invalid(JwtError),
     /// The API server cannot be asked now.
     Unavailable,
     Busy(Busy),
@@ -56,9 +56,9 @@ pub(crate) enum Failure {
     Misconfigured(&'static str),
 }
 
-impl From<Wrong> for Failure {
-    fn from(wrong: Wrong) -> Failure {
-        Failure::Invalid(wrong)
+impl From<JwtError> for Failure {
+    fn from(error: JwtError) -> Failure {
+        Failure::Invalid(error)
     }
 }
 
@@ -74,10 +74,10 @@ pub fn checks_issuer(settings: &Map<String, Value>) -> bool {
 }
 
 /// Refuses an unreviewed token after the lifetime that its pod asked for. Kubernetes extends `exp` to a year, and relies on reviews.
-pub(crate) fn check_not_stale(jwt: &str, now: ClockTime) -> Result<(), Wrong> {
-    match jwt::claim(&jwt::said(jwt), "/kubernetes.io/warnafter").and_then(Value::as_u64) {
+pub(crate) fn check_not_stale(jwt: &str, now: ClockTime) -> Result<(), JwtError> {
+    match jwt::claim(&jwt::unverified_claims(jwt), "/kubernetes.io/warnafter").and_then(Value::as_u64) {
         Some(seconds) if now.as_ms() / 1000 > seconds => {
-            wrong(FailedBy::Time, "it is past kubernetes.io.warnafter and cannot be reviewed; read the token file again")
+            reject(LoginFailure::Time, "it is past kubernetes.io.warnafter and cannot be reviewed; read the token file again")
         }
         _ => Ok(()),
     }
@@ -92,31 +92,34 @@ impl Cluster {
         jwt: &str,
         now: ClockTime,
         waiter: Waiter,
-    ) -> Result<Verified, Failure> {
-        let (key, claims) = (jwt::key_id(jwt)?, jwt::said(jwt));
+    ) -> Result<VerifiedJwt, Failure> {
+        let (key, claims) = (jwt::key_id(jwt)?, jwt::unverified_claims(jwt));
         // The API server would also accept tokens that never expire.
         jwt::check_time(jwt, now)?;
         if self.checks_issuer && claims.get("iss").and_then(Value::as_str) != Some(issuer.url.as_str()) {
-            return Err((FailedBy::Claims, format!("its claim iss is not {}", issuer.url)).into());
+            return Err((LoginFailure::Claims, format!("its claim iss is not {}", issuer.url)).into());
         }
         let keys = match &issuer.keys {
-            IssuerKeys::Inline(json) => Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?)),
+            IssuerKeys::Inline(json) => {
+                Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (LoginFailure::Keys, why))?))
+            }
             IssuerKeys::Url(_) if self.reviewer.is_some() => None,
             IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref(), waiter).await.ok(),
         };
-        let signed = keys.map(|keys| self.signed(issuer, jwt, &keys, now)).transpose()?;
-        let is_for_api = audiences(&claims).any(|audience| is_of_api(audience, &claims));
+        let signed = keys.map(|keys| self.verify_signature(issuer, jwt, &keys, now)).transpose()?;
+        let is_for_api = audiences(&claims).any(|audience| is_api_audience(audience, &claims));
         // Otherwise only a review can tell whether the token is for the API server.
-        let has_known_audience = self.audience.is_some() || is_for_api || audiences(&claims).any(|one| one == issuer.url);
+        let has_known_audience =
+            self.audience.is_some() || is_for_api || audiences(&claims).any(|audience| audience == issuer.url);
         // Without a reviewer, a valid signature is enough where no review is possible.
         let is_optional = self.reviewer.is_none() && has_known_audience;
-        let unreviewed = |signed: Verified| check_not_stale(jwt, now).map(|()| signed).map_err(Failure::Invalid);
+        let unreviewed = |signed: VerifiedJwt| check_not_stale(jwt, now).map(|()| signed).map_err(Failure::Invalid);
         let signed = match signed {
             // The API server refuses a token for another audience as a credential, whether its pod exists or not.
             Some(signed) if is_optional && (!is_for_api || sets.was_unreachable(&self.host)) => return unreviewed(signed),
             signed => signed,
         };
-        let _slot = sets.providers.turns.wait(&self.host, waiter).await.map_err(Failure::Busy)?;
+        let _slot = sets.providers.queues.wait(&self.host, waiter).await.map_err(Failure::Busy)?;
         let (signed, deadline) = match signed {
             // A login ahead in the queue has found that out.
             Some(signed) if is_optional && sets.was_unreachable(&self.host) => return unreviewed(signed),
@@ -127,38 +130,38 @@ impl Cluster {
         let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
         match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref()), deadline).await, signed) {
             (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
-            (Ok(status), None) => Ok(token_reviews::verified(issuer, self.audience.as_deref(), &status, now)?),
-            (Err(Unanswered::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
-            (Err(Unanswered::Unavailable(cause)), Some(signed)) if is_optional && !is_throttled(&cause) => {
+            (Ok(status), None) => Ok(token_reviews::verify_review(issuer, self.audience.as_deref(), &status, now)?),
+            (Err(ReviewError::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
+            (Err(ReviewError::Unavailable(cause)), Some(signed)) if is_optional && !is_throttled(&cause) => {
                 tracing::warn!(issuer = %issuer.name, %cause, "the Kubernetes API is unreachable, so tokens of deleted pods are not detected");
                 sets.note_unreachable(&self.host);
                 unreviewed(signed)
             }
-            (Err(unanswered), _) => Err(self.failure(unanswered, issuer, is_for_api)),
+            (Err(error), _) => Err(self.failure(error, issuer, is_for_api)),
         }
     }
 
     /// Checks the signature and the bound claims. The caller checks `iss`, and the audience of a role that names none.
-    fn signed(&self, issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<Verified, Wrong> {
-        let claimed = || audiences(&jwt::said(jwt)).next().map(str::to_owned);
+    fn verify_signature(&self, issuer: &Issuer, jwt: &str, keys: &JwkSet, now: ClockTime) -> Result<VerifiedJwt, JwtError> {
+        let claimed = || audiences(&jwt::unverified_claims(jwt)).next().map(str::to_owned);
         let audience = self.audience.clone().or_else(claimed).unwrap_or_else(|| issuer.audience.clone());
         jwt::verify(&Issuer { url: ANY_ISSUER.to_owned(), audience, ..issuer.clone() }, jwt, keys, now)
     }
 
-    fn failure(&self, unanswered: Unanswered, issuer: &Issuer, is_for_api: bool) -> Failure {
-        let advice = match (unanswered, self.reviewer.is_some()) {
-            (Unanswered::Unauthorized, true) => REVIEWER_REJECTED,
-            (Unanswered::Forbidden, true) => REVIEWER_FORBIDDEN,
-            (Unanswered::Forbidden, false) => POD_FORBIDDEN,
-            (Unanswered::Unauthorized, false) if self.audience.is_some() && !is_for_api => OTHER_AUDIENCE,
-            (Unanswered::Unauthorized, false) => {
-                return (FailedBy::Signature, "the Kubernetes API rejects it as a credential".to_owned()).into();
+    fn failure(&self, error: ReviewError, issuer: &Issuer, is_for_api: bool) -> Failure {
+        let advice = match (error, self.reviewer.is_some()) {
+            (ReviewError::Unauthorized, true) => REVIEWER_REJECTED,
+            (ReviewError::Forbidden, true) => REVIEWER_FORBIDDEN,
+            (ReviewError::Forbidden, false) => POD_FORBIDDEN,
+            (ReviewError::Unauthorized, false) if self.audience.is_some() && !is_for_api => OTHER_AUDIENCE,
+            (ReviewError::Unauthorized, false) => {
+                return (LoginFailure::Signature, "the Kubernetes API rejects it as a credential".to_owned()).into();
             }
-            (Unanswered::Unavailable(NoAnswer::Failed(cause)), _) => {
+            (ReviewError::Unavailable(RequestError::Failed(cause)), _) => {
                 tracing::warn!(issuer = %issuer.name, cause, "the Kubernetes API cannot be asked for a token review");
                 return Failure::Unavailable;
             }
-            (Unanswered::Unavailable(cause), _) => return Failure::Busy(Busy::report(&self.host, &cause.to_string())),
+            (ReviewError::Unavailable(cause), _) => return Failure::Busy(Busy::report(&self.host, &cause.to_string())),
         };
         tracing::warn!(issuer = %issuer.name, "{advice}");
         Failure::Misconfigured(advice)
@@ -166,8 +169,8 @@ impl Cluster {
 }
 
 /// A flood of logins can cause this, so it is no reason to skip a review.
-fn is_throttled(cause: &NoAnswer) -> bool {
-    matches!(cause, NoAnswer::Overloaded(status) if status.as_u16() == 429)
+fn is_throttled(cause: &RequestError) -> bool {
+    matches!(cause, RequestError::Overloaded(status) if status.as_u16() == 429)
 }
 
 fn audiences(claims: &Map<String, Value>) -> impl Iterator<Item = &str> {
@@ -175,6 +178,6 @@ fn audiences(claims: &Map<String, Value>) -> impl Iterator<Item = &str> {
     all.unwrap_or_default().iter().filter_map(Value::as_str)
 }
 
-fn is_of_api(audience: &str, claims: &Map<String, Value>) -> bool {
+fn is_api_audience(audience: &str, claims: &Map<String, Value>) -> bool {
     API_AUDIENCES.contains(&audience) || claims.get("iss").is_some_and(|issuer| issuer == audience)
 }

@@ -1,9 +1,9 @@
 //! Directories (LDAP) of other people: a password that somebody shows is tried there.
 
-use super::queue::{Busy, OVERLOAD_PAUSE, Unchecked, Waiter};
-use super::rate_limit::Tries;
-use node_adapters::ldap::{Directory, Person};
-use node_adapters::{Fault, Login};
+use super::queue::{AttemptError, Busy, OVERLOAD_PAUSE, Waiter};
+use super::rate_limit::LoginLimiter;
+use node_adapters::ldap::{Directory, LdapUser};
+use node_adapters::{Login, TargetError};
 use node_domain::Rejection;
 use node_domain::ids::IdentityName;
 use node_domain::limits;
@@ -11,48 +11,48 @@ use serde_json::{Map, Value};
 use std::time::Duration;
 
 /// Setting of a mount: case counts in names of people and groups.
-pub const CASE: &str = "case_sensitive_names";
+pub const CASE_SENSITIVE: &str = "case_sensitive_names";
 /// Setting of a user's entry: the groups that the mount itself lists for them, separated by commas.
-pub const OWN_GROUPS: &str = "groups";
+pub const LOCAL_GROUPS: &str = "groups";
 /// What finds people where clients of Vault say nothing else, or an empty text.
-pub const PEOPLE_FILTER: &str = "({{.UserAttr}}={{.Username}})";
+pub const DEFAULT_USER_FILTER: &str = "({{.UserAttr}}={{.Username}})";
 /// The role that everybody has whom a directory knows, behind how the names of all its roles begin.
-pub const EVERYBODY: &str = "people";
+pub const ALL_USERS_ROLE: &str = "people";
 /// Digits of a hash behind a name that was cut.
-const DIGITS: usize = 12;
+const HASH_DIGITS: usize = 12;
 
 /// How many passwords may be tried.
-pub(crate) struct Directories(Tries);
+pub(crate) struct LdapAuth(LoginLimiter);
 
-impl Directories {
-    pub(crate) fn new() -> Directories {
-        Directories(Tries::new("too many LDAP logins have failed"))
+impl LdapAuth {
+    pub(crate) fn new() -> LdapAuth {
+        LdapAuth(LoginLimiter::new("too many LDAP logins have failed"))
     }
 
     /// Whom the directory of a mount knows by this name and password.
     ///
     /// # Errors
     /// When too many are tried, or the directory cannot be asked.
-    pub(crate) async fn ask(
+    pub(crate) async fn authenticate(
         &self,
         (mount, directory): (&str, Directory),
         (name, password): (&str, &str),
         waiter: Waiter,
-    ) -> Result<Result<Option<Person>, Fault>, Unchecked> {
-        let turn = self.0.take(mount, waiter, Some((name, password))).await?;
+    ) -> Result<Result<Option<LdapUser>, TargetError>, AttemptError> {
+        let attempt = self.0.acquire(mount, waiter, Some((name, password))).await?;
         // The authorities of the machine may be read for it.
-        let ready = raft::offload(move || (directory.ways(), directory)).await;
-        let (ways, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
-        let found = match ways {
-            Ok(ways) => directory.ask(&ways, name, password).await,
-            Err(fault) => Err(fault),
+        let ready = raft::offload(move || (directory.servers(), directory)).await;
+        let (routes, directory) = ready.map_err(|error| Rejection::NodeFault(error.to_string()))?;
+        let found = match routes {
+            Ok(routes) => directory.authenticate(&routes, name, password).await,
+            Err(error) => Err(error),
         };
         match &found {
-            Ok(Some(_)) => self.0.let_in(&turn),
-            Err(fault) if Directory::is_busy(fault) => {
+            Ok(Some(_)) => self.0.record_success(&attempt),
+            Err(error) if Directory::is_busy(error) => {
                 tokio::time::sleep(OVERLOAD_PAUSE).await;
-                self.0.refund(&turn);
-                return Err(Busy::report(mount, &fault.to_string()).into());
+                self.0.refund(&attempt);
+                return Err(Busy::report(mount, &error.to_string()).into());
             }
             _ => {}
         }
@@ -63,56 +63,59 @@ impl Directories {
 /// The directory that these settings of Vault mean. They have all names, each with a value of its kind. `password` is that of `binddn`.
 pub fn directory(settings: &Map<String, Value>, password: Option<String>) -> Directory {
     let text = |name: &str| settings.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let is = |name: &str| settings.get(name).and_then(Value::as_bool).unwrap_or(false);
+    let flag = |name: &str| settings.get(name).and_then(Value::as_bool).unwrap_or(false);
     let number = |name: &str| settings.get(name).and_then(Value::as_u64).unwrap_or(0);
     Directory {
         url: text("url"),
-        starttls: is("starttls"),
+        starttls: flag("starttls"),
         ca_pem: Some(text("certificate")).filter(|pem| !pem.is_empty()),
         requires_tls13: text("tls_min_version") == "tls13",
-        finder: Login { user: text("binddn"), password: password.unwrap_or_default().into_bytes().into() },
-        is_searched: is("discoverdn"),
-        people: text("userdn"),
-        attribute: text("userattr"),
-        people_filter: Some(text("userfilter")).filter(|text| !text.is_empty()).unwrap_or_else(|| PEOPLE_FILTER.to_owned()),
-        domain: text("upndomain"),
-        groups: text("groupdn"),
-        groups_filter: text("groupfilter"),
-        groups_attribute: text("groupattr"),
-        are_groups_open: is("anonymous_group_search"),
-        has_token_groups: is("use_token_groups"),
-        follows_aliases: text("dereference_aliases"),
-        page: u32::try_from(number("max_page_size")).unwrap_or(u32::MAX),
-        patience: ["connection_timeout", "request_timeout"].map(|name| Duration::from_secs(number(name))),
+        bind_login: Login { user: text("binddn"), password: password.unwrap_or_default().into_bytes().into() },
+        discover_dn: flag("discoverdn"),
+        user_dn: text("userdn"),
+        user_attr: text("userattr"),
+        user_filter: Some(text("userfilter")).filter(|text| !text.is_empty()).unwrap_or_else(|| DEFAULT_USER_FILTER.to_owned()),
+        upn_domain: text("upndomain"),
+        group_dn: text("groupdn"),
+        group_filter: text("groupfilter"),
+        group_attr: text("groupattr"),
+        anonymous_group_search: flag("anonymous_group_search"),
+        use_token_groups: flag("use_token_groups"),
+        deref_aliases: text("dereference_aliases"),
+        page_size: u32::try_from(number("max_page_size")).unwrap_or(u32::MAX),
+        timeouts: ["connection_timeout", "request_timeout"].map(|name| Duration::from_secs(number(name))),
     }
 }
 
 /// The name as a mount for a directory compares it. Servers take some names with spaces around them for the same.
-pub fn compared(name: &str, has_case: bool) -> String {
-    if has_case { name.trim().to_owned() } else { name.trim().to_lowercase() }
+pub fn normalize_name(name: &str, is_case_sensitive: bool) -> String {
+    if is_case_sensitive { name.trim().to_owned() } else { name.trim().to_lowercase() }
 }
 
 /// The role in Holdfast that is about a group or a person. `start` is how the names of such roles begin: `ldap.groups.`
 ///
 /// Directories allow more in a name than Holdfast, and longer names. Such a name is cut, and a hash of all of it follows. That holds for names that
 /// end as if they were cut, too: otherwise a group could be called so to be taken for another one.
-pub fn role_name(start: &str, name: &str) -> Option<IdentityName> {
-    let room = limits::IDENTITY_NAME_BYTES_MAX.checked_sub(start.len())?;
-    let is_legal = |sign: char| sign.is_ascii_alphanumeric() || "-_.@".contains(sign);
-    let end = name.rsplit_once('-').map_or("", |(_, end)| end);
-    let is_like_cut = end.len() == DIGITS && end.bytes().all(|byte| byte.is_ascii_hexdigit());
-    if !name.is_empty() && name.len() <= room && name.chars().all(is_legal) && !is_like_cut {
-        return IdentityName::parse(&format!("{start}{name}")).ok();
+pub fn role_name(prefix: &str, name: &str) -> Option<IdentityName> {
+    let max_len = limits::IDENTITY_NAME_BYTES_MAX.checked_sub(prefix.len())?;
+    let is_legal = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
+    let suffix = name.rsplit_once('-').map_or("", |(_, suffix)| suffix);
+    let looks_truncated = suffix.len() == HASH_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if !name.is_empty() && name.len() <= max_len && name.chars().all(is_legal) && !looks_truncated {
+        return IdentityName::parse(&format!("{prefix}{name}")).ok();
     }
-    let kept = name.chars().map(|sign| if is_legal(sign) { sign } else { '-' }).take(room.checked_sub(DIGITS + 1)?);
+    let truncated = name
+        .chars()
+        .map(|character| if is_legal(character) { character } else { '-' })
+        .take(max_len.checked_sub(HASH_DIGITS + 1)?);
     let hash = blake3::hash(name.as_bytes()).to_hex();
-    IdentityName::parse(&format!("{start}{}-{}", kept.collect::<String>(), &hash[..DIGITS])).ok()
+    IdentityName::parse(&format!("{prefix}{}-{}", truncated.collect::<String>(), &hash[..HASH_DIGITS])).ok()
 }
 
 /// The roles that may be about somebody and his groups. `start` is how the names of all roles of his mount begin.
-pub(crate) fn roles_of(start: &str, name: &str, groups: &[String]) -> Vec<IdentityName> {
-    let of_groups = groups.iter().filter_map(|group| role_name(&format!("{start}groups."), group));
-    of_groups.chain(role_name(&format!("{start}users."), name)).collect()
+pub(crate) fn role_names(prefix: &str, name: &str, groups: &[String]) -> Vec<IdentityName> {
+    let group_roles = groups.iter().filter_map(|group| role_name(&format!("{prefix}groups."), group));
+    group_roles.chain(role_name(&format!("{prefix}users."), name)).collect()
 }
 
 #[cfg(test)]
@@ -134,13 +137,13 @@ mod tests {
         let long = |end: &str| role(&format!("{}{end}", "x".repeat(60)));
         assert!(long("a") != long("b") && long("a").len() == limits::IDENTITY_NAME_BYTES_MAX);
         assert!(role_name(&"p".repeat(30), "ops").is_some() && role_name(&"p".repeat(30), "domain admins").is_none());
-        assert_eq!(roles_of("ldap.", "ana", &["ops".to_owned()]).len(), 2);
+        assert_eq!(role_names("ldap.", "ana", &["ops".to_owned()]).len(), 2);
     }
 
     #[test]
     fn an_empty_filter_for_people_is_the_usual_one() {
         let settings = Map::from_iter([("userfilter".to_owned(), "".into())]);
-        assert_eq!(directory(&settings, None).people_filter, PEOPLE_FILTER);
+        assert_eq!(directory(&settings, None).user_filter, DEFAULT_USER_FILTER);
     }
 
     /// A directory that nobody is asked for an empty password.
@@ -150,29 +153,32 @@ mod tests {
 
     #[tokio::test]
     async fn a_stranger_has_few_passwords_tried() {
-        let directories = Directories::new();
+        let directories = LdapAuth::new();
         let from = waiter_at(Some("192.0.2.1".parse().unwrap()));
         let tried = async |name: &str| {
             let mut tries = 0;
-            while directories.ask(("ldap.", of_nobody()), (name, ""), from).await.is_ok() {
+            while directories.authenticate(("ldap.", of_nobody()), (name, ""), from).await.is_ok() {
                 tries += 1;
             }
             tries
         };
         assert_eq!([tried("ana").await, tried("bo").await, tried("eve").await], [25, 25, 0]);
         assert!(
-            directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(Some("192.0.2.2".parse().unwrap()))).await.is_ok()
+            directories
+                .authenticate(("ldap.", of_nobody()), ("ana", ""), waiter_at(Some("192.0.2.2".parse().unwrap())))
+                .await
+                .is_ok()
         );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_directory_that_does_not_answer_holds_up_no_other() {
-        let directories = Directories::new();
+        let directories = LdapAuth::new();
         let mut all = Vec::new();
-        while let Ok(turn) = directories.0.take("away.", waiter_at(None), None).await {
+        while let Ok(turn) = directories.0.acquire("away.", waiter_at(None), None).await {
             all.push(turn);
         }
-        assert!(directories.ask(("away.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_err());
-        assert!(directories.ask(("ldap.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_ok());
+        assert!(directories.authenticate(("away.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_err());
+        assert!(directories.authenticate(("ldap.", of_nobody()), ("ana", ""), waiter_at(None)).await.is_ok());
     }
 }

@@ -24,13 +24,13 @@ pub mod user_claim;
 use crate::outgoing::Outgoing;
 use jsonwebtoken::jwk::JwkSet;
 use key_sets::KeySets;
-use ldap::Directories;
+use ldap::LdapAuth;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
 use node_core::config::LoginConfig;
 use node_domain::State;
 use node_domain::ids::Stamp;
-use oidc::Browsers;
+use oidc::OidcAuth;
 use passwords::Passwords;
 use rustls::pki_types::CertificateDer;
 use std::sync::{Arc, OnceLock};
@@ -42,25 +42,25 @@ pub type OwnKeys = fn(&State, Stamp) -> JwkSet;
 pub struct Authn {
     pub passwords: Passwords,
     pub key_sets: KeySets,
-    pub(crate) directories: Directories,
-    pub(crate) browsers: Browsers,
+    pub(crate) ldap: LdapAuth,
+    pub(crate) oidc: OidcAuth,
     /// This node's clock: only for what has no place in the log, such as the times in a signed token.
     pub clock: Arc<dyn Clock>,
     /// Set once there are clients.
-    clients: OnceLock<Arc<ClientTls>>,
+    client_tls: OnceLock<Arc<ClientTls>>,
     /// Set once there are clients of Vault, who make these keys.
     own_keys: OnceLock<OwnKeys>,
 }
 
 impl Authn {
     pub fn new(config: &LoginConfig, outgoing: Outgoing, clock: Arc<dyn Clock>) -> Authn {
-        let (passwords, key_sets, directories) = (Passwords::new(config), KeySets::new(outgoing), Directories::new());
-        let browsers = Browsers::new();
-        Authn { passwords, key_sets, directories, browsers, clock, clients: OnceLock::new(), own_keys: OnceLock::new() }
+        let (passwords, key_sets, ldap) = (Passwords::new(config), KeySets::new(outgoing), LdapAuth::new());
+        let oidc = OidcAuth::new();
+        Authn { passwords, key_sets, ldap, oidc, clock, client_tls: OnceLock::new(), own_keys: OnceLock::new() }
     }
 
     /// How the keys are found by which this cluster signs identity tokens.
-    pub fn learn_own_keys(&self, find: OwnKeys) {
+    pub fn set_own_keys(&self, find: OwnKeys) {
         self.own_keys.get_or_init(|| find);
     }
 
@@ -70,13 +70,13 @@ impl Authn {
     }
 
     /// Whose certificates clients may show.
-    pub fn learn_clients(&self, clients: Arc<ClientTls>) {
-        self.clients.get_or_init(|| clients);
+    pub fn set_client_tls(&self, tls: Arc<ClientTls>) {
+        self.client_tls.get_or_init(|| tls);
     }
 
     /// Whose certificates clients may show; none where they show no certificates.
     pub fn client_authorities(&self) -> Vec<CertificateDer<'static>> {
-        self.clients.get().map(|clients| clients.authorities()).unwrap_or_default()
+        self.client_tls.get().map(|tls| tls.authorities()).unwrap_or_default()
     }
 
     /// Makes sure that the certificate of a connection still counts: it was looked at when the connection was made, and revoked since maybe.
@@ -84,6 +84,6 @@ impl Authn {
     /// # Errors
     /// Why it does not.
     pub(crate) fn check_certificate(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-        self.clients.get().map_or(Err(rustls::Error::NoCertificatesPresented), |clients| clients.check(chain))
+        self.client_tls.get().map_or(Err(rustls::Error::NoCertificatesPresented), |tls| tls.check(chain))
     }
 }

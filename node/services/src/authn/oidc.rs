@@ -6,44 +6,44 @@
 
 mod exchange;
 
-pub(crate) use exchange::{Browsers, Exchange, Traded, complete};
-pub use exchange::{Client, Code};
+pub use exchange::{AuthorizationCode, Client};
+pub(crate) use exchange::{Exchange, OidcAuth, ProviderTokens, merge_userinfo};
 
-use super::jwt::{Wrong, wrong};
-use super::key_sets::check_named;
+use super::jwt::{JwtError, reject};
+use super::key_sets::check_discovered_url;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use node_domain::identity::FailedBy;
+use node_domain::identity::LoginFailure;
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use std::iter;
-use storage_crypto::password::same;
+use storage_crypto::password::hashes_equal;
 use url::{Url, form_urlencoded};
 use zeroize::Zeroizing;
 
 /// How long somebody may take in his browser, in seconds.
-const LASTS_SECONDS: u64 = 600;
+const LOGIN_TTL_SECONDS: u64 = 600;
 /// How far the clocks of issuer and node may be apart, in seconds.
 const LEEWAY_SECONDS: u64 = 60;
 /// Hosts that are the user's own machine.
-const OWN_MACHINE: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
+const LOOPBACK_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 /// Where an issuer says that people log in, that codes are traded, and that it tells more of somebody.
-const PLACES: [&str; 3] = ["authorization_endpoint", "token_endpoint", "userinfo_endpoint"];
+const ENDPOINTS: [&str; 3] = ["authorization_endpoint", "token_endpoint", "userinfo_endpoint"];
 /// How a client shows its secret. Without a word of the issuer it is the first.
-const METHODS: [&str; 2] = ["client_secret_basic", "client_secret_post"];
+const AUTH_METHODS: [&str; 2] = ["client_secret_basic", "client_secret_post"];
 /// What is kept of these methods.
-const METHOD: &str = "token_endpoint_auth_method";
+const AUTH_METHOD_KEY: &str = "token_endpoint_auth_method";
 
 /// What is kept of an issuer ([`places`]), with what was said of the mount.
-pub const FOUND: &str = "found_places";
+pub const ENDPOINTS_KEY: &str = "found_places";
 
 /// The hash of a text by a key that only nodes have.
-pub type Hash<'a> = &'a dyn Fn(&str) -> [u8; 32];
+pub type KeyedHash<'a> = &'a dyn Fn(&str) -> [u8; 32];
 
 /// A login that has begun.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Begun {
+pub struct PendingLogin {
     /// The path of the mount, and the role there.
     pub mount: String,
     pub role: String,
@@ -57,23 +57,30 @@ pub struct Begun {
     pub id: uuid::Uuid,
 }
 
-impl Begun {
+impl PendingLogin {
     /// The text that goes to the issuer, and comes back from there.
-    pub fn state(&self, hash: Hash<'_>) -> String {
+    pub fn state(&self, hash: KeyedHash<'_>) -> String {
         let text = URL_SAFE_NO_PAD.encode(json!(self).to_string());
-        let code = URL_SAFE_NO_PAD.encode(signature(&text, hash));
-        format!("{text}.{code}")
+        let mac = URL_SAFE_NO_PAD.encode(signature(&text, hash));
+        format!("{text}.{mac}")
     }
 
     /// Where somebody logs in, so that he comes back with a code for this login. `places` are those of his issuer ([`places`]), and `client` is how
     /// this cluster is called there. He has to show who he is if he did so more than `max_age` seconds ago; 0 is no limit.
-    pub fn address(&self, places: &Map<String, Value>, client: &str, scopes: &[String], max_age: u64, hash: Hash<'_>) -> String {
+    pub fn auth_url(
+        &self,
+        endpoints: &Map<String, Value>,
+        client_id: &str,
+        scopes: &[String],
+        max_age: u64,
+        hash: KeyedHash<'_>,
+    ) -> String {
         let (state, max_age) = (self.state(hash), max_age.to_string());
         let (nonce, challenge) = (nonce(&state, hash), challenge(&verifier(&state, hash)));
         let others = scopes.iter().map(String::as_str).filter(|scope| *scope != "openid");
         let scopes = iter::once("openid").chain(others).collect::<Vec<_>>().join(" ");
-        let mut asked = vec![
-            ("client_id", client),
+        let mut params = vec![
+            ("client_id", client_id),
             ("code_challenge", challenge.as_str()),
             ("code_challenge_method", "S256"),
             ("max_age", max_age.as_str()),
@@ -83,42 +90,46 @@ impl Begun {
             ("scope", scopes.as_str()),
             ("state", state.as_str()),
         ];
-        asked.retain(|asked| *asked != ("max_age", "0"));
-        let place = places.get(PLACES[0]).and_then(Value::as_str).unwrap_or_default();
-        format!("{place}{}{}", if place.contains('?') { '&' } else { '?' }, written_form(&asked))
+        params.retain(|params| *params != ("max_age", "0"));
+        let endpoint = endpoints.get(ENDPOINTS[0]).and_then(Value::as_str).unwrap_or_default();
+        format!("{endpoint}{}{}", if endpoint.contains('?') { '&' } else { '?' }, encode_form(&params))
     }
 
     /// The login of this state, if a node has written it a while ago.
-    pub fn read(state: &str, now: ClockTime, hash: Hash<'_>) -> Option<Begun> {
-        let (text, code) = state.split_once('.')?;
-        let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
-        if !same(&code, &signature(text, hash)) {
+    pub fn from_state(state: &str, now: ClockTime, hash: KeyedHash<'_>) -> Option<PendingLogin> {
+        let (text, mac) = state.split_once('.')?;
+        let mac: [u8; 32] = URL_SAFE_NO_PAD.decode(mac).ok()?.try_into().ok()?;
+        if !hashes_equal(&mac, &signature(text, hash)) {
             return None;
         }
-        let begun: Begun = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
-        let since = (now.as_ms() / 1000).saturating_sub(begun.at);
-        Some(begun).filter(|_| since < LASTS_SECONDS)
+        let login: PendingLogin = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
+        let age = (now.as_ms() / 1000).saturating_sub(login.at);
+        Some(login).filter(|_| age < LOGIN_TTL_SECONDS)
     }
 }
 
 // No token has a space in it, so these are the hashes of none.
 
-fn signature(text: &str, hash: Hash<'_>) -> [u8; 32] {
+fn signature(text: &str, hash: KeyedHash<'_>) -> [u8; 32] {
     hash(&format!("a login in a browser: {text}"))
 }
 
 /// What stands in the state for what a client shows when it begins a login, and has to show again.
-pub fn client(shown: &str, hash: Hash<'_>) -> String {
-    if shown.is_empty() { String::new() } else { URL_SAFE_NO_PAD.encode(hash(&format!("a client that shows {shown}"))) }
+pub fn client_nonce_hash(client_nonce: &str, hash: KeyedHash<'_>) -> String {
+    if client_nonce.is_empty() {
+        String::new()
+    } else {
+        URL_SAFE_NO_PAD.encode(hash(&format!("a client that shows {client_nonce}")))
+    }
 }
 
 /// What the signed token has to name, so that it is of this login.
-pub fn nonce(state: &str, hash: Hash<'_>) -> String {
+pub fn nonce(state: &str, hash: KeyedHash<'_>) -> String {
     URL_SAFE_NO_PAD.encode(hash(&format!("the nonce of {state}")))
 }
 
 /// What a node shows with the code, because only who asked for the code knows it (RFC 7636).
-fn verifier(state: &str, hash: Hash<'_>) -> Zeroizing<String> {
+fn verifier(state: &str, hash: KeyedHash<'_>) -> Zeroizing<String> {
     Zeroizing::new(URL_SAFE_NO_PAD.encode(hash(&format!("the code verifier of {state}"))))
 }
 
@@ -129,19 +140,19 @@ fn challenge(verifier: &str) -> String {
 
 /// Whether a browser may come back to this address. It has to be one of these exactly. On the user's own machine the port makes no difference:
 /// programs listen at one that is free (RFC 8252).
-pub fn may_return(to: &str, allowed: &[String]) -> bool {
+pub fn is_allowed_redirect(uri: &str, allowed: &[String]) -> bool {
     let without_port = |text: &str| {
         let mut url = Url::parse(text).ok()?;
-        let is_here = url.host_str().is_some_and(|host| OWN_MACHINE.contains(&host));
-        (is_here && url.set_port(None).is_ok()).then_some(url)
+        let is_loopback = url.host_str().is_some_and(|host| LOOPBACK_HOSTS.contains(&host));
+        (is_loopback && url.set_port(None).is_ok()).then_some(url)
     };
-    match without_port(to) {
-        Some(own) => allowed.iter().filter_map(|one| without_port(one)).any(|one| one == own),
-        None => allowed.iter().any(|one| one == to),
+    match without_port(uri) {
+        Some(loopback) => allowed.iter().filter_map(|entry| without_port(entry)).any(|entry| entry == loopback),
+        None => allowed.iter().any(|entry| entry == uri),
     }
 }
 
-fn written_form(fields: &[(&str, &str)]) -> String {
+fn encode_form(fields: &[(&str, &str)]) -> String {
     form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
@@ -149,39 +160,41 @@ fn written_form(fields: &[(&str, &str)]) -> String {
 ///
 /// # Errors
 /// When nobody could log in so.
-pub fn places(issuer: &str, told: &Map<String, Value>) -> Result<Map<String, Value>, String> {
-    let mut kept = Map::new();
-    for name in PLACES {
-        let Some(place) = told.get(name).and_then(Value::as_str) else { continue };
-        check_named(issuer, place).map_err(|why| format!("{name}: {why}"))?;
-        kept.insert(name.to_owned(), place.into());
+pub fn parse_discovery(issuer: &str, discovery: &Map<String, Value>) -> Result<Map<String, Value>, String> {
+    let mut stored = Map::new();
+    for name in ENDPOINTS {
+        let Some(endpoint) = discovery.get(name).and_then(Value::as_str) else { continue };
+        check_discovered_url(issuer, endpoint).map_err(|why| format!("{name}: {why}"))?;
+        stored.insert(name.to_owned(), endpoint.into());
     }
-    let methods = told.get("token_endpoint_auth_methods_supported").and_then(Value::as_array);
-    let takes = |method: &&str| methods.is_none_or(|methods| methods.iter().any(|known| known == *method));
-    let method =
-        METHODS.into_iter().find(takes).ok_or("the identity provider does not support authentication by client secret")?;
-    kept.insert(METHOD.to_owned(), method.into());
-    Ok(kept)
+    let methods = discovery.get("token_endpoint_auth_methods_supported").and_then(Value::as_array);
+    let is_supported = |method: &&str| methods.is_none_or(|methods| methods.iter().any(|known| known == *method));
+    let method = AUTH_METHODS
+        .into_iter()
+        .find(is_supported)
+        .ok_or("the identity provider does not support authentication by client secret")?;
+    stored.insert(AUTH_METHOD_KEY.to_owned(), method.into());
+    Ok(stored)
 }
 
 /// Refuses a signed token that is of another login, or was given to another client. `since` says from when on its holder had to show who he is, in
 /// seconds.
-pub(crate) fn check(claims: &Map<String, Value>, nonce: &str, client: &str, since: Option<u64>) -> Result<(), Wrong> {
+pub(crate) fn check_id_token(claims: &Map<String, Value>, nonce: &str, client: &str, since: Option<u64>) -> Result<(), JwtError> {
     let text = |name: &str| claims.get(name).and_then(Value::as_str);
     if text("nonce") != Some(nonce) {
-        return wrong(FailedBy::Claims, "the ID token's nonce belongs to another login");
+        return reject(LoginFailure::Claims, "the ID token's nonce belongs to another login");
     }
     if claims.get("azp").is_some_and(|given| given != client) {
-        return wrong(FailedBy::Claims, "the ID token was issued to another client");
+        return reject(LoginFailure::Claims, "the ID token was issued to another client");
     }
     // OpenID Connect Core 3.1.3.7. Some providers always list further audiences; only `azp` shows that the token is ours then.
-    let has_others = claims.get("aud").and_then(Value::as_array).is_some_and(|all| all.iter().any(|one| one != client));
+    let has_others = claims.get("aud").and_then(Value::as_array).is_some_and(|all| all.iter().any(|entry| entry != client));
     if has_others && text("azp") != Some(client) {
-        return wrong(FailedBy::Claims, "the ID token has further audiences, and no azp claim that names this client");
+        return reject(LoginFailure::Claims, "the ID token has further audiences, and no azp claim that names this client");
     }
-    let shown = claims.get("auth_time").and_then(Value::as_u64).unwrap_or(0);
-    if since.is_some_and(|since| shown.saturating_add(LEEWAY_SECONDS) < since) {
-        return wrong(FailedBy::Claims, "the user authenticated too long ago (max_age)");
+    let auth_time = claims.get("auth_time").and_then(Value::as_u64).unwrap_or(0);
+    if since.is_some_and(|since| auth_time.saturating_add(LEEWAY_SECONDS) < since) {
+        return reject(LoginFailure::Claims, "the user authenticated too long ago (max_age)");
     }
     Ok(())
 }
@@ -194,12 +207,12 @@ mod tests {
         Sha256::digest(text).into()
     }
 
-    fn begun() -> Begun {
-        Begun {
+    fn begun() -> PendingLogin {
+        PendingLogin {
             mount: "oidc".into(),
             role: "people".into(),
             redirect: "http://localhost:8250/oidc/callback".into(),
-            client: client("a random word", &hash),
+            client: client_nonce_hash("a random word", &hash),
             at: 1_000,
             id: uuid::Uuid::from_u128(7),
         }
@@ -209,36 +222,37 @@ mod tests {
     fn a_login_that_began_at_one_node_is_known_at_all_for_a_while_and_nobody_writes_one() {
         let (own, at) = (begun(), |seconds: u64| ClockTime(seconds * 1_000_000));
         let state = own.state(&hash);
-        assert_eq!(Begun::read(&state, at(1_599), &hash), Some(own.clone()));
-        assert_eq!(Begun::read(&state, at(1_600), &hash), None, "he took too long");
-        let other = Begun { role: "admins".into(), ..own }.state(&|text| Sha256::digest(format!("{text}, by somebody")).into());
+        assert_eq!(PendingLogin::from_state(&state, at(1_599), &hash), Some(own.clone()));
+        assert_eq!(PendingLogin::from_state(&state, at(1_600), &hash), None, "he took too long");
+        let other =
+            PendingLogin { role: "admins".into(), ..own }.state(&|text| Sha256::digest(format!("{text}, by somebody")).into());
         let mixed = format!("{}.{}", other.split('.').next().unwrap(), state.split('.').nth(1).unwrap());
         for forged in [other, mixed, "x".into(), String::new(), format!("{state}.")] {
-            assert_eq!(Begun::read(&forged, at(1_000), &hash), None, "{forged}");
+            assert_eq!(PendingLogin::from_state(&forged, at(1_000), &hash), None, "{forged}");
         }
     }
 
     #[test]
     fn what_belongs_to_a_login_differs_from_one_to_the_next() {
-        let states = [begun().state(&hash), Begun { id: uuid::Uuid::from_u128(8), ..begun() }.state(&hash)];
+        let states = [begun().state(&hash), PendingLogin { id: uuid::Uuid::from_u128(8), ..begun() }.state(&hash)];
         let [one, other] = states.each_ref().map(|state| (nonce(state, &hash), verifier(state, &hash)));
         assert!(one.0 != other.0 && one.1 != other.1 && one.0 != *one.1);
         assert!((43..=128).contains(&one.1.len()), "as RFC 7636 wants it");
         assert_eq!(challenge("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"), "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
-        assert!(client("", &hash).is_empty() && client("a", &hash) != client("b", &hash));
+        assert!(client_nonce_hash("", &hash).is_empty() && client_nonce_hash("a", &hash) != client_nonce_hash("b", &hash));
     }
 
     #[test]
     fn people_are_sent_to_their_issuer_with_what_belongs_to_the_login() {
         let place = "https://idp.example.org/authorize?tenant=a";
         let places = Map::from_iter([("authorization_endpoint".to_owned(), Value::from(place))]);
-        let url = begun().address(&places, "hold fast", &["openid".into(), "email".into()], 0, &hash);
+        let url = begun().auth_url(&places, "hold fast", &["openid".into(), "email".into()], 0, &hash);
         assert!(url.starts_with(&format!("{place}&client_id=hold+fast&code_challenge=")), "{url}");
         assert!(
             url.ends_with(&format!("&scope=openid+email&state={}", begun().state(&hash))) && !url.contains("max_age"),
             "{url}"
         );
-        let nowhere = begun().address(&Map::new(), "holdfast", &[], 60, &hash);
+        let nowhere = begun().auth_url(&Map::new(), "holdfast", &[], 60, &hash);
         assert!(nowhere.starts_with("?client_id=holdfast&") && nowhere.contains("&max_age=60&"), "{nowhere}");
     }
 
@@ -246,7 +260,7 @@ mod tests {
     fn a_browser_comes_back_to_an_address_of_the_role_alone() {
         let allowed = ["http://localhost:8250/oidc/callback", "https://vault.example.org/ui/callback"].map(str::to_owned);
         for to in ["http://localhost:8250/oidc/callback", "http://localhost:49152/oidc/callback", allowed[1].as_str()] {
-            assert!(may_return(to, &allowed), "{to}");
+            assert!(is_allowed_redirect(to, &allowed), "{to}");
         }
         for to in [
             "http://localhost:8250/other",
@@ -259,7 +273,7 @@ mod tests {
             "https://VAULT.example.org/ui/callback",
             "",
         ] {
-            assert!(!may_return(to, &allowed), "{to}");
+            assert!(!is_allowed_redirect(to, &allowed), "{to}");
         }
     }
 
@@ -272,21 +286,24 @@ mod tests {
                 .clone()
         };
         let (issuer, place) = ("https://idp.example.org", "https://idp.example.org/authorize");
-        for (methods, method) in [(Value::Null, METHODS[0]), (json!(["x", METHODS[1]]), METHODS[1]), (json!(METHODS), METHODS[0])]
-        {
-            assert_eq!(places(issuer, &told(place, methods)).unwrap()[METHOD], method);
+        for (methods, method) in [
+            (Value::Null, AUTH_METHODS[0]),
+            (json!(["x", AUTH_METHODS[1]]), AUTH_METHODS[1]),
+            (json!(AUTH_METHODS), AUTH_METHODS[0]),
+        ] {
+            assert_eq!(parse_discovery(issuer, &told(place, methods)).unwrap()[AUTH_METHOD_KEY], method);
         }
-        assert!(places(issuer, &told(place, json!(["private_key_jwt"]))).is_err());
+        assert!(parse_discovery(issuer, &told(place, json!(["private_key_jwt"]))).is_err());
         for wrong in ["http://127.0.0.1:8200/v1/sys/seal", "http://idp.example.org/", "https://ana:hunter2@idp.example.org/"] {
-            let why = places(issuer, &told(wrong, Value::Null)).unwrap_err();
+            let why = parse_discovery(issuer, &told(wrong, Value::Null)).unwrap_err();
             assert!(!why.contains("hunter2"), "{why}");
         }
-        assert!(places("http://localhost:8080", &told("http://localhost:8080/authorize", Value::Null)).is_ok());
+        assert!(parse_discovery("http://localhost:8080", &told("http://localhost:8080/authorize", Value::Null)).is_ok());
     }
 
     #[test]
     fn a_token_of_another_login_or_client_does_not_count() {
-        let of = |claims: Value| check(claims.as_object().unwrap(), "n", "holdfast", Some(1_000)).is_ok();
+        let of = |claims: Value| check_id_token(claims.as_object().unwrap(), "n", "holdfast", Some(1_000)).is_ok();
         assert!(of(json!({ "nonce": "n", "auth_time": 1_000 })));
         assert!(of(json!({ "nonce": "n", "auth_time": 950, "azp": "holdfast" })));
         assert!(of(json!({ "nonce": "n", "auth_time": 1_000, "aud": ["holdfast"] })));

@@ -2,12 +2,12 @@
 //!
 //! The alert is the only record, so that every node knows of a rejection that one has seen.
 
-use node_core::alert::Concern;
+use node_core::alert::NodeAlert;
 use node_core::engine::Engine;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
-use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
+use node_domain::policy::vault_settings::{PROVIDER_SECRETS, VAULT_ENV};
 use node_domain::vault_paths::to_vault;
 use node_domain::{State, limits};
 use proto_text::shell_word;
@@ -15,18 +15,18 @@ use proto_text::shell_word;
 /// The mount whose credential is stored at `path`.
 #[must_use]
 pub fn mount_of(path: &str) -> String {
-    format!("auth/{}", to_vault(path.strip_prefix(DIRECTORIES).unwrap_or(path)))
+    format!("auth/{}", to_vault(path.strip_prefix(PROVIDER_SECRETS).unwrap_or(path)))
 }
 
 /// The command that replaces the credential at `path`, and keeps the mount's other settings.
 #[must_use]
-pub fn replacement(path: &str) -> String {
-    format!("holdfast put {} -e {HOME} --patch password=-", shell_word(path))
+pub fn replace_command(path: &str) -> String {
+    format!("holdfast put {} -e {VAULT_ENV} --patch password=-", shell_word(path))
 }
 
 /// The alert about a rejection of the current credential at `path`, unless it was acknowledged.
 #[must_use]
-pub fn rejection<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
+pub fn open_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
     newest_alert(state, path).filter(|alert| alert.acknowledged.is_none())
 }
 
@@ -36,13 +36,13 @@ pub(crate) async fn report_rejection(engine: &Engine, state: &State, path: &str,
     if state.check_level(Operation::ExpiryRotate).is_err() {
         return;
     }
-    let is_known = newest_alert(state, path)
+    let is_reported = newest_alert(state, path)
         .is_some_and(|alert| alert.acknowledged.is_none() || state.stamp() < alert.first.plus_ms(limits::ALERT_REPEAT_MS));
-    let Some(subject) = subject(state, path).filter(|_| !is_known) else { return };
-    let text = format!("logins at {} fail: {why}. `{}` stores a new credential", mount_of(path), replacement(path));
-    let concern =
-        Concern { kind: AlertKind::Expiry, severity: Severity::Critical, subject, text, manual: "posture.md#deadlines" };
-    Box::pin(concern.raise(engine, "login")).await;
+    let Some(subject) = subject(state, path).filter(|_| !is_reported) else { return };
+    let text = format!("logins at {} fail: {why}. `{}` stores a new credential", mount_of(path), replace_command(path));
+    let node_alert =
+        NodeAlert { kind: AlertKind::Expiry, severity: Severity::Critical, subject, text, manual: "posture.md#deadlines" };
+    Box::pin(node_alert.raise(engine, "login")).await;
 }
 
 fn newest_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
@@ -52,6 +52,6 @@ fn newest_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
 
 /// It names the version, so that a new credential starts afresh.
 fn subject(state: &State, path: &str) -> Option<String> {
-    let version = state.environment(&EnvironmentName::parse(HOME).ok()?).ok()?.secrets.get(path)?.live()?.number;
-    Some(limits::cut(format!("credential v{version} of {}", mount_of(path)), limits::ALERT_SUBJECT_BYTES_MAX))
+    let version = state.environment(&EnvironmentName::parse(VAULT_ENV).ok()?).ok()?.secrets.get(path)?.live()?.number;
+    Some(limits::truncate(format!("credential v{version} of {}", mount_of(path)), limits::ALERT_SUBJECT_BYTES_MAX))
 }

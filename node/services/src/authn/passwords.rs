@@ -1,7 +1,7 @@
 //! Checking passwords: so costly that it must be bounded and give way to callers, or whoever asks often enough has the memory and the
 //! processors of the node.
 
-use super::queue::{Busy, Turns, Waiter};
+use super::queue::{Busy, LoginQueues, Waiter};
 use node_core::config::LoginConfig;
 use node_core::unauthenticated::threads;
 use node_domain::Rejection;
@@ -12,7 +12,7 @@ use storage_crypto::password::{self, PasswordCosts};
 use zeroize::Zeroizing;
 
 /// Checks of one network that are running or in the shared queue. Further ones wait before it, so that they delay no other network.
-const OWN_MAX: usize = 8;
+const PER_NETWORK_MAX: usize = 8;
 /// When it makes sense to come again.
 const RETRY_MS: u64 = 1000;
 /// Fewest characters of a password.
@@ -20,32 +20,32 @@ const CHARACTERS_MIN: usize = 12;
 /// Most bytes of one.
 const BYTES_MAX: usize = 1024;
 /// Fewest characters that differ.
-const DIFFERENT_MIN: usize = 5;
+const DISTINCT_MIN: usize = 5;
 
 /// Checks passwords, a few at once.
 pub struct Passwords {
     costs: PasswordCosts,
-    turns: Turns,
-    by_network: Turns,
+    queue: LoginQueues,
+    by_network: LoginQueues,
     /// Whether passwords, secret ids and tokens that people choose may be short or easy to guess.
-    takes_weak: bool,
+    allows_weak: bool,
 }
 
 impl Passwords {
     pub fn new(config: &LoginConfig) -> Passwords {
-        let (turns, by_network) = (Turns::new(config.passwords_at_once), Turns::new(OWN_MAX));
-        Passwords { costs: config.costs(), turns, by_network, takes_weak: config.weak_passwords }
+        let (queue, by_network) = (LoginQueues::new(config.passwords_at_once), LoginQueues::new(PER_NETWORK_MAX));
+        Passwords { costs: config.costs(), queue, by_network, allows_weak: config.weak_passwords }
     }
 
     /// Minimum length of a secret id or token that somebody chooses, in characters.
     pub fn characters_min(&self) -> usize {
-        if self.takes_weak { 1 } else { CHARACTERS_MIN }
+        if self.allows_weak { 1 } else { CHARACTERS_MIN }
     }
 
     /// The hash of a new password that keeps the rules.
     pub async fn hash(&self, name: &str, text: &str, entropy: &dyn Entropy, waiter: Waiter) -> Result<PasswordHash, Rejection> {
-        if !self.takes_weak {
-            check(name, text)?;
+        if !self.allows_weak {
+            check_strength(name, text)?;
         } else if text.is_empty() || text.len() > BYTES_MAX {
             return Err(Rejection::invalid(format!("a password must have 1 to {BYTES_MAX} bytes")));
         }
@@ -62,26 +62,26 @@ impl Passwords {
     }
 
     /// Whether `text` is the password. Where there is none to compare with it takes as long, and is not.
-    pub async fn fits(&self, text: &str, known: Option<&PasswordHash>, waiter: Waiter) -> Result<bool, Rejection> {
+    pub async fn verify(&self, text: &str, stored: Option<&PasswordHash>, waiter: Waiter) -> Result<bool, Rejection> {
         // Longer texts are no passwords; so long a wait would tell nobody anything either.
         let text = &text[..text.floor_char_boundary(BYTES_MAX + 1)];
-        let Some(known) = known else {
+        let Some(stored) = stored else {
             self.stretch(text, [0; 16], self.costs, waiter).await?;
             return Ok(false);
         };
-        let costs = PasswordCosts { memory_kib: known.memory_kib, passes: known.passes, lanes: known.lanes };
-        let hash = self.stretch(text, known.salt, costs, waiter).await?;
-        Ok(password::same(&hash, &known.hash))
+        let costs = PasswordCosts { memory_kib: stored.memory_kib, passes: stored.passes, lanes: stored.lanes };
+        let hash = self.stretch(text, stored.salt, costs, waiter).await?;
+        Ok(password::hashes_equal(&hash, &stored.hash))
     }
 
     async fn stretch(&self, text: &str, salt: [u8; 16], costs: PasswordCosts, waiter: Waiter) -> Result<[u8; 32], Rejection> {
-        let own = format!("passwords from {}", waiter.network.map(|network| network.to_string()).unwrap_or_default());
-        let _share = self.by_network.wait(&own, waiter).await.map_err(busy)?;
-        let turn = self.turns.wait("passwords", waiter).await.map_err(busy)?;
+        let queue_name = format!("passwords from {}", waiter.network.map(|network| network.to_string()).unwrap_or_default());
+        let _network_slot = self.by_network.wait(&queue_name, waiter).await.map_err(busy)?;
+        let slot = self.queue.wait("passwords", waiter).await.map_err(busy)?;
         let text = Zeroizing::new(text.as_bytes().to_vec());
         let stretched = threads::spawn_blocking(move || {
             // Whoever asked may go away: the turn lasts as long as the memory is taken.
-            let _turn = turn;
+            let _slot = slot;
             password::hash(&text, &salt, costs)
         });
         let stretched = stretched.await;
@@ -99,15 +99,15 @@ fn busy(Busy: Busy) -> Rejection {
 }
 
 /// The rules for a new password. The error never quotes it.
-fn check(name: &str, text: &str) -> Result<(), Rejection> {
+fn check_strength(name: &str, text: &str) -> Result<(), Rejection> {
     let lower = text.to_lowercase();
-    let mut different: Vec<char> = lower.chars().collect();
-    different.sort_unstable();
-    different.dedup();
+    let mut distinct: Vec<char> = lower.chars().collect();
+    distinct.sort_unstable();
+    distinct.dedup();
     let why = if text.chars().count() < CHARACTERS_MIN || text.len() > BYTES_MAX {
         format!("a password must have at least {CHARACTERS_MIN} characters and at most {BYTES_MAX} bytes")
-    } else if different.len() < DIFFERENT_MIN {
-        format!("a password must have at least {DIFFERENT_MIN} different characters")
+    } else if distinct.len() < DISTINCT_MIN {
+        format!("a password must have at least {DISTINCT_MIN} different characters")
     } else if lower.contains(&name.to_lowercase()) {
         "a password must not contain the user's name".to_owned()
     } else {
@@ -139,26 +139,26 @@ mod tests {
     async fn a_password_fits_its_own_hash_alone() {
         let passwords = passwords(2);
         let known = passwords.hash("ana", "correct horse battery", &SeededEntropy::new(1), waiter_at(None)).await.unwrap();
-        assert!(passwords.fits("correct horse battery", Some(&known), waiter_at(None)).await.unwrap());
+        assert!(passwords.verify("correct horse battery", Some(&known), waiter_at(None)).await.unwrap());
         for other in ["correct horse batterz", "", "correct horse battery "] {
-            assert!(!passwords.fits(other, Some(&known), waiter_at(None)).await.unwrap());
+            assert!(!passwords.verify(other, Some(&known), waiter_at(None)).await.unwrap());
         }
-        assert!(!passwords.fits("correct horse battery", None, waiter_at(None)).await.unwrap());
+        assert!(!passwords.verify("correct horse battery", None, waiter_at(None)).await.unwrap());
     }
 
     #[test]
     fn the_rules_are_named_and_the_password_is_not() {
         for bad in ["hunter2", "aaaaaaaaaaaaaaaa", "xxANAxxbcdefgh", &"long".repeat(300)] {
-            let error = check("ana", bad).unwrap_err().to_string();
+            let error = check_strength("ana", bad).unwrap_err().to_string();
             assert!(!error.contains(bad), "{error}");
         }
-        assert!(check("ana", "zwölf Zeichen").is_ok());
+        assert!(check_strength("ana", "zwölf Zeichen").is_ok());
     }
 
     #[tokio::test]
     async fn checks_from_one_address_wait_their_turn() {
         let passwords = passwords(1);
-        let checked = join_all((0..OWN_MAX + 2).map(|_| passwords.fits("whatever it is", None, waiter_at(None)))).await;
+        let checked = join_all((0..PER_NETWORK_MAX + 2).map(|_| passwords.verify("whatever it is", None, waiter_at(None)))).await;
         assert!(checked.iter().all(Result::is_ok));
     }
 
@@ -166,8 +166,9 @@ mod tests {
     async fn one_address_leaves_room_for_the_others() {
         let passwords = passwords(1);
         let at = |address: &str| Waiter::new(address.parse().ok(), Duration::ZERO);
-        let _own = join_all((0..OWN_MAX).map(|_| passwords.by_network.wait("passwords from 2001:db8::", waiter_at(None)))).await;
-        assert!(matches!(passwords.fits("whatever it is", None, at("2001:db8::2")).await, Err(Rejection::Throttled { .. })));
-        assert!(passwords.fits("whatever it is", None, at("2001:db8:0:1::1")).await.is_ok());
+        let _own =
+            join_all((0..PER_NETWORK_MAX).map(|_| passwords.by_network.wait("passwords from 2001:db8::", waiter_at(None)))).await;
+        assert!(matches!(passwords.verify("whatever it is", None, at("2001:db8::2")).await, Err(Rejection::Throttled { .. })));
+        assert!(passwords.verify("whatever it is", None, at("2001:db8:0:1::1")).await.is_ok());
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! A connection pool belongs to one origin and one set of CAs, so a changed address or CA applies to the next request.
 
-use super::queue::{OVERLOAD_PAUSE, Turns};
-use crate::outgoing::{Outgoing, chain};
+use super::queue::{LoginQueues, OVERLOAD_PAUSE};
+use crate::outgoing::{Outgoing, error_chain};
 use futures::future::select;
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, RequestBuilder, Response, StatusCode};
@@ -33,7 +33,7 @@ pub(super) struct Providers {
     outgoing: Outgoing,
     pools: Mutex<HashMap<PoolKey, Arc<Pool>>>,
     /// For the logins that each need a request.
-    pub(super) turns: Turns,
+    pub(super) queues: LoginQueues,
 }
 
 /// The origin, and hashes of the mount's CAs and of the file of `outgoing.ca`.
@@ -47,37 +47,37 @@ struct Pool {
 }
 
 /// A complete response.
-pub(super) struct Answer {
+pub(super) struct HttpReply {
     pub(super) status: StatusCode,
     pub(super) body: Zeroizing<Vec<u8>>,
 }
 
 /// Why there is no usable response.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum NoAnswer {
+pub(super) enum RequestError {
     /// With the status 429 or 503.
     #[error("the server answered {0}")]
     Overloaded(StatusCode),
     #[error("the request timed out")]
-    Late,
+    TimedOut,
     #[error("{0}")]
     Failed(String),
 }
 
-impl Answer {
+impl HttpReply {
     /// The body, unless the status is an error.
-    pub(super) fn success(&self) -> Result<&[u8], NoAnswer> {
+    pub(super) fn success(&self) -> Result<&[u8], RequestError> {
         if self.status.is_success() {
             Ok(self.body.as_slice())
         } else {
-            Err(NoAnswer::Failed(format!("the server answered {}", self.status)))
+            Err(RequestError::Failed(format!("the server answered {}", self.status)))
         }
     }
 }
 
 impl Providers {
     pub(super) fn new(outgoing: Outgoing) -> Providers {
-        Providers { outgoing, pools: Mutex::default(), turns: Turns::new(REQUESTS_MAX) }
+        Providers { outgoing, pools: Mutex::default(), queues: LoginQueues::new(REQUESTS_MAX) }
     }
 
     /// Sends the request that `build` creates for `url`. It is repeated once if its connection may have been stale.
@@ -88,20 +88,20 @@ impl Providers {
         (url, ca_pem): (&str, &str),
         deadline: Instant,
         build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
-    ) -> impl Future<Output = Result<Answer, NoAnswer>> + Send {
+    ) -> impl Future<Output = Result<HttpReply, RequestError>> + Send {
         async move {
             let (began, mut is_first) = (Instant::now(), true);
-            let answer = loop {
-                let (pool, client, is_reused) = self.client(url, ca_pem).await.map_err(NoAnswer::Failed)?;
+            let reply = loop {
+                let (pool, client, is_reused) = self.client(url, ca_pem).await.map_err(RequestError::Failed)?;
                 let failure = match tokio::time::timeout_at(deadline, Box::pin(exchange(build(&client)))).await {
-                    Ok(Ok(answer)) => {
+                    Ok(Ok(reply)) => {
                         pool.has_answered.store(true, Ordering::Relaxed);
-                        break answer;
+                        break reply;
                     }
-                    Ok(Err(cause)) => NoAnswer::Failed(cause),
+                    Ok(Err(cause)) => RequestError::Failed(cause),
                     // A short deadline says nothing about the connections.
-                    Err(_) if began.elapsed() < TIMEOUT => return Err(NoAnswer::Late),
-                    Err(_) => NoAnswer::Late,
+                    Err(_) if began.elapsed() < TIMEOUT => return Err(RequestError::TimedOut),
+                    Err(_) => RequestError::TimedOut,
                 };
                 self.pools.lock().retain(|_, other| !Arc::ptr_eq(other, &pool));
                 if !is_first || !is_reused || began.elapsed() >= TIMEOUT {
@@ -109,11 +109,11 @@ impl Providers {
                 }
                 is_first = false;
             };
-            if matches!(answer.status.as_u16(), 429 | 503) {
+            if matches!(reply.status.as_u16(), 429 | 503) {
                 tokio::time::sleep_until(deadline.min(Instant::now() + OVERLOAD_PAUSE)).await;
-                return Err(NoAnswer::Overloaded(answer.status));
+                return Err(RequestError::Overloaded(reply.status));
             }
-            Ok(answer)
+            Ok(reply)
         }
     }
 
@@ -126,10 +126,10 @@ impl Providers {
         (url, ca_pem): (&str, &str),
         deadline: Instant,
         build: impl Fn(&Client) -> RequestBuilder + Send + Sync,
-    ) -> impl Future<Output = Result<Answer, NoAnswer>> + Send {
+    ) -> impl Future<Output = Result<HttpReply, RequestError>> + Send {
         let began = Instant::now();
         async move {
-            let origin = origin_of(url).map_err(NoAnswer::Failed)?;
+            let origin = origin_of(url).map_err(RequestError::Failed)?;
             let may_reuse = self.has_connections(&origin);
             let mut first = Box::pin(self.send((url, ca_pem), deadline, &build));
             if !may_reuse {
@@ -141,7 +141,7 @@ impl Providers {
             self.pools.lock().retain(|key, pool| key.0 != origin || pool.created > began);
             let second = Box::pin(self.send((url, ca_pem), deadline, &build));
             let (result, other) = select(first, second).await.factor_first();
-            if matches!(result, Err(NoAnswer::Failed(_))) { other.await } else { result }
+            if matches!(result, Err(RequestError::Failed(_))) { other.await } else { result }
         }
     }
 
@@ -189,17 +189,17 @@ async fn new_client(outgoing: Outgoing, authorities: Vec<Certificate>) -> Result
 }
 
 /// The body of an error is read too, or its connection could not be reused.
-async fn exchange(request: RequestBuilder) -> Result<Answer, String> {
+async fn exchange(request: RequestBuilder) -> Result<HttpReply, String> {
     let response = request.send().await.map_err(describe)?;
     let status = response.status();
-    let received = body(response).await;
+    let received = read_body(response).await;
     // A refusal remains one if its body is cut off.
     let bytes = if status.is_success() { received? } else { received.unwrap_or_default() };
-    Ok(Answer { status, body: Zeroizing::new(bytes) })
+    Ok(HttpReply { status, body: Zeroizing::new(bytes) })
 }
 
 /// The body of any response, unless it is too long.
-pub(crate) async fn body(mut response: Response) -> Result<Vec<u8>, String> {
+pub(crate) async fn read_body(mut response: Response) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(describe)? {
         bytes.extend_from_slice(&chunk);
@@ -211,7 +211,7 @@ pub(crate) async fn body(mut response: Response) -> Result<Vec<u8>, String> {
 }
 
 fn describe(error: reqwest::Error) -> String {
-    chain(&error.without_url())
+    error_chain(&error.without_url())
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 use node_core::network::{Network, network};
 use node_core::status::Refused;
 use node_core::unauthenticated::CONNECTIONS_MAX;
-use node_core::unauthenticated::rate_limit::{Buckets, Measure};
-use node_core::unauthenticated::slots::Places;
+use node_core::unauthenticated::rate_limit::{Buckets, Rate};
+use node_core::unauthenticated::slots::SlotPool;
 use node_domain::Rejection;
 use node_domain::ids::BadName;
 use parking_lot::Mutex;
@@ -24,11 +24,11 @@ pub(super) const OVERLOAD_PAUSE: Duration = Duration::from_millis(250);
 /// Logins that wait in one queue. It leaves connections for the clients of other providers.
 const WAITING_MAX: usize = CONNECTIONS_MAX * 5 / 6;
 /// Those from one network.
-const WAITING_EACH_MAX: usize = CONNECTIONS_MAX * 2 / 3;
+const PER_NETWORK_MAX: usize = CONNECTIONS_MAX * 2 / 3;
 
 /// Limits the log to one line in five seconds for each provider and cause.
-static LOGGED: LazyLock<Mutex<Buckets<String>>> =
-    LazyLock::new(|| Mutex::new(Buckets::new(Measure { most: 1.0, per_second: 0.2 }, 1024)));
+static LOG_LIMITER: LazyLock<Mutex<Buckets<String>>> =
+    LazyLock::new(|| Mutex::new(Buckets::new(Rate { burst: 1.0, per_second: 0.2 }, 1024)));
 
 /// Who waits, and until when.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +57,7 @@ impl Busy {
     pub(super) fn report(provider: &str, cause: &str) -> Busy {
         metrics::counter!("holdfast_logins_shed_total").increment(1);
         let provider = url::Url::parse(provider).map_or_else(|_| provider.to_owned(), |url| url.origin().ascii_serialization());
-        if LOGGED.lock().take(&format!("{provider} {cause}"), 1.0, Instant::now()).is_ok() {
+        if LOG_LIMITER.lock().take(&format!("{provider} {cause}"), 1.0, Instant::now()).is_ok() {
             tracing::warn!(provider, cause, "a login cannot be verified because of overload, and its client is told to retry");
         }
         Busy
@@ -75,44 +75,44 @@ impl From<Busy> for Refused {
 
 /// Why a credential was not checked.
 #[derive(Debug)]
-pub enum Unchecked {
+pub enum AttemptError {
     Rejected(Rejection),
     Busy,
 }
 
-impl Unchecked {
+impl AttemptError {
     /// The rejection to record.
     ///
     /// # Errors
     /// The response to overload, which is not recorded.
     pub fn into_rejection(self) -> Result<Rejection, Refused> {
         match self {
-            Unchecked::Rejected(rejection) => Ok(rejection),
-            Unchecked::Busy => Err(Busy.into()),
+            AttemptError::Rejected(rejection) => Ok(rejection),
+            AttemptError::Busy => Err(Busy.into()),
         }
     }
 }
 
-impl From<Rejection> for Unchecked {
-    fn from(rejection: Rejection) -> Unchecked {
-        Unchecked::Rejected(rejection)
+impl From<Rejection> for AttemptError {
+    fn from(rejection: Rejection) -> AttemptError {
+        AttemptError::Rejected(rejection)
     }
 }
 
-impl From<BadName> for Unchecked {
-    fn from(bad: BadName) -> Unchecked {
-        Unchecked::Rejected(bad.into())
+impl From<BadName> for AttemptError {
+    fn from(error: BadName) -> AttemptError {
+        AttemptError::Rejected(error.into())
     }
 }
 
-impl From<Busy> for Unchecked {
-    fn from(Busy: Busy) -> Unchecked {
-        Unchecked::Busy
+impl From<Busy> for AttemptError {
+    fn from(Busy: Busy) -> AttemptError {
+        AttemptError::Busy
     }
 }
 
 /// One queue for each name.
-pub(super) struct Turns {
+pub(super) struct LoginQueues {
     /// How many logins of one queue are checked at once.
     slots: usize,
     /// Those that are in use.
@@ -121,28 +121,28 @@ pub(super) struct Turns {
 
 struct Queue {
     slots: Arc<Semaphore>,
-    waiting: Arc<Places>,
+    waiting: Arc<SlotPool>,
 }
 
 /// The permission to check one login, until it is dropped.
-pub(super) struct Slot {
+pub(super) struct QueuePermit {
     _permit: OwnedSemaphorePermit,
     _queue: Arc<Queue>,
 }
 
-impl Turns {
-    pub(super) fn new(slots: usize) -> Turns {
-        Turns { slots, queues: Mutex::default() }
+impl LoginQueues {
+    pub(super) fn new(slots: usize) -> LoginQueues {
+        LoginQueues { slots, queues: Mutex::default() }
     }
 
     /// Waits for a slot, in the order of arrival. In a full queue, the network with the most logins loses its oldest.
-    pub(super) async fn wait(&self, name: &str, waiter: Waiter) -> Result<Slot, Busy> {
+    pub(super) async fn wait(&self, name: &str, waiter: Waiter) -> Result<QueuePermit, Busy> {
         let queue = self.queue(name);
-        let (place, slots) = (queue.waiting.enter(waiter.network), queue.slots.clone());
+        let (entry, slots) = (queue.waiting.acquire(waiter.network), queue.slots.clone());
         tokio::select! {
             biased;
-            Ok(permit) = slots.acquire_owned() => Ok(Slot { _permit: permit, _queue: queue }),
-            () = place.is_over() => Err(Busy::report(name, "the queue is full")),
+            Ok(permit) = slots.acquire_owned() => Ok(QueuePermit { _permit: permit, _queue: queue }),
+            () = entry.closed() => Err(Busy::report(name, "the queue is full")),
             () = tokio::time::sleep_until(waiter.start_by) => Err(Busy::report(name, "the caller's deadline passed in the queue")),
         }
     }
@@ -151,7 +151,7 @@ impl Turns {
         let mut queues = self.queues.lock();
         queues.retain(|_, queue| Arc::strong_count(queue) > 1);
         let new = || {
-            Arc::new(Queue { slots: Arc::new(Semaphore::new(self.slots)), waiting: Places::new(WAITING_MAX, WAITING_EACH_MAX) })
+            Arc::new(Queue { slots: Arc::new(Semaphore::new(self.slots)), waiting: SlotPool::new(WAITING_MAX, PER_NETWORK_MAX) })
         };
         queues.entry(name.to_owned()).or_insert_with(new).clone()
     }
@@ -169,7 +169,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_provider_that_does_not_answer_holds_up_no_other() {
-        let (turns, waiter) = (Turns::new(1), waiter_at(None));
+        let (turns, waiter) = (LoginQueues::new(1), waiter_at(None));
         let _held = turns.wait("away", waiter).await.unwrap();
         assert!(turns.wait("other", waiter).await.is_ok());
         assert!(turns.wait("away", waiter).await.is_err());
@@ -179,7 +179,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_flood_displaces_only_its_own_logins() {
-        let turns = Turns::new(1);
+        let turns = LoginQueues::new(1);
         let log_in = async |last: u8| {
             let slot = turns.wait("api", waiter_at(Some(IpAddr::from([192, 0, 2, last])))).await;
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -187,6 +187,6 @@ mod tests {
         };
         let served = join_all((0..1000).map(|number| log_in(u8::from(number < 10)))).await;
         assert_eq!(served[..10], [true; 10]);
-        assert_eq!(served.iter().filter(|is_served| **is_served).count(), 10 + WAITING_EACH_MAX);
+        assert_eq!(served.iter().filter(|is_served| **is_served).count(), 10 + PER_NETWORK_MAX);
     }
 }

@@ -1,39 +1,39 @@
 //! Token reviews: a Kubernetes API server is asked whether a token is valid. Only a review notices that the token's pod was deleted.
 
-use super::jwt::{Verified, Wrong, check_bound, wrong};
+use super::jwt::{JwtError, VerifiedJwt, check_bound, reject};
 use super::key_sets::{KeySets, check_address};
-use super::providers::NoAnswer;
-use node_domain::identity::{FailedBy, Issuer};
+use super::providers::RequestError;
+use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::ids::ClockTime;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
 /// Where a cluster publishes its keys, and where it reviews tokens.
-const KEYS: &str = "/openid/v1/jwks";
-const REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
+const JWKS_PATH: &str = "/openid/v1/jwks";
+const REVIEWS_PATH: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
 /// How names of service accounts begin.
-const ACCOUNT: &str = "system:serviceaccount:";
+const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// How long a review is valid, in milliseconds. The login follows at once.
-const COUNTS_MS: u64 = 60_000;
+const REVIEW_TTL_MS: u64 = 60_000;
 
 /// Why an API server did not review a token.
-pub(super) enum Unanswered {
+pub(super) enum ReviewError {
     /// It does not accept the credential of the request.
     Unauthorized,
     /// The credential lacks the permission to create token reviews.
     Forbidden,
-    Unavailable(NoAnswer),
+    Unavailable(RequestError),
 }
 
-impl From<NoAnswer> for Unanswered {
-    fn from(why: NoAnswer) -> Unanswered {
-        Unanswered::Unavailable(why)
+impl From<RequestError> for ReviewError {
+    fn from(why: RequestError) -> ReviewError {
+        ReviewError::Unavailable(why)
     }
 }
 
 /// The API server, if `keys` is where a Kubernetes cluster publishes its keys.
 pub(crate) fn host_of(keys: &str) -> Option<&str> {
-    keys.strip_suffix(KEYS)
+    keys.strip_suffix(JWKS_PATH)
 }
 
 /// Has the API server at `host` review `jwt`, for `audience` or else for its own. Returns the `status` of the review.
@@ -43,48 +43,53 @@ pub(super) async fn review(
     credential: &str,
     (jwt, audience): (&str, Option<&str>),
     deadline: Instant,
-) -> Result<Value, Unanswered> {
+) -> Result<Value, ReviewError> {
     let mut spec = json!({ "token": jwt });
     if let Some(audience) = audience {
         spec["audiences"] = json!([audience]);
     }
-    let asked = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec });
-    let url = format!("{}{REVIEWS}", host.trim_end_matches('/'));
-    check_address(&url).map_err(NoAnswer::Failed)?;
+    let request = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec });
+    let url = format!("{}{REVIEWS_PATH}", host.trim_end_matches('/'));
+    check_address(&url).map_err(RequestError::Failed)?;
     let post = |http: &reqwest::Client| {
-        http.post(url.as_str()).bearer_auth(credential).header("content-type", "application/json").body(asked.to_string())
+        http.post(url.as_str()).bearer_auth(credential).header("content-type", "application/json").body(request.to_string())
     };
-    let answer = keys.providers.send_idempotent((url.as_str(), ca_pem), deadline, post).await?;
-    let body = match answer.status.as_u16() {
-        401 => return Err(Unanswered::Unauthorized),
-        403 => return Err(Unanswered::Forbidden),
-        _ => answer.success()?,
+    let response = keys.providers.send_idempotent((url.as_str(), ca_pem), deadline, post).await?;
+    let body = match response.status.as_u16() {
+        401 => return Err(ReviewError::Unauthorized),
+        403 => return Err(ReviewError::Forbidden),
+        _ => response.success()?,
     };
     let status = serde_json::from_slice::<Map<String, Value>>(body).ok().and_then(|mut review| review.remove("status"));
-    status.ok_or_else(|| NoAnswer::Failed("the answer is not a TokenReview".to_owned()).into())
+    status.ok_or_else(|| RequestError::Failed("the answer is not a TokenReview".to_owned()).into())
 }
 
 /// Refuses a token that the review did not authenticate.
-pub(super) fn check_authenticated(status: &Value) -> Result<(), Wrong> {
+pub(super) fn check_authenticated(status: &Value) -> Result<(), JwtError> {
     if status["authenticated"] == true {
         return Ok(());
     }
-    wrong(
-        FailedBy::Signature,
+    reject(
+        LoginFailure::Signature,
         "the Kubernetes API rejects it: its pod or service account was deleted, or it is for another audience",
     )
 }
 
 /// Who logs in by a reviewed token, if the role allows that service account.
-pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, now: ClockTime) -> Result<Verified, Wrong> {
+pub(super) fn verify_review(
+    issuer: &Issuer,
+    audience: Option<&str>,
+    status: &Value,
+    now: ClockTime,
+) -> Result<VerifiedJwt, JwtError> {
     check_authenticated(status)?;
-    let is_for = |audience: &str| status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == audience));
+    let is_for = |audience: &str| status["audiences"].as_array().is_some_and(|all| all.iter().any(|entry| entry == audience));
     if audience.is_some_and(|audience| !is_for(audience)) {
-        return wrong(FailedBy::Claims, "the token is for another audience");
+        return reject(LoginFailure::Claims, "the token is for another audience");
     }
     let subject = status["user"]["username"].as_str().unwrap_or_default();
-    let Some((namespace, name)) = subject.strip_prefix(ACCOUNT).and_then(|account| account.split_once(':')) else {
-        return wrong(FailedBy::Claims, "the token does not belong to a service account");
+    let Some((namespace, name)) = subject.strip_prefix(ACCOUNT_PREFIX).and_then(|account| account.split_once(':')) else {
+        return reject(LoginFailure::Claims, "the token does not belong to a service account");
     };
     let account = json!({ "name": name, "uid": status["user"]["uid"] });
     let claims = Map::from_iter([
@@ -92,7 +97,7 @@ pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, 
         ("kubernetes.io".to_owned(), json!({ "namespace": namespace, "serviceaccount": account })),
     ]);
     check_bound(issuer, &claims)?;
-    Ok(Verified { subject: subject.to_owned(), id: String::new(), expires: now.plus_ms(COUNTS_MS) })
+    Ok(VerifiedJwt { subject: subject.to_owned(), id: String::new(), expires: now.plus_ms(REVIEW_TTL_MS) })
 }
 
 #[cfg(test)]
@@ -119,7 +124,7 @@ mod tests {
     fn whoever_the_cluster_vouches_for_is_held_against_the_role() {
         let told = |is_known: bool, user: &str, audience: &str| {
             let status = json!({ "authenticated": is_known, "user": { "username": user }, "audiences": [audience] });
-            verified(&issuer(), Some("holdfast"), &status, ClockTime(1)).map(|found| found.subject).ok()
+            verify_review(&issuer(), Some("holdfast"), &status, ClockTime(1)).map(|found| found.subject).ok()
         };
         let web = "system:serviceaccount:shop:web";
         assert_eq!(told(true, web, "holdfast"), Some(web.to_owned()));

@@ -14,7 +14,7 @@ const SETTINGS: [&str; 6] = ["oidc_discovery_ca_pem", "certificate", "userdn", "
 ///
 /// Earlier releases stored none. It stays empty while nothing changes, because its appearance counts as a change.
 #[must_use]
-pub fn after_write(stored: Option<String>, before: Option<&Map<String, Value>>, after: &Map<String, Value>) -> String {
+pub fn updated_digest(stored: Option<String>, before: Option<&Map<String, Value>>, after: &Map<String, Value>) -> String {
     let new = digest(after);
     if stored.is_none() && before.is_some_and(|before| digest(before) == new) { String::new() } else { new }
 }
@@ -25,16 +25,16 @@ pub fn details(config: &Map<String, Value>) -> Vec<(String, String)> {
     const TRUNCATED: &str = " (truncated: read the mount's configuration)";
     let detail = |name: &str| {
         let text = config.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty())?;
-        let mut shown = if matches!(name, "oidc_discovery_ca_pem" | "certificate") {
+        let mut display = if matches!(name, "oidc_discovery_ca_pem" | "certificate") {
             let hashes: Vec<_> = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().map(|der| sha256_hex(&der)).collect();
             format!("SHA-256 {}", hashes.join(" and "))
         } else {
             format!("{text:?}")
         };
-        if shown.len() > limits::CUSTOM_VALUE_BYTES_MAX {
-            shown = limits::cut(shown, limits::CUSTOM_VALUE_BYTES_MAX - TRUNCATED.len()) + TRUNCATED;
+        if display.len() > limits::CUSTOM_VALUE_BYTES_MAX {
+            display = limits::truncate(display, limits::CUSTOM_VALUE_BYTES_MAX - TRUNCATED.len()) + TRUNCATED;
         }
-        Some((format!("{}{name}", AuthMount::TRUST_DETAIL), shown))
+        Some((format!("{}{name}", AuthMount::TRUST_DETAIL), display))
     };
     SETTINGS.into_iter().filter_map(detail).collect()
 }
@@ -54,8 +54,8 @@ mod tests {
         let before = Map::new();
         for stored in [None, Some(digest(&before))] {
             let unchanged = stored.clone().unwrap_or_default();
-            assert_eq!(after_write(stored.clone(), Some(&before), &with("binddn")), unchanged);
-            assert_ne!(after_write(stored, Some(&before), &with("certificate")), unchanged);
+            assert_eq!(updated_digest(stored.clone(), Some(&before), &with("binddn")), unchanged);
+            assert_ne!(updated_digest(stored, Some(&before), &with("certificate")), unchanged);
         }
     }
 }

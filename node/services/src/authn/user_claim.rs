@@ -9,7 +9,7 @@ pub const SUBJECT: &str = "sub";
 /// Claims that are the same in all tokens with one subject: names of people, and what a job or a program belongs to.
 ///
 /// Entities are found by the subject. Who started a job is no name for it: all who may start one on a branch have the same subject.
-const NAMES: [&str; 26] = [
+const IDENTITY_CLAIMS: [&str; 26] = [
     SUBJECT,
     "email",
     "name",
@@ -41,20 +41,20 @@ const NAMES: [&str; 26] = [
 /// The user's name by this claim; empty means the subject. `None` if the token lacks the claim, or the claim does not identify a user.
 #[must_use]
 pub fn alias_name(user_claim: &str, claims: &Map<String, Value>) -> Option<String> {
-    let name = Some(if user_claim.is_empty() { SUBJECT } else { user_claim }).filter(|name| is_name(name))?;
+    let name = Some(if user_claim.is_empty() { SUBJECT } else { user_claim }).filter(|name| is_identity_claim(name))?;
     claim(claims, name)?.as_str().map(str::to_owned)
 }
 
 /// Whether a name looks like one in the journal for a login by token or certificate. No claim may give anybody such a name. Case
 /// makes no difference in an alias, so it makes none here.
 #[must_use]
-pub fn is_of_journal(name: &str) -> bool {
+pub fn is_reserved_name(name: &str) -> bool {
     let name = name.to_lowercase();
-    ["cert/", "jwt/"].iter().any(|start| name.starts_with(start))
+    ["cert/", "jwt/"].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Whether a claim, or the JSON pointer to one, names whoever has the subject.
 #[must_use]
-pub fn is_name(claim: &str) -> bool {
-    NAMES.contains(&claim.strip_prefix('/').unwrap_or(claim))
+pub fn is_identity_claim(claim: &str) -> bool {
+    IDENTITY_CLAIMS.contains(&claim.strip_prefix('/').unwrap_or(claim))
 }

@@ -1,17 +1,17 @@
 //! In front of the services: looks up who calls before the body of a call is read, and bounds the calls of strangers.
 
-use super::chunks::in_pieces;
-use super::request_body::{Arriving, Come, Kind, refused};
-use super::response_body::{Answering, displaced};
-use super::{Introduction, Visitor};
-use crate::request::{ServiceContext, Shown};
+use super::chunks::split_response;
+use super::request_body::{BodyKind, BodyReader, ReadOutcome, error_body};
+use super::response_body::{GuardedBody, evicted_error};
+use super::{ClientState, ConnectionInfo};
+use crate::request::{ServiceContext, TokenStatus};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Map};
 use node_core::status::{Refused, problem};
-use node_core::unauthenticated::poll_limit::Turns;
-use node_core::unauthenticated::rate_limit::Shares;
-use node_core::unauthenticated::slots::{Place, Places};
-use node_core::unauthenticated::{ANSWERS, CALLS_MAX, STREAMS_MAX, UNKNOWN_MAX, slots};
+use node_core::unauthenticated::poll_limit::PollLimiter;
+use node_core::unauthenticated::rate_limit::NetworkLimiter;
+use node_core::unauthenticated::slots::{SlotGuard, SlotPool};
+use node_core::unauthenticated::{CALLS_MAX, RESPONSES, STREAMS_MAX, TOKENLESS_CALLS_MAX, slots};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -26,7 +26,7 @@ use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response, Uri, Versi
 use zeroize::Zeroizing;
 
 /// Services that strangers log in by: a connection is no stranger's any more once one of them has given what was asked for.
-const INTRODUCING: [&str; 5] = [
+const LOGIN_PATHS: [&str; 5] = [
     "/holdfast.v1.Login/",
     "/holdfast.v1.Wrapping/",
     "/holdfast.v1.Invitations/",
@@ -44,7 +44,7 @@ const GRPC_TIMEOUT: &str = "grpc-timeout";
 const STREAMS: [&str; 2] = ["/grpc.reflection.", "/holdfast.v1.Secrets/GetStream"];
 
 /// What takes more memory than other calls: streams, and descriptions of the services.
-const TAKING_MUCH: [&str; 3] = [STREAMS[0], STREAMS[1], "/api/openapi.json"];
+const EXPENSIVE_PATHS: [&str; 3] = [STREAMS[0], STREAMS[1], "/api/openapi.json"];
 
 /// What a request speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    pub fn of<B>(request: &Request<B>) -> Protocol {
+    pub fn detect<B>(request: &Request<B>) -> Protocol {
         let kind = request.headers().get(CONTENT_TYPE);
         let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
         match request.version() {
@@ -66,82 +66,82 @@ impl Protocol {
     }
 
     /// Whether this request itself makes its caller known, where it succeeds. Plain HTTP does so by the calls that it leads to.
-    fn introduces(self, path: &str) -> bool {
-        self == Protocol::Grpc && introduces(path)
+    fn authenticates(self, path: &str) -> bool {
+        self == Protocol::Grpc && is_login_path(path)
     }
 
     /// What the body of a request to this address is.
-    fn kind(self, uri: &Uri) -> Kind {
+    fn body_kind(self, uri: &Uri) -> BodyKind {
         match self {
-            Protocol::Grpc if STREAMS.iter().any(|start| uri.path().starts_with(start)) => Kind::Messages,
-            Protocol::Grpc => Kind::Message,
-            Protocol::Http(_) => Kind::Document { parameters: uri.query().map_or(0, |query| query.split('&').count()) },
+            Protocol::Grpc if STREAMS.iter().any(|prefix| uri.path().starts_with(prefix)) => BodyKind::Stream,
+            Protocol::Grpc => BodyKind::Unary,
+            Protocol::Http(_) => BodyKind::Document { parameters: uri.query().map_or(0, |query| query.split('&').count()) },
         }
     }
 
     /// An answer that says what `status` does.
-    pub(super) fn refusal(self, status: &Status) -> Response<Body> {
+    pub(super) fn error_response(self, status: &Status) -> Response<Body> {
         if self == Protocol::Grpc { status.clone().into_http() } else { problem(status) }
     }
 }
 
 /// Whether a call of this path makes its caller known, where it succeeds.
-pub fn introduces(path: &str) -> bool {
-    INTRODUCING.iter().any(|service| path.starts_with(service))
+pub fn is_login_path(path: &str) -> bool {
+    LOGIN_PATHS.iter().any(|service| path.starts_with(service))
 }
 
 /// What the calls at one port have in common.
-struct Desk {
+struct AdmissionState {
     /// Where tokens are looked up; `None` on a node that is not unsealed.
-    door: Option<Arc<ServiceContext>>,
-    calls: Arc<Places>,
+    services: Option<Arc<ServiceContext>>,
+    calls: Arc<SlotPool>,
     /// For those that take much.
-    streams: Arc<Places>,
-    answers: Mutex<Shares>,
+    streams: Arc<SlotPool>,
+    responses: Mutex<NetworkLimiter>,
     /// Limits how many calls of strangers are worked on at the same time.
-    turns: Turns,
+    pollers: PollLimiter,
 }
 
 /// Services behind the desk.
 #[derive(Clone)]
-pub struct Received<S> {
-    services: S,
-    desk: Arc<Desk>,
+pub struct Admission<S> {
+    inner: S,
+    shared: Arc<AdmissionState>,
 }
 
-impl<S> Received<S> {
-    pub fn new(services: S, door: Option<Arc<ServiceContext>>) -> Received<S> {
-        let answers = Mutex::new(Shares::new(ANSWERS, Instant::now()));
+impl<S> Admission<S> {
+    pub fn new(inner: S, services: Option<Arc<ServiceContext>>) -> Admission<S> {
+        let responses = Mutex::new(NetworkLimiter::new(RESPONSES, Instant::now()));
         // Where nobody shows a token, there is nobody to make way for.
-        let turns = Turns::new(if door.is_some() { 1 } else { CALLS_MAX });
-        let (calls, streams) = (places(CALLS_MAX), places(STREAMS_MAX));
-        Received { services, desk: Arc::new(Desk { door, calls, streams, answers, turns }) }
+        let pollers = PollLimiter::new(if services.is_some() { 1 } else { CALLS_MAX });
+        let (calls, streams) = (slot_pool(CALLS_MAX), slot_pool(STREAMS_MAX));
+        Admission { inner, shared: Arc::new(AdmissionState { services, calls, streams, responses, pollers }) }
     }
 }
 
-type Answered = Result<Response<Body>, Infallible>;
+type ServiceResult = Result<Response<Body>, Infallible>;
 
-impl<S> Service<Request<Body>> for Received<S>
+impl<S> Service<Request<Body>> for Admission<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Either<Map<S::Future, fn(Answered) -> Answered>, BoxFuture<'static, Answered>>;
+    type Future = Either<Map<S::Future, fn(ServiceResult) -> ServiceResult>, BoxFuture<'static, ServiceResult>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        self.services.poll_ready(context)
+        self.inner.poll_ready(context)
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let protocol = Protocol::of(&request);
-        let finish: fn(Answered) -> Answered = match protocol {
-            Protocol::Grpc => |answered| answered.map(in_pieces),
-            Protocol::Http(_) => |answered| answered,
+        let protocol = Protocol::detect(&request);
+        let finish: fn(ServiceResult) -> ServiceResult = match protocol {
+            Protocol::Grpc => |result| result.map(split_response),
+            Protocol::Http(_) => |result| result,
         };
-        let Some(Introduction { tls, visitor, forwarder }) = request.extensions_mut().remove() else {
-            return Either::Left(self.services.call(request).map(finish));
+        let Some(ConnectionInfo { tls, client, forwarder }) = request.extensions_mut().remove() else {
+            return Either::Left(self.inner.call(request).map(finish));
         };
         let address = tls.get_ref().remote_addr().map(|address| address.ip().to_canonical());
         // What `Request::remote_addr` and `Request::peer_certs` look for. A forwarding member's certificate is not the caller's.
@@ -153,58 +153,59 @@ where
         }
         if protocol != Protocol::Grpc {
             // Calls of the node's own services, which this request leads to, may make its caller known.
-            request.extensions_mut().insert(visitor.clone());
-            show_token_as_grpc_does(request.headers_mut());
+            request.extensions_mut().insert(client.clone());
+            normalize_auth_header(request.headers_mut());
             if request.headers().contains_key(GRPC_TIMEOUT) {
                 // The server would answer by itself once that has passed, as gRPC does: with 200.
                 let refusal = Status::invalid_argument("the header grpc-timeout is valid only for gRPC: remove it");
-                request = request.map(|_| refused(refusal));
+                request = request.map(|_| error_body(refusal));
             }
         }
-        let shown = self.desk.door.as_ref().map(|door| door.recognize(request.headers(), address)).unwrap_or_default();
-        if shown.is_known {
-            request.extensions_mut().insert(shown);
-            visitor.is_known_now();
-            return Either::Left(self.services.call(request).map(finish));
+        let auth =
+            self.shared.services.as_ref().map(|services| services.lookup_token(request.headers(), address)).unwrap_or_default();
+        if auth.is_valid {
+            request.extensions_mut().insert(auth);
+            client.mark_authenticated();
+            return Either::Left(self.inner.call(request).map(finish));
         }
         let path = request.uri().path();
-        let takes_much = TAKING_MUCH.iter().any(|start| path.starts_with(start));
-        let places = if takes_much { self.desk.streams.clone() } else { self.desk.calls.clone() };
-        let (place, introduces) = (places.enter(visitor.network()), protocol.introduces(path));
-        let call = Call { protocol, introduces, visitor, shown, address, places, place };
+        let is_expensive = EXPENSIVE_PATHS.iter().any(|prefix| path.starts_with(prefix));
+        let pool = if is_expensive { self.shared.streams.clone() } else { self.shared.calls.clone() };
+        let (guard, is_login) = (pool.acquire(client.network()), protocol.authenticates(path));
+        let call = Call { protocol, is_login, client, auth, address, pool, guard };
         // The one that is ready.
-        let others = self.services.clone();
-        let services = std::mem::replace(&mut self.services, others);
-        Either::Right(Box::pin(answer(self.desk.clone(), services, call, request)))
+        let spare = self.inner.clone();
+        let inner = std::mem::replace(&mut self.inner, spare);
+        Either::Right(Box::pin(serve_unauthenticated(self.shared.clone(), inner, call, request)))
     }
 }
 
-impl Desk {
+impl AdmissionState {
     /// Counts one more call by a stranger; whether that is too much for one connection.
-    fn is_asked_too_much(&self, visitor: &Visitor) -> bool {
-        visitor.is_unknown_still() >= UNKNOWN_MAX && !self.takes_answer(visitor)
+    fn exceeds_limit(&self, client: &ClientState) -> bool {
+        client.count_tokenless_call() >= TOKENLESS_CALLS_MAX && !self.try_charge(client)
     }
 
     /// Takes one from the measure of answers; whether there was one.
-    fn takes_answer(&self, visitor: &Visitor) -> bool {
-        self.answers.lock().take(visitor.network(), 1.0, Instant::now()).is_ok()
+    fn try_charge(&self, client: &ClientState) -> bool {
+        self.responses.lock().take(client.network(), 1.0, Instant::now()).is_ok()
     }
 }
 
 /// A call that its caller may give up before it is answered. It has cost as much, and so it counts, too.
-struct GivenUp(Option<(Arc<Desk>, Arc<Visitor>)>);
+struct CancelGuard(Option<(Arc<AdmissionState>, Arc<ClientState>)>);
 
-impl GivenUp {
+impl CancelGuard {
     /// It is answered, or its caller is no stranger.
-    fn forget(mut self) {
+    fn disarm(mut self) {
         self.0 = None;
     }
 }
 
-impl Drop for GivenUp {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
-        if let Some((_, visitor)) = self.0.take().filter(|(desk, visitor)| desk.is_asked_too_much(visitor)) {
-            visitor.send_away_for_its_calls();
+        if let Some((_, client)) = self.0.take().filter(|(shared, client)| shared.exceeds_limit(client)) {
+            client.close_with_penalty();
         }
     }
 }
@@ -212,114 +213,119 @@ impl Drop for GivenUp {
 /// A call by a stranger.
 struct Call {
     protocol: Protocol,
-    introduces: bool,
-    visitor: Arc<Visitor>,
-    shown: Shown,
+    is_login: bool,
+    client: Arc<ClientState>,
+    auth: TokenStatus,
     address: Option<IpAddr>,
-    places: Arc<Places>,
-    place: Place,
+    pool: Arc<SlotPool>,
+    guard: SlotGuard,
 }
 
 /// Plain HTTP has other ways to show a token: that of Vault's clients, and a scheme in small letters.
-fn show_token_as_grpc_does(headers: &mut HeaderMap) {
+fn normalize_auth_header(headers: &mut HeaderMap) {
     let bearer = |value: &HeaderValue| {
         let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
         scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().to_owned())
     };
-    let of_vault = headers.get(VAULT_TOKEN).and_then(|value| value.to_str().ok()).map(str::to_owned);
-    let shown = of_vault.or_else(|| headers.get(AUTHORIZATION).and_then(bearer)).map(Zeroizing::new);
-    if let Some(mut value) = shown.and_then(|token| HeaderValue::try_from(format!("Bearer {}", *token)).ok()) {
+    let vault_token = headers.get(VAULT_TOKEN).and_then(|value| value.to_str().ok()).map(str::to_owned);
+    let presented = vault_token.or_else(|| headers.get(AUTHORIZATION).and_then(bearer)).map(Zeroizing::new);
+    if let Some(mut value) = presented.and_then(|token| HeaderValue::try_from(format!("Bearer {}", *token)).ok()) {
         value.set_sensitive(true);
         headers.insert(AUTHORIZATION, value);
     }
 }
 
 /// Answers a stranger, unless others need its place before.
-async fn answer<S>(desk: Arc<Desk>, mut services: S, call: Call, request: Request<Body>) -> Result<Response<Body>, Infallible>
+async fn serve_unauthenticated<S>(
+    shared: Arc<AdmissionState>,
+    mut inner: S,
+    call: Call,
+    request: Request<Body>,
+) -> Result<Response<Body>, Infallible>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
     // Half messages are answered late, so many at once count when they come.
-    let is_counted = call.visitor.has_many_calls();
-    if is_counted && !desk.takes_answer(&call.visitor) {
-        call.visitor.send_away_for_its_calls();
+    let is_counted = call.client.has_many_calls();
+    if is_counted && !shared.try_charge(&call.client) {
+        call.client.close_with_penalty();
     }
-    if call.visitor.is_closed() {
+    if call.client.is_closed() {
         // Other calls of this connection were too many, and had it closed after this one came in. Nobody would get the answer.
-        return Ok(call.protocol.refusal(&displaced()));
+        return Ok(call.protocol.error_response(&evicted_error()));
     }
-    let under_way = call.visitor.begin();
-    let given_up = GivenUp(Some((desk.clone(), call.visitor.clone())));
+    let in_flight = call.client.begin();
+    let cancel_guard = CancelGuard(Some((shared.clone(), call.client.clone())));
     let received = tokio::select! {
-        received = desk.turns.take(receive(desk.door.as_deref(), &call, request)) => Some(received),
-        () = call.place.is_over() => None,
+        received = shared.pollers.run(receive(shared.services.as_deref(), &call, request)) => Some(received),
+        () = call.guard.closed() => None,
     };
-    let answered = match received {
-        Some((request, shown)) if shown.is_known => {
-            given_up.forget();
-            call.visitor.is_known_now();
-            drop((call, under_way));
-            return services.call(request).await;
+    let result = match received {
+        Some((request, auth)) if auth.is_valid => {
+            cancel_guard.disarm();
+            call.client.mark_authenticated();
+            drop((call, in_flight));
+            return inner.call(request).await;
         }
         Some((request, _)) => tokio::select! {
-            answer = desk.turns.take(services.call(request)) => Some(answer?),
-            () = call.place.is_over() => None,
+            response = shared.pollers.run(inner.call(request)) => Some(response?),
+            () = call.guard.closed() => None,
         },
         None => None,
     };
-    let mut answer = answered.unwrap_or_else(|| call.protocol.refusal(&displaced()));
-    given_up.forget();
-    let Call { protocol, introduces, visitor, places, place, .. } = call;
-    if introduces && is_success(&answer) {
-        visitor.is_known_now();
-    } else if !is_counted && desk.is_asked_too_much(&visitor) {
+    let mut response = result.unwrap_or_else(|| call.protocol.error_response(&evicted_error()));
+    cancel_guard.disarm();
+    let Call { protocol, is_login, client, pool, guard, .. } = call;
+    if is_login && is_success(&response) {
+        client.mark_authenticated();
+    } else if !is_counted && shared.exceeds_limit(&client) {
         match protocol {
             // This one would not get its answer otherwise.
             Protocol::Http(version) if version < Version::HTTP_2 => {
-                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            _ => visitor.send_away_for_its_calls(),
+            _ => client.close_with_penalty(),
         }
     }
-    Ok(answer.map(|body| Answering { body, seated: (place, under_way), visitor, places }.into_body()))
+    Ok(response.map(|body| GuardedBody { body, guards: (guard, in_flight), client, pool }.into_body()))
 }
 
 /// Reads what a stranger sends, and looks closer at its token, before anything is decoded: the request, with what is known now.
-async fn receive(door: Option<&ServiceContext>, call: &Call, request: Request<Body>) -> (Request<Body>, Shown) {
-    let kind = call.protocol.kind(request.uri());
+async fn receive(services: Option<&ServiceContext>, call: &Call, request: Request<Body>) -> (Request<Body>, TokenStatus) {
+    let kind = call.protocol.body_kind(request.uri());
     let (mut parts, body) = request.into_parts();
-    let mut arriving = Arriving::new(body, kind);
-    let come = if kind == Kind::Messages { Come::Whole } else { arriving.read().await };
-    if matches!(come, Come::Whole) {
-        call.place.seat().stay_busy();
+    let mut reader = BodyReader::new(body, kind);
+    let outcome = if kind == BodyKind::Stream { ReadOutcome::Complete } else { reader.read().await };
+    if matches!(outcome, ReadOutcome::Complete) {
+        call.guard.slot().stay_busy();
     }
-    let is_needed = kind == Kind::Messages || matches!(come, Come::TooLarge);
-    let looked = match door {
-        Some(door) => door.look_closer(call.shown, call.address, is_needed).await,
+    let needs_token = kind == BodyKind::Stream || matches!(outcome, ReadOutcome::TooLarge);
+    let resolved = match services {
+        Some(services) => services.recheck_token(call.auth, call.address, needs_token).await,
         // A client that is told "no valid token" gives up, although another node would accept its token.
-        None if matches!(come, Come::TooLarge) && parts.headers.contains_key(AUTHORIZATION) => {
+        None if matches!(outcome, ReadOutcome::TooLarge) && parts.headers.contains_key(AUTHORIZATION) => {
             Err(Refused::unavailable("this node is sealed or not ready, so it cannot verify the token: use another node"))
         }
-        None => Ok(call.shown),
+        None => Ok(call.auth),
     };
-    let (shown, refusal) = match looked {
-        Ok(shown) if shown.is_known => (shown, None),
-        Ok(shown) => (shown, come.refusal()),
-        Err(refused) => (call.shown, Some(refused.into())),
+    let (auth, refusal) = match resolved {
+        Ok(auth) if auth.is_valid => (auth, None),
+        Ok(auth) => (auth, outcome.into_error()),
+        Err(refused) => (call.auth, Some(refused.into())),
     };
-    parts.extensions.insert(shown);
+    parts.extensions.insert(auth);
     let body = match refusal {
-        Some(refusal) => refused(refusal),
-        None if kind == Kind::Messages && !shown.is_known => arriving.into_messages(),
-        None => arriving.into_body(),
+        Some(refusal) => error_body(refusal),
+        None if kind == BodyKind::Stream && !auth.is_valid => reader.into_messages(),
+        None => reader.into_body(),
     };
-    (Request::from_parts(parts, body), shown)
+    (Request::from_parts(parts, body), auth)
 }
 
 /// Whether a service of gRPC did what was asked: a call that fails is answered by headers alone.
-pub fn is_success(answer: &Response<Body>) -> bool {
-    answer.status().is_success()
-        && Status::from_header_map(answer.headers()).is_none_or(|status| status.code() == tonic::Code::Ok)
+pub fn is_success(response: &Response<Body>) -> bool {
+    response.status().is_success()
+        && Status::from_header_map(response.headers()).is_none_or(|status| status.code() == tonic::Code::Ok)
 }
 
 #[cfg(test)]
@@ -329,7 +335,7 @@ mod tests {
 
     fn token_of(headers: &[(&'static str, &str)]) -> Option<String> {
         let mut map: HeaderMap = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
-        show_token_as_grpc_does(&mut map);
+        normalize_auth_header(&mut map);
         map.get(AUTHORIZATION).map(|value| value.to_str().unwrap().to_owned())
     }
 
@@ -343,58 +349,67 @@ mod tests {
 
     #[tokio::test]
     async fn calls_that_are_given_up_count_as_those_that_are_answered() {
-        let (received, visitor) = (Received::new((), None), Visitor::of_test());
-        let give_up = || drop(GivenUp(Some((received.desk.clone(), visitor.clone()))));
-        (0..UNKNOWN_MAX).for_each(|_| give_up());
-        assert!(!visitor.is_sent_away().await);
+        let (received, visitor) = (Admission::new((), None), ClientState::for_test());
+        let give_up = || drop(CancelGuard(Some((received.shared.clone(), visitor.clone()))));
+        (0..TOKENLESS_CALLS_MAX).for_each(|_| give_up());
+        assert!(!visitor.was_closed().await);
         (0..10_000).for_each(|_| give_up());
-        assert!(visitor.is_sent_away().await);
+        assert!(visitor.was_closed().await);
     }
 
     /// Whether a call on this connection gets as far as the services.
-    async fn is_served(desk: &Arc<Desk>, visitor: &Arc<Visitor>) -> bool {
+    async fn is_served(desk: &Arc<AdmissionState>, visitor: &Arc<ClientState>) -> bool {
         let served = Arc::new(AtomicBool::new(false));
         let serving = served.clone();
         let services = tower::service_fn(move |_: Request<Body>| {
             serving.store(true, Ordering::Relaxed);
             std::future::ready(Ok::<_, Infallible>(Response::new(Body::empty())))
         });
-        let places = places(1);
-        let (place, visitor, shown) = (places.enter(None), visitor.clone(), Shown::default());
-        let call = Call { protocol: Protocol::Grpc, introduces: false, visitor, shown, address: None, places, place };
-        answer(desk.clone(), services, call, Request::new(Body::empty())).await.unwrap();
+        let places = slot_pool(1);
+        let (place, visitor, shown) = (places.acquire(None), visitor.clone(), TokenStatus::default());
+        let call = Call {
+            protocol: Protocol::Grpc,
+            is_login: false,
+            client: visitor,
+            auth: shown,
+            address: None,
+            pool: places,
+            guard: place,
+        };
+        serve_unauthenticated(desk.clone(), services, call, Request::new(Body::empty())).await.unwrap();
         served.load(Ordering::Relaxed)
     }
 
     #[tokio::test]
     async fn calls_on_a_connection_that_was_closed_are_not_worked_on() {
-        let (desk, visitor) = (Received::new((), None).desk, Visitor::of_test());
+        let (desk, visitor) = (Admission::new((), None).shared, ClientState::for_test());
         assert!(is_served(&desk, &visitor).await);
-        visitor.send_away();
+        visitor.close();
         assert!(!is_served(&desk, &visitor).await);
     }
 
     #[tokio::test(start_paused = true)]
     async fn many_calls_at_once_close_a_connection_once_its_network_has_no_answers_left() {
-        let (desk, visitor) = (Received::new((), None).desk, Visitor::of_test());
-        let _halves: Vec<_> = (0..=UNKNOWN_MAX).map(|_| visitor.begin()).collect();
+        let (desk, visitor) = (Admission::new((), None).shared, ClientState::for_test());
+        let _halves: Vec<_> = (0..=TOKENLESS_CALLS_MAX).map(|_| visitor.begin()).collect();
         assert!(is_served(&desk, &visitor).await);
-        while desk.takes_answer(&visitor) {}
-        assert!(!is_served(&desk, &visitor).await && visitor.is_sent_away().await);
+        while desk.try_charge(&visitor) {}
+        assert!(!is_served(&desk, &visitor).await && visitor.was_closed().await);
     }
 
     #[test]
     fn no_path_of_plain_http_makes_a_stranger_known() {
         let path = "/holdfast.v1.Login/Password";
-        assert!(Protocol::Grpc.introduces(path) && !Protocol::Http(Version::HTTP_2).introduces(path));
+        assert!(Protocol::Grpc.authenticates(path) && !Protocol::Http(Version::HTTP_2).authenticates(path));
         let not_found = Response::builder().status(404).body(Body::empty()).unwrap();
         assert!(!is_success(&not_found));
     }
 
     #[test]
     fn only_calls_of_grpc_over_http_2_are_calls_of_grpc() {
-        let of =
-            |version, kind: &str| Protocol::of(&Request::post("/").version(version).header(CONTENT_TYPE, kind).body(()).unwrap());
+        let of = |version, kind: &str| {
+            Protocol::detect(&Request::post("/").version(version).header(CONTENT_TYPE, kind).body(()).unwrap())
+        };
         assert_eq!(of(Version::HTTP_2, "application/grpc+proto"), Protocol::Grpc);
         assert_eq!(of(Version::HTTP_2, "application/json"), Protocol::Http(Version::HTTP_2));
         assert_eq!(of(Version::HTTP_11, "application/grpc"), Protocol::Http(Version::HTTP_11));

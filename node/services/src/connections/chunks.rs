@@ -13,22 +13,22 @@ use tonic::codegen::Bytes;
 use tonic::codegen::http::Response;
 
 /// Length of the shortest frame that the library does not copy. It holds for streams without vectored writes, such as `Seated`.
-const PIECE_BYTES: usize = 1024;
+const CHUNK_BYTES: usize = 1024;
 /// Maximum length of a message that is split. A longer one is not worth the copy.
-const WHOLE_BYTES: usize = 8 << 10;
+const SPLIT_BYTES_MAX: usize = 8 << 10;
 
 /// An answer whose message goes in pieces.
-pub(super) fn in_pieces(answer: Response<Body>) -> Response<Body> {
-    answer.map(|body| Body::new(Pieces { body, rest: Bytes::new() }))
+pub(super) fn split_response(response: Response<Body>) -> Response<Body> {
+    response.map(|body| Body::new(ChunkedBody { body, rest: Bytes::new() }))
 }
 
-struct Pieces {
+struct ChunkedBody {
     body: Body,
     /// What is left of a message.
     rest: Bytes,
 }
 
-impl http_body::Body for Pieces {
+impl http_body::Body for ChunkedBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -39,12 +39,12 @@ impl http_body::Body for Pieces {
                 ended => return Poll::Ready(ended),
             };
             match frame.into_data() {
-                Ok(message) if (PIECE_BYTES..=WHOLE_BYTES).contains(&message.len()) => self.rest = message,
+                Ok(message) if (CHUNK_BYTES..=SPLIT_BYTES_MAX).contains(&message.len()) => self.rest = message,
                 Ok(message) => return Poll::Ready(Some(Ok(Frame::data(message)))),
                 Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let length = self.rest.len().min(PIECE_BYTES - 1);
+        let length = self.rest.len().min(CHUNK_BYTES - 1);
         Poll::Ready(Some(Ok(Frame::data(self.rest.split_to(length)))))
     }
 
@@ -66,7 +66,7 @@ mod tests {
     async fn pieces_of(length: usize) -> Vec<usize> {
         let frames = [Frame::data(Bytes::from(vec![7; length])), Frame::trailers(HeaderMap::new())];
         let body = StreamBody::new(futures::stream::iter(frames.map(Ok::<_, Status>)));
-        let mut body = in_pieces(Response::new(Body::new(body))).into_body();
+        let mut body = split_response(Response::new(Body::new(body))).into_body();
         let mut lengths = Vec::new();
         while let Some(frame) = body.frame().await {
             match frame.unwrap().into_data() {
@@ -82,12 +82,12 @@ mod tests {
         assert_eq!(pieces_of(1023).await, [1023]);
         assert_eq!(pieces_of(1024).await, [1023, 1]);
         assert_eq!(pieces_of(2500).await, [1023, 1023, 454]);
-        assert_eq!(pieces_of(WHOLE_BYTES + 1).await, [WHOLE_BYTES + 1]);
+        assert_eq!(pieces_of(SPLIT_BYTES_MAX + 1).await, [SPLIT_BYTES_MAX + 1]);
     }
 
     #[test]
     fn an_answer_without_a_message_stays_one_and_a_length_that_is_known_is_known() {
-        let of = |body| http_body::Body::size_hint(&in_pieces(Response::new(body)).into_body()).exact();
+        let of = |body| http_body::Body::size_hint(&split_response(Response::new(body)).into_body()).exact();
         assert_eq!([of(Body::empty()), of(Body::new(Full::new(Bytes::from_static(b"whole"))))], [Some(0), Some(5)]);
     }
 }

@@ -7,19 +7,19 @@ mod inbound;
 mod outbound;
 mod routes;
 
-pub(super) use inbound::{Forwarder, client_address};
+pub(super) use inbound::{ForwardingPeer, client_address};
 
 use super::admission::Protocol;
 use crate::member_list::MemberList;
-use crate::request::{ServiceContext, Shown};
+use crate::request::{ServiceContext, TokenStatus};
 use futures::future::{BoxFuture, Either};
 use node_core::certificates::ClientTls;
 use node_core::gate::Gate;
-use node_core::members::RingProof;
+use node_core::members::KeyringProof;
 use node_core::network::network;
 use node_core::status::Refused;
 use node_core::unauthenticated::HANDSHAKES;
-use node_core::unauthenticated::rate_limit::Shares;
+use node_core::unauthenticated::rate_limit::NetworkLimiter;
 use outbound::Link;
 use parking_lot::Mutex;
 use routes::Route;
@@ -35,17 +35,17 @@ use tonic::codegen::http::header::CONNECTION;
 use tonic::codegen::http::{HeaderName, HeaderValue, Request, Response, Version};
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
-const NODE: HeaderName = HeaderName::from_static(proto::NODE_METADATA);
+const NODE_HEADER: HeaderName = HeaderName::from_static(proto::NODE_METADATA);
 /// The caller's IP address. It is read only on a member's connection.
-const CLIENT: HeaderName = HeaderName::from_static("holdfast-client");
+const CLIENT_HEADER: HeaderName = HeaderName::from_static("holdfast-client");
 /// Shows that the forwarding member holds the cluster's keyring. It is valid only on its own connection.
-const PROOF: HeaderName = HeaderName::from_static("holdfast-proof");
+const PROOF_HEADER: HeaderName = HeaderName::from_static("holdfast-proof");
 /// Derives the challenge of that proof from the TLS session (RFC 5705).
 const PROOF_LABEL: &[u8] = b"EXPORTER-holdfast-forward-1";
 
 /// Passes each request to `inner` or to another member.
 #[derive(Clone)]
-pub struct Forwarding<S> {
+pub struct ForwardService<S> {
     inner: S,
     node: Arc<Node>,
 }
@@ -54,22 +54,22 @@ struct Node {
     members: Arc<MemberList>,
     tls: Arc<ClientTls>,
     /// `None` on a node that is not unsealed.
-    keyring: Option<Arc<RingProof>>,
+    keyring: Option<Arc<KeyringProof>>,
     gate: Option<Gate>,
     /// Each forwarded request costs a handshake, so unauthenticated clients are limited as for their own handshakes.
-    handshakes: Mutex<Shares>,
+    handshakes: Mutex<NetworkLimiter>,
 }
 
-impl<S> Forwarding<S> {
-    pub fn new(inner: S, members: Arc<MemberList>, tls: Arc<ClientTls>, context: Option<&ServiceContext>) -> Forwarding<S> {
-        let keyring = context.map(|context| RingProof::new(&context.engine.sealing));
+impl<S> ForwardService<S> {
+    pub fn new(inner: S, members: Arc<MemberList>, tls: Arc<ClientTls>, context: Option<&ServiceContext>) -> ForwardService<S> {
+        let keyring = context.map(|context| KeyringProof::new(&context.engine.barrier));
         let gate = context.map(|context| context.gate.clone());
-        let handshakes = Mutex::new(Shares::new(HANDSHAKES, Instant::now()));
-        Forwarding { inner, node: Arc::new(Node { members, tls, keyring, gate, handshakes }) }
+        let handshakes = Mutex::new(NetworkLimiter::new(HANDSHAKES, Instant::now()));
+        ForwardService { inner, node: Arc::new(Node { members, tls, keyring, gate, handshakes }) }
     }
 }
 
-impl<S> Service<Request<Body>> for Forwarding<S>
+impl<S> Service<Request<Body>> for ForwardService<S>
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
@@ -83,9 +83,9 @@ where
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let forwarder = request.extensions_mut().remove::<Arc<Forwarder>>();
+        let forwarder = request.extensions_mut().remove::<Arc<ForwardingPeer>>();
         let is_drained = self.node.gate.as_ref().is_some_and(Gate::is_drained);
-        let route = match Route::of(&request) {
+        let route = match Route::for_request(&request) {
             Route::Any if is_drained && routes::is_forwarded_when_drained(&request) => Route::Leader,
             route => route,
         };
@@ -94,7 +94,7 @@ where
         if forwarder.is_none() && route == Route::Any {
             return Either::Left(self.inner.call(request));
         }
-        let (node, protocol, spare) = (self.node.clone(), Protocol::of(&request), self.inner.clone());
+        let (node, protocol, spare) = (self.node.clone(), Protocol::detect(&request), self.inner.clone());
         let mut inner = std::mem::replace(&mut self.inner, spare);
         Either::Right(Box::pin(async move {
             let link = match forwarder {
@@ -105,12 +105,12 @@ where
                 Ok(Some(link)) => link.send(request).await.map_err(Status::from),
                 Ok(None) => {
                     let mut response = inner.call(request).await?;
-                    response.headers_mut().insert(NODE, node.members.own_id.into());
+                    response.headers_mut().insert(NODE_HEADER, node.members.own_id.into());
                     Ok(response)
                 }
                 Err(status) => Err(status),
             };
-            let mut response = response.unwrap_or_else(|status| protocol.refusal(&status));
+            let mut response = response.unwrap_or_else(|status| protocol.error_response(&status));
             if must_close {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -122,7 +122,7 @@ where
 impl Node {
     /// A connection to the member that must handle the request, or `None` if this node does.
     async fn link_for(&self, route: Route, request: &mut Request<Body>) -> Result<Option<Link>, Status> {
-        let is_authenticated = request.extensions().get::<Shown>().is_some_and(|shown| shown.is_known);
+        let is_authenticated = request.extensions().get::<TokenStatus>().is_some_and(|auth| auth.is_valid);
         let target = match route {
             Route::Named(id) => Some(id),
             Route::Invalid => return Err(Status::invalid_argument("the header holdfast-node must be a node id, such as 2")),
@@ -150,7 +150,7 @@ impl Node {
             return Err(Status::from(if self.members.is_current().await {
                 Refused::not_found(format!("node {id} is not a member"))
             } else {
-                Refused::Elsewhere(format!("node {own} does not know node {id}, but its list of members may be outdated"))
+                Refused::TryOtherNode(format!("node {own} does not know node {id}, but its list of members may be outdated"))
             }));
         };
         if !is_authenticated && self.handshakes.lock().take(Some(network(client)), 1.0, Instant::now()).is_err() {
@@ -159,6 +159,6 @@ impl Node {
         let link = Link::open(self, id, &member.client_address, client).await;
         let outcome = if link.is_ok() { "sent" } else { "unreachable" };
         metrics::counter!("holdfast_requests_forwarded_total", "outcome" => outcome).increment(1);
-        link.map_err(|error| outbound::not_connected(own, id, &error))
+        link.map_err(|error| outbound::connect_error(own, id, &error))
     }
 }

@@ -9,19 +9,20 @@ use tokio::net::TcpStream;
 /// How requests of HTTP/1 begin. A handshake begins with a byte that is no letter.
 const METHODS: [&[u8]; 8] = [b"GET ", b"HEAD", b"POST", b"PUT ", b"DELE", b"OPTI", b"PATC", b"LIST"];
 /// How the PROXY protocol begins, in its two versions. The log names it, because the balancer sees only that its connections end.
-const PROXIED: [&[u8]; 2] = [b"PROX", b"\r\n\r\n"];
+const PROXY_SIGNATURES: [&[u8]; 2] = [b"PROX", b"\r\n\r\n"];
 /// More of a request need not be read before it is answered.
 const REQUEST_BYTES_MAX: usize = 4096;
-const ANSWER: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length: 56\r\n\r\n\
+const RESPONSE: &[u8] =
+    b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length: 56\r\n\r\n\
     this port speaks TLS: write https:// instead of http://\n";
 
 /// Answers a caller who does not speak TLS, and tells so by an error. Nothing is taken from the stream of others.
-pub(super) async fn turn_away(stream: &mut TcpStream) -> io::Result<()> {
+pub(super) async fn reject_non_tls(stream: &mut TcpStream) -> io::Result<()> {
     let mut first = [0; 4];
     let length = stream.peek(&mut first).await?;
-    if PROXIED.contains(&&first[..length]) {
-        static TOLD: Once = Once::new();
-        TOLD.call_once(|| {
+    if PROXY_SIGNATURES.contains(&&first[..length]) {
+        static WARNED: Once = Once::new();
+        WARNED.call_once(|| {
             tracing::warn!(
                 from = stream.peer_addr().map(|peer| peer.ip().to_canonical().to_string()).unwrap_or_default(),
                 "a PROXY protocol header was refused: if this address is your load balancer, add it to http.proxy_protocol_from"
@@ -34,7 +35,7 @@ pub(super) async fn turn_away(stream: &mut TcpStream) -> io::Result<()> {
     }
     // What was not read when the connection ends would take the answer along.
     let _ = stream.read(&mut vec![0; REQUEST_BYTES_MAX]).await?;
-    stream.write_all(ANSWER).await?;
+    stream.write_all(RESPONSE).await?;
     stream.shutdown().await?;
     Err(io::Error::other("it speaks HTTP without TLS"))
 }
@@ -50,7 +51,7 @@ mod tests {
         let mut caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         caller.write_all(request).await.unwrap();
         let (mut stream, _) = listener.accept().await.unwrap();
-        let is_let_on = turn_away(&mut stream).await.is_ok();
+        let is_let_on = reject_non_tls(&mut stream).await.is_ok();
         drop(stream);
         let mut answer = Vec::new();
         // A connection that ends with something unread is reset.

@@ -61,16 +61,16 @@ fn origin(client: Option<SocketAddr>, balancer: SocketAddr) -> SocketAddr {
 pub fn parse(bytes: &[u8]) -> Header {
     let begins = |signature: &[u8]| bytes.starts_with(signature) || signature.starts_with(bytes);
     let header = if begins(V1_SIGNATURE) {
-        version_1(bytes)
+        parse_v1(bytes)
     } else if begins(V2_SIGNATURE) {
-        version_2(bytes)
+        parse_v2(bytes)
     } else {
         None
     };
     header.unwrap_or(Header::Invalid)
 }
 
-fn version_1(bytes: &[u8]) -> Option<Header> {
+fn parse_v1(bytes: &[u8]) -> Option<Header> {
     let Some(end) = bytes.iter().take(V1_BYTES_MAX).position(|byte| *byte == b'\n') else {
         return (bytes.len() < V1_BYTES_MAX).then_some(Header::Partial(1));
     };
@@ -86,7 +86,7 @@ fn version_1(bytes: &[u8]) -> Option<Header> {
     }
 }
 
-fn version_2(bytes: &[u8]) -> Option<Header> {
+fn parse_v2(bytes: &[u8]) -> Option<Header> {
     let Some(&[.., command, family, high, low]) = bytes.first_chunk::<V2_FIXED_BYTES>() else {
         return Some(Header::Partial(V2_FIXED_BYTES - bytes.len()));
     };
@@ -98,14 +98,14 @@ fn version_2(bytes: &[u8]) -> Option<Header> {
     // The high half of `family` is unspecified, IPv4, IPv6 or Unix; the low half is unspecified, stream or datagram.
     match (command, family) {
         (V2_LOCAL, _) | (V2_PROXY, 0x00 | 0x31 | 0x32) => Some(Header::Complete(None)),
-        (V2_PROXY, 0x11 | 0x12) => source::<4>(body),
-        (V2_PROXY, 0x21 | 0x22) => source::<16>(body),
+        (V2_PROXY, 0x11 | 0x12) => parse_source::<4>(body),
+        (V2_PROXY, 0x21 | 0x22) => parse_source::<16>(body),
         _ => None,
     }
 }
 
 /// `body` has the source and destination addresses of `N` bytes each, and then their ports.
-fn source<const N: usize>(body: &[u8]) -> Option<Header>
+fn parse_source<const N: usize>(body: &[u8]) -> Option<Header>
 where
     IpAddr: From<[u8; N]>,
 {

@@ -4,7 +4,7 @@
 use futures::{StreamExt, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt, BodyStream, Full, StreamBody};
-use node_core::unauthenticated::{FIELDS_MAX, MESSAGE_BYTES_MAX, MESSAGE_TIME, VALUES_MAX};
+use node_core::unauthenticated::{FIELDS_MAX, MESSAGE_BYTES_MAX, MESSAGE_TIMEOUT, VALUES_MAX};
 use std::future::ready;
 use tokio::time::Instant;
 use tonic::Status;
@@ -16,120 +16,120 @@ const PREFIX_BYTES: usize = 5;
 
 /// What the body of a call is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum BodyKind {
     /// One message of gRPC.
-    Message,
+    Unary,
     /// Messages of gRPC that are answered one by one.
-    Messages,
+    Stream,
     /// That of plain HTTP, mostly JSON, behind an address with so many parameters.
     Document { parameters: usize },
 }
 
 /// How far the body of a call has come.
 #[derive(Debug)]
-pub(super) enum Come {
+pub(super) enum ReadOutcome {
     /// To its end, or to that of a message which is answered by itself.
-    Whole,
+    Complete,
     /// There is more in it than a stranger may send.
     TooLarge,
     /// It takes too long.
-    Late,
-    Broken(Status),
+    TimedOut,
+    Failed(Status),
 }
 
-impl Come {
+impl ReadOutcome {
     /// Why a stranger gets no further; none where it does.
-    pub(super) fn refusal(self) -> Option<Status> {
+    pub(super) fn into_error(self) -> Option<Status> {
         match self {
-            Come::Whole => None,
-            Come::TooLarge => {
-                let most = MESSAGE_BYTES_MAX >> 10;
-                let words = format!(
-                    "no valid token was given: an unauthenticated request can have at most {most} KiB and {VALUES_MAX} values"
+            ReadOutcome::Complete => None,
+            ReadOutcome::TooLarge => {
+                let max_kib = MESSAGE_BYTES_MAX >> 10;
+                let message = format!(
+                    "no valid token was given: an unauthenticated request can have at most {max_kib} KiB and {VALUES_MAX} values"
                 );
-                Some(Status::unauthenticated(words))
+                Some(Status::unauthenticated(message))
             }
-            Come::Late => {
-                Some(Status::deadline_exceeded(format!("the message did not arrive within {} s", MESSAGE_TIME.as_secs())))
+            ReadOutcome::TimedOut => {
+                Some(Status::deadline_exceeded(format!("the message did not arrive within {} s", MESSAGE_TIMEOUT.as_secs())))
             }
-            Come::Broken(error) => Some(error),
+            ReadOutcome::Failed(error) => Some(error),
         }
     }
 }
 
 /// The body of a call, as it comes.
-pub(super) struct Arriving {
+pub(super) struct BodyReader {
     body: Body,
-    kind: Kind,
-    until: Instant,
+    kind: BodyKind,
+    deadline: Instant,
     /// What was not handed on yet. Copied: a piece of one byte would keep all that was read from the connection with it.
-    come: Vec<u8>,
+    buffer: Vec<u8>,
     /// All that came.
     bytes: usize,
-    announced: Announced,
-    is_over: bool,
+    framing: FrameTracker,
+    is_finished: bool,
 }
 
-impl Arriving {
-    pub(super) fn new(body: Body, kind: Kind) -> Arriving {
-        let until = Instant::now() + MESSAGE_TIME;
-        Arriving { body, kind, until, come: Vec::new(), bytes: 0, announced: Announced::default(), is_over: false }
+impl BodyReader {
+    pub(super) fn new(body: Body, kind: BodyKind) -> BodyReader {
+        let deadline = Instant::now() + MESSAGE_TIMEOUT;
+        BodyReader { body, kind, deadline, buffer: Vec::new(), bytes: 0, framing: FrameTracker::default(), is_finished: false }
     }
 
     /// Reads on until it is whole, or is known to be none that a stranger may send.
-    pub(super) async fn read(&mut self) -> Come {
+    pub(super) async fn read(&mut self) -> ReadOutcome {
         loop {
-            let frame = match tokio::time::timeout_at(self.until, self.body.frame()).await {
+            let frame = match tokio::time::timeout_at(self.deadline, self.body.frame()).await {
                 Ok(Some(Ok(frame))) => frame,
-                Ok(Some(Err(error))) => return Come::Broken(error),
+                Ok(Some(Err(error))) => return ReadOutcome::Failed(error),
                 Ok(None) => {
-                    self.is_over = true;
-                    return self.whole();
+                    self.is_finished = true;
+                    return self.check_complete();
                 }
-                Err(_) => return Come::Late,
+                Err(_) => return ReadOutcome::TimedOut,
             };
             // What else there may be, nobody reads.
             let Ok(bytes) = frame.into_data() else { continue };
-            self.come.extend_from_slice(&bytes);
+            self.buffer.extend_from_slice(&bytes);
             self.bytes = self.bytes.saturating_add(bytes.len());
-            if matches!(self.kind, Kind::Message | Kind::Messages) {
-                self.announced.go_over(&bytes);
+            if matches!(self.kind, BodyKind::Unary | BodyKind::Stream) {
+                self.framing.advance(&bytes);
             }
-            if self.bytes.saturating_add(self.announced.missing) > MESSAGE_BYTES_MAX + PREFIX_BYTES {
-                return Come::TooLarge;
+            if self.bytes.saturating_add(self.framing.missing) > MESSAGE_BYTES_MAX + PREFIX_BYTES {
+                return ReadOutcome::TooLarge;
             }
-            if self.kind == Kind::Messages && self.announced.is_between() {
-                return self.whole();
+            if self.kind == BodyKind::Stream && self.framing.is_at_boundary() {
+                return self.check_complete();
             }
         }
     }
 
     /// What is whole may have more parts than a stranger may send.
-    fn whole(&self) -> Come {
+    fn check_complete(&self) -> ReadOutcome {
         let is_small = match self.kind {
-            Kind::Document { parameters } => {
-                parameters + self.come.iter().filter(|byte| b"{[,".contains(byte)).count() <= VALUES_MAX
+            BodyKind::Document { parameters } => {
+                parameters + self.buffer.iter().filter(|byte| b"{[,".contains(byte)).count() <= VALUES_MAX
             }
-            Kind::Message | Kind::Messages => messages(&self.come).try_fold(FIELDS_MAX, without_fields).is_some(),
+            BodyKind::Unary | BodyKind::Stream => messages(&self.buffer).try_fold(FIELDS_MAX, subtract_fields).is_some(),
         };
-        if is_small { Come::Whole } else { Come::TooLarge }
+        if is_small { ReadOutcome::Complete } else { ReadOutcome::TooLarge }
     }
 
     /// What has come, and the rest as it comes: nothing is bounded any more.
     pub(super) fn into_body(self) -> Body {
-        let come = Bytes::from(self.come);
-        if self.is_over {
-            return Body::new(Full::new(come));
+        let buffered = Bytes::from(self.buffer);
+        if self.is_finished {
+            return Body::new(Full::new(buffered));
         }
-        Body::new(StreamBody::new(stream::once(ready(Ok(Frame::data(come)))).chain(BodyStream::new(self.body))))
+        Body::new(StreamBody::new(stream::once(ready(Ok(Frame::data(buffered)))).chain(BodyStream::new(self.body))))
     }
 
     /// The messages of a stranger, each once it is whole, up to one that may not be sent.
     pub(super) fn into_messages(self) -> Body {
-        let messages = stream::unfold(Some(self), |arriving| async {
-            let mut arriving = arriving.filter(|arriving| !arriving.is_over)?;
-            match arriving.read().await.refusal() {
-                None => Some((Ok(Frame::data(Bytes::from(std::mem::take(&mut arriving.come)))), Some(arriving))),
+        let messages = stream::unfold(Some(self), |reader| async {
+            let mut reader = reader.filter(|reader| !reader.is_finished)?;
+            match reader.read().await.into_error() {
+                None => Some((Ok(Frame::data(Bytes::from(std::mem::take(&mut reader.buffer)))), Some(reader))),
                 Some(refusal) => Some((Err(refusal), None)),
             }
         });
@@ -138,28 +138,28 @@ impl Arriving {
 }
 
 /// A body that says why there is none: whoever reads it answers so.
-pub(super) fn refused(refusal: Status) -> Body {
+pub(super) fn error_body(refusal: Status) -> Body {
     Body::new(StreamBody::new(stream::once(ready(Err::<Frame<Bytes>, _>(refusal)))))
 }
 
 /// What messages of gRPC have announced.
 #[derive(Default)]
-struct Announced {
+struct FrameTracker {
     /// What has come of the prefix of the next message.
     prefix: Vec<u8>,
     /// Bytes of the current message that are still to come.
     missing: usize,
 }
 
-impl Announced {
-    fn go_over(&mut self, mut bytes: &[u8]) {
+impl FrameTracker {
+    fn advance(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
-            let of_message = self.missing.min(bytes.len());
-            self.missing -= of_message;
-            bytes = &bytes[of_message..];
-            let of_prefix = (PREFIX_BYTES - self.prefix.len()).min(bytes.len());
-            self.prefix.extend_from_slice(&bytes[..of_prefix]);
-            bytes = &bytes[of_prefix..];
+            let message_len = self.missing.min(bytes.len());
+            self.missing -= message_len;
+            bytes = &bytes[message_len..];
+            let prefix_len = (PREFIX_BYTES - self.prefix.len()).min(bytes.len());
+            self.prefix.extend_from_slice(&bytes[..prefix_len]);
+            bytes = &bytes[prefix_len..];
             if let &[_, a, b, c, d] = self.prefix.as_slice() {
                 self.missing = u32::from_be_bytes([a, b, c, d]) as usize;
                 self.prefix.clear();
@@ -168,7 +168,7 @@ impl Announced {
     }
 
     /// Whether all that was announced has come.
-    fn is_between(&self) -> bool {
+    fn is_at_boundary(&self) -> bool {
         self.missing == 0 && self.prefix.is_empty()
     }
 }
@@ -185,11 +185,11 @@ fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// `left`, less the fields of a message and of all that may be messages in it; none where there are more. A text may look like a message:
 /// so a few too many may be counted, and never too few.
-fn without_fields(mut left: usize, mut message: &[u8]) -> Option<usize> {
+fn subtract_fields(mut budget: usize, mut message: &[u8]) -> Option<usize> {
     while let Ok(tag) = prost::decode_length_delimiter(&mut message) {
-        left = left.checked_sub(1)?;
-        let kind = tag % 8;
-        let bytes = match kind {
+        budget = budget.checked_sub(1)?;
+        let wire_type = tag % 8;
+        let bytes = match wire_type {
             0 => prost::decode_length_delimiter(&mut message).map(|_| 0),
             1 => Ok(8),
             2 => prost::decode_length_delimiter(&mut message),
@@ -198,12 +198,12 @@ fn without_fields(mut left: usize, mut message: &[u8]) -> Option<usize> {
             _ => break,
         };
         let Some((field, rest)) = bytes.ok().and_then(|bytes| message.split_at_checked(bytes)) else { break };
-        if kind == 2 {
-            left = without_fields(left, field)?;
+        if wire_type == 2 {
+            budget = subtract_fields(budget, field)?;
         }
         message = rest;
     }
-    Some(left)
+    Some(budget)
 }
 
 #[cfg(test)]
@@ -226,25 +226,28 @@ mod tests {
         Body::new(StreamBody::new(stream::iter(frames)))
     }
 
-    async fn read(kind: Kind, pieces: Vec<Vec<u8>>) -> (Come, Arriving) {
-        let mut arriving = Arriving::new(body(pieces), kind);
+    async fn read(kind: BodyKind, pieces: Vec<Vec<u8>>) -> (ReadOutcome, BodyReader) {
+        let mut arriving = BodyReader::new(body(pieces), kind);
         (arriving.read().await, arriving)
     }
 
-    async fn is_whole(kind: Kind, bytes: Vec<u8>) -> bool {
-        matches!(read(kind, vec![bytes]).await.0, Come::Whole)
+    async fn is_whole(kind: BodyKind, bytes: Vec<u8>) -> bool {
+        matches!(read(kind, vec![bytes]).await.0, ReadOutcome::Complete)
     }
 
     #[tokio::test]
     async fn a_message_is_too_large_as_soon_as_it_is_announced() {
-        assert!(is_whole(Kind::Message, message(&[7; MESSAGE_BYTES_MAX])).await);
+        assert!(is_whole(BodyKind::Unary, message(&[7; MESSAGE_BYTES_MAX])).await);
         let large = message(&[7; MESSAGE_BYTES_MAX + 1]);
         let announced = large[..PREFIX_BYTES].iter().map(|byte| vec![*byte]).collect();
-        let (come, arriving) = read(Kind::Message, announced).await;
-        assert!(matches!(come, Come::TooLarge) && !arriving.is_over);
+        let (come, arriving) = read(BodyKind::Unary, announced).await;
+        assert!(matches!(come, ReadOutcome::TooLarge) && !arriving.is_finished);
         let many = vec![message(&[7; 1019]); 65];
-        assert!(matches!(read(Kind::Message, many).await.0, Come::TooLarge), "many small ones are as much as a large one");
-        let document = Kind::Document { parameters: 0 };
+        assert!(
+            matches!(read(BodyKind::Unary, many).await.0, ReadOutcome::TooLarge),
+            "many small ones are as much as a large one"
+        );
+        let document = BodyKind::Document { parameters: 0 };
         assert!(is_whole(document, vec![0xff; MESSAGE_BYTES_MAX]).await, "plain HTTP announces nothing");
         assert!(!is_whole(document, vec![0xff; MESSAGE_BYTES_MAX + PREFIX_BYTES + 1]).await);
     }
@@ -253,17 +256,17 @@ mod tests {
     async fn a_small_message_that_is_large_when_it_is_decoded_is_too_large() {
         let item = v1::TransactItem { path: "a".into(), ..Default::default() };
         let transaction = |items: Vec<v1::TransactItem>| v1::TransactRequest { environment: "e".into(), items }.encode_to_vec();
-        assert!(is_whole(Kind::Message, message(&transaction(vec![item; 128]))).await);
+        assert!(is_whole(BodyKind::Unary, message(&transaction(vec![item; 128]))).await);
         let empty = transaction(vec![v1::TransactItem::default(); FIELDS_MAX]);
-        assert!(empty.len() < 3 * FIELDS_MAX && !is_whole(Kind::Message, message(&empty)).await);
+        assert!(empty.len() < 3 * FIELDS_MAX && !is_whole(BodyKind::Unary, message(&empty)).await);
         // What comes before an error is decoded, too; and so is what lies deeper.
-        assert!(!is_whole(Kind::Message, message(&[&empty[..], &[7]].concat())).await);
+        assert!(!is_whole(BodyKind::Unary, message(&[&empty[..], &[7]].concat())).await);
         let policy = v1::Policy { rules: vec![v1::Rule::default(); FIELDS_MAX], ..Default::default() };
         let policy = v1::PutPolicyRequest { policy: Some(policy), expect: None }.encode_to_vec();
-        assert!(!is_whole(Kind::Message, message(&policy)).await);
+        assert!(!is_whole(BodyKind::Unary, message(&policy)).await);
         let objects = format!("[{}0]", r#"{"":0},"#.repeat(VALUES_MAX / 2));
-        assert!(!is_whole(Kind::Document { parameters: 0 }, objects.into_bytes()).await);
-        assert!(!is_whole(Kind::Document { parameters: VALUES_MAX }, b"{}".to_vec()).await);
+        assert!(!is_whole(BodyKind::Document { parameters: 0 }, objects.into_bytes()).await);
+        assert!(!is_whole(BodyKind::Document { parameters: VALUES_MAX }, b"{}".to_vec()).await);
     }
 
     #[tokio::test]
@@ -271,32 +274,32 @@ mod tests {
         let set = storage_crypto::SealKey::split(32, 32, &storage_crypto::OsEntropy).unwrap().1;
         let current: Vec<String> = set.iter().map(|share| share.text().to_string()).collect();
         let shares = v1::RootTokenRequest { current, ttl_ms: 0 }.encode_to_vec();
-        assert!(is_whole(Kind::Message, message(&shares)).await);
+        assert!(is_whole(BodyKind::Unary, message(&shares)).await);
         let claims = serde_json::json!({ "sub": "repo:a/b", "groups": vec!["0f8fad5b-d9cb-469f-a165-70867728950e"; 200] });
         let jwt = URL_SAFE_NO_PAD.encode(claims.to_string());
         let login = v1::LoginJwtRequest { issuer: "github".into(), jwt }.encode_to_vec();
-        assert!(is_whole(Kind::Message, message(&login)).await);
+        assert!(is_whole(BodyKind::Unary, message(&login)).await);
     }
 
     #[tokio::test]
     async fn what_a_stranger_may_send_arrives_as_it_was_sent_and_so_does_what_a_token_allows() {
         let sent = message(&[9; 1000]);
         let pieces = || sent.chunks(7).map(<[u8]>::to_vec).collect::<Vec<_>>();
-        let (come, arriving) = read(Kind::Message, pieces()).await;
-        assert!(matches!(come, Come::Whole));
+        let (come, arriving) = read(BodyKind::Unary, pieces()).await;
+        assert!(matches!(come, ReadOutcome::Complete));
         assert_eq!(arriving.into_body().collect().await.unwrap().to_bytes(), sent);
         let large = message(&[7; 200 << 10]);
-        let (come, arriving) = read(Kind::Message, large.chunks(16 << 10).map(<[u8]>::to_vec).collect()).await;
-        assert!(matches!(come, Come::TooLarge));
+        let (come, arriving) = read(BodyKind::Unary, large.chunks(16 << 10).map(<[u8]>::to_vec).collect()).await;
+        assert!(matches!(come, ReadOutcome::TooLarge));
         assert_eq!(arriving.into_body().collect().await.unwrap().to_bytes(), large);
-        let several = Arriving::new(body([pieces(), pieces()].concat()), Kind::Messages);
+        let several = BodyReader::new(body([pieces(), pieces()].concat()), BodyKind::Stream);
         assert_eq!(several.into_messages().collect().await.unwrap().to_bytes(), [&sent[..], &sent].concat());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_message_that_stops_on_its_way_is_late() {
         let frames = stream::once(ready(Ok::<_, Status>(Frame::data(Bytes::from_static(&[0, 0, 0]))))).chain(stream::pending());
-        let mut arriving = Arriving::new(Body::new(StreamBody::new(frames)), Kind::Message);
-        assert!(matches!(arriving.read().await, Come::Late));
+        let mut arriving = BodyReader::new(Body::new(StreamBody::new(frames)), BodyKind::Unary);
+        assert!(matches!(arriving.read().await, ReadOutcome::TimedOut));
     }
 }

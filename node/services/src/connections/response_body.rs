@@ -1,11 +1,11 @@
 //! Answers to strangers, until their callers have taken them: who reads none would keep in this node all that he asks for.
 
-use super::Visitor;
+use super::ClientState;
 use futures::stream;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use node_core::unauthenticated::ANSWER_TIME;
-use node_core::unauthenticated::slots::{Busy, Place, Places};
+use node_core::unauthenticated::RESPONSE_TIMEOUT;
+use node_core::unauthenticated::slots::{BusyGuard, SlotGuard, SlotPool};
 use std::sync::Arc;
 use tokio::task::AbortHandle;
 use tonic::Status;
@@ -13,68 +13,68 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 
 /// The answer to a call.
-pub(super) struct Answering {
+pub(super) struct GuardedBody {
     pub(super) body: Body,
     /// Kept until its end: a stream may last long.
-    pub(super) seated: (Place, Busy),
-    pub(super) visitor: Arc<Visitor>,
+    pub(super) guards: (SlotGuard, BusyGuard),
+    pub(super) client: Arc<ClientState>,
     /// Where each part of it takes a place, too, until it is taken.
-    pub(super) places: Arc<Places>,
+    pub(super) pool: Arc<SlotPool>,
 }
 
-impl Answering {
+impl GuardedBody {
     pub(super) fn into_body(self) -> Body {
         if tonic::codegen::Body::is_end_stream(&self.body) {
             return self.body;
         }
-        let frames = stream::unfold(Some(self), |answering| async {
-            let mut answering = answering?;
+        let frames = stream::unfold(Some(self), |response| async {
+            let mut response = response?;
             tokio::select! {
-                frame = answering.body.frame() => frame.map(|frame| (frame.map(|frame| answering.waiting(frame)), Some(answering))),
-                () = answering.seated.0.is_over() => Some((Err(displaced()), None)),
+                frame = response.body.frame() => frame.map(|frame| (frame.map(|frame| response.track_frame(frame)), Some(response))),
+                () = response.guards.0.closed() => Some((Err(evicted_error()), None)),
             }
         });
         Body::new(StreamBody::new(frames))
     }
 
-    fn waiting(&self, frame: Frame<Bytes>) -> Frame<Bytes> {
-        frame.map_data(|bytes| if bytes.is_empty() { bytes } else { until_taken(bytes, &self.visitor, &self.places) })
+    fn track_frame(&self, frame: Frame<Bytes>) -> Frame<Bytes> {
+        frame.map_data(|bytes| if bytes.is_empty() { bytes } else { track_until_sent(bytes, &self.client, &self.pool) })
     }
 }
 
 /// What a call is told whose place is needed for another.
-pub(super) fn displaced() -> Status {
+pub(super) fn evicted_error() -> Status {
     Status::resource_exhausted("too many unauthenticated requests are in progress, so this one was dropped: try again")
 }
 
 /// Bytes on their way to their caller; they are dropped once they have left this node.
-struct Untaken {
+struct UnsentBytes {
     bytes: Bytes,
-    waiting: AbortHandle,
+    watchdog: AbortHandle,
 }
 
 /// Closes the connection of a stranger who does not take these bytes in time, or while others need the place.
-fn until_taken(bytes: Bytes, visitor: &Arc<Visitor>, places: &Arc<Places>) -> Bytes {
-    let (visitor, place) = (visitor.clone(), places.enter(visitor.network()));
+fn track_until_sent(bytes: Bytes, client: &Arc<ClientState>, pool: &Arc<SlotPool>) -> Bytes {
+    let (client, guard) = (client.clone(), pool.acquire(client.network()));
     // As a call at work, which only gives way where nothing rests.
-    place.seat().stay_busy();
-    let waiting = tokio::spawn(async move {
+    guard.slot().stay_busy();
+    let watchdog = tokio::spawn(async move {
         // Late or displaced, it comes to the same.
-        let _ = tokio::time::timeout(ANSWER_TIME, place.is_over()).await;
-        visitor.send_away_if_unknown();
+        let _ = tokio::time::timeout(RESPONSE_TIMEOUT, guard.closed()).await;
+        client.close_if_unauthenticated();
     });
-    Bytes::from_owner(Untaken { bytes, waiting: waiting.abort_handle() })
+    Bytes::from_owner(UnsentBytes { bytes, watchdog: watchdog.abort_handle() })
 }
 
-impl AsRef<[u8]> for Untaken {
+impl AsRef<[u8]> for UnsentBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Drop for Untaken {
+impl Drop for UnsentBytes {
     fn drop(&mut self) {
-        self.waiting.abort();
+        self.watchdog.abort();
     }
 }
 
@@ -86,24 +86,24 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_stranger_who_does_not_take_an_answer_loses_the_connection() {
-        let places = places(9);
-        let [idle, reader, known] = [(); 3].map(|()| Visitor::of_test());
-        let answers = [&idle, &reader, &known].map(|visitor| until_taken(Bytes::from_static(b"answer"), visitor, &places));
-        known.is_known_now();
+        let places = slot_pool(9);
+        let [idle, reader, known] = [(); 3].map(|()| ClientState::for_test());
+        let answers = [&idle, &reader, &known].map(|visitor| track_until_sent(Bytes::from_static(b"answer"), visitor, &places));
+        known.mark_authenticated();
         let [_kept, taken, _also] = answers;
         assert_eq!(taken, "answer");
-        tokio::time::sleep(ANSWER_TIME - Duration::from_secs(1)).await;
-        assert!(!idle.is_sent_away().await);
+        tokio::time::sleep(RESPONSE_TIMEOUT - Duration::from_secs(1)).await;
+        assert!(!idle.was_closed().await);
         drop(taken);
         tokio::time::sleep(Duration::from_secs(2)).await;
-        assert_eq!([idle.is_sent_away().await, reader.is_sent_away().await, known.is_sent_away().await], [true, false, false]);
+        assert_eq!([idle.was_closed().await, reader.was_closed().await, known.was_closed().await], [true, false, false]);
     }
 
     #[tokio::test]
     async fn answers_that_nobody_takes_give_way_to_others_with_their_connections() {
-        let places = Places::new(2, 2);
-        let visitors = [(); 3].map(|()| Visitor::of_test());
-        let _answers = visitors.each_ref().map(|visitor| until_taken(Bytes::from_static(b"answer"), visitor, &places));
-        assert!(visitors[0].is_sent_away().await && !visitors[1].is_sent_away().await && !visitors[2].is_sent_away().await);
+        let places = SlotPool::new(2, 2);
+        let visitors = [(); 3].map(|()| ClientState::for_test());
+        let _answers = visitors.each_ref().map(|visitor| track_until_sent(Bytes::from_static(b"answer"), visitor, &places));
+        assert!(visitors[0].was_closed().await && !visitors[1].was_closed().await && !visitors[2].was_closed().await);
     }
 }

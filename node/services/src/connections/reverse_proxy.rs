@@ -2,7 +2,7 @@
 //!
 //! This runs before anything else looks at a request, so audit records, address conditions and rate limits agree, in every API.
 
-use super::{Introduction, forwarding};
+use super::{ConnectionInfo, forwarding};
 use ipnet::IpNet;
 use node_core::config::HttpConfig;
 use std::net::{IpAddr, SocketAddr};
@@ -27,15 +27,15 @@ impl ReverseProxy {
     pub fn resolve<B>(&self, request: Request<B>) -> Request<B> {
         let (mut head, body) = request.into_parts();
         // The member that forwards a request has resolved it already.
-        if let Some(Introduction { tls, forwarder: Some(_), .. }) = head.extensions.get_mut::<Introduction>() {
+        if let Some(ConnectionInfo { tls, forwarder: Some(_), .. }) = head.extensions.get_mut::<ConnectionInfo>() {
             if let Some(peer) = &mut tls.get_mut().remote_addr {
                 peer.set_ip(forwarding::client_address(peer.ip(), &head.headers));
             }
             return Request::from_parts(head, body);
         }
         if !self.trusted.is_empty()
-            && let Some(introduction) = head.extensions.get_mut::<Introduction>()
-            && let Some(peer) = &mut introduction.tls.get_mut().remote_addr
+            && let Some(connection) = head.extensions.get_mut::<ConnectionInfo>()
+            && let Some(peer) = &mut connection.tls.get_mut().remote_addr
         {
             peer.set_ip(self.client_address(peer.ip(), &head.headers));
         }

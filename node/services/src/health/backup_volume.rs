@@ -22,7 +22,7 @@ pub(super) struct BackupVolume {
 }
 
 impl BackupVolume {
-    pub(super) fn of(config: &Config) -> BackupVolume {
+    pub(super) fn new(config: &Config) -> BackupVolume {
         let directory = config.backup.to.as_deref().and_then(|to| match Url::parse(to) {
             Ok(url) => url.to_file_path().ok().filter(|_| url.scheme() == "file"),
             Err(_) => Some(PathBuf::from(to)),

@@ -1,6 +1,6 @@
 //! What lies around the node and is looked at on a thread of its own, because a disk that hangs would keep whoever looks.
 
-use super::{disk_space::Room, file_permissions};
+use super::{disk_space::DiskSpace, file_permissions};
 use node_core::config::Config;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -10,21 +10,21 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often it is looked.
-const LOOK: Duration = Duration::from_secs(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The pace at which the disk fills up is that of the last day …
-const PACE_OF: Duration = Duration::from_secs(86_400);
+const RATE_WINDOW: Duration = Duration::from_secs(86_400);
 /// … known after most of it: what a node writes in its first hours says little …
-const PACE_MIN: Duration = Duration::from_secs(20 * 3600);
+const RATE_WINDOW_MIN: Duration = Duration::from_secs(20 * 3600);
 /// … from looks that lie so far apart.
-const PACE_LOOK: Duration = Duration::from_secs(600);
+const RATE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// What was seen, and when.
 #[derive(Clone, Debug)]
-pub(super) struct Around {
-    pub(super) looked: Instant,
+pub(super) struct DiskSample {
+    pub(super) taken_at: Instant,
     /// Where the data lies.
-    pub(super) room: Option<Room>,
+    pub(super) space: Option<DiskSpace>,
     /// Days until it is full, where it fills up.
     pub(super) days_left: Option<f64>,
     /// Files of the node that every user of its machine may read.
@@ -32,64 +32,64 @@ pub(super) struct Around {
 }
 
 /// Where to look, and what was seen last.
-pub(super) struct Surroundings {
+pub(super) struct DiskMonitor {
     data: PathBuf,
     private: Vec<PathBuf>,
-    newest: Mutex<Around>,
-    filling: Mutex<Filling>,
+    newest: Mutex<DiskSample>,
+    fill_rate: Mutex<FillRate>,
 }
 
 /// How fast the disk fills up.
 #[derive(Default)]
-struct Filling {
+struct FillRate {
     /// When it was looked, and how many bytes were free, oldest first.
-    looks: VecDeque<(Instant, u64)>,
+    samples: VecDeque<(Instant, u64)>,
 }
 
-impl Filling {
+impl FillRate {
     /// Days until `free` bytes are used, by the pace of the last day.
     fn days_left(&mut self, now: Instant, free: u64) -> Option<f64> {
-        if self.looks.back().is_none_or(|(last, _)| now.duration_since(*last) >= PACE_LOOK) {
-            self.looks.push_back((now, free));
+        if self.samples.back().is_none_or(|(last, _)| now.duration_since(*last) >= RATE_INTERVAL) {
+            self.samples.push_back((now, free));
         }
-        while self.looks.front().is_some_and(|(first, _)| now.duration_since(*first) > PACE_OF) {
-            self.looks.pop_front();
+        while self.samples.front().is_some_and(|(first, _)| now.duration_since(*first) > RATE_WINDOW) {
+            self.samples.pop_front();
         }
-        let (since, before) = self.looks.front()?;
+        let (since, before) = self.samples.front()?;
         let (elapsed, used) = (now.duration_since(*since), before.checked_sub(free).filter(|used| *used > 0)?);
-        (elapsed >= PACE_MIN).then(|| free as f64 / used as f64 * elapsed.as_secs_f64() / 86_400.0)
+        (elapsed >= RATE_WINDOW_MIN).then(|| free as f64 / used as f64 * elapsed.as_secs_f64() / 86_400.0)
     }
 }
 
-impl Surroundings {
-    pub(super) fn of(config: &Config) -> Surroundings {
+impl DiskMonitor {
+    pub(super) fn new(config: &Config) -> DiskMonitor {
         let (data, private) = (config.node.data.clone(), file_permissions::private_paths(config));
-        let newest = Mutex::new(look(&data, &private));
-        Surroundings { data, private, newest, filling: Mutex::default() }
+        let newest = Mutex::new(take_sample(&data, &private));
+        DiskMonitor { data, private, newest, fill_rate: Mutex::default() }
     }
 
-    pub(super) fn newest(&self) -> Around {
+    pub(super) fn newest(&self) -> DiskSample {
         self.newest.lock().clone()
     }
 
     /// Looks again and again. A look that never ends leaves the last one standing, which gets old.
-    pub(super) async fn keep_looking(self: Arc<Self>) {
-        let mut next = tokio::time::interval(LOOK);
-        next.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    pub(super) async fn run(self: Arc<Self>) {
+        let mut ticker = tokio::time::interval(SAMPLE_INTERVAL);
+        ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            next.tick().await;
-            let own = Arc::clone(&self);
-            if let Ok(mut looked) = raft::offload(move || look(&own.data, &own.private)).await {
-                looked.days_left = looked.room.and_then(|room| self.filling.lock().days_left(looked.looked, room.free));
-                *self.newest.lock() = looked;
+            ticker.tick().await;
+            let monitor = Arc::clone(&self);
+            if let Ok(mut sample) = raft::offload(move || take_sample(&monitor.data, &monitor.private)).await {
+                sample.days_left = sample.space.and_then(|space| self.fill_rate.lock().days_left(sample.taken_at, space.free));
+                *self.newest.lock() = sample;
             }
         }
     }
 }
 
-fn look(data: &Path, private: &[PathBuf]) -> Around {
-    let exposed = private.iter().filter(|path| file_permissions::is_open_to_all(path)).cloned().collect();
-    Around { looked: Instant::now(), room: Room::of(data).ok(), days_left: None, exposed }
+fn take_sample(data: &Path, private: &[PathBuf]) -> DiskSample {
+    let exposed = private.iter().filter(|path| file_permissions::is_world_readable(path)).cloned().collect();
+    DiskSample { taken_at: Instant::now(), space: DiskSpace::measure(data).ok(), days_left: None, exposed }
 }
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn the_days_left_follow_from_the_pace_of_the_last_day() {
-        let (mut filling, start) = (Filling::default(), Instant::now());
+        let (mut filling, start) = (FillRate::default(), Instant::now());
         let hours = |hours: u64| start + Duration::from_secs(hours * 3600);
         assert_eq!(filling.days_left(start, 100 << 30), None);
         assert_eq!(filling.days_left(start + Duration::from_secs(60), 1 << 30), None, "a minute tells nothing");

@@ -4,7 +4,7 @@
 //! JSON, and is 200 if the node is ready and nothing fails. Where nothing else is said there is no port of its own.
 
 use super::{Grade, Health, Report, gauges, indicators};
-use crate::evictable_stream::Seated;
+use crate::evictable_stream::EvictableStream;
 use crate::prometheus;
 use arc_swap::ArcSwapOption;
 use axum::Router;
@@ -15,8 +15,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::Listener;
 use node_core::network::network;
-use node_core::seal::SealDesk;
-use node_core::unauthenticated::slots::{Place, Places};
+use node_core::seal::SealManager;
+use node_core::unauthenticated::slots::{SlotGuard, SlotPool};
 use node_core::unauthenticated::{HEALTH_CONNECTIONS_MAX, slots};
 use std::io;
 use std::net::SocketAddr;
@@ -31,23 +31,23 @@ pub const PAUSED: &str = "this node is paused because its disk is full; it resum
 
 /// Whom to ask: the running node, or the desk of its seal while there is none.
 #[derive(Clone)]
-pub struct Board {
+pub struct HealthState {
     running: Arc<ArcSwapOption<Health>>,
     paused: Arc<AtomicBool>,
     fenced: Arc<OnceLock<String>>,
-    desk: Arc<SealDesk>,
+    seal: Arc<SealManager>,
     zone: Arc<str>,
 }
 
-impl Board {
-    pub fn new(desk: Arc<SealDesk>, zone: &str) -> Board {
-        Board { running: Arc::default(), paused: Arc::default(), fenced: Arc::default(), desk, zone: zone.into() }
+impl HealthState {
+    pub fn new(seal: Arc<SealManager>, zone: &str) -> HealthState {
+        HealthState { running: Arc::default(), paused: Arc::default(), fenced: Arc::default(), seal, zone: zone.into() }
     }
 
     /// A board that shows the same pauses, and never a running node.
     #[must_use]
-    pub fn without_node(&self) -> Board {
-        Board { running: Arc::default(), ..self.clone() }
+    pub fn without_node(&self) -> HealthState {
+        HealthState { running: Arc::default(), ..self.clone() }
     }
 
     /// Sets whether the node is paused by a full disk. Returns whether it was.
@@ -78,10 +78,10 @@ impl Board {
     /// For strangers: nobody shows a token here.
     async fn report(&self) -> Report {
         if let Some(health) = self.running.load_full() {
-            return health.report().await.for_strangers();
+            return health.report().await.redacted();
         }
-        let status = self.desk.status();
-        let sealed = Report::sealed(status.node_id, &self.zone, &status.phase).for_strangers();
+        let status = self.seal.status();
+        let sealed = Report::sealed(status.node_id, &self.zone, &status.phase).redacted();
         if let Some(reason) = self.fenced() {
             return Report { role: "fenced", indicators: vec![indicators::fail("timeline", reason)], ..sealed };
         }
@@ -93,19 +93,19 @@ impl Board {
 }
 
 /// Connections to the port; the oldest gives way to a newcomer, so that nobody takes the files that the node needs.
-struct Visits {
+struct LimitedListener {
     listener: TcpListener,
-    places: Arc<Places>,
+    pool: Arc<SlotPool>,
 }
 
-impl Listener for Visits {
-    type Io = Seated<TcpStream, Place>;
+impl Listener for LimitedListener {
+    type Io = EvictableStream<TcpStream, SlotGuard>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, SocketAddr) {
         let (stream, from) = Listener::accept(&mut self.listener).await;
-        let place = self.places.enter(Some(network(from.ip())));
-        (Seated::new(stream, place.seat().clone(), place), from)
+        let guard = self.pool.acquire(Some(network(from.ip())));
+        (EvictableStream::new(stream, guard.slot().clone(), guard), from)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -114,52 +114,52 @@ impl Listener for Visits {
 }
 
 /// What is answered from the board. `/healthz` and `/readyz` are the names that orchestrators know.
-pub fn routes(board: Board) -> Router {
+pub fn routes(health_state: HealthState) -> Router {
     Router::new()
-        .route("/health", get(whole))
+        .route("/health", get(full_report))
         .route("/health/live", get(live))
         .route("/health/ready", get(ready))
         .route("/healthz", get(live))
         .route("/readyz", get(ready))
-        .with_state(board)
+        .with_state(health_state)
 }
 
 /// What was counted, and how this node is, for Prometheus.
-pub async fn numbers(State(board): State<Board>) -> Response {
-    gauges::show(&board.report().await);
-    if let Some(health) = board.running.load_full() {
-        health.measure();
+pub async fn serve_metrics(State(health_state): State<HealthState>) -> Response {
+    gauges::export_report(&health_state.report().await);
+    if let Some(health) = health_state.running.load_full() {
+        health.export_metrics();
     }
-    gauges::measure_process();
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], prometheus::text()).into_response()
+    gauges::export_process();
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], prometheus::render()).into_response()
 }
 
 /// Serves the board until `stop`.
-pub async fn serve(listener: TcpListener, board: Board, stop: CancellationToken) {
-    let routes = routes(board.clone()).merge(Router::new().route("/metrics", get(numbers)).with_state(board));
-    let visits = Visits { listener, places: places(HEALTH_CONNECTIONS_MAX) };
-    if let Err(error) = axum::serve(visits, routes).with_graceful_shutdown(stop.cancelled_owned()).await {
+pub async fn serve(listener: TcpListener, health_state: HealthState, stop: CancellationToken) {
+    let routes = routes(health_state.clone()).merge(Router::new().route("/metrics", get(serve_metrics)).with_state(health_state));
+    let limited = LimitedListener { listener, pool: slot_pool(HEALTH_CONNECTIONS_MAX) };
+    if let Err(error) = axum::serve(limited, routes).with_graceful_shutdown(stop.cancelled_owned()).await {
         tracing::error!(%error, "the health port failed");
     }
 }
 
-async fn whole(State(board): State<Board>) -> Response {
-    let report = board.report().await;
+async fn full_report(State(health_state): State<HealthState>) -> Response {
+    let report = health_state.report().await;
     let code = if report.status == Grade::Fail || !report.ready { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
     let text = serde_json::to_string(&report).unwrap_or_default();
     (code, [(CONTENT_TYPE, "application/json")], text).into_response()
 }
 
-async fn live(State(board): State<Board>) -> Response {
-    let report = board.report().await;
-    plain(report.live, "live", "not live")
+async fn live(State(health_state): State<HealthState>) -> Response {
+    let report = health_state.report().await;
+    probe_response(report.live, "live", "not live")
 }
 
-async fn ready(State(board): State<Board>) -> Response {
-    let report = board.report().await;
-    plain(report.ready, "ready", "not ready")
+async fn ready(State(health_state): State<HealthState>) -> Response {
+    let report = health_state.report().await;
+    probe_response(report.ready, "ready", "not ready")
 }
 
-fn plain(good: bool, yes: &'static str, no: &'static str) -> Response {
-    if good { (StatusCode::OK, yes).into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, no).into_response() }
+fn probe_response(is_ok: bool, yes: &'static str, no: &'static str) -> Response {
+    if is_ok { (StatusCode::OK, yes).into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, no).into_response() }
 }

@@ -12,12 +12,12 @@ pub fn private_paths(config: &Config) -> Vec<PathBuf> {
 }
 
 /// Whether every user of this machine may read a file, or enter a directory. What members of its group may is the operator's choice.
-pub fn is_open_to_all(path: &Path) -> bool {
+pub fn is_world_readable(path: &Path) -> bool {
     // What is not there is open to nobody.
     let Ok(path) = path.canonicalize() else { return false };
     let allows = |path: &Path, bit: u32| path.metadata().is_ok_and(|found| found.permissions().mode() & bit != 0);
     let (enter, read) = (0o001, 0o004);
-    allows(&path, if path.is_dir() { enter } else { read }) && path.ancestors().skip(1).all(|above| allows(above, enter))
+    allows(&path, if path.is_dir() { enter } else { read }) && path.ancestors().skip(1).all(|ancestor| allows(ancestor, enter))
 }
 
 #[cfg(test)]
@@ -34,12 +34,12 @@ mod tests {
             for (path, mode) in [top.path(), &home, &file].into_iter().zip(modes) {
                 std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
             }
-            (is_open_to_all(&file), is_open_to_all(&home))
+            (is_world_readable(&file), is_world_readable(&home))
         };
         assert_eq!(is_open([0o755, 0o755, 0o644]), (true, true));
         assert_eq!(is_open([0o755, 0o755, 0o640]), (false, true));
         assert_eq!(is_open([0o755, 0o750, 0o644]), (false, false));
         assert_eq!(is_open([0o700, 0o755, 0o644]), (false, false));
-        assert!(!is_open_to_all(&home.join("none")));
+        assert!(!is_world_readable(&home.join("none")));
     }
 }

@@ -1,6 +1,6 @@
 //! Numbers of a node that nobody counts as they happen: its health, log, state and process, as they are when somebody asks.
 
-use super::{Grade, Health, Indicator, Report, Watched};
+use super::{Grade, Health, HealthSources, Indicator, Report};
 use node_domain::State;
 use node_domain::guard::{AlertKind, Severity};
 use parking_lot::Mutex;
@@ -8,16 +8,16 @@ use rustix::process::{Resource, getrlimit};
 use std::collections::BTreeSet;
 
 /// Indicators that this process has shown. One that is not there any more is as it should be, and has to be shown so.
-static SHOWN: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+static EXPORTED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
 /// Sets what the report says.
-pub(super) fn show(report: &Report) {
+pub(super) fn export_report(report: &Report) {
     let flag = |is_set: bool| f64::from(u8::from(is_set));
     metrics::gauge!("holdfast_ready").set(flag(report.ready));
     metrics::gauge!("holdfast_leader").set(flag(report.role == "leader"));
-    let mut shown = SHOWN.lock();
-    shown.extend(report.indicators.iter().map(|indicator| indicator.name));
-    for name in shown.iter() {
+    let mut exported = EXPORTED.lock();
+    exported.extend(report.indicators.iter().map(|indicator| indicator.name));
+    for name in exported.iter() {
         let indicator = report.indicators.iter().find(|indicator| indicator.name == *name);
         let status = indicator.map_or(Grade::Pass, |indicator| indicator.status);
         metrics::gauge!("holdfast_indicator_status", "indicator" => *name).set(f64::from(status as u8));
@@ -31,13 +31,13 @@ pub(super) fn show(report: &Report) {
 
 impl Health {
     /// Sets what is known of the running node besides its indicators.
-    pub(super) fn measure(&self) {
-        let Watched { engine, replica, wal, .. } = &self.watched;
+    pub(super) fn export_metrics(&self) {
+        let HealthSources { engine, replica, wal, .. } = &self.sources;
         let (status, log) = (replica.status(), wal.stats());
         let members = replica.members();
         metrics::gauge!("holdfast_members").set(members.len() as f64);
         metrics::gauge!("holdfast_read_nodes").set(members.keys().filter(|id| raft::is_read_node(**id)).count() as f64);
-        super::standby::measure(&self.standbys().progress());
+        super::standby::export_metrics(&self.standbys().progress());
         metrics::gauge!("holdfast_term").set(status.term as f64);
         metrics::gauge!("holdfast_log_committed_index").set(status.committed.unwrap_or(0) as f64);
         metrics::gauge!("holdfast_log_applied_index").set(status.applied.unwrap_or(0) as f64);
@@ -45,11 +45,11 @@ impl Health {
         metrics::counter!("holdfast_log_written_bytes_total").absolute(log.bytes);
         metrics::gauge!("holdfast_log_size_bytes").set(log.live_bytes as f64);
         metrics::gauge!("holdfast_log_slowest_write_seconds").set(wal.slowest_write().as_secs_f64());
-        measure_state(&engine.view().state);
+        export_state(&engine.view().state);
     }
 }
 
-fn measure_state(state: &State) {
+fn export_state(state: &State) {
     metrics::gauge!("holdfast_secrets").set(state.secret_count() as f64);
     metrics::gauge!("holdfast_tokens").set(state.token_count() as f64);
     let open = || state.guard().outbox.alerts().filter(|alert| alert.acknowledged.is_none());
@@ -62,7 +62,7 @@ fn measure_state(state: &State) {
 }
 
 /// Sets what the system knows of this process, where it tells (`/proc`).
-pub(super) fn measure_process() {
+pub(super) fn export_process() {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     if let Some(bytes) = resident_bytes(&status) {
         metrics::gauge!("process_resident_memory_bytes").set(bytes as f64);
@@ -70,8 +70,8 @@ pub(super) fn measure_process() {
     if let Ok(files) = std::fs::read_dir("/proc/self/fd") {
         metrics::gauge!("process_open_fds").set(files.count() as f64);
     }
-    if let Some(most) = getrlimit(Resource::Nofile).current {
-        metrics::gauge!("process_max_fds").set(most as f64);
+    if let Some(limit) = getrlimit(Resource::Nofile).current {
+        metrics::gauge!("process_max_fds").set(limit as f64);
     }
     if let Some(seconds) = cpu_seconds(&std::fs::read_to_string("/proc/self/stat").unwrap_or_default()) {
         metrics::counter!("process_cpu_seconds_total").absolute(seconds);
@@ -103,10 +103,10 @@ mod tests {
         prometheus::install(&[]);
         let report = |indicators| Report { indicators, ..Report::sealed(1, "a", "sealed") };
         let line = |status: u8| format!("holdfast_indicator_status{{indicator=\"comes-and-goes\"}} {status}");
-        show(&report(vec![warn("comes-and-goes", "new certificates are not used".to_owned())]));
-        assert!(prometheus::text().contains(&line(1)), "{}", prometheus::text());
-        show(&report(Vec::new()));
-        assert!(prometheus::text().contains(&line(0)), "{}", prometheus::text());
+        export_report(&report(vec![warn("comes-and-goes", "new certificates are not used".to_owned())]));
+        assert!(prometheus::render().contains(&line(1)), "{}", prometheus::render());
+        export_report(&report(Vec::new()));
+        assert!(prometheus::render().contains(&line(0)), "{}", prometheus::render());
     }
 
     #[test]

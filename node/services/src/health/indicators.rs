@@ -1,10 +1,11 @@
 //! The indicators: each a judgement of what was seen.
 
 use super::{
-    Grade, Indicator, archive::Archiving, disk_monitor::Around, integrity::Wholeness, recovery::Recovery, rotation::Rotations,
+    Grade, Indicator, archive::ArchiveHealth, disk_monitor::DiskSample, integrity::IntegrityHealth, recovery::RecoveryHealth,
+    rotation::RotationHealth,
 };
-use node_core::certificates::{Lifetimes, REVOCATIONS, outdated};
-use node_core::clock::agreed::wrong_in_words;
+use node_core::certificates::{Lifetimes, REVOCATIONS, describe_outdated_crl};
+use node_core::clock::agreed::describe_skew;
 use node_core::members::placement;
 use node_domain::ids::Stamp;
 use raft::{MemberState, ReplicaStatus, is_read_node};
@@ -13,16 +14,16 @@ use std::time::Duration;
 use storage::journal::JournalHead;
 
 /// A node that has heard nobody for so long is on its own: longer than an election takes.
-const ALONE: Duration = Duration::from_secs(2);
+const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Facts of the disk that are older than this say that the disk does not answer.
-const UNANSWERED: Duration = Duration::from_secs(15);
+const SAMPLE_AGE_MAX: Duration = Duration::from_secs(15);
 /// Days after which the disk may be full.
 const DISK_DAYS_WARN: f64 = 7.0;
 /// How far the log's time may be ahead of the clocks.
 const AHEAD_WARN: Duration = Duration::from_secs(5);
 
 /// What was seen of a node, all at about one time.
-pub(super) struct Seen {
+pub(super) struct Observations {
     pub(super) status: ReplicaStatus,
     /// How long nobody was heard.
     pub(super) silence: Option<Duration>,
@@ -31,7 +32,7 @@ pub(super) struct Seen {
     pub(super) stalled_for: Option<Duration>,
     pub(super) is_stalled: bool,
     pub(super) learner_lag_max: u64,
-    pub(super) founded: bool,
+    pub(super) is_initialized: bool,
     /// Whether this node has applied its own announcement, which was written after it joined.
     pub(super) is_announced: bool,
     pub(super) sealed_environments: usize,
@@ -46,105 +47,106 @@ pub(super) struct Seen {
     /// Without the standbys.
     pub(super) members: Vec<MemberState>,
     pub(super) standbys: BTreeSet<u64>,
-    pub(super) recovery: Recovery,
-    pub(super) surroundings: Around,
+    pub(super) recovery: RecoveryHealth,
+    pub(super) disk_sample: DiskSample,
     pub(super) certificates: Lifetimes,
-    pub(super) wholeness: Wholeness,
-    pub(super) rotation: Rotations,
-    pub(super) archiving: Archiving,
+    pub(super) integrity: IntegrityHealth,
+    pub(super) rotation: RotationHealth,
+    pub(super) archive: ArchiveHealth,
 }
 
-impl Seen {
+impl Observations {
     pub(super) fn indicators(&self) -> Vec<Indicator> {
         let mut all = vec![self.quorum(), self.lag(), self.disk(), self.storage(), self.keys(), self.journal(), self.clock()];
         all.extend(self.certificates());
         all.extend(self.recovery.indicators(self.now));
-        all.extend(self.wholeness.indicators());
-        all.extend([self.rotation.indicator(), self.archiving.indicator()]);
+        all.extend(self.integrity.indicators());
+        all.extend([self.rotation.indicator(), self.archive.indicator()]);
         all.extend([self.files(), self.zones(), self.maintenance()]);
         all
     }
 
     fn quorum(&self) -> Indicator {
-        let heard = self.silence.filter(|silence| *silence <= ALONE);
-        match (self.founded, self.status.leader, heard) {
+        let last_contact = self.silence.filter(|silence| *silence <= SILENCE_MAX);
+        match (self.is_initialized, self.status.leader, last_contact) {
             (false, ..) if is_read_node(self.status.id) => {
                 fail("quorum", "this read node has not joined its cluster yet; see its log")
             }
             (false, ..) => fail("quorum", node_core::engine::forwarder::NOT_JOINED),
             (_, None, _) => self.no_quorum("no leader is known"),
             (_, Some(leader), None) => {
-                let words = match self.silence {
+                let message = match self.silence {
                     Some(silence) => {
                         format!("nothing heard of the cluster for {:.1} s; node {leader} was the leader", silence.as_secs_f64())
                     }
                     None => format!("nothing heard yet of node {leader}, which is the leader"),
                 };
-                self.no_quorum(&words)
+                self.no_quorum(&message)
             }
             (_, Some(leader), Some(silence)) => {
-                let words = format!("node {leader} is the leader in term {}", self.status.term);
-                pass("quorum", words).with(silence.as_secs_f64() * 1000.0, "ms since heard")
+                let message = format!("node {leader} is the leader in term {}", self.status.term);
+                pass("quorum", message).with_value(silence.as_secs_f64() * 1000.0, "ms since heard")
             }
         }
     }
 
     fn no_quorum(&self, symptom: &str) -> Indicator {
-        let way = if self.standbys.is_empty() { "recover the cluster" } else { "promote the standbys" };
-        fail("quorum", format!("{symptom}; if a majority is lost, {way} (see operate/region-loss.md)"))
+        let remedy = if self.standbys.is_empty() { "recover the cluster" } else { "promote the standbys" };
+        fail("quorum", format!("{symptom}; if a majority is lost, {remedy} (see operate/region-loss.md)"))
     }
 
     fn lag(&self) -> Indicator {
         let committed = self.status.cluster_committed.max(self.status.committed).map_or(0, |index| index + 1);
-        let own = committed.saturating_sub(self.status.applied.map_or(0, |index| index + 1));
-        if is_read_node(self.status.id) && (!self.is_announced || own > self.learner_lag_max) {
-            return fail("lag", "this read node is catching up").with(own as f64, "entries");
+        let own_lag = committed.saturating_sub(self.status.applied.map_or(0, |index| index + 1));
+        if is_read_node(self.status.id) && (!self.is_announced || own_lag > self.learner_lag_max) {
+            return fail("lag", "this read node is catching up").with_value(own_lag as f64, "entries");
         }
-        if self.standbys.contains(&self.status.id) && own > self.learner_lag_max {
-            return fail("lag", "this standby is catching up").with(own as f64, "entries");
+        if self.standbys.contains(&self.status.id) && own_lag > self.learner_lag_max {
+            return fail("lag", "this standby is catching up").with_value(own_lag as f64, "entries");
         }
         // Read nodes start empty, and report their own lag. Standbys have their own indicator.
-        let followers = self.status.followers.iter().filter(|one| !is_read_node(one.id) && !self.standbys.contains(&one.id));
+        let followers = self.status.followers.iter().filter(|node| !is_read_node(node.id) && !self.standbys.contains(&node.id));
         let farthest = followers.max_by_key(|follower| follower.lag);
-        let (lag, words) = match farthest {
-            Some(follower) if follower.lag > own => {
+        let (lag, message) = match farthest {
+            Some(follower) if follower.lag > own_lag => {
                 (follower.lag, format!("node {} is {} log entries behind", follower.id, follower.lag))
             }
-            _ => (own, format!("this node is {own} log entries behind")),
+            _ => (own_lag, format!("this node is {own_lag} log entries behind")),
         };
-        let indicator = if lag > self.learner_lag_max { warn("lag", words) } else { pass("lag", words) };
-        indicator.with(lag as f64, "entries")
+        let indicator = if lag > self.learner_lag_max { warn("lag", message) } else { pass("lag", message) };
+        indicator.with_value(lag as f64, "entries")
     }
 
     fn disk(&self) -> Indicator {
         if let Some(failure) = &self.log_failure {
-            return fail("disk", "the log cannot be written any more").because(failure.clone());
+            return fail("disk", "the log cannot be written any more").with_details(failure.clone());
         }
-        let taken = self.stalled_for.unwrap_or_default();
+        let elapsed = self.stalled_for.unwrap_or_default();
         let indicator = if self.is_stalled {
-            fail("disk", format!("a write of the log hangs for {:.1} s", taken.as_secs_f64()))
+            fail("disk", format!("a write of the log hangs for {:.1} s", elapsed.as_secs_f64()))
         } else {
             pass("disk", "the Raft log is writable".to_owned())
         };
-        indicator.with(taken.as_secs_f64() * 1000.0, "ms under way")
+        indicator.with_value(elapsed.as_secs_f64() * 1000.0, "ms under way")
     }
 
     fn storage(&self) -> Indicator {
-        if self.surroundings.looked.elapsed() > UNANSWERED {
+        if self.disk_sample.taken_at.elapsed() > SAMPLE_AGE_MAX {
             return fail("storage", "the data directory does not answer");
         }
-        let Some(room) = self.surroundings.room else {
+        let Some(space) = self.disk_sample.space else {
             return fail("storage", "the data directory cannot be accessed");
         };
-        let days_left = self.surroundings.days_left.filter(|days| *days < DISK_DAYS_WARN);
-        let pace = days_left.map_or_else(String::new, |days| format!("; full in {days:.1} days at the last day's rate"));
-        let words = format!("{} MiB of {} MiB are free{}{pace}", room.free >> 20, room.total >> 20, room.for_files());
-        let indicator = match room.grade() {
-            Grade::Fail => fail("storage", words),
-            Grade::Pass if days_left.is_none() => pass("storage", words),
-            _ => warn("storage", words),
+        let days_left = self.disk_sample.days_left.filter(|days| *days < DISK_DAYS_WARN);
+        let forecast = days_left.map_or_else(String::new, |days| format!("; full in {days:.1} days at the last day's rate"));
+        let message =
+            format!("{} MiB of {} MiB are free{}{forecast}", space.free >> 20, space.total >> 20, space.inode_warning());
+        let indicator = match space.grade() {
+            Grade::Fail => fail("storage", message),
+            Grade::Pass if days_left.is_none() => pass("storage", message),
+            _ => warn("storage", message),
         };
-        indicator.with(room.free as f64, "bytes free")
+        indicator.with_value(space.free as f64, "bytes free")
     }
 
     fn keys(&self) -> Indicator {
@@ -157,63 +159,65 @@ impl Seen {
 
     fn journal(&self) -> Indicator {
         if let Some(failure) = &self.journal_failure {
-            return fail("journal", "the journal cannot be written any more").because(failure.clone());
+            return fail("journal", "the journal cannot be written any more").with_details(failure.clone());
         }
         let head = self.journal.next_seq.saturating_sub(1);
-        let words = format!("stored from record {} to {head}", self.journal.first_seq);
-        pass("journal", words).with(head as f64, "records")
+        let message = format!("stored from record {} to {head}", self.journal.first_seq);
+        pass("journal", message).with_value(head as f64, "records")
     }
 
     fn clock(&self) -> Indicator {
         if let Some(ahead_s) = self.clock_ahead_s {
-            return warn("clock", wrong_in_words(ahead_s)).with(ahead_s, "s ahead");
+            return warn("clock", describe_skew(ahead_s)).with_value(ahead_s, "s ahead");
         }
         let ahead = self.log_ahead;
-        let words = format!("audit timestamps are {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
+        let message = format!("audit timestamps are {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
         let advice = "if the clocks are right, this shrinks by 15 minutes an hour and needs no action";
-        let indicator = if ahead > AHEAD_WARN { warn("clock", format!("{words}; {advice}")) } else { pass("clock", words) };
-        indicator.with(ahead.as_secs_f64(), "s ahead")
+        let indicator = if ahead > AHEAD_WARN { warn("clock", format!("{message}; {advice}")) } else { pass("clock", message) };
+        indicator.with_value(ahead.as_secs_f64(), "s ahead")
     }
 
     fn certificates(&self) -> Vec<Indicator> {
-        let Lifetimes { certificates, revocations, refused, renewal } = &self.certificates;
-        let judged = certificates.iter().map(|&(name, left)| {
-            let says = renewal.describe(name, left);
+        let Lifetimes { certificates, revocations, reload_error, renewal } = &self.certificates;
+        let graded = certificates.iter().map(|&(name, left)| {
+            let message = renewal.describe(name, left);
             let indicator = match left.days {
-                days if days < 0.0 => Indicator { fix: renewal.command(name), ..fail(name, says) },
-                _ if renewal.is_due(name, left) => Indicator { fix: renewal.command(name), ..warn(name, says) },
-                _ => pass(name, says),
+                days if days < 0.0 => Indicator { fix: renewal.command(name), ..fail(name, message) },
+                _ if renewal.is_due(name, left) => Indicator { fix: renewal.command(name), ..warn(name, message) },
+                _ => pass(name, message),
             };
-            indicator.with(left.days, "days left")
+            indicator.with_value(left.days, "days left")
         });
         let revocations = revocations.map(|days| match days {
-            days if days < 0.0 => warn(REVOCATIONS, outdated(days)).with(days, "days left"),
-            days => pass(REVOCATIONS, format!("revocation lists are up to date for {days:.1} days")).with(days, "days left"),
+            days if days < 0.0 => warn(REVOCATIONS, describe_outdated_crl(days)).with_value(days, "days left"),
+            days => {
+                pass(REVOCATIONS, format!("revocation lists are up to date for {days:.1} days")).with_value(days, "days left")
+            }
         });
-        let refusal = |why: &String| warn("certificates", "new certificates are not used".to_owned()).because(why.clone());
-        judged.chain(revocations).chain(refused.iter().map(refusal)).collect()
+        let refusal = |why: &String| warn("certificates", "new certificates are not used".to_owned()).with_details(why.clone());
+        graded.chain(revocations).chain(reload_error.iter().map(refusal)).collect()
     }
 
     fn files(&self) -> Indicator {
-        let exposed: Vec<String> = self.surroundings.exposed.iter().map(|path| path.display().to_string()).collect();
+        let exposed: Vec<String> = self.disk_sample.exposed.iter().map(|path| path.display().to_string()).collect();
         if exposed.is_empty() {
             return pass("files", "the node's files are not world-readable".to_owned());
         }
         let why = format!("remove other users' access to {} (chmod o-rwx)", exposed.join(", "));
-        let words: Vec<String> = exposed.iter().map(|path| proto_text::shell_word(path)).collect();
-        let fix = format!("chmod o-rwx {}", words.join(" "));
-        warn("files", "every user of this machine may read files of the node".to_owned()).because(why).fixed_by(fix)
+        let quoted: Vec<String> = exposed.iter().map(|path| proto_text::shell_word(path)).collect();
+        let fix = format!("chmod o-rwx {}", quoted.join(" "));
+        warn("files", "every user of this machine may read files of the node".to_owned()).with_details(why).with_fix(fix)
     }
 
     fn zones(&self) -> Indicator {
-        let zones: Vec<&str> = self.members.iter().filter(|one| one.voter).map(|one| one.member.zone.as_str()).collect();
-        match placement::overloaded(&self.members) {
+        let zones: Vec<&str> = self.members.iter().filter(|node| node.voter).map(|node| node.member.zone.as_str()).collect();
+        match placement::overloaded_zone(&self.members) {
             Some((zone, votes, all)) => {
-                let words = format!(
+                let message = format!(
                     "zone {zone} holds {votes} of {all} votes: losing it stops the cluster; promote a node in another zone to \
                      voter"
                 );
-                warn("zones", words).with(votes as f64, "votes in one zone")
+                warn("zones", message).with_value(votes as f64, "votes in one zone")
             }
             None if zones.len() > 1 && zones.contains(&placement::UNKNOWN_ZONE) => {
                 warn("zones", "the zone of a voter is unknown, so one zone may hold the majority: set node.zone".to_owned())
@@ -229,49 +233,49 @@ impl Seen {
     fn maintenance(&self) -> Indicator {
         if self.draining {
             warn("maintenance", "drained: the node accepts no requests".to_owned())
-                .fixed_by(format!("holdfast cluster resume {}", self.status.id))
+                .with_fix(format!("holdfast cluster resume {}", self.status.id))
         } else {
             pass("maintenance", "the node accepts requests".to_owned())
         }
     }
 }
 
-pub fn pass(name: &'static str, says: String) -> Indicator {
-    Indicator { name, status: Grade::Pass, says, why: None, fix: None, value: None, unit: "" }
+pub fn pass(name: &'static str, message: String) -> Indicator {
+    Indicator { name, status: Grade::Pass, says: message, why: None, fix: None, value: None, unit: "" }
 }
 
-pub fn warn(name: &'static str, says: String) -> Indicator {
-    Indicator { name, status: Grade::Warn, says, why: None, fix: None, value: None, unit: "" }
+pub fn warn(name: &'static str, message: String) -> Indicator {
+    Indicator { name, status: Grade::Warn, says: message, why: None, fix: None, value: None, unit: "" }
 }
 
-pub fn fail(name: &'static str, says: impl Into<String>) -> Indicator {
-    Indicator { name, status: Grade::Fail, says: says.into(), why: None, fix: None, value: None, unit: "" }
+pub fn fail(name: &'static str, message: impl Into<String>) -> Indicator {
+    Indicator { name, status: Grade::Fail, says: message.into(), why: None, fix: None, value: None, unit: "" }
 }
 
 impl Indicator {
     /// With what not everybody is told.
-    pub fn because(self, why: String) -> Indicator {
+    pub fn with_details(self, why: String) -> Indicator {
         Indicator { why: Some(why), ..self }
     }
 
     /// With the command that fixes it, which `holdfast posture` shows.
-    pub fn fixed_by(self, command: String) -> Indicator {
+    pub fn with_fix(self, command: String) -> Indicator {
         Indicator { fix: Some(command), ..self }
     }
 
-    pub fn with(self, value: f64, unit: &'static str) -> Indicator {
+    pub fn with_value(self, value: f64, unit: &'static str) -> Indicator {
         Indicator { value: Some(value), unit, ..self }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::disk_space::Room;
+    use super::super::disk_space::DiskSpace;
     use super::*;
-    use node_core::certificates::{Left, Renewal};
+    use node_core::certificates::{Renewal, Validity};
     use tokio::time::Instant;
 
-    fn seen() -> Seen {
+    fn seen() -> Observations {
         let status = ReplicaStatus {
             id: 1,
             term: 3,
@@ -283,14 +287,14 @@ mod tests {
             quorum_acknowledged: Some(Duration::ZERO),
             ..ReplicaStatus::default()
         };
-        Seen {
+        Observations {
             status,
             silence: Some(Duration::from_millis(40)),
             log_failure: None,
             stalled_for: None,
             is_stalled: false,
             learner_lag_max: 100,
-            founded: true,
+            is_initialized: true,
             is_announced: true,
             sealed_environments: 0,
             journal: JournalHead { first_seq: 1, next_seq: 11, chain: [0; 32] },
@@ -299,10 +303,10 @@ mod tests {
             now: Stamp(1_000_000),
             clock_ahead_s: None,
             draining: false,
-            recovery: Recovery::default(),
-            surroundings: Around {
-                looked: Instant::now(),
-                room: Some(Room { free: 10 << 30, total: 20 << 30, files: None }),
+            recovery: RecoveryHealth::default(),
+            disk_sample: DiskSample {
+                taken_at: Instant::now(),
+                space: Some(DiskSpace { free: 10 << 30, total: 20 << 30, inodes: None }),
                 days_left: None,
                 exposed: Vec::new(),
             },
@@ -311,18 +315,18 @@ mod tests {
             certificates: Lifetimes {
                 renewal: Renewal::default(),
                 certificates: ["certificate-peer", "certificate-client"]
-                    .map(|name| (name, Left { days: 300.0, life: 365.0 }))
+                    .map(|name| (name, Validity { days: 300.0, total_days: 365.0 }))
                     .into(),
                 revocations: Some(7.0),
-                refused: None,
+                reload_error: None,
             },
-            wholeness: Wholeness::default(),
-            rotation: Rotations::default(),
-            archiving: Archiving::default(),
+            integrity: IntegrityHealth::default(),
+            rotation: RotationHealth::default(),
+            archive: ArchiveHealth::default(),
         }
     }
 
-    fn grade(seen: &Seen, name: &str) -> Grade {
+    fn grade(seen: &Observations, name: &str) -> Grade {
         seen.indicators().iter().find(|indicator| indicator.name == name).unwrap().status
     }
 
@@ -333,9 +337,9 @@ mod tests {
 
     #[test]
     fn a_node_that_hears_nobody_has_no_quorum_although_it_remembers_a_leader() {
-        assert_eq!(grade(&Seen { silence: Some(Duration::from_secs(3)), ..seen() }, "quorum"), Grade::Fail);
-        assert_eq!(grade(&Seen { silence: None, ..seen() }, "quorum"), Grade::Fail);
-        let unfounded = Seen { founded: false, ..seen() }.quorum();
+        assert_eq!(grade(&Observations { silence: Some(Duration::from_secs(3)), ..seen() }, "quorum"), Grade::Fail);
+        assert_eq!(grade(&Observations { silence: None, ..seen() }, "quorum"), Grade::Fail);
+        let unfounded = Observations { is_initialized: false, ..seen() }.quorum();
         assert!(unfounded.status == Grade::Fail && unfounded.says.contains("the first node of the kit"), "{unfounded:?}");
         assert!(unfounded.says.contains("restore a backup"), "{unfounded:?}");
     }
@@ -345,16 +349,16 @@ mod tests {
         let with = |days, free| {
             let mut seen = seen();
             seen.certificates.certificates[0].1.days = days;
-            seen.surroundings.room = Some(Room { free, total: 20 << 30, files: Some(1 << 20) });
+            seen.disk_sample.space = Some(DiskSpace { free, total: 20 << 30, inodes: Some(1 << 20) });
             (grade(&seen, "certificate-peer"), grade(&seen, "storage"))
         };
         assert_eq!(with(29.0, 1 << 30), (Grade::Warn, Grade::Warn));
         assert_eq!(with(-1.0, 1 << 20), (Grade::Fail, Grade::Fail));
         let mut filling = seen();
-        filling.surroundings.days_left = Some(2.0);
+        filling.disk_sample.days_left = Some(2.0);
         assert!(filling.storage().says.ends_with("full in 2.0 days at the last day's rate"), "{:?}", filling.storage());
         let mut crowded = seen();
-        crowded.surroundings.room = Some(Room { free: 10 << 30, total: 20 << 30, files: Some(12) });
+        crowded.disk_sample.space = Some(DiskSpace { free: 10 << 30, total: 20 << 30, inodes: Some(12) });
         assert_eq!(grade(&crowded, "storage"), Grade::Warn);
         assert!(crowded.storage().says.contains("only 12 inodes are free"), "{:?}", crowded.storage());
         let mut seen = seen();
@@ -365,18 +369,18 @@ mod tests {
     #[test]
     fn files_that_everybody_may_read_warn_and_only_the_words_in_full_name_them() {
         let mut open = seen();
-        open.surroundings.exposed = vec!["/srv/node1/seal.json".into()];
+        open.disk_sample.exposed = vec!["/srv/node1/seal.json".into()];
         let files = open.files();
         assert!(files.status == Grade::Warn && !files.says.contains("/srv"), "{files:?}");
-        assert!(files.in_full().contains("/srv/node1/seal.json"), "{files:?}");
+        assert!(files.full_message().contains("/srv/node1/seal.json"), "{files:?}");
     }
 
     #[test]
     fn a_disk_that_hangs_or_failed_fails_and_a_clock_behind_warns() {
-        assert_eq!(grade(&Seen { is_stalled: true, ..seen() }, "disk"), Grade::Fail);
-        assert_eq!(grade(&Seen { log_failure: Some("EIO".into()), ..seen() }, "disk"), Grade::Fail);
-        assert_eq!(grade(&Seen { log_ahead: Duration::from_secs(6), ..seen() }, "clock"), Grade::Warn);
-        assert_eq!(grade(&Seen { draining: true, ..seen() }, "maintenance"), Grade::Warn);
+        assert_eq!(grade(&Observations { is_stalled: true, ..seen() }, "disk"), Grade::Fail);
+        assert_eq!(grade(&Observations { log_failure: Some("EIO".into()), ..seen() }, "disk"), Grade::Fail);
+        assert_eq!(grade(&Observations { log_ahead: Duration::from_secs(6), ..seen() }, "clock"), Grade::Warn);
+        assert_eq!(grade(&Observations { draining: true, ..seen() }, "maintenance"), Grade::Warn);
     }
 
     #[test]

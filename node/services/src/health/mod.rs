@@ -18,12 +18,12 @@ mod rotation;
 mod settings;
 mod standby;
 
-use crate::rotation::Pulse;
-use archive::Archiving;
+use crate::rotation::Heartbeat;
+use archive::ArchiveHealth;
 use backup_volume::BackupVolume;
-use disk_monitor::Surroundings;
-use indicators::Seen;
-use integrity::Wholeness;
+use disk_monitor::DiskMonitor;
+use indicators::Observations;
+use integrity::IntegrityHealth;
 use node_core::archive::Archive;
 use node_core::backups::SettingsBackup;
 use node_core::certificates::Certificates;
@@ -39,8 +39,8 @@ use node_domain::State;
 use node_domain::ids::Stamp;
 use parking_lot::Mutex;
 use raft::{Replica, Role};
-use recovery::Recovery;
-use rotation::Rotations;
+use recovery::RecoveryHealth;
+use rotation::RotationHealth;
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +48,7 @@ use storage::wal::Wal;
 use tokio::time::Instant;
 
 /// A report is given again for so long.
-const FRESH: Duration = Duration::from_millis(250);
+const CACHE_TTL: Duration = Duration::from_millis(250);
 
 /// How something is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -116,7 +116,7 @@ pub struct Report {
 
 impl Indicator {
     /// All that is known of it.
-    pub fn in_full(&self) -> String {
+    pub fn full_message(&self) -> String {
         self.why.as_ref().map_or_else(|| self.says.clone(), |why| format!("{}: {why}", self.says))
     }
 }
@@ -124,40 +124,40 @@ impl Indicator {
 impl Report {
     /// The name and grade of each indicator that does not pass.
     pub fn problems(&self) -> impl Iterator<Item = (&'static str, Grade)> {
-        self.indicators.iter().filter(|one| one.status != Grade::Pass).map(|one| (one.name, one.status))
+        self.indicators.iter().filter(|item| item.status != Grade::Pass).map(|item| (item.name, item.status))
     }
 
     /// For a caller with a valid token.
-    pub(crate) fn in_full(&self) -> Report {
-        self.saying(Indicator::in_full)
+    pub(crate) fn with_details(&self) -> Report {
+        self.map_messages(Indicator::full_message)
     }
 
     /// For everybody else.
-    pub(crate) fn for_strangers(&self) -> Report {
-        let more = "; for details, see this node's log or request its health with a token";
-        let says = |indicator: &Indicator| format!("{}{}", indicator.says, indicator.why.as_ref().map_or("", |_| more));
-        Report { version: "", ..self.saying(says) }
+    pub(crate) fn redacted(&self) -> Report {
+        let hint = "; for details, see this node's log or request its health with a token";
+        let message = |indicator: &Indicator| format!("{}{}", indicator.says, indicator.why.as_ref().map_or("", |_| hint));
+        Report { version: "", ..self.map_messages(message) }
     }
 
-    fn saying(&self, says: impl Fn(&Indicator) -> String) -> Report {
-        let indicators = self.indicators.iter().map(|known| Indicator { says: says(known), why: None, ..known.clone() });
+    fn map_messages(&self, message: impl Fn(&Indicator) -> String) -> Report {
+        let indicators = self.indicators.iter().map(|item| Indicator { says: message(item), why: None, ..item.clone() });
         Report { indicators: indicators.collect(), ..self.clone() }
     }
 
     /// Writes down what has come up since the report before.
-    fn log_news(&self, before: Option<&Report>) {
-        let is_trouble = |one: &Indicator| one.status != Grade::Pass && one.why.is_some();
+    fn log_new_problems(&self, before: Option<&Report>) {
+        let is_problem = |item: &Indicator| item.status != Grade::Pass && item.why.is_some();
         let was_known =
-            |name| before.is_some_and(|report| report.indicators.iter().any(|one| one.name == name && is_trouble(one)));
-        for indicator in self.indicators.iter().filter(|one| is_trouble(one) && !was_known(one.name)) {
-            tracing::warn!(indicator = indicator.name, "{}", indicator.in_full());
+            |name| before.is_some_and(|report| report.indicators.iter().any(|item| item.name == name && is_problem(item)));
+        for indicator in self.indicators.iter().filter(|item| is_problem(item) && !was_known(item.name)) {
+            tracing::warn!(indicator = indicator.name, "{}", indicator.full_message());
         }
     }
 
     /// A node without its keys answers nobody, and restarting it does not help.
     pub fn sealed(node: u64, zone: &str, phase: &str) -> Report {
-        let says = format!("the node is {phase}: holdfast operator status says what it waits for");
-        let keys = indicators::fail("keys", says);
+        let message = format!("the node is {phase}: holdfast operator status says what it waits for");
+        let keys = indicators::fail("keys", message);
         Report {
             node,
             zone: zone.to_owned(),
@@ -172,7 +172,7 @@ impl Report {
 }
 
 /// What of a node is looked at.
-pub struct Watched {
+pub struct HealthSources {
     pub engine: Arc<Engine>,
     pub replica: Replica,
     pub wal: Wal,
@@ -180,7 +180,7 @@ pub struct Watched {
     pub gate: Gate,
     pub repairs: Arc<Repairs>,
     pub certificates: Arc<Certificates>,
-    pub rotation: Arc<Pulse>,
+    pub rotation: Arc<Heartbeat>,
     pub archive: Arc<Archive>,
     pub standbys: Arc<Standbys>,
     pub member_settings: Arc<MemberSettings>,
@@ -190,34 +190,34 @@ pub struct Watched {
 
 /// Looks at one running node.
 pub struct Health {
-    watched: Watched,
+    sources: HealthSources,
     zone: String,
     backup: BackupConfig,
     backup_volume: BackupVolume,
-    surroundings: Arc<Surroundings>,
-    newest: Mutex<Option<(Instant, Arc<Report>)>>,
+    disk_monitor: Arc<DiskMonitor>,
+    cached: Mutex<Option<(Instant, Arc<Report>)>>,
 }
 
 impl Health {
-    pub fn new(watched: Watched, config: &Config) -> Health {
-        let surroundings = Arc::new(Surroundings::of(config));
+    pub fn new(sources: HealthSources, config: &Config) -> Health {
+        let disk_monitor = Arc::new(DiskMonitor::new(config));
         let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
-        Health { watched, zone, backup, backup_volume: BackupVolume::of(config), surroundings, newest: Mutex::new(None) }
+        Health { sources, zone, backup, backup_volume: BackupVolume::new(config), disk_monitor, cached: Mutex::new(None) }
     }
 
     pub(crate) fn standbys(&self) -> &Arc<Standbys> {
-        &self.watched.standbys
+        &self.sources.standbys
     }
 
     /// Looks at what lies around the node, until it is dropped by whoever runs it.
-    pub async fn look_around(self: Arc<Self>, disk: Arc<dyn storage::Disk>) {
-        futures::future::join(Arc::clone(&self.surroundings).keep_looking(), self.backup_volume.watch(disk)).await;
+    pub async fn monitor_disks(self: Arc<Self>, disk: Arc<dyn storage::Disk>) {
+        futures::future::join(Arc::clone(&self.disk_monitor).run(), self.backup_volume.watch(disk)).await;
     }
 
     /// How the node is now, or was a moment ago.
     pub async fn report(&self) -> Arc<Report> {
-        if let Some((when, report)) = &*self.newest.lock()
-            && when.elapsed() < FRESH
+        if let Some((when, report)) = &*self.cached.lock()
+            && when.elapsed() < CACHE_TTL
         {
             return report.clone();
         }
@@ -226,59 +226,59 @@ impl Health {
 
     /// Bypasses the cache, so that the report includes every change that this node has already shown to the caller.
     pub async fn current_report(&self) -> Arc<Report> {
-        let report = Arc::new(self.look().await);
-        let before = self.newest.lock().replace((Instant::now(), report.clone()));
-        report.log_news(before.as_ref().map(|(_, before)| &**before));
+        let report = Arc::new(self.build_report().await);
+        let before = self.cached.lock().replace((Instant::now(), report.clone()));
+        report.log_new_problems(before.as_ref().map(|(_, before)| &**before));
         report
     }
 
-    async fn look(&self) -> Report {
-        let watched = &self.watched;
-        let role = watched.replica.watch_role().borrow().clone();
-        let view = watched.engine.view();
-        let now = watched.clock.log_time(&view.state);
-        let seen = Seen {
-            status: watched.replica.status(),
-            silence: watched.replica.silence().await,
-            log_failure: watched.replica.log_failure(),
-            stalled_for: watched.wal.stalled_for(),
-            is_stalled: *watched.replica.watch_stalled().borrow(),
-            learner_lag_max: watched.replica.config().learner_lag_max,
-            founded: view.state.is_founded(),
-            is_announced: view.state.members().build(watched.engine.node_id).is_some(),
+    async fn build_report(&self) -> Report {
+        let sources = &self.sources;
+        let role = sources.replica.watch_role().borrow().clone();
+        let view = sources.engine.view();
+        let now = sources.clock.log_time(&view.state);
+        let observed = Observations {
+            status: sources.replica.status(),
+            silence: sources.replica.since_last_contact().await,
+            log_failure: sources.replica.log_failure(),
+            stalled_for: sources.wal.stalled_for(),
+            is_stalled: *sources.replica.watch_stalled().borrow(),
+            learner_lag_max: sources.replica.config().learner_lag_max,
+            is_initialized: view.state.is_initialized(),
+            is_announced: view.state.members().build(sources.engine.node_id).is_some(),
             sealed_environments: sealed_environments(&view.state),
-            journal: watched.engine.journal.head(),
-            journal_failure: watched.engine.journal.failed(),
-            log_ahead: Duration::from_micros(now.0.saturating_sub(watched.clock.now().0)),
+            journal: sources.engine.journal.head(),
+            journal_failure: sources.engine.journal.failure(),
+            log_ahead: Duration::from_micros(now.0.saturating_sub(sources.clock.now().0)),
             now,
-            clock_ahead_s: watched.clock.wrong_by(),
-            draining: watched.gate.is_closed(),
-            members: watched.standbys.primary_members(),
-            standbys: watched.standbys.ids(),
-            recovery: Recovery::of(&view.state, &self.backup)
-                .with(watched.engine.backup.progress(), self.backup_volume.warning()),
-            surroundings: self.surroundings.newest(),
-            certificates: watched.certificates.lifetimes(&*watched.clock),
-            wholeness: Wholeness::of(&watched.repairs),
-            rotation: Rotations::of(&view.state, &watched.rotation),
-            archiving: Archiving::of(&watched.archive, view.state.areas().archive.newest().0),
+            clock_ahead_s: sources.clock.skew_seconds(),
+            draining: sources.gate.is_closed(),
+            members: sources.standbys.primary_members(),
+            standbys: sources.standbys.ids(),
+            recovery: RecoveryHealth::new(&view.state, &self.backup)
+                .with_progress(sources.engine.backup.progress(), self.backup_volume.warning()),
+            disk_sample: self.disk_monitor.newest(),
+            certificates: sources.certificates.lifetimes(&*sources.clock),
+            integrity: IntegrityHealth::new(&sources.repairs),
+            rotation: RotationHealth::new(&view.state, &sources.rotation),
+            archive: ArchiveHealth::new(&sources.archive, view.state.areas().archive.newest().0),
         };
-        let mut indicators = seen.indicators();
-        let not_live = watched.engine.check_live().err().filter(|why| *why != NotLive::Starting);
+        let mut indicators = observed.indicators();
+        let not_live = sources.engine.check_live().err().filter(|why| *why != NotLive::Starting);
         indicators.extend(not_live.map(|why| indicators::warn("timeline", why.to_string())));
-        indicators.extend(standby::indicator(&watched.standbys.progress()));
-        let unsaved = watched.settings_backup.failure().filter(|_| watched.replica.leads());
-        indicators.extend(settings::indicator(&watched.member_settings.differences(&view.state), unsaved));
-        indicators.extend(watched.features.indicators(&view.state, now));
+        indicators.extend(standby::indicator(&sources.standbys.progress()));
+        let unsaved = sources.settings_backup.failure().filter(|_| sources.replica.is_leader());
+        indicators.extend(settings::indicator(&sources.member_settings.differences(&view.state), unsaved));
+        indicators.extend(sources.features.indicators(&view.state, now));
         let failed =
             |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);
         Report {
-            node: watched.engine.node_id,
+            node: sources.engine.node_id,
             zone: self.zone.clone(),
-            role: word(&role, seen.standbys.contains(&watched.engine.node_id)),
+            role: role_name(&role, observed.standbys.contains(&sources.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
-            ready: !seen.draining && seen.founded && !["quorum", "lag", "disk", "journal"].into_iter().any(failed),
-            live: !matches!(role, Role::Stopped { .. }) && seen.log_failure.is_none(),
+            ready: !observed.draining && observed.is_initialized && !["quorum", "lag", "disk", "journal"].into_iter().any(failed),
+            live: !matches!(role, Role::Stopped { .. }) && observed.log_failure.is_none(),
             version: env!("CARGO_PKG_VERSION"),
             indicators,
         }
@@ -286,10 +286,10 @@ impl Health {
 }
 
 fn sealed_environments(state: &State) -> usize {
-    state.environments().filter(|environment| state.keys().sealed(&environment.about.name).is_some()).count()
+    state.environments().filter(|environment| state.keys().sealed(&environment.metadata.name).is_some()).count()
 }
 
-fn word(role: &Role, is_standby: bool) -> &'static str {
+fn role_name(role: &Role, is_standby: bool) -> &'static str {
     match role {
         Role::Leader { .. } => "leader",
         Role::Follower { .. } => "follower",

@@ -13,12 +13,12 @@ const CHECK_AGE_SHOWN: Duration = Duration::from_secs(2);
 
 /// What the journal knows of snapshots and drills, and how often one is due.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Recovery {
+pub(super) struct RecoveryHealth {
     /// How often a snapshot is due; none where nothing saves them.
-    every: Option<Duration>,
-    saved: Option<Stamp>,
+    snapshot_every: Option<Duration>,
+    saved_at: Option<Stamp>,
     /// Others save snapshots, and this node is not told where: none are saved while it leads.
-    is_left_out: bool,
+    lacks_location: bool,
     failing: bool,
     /// When the last drill was, and whether it passed.
     drill: Option<(Stamp, bool)>,
@@ -31,26 +31,26 @@ pub(super) struct Recovery {
     progress: BackupProgress,
 }
 
-impl Recovery {
-    pub(super) fn of(state: &State, config: &BackupConfig) -> Recovery {
-        let known = state.recovery();
-        Recovery {
-            every: config.to.as_ref().map(|_| Duration::from_millis(config.due_every_ms())),
-            saved: known.saved().map(|saved| saved.at),
-            is_left_out: config.to.is_none() && known.saved().is_some_and(|saved| saved.snapshot.to != TO_CALLER),
-            drilled_revision: known.drill().map_or(0, |drill| drill.drill.revision.0),
-            is_test_copy: known.is_test_copy(),
-            is_restored: known.timelines().iter().any(|timeline| timeline.anew),
+impl RecoveryHealth {
+    pub(super) fn new(state: &State, config: &BackupConfig) -> RecoveryHealth {
+        let recorded = state.recovery();
+        RecoveryHealth {
+            snapshot_every: config.to.as_ref().map(|_| Duration::from_millis(config.due_every_ms())),
+            saved_at: recorded.last_snapshot().map(|saved| saved.at),
+            lacks_location: config.to.is_none() && recorded.last_snapshot().is_some_and(|saved| saved.snapshot.to != TO_CALLER),
+            drilled_revision: recorded.drill().map_or(0, |drill| drill.drill.revision.0),
+            is_test_copy: recorded.is_test_copy(),
+            is_restored: recorded.timelines().iter().any(|timeline| timeline.anew),
             progress: BackupProgress::default(),
-            failing: known.failed().is_some(),
-            drill: known.drill().map(|drill| (drill.at, drill.drill.passed)),
+            failing: recorded.failed_at().is_some(),
+            drill: recorded.drill().map(|drill| (drill.at, drill.drill.passed)),
             drill_every: (config.to.is_some() && config.drill_every_ms > 0).then(|| Duration::from_millis(config.drill_every_ms)),
         }
     }
 
-    pub(super) fn with(self, mut progress: BackupProgress, volume_warning: Option<String>) -> Recovery {
+    pub(super) fn with_progress(self, mut progress: BackupProgress, volume_warning: Option<String>) -> RecoveryHealth {
         progress.location_warning = volume_warning.or(progress.location_warning);
-        Recovery { progress, ..self }
+        RecoveryHealth { progress, ..self }
     }
 
     pub(super) fn indicators(&self, now: Stamp) -> [Indicator; 2] {
@@ -79,39 +79,39 @@ impl Recovery {
     }
 
     fn backup(&self, now: Stamp) -> Indicator {
-        let Some(saved) = self.saved else {
-            let words = "no snapshot was saved yet";
-            return match self.every {
-                Some(_) if self.failing => warn("backup", format!("{words}, and one that was due failed")),
-                Some(_) => pass("backup", words.to_owned()),
+        let Some(saved) = self.saved_at else {
+            let message = "no snapshot was saved yet";
+            return match self.snapshot_every {
+                Some(_) if self.failing => warn("backup", format!("{message}, and one that was due failed")),
+                Some(_) => pass("backup", message.to_owned()),
                 None if self.is_restored => warn(
                     "backup",
                     "this cluster was restored, and has had no backup since: set backup.to on every node".to_owned(),
                 ),
-                None => pass("backup", format!("{words}; automatic snapshots are off because backup.to is not set")),
+                None => pass("backup", format!("{message}; automatic snapshots are off because backup.to is not set")),
             };
         };
         let age = since(saved, now);
-        let words = format!("the newest snapshot is {} old", approximate(age));
-        let is_late = self.every.is_some_and(|every| age > every * 2);
-        let indicator = if self.is_left_out {
-            warn("backup", format!("{words}; none are saved while this node is the leader, because its backup.to is not set"))
+        let message = format!("the newest snapshot is {} old", approximate(age));
+        let is_late = self.snapshot_every.is_some_and(|every| age > every * 2);
+        let indicator = if self.lacks_location {
+            warn("backup", format!("{message}; none are saved while this node is the leader, because its backup.to is not set"))
         } else if self.failing {
-            warn("backup", format!("{words}; one that was due failed"))
+            warn("backup", format!("{message}; one that was due failed"))
         } else if is_late {
-            warn("backup", format!("{words}; one is due every {}", approximate(self.every.unwrap_or_default())))
+            warn("backup", format!("{message}; one is due every {}", approximate(self.snapshot_every.unwrap_or_default())))
         } else {
-            pass("backup", words)
+            pass("backup", message)
         };
-        indicator.with(age.as_secs_f64(), "s old")
+        indicator.with_value(age.as_secs_f64(), "s old")
     }
 
     fn drill(&self, now: Stamp) -> Indicator {
         let Some((at, passed)) = self.drill else {
-            let words = "no restore drill was reported: run holdfast drill --report-to-cluster";
+            let message = "no restore drill was reported: run holdfast drill --report-to-cluster";
             return match self.drill_every {
-                Some(_) => warn("drill", format!("restoring the snapshots has not been tested yet; {words}")),
-                None => pass("drill", words.to_owned()),
+                Some(_) => warn("drill", format!("restoring the snapshots has not been tested yet; {message}")),
+                None => pass("drill", message.to_owned()),
             };
         };
         let age = since(at, now);
@@ -127,7 +127,7 @@ impl Recovery {
             ),
             _ => pass("drill", format!("the last restore drill passed {} ago", approximate(age))),
         };
-        indicator.with(age.as_secs_f64(), "s old")
+        indicator.with_value(age.as_secs_f64(), "s old")
     }
 }
 
@@ -145,43 +145,47 @@ mod tests {
 
     const HOUR_US: u64 = 3_600_000_000;
 
-    fn grades(recovery: &Recovery) -> (Grade, Grade) {
+    fn grades(recovery: &RecoveryHealth) -> (Grade, Grade) {
         let [backup, drill] = recovery.indicators(Stamp(10 * HOUR_US));
         (backup.status, drill.status)
     }
 
     #[test]
     fn a_snapshot_that_failed_or_is_late_warns_and_so_does_a_failed_drill() {
-        let hourly = Recovery { every: Some(Duration::from_secs(3600)), saved: Some(Stamp(9 * HOUR_US)), ..Recovery::default() };
+        let hourly = RecoveryHealth {
+            snapshot_every: Some(Duration::from_secs(3600)),
+            saved_at: Some(Stamp(9 * HOUR_US)),
+            ..RecoveryHealth::default()
+        };
         assert_eq!(grades(&hourly), (Grade::Pass, Grade::Pass));
-        let late = Recovery { saved: Some(Stamp(7 * HOUR_US)), drill: Some((Stamp(HOUR_US), true)), ..hourly.clone() };
+        let late = RecoveryHealth { saved_at: Some(Stamp(7 * HOUR_US)), drill: Some((Stamp(HOUR_US), true)), ..hourly.clone() };
         assert_eq!(grades(&late), (Grade::Warn, Grade::Pass));
-        let failing = Recovery { failing: true, drill: Some((Stamp(HOUR_US), false)), ..hourly };
+        let failing = RecoveryHealth { failing: true, drill: Some((Stamp(HOUR_US), false)), ..hourly };
         assert_eq!(grades(&failing), (Grade::Warn, Grade::Warn));
         assert_eq!(late.indicators(Stamp(10 * HOUR_US))[0].says, "the newest snapshot is 3h old; one is due every 1h");
     }
 
     #[test]
     fn a_node_that_would_save_none_while_others_do_warns() {
-        let saved = Recovery { saved: Some(Stamp(9 * HOUR_US)), ..Recovery::default() };
+        let saved = RecoveryHealth { saved_at: Some(Stamp(9 * HOUR_US)), ..RecoveryHealth::default() };
         assert_eq!(grades(&saved).0, Grade::Pass, "somebody made it by hand");
-        assert_eq!(grades(&Recovery { is_left_out: true, ..saved }).0, Grade::Warn);
+        assert_eq!(grades(&RecoveryHealth { lacks_location: true, ..saved }).0, Grade::Warn);
     }
 
     #[test]
     fn a_restored_cluster_warns_until_it_has_backups() {
-        let restored = Recovery { is_restored: true, ..Recovery::default() };
+        let restored = RecoveryHealth { is_restored: true, ..RecoveryHealth::default() };
         assert_eq!(grades(&restored).0, Grade::Warn);
-        assert_eq!(grades(&Recovery { every: Some(Duration::from_secs(3600)), ..restored }).0, Grade::Pass);
+        assert_eq!(grades(&RecoveryHealth { snapshot_every: Some(Duration::from_secs(3600)), ..restored }).0, Grade::Pass);
     }
 
     #[test]
     fn where_snapshots_are_saved_drills_are_due() {
-        let due = Recovery { drill_every: Some(Duration::from_secs(2 * 3600)), ..Recovery::default() };
+        let due = RecoveryHealth { drill_every: Some(Duration::from_secs(2 * 3600)), ..RecoveryHealth::default() };
         assert_eq!(grades(&due).1, Grade::Warn);
-        let drilled = |hour| Recovery { drill: Some((Stamp(hour * HOUR_US), true)), ..due.clone() };
+        let drilled = |hour| RecoveryHealth { drill: Some((Stamp(hour * HOUR_US), true)), ..due.clone() };
         assert_eq!((grades(&drilled(9)).1, grades(&drilled(7)).1), (Grade::Pass, Grade::Warn));
-        let says = |config: &BackupConfig| Recovery::of(&State::empty([1; 16]), config).indicators(Stamp(0))[1].status;
+        let says = |config: &BackupConfig| RecoveryHealth::new(&State::empty([1; 16]), config).indicators(Stamp(0))[1].status;
         let saving = BackupConfig { to: Some("backups".into()), ..BackupConfig::default() };
         assert_eq!((says(&BackupConfig::default()), says(&saving)), (Grade::Pass, Grade::Warn));
         assert_eq!(says(&BackupConfig { drill_every_ms: 0, ..saving }), Grade::Pass);
@@ -189,7 +193,7 @@ mod tests {
 
     #[test]
     fn where_nothing_is_saved_by_itself_health_says_so() {
-        let [backup, _] = Recovery::default().indicators(Stamp(0));
+        let [backup, _] = RecoveryHealth::default().indicators(Stamp(0));
         assert!(backup.says.contains("backup.to"), "{}", backup.says);
     }
 }

@@ -12,15 +12,15 @@ pub(super) fn indicator(standbys: &[StandbyProgress]) -> Option<Indicator> {
         return None;
     }
     let problems: Vec<String> = standbys.iter().filter(|standby| !is_in_sync(standby)).map(problem).collect();
-    let says = format!("{} of {} standbys are in sync", standbys.len() - problems.len(), standbys.len());
-    let indicator = if problems.is_empty() { pass(NAME, says) } else { warn(NAME, says).because(problems.join("; ")) };
+    let message = format!("{} of {} standbys are in sync", standbys.len() - problems.len(), standbys.len());
+    let indicator = if problems.is_empty() { pass(NAME, message) } else { warn(NAME, message).with_details(problems.join("; ")) };
     Some(match largest_lag_seconds(standbys) {
-        Some(lag) => indicator.with(lag, "seconds"),
+        Some(lag) => indicator.with_value(lag, "seconds"),
         None => indicator,
     })
 }
 
-pub(super) fn measure(standbys: &[StandbyProgress]) {
+pub(super) fn export_metrics(standbys: &[StandbyProgress]) {
     metrics::gauge!("holdfast_standbys").set(standbys.len() as f64);
     metrics::gauge!("holdfast_standbys_in_sync").set(standbys.iter().filter(|standby| is_in_sync(standby)).count() as f64);
     metrics::gauge!("holdfast_standby_lag_seconds").set(largest_lag_seconds(standbys).unwrap_or(0.0));

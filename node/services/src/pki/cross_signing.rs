@@ -15,7 +15,7 @@ pub(crate) struct IssuerIdentity {
 
 impl IssuerIdentity {
     /// From the subject and the extensions of its certificate or request.
-    pub(super) fn of<'a, 'b: 'a>(
+    pub(super) fn new<'a, 'b: 'a>(
         subject: &X509Name<'_>,
         mut extensions: impl Iterator<Item = &'a ParsedExtension<'b>>,
     ) -> IssuerIdentity {

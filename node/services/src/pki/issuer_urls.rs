@@ -1,7 +1,7 @@
 //! URLs of one issuer, which replace those of its authority in the certificates that it signs. Vault clients set them, so they are
 //! stored in the settings of the authority's mount.
 
-use node_domain::areas::pki::PkiTerms;
+use node_domain::areas::pki::PkiSettings;
 use std::collections::BTreeMap;
 
 type Settings = BTreeMap<String, String>;
@@ -31,11 +31,11 @@ pub fn with_cluster_paths(mount: &Settings, url: &str) -> String {
 }
 
 /// `terms` with the issuer's own URLs, if it has any.
-pub(crate) fn terms_for_issuer(terms: PkiTerms, mount: &Settings, issuer: &str) -> PkiTerms {
+pub(crate) fn settings_for_issuer(settings: PkiSettings, mount: &Settings, issuer: &str) -> PkiSettings {
     let lists = issuer_urls(mount, issuer);
     if lists.iter().all(Vec::is_empty) {
-        return terms;
+        return settings;
     }
     let [issuing_urls, crl_urls, ocsp_urls] = lists.map(|urls| urls.iter().map(|url| with_cluster_paths(mount, url)).collect());
-    PkiTerms { issuing_urls, crl_urls, ocsp_urls, ..terms }
+    PkiSettings { issuing_urls, crl_urls, ocsp_urls, ..settings }
 }

@@ -20,8 +20,8 @@ impl Key {
     ///
     /// # Errors
     /// When the library could not make one.
-    pub fn draw(kind: PkiKeyKind) -> Result<Key, String> {
-        let drawn = match (kind.family, kind.bits) {
+    pub fn generate(kind: PkiKeyKind) -> Result<Key, String> {
+        let generated = match (kind.family, kind.bits) {
             (KeyFamily::Ed25519, _) => KeyPair::generate_for(&PKCS_ED25519),
             (KeyFamily::Ec, 384) => KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384),
             (KeyFamily::Ec, 521) => KeyPair::generate_for(&PKCS_ECDSA_P521_SHA512),
@@ -30,17 +30,17 @@ impl Key {
             (KeyFamily::Rsa, 4096) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_4096),
             (KeyFamily::Rsa, _) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048),
         };
-        drawn.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be generated".to_owned())
+        generated.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be generated".to_owned())
     }
 
     /// One from elsewhere, or as it was kept. Nothing of it is repeated in the error.
     ///
     /// # Errors
     /// When it is no key that signs certificates.
-    pub fn open(der: &[u8]) -> Result<Key, String> {
-        let unread = "the private key is damaged, or of a kind that is not known here";
-        let der = PrivateKeyDer::try_from(der).map_err(|_| unread.to_owned())?;
-        KeyPair::try_from(&der).map(|pair| Key(Zeroizing::new(pair))).map_err(|_| unread.to_owned())
+    pub fn from_der(der: &[u8]) -> Result<Key, String> {
+        let invalid = "the private key is damaged, or of a kind that is not known here";
+        let der = PrivateKeyDer::try_from(der).map_err(|_| invalid.to_owned())?;
+        KeyPair::try_from(&der).map(|pair| Key(Zeroizing::new(pair))).map_err(|_| invalid.to_owned())
     }
 
     /// What signs.
@@ -54,13 +54,13 @@ impl Key {
     }
 
     pub fn id(&self) -> PkiName {
-        id_of(&self.0.subject_public_key_info())
+        derive_id(&self.0.subject_public_key_info())
     }
 
     /// # Errors
     /// When it is of no kind that signs certificates.
     pub fn kind(&self) -> Result<PkiKeyKind, String> {
-        kind_of(self.pair())
+        key_kind(self.pair())
     }
 
     /// The secret half as PKCS #8, for whoever may have it. Only a key that was made here has that form.
@@ -70,14 +70,14 @@ impl Key {
 }
 
 /// An id that follows from the thing itself, in the form that clients of Vault know.
-pub(crate) fn id_of(bytes: &[u8]) -> PkiName {
+pub(crate) fn derive_id(bytes: &[u8]) -> PkiName {
     let digest = blake3::hash(bytes);
-    let id = uuid::Builder::from_custom_bytes(std::array::from_fn(|at| digest.as_bytes()[at])).into_uuid();
+    let id = uuid::Builder::from_custom_bytes(std::array::from_fn(|index| digest.as_bytes()[index])).into_uuid();
     PkiName::parse(&id.to_string()).expect("a UUID is a name")
 }
 
 /// The kind of a key, by its public half.
-pub(super) fn kind_of(key: &impl PublicKeyData) -> Result<PkiKeyKind, String> {
+pub(super) fn key_kind(key: &impl PublicKeyData) -> Result<PkiKeyKind, String> {
     // A point says by its length of which curve it is.
     let (family, bits) = match key.der_bytes().len() {
         32 => (KeyFamily::Ed25519, 0),

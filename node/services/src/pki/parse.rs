@@ -1,13 +1,13 @@
 //! What comes in: certificates, keys and requests from elsewhere.
 
 use super::cross_signing::IssuerIdentity;
-use super::keys::{Key, id_of, kind_of};
+use super::keys::{Key, derive_id, key_kind};
 use super::signature::check_request;
 use super::signature::is_signed_by;
 use bytes::Bytes;
-use node_domain::areas::pki::{Issuer, Rank, Subject, SubjectPart, Wish};
+use node_domain::areas::pki::{CertificateKind, CertificateSpec, Issuer, Subject, SubjectPart};
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
-use proto_text::pem::flaw;
+use proto_text::pem::describe_error;
 use rcgen::{PublicKeyData, SubjectPublicKeyInfo};
 use rustls_pki_types::pem::{PemObject, SectionKind};
 use std::net::IpAddr;
@@ -19,13 +19,13 @@ use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Name;
 
 /// A request for a certificate, as far as it can be followed.
-pub(crate) struct Requested {
+pub(crate) struct ParsedRequest {
     /// What it says.
-    pub(crate) wish: Wish,
+    pub(crate) spec: CertificateSpec,
     /// The key that the certificate is about.
     pub(crate) key: SubjectPublicKeyInfo,
     /// What it says and no certificate from here has.
-    pub(crate) left_out: Option<String>,
+    pub(crate) unsupported: Option<String>,
     /// What a certificate of an authority repeats.
     pub(super) identity: IssuerIdentity,
 }
@@ -38,7 +38,7 @@ const OLD_LABELS: [(&str, &str); 3] = [
 ];
 
 /// The text with standard labels, and without a byte order mark, which would hide its first section.
-fn normalized(text: &str) -> zeroize::Zeroizing<String> {
+fn normalize_pem(text: &str) -> zeroize::Zeroizing<String> {
     let text = zeroize::Zeroizing::new(text.replace('\u{feff}', ""));
     OLD_LABELS.iter().fold(text, |text, (old, standard)| text.replace(old, standard).into())
 }
@@ -47,15 +47,15 @@ fn normalized(text: &str) -> zeroize::Zeroizing<String> {
 ///
 /// # Errors
 /// When it is none, or a key in it cannot be read. Nothing of it is repeated.
-pub(crate) fn bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
+pub(crate) fn parse_bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
     let (mut certificates, mut keys) = (Vec::new(), Vec::new());
-    let text = normalized(text);
+    let text = normalize_pem(text);
     for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()) {
-        let (kind, der) = section.map_err(|error| flaw(&error).to_owned())?;
+        let (kind, der) = section.map_err(|error| describe_error(&error).to_owned())?;
         match kind {
             SectionKind::Certificate => certificates.push(der),
             SectionKind::RsaPrivateKey | SectionKind::PrivateKey | SectionKind::EcPrivateKey => {
-                keys.push(Key::open(&zeroize::Zeroizing::new(der))?);
+                keys.push(Key::from_der(&zeroize::Zeroizing::new(der))?);
             }
             _ => {}
         }
@@ -70,15 +70,15 @@ pub(crate) fn bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
 ///
 /// # Errors
 /// When there is another number of them.
-pub fn certificate(text: &str) -> Result<Vec<u8>, String> {
-    let (mut certificates, _) = bundle(text)?;
+pub fn parse_certificate(text: &str) -> Result<Vec<u8>, String> {
+    let (mut certificates, _) = parse_bundle(text)?;
     match (certificates.pop(), certificates.len()) {
         (Some(der), 0) => Ok(der),
         (_, more) => Err(format!("{} certificates found in PEM, expected 1", more + 1)),
     }
 }
 
-fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, String> {
+fn parse_der(der: &[u8]) -> Result<X509Certificate<'_>, String> {
     match X509Certificate::from_der(der) {
         Ok(([], certificate)) => Ok(certificate),
         _ => Err("the certificate is damaged".to_owned()),
@@ -89,12 +89,12 @@ fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, String> {
 /// bundle of CAs with its last.
 #[must_use]
 pub fn validity_ms(text: &str) -> Option<std::ops::Range<u64>> {
-    let text = normalized(text);
+    let text = normalize_pem(text);
     let sections: Vec<_> = rustls_pki_types::CertificateDer::pem_slice_iter(text.as_bytes()).map_while(Result::ok).collect();
-    let certificates: Vec<_> = sections.iter().filter_map(|der| parsed(der).ok()).collect();
+    let certificates: Vec<_> = sections.iter().filter_map(|der| parse_der(der).ok()).collect();
     let periods =
-        certificates.iter().map(|one| stamp(one.validity().not_before).as_ms()..stamp(one.validity().not_after).as_ms());
-    if certificates.iter().all(|one| one.tbs_certificate.is_ca()) {
+        certificates.iter().map(|item| stamp(item.validity().not_before).as_ms()..stamp(item.validity().not_after).as_ms());
+    if certificates.iter().all(|item| item.tbs_certificate.is_ca()) {
         periods.max_by_key(|period| period.end)
     } else {
         periods.min_by_key(|period| period.end)
@@ -106,33 +106,33 @@ pub fn validity_ms(text: &str) -> Option<std::ops::Range<u64>> {
 /// # Errors
 /// When it is damaged.
 pub fn serial_of(der: &[u8]) -> Result<SerialNumber, String> {
-    serial_text(parsed(der)?.raw_serial())
+    serial_text(parse_der(der)?.raw_serial())
 }
 
 /// Whether the only private key in a PEM text belongs to a certificate.
 #[must_use]
 pub fn is_key_of(text: &str, der: &[u8]) -> bool {
-    let Ok((_, keys)) = bundle(text) else { return false };
+    let Ok((_, keys)) = parse_bundle(text) else { return false };
     let [key] = keys.as_slice() else { return false };
     // A signature proves it. The public half in the text proves nothing.
     let proof = rcgen::CertificateParams::default().self_signed(key.pair());
     proof.is_ok_and(|proof| {
-        parsed(proof.der()).is_ok_and(|proof| parsed(der).is_ok_and(|own| is_signed_by(&proof, own.public_key())))
+        parse_der(proof.der()).is_ok_and(|proof| parse_der(der).is_ok_and(|cert| is_signed_by(&proof, cert.public_key())))
     })
 }
 
 /// Whether a certificate is signed by its own key.
 #[must_use]
 pub fn is_root(der: &[u8]) -> bool {
-    parsed(der).is_ok_and(|own| own.subject() == own.issuer() && is_signed_by(&own, own.public_key()))
+    parse_der(der).is_ok_and(|cert| cert.subject() == cert.issuer() && is_signed_by(&cert, cert.public_key()))
 }
 
 /// A certificate of an authority, as the state keeps it.
 ///
 /// # Errors
 /// When it is damaged, or may not sign others.
-pub(crate) fn issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
-    let certificate = parsed(der)?;
+pub(crate) fn parse_issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
+    let certificate = parse_der(der)?;
     if !certificate.is_ca() {
         return Err("given certificate is not a CA certificate".to_owned());
     }
@@ -140,7 +140,7 @@ pub(crate) fn issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
     let subject = certificate.subject();
     let common_name = subject.iter_common_name().find_map(|part| part.as_str().ok());
     Ok(Issuer {
-        id: id_of(der),
+        id: derive_id(der),
         name: name.to_owned(),
         serial: serial_text(certificate.raw_serial())?,
         subject: common_name.map_or_else(|| subject.to_string(), str::to_owned),
@@ -153,7 +153,7 @@ pub(crate) fn issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
 }
 
 fn key_id(key: &SubjectPublicKeyInfo) -> PkiName {
-    id_of(&key.subject_public_key_info())
+    derive_id(&key.subject_public_key_info())
 }
 
 fn public_key(der: &[u8]) -> Result<SubjectPublicKeyInfo, String> {
@@ -176,24 +176,24 @@ fn stamp(time: ASN1Time) -> Stamp {
 ///
 /// # Errors
 /// When it is none, or signed by another key.
-pub(crate) fn requested(text: &str) -> Result<Requested, String> {
+pub(crate) fn parse_csr(text: &str) -> Result<ParsedRequest, String> {
     let der =
         request_der(text).ok_or("csr contains no data: expected PEM that starts with -----BEGIN CERTIFICATE REQUEST-----")?;
     let (_, request) = X509CertificationRequest::from_der(&der).map_err(|_| "certificate request could not be parsed")?;
     check_request(&request)?;
-    let about = &request.certification_request_info;
-    let key = public_key(about.subject_pki.raw)?;
-    let mut wish = Wish { excludes_common_name: true, ..Wish::of(kind_of(&key)?) };
-    let mut left_out = take_subject(&mut wish.subject, &about.subject);
+    let info = &request.certification_request_info;
+    let key = public_key(info.subject_pki.raw)?;
+    let mut spec = CertificateSpec { excludes_common_name: true, ..CertificateSpec::new(key_kind(&key)?) };
+    let mut unsupported = copy_subject(&mut spec.subject, &info.subject);
     for extension in request.requested_extensions().into_iter().flatten() {
         match extension {
             // Who signs says whether it is an authority's.
             ParsedExtension::BasicConstraints(_) | ParsedExtension::SubjectKeyIdentifier(_) => {}
-            other => left_out = take_extension(&mut wish, other).or(left_out),
+            other => unsupported = copy_extension(&mut spec, other).or(unsupported),
         }
     }
-    let identity = IssuerIdentity::of(&about.subject, request.requested_extensions().into_iter().flatten());
-    Ok(Requested { wish, key, left_out, identity })
+    let identity = IssuerIdentity::new(&info.subject, request.requested_extensions().into_iter().flatten());
+    Ok(ParsedRequest { spec, key, unsupported, identity })
 }
 
 /// Whether a certificate signing request has the key usage extension. Its signature is not checked.
@@ -205,7 +205,7 @@ pub fn has_key_usage(text: &str) -> bool {
 }
 
 fn request_der(text: &str) -> Option<Vec<u8>> {
-    let text = normalized(text);
+    let text = normalize_pem(text);
     let mut sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()).flatten();
     sections.find_map(|(kind, der)| (kind == SectionKind::Csr).then_some(der))
 }
@@ -214,26 +214,26 @@ fn request_der(text: &str) -> Option<Vec<u8>> {
 ///
 /// # Errors
 /// When it is none.
-pub(crate) fn self_issued(text: &str) -> Result<Requested, String> {
-    let der = certificate(text)?;
-    let certificate = parsed(&der)?;
+pub(crate) fn parse_self_issued(text: &str) -> Result<ParsedRequest, String> {
+    let der = parse_certificate(text)?;
+    let certificate = parse_der(&der)?;
     if !certificate.is_ca() {
         return Err("given certificate is not a CA certificate".to_owned());
     }
     if certificate.subject().as_raw() != certificate.issuer().as_raw() {
         return Err("given certificate is not self-issued".to_owned());
     }
-    same_authority(&certificate, Vec::new())
+    request_from_ca(&certificate, Vec::new())
 }
 
 /// A request for the same key, subject, constraints and period as the certificate of an authority.
-pub(crate) fn repeated(der: &[u8]) -> Result<Requested, String> {
-    let certificate = parsed(der)?;
-    let mut same = same_authority(&certificate, permitted_domains(&certificate).unwrap_or_default())?;
-    if certificate.extensions().iter().any(|one| matches!(one.parsed_extension(), ParsedExtension::ExtendedKeyUsage(_))) {
-        same.left_out = Some("extended key usages".to_owned());
+pub(crate) fn renewal_request(der: &[u8]) -> Result<ParsedRequest, String> {
+    let certificate = parse_der(der)?;
+    let mut request = request_from_ca(&certificate, permitted_domains(&certificate).unwrap_or_default())?;
+    if certificate.extensions().iter().any(|item| matches!(item.parsed_extension(), ParsedExtension::ExtendedKeyUsage(_))) {
+        request.unsupported = Some("extended key usages".to_owned());
     }
-    Ok(same)
+    Ok(request)
 }
 
 /// The name constraints, if they consist only of permitted DNS domains.
@@ -247,56 +247,57 @@ fn permitted_domains(certificate: &X509Certificate<'_>) -> Option<Vec<String>> {
 }
 
 /// Without `domains`, any name constraints count as left out.
-fn same_authority(certificate: &X509Certificate<'_>, domains: Vec<String>) -> Result<Requested, String> {
+fn request_from_ca(certificate: &X509Certificate<'_>, domains: Vec<String>) -> Result<ParsedRequest, String> {
     let has_domains = !domains.is_empty();
     let key = public_key(certificate.public_key().raw)?;
     let constraints = certificate.basic_constraints().ok().flatten();
     let path_length = constraints.and_then(|found| found.value.path_len_constraint).and_then(|length| u8::try_from(length).ok());
-    let mut wish = Wish {
+    let mut spec = CertificateSpec {
         excludes_common_name: true,
-        rank: Rank::Authority { path_length, domains },
+        rank: CertificateKind::Authority { path_length, domains },
         begins: Some(stamp(certificate.validity().not_before)),
         ends: Some(stamp(certificate.validity().not_after)),
-        ..Wish::of(kind_of(&key)?)
+        ..CertificateSpec::new(key_kind(&key)?)
     };
-    let mut left_out = take_subject(&mut wish.subject, certificate.subject());
+    let mut unsupported = copy_subject(&mut spec.subject, certificate.subject());
     for extension in certificate.extensions() {
         if let (ParsedExtension::SubjectAlternativeName(_), _) | (ParsedExtension::NameConstraints(_), false) =
             (extension.parsed_extension(), has_domains)
         {
-            left_out = take_extension(&mut wish, extension.parsed_extension()).or(left_out);
+            unsupported = copy_extension(&mut spec, extension.parsed_extension()).or(unsupported);
         }
     }
-    let identity = IssuerIdentity::of(certificate.subject(), certificate.extensions().iter().map(|one| one.parsed_extension()));
-    Ok(Requested { wish, key, left_out, identity })
+    let identity =
+        IssuerIdentity::new(certificate.subject(), certificate.extensions().iter().map(|item| item.parsed_extension()));
+    Ok(ParsedRequest { spec, key, unsupported, identity })
 }
 
 /// Takes over whom something is about; what there is no place for, where there is something.
-fn take_subject(subject: &mut Subject, name: &X509Name<'_>) -> Option<String> {
-    let mut left_out = None;
+fn copy_subject(subject: &mut Subject, name: &X509Name<'_>) -> Option<String> {
+    let mut unsupported = None;
     for attribute in name.iter_attributes() {
         let id = attribute.attr_type().to_id_string();
-        let part = SubjectPart::ALL.iter().find(|(_, _, last)| id == format!("2.5.4.{last}"));
+        let part = SubjectPart::ALL.iter().find(|(_, _, oid_arc)| id == format!("2.5.4.{oid_arc}"));
         match (part, attribute.as_str()) {
             (Some((part, ..)), Ok(text)) if !subject.contains_key(part) => drop(subject.insert(*part, text.to_owned())),
-            _ => left_out = Some(format!("the part {id} of the subject")),
+            _ => unsupported = Some(format!("the part {id} of the subject")),
         }
     }
-    left_out
+    unsupported
 }
 
-fn take_extension(wish: &mut Wish, extension: &ParsedExtension<'_>) -> Option<String> {
+fn copy_extension(spec: &mut CertificateSpec, extension: &ParsedExtension<'_>) -> Option<String> {
     match extension {
         ParsedExtension::SubjectAlternativeName(names) => {
-            let others = names.general_names.iter().filter(|name| !take_name(wish, name));
+            let others = names.general_names.iter().filter(|name| !copy_name(spec, name));
             (others.count() > 0).then(|| "a name of an unknown kind".to_owned())
         }
         ParsedExtension::KeyUsage(usage) => {
-            wish.usages.key = usage.flags;
+            spec.usages.key = usage.flags;
             None
         }
         ParsedExtension::ExtendedKeyUsage(usage) => {
-            wish.usages.purposes = purposes(usage);
+            spec.usages.purposes = purposes(usage);
             (!usage.other.is_empty()).then(|| "a purpose of an unknown kind".to_owned())
         }
         _ => Some("an extension of an unknown kind".to_owned()),
@@ -314,17 +315,17 @@ fn purposes(usage: &ExtendedKeyUsage<'_>) -> u16 {
         usage.ocsp_signing,
         usage.any,
     ];
-    all.into_iter().enumerate().filter(|(_, is_there)| *is_there).fold(0, |set, (at, _)| set | 1 << at)
+    all.into_iter().enumerate().filter(|(_, is_set)| *is_set).fold(0, |mask, (bit, _)| mask | 1 << bit)
 }
 
 /// Whether there is a place for a name.
-fn take_name(wish: &mut Wish, name: &GeneralName<'_>) -> bool {
+fn copy_name(spec: &mut CertificateSpec, name: &GeneralName<'_>) -> bool {
     match name {
-        GeneralName::DNSName(name) | GeneralName::RFC822Name(name) => wish.names.push((*name).to_owned()),
-        GeneralName::URI(uri) => wish.uris.push((*uri).to_owned()),
+        GeneralName::DNSName(name) | GeneralName::RFC822Name(name) => spec.names.push((*name).to_owned()),
+        GeneralName::URI(uri) => spec.uris.push((*uri).to_owned()),
         GeneralName::IPAddress(octets) => match (<[u8; 4]>::try_from(*octets), <[u8; 16]>::try_from(*octets)) {
-            (Ok(four), _) => wish.ips.push(IpAddr::from(four)),
-            (_, Ok(sixteen)) => wish.ips.push(IpAddr::from(sixteen)),
+            (Ok(v4), _) => spec.ips.push(IpAddr::from(v4)),
+            (_, Ok(v6)) => spec.ips.push(IpAddr::from(v6)),
             _ => return false,
         },
         _ => return false,

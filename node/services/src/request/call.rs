@@ -1,6 +1,6 @@
 //! What handlers take and give, whichever protocol a request came by.
 
-use crate::request::caller::{Oversized, Shown};
+use crate::request::caller::{Oversized, TokenStatus};
 use crate::request::warnings::Warnings;
 use axum::http::HeaderMap;
 use node_core::status::Refused;
@@ -25,7 +25,7 @@ pub struct Call<T> {
     /// Whether its caller knows no other node to go on to.
     pub(crate) has_one_address: bool,
     /// Its token, where that was looked up already.
-    pub(crate) shown: Option<Shown>,
+    pub(crate) auth: Option<TokenStatus>,
     /// Why the message was not decoded, if it was too large.
     pub(crate) oversized: Option<Oversized>,
     /// The request to the Vault API that it is part of. Only this process can set it.
@@ -49,19 +49,19 @@ impl<T> Call<T> {
     }
 
     /// A call by the node itself for whoever shows this token, from there.
-    pub fn by(shown: Shown, address: Option<IpAddr>, message: T) -> Call<T> {
-        Call::handed_on(HeaderMap::new(), Some(shown), address, message)
+    pub fn on_behalf_of(auth: TokenStatus, address: Option<IpAddr>, message: T) -> Call<T> {
+        Call::from_http(HeaderMap::new(), Some(auth), address, message)
     }
 
     /// A call that a door for plain HTTP hands on, with these headers of its request.
-    pub fn handed_on(headers: HeaderMap, shown: Option<Shown>, address: Option<IpAddr>, message: T) -> Call<T> {
+    pub fn from_http(headers: HeaderMap, auth: Option<TokenStatus>, address: Option<IpAddr>, message: T) -> Call<T> {
         Call {
             message,
             headers,
             address,
             certificates: None,
             has_one_address: true,
-            shown,
+            auth,
             oversized: None,
             vault: None,
             edit: None,
@@ -72,7 +72,7 @@ impl<T> Call<T> {
 
     /// The same call as a part of this request to the Vault API.
     #[must_use]
-    pub fn during(self, vault: Option<Arc<AclRequest>>) -> Call<T> {
+    pub fn with_vault_request(self, vault: Option<Arc<AclRequest>>) -> Call<T> {
         Call { vault, ..self }
     }
 }

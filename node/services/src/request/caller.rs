@@ -4,17 +4,17 @@ use crate::authn::queue::Waiter;
 use crate::request::grpc::Messages;
 use crate::request::rate_limit::Throttled;
 use crate::request::warnings::Warnings;
-use crate::traces::Traced;
+use crate::traces::ActiveTrace;
 use node_core::clock::Clock;
 use node_core::engine::View;
 use node_core::network::{Network, network};
 use node_domain::command::Attempt;
 use node_domain::ids::TokenHash;
 use node_domain::operation::Operation;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::policy::acl::AclRequest;
 use node_domain::token::Token;
-use node_domain::{Ask, Command, Rejection};
+use node_domain::{Command, Rejection, RequestMeta};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,13 +26,13 @@ pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(60);
 
 /// What a call showed, looked up before its message was read.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Shown {
+pub struct TokenStatus {
     /// Keyed hash of its token.
     pub credential: Option<TokenHash>,
     /// Whether that is valid, as far as this node knows.
-    pub is_known: bool,
+    pub is_valid: bool,
     /// Whether this node has waited in vain for news of it, and may say so.
-    pub is_awaited: bool,
+    pub has_waited: bool,
 }
 
 /// With a call: whoever asks knows one address, and cannot go on to another node.
@@ -46,19 +46,19 @@ pub struct Oversized(pub Box<Rejection>);
 /// Who asks, and until when.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    pub(crate) ask: Ask,
+    pub(crate) meta: RequestMeta,
     pub(crate) clock: Arc<dyn Clock>,
     /// What is asked: records, measures and fingerprints name it.
     pub operation: Operation,
     pub(crate) deadline: Instant,
     /// How long a leader is looked for.
-    pub(crate) patience: Duration,
+    pub(crate) leader_timeout: Duration,
     /// Its trace, where somebody wants one.
-    pub(crate) traced: Option<Traced>,
+    pub(crate) trace: Option<ActiveTrace>,
     /// What this node knew of the token when the call came in.
-    pub(crate) shown: Shown,
+    pub(crate) auth: TokenStatus,
     /// What is wrong with the call's metadata; its command is refused for it.
-    pub(crate) flaw: Option<Rejection>,
+    pub(crate) error: Option<Rejection>,
     /// Set when it asks too much: nothing is done for it.
     pub(crate) throttled: Option<Box<Throttled>>,
     /// Whether the call arrived before this node knew its cluster, and so before it could know any token.
@@ -75,19 +75,19 @@ pub struct Caller {
 
 impl Caller {
     /// The same caller asking something else: another request id, and as long again as a call has by default.
-    pub fn again(&self) -> Caller {
+    pub fn follow_up(&self) -> Caller {
         let mut caller = self.clone();
-        caller.ask.request = uuid::Uuid::new_v4().into_bytes();
+        caller.meta.request = uuid::Uuid::new_v4().into_bytes();
         // The journal shows the id: nobody else can ask the same, whatever he asks under it.
-        caller.ask.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
+        caller.meta.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
         caller.deadline = Instant::now() + DEADLINE_DEFAULT;
-        caller.shown.is_known = false;
+        caller.auth.is_valid = false;
         (caller.edit, caller.attempt, caller.revision_at_arrival) = (None, Attempt::default(), None);
         caller
     }
 
     /// The same caller, for another operation that the call consists of.
-    pub fn doing(self, operation: Operation) -> Caller {
+    pub fn with_operation(self, operation: Operation) -> Caller {
         Caller { operation, ..self }
     }
 
@@ -98,20 +98,20 @@ impl Caller {
 
     /// Where it comes from.
     pub fn network(&self) -> Network {
-        self.ask.address.map(network)
+        self.meta.address.map(network)
     }
 
     /// The caller as one who waits for an identity provider or a password check.
     pub fn waiter(&self) -> Waiter {
-        Waiter::new(self.ask.address, self.deadline.saturating_duration_since(Instant::now()))
+        Waiter::new(self.meta.address, self.deadline.saturating_duration_since(Instant::now()))
     }
 
     /// Whether anything is done for this call before it is decided.
     ///
     /// # Errors
     /// When it asks too much, or will be refused for its size or its metadata.
-    pub fn admitted(&self) -> Result<(), Rejection> {
-        let refusal = self.throttled.as_ref().map(|throttled| &throttled.rejection).or(self.flaw.as_ref());
+    pub fn check_admitted(&self) -> Result<(), Rejection> {
+        let refusal = self.throttled.as_ref().map(|throttled| &throttled.rejection).or(self.error.as_ref());
         refusal.cloned().map_or(Ok(()), Err)
     }
 
@@ -120,30 +120,30 @@ impl Caller {
     /// # Errors
     /// When it does not count, or not any more.
     pub fn token<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
-        Ok(view.state.authenticate(self.ask.credential.as_ref(), self.ask.address, view.state.stamp())?)
+        Ok(view.state.authenticate(self.meta.credential.as_ref(), self.meta.address, view.state.stamp())?)
     }
 
     /// As `token`, for what has just been decided: a token whose last use that was counts for its answer still.
     ///
     /// # Errors
     /// When it does not count, or not any more.
-    pub fn token_of_answer<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
-        let shown = self.ask.credential.as_ref().and_then(|hash| view.state.token(hash));
-        match shown.filter(|token| token.terms.uses_left == Some(0)) {
+    pub fn token_for_reply<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
+        let stored = self.meta.credential.as_ref().and_then(|hash| view.state.token(hash));
+        match stored.filter(|token| token.terms.uses_left == Some(0)) {
             Some(spent) => Ok(spent),
             None => self.token(view),
         }
     }
 
     /// Who asks, from where, at the stamp of `view`.
-    pub fn asking<'a>(&'a self, view: &View, token: &'a Token) -> Asking<'a> {
+    pub fn access<'a>(&'a self, view: &View, token: &'a Token) -> AccessContext<'a> {
         let now = view.state.stamp();
         let clock = self.clock.now().min(now.as_clock_time());
-        Asking { token, address: self.ask.address, now, clock, vault: self.vault.as_deref() }
+        AccessContext { token, address: self.meta.address, now, clock, vault: self.vault.as_deref() }
     }
 
     /// The command as the leader gets it: with the request to the Vault API that it is part of.
-    pub(crate) fn sending(&self, command: Command) -> Command {
+    pub(crate) fn wrap_command(&self, command: Command) -> Command {
         match self.vault.clone() {
             Some(request) => Command::Vault { request, command: Box::new(command) },
             None => command,
@@ -152,7 +152,7 @@ impl Caller {
 }
 
 /// What a request is about, for the record of its refusal when it cannot be parsed.
-pub trait Asked {
+pub trait RequestScope {
     fn environment(&self) -> &str {
         ""
     }
@@ -183,7 +183,7 @@ pub trait Asked {
             | O::EntityRead
             | O::GroupPut
             | O::GroupDelete
-            | O::GroupRead => node_domain::limits::cut(subject, node_domain::limits::PATH_BYTES_MAX),
+            | O::GroupRead => node_domain::limits::truncate(subject, node_domain::limits::PATH_BYTES_MAX),
             _ => node_domain::redaction::path_or_placeholder(&subject).to_owned(),
         }
     }
@@ -195,17 +195,17 @@ pub trait Asked {
 }
 
 /// Each message of a stream is asked by itself.
-impl<T> Asked for Messages<T> {}
+impl<T> RequestScope for Messages<T> {}
 
 /// The program that the `User-Agent` header names. Empty if there is none, or if it would put a token into the journal.
 pub(crate) fn calling_program(headers: &axum::http::HeaderMap) -> &str {
     let user_agent = headers.get("user-agent").and_then(|value| value.to_str().ok()).unwrap_or_default();
     let program = proto_record::source::program_of(user_agent);
-    if node_domain::redaction::holds_token(program) { "" } else { program }
+    if node_domain::redaction::contains_token(program) { "" } else { program }
 }
 
 /// The `grpc-timeout` header: up to eight digits and a unit.
-pub(crate) fn timeout(text: &str) -> Option<Duration> {
+pub(crate) fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
     Some(match unit {
@@ -226,23 +226,23 @@ mod tests {
     use crate::request::streams::Streams;
     use node_core::clock::SystemClock;
     use node_core::config::LimitsConfig;
-    use node_core::engine::applied_state::Standing;
+    use node_core::engine::applied_state::AppliedState;
     use node_domain::State;
     use proto::v1;
 
     /// Somebody without a token who calls from there.
     fn stranger(address: &str) -> Caller {
         let address = Some(address.parse().unwrap());
-        let ask = Ask { credential: None, request: [0; 16], fingerprint: 0, source: String::new(), address };
+        let ask = RequestMeta { credential: None, request: [0; 16], fingerprint: 0, source: String::new(), address };
         Caller {
-            ask,
+            meta: ask,
             clock: Arc::new(SystemClock),
             operation: Operation::SecretRead,
             deadline: Instant::now(),
-            patience: Duration::ZERO,
-            traced: None,
-            shown: Shown::default(),
-            flaw: None,
+            leader_timeout: Duration::ZERO,
+            trace: None,
+            auth: TokenStatus::default(),
+            error: None,
             throttled: None,
             is_early: false,
             vault: None,
@@ -256,8 +256,8 @@ mod tests {
     #[test]
     fn requests_and_streams_from_one_64_of_ipv6_count_together() {
         struct Question;
-        impl Asked for Question {}
-        let Standing { state, chain } = Standing::before_everything(State::empty([1; 16]));
+        impl RequestScope for Question {}
+        let AppliedState { state, chain } = AppliedState::genesis(State::empty([1; 16]));
         let view = View { state, chain };
         let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: Some(1), ..LimitsConfig::default() };
         let (throttle, streams) = (Throttle::new(&limits), Streams::new(&limits));
@@ -283,10 +283,10 @@ mod tests {
 
     #[test]
     fn a_timeout_header_is_digits_and_a_unit() {
-        assert_eq!(timeout("250m"), Some(Duration::from_millis(250)));
-        assert_eq!(timeout("2S"), Some(Duration::from_secs(2)));
+        assert_eq!(parse_timeout("250m"), Some(Duration::from_millis(250)));
+        assert_eq!(parse_timeout("2S"), Some(Duration::from_secs(2)));
         for bad in ["", "m", "12", "123456789m", "-1S", "1x", "1é"] {
-            assert_eq!(timeout(bad), None, "{bad}");
+            assert_eq!(parse_timeout(bad), None, "{bad}");
         }
     }
 }

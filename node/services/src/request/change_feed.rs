@@ -17,10 +17,10 @@ const RECORDS_MAX: usize = 256;
 
 /// The feed of one node. Its task runs while a watch is subscribed.
 #[derive(Clone, Default)]
-pub(crate) struct ChangeFeed(Arc<Mutex<Option<watch::Sender<Recent>>>>);
+pub(crate) struct ChangeFeed(Arc<Mutex<Option<watch::Sender<RecentRecords>>>>);
 
 /// The records after `after` and up to `through`, without reads and openings of watches.
-pub(crate) struct Recent {
+pub(crate) struct RecentRecords {
     after: u64,
     through: u64,
     records: VecDeque<StoredRecord>,
@@ -28,7 +28,7 @@ pub(crate) struct Recent {
 
 impl ChangeFeed {
     /// Starts the task if it does not run. `revision` follows the last applied record, and `read` gives records from a number on.
-    pub(crate) fn subscribe<R, F>(&self, mut revision: Subscription, read: R) -> watch::Receiver<Recent>
+    pub(crate) fn subscribe<R, F>(&self, mut revision: Subscription, read: R) -> watch::Receiver<RecentRecords>
     where
         R: Fn(u64) -> F + Send + 'static,
         F: Future<Output = Result<Vec<StoredRecord>, Refused>> + Send + 'static,
@@ -38,13 +38,13 @@ impl ChangeFeed {
             return sender.subscribe();
         }
         let applied = revision.mark_seen();
-        let (sender, receiver) = watch::channel(Recent::starting_after(applied));
+        let (sender, receiver) = watch::channel(RecentRecords::starting_after(applied));
         *running = Some(sender.clone());
         tokio::spawn(self.clone().run(revision, read, sender));
         receiver
     }
 
-    async fn run<R, F>(self, mut revision: Subscription, read: R, sender: watch::Sender<Recent>)
+    async fn run<R, F>(self, mut revision: Subscription, read: R, sender: watch::Sender<RecentRecords>)
     where
         R: Fn(u64) -> F,
         F: Future<Output = Result<Vec<StoredRecord>, Refused>>,
@@ -61,27 +61,27 @@ impl ChangeFeed {
                         continue;
                     }
                     // Each watch now reads these records itself, and reports the error to its caller.
-                    Err(_) => sender.send_modify(|recent| *recent = Recent::starting_after(applied)),
+                    Err(_) => sender.send_modify(|recent| *recent = RecentRecords::starting_after(applied)),
                 }
             }
             let is_stopped = tokio::select! {
                 changed = revision.changed() => changed.is_err(),
                 () = sender.closed() => false,
             };
-            if self.ends(&sender, is_stopped) {
+            if self.stop_if_done(&sender, is_stopped) {
                 return;
             }
         }
     }
 
     /// Decides under the lock, so that nobody subscribes to a feed that has ended.
-    fn ends(&self, sender: &watch::Sender<Recent>, is_stopped: bool) -> bool {
+    fn stop_if_done(&self, sender: &watch::Sender<RecentRecords>, is_stopped: bool) -> bool {
         let mut running = self.0.lock();
-        let ends = is_stopped || sender.is_closed();
-        if ends {
+        let is_done = is_stopped || sender.is_closed();
+        if is_done {
             *running = None;
         }
-        ends
+        is_done
     }
 }
 
@@ -91,9 +91,9 @@ pub(crate) fn may_concern_watches(record: &StoredRecord) -> bool {
     !Leaf::decode(&record.leaf).is_ok_and(|leaf| ignored.contains(&leaf.operation))
 }
 
-impl Recent {
-    fn starting_after(seq: u64) -> Recent {
-        Recent { after: seq, through: seq, records: VecDeque::new() }
+impl RecentRecords {
+    fn starting_after(seq: u64) -> RecentRecords {
+        RecentRecords { after: seq, through: seq, records: VecDeque::new() }
     }
 
     /// The records after `cursor` and the cursor after them; `None` if the feed does not reach back that far.
@@ -150,13 +150,13 @@ mod tests {
         StoredRecord { seq, leaf: leaf.encode().into(), chain: [0; 32] }
     }
 
-    fn numbers(recent: &Recent, cursor: u64) -> Option<(Vec<u64>, u64)> {
+    fn numbers(recent: &RecentRecords, cursor: u64) -> Option<(Vec<u64>, u64)> {
         recent.since(cursor).map(|(records, next)| (records.iter().map(|record| record.seq).collect(), next))
     }
 
     #[test]
     fn reads_move_the_cursor_and_wake_no_watch() {
-        let mut recent = Recent::starting_after(4);
+        let mut recent = RecentRecords::starting_after(4);
         assert!(!recent.append(vec![record(5, Operation::SecretRead), record(6, Operation::SecretWatch)]));
         assert!(recent.append(vec![record(7, Operation::SecretPut), record(8, Operation::SecretRead)]));
         assert_eq!(numbers(&recent, 4), Some((vec![7], 8)));
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn a_watch_that_would_miss_a_dropped_record_is_sent_to_the_journal() {
-        let mut recent = Recent::starting_after(0);
+        let mut recent = RecentRecords::starting_after(0);
         let last = RECORDS_MAX as u64 + 10;
         recent.append((1..=last).map(|seq| record(seq, Operation::SecretPut)).collect());
         assert_eq!(numbers(&recent, 9), None);

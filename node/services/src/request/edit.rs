@@ -1,6 +1,6 @@
 //! Decides an edit on a copy of the state before it is submitted, to report its effect, and to stop a dry run.
 
-use super::{Asked, Caller, Done, ServiceContext};
+use super::{Caller, Committed, RequestScope, ServiceContext};
 use futures::future::BoxFuture;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -42,8 +42,8 @@ impl Transition {
 
     /// As `caller_may`, in an environment.
     pub fn caller_may_in(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
-        let asking = self.caller.token(&self.before).map(|token| self.caller.asking(&self.before, token));
-        asking.is_ok_and(|asking| self.before.state.judge(&asking, capability, environment, subject).is_allowed())
+        let access = self.caller.token(&self.before).map(|token| self.caller.access(&self.before, token));
+        access.is_ok_and(|access| self.before.state.evaluate(&access, capability, environment, subject).is_allowed())
     }
 }
 
@@ -64,7 +64,7 @@ pub struct Edit {
 pub enum EditOutcome {
     Reported(Box<v1::EditReport>),
     /// Another write came first, so the update has to be merged again.
-    Overtaken,
+    Conflict,
 }
 
 impl std::fmt::Debug for Edit {
@@ -88,7 +88,7 @@ impl Edit {
 }
 
 /// Why an edit with this report is not applied.
-pub(crate) fn why_held(options: &v1::EditOptions, report: &v1::EditReport) -> Option<&'static str> {
+pub(crate) fn hold_reason(options: &v1::EditOptions, report: &v1::EditReport) -> Option<&'static str> {
     let is_unconfirmed = options.require_confirmation && !report.risks.is_empty() && options.confirmation != report.confirmation;
     options.dry_run.then_some(DRY_RUN).or(is_unconfirmed.then_some(UNCONFIRMED))
 }
@@ -116,28 +116,28 @@ impl ServiceContext {
         &'a self,
         edit: &'a Arc<Edit>,
         caller: &'a Caller,
-        asked: &'a (dyn Asked + Sync),
+        request: &'a (dyn RequestScope + Sync),
         command: Command,
-    ) -> BoxFuture<'a, Result<Result<Done, Rejection>, Refused>> {
+    ) -> BoxFuture<'a, Result<Result<Committed, Rejection>, Refused>> {
         Box::pin(async move {
             let caller = &Caller { edit: None, ..caller.clone() };
             let before = match &edit.merged_with {
                 Some(view) => view.clone(),
-                None if self.conduit.leader_is_current().await => self.view(),
+                None if self.forwarder.leader_is_current().await => self.view(),
                 None => self.catch_up(caller).await,
             };
-            let command = if edit.only_adds_grants { command.keeping_tokens(&before.state) } else { command };
+            let command = if edit.only_adds_grants { command.preserve_tokens(&before.state) } else { command };
             let preview = match self.preview(caller, &before, command.clone())? {
                 Ok(preview) => preview,
-                Err(rejection) if edit.options.dry_run => return self.decided(caller, asked, Err(rejection)).await,
+                Err(rejection) if edit.options.dry_run => return self.try_submit(caller, request, Err(rejection)).await,
                 // The leader refuses it too, with the usual record, unless the state has just changed.
-                Err(_) => return self.apply_edit(edit, caller, asked, command, (&before, None)).await,
+                Err(_) => return self.apply_edit(edit, caller, request, command, (&before, None)).await,
             };
             let report = edit.report(caller, &before, &preview.view).await?;
-            let Some(why) = why_held(&edit.options, &report) else {
-                return self.apply_edit(edit, caller, asked, command, (&before, Some(report))).await;
+            let Some(why) = hold_reason(&edit.options, &report) else {
+                return self.apply_edit(edit, caller, request, command, (&before, Some(report))).await;
             };
-            let recorded = self.decided(caller, asked, Err(Rejection::invalid(why))).await?;
+            let recorded = self.try_submit(caller, request, Err(Rejection::invalid(why))).await?;
             if recorded.as_ref().err() != Some(&Rejection::invalid(why)) {
                 return Ok(recorded);
             }
@@ -150,31 +150,31 @@ impl ServiceContext {
         &self,
         edit: &Arc<Edit>,
         caller: &Caller,
-        asked: &(dyn Asked + Sync),
+        request: &(dyn RequestScope + Sync),
         command: Command,
         (before, report): (&Arc<View>, Option<v1::EditReport>),
-    ) -> Result<Result<Done, Rejection>, Refused> {
+    ) -> Result<Result<Committed, Rejection>, Refused> {
         let command = if edit.merged_with.is_some() { command.if_unchanged_since(&before.state) } else { command };
         let merging = caller.retrying_conflicts(edit.merged_with.is_some() && report.is_some());
-        let decided = self.decided(&merging, asked, Ok(command)).await?;
+        let decided = self.try_submit(&merging, request, Ok(command)).await?;
         match (&decided, report) {
             (Ok(_), Some(report)) => edit.finish(report, true),
             (Ok(done), None) => edit.finish(edit.report(caller, before, &done.view).await?, true),
-            (Err(Rejection::Conflict { .. }), Some(_)) => *edit.outcome.lock() = Some(EditOutcome::Overtaken),
+            (Err(Rejection::Conflict { .. }), Some(_)) => *edit.outcome.lock() = Some(EditOutcome::Conflict),
             (Err(_), _) => {}
         }
         Ok(decided)
     }
 
     /// Decides and applies a command as the leader does, on a copy of `view`.
-    fn preview(&self, caller: &Caller, view: &View, command: Command) -> Result<Result<Done, Rejection>, Refused> {
+    fn preview(&self, caller: &Caller, view: &View, command: Command) -> Result<Result<Committed, Rejection>, Refused> {
         let mut head = Head::new(view.state.clone());
         let command = Command::Attempt { attempt: Attempt::UNTRACKED, command: Box::new(command) };
-        let decided = head.decide_at(self.authn.clock.times(&view.state), caller.ask.clone(), caller.sending(command));
-        let (decision, answer) = decided.map_err(|misfit| Refused::fault("previewing an edit", &misfit))?;
+        let decided = head.decide_at(self.authn.clock.times(&view.state), caller.meta.clone(), caller.wrap_command(command));
+        let (decision, reply) = decided.map_err(|error| Refused::fault("previewing an edit", &error))?;
         if matches!(decision.events.first(), Some(Event::AnsweredAgain { .. })) {
             caller.warn("an earlier attempt has already applied this edit, so its changes are not listed");
         }
-        Ok(answer.map(|answer| Done { index: 0, answer, view: Arc::new(View { state: head.into_state(), chain: view.chain }) }))
+        Ok(reply.map(|reply| Committed { index: 0, reply, view: Arc::new(View { state: head.into_state(), chain: view.chain }) }))
     }
 }

@@ -24,14 +24,14 @@ const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES
 pub type Messages<T> = tonic::Streaming<T>;
 
 /// An answer that is still to come, as gRPC takes it.
-pub type Answering<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
+pub type ResponseFuture<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
 
 /// A stream of answers, as gRPC takes it.
-pub type Told<S> = MapErr<S, fn(Refused) -> Status>;
+pub type StatusStream<S> = MapErr<S, fn(Refused) -> Status>;
 
-pub fn told<S: TryStream<Error = Refused>>(answers: S) -> Told<S> {
+pub fn status_stream<S: TryStream<Error = Refused>>(responses: S) -> StatusStream<S> {
     let as_status: fn(Refused) -> Status = Status::from;
-    answers.map_err(as_status)
+    responses.map_err(as_status)
 }
 
 impl Warnings {
@@ -46,7 +46,7 @@ impl Warnings {
 impl<T> From<Request<T>> for Call<T> {
     fn from(request: Request<T>) -> Call<T> {
         let address = request.remote_addr().map(|address| address.ip().to_canonical());
-        let (certificates, shown) = (request.peer_certs(), request.extensions().get().copied());
+        let (certificates, auth) = (request.peer_certs(), request.extensions().get().copied());
         let has_one_address = request.extensions().get::<OneAddress>().is_some();
         let (metadata, mut extensions, message) = request.into_parts();
         let (oversized, vault) = (extensions.remove(), extensions.remove());
@@ -56,7 +56,7 @@ impl<T> From<Request<T>> for Call<T> {
             address,
             certificates,
             has_one_address,
-            shown,
+            auth,
             oversized,
             vault,
             edit: extensions.remove(),
@@ -75,32 +75,32 @@ macro_rules! served {
             $($call:ident($message:ty) -> $answer:ty;)*
         }
         $(streams {
-            $($streaming:ident($asked:ty) -> $name:ident = $answers:ty;)*
+            $($streaming:ident($request_type:ty) -> $name:ident = $answers:ty;)*
         })?
     ) => {
         impl proto::v1::$module::$contract for $service {
             $($crate::request::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
 
             $($(
-                type $name = $crate::request::grpc::Told<$answers>;
+                type $name = $crate::request::grpc::StatusStream<$answers>;
 
-                $crate::request::grpc::method!($service, $streaming($asked) -> $crate::request::grpc::Told<$answers>, $crate::request::grpc::told);
+                $crate::request::grpc::method!($service, $streaming($request_type) -> $crate::request::grpc::StatusStream<$answers>, $crate::request::grpc::status_stream);
             )*)?
         }
     };
 }
 
-/// One method of a gRPC service, as `async_trait` would write it. `$told` turns the handler's answer into that of gRPC.
+/// One method of a gRPC service, as `async_trait` would write it. `$wrap` turns the handler's answer into that of gRPC.
 ///
 /// The future is boxed in a function without bounds. Under the bounds of the method, the compiler proves anew for each service that all
 /// of the node is `Send`, which doubles the time that this crate takes to build.
 #[macro_export]
 macro_rules! method {
-    ($service:ident, $call:ident($message:ty) -> $answer:ty, $told:path) => {
+    ($service:ident, $call:ident($message:ty) -> $answer:ty, $wrap:path) => {
         fn $call<'service, 'answer>(
             &'service self,
             request: $crate::request::grpc::tonic::Request<$message>,
-        ) -> $crate::request::grpc::Answering<'answer, $answer>
+        ) -> $crate::request::grpc::ResponseFuture<'answer, $answer>
         where
             'service: 'answer,
             Self: 'answer,
@@ -108,11 +108,11 @@ macro_rules! method {
             fn boxed(
                 service: &$service,
                 request: $crate::request::grpc::tonic::Request<$message>,
-            ) -> $crate::request::grpc::Answering<'_, $answer> {
+            ) -> $crate::request::grpc::ResponseFuture<'_, $answer> {
                 Box::pin(async move {
                     let call = $crate::request::Call::from(request);
                     let warnings = call.warnings.clone();
-                    let mut response = $crate::request::grpc::tonic::Response::new($told(service.$call(call).await?));
+                    let mut response = $crate::request::grpc::tonic::Response::new($wrap(service.$call(call).await?));
                     warnings.write_to(response.metadata_mut());
                     Ok(response)
                 })
@@ -158,6 +158,6 @@ mod tests {
         let call = Call::from(request);
         assert_eq!((call.message, call.address), (7, Some("192.0.2.1".parse().unwrap())));
         assert_eq!(call.headers["x-request-id"], "a");
-        assert!(call.shown.is_none() && call.certificates.is_none());
+        assert!(call.auth.is_none() && call.certificates.is_none());
     }
 }

@@ -34,12 +34,12 @@ pub enum Excess {
 impl fmt::Display for Excess {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Excess::Bytes(most) => write!(formatter, "more than {most} bytes"),
-            Excess::Depth(most) => write!(formatter, "more than {most} levels of nesting"),
-            Excess::Values(most) => write!(formatter, "more than {most} JSON values"),
-            Excess::Objects(most) => write!(formatter, "more than {most} JSON objects"),
-            Excess::Members(most) => write!(formatter, "an object with more than {most} members"),
-            Excess::Items(most) => write!(formatter, "a list with more than {most} items"),
+            Excess::Bytes(max) => write!(formatter, "more than {max} bytes"),
+            Excess::Depth(max) => write!(formatter, "more than {max} levels of nesting"),
+            Excess::Values(max) => write!(formatter, "more than {max} JSON values"),
+            Excess::Objects(max) => write!(formatter, "more than {max} JSON objects"),
+            Excess::Members(max) => write!(formatter, "an object with more than {max} members"),
+            Excess::Items(max) => write!(formatter, "a list with more than {max} items"),
         }
     }
 }
@@ -88,12 +88,12 @@ impl JsonLimits {
                     let is_object = byte == b'{';
                     counts.objects += usize::from(is_object);
                     counts.values += 1;
-                    let (most, excess) = if is_object {
+                    let (max, excess) = if is_object {
                         (self.members, Excess::Members(self.members))
                     } else {
                         (self.items, Excess::Items(self.items))
                     };
-                    open.push((most.saturating_sub(1), excess));
+                    open.push((max.saturating_sub(1), excess));
                     if open.len() > self.depth {
                         return Err(Excess::Depth(self.depth));
                     }

@@ -20,11 +20,11 @@ mod unwrap_locks;
 mod warnings;
 
 pub use call::{Call, Reply};
-pub use caller::{Asked, Caller, OneAddress, Oversized, Shown};
-pub use context::{Done, ServiceContext};
-pub(crate) use edit::why_held;
+pub use caller::{Caller, OneAddress, Oversized, RequestScope, TokenStatus};
+pub use context::{Committed, ServiceContext};
+pub(crate) use edit::hold_reason;
 pub use edit::{Describe, Edit, EditOutcome, Transition};
 pub use grpc::{gated, served, sized};
-pub use retries::TRIES;
+pub use retries::ATTEMPTS_MAX;
 pub use unwrap_locks::UnwrapLocks;
 pub use warnings::Warnings;

@@ -17,7 +17,7 @@ thread_local! {
 
 pub(super) fn record_metrics(operation: Operation, began: Instant, refusal: Option<&Rejection>) {
     // A handle from before the recorder was installed would never count.
-    if prometheus::recorded().is_none() {
+    if prometheus::exporter().is_none() {
         return;
     }
     let is_refused = refusal.is_some();

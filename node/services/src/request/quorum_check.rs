@@ -7,7 +7,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
 
 /// How long one result is used. The Python SDK subtracts this from `max_stale`.
-const SHARED: Duration = Duration::from_secs(1);
+const RESULT_TTL: Duration = Duration::from_secs(1);
 /// Longer than an election.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const RETRY: Duration = Duration::from_millis(200);
@@ -32,7 +32,7 @@ impl QuorumCheck {
 
     fn newest(&self) -> Arc<OnceCell<bool>> {
         let mut newest = self.0.lock();
-        let recent = newest.take().filter(|(began, _)| began.elapsed() < SHARED);
+        let recent = newest.take().filter(|(began, _)| began.elapsed() < RESULT_TTL);
         newest.insert(recent.unwrap_or_else(|| (Instant::now(), Arc::default()))).1.clone()
     }
 }
@@ -46,7 +46,7 @@ mod tests {
     async fn a_confirmation_is_shared_for_a_second_and_waits_out_an_election_but_not_an_outage() {
         let check = QuorumCheck::default();
         assert!(check.passes(|| ready(true)).await && check.passes(|| ready(false)).await);
-        sleep(SHARED).await;
+        sleep(RESULT_TTL).await;
         assert!(!check.passes(|| ready(false)).await && !check.passes(pending::<bool>).await);
         let elected = Instant::now() + Duration::from_secs(3);
         assert!(check.passes(|| ready(Instant::now() >= elected)).await);

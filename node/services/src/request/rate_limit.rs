@@ -4,11 +4,11 @@
 //! It is asked once for each call, before anything of it is parsed, looked up or checked.
 //! The first refusal in each minute is a record and an alert; the others are only counted, or the journal would be the victim.
 
-use crate::request::{Asked, Caller};
+use crate::request::{Caller, RequestScope};
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_core::network::Network;
-use node_core::unauthenticated::rate_limit::{Buckets, Measure};
+use node_core::unauthenticated::rate_limit::{Buckets, Rate};
 use node_domain::Rejection;
 use node_domain::ids::{EnvironmentName, PrincipalName};
 use parking_lot::Mutex;
@@ -19,11 +19,11 @@ use tokio::time::Instant;
 /// Buckets kept; beyond that those that are full again are forgotten.
 const BUCKETS_MAX: usize = 100_000;
 /// One refusal a minute is recorded of each caller.
-const RECORDED: Measure = Measure { most: 1.0, per_second: 1.0 / 60.0 };
+const RECORD_RATE: Rate = Rate { burst: 1.0, per_second: 1.0 / 60.0 };
 
 /// Whose bucket it is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Whose {
+pub(crate) enum ClientKey {
     Principal(PrincipalName),
     /// Without a valid token.
     Network(Network),
@@ -40,23 +40,23 @@ pub struct Throttled {
 /// The buckets of one node. Without limits it has none, and costs nothing.
 #[derive(Default)]
 pub struct Throttle {
-    principals: Option<Mutex<Buckets<Whose>>>,
+    principals: Option<Mutex<Buckets<ClientKey>>>,
     environments: Option<Mutex<Buckets<String>>>,
     /// What one caller may take of an environment's: half, so that nobody is alone there.
-    shares: Option<Mutex<Buckets<(Whose, String)>>>,
-    recorded: Option<Mutex<Buckets<Whose>>>,
+    shares: Option<Mutex<Buckets<(ClientKey, String)>>>,
+    recorded: Option<Mutex<Buckets<ClientKey>>>,
 }
 
 impl Throttle {
     pub fn new(limits: &LimitsConfig) -> Throttle {
-        let measure = |rate: u32, burst: u32| {
-            let (per_second, most) = (f64::from(rate), f64::from(if burst == 0 { rate } else { burst }));
-            (rate > 0).then_some(Measure { most, per_second })
+        let limit = |rate: u32, burst: u32| {
+            let (per_second, capacity) = (f64::from(rate), f64::from(if burst == 0 { rate } else { burst }));
+            (rate > 0).then_some(Rate { burst: capacity, per_second })
         };
-        let principals = measure(limits.requests_per_second, limits.burst);
-        let environments = measure(limits.environment_requests_per_second, 0);
-        let shares = measure(limits.environment_requests_per_second.div_ceil(2), 0);
-        let recorded = (principals.is_some() || environments.is_some()).then_some(RECORDED);
+        let principals = limit(limits.requests_per_second, limits.burst);
+        let environments = limit(limits.environment_requests_per_second, 0);
+        let shares = limit(limits.environment_requests_per_second.div_ceil(2), 0);
+        let recorded = (principals.is_some() || environments.is_some()).then_some(RECORD_RATE);
         Throttle {
             principals: principals.map(buckets),
             environments: environments.map(buckets),
@@ -67,47 +67,47 @@ impl Throttle {
 
     /// Takes one call, of as many requests as it holds, out of the buckets of its caller and its environment, or says when there will
     /// be room for it.
-    pub fn check(&self, view: &View, caller: &Caller, asked: &dyn Asked) -> Result<(), Box<Throttled>> {
+    pub fn check(&self, view: &View, caller: &Caller, request: &dyn RequestScope) -> Result<(), Box<Throttled>> {
         if self.recorded.is_none() {
             return Ok(());
         }
-        let weight = f64::from(u32::try_from(asked.weight()).unwrap_or(u32::MAX));
-        let whose = Whose::of(view, caller);
-        if let Some(wait) = self.principals.as_ref().and_then(|buckets| take(buckets, &whose, weight)) {
-            return Err(self.throttled(&whose, format!("{} exceeded the rate limit", whose.name()), wait));
+        let weight = f64::from(u32::try_from(request.weight()).unwrap_or(u32::MAX));
+        let client = ClientKey::for_caller(view, caller);
+        if let Some(wait) = self.principals.as_ref().and_then(|buckets| take(buckets, &client, weight)) {
+            return Err(self.throttled(&client, format!("{} exceeded the rate limit", client.name()), wait));
         }
         // A name that no environment has has no bucket: names are made up for nothing. Nor does who may do nothing there take from
         // those who may.
-        let name = asked.environment();
-        let Some(environments) = self.environments.as_ref().filter(|_| has_business(view, caller, name)) else { return Ok(()) };
+        let name = request.environment();
+        let Some(environments) = self.environments.as_ref().filter(|_| has_any_access(view, caller, name)) else { return Ok(()) };
         let name = name.to_owned();
-        let share = self.shares.as_ref().and_then(|shares| take(shares, &(whose.clone(), name.clone()), weight));
+        let share = self.shares.as_ref().and_then(|shares| take(shares, &(client.clone(), name.clone()), weight));
         if let Some(wait) = share {
-            return Err(self.throttled(&whose, format!("{} exceeded the rate limit for {name}", whose.name()), wait));
+            return Err(self.throttled(&client, format!("{} exceeded the rate limit for {name}", client.name()), wait));
         }
         match take(environments, &name, weight) {
-            Some(wait) => Err(self.throttled(&whose, format!("the rate limit for {name} is exceeded"), wait)),
+            Some(wait) => Err(self.throttled(&client, format!("the rate limit for {name} is exceeded"), wait)),
             None => Ok(()),
         }
     }
 
-    fn throttled(&self, whose: &Whose, what: String, wait: Duration) -> Box<Throttled> {
+    fn throttled(&self, client: &ClientKey, what: String, wait: Duration) -> Box<Throttled> {
         metrics::counter!("holdfast_throttled_total").increment(1);
-        let is_recorded = self.recorded.as_ref().is_some_and(|recorded| take(recorded, whose, 1.0).is_none());
+        let is_recorded = self.recorded.as_ref().is_some_and(|recorded| take(recorded, client, 1.0).is_none());
         let retry_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
         Box::new(Throttled { rejection: Rejection::Throttled { what, retry_ms }, is_recorded })
     }
 }
 
 /// Whether the caller may do anything in the environment of this name.
-fn has_business(view: &View, caller: &Caller, environment: &str) -> bool {
+fn has_any_access(view: &View, caller: &Caller, environment: &str) -> bool {
     let Ok(environment) = EnvironmentName::parse(environment) else { return false };
     let token = caller.token(view).ok().filter(|_| view.state.environment(&environment).is_ok());
-    token.is_some_and(|token| view.state.has_business(token, &environment))
+    token.is_some_and(|token| view.state.has_any_access(token, &environment))
 }
 
-fn buckets<K: Hash + Eq + Clone>(measure: Measure) -> Mutex<Buckets<K>> {
-    Mutex::new(Buckets::new(measure, BUCKETS_MAX))
+fn buckets<K: Hash + Eq + Clone>(limit: Rate) -> Mutex<Buckets<K>> {
+    Mutex::new(Buckets::new(limit, BUCKETS_MAX))
 }
 
 /// How long until there is so much; `None` when it was there, and was taken.
@@ -115,20 +115,20 @@ fn take<K: Hash + Eq + Clone>(buckets: &Mutex<Buckets<K>>, key: &K, weight: f64)
     buckets.lock().take(key, weight.max(1.0), Instant::now()).err()
 }
 
-impl Whose {
+impl ClientKey {
     /// By the caller's token, as `view` knows it.
-    pub(crate) fn of(view: &View, caller: &Caller) -> Whose {
+    pub(crate) fn for_caller(view: &View, caller: &Caller) -> ClientKey {
         match caller.token(view) {
-            Ok(token) => Whose::Principal(token.principal.clone()),
-            Err(_) => Whose::Network(caller.network()),
+            Ok(token) => ClientKey::Principal(token.principal.clone()),
+            Err(_) => ClientKey::Network(caller.network()),
         }
     }
 
     pub(crate) fn name(&self) -> String {
         match self {
-            Whose::Principal(principal) => principal.to_string(),
-            Whose::Network(Some(network)) => format!("address {network}"),
-            Whose::Network(None) => "an unauthenticated client".to_owned(),
+            ClientKey::Principal(principal) => principal.to_string(),
+            ClientKey::Network(Some(network)) => format!("address {network}"),
+            ClientKey::Network(None) => "an unauthenticated client".to_owned(),
         }
     }
 }

@@ -5,7 +5,7 @@
 use crate::request::Caller;
 use crate::request::change_feed::ChangeFeed;
 use crate::request::quorum_check::QuorumCheck;
-use crate::request::rate_limit::Whose;
+use crate::request::rate_limit::ClientKey;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_domain::Rejection;
@@ -37,20 +37,20 @@ pub struct Streams {
 
 /// One open stream; it is counted until this is dropped.
 pub struct OpenStream {
-    whose: Whose,
+    client: ClientKey,
     weight: usize,
     budget: Budget,
 }
 
 #[derive(Clone)]
 struct Budget {
-    most: usize,
-    open: Arc<Mutex<HashMap<Whose, usize>>>,
+    max: usize,
+    open: Arc<Mutex<HashMap<ClientKey, usize>>>,
 }
 
 impl Streams {
     pub fn new(limits: &LimitsConfig) -> Streams {
-        let budget = |most: usize| Budget { most, open: Arc::default() };
+        let budget = |max: usize| Budget { max, open: Arc::default() };
         Streams {
             feed: ChangeFeed::default(),
             quorum: QuorumCheck::default(),
@@ -62,41 +62,41 @@ impl Streams {
 
     /// Counts one more stream of the caller, or refuses it.
     pub fn open(&self, view: &View, caller: &Caller) -> Result<OpenStream, Rejection> {
-        self.open_of(Whose::of(view, caller))
+        self.open_for(ClientKey::for_caller(view, caller))
     }
 
     /// The same for a watch whose paths take so many bytes of memory.
     pub(crate) fn open_watch(&self, view: &View, caller: &Caller, bytes: usize) -> Result<OpenStream, Rejection> {
-        self.open_watch_of(Whose::of(view, caller), bytes)
+        self.open_watch_for(ClientKey::for_caller(view, caller), bytes)
     }
 
-    fn open_of(&self, whose: Whose) -> Result<OpenStream, Rejection> {
-        self.common.take(whose, 1, "")
+    fn open_for(&self, client: ClientKey) -> Result<OpenStream, Rejection> {
+        self.common.take(client, 1, "")
     }
 
-    fn open_watch_of(&self, whose: Whose, bytes: usize) -> Result<OpenStream, Rejection> {
+    fn open_watch_for(&self, client: ClientKey, bytes: usize) -> Result<OpenStream, Rejection> {
         match &self.watches {
-            Some(watches) => watches.take(whose, 1 + bytes / WATCH_BYTES, ""),
-            None => self.common.take(whose, 1, UNSET_ADVICE),
+            Some(watches) => watches.take(client, 1 + bytes / WATCH_BYTES, ""),
+            None => self.common.take(client, 1, UNSET_ADVICE),
         }
     }
 }
 
 impl Budget {
-    fn take(&self, whose: Whose, weight: usize, advice: &str) -> Result<OpenStream, Rejection> {
+    fn take(&self, client: ClientKey, weight: usize, advice: &str) -> Result<OpenStream, Rejection> {
         let mut open = self.open.lock();
-        let count = open.get(&whose).copied().unwrap_or(0);
-        if count + weight > self.most {
+        let count = open.get(&client).copied().unwrap_or(0);
+        if count + weight > self.max {
             metrics::counter!("holdfast_streams_refused_total").increment(1);
             return Err(Rejection::Limit(format!(
                 "{} has {count} open streams on this node already: close one, use another node, or raise \
                  limits.streams_per_principal{advice}",
-                whose.name()
+                client.name()
             )));
         }
-        open.insert(whose.clone(), count + weight);
+        open.insert(client.clone(), count + weight);
         drop(open);
-        Ok(OpenStream { whose, weight, budget: self.clone() })
+        Ok(OpenStream { client, weight, budget: self.clone() })
     }
 }
 
@@ -104,9 +104,9 @@ impl Drop for OpenStream {
     fn drop(&mut self) {
         let mut open = self.budget.open.lock();
         // Nothing is kept of who has no stream: names and addresses come and go.
-        match open.get_mut(&self.whose) {
+        match open.get_mut(&self.client) {
             Some(count) if *count > self.weight => *count -= self.weight,
-            _ => drop(open.remove(&self.whose)),
+            _ => drop(open.remove(&self.client)),
         }
     }
 }
@@ -116,40 +116,40 @@ mod tests {
     use super::*;
     use node_domain::ids::PrincipalName;
 
-    fn principal(name: &str) -> Whose {
-        Whose::Principal(PrincipalName::parse(name).unwrap())
+    fn principal(name: &str) -> ClientKey {
+        ClientKey::Principal(PrincipalName::parse(name).unwrap())
     }
 
     #[test]
     fn a_principal_has_so_many_streams_and_room_again_when_one_ends() {
         let streams = Streams::new(&LimitsConfig { streams_per_principal: Some(2), ..LimitsConfig::default() });
-        let first = streams.open_of(principal("ana")).ok().unwrap();
-        let _second = streams.open_of(principal("ana")).ok().unwrap();
-        let refused = streams.open_of(principal("ana")).err().unwrap();
+        let first = streams.open_for(principal("ana")).ok().unwrap();
+        let _second = streams.open_for(principal("ana")).ok().unwrap();
+        let refused = streams.open_for(principal("ana")).err().unwrap();
         assert!(refused.to_string().starts_with("ana has 2 open streams on this node already: close one"), "{refused}");
-        assert!(streams.open_of(principal("bob")).is_ok(), "others have their own");
+        assert!(streams.open_for(principal("bob")).is_ok(), "others have their own");
         drop(first);
-        assert!(streams.open_of(principal("ana")).is_ok());
+        assert!(streams.open_for(principal("ana")).is_ok());
     }
 
     #[test]
     fn watches_have_their_own_budget_by_size_unless_a_limit_is_set() {
         for (streams_per_principal, bytes, most) in [(None, 3000, 4096), (None, 120_000, 512), (Some(64), 120_000, 64)] {
             let streams = Streams::new(&LimitsConfig { streams_per_principal, ..LimitsConfig::default() });
-            let mut open: Vec<_> = std::iter::from_fn(|| streams.open_watch_of(principal("ana"), bytes).ok()).collect();
+            let mut open: Vec<_> = std::iter::from_fn(|| streams.open_watch_for(principal("ana"), bytes).ok()).collect();
             assert_eq!(open.len(), most);
-            assert_eq!(streams.open_of(principal("ana")).is_ok(), streams_per_principal.is_none());
-            let refused = streams.open_watch_of(principal("ana"), bytes).err().unwrap().to_string();
+            assert_eq!(streams.open_for(principal("ana")).is_ok(), streams_per_principal.is_none());
+            let refused = streams.open_watch_for(principal("ana"), bytes).err().unwrap().to_string();
             assert_eq!(refused.contains("Earlier kits set it to 64"), streams_per_principal.is_some(), "{refused}");
             open.pop();
-            assert!(streams.open_watch_of(principal("ana"), bytes).is_ok());
+            assert!(streams.open_watch_for(principal("ana"), bytes).is_ok());
         }
     }
 
     #[test]
     fn nothing_is_kept_of_who_has_no_stream() {
         let streams = Streams::new(&LimitsConfig::default());
-        drop((streams.open_of(principal("ana")).ok(), streams.open_of(Whose::Network(None)).ok()));
+        drop((streams.open_for(principal("ana")).ok(), streams.open_for(ClientKey::Network(None)).ok()));
         assert!(streams.common.open.lock().is_empty());
     }
 }

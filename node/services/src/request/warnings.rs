@@ -14,7 +14,7 @@ pub struct Warnings(Arc<Mutex<Vec<String>>>);
 
 impl Warnings {
     pub(super) fn add(&self, text: String) {
-        let (mut all, text) = (self.0.lock(), limits::cut(text, ONE_BYTES_MAX));
+        let (mut all, text) = (self.0.lock(), limits::truncate(text, ONE_BYTES_MAX));
         if !all.contains(&text) {
             all.push(text);
         }

@@ -1,12 +1,12 @@
 //! Where a value holds an AWS access key, and the value with that key replaced in every field.
 
-use super::credential::{Credential, Renewed};
+use super::credential::{Credential, NewValue};
 use node_adapters::Key;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use zeroize::Zeroizing;
 
 /// The fields of the id and the secret, as stores, the environment, the credentials file, the API and the SDKs spell them.
-const SPELLINGS: [(&str, &str); 6] = [
+const FIELD_NAMES: [(&str, &str); 6] = [
     ("access_key_id", "secret_access_key"),
     ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"),
     ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY"),
@@ -15,7 +15,7 @@ const SPELLINGS: [(&str, &str); 6] = [
     ("accessKeyId", "secretAccessKey"),
 ];
 /// A shorter text is a placeholder, which other fields may contain by chance.
-const SEARCHED_MIN: usize = 16;
+const SEARCH_LEN_MIN: usize = 16;
 /// A secret key is in base 64. URL encoders differ in which of its two symbols they escape.
 const ESCAPED: [&AsciiSet; 3] = [NON_ALPHANUMERIC, &CONTROLS.add(b'/'), &CONTROLS.add(b'+')];
 
@@ -29,7 +29,7 @@ pub(super) fn find(value: &Credential) -> Option<Key> {
 
 /// # Errors
 /// When the value has no fields for a key. Under other names, the old key would be neither adopted nor replaced.
-pub(super) fn replace(value: &Credential, key: &Key) -> Result<Renewed, String> {
+pub(super) fn replace(value: &Credential, key: &Key) -> Result<NewValue, String> {
     let [(id_field, old_id), (secret_field, old_secret)] =
         fields(value).ok_or("the secret's value needs the fields access_key_id and secret_access_key")?;
     let secret = std::str::from_utf8(key.secret.expose()).map_err(|_| "the issued key is not text".to_owned())?;
@@ -38,11 +38,11 @@ pub(super) fn replace(value: &Credential, key: &Key) -> Result<Renewed, String> 
 }
 
 fn fields(value: &Credential) -> Option<[Field; 2]> {
-    SPELLINGS.into_iter().find_map(|(id, secret)| Some([(id, value.field(id)?), (secret, value.field(secret)?)]))
+    FIELD_NAMES.into_iter().find_map(|(id, secret)| Some([(id, value.field(id)?), (secret, value.field(secret)?)]))
 }
 
 fn replace_copies(json: &str, old: &str, new: &str) -> Zeroizing<String> {
-    if old.len() < SEARCHED_MIN {
+    if old.len() < SEARCH_LEN_MIN {
         return Zeroizing::new(json.to_owned());
     }
     let encode = |text: &str, set: &'static AsciiSet| Zeroizing::new(utf8_percent_encode(text, set).to_string());

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Pause between two looks.
-const LOOK: Duration = Duration::from_secs(60);
+const SCAN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tells when the oldest current value was written, for as long as the node runs.
-pub(crate) async fn tell(engine: Arc<Engine>) {
+pub(crate) async fn run(engine: Arc<Engine>) {
     let mut scanned = None;
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(SCAN_INTERVAL).await;
         let view = engine.view();
         let digest = view.state.digest();
         if scanned.replace(digest) == Some(digest) {
@@ -28,18 +28,18 @@ pub(crate) async fn tell(engine: Arc<Engine>) {
 
 /// When the oldest value was written that a secret has now.
 fn oldest(state: &State) -> Option<Stamp> {
-    let secrets = state.environments().flat_map(|home| home.secrets.values());
+    let secrets = state.environments().flat_map(|env| env.secrets.values());
     secrets.filter_map(|secret| Some(secret.live()?.value_created())).min()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_core::testing::world;
+    use node_core::testing::fixture;
 
     #[test]
     fn a_secret_is_as_old_as_its_current_value() {
-        let mut world = world();
+        let mut world = fixture();
         assert_eq!(oldest(&world.state), None);
         world.put("production", "db/password", "one");
         let first = oldest(&world.state).unwrap();

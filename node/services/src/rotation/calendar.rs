@@ -9,7 +9,7 @@ use jiff::{Timestamp, ToSpan, Zoned};
 use node_domain::Rejection;
 use node_domain::areas::posture::ExpirySettings;
 use node_domain::ids::{Stamp, Times};
-use node_domain::rotation::{Home, Schedule, When, Window};
+use node_domain::rotation::{EnvironmentRotations, Schedule, When, Window};
 use node_domain::secret::{Secret, Version};
 
 const DAY_US: u64 = 24 * 60 * 60 * 1_000_000;
@@ -29,14 +29,14 @@ impl Calendar {
     ///
     /// # Errors
     /// When its cron expression or its time zone says nothing to this node.
-    pub fn of(schedule: &Schedule) -> Result<Calendar, Rejection> {
+    pub fn new(schedule: &Schedule) -> Result<Calendar, Rejection> {
         let name = &schedule.time_zone;
         let zone = if name.is_empty() { Ok(TimeZone::UTC) } else { TimeZone::get(name) };
         let zone = zone.map_err(|_| {
             Rejection::invalid("the time zone is not known on this node: use a name such as Europe/Berlin, and install tzdata")
         })?;
         let cron = match &schedule.when {
-            When::Cron(text) => Some(parse(text)?),
+            When::Cron(text) => Some(parse_cron(text)?),
             _ => None,
         };
         Ok(Calendar { when: schedule.when.clone(), window: schedule.window, zone, cron })
@@ -54,20 +54,20 @@ impl Calendar {
     }
 
     /// When a secret has to change by itself. `None`: never, or it has no value.
-    pub fn due_of(&self, rotation: &Home, expiry: &ExpirySettings, secret: &Secret) -> Option<Stamp> {
+    pub fn next_due(&self, rotation: &EnvironmentRotations, expiry: &ExpirySettings, secret: &Secret) -> Option<Stamp> {
         let newest = secret.live()?;
-        let of_newest = |(version, at): &(u64, Stamp)| (*version == newest.number).then_some(*at);
+        let for_newest = |(version, at): &(u64, Stamp)| (*version == newest.number).then_some(*at);
         let date = expiry.schedule_date_of(secret, newest);
-        let due = self.due(newest, date, rotation.reads.get(&secret.id).and_then(of_newest))?;
-        let kept = rotation.kept.get(&secret.id).and_then(of_newest);
+        let due = self.version_due(newest, date, rotation.first_reads.get(&secret.id).and_then(for_newest))?;
+        let cancelled_at = rotation.cancelled.get(&secret.id).and_then(for_newest);
         // Who cancels a change that is not due yet keeps nothing beyond that.
-        kept.filter(|kept| due <= *kept).map_or(Some(due), |kept| self.due_after(kept))
+        cancelled_at.filter(|cancelled_at| due <= *cancelled_at).map_or(Some(due), |cancelled_at| self.due_after(cancelled_at))
     }
 
     /// From when a rotation that is due at `due` is late: when the next one would be due too, and after a day at the latest.
     pub fn late_from(&self, due: Stamp) -> Stamp {
         let latest = due.plus_ms(node_domain::limits::LATE_MS);
-        self.due_after(due).map_or(latest, |next| self.opening(next).clamp(due.plus_ms(LATE_MS_MIN), latest))
+        self.due_after(due).map_or(latest, |next| self.earliest_start(next).clamp(due.plus_ms(LATE_MS_MIN), latest))
     }
 
     /// When a secret is due by its schedule that was changed, or kept as it was, at `since`.
@@ -75,37 +75,37 @@ impl Calendar {
         match &self.when {
             When::Never => None,
             When::Every(ms) => Some(since.plus_ms(*ms)),
-            When::Monthly => stamp(&self.local(since)?.checked_add(1.month()).ok()?),
-            When::Cron(_) => stamp(&self.cron.as_ref()?.find_next_occurrence(&self.local(since)?, false).ok()?),
+            When::Monthly => to_stamp(&self.local(since)?.checked_add(1.month()).ok()?),
+            When::Cron(_) => to_stamp(&self.cron.as_ref()?.find_next_occurrence(&self.local(since)?, false).ok()?),
             // Neither counts from a change: what was kept is kept for a day.
             When::BeforeExpiry(_) | When::AfterRead(_) => Some(Stamp(since.0 + DAY_US)),
         }
     }
 
     /// When a secret is due that nobody has kept, by its newest version, the date of its expiry and the time of its first read.
-    fn due(&self, version: &Version, date: Option<Stamp>, first_read: Option<Stamp>) -> Option<Stamp> {
-        let made = version.in_use_since();
+    fn version_due(&self, version: &Version, date: Option<Stamp>, first_read: Option<Stamp>) -> Option<Stamp> {
+        let since = version.in_use_since();
         match &self.when {
-            When::Never | When::Every(_) | When::Monthly | When::Cron(_) => self.due_after(made),
+            When::Never | When::Every(_) | When::Monthly | When::Cron(_) => self.due_after(since),
             When::BeforeExpiry(days) => {
-                let ends = date?.0;
+                let expires = date?.0;
                 // A version that lasts for less would be due as soon as it is there, and the next one, too.
-                let half = made.0 + ends.saturating_sub(made.0) / 2;
-                Some(Stamp(ends.saturating_sub(u64::from(*days) * DAY_US).max(half)))
+                let half = since.0 + expires.saturating_sub(since.0) / 2;
+                Some(Stamp(expires.saturating_sub(u64::from(*days) * DAY_US).max(half)))
             }
             When::AfterRead(ms) => first_read.map(|read| read.plus_ms(*ms)),
         }
     }
 
     /// The first moment from `at` on at which a rotation may begin.
-    pub fn opening(&self, at: Stamp) -> Stamp {
+    pub fn earliest_start(&self, at: Stamp) -> Stamp {
         let Some(window) = self.window else { return at };
         self.next_opening(window, at).unwrap_or(at)
     }
 
     /// The log time at which the window opens, if it is closed now. Its hours are those of the clock.
     pub(super) fn closed_until(&self, times: Times) -> Option<Stamp> {
-        let opens = self.opening(times.clock.as_stamp()).as_clock_time();
+        let opens = self.earliest_start(times.clock.as_stamp()).as_clock_time();
         (opens > times.clock).then(|| times.log_time_at(opens))
     }
 
@@ -124,30 +124,30 @@ impl Calendar {
             let (opens, closes) = (day.to_datetime(from), last.to_datetime(to));
             let (opens, closes) = (opens.to_zoned(self.zone.clone()).ok()?, closes.to_zoned(self.zone.clone()).ok()?);
             if now < closes {
-                return Some(stamp(&opens)?.max(at));
+                return Some(to_stamp(&opens)?.max(at));
             }
         }
         None
     }
 
     fn local(&self, at: Stamp) -> Option<Zoned> {
-        Some(moment(at)?.to_zoned(self.zone.clone()))
+        Some(to_timestamp(at)?.to_zoned(self.zone.clone()))
     }
 }
 
-fn parse(text: &str) -> Result<Cron, Rejection> {
+fn parse_cron(text: &str) -> Result<Cron, Rejection> {
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
-    let wrong = "a cron expression needs five fields (minute, hour, day, month, day of the week), such as `0 3 * * 1`";
-    parser.parse(text).map_err(|_| Rejection::invalid(wrong))
+    let message = "a cron expression needs five fields (minute, hour, day, month, day of the week), such as `0 3 * * 1`";
+    parser.parse(text).map_err(|_| Rejection::invalid(message))
 }
 
 /// A stamp as a time of the calendar library.
-pub(super) fn moment(at: Stamp) -> Option<Timestamp> {
+pub(super) fn to_timestamp(at: Stamp) -> Option<Timestamp> {
     Timestamp::from_microsecond(i64::try_from(at.0).ok()?).ok()
 }
 
-fn stamp(moment: &Zoned) -> Option<Stamp> {
-    u64::try_from(moment.timestamp().as_microsecond()).ok().map(Stamp)
+fn to_stamp(time: &Zoned) -> Option<Stamp> {
+    u64::try_from(time.timestamp().as_microsecond()).ok().map(Stamp)
 }
 
 #[cfg(test)]
@@ -181,14 +181,14 @@ pub(super) mod tests {
     }
 
     fn calendar(when: When, window: Option<Window>) -> Calendar {
-        Calendar::of(&schedule(when, window)).unwrap()
+        Calendar::new(&schedule(when, window)).unwrap()
     }
 
     #[test]
     fn a_change_that_failed_is_tried_again_within_its_window() {
         let (nights, noon) = (Some(Window { days: 0x7F, from: 22 * 60, to: 4 * 60 }), at("2026-01-05T12:00:00+01:00"));
-        assert_eq!(calendar(When::Monthly, None).opening(noon), noon);
-        assert_eq!(calendar(When::Monthly, nights).opening(noon), at("2026-01-05T22:00:00+01:00"));
+        assert_eq!(calendar(When::Monthly, None).earliest_start(noon), noon);
+        assert_eq!(calendar(When::Monthly, nights).earliest_start(noon), at("2026-01-05T22:00:00+01:00"));
     }
 
     fn due(when: When, made: &str, expires: Option<&str>) -> Option<Stamp> {
@@ -202,7 +202,7 @@ pub(super) mod tests {
             reuse: Default::default(),
             index: Revision(1),
         };
-        calendar(when, None).due(&version, version.expires.get(), None)
+        calendar(when, None).version_due(&version, version.expires.get(), None)
     }
 
     #[test]
@@ -240,7 +240,7 @@ pub(super) mod tests {
     fn a_window_over_midnight_belongs_to_the_day_on_which_it_begins() {
         // Saturdays from 22 to 4.
         let calendar = calendar(When::Never, Some(Window { days: 1 << 5, from: 22 * 60, to: 4 * 60 }));
-        let opening = |text: &str| calendar.opening(at(text));
+        let opening = |text: &str| calendar.earliest_start(at(text));
         assert_eq!(opening("2026-01-01T12:00:00Z"), at("2026-01-03T21:00:00Z"), "Thursday");
         assert_eq!(opening("2026-01-03T22:30:00Z"), at("2026-01-03T22:30:00Z"), "it is open");
         assert_eq!(opening("2026-01-04T02:59:00Z"), at("2026-01-04T02:59:00Z"), "on Sunday still");
@@ -253,7 +253,7 @@ pub(super) mod tests {
     #[test]
     fn what_says_nothing_is_refused() {
         for text in ["", "* * * *", "0 3 * * 8x", "* * * * * *"] {
-            assert!(parse(text).is_err(), "{text:?}");
+            assert!(parse_cron(text).is_err(), "{text:?}");
         }
     }
 }

@@ -1,18 +1,18 @@
 //! The value of a secret, as far as a rotation looks into it: a user, a password, other fields. All of it is overwritten when it is dropped.
 
-use super::layout::{Change, Layout, Text, changed_text, part};
-use node_core::connection_string::Part;
+use super::layout::{Change, Layout, Text, extract_part, rewrite_text};
+use node_core::connection_string::CredentialPart;
 use prost::Message;
 use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::{Zeroize, Zeroizing};
 
 /// The bytes of a next version, and whether it has fields.
-pub(super) type Renewed = (Zeroizing<Vec<u8>>, bool);
+pub(super) type NewValue = (Zeroizing<Vec<u8>>, bool);
 
 /// The part of a value that a rotation of passwords or tokens replaces. `None` beside a private key, because that is replaced instead.
 pub fn password_in(plaintext: &SecretBytes, structured: bool) -> Option<SecretBytes> {
-    let credential = Credential::read(plaintext.expose().to_vec().into(), structured).ok()?;
+    let credential = Credential::parse(plaintext.expose().to_vec().into(), structured).ok()?;
     credential.password().filter(|_| credential.field("private_key").is_none())
 }
 
@@ -38,7 +38,7 @@ impl Credential {
     ///
     /// # Errors
     /// When it has fields that do not read.
-    pub(super) fn read(plaintext: SecretBytes, structured: bool) -> Result<Credential, String> {
+    pub(super) fn parse(plaintext: SecretBytes, structured: bool) -> Result<Credential, String> {
         if !structured {
             return Ok(Credential::Text(plaintext));
         }
@@ -50,7 +50,9 @@ impl Credential {
     /// The user that it names.
     pub(super) fn user(&self) -> Option<String> {
         match self {
-            Credential::Text(text) => part(std::str::from_utf8(text.expose()).ok()?, Part::User).map(|user| user.to_string()),
+            Credential::Text(text) => {
+                extract_part(std::str::from_utf8(text.expose()).ok()?, CredentialPart::User).map(|user| user.to_string())
+            }
             Credential::Fields(fields) => fields.layout().user(),
         }
     }
@@ -60,8 +62,9 @@ impl Credential {
         let bytes = |text: Text| text.as_bytes().to_vec().into();
         match self {
             Credential::Text(text) => {
-                let inside = std::str::from_utf8(text.expose()).ok().and_then(|text| part(text, Part::Password));
-                Some(inside.map_or_else(|| text.expose().to_vec().into(), bytes))
+                let embedded =
+                    std::str::from_utf8(text.expose()).ok().and_then(|text| extract_part(text, CredentialPart::Password));
+                Some(embedded.map_or_else(|| text.expose().to_vec().into(), bytes))
             }
             Credential::Fields(fields) => fields.layout().password().map(bytes),
         }
@@ -81,7 +84,7 @@ impl Credential {
     ///
     /// # Errors
     /// When there is no place for them.
-    pub(super) fn with_password(&self, user: Option<&str>, password: &SecretBytes) -> Result<Renewed, String> {
+    pub(super) fn with_password(&self, user: Option<&str>, password: &SecretBytes) -> Result<NewValue, String> {
         let password = std::str::from_utf8(password.expose()).map_err(|_| "a new password must be text".to_owned())?;
         let old_user = self.user();
         if user.is_some() && old_user.is_none() {
@@ -90,11 +93,11 @@ impl Credential {
         let change = Change { password, user: old_user.as_deref().zip(user) };
         match self {
             Credential::Text(text) => {
-                let changed = changed_text(std::str::from_utf8(text.expose()).unwrap_or_default(), change)?;
+                let changed = rewrite_text(std::str::from_utf8(text.expose()).unwrap_or_default(), change)?;
                 Ok((Zeroizing::new(changed.as_bytes().to_vec()), false))
             }
             Credential::Fields(fields) => {
-                fields.with(fields.layout().changes(change)?.iter().map(|(name, text)| (*name, text.as_str())))
+                fields.encode_with(fields.layout().changes(change)?.iter().map(|(name, text)| (*name, text.as_str())))
             }
         }
     }
@@ -118,14 +121,14 @@ impl Credential {
     ///
     /// # Errors
     /// When it has none.
-    pub(super) fn with_fields(&self, changes: &[(&str, &str)]) -> Result<Renewed, String> {
+    pub(super) fn with_fields(&self, changes: &[(&str, &str)]) -> Result<NewValue, String> {
         match self {
             Credential::Fields(fields) => {
                 let is_changed = |name: &str| changes.iter().any(|(changed, _)| *changed == name);
                 let is_stale = |(name, json): &(&String, &String)| !is_changed(name) && json.contains("PRIVATE KEY-----");
                 match fields.0.json.iter().find(is_stale).filter(|_| !fields.0.json.contains_key("private_key")) {
                     Some((name, _)) => Err(format!("the field {name} would keep the old key: rename it to private_key")),
-                    None => fields.with(changes.iter().copied()),
+                    None => fields.encode_with(changes.iter().copied()),
                 }
             }
             Credential::Text(_) => {
@@ -141,7 +144,7 @@ impl Fields {
         Layout(&self.0.json)
     }
 
-    fn with<'a>(&self, changes: impl Iterator<Item = (&'a str, &'a str)>) -> Result<Renewed, String> {
+    fn encode_with<'a>(&self, changes: impl Iterator<Item = (&'a str, &'a str)>) -> Result<NewValue, String> {
         let mut changed = Fields(self.0.clone());
         for (name, text) in changes {
             let json = serde_json::to_string(text).map_err(|error| error.to_string())?;
@@ -159,7 +162,7 @@ mod tests {
 
     fn fields(pairs: &[(&str, &str)]) -> Credential {
         let json = pairs.iter().map(|(name, json)| ((*name).to_owned(), (*json).to_owned())).collect();
-        Credential::read(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
+        Credential::parse(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
     }
 
     fn shown((bytes, structured): (Zeroizing<Vec<u8>>, bool)) -> Vec<(String, String)> {
@@ -179,7 +182,7 @@ mod tests {
 
     #[test]
     fn a_text_is_replaced_whole_and_has_no_place_for_a_user() {
-        let known = Credential::read("old".to_owned().into(), false).unwrap();
+        let known = Credential::parse("old".to_owned().into(), false).unwrap();
         let (bytes, structured) = known.with_password(None, &"new".to_owned().into()).unwrap();
         assert_eq!((&bytes[..], structured, known.user()), (&b"new"[..], false, None));
         assert!(known.with_password(Some("app"), &"new".to_owned().into()).is_err());

@@ -5,9 +5,9 @@ use super::calendar::{self, Calendar};
 use jiff::tz::TimeZone;
 use node_core::clock::Clock;
 use node_core::engine::Engine;
-use node_domain::command::Upkeep;
-use node_domain::decide::FOUNDER;
-use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
+use node_domain::command::SystemCommand;
+use node_domain::decide::SYSTEM_PRINCIPAL;
+use node_domain::guard::{AlertKind, GuardSystemCommand, Severity};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::state::Environment;
 use node_domain::{Command, State};
@@ -17,11 +17,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long after its start a node looks first. Until then it catches up with the log, and metrics begin to be counted.
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+const STARTUP_DELAY: Duration = Duration::from_secs(2);
 /// How often it looks at the secrets.
-const LOOK: Duration = Duration::from_secs(15 * 60);
+const SCAN_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// How long an alert may take to commit.
-const PATIENCE: Duration = Duration::from_secs(30);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// Secrets that an alert names.
 const NAMED_MAX: usize = 10;
@@ -30,7 +30,7 @@ const AGES_DAYS: [(u64, &str); 3] = [(30, "30"), (90, "90"), (365, "365")];
 
 /// Secrets of an environment that change by themselves within a day.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Day {
+struct Summary {
     /// How many did within the last day.
     changed: usize,
     /// Those that will within the next day, the earliest first.
@@ -38,24 +38,24 @@ struct Day {
 }
 
 /// Tells and counts for as long as the node runs.
-pub(crate) async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
-    let mut wait = FIRST_LOOK;
+pub(crate) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
+    let mut wait = STARTUP_DELAY;
     loop {
-        tokio::time::sleep(std::mem::replace(&mut wait, LOOK)).await;
+        tokio::time::sleep(std::mem::replace(&mut wait, SCAN_INTERVAL)).await;
         let view = engine.view();
-        let (now, leads) = (clock.log_time(&view.state), replica.leads());
+        let (now, leads) = (clock.log_time(&view.state), replica.is_leader());
         // There may be a million secrets to walk.
-        let looked = raft::offload(move || {
-            let alerts = if leads { alerts(&view.state, now) } else { Vec::new() };
-            (unchanged(&view.state, now), alerts)
+        let scanned = raft::offload(move || {
+            let alerts = if leads { summary_alerts(&view.state, now) } else { Vec::new() };
+            (count_unchanged(&view.state, now), alerts)
         });
-        let Ok((unchanged, alerts)) = looked.await else { return };
+        let Ok((unchanged, alerts)) = scanned.await else { return };
         for (days, count) in unchanged {
             metrics::gauge!("holdfast_secrets_unchanged", "days" => days).set(count as f64);
         }
-        for alert in alerts.into_iter().filter(|_| replica.leads()) {
-            let command = Command::Upkeep(Box::new(Upkeep::Guard(alert)));
-            if let Err(lost) = engine.submit_own("rotation", command, PATIENCE).await {
+        for alert in alerts.into_iter().filter(|_| replica.is_leader()) {
+            let command = Command::System(Box::new(SystemCommand::Guard(alert)));
+            if let Err(lost) = engine.submit_system("rotation", command, COMMIT_TIMEOUT).await {
                 tracing::debug!(%lost, "the daily rotation summary could not be sent; retrying");
             }
         }
@@ -63,9 +63,9 @@ pub(crate) async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn C
 }
 
 /// How many secrets have had the same value for each of `AGES_DAYS`.
-fn unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DAYS.len()] {
-    let mut counts = AGES_DAYS.map(|(_, word)| (word, 0));
-    let secrets = state.environments().flat_map(|home| home.secrets.values());
+fn count_unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DAYS.len()] {
+    let mut counts = AGES_DAYS.map(|(_, label)| (label, 0));
+    let secrets = state.environments().flat_map(|env| env.secrets.values());
     for newest in secrets.filter_map(|secret| secret.live()) {
         for ((days, _), (_, count)) in AGES_DAYS.iter().zip(&mut counts) {
             *count += usize::from(now >= newest.value_created().plus_ms(days * DAY_MS));
@@ -75,46 +75,46 @@ fn unchanged(state: &State, now: Stamp) -> [(&'static str, usize); AGES_DAYS.len
 }
 
 /// An alert for each environment that has something to tell and was not told of today.
-fn alerts(state: &State, now: Stamp) -> Vec<GuardUpkeep> {
-    let alert = |home: &Environment| {
-        let (name, kind) = (&home.about.name, AlertKind::Rotation);
+fn summary_alerts(state: &State, now: Stamp) -> Vec<GuardSystemCommand> {
+    let alert = |env: &Environment| {
+        let (name, kind) = (&env.metadata.name, AlertKind::Rotation);
         let subject = format!("{name} on {}", date(now)?);
-        let is_told = state.guard().outbox.alerts().any(|alert| alert.kind == kind && alert.subject == subject);
-        let text = if is_told { None } else { Day::of(state, home, now).text(name) };
-        Some(GuardUpkeep::Raise { kind, severity: Severity::Note, subject, text: text? })
+        let is_raised = state.guard().outbox.alerts().any(|alert| alert.kind == kind && alert.subject == subject);
+        let text = if is_raised { None } else { Summary::new(state, env, now).text(name) };
+        Some(GuardSystemCommand::Raise { kind, severity: Severity::Note, subject, text: text? })
     };
-    state.open_environments().filter_map(alert).collect()
+    state.unsealed_environments().filter_map(alert).collect()
 }
 
 fn date(now: Stamp) -> Option<String> {
-    Some(calendar::moment(now)?.to_zoned(TimeZone::UTC).date().to_string())
+    Some(calendar::to_timestamp(now)?.to_zoned(TimeZone::UTC).date().to_string())
 }
 
-impl Day {
-    fn of(state: &State, home: &Environment, now: Stamp) -> Day {
-        let (rotation, expiry) = (state.rotation().of(&home.about.name), state.areas().posture.expiry());
-        let (mut day, mut calendars) = (Day::default(), HashMap::new());
+impl Summary {
+    fn new(state: &State, env: &Environment, now: Stamp) -> Summary {
+        let (rotation, expiry) = (state.rotation().environment(&env.metadata.name), state.areas().posture.expiry());
+        let (mut summary, mut calendars) = (Summary::default(), HashMap::new());
         if rotation.is_idle() && rotation.generated.is_empty() {
-            return day;
+            return summary;
         }
-        for secret in home.secrets.values().filter(|secret| rotation.schedule_on_request(secret).is_some()) {
+        for secret in env.secrets.values().filter(|secret| rotation.schedule_on_request(secret).is_some()) {
             let Some(newest) = secret.live() else { continue };
             let is_new = newest.created.plus_ms(DAY_MS) > now;
-            day.changed += usize::from(is_new && newest.created_by.as_str() == FOUNDER);
-            let scheduled = state.active_schedule(&home.about.name, secret).and_then(|schedule| {
-                let calendar = calendars.entry(&schedule.target).or_insert_with(|| Calendar::of(schedule).ok()).as_ref()?;
-                Some(calendar.opening(calendar.due_of(rotation, expiry, secret)?))
+            summary.changed += usize::from(is_new && newest.created_by.as_str() == SYSTEM_PRINCIPAL);
+            let scheduled = state.active_schedule(&env.metadata.name, secret).and_then(|schedule| {
+                let calendar = calendars.entry(&schedule.target).or_insert_with(|| Calendar::new(schedule).ok()).as_ref()?;
+                Some(calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?))
             });
-            let due = scheduled.or_else(|| state.expiry_rotation(&home.about.name, secret));
-            day.due.extend(due.filter(|due| *due <= now.plus_ms(DAY_MS)).map(|due| (due, secret.path.clone())));
+            let due = scheduled.or_else(|| state.expiry_rotation(&env.metadata.name, secret));
+            summary.due.extend(due.filter(|due| *due <= now.plus_ms(DAY_MS)).map(|due| (due, secret.path.clone())));
         }
-        day.due.sort_unstable();
-        day
+        summary.due.sort_unstable();
+        summary
     }
 
     /// None where there is nothing to tell.
     fn text(&self, environment: &EnvironmentName) -> Option<String> {
-        let Day { changed, due } = self;
+        let Summary { changed, due } = self;
         if *changed == 0 && due.is_empty() {
             return None;
         }
@@ -122,10 +122,10 @@ impl Day {
         if due.len() > NAMED_MAX {
             named.push("…");
         }
-        let which = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
+        let list = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
         let (noun, verb) = if *changed == 1 { ("secret", "was") } else { ("secrets", "were") };
         Some(format!(
-            "{changed} {noun} of {environment} {verb} rotated in the last day, and {} will be in the next{which} (holdfast \
+            "{changed} {noun} of {environment} {verb} rotated in the last day, and {} will be in the next{list} (holdfast \
              rotate status -e {environment} --next 1d)",
             due.len()
         ))
@@ -141,7 +141,7 @@ mod tests {
         let (production, due) = (EnvironmentName::parse("production").unwrap(), |count: usize| {
             (0..count).map(|at| (Stamp(0), SecretPath::parse(&format!("db/{at}")).unwrap())).collect()
         });
-        let text = |changed, count| Day { changed, due: due(count) }.text(&production);
+        let text = |changed, count| Summary { changed, due: due(count) }.text(&production);
         assert_eq!(text(0, 0), None);
         let told = text(3, 2).unwrap();
         assert!(

@@ -5,13 +5,13 @@
 
 use super::Rotator;
 use super::stored_value::{StoredValue, TESTED_MAX};
-use node_core::alert::Concern;
+use node_core::alert::NodeAlert;
 use node_core::engine::View;
 use node_core::fault;
-use node_domain::decide::FOUNDER;
+use node_domain::decide::SYSTEM_PRINCIPAL;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{ConnectionName, EnvironmentName, SecretId};
-use node_domain::rotation::Home;
+use node_domain::rotation::EnvironmentRotations;
 use node_domain::secret::Secret;
 use node_domain::{State, limits};
 use std::cmp::Reverse;
@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// The time between two rounds. A value has to fail in two, because a new one may not have reached all of the target's servers.
 const PERIOD: Duration = Duration::from_secs(20);
-const PERIOD_OF_TESTS: Duration = Duration::from_millis(500);
+const TEST_PERIOD: Duration = Duration::from_millis(500);
 /// Rounds between two samples, and at most between two retries: five minutes.
 const SAMPLE_ROUNDS: u64 = 15;
 const MANUAL: &str = "databases.md#a-database-that-comes-back-from-a-backup";
@@ -42,14 +42,14 @@ enum Status {
 
 impl Rotator {
     /// Runs for as long as this node leads.
-    pub(super) async fn compare(&self) {
-        let period = if fault::is_set("rotation: nothing arrives late") { PERIOD_OF_TESTS } else { PERIOD };
+    pub(super) async fn detect_drift(&self) {
+        let period = if fault::is_set("rotation: nothing arrives late") { TEST_PERIOD } else { PERIOD };
         let mut statuses = Statuses::new();
         for round in 1..u64::MAX {
             tokio::time::sleep(period).await;
             let view = self.engine.view();
             let scanned = view.clone();
-            let Ok(targets) = raft::offload(move || by_target(&scanned.state)).await else { continue };
+            let Ok(targets) = raft::offload(move || values_by_target(&scanned.state)).await else { continue };
             statuses = carry_over(&view.state, targets.values().flatten(), &statuses);
             for ((environment, _), values) in &targets {
                 let rejected = self.test_target(&view, environment, values, round, &mut statuses).await;
@@ -109,7 +109,7 @@ impl Rotator {
         let (path, connection) = (&newest.secret.path, &newest.connection.name);
         let (subject, text) = if is_rotated_password(newest) {
             let paths: Vec<String> = group.iter().map(|value| value.secret.path.to_string()).collect();
-            (format!("{environment}:{connection}"), text(environment, connection, &paths))
+            (format!("{environment}:{connection}"), alert_text(environment, connection, &paths))
         } else {
             let what = if newest.connection.kind.issues_keys() { "key" } else { "password" };
             let text = format!(
@@ -118,14 +118,14 @@ impl Rotator {
             );
             (format!("{environment}:{path} {what} rejected"), text)
         };
-        let (subject, named) = (limits::cut(subject, limits::ALERT_SUBJECT_BYTES_MAX), format!(" {path} "));
+        let (subject, named) = (limits::truncate(subject, limits::ALERT_SUBJECT_BYTES_MAX), format!(" {path} "));
         let is_raised = state
             .guard()
             .outbox
             .alerts()
             .any(|alert| alert.subject == subject && alert.last >= newest.created && alert.text.contains(&named));
-        let concern = Concern { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text, manual: MANUAL };
-        is_raised || concern.raise(&self.engine, "rotation").await
+        let node_alert = NodeAlert { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text, manual: MANUAL };
+        is_raised || node_alert.raise(&self.engine, "rotation").await
     }
 }
 
@@ -154,7 +154,7 @@ fn is_rotated_password(value: &StoredValue) -> bool {
     value.is_verified && !value.connection.kind.issues_keys()
 }
 
-fn text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[String]) -> String {
+fn alert_text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[String]) -> String {
     let (named, others) = paths.split_at(paths.len().min(NAMED_MAX));
     let (named, others) =
         (named.join(" "), if others.is_empty() { String::new() } else { format!(" and {} others", others.len()) });
@@ -165,15 +165,15 @@ fn text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[Str
 }
 
 /// The values that each active connection should accept, the newest first.
-fn by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName), Vec<StoredValue>> {
+fn values_by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName), Vec<StoredValue>> {
     let mut found: BTreeMap<_, Vec<StoredValue>> = BTreeMap::new();
-    for home in state.open_environments() {
-        let (name, rotation) = (&home.about.name, state.rotation().of(&home.about.name));
+    for env in state.unsealed_environments() {
+        let (name, rotation) = (&env.metadata.name, state.rotation().environment(&env.metadata.name));
         if rotation.connections.is_empty() {
             continue;
         }
-        for secret in home.secrets.values().filter(|secret| was_rotated(rotation, secret)) {
-            let Some(value) = StoredValue::of(rotation, secret) else { continue };
+        for secret in env.secrets.values().filter(|secret| was_rotated(rotation, secret)) {
+            let Some(value) = StoredValue::new(rotation, secret) else { continue };
             let connection = &value.connection;
             let has_keys = rotation.ledgers.get(&secret.id).is_some_and(|ledger| ledger.account.connection == connection.name);
             if !connection.is_paused && (has_keys || !connection.kind.issues_keys()) {
@@ -187,10 +187,10 @@ fn by_target(state: &State) -> BTreeMap<(EnvironmentName, ConnectionName), Vec<S
 }
 
 /// Before its first rotation, a secret may contain a placeholder.
-fn was_rotated(rotation: &Home, secret: &Secret) -> bool {
+fn was_rotated(rotation: &EnvironmentRotations, secret: &Secret) -> bool {
     rotation.in_target.contains_key(&secret.id)
         || rotation.ledgers.get(&secret.id).is_some_and(|ledger| !ledger.owned.is_empty())
-        || secret.versions.iter().any(|version| version.created_by.as_str() == FOUNDER)
+        || secret.versions.iter().any(|version| version.created_by.as_str() == SYSTEM_PRINCIPAL)
 }
 
 #[cfg(test)]
@@ -201,7 +201,7 @@ mod tests {
     fn an_alert_names_the_command_that_mends_it_and_a_section_of_the_manual() {
         let told = |count: usize| {
             let paths: Vec<String> = (0..count).map(|at| format!("db/{at}")).collect();
-            text(&EnvironmentName::parse("production").unwrap(), &ConnectionName::parse("orders-db").unwrap(), &paths)
+            alert_text(&EnvironmentName::parse("production").unwrap(), &ConnectionName::parse("orders-db").unwrap(), &paths)
         };
         assert!(told(2).contains("stored in db/0 db/1: ") && told(2).contains("`holdfast rotate now db/0 db/1 -e production`"));
         assert!(told(11).contains("db/9 and 1 others: ") && told(11).contains("db/9 -e production`"), "{}", told(11));

@@ -1,9 +1,9 @@
 //! New values by chance, in the place of what a secret says now.
 
-use super::credential::{Credential, Renewed};
+use super::credential::{Credential, NewValue};
 use node_adapters::generate::{self, Class, Password, PasswordPolicy, Token};
 use node_adapters::{ssh, tls};
-use node_domain::guard::{Classes, ValueRule};
+use node_domain::guard::{CharacterClasses, ValueRule};
 use node_domain::rotation::{Alphabet, Generator, GeneratorKind};
 use node_domain::secret::SecretType;
 use storage_crypto::entropy::Entropy;
@@ -15,48 +15,49 @@ const LENGTH_DEFAULT: u32 = 32;
 const DAYS_DEFAULT: u32 = 90;
 
 /// How a value is drawn, with what rules for values want of it.
-pub(super) struct Recipe {
+pub(super) struct ValueGenerator {
     length: u32,
-    classes: Classes,
+    classes: CharacterClasses,
     kind: GeneratorKind,
     generator: Generator,
     /// What the outside system requires of passwords. It replaces the length and the classes.
     pub(super) policy: Option<PasswordPolicy>,
 }
 
-impl Recipe {
+impl ValueGenerator {
     /// The recipe of a schedule for a secret that these rules are about.
-    pub(super) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> Recipe {
+    pub(super) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> ValueGenerator {
         let length = if generator.length == 0 { LENGTH_DEFAULT } else { generator.length };
-        let kind = generator.kind.unwrap_or_else(|| GeneratorKind::of_type(kind));
-        let mut recipe = Recipe { length, classes: generator.classes, kind, generator: generator.clone(), policy: None };
-        if recipe.classes == Classes::default() {
-            recipe.classes = Classes { lower: true, upper: true, digit: true, symbol: false };
+        let kind = generator.kind.unwrap_or_else(|| GeneratorKind::for_type(kind));
+        let mut adjusted =
+            ValueGenerator { length, classes: generator.classes, kind, generator: generator.clone(), policy: None };
+        if adjusted.classes == CharacterClasses::default() {
+            adjusted.classes = CharacterClasses { lower: true, upper: true, digit: true, symbol: false };
         }
-        rules.for_each(|rule| recipe.fit(rule));
-        recipe
+        rules.for_each(|rule| adjusted.apply_rule(rule));
+        adjusted
     }
 
-    fn fit(&mut self, rule: &ValueRule) {
+    fn apply_rule(&mut self, rule: &ValueRule) {
         let is_token = self.kind == GeneratorKind::Token;
         let prefix = if is_token { u32::try_from(self.generator.prefix.len()).unwrap_or(u32::MAX) } else { 0 };
         self.length = self.length.max(rule.length_min.saturating_sub(prefix));
         if rule.length_max > 0 {
             self.length = self.length.min(rule.length_max.saturating_sub(prefix));
         }
-        let (own, wanted) = (&mut self.classes, rule.classes);
-        own.lower |= wanted.lower;
-        own.upper |= wanted.upper;
-        own.digit |= wanted.digit;
-        own.symbol |= wanted.symbol;
+        let (classes, wanted) = (&mut self.classes, rule.classes);
+        classes.lower |= wanted.lower;
+        classes.upper |= wanted.upper;
+        classes.digit |= wanted.digit;
+        classes.symbol |= wanted.symbol;
     }
 
     /// Whether the schedule leaves the form of a password to the outside system's policy.
-    pub(super) fn is_open_to_policy(&self) -> bool {
-        let all = Classes { lower: true, upper: true, digit: true, symbol: true };
+    pub(super) fn uses_target_policy(&self) -> bool {
+        let all = CharacterClasses { lower: true, upper: true, digit: true, symbol: true };
         self.kind == GeneratorKind::Password
             && self.generator.length == 0
-            && [Classes::default(), all].contains(&self.generator.classes)
+            && [CharacterClasses::default(), all].contains(&self.generator.classes)
     }
 
     /// Whether an outside system logs in by it.
@@ -74,10 +75,10 @@ impl Recipe {
         authority: Option<&Credential>,
         entropy: &dyn Entropy,
         times_unix: (u64, u64),
-    ) -> Result<Renewed, String> {
+    ) -> Result<NewValue, String> {
         let names = &self.generator.names;
         match self.kind {
-            GeneratorKind::Password | GeneratorKind::Token => current.with_password(user, &self.draw(entropy)?),
+            GeneratorKind::Password | GeneratorKind::Token => current.with_password(user, &self.generate_password(entropy)?),
             GeneratorKind::SshKey => {
                 let pair = ssh::key_pair(names.first().map_or("", String::as_str), entropy)?;
                 current.with_fields(&[("private_key", text(&pair.private_key)?), ("public_key", &pair.public_key)])
@@ -88,14 +89,14 @@ impl Recipe {
                 let (certificate, key) = (field("certificate")?, field("private_key")?);
                 let signer = tls::Authority { certificate_pem: certificate.to_string(), key_pem: key.as_bytes().to_vec().into() };
                 let days = if self.generator.valid_days == 0 { DAYS_DEFAULT } else { self.generator.valid_days };
-                let issued = tls::certificate(&signer, names, days, times_unix)?;
+                let issued = tls::issue_certificate(&signer, names, days, times_unix)?;
                 let key = text(&issued.private_key)?;
                 current.with_fields(&[("private_key", key), ("certificate", &issued.certificate), ("ca", &issued.ca)])
             }
         }
     }
 
-    fn draw(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+    fn generate_password(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
         let length = self.length as usize;
         if self.kind == GeneratorKind::Token {
             let alphabet = match self.generator.alphabet {
@@ -103,15 +104,15 @@ impl Recipe {
                 Alphabet::Hex => generate::Alphabet::Hex,
                 Alphabet::Url => generate::Alphabet::Url,
             };
-            return Token { prefix: self.generator.prefix.clone(), length, alphabet }.make(entropy);
+            return Token { prefix: self.generator.prefix.clone(), length, alphabet }.generate(entropy);
         }
         if let Some(policy) = self.policy {
-            return PasswordPolicy { length_min: policy.length_min.max(length), ..policy }.make(entropy);
+            return PasswordPolicy { length_min: policy.length_min.max(length), ..policy }.generate(entropy);
         }
-        let Classes { lower, upper, digit, symbol } = self.classes;
+        let CharacterClasses { lower, upper, digit, symbol } = self.classes;
         let all = [(lower, Class::Lower), (upper, Class::Upper), (digit, Class::Digits), (symbol, Class::Symbols)];
         let classes = all.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, class)| class).collect();
-        Password { length, classes, look_alikes: true }.make(entropy)
+        Password { length, classes, look_alikes: true }.generate(entropy)
     }
 }
 
@@ -135,20 +136,20 @@ mod tests {
 
     fn fields(pairs: &[(&str, &str)]) -> Credential {
         let json = pairs.iter().map(|(name, text)| ((*name).to_owned(), serde_json::to_string(text).unwrap())).collect();
-        Credential::read(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
+        Credential::parse(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
     }
 
-    fn renewed_fields(recipe: &Recipe, current: &Credential, authority: Option<&Credential>) -> Credential {
+    fn renewed_fields(recipe: &ValueGenerator, current: &Credential, authority: Option<&Credential>) -> Credential {
         let (bytes, structured) = recipe.renew((current, None), authority, &SeededEntropy::new(1), (NOW, NOW)).unwrap();
-        Credential::read(bytes.to_vec().into(), structured).unwrap()
+        Credential::parse(bytes.to_vec().into(), structured).unwrap()
     }
 
     fn field(credential: &Credential, name: &str) -> String {
         credential.field(name).unwrap().to_string()
     }
 
-    fn renewed(recipe: &Recipe, seed: u64) -> String {
-        let current = Credential::read("old".to_owned().into(), false).unwrap();
+    fn renewed(recipe: &ValueGenerator, seed: u64) -> String {
+        let current = Credential::parse("old".to_owned().into(), false).unwrap();
         let (bytes, _) = recipe.renew((&current, None), None, &SeededEntropy::new(seed), (0, 0)).unwrap();
         String::from_utf8(bytes.to_vec()).unwrap()
     }
@@ -162,7 +163,7 @@ mod tests {
             path: None,
             length_min: 40,
             length_max: 60,
-            classes: Classes { symbol: true, ..Classes::default() },
+            classes: CharacterClasses { symbol: true, ..CharacterClasses::default() },
             regex: None,
             json_schema: None,
             reuse: Reuse::Allow,
@@ -170,7 +171,7 @@ mod tests {
             version: 1,
             updated: Stamp(0),
         };
-        let recipe = Recipe::new(&Generator::default(), SecretType::Password, [rule].iter());
+        let recipe = ValueGenerator::new(&Generator::default(), SecretType::Password, [rule].iter());
         for seed in 0..20 {
             let password = renewed(&recipe, seed);
             assert!(password.len() == 40 && password.contains(|sign: char| !sign.is_ascii_alphanumeric()), "{password}");
@@ -180,7 +181,7 @@ mod tests {
     #[test]
     fn a_token_begins_with_its_prefix() {
         let generator = Generator { prefix: "shop_".into(), length: 20, alphabet: Alphabet::Hex, ..Generator::default() };
-        let token = renewed(&Recipe::new(&generator, SecretType::ApiKey, std::iter::empty()), 1);
+        let token = renewed(&ValueGenerator::new(&generator, SecretType::ApiKey, std::iter::empty()), 1);
         let rest = token.strip_prefix("shop_").unwrap();
         assert!(rest.len() == 20 && rest.bytes().all(|byte| byte.is_ascii_hexdigit()), "{token}");
     }
@@ -188,7 +189,7 @@ mod tests {
     #[test]
     fn a_renewed_ssh_key_has_matching_halves_and_keeps_other_fields() {
         let generator = Generator { names: vec!["deploy@shop".to_owned()], ..Generator::default() };
-        let recipe = Recipe::new(&generator, SecretType::SshKey, std::iter::empty());
+        let recipe = ValueGenerator::new(&generator, SecretType::SshKey, std::iter::empty());
         let current = fields(&[("private_key", "old"), ("public_key", "old"), ("host", "shop")]);
         let next = renewed_fields(&recipe, &current, None);
         let public_key = field(&next, "public_key");
@@ -206,7 +207,7 @@ mod tests {
         let (ca_pem, ca_key) = (issuer.pem(), issuer.key().serialize_pem());
         let authority = fields(&[("certificate", ca_pem.as_str()), ("private_key", ca_key.as_str())]);
         let generator = Generator { names: vec!["db.example.com".to_owned()], valid_days: 30, ..Generator::default() };
-        let recipe = Recipe::new(&generator, SecretType::Tls, std::iter::empty());
+        let recipe = ValueGenerator::new(&generator, SecretType::Tls, std::iter::empty());
         let next = renewed_fields(&recipe, &fields(&[("private_key", "old"), ("certificate", "old")]), Some(&authority));
         assert_eq!(field(&next, "ca"), ca_pem);
         let issued = field(&next, "certificate");
@@ -222,8 +223,8 @@ mod tests {
 
     #[test]
     fn a_key_pair_needs_a_value_with_fields() {
-        let recipe = Recipe::new(&Generator::default(), SecretType::SshKey, std::iter::empty());
-        let current = Credential::read("old".to_owned().into(), false).unwrap();
+        let recipe = ValueGenerator::new(&Generator::default(), SecretType::SshKey, std::iter::empty());
+        let current = Credential::parse("old".to_owned().into(), false).unwrap();
         let refused = recipe.renew((&current, None), None, &SeededEntropy::new(1), (0, 0)).err().unwrap();
         assert!(refused.ends_with("private_key, public_key"), "{refused}");
     }

@@ -7,29 +7,29 @@ use tokio::time::Instant;
 
 /// What the leader's work on rotations last said of itself.
 #[derive(Default)]
-pub struct Pulse {
+pub struct Heartbeat {
     /// None while another node leads.
-    looked: Mutex<Option<Instant>>,
+    last_run: Mutex<Option<Instant>>,
     waiting: AtomicUsize,
     late: AtomicUsize,
 }
 
-impl Pulse {
+impl Heartbeat {
     /// It has looked, and so many secrets wait whose time has come.
     pub(super) fn beat(&self, waiting: usize) {
-        *self.looked.lock() = Some(Instant::now());
+        *self.last_run.lock() = Some(Instant::now());
         self.waiting.store(waiting, Ordering::Relaxed);
     }
 
     /// Another node does it.
-    pub(super) fn rest(&self) {
-        *self.looked.lock() = None;
+    pub(super) fn clear(&self) {
+        *self.last_run.lock() = None;
         self.waiting.store(0, Ordering::Relaxed);
     }
 
     /// How long ago it looked, where this node does it.
-    pub fn silence(&self) -> Option<Duration> {
-        self.looked.lock().map(|looked| looked.elapsed())
+    pub fn elapsed(&self) -> Option<Duration> {
+        self.last_run.lock().map(|last_run| last_run.elapsed())
     }
 
     /// Takes the number of late rotations from the list of open work.

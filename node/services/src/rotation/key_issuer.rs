@@ -1,10 +1,10 @@
 //! The way to a target that issues keys, and where a secret's value holds such a key.
 
 use super::access_key;
-use super::credential::{Credential, Renewed};
+use super::credential::{Credential, NewValue};
 use super::target::{admin_value, tls};
 use crate::outgoing::Outgoing;
-use node_adapters::{Key, KeyIssuer, Login, Webhooks};
+use node_adapters::{HttpContext, Key, KeyIssuer, Login};
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_domain::ids::EnvironmentName;
@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 const KEY_ID: &str = "key_id";
 
 /// The issuer behind a connection, by the current value of its admin secret.
-pub(super) async fn reach_issuer(
+pub(super) async fn open_issuer(
     engine: &Engine,
     view: &View,
     (environment, connection): (&EnvironmentName, &Connection),
@@ -39,7 +39,7 @@ pub(crate) fn connect_issuer(
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn KeyIssuer>, String> {
     let (plaintext, structured) = admin.ok_or("it has no admin secret")?;
-    connect(connection, &Credential::read(plaintext, structured)?, outgoing, clock)
+    connect(connection, &Credential::parse(plaintext, structured)?, outgoing, clock)
 }
 
 fn connect(
@@ -49,7 +49,7 @@ fn connect(
     clock: &Arc<dyn Clock>,
 ) -> Result<Box<dyn KeyIssuer>, String> {
     let clock = clock.clone();
-    let webhooks = Webhooks { http: outgoing.builder()?, now_ms: Arc::new(move || clock.now().as_ms()) };
+    let webhooks = HttpContext { http: outgoing.builder()?, now_ms: Arc::new(move || clock.now().as_ms()) };
     let is_aws = connection.kind == SystemKind::AwsIam;
     let needed = if is_aws { "the fields access_key_id and secret_access_key" } else { "a password to sign requests with" };
     let key = key_in(connection.kind, admin).ok_or_else(|| format!("the connection's admin secret needs {needed}"))?;
@@ -59,7 +59,7 @@ fn connect(
     } else {
         node_adapters::connect_key_webhook(&connection.address, tls, login, webhooks)
     };
-    connected.map_err(|fault| fault.to_string())
+    connected.map_err(|error| error.to_string())
 }
 
 /// The key in a value, if it has one.
@@ -73,7 +73,7 @@ pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
 ///
 /// # Errors
 /// When it has no clear place for one.
-pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<Renewed, String> {
+pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<NewValue, String> {
     if kind == SystemKind::AwsIam {
         return access_key::replace(value, key);
     }
@@ -85,5 +85,5 @@ pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), k
     if value.field(KEY_ID).is_none() {
         return Ok((bytes, structured));
     }
-    Credential::read(bytes.to_vec().into(), structured)?.with_fields(&[(KEY_ID, key.id.as_str())])
+    Credential::parse(bytes.to_vec().into(), structured)?.with_fields(&[(KEY_ID, key.id.as_str())])
 }

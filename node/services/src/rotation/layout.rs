@@ -1,7 +1,7 @@
 //! Where a value holds its password and its user, and the value with both replaced. The place is named or unambiguous, or the rotation fails:
 //! a guess would leave clients a dead password, or leave a leaked one in use.
 
-use node_core::connection_string::{ConnectionString, Part};
+use node_core::connection_string::{ConnectionString, CredentialPart};
 use node_core::engine::rules::TEXT_FIELDS;
 use node_domain::secret::field_names::{is_secret, is_user, is_user_or_address};
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ const PASSWORD: &str = TEXT_FIELDS[0];
 /// The fields that hold the user whatever other fields there are.
 const USER_FIELDS: [&str; 2] = ["username", "user"];
 /// A shorter password is not searched for inside other fields: it would be found by chance.
-const SEARCHED_MIN: usize = 6;
+const SEARCH_LEN_MIN: usize = 6;
 /// Most field names that a refusal lists.
 const LISTED_MAX: usize = 8;
 
@@ -39,13 +39,17 @@ impl<'a> Layout<'a> {
             return Some(user.to_string());
         }
         let named: Vec<Text> = self.texts().filter(|(name, _)| is_user(name)).map(|(_, text)| text).collect();
-        let users = if named.is_empty() { self.texts().filter_map(|(_, text)| part(&text, Part::User)).collect() } else { named };
+        let users = if named.is_empty() {
+            self.texts().filter_map(|(_, text)| extract_part(&text, CredentialPart::User)).collect()
+        } else {
+            named
+        };
         users.first().filter(|first| users.iter().all(|user| user == *first)).map(|user| user.to_string())
     }
 
     /// The password to log in with. Trying one changes nothing, so a conventional field is good enough among several.
     pub(super) fn password(&self) -> Option<Text> {
-        self.conventional().or_else(|| self.only_credential().ok().flatten()).map(|(_, password)| password)
+        self.default_password().or_else(|| self.only_credential().ok().flatten()).map(|(_, password)| password)
     }
 
     /// The one credential in the value, and a field that holds it.
@@ -53,9 +57,10 @@ impl<'a> Layout<'a> {
     /// # Errors
     /// When there are several that differ.
     pub(super) fn only_credential(&self) -> Result<Option<(&'a str, Text)>, String> {
-        let of_field =
-            |(name, text): (&'a str, Text)| Some((name, held_by(name, &text).or_else(|| is_secret(name).then_some(text))?));
-        let found: Vec<_> = self.conventional().into_iter().chain(self.texts().filter_map(of_field)).collect();
+        let credential_in = |(name, text): (&'a str, Text)| {
+            Some((name, embedded_password(name, &text).or_else(|| is_secret(name).then_some(text))?))
+        };
+        let found: Vec<_> = self.default_password().into_iter().chain(self.texts().filter_map(credential_in)).collect();
         if found.iter().all(|(_, password)| *password == found[0].1) {
             return Ok(found.into_iter().next());
         }
@@ -64,7 +69,7 @@ impl<'a> Layout<'a> {
         names.dedup();
         Err(format!(
             "the fields {} hold different credentials, and a rotation changes only one. Keep each in a secret of its own",
-            listed(names)
+            join_names(names)
         ))
     }
 
@@ -74,26 +79,26 @@ impl<'a> Layout<'a> {
     /// When it is not clear where the password is, or a copy of it would stay behind.
     pub(super) fn changes(&self, change: Change<'_>) -> Result<Vec<(&'a str, Text)>, String> {
         let named = self.text(PASSWORD).map(|password| (PASSWORD, password));
-        let (place, old) = match named.map_or_else(|| self.only_credential(), |named| Ok(Some(named)))? {
+        let (field, old) = match named.map_or_else(|| self.only_credential(), |named| Ok(Some(named)))? {
             Some(found) => found,
-            None => (self.empty_place()?, Text::default()),
+            None => (self.default_field()?, Text::default()),
         };
         let new = |text: &str| Zeroizing::new(text.to_owned());
         let mut changes = Vec::new();
-        if self.text(place).is_none() {
-            changes.push((place, new(change.password)));
+        if self.text(field).is_none() {
+            changes.push((field, new(change.password)));
         }
         for (name, json) in self.0 {
             let text = self.text(name);
-            let is = |wanted: &str| text.as_ref().is_some_and(|text| text.as_str() == wanted);
+            let equals = |wanted: &str| text.as_ref().is_some_and(|text| text.as_str() == wanted);
             let parsed = text.as_ref().filter(|_| name != PASSWORD).and_then(|text| ConnectionString::parse(text));
-            if is(&old) && (name == place || (is_secret(name) && !old.is_empty())) {
+            if equals(&old) && (name == field || (is_secret(name) && !old.is_empty())) {
                 changes.push((name.as_str(), new(change.password)));
-            } else if let Some(parsed) = parsed.filter(|parsed| is_of_login(parsed, &old)) {
-                changes.push((name.as_str(), replaced(&parsed, &old, change)?));
-            } else if let Some((_, user)) = change.user.filter(|(old_user, _)| is_user(name) && is(old_user)) {
+            } else if let Some(parsed) = parsed.filter(|parsed| is_same_login(parsed, &old)) {
+                changes.push((name.as_str(), replace_login(&parsed, &old, change)?));
+            } else if let Some((_, user)) = change.user.filter(|(old_user, _)| is_user(name) && equals(old_user)) {
                 changes.push((name.as_str(), new(user)));
-            } else if !is_user_or_address(name) && !old.is_empty() && (is(&old) || holds_copy(json, &old)) {
+            } else if !is_user_or_address(name) && !old.is_empty() && (equals(&old) || holds_copy(json, &old)) {
                 return Err(format!(
                     "the field {name} contains the password in a form that Holdfast cannot rewrite. Remove it from there, or write it as a URL"
                 ));
@@ -103,20 +108,20 @@ impl<'a> Layout<'a> {
     }
 
     /// Where the first password goes in a value that has none yet.
-    fn empty_place(&self) -> Result<&'static str, String> {
+    fn default_field(&self) -> Result<&'static str, String> {
         let present = TEXT_FIELDS.into_iter().find(|name| self.0.contains_key(*name));
         let is_login_only = self.0.iter().all(|(name, json)| is_user_or_address(name) && !json.starts_with(['{', '[']));
         present.or(is_login_only.then_some(PASSWORD)).ok_or_else(|| {
-            let names = listed(self.0.keys().map(String::as_str));
+            let names = join_names(self.0.keys().map(String::as_str));
             format!(
                 "none of the fields {names} is recognizable as the password. Name its field `password`, or like `DB_PASSWORD`"
             )
         })
     }
 
-    fn conventional(&self) -> Option<(&'a str, Text)> {
+    fn default_password(&self) -> Option<(&'a str, Text)> {
         let (name, text) = TEXT_FIELDS.into_iter().find_map(|name| Some((name, self.text(name)?)))?;
-        Some((name, held_by(name, &text).unwrap_or(text)))
+        Some((name, embedded_password(name, &text).unwrap_or(text)))
     }
 
     fn texts(&self) -> impl Iterator<Item = (&'a str, Text)> {
@@ -125,7 +130,7 @@ impl<'a> Layout<'a> {
 }
 
 /// The first user or password of a connection string.
-pub(super) fn part(text: &str, part: Part) -> Option<Text> {
+pub(super) fn extract_part(text: &str, part: CredentialPart) -> Option<Text> {
     ConnectionString::parse(text)?.values(part).next()
 }
 
@@ -133,10 +138,10 @@ pub(super) fn part(text: &str, part: Part) -> Option<Text> {
 ///
 /// # Errors
 /// When it is more than a password, and no connection string with one.
-pub(super) fn changed_text(text: &str, change: Change<'_>) -> Result<Text, String> {
+pub(super) fn rewrite_text(text: &str, change: Change<'_>) -> Result<Text, String> {
     let parsed = ConnectionString::parse(text);
-    if let (Some(parsed), Some(old)) = (&parsed, part(text, Part::Password)) {
-        return replaced(parsed, &old, change);
+    if let (Some(parsed), Some(old)) = (&parsed, extract_part(text, CredentialPart::Password)) {
+        return replace_login(parsed, &old, change);
     }
     let line = text.trim();
     if parsed.is_some() || line.contains("://") || line.contains('\n') || (line.starts_with("{\"") && line.ends_with('}')) {
@@ -148,26 +153,27 @@ pub(super) fn changed_text(text: &str, change: Change<'_>) -> Result<Text, Strin
 }
 
 /// The password inside a field that holds a connection string.
-fn held_by(name: &str, text: &str) -> Option<Text> {
-    part(text, Part::Password).filter(|_| name != PASSWORD)
+fn embedded_password(name: &str, text: &str) -> Option<Text> {
+    extract_part(text, CredentialPart::Password).filter(|_| name != PASSWORD)
 }
 
 /// One with another password belongs to another login.
-fn is_of_login(parsed: &ConnectionString<'_>, old: &str) -> bool {
-    parsed.values(Part::Password).next().is_none() || parsed.values(Part::Password).any(|password| *password == old)
+fn is_same_login(parsed: &ConnectionString<'_>, old: &str) -> bool {
+    parsed.values(CredentialPart::Password).next().is_none()
+        || parsed.values(CredentialPart::Password).any(|password| *password == old)
 }
 
-fn replaced(parsed: &ConnectionString<'_>, old: &str, change: Change<'_>) -> Result<Text, String> {
-    let user = change.user.map(|(old, new)| (Part::User, old, new));
-    parsed.replace(&Vec::from_iter(user.into_iter().chain([(Part::Password, old, change.password)])))
+fn replace_login(parsed: &ConnectionString<'_>, old: &str, change: Change<'_>) -> Result<Text, String> {
+    let user = change.user.map(|(old, new)| (CredentialPart::User, old, new));
+    parsed.replace(&Vec::from_iter(user.into_iter().chain([(CredentialPart::Password, old, change.password)])))
 }
 
 fn holds_copy(json: &str, password: &str) -> bool {
     let is_bare_url = json.contains("://") && !json.contains(['@', '=', '{']);
-    password.len() >= SEARCHED_MIN && !is_bare_url && json.contains(password)
+    password.len() >= SEARCH_LEN_MIN && !is_bare_url && json.contains(password)
 }
 
-fn listed<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
+fn join_names<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
     names.into_iter().take(LISTED_MAX).collect::<Vec<_>>().join(", ")
 }
 
@@ -221,9 +227,9 @@ mod tests {
 
     #[test]
     fn a_text_that_is_more_than_a_password_is_never_replaced_by_one() {
-        assert_eq!(*changed_text("postgres://app:old@db/orders", CHANGE).unwrap(), "postgres://app_next:new%2Fone@db/orders");
+        assert_eq!(*rewrite_text("postgres://app:old@db/orders", CHANGE).unwrap(), "postgres://app_next:new%2Fone@db/orders");
         for text in ["postgres://db/orders", "USER=app\nPASSWORD=old", "{\"password\": \"old\"}", "host=db user=app"] {
-            assert!(changed_text(text, CHANGE).is_err(), "{text}");
+            assert!(rewrite_text(text, CHANGE).is_err(), "{text}");
         }
     }
 }

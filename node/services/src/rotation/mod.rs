@@ -31,8 +31,8 @@ use crate::outgoing::Outgoing;
 pub use credential::password_in;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-pub(crate) use heartbeat::Pulse;
-use node_adapters::Fault;
+pub(crate) use heartbeat::Heartbeat;
+use node_adapters::TargetError;
 use node_core::clock::Clock;
 use node_core::engine::Engine;
 use node_core::engine::rules::RuleChecker;
@@ -41,8 +41,8 @@ use node_domain::ids::{SecretId, Stamp};
 use parking_lot::Mutex;
 use queue::Queue;
 use raft::{Replica, Role};
-use reachability::Answering;
-pub(crate) use readers::waits_for;
+use reachability::Reachability;
+pub(crate) use readers::pending_readers;
 use std::collections::{HashMap, HashSet};
 use std::pin::pin;
 use std::sync::Arc;
@@ -51,22 +51,22 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// How often it is looked whether something is due.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often it is counted how many are due.
-const COUNT: Duration = Duration::from_secs(1);
+const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 /// Rotations that are worked on at a time: readers share the log and the disk with them.
-const AT_ONCE: usize = 8;
+const CONCURRENCY_MAX: usize = 8;
 /// After so long nothing happens any more that an earlier leader has asked for: it asks only while a quorum has just answered it, and each call
 /// has its limit.
-const SILENCE: Duration = CONFIRMED.saturating_add(Fault::LIMIT).saturating_add(Fault::LATE);
+const SETTLE_TIME: Duration = LEADER_LEASE.saturating_add(TargetError::TIMEOUT).saturating_add(TargetError::SETTLE_TIME);
 /// How long an answer may wait for a password to change: a leader that has just begun changes nothing for a while.
-pub const PATIENCE: Duration = SILENCE.saturating_add(Duration::from_secs(6));
+pub const WAIT_TIMEOUT: Duration = SETTLE_TIME.saturating_add(Duration::from_secs(6));
 /// A leader that a quorum has answered within this time is the only one.
-const CONFIRMED: Duration = Duration::from_secs(1);
+const LEADER_LEASE: Duration = Duration::from_secs(1);
 
 /// How long nothing is undone outside after an effect that nobody heard of. Tests on one machine know better.
-fn silence() -> Duration {
-    if fault::is_set("rotation: nothing arrives late") { CONFIRMED } else { SILENCE }
+fn settle_time() -> Duration {
+    if fault::is_set("rotation: nothing arrives late") { LEADER_LEASE } else { SETTLE_TIME }
 }
 
 /// What changes secrets while this node leads.
@@ -75,18 +75,18 @@ pub(crate) struct Rotator {
     replica: Replica,
     clock: Arc<dyn Clock>,
     outgoing: Outgoing,
-    pulse: Arc<Pulse>,
+    heartbeat: Arc<Heartbeat>,
     rules: RuleChecker,
 }
 
 /// The time for which this node leads.
-struct Term {
+struct LeaderTerm {
     /// What was sent before it, or without an answer, has arrived after this.
-    quiet: Instant,
+    settled_at: Instant,
     /// The same for single secrets.
-    noisy: Mutex<HashMap<SecretId, Instant>>,
+    unsettled: Mutex<HashMap<SecretId, Instant>>,
     /// Which outside systems answer.
-    answering: Answering,
+    reachability: Reachability,
 }
 
 impl Rotator {
@@ -95,19 +95,19 @@ impl Rotator {
         replica: Replica,
         clock: Arc<dyn Clock>,
         outgoing: Outgoing,
-        pulse: Arc<Pulse>,
+        heartbeat: Arc<Heartbeat>,
     ) -> Rotator {
-        Rotator { engine, replica, clock, outgoing, pulse, rules: RuleChecker::default() }
+        Rotator { engine, replica, clock, outgoing, heartbeat, rules: RuleChecker::default() }
     }
 
     /// Works for as long as the node runs.
     pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
-            if role.borrow_and_update().leads() {
+            if role.borrow_and_update().is_leader() {
                 self.lead(&mut role).await;
             }
-            self.pulse.rest();
+            self.heartbeat.clear();
             if role.changed().await.is_err() {
                 return;
             }
@@ -116,47 +116,51 @@ impl Rotator {
 
     /// Works until another node leads. What is under way then is dropped: the next leader looks how far it came.
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
-        let term = Term { quiet: Instant::now() + silence(), noisy: Mutex::default(), answering: Answering::default() };
+        let term = LeaderTerm {
+            settled_at: Instant::now() + settle_time(),
+            unsettled: Mutex::default(),
+            reachability: Reachability::default(),
+        };
         // The leader before may have ended a rotation that still looks open here: to go on with it would undo that outside.
-        while self.replica.leads() && self.replica.read_barrier().await.is_err() {
-            tokio::time::sleep(LOOK).await;
+        while self.replica.is_leader() && self.replica.read_barrier().await.is_err() {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        let (mut queue, mut busy, mut under_way) = (Queue::default(), HashSet::new(), FuturesUnordered::new());
-        let (mut waiting, mut next_count, mut followed_to) = (0, Instant::now(), None);
-        let mut comparing = pin!(self.compare());
-        while role.borrow().leads() {
+        let (mut queue, mut busy, mut in_flight) = (Queue::default(), HashSet::new(), FuturesUnordered::new());
+        let (mut waiting, mut next_count, mut synced_to) = (0, Instant::now(), None);
+        let mut drift_check = pin!(self.detect_drift());
+        while role.borrow().is_leader() {
             let revision = Some(self.engine.view().state.revision());
-            if std::mem::replace(&mut followed_to, revision) != revision {
+            if std::mem::replace(&mut synced_to, revision) != revision {
                 let view = self.engine.view();
                 // The first look of a term is at every secret that has a schedule.
-                let following = raft::offload(move || {
-                    queue.follow(&view.state);
+                let sync = raft::offload(move || {
+                    queue.sync(&view.state);
                     queue
                 });
-                let Ok(followed) = following.await else { return };
-                queue = followed;
+                let Ok(synced) = sync.await else { return };
+                queue = synced;
             }
             let now = self.log_time();
-            while under_way.len() < AT_ONCE
+            while in_flight.len() < CONCURRENCY_MAX
                 && let Some(item) = queue.pop(now, &busy)
             {
                 busy.insert((item.environment.clone(), item.secret));
-                under_way.push(self.look(item, &term));
+                in_flight.push(self.process(item, &term));
             }
             // Many may be due at once, and only people look at their number.
             if Instant::now() >= next_count {
-                (waiting, next_count) = (queue.waiting(now), Instant::now() + COUNT);
+                (waiting, next_count) = (queue.due_count(now), Instant::now() + COUNT_INTERVAL);
             }
-            self.pulse.beat(waiting);
+            self.heartbeat.beat(waiting);
             tokio::select! {
-                Some((item, again)) = under_way.next() => {
+                Some((item, retry_at)) = in_flight.next() => {
                     busy.remove(&(item.environment.clone(), item.secret));
-                    if let Some(at) = again {
-                        queue.again(&item, at);
+                    if let Some(at) = retry_at {
+                        queue.requeue(&item, at);
                     }
                 }
-                () = tokio::time::sleep(LOOK) => {}
-                () = &mut comparing => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
+                () = &mut drift_check => {}
                 changed = role.changed() => if changed.is_err() { return },
             }
         }
@@ -167,23 +171,23 @@ impl Rotator {
     }
 
     /// Whether no other node can lead at this moment: something outside is changed only then.
-    async fn is_confirmed(&self) -> bool {
-        self.replica.leads() && self.replica.silence().await.is_some_and(|silence| silence <= CONFIRMED)
+    async fn has_leader_lease(&self) -> bool {
+        self.replica.is_leader() && self.replica.since_last_contact().await.is_some_and(|silence| silence <= LEADER_LEASE)
     }
 }
 
-impl Term {
+impl LeaderTerm {
     /// Whether nothing can arrive any more that was sent for this secret before.
-    fn is_quiet(&self, secret: SecretId) -> bool {
+    fn is_settled(&self, secret: SecretId) -> bool {
         let now = Instant::now();
-        now >= self.quiet && self.noisy.lock().get(&secret).is_none_or(|until| now >= *until)
+        now >= self.settled_at && self.unsettled.lock().get(&secret).is_none_or(|until| now >= *until)
     }
 
     /// Something was sent that was not answered.
-    fn make_noisy(&self, secret: SecretId) {
-        let mut noisy = self.noisy.lock();
+    fn mark_unsettled(&self, secret: SecretId) {
+        let mut unsettled = self.unsettled.lock();
         let now = Instant::now();
-        noisy.retain(|_, until| *until > now);
-        noisy.insert(secret, now + silence());
+        unsettled.retain(|_, until| *until > now);
+        unsettled.insert(secret, now + settle_time());
     }
 }

@@ -2,52 +2,52 @@
 //! Otherwise whoever writes a secret would become any user there, its administrator too.
 
 use super::credential::Credential;
-use node_adapters::{Fault, Login, Outside};
+use node_adapters::{Login, RotationTarget, TargetError};
 use node_domain::rotation::{self, Account};
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// What the name of a second user ends with where nobody says it.
-pub(super) const SECOND: &str = "_next";
+pub(super) const SECOND_SUFFIX: &str = "_next";
 /// Tried where the current value has no password that any system could have.
-const NO_PASSWORD: &str = "no password";
+const DUMMY_PASSWORD: &str = "no password";
 /// What to do about a value that changes nobody's password.
 const REMEDY: &str = "or name its users in the schedule";
 
 /// Whether the schedule itself says whose password changes.
-pub(super) fn is_named(named: &rotation::Outside, account: &Account) -> bool {
-    names(named, &account.user) && (account.other.is_empty() || names(named, &account.other))
+pub(super) fn is_named(binding: &rotation::TargetBinding, account: &Account) -> bool {
+    names_user(binding, &account.user) && (account.other.is_empty() || names_user(binding, &account.other))
 }
 
-fn names(named: &rotation::Outside, user: &str) -> bool {
-    let is_made_of_first = || named.second_user.is_empty() && user.strip_suffix(SECOND) == Some(named.user.as_str());
-    !user.is_empty() && (user == named.second_user || user == named.user || (!named.user.is_empty() && is_made_of_first()))
+fn names_user(binding: &rotation::TargetBinding, user: &str) -> bool {
+    let is_default_second = || binding.second_user.is_empty() && user.strip_suffix(SECOND_SUFFIX) == Some(binding.user.as_str());
+    !user.is_empty() && (user == binding.second_user || user == binding.user || (!binding.user.is_empty() && is_default_second()))
 }
 
 /// Refuses users of whom neither the schedule nor the outside system says that they are those of the secret. The refusal names nobody: more
 /// people see why a secret does not change than may read it.
-pub(super) async fn check(
-    outside: &dyn Outside,
-    named: &rotation::Outside,
+pub(super) async fn check_ownership(
+    target: &dyn RotationTarget,
+    binding: &rotation::TargetBinding,
     account: &Account,
     current: &Credential,
 ) -> Result<(), String> {
     // Of two users the value is about the one that has had its turn.
-    let is_alone = account.other.is_empty();
-    let own = if is_alone { &account.user } else { &account.other };
-    if !names(named, own) {
+    let is_single_user = account.other.is_empty();
+    let active_user = if is_single_user { &account.user } else { &account.other };
+    if !names_user(binding, active_user) {
         let password =
             current.password().ok_or_else(|| format!("the secret's value has no password: write one that logs in, {REMEDY}"))?;
-        if !outside.asks_password(own).await.map_err(|fault| fault.to_string())? {
+        if !target.requires_password(active_user).await.map_err(|error| error.to_string())? {
             return Err(format!("the server lets this node log in without a password: make it require one, {REMEDY}"));
         }
-        let login = Login { user: own.clone(), password };
-        if !outside.test(&login).await.map_err(|fault| fault.to_string())? {
+        let login = Login { user: active_user.clone(), password };
+        if !target.test(&login).await.map_err(|error| error.to_string())? {
             return Err(format!("logging in with the secret's value fails: write one that works, {REMEDY}"));
         }
     }
     // The other one is called like it, and may be somebody else all the same.
-    let is_guessed = !is_alone && !names(named, &account.user);
-    if is_guessed && outside.takes_turns(&account.user, own).await.map_err(|fault| fault.to_string())? == Some(false) {
+    let is_guessed = !is_single_user && !names_user(binding, &account.user);
+    if is_guessed && target.can_alternate(&account.user, active_user).await.map_err(|error| error.to_string())? == Some(false) {
         return Err(format!("the second of its two users already existed: disable logins for that user, {REMEDY}"));
     }
     Ok(())
@@ -58,56 +58,56 @@ pub(super) async fn check(
 ///
 /// # Errors
 /// When the system does not say.
-pub(super) async fn is_shown_by(
-    (earlier, is_drawn): (&Credential, bool),
-    outside: &dyn Outside,
+pub(super) async fn proves_ownership(
+    (earlier, is_generated): (&Credential, bool),
+    target: &dyn RotationTarget,
     account: &Account,
-) -> Result<bool, Fault> {
+) -> Result<bool, TargetError> {
     let Account { user: next, other, .. } = account;
-    let is_alone = other.is_empty();
-    let user = earlier.user().filter(|_| !is_alone).unwrap_or_else(|| next.clone());
+    let is_single_user = other.is_empty();
+    let user = earlier.user().filter(|_| !is_single_user).unwrap_or_else(|| next.clone());
     // Anybody can write a value that names the next user.
-    let may_show = is_alone || user == *other || (is_drawn && user == *next);
-    let Some(password) = earlier.password().filter(|_| may_show) else { return Ok(false) };
+    let is_evidence = is_single_user || user == *other || (is_generated && user == *next);
+    let Some(password) = earlier.password().filter(|_| is_evidence) else { return Ok(false) };
     let is_next = user == *next;
-    if !outside.asks_password(&user).await? || !outside.test(&Login { user, password }).await? {
+    if !target.requires_password(&user).await? || !target.test(&Login { user, password }).await? {
         return Ok(false);
     }
-    Ok(is_next || outside.takes_turns(next, other).await? != Some(false))
+    Ok(is_next || target.can_alternate(next, other).await? != Some(false))
 }
 
 /// Refuses to change the only user's password where the system does not say whether a login works: readers would be shut out by the change until
 /// people had mended that. Whether the current value logs in makes no difference.
-pub(super) async fn check_judged(outside: &dyn Outside, account: &Account, current: &Credential) -> Result<(), String> {
+pub(super) async fn check_testable(target: &dyn RotationTarget, account: &Account, current: &Credential) -> Result<(), String> {
     let is_text = |password: &SecretBytes| {
         std::str::from_utf8(password.expose()).is_ok_and(|text| !text.is_empty() && !text.contains('\0'))
     };
-    let password = current.password().filter(is_text).unwrap_or_else(|| NO_PASSWORD.to_owned().into());
-    outside.test(&Login { user: account.user.clone(), password }).await.map(drop).map_err(|fault| fault.to_string())
+    let password = current.password().filter(is_text).unwrap_or_else(|| DUMMY_PASSWORD.to_owned().into());
+    target.test(&Login { user: account.user.clone(), password }).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Refuses to change or end the administrator's login for another secret than his own. That one would go on saying the old password, and Holdfast
 /// would not get in any more.
-pub(super) fn check_spared(account: &Account, administrator: &Credential) -> Result<(), String> {
-    let is_one_of_them = |user: &String| !user.is_empty() && [&account.user, &account.other].contains(&user);
-    match administrator.user().filter(is_one_of_them) {
+pub(super) fn check_not_admin(account: &Account, administrator: &Credential) -> Result<(), String> {
+    let is_rotated = |user: &String| !user.is_empty() && [&account.user, &account.other].contains(&user);
+    match administrator.user().filter(is_rotated) {
         Some(_) => Err("Holdfast itself logs in to the server as this secret's user: give the secret its own user".to_owned()),
         None => Ok(()),
     }
 }
 
 /// Whose password the current value is: that of a user of this rotation. Whom else a value names since then is none of its business.
-pub(super) fn user_of(account: &Account, current: &Credential) -> Option<String> {
+pub(super) fn credential_user(account: &Account, current: &Credential) -> Option<String> {
     // One user is the same, whatever the value calls it.
-    let named = if account.other.is_empty() { None } else { current.user() };
-    let user = named.unwrap_or_else(|| account.user.clone());
+    let value_user = if account.other.is_empty() { None } else { current.user() };
+    let user = value_user.unwrap_or_else(|| account.user.clone());
     [&account.user, &account.other].contains(&&user).then_some(user)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_adapters::fake::{Trouble, Twin};
+    use node_adapters::fake::{FakeTarget, InjectedFault};
     use node_domain::ids::ConnectionName;
     use prost::Message as _;
 
@@ -115,19 +115,19 @@ mod tests {
         Account { connection: ConnectionName::parse("orders-db").unwrap(), user: user.into(), other: other.into() }
     }
 
-    fn schedule(user: &str, second_user: &str) -> rotation::Outside {
+    fn schedule(user: &str, second_user: &str) -> rotation::TargetBinding {
         let connection = ConnectionName::parse("orders-db").unwrap();
-        rotation::Outside { connection, user: user.into(), second_user: second_user.into() }
+        rotation::TargetBinding { connection, user: user.into(), second_user: second_user.into() }
     }
 
     fn value(user: &str, password: &str) -> Credential {
         let json = [("username", user), ("password", password)].map(|(name, text)| (name.to_owned(), format!("{text:?}")));
-        Credential::read(proto::v1::Fields { json: json.into() }.encode_to_vec().into(), true).unwrap()
+        Credential::parse(proto::v1::Fields { json: json.into() }.encode_to_vec().into(), true).unwrap()
     }
 
-    fn administered(users: &[&str]) -> (Twin, Box<dyn Outside>) {
-        let twin = Twin::new("admin", "of the admin");
-        users.iter().for_each(|user| twin.add(user, &format!("of {user}")));
+    fn administered(users: &[&str]) -> (FakeTarget, Box<dyn RotationTarget>) {
+        let twin = FakeTarget::new("admin", "of the admin");
+        users.iter().for_each(|user| twin.add_user(user, &format!("of {user}")));
         let outside = twin.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
         (twin, outside)
     }
@@ -151,14 +151,14 @@ mod tests {
     async fn whoever_writes_a_value_becomes_nobody_whose_password_he_does_not_know() {
         let (twin, outside) = administered(&["app"]);
         let by_value = schedule("", "");
-        assert_eq!(check(&*outside, &by_value, &account("app", ""), &value("app", "of app")).await, Ok(()));
+        assert_eq!(check_ownership(&*outside, &by_value, &account("app", ""), &value("app", "of app")).await, Ok(()));
         for (user, password) in [("admin", "guessed"), ("app", ""), ("nobody", "x")] {
-            let refused = check(&*outside, &by_value, &account(user, ""), &value(user, password)).await;
+            let refused = check_ownership(&*outside, &by_value, &account(user, ""), &value(user, password)).await;
             assert!(refused.as_ref().is_err_and(|why| !why.contains("admin")), "{user}: {refused:?}");
         }
         // With two users, the next one would get the rights of whomever the value names.
         let named = schedule("app", "");
-        assert!(check(&*outside, &named, &account("app", "admin"), &value("admin", "guessed")).await.is_err());
+        assert!(check_ownership(&*outside, &named, &account("app", "admin"), &value("admin", "guessed")).await.is_err());
         assert!(twin.calls().iter().all(|call| call.starts_with("test")), "nothing has changed there");
     }
 
@@ -166,7 +166,7 @@ mod tests {
     async fn a_system_that_came_back_from_a_backup_knows_an_earlier_value() {
         let (_twin, outside) = administered(&["app", "app_next"]);
         let shown = async |account: &Account, value: &Credential, is_drawn| {
-            is_shown_by((value, is_drawn), &*outside, account).await.unwrap()
+            proves_ownership((value, is_drawn), &*outside, account).await.unwrap()
         };
         let one = account("app", "");
         assert!(shown(&one, &value("app", "of app"), false).await);
@@ -176,7 +176,7 @@ mod tests {
         assert!(!shown(&two, &value("app_next", "of app_next"), false).await, "anybody can write a value");
         assert!(!shown(&two, &value("admin", "of the admin"), true).await, "he is none of both");
         assert!(!shown(&two, &value("app", "of app"), true).await, "the next one may be somebody else");
-        outside.shut_out("app_next").await.unwrap();
+        outside.lock_user("app_next").await.unwrap();
         assert!(shown(&two, &value("app", "of app"), true).await);
     }
 
@@ -184,38 +184,38 @@ mod tests {
     async fn no_password_changes_where_nobody_could_say_whether_it_logs_in() {
         let (twin, outside) = administered(&["app"]);
         for password in ["of app", "another", ""] {
-            assert_eq!(check_judged(&*outside, &account("app", ""), &value("app", password)).await, Ok(()), "{password}");
+            assert_eq!(check_testable(&*outside, &account("app", ""), &value("app", password)).await, Ok(()), "{password}");
         }
         let why = "add a line for this user and this node to its pg_hba.conf";
-        twin.trouble([Trouble::Refused(why.to_owned())]);
-        assert_eq!(check_judged(&*outside, &account("app", ""), &value("app", "of app")).await, Err(why.to_owned()));
+        twin.inject_faults([InjectedFault::Refused(why.to_owned())]);
+        assert_eq!(check_testable(&*outside, &account("app", ""), &value("app", "of app")).await, Err(why.to_owned()));
         twin.stop();
-        assert!(check_judged(&*outside, &account("app", ""), &value("app", "of app")).await.is_err());
+        assert!(check_testable(&*outside, &account("app", ""), &value("app", "of app")).await.is_err());
     }
 
     #[tokio::test]
     async fn nobody_takes_turns_with_a_user_whose_name_is_like_his() {
         let (_twin, outside) = administered(&["app", "app_next"]);
         let (two, current) = (account("app_next", "app"), value("app", "of app"));
-        assert!(check(&*outside, &schedule("", ""), &two, &current).await.is_err());
-        assert_eq!(check(&*outside, &schedule("app", ""), &two, &current).await, Ok(()), "the schedule says so");
-        outside.shut_out("app_next").await.unwrap();
-        assert_eq!(check(&*outside, &schedule("", ""), &two, &current).await, Ok(()), "it has had its turn");
+        assert!(check_ownership(&*outside, &schedule("", ""), &two, &current).await.is_err());
+        assert_eq!(check_ownership(&*outside, &schedule("app", ""), &two, &current).await, Ok(()), "the schedule says so");
+        outside.lock_user("app_next").await.unwrap();
+        assert_eq!(check_ownership(&*outside, &schedule("", ""), &two, &current).await, Ok(()), "it has had its turn");
     }
 
     #[test]
     fn whom_holdfast_logs_in_as_is_changed_and_ended_by_no_other_secret() {
-        let is_refused = |user, other| check_spared(&account(user, other), &value("admin", "x")).is_err();
+        let is_refused = |user, other| check_not_admin(&account(user, other), &value("admin", "x")).is_err();
         assert!(is_refused("admin", "") && is_refused("admin_next", "admin") && is_refused("admin", "admin_next"));
         assert!(!is_refused("app", "") && !is_refused("app_next", "app"));
-        assert_eq!(check_spared(&account("app", ""), &value("", "x")), Ok(()), "a connection may name no user");
+        assert_eq!(check_not_admin(&account("app", ""), &value("", "x")), Ok(()), "a connection may name no user");
     }
 
     #[test]
     fn a_value_of_somebody_else_is_not_brought_back_to_the_outside_system() {
         let two = account("app_next", "app");
-        let named = |user: &str| user_of(&two, &value(user, "x"));
+        let named = |user: &str| credential_user(&two, &value(user, "x"));
         assert_eq!([named("app"), named("app_next"), named("admin")], [Some("app".into()), Some("app_next".into()), None]);
-        assert_eq!(user_of(&account("app", ""), &value("admin", "x")), Some("app".into()), "one user is the same");
+        assert_eq!(credential_user(&account("app", ""), &value("admin", "x")), Some("app".into()), "one user is the same");
     }
 }

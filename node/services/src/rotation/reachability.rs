@@ -7,33 +7,33 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long an answer counts.
-const FRESH: Duration = Duration::from_secs(60);
+const CACHE_TTL: Duration = Duration::from_secs(60);
 
 /// An outside system: its environment, and the name of its connection there.
-type System = (EnvironmentName, ConnectionName);
+type TargetKey = (EnvironmentName, ConnectionName);
 
 /// When each system was asked last, and whether it answered; `None` while it is asked.
 #[derive(Default)]
-pub(super) struct Answering(Mutex<HashMap<System, (Instant, Option<bool>)>>);
+pub(super) struct Reachability(Mutex<HashMap<TargetKey, (Instant, Option<bool>)>>);
 
-impl Answering {
+impl Reachability {
     /// Whether a system answers. `ask` finds out, once a minute for all who want to know. `None`: somebody else is asking it.
-    pub(super) async fn of(&self, system: System, ask: impl Future<Output = bool>) -> Option<bool> {
-        if let Some(known) = self.known(&system) {
-            return known;
+    pub(super) async fn check(&self, target: TargetKey, probe: impl Future<Output = bool>) -> Option<bool> {
+        if let Some(cached) = self.lookup_or_claim(&target) {
+            return cached;
         }
-        let answers = Some(ask.await);
-        self.0.lock().insert(system, (Instant::now(), answers));
-        answers
+        let is_reachable = Some(probe.await);
+        self.0.lock().insert(target, (Instant::now(), is_reachable));
+        is_reachable
     }
 
     /// What is known of a system. Where nothing is, the caller has to ask it.
-    fn known(&self, system: &System) -> Option<Option<bool>> {
-        let (mut known, now) = (self.0.lock(), Instant::now());
-        known.retain(|_, (asked, _)| now < *asked + FRESH);
-        let found = known.get(system).map(|(_, answers)| *answers);
+    fn lookup_or_claim(&self, target: &TargetKey) -> Option<Option<bool>> {
+        let (mut cached, now) = (self.0.lock(), Instant::now());
+        cached.retain(|_, (probed_at, _)| now < *probed_at + CACHE_TTL);
+        let found = cached.get(target).map(|(_, is_reachable)| *is_reachable);
         if found.is_none() {
-            known.insert(system.clone(), (now, None));
+            cached.insert(target.clone(), (now, None));
         }
         found
     }
@@ -47,16 +47,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_system_is_asked_once_a_minute_for_all_who_want_to_know() {
         let system = || (EnvironmentName::parse("production").unwrap(), ConnectionName::parse("orders-db").unwrap());
-        let (answering, asked) = (Answering::default(), Cell::new(0));
+        let (answering, asked) = (Reachability::default(), Cell::new(0));
         let ask = || async {
             asked.set(asked.get() + 1);
             tokio::task::yield_now().await;
             true
         };
-        let told = (answering.of(system(), ask()).await, answering.of(system(), ask()).await);
+        let told = (answering.check(system(), ask()).await, answering.check(system(), ask()).await);
         assert_eq!((told, asked.get()), ((Some(true), Some(true)), 1));
-        tokio::time::advance(FRESH).await;
-        let told = tokio::join!(answering.of(system(), ask()), answering.of(system(), ask()));
+        tokio::time::advance(CACHE_TTL).await;
+        let told = tokio::join!(answering.check(system(), ask()), answering.check(system(), ask()));
         assert_eq!((told, asked.get()), ((Some(true), None), 2), "the second one does not wait for the first");
     }
 }

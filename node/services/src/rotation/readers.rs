@@ -6,13 +6,13 @@ use node_core::journal_index::{self, ReadBy};
 use node_domain::areas::posture::ExpirySettings;
 use node_domain::areas::stores::store_principal;
 use node_domain::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
-use node_domain::rotation::{CONNECTION_PRINCIPALS, Home, Run};
+use node_domain::rotation::{CONNECTION_PRINCIPALS, EnvironmentRotations, Run};
 use node_domain::secret::Secret;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Who has read the old version and not yet the new one. `None` where this node cannot say.
-pub(crate) async fn waits_for(
+pub(crate) async fn pending_readers(
     engine: &Engine,
     view: &Arc<View>,
     environment: &EnvironmentName,
@@ -22,19 +22,19 @@ pub(crate) async fn waits_for(
     let secret = view.state.environment(environment).ok()?.secret_by_id(run.secret)?;
     // Where the old version has gone, its readers came before the rotation at any rate.
     let since = secret.version(run.beginning.from).map_or(secret.created, |old| old.created);
-    let known = view.clone();
-    let is_valid = move |token: &Accessor| known.state.token_by_accessor(token).is_some_and(|token| token.is_valid_at(now));
+    let snapshot = view.clone();
+    let is_valid = move |token: &Accessor| snapshot.state.token_by_accessor(token).is_some_and(|token| token.is_valid_at(now));
     let reads = journal_index::reads_by_token(engine, run.secret, since, is_valid).await;
     let reads =
         reads.inspect_err(|why| tracing::debug!(%why, "the readers of a secret could not be looked up in the journal")).ok()?;
-    let is_due = is_due(view.state.rotation().of(environment), view.state.areas().posture.expiry(), secret, now);
-    let mut waiting = behind(&reads, (run.beginning.from, run.version), is_due);
+    let is_due = is_due(view.state.rotation().environment(environment), view.state.areas().posture.expiry(), secret, now);
+    let mut waiting = stale_readers(&reads, (run.beginning.from, run.version), is_due);
     // A webhook has had the new value before any reader.
     waiting.retain(|reader| !reader.as_str().starts_with(CONNECTION_PRINCIPALS));
     // A disabled reader never gets the new value, and must not keep the old one alive.
     waiting.retain(|reader| !view.state.is_principal_disabled(reader));
     // A store's read is recorded before the value is sent, so it does not show that the store has it.
-    waiting.extend(view.state.areas().stores.of(environment).lacking(secret).map(store_principal));
+    waiting.extend(view.state.areas().stores.of(environment).unsynced_stores(secret).map(store_principal));
     Some(waiting)
 }
 
@@ -42,20 +42,22 @@ pub(crate) async fn waits_for(
 ///
 /// Replicas of a program have one name, and a token each. So each valid token has to read the new version, too. Nobody can tell a replica that reads
 /// seldom from one that has ended and left its token behind: once the secret `is_due` again, tokens do not hold it up.
-fn behind(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTreeSet<PrincipalName> {
-    let of = |wanted: u64| reads.iter().filter(move |(_, version, _)| *version == wanted);
-    let principals: BTreeSet<&PrincipalName> = of(new).map(|(principal, ..)| principal).collect();
-    let tokens: BTreeSet<&Accessor> = of(new).filter_map(|(.., token)| token.as_ref()).collect();
+fn stale_readers(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTreeSet<PrincipalName> {
+    let reads_of = |wanted: u64| reads.iter().filter(move |(_, version, _)| *version == wanted);
+    let principals: BTreeSet<&PrincipalName> = reads_of(new).map(|(principal, ..)| principal).collect();
+    let tokens: BTreeSet<&Accessor> = reads_of(new).filter_map(|(.., token)| token.as_ref()).collect();
     let is_behind = |(principal, _, token): &&ReadBy| {
         !principals.contains(principal) || (!is_due && token.as_ref().is_some_and(|token| !tokens.contains(token)))
     };
-    of(old).filter(is_behind).map(|(principal, ..)| principal.clone()).collect()
+    reads_of(old).filter(is_behind).map(|(principal, ..)| principal.clone()).collect()
 }
 
 /// Whether the schedule wants the next change already.
-fn is_due(rotation: &Home, expiry: &ExpirySettings, secret: &Secret, now: Stamp) -> bool {
-    let calendar = rotation.schedule(secret).and_then(|schedule| Calendar::of(schedule).ok());
-    calendar.is_some_and(|calendar| calendar.due_of(rotation, expiry, secret).is_some_and(|due| calendar.opening(due) <= now))
+fn is_due(rotation: &EnvironmentRotations, expiry: &ExpirySettings, secret: &Secret, now: Stamp) -> bool {
+    let calendar = rotation.schedule(secret).and_then(|schedule| Calendar::new(schedule).ok());
+    calendar.is_some_and(|calendar| {
+        calendar.next_due(rotation, expiry, secret).is_some_and(|due| calendar.earliest_start(due) <= now)
+    })
 }
 
 #[cfg(test)]
@@ -66,7 +68,7 @@ mod tests {
     fn behind_of<const N: usize>(reads: [(&str, u64, u8); N], is_due: bool) -> String {
         let token = |number: u8| (number > 0).then_some(Accessor([number; 12]));
         let read = |(program, version, number): (&str, u64, u8)| (PrincipalName::parse(program).unwrap(), version, token(number));
-        let names = behind(&reads.map(read).into(), (1, 2), is_due);
+        let names = stale_readers(&reads.map(read).into(), (1, 2), is_due);
         names.iter().map(PrincipalName::as_str).collect::<Vec<_>>().join(" ")
     }
 

@@ -3,12 +3,12 @@
 //! Only an emergency raises it, because a failover standby or a binlog reader looks like an unlisted replica, and cannot be listed.
 
 use super::Rotator;
-use super::steps::{Job, PATIENCE, Trouble};
-use node_adapters::Outside;
+use super::steps::{COMMIT_TIMEOUT, Job, StepError};
+use node_adapters::RotationTarget;
 use node_domain::Command;
-use node_domain::command::Upkeep;
-use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
-use node_domain::rotation::{Account, Connection, Run, Whose};
+use node_domain::command::SystemCommand;
+use node_domain::guard::{AlertKind, GuardSystemCommand, Severity};
+use node_domain::rotation::{Account, Connection, Run, WhichPassword};
 
 /// How often a rotation is retried for a replica. Each try also ends the application's new sessions on the primary, and an open rotation
 /// delays the next one.
@@ -19,27 +19,27 @@ impl Rotator {
         &self,
         job: &Job<'_>,
         (run, account, connection): (&Run, &Account, &Connection),
-        outside: &dyn Outside,
-    ) -> Result<(), Trouble> {
+        target: &dyn RotationTarget,
+    ) -> Result<(), StepError> {
         let mut problems = Vec::new();
         if !connection.servers().1.is_empty() {
-            let current = self.login(job, run, account, Whose::Current).await.ok();
+            let current = self.login(job, run, account, WhichPassword::Current).await.ok();
             for user in [&account.other, &account.user] {
                 if user.is_empty() {
                     continue;
                 }
-                let ended = outside.end_replica_sessions(user, current.as_ref().filter(|login| login.user == *user));
+                let ended = target.end_replica_sessions(user, current.as_ref().filter(|login| login.user == *user));
                 match self.send(("rotation: ending sessions", job.secret.path.as_str()), ended).await {
-                    Err(Trouble::Refused(why)) => problems.push(why),
+                    Err(StepError::Refused(why)) => problems.push(why),
                     done => done?,
                 }
             }
         }
         if !problems.is_empty() && run.failures < RETRIES_MAX {
-            return Err(Trouble::Unsent(problems.swap_remove(0)));
+            return Err(StepError::Unsent(problems.swap_remove(0)));
         }
         if problems.is_empty() {
-            problems = outside.replica_problems().await.map_err(|fault| Trouble::Unsent(fault.to_string()))?;
+            problems = target.replica_problems().await.map_err(|error| StepError::Unsent(error.to_string()))?;
         }
         let Some(problem) = problems.first() else { return Ok(()) };
         let secret = format!("{}:{}", job.item.environment, job.secret.path);
@@ -48,8 +48,8 @@ impl Rotator {
              (manual: operate/databases.md#read-replicas)"
         );
         let subject = format!("replicas of {secret}");
-        let alert = GuardUpkeep::Raise { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text };
-        let command = Command::Upkeep(Box::new(Upkeep::Guard(alert)));
-        self.engine.submit_here("rotation", command, PATIENCE).await.map(drop).map_err(|_| Trouble::Deposed)
+        let alert = GuardSystemCommand::Raise { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text };
+        let command = Command::System(Box::new(SystemCommand::Guard(alert)));
+        self.engine.submit_local("rotation", command, COMMIT_TIMEOUT).await.map(drop).map_err(|_| StepError::NotLeader)
     }
 }

@@ -1,14 +1,14 @@
 //! The current value of a secret that has a rotation target, and the test of whether that target accepts it.
 
-use super::key_issuer::{key_in, reach_issuer};
-use super::target::{reach, read_for};
+use super::key_issuer::{key_in, open_issuer};
+use super::target::{open_target, read_for};
 use crate::outgoing::Outgoing;
 use node_adapters::Login;
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
-use node_domain::decide::FOUNDER;
+use node_domain::decide::SYSTEM_PRINCIPAL;
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{Connection, Home, Strategy};
+use node_domain::rotation::{Connection, EnvironmentRotations, Strategy};
 use node_domain::secret::Secret;
 use std::sync::Arc;
 
@@ -28,18 +28,18 @@ pub(crate) struct StoredValue {
 
 impl StoredValue {
     /// `None` without a value or a target, and while a rotation is replacing the value.
-    pub(crate) fn of(rotation: &Home, secret: &Arc<Secret>) -> Option<StoredValue> {
+    pub(crate) fn new(rotation: &EnvironmentRotations, secret: &Arc<Secret>) -> Option<StoredValue> {
         let (version, schedule) = (secret.live()?, rotation.schedule(secret)?);
         let target = schedule.outside.as_ref()?;
         let connection = rotation.connections.get(&target.connection)?;
-        let signs_requests = rotation.administered_by(&secret.path).any(|known| known.kind.is_webhook());
-        if signs_requests || rotation.runs.get(&secret.id).is_some_and(|run| !run.is_finished()) {
+        let signs_requests = rotation.administered_by(&secret.path).any(|other| other.kind.is_webhook());
+        if signs_requests || rotation.runs.get(&secret.id).is_some_and(|run| !run.is_published()) {
             return None;
         }
         let ledger = rotation.ledgers.get(&secret.id).filter(|ledger| ledger.account.connection == target.connection);
         let (is_verified, user) = match ledger {
             Some(ledger) => (ledger.key_of(version.number).is_some(), &ledger.account.user),
-            None => (version.created_by.as_str() == FOUNDER, &target.user),
+            None => (version.created_by.as_str() == SYSTEM_PRINCIPAL, &target.user),
         };
         let user = (!user.is_empty() && schedule.strategy != Strategy::TwoUsers).then(|| user.clone());
         Some(StoredValue { secret: secret.clone(), connection: connection.clone(), created: version.created, is_verified, user })
@@ -57,19 +57,19 @@ impl StoredValue {
         outgoing: &Outgoing,
         clock: &Arc<dyn Clock>,
     ) -> Result<bool, String> {
-        let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
+        let env = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
         let (connection, path) = (&*self.connection, self.secret.path.as_str());
         let version = self.secret.live().ok_or("the secret has no value")?;
-        let value = read_for(connection, engine, &home.about, self.secret.id, version).await?;
+        let value = read_for(connection, engine, &env.metadata, self.secret.id, version).await?;
         if connection.kind.issues_keys() {
             let Some(key) = key_in(connection.kind, &value) else { return Ok(false) };
-            let issuer = reach_issuer(engine, view, (environment, connection), outgoing, clock).await?;
-            let id = issuer.test(self.user.as_deref().unwrap_or(path), &key).await.map_err(|fault| fault.to_string())?;
+            let issuer = open_issuer(engine, view, (environment, connection), outgoing, clock).await?;
+            let id = issuer.test(self.user.as_deref().unwrap_or(path), &key).await.map_err(|error| error.to_string())?;
             return Ok(id.is_some());
         }
         let Some(password) = value.password() else { return Ok(false) };
         let login = Login { user: self.user.clone().or_else(|| value.user()).unwrap_or_else(|| path.to_owned()), password };
-        let outside = reach(engine, view, (environment, connection), outgoing, clock).await?;
-        outside.test(&login).await.map_err(|fault| fault.to_string())
+        let target = open_target(engine, view, (environment, connection), outgoing, clock).await?;
+        target.test(&login).await.map_err(|error| error.to_string())
     }
 }

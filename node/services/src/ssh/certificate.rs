@@ -4,8 +4,8 @@
 //! second implementation of RSA and ECDSA.
 
 use super::keys::{PublicKey, authority_key};
-use crate::transit::{Manner, Opened, sign, to_base64};
-use node_domain::areas::ssh::{Certificate, CertificateFor};
+use crate::transit::{DecryptedKey, SignOptions, sign, to_base64};
+use node_domain::areas::ssh::{Certificate, CertificateType};
 use node_domain::areas::transit::KeyKind;
 use node_domain::ids::Stamp;
 use ssh_key::Mpint;
@@ -13,7 +13,7 @@ use ssh_key::certificate::OptionsMap;
 use ssh_key::encoding::{self, Encode as _};
 
 /// What the record says of a certificate.
-pub struct Stamped {
+pub struct Issuance {
     pub serial: u64,
     pub expires: Stamp,
     /// Of 32 random bytes: nobody knows before what is signed.
@@ -25,22 +25,22 @@ pub struct Stamped {
 /// # Errors
 /// When the key of the authority is damaged.
 pub fn certify(
-    authority: &Opened,
+    authority: &DecryptedKey,
     algorithm: &str,
     key: &PublicKey,
     certificate: &Certificate,
-    stamped: &Stamped,
+    issuance: &Issuance,
 ) -> Result<String, String> {
-    let whose: u32 = if certificate.whose == CertificateFor::User { 1 } else { 2 };
-    let before_ms = stamped.expires.as_ms();
+    let cert_type: u32 = if certificate.whose == CertificateType::User { 1 } else { 2 };
+    let before_ms = issuance.expires.as_ms();
     let after_ms = before_ms.saturating_sub(certificate.ttl_ms + certificate.backdate_ms);
-    let signer = authority_key(authority.terms.kind, &authority.version.public)?;
-    let mut whole = encoded(|out| {
+    let signer = authority_key(authority.settings.kind, &authority.version.public)?;
+    let mut blob = encode_with(|out| {
         key.certificate_type.encode(out)?;
-        stamped.nonce.as_slice().encode(out)?;
+        issuance.nonce.as_slice().encode(out)?;
         out.extend_from_slice(&key.fields);
-        stamped.serial.encode(out)?;
-        whose.encode(out)?;
+        issuance.serial.encode(out)?;
+        cert_type.encode(out)?;
         certificate.key_id.encode(out)?;
         certificate.principals.encode(out)?;
         (after_ms / 1000).encode(out)?;
@@ -51,17 +51,17 @@ pub fn certify(
         "".encode(out)?;
         signer.encode_prefixed(out)
     })?;
-    signature(authority, algorithm, &whole)?.encode(&mut whole).map_err(|error| error.to_string())?;
-    Ok(format!("{} {}", key.certificate_type, to_base64(&whole)))
+    signature(authority, algorithm, &blob)?.encode(&mut blob).map_err(|error| error.to_string())?;
+    Ok(format!("{} {}", key.certificate_type, to_base64(&blob)))
 }
 
-fn encoded(write: impl FnOnce(&mut Vec<u8>) -> encoding::Result<()>) -> Result<Vec<u8>, String> {
+fn encode_with(write: impl FnOnce(&mut Vec<u8>) -> encoding::Result<()>) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     write(&mut bytes).map(|()| bytes).map_err(|error| format!("cannot encode the certificate: {error}"))
 }
 
-fn signature(authority: &Opened, algorithm: &str, signed: &[u8]) -> Result<Vec<u8>, String> {
-    let kind = authority.terms.kind;
+fn signature(authority: &DecryptedKey, algorithm: &str, signed: &[u8]) -> Result<Vec<u8>, String> {
+    let kind = authority.settings.kind;
     let (hash, name) = match kind {
         KeyKind::Ed25519 => ("sha2-512", "ssh-ed25519"),
         KeyKind::EcdsaP256 => ("sha2-256", "ecdsa-sha2-nistp256"),
@@ -70,51 +70,51 @@ fn signature(authority: &Opened, algorithm: &str, signed: &[u8]) -> Result<Vec<u
         _ if algorithm == "rsa-sha2-512" => ("sha2-512", "rsa-sha2-512"),
         _ => ("sha2-256", "rsa-sha2-256"),
     };
-    let manner = Manner::parse(hash, false, "pkcs1v15", "jws", "")?;
-    let (signature, _) = sign(authority, &manner, &[], signed)?;
-    let is_of_curve = matches!(kind, KeyKind::EcdsaP256 | KeyKind::EcdsaP384 | KeyKind::EcdsaP521);
+    let options = SignOptions::parse(hash, false, "pkcs1v15", "jws", "")?;
+    let (signature, _) = sign(authority, &options, &[], signed)?;
+    let is_ecdsa = matches!(kind, KeyKind::EcdsaP256 | KeyKind::EcdsaP384 | KeyKind::EcdsaP521);
     let signature = match signature.split_at(signature.len() / 2) {
-        (r, s) if is_of_curve => encoded(|out| [r, s].into_iter().try_for_each(|half| Mpint::from_bytes(half)?.encode(out)))?,
+        (r, s) if is_ecdsa => encode_with(|out| [r, s].into_iter().try_for_each(|half| Mpint::from_bytes(half)?.encode(out)))?,
         _ => signature,
     };
-    encoded(|out| name.encode(out).and_then(|()| signature.encode(out)))
+    encode_with(|out| name.encode(out).and_then(|()| signature.encode(out)))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{authority_line, draw_pair};
+    use super::super::{authority_line, generate_pair};
     use super::*;
-    use crate::transit::draw;
-    use node_domain::areas::transit::{KeyVersion, Terms};
+    use crate::transit::generate_key;
+    use node_domain::areas::transit::{KeySettings, KeyVersion};
     use node_domain::sealed::{Payload, Sealed};
     use std::sync::Arc;
     use storage_crypto::entropy::OsEntropy as Os;
 
-    fn authority(kind: KeyKind) -> Opened {
-        let terms = Terms { kind, ..Terms::default() };
-        let (secret, public) = draw(&terms, &Os).unwrap();
+    fn authority(kind: KeyKind) -> DecryptedKey {
+        let terms = KeySettings { kind, ..KeySettings::default() };
+        let (secret, public) = generate_key(&terms, &Os).unwrap();
         let payload = Payload { wrapped_key: Vec::new().into(), ciphertext: Vec::new().into() };
         let sealed = Sealed::new(1, [0; 16], 0, false, payload);
-        Opened::new(terms, Arc::new(KeyVersion { number: 1, created: Stamp(1), public, sealed }), secret).unwrap()
+        DecryptedKey::new(terms, Arc::new(KeyVersion { number: 1, created: Stamp(1), public, sealed }), secret).unwrap()
     }
 
     #[test]
     fn a_certificate_says_what_was_decided_and_its_authority_signs_it() {
         let day_ms = 86_400_000;
-        let stamped = Stamped { serial: 1842, expires: Stamp(1_800_000_000_000_000), nonce: [7; 32] };
+        let stamped = Issuance { serial: 1842, expires: Stamp(1_800_000_000_000_000), nonce: [7; 32] };
         for kind in [KeyKind::Ed25519, KeyKind::EcdsaP256, KeyKind::EcdsaP384, KeyKind::EcdsaP521, KeyKind::Rsa2048] {
             let authority = authority(kind);
-            let pair = draw_pair(kind, &Os).unwrap();
+            let pair = generate_pair(kind, &Os).unwrap();
             assert!(pair.private.starts_with("-----BEGIN "), "{kind:?}");
             let certificate = Certificate {
-                whose: CertificateFor::User,
+                whose: CertificateType::User,
                 principals: vec!["ana".into(), "deploy".into()],
                 key_id: "ana's laptop".into(),
                 ttl_ms: day_ms,
                 backdate_ms: 30_000,
                 critical_options: [("force-command".to_owned(), "/bin/true".to_owned())].into(),
                 extensions: [("permit-pty".to_owned(), String::new())].into(),
-                key: pair.public.about.clone(),
+                key: pair.public.metadata.clone(),
             };
             let line = certify(&authority, "", &pair.public, &certificate, &stamped).unwrap();
             let read = ssh_key::Certificate::from_openssh(&line).unwrap();

@@ -1,9 +1,9 @@
 //! Public keys, and new pairs for whoever asks for one.
 
-use crate::transit::{digest, draw, from_base64, private_text};
+use crate::transit::{digest, from_base64, generate_key, private_key_text};
 use node_adapters::ssh::key_pair;
 use node_domain::areas::ssh::SignedKey;
-use node_domain::areas::transit::{KeyKind, Terms};
+use node_domain::areas::transit::{KeyKind, KeySettings};
 use ssh_key::public::{EcdsaPublicKey, KeyData, RsaPublicKey};
 use ssh_key::{EcdsaCurve, Mpint};
 use storage_crypto::entropy::Entropy;
@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 /// A public key of a type that is signed.
 pub struct PublicKey {
-    pub about: SignedKey,
+    pub metadata: SignedKey,
     /// What a certificate for it is called.
     pub(super) certificate_type: String,
     /// The key without the name of its type.
@@ -29,9 +29,9 @@ impl PublicKey {
     pub fn parse(line: &str) -> Result<PublicKey, String> {
         let parts: Vec<&str> = line.split_whitespace().collect();
         let encoded = parts.get(1).or(parts.first()).ok_or("missing public_key")?;
-        let unread = |why: String| format!("failed to parse public_key as SSH key: {why}");
-        let parsed = ssh_key::PublicKey::from_bytes(&from_base64(encoded).map_err(unread)?);
-        let parsed = parsed.map_err(|error| unread(error.to_string()))?;
+        let parse_error = |why: String| format!("failed to parse public_key as SSH key: {why}");
+        let parsed = ssh_key::PublicKey::from_bytes(&from_base64(encoded).map_err(parse_error)?);
+        let parsed = parsed.map_err(|error| parse_error(error.to_string()))?;
         let bits = match parsed.key_data() {
             KeyData::Rsa(key) => key.key_size(),
             KeyData::Ecdsa(key) => match key.curve() {
@@ -40,15 +40,15 @@ impl PublicKey {
                 EcdsaCurve::NistP521 => 521,
             },
             KeyData::Ed25519(_) | KeyData::SkEd25519(_) | KeyData::SkEcdsaSha2NistP256(_) => 256,
-            _ => return Err(unread("SSH servers do not accept keys of this type".to_owned())),
+            _ => return Err(parse_error("SSH servers do not accept keys of this type".to_owned())),
         };
-        let (algorithm, whole) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| unread(error.to_string()))?);
+        let (algorithm, blob) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| parse_error(error.to_string()))?);
         let name = algorithm.as_str().to_owned();
         // Its name stands first, with its length.
-        let fields = whole.get(4 + name.len()..).unwrap_or_default().to_vec();
-        let digest = digest("sha2-256", &whole).and_then(|digest| digest.try_into().ok()).unwrap_or_default();
-        let about = SignedKey { algorithm: name, bits, digest };
-        Ok(PublicKey { about, certificate_type: algorithm.to_certificate_type(), fields })
+        let fields = blob.get(4 + name.len()..).unwrap_or_default().to_vec();
+        let digest = digest("sha2-256", &blob).and_then(|digest| digest.try_into().ok()).unwrap_or_default();
+        let metadata = SignedKey { algorithm: name, bits, digest };
+        Ok(PublicKey { metadata, certificate_type: algorithm.to_certificate_type(), fields })
     }
 }
 
@@ -79,7 +79,7 @@ pub fn authority_line(kind: KeyKind, public: &[u8]) -> Result<String, String> {
 }
 
 /// A new pair of keys.
-pub struct Pair {
+pub struct KeyPair {
     pub public: PublicKey,
     /// As `ssh` reads it from a file, without a passphrase.
     pub private: Zeroizing<String>,
@@ -89,17 +89,17 @@ pub struct Pair {
 ///
 /// # Errors
 /// When there are no such pairs.
-pub fn draw_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<Pair, String> {
+pub fn generate_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<KeyPair, String> {
     if kind == KeyKind::Ed25519 {
         let pair = key_pair("", entropy)?;
         let private =
             String::from_utf8(pair.private_key.expose().to_vec()).map_err(|_| "the key is not valid text".to_owned())?;
-        return Ok(Pair { public: PublicKey::parse(&pair.public_key)?, private: Zeroizing::new(private) });
+        return Ok(KeyPair { public: PublicKey::parse(&pair.public_key)?, private: Zeroizing::new(private) });
     }
     if !kind.signs() {
         return Err(format!("unknown ssh key pair algorithm: {}", kind.word()));
     }
-    let (secret, public) = draw(&Terms { kind, ..Terms::default() }, entropy)?;
-    let private = private_text(kind, &secret)?;
-    Ok(Pair { public: PublicKey::parse(&authority_line(kind, &public)?)?, private })
+    let (secret, public) = generate_key(&KeySettings { kind, ..KeySettings::default() }, entropy)?;
+    let private = private_key_text(kind, &secret)?;
+    Ok(KeyPair { public: PublicKey::parse(&authority_line(kind, &public)?)?, private })
 }

@@ -3,6 +3,6 @@
 mod certificate;
 mod keys;
 
-pub use certificate::{Stamped, certify};
+pub use certificate::{Issuance, certify};
 pub use keys::authority_line;
-pub use keys::{PublicKey, draw_pair};
+pub use keys::{PublicKey, generate_pair};

@@ -4,8 +4,8 @@
 //! the manual. What is seen at one look alone raises none.
 
 use crate::health::{Grade, Health};
-use node_core::alert::Concern;
-use node_core::backups::{BackupError, Saving};
+use node_core::alert::NodeAlert;
+use node_core::backups::{BackupError, BackupManager};
 use node_core::engine::Engine;
 use node_domain::State;
 use node_domain::guard::{AlertKind, Severity};
@@ -16,13 +16,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often it is looked.
-const LOOK: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How often the place of snapshots is looked into.
-const SNAPSHOTS_LOOK: Duration = Duration::from_secs(600);
+const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// How long that may take.
-const SNAPSHOTS_WAIT: Duration = Duration::from_secs(60);
+const BACKUP_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 /// After so long every node sees a new file in a directory that they share, in milliseconds: NFS remembers what was there for a minute.
-const SEEN_MS: u64 = 5 * 60 * 1000;
+const VISIBILITY_DELAY_MS: u64 = 5 * 60 * 1000;
 /// Indicators of health that nobody else raises an alert for, each with its section of the manual.
 const INDICATORS: [(&str, &str); 3] = [
     ("seals", "alerts.md#a-kms-key-does-not-open-the-seal"),
@@ -31,130 +31,130 @@ const INDICATORS: [(&str, &str); 3] = [
 ];
 
 /// What is looked at.
-pub struct Watch {
+pub struct HealthMonitor {
     pub health: Arc<Health>,
-    pub saving: Arc<Saving>,
+    pub backups: Arc<BackupManager>,
     pub replica: Replica,
 }
 
 /// Looks for as long as the node runs.
-pub async fn watch(watch: Watch) {
-    let engine = watch.saving.engine.clone();
-    let (mut raised, mut vanished, mut seen) = (BTreeMap::new(), None, BTreeSet::new());
-    let mut snapshots_due = Instant::now() + LOOK;
+pub async fn run(monitor: HealthMonitor) {
+    let engine = monitor.backups.engine.clone();
+    let (mut raised, mut snapshot_problem, mut seen) = (BTreeMap::new(), None, BTreeSet::new());
+    let mut snapshots_due = Instant::now() + CHECK_INTERVAL;
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(CHECK_INTERVAL).await;
         let view = engine.view();
-        if !view.state.is_founded() {
+        if !view.state.is_initialized() {
             continue;
         }
-        let mut concerns = of_node(&watch.health, engine.node_id).await;
-        if watch.replica.leads() {
-            concerns.extend(of_standbys(&watch.health).await);
+        let mut problems = check_node(&monitor.health, engine.node_id).await;
+        if monitor.replica.is_leader() {
+            problems.extend(check_standbys(&monitor.health).await);
         }
         if Instant::now() >= snapshots_due && engine.check_live().is_ok() {
-            vanished = of_snapshots(&watch.saving, watch.replica.leads()).await;
-            snapshots_due = Instant::now() + SNAPSHOTS_LOOK;
+            snapshot_problem = check_backup_location(&monitor.backups, monitor.replica.is_leader()).await;
+            snapshots_due = Instant::now() + BACKUP_CHECK_INTERVAL;
         }
-        concerns.extend(vanished.clone());
-        raised.retain(|subject, _| concerns.iter().any(|concern| concern.subject == *subject));
-        let subjects: BTreeSet<String> = concerns.iter().map(|concern| concern.subject.clone()).collect();
+        problems.extend(snapshot_problem.clone());
+        raised.retain(|subject, _| problems.iter().any(|problem| problem.subject == *subject));
+        let subjects: BTreeSet<String> = problems.iter().map(|problem| problem.subject.clone()).collect();
         let before = std::mem::replace(&mut seen, subjects);
-        concerns.retain(|concern| before.contains(&concern.subject));
-        for concern in concerns {
-            let is_known = raised.get(&concern.subject).is_some_and(|severity| *severity >= concern.severity);
-            if !is_known && raise(&engine, concern.clone()).await {
-                raised.insert(concern.subject, concern.severity);
+        problems.retain(|problem| before.contains(&problem.subject));
+        for problem in problems {
+            let is_raised = raised.get(&problem.subject).is_some_and(|severity| *severity >= problem.severity);
+            if !is_raised && raise(&engine, problem.clone()).await {
+                raised.insert(problem.subject, problem.severity);
             }
         }
     }
 }
 
-async fn of_node(health: &Health, node: u64) -> Vec<Concern> {
+async fn check_node(health: &Health, node: u64) -> Vec<NodeAlert> {
     let report = health.report().await;
-    let concern = |(name, manual): (&'static str, &'static str)| {
-        let indicator = report.indicators.iter().find(|one| one.name == name && one.status != Grade::Pass)?;
+    let problem = |(name, manual): (&'static str, &'static str)| {
+        let indicator = report.indicators.iter().find(|item| item.name == name && item.status != Grade::Pass)?;
         let severity = if indicator.status == Grade::Fail { Severity::Critical } else { Severity::Warning };
-        let (subject, text) = (format!("{name} of node {node}"), indicator.in_full());
-        Some(Concern { kind: AlertKind::Node, severity, subject, text, manual })
+        let (subject, text) = (format!("{name} of node {node}"), indicator.full_message());
+        Some(NodeAlert { kind: AlertKind::Node, severity, subject, text, manual })
     };
-    INDICATORS.into_iter().filter_map(concern).collect()
+    INDICATORS.into_iter().filter_map(problem).collect()
 }
 
-async fn of_standbys(health: &Health) -> Option<Concern> {
+async fn check_standbys(health: &Health) -> Option<NodeAlert> {
     let report = health.report().await;
-    let indicator = report.indicators.iter().find(|one| one.name == "standby" && one.status != Grade::Pass)?;
-    Some(Concern {
+    let indicator = report.indicators.iter().find(|item| item.name == "standby" && item.status != Grade::Pass)?;
+    Some(NodeAlert {
         kind: AlertKind::Node,
         severity: Severity::Warning,
         subject: "standbys out of sync".to_owned(),
-        text: indicator.in_full(),
+        text: indicator.full_message(),
         manual: "alerts.md#a-standby-is-out-of-sync",
     })
 }
 
 /// What is wrong with the place of snapshots, as this node reaches it: a directory may be mounted on some nodes only.
-async fn of_snapshots(saving: &Saving, leads: bool) -> Option<Concern> {
-    match tokio::time::timeout(SNAPSHOTS_WAIT, of_files(saving, leads)).await {
-        Ok(Ok(concern)) => concern,
-        Ok(Err(BackupError::Silent(_))) | Err(_) => Some(silent(saving.place()?, saving.engine.node_id)),
+async fn check_backup_location(backups: &BackupManager, is_leader: bool) -> Option<NodeAlert> {
+    match tokio::time::timeout(BACKUP_CHECK_TIMEOUT, check_newest_snapshot(backups, is_leader)).await {
+        Ok(Ok(problem)) => problem,
+        Ok(Err(BackupError::Unresponsive(_))) | Err(_) => Some(unreachable_alert(backups.location()?, backups.engine.node_id)),
         // A place that refuses is told of when the next snapshot fails.
         Ok(Err(_)) => None,
     }
 }
 
 /// Snapshots that the journal knows of and their place does not.
-async fn of_files(saving: &Saving, leads: bool) -> Result<Option<Concern>, BackupError> {
-    let place = saving.place_name().await?;
-    let newest = || newest_full(&saving.engine.view().state, &place, leads);
+async fn check_newest_snapshot(backups: &BackupManager, is_leader: bool) -> Result<Option<NodeAlert>, BackupError> {
+    let location = backups.location_name().await?;
+    let newest = || newest_full(&backups.engine.view().state, &location, is_leader);
     let Some(file) = newest() else { return Ok(None) };
-    let set = saving.own_set().await?;
+    let set = backups.own_set().await?;
     // What was deleted meanwhile has a newer one.
     let is_fine = set.entries.iter().any(|entry| entry.file == file) || newest().as_ref() != Some(&file);
-    Ok((!is_fine).then(|| vanished(&file, &place, (!leads).then_some(saving.engine.node_id))))
+    Ok((!is_fine).then(|| missing_alert(&file, &location, (!is_leader).then_some(backups.engine.node_id))))
 }
 
 /// The alert for a place that does not answer, such as a directory whose file server is away.
-fn silent(place: &str, node: u64) -> Concern {
-    Concern {
+fn unreachable_alert(location: &str, node: u64) -> NodeAlert {
+    NodeAlert {
         kind: AlertKind::Snapshot,
         severity: Severity::Warning,
         subject: format!("snapshots out of reach of node {node}"),
-        text: format!("{place} does not respond to node {node}, which cannot save snapshots until that storage is back"),
+        text: format!("{location} does not respond to node {node}, which cannot save snapshots until that storage is back"),
         manual: "alerts.md#snapshots-fail-or-are-late",
     }
 }
 
 /// The file that should be in this place. A node that does not lead may see it later than the one that saved it.
-fn newest_full(state: &State, place: &str, leads: bool) -> Option<String> {
-    let full = state.recovery().full().filter(|full| full.snapshot.to == place)?;
-    let is_due = leads || full.at.plus_ms(SEEN_MS) <= state.stamp();
+fn newest_full(state: &State, location: &str, is_leader: bool) -> Option<String> {
+    let full = state.recovery().last_full_snapshot().filter(|full| full.snapshot.to == location)?;
+    let is_due = is_leader || full.at.plus_ms(VISIBILITY_DELAY_MS) <= state.stamp();
     is_due.then(|| full.snapshot.file.clone())
 }
 
 /// `follower`: the node that misses the file, where it is not the one that leads.
-fn vanished(file: &str, place: &str, follower: Option<u64>) -> Concern {
+fn missing_alert(file: &str, location: &str, follower: Option<u64>) -> NodeAlert {
     let (severity, subject, text) = match follower {
         None => (
             Severity::Critical,
             "snapshots that are gone".to_owned(),
-            format!("{file} was saved but is no longer in {place}: find out who or what deletes snapshots"),
+            format!("{file} was saved but is no longer in {location}: find out who or what deletes snapshots"),
         ),
         Some(node) => (
             Severity::Warning,
             format!("snapshots that node {node} misses"),
-            format!("{file} was saved, and node {node} does not find it in {place}: is the same volume mounted on all nodes?"),
+            format!("{file} was saved, and node {node} does not find it in {location}: is the same volume mounted on all nodes?"),
         ),
     };
-    Concern { kind: AlertKind::Snapshot, severity, subject, text, manual: "alerts.md#snapshots-are-gone" }
+    NodeAlert { kind: AlertKind::Snapshot, severity, subject, text, manual: "alerts.md#snapshots-are-gone" }
 }
 
 /// Raises an alert, unless it was raised not long ago. Returns whether the state has it.
-async fn raise(engine: &Engine, concern: Concern) -> bool {
+async fn raise(engine: &Engine, problem: NodeAlert) -> bool {
     let view = engine.view();
-    let repeated = view.state.guard().outbox.repeated(concern.kind, &concern.subject, view.state.stamp());
+    let repeated = view.state.guard().outbox.find_duplicate(problem.kind, &problem.subject, view.state.stamp());
     // Another leader, or this node before it was restarted, may have said so.
-    repeated.is_some_and(|alert| alert.severity >= concern.severity) || concern.raise(engine, "concerns").await
+    repeated.is_some_and(|alert| alert.severity >= problem.severity) || problem.raise(engine, "concerns").await
 }
 
 #[cfg(test)]

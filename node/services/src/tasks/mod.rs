@@ -9,9 +9,9 @@ mod seal_sync;
 pub mod snapshots;
 mod transit;
 
-use crate::leases::Ender;
+use crate::leases::LeaseRevoker;
 use crate::outgoing::Outgoing;
-use crate::rotation::{Pulse, Rotator, age_metric, daily_summary};
+use crate::rotation::{Heartbeat, Rotator, age_metric, daily_summary};
 use alerts::AlertManager;
 use futures::future::BoxFuture;
 use node_core::clock::Clock;
@@ -26,29 +26,29 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// What the managers of areas work with.
-pub struct Areas {
+pub struct AreaTasks {
     pub engine: Arc<Engine>,
     pub replica: Replica,
     pub clock: Arc<dyn Clock>,
     pub outgoing: Outgoing,
     pub http: HttpConfig,
-    pub pulse: Arc<Pulse>,
+    pub heartbeat: Arc<Heartbeat>,
 }
 
-impl Areas {
+impl AreaTasks {
     /// Starts the managers of areas; they end at `stop`. That of the archive is in `node-core`, beside the files that it moves.
     pub fn start(self, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
-        let Areas { engine, replica, clock, outgoing, http, pulse } = self;
-        until(stop, tasks, Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
-        until(stop, tasks, daily_summary::tell(engine.clone(), replica.clone(), clock.clone()));
-        until(stop, tasks, age_metric::tell(engine.clone()));
-        until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), pulse).run());
-        until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
-        until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
+        let AreaTasks { engine, replica, clock, outgoing, http, heartbeat } = self;
+        spawn_until(stop, tasks, LeaseRevoker::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
+        spawn_until(stop, tasks, daily_summary::run(engine.clone(), replica.clone(), clock.clone()));
+        spawn_until(stop, tasks, age_metric::run(engine.clone()));
+        spawn_until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), heartbeat).run());
+        spawn_until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
+        spawn_until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
         // It watches `stop` by itself.
-        let alerting = AlertManager::new(engine, outgoing, http, replica, clock).run(stop.clone());
+        let alert_task = AlertManager::new(engine, outgoing, http, replica, clock).run(stop.clone());
         tasks.spawn(async move {
-            alerting.await;
+            alert_task.await;
             Ok(())
         });
     }
@@ -56,7 +56,7 @@ impl Areas {
 
 /// What the managers of keys work with.
 #[derive(Clone)]
-pub struct Managed {
+pub struct KeyTaskContext {
     pub engine: Arc<Engine>,
     pub replica: Replica,
     pub rotation: Arc<Rotation>,
@@ -65,9 +65,9 @@ pub struct Managed {
     pub data: PathBuf,
 }
 
-impl Managed {
-    pub fn new(engine: &Arc<Engine>, replica: &Replica, rotation: &Arc<Rotation>, config: &Config) -> Managed {
-        Managed {
+impl KeyTaskContext {
+    pub fn new(engine: &Arc<Engine>, replica: &Replica, rotation: &Arc<Rotation>, config: &Config) -> KeyTaskContext {
+        KeyTaskContext {
             engine: engine.clone(),
             replica: replica.clone(),
             rotation: rotation.clone(),
@@ -78,16 +78,20 @@ impl Managed {
 }
 
 /// Starts the managers of keys; they end at `stop`.
-pub fn start(managed: Managed, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
-    until(stop, tasks, managed.rotation.clone().follow_kms_keys());
-    let keeping = seal_sync::run(managed.clone());
-    let rewrapping = rewrap::run(managed);
-    until(stop, tasks, keeping);
-    until(stop, tasks, rewrapping);
+pub fn start_key_tasks(ctx: KeyTaskContext, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
+    spawn_until(stop, tasks, ctx.rotation.clone().follow_kms_keys());
+    let sync_task = seal_sync::run(ctx.clone());
+    let rewrap_task = rewrap::run(ctx);
+    spawn_until(stop, tasks, sync_task);
+    spawn_until(stop, tasks, rewrap_task);
 }
 
 /// Does the work until it is done or the node stops.
-pub fn until(stop: &CancellationToken, tasks: &mut JoinSet<Result<(), String>>, work: impl Future<Output = ()> + Send + 'static) {
+pub fn spawn_until(
+    stop: &CancellationToken,
+    tasks: &mut JoinSet<Result<(), String>>,
+    work: impl Future<Output = ()> + Send + 'static,
+) {
     let stop = stop.clone();
     // Boxed, so that tokio's task is compiled once for all managers.
     let task: BoxFuture<'static, _> = Box::pin(async move {

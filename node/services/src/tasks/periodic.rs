@@ -1,8 +1,8 @@
 //! A task that the leader runs at a fixed interval. Its work follows from the state alone, so a new leader needs no handover.
 
 use node_core::engine::{Engine, View};
-use node_domain::areas::AreaUpkeep;
-use node_domain::command::{Command, Upkeep};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::command::{Command, SystemCommand};
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,11 +25,11 @@ pub struct PeriodicTask {
 /// Submits the steps that `plan` returns, for as long as this node leads. A failed step ends the run, and the next run plans again.
 pub async fn run_periodically<P>(engine: Arc<Engine>, replica: Replica, task: PeriodicTask, plan: P)
 where
-    P: Fn(&Engine, &View) -> Vec<AreaUpkeep> + Clone + Send + 'static,
+    P: Fn(&Engine, &View) -> Vec<AreaSystemCommand> + Clone + Send + 'static,
 {
     loop {
         tokio::time::sleep(task.period).await;
-        if !replica.leads() {
+        if !replica.is_leader() {
             continue;
         }
         let (planning_engine, view, plan) = (engine.clone(), engine.view(), plan.clone());
@@ -47,8 +47,8 @@ where
 ///
 /// # Errors
 /// The refusal, or why there is no outcome.
-pub async fn submit(engine: &Engine, name: &str, step: AreaUpkeep) -> Result<(), String> {
-    let command = Command::Upkeep(Box::new(Upkeep::Area(step)));
-    let (decided, _) = engine.submit_own(name, command, STEP_TIMEOUT).await.map_err(|lost| lost.to_string())?;
+pub async fn submit(engine: &Engine, name: &str, step: AreaSystemCommand) -> Result<(), String> {
+    let command = Command::System(Box::new(SystemCommand::Area(step)));
+    let (decided, _) = engine.submit_system(name, command, STEP_TIMEOUT).await.map_err(|lost| lost.to_string())?;
     decided.answer.map(drop).map_err(|rejection| rejection.to_string())
 }

@@ -10,17 +10,17 @@ use uuid::Uuid;
 const INTERNAL: u8 = 1;
 const SERVER: u8 = 2;
 /// The status of a span that failed. A refusal is an answer, and no failure of the server.
-const FAILED: u8 = 2;
+const STATUS_ERROR: u8 = 2;
 
 /// The body of a request to a collector.
 pub(super) fn body(node: u64, traces: &[Trace]) -> Vec<u8> {
     let spans: Vec<Value> = traces.iter().flat_map(spans).collect();
-    let about = [
+    let attributes = [
         ("service.name", "holdfast".to_owned()),
         ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
         ("service.instance.id", format!("node-{node}")),
     ];
-    let resource = json!({ "attributes": about.map(|(key, value)| attribute(key, &value)) });
+    let resource = json!({ "attributes": attributes.map(|(key, value)| attribute(key, &value)) });
     let scope = json!({ "scope": { "name": "holdfast" }, "spans": spans });
     json!({ "resourceSpans": [{ "resource": resource, "scopeSpans": [scope] }] }).to_string().into_bytes()
 }
@@ -33,30 +33,31 @@ fn spans(trace: &Trace) -> [Value; 2] {
     let (outcome, status) = match trace.outcome {
         Outcome::Done => ("done", json!({})),
         Outcome::Refused => ("refused", json!({})),
-        Outcome::Lost => ("lost", json!({ "code": FAILED })),
+        Outcome::Lost => ("lost", json!({ "code": STATUS_ERROR })),
     };
     // A request without a caller's trace is one of its own, under the id that stands in the journal.
     let (id, parent) = trace.parent.map_or((trace.request, None), |(id, span)| (id, Some(span)));
-    let span = |name: &str, kind: u8, took: Duration| {
+    let span = |name: &str, kind: u8, duration: Duration| {
         let end_ns = u128::from(trace.ended.0) * 1000;
         json!({
             "traceId": hex::encode(&id),
             "spanId": span_id(),
             "name": name,
             "kind": kind,
-            "startTimeUnixNano": end_ns.saturating_sub(took.as_nanos()).to_string(),
+            "startTimeUnixNano": end_ns.saturating_sub(duration.as_nanos()).to_string(),
             "endTimeUnixNano": end_ns.to_string(),
             "status": status,
         })
     };
-    let (mut whole, mut record) = (span(trace.operation, SERVER, trace.took), span("record", INTERNAL, trace.recorded));
+    let (mut outer, mut record) =
+        (span(trace.operation, SERVER, trace.duration), span("record", INTERNAL, trace.commit_duration));
     if let Some(parent) = parent {
-        whole["parentSpanId"] = hex::encode(&parent).into();
+        outer["parentSpanId"] = hex::encode(&parent).into();
     }
-    record["parentSpanId"] = whole["spanId"].clone();
+    record["parentSpanId"] = outer["spanId"].clone();
     let request = Uuid::from_bytes(trace.request).to_string();
-    whole["attributes"] = json!([attribute("holdfast.outcome", outcome), attribute("holdfast.request_id", &request)]);
-    [whole, record]
+    outer["attributes"] = json!([attribute("holdfast.outcome", outcome), attribute("holdfast.request_id", &request)]);
+    [outer, record]
 }
 
 fn span_id() -> String {
@@ -76,8 +77,8 @@ mod tests {
             operation: "secret.read",
             outcome: Outcome::Lost,
             ended: ClockTime(5_000_000),
-            took: Duration::from_millis(3),
-            recorded: Duration::from_millis(2),
+            duration: Duration::from_millis(3),
+            commit_duration: Duration::from_millis(2),
         };
         let [whole, record] = spans(&trace);
         assert_eq!((&whole["traceId"], &whole["parentSpanId"]), (&json!("0a".repeat(16)), &json!("0b".repeat(8))));

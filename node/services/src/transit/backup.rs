@@ -1,8 +1,8 @@
 //! A key whole, as text for whoever keeps it: what is in it opens everything that the key has encrypted.
 
 use super::encoding::{from_base64, to_base64};
-use super::key::Opened;
-use node_domain::areas::transit::Terms;
+use super::key::DecryptedKey;
+use node_domain::areas::transit::KeySettings;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 pub struct Backup {
     /// Without folders.
     pub name: String,
-    pub terms: Terms,
+    pub terms: KeySettings,
     pub versions: Vec<BackupVersion>,
 }
 
@@ -25,18 +25,18 @@ pub struct BackupVersion {
 }
 
 impl BackupVersion {
-    pub fn of(key: &Opened) -> BackupVersion {
+    pub fn from_key(key: &DecryptedKey) -> BackupVersion {
         BackupVersion {
             number: key.version.number,
             created_us: key.version.created.0,
             public: to_base64(&key.version.public),
-            secret: Zeroizing::new(to_base64(key.whole())),
+            secret: Zeroizing::new(to_base64(key.material())),
         }
     }
 }
 
 impl Backup {
-    pub fn written(&self) -> Zeroizing<String> {
+    pub fn encode(&self) -> Zeroizing<String> {
         let json = Zeroizing::new(serde_json::to_vec(self).unwrap_or_default());
         Zeroizing::new(to_base64(&json))
     }

@@ -13,7 +13,7 @@ pub(super) struct Curve {
 
 impl Curve {
     /// The curve of a kind of keys, where that has one; `is_jws` for signatures as JSON Web Signature has them.
-    pub(super) fn of(kind: KeyKind, is_jws: bool) -> Option<Curve> {
+    pub(super) fn for_kind(kind: KeyKind, is_jws: bool) -> Option<Curve> {
         let (signing, verification, digest) = match (kind, is_jws) {
             (KeyKind::EcdsaP256, false) => {
                 (&signature::ECDSA_P256_SHA256_ASN1_SIGNING, &signature::ECDSA_P256_SHA256_ASN1, &digest::SHA256)
@@ -40,10 +40,10 @@ impl Curve {
 
     /// Any digest as this curve signs it. ECDSA takes the leftmost bits of a longer one, and a shorter one as the number that it is (FIPS
     /// 186-5, 6.4.1): so the signature is the one that everybody expects for that digest.
-    pub(super) fn fit(&self, bytes: &[u8]) -> Option<Digest> {
+    pub(super) fn resize_digest(&self, bytes: &[u8]) -> Option<Digest> {
         let length = self.digest.output_len();
-        let mut fitted = vec![0; length.saturating_sub(bytes.len())];
-        fitted.extend_from_slice(&bytes[..bytes.len().min(length)]);
-        Digest::import_less_safe(&fitted, self.digest).ok()
+        let mut resized = vec![0; length.saturating_sub(bytes.len())];
+        resized.extend_from_slice(&bytes[..bytes.len().min(length)]);
+        Digest::import_less_safe(&resized, self.digest).ok()
     }
 }

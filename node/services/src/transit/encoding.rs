@@ -9,7 +9,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, GeneralPurposeConf
 
 const PREFIX: &str = "vault:v";
 
-pub(crate) fn written(version: u32, encoded: &str) -> String {
+pub(crate) fn format_versioned(version: u32, encoded: &str) -> String {
     format!("{PREFIX}{version}:{encoded}")
 }
 
@@ -17,11 +17,11 @@ pub(crate) fn written(version: u32, encoded: &str) -> String {
 ///
 /// # Errors
 /// When the text is no such thing.
-pub(crate) fn parsed<'a>(text: &'a str, what: &str) -> Result<(u32, &'a str), String> {
-    let to_verify = if what == "HMAC" { " to verify" } else { "" };
-    let rest = text.strip_prefix(PREFIX).ok_or_else(|| format!("invalid {what}{to_verify}: no prefix"))?;
-    let (version, encoded) = rest.split_once(':').ok_or_else(|| format!("invalid {what}: wrong number of fields"))?;
-    let version: u32 = version.parse().map_err(|_| format!("invalid {what}: version number could not be decoded"))?;
+pub(crate) fn parse_versioned<'a>(text: &'a str, label: &str) -> Result<(u32, &'a str), String> {
+    let to_verify = if label == "HMAC" { " to verify" } else { "" };
+    let rest = text.strip_prefix(PREFIX).ok_or_else(|| format!("invalid {label}{to_verify}: no prefix"))?;
+    let (version, encoded) = rest.split_once(':').ok_or_else(|| format!("invalid {label}: wrong number of fields"))?;
+    let version: u32 = version.parse().map_err(|_| format!("invalid {label}: version number could not be decoded"))?;
     // The first keys of all began at 0.
     Ok((version.max(1), encoded))
 }

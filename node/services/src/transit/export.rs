@@ -2,33 +2,33 @@
 
 use super::curves::Curve;
 use super::encoding::to_base64;
-use super::key::{HMAC_KEY_BYTES, Opened, damaged};
+use super::key::{DecryptedKey, HMAC_KEY_BYTES, corrupt_key};
 use aws_lc_rs::encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der, PublicKeyX509Der};
 use aws_lc_rs::signature::{ED25519, EcdsaKeyPair, Ed25519KeyPair, KeyPair, ParsedPublicKey};
-use node_domain::areas::transit::{Deed, KeyKind, KeyVersion};
+use node_domain::areas::transit::{KeyKind, KeyOperation, KeyVersion};
 use storage_crypto::secret_bytes::SecretBytes;
 use x509_parser::asn1_rs::{Any, FromDer};
 use zeroize::Zeroizing;
 
 /// In which form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum ExportFormat {
     /// What Vault has always given for the kind of key.
-    Usual,
+    Default,
     Raw,
     Der,
     Pem,
 }
 
-impl Form {
+impl ExportFormat {
     /// # Errors
     /// When there is no such form.
-    pub(crate) fn parse(word: &str) -> Result<Form, String> {
-        Ok(match word {
-            "" => Form::Usual,
-            "raw" => Form::Raw,
-            "der" => Form::Der,
-            "pem" => Form::Pem,
+    pub(crate) fn parse(name: &str) -> Result<ExportFormat, String> {
+        Ok(match name {
+            "" => ExportFormat::Default,
+            "raw" => ExportFormat::Raw,
+            "der" => ExportFormat::Der,
+            "pem" => ExportFormat::Pem,
             other => return Err(format!("invalid format: {other}")),
         })
     }
@@ -50,20 +50,20 @@ pub fn pem(label: &str, der: &[u8]) -> Zeroizing<String> {
 ///
 /// # Errors
 /// When the kind of key has no such part, or not in this form.
-pub(crate) fn exported(key: &Opened, deed: Deed, form: Form) -> Result<Zeroizing<String>, String> {
-    let kind = key.terms.kind;
-    let single = |bytes: &[u8]| match form {
-        Form::Usual | Form::Raw => Ok(Zeroizing::new(to_base64(bytes))),
-        Form::Der | Form::Pem => Err("unknown format for HMAC key; supported values are `` or `raw`".to_owned()),
+pub(crate) fn export_key(key: &DecryptedKey, operation: KeyOperation, format: ExportFormat) -> Result<Zeroizing<String>, String> {
+    let kind = key.settings.kind;
+    let encode_symmetric = |bytes: &[u8]| match format {
+        ExportFormat::Default | ExportFormat::Raw => Ok(Zeroizing::new(to_base64(bytes))),
+        ExportFormat::Der | ExportFormat::Pem => Err("unknown format for HMAC key; supported values are `` or `raw`".to_owned()),
     };
-    match deed {
-        Deed::ExportHmacKey => single(key.hmac_key()),
-        Deed::ExportEncryptionKey if !kind.encrypts() => Err("encryption not supported for the key".to_owned()),
-        Deed::ExportSigningKey if !kind.signs() => Err("signing not supported for the key".to_owned()),
-        Deed::ExportPublicKey => public(kind, &key.version, form).map(Zeroizing::new),
-        _ if kind.is_symmetric() => single(key.key()),
-        _ if kind == KeyKind::Ed25519 => ed25519(key, form),
-        _ => private(kind, key.private()?, form),
+    match operation {
+        KeyOperation::ExportHmacKey => encode_symmetric(key.hmac_key()),
+        KeyOperation::ExportEncryptionKey if !kind.encrypts() => Err("encryption not supported for the key".to_owned()),
+        KeyOperation::ExportSigningKey if !kind.signs() => Err("signing not supported for the key".to_owned()),
+        KeyOperation::ExportPublicKey => export_public(kind, &key.version, format).map(Zeroizing::new),
+        _ if kind.is_symmetric() => encode_symmetric(key.key()),
+        _ if kind == KeyKind::Ed25519 => export_ed25519(key, format),
+        _ => export_private(kind, key.private_key()?, format),
     }
 }
 
@@ -71,16 +71,16 @@ pub(crate) fn exported(key: &Opened, deed: Deed, form: Form) -> Result<Zeroizing
 ///
 /// # Errors
 /// When it is no key of ECDSA or RSA.
-pub(crate) fn private_text(kind: KeyKind, secret: &SecretBytes) -> Result<Zeroizing<String>, String> {
-    private(kind, secret.expose().get(HMAC_KEY_BYTES..).unwrap_or_default(), Form::Usual)
+pub(crate) fn private_key_text(kind: KeyKind, secret: &SecretBytes) -> Result<Zeroizing<String>, String> {
+    export_private(kind, secret.expose().get(HMAC_KEY_BYTES..).unwrap_or_default(), ExportFormat::Default)
 }
 
-fn private(kind: KeyKind, key: &[u8], form: Form) -> Result<Zeroizing<String>, String> {
-    match form {
-        Form::Raw => Err("unknown key format; supported values are ``, `der`, or `pem`".to_owned()),
-        Form::Der => Ok(Zeroizing::new(to_base64(key))),
-        Form::Pem => Ok(pem("PRIVATE KEY", key)),
-        Form::Usual => usual(kind, key),
+fn export_private(kind: KeyKind, key: &[u8], format: ExportFormat) -> Result<Zeroizing<String>, String> {
+    match format {
+        ExportFormat::Raw => Err("unknown key format; supported values are ``, `der`, or `pem`".to_owned()),
+        ExportFormat::Der => Ok(Zeroizing::new(to_base64(key))),
+        ExportFormat::Pem => Ok(pem("PRIVATE KEY", key)),
+        ExportFormat::Default => traditional_pem(kind, key),
     }
 }
 
@@ -88,58 +88,58 @@ fn private(kind: KeyKind, key: &[u8], form: Form) -> Result<Zeroizing<String>, S
 ///
 /// # Errors
 /// When it is damaged.
-pub fn usual(kind: KeyKind, pkcs8: &[u8]) -> Result<Zeroizing<String>, String> {
-    match Curve::of(kind, false) {
+pub fn traditional_pem(kind: KeyKind, pkcs8: &[u8]) -> Result<Zeroizing<String>, String> {
+    match Curve::for_kind(kind, false) {
         Some(curve) => {
-            let pair = EcdsaKeyPair::from_pkcs8(curve.signing, pkcs8).map_err(damaged)?;
-            let der: EcPrivateKeyRfc5915Der<'_> = pair.private_key().as_der().map_err(damaged)?;
+            let pair = EcdsaKeyPair::from_pkcs8(curve.signing, pkcs8).map_err(corrupt_key)?;
+            let der: EcPrivateKeyRfc5915Der<'_> = pair.private_key().as_der().map_err(corrupt_key)?;
             Ok(Zeroizing::new(pem("EC PRIVATE KEY", der.as_ref()).trim_end().to_owned()))
         }
-        None => Ok(pem("RSA PRIVATE KEY", within_pkcs8(pkcs8).ok_or("the key is damaged")?)),
+        None => Ok(pem("RSA PRIVATE KEY", pkcs8_inner_key(pkcs8).ok_or("the key is damaged")?)),
     }
 }
 
 /// The third part of a `PrivateKeyInfo`: the key in the form of its kind.
-fn within_pkcs8(der: &[u8]) -> Option<&[u8]> {
-    let (_, whole) = Any::from_der(der).ok()?;
-    let (rest, _version) = Any::from_der(whole.data).ok()?;
+fn pkcs8_inner_key(der: &[u8]) -> Option<&[u8]> {
+    let (_, sequence) = Any::from_der(der).ok()?;
+    let (rest, _version) = Any::from_der(sequence.data).ok()?;
     let (rest, _algorithm) = Any::from_der(rest).ok()?;
     let (_, key) = Any::from_der(rest).ok()?;
     Some(key.data)
 }
 
 /// As Go has it, the key is the seed with the public half behind it.
-fn ed25519(key: &Opened, form: Form) -> Result<Zeroizing<String>, String> {
-    let pair = Ed25519KeyPair::from_seed_unchecked(key.private()?).map_err(damaged)?;
-    if matches!(form, Form::Usual | Form::Raw) {
-        let whole = Zeroizing::new([key.key(), pair.public_key().as_ref()].concat());
-        return Ok(Zeroizing::new(to_base64(&whole)));
+fn export_ed25519(key: &DecryptedKey, format: ExportFormat) -> Result<Zeroizing<String>, String> {
+    let pair = Ed25519KeyPair::from_seed_unchecked(key.private_key()?).map_err(corrupt_key)?;
+    if matches!(format, ExportFormat::Default | ExportFormat::Raw) {
+        let raw = Zeroizing::new([key.key(), pair.public_key().as_ref()].concat());
+        return Ok(Zeroizing::new(to_base64(&raw)));
     }
-    let der: Pkcs8V1Der<'_> = pair.as_der().map_err(damaged)?;
-    Ok(if form == Form::Der { Zeroizing::new(to_base64(der.as_ref())) } else { pem("PRIVATE KEY", der.as_ref()) })
+    let der: Pkcs8V1Der<'_> = pair.as_der().map_err(corrupt_key)?;
+    Ok(if format == ExportFormat::Der { Zeroizing::new(to_base64(der.as_ref())) } else { pem("PRIVATE KEY", der.as_ref()) })
 }
 
-fn public(kind: KeyKind, version: &KeyVersion, form: Form) -> Result<String, String> {
-    let raw = "unknown key format; supported values are ``, `der`, or `pem`";
-    match (kind, form) {
+fn export_public(kind: KeyKind, version: &KeyVersion, format: ExportFormat) -> Result<String, String> {
+    let unsupported = "unknown key format; supported values are ``, `der`, or `pem`";
+    match (kind, format) {
         _ if !kind.signs() => Err(format!("unknown key type {} for export type public-key", kind.word())),
-        (_, Form::Usual) | (KeyKind::Ed25519, Form::Raw) => Ok(public_text(kind, version)),
-        (_, Form::Raw) => Err(raw.to_owned()),
+        (_, ExportFormat::Default) | (KeyKind::Ed25519, ExportFormat::Raw) => Ok(public_key_text(kind, version)),
+        (_, ExportFormat::Raw) => Err(unsupported.to_owned()),
         (KeyKind::Ed25519, _) => {
-            let parsed = ParsedPublicKey::new(&ED25519, &version.public).map_err(damaged)?;
-            let der: PublicKeyX509Der<'_> = parsed.as_der().map_err(damaged)?;
-            Ok(written(der.as_ref(), form))
+            let parsed = ParsedPublicKey::new(&ED25519, &version.public).map_err(corrupt_key)?;
+            let der: PublicKeyX509Der<'_> = parsed.as_der().map_err(corrupt_key)?;
+            Ok(encode_spki(der.as_ref(), format))
         }
-        _ => Ok(written(&version.public, form)),
+        _ => Ok(encode_spki(&version.public, format)),
     }
 }
 
-fn written(der: &[u8], form: Form) -> String {
-    if form == Form::Der { to_base64(der) } else { pem("PUBLIC KEY", der).to_string() }
+fn encode_spki(der: &[u8], format: ExportFormat) -> String {
+    if format == ExportFormat::Der { to_base64(der) } else { pem("PUBLIC KEY", der).to_string() }
 }
 
 /// The public half as clients of Vault are shown it; empty where there is none.
-pub(crate) fn public_text(kind: KeyKind, version: &KeyVersion) -> String {
+pub(crate) fn public_key_text(kind: KeyKind, version: &KeyVersion) -> String {
     match kind {
         _ if version.public.is_empty() => String::new(),
         KeyKind::Ed25519 => to_base64(&version.public),

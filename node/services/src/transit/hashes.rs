@@ -14,17 +14,17 @@ static DIGESTS: [(&str, &digest::Algorithm); 8] = [
 ];
 
 /// The hash with this word.
-pub(super) fn algorithm(word: &str) -> Option<&'static digest::Algorithm> {
-    DIGESTS.iter().find(|(known, _)| *known == word).map(|(_, algorithm)| *algorithm)
+pub(super) fn algorithm(name: &str) -> Option<&'static digest::Algorithm> {
+    DIGESTS.iter().find(|(known, _)| *known == name).map(|(_, algorithm)| *algorithm)
 }
 
 /// The hash of `input`, where the word is known.
-pub fn digest(word: &str, input: &[u8]) -> Option<Vec<u8>> {
-    algorithm(word).map(|algorithm| digest::digest(algorithm, input).as_ref().to_vec())
+pub fn digest(name: &str, input: &[u8]) -> Option<Vec<u8>> {
+    algorithm(name).map(|algorithm| digest::digest(algorithm, input).as_ref().to_vec())
 }
 
-fn keyed(word: &str) -> Option<hmac::Algorithm> {
-    Some(match word {
+fn hmac_algorithm(name: &str) -> Option<hmac::Algorithm> {
+    Some(match name {
         "sha2-224" => hmac::HMAC_SHA224,
         "sha2-256" => hmac::HMAC_SHA256,
         "sha2-384" => hmac::HMAC_SHA384,
@@ -37,8 +37,8 @@ fn keyed(word: &str) -> Option<hmac::Algorithm> {
 ///
 /// # Errors
 /// When the word is unknown.
-pub(crate) fn hmac(word: &str, key: &[u8], input: &[u8]) -> Result<Vec<u8>, String> {
-    let algorithm = keyed(word).ok_or_else(|| format!("unsupported algorithm {word:?}"))?;
+pub(crate) fn hmac(name: &str, key: &[u8], input: &[u8]) -> Result<Vec<u8>, String> {
+    let algorithm = hmac_algorithm(name).ok_or_else(|| format!("unsupported algorithm {name:?}"))?;
     Ok(hmac::sign(&hmac::Key::new(algorithm, key), input).as_ref().to_vec())
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn hmac(word: &str, key: &[u8], input: &[u8]) -> Result<Vec<u8>, Stri
 ///
 /// # Errors
 /// When the word is unknown.
-pub(crate) fn is_hmac(word: &str, key: &[u8], input: &[u8], tag: &[u8]) -> Result<bool, String> {
-    let algorithm = keyed(word).ok_or_else(|| format!("invalid hash algorithm {word:?}"))?;
+pub(crate) fn verify_hmac(name: &str, key: &[u8], input: &[u8], tag: &[u8]) -> Result<bool, String> {
+    let algorithm = hmac_algorithm(name).ok_or_else(|| format!("invalid hash algorithm {name:?}"))?;
     Ok(hmac::verify(&hmac::Key::new(algorithm, key), input, tag).is_ok())
 }

@@ -1,13 +1,13 @@
 //! Imported keys: wrapped with a key of the cluster in the format of Vault's `import`, or a public half alone.
 
-use super::cipher::decrypt_by_rsa;
+use super::cipher::decrypt_rsa;
 use super::export::pem;
-use super::key::{NO_SECRET_HALF, Opened, secret_half};
-use super::private_key::brought;
+use super::key::{DecryptedKey, NO_PRIVATE_KEY, secret_material};
+use super::private_key::parse_private_key;
 use aws_lc_rs::key_wrap::{AES_256, AesKek, KeyWrapPadded};
 use aws_lc_rs::rsa::{OAEP_SHA1_MGF1SHA1, OAEP_SHA256_MGF1SHA256, OAEP_SHA384_MGF1SHA384, OAEP_SHA512_MGF1SHA512, OaepAlgorithm};
 use bytes::Bytes;
-use node_domain::areas::transit::{KeyKind, Terms};
+use node_domain::areas::transit::{KeyKind, KeySettings};
 use node_domain::limits;
 use rustls_pki_types::SubjectPublicKeyInfoDer;
 use rustls_pki_types::pem::PemObject;
@@ -19,13 +19,13 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 use zeroize::Zeroizing;
 
 /// Length of what the wrapping key encrypts, in bytes: it is an RSA key of 4096 bits.
-const WRAPPING_BYTES: usize = 512;
+const RSA_CIPHERTEXT_BYTES: usize = 512;
 
 /// The object identifier of Ed25519 keys.
 const ED25519: &str = "1.3.101.112";
 
 /// A key to import.
-pub enum Material {
+pub enum KeyMaterial {
     /// An ephemeral AES key, encrypted with the wrapping key, and behind it the key itself, wrapped with the AES key. `hash` is
     /// the hash function of the encryption.
     Wrapped { bytes: Vec<u8>, hash: String },
@@ -37,22 +37,22 @@ pub enum Material {
 ///
 /// # Errors
 /// When it is no key of this kind. The error has nothing of the key in it.
-pub(crate) fn halves(
-    wrapping: Option<&Opened>,
-    material: &Material,
-    terms: &Terms,
+pub(crate) fn import_material(
+    wrapping_key: Option<&DecryptedKey>,
+    material: &KeyMaterial,
+    settings: &KeySettings,
     entropy: &dyn Entropy,
 ) -> Result<(SecretBytes, Bytes), String> {
     match material {
-        Material::Public(text) => public(text, terms.kind, entropy),
-        Material::Wrapped { bytes, hash } => {
-            let wrapping = wrapping.ok_or("there is no wrapping key")?;
-            secret(&unwrapped(wrapping, bytes, hash)?, terms, entropy)
+        KeyMaterial::Public(text) => import_public(text, settings.kind, entropy),
+        KeyMaterial::Wrapped { bytes, hash } => {
+            let wrapping_key = wrapping_key.ok_or("there is no wrapping key")?;
+            import_secret(&unwrap_key(wrapping_key, bytes, hash)?, settings, entropy)
         }
     }
 }
 
-fn algorithm(hash: &str) -> Result<&'static OaepAlgorithm, String> {
+fn oaep_algorithm(hash: &str) -> Result<&'static OaepAlgorithm, String> {
     Ok(match hash.to_ascii_uppercase().as_str() {
         "" | "SHA256" => &OAEP_SHA256_MGF1SHA256,
         "SHA1" => &OAEP_SHA1_MGF1SHA1,
@@ -62,11 +62,11 @@ fn algorithm(hash: &str) -> Result<&'static OaepAlgorithm, String> {
     })
 }
 
-fn unwrapped(wrapping: &Opened, bytes: &[u8], hash: &str) -> Result<Zeroizing<Vec<u8>>, String> {
-    let algorithm = algorithm(hash)?;
-    let (key, rest) = bytes.split_at_checked(WRAPPING_BYTES).ok_or("the ciphertext is too short")?;
-    let failed = "the ephemeral key cannot be decrypted: it was encrypted by another key or with another hash";
-    let ephemeral = Zeroizing::new(decrypt_by_rsa(wrapping, algorithm, key, failed)?);
+fn unwrap_key(wrapping_key: &DecryptedKey, bytes: &[u8], hash: &str) -> Result<Zeroizing<Vec<u8>>, String> {
+    let algorithm = oaep_algorithm(hash)?;
+    let (key, rest) = bytes.split_at_checked(RSA_CIPHERTEXT_BYTES).ok_or("the ciphertext is too short")?;
+    let error_message = "the ephemeral key cannot be decrypted: it was encrypted by another key or with another hash";
+    let ephemeral = Zeroizing::new(decrypt_rsa(wrapping_key, algorithm, key, error_message)?);
     let kek = AesKek::new(&AES_256, &ephemeral).map_err(|_| "the ephemeral key must be a 256-bit AES key")?;
     let mut key = Zeroizing::new(vec![0; rest.len()]);
     let length = kek.unwrap_with_padding(rest, &mut key).map(|key| key.len());
@@ -74,32 +74,32 @@ fn unwrapped(wrapping: &Opened, bytes: &[u8], hash: &str) -> Result<Zeroizing<Ve
     Ok(key)
 }
 
-fn secret(key: &[u8], terms: &Terms, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
-    let sizes = match terms.kind {
+fn import_secret(key: &[u8], settings: &KeySettings, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
+    let sizes = match settings.kind {
         KeyKind::Aes128Gcm96 => 16..=16,
         KeyKind::Aes256Gcm96 | KeyKind::ChaCha20Poly1305 => 32..=32,
         KeyKind::Hmac => limits::HMAC_KEY_BYTES_MIN as usize..=limits::HMAC_KEY_BYTES_MAX as usize,
         kind => {
-            let (found, secret, public) = brought(&pem("PRIVATE KEY", key), entropy)?;
-            return if found == kind { Ok((secret, public)) } else { Err(other_kind(found, kind)) };
+            let (found, secret, public) = parse_private_key(&pem("PRIVATE KEY", key), entropy)?;
+            return if found == kind { Ok((secret, public)) } else { Err(kind_mismatch(found, kind)) };
         }
     };
     if !sizes.contains(&key.len()) {
-        return Err(format!("invalid key size {} bytes for key type {}", key.len(), terms.kind.word()));
+        return Err(format!("invalid key size {} bytes for key type {}", key.len(), settings.kind.word()));
     }
-    Ok((secret_half(key, entropy), Bytes::new()))
+    Ok((secret_material(key, entropy), Bytes::new()))
 }
 
-fn other_kind(found: KeyKind, asked: KeyKind) -> String {
-    format!("the key is of type {}, not {}", found.word(), asked.word())
+fn kind_mismatch(found: KeyKind, expected: KeyKind) -> String {
+    format!("the key is of type {}, not {}", found.word(), expected.word())
 }
 
 /// An imported public half, with [`NO_SECRET_HALF`] in place of the secret one.
-fn public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
-    let unread = || "the public key cannot be read: it has to be SubjectPublicKeyInfo in PEM".to_owned();
-    let der = SubjectPublicKeyInfoDer::from_pem_slice(text.as_bytes()).map_err(|_| unread())?;
-    let (_, info) = SubjectPublicKeyInfo::from_der(&der).map_err(|_| unread())?;
-    let found = match info.parsed().map_err(|_| unread())? {
+fn import_public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
+    let invalid = || "the public key cannot be read: it has to be SubjectPublicKeyInfo in PEM".to_owned();
+    let der = SubjectPublicKeyInfoDer::from_pem_slice(text.as_bytes()).map_err(|_| invalid())?;
+    let (_, info) = SubjectPublicKeyInfo::from_der(&der).map_err(|_| invalid())?;
+    let found = match info.parsed().map_err(|_| invalid())? {
         PublicKey::RSA(rsa) => match rsa.key_size() {
             2048 => KeyKind::Rsa2048,
             3072 => KeyKind::Rsa3072,
@@ -112,22 +112,22 @@ fn public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(SecretByt
             _ => KeyKind::EcdsaP521,
         },
         PublicKey::Unknown(_) if info.algorithm.algorithm.to_id_string() == ED25519 => KeyKind::Ed25519,
-        _ => return Err(unread()),
+        _ => return Err(invalid()),
     };
     if found != kind {
-        return Err(other_kind(found, kind));
+        return Err(kind_mismatch(found, kind));
     }
-    let kept = match info.parsed() {
+    let public_key = match info.parsed() {
         Ok(PublicKey::Unknown(bytes)) => Bytes::copy_from_slice(bytes),
         _ => Bytes::copy_from_slice(&der),
     };
-    Ok((secret_half(NO_SECRET_HALF, entropy), kept))
+    Ok((secret_material(NO_PRIVATE_KEY, entropy), public_key))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transit::draw;
+    use crate::transit::generate_key;
     use crate::transit::key::HMAC_KEY_BYTES;
     use aws_lc_rs::rsa::{OaepPublicEncryptingKey, PublicEncryptingKey};
     use node_domain::areas::transit::KeyVersion;
@@ -136,12 +136,12 @@ mod tests {
     use std::sync::Arc;
     use storage_crypto::entropy::OsEntropy;
 
-    fn opened(kind: KeyKind) -> Opened {
-        let terms = Terms { kind, ..Terms::default() };
-        let (secret, public) = draw(&terms, &OsEntropy).unwrap();
+    fn opened(kind: KeyKind) -> DecryptedKey {
+        let terms = KeySettings { kind, ..KeySettings::default() };
+        let (secret, public) = generate_key(&terms, &OsEntropy).unwrap();
         let payload = Payload { wrapped_key: Bytes::new(), ciphertext: Bytes::new() };
         let sealed = Sealed::new(1, [0; 16], 1, false, payload);
-        Opened::new(terms, Arc::new(KeyVersion { number: 1, created: Stamp(1), public, sealed }), secret).unwrap()
+        DecryptedKey::new(terms, Arc::new(KeyVersion { number: 1, created: Stamp(1), public, sealed }), secret).unwrap()
     }
 
     #[test]
@@ -150,20 +150,20 @@ mod tests {
         let public = PublicEncryptingKey::from_der(&wrapping.version.public).unwrap();
         let public = OaepPublicEncryptingKey::new(public).unwrap();
         let wrap = |key: &[u8]| {
-            let (mut first, mut second) = (vec![0; WRAPPING_BYTES], vec![0; key.len() + 15]);
+            let (mut first, mut second) = (vec![0; RSA_CIPHERTEXT_BYTES], vec![0; key.len() + 15]);
             public.encrypt(&OAEP_SHA256_MGF1SHA256, &ephemeral, &mut first, None).unwrap();
             let kek = AesKek::new(&AES_256, &ephemeral).unwrap();
             let length = kek.wrap_with_padding(key, &mut second).unwrap().len();
             [first, second[..length].to_vec()].concat()
         };
         let take = |key: &[u8], kind, hash: &str| {
-            let material = Material::Wrapped { bytes: wrap(key), hash: hash.to_owned() };
-            halves(Some(&wrapping), &material, &Terms { kind, ..Terms::default() }, &OsEntropy)
+            let material = KeyMaterial::Wrapped { bytes: wrap(key), hash: hash.to_owned() };
+            import_material(Some(&wrapping), &material, &KeySettings { kind, ..KeySettings::default() }, &OsEntropy)
         };
         let (secret, _) = take(&[7; 32], KeyKind::Aes256Gcm96, "SHA256").unwrap();
         assert_eq!(&secret.expose()[HMAC_KEY_BYTES..], [7; 32]);
         let own = opened(KeyKind::EcdsaP256);
-        assert_eq!(take(own.private().unwrap(), KeyKind::EcdsaP256, "").unwrap().1, own.version.public);
+        assert_eq!(take(own.private_key().unwrap(), KeyKind::EcdsaP256, "").unwrap().1, own.version.public);
         for (key, kind, hash) in
             [(&[7; 32][..], KeyKind::Rsa2048, ""), (&[7; 32], KeyKind::Aes128Gcm96, ""), (&[7; 32], KeyKind::Aes256Gcm96, "SHA1")]
         {
@@ -174,11 +174,11 @@ mod tests {
     #[test]
     fn a_public_half_alone_has_no_secret_one() {
         let own = opened(KeyKind::EcdsaP256);
-        let text = Material::Public(pem("PUBLIC KEY", &own.version.public).to_string());
-        let terms = |kind| Terms { kind, ..Terms::default() };
-        let (secret, public) = halves(None, &text, &terms(KeyKind::EcdsaP256), &OsEntropy).unwrap();
+        let text = KeyMaterial::Public(pem("PUBLIC KEY", &own.version.public).to_string());
+        let terms = |kind| KeySettings { kind, ..KeySettings::default() };
+        let (secret, public) = import_material(None, &text, &terms(KeyKind::EcdsaP256), &OsEntropy).unwrap();
         assert_eq!(public, own.version.public);
-        assert!(Opened::new(terms(KeyKind::EcdsaP256), own.version.clone(), secret).unwrap().private().is_err());
-        assert!(halves(None, &text, &terms(KeyKind::Rsa2048), &OsEntropy).is_err());
+        assert!(DecryptedKey::new(terms(KeyKind::EcdsaP256), own.version.clone(), secret).unwrap().private_key().is_err());
+        assert!(import_material(None, &text, &terms(KeyKind::Rsa2048), &OsEntropy).is_err());
     }
 }

@@ -6,11 +6,11 @@ use aws_lc_rs::hkdf;
 use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{EcdsaKeyPair, Ed25519KeyPair, KeyPair, RsaKeyPair};
 use bytes::Bytes;
-use node_core::engine::Sealing;
-use node_core::engine::barrier::SealingError;
-use node_domain::areas::transit::{KeyKind, KeyVersion, Terms};
+use node_core::engine::Barrier;
+use node_core::engine::barrier::BarrierError;
+use node_domain::areas::transit::{KeyKind, KeySettings, KeyVersion};
 use node_domain::ids::Stamp;
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, random};
 use storage_crypto::secret_bytes::SecretBytes;
@@ -20,11 +20,11 @@ use zeroize::Zeroizing;
 pub(super) const HMAC_KEY_BYTES: usize = 32;
 
 /// Stands in place of the secret half of a version that was imported with its public half only.
-pub(super) const NO_SECRET_HALF: &[u8] = &[0];
+pub(super) const NO_PRIVATE_KEY: &[u8] = &[0];
 
 /// One version of a key, with its secret half.
-pub struct Opened {
-    pub terms: Terms,
+pub struct DecryptedKey {
+    pub settings: KeySettings,
     pub version: Arc<KeyVersion>,
     secret: SecretBytes,
 }
@@ -33,36 +33,36 @@ pub struct Opened {
 ///
 /// # Errors
 /// When the library could not make one.
-pub fn draw(terms: &Terms, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
+pub fn generate_key(settings: &KeySettings, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
     let mut secret = Zeroizing::new(random::<HMAC_KEY_BYTES>(entropy).to_vec());
-    let public = match terms.kind {
+    let public = match settings.kind {
         KeyKind::Ed25519 => {
             let seed = Zeroizing::new(random::<32>(entropy));
             secret.extend_from_slice(&*seed);
-            let pair = Ed25519KeyPair::from_seed_unchecked(&*seed).map_err(undrawn)?;
+            let pair = Ed25519KeyPair::from_seed_unchecked(&*seed).map_err(generation_failed)?;
             Bytes::copy_from_slice(pair.public_key().as_ref())
         }
         KeyKind::Rsa2048 | KeyKind::Rsa3072 | KeyKind::Rsa4096 => {
-            let size = match terms.kind {
+            let size = match settings.kind {
                 KeyKind::Rsa2048 => KeySize::Rsa2048,
                 KeyKind::Rsa3072 => KeySize::Rsa3072,
                 _ => KeySize::Rsa4096,
             };
-            let pair = RsaKeyPair::generate(size).map_err(undrawn)?;
-            let private: Pkcs8V1Der<'_> = pair.as_der().map_err(undrawn)?;
+            let pair = RsaKeyPair::generate(size).map_err(generation_failed)?;
+            let private: Pkcs8V1Der<'_> = pair.as_der().map_err(generation_failed)?;
             secret.extend_from_slice(private.as_ref());
-            let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(undrawn)?;
+            let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(generation_failed)?;
             Bytes::copy_from_slice(public.as_ref())
         }
-        kind => match Curve::of(kind, false) {
+        kind => match Curve::for_kind(kind, false) {
             Some(curve) => {
-                let pair = EcdsaKeyPair::generate(curve.signing).map_err(undrawn)?;
-                secret.extend_from_slice(pair.to_pkcs8v1().map_err(undrawn)?.as_ref());
-                let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(undrawn)?;
+                let pair = EcdsaKeyPair::generate(curve.signing).map_err(generation_failed)?;
+                secret.extend_from_slice(pair.to_pkcs8v1().map_err(generation_failed)?.as_ref());
+                let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(generation_failed)?;
                 Bytes::copy_from_slice(public.as_ref())
             }
             None => {
-                let mut raw = Zeroizing::new(vec![0; symmetric_bytes(terms)]);
+                let mut raw = Zeroizing::new(vec![0; symmetric_bytes(settings)]);
                 entropy.fill(&mut raw);
                 secret.extend_from_slice(&raw);
                 Bytes::new()
@@ -73,12 +73,12 @@ pub fn draw(terms: &Terms, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes)
 }
 
 /// A secret half as it is kept, of a key that exists already.
-pub(super) fn secret_half(key: &[u8], entropy: &dyn Entropy) -> SecretBytes {
+pub(super) fn secret_material(key: &[u8], entropy: &dyn Entropy) -> SecretBytes {
     SecretBytes::from([&random::<HMAC_KEY_BYTES>(entropy)[..], key].concat())
 }
 
 /// Length of the key itself in a secret half, in bytes.
-pub(crate) fn single_bytes(secret: &SecretBytes) -> usize {
+pub(crate) fn key_len(secret: &SecretBytes) -> usize {
     secret.len().saturating_sub(HMAC_KEY_BYTES)
 }
 
@@ -86,32 +86,32 @@ pub(crate) fn single_bytes(secret: &SecretBytes) -> usize {
 ///
 /// # Errors
 /// When the environment has no key here.
-pub fn sealed(
-    sealing: &Sealing,
-    home: &EnvironmentAbout,
+pub fn seal_version(
+    barrier: &Barrier,
+    environment: &EnvironmentMetadata,
     number: u32,
     secret: &[u8],
     public: Bytes,
-) -> Result<KeyVersion, SealingError> {
-    let mut sealed = sealing.seal(home, secret, false)?;
+) -> Result<KeyVersion, BarrierError> {
+    let mut sealed = barrier.seal(environment, secret, false)?;
     // It is no value: nobody looks for it in other environments.
     sealed.reuse = Default::default();
     Ok(KeyVersion { number, created: Stamp(0), public, sealed })
 }
 
-fn undrawn<E>(_: E) -> String {
+fn generation_failed<E>(_: E) -> String {
     "the key could not be generated".to_owned()
 }
 
-pub(super) fn damaged<E>(_: E) -> String {
+pub(super) fn corrupt_key<E>(_: E) -> String {
     "the key is damaged".to_owned()
 }
 
 /// Length of a key without a public half.
-fn symmetric_bytes(terms: &Terms) -> usize {
-    match terms.kind {
+fn symmetric_bytes(settings: &KeySettings) -> usize {
+    match settings.kind {
         KeyKind::Aes128Gcm96 => 16,
-        KeyKind::Hmac => terms.size_bytes as usize,
+        KeyKind::Hmac => settings.size_bytes as usize,
         _ => 32,
     }
 }
@@ -125,18 +125,18 @@ impl hkdf::KeyType for Length {
     }
 }
 
-impl Opened {
+impl DecryptedKey {
     /// # Errors
     /// When the secret half is none.
-    pub fn new(terms: Terms, version: Arc<KeyVersion>, secret: SecretBytes) -> Result<Opened, String> {
+    pub fn new(settings: KeySettings, version: Arc<KeyVersion>, secret: SecretBytes) -> Result<DecryptedKey, String> {
         if secret.len() <= HMAC_KEY_BYTES {
-            return Err(damaged(()));
+            return Err(corrupt_key(()));
         }
-        Ok(Opened { terms, version, secret })
+        Ok(DecryptedKey { settings, version, secret })
     }
 
     /// The secret half, whole: for a backup.
-    pub fn whole(&self) -> &[u8] {
+    pub fn material(&self) -> &[u8] {
         self.secret.expose()
     }
 
@@ -149,8 +149,8 @@ impl Opened {
     ///
     /// # Errors
     /// When the version was imported with its public half only.
-    pub(super) fn private(&self) -> Result<&[u8], String> {
-        if self.key() == NO_SECRET_HALF {
+    pub(super) fn private_key(&self) -> Result<&[u8], String> {
+        if self.key() == NO_PRIVATE_KEY {
             return Err("requested version does not contain a private part".to_owned());
         }
         Ok(self.key())
@@ -158,24 +158,24 @@ impl Opened {
 
     /// What HMACs are made with.
     pub(crate) fn hmac_key(&self) -> &[u8] {
-        if self.terms.kind == KeyKind::Hmac { self.key() } else { &self.secret.expose()[..HMAC_KEY_BYTES] }
+        if self.settings.kind == KeyKind::Hmac { self.key() } else { &self.secret.expose()[..HMAC_KEY_BYTES] }
     }
 
     /// The key of a cipher with a single key, and 32 more bytes where encryption is convergent.
     pub(super) fn cipher_key(&self, context: &[u8]) -> Result<Zeroizing<Vec<u8>>, String> {
-        let bytes = symmetric_bytes(&self.terms) + if self.terms.convergent { 32 } else { 0 };
-        self.for_context(context, bytes)
+        let bytes = symmetric_bytes(&self.settings) + if self.settings.convergent { 32 } else { 0 };
+        self.derive(context, bytes)
     }
 
     /// The seed of an Ed25519 key.
     pub(super) fn seed(&self, context: &[u8]) -> Result<Zeroizing<Vec<u8>>, String> {
-        self.for_context(context, 32)
+        self.derive(context, 32)
     }
 
     /// The key itself, or the one that is derived from it for this context.
-    fn for_context(&self, context: &[u8], bytes: usize) -> Result<Zeroizing<Vec<u8>>, String> {
-        if !self.terms.derived {
-            return Ok(Zeroizing::new(self.private()?.to_vec()));
+    fn derive(&self, context: &[u8], bytes: usize) -> Result<Zeroizing<Vec<u8>>, String> {
+        if !self.settings.derived {
+            return Ok(Zeroizing::new(self.private_key()?.to_vec()));
         }
         if context.is_empty() {
             let why = "missing 'context' for key derivation; the key was created using a derived key, which means additional, \
@@ -183,7 +183,7 @@ impl Opened {
             return Err(why.to_owned());
         }
         let mut derived = Zeroizing::new(vec![0; bytes]);
-        let key = hkdf::Salt::none(hkdf::HKDF_SHA256).extract(self.private()?);
+        let key = hkdf::Salt::none(hkdf::HKDF_SHA256).extract(self.private_key()?);
         let filled = key.expand(&[context], Length(bytes)).and_then(|expanded| expanded.fill(&mut derived));
         filled.map_err(|_| "the key could not be derived".to_owned())?;
         Ok(derived)

@@ -15,19 +15,19 @@ mod signatures;
 
 pub use backup::Backup;
 pub(crate) use backup::BackupVersion;
-pub(crate) use cipher::{Bound, decrypt, encrypt};
+pub(crate) use cipher::{CipherParams, decrypt, encrypt};
+pub(crate) use encoding::{format_versioned, parse_versioned};
 pub use encoding::{from_base64, to_base64};
-pub(crate) use encoding::{parsed, written};
-pub(crate) use export::{Form, exported, private_text, public_text};
-pub use export::{pem, usual};
+pub(crate) use export::{ExportFormat, export_key, private_key_text, public_key_text};
+pub use export::{pem, traditional_pem};
 pub use hashes::digest;
-pub(crate) use hashes::{hmac, is_hmac};
-pub use import::Material;
-pub(crate) use import::halves;
-pub(crate) use key::single_bytes;
-pub use key::{Opened, draw, sealed};
-pub use private_key::brought;
-pub use signatures::{Manner, sign, verify};
+pub(crate) use hashes::{hmac, verify_hmac};
+pub use import::KeyMaterial;
+pub(crate) use import::import_material;
+pub(crate) use key::key_len;
+pub use key::{DecryptedKey, generate_key, seal_version};
+pub use private_key::parse_private_key;
+pub use signatures::{SignOptions, sign, verify};
 
 #[cfg(test)]
 mod tests;

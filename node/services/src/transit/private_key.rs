@@ -1,6 +1,6 @@
 //! Keys that exist already, as OpenSSH and PEM have them.
 
-use super::key::secret_half;
+use super::key::secret_material;
 use aws_lc_rs::encoding::{AsBigEndian, AsDer, Curve25519SeedBin, Pkcs8V1Der, PublicKeyX509Der};
 use aws_lc_rs::rsa::{KeyPairComponents, PublicKeyComponents};
 use aws_lc_rs::signature::{
@@ -24,31 +24,32 @@ static CURVES: [(KeyKind, EcdsaCurve, &EcdsaSigningAlgorithm); 3] = [
 ];
 
 /// What a key is, its secret half in the form that is kept, and its public one.
-type Halves = (KeyKind, Zeroizing<Vec<u8>>, Bytes);
+type KeyParts = (KeyKind, Zeroizing<Vec<u8>>, Bytes);
 
 /// The halves of a key that signs, as `draw` makes them.
 ///
 /// # Errors
 /// When it is no such key. Nothing of it is repeated.
-pub fn brought(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretBytes, Bytes), String> {
-    let (kind, key, public) = if text.contains("OPENSSH PRIVATE KEY") { of_openssh(text) } else { of_pem(text) }?;
-    Ok((kind, secret_half(&key, entropy), public))
+pub fn parse_private_key(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretBytes, Bytes), String> {
+    let (kind, key, public) = if text.contains("OPENSSH PRIVATE KEY") { parse_openssh(text) } else { parse_pem(text) }?;
+    Ok((kind, secret_material(&key, entropy), public))
 }
 
-fn unread<E>(_: E) -> String {
+fn invalid_key<E>(_: E) -> String {
     "the private key cannot be read, or does not match its public key".to_owned()
 }
 
-fn of_openssh(text: &str) -> Result<Halves, String> {
-    let key = PrivateKey::from_openssh(text).map_err(unread)?;
+fn parse_openssh(text: &str) -> Result<KeyParts, String> {
+    let key = PrivateKey::from_openssh(text).map_err(invalid_key)?;
     match key.key_data() {
-        KeypairData::Ed25519(pair) => of_ed25519(&*Zeroizing::new(pair.private.to_bytes())),
-        KeypairData::Rsa(pair) => of_rsa(&rsa_of_openssh(pair)?),
+        KeypairData::Ed25519(pair) => ed25519_parts(&*Zeroizing::new(pair.private.to_bytes())),
+        KeypairData::Rsa(pair) => rsa_parts(&rsa_from_openssh(pair)?),
         KeypairData::Ecdsa(pair) => {
-            let (kind, _, algorithm) = CURVES.iter().find(|(_, curve, _)| *curve == pair.curve()).ok_or_else(|| unread(()))?;
-            let read =
+            let (kind, _, algorithm) =
+                CURVES.iter().find(|(_, curve, _)| *curve == pair.curve()).ok_or_else(|| invalid_key(()))?;
+            let parsed =
                 EcdsaKeyPair::from_private_key_and_public_key(algorithm, pair.private_key_bytes(), pair.public_key_bytes());
-            of_curve(*kind, &read.map_err(unread)?)
+            ecdsa_parts(*kind, &parsed.map_err(invalid_key)?)
         }
         KeypairData::Encrypted(_) => {
             Err("the private key has a passphrase: remove it with `ssh-keygen -p -N '' -f FILE`".to_owned())
@@ -57,51 +58,51 @@ fn of_openssh(text: &str) -> Result<Halves, String> {
     }
 }
 
-fn of_pem(text: &str) -> Result<Halves, String> {
-    let read = PrivateKeyDer::from_pem_slice(text.as_bytes());
-    let key = read.map_err(|error| format!("the private key cannot be read: {}", proto_text::pem::flaw(&error)))?;
+fn parse_pem(text: &str) -> Result<KeyParts, String> {
+    let parsed = PrivateKeyDer::from_pem_slice(text.as_bytes());
+    let key = parsed.map_err(|error| format!("the private key cannot be read: {}", proto_text::pem::describe_error(&error)))?;
     let der = key.secret_der();
     if let Ok(pair) = RsaKeyPair::from_der(der).or_else(|_| RsaKeyPair::from_pkcs8(der)) {
-        return of_rsa(&pair);
+        return rsa_parts(&pair);
     }
     if let Ok(pair) = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der) {
-        let seed: Curve25519SeedBin<'_> = pair.seed().and_then(|seed| seed.as_be_bytes()).map_err(unread)?;
-        return of_ed25519(seed.as_ref());
+        let seed: Curve25519SeedBin<'_> = pair.seed().and_then(|seed| seed.as_be_bytes()).map_err(invalid_key)?;
+        return ed25519_parts(seed.as_ref());
     }
-    let on_curve =
+    let ecdsa =
         CURVES.iter().find_map(|(kind, _, algorithm)| Some((kind, EcdsaKeyPair::from_private_key_der(algorithm, der).ok()?)));
-    let (kind, pair) = on_curve.ok_or_else(|| unread(()))?;
-    of_curve(*kind, &pair)
+    let (kind, pair) = ecdsa.ok_or_else(|| invalid_key(()))?;
+    ecdsa_parts(*kind, &pair)
 }
 
-fn of_ed25519(seed: &[u8]) -> Result<Halves, String> {
-    let pair = Ed25519KeyPair::from_seed_unchecked(seed).map_err(unread)?;
+fn ed25519_parts(seed: &[u8]) -> Result<KeyParts, String> {
+    let pair = Ed25519KeyPair::from_seed_unchecked(seed).map_err(invalid_key)?;
     Ok((KeyKind::Ed25519, Zeroizing::new(seed.to_vec()), Bytes::copy_from_slice(pair.public_key().as_ref())))
 }
 
-fn of_curve(kind: KeyKind, pair: &EcdsaKeyPair) -> Result<Halves, String> {
-    let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(unread)?;
-    let private = Zeroizing::new(pair.to_pkcs8v1().map_err(unread)?.as_ref().to_vec());
+fn ecdsa_parts(kind: KeyKind, pair: &EcdsaKeyPair) -> Result<KeyParts, String> {
+    let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(invalid_key)?;
+    let private = Zeroizing::new(pair.to_pkcs8v1().map_err(invalid_key)?.as_ref().to_vec());
     Ok((kind, private, Bytes::copy_from_slice(public.as_ref())))
 }
 
-fn of_rsa(pair: &RsaKeyPair) -> Result<Halves, String> {
+fn rsa_parts(pair: &RsaKeyPair) -> Result<KeyParts, String> {
     let kind = match pair.public_modulus_len() {
         256 => KeyKind::Rsa2048,
         384 => KeyKind::Rsa3072,
         512 => KeyKind::Rsa4096,
         _ => return Err("an RSA signing key must have 2048, 3072 or 4096 bits".to_owned()),
     };
-    let private: Pkcs8V1Der<'_> = pair.as_der().map_err(unread)?;
-    let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(unread)?;
+    let private: Pkcs8V1Der<'_> = pair.as_der().map_err(invalid_key)?;
+    let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(invalid_key)?;
     Ok((kind, Zeroizing::new(private.as_ref().to_vec()), Bytes::copy_from_slice(public.as_ref())))
 }
 
 /// OpenSSH leaves two numbers out that follow from the others.
-fn rsa_of_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
+fn rsa_from_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
     let (public, private) = (pair.public(), pair.private());
     let (d, p, q) = (private.d().as_bytes(), private.p().as_bytes(), private.q().as_bytes());
-    let (d_p, d_q) = (remainder(d, &before(p)), remainder(d, &before(q)));
+    let (d_p, d_q) = (remainder(d, &minus_one(p)), remainder(d, &minus_one(q)));
     let components = KeyPairComponents {
         public_key: PublicKeyComponents { n: public.n().as_bytes(), e: public.e().as_bytes() },
         d,
@@ -111,14 +112,14 @@ fn rsa_of_openssh(pair: &RsaKeypair) -> Result<RsaKeyPair, String> {
         dQ: &d_q[..],
         qInv: private.iqmp().as_bytes(),
     };
-    RsaKeyPair::from_components(&components).map_err(unread)
+    RsaKeyPair::from_components(&components).map_err(invalid_key)
 }
 
 /// One less than a prime, which is odd.
-fn before(prime: &[u8]) -> Zeroizing<Vec<u8>> {
-    let mut before = Zeroizing::new(prime.to_vec());
-    before.last_mut().into_iter().for_each(|last| *last &= 0xFE);
-    before
+fn minus_one(prime: &[u8]) -> Zeroizing<Vec<u8>> {
+    let mut result = Zeroizing::new(prime.to_vec());
+    result.last_mut().into_iter().for_each(|last| *last &= 0xFE);
+    result
 }
 
 /// `value` modulo `modulus`; numbers begin with their highest byte. How long it takes says something of them: it is done once, when the key
@@ -135,10 +136,10 @@ fn remainder(value: &[u8], modulus: &[u8]) -> Zeroizing<Vec<u8>> {
         }
         if *rest >= *modulus {
             let mut borrow = false;
-            for (byte, less) in rest.iter_mut().zip(modulus.iter()).rev() {
-                let (once, one) = byte.overflowing_sub(*less);
-                let (twice, two) = once.overflowing_sub(u8::from(borrow));
-                (*byte, borrow) = (twice, one || two);
+            for (byte, subtrahend) in rest.iter_mut().zip(modulus.iter()).rev() {
+                let (partial, first_borrow) = byte.overflowing_sub(*subtrahend);
+                let (difference, second_borrow) = partial.overflowing_sub(u8::from(borrow));
+                (*byte, borrow) = (difference, first_borrow || second_borrow);
             }
         }
     }
@@ -180,9 +181,13 @@ mod tests {
                 return;
             }
             let text = std::fs::read_to_string(&path).unwrap();
-            let (found, secret, public) = brought(&text, &OsEntropy).unwrap();
+            let (found, secret, public) = parse_private_key(&text, &OsEntropy).unwrap();
             assert!(found == kind && secret.len() > HMAC_KEY_BYTES && !public.is_empty(), "{arguments}");
         }
-        assert!(brought("-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n", &OsEntropy).unwrap_err().contains("cannot be read"));
+        assert!(
+            parse_private_key("-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2\n", &OsEntropy)
+                .unwrap_err()
+                .contains("cannot be read")
+        );
     }
 }

@@ -2,7 +2,7 @@
 
 use super::curves::Curve;
 use super::hashes;
-use super::key::{Opened, damaged};
+use super::key::{DecryptedKey, corrupt_key};
 use aws_lc_rs::digest::{self, Digest};
 use aws_lc_rs::signature::{
     self, ED25519, EcdsaKeyPair, Ed25519KeyPair, KeyPair, RsaKeyPair, RsaPssSaltLength, RsaSignatureEncoding, UnparsedPublicKey,
@@ -11,10 +11,10 @@ use aws_lc_rs::signature::{
 use node_domain::areas::transit::KeyKind;
 
 /// How a signature is made. The words are those of Vault; no word is the default.
-pub struct Manner {
+pub struct SignOptions {
     hash: String,
     /// What comes in is a hash already.
-    is_hashed: bool,
+    is_prehashed: bool,
     /// The padding of RSA signatures, or why there is none for the algorithm that was asked for. Other kinds of keys ignore it.
     padding: Result<Padding, String>,
     pub(crate) is_jws: bool,
@@ -26,16 +26,16 @@ enum Padding {
     /// PSS with the longest salt that fits; to verify, any salt that this makes.
     Pss,
     /// PSS with a salt as long as the hash.
-    PssLikeHash,
+    PssHashLength,
     /// PSS with a salt of so many bytes.
-    PssOf(usize),
+    PssExact(usize),
     Pkcs1,
 }
 
-impl Manner {
+impl SignOptions {
     /// # Errors
     /// When a word is unknown.
-    pub fn parse(hash: &str, is_hashed: bool, algorithm: &str, marshaling: &str, salt: &str) -> Result<Manner, String> {
+    pub fn parse(hash: &str, is_prehashed: bool, algorithm: &str, marshaling: &str, salt: &str) -> Result<SignOptions, String> {
         let hash = if hash.is_empty() { "sha2-256" } else { hash };
         if hash != "none" && hashes::algorithm(hash).is_none() {
             return Err(format!("invalid hash algorithm {hash:?}"));
@@ -47,10 +47,12 @@ impl Manner {
         };
         let salt = match salt.to_ascii_lowercase().as_str() {
             "" | "auto" | "0" => Padding::Pss,
-            "hash" | "-1" => Padding::PssLikeHash,
+            "hash" | "-1" => Padding::PssHashLength,
             other => match other.parse::<i64>() {
                 // Whether it fits is for an RSA key to say: others have no salt.
-                Ok(length) => Padding::PssOf(usize::try_from(length).map_err(|_| format!("salt length is invalid: {length}"))?),
+                Ok(length) => {
+                    Padding::PssExact(usize::try_from(length).map_err(|_| format!("salt length is invalid: {length}"))?)
+                }
                 Err(_) => return Err(format!("salt length neither 'auto', 'hash', nor an int: {other}")),
             },
         };
@@ -59,34 +61,34 @@ impl Manner {
             "pkcs1v15" => Ok(Padding::Pkcs1),
             other => Err(format!("unsupported rsa signature algorithm {other}")),
         };
-        if hash == "none" && !(is_hashed && padding == Ok(Padding::Pkcs1)) {
+        if hash == "none" && !(is_prehashed && padding == Ok(Padding::Pkcs1)) {
             return Err("hash_algorithm=none requires both prehashed=true and signature_algorithm=pkcs1v15".to_owned());
         }
-        Ok(Manner { hash: hash.to_owned(), is_hashed, padding, is_jws })
+        Ok(SignOptions { hash: hash.to_owned(), is_prehashed, padding, is_jws })
     }
 
     /// The hash that is signed.
     fn digest(&self, input: &[u8]) -> Result<Vec<u8>, String> {
-        if self.is_hashed {
+        if self.is_prehashed {
             return Ok(input.to_vec());
         }
         hashes::digest(&self.hash, input).ok_or_else(|| "unsupported hash algorithm".to_owned())
     }
 
     /// The padding with a salt that this kind of key can have: the library has the longest one, and that like the hash.
-    fn padding_of(&self, kind: KeyKind, digest: &Digest) -> Result<Padding, String> {
+    fn resolve_padding(&self, kind: KeyKind, digest: &Digest) -> Result<Padding, String> {
         let padding = self.padding.clone()?;
-        let Padding::PssOf(asked) = padding else { return Ok(padding) };
+        let Padding::PssExact(salt_len) = padding else { return Ok(padding) };
         let modulus_bytes = match kind {
             KeyKind::Rsa2048 => 256,
             KeyKind::Rsa3072 => 384,
             _ => 512,
         };
         let hash_bytes = digest.as_ref().len();
-        match asked {
-            asked if asked == hash_bytes => Ok(Padding::PssLikeHash),
-            asked if asked == modulus_bytes - hash_bytes - 2 => Ok(Padding::Pss),
-            _ => Err(format!("requested salt length {asked} is invalid: use auto or hash")),
+        match salt_len {
+            salt_len if salt_len == hash_bytes => Ok(Padding::PssHashLength),
+            salt_len if salt_len == modulus_bytes - hash_bytes - 2 => Ok(Padding::Pss),
+            _ => Err(format!("requested salt length {salt_len} is invalid: use auto or hash")),
         }
     }
 
@@ -101,26 +103,27 @@ impl Manner {
 ///
 /// # Errors
 /// Why it cannot be signed, for whoever asked.
-pub fn sign(key: &Opened, manner: &Manner, context: &[u8], input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), String> {
-    let unsigned = "the signature could not be made";
-    if key.terms.kind == KeyKind::Ed25519 {
-        let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(damaged)?;
-        let public = if key.terms.derived { pair.public_key().as_ref().to_vec() } else { Vec::new() };
-        return Ok((pair.try_sign(input).map_err(|_| unsigned.to_owned())?.as_ref().to_vec(), public));
+pub fn sign(key: &DecryptedKey, options: &SignOptions, context: &[u8], input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), String> {
+    let failure = "the signature could not be made";
+    if key.settings.kind == KeyKind::Ed25519 {
+        let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(corrupt_key)?;
+        let public = if key.settings.derived { pair.public_key().as_ref().to_vec() } else { Vec::new() };
+        return Ok((pair.try_sign(input).map_err(|_| failure.to_owned())?.as_ref().to_vec(), public));
     }
-    if let Some(curve) = Curve::of(key.terms.kind, manner.is_jws) {
-        let pair = EcdsaKeyPair::from_pkcs8(curve.signing, key.private()?).map_err(damaged)?;
-        let digest = curve.fit(&manner.digest(input)?).ok_or(unsigned)?;
-        return Ok((pair.sign_digest(&digest).map_err(|_| unsigned.to_owned())?.as_ref().to_vec(), Vec::new()));
+    if let Some(curve) = Curve::for_kind(key.settings.kind, options.is_jws) {
+        let pair = EcdsaKeyPair::from_pkcs8(curve.signing, key.private_key()?).map_err(corrupt_key)?;
+        let digest = curve.resize_digest(&options.digest(input)?).ok_or(failure)?;
+        return Ok((pair.sign_digest(&digest).map_err(|_| failure.to_owned())?.as_ref().to_vec(), Vec::new()));
     }
-    if !key.terms.kind.is_rsa() {
-        return Err(format!("message signing not supported for key type {}", key.terms.kind.word()));
+    if !key.settings.kind.is_rsa() {
+        return Err(format!("message signing not supported for key type {}", key.settings.kind.word()));
     }
-    let digest = manner.digest_for_rsa(input)?;
-    let encoding = rsa_encoding(&digest, manner.padding_of(key.terms.kind, &digest)?).ok_or("unsupported hash algorithm")?;
-    let pair = RsaKeyPair::from_pkcs8(key.private()?).map_err(damaged)?;
+    let digest = options.digest_for_rsa(input)?;
+    let encoding =
+        rsa_encoding(&digest, options.resolve_padding(key.settings.kind, &digest)?).ok_or("unsupported hash algorithm")?;
+    let pair = RsaKeyPair::from_pkcs8(key.private_key()?).map_err(corrupt_key)?;
     let mut signature = vec![0; pair.public_modulus_len()];
-    pair.sign_digest(encoding, &digest, &mut signature).map_err(|_| unsigned.to_owned())?;
+    pair.sign_digest(encoding, &digest, &mut signature).map_err(|_| failure.to_owned())?;
     Ok((signature, Vec::new()))
 }
 
@@ -128,33 +131,33 @@ pub fn sign(key: &Opened, manner: &Manner, context: &[u8], input: &[u8]) -> Resu
 ///
 /// # Errors
 /// Why that cannot be said, for whoever asked.
-pub fn verify(key: &Opened, manner: &Manner, context: &[u8], input: &[u8], signature: &[u8]) -> Result<bool, String> {
-    if key.terms.kind == KeyKind::Ed25519 {
-        let public = match key.terms.derived {
+pub fn verify(key: &DecryptedKey, options: &SignOptions, context: &[u8], input: &[u8], signature: &[u8]) -> Result<bool, String> {
+    if key.settings.kind == KeyKind::Ed25519 {
+        let public = match key.settings.derived {
             true => {
-                let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(damaged)?;
+                let pair = Ed25519KeyPair::from_seed_unchecked(&key.seed(context)?).map_err(corrupt_key)?;
                 pair.public_key().as_ref().to_vec()
             }
             false => key.version.public.to_vec(),
         };
         return Ok(UnparsedPublicKey::new(&ED25519, public).verify(input, signature).is_ok());
     }
-    if let Some(curve) = Curve::of(key.terms.kind, manner.is_jws) {
-        let digest = curve.fit(&manner.digest(input)?).ok_or("the hash could not be made")?;
+    if let Some(curve) = Curve::for_kind(key.settings.kind, options.is_jws) {
+        let digest = curve.resize_digest(&options.digest(input)?).ok_or("the hash could not be made")?;
         return Ok(UnparsedPublicKey::new(curve.verification, &key.version.public).verify_digest(&digest, signature).is_ok());
     }
-    if !key.terms.kind.is_rsa() {
-        return Err(format!("message verification not supported for key type {}", key.terms.kind.word()));
+    if !key.settings.kind.is_rsa() {
+        return Err(format!("message verification not supported for key type {}", key.settings.kind.word()));
     }
-    let digest = manner.digest_for_rsa(input)?;
-    let algorithms = rsa_verification(&digest, manner.padding_of(key.terms.kind, &digest)?);
+    let digest = options.digest_for_rsa(input)?;
+    let algorithms = rsa_verification(&digest, options.resolve_padding(key.settings.kind, &digest)?);
     if algorithms.is_empty() {
         return Err("unsupported hash algorithm".to_owned());
     }
-    let fits = |algorithm: &&'static dyn VerificationAlgorithm| {
+    let verifies = |algorithm: &&'static dyn VerificationAlgorithm| {
         UnparsedPublicKey::new(*algorithm, &key.version.public).verify_digest(&digest, signature).is_ok()
     };
-    Ok(algorithms.iter().any(fits))
+    Ok(algorithms.iter().any(verifies))
 }
 
 fn rsa_encoding(digest: &Digest, padding: Padding) -> Option<&'static RsaSignatureEncoding> {
@@ -164,9 +167,9 @@ fn rsa_encoding(digest: &Digest, padding: Padding) -> Option<&'static RsaSignatu
         Padding::Pss if is(&digest::SHA256) => &const { signature::RSA_PSS_SHA256.with_pss_salt_length(LONGEST) },
         Padding::Pss if is(&digest::SHA384) => &const { signature::RSA_PSS_SHA384.with_pss_salt_length(LONGEST) },
         Padding::Pss if is(&digest::SHA512) => &const { signature::RSA_PSS_SHA512.with_pss_salt_length(LONGEST) },
-        Padding::PssLikeHash if is(&digest::SHA256) => &signature::RSA_PSS_SHA256,
-        Padding::PssLikeHash if is(&digest::SHA384) => &signature::RSA_PSS_SHA384,
-        Padding::PssLikeHash if is(&digest::SHA512) => &signature::RSA_PSS_SHA512,
+        Padding::PssHashLength if is(&digest::SHA256) => &signature::RSA_PSS_SHA256,
+        Padding::PssHashLength if is(&digest::SHA384) => &signature::RSA_PSS_SHA384,
+        Padding::PssHashLength if is(&digest::SHA512) => &signature::RSA_PSS_SHA512,
         Padding::Pkcs1 if is(&digest::SHA256) => &signature::RSA_PKCS1_SHA256,
         Padding::Pkcs1 if is(&digest::SHA384) => &signature::RSA_PKCS1_SHA384,
         Padding::Pkcs1 if is(&digest::SHA512) => &signature::RSA_PKCS1_SHA512,
@@ -178,7 +181,7 @@ fn rsa_encoding(digest: &Digest, padding: Padding) -> Option<&'static RsaSignatu
 fn rsa_verification(digest: &Digest, padding: Padding) -> Vec<&'static dyn VerificationAlgorithm> {
     const LONGEST: RsaPssSaltLength = RsaPssSaltLength::Max;
     let is = |algorithm: &'static digest::Algorithm| digest.algorithm() == algorithm;
-    let (longest, like_hash, pkcs1): (
+    let (longest, hash_length, pkcs1): (
         &'static dyn VerificationAlgorithm,
         &'static dyn VerificationAlgorithm,
         &'static dyn VerificationAlgorithm,
@@ -204,8 +207,8 @@ fn rsa_verification(digest: &Digest, padding: Padding) -> Vec<&'static dyn Verif
         return Vec::new();
     };
     match padding {
-        Padding::Pss => vec![longest, like_hash],
-        Padding::PssLikeHash | Padding::PssOf(_) => vec![like_hash],
+        Padding::Pss => vec![longest, hash_length],
+        Padding::PssHashLength | Padding::PssExact(_) => vec![hash_length],
         Padding::Pkcs1 => vec![pkcs1],
     }
 }

@@ -13,12 +13,12 @@ pub fn parse_ms(text: &str) -> Option<i64> {
     let mut ms = 0.0;
     while !rest.is_empty() {
         let (number, after) = rest.split_at(rest.find(|next: char| !next.is_ascii_digit() && next != '.')?);
-        let (unit, each) = UNITS.iter().find(|(unit, _)| after.starts_with(unit))?;
-        ms += number.parse::<f64>().ok()? * each;
+        let (unit, unit_ms) = UNITS.iter().find(|(unit, _)| after.starts_with(unit))?;
+        ms += number.parse::<f64>().ok()? * unit_ms;
         rest = &after[unit.len()..];
     }
-    let whole = (sign * ms).round();
+    let rounded = (sign * ms).round();
     // Beyond this a number of that kind is not exact.
     #[allow(clippy::cast_possible_truncation)]
-    (!text.is_empty() && whole.abs() < 9e15).then_some(whole as i64)
+    (!text.is_empty() && rounded.abs() < 9e15).then_some(rounded as i64)
 }

@@ -13,7 +13,7 @@ use std::fmt;
 /// What is wrong with the text, or not supported.
 pub fn parse(text: &str) -> Result<Vec<AclRule>, String> {
     let mut rules = Vec::new();
-    for part in parts(text)? {
+    for part in parse_blocks(text)? {
         for (name, value) in part.as_object().ok_or("a policy must consist of `path` blocks")? {
             match name.as_str() {
                 "path" => read_paths(value, &mut rules)?,
@@ -37,15 +37,15 @@ pub fn parameter_value(value: &Value) -> ParameterValue {
 }
 
 /// The blocks of the text, each by itself: together, one could take the place of another.
-fn parts(text: &str) -> Result<Vec<Value>, String> {
+fn parse_blocks(text: &str) -> Result<Vec<Value>, String> {
     if text.trim_start().starts_with('{') {
-        return serde_json::from_str(text).map(|Unique(whole)| vec![whole]).map_err(|error| error.to_string());
+        return serde_json::from_str(text).map(|UniqueKeys(document)| vec![document]).map_err(|error| error.to_string());
     }
-    super::syntax::items(text).or_else(|why| parts_of_hcl_2(text).ok_or(why))
+    super::syntax::parse_items(text).or_else(|why| parse_hcl2(text).ok_or(why))
 }
 
 /// Forms that only HCL 2 has, such as `path = { … }`. Vault refuses them, and stored policies may have them.
-fn parts_of_hcl_2(text: &str) -> Option<Vec<Value>> {
+fn parse_hcl2(text: &str) -> Option<Vec<Value>> {
     super::plain_hcl::is_plain(text).then_some(())?;
     let body = hcl::parse(text).ok().filter(has_few_labels)?;
     body.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
@@ -57,92 +57,92 @@ fn has_few_labels(body: &hcl::Body) -> bool {
 }
 
 /// JSON in which no name stands twice. Vault joins what both say, and here the last one would count alone.
-struct Unique(Value);
+struct UniqueKeys(Value);
 
-impl<'de> Deserialize<'de> for Unique {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Unique, D::Error> {
-        deserializer.deserialize_any(Blocks)
+impl<'de> Deserialize<'de> for UniqueKeys {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<UniqueKeys, D::Error> {
+        deserializer.deserialize_any(UniqueKeysVisitor)
     }
 }
 
-struct Blocks;
+struct UniqueKeysVisitor;
 
-impl<'de> Visitor<'de> for Blocks {
-    type Value = Unique;
+impl<'de> Visitor<'de> for UniqueKeysVisitor {
+    type Value = UniqueKeys;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("blocks, lists and texts")
     }
 
-    fn visit_str<E>(self, text: &str) -> Result<Unique, E> {
-        Ok(Unique(text.into()))
+    fn visit_str<E>(self, text: &str) -> Result<UniqueKeys, E> {
+        Ok(UniqueKeys(text.into()))
     }
 
-    fn visit_bool<E>(self, plain: bool) -> Result<Unique, E> {
-        Ok(Unique(plain.into()))
+    fn visit_bool<E>(self, value: bool) -> Result<UniqueKeys, E> {
+        Ok(UniqueKeys(value.into()))
     }
 
-    fn visit_i64<E>(self, plain: i64) -> Result<Unique, E> {
-        Ok(Unique(plain.into()))
+    fn visit_i64<E>(self, value: i64) -> Result<UniqueKeys, E> {
+        Ok(UniqueKeys(value.into()))
     }
 
-    fn visit_u64<E>(self, plain: u64) -> Result<Unique, E> {
-        Ok(Unique(plain.into()))
+    fn visit_u64<E>(self, value: u64) -> Result<UniqueKeys, E> {
+        Ok(UniqueKeys(value.into()))
     }
 
-    fn visit_f64<E>(self, plain: f64) -> Result<Unique, E> {
-        Ok(Unique(plain.into()))
+    fn visit_f64<E>(self, value: f64) -> Result<UniqueKeys, E> {
+        Ok(UniqueKeys(value.into()))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Unique, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<UniqueKeys, A::Error> {
         let mut all = Vec::new();
-        while let Some(Unique(item)) = items.next_element()? {
+        while let Some(UniqueKeys(item)) = items.next_element()? {
             all.push(item);
         }
-        Ok(Unique(all.into()))
+        Ok(UniqueKeys(all.into()))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Unique, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<UniqueKeys, A::Error> {
         let mut all = Map::new();
-        while let Some((name, Unique(value))) = fields.next_entry::<String, Unique>()? {
+        while let Some((name, UniqueKeys(value))) = fields.next_entry::<String, UniqueKeys>()? {
             if all.contains_key(&name) {
                 return Err(A::Error::custom(format!("{name:?} appears twice")));
             }
             all.insert(name, value);
         }
-        Ok(Unique(all.into()))
+        Ok(UniqueKeys(all.into()))
     }
 }
 
 /// One block, or several of the same name.
-fn each(value: &Value) -> Result<Vec<&Map<String, Value>>, String> {
+fn as_blocks(value: &Value) -> Result<Vec<&Map<String, Value>>, String> {
     let blocks: Option<Vec<_>> = match value {
         Value::Array(all) => all.iter().map(Value::as_object).collect(),
-        value => value.as_object().map(|one| vec![one]),
+        value => value.as_object().map(|block| vec![block]),
     };
     blocks.ok_or_else(|| "the settings of a path must be in a block".to_owned())
 }
 
 fn read_paths(value: &Value, rules: &mut Vec<AclRule>) -> Result<(), String> {
-    for (pattern, blocks) in each(value)?.into_iter().flatten() {
-        let at = |why: String| format!("path {pattern:?}: {why}");
-        for block in each(blocks).map_err(at)? {
-            rules.push(rule(pattern.trim_start_matches('/'), block).map_err(at)?);
+    for (pattern, blocks) in as_blocks(value)?.into_iter().flatten() {
+        let with_path = |why: String| format!("path {pattern:?}: {why}");
+        for block in as_blocks(blocks).map_err(with_path)? {
+            rules.push(parse_rule(pattern.trim_start_matches('/'), block).map_err(with_path)?);
         }
     }
     Ok(())
 }
 
-fn rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, String> {
+fn parse_rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, String> {
     let (mut rule, mut words) = (AclRule::new(pattern, &[]), Vec::new());
     let constraints = &mut rule.constraints;
     for (name, value) in block {
         match name.as_str() {
-            "capabilities" => words.extend(lowercase_texts(name, value)?),
-            "policy" => words.extend(of_old_policy(value)?.iter().map(ToString::to_string)),
+            "capabilities" => words.extend(lowercase_strings(name, value)?),
+            "policy" => words.extend(legacy_capabilities(value)?.iter().map(ToString::to_string)),
             "allowed_parameters" => constraints.allowed = parameters(name, value)?,
             "denied_parameters" => constraints.denied = parameters(name, value)?,
-            "required_parameters" => constraints.required = lowercase_texts(name, value)?.into_iter().collect(),
+            "required_parameters" => constraints.required = lowercase_strings(name, value)?.into_iter().collect(),
             "min_wrapping_ttl" => constraints.wrapping_min_ms = duration_ms(name, value)?,
             "max_wrapping_ttl" => constraints.wrapping_max_ms = duration_ms(name, value)?,
             "comment" => {}
@@ -155,7 +155,7 @@ fn rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, String> {
 }
 
 /// The capabilities of `policy = "write"`, as rules were written once.
-fn of_old_policy(value: &Value) -> Result<&'static [&'static str], String> {
+fn legacy_capabilities(value: &Value) -> Result<&'static [&'static str], String> {
     Ok(match value.as_str() {
         Some("deny") => &["deny"],
         Some("read") => &["read", "list"],
@@ -165,16 +165,16 @@ fn of_old_policy(value: &Value) -> Result<&'static [&'static str], String> {
     })
 }
 
-fn lowercase_texts(name: &str, value: &Value) -> Result<Vec<String>, String> {
+fn lowercase_strings(name: &str, value: &Value) -> Result<Vec<String>, String> {
     let texts = value.as_array().and_then(|items| items.iter().map(|item| item.as_str().map(str::to_lowercase)).collect());
     texts.ok_or_else(|| format!("{name} must be a list of strings"))
 }
 
 fn parameters(name: &str, value: &Value) -> Result<BTreeMap<String, Vec<ParameterValue>>, String> {
-    let wrong = || format!("{name} must be a map of lists, such as {{ \"ttl\" = [] }}");
+    let invalid = || format!("{name} must be a map of lists, such as {{ \"ttl\" = [] }}");
     let mut all = BTreeMap::new();
-    for (key, values) in each(value).map_err(|_| wrong())?.into_iter().flatten() {
-        let values: Vec<_> = values.as_array().ok_or_else(wrong)?.iter().map(parameter_value).collect();
+    for (key, values) in as_blocks(value).map_err(|_| invalid())?.into_iter().flatten() {
+        let values: Vec<_> = values.as_array().ok_or_else(invalid)?.iter().map(parameter_value).collect();
         // OpenBao keeps one of them at random.
         if all.insert(key.to_lowercase(), values).is_some() {
             return Err(format!("{name} names {key:?} twice: case makes no difference"));

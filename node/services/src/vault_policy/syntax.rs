@@ -12,33 +12,33 @@ const DEPTH_MAX: usize = 16;
 ///
 /// # Errors
 /// What is wrong, and in which line.
-pub fn items(text: &str) -> Result<Vec<Value>, String> {
+pub fn parse_items(text: &str) -> Result<Vec<Value>, String> {
     if text.contains('\0') {
         return Err("the text contains a null character".to_owned());
     }
     // HCL 1 takes a lone carriage return for a blank. A comment would then hide the rules that an editor shows on the next lines.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let mut reader = Reader { rest: &text };
-    reader.document().map_err(|why| {
-        let line = text[..text.len() - reader.rest.len()].matches('\n').count() + 1;
+    let mut parser = Parser { rest: &text };
+    parser.document().map_err(|why| {
+        let line = text[..text.len() - parser.rest.len()].matches('\n').count() + 1;
         format!("line {line}: {why}")
     })
 }
 
-struct Reader<'a> {
+struct Parser<'a> {
     rest: &'a str,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> Parser<'a> {
     fn document(&mut self) -> Result<Vec<Value>, String> {
         let mut items = Vec::new();
-        self.skip_blanks()?;
+        self.skip_whitespace()?;
         while !self.rest.is_empty() {
             let (names, value) = self.item(0)?;
             if names[0] == "path" && names.len() != 2 {
                 return Err("`path` takes one pattern and a block: path \"secret/*\" { … }".to_owned());
             }
-            items.push(nested(names, value));
+            items.push(nest(names, value));
         }
         Ok(items)
     }
@@ -46,21 +46,21 @@ impl<'a> Reader<'a> {
     /// `name = value` or `name "label" { … }`, with the comma and the blanks after it. There is at least one name.
     fn item(&mut self, depth: usize) -> Result<(Vec<String>, Value), String> {
         let mut names = vec![self.name()?];
-        if !self.takes("=") {
+        if !self.consume("=") {
             while !self.rest.starts_with('{') {
                 names.push(self.name()?);
             }
         }
         let value = self.value(depth + names.len())?;
-        if self.takes(",") {
-            self.skip_blanks()?;
+        if self.consume(",") {
+            self.skip_whitespace()?;
         }
         Ok((names, value))
     }
 
     /// A name or a label, with the blanks after it.
     fn name(&mut self) -> Result<String, String> {
-        let name = if self.takes("\"") {
+        let name = if self.consume("\"") {
             self.string()?
         } else {
             let word = self.word();
@@ -69,7 +69,7 @@ impl<'a> Reader<'a> {
             }
             word.to_owned()
         };
-        self.skip_blanks()?;
+        self.skip_whitespace()?;
         Ok(name)
     }
 
@@ -78,34 +78,34 @@ impl<'a> Reader<'a> {
         if depth > DEPTH_MAX {
             return Err(format!("blocks and lists are nested more than {DEPTH_MAX} deep"));
         }
-        self.skip_blanks()?;
-        let value = if self.takes("{") {
+        self.skip_whitespace()?;
+        let value = if self.consume("{") {
             self.block(depth)?
-        } else if self.takes("[") {
+        } else if self.consume("[") {
             self.list(depth)?
-        } else if self.takes("\"") {
+        } else if self.consume("\"") {
             Value::String(self.string()?)
-        } else if self.takes("<<") {
+        } else if self.consume("<<") {
             Value::String(self.heredoc()?)
         } else {
-            let plain = serde_json::from_str(self.word()).ok().filter(|plain: &Value| !plain.is_null());
-            plain.ok_or("expected a string, a number, a list or a block")?
+            let scalar = serde_json::from_str(self.word()).ok().filter(|scalar: &Value| !scalar.is_null());
+            scalar.ok_or("expected a string, a number, a list or a block")?
         };
-        self.skip_blanks()?;
+        self.skip_whitespace()?;
         Ok(value)
     }
 
     /// What follows `{`. No name may stand twice: Vault joins some of them, and takes the last of others.
     fn block(&mut self, depth: usize) -> Result<Value, String> {
         let mut fields = Map::new();
-        self.skip_blanks()?;
-        while !self.takes("}") {
+        self.skip_whitespace()?;
+        while !self.consume("}") {
             let (mut labels, value) = self.item(depth)?;
             let name = labels.remove(0);
             if fields.contains_key(&name) {
                 return Err(format!("{name:?} appears twice"));
             }
-            fields.insert(name, nested(labels, value));
+            fields.insert(name, nest(labels, value));
         }
         Ok(Value::Object(fields))
     }
@@ -114,11 +114,11 @@ impl<'a> Reader<'a> {
     fn list(&mut self, depth: usize) -> Result<Value, String> {
         let mut values = Vec::new();
         loop {
-            self.skip_blanks()?;
-            if self.takes("]") {
+            self.skip_whitespace()?;
+            if self.consume("]") {
                 return Ok(Value::Array(values));
             }
-            if !self.takes(",") {
+            if !self.consume(",") {
                 values.push(self.value(depth + 1)?);
                 if !self.rest.starts_with([',', ']']) {
                     return Err("expected `,` or `]`".to_owned());
@@ -137,13 +137,13 @@ impl<'a> Reader<'a> {
             match next {
                 '"' if braces == 0 => return String::from_utf8(bytes).map_err(|_| "a string is not UTF-8".to_owned()),
                 '\\' => {
-                    let meant = self.escape().ok_or("a string has an invalid escape")?;
+                    let unescaped = self.escape().ok_or("a string has an invalid escape")?;
                     if braces == 0 {
-                        bytes.extend(meant);
+                        bytes.extend(unescaped);
                         continue;
                     }
                 }
-                '$' if braces == 0 => braces = usize::from(self.takes("{")),
+                '$' if braces == 0 => braces = usize::from(self.consume("{")),
                 '{' if braces > 0 => braces += 1,
                 '}' if braces > 0 => braces -= 1,
                 _ => {}
@@ -199,12 +199,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips spaces, line breaks and comments.
-    fn skip_blanks(&mut self) -> Result<(), String> {
+    fn skip_whitespace(&mut self) -> Result<(), String> {
         loop {
             self.rest = self.rest.trim_start_matches([' ', '\t', '\r', '\n']);
-            if self.takes("#") || self.takes("//") {
+            if self.consume("#") || self.consume("//") {
                 self.rest = self.rest.split_once('\n').map_or("", |(_, rest)| rest);
-            } else if self.takes("/*") {
+            } else if self.consume("/*") {
                 self.rest = self.rest.split_once("*/").ok_or("unterminated comment")?.1;
             } else {
                 return Ok(());
@@ -213,15 +213,15 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips `sign` if it comes next, and says whether it did.
-    fn takes(&mut self, sign: &str) -> bool {
-        let rest = self.rest.strip_prefix(sign);
+    fn consume(&mut self, token: &str) -> bool {
+        let rest = self.rest.strip_prefix(token);
         self.rest = rest.unwrap_or(self.rest);
         rest.is_some()
     }
 }
 
 /// The value inside one object for each name, the first name outermost.
-fn nested(names: Vec<String>, value: Value) -> Value {
+fn nest(names: Vec<String>, value: Value) -> Value {
     names.into_iter().rev().fold(value, |inner, name| Value::Object(Map::from_iter([(name, inner)])))
 }
 
@@ -232,7 +232,7 @@ mod tests {
 
     /// `C` stands for a list of capabilities.
     fn read(text: &str) -> Result<Vec<Value>, String> {
-        items(&text.replace('C', r#"capabilities = ["read"]"#))
+        parse_items(&text.replace('C', r#"capabilities = ["read"]"#))
     }
 
     #[test]
@@ -282,9 +282,9 @@ mod tests {
     #[test]
     fn a_deep_text_is_refused_before_the_stack_ends() {
         for step in ["[", "{ a = ", "{ a a a "] {
-            assert!(items(&format!("a = {}", step.repeat(100_000))).unwrap_err().contains("deep"));
+            assert!(parse_items(&format!("a = {}", step.repeat(100_000))).unwrap_err().contains("deep"));
         }
-        assert!(items(&format!("{}{{}}", "a ".repeat(100_000))).unwrap_err().contains("deep"));
+        assert!(parse_items(&format!("{}{{}}", "a ".repeat(100_000))).unwrap_err().contains("deep"));
     }
 
     #[test]
@@ -313,7 +313,7 @@ mod tests {
                 }
                 meant.push(json!({ "path": { pattern: { "comment": comment, "capabilities": ["read"] } } }));
             }
-            assert_eq!(items(&text), Ok(meant), "seed {seed}: {text}");
+            assert_eq!(parse_items(&text), Ok(meant), "seed {seed}: {text}");
         }
     }
 }

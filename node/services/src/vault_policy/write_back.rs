@@ -13,14 +13,14 @@ use std::sync::Arc;
 /// # Errors
 /// If no stored policy has this text, or if the rules would allow what the text restricts.
 pub(crate) fn write_back(state: &State, name: PolicyName, rules: Vec<Rule>, text: &str) -> Result<Command, Rejection> {
-    let known = &state.areas().acl;
-    let own = known.get(name.as_str()).filter(|policy| policy.text == text);
-    if let Some(policy) = own.filter(|_| state.policy(&name).is_some_and(|stored| stored.for_display().rules == rules)) {
+    let acl = &state.areas().acl;
+    let same_name = acl.get(name.as_str()).filter(|policy| policy.text == text);
+    if let Some(policy) = same_name.filter(|_| state.policy(&name).is_some_and(|stored| stored.for_display().rules == rules)) {
         let put = AclCommand::Put { policy: Arc::new(policy.clone()), summary: rules };
         return Ok(Command::Area(Box::new(AreaCommand::Acl(put))));
     }
     let is_restricted = |rule: &AclRule| is_template(&rule.pattern) || !rule.constraints.is_empty();
-    let why = match own.or_else(|| known.all().find(|policy| policy.text == text)) {
+    let why = match same_name.or_else(|| acl.all().find(|policy| policy.text == text)) {
         None => "vault_text cannot be written here",
         Some(AclPolicy { rules, .. }) if rules.iter().any(is_restricted) => {
             "native rules cannot express the templates or constraints in vault_text"

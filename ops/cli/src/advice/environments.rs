@@ -5,7 +5,7 @@ use crate::{exit::cause::LIST_ENVIRONMENTS, resolver, settings::Session};
 /// `None` if the environment exists, or the cluster does not say.
 pub(crate) async fn advice_if_missing(session: &Session, name: &str) -> Option<String> {
     let known = resolver::environments(&session.client().await.ok()?).await.ok()?;
-    known.iter().all(|environment| environment.name != name).then(|| match resolver::near_miss(name, &known) {
+    known.iter().all(|environment| environment.name != name).then(|| match resolver::suggest_environment(name, &known) {
         Some(meant) => format!("did you mean {meant}? Otherwise {LIST_ENVIRONMENTS}"),
         None => LIST_ENVIRONMENTS.to_owned(),
     })

@@ -7,7 +7,7 @@ use clap::error::ErrorKind;
 use super::*;
 use crate::{
     cli,
-    exit::{Exit, cause::LISTS},
+    exit::{Exit, cause::LIST_COMMANDS},
 };
 
 #[test]
@@ -15,22 +15,22 @@ fn an_exit_code_alone_gives_no_advice() {
     for exit in [Exit::Unexpected, Exit::Usage, Exit::NotFound, Exit::Denied, Exit::Conflict, Exit::Unavailable, Exit::Partial] {
         assert_eq!(Failure::new(exit, "cannot do it", "a reason").to_string(), "error: cannot do it\n  why: a reason");
     }
-    assert_eq!(["a-later-case 7", "missing-later-kind"].map(|case| Cause::of_case(case).advice()), [None, None]);
+    assert_eq!(["a-later-case 7", "missing-later-kind"].map(|case| Cause::from_case(case).advice()), [None, None]);
 }
 
 #[test]
 fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
-    let said = |case| Failure::new(Exit::NotFound, "a", "b").caused_by(Cause::of_case(case)).next("add -r").to_string();
+    let said = |case| Failure::new(Exit::NotFound, "a", "b").caused_by(Cause::from_case(case)).hint("add -r").to_string();
     assert!(said("missing-secret").ends_with("add -r"));
     for case in ["missing-environment dev", "missing-person", "sealed-environment qa", "protective-seal", "restricted"] {
-        assert!(said(case).ends_with(&Cause::of_case(case).advice().unwrap()), "{case}");
+        assert!(said(case).ends_with(&Cause::from_case(case).advice().unwrap()), "{case}");
     }
 }
 
 #[test]
 fn every_list_command_runs_as_printed_and_is_for_a_kind_that_the_server_names() {
     let server = sources("../../node/domain/src").to_ascii_lowercase().replace(' ', "-");
-    for (kind, line) in LISTS {
+    for (kind, line) in LIST_COMMANDS {
         let parsed = cli::parse(std::iter::once("holdfast").chain(line.split(' ')).map(Into::into));
         assert!(parsed.is_ok() && server.contains(&format!("\"{kind}\"")), "{kind}: {line}");
     }

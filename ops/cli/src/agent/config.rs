@@ -11,7 +11,7 @@ use crate::{
     exit::Failure,
     input,
     settings::TemplateConfig,
-    templates::{Template, beside},
+    templates::{Template, resolve_path},
 };
 
 const KUBERNETES_TOKEN_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -52,17 +52,19 @@ impl Config {
         let invalid = |why: String| {
             Failure::usage(format!("cannot use {}", path.display()), why, "`holdfast agent --help` shows an example")
         };
-        let file: ConfigFile =
-            toml::read(&input::text_of(path)?).and_then(deserialize::of).map_err(|flaw| invalid(flaw.to_string()))?;
+        let file: ConfigFile = toml::read(&input::read_text_file(path)?)
+            .and_then(deserialize::from_node)
+            .map_err(|error| invalid(error.to_string()))?;
         let (method, sink) = match file.auth {
             None => (None, None),
             Some(mut table) => {
                 let mode = table.token_sink_mode.take();
-                let sink = table.token_sink.take().map(|file| Destination::new(beside(path, &file), mode.as_deref(), None, None));
+                let sink =
+                    table.token_sink.take().map(|file| Destination::new(resolve_path(path, &file), mode.as_deref(), None, None));
                 if mode.is_some() && sink.is_none() {
                     return Err(invalid("token_sink_mode needs token_sink".to_owned()));
                 }
-                (Some(method(table, path).map_err(invalid)?), sink.transpose()?)
+                (Some(parse_method(table, path).map_err(invalid)?), sink.transpose()?)
             }
         };
         if file.template.is_empty() && sink.is_none() {
@@ -70,26 +72,26 @@ impl Config {
         }
         Ok(Config {
             environment: file.environment,
-            login: method.map(|method| TokenSource::logging_in(method, sink)),
+            login: method.map(|method| TokenSource::with_login(method, sink)),
             templates: Template::load_all(file.template, path)?,
         })
     }
 }
 
 /// Takes the settings of the named method out of the table, and refuses those that are left.
-fn method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
+fn parse_method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
     let name = table.method.clone();
     let needs = |setting: &str| format!("the method {name} needs {setting}");
     let method = match name.as_str() {
         "machine" => Method::Machine {
             role_id: table.role_id.take().ok_or_else(|| needs("role_id"))?,
-            secret_id_file: beside(config, &table.secret_id_file.take().ok_or_else(|| needs("secret_id_file"))?),
+            secret_id_file: resolve_path(config, &table.secret_id_file.take().ok_or_else(|| needs("secret_id_file"))?),
         },
         "certificate" => Method::Certificate { role: table.role.take().unwrap_or_default() },
         "jwt" | "kubernetes" => {
             let file = table.jwt_file.take().or_else(|| (name == "kubernetes").then(|| KUBERNETES_TOKEN_FILE.into()));
             let issuer = table.issuer.take().ok_or_else(|| needs("issuer"))?;
-            Method::Jwt { issuer, jwt_file: beside(config, &file.ok_or_else(|| needs("jwt_file"))?) }
+            Method::Jwt { issuer, jwt_file: resolve_path(config, &file.ok_or_else(|| needs("jwt_file"))?) }
         }
         "azure" if table.audience.is_none() => return Err(needs("audience")),
         other => {
@@ -101,7 +103,7 @@ fn method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
             })
         }
     };
-    let left = [
+    let unused = [
         ("role_id", table.role_id.is_some()),
         ("secret_id_file", table.secret_id_file.is_some()),
         ("role", table.role.is_some()),
@@ -109,7 +111,7 @@ fn method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
         ("audience", table.audience.is_some()),
         ("jwt_file", table.jwt_file.is_some()),
     ];
-    match left.into_iter().find(|(_, is_set)| *is_set) {
+    match unused.into_iter().find(|(_, is_set)| *is_set) {
         Some((setting, _)) => Err(format!("the method {name} does not use {setting}")),
         None => Ok(method),
     }

@@ -49,7 +49,7 @@ impl Agent {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Config { environment, login, templates } = Config::load(&self.config)?;
         let settings = environment.map_or_else(|| session.clone(), |name| session.with_default_environment(&name));
-        let tokens = login.unwrap_or_else(|| TokenSource::following(&settings));
+        let tokens = login.unwrap_or_else(|| TokenSource::from_settings(&settings));
         let agent = agent::Agent::new(settings, tokens, templates);
         if self.once { agent.run_once().await } else { agent.run(|| Ok(Config::load(&self.config)?.templates)).await }
     }

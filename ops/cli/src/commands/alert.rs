@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     numbers,
     output::{table, time},
     settings::Session,
@@ -30,14 +30,14 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast alert get 4711")]
     Show {
         /// The id of the alert.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Acknowledge an alert.
     #[command(after_help = "Examples:\n  holdfast alert ack 4711")]
     Ack {
         /// The id of the alert.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Raise a test alert to check its delivery.
@@ -72,14 +72,14 @@ impl Command {
 }
 
 async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Failure> {
-    let answer = session.client().await?.alerts().list(v1::ListAlertsRequest { open_only, limit, id: 0 }).await;
-    let answer = answer.doing(|| "list the alerts".to_owned())?;
-    let alerts: Vec<_> = answer.alerts.iter().map(document).collect();
-    let body = json!({ "alerts": alerts, "dropped": answer.dropped, "lost": answer.lost, "index": answer.index });
-    if answer.lost > 0 {
+    let response = session.client().await?.alerts().list(v1::ListAlertsRequest { open_only, limit, id: 0 }).await;
+    let response = response.context(|| "list the alerts".to_owned())?;
+    let alerts: Vec<_> = response.alerts.iter().map(to_json).collect();
+    let body = json!({ "alerts": alerts, "dropped": response.dropped, "lost": response.lost, "index": response.index });
+    if response.lost > 0 {
         session.out.warn(&format!(
             "{} alerts were dropped to make room for newer ones before they were delivered or acknowledged",
-            answer.lost
+            response.lost
         ));
     }
     session.out.show(&body, |out| {
@@ -93,20 +93,20 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
             let (last, count) = (time::local(alert.last_at_ms), format!("×{}", alert.count));
             [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, alert.subject.clone(), state]
         };
-        table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], answer.alerts.iter().map(row))
+        table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], response.alerts.iter().map(row))
     })
 }
 
 async fn show(session: &Session, id: u64) -> Result<(), Failure> {
     let request = v1::ListAlertsRequest { open_only: false, limit: 1, id };
-    let answer = session.client().await?.alerts().list(request).await.doing(|| format!("show the alert {id}"))?;
-    let alert = answer.alerts.first().cloned().unwrap_or_default();
-    session.out.show(&document(&alert), |out| {
-        let noted = match alert.acknowledged_by.as_str() {
+    let response = session.client().await?.alerts().list(request).await.context(|| format!("show the alert {id}"))?;
+    let alert = response.alerts.first().cloned().unwrap_or_default();
+    session.out.show(&to_json(&alert), |out| {
+        let acknowledged = match alert.acknowledged_by.as_str() {
             "" => String::new(),
             by => format!("{by}, {}", time::local(alert.acknowledged_at_ms)),
         };
-        table::facts(
+        table::key_values(
             out,
             [
                 ("alert", alert.id.to_string()),
@@ -119,26 +119,26 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
                 ("count", alert.count.to_string()),
                 ("pending for", alert.owed.join(", ")),
                 ("failed deliveries", if alert.attempts > 0 { alert.attempts.to_string() } else { String::new() }),
-                ("acknowledged by", noted),
+                ("acknowledged by", acknowledged),
             ],
         )
     })
 }
 
 async fn acknowledge(session: &Session, id: u64) -> Result<(), Failure> {
-    let answer = session.client().await?.alerts().acknowledge(v1::AcknowledgeAlertRequest { id }).await;
-    let answer = answer.doing(|| format!("acknowledge the alert {id}"))?;
-    session.out.done(&json!({ "id": id, "index": answer.index }), &format!("acknowledged the alert {id}"))
+    let response = session.client().await?.alerts().acknowledge(v1::AcknowledgeAlertRequest { id }).await;
+    let response = response.context(|| format!("acknowledge the alert {id}"))?;
+    session.out.done(&json!({ "id": id, "index": response.index }), &format!("acknowledged the alert {id}"))
 }
 
 async fn test(session: &Session, severity: String, text: String) -> Result<(), Failure> {
-    let answer = session.client().await?.alerts().test(v1::TestAlertRequest { severity, text }).await;
-    let answer = answer.doing(|| "raise a test alert".to_owned())?;
-    let sentence = format!("raised the alert {}; `holdfast alert sink list` shows whether it is delivered", answer.index);
-    session.out.done(&json!({ "id": answer.index }), &sentence)
+    let response = session.client().await?.alerts().test(v1::TestAlertRequest { severity, text }).await;
+    let response = response.context(|| "raise a test alert".to_owned())?;
+    let message = format!("raised the alert {}; `holdfast alert sink list` shows whether it is delivered", response.index);
+    session.out.done(&json!({ "id": response.index }), &message)
 }
 
-fn document(alert: &v1::Alert) -> Value {
+fn to_json(alert: &v1::Alert) -> Value {
     json!({
         "id": alert.id,
         "kind": alert.kind,

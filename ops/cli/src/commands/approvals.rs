@@ -7,8 +7,8 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Exit, Failure},
-    output::{display_names, mask::harmless, table, time},
+    exit::{ErrorContext, Exit, Failure},
+    output::{display_names, mask::sanitize, table, time},
     settings::Session,
 };
 
@@ -23,20 +23,20 @@ pub(crate) struct Approvals {
 
 impl Approvals {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let answer = session.client().await?.approvals().list(v1::ListApprovalsRequest { actionable_only: self.mine }).await;
-        let answer = answer.doing(|| "list the approvals".to_owned())?;
-        let items: Vec<_> = answer.items.iter().map(document).collect();
-        let outcomes: Vec<_> = answer.outcomes.iter().map(outcome_document).collect();
-        let shown = json!({ "items": items, "outcomes": outcomes, "index": answer.index });
-        session.out.show(&display_names::with_names(shown, &answer.display_names), |out| {
-            write_waiting(out, &answer)?;
-            if self.mine { Ok(()) } else { write_outcomes(out, &answer) }
+        let response = session.client().await?.approvals().list(v1::ListApprovalsRequest { actionable_only: self.mine }).await;
+        let response = response.context(|| "list the approvals".to_owned())?;
+        let items: Vec<_> = response.items.iter().map(to_json).collect();
+        let outcomes: Vec<_> = response.outcomes.iter().map(outcome_json).collect();
+        let document = json!({ "items": items, "outcomes": outcomes, "index": response.index });
+        session.out.show(&display_names::with_names(document, &response.display_names), |out| {
+            write_pending(out, &response)?;
+            if self.mine { Ok(()) } else { write_outcomes(out, &response) }
         })
     }
 }
 
 /// All kinds of request share one range of ids. If `id` was not found because it is of another kind, this says so.
-pub(super) async fn name_other_kind(client: &Client, id: u64, failure: Failure) -> Failure {
+pub(super) async fn explain_wrong_kind(client: &Client, id: u64, failure: Failure) -> Failure {
     if !matches!(failure.exit, Exit::NotFound) {
         return failure;
     }
@@ -50,7 +50,7 @@ pub(super) async fn name_other_kind(client: &Client, id: u64, failure: Failure) 
         None => return failure,
     };
     Failure::new(Exit::NotFound, format!("{id} is not a change request"), format!("it is a request of the kind {kind}"))
-        .next(format!("use the commands of that kind, such as `{command}`"))
+        .hint(format!("use the commands of that kind, such as `{command}`"))
 }
 
 /// `1 of 2 (ana)`.
@@ -65,35 +65,42 @@ pub(super) fn changed_fields(added: &[String], removed: &[String], changed: &[St
     [marked('+', added), marked('-', removed), marked('~', changed)].concat().join(" ")
 }
 
-fn write_waiting(out: &mut dyn Write, answer: &v1::ListApprovalsResponse) -> io::Result<()> {
-    if answer.items.is_empty() {
+fn write_pending(out: &mut dyn Write, response: &v1::ListApprovalsResponse) -> io::Result<()> {
+    if response.items.is_empty() {
         return writeln!(out, "nothing is waiting for approval or review");
     }
     let titles = ["KIND", "ID", "REQUESTER", "APPROVALS", "DECISION DUE", "REQUEST", "REASON"];
-    table::rows(out, &titles, answer.items.iter().map(|item| row(item, &answer.display_names)))?;
-    let mut actionable = answer.items.iter().filter(|item| item.actionable).peekable();
+    table::rows(out, &titles, response.items.iter().map(|item| row(item, &response.display_names)))?;
+    let mut actionable = response.items.iter().filter(|item| item.actionable).peekable();
     if actionable.peek().is_some() {
         writeln!(out, "\nWaiting for you:")?;
     }
     actionable.try_for_each(|item| {
-        writeln!(out, "  {}", harmless(&item.command))?;
-        item.grants.iter().try_for_each(|rule| writeln!(out, "    # {}", harmless(rule)))
+        writeln!(out, "  {}", sanitize(&item.command))?;
+        item.grants.iter().try_for_each(|rule| writeln!(out, "    # {}", sanitize(rule)))
     })
 }
 
-fn write_outcomes(out: &mut dyn Write, answer: &v1::ListApprovalsResponse) -> io::Result<()> {
-    if answer.outcomes.is_empty() {
+fn write_outcomes(out: &mut dyn Write, response: &v1::ListApprovalsResponse) -> io::Result<()> {
+    if response.outcomes.is_empty() {
         return Ok(());
     }
     writeln!(out, "\nYour recent requests:")?;
-    let row = |one: &v1::RequestOutcome| {
-        let by = display_names::one(&answer.display_names, &one.closed_by);
-        [one.kind.clone(), one.id.to_string(), one.state.clone(), by, one.summary.clone(), one.rejection_reason.clone()]
+    let row = |outcome: &v1::RequestOutcome| {
+        let by = display_names::lookup(&response.display_names, &outcome.closed_by);
+        [
+            outcome.kind.clone(),
+            outcome.id.to_string(),
+            outcome.state.clone(),
+            by,
+            outcome.summary.clone(),
+            outcome.rejection_reason.clone(),
+        ]
     };
-    table::rows(out, &["KIND", "ID", "OUTCOME", "BY", "REQUEST", "REJECTED BECAUSE"], answer.outcomes.iter().map(row))
+    table::rows(out, &["KIND", "ID", "OUTCOME", "BY", "REQUEST", "REJECTED BECAUSE"], response.outcomes.iter().map(row))
 }
 
-fn outcome_document(outcome: &v1::RequestOutcome) -> Value {
+fn outcome_json(outcome: &v1::RequestOutcome) -> Value {
     json!({
         "kind": outcome.kind,
         "id": outcome.id,
@@ -113,7 +120,7 @@ fn row(item: &v1::ApprovalItem, names: &display_names::Names) -> [String; 7] {
     [
         item.kind.clone(),
         item.id.to_string(),
-        display_names::one(names, &item.requester),
+        display_names::lookup(names, &item.requester),
         approvals,
         deadline,
         item.summary.clone(),
@@ -121,7 +128,7 @@ fn row(item: &v1::ApprovalItem, names: &display_names::Names) -> [String; 7] {
     ]
 }
 
-fn document(item: &v1::ApprovalItem) -> Value {
+fn to_json(item: &v1::ApprovalItem) -> Value {
     json!({
         "kind": item.kind,
         "id": item.id,

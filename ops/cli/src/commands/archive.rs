@@ -27,7 +27,7 @@ pub(super) const VAULT_ENVIRONMENT: &str = "vault";
 pub(super) const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, \
     such as the approval rules of protected folders, rotation schedules, value rules, stores, pipelines and Vault mounts";
 /// Begins each sentence of `not_included` about a protected folder. Earlier releases would refuse a new member.
-pub(super) const PROTECTION: &str = "the approval rule of the protected folder";
+pub(super) const PROTECTED_FOLDER_NOTE: &str = "the approval rule of the protected folder";
 
 #[derive(Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -106,28 +106,28 @@ pub(super) struct Role {
 }
 
 impl Archive {
-    pub(super) fn is_one(text: &str) -> bool {
+    pub(super) fn is_archive(text: &str) -> bool {
         text.contains("\"holdfast_export\"") && json::read(text).is_ok_and(|node| format_version(&node).is_some())
     }
 
     pub(super) fn parse(text: &str) -> Result<Archive, Failure> {
-        let refuse = |why: String, next: &str| Failure::usage("cannot read the export", why, next);
-        let damaged = |why: String| refuse(why, "correct the file, or export again; nothing was imported");
-        let node = json::read(text).map_err(|flaw| damaged(flaw.to_string()))?;
+        let refuse = |why: String, hint: &str| Failure::usage("cannot read the export", why, hint);
+        let invalid = |why: String| refuse(why, "correct the file, or export again; nothing was imported");
+        let node = json::read(text).map_err(|error| invalid(error.to_string()))?;
         match format_version(&node) {
             Some(FORMAT_VERSION) => {}
             Some(other) => return Err(refuse(format!("it has format version {other}"), "use the release that wrote it")),
             None => return Err(refuse("it does not have \"holdfast_export\": 1".to_owned(), "import other files without --all")),
         }
-        let archive: Archive = deserialize::of(node).map_err(|flaw| damaged(flaw.to_string()))?;
-        archive.inconsistency().map_or(Ok(archive), |why| Err(damaged(why)))
+        let archive: Archive = deserialize::from_node(node).map_err(|error| invalid(error.to_string()))?;
+        archive.find_inconsistency().map_or(Ok(archive), |why| Err(invalid(why)))
     }
 
-    pub(super) fn text(&self) -> Zeroizing<String> {
+    pub(super) fn to_json(&self) -> Zeroizing<String> {
         Zeroizing::new(serde_json::to_string_pretty(self).expect("all keys are strings") + "\n")
     }
 
-    fn inconsistency(&self) -> Option<String> {
+    fn find_inconsistency(&self) -> Option<String> {
         let mut names: Vec<String> = self.policies.iter().map(|policy| format!("the policy {}", policy.name)).collect();
         names.extend(self.roles.iter().map(|role| format!("the role {}", role.name)));
         for Environment { name, secrets, .. } in &self.environments {
@@ -168,7 +168,7 @@ impl From<Metadata> for v1::Metadata {
 }
 
 fn format_version(document: &Node) -> Option<u32> {
-    let Kind::Members(members) = &document.kind else { return None };
+    let Kind::Object(members) = &document.kind else { return None };
     members.iter().find(|member| member.name == "holdfast_export")?.value.json().parse().ok()
 }
 
@@ -184,7 +184,7 @@ struct Value {
     fields: Option<BTreeMap<String, Zeroizing<String>>>,
 }
 
-fn write_value<S: Serializer>(value: &Option<Plain>, to: S) -> Result<S::Ok, S::Error> {
+fn write_value<S: Serializer>(value: &Option<Plain>, serializer: S) -> Result<S::Ok, S::Error> {
     let value = value.as_ref().map(|value| match value {
         Plain::Fields(fields) => Value { fields: Some(fields.clone()), ..Value::default() },
         Plain::Bytes(bytes) => match str::from_utf8(bytes) {
@@ -192,24 +192,24 @@ fn write_value<S: Serializer>(value: &Option<Plain>, to: S) -> Result<S::Ok, S::
             Err(_) => Value { base64: Some(STANDARD.encode(bytes)), ..Value::default() },
         },
     });
-    value.serialize(to)
+    value.serialize(serializer)
 }
 
-fn read_value<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Plain>, D::Error> {
+fn read_value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Plain>, D::Error> {
     let plain = |Value { text, base64, fields }| match (text, base64, fields) {
         (Some(text), None, None) => Ok(Plain::bytes(text)),
         (None, Some(base64), None) => STANDARD.decode(base64).map(Plain::bytes).map_err(|_| D::Error::custom("invalid base64")),
         (None, None, Some(fields)) => Ok(Plain::Fields(fields)),
         _ => Err(D::Error::custom("a value needs exactly one of text, base64 and fields")),
     };
-    Option::<Value>::deserialize(from)?.map(plain).transpose()
+    Option::<Value>::deserialize(deserializer)?.map(plain).transpose()
 }
 
-fn write_rules<S: Serializer>(rules: &[v1::Rule], to: S) -> Result<S::Ok, S::Error> {
-    to.collect_seq(rules.iter().map(rule::document))
+fn write_rules<S: Serializer>(rules: &[v1::Rule], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(rules.iter().map(rule::to_json))
 }
 
-fn read_rules<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<v1::Rule>, D::Error> {
-    let rules = Vec::<rule::Rule>::deserialize(from)?.into_iter();
+fn read_rules<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<v1::Rule>, D::Error> {
+    let rules = Vec::<rule::Rule>::deserialize(deserializer)?.into_iter();
     rules.map(|rule| rule.message().map_err(|failure| D::Error::custom(failure.why()))).collect()
 }

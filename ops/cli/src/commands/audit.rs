@@ -22,7 +22,7 @@ mod verify_signed;
 mod witnesses;
 
 pub(crate) use readers::Readers;
-pub(super) use records::document as record_document;
+pub(super) use records::to_json as record_document;
 
 use clap::Subcommand;
 

@@ -14,7 +14,7 @@ use proto_client::{Client, v1};
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     numbers,
     output::{self, display_names, table, time},
     settings::Session,
@@ -44,7 +44,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast break-glass review 57 --comment 'justified; the password was rotated'")]
     Review {
         /// The id of the request.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// Your findings. They become part of the report. On a terminal, you are asked for them.
         #[arg(long, value_name = "TEXT")]
@@ -69,7 +69,7 @@ pub(crate) enum Command {
     )]
     Show {
         /// The id of the request.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// Print only the text that you sign to approve it, for signing on another machine.
         #[arg(long)]
@@ -86,7 +86,7 @@ pub(crate) enum Command {
 #[derive(Args)]
 pub(crate) struct Close {
     /// The id of the request.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     id: u64,
     /// Why. It becomes part of the report.
     #[arg(long, value_name = "TEXT")]
@@ -94,7 +94,7 @@ pub(crate) struct Close {
 }
 
 impl Close {
-    fn message(&self) -> v1::CloseBreakGlassRequest {
+    fn to_proto(&self) -> v1::CloseBreakGlassRequest {
         v1::CloseBreakGlassRequest { id: self.id, reason: self.reason.clone().unwrap_or_default() }
     }
 }
@@ -115,22 +115,22 @@ impl Command {
                 let filter = v1::ListBreakGlassRequest { open_only: open, profile: profile.unwrap_or_default(), limit };
                 return list(session, &client, filter).await;
             }
-            Command::Deny(close) => ("deny", close.id, service.deny(close.message()).await),
-            Command::Withdraw(close) => ("withdraw", close.id, service.withdraw(close.message()).await),
-            Command::End(close) => ("end", close.id, service.end(close.message()).await),
+            Command::Deny(close) => ("deny", close.id, service.deny(close.to_proto()).await),
+            Command::Withdraw(close) => ("withdraw", close.id, service.withdraw(close.to_proto()).await),
+            Command::End(close) => ("end", close.id, service.end(close.to_proto()).await),
             Command::Review { id, notes } => {
                 let notes = notes.map_or_else(|| ask_for_notes(id), Ok)?;
                 ("review", id, service.review(v1::ReviewBreakGlassRequest { id, notes }).await)
             }
         };
-        status::print_change(session, &changed.doing(|| format!("{verb} the request {id}"))?)
+        status::print_change(session, &changed.context(|| format!("{verb} the request {id}"))?)
     }
 }
 
 fn ask_for_notes(id: u64) -> Result<String, Failure> {
     if !io::stdin().is_terminal() {
-        let next = format!("read `holdfast break-glass report {id}`, then add --comment '…'");
-        return Err(Failure::usage("nothing was signed off", "a review needs your findings", next));
+        let hint = format!("read `holdfast break-glass report {id}`, then add --comment '…'");
+        return Err(Failure::usage("nothing was signed off", "a review needs your findings", hint));
     }
     output::to_stderr(&format!("Read `holdfast break-glass report {id}` first. Your findings, in one line:"));
     Ok(crate::input::terminal::read_visible()?.unwrap_or_default())
@@ -141,19 +141,19 @@ async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -
     if text_to_sign {
         return session.out.text(approve::text_to_sign(&request)?);
     }
-    session.out.show(&status::document(&request), |out| {
-        table::facts(out, status::facts(&request, time::local))?;
+    session.out.show(&status::to_json(&request), |out| {
+        table::key_values(out, status::details(&request, time::local))?;
         writeln!(out, "\n{}", status::with_next_steps(&request))
     })
 }
 
 async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequest) -> Result<(), Failure> {
-    let answer = client.break_glass().list(filter).await.doing(|| "list the break-glass requests".to_owned())?;
-    if answer.more {
+    let response = client.break_glass().list(filter).await.context(|| "list the break-glass requests".to_owned())?;
+    if response.more {
         session.out.note("there are older requests; raise --limit to see them");
     }
-    let requests: Vec<_> = answer.requests.iter().map(status::document).collect();
-    session.out.show(&json!({ "requests": requests, "more": answer.more, "index": answer.index }), |out| {
+    let requests: Vec<_> = response.requests.iter().map(status::to_json).collect();
+    session.out.show(&json!({ "requests": requests, "more": response.more, "index": response.index }), |out| {
         let row = |request: &v1::BreakGlassRequest| {
             let v1::BreakGlassRequest { kind, profile, requester, reason, .. } = request.clone();
             [
@@ -161,11 +161,15 @@ async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequ
                 time::local(request.requested_at_ms),
                 kind,
                 profile,
-                display_names::one(&request.display_names, &requester),
+                display_names::lookup(&request.display_names, &requester),
                 status::state(request),
                 reason,
             ]
         };
-        table::rows(out, &["ID", "REQUESTED", "KIND", "PROFILE", "REQUESTER", "STATE", "REASON"], answer.requests.iter().map(row))
+        table::rows(
+            out,
+            &["ID", "REQUESTED", "KIND", "PROFILE", "REQUESTER", "STATE", "REASON"],
+            response.requests.iter().map(row),
+        )
     })
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 pub(super) use proto_client::CALLS_IN_FLIGHT;
 use proto_client::{Client, v1};
 
-use super::permissions::may_each;
+use super::permissions::test_permissions;
 use crate::{
-    exit::{self, Doing, Exit, Failure},
+    exit::{self, ErrorContext, Exit, Failure},
     settings::Session,
     value::Plain,
 };
@@ -33,8 +33,9 @@ pub(super) async fn read_permitted(
     items: Vec<v1::GetManyItem>,
 ) -> Result<Values, Failure> {
     let paths: BTreeSet<&str> = items.iter().map(|item| item.path.as_str()).collect();
-    let answers = may_each(client, environment, paths.iter().map(|path| (*path, "read")).collect()).await?;
-    let permitted: BTreeSet<&str> = paths.into_iter().zip(answers).filter_map(|(path, may)| may.then_some(path)).collect();
+    let decisions = test_permissions(client, environment, paths.iter().map(|path| (*path, "read")).collect()).await?;
+    let permitted: BTreeSet<&str> =
+        paths.into_iter().zip(decisions).filter_map(|(path, allowed)| allowed.then_some(path)).collect();
     let wanted: Vec<_> = items.iter().filter(|item| permitted.contains(item.path.as_str())).cloned().collect();
     let mut values = read(session, client, environment, &wanted).await?.into_iter();
     let denied =
@@ -54,12 +55,12 @@ pub(super) async fn read(
     items: &[v1::GetManyItem],
 ) -> Result<Values, Failure> {
     let bar = session.out.progress(items.len() as u64, "reading");
-    let answer = client.secrets().read_all(environment, items, |count| bar.inc(count as u64)).await;
+    let response = client.secrets().read_all(environment, items, |count| bar.inc(count as u64)).await;
     bar.finish_and_clear();
-    let results = answer.doing(|| "read the secrets".to_owned())?.results;
+    let results = response.context(|| "read the secrets".to_owned())?.results;
     let values = items.iter().zip(results).map(|(item, result)| match result {
         Ok(found) => Ok(Plain::from(found.value)),
-        Err(refusal) => Err(exit::refused(&format!("read {}", item.path), refusal.code, &refusal.message)),
+        Err(refusal) => Err(exit::item_failure(&format!("read {}", item.path), refusal.code, &refusal.message)),
     });
     Ok(values.collect())
 }

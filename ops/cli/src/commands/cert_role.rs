@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::grants;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::table,
     settings::Session,
 };
@@ -28,7 +28,7 @@ pub(crate) enum Command {
         #[arg(long = "cn", value_name = "NAME", value_delimiter = ',')]
         common_names: Vec<String>,
         #[command(flatten)]
-        grants: grants::Given,
+        grants: grants::GrantArgs,
     },
     /// List certificate roles.
     #[command(after_help = "Examples:\n  holdfast cert-role list")]
@@ -48,15 +48,15 @@ impl Command {
             Command::Put { name, san_globs, common_names, grants } => {
                 let grants = Some(grants.into());
                 let role = v1::CertRole { name: name.clone(), san_globs, common_names, grants, ..Default::default() };
-                let put = client.cert_roles().put(role).await.doing(|| format!("write certificate role {name}"))?;
-                warn(session, [&put]);
-                session.out.done(&document(&put), &format!("wrote certificate role {name}"))
+                let saved = client.cert_roles().put(role).await.context(|| format!("write certificate role {name}"))?;
+                print_warnings(session, [&saved]);
+                session.out.done(&to_json(&saved), &format!("wrote certificate role {name}"))
             }
             Command::List => {
-                let answer = client.cert_roles().list(v1::ListCertRolesRequest {}).await;
-                let roles = answer.doing(|| "list the certificate roles".to_owned())?.roles;
-                let documents: Vec<_> = roles.iter().map(document).collect();
-                warn(session, &roles);
+                let response = client.cert_roles().list(v1::ListCertRolesRequest {}).await;
+                let roles = response.context(|| "list the certificate roles".to_owned())?.roles;
+                let documents: Vec<_> = roles.iter().map(to_json).collect();
+                print_warnings(session, &roles);
                 session.out.show(&json!({ "cert_roles": documents }), |out| {
                     let row = |role: &v1::CertRole| {
                         let names = grants::names(role.grants.as_ref());
@@ -67,26 +67,26 @@ impl Command {
             }
             Command::Delete { name } => {
                 let request = v1::CertRoleRequest { name: name.clone() };
-                let done = client.cert_roles().delete(request).await.doing(|| format!("delete certificate role {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted certificate role {name}"))
+                let deleted = client.cert_roles().delete(request).await.context(|| format!("delete certificate role {name}"))?;
+                session.out.done(&json!({ "name": name, "index": deleted.index }), &format!("deleted certificate role {name}"))
             }
         }
     }
 }
 
 /// Names roles that let in whom nobody may have meant.
-fn warn<'a>(session: &Session, roles: impl IntoIterator<Item = &'a v1::CertRole>) {
+fn print_warnings<'a>(session: &Session, roles: impl IntoIterator<Item = &'a v1::CertRole>) {
     for role in roles {
         role.warnings.iter().for_each(|warning| session.out.warn(&format!("certificate role {}: {warning}", role.name)));
     }
 }
 
-fn document(role: &v1::CertRole) -> Value {
+fn to_json(role: &v1::CertRole) -> Value {
     json!({
         "name": role.name,
         "san_globs": role.san_globs,
         "common_names": role.common_names,
         "warnings": role.warnings,
-        "grants": grants::document(role.grants.as_ref()),
+        "grants": grants::to_json(role.grants.as_ref()),
     })
 }

@@ -9,8 +9,8 @@ use proto_client::v1;
 
 pub(crate) use self::proposal::{Proposal, item, put_item};
 use crate::{
-    commands::approvals::name_other_kind,
-    exit::{Doing, Failure},
+    commands::approvals::explain_wrong_kind,
+    exit::{ErrorContext, Failure},
     numbers,
     settings::Session,
 };
@@ -62,7 +62,7 @@ pub(crate) enum Command {
 #[derive(Args)]
 pub(crate) struct Id {
     /// The request's id.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     id: u64,
 }
 
@@ -71,12 +71,12 @@ impl Command {
         let client = session.client().await?;
         let changes = client.changes();
         let reveals = matches!(self, Command::Get { reveal: true, .. });
-        let (verb, id, answer) = match self {
+        let (verb, id, response) = match self {
             Command::Require(command) => return command.run(session, &client).await,
             Command::Rule(command) => return command.run(session, &client).await,
             Command::List { open } => {
-                let answer = changes.list(v1::ListChangesRequest { open_only: open }).await;
-                return show::list(session, &answer.doing(|| "list the change requests".to_owned())?);
+                let response = changes.list(v1::ListChangesRequest { open_only: open }).await;
+                return show::list(session, &response.context(|| "list the change requests".to_owned())?);
             }
             Command::Get { request: Id { id }, .. } => ("show", id, changes.get(v1::ChangeRequestId { id }).await),
             Command::Approve(Id { id }) => ("approve", id, changes.approve(v1::ChangeRequestId { id }).await),
@@ -86,13 +86,13 @@ impl Command {
             Command::Cancel(Id { id }) => ("cancel", id, changes.cancel(v1::ChangeRequestId { id }).await),
             Command::Apply(Id { id }) => ("apply", id, changes.apply(v1::ChangeRequestId { id }).await),
         };
-        match answer.doing(|| format!("{verb} change request {id}")) {
+        match response.context(|| format!("{verb} change request {id}")) {
             Ok(request) if reveals => {
                 let values = changes.reveal(v1::ChangeRequestId { id }).await;
-                show::revealed(session, &request, values.doing(|| format!("reveal change request {id}"))?.items)
+                show::request_with_values(session, &request, values.context(|| format!("reveal change request {id}"))?.items)
             }
             Ok(request) => show::request(session, &request),
-            Err(failure) => Err(name_other_kind(&client, id, failure).await),
+            Err(failure) => Err(explain_wrong_kind(&client, id, failure).await),
         }
     }
 }

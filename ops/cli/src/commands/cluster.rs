@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::confirm,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     journal::hex,
     nodes::{self, NodeName},
     numbers,
@@ -57,7 +57,7 @@ Examples:
   holdfast cluster add-learner 4 --zone b --peer-address 10.0.0.4:7101 --client-address 10.0.0.4:7100")]
     AddLearner {
         /// A node id that has never been used.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// The node's failure zone.
         #[arg(long, default_value = "")]
@@ -73,7 +73,7 @@ Examples:
     #[command(after_help = "Examples:\n  holdfast cluster promote 4")]
     Promote {
         /// Node id of the learner.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if one zone would then hold a majority of the votes
         #[arg(long)]
@@ -85,7 +85,7 @@ Examples:
     )]
     Demote {
         /// Node id of the voter.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
         #[arg(long)]
@@ -95,17 +95,17 @@ Examples:
     #[command(after_help = "Examples:\n  holdfast cluster replace 2 --by 4")]
     Replace {
         /// Node id of the member to remove.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Node id of the learner that becomes a voter.
-        #[arg(long, value_name = "NODE_ID", value_parser = numbers::id)]
+        #[arg(long, value_name = "NODE_ID", value_parser = numbers::parse_id)]
         by: u64,
     },
     /// Remove a member. Its node id cannot be reused.
     #[command(after_help = "Examples:\n  holdfast cluster remove 2\n  holdfast cluster remove 2 --yes")]
     Remove {
         /// Node id of the member.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
         #[arg(long)]
@@ -128,14 +128,14 @@ Examples:
   holdfast cluster drain 2")]
     Drain {
         /// The node id.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
     },
     /// Let a drained node accept requests again.
     #[command(after_help = "Examples:\n  holdfast cluster resume 2")]
     Resume {
         /// The node id.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
     },
     /// Write a local Raft snapshot on one node.
@@ -160,106 +160,106 @@ impl Command {
             Command::Join(command) => command.run(session).await,
             Command::AddLearner { node_id, zone, peer_address, client_address } => {
                 let request = v1::AddLearnerRequest { node_id, zone, peer_address, client_address, auto_promote: false };
-                let answer = client.await?.cluster().add_learner(request).await.doing(|| format!("add node {node_id}"))?;
-                changed(session, &format!("node {node_id} is a learner"), node_id, &answer)
+                let response = client.await?.cluster().add_learner(request).await.context(|| format!("add node {node_id}"))?;
+                print_change(session, &format!("node {node_id} is a learner"), node_id, &response)
             }
             Command::Promote { node_id, even_so } => {
-                let answer = client.await?.cluster().promote(member(node_id, even_so)).await;
-                let answer = answer.doing(|| format!("promote node {node_id}"))?;
-                changed(session, &format!("node {node_id} is a voter"), node_id, &answer)
+                let response = client.await?.cluster().promote(member(node_id, even_so)).await;
+                let response = response.context(|| format!("promote node {node_id}"))?;
+                print_change(session, &format!("node {node_id} is a voter"), node_id, &response)
             }
             Command::Demote { node_id, even_so } => {
-                let answer = client.await?.cluster().demote(member(node_id, even_so)).await;
-                let answer = answer.doing(|| format!("demote node {node_id}"))?;
-                changed(session, &format!("node {node_id} is a learner"), node_id, &answer)
+                let response = client.await?.cluster().demote(member(node_id, even_so)).await;
+                let response = response.context(|| format!("demote node {node_id}"))?;
+                print_change(session, &format!("node {node_id} is a learner"), node_id, &response)
             }
             Command::Replace { node_id, by } => {
                 confirm(session, &format!("Remove node {node_id} from the cluster, and make node {by} a voter instead?"))?;
                 let request = v1::ReplaceRequest { node_id, by_node_id: by };
-                let answer = client.await?.cluster().replace(request).await.doing(|| format!("replace node {node_id}"))?;
-                changed(session, &format!("node {by} is a voter, and node {node_id} was removed"), node_id, &answer)
+                let response = client.await?.cluster().replace(request).await.context(|| format!("replace node {node_id}"))?;
+                print_change(session, &format!("node {by} is a voter, and node {node_id} was removed"), node_id, &response)
             }
             Command::Remove { node_id, even_so } => {
                 confirm(session, &format!("Remove node {node_id} from the cluster?"))?;
-                let answer = client.await?.cluster().remove(member(node_id, even_so)).await;
-                let answer = answer.doing(|| format!("remove node {node_id}"))?;
-                changed(session, &format!("node {node_id} was removed"), node_id, &answer)
+                let response = client.await?.cluster().remove(member(node_id, even_so)).await;
+                let response = response.context(|| format!("remove node {node_id}"))?;
+                print_change(session, &format!("node {node_id} was removed"), node_id, &response)
             }
             Command::TransferLeader { node_id } => {
-                let answer = client.await?.cluster().transfer_leader(member(node_id, false)).await;
-                let answer = answer.doing(|| "transfer leadership".to_owned())?;
-                changed(session, "leadership was transferred", node_id, &answer)
+                let response = client.await?.cluster().transfer_leader(member(node_id, false)).await;
+                let response = response.context(|| "transfer leadership".to_owned())?;
+                print_change(session, "leadership was transferred", node_id, &response)
             }
             Command::Drain { node_id } => {
-                let answer = client.await?.cluster().drain(member(node_id, false)).await;
-                let answer = answer.doing(|| format!("drain node {node_id}"))?;
-                changed(session, &format!("node {node_id} is drained and accepts no requests"), node_id, &answer)
+                let response = client.await?.cluster().drain(member(node_id, false)).await;
+                let response = response.context(|| format!("drain node {node_id}"))?;
+                print_change(session, &format!("node {node_id} is drained and accepts no requests"), node_id, &response)
             }
             Command::Resume { node_id } => {
-                let answer = client.await?.cluster().resume(member(node_id, false)).await;
-                let answer = answer.doing(|| format!("resume node {node_id}"))?;
-                changed(session, &format!("node {node_id} accepts requests again"), node_id, &answer)
+                let response = client.await?.cluster().resume(member(node_id, false)).await;
+                let response = response.context(|| format!("resume node {node_id}"))?;
+                print_change(session, &format!("node {node_id} accepts requests again"), node_id, &response)
             }
             Command::Snapshot { node } => {
-                let answer =
+                let response =
                     client_for(session, node.as_ref()).await?.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
-                let answer = answer.doing(|| "create a snapshot".to_owned())?;
-                session.out.done(&json!({ "index": answer.index }), &format!("snapshot at index {}", answer.index))
+                let response = response.context(|| "create a snapshot".to_owned())?;
+                session.out.done(&json!({ "index": response.index }), &format!("snapshot at index {}", response.index))
             }
         }
     }
 }
 
-fn member(node_id: u64, even_so: bool) -> v1::MemberRequest {
-    v1::MemberRequest { node_id, even_so }
+fn member(node_id: u64, force: bool) -> v1::MemberRequest {
+    v1::MemberRequest { node_id, even_so: force }
 }
 
-fn changed(session: &Session, sentence: &str, node_id: u64, answer: &v1::MembershipResponse) -> Result<(), Failure> {
-    let document = json!({ "node_id": node_id, "leader_id": answer.leader_id });
-    session.out.done(&document, &format!("{sentence}; the leader is node {}", answer.leader_id))
+fn print_change(session: &Session, message: &str, node_id: u64, response: &v1::MembershipResponse) -> Result<(), Failure> {
+    let document = json!({ "node_id": node_id, "leader_id": response.leader_id });
+    session.out.done(&document, &format!("{message}; the leader is node {}", response.leader_id))
 }
 
 async fn client_for(session: &Session, node: Option<&NodeName>) -> Result<Client, Failure> {
     match node {
-        Some(name) => nodes::named(session, name).await?.client().cloned(),
+        Some(name) => nodes::find(session, name).await?.client().cloned(),
         None => session.client().await,
     }
 }
 
 async fn status(session: &Session, node: Option<&NodeName>) -> Result<(), Failure> {
     let client = client_for(session, node).await?;
-    let mut status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "get the cluster status".to_owned())?;
+    let mut status = client.cluster().status(v1::StatusRequest {}).await.context(|| "get the cluster status".to_owned())?;
     // A load balancer chooses any node, but only the leader knows which members are unreachable.
     if let (None, [address]) = (node, session.addresses.as_slice())
         && ![0, status.node_id].contains(&status.leader_id)
         && nodes::member_at(&client, address).await.is_none()
     {
-        let leader = client.for_node(status.leader_id).with_timeout(health::PATIENCE);
+        let leader = client.for_node(status.leader_id).with_timeout(health::TIMEOUT);
         status = leader.cluster().status(v1::StatusRequest {}).await.unwrap_or(status);
     }
-    session.out.show(&document(&status), |out| people(out, &status))?;
+    session.out.show(&status_json(&status), |out| write_status(out, &status))?;
     if status.leader_id != 0 {
         return Ok(());
     }
     let why = format!("node {} knows of no leader", status.node_id);
-    Err(Failure::new(Exit::Unavailable, "the cluster cannot serve requests", why).next(
+    Err(Failure::new(Exit::Unavailable, "the cluster cannot serve requests", why).hint(
         "check that a majority of the nodes is running and can reach each other; if it is lost, see operate/region-loss.md",
     ))
 }
 
-fn answered_by(status: &v1::StatusResponse) -> String {
+fn describe_responder(status: &v1::StatusResponse) -> String {
     let drained = if status.draining { ", drained" } else { "" };
     let copy = if status.timeline_role == "test-copy" { ", a test copy" } else { "" };
     format!("node {}, version {}{drained}{copy}", status.node_id, status.version)
 }
 
-fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
+fn write_status(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
     let leader = if status.leader_id == 0 { "none".to_owned() } else { format!("node {}", status.leader_id) };
-    table::facts(
+    table::key_values(
         out,
         [
             ("cluster", hex(&status.cluster_id)),
-            ("answered by", answered_by(status)),
+            ("answered by", describe_responder(status)),
             ("leader", format!("{leader}, term {}", status.term)),
             (
                 "log",
@@ -275,9 +275,9 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
         ],
     )?;
     for damage in &status.damages {
-        let stands =
+        let repair_status =
             if damage.failed.is_empty() { "being repaired".to_owned() } else { format!("not repaired: {}", damage.failed) };
-        writeln!(out, "damage in its {}, {stands} ({})", damage.part, damage.found)?;
+        writeln!(out, "damage in its {}, {repair_status} ({})", damage.part, damage.found)?;
     }
     writeln!(out)?;
     let row = |member: &v1::Member| {
@@ -288,7 +288,8 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
             (false, false) if member.standby => "standby",
             (false, false) => "learner",
         };
-        let lag = if member.standby { standby::lag(member) } else { member.lag.map(|lag| lag.to_string()).unwrap_or_default() };
+        let lag =
+            if member.standby { standby::format_lag(member) } else { member.lag.map(|lag| lag.to_string()).unwrap_or_default() };
         let (peer, client) = (member.peer_address.clone(), member.client_address.clone());
         let role = match member.silent_ms {
             Some(silent) => format!("{role}, silent for {} s", silent / 1000),
@@ -299,7 +300,7 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
     table::rows(out, &["NODE", "ROLE", "ZONE", "LAG", "CLIENTS", "PEERS"], status.members.iter().map(row))
 }
 
-fn member_document(member: &v1::Member) -> Value {
+fn member_json(member: &v1::Member) -> Value {
     json!({
         "node_id": member.node_id,
         "zone": member.zone,
@@ -316,7 +317,7 @@ fn member_document(member: &v1::Member) -> Value {
     })
 }
 
-fn document(status: &v1::StatusResponse) -> Value {
+fn status_json(status: &v1::StatusResponse) -> Value {
     json!({
         "cluster_id": hex(&status.cluster_id),
         "epoch": status.epoch,
@@ -335,7 +336,7 @@ fn document(status: &v1::StatusResponse) -> Value {
         "version": status.version,
         "draining": status.draining,
         "damages": status.damages.iter().map(|damage| json!({ "part": damage.part, "found": damage.found, "failed": damage.failed })).collect::<Vec<_>>(),
-        "members": status.members.iter().map(member_document).collect::<Vec<_>>(),
+        "members": status.members.iter().map(member_json).collect::<Vec<_>>(),
     })
 }
 
@@ -347,7 +348,7 @@ mod tests {
     fn a_member_that_does_not_answer_is_shown_as_silent() {
         let silent = v1::Member { node_id: 2, voter: true, silent_ms: Some(65_400), ..Default::default() };
         let mut shown = Vec::new();
-        people(&mut shown, &v1::StatusResponse { members: vec![silent], ..Default::default() }).unwrap();
+        write_status(&mut shown, &v1::StatusResponse { members: vec![silent], ..Default::default() }).unwrap();
         let shown = String::from_utf8(shown).unwrap();
         assert!(shown.contains("voter, silent for 65 s"), "{shown}");
     }

@@ -6,10 +6,10 @@ use clap::{Args, Subcommand};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::within;
+use super::resolve_in;
 use crate::{
     commands::offboard,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::{table, time},
     resolver::Purpose,
@@ -97,10 +97,10 @@ impl Command {
 impl Put {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let environment = session.environment()?;
-        let ca_pem = self.ca.as_deref().map(input::pem_of).transpose()?;
+        let ca_pem = self.ca.as_deref().map(input::read_pem).transpose()?;
         let client = session.client().await?;
         let admin = match &self.admin {
-            Some(path) => within(session, &client, &environment, path, Purpose::Lookup).await?,
+            Some(path) => resolve_in(session, &client, &environment, path, Purpose::Lookup).await?,
             None => String::new(),
         };
         let connection = v1::Connection {
@@ -116,44 +116,46 @@ impl Put {
             unchecked: self.unchecked,
             ..Default::default()
         };
-        let connection = client.connections().put(connection).await.doing(|| format!("connect {}", self.name))?;
+        let connection = client.connections().put(connection).await.context(|| format!("connect {}", self.name))?;
         connection.warnings.iter().for_each(|warning| session.out.warn(warning));
         let (name, version) = (&connection.name, connection.version);
-        let sentence = if connection.is_paused {
+        let message = if connection.is_paused {
             format!("connection {name} is at v{version}, and is not used until `holdfast connection check {name}` passes")
         } else {
-            let what = if ["key-webhook", "aws-iam"].contains(&connection.kind.as_str()) { "keys" } else { "passwords" };
+            let credentials = if ["key-webhook", "aws-iam"].contains(&connection.kind.as_str()) { "keys" } else { "passwords" };
             format!(
-                "connection {name} is at v{version}; use `holdfast rotate schedule create --connection {name}` to rotate {what} there"
+                "connection {name} is at v{version}; use `holdfast rotate schedule create --connection {name}` to rotate {credentials} there"
             )
         };
-        session.out.done(&document(&connection), &sentence)
+        session.out.done(&to_json(&connection), &message)
     }
 }
 
 async fn check(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::ConnectionRequest { environment: session.environment()?, name: name.clone() };
-    let answer = session.client().await?.connections().check(request).await;
-    let answer = answer.doing(|| format!("check the connection {name}"))?;
-    let body = json!({ "name": name, "missing": answer.missing, "index": answer.index });
-    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-    if answer.missing.is_empty() && !answer.warnings.is_empty() {
+    let response = session.client().await?.connections().check(request).await;
+    let response = response.context(|| format!("check the connection {name}"))?;
+    let body = json!({ "name": name, "missing": response.missing, "index": response.index });
+    response.warnings.iter().for_each(|warning| session.out.warn(warning));
+    if response.missing.is_empty() && !response.warnings.is_empty() {
         return session.out.done(&body, &format!("the admin login to {name} works, but see the warnings"));
     }
-    if answer.missing.is_empty() {
+    if response.missing.is_empty() {
         return session.out.done(&body, &format!("the admin login to {name} works, and no privilege is missing"));
     }
-    session.out.show(&body, |out| table::rows(out, &["MISSING"], answer.missing.iter().map(|right| [right.clone()])))?;
-    Err(Failure::told(Exit::Conflict))
+    session
+        .out
+        .show(&body, |out| table::rows(out, &["MISSING"], response.missing.iter().map(|privilege| [privilege.clone()])))?;
+    Err(Failure::silent(Exit::Conflict))
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListConnectionsRequest { environment: environment.clone() };
-    let answer = session.client().await?.connections().list(request).await;
-    let answer = answer.doing(|| format!("list the connections of {environment}"))?;
-    let connections: Vec<_> = answer.connections.iter().map(document).collect();
-    session.out.show(&json!({ "connections": connections, "index": answer.index }), |out| {
+    let response = session.client().await?.connections().list(request).await;
+    let response = response.context(|| format!("list the connections of {environment}"))?;
+    let connections: Vec<_> = response.connections.iter().map(to_json).collect();
+    session.out.show(&json!({ "connections": connections, "index": response.index }), |out| {
         let row = |connection: &v1::Connection| {
             let tls = if connection.tls_off {
                 "off"
@@ -171,22 +173,22 @@ async fn list(session: &Session) -> Result<(), Failure> {
                 tls.to_owned(),
                 connection.admin.clone(),
                 state.to_owned(),
-                offboard::owner(&connection.owner, &connection.owner_state),
+                offboard::format_owner(&connection.owner, &connection.owner_state),
             ]
         };
         let titles = ["NAME", "KIND", "ADDRESS", "DATABASE", "TLS", "ADMIN", "STATE", "OWNER"];
-        table::rows(out, &titles, answer.connections.iter().map(row))
+        table::rows(out, &titles, response.connections.iter().map(row))
     })
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::ConnectionRequest { environment: session.environment()?, name: name.clone() };
-    let answer = session.client().await?.connections().delete(request).await;
-    let answer = answer.doing(|| format!("delete the connection {name}"))?;
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the connection {name}"))
+    let response = session.client().await?.connections().delete(request).await;
+    let response = response.context(|| format!("delete the connection {name}"))?;
+    session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the connection {name}"))
 }
 
-fn document(connection: &v1::Connection) -> Value {
+fn to_json(connection: &v1::Connection) -> Value {
     json!({
         "environment": connection.environment,
         "name": connection.name,

@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use super::lease;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{Format, table, time},
     settings::Session,
 };
@@ -34,7 +34,7 @@ pub(crate) enum Command {
         /// The credentials role; `creds role list` shows them.
         role: String,
         /// Lease TTL, such as 1h (default: the role's).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         ttl: Option<u64>,
     },
     /// Manage the roles for dynamic credentials.
@@ -71,10 +71,10 @@ pub(crate) struct Put {
     #[arg(long, value_name = "ROLE")]
     rights_of: String,
     /// Default lease TTL and renewal period (default: an hour).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl: Option<u64>,
     /// Maximum lease lifetime, renewals included (default: a day).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     max_ttl: Option<u64>,
 }
 
@@ -92,21 +92,21 @@ impl Command {
 async fn create(session: &Session, role: String, ttl: Option<u64>) -> Result<(), Failure> {
     let request =
         v1::CreateCredentialsRequest { environment: session.environment()?, role: role.clone(), ttl_ms: ttl.unwrap_or(0) };
-    let made = session.client().await?.credentials().create(request).await;
-    let made = made.doing(|| format!("create credentials for {role}"))?;
-    let (password, lease) = (Zeroizing::new(made.password), made.lease.unwrap_or_default());
+    let created = session.client().await?.credentials().create(request).await;
+    let created = created.context(|| format!("create credentials for {role}"))?;
+    let (password, lease) = (Zeroizing::new(created.password), created.lease.unwrap_or_default());
     if session.out.format() == Format::Raw {
         return session.out.text(&password);
     }
-    let shown = json!({ "username": made.username, "password": password.as_str(), "lease": lease::document(&lease) });
-    session.out.show(&shown, |out| {
+    let document = json!({ "username": created.username, "password": password.as_str(), "lease": lease::to_json(&lease) });
+    session.out.show(&document, |out| {
         let facts = [
-            ("username", made.username.clone()),
+            ("username", created.username.clone()),
             ("password", password.as_str().to_owned()),
             ("lease", lease.name.clone()),
             ("expires", time::local(lease.expires_at_ms)),
         ];
-        table::facts(out, facts)
+        table::key_values(out, facts)
     })?;
     session.out.note("the password is shown only once");
     Ok(())
@@ -123,37 +123,37 @@ impl Put {
             ttl_ms_max: self.max_ttl.unwrap_or(0),
             ..Default::default()
         };
-        let put = session.client().await?.credentials().put_role(role).await;
-        let put = put.doing(|| format!("write the credentials role {}", self.name))?;
-        let sentence = format!("the credentials role {} is at v{}", put.name, put.version);
-        session.out.done(&document(&put), &sentence)
+        let saved = session.client().await?.credentials().put_role(role).await;
+        let saved = saved.context(|| format!("write the credentials role {}", self.name))?;
+        let message = format!("the credentials role {} is at v{}", saved.name, saved.version);
+        session.out.done(&to_json(&saved), &message)
     }
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListCredentialRolesRequest { environment: environment.clone() };
-    let answer = session.client().await?.credentials().list_roles(request).await;
-    let answer = answer.doing(|| format!("list the credentials roles of {environment}"))?;
-    let roles: Vec<_> = answer.roles.iter().map(document).collect();
-    session.out.show(&json!({ "roles": roles, "index": answer.index }), |out| {
+    let response = session.client().await?.credentials().list_roles(request).await;
+    let response = response.context(|| format!("list the credentials roles of {environment}"))?;
+    let roles: Vec<_> = response.roles.iter().map(to_json).collect();
+    session.out.show(&json!({ "roles": roles, "index": response.index }), |out| {
         let row = |role: &v1::CredentialRole| {
-            let (ttl, most) = (time::span(role.ttl_ms), time::span(role.ttl_ms_max));
-            [role.name.clone(), role.connection.clone(), role.rights_of.clone(), ttl, most]
+            let (ttl, max_ttl) = (time::span(role.ttl_ms), time::span(role.ttl_ms_max));
+            [role.name.clone(), role.connection.clone(), role.rights_of.clone(), ttl, max_ttl]
         };
-        table::rows(out, &["ROLE", "CONNECTION", "PRIVILEGES OF", "TTL", "MAX TTL"], answer.roles.iter().map(row))
+        table::rows(out, &["ROLE", "CONNECTION", "PRIVILEGES OF", "TTL", "MAX TTL"], response.roles.iter().map(row))
     })
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::DeleteCredentialRoleRequest { environment: session.environment()?, name: name.clone() };
-    let answer = session.client().await?.credentials().delete_role(request).await;
-    let answer = answer.doing(|| format!("delete the credentials role {name}"))?;
-    answer.warning_text(&name).iter().for_each(|warning| session.out.warn(warning));
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the credentials role {name}"))
+    let response = session.client().await?.credentials().delete_role(request).await;
+    let response = response.context(|| format!("delete the credentials role {name}"))?;
+    response.warning_text(&name).iter().for_each(|warning| session.out.warn(warning));
+    session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the credentials role {name}"))
 }
 
-fn document(role: &v1::CredentialRole) -> Value {
+fn to_json(role: &v1::CredentialRole) -> Value {
     json!({
         "environment": role.environment,
         "name": role.name,

@@ -28,7 +28,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast detect silence delete 57")]
     Unsilence {
         /// The id of the silence.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Manage canaries: decoy secrets whose every read raises an alert.
@@ -44,7 +44,7 @@ impl Command {
             Command::Replay(command) => command.run(session).await,
             Command::Silence(command) => command.run(session).await,
             Command::Silences => silence::list(session).await,
-            Command::Unsilence { id } => silence::end(session, id).await,
+            Command::Unsilence { id } => silence::delete(session, id).await,
             Command::Canary(command) => command.run(session).await,
         }
     }

@@ -17,12 +17,12 @@ use proto_client::v1;
 use storage_crypto::hex;
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time::parse_duration,
     settings::Session,
 };
 use report::{Report, Step};
-use scratch::Scratch;
+use scratch::ScratchCluster;
 use signals::Interruption;
 
 /// Ctrl-C also ends the scratch nodes, and their end may be noticed first. After a failure, the signal may take this long to arrive.
@@ -76,16 +76,16 @@ pub(crate) struct Drill {
 impl Drill {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let canaries = self.canaries.as_deref().map(checks::read_canaries).transpose()?.unwrap_or_default();
-        let (file, ring) = self.unseal.open(&self.seal.join("seal.json"), None, self.server.clone())?;
+        let (file, keyring) = self.unseal.open(&self.seal.join("seal.json"), None, self.server.clone())?;
         let mut interruption = Interruption::catch()?;
-        let mut scratch = Scratch::prepare(self.server.clone(), &file, ring)?;
+        let mut scratch = ScratchCluster::prepare(self.server.clone(), &file, keyring)?;
         let started = Instant::now();
         let mut report = Report::new(&self.from);
         let outcome = tokio::select! {
             // Asked first: whoever interrupts must not leave servers behind.
             biased;
             interrupted = interruption.wait() => return Err(interrupted),
-            outcome = self.through(session, &mut scratch, &canaries, &mut report, started) => outcome,
+            outcome = self.run_steps(session, &mut scratch, &canaries, &mut report, started) => outcome,
         };
         scratch.stop();
         report.total_ms = started.elapsed().as_millis() as u64;
@@ -98,30 +98,30 @@ impl Drill {
         let path = self.report.clone().unwrap_or_else(|| PathBuf::from(format!("drill-{}.json", report.made_ms)));
         let signed = report.sign(&scratch.signer()?);
         std::fs::write(&path, &signed).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
-        session.out.show(&report, |out| report.people(out, &path))?;
+        session.out.show(&report, |out| report.write_text(out, &path))?;
         if self.report_to_cluster {
-            self.tell(session, &report, &signed).await?;
+            self.send_report(session, &report, &signed).await?;
         }
         if report.passed() {
             return Ok(());
         }
         Err(Failure::new(Exit::Integrity, "the drill failed", format!("{} shows which step failed", path.display()))
-            .next("these snapshots could not restore the cluster: investigate now"))
+            .hint("these snapshots could not restore the cluster: investigate now"))
     }
 
-    async fn through(
+    async fn run_steps(
         &self,
         session: &Session,
-        scratch: &mut Scratch,
+        scratch: &mut ScratchCluster,
         canaries: &[checks::Canary],
         report: &mut Report,
         started: Instant,
     ) -> Result<(), Failure> {
         let bar = session.out.progress(5, "restoring");
         let is_newest = self.at_revision.is_none() && self.name.is_none();
-        let cluster = if is_newest && self.report_to_cluster { Some(freshness::ask_cluster(session).await) } else { None };
+        let cluster = if is_newest && self.report_to_cluster { Some(freshness::fetch_snapshots(session).await) } else { None };
         let restored = scratch.restore(&self.from, self.at_revision, self.name.as_deref(), self.epoch).await?;
-        report.restored(&restored, Step::took(started));
+        report.record_restore(&restored, Step::elapsed_ms(started));
         let signer = scratch.signer()?.public().to_string();
         match cluster.transpose() {
             Err(failure) => report.fail(freshness::STEP, &failure.to_string()),
@@ -139,16 +139,16 @@ impl Drill {
         bar.inc(1);
         bar.set_message("starting three nodes");
         let clients = scratch.start().await?;
-        report.step("three nodes answer and agree on a leader", Step::took(started));
+        report.record_step("three nodes answer and agree on a leader", Step::elapsed_ms(started));
         bar.inc(1);
         bar.set_message("checking");
-        checks::chain(&clients, &restored, report).await?;
+        checks::verify_chain(&clients, &restored, report).await?;
         bar.inc(1);
-        checks::same_state(&clients, report).await?;
+        checks::verify_same_state(&clients, report).await?;
         bar.inc(1);
-        let first = checks::counts(&clients[0], &restored, report).await?;
-        checks::first_secret(&clients[0], first.as_ref(), report, started).await?;
-        checks::canaries(&clients[0], canaries, report).await?;
+        let first = checks::verify_counts(&clients[0], &restored, report).await?;
+        checks::read_first_secret(&clients[0], first.as_ref(), report, started).await?;
+        checks::verify_canaries(&clients[0], canaries, report).await?;
         if audit_history::verify(&self.from, scratch.identity_key(), &restored, report).await? {
             audit_history::check(session, &clients[0], &restored, report).await?;
         }
@@ -156,7 +156,7 @@ impl Drill {
         Ok(())
     }
 
-    async fn tell(&self, session: &Session, report: &Report, signed: &[u8]) -> Result<(), Failure> {
+    async fn send_report(&self, session: &Session, report: &Report, signed: &[u8]) -> Result<(), Failure> {
         let request = v1::ReportDrillRequest {
             passed: report.passed(),
             from: self.from.clone(),
@@ -165,11 +165,11 @@ impl Drill {
             took_ms: report.recovered_ms,
             report: report::digest(signed).to_vec().into(),
         };
-        let answer = session.client().await?.snapshots().report_drill(request).await;
-        let answer = answer.doing(|| "report the drill to the cluster".to_owned())?;
+        let response = session.client().await?.snapshots().report_drill(request).await;
+        let response = response.context(|| "report the drill to the cluster".to_owned())?;
         session.out.note(&format!(
             "recorded in the cluster's journal as record {} (report {})",
-            answer.index,
+            response.index,
             hex::encode(&report::digest(signed))
         ));
         Ok(())

@@ -9,7 +9,7 @@ pub(crate) use self::update::Update;
 use crate::output::edits::Mode;
 
 /// The group that marks a command as an edit.
-pub(crate) const MARK: &str = "edit";
+pub(crate) const EDIT_GROUP: &str = "edit";
 const DRY_RUN: &str = "dry_run";
 
 /// Commands whose only changes are edits, so that a dry run of those changes nothing.
@@ -51,12 +51,12 @@ pub(crate) fn extend(mut tree: Command) -> Command {
     for (noun, verbs) in EDITS.iter().filter(|(noun, _)| is_present(noun)) {
         for verb in *verbs {
             let command = find(&mut tree, noun.split(' ').chain([*verb]));
-            *command = as_edit(std::mem::take(command));
+            *command = mark_as_edit(std::mem::take(command));
         }
     }
     for kind in kinds::KINDS.iter().filter(|kind| is_present(kind.noun)) {
         let noun = find(&mut tree, kind.noun.split(' '));
-        let update = as_edit(update::command(kind, find(noun, [kind.model].into_iter())));
+        let update = mark_as_edit(update::command(kind, find(noun, [kind.base].into_iter())));
         *noun = std::mem::take(noun).subcommand(update);
     }
     tree
@@ -66,18 +66,18 @@ fn find(tree: &mut Command, path: impl Iterator<Item = &'static str>) -> &mut Co
     path.fold(tree, |command, name| command.find_subcommand_mut(name).expect("the tables name commands that exist"))
 }
 
-fn as_edit(command: Command) -> Command {
+fn mark_as_edit(command: Command) -> Command {
     let has = |id: &str| command.get_arguments().any(|argument| argument.get_id() == id);
     let flag = Arg::new(DRY_RUN).long("dry-run").action(ArgAction::SetTrue).help("Only show what would change");
     // A store's own schedule is not an object of ours, and a proposal has no dry run.
     let conflicts = ["by_store", "propose"].into_iter().filter(|id| has(id));
     let flag = (!has(DRY_RUN)).then(|| flag.conflicts_with_all(conflicts));
-    command.args(flag).group(ArgGroup::new(MARK).arg(DRY_RUN))
+    command.args(flag).group(ArgGroup::new(EDIT_GROUP).arg(DRY_RUN))
 }
 
 /// How the selected command reports its edits. `None` if it makes none.
 pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
-    match command.get_groups().any(|group| group.get_id() == MARK) {
+    match command.get_groups().any(|group| group.get_id() == EDIT_GROUP) {
         true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
         true => (!update::is_proposal(matches)).then_some(Mode::Apply),
         // It has a preview and a report of its own.

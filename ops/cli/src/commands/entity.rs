@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::Code;
 
-use super::issuer::claim as pair;
+use super::issuer::parse_claim as pair;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{display_names, table, time},
     settings::Session,
 };
@@ -104,14 +104,14 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let entities = client.entities();
-        let (entity, sentence) = match self {
+        let (entity, message) = match self {
             Command::Get { name } => return show(session, &get(session, &name).await?),
             Command::List { prefix } => return list(session, prefix.unwrap_or_default()).await,
             Command::Duplicates => return duplicates::list(session).await,
             Command::Distinct { first, second } => return duplicates::mark_distinct(session, first, second).await,
             Command::Delete { name } => {
-                let done = entities.delete(v1::EntityRequest { name: name.clone() }).await;
-                let index = done.doing(|| format!("delete the entity {name}"))?.index;
+                let response = entities.delete(v1::EntityRequest { name: name.clone() }).await;
+                let index = response.context(|| format!("delete the entity {name}"))?.index;
                 return session.out.done(&json!({ "name": name, "index": index }), &format!("deleted the entity {name}"));
             }
             Command::Put { name, policies, metadata } => {
@@ -119,28 +119,28 @@ impl Command {
             }
             Command::Link { name, principal } => {
                 let linked = entities.link(v1::LinkEntityRequest { name: name.clone(), principal: principal.clone() }).await;
-                (linked.doing(|| format!("link {principal} to {name}"))?, format!("{principal} belongs to the entity {name}"))
+                (linked.context(|| format!("link {principal} to {name}"))?, format!("{principal} belongs to the entity {name}"))
             }
             Command::Unlink { name, principal } => {
                 let unlinked = entities.unlink(v1::UnlinkEntityRequest { name: name.clone(), alias: principal.clone() }).await;
-                (unlinked.doing(|| format!("unlink {principal} from {name}"))?, format!("unlinked {principal} from {name}"))
+                (unlinked.context(|| format!("unlink {principal} from {name}"))?, format!("unlinked {principal} from {name}"))
             }
             Command::Merge { name, sources } => {
                 let what = format!("{} into {name}", sources.join(", "));
                 let merged = entities.merge(v1::MergeEntitiesRequest { name, sources }).await;
-                (merged.doing(|| format!("merge {what}"))?, format!("merged {what}"))
+                (merged.context(|| format!("merge {what}"))?, format!("merged {what}"))
             }
             Command::Disable { name } => (set_disabled(session, &name, true).await?, format!("disabled the entity {name}")),
             Command::Enable { name } => (set_disabled(session, &name, false).await?, format!("enabled the entity {name}")),
         };
         entity.warnings.iter().for_each(|warning| session.out.warn(warning));
-        session.out.done(&document(&entity), &sentence)
+        session.out.done(&to_json(&entity), &message)
     }
 }
 
 async fn get(session: &Session, name: &str) -> Result<v1::Entity, Failure> {
     let found = session.client().await?.entities().get(v1::EntityRequest { name: name.to_owned() }).await;
-    found.doing(|| format!("read the entity {name}"))
+    found.context(|| format!("read the entity {name}"))
 }
 
 async fn put(
@@ -149,33 +149,33 @@ async fn put(
     policies: Vec<String>,
     metadata: BTreeMap<String, String>,
 ) -> Result<v1::Entity, Failure> {
-    let (client, doing) = (session.client().await?, || format!("write the entity {name}"));
-    let before = match client.entities().get(v1::EntityRequest { name: name.to_owned() }).await {
+    let (client, action) = (session.client().await?, || format!("write the entity {name}"));
+    let existing = match client.entities().get(v1::EntityRequest { name: name.to_owned() }).await {
         // Only an entity's own name replaces it. Any other name, also an ambiguous one, creates an entity.
         Err(error) if [Code::NotFound, Code::InvalidArgument].contains(&error.code) => v1::Entity::default(),
         Ok(other) if other.name.to_lowercase() != name.to_lowercase() => {
             session.out.warn(&format!("{name} is also a name of the entity {}, which stays as it is", other.name));
             v1::Entity::default()
         }
-        found => found.doing(doing)?,
+        found => found.context(action)?,
     };
-    let (disabled, if_version) = (before.disabled, Some(before.version));
+    let (disabled, if_version) = (existing.disabled, Some(existing.version));
     client
         .entities()
         .put(v1::PutEntityRequest { name: name.to_owned(), policies, disabled, metadata, if_version })
         .await
-        .doing(doing)
+        .context(action)
 }
 
 async fn set_disabled(session: &Session, name: &str, disabled: bool) -> Result<v1::Entity, Failure> {
     let v1::Entity { name: own_name, policies, metadata, version, .. } = get(session, name).await?;
     let request = v1::PutEntityRequest { name: own_name, policies, disabled, metadata, if_version: Some(version) };
-    session.client().await?.entities().put(request).await.doing(|| format!("write the entity {name}"))
+    session.client().await?.entities().put(request).await.context(|| format!("write the entity {name}"))
 }
 
 fn show(session: &Session, entity: &v1::Entity) -> Result<(), Failure> {
-    session.out.show(&document(entity), |out| {
-        table::facts(
+    session.out.show(&to_json(entity), |out| {
+        table::key_values(
             out,
             [
                 ("entity", format!("{} v{}", entity.name, entity.version)),
@@ -186,13 +186,13 @@ fn show(session: &Session, entity: &v1::Entity) -> Result<(), Failure> {
                 ("groups", entity.groups.join(", ")),
                 ("policies", entity.policies.join(", ")),
                 ("effective policies", entity.effective_policies.join(", ")),
-                ("metadata", pairs(&entity.metadata)),
+                ("metadata", format_metadata(&entity.metadata)),
                 ("updated", time::local(entity.updated_at_ms)),
             ],
         )?;
         entity.profiles.iter().try_for_each(|profile| {
             writeln!(out)?;
-            table::facts(out, profile_facts(profile))
+            table::key_values(out, profile_facts(profile))
         })
     })
 }
@@ -216,14 +216,14 @@ async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     let (client, mut entities) = (session.client().await?, Vec::new());
     let mut request = v1::ListEntitiesRequest { prefix, ..Default::default() };
     loop {
-        let page = client.entities().list(request.clone()).await.doing(|| "list the entities".to_owned())?;
+        let page = client.entities().list(request.clone()).await.context(|| "list the entities".to_owned())?;
         entities.extend(page.entities);
         if page.next_cursor.is_empty() {
             break;
         }
         request.cursor = page.next_cursor;
     }
-    session.out.show(&json!({ "entities": entities.iter().map(document).collect::<Vec<_>>() }), |out| {
+    session.out.show(&json!({ "entities": entities.iter().map(to_json).collect::<Vec<_>>() }), |out| {
         let row = |entity: &v1::Entity| {
             let (groups, policies) = (entity.groups.join(","), entity.effective_policies.join(","));
             [entity.name.clone(), entity.display_name.clone(), state(entity), logins(entity), groups, policies]
@@ -238,19 +238,19 @@ fn state(entity: &v1::Entity) -> String {
 
 /// The principals of an entity, and the aliases under which nobody has logged in yet.
 fn logins(entity: &v1::Entity) -> String {
-    let shown = |alias: &v1::EntityAlias| match alias.principals.as_slice() {
+    let describe = |alias: &v1::EntityAlias| match alias.principals.as_slice() {
         [] => format!("{} at {}", alias.name, alias.mount),
         [principal] if *principal == alias.name => principal.clone(),
         principals => format!("{} ({})", principals.join(", "), alias.name),
     };
-    entity.aliases.iter().map(shown).collect::<Vec<_>>().join(", ")
+    entity.aliases.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn pairs(metadata: &BTreeMap<String, String>) -> String {
+pub(super) fn format_metadata(metadata: &BTreeMap<String, String>) -> String {
     metadata.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
 }
 
-fn document(entity: &v1::Entity) -> Value {
+fn to_json(entity: &v1::Entity) -> Value {
     let alias = |alias: &v1::EntityAlias| json!({ "id": alias.id, "mount": alias.mount, "name": alias.name, "principals": alias.principals });
     let profile = |profile: &v1::LoginProfile| {
         json!({

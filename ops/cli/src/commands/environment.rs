@@ -8,7 +8,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -83,19 +83,19 @@ impl Command {
             Command::Delete { name, destroy_secrets } => delete::run(session, &name, destroy_secrets).await,
             Command::Seal { name } => {
                 let request = v1::SealEnvironmentRequest { environment: name.clone() };
-                let answer = session.client().await?.keys().seal_environment(request).await;
-                let answer = answer.doing(|| format!("seal the environment {name}"))?;
+                let response = session.client().await?.keys().seal_environment(request).await;
+                let response = response.context(|| format!("seal the environment {name}"))?;
                 session
                     .out
                     .note("until it is unsealed, its rotations pause and the database users of its leases are not removed");
-                let document = json!({ "name": name, "sealed": true, "index": answer.index });
+                let document = json!({ "name": name, "sealed": true, "index": response.index });
                 session.out.done(&document, &format!("{name} is sealed on all nodes"))
             }
             Command::Unseal { name } => {
                 let request = v1::SealEnvironmentRequest { environment: name.clone() };
-                let answer = session.client().await?.keys().unseal_environment(request).await;
-                let answer = answer.doing(|| format!("unseal the environment {name}"))?;
-                let document = json!({ "name": name, "sealed": false, "index": answer.index });
+                let response = session.client().await?.keys().unseal_environment(request).await;
+                let response = response.context(|| format!("unseal the environment {name}"))?;
+                let document = json!({ "name": name, "sealed": false, "index": response.index });
                 session.out.done(&document, &format!("{name} is unsealed"))
             }
         }
@@ -103,33 +103,33 @@ impl Command {
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.environments().list(v1::ListEnvironmentsRequest {}).await;
-    let answer = answer.doing(|| "list the environments".to_owned())?;
-    let environments: Vec<_> = answer.environments.iter().map(document).collect();
-    session.out.show(&json!({ "environments": environments, "index": answer.index }), |out| {
-        let row = |found: &v1::Environment| {
-            let created = time::local(found.created_at_ms);
-            [found.name.clone(), found.secrets.to_string(), format!("v{}", found.key_version), created, found.description.clone()]
+    let response = session.client().await?.environments().list(v1::ListEnvironmentsRequest {}).await;
+    let response = response.context(|| "list the environments".to_owned())?;
+    let environments: Vec<_> = response.environments.iter().map(to_json).collect();
+    session.out.show(&json!({ "environments": environments, "index": response.index }), |out| {
+        let row = |env: &v1::Environment| {
+            let created = time::local(env.created_at_ms);
+            [env.name.clone(), env.secrets.to_string(), format!("v{}", env.key_version), created, env.description.clone()]
         };
-        table::rows(out, &["NAME", "SECRETS", "KEY", "CREATED", "DESCRIPTION"], answer.environments.iter().map(row))
+        table::rows(out, &["NAME", "SECRETS", "KEY", "CREATED", "DESCRIPTION"], response.environments.iter().map(row))
     })
 }
 
 async fn create(session: &Session, name: String, description: String) -> Result<(), Failure> {
     let request = v1::CreateEnvironmentRequest { name: name.clone(), description };
     let created = session.client().await?.environments().create(request).await;
-    let created = created.doing(|| format!("create the environment {name}"))?;
-    session.out.done(&document(&created), &format!("created {}", created.name))
+    let created = created.context(|| format!("create the environment {name}"))?;
+    session.out.done(&to_json(&created), &format!("created {}", created.name))
 }
 
 async fn set(session: &Session, request: v1::SetEnvironmentRequest) -> Result<(), Failure> {
     let name = request.name.clone();
-    let answer = session.client().await?.environments().set(request).await;
-    let answer = answer.doing(|| format!("change the environment {name}"))?;
-    let v1::Environment { approvals, emergency_approvals, .. } = &answer;
-    let sentence =
+    let response = session.client().await?.environments().set(request).await;
+    let response = response.context(|| format!("change the environment {name}"))?;
+    let v1::Environment { approvals, emergency_approvals, .. } = &response;
+    let message =
         format!("promotions into {name} need {approvals} approvals, and emergency rotations there need {emergency_approvals}");
-    session.out.done(&document(&answer), &sentence)
+    session.out.done(&to_json(&response), &message)
 }
 
 /// Whether it is production, stores the settings of the Vault API, or requires extra approvals.
@@ -139,7 +139,7 @@ fn is_sensitive(environment: &v1::Environment) -> bool {
         || environment.emergency_approvals > 0
 }
 
-fn document(environment: &v1::Environment) -> Value {
+fn to_json(environment: &v1::Environment) -> Value {
     json!({
         "name": environment.name,
         "description": environment.description,

@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -36,7 +36,7 @@ pub(crate) enum Command {
         #[arg(long = "type", value_name = "TYPE")]
         kind: Option<String>,
         /// The age at which a value of the type is due, or never.
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_or_never_ms, requires = "kind")]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_ms_or_never, requires = "kind")]
         period: Option<u64>,
         /// How long before that it is rotated or its owner is notified. At most half of the period takes effect.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms, requires = "kind")]
@@ -57,15 +57,15 @@ impl Command {
         let automatic = automatic.map(|switch| switch == Switch::On);
         let kind = kind.unwrap_or_default();
         let request = v1::SetExpiryRequest { automatic, r#type: kind, period_ms: period, lead_ms: lead };
-        let settings = session.client().await?.expiry().set(request).await.doing(|| "change the expiry settings".to_owned())?;
-        session.out.show(&document(&settings), |out| write_settings(out, &settings))
+        let settings = session.client().await?.expiry().set(request).await.context(|| "change the expiry settings".to_owned())?;
+        session.out.show(&to_json(&settings), |out| write_settings(out, &settings))
     }
 }
 
 async fn status(session: &Session) -> Result<(), Failure> {
-    let environment = session.narrowing_environment()?;
+    let environment = session.environment_filter()?;
     let request = v1::ExpiryStatusRequest { environment: environment.clone() };
-    let status = session.client().await?.expiry().status(request).await.doing(|| "get the expiry status".to_owned())?;
+    let status = session.client().await?.expiry().status(request).await.context(|| "get the expiry status".to_owned())?;
     let settings = status.settings.unwrap_or_default();
     let counts = [
         ("secrets", "secrets", status.secrets),
@@ -75,12 +75,12 @@ async fn status(session: &Session) -> Result<(), Failure> {
         ("pending_rotations", "pending rotations", status.pending_rotations),
         ("failing_rotations", "failing rotations", status.failing_rotations),
     ];
-    let mut answer = document(&settings);
-    answer["environment"] = json!(Some(&environment).filter(|name| !name.is_empty()));
-    counts.iter().for_each(|(key, _, count)| answer[*key] = json!(count));
-    session.out.show(&answer, |out| {
+    let mut document = to_json(&settings);
+    document["environment"] = json!(Some(&environment).filter(|name| !name.is_empty()));
+    counts.iter().for_each(|(key, _, count)| document[*key] = json!(count));
+    session.out.show(&document, |out| {
         let facts = counts.iter().map(|(_, label, count)| (*label, count.to_string()));
-        table::facts(out, [("environment", environment.clone())].into_iter().chain(facts))?;
+        table::key_values(out, [("environment", environment.clone())].into_iter().chain(facts))?;
         writeln!(out)?;
         write_settings(out, &settings)
     })
@@ -96,7 +96,7 @@ fn write_settings(out: &mut dyn Write, settings: &v1::ExpirySettings) -> io::Res
     writeln!(out, "\nautomatic rotation of generated values: {automatic}")
 }
 
-fn document(settings: &v1::ExpirySettings) -> Value {
+fn to_json(settings: &v1::ExpirySettings) -> Value {
     let periods = |periods: &v1::ExpiryPeriods| json!({ "type": periods.r#type, "period_ms": Some(periods.period_ms).filter(|ms| *ms > 0), "lead_ms": periods.lead_ms });
     json!({ "automatic": settings.automatic, "types": settings.types.iter().map(periods).collect::<Vec<_>>() })
 }

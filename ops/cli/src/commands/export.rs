@@ -13,13 +13,14 @@ use clap::{
 };
 use proto_client::{Client, v1};
 
-use self::all::Collection;
+use self::all::FullExport;
 use crate::{
     commands::{
-        bulk, folder_of,
+        bulk, count_secrets,
         location::Location,
-        secret::{partial, variable},
-        secrets, secrets_below,
+        resolve_prefix,
+        secret::{batch_result, variable_name},
+        secrets_below,
     },
     exit::{Exit, Failure},
     input::DOCUMENT_BYTES_MAX,
@@ -27,9 +28,9 @@ use crate::{
     process::Signals,
     resolver::Purpose,
     settings::Session,
-    transfer::{Form, several},
+    transfer::{FileFormat, join_truncated},
     value::Plain,
-    variables::is_of_the_machine,
+    variables::is_system_variable,
 };
 
 const EXAMPLES: &str = "\
@@ -62,7 +63,7 @@ pub(crate) struct Export {
     prefix: Option<String>,
     /// Output format (default: from the extension of --out, or dotenv).
     #[arg(long, value_parser = writable_formats())]
-    format: Option<Form>,
+    format: Option<FileFormat>,
     /// Write to a new private file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -80,49 +81,51 @@ pub(crate) struct Export {
 impl Export {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.out.is_none() && session.out.is_terminal && !self.reveal {
-            let next = "give --out FILE, redirect the output, or give --reveal";
-            return Err(Failure::usage("values are not shown on a terminal without --reveal", "the output is a terminal", next));
+            let hint = "give --out FILE, redirect the output, or give --reveal";
+            return Err(Failure::usage("values are not shown on a terminal without --reveal", "the output is a terminal", hint));
         }
         let client = session.client().await?;
         if self.all {
-            return self.everything(session, &client).await;
+            return self.export_all(session, &client).await;
         }
-        let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
+        let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
         let listed = secrets_below(&client, &environment, &prefix).await?;
         let paths: Vec<_> = listed.into_iter().filter(|secret| !secret.deleted).map(|secret| secret.path).collect();
         let (found, failed) = read(session, &client, &environment, &paths).await?;
         let done = found.len();
         if paths.is_empty() {
-            let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-            let nothing = format!("there is no secret{below} in {environment}");
+            let scope = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
+            let message = format!("there is no secret{scope} in {environment}");
             if self.overwrite {
-                let next = "run `holdfast ls` to see what exists; the file is unchanged";
-                return Err(Failure::new(Exit::NotFound, "nothing was exported", nothing).next(next));
+                let hint = "run `holdfast ls` to see what exists; the file is unchanged";
+                return Err(Failure::new(Exit::NotFound, "nothing was exported", message).hint(hint));
             }
-            session.out.warn(&nothing);
+            session.out.warn(&message);
         }
-        let mut named = self.named(found, &prefix)?;
-        let orders: Vec<String> = named.iter().map(|(name, _)| name.clone()).filter(|name| is_of_the_machine(name)).collect();
+        let mut entries = self.assign_names(found, &prefix)?;
+        let risky: Vec<String> = entries.iter().map(|(name, _)| name.clone()).filter(|name| is_system_variable(name)).collect();
         if self.variables {
-            named.retain(|(name, _)| !orders.contains(name));
+            entries.retain(|(name, _)| !risky.contains(name));
         }
-        let written = self.form(session)?.format(&named)?;
-        self.write(session, &written.text)?;
-        written.remarks.iter().for_each(|remark| session.out.note(remark));
-        if !orders.is_empty() {
-            let where_they_are = match self.variables {
+        let rendered = self.output_format(session)?.format(&entries)?;
+        self.write(session, &rendered.text)?;
+        rendered.warnings.iter().for_each(|remark| session.out.note(remark));
+        if !risky.is_empty() {
+            let handling = match self.variables {
                 true => "they are left out; export without --variables to include them",
                 false => "they are included in the document",
             };
-            session.out.warn(&format!("the variables {} can change how programs run: {where_they_are}", several(&orders)));
+            session.out.warn(&format!("the variables {} can change how programs run: {handling}", join_truncated(&risky)));
         }
-        session.out.note(&format!("exported {} of {environment}", secrets(named.len())));
-        partial("exported", done, paths.len(), failed)
+        session.out.note(&format!("exported {} of {environment}", count_secrets(entries.len())));
+        batch_result("exported", done, paths.len(), failed)
     }
 
-    async fn everything(&self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let of_file = self.out.as_ref().and_then(|path| Form::of_file(&path.to_string_lossy()));
-        if of_file.is_some_and(|form| form != Form::Json) || !matches!(session.out.format(), Format::Table | Format::Json) {
+    async fn export_all(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let by_extension = self.out.as_ref().and_then(|path| FileFormat::from_path(&path.to_string_lossy()));
+        if by_extension.is_some_and(|format| format != FileFormat::Json)
+            || !matches!(session.out.format(), Format::Table | Format::Json)
+        {
             return Err(Failure::usage(
                 "cannot export in that format",
                 "--all writes only JSON",
@@ -133,8 +136,8 @@ impl Export {
             Some(prefix) => Some(Location::resolve(session, client, prefix, Purpose::Folder).await?.to_folder()),
             None => None,
         };
-        let collection = Collection::read(session, client, only).await?;
-        let text = collection.archive.text();
+        let collection = FullExport::read(session, client, only).await?;
+        let text = collection.archive.to_json();
         self.write(session, &text)?;
         if text.len() as u64 > DOCUMENT_BYTES_MAX {
             session.out.warn(&format!("import reads at most {} MiB: export in parts with --prefix", DOCUMENT_BYTES_MAX >> 20));
@@ -142,14 +145,14 @@ impl Export {
         collection.report(session)
     }
 
-    fn form(&self, session: &Session) -> Result<Form, Failure> {
-        let of_file = self.out.as_ref().and_then(|path| Form::of_file(&path.to_string_lossy()));
-        match self.format.or(of_file) {
-            Some(form) => Ok(form),
+    fn output_format(&self, session: &Session) -> Result<FileFormat, Failure> {
+        let by_extension = self.out.as_ref().and_then(|path| FileFormat::from_path(&path.to_string_lossy()));
+        match self.format.or(by_extension) {
+            Some(format) => Ok(format),
             None => match session.out.format() {
-                Format::Table | Format::Env => Ok(Form::Dotenv),
-                Format::Json => Ok(Form::Json),
-                Format::Yaml => Ok(Form::Yaml),
+                Format::Table | Format::Env => Ok(FileFormat::Dotenv),
+                Format::Json => Ok(FileFormat::Json),
+                Format::Yaml => Ok(FileFormat::Yaml),
                 Format::Raw => Err(Failure::usage(
                     "cannot export as raw",
                     "raw output cannot hold several values",
@@ -160,33 +163,33 @@ impl Export {
     }
 
     /// The names that stand in the document; two secrets may not share one.
-    fn named(&self, found: Vec<(String, Plain)>, prefix: &str) -> Result<Vec<(String, Plain)>, Failure> {
+    fn assign_names(&self, found: Vec<(String, Plain)>, prefix: &str) -> Result<Vec<(String, Plain)>, Failure> {
         let name = |path: &str| {
-            let below = path.strip_prefix(prefix).unwrap_or(path);
-            if self.variables { variable(below) } else { below.to_owned() }
+            let relative = path.strip_prefix(prefix).unwrap_or(path);
+            if self.variables { variable_name(relative) } else { relative.to_owned() }
         };
         let mut seen = std::collections::HashMap::new();
-        let mut named = Vec::with_capacity(found.len());
+        let mut entries = Vec::with_capacity(found.len());
         for (path, plain) in found {
             let name = name(&path);
             if let Some(other) = seen.insert(name.clone(), path.clone()) {
                 let why = format!("{other} and {path} would both be {name}");
                 return Err(Failure::usage("cannot export as variables", why, "omit --variables, or give a narrower --prefix"));
             }
-            named.push((name, plain));
+            entries.push((name, plain));
         }
-        Ok(named)
+        Ok(entries)
     }
 
     fn write(&self, session: &Session, text: &str) -> Result<(), Failure> {
         let Some(path) = &self.out else { return session.out.text(text) };
-        let path = proto_text::at_home(path);
+        let path = proto_text::expand_home(path);
         // A signal now would leave the temporary file behind, and the command is about to end anyway.
         let _ignored = Signals::listen_for_control()?;
         write_private(&path, text, self.overwrite).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
-                let next = "give --overwrite to replace it, or choose another name";
-                Failure::usage(format!("cannot write {}", path.display()), "the file already exists", next)
+                let hint = "give --overwrite to replace it, or choose another name";
+                Failure::usage(format!("cannot write {}", path.display()), "the file already exists", hint)
             }
             _ => Failure::io(format!("cannot write {}", path.display()), &error),
         })
@@ -199,14 +202,14 @@ fn write_private(path: &Path, text: &str, overwrite: bool) -> io::Result<()> {
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     file.write_all(text.as_bytes())?;
     file.as_file().sync_all()?;
-    let placed = if overwrite { file.persist(path) } else { file.persist_noclobber(path) };
-    placed.map(drop).map_err(|error| error.error)
+    let persisted = if overwrite { file.persist(path) } else { file.persist_noclobber(path) };
+    persisted.map(drop).map_err(|error| error.error)
 }
 
-type Read = (Vec<(String, Plain)>, Vec<Failure>);
+type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
 
 /// The newest values by path, and the refusals.
-async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<Read, Failure> {
+async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<ReadResults, Failure> {
     let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
     let (mut found, mut failed) = (Vec::new(), Vec::new());
     for (path, value) in paths.iter().zip(bulk::read(session, client, environment, &items).await?) {
@@ -219,9 +222,11 @@ async fn read(session: &Session, client: &Client, environment: &str, paths: &[St
 }
 
 /// CSV is hidden instead of unknown, so that its refusal gives the reason.
-fn writable_formats() -> impl TypedValueParser<Value = Form> {
-    let forms = Form::value_variants().iter().filter_map(|form| Some(form.to_possible_value()?.hide(*form == Form::Csv)));
-    PossibleValuesParser::new(forms).try_map(|name| Form::from_str(&name, true))
+fn writable_formats() -> impl TypedValueParser<Value = FileFormat> {
+    let formats = FileFormat::value_variants()
+        .iter()
+        .filter_map(|format| Some(format.to_possible_value()?.hide(*format == FileFormat::Csv)));
+    PossibleValuesParser::new(formats).try_map(|name| FileFormat::from_str(&name, true))
 }
 
 #[cfg(test)]
@@ -236,7 +241,7 @@ mod tests {
     fn names_are_the_paths_below_the_prefix() {
         let found = || vec![("app/db/key".to_owned(), Plain::bytes("a")), ("app/x".to_owned(), Plain::bytes("b"))];
         let names = |variables| -> Vec<String> {
-            let named = export(variables).named(found(), "app/").unwrap_or_else(|failure| panic!("{failure}"));
+            let named = export(variables).assign_names(found(), "app/").unwrap_or_else(|failure| panic!("{failure}"));
             named.into_iter().map(|(name, _)| name).collect()
         };
         assert_eq!(names(false), ["db/key", "x"]);
@@ -260,7 +265,7 @@ mod tests {
     #[test]
     fn two_secrets_never_become_one_variable() {
         let found = vec![("app/a-b".to_owned(), Plain::bytes("a")), ("app/a_b".to_owned(), Plain::bytes("b"))];
-        let failure = export(true).named(found, "app/").unwrap_err();
+        let failure = export(true).assign_names(found, "app/").unwrap_err();
         assert!(failure.to_string().contains("app/a-b and app/a_b would both be A_B"));
     }
 }

@@ -6,9 +6,9 @@ use clap::{Subcommand, builder::NonEmptyStringValueParser};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::located;
+use super::resolve_existing;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{coverage, table, time},
     settings::Session,
 };
@@ -41,64 +41,64 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let Command::SignOff { path, reason, cause } = self else {
-            let environment = session.narrowing_environment()?;
+            let environment = session.environment_filter()?;
             if !environment.is_empty() {
                 session.out.note(&format!("this covers {environment} only"));
             }
             let request = v1::ListExposuresRequest { environment, person: String::new() };
-            return show(session, &client.exposures().list(request).await.doing(|| "list the exposures".to_owned())?);
+            return show(session, &client.exposures().list(request).await.context(|| "list the exposures".to_owned())?);
         };
-        let (environment, path) = located(session, &client, &path).await?;
-        let (place, mut body) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
+        let (environment, path) = resolve_existing(session, &client, &path).await?;
+        let (location, mut body) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
         let request = v1::SignOffExposureRequest { environment, path, reason, causes: cause, version: 0 };
-        body["index"] = client.exposures().sign_off(request).await.doing(|| format!("sign off {place}"))?.index.into();
-        session.out.done(&body, &format!("signed off the exposed value of {place}"))
+        body["index"] = client.exposures().sign_off(request).await.context(|| format!("sign off {location}"))?.index.into();
+        session.out.done(&body, &format!("signed off the exposed value of {location}"))
     }
 }
 
 fn show(session: &Session, list: &v1::ListExposuresResponse) -> Result<(), Failure> {
     let body = json!({
-        "exposures": list.exposures.iter().map(document).collect::<Vec<_>>(),
+        "exposures": list.exposures.iter().map(to_json).collect::<Vec<_>>(),
         "omitted": list.omitted,
-        "coverage": coverage::document(list.coverage.as_ref()),
+        "coverage": coverage::to_json(list.coverage.as_ref()),
     });
     session.out.show(&body, |out| {
-        if list.exposures.is_empty() { writeln!(out, "no exposed value is listed") } else { rows(out, &list.exposures) }
+        if list.exposures.is_empty() { writeln!(out, "no exposed value is listed") } else { write_table(out, &list.exposures) }
     })?;
     warn_of_gaps(session, list);
     Ok(())
 }
 
 pub(super) fn warn_of_gaps(session: &Session, list: &v1::ListExposuresResponse) {
-    for gap in list.coverage.iter().flat_map(|covered| &covered.gaps) {
+    for gap in list.coverage.iter().flat_map(|coverage| &coverage.gaps) {
         session.out.warn(&format!("the list of secrets is incomplete: {}", gap.text));
     }
 }
 
-pub(super) fn place(entry: &v1::ExposedValue) -> String {
+pub(super) fn qualified_path(entry: &v1::ExposedValue) -> String {
     format!("{}:{}", entry.environment, entry.path)
 }
 
 /// Whether readers no longer get the value, but it may still work where it was issued.
-pub(super) fn is_not_seen_revoked(entry: &v1::ExposedValue) -> bool {
+pub(super) fn may_still_work(entry: &v1::ExposedValue) -> bool {
     !entry.revoked && ["replaced", "deleted"].contains(&entry.state.as_str())
 }
 
-pub(super) fn rows(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Result<()> {
+pub(super) fn write_table(out: &mut dyn Write, entries: &[v1::ExposedValue]) -> io::Result<()> {
     let row = |entry: &v1::ExposedValue| {
         let detail = match entry.state.as_str() {
             "signed-off" => format!("{}: {}", entry.signed_off_by, entry.sign_off_reason),
             "open" if !entry.manual_reason.is_empty() => format!("{}; it needs a person: {}", entry.detail, entry.manual_reason),
-            _ if is_not_seen_revoked(entry) => format!("{}; Holdfast did not see it revoked", entry.detail),
+            _ if may_still_work(entry) => format!("{}; Holdfast did not see it revoked", entry.detail),
             _ => entry.detail.clone(),
         };
-        let secret = if entry.path.is_empty() { "(removed)".to_owned() } else { place(entry) };
+        let secret = if entry.path.is_empty() { "(removed)".to_owned() } else { qualified_path(entry) };
         [secret, if entry.revoked { "revoked".to_owned() } else { entry.state.clone() }, entry.cause.clone(), detail]
     };
     table::rows(out, &["SECRET", "STATE", "CAUSE", "DETAIL"], entries.iter().map(row))
 }
 
-pub(super) fn document(entry: &v1::ExposedValue) -> Value {
+pub(super) fn to_json(entry: &v1::ExposedValue) -> Value {
     let sign_off = time::utc(entry.signed_off_at_ms)
         .map(|at| json!({ "by": entry.signed_off_by, "at": at, "reason": entry.sign_off_reason }));
     json!({

@@ -10,7 +10,7 @@ const TTL_DEFAULT: &str = "8h";
 
 /// What the token of a login may, and how long it lasts.
 #[derive(Args, Debug)]
-pub(crate) struct Given {
+pub(crate) struct GrantArgs {
     /// Policies that a login gets.
     #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
     policies: Vec<String>,
@@ -18,10 +18,10 @@ pub(crate) struct Given {
     #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
     roles: Vec<String>,
     /// Lifetime of a login's token, and of each renewal.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = TTL_DEFAULT)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, default_value = TTL_DEFAULT)]
     ttl: u64,
     /// Maximum lifetime, renewals included; without it, the token cannot be renewed.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     max_ttl: Option<u64>,
     /// Networks from which logins are allowed and the token is valid, such as 10.0.0.0/8 (default: any).
     #[arg(long = "bind-cidr", value_name = "NETWORK", value_delimiter = ',')]
@@ -32,28 +32,28 @@ pub(crate) struct Given {
 }
 
 /// What a command line without any of the flags gives.
-impl Default for Given {
-    fn default() -> Given {
-        let ttl = time::parse_bound_ms(TTL_DEFAULT).expect("the default is a duration");
-        Given { policies: Vec::new(), roles: Vec::new(), ttl, max_ttl: None, networks: Vec::new(), environments: Vec::new() }
+impl Default for GrantArgs {
+    fn default() -> GrantArgs {
+        let ttl = time::parse_nonzero_ms(TTL_DEFAULT).expect("the default is a duration");
+        GrantArgs { policies: Vec::new(), roles: Vec::new(), ttl, max_ttl: None, networks: Vec::new(), environments: Vec::new() }
     }
 }
 
-impl From<Given> for v1::Grants {
-    fn from(given: Given) -> v1::Grants {
+impl From<GrantArgs> for v1::Grants {
+    fn from(args: GrantArgs) -> v1::Grants {
         v1::Grants {
-            policies: given.policies,
-            roles: given.roles,
-            ttl_ms: given.ttl,
-            ttl_ms_max: given.max_ttl.unwrap_or(0),
-            networks: given.networks,
-            environments: given.environments,
+            policies: args.policies,
+            roles: args.roles,
+            ttl_ms: args.ttl,
+            ttl_ms_max: args.max_ttl.unwrap_or(0),
+            networks: args.networks,
+            environments: args.environments,
         }
     }
 }
 
 /// Grants in a document.
-pub(crate) fn document(grants: Option<&v1::Grants>) -> Value {
+pub(crate) fn to_json(grants: Option<&v1::Grants>) -> Value {
     let Some(grants) = grants else { return Value::Null };
     json!({
         "policies": grants.policies,
@@ -73,16 +73,16 @@ pub(crate) fn names(grants: Option<&v1::Grants>) -> String {
 }
 
 /// Grants as facts below others.
-pub(crate) fn facts(grants: Option<&v1::Grants>) -> Vec<(&'static str, String)> {
+pub(crate) fn details(grants: Option<&v1::Grants>) -> Vec<(&'static str, String)> {
     let Some(grants) = grants else { return Vec::new() };
-    let lasts = match grants.ttl_ms_max > grants.ttl_ms {
+    let lifetime = match grants.ttl_ms_max > grants.ttl_ms {
         true => format!("{}, renewable up to {}", time::span(grants.ttl_ms), time::span(grants.ttl_ms_max)),
         false => time::span(if grants.ttl_ms_max > 0 { grants.ttl_ms_max } else { grants.ttl_ms }),
     };
     vec![
         ("policies", grants.policies.join(", ")),
         ("roles", grants.roles.join(", ")),
-        ("a login lasts", lasts),
+        ("a login lasts", lifetime),
         ("networks", grants.networks.join(", ")),
         ("environments", grants.environments.join(", ")),
     ]

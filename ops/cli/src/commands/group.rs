@@ -5,9 +5,9 @@ use proto_client::v1;
 use serde_json::{Value, json};
 use tonic::Code;
 
-use super::{entity::pairs, issuer::claim as pair};
+use super::{entity::format_metadata, issuer::parse_claim as pair};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -93,16 +93,16 @@ impl Command {
             Command::Get { name } => show(session, &get(session, &name).await?),
             Command::List { prefix } => list(session, prefix.unwrap_or_default()).await,
             Command::Add(Members { name, entities }) => {
-                let mut request = editable(session, &name).await?;
+                let mut request = load_for_update(session, &name).await?;
                 request.members.extend(entities);
                 put(session, request).await
             }
             Command::Remove(Members { name, entities }) => {
-                put(session, without(session, editable(session, &name).await?, &entities).await?).await
+                put(session, remove_members(session, load_for_update(session, &name).await?, &entities).await?).await
             }
             Command::Delete { name } => {
-                let done = session.client().await?.groups().delete(v1::GroupRequest { name: name.clone() }).await;
-                let index = done.doing(|| format!("delete the group {name}"))?.index;
+                let response = session.client().await?.groups().delete(v1::GroupRequest { name: name.clone() }).await;
+                let index = response.context(|| format!("delete the group {name}"))?.index;
                 session.out.done(&json!({ "name": name, "index": index }), &format!("deleted the group {name}"))
             }
         }
@@ -120,17 +120,17 @@ impl From<Put> for v1::PutGroupRequest {
 
 async fn put(session: &Session, request: v1::PutGroupRequest) -> Result<(), Failure> {
     let name = request.name.clone();
-    let group = session.client().await?.groups().put(request).await.doing(|| format!("write the group {name}"))?;
-    session.out.done(&document(&group), &format!("group {name} is at v{}", group.version))
+    let group = session.client().await?.groups().put(request).await.context(|| format!("write the group {name}"))?;
+    session.out.done(&to_json(&group), &format!("group {name} is at v{}", group.version))
 }
 
 async fn get(session: &Session, name: &str) -> Result<v1::Group, Failure> {
     let found = session.client().await?.groups().get(v1::GroupRequest { name: name.to_owned() }).await;
-    found.doing(|| format!("read the group {name}"))
+    found.context(|| format!("read the group {name}"))
 }
 
 /// A request that writes an internal group as it is, and fails if somebody else changes it first.
-async fn editable(session: &Session, name: &str) -> Result<v1::PutGroupRequest, Failure> {
+async fn load_for_update(session: &Session, name: &str) -> Result<v1::PutGroupRequest, Failure> {
     let v1::Group { name, policies, metadata, members, subgroups, external, version, .. } = get(session, name).await?;
     if external {
         let what = format!("cannot change the members of {name}");
@@ -139,28 +139,32 @@ async fn editable(session: &Session, name: &str) -> Result<v1::PutGroupRequest, 
     Ok(v1::PutGroupRequest { name, policies, metadata, members, subgroups, if_version: Some(version), ..Default::default() })
 }
 
-async fn without(session: &Session, mut group: v1::PutGroupRequest, entities: &[String]) -> Result<v1::PutGroupRequest, Failure> {
+async fn remove_members(
+    session: &Session,
+    mut group: v1::PutGroupRequest,
+    entities: &[String],
+) -> Result<v1::PutGroupRequest, Failure> {
     for entity in entities {
         let position = |name: &str| group.members.iter().position(|member| member.to_lowercase() == name.to_lowercase());
         let mut found = position(entity);
         if found.is_none() {
             found = match session.client().await?.entities().get(v1::EntityRequest { name: entity.clone() }).await {
                 Err(error) if [Code::NotFound, Code::PermissionDenied].contains(&error.code) => None,
-                named => position(&named.doing(|| format!("remove {entity}"))?.name),
+                result => position(&result.context(|| format!("remove {entity}"))?.name),
             };
         }
-        let Some(at) = found else {
-            let (what, advice) = (format!("cannot remove {entity}"), format!("run `holdfast group get {}`", group.name));
-            return Err(Failure::usage(what, "it is not a direct member of the group", advice));
+        let Some(index) = found else {
+            let (what, hint) = (format!("cannot remove {entity}"), format!("run `holdfast group get {}`", group.name));
+            return Err(Failure::usage(what, "it is not a direct member of the group", hint));
         };
-        group.members.remove(at);
+        group.members.remove(index);
     }
     Ok(group)
 }
 
 fn show(session: &Session, group: &v1::Group) -> Result<(), Failure> {
-    session.out.show(&document(group), |out| {
-        table::facts(
+    session.out.show(&to_json(group), |out| {
+        table::key_values(
             out,
             [
                 ("group", format!("{} v{}", group.name, group.version)),
@@ -170,7 +174,7 @@ fn show(session: &Session, group: &v1::Group) -> Result<(), Failure> {
                 ("members", group.members.join(", ")),
                 ("subgroups", group.subgroups.join(", ")),
                 ("parents", group.parents.join(", ")),
-                ("metadata", pairs(&group.metadata)),
+                ("metadata", format_metadata(&group.metadata)),
                 ("updated", time::local(group.updated_at_ms)),
             ],
         )
@@ -181,14 +185,14 @@ async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     let (client, mut groups) = (session.client().await?, Vec::new());
     let mut request = v1::ListGroupsRequest { prefix, ..Default::default() };
     loop {
-        let page = client.groups().list(request.clone()).await.doing(|| "list the groups".to_owned())?;
+        let page = client.groups().list(request.clone()).await.context(|| "list the groups".to_owned())?;
         groups.extend(page.groups);
         if page.next_cursor.is_empty() {
             break;
         }
         request.cursor = page.next_cursor;
     }
-    session.out.show(&json!({ "groups": groups.iter().map(summary).collect::<Vec<_>>() }), |out| {
+    session.out.show(&json!({ "groups": groups.iter().map(summary_json).collect::<Vec<_>>() }), |out| {
         let row = |group: &v1::Group| [group.name.clone(), kind(group), group.member_count.to_string(), group.policies.join(",")];
         table::rows(out, &["NAME", "TYPE", "MEMBERS", "POLICIES"], groups.iter().map(row))
     })
@@ -203,7 +207,7 @@ fn kind(group: &v1::Group) -> String {
     }
 }
 
-fn summary(group: &v1::Group) -> Value {
+fn summary_json(group: &v1::Group) -> Value {
     json!({
         "name": group.name,
         "id": group.id,
@@ -219,8 +223,8 @@ fn summary(group: &v1::Group) -> Value {
     })
 }
 
-fn document(group: &v1::Group) -> Value {
-    let mut document = summary(group);
+fn to_json(group: &v1::Group) -> Value {
+    let mut document = summary_json(group);
     document["members"] = json!(group.members);
     document
 }

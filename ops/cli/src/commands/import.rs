@@ -12,19 +12,19 @@ use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use self::preflight::{Outlook, There};
+use self::preflight::{DryRun, Existing};
 use crate::{
     commands::{
         archive::Archive,
         change::{Proposal, put_item},
-        folder_of,
         location::Location,
-        secret::partial,
+        resolve_prefix,
+        secret::batch_result,
     },
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     input,
     settings::Session,
-    transfer::{Form, make_relative, several},
+    transfer::{FileFormat, join_truncated, make_relative},
     value::Plain,
 };
 
@@ -46,21 +46,22 @@ Secret the data entries are imported. A CSV table has the columns `name` and `va
 as typed: 1.10, 0x1F, no and ${HOME} stay strings. Anything that cannot be kept exactly is refused, with its line number.";
 
 /// What to do about secrets that are there.
-const WAY_ON: &str = "--overwrite adds a version where the value differs, and --skip-existing leaves existing secrets unchanged";
+const CONFLICT_HINT: &str =
+    "--overwrite adds a version where the value differs, and --skip-existing leaves existing secrets unchanged";
 
 /// Imports secrets from a file, unless another source is named.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub(crate) struct Command {
     #[command(subcommand)]
-    place: Option<Place>,
+    place: Option<ImportSource>,
     #[command(flatten)]
-    document: Option<Import>,
+    document: Option<FileImport>,
 }
 
 /// Where secrets come from that are in no document.
 #[derive(Subcommand)]
-enum Place {
+enum ImportSource {
     /// Import from a running Vault or OpenBao: secrets with their versions, policies, roles and users.
     Vault(vault::Vault),
 }
@@ -68,7 +69,7 @@ enum Place {
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match (self.place, self.document) {
-            (Some(Place::Vault(vault)), _) => vault.run(session).await,
+            (Some(ImportSource::Vault(vault)), _) => vault.run(session).await,
             (None, Some(document)) => document.run(session).await,
             (None, None) => {
                 Err(Failure::usage("nothing was imported", "no file was given", "`holdfast import --help` shows how"))
@@ -78,11 +79,11 @@ impl Command {
 }
 
 /// A file called `vault` could always be imported with its form beside it: then that is what is meant.
-pub(crate) fn name_a_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let named = arguments.windows(2).position(|pair| pair[0] == "import" && pair[1] == "vault");
-    let has_form = arguments.iter().any(|argument| argument.to_string_lossy().starts_with("--format"));
-    if let Some(at) = named.filter(|_| has_form) {
-        arguments[at + 1] = "./vault".into();
+pub(crate) fn disambiguate_vault_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let position = arguments.windows(2).position(|pair| pair[0] == "import" && pair[1] == "vault");
+    let has_format = arguments.iter().any(|argument| argument.to_string_lossy().starts_with("--format"));
+    if let Some(index) = position.filter(|_| has_format) {
+        arguments[index + 1] = "./vault".into();
     }
     arguments
 }
@@ -90,7 +91,7 @@ pub(crate) fn name_a_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
 /// The secrets of a document.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-struct Import {
+struct FileImport {
     /// The file to import, or - for standard input.
     file: String,
     /// Import a file of `export --all` into the environments that it names, with its policies and roles. If it is interrupted,
@@ -99,7 +100,7 @@ struct Import {
     all: bool,
     /// Format of the file (default: from its extension).
     #[arg(long, value_enum)]
-    format: Option<Form>,
+    format: Option<FileFormat>,
     /// Folder to import into.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
@@ -128,72 +129,73 @@ struct Import {
 type Entry = (String, Plain);
 
 /// What became of one name.
-enum Fate {
+enum EntryOutcome {
     Written(u64),
     Unchanged(u64),
     Skipped,
     Failed(Failure),
 }
 
-impl Import {
+impl FileImport {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.all {
             return all::run(session, &self).await;
         }
-        let mut entries = self.entries(session)?;
+        let mut entries = self.read_entries(session)?;
         let client = session.client().await?;
-        let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
+        let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
         let folder = Location { environment: environment.clone(), path: prefix.clone() };
         names::match_existing(session, &client, &folder, &mut entries).await?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
         if self.dry_run {
-            let outlook = Outlook::of(&self, session, &client, (&environment, &prefix), entries).await?;
-            return outlook.show(session, &environment);
+            let dry_run = DryRun::plan(&self, session, &client, (&environment, &prefix), entries).await?;
+            return dry_run.show(session, &environment);
         }
-        let mut fates = Vec::new();
+        let mut outcomes = Vec::new();
         let mut changed = entries;
         if self.overwrite || (self.propose && self.skip_existing) {
-            let there = preflight::there(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
-            let emptied = changed.iter().zip(&there).filter(|((_, plain), there)| plain.is_empty() && there.is_other());
+            let existing = preflight::find_existing(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
+            let emptied =
+                changed.iter().zip(&existing).filter(|((_, plain), existing)| plain.is_empty() && existing.is_different());
             warn_of_empty(session, &emptied.map(|((path, _), _)| path.as_str()).collect::<Vec<_>>());
-            let mut there = there.into_iter();
-            changed.retain(|(path, _)| match there.next() {
-                Some(There::Same(version)) => {
-                    fates.push((path.clone(), Fate::Unchanged(version)));
+            let mut existing = existing.into_iter();
+            changed.retain(|(path, _)| match existing.next() {
+                Some(Existing::Same(version)) => {
+                    outcomes.push((path.clone(), EntryOutcome::Unchanged(version)));
                     false
                 }
-                Some(There::Something(_)) if self.skip_existing => {
-                    fates.push((path.clone(), Fate::Skipped));
+                Some(Existing::Present(_)) if self.skip_existing => {
+                    outcomes.push((path.clone(), EntryOutcome::Skipped));
                     false
                 }
                 _ => true,
             });
         }
         if changed.is_empty() {
-            return self.report(session, &environment, fates);
+            return self.report(session, &environment, outcomes);
         }
         if self.propose {
-            let items = changed.iter().map(|(path, plain)| put_item(path, self.expect(), plain, None)).collect();
+            let items = changed.iter().map(|(path, plain)| put_item(path, self.precondition(), plain, None)).collect();
             let proposal = Proposal { propose: true, reason: self.reason };
-            let outcome = proposal.submit_items(session, &client, &environment, items).await;
-            return outcome.map_err(|failure| failure.next_for(&Cause::SecretVersion, WAY_ON));
+            let result = proposal.submit_items(session, &client, &environment, items).await;
+            return result.map_err(|failure| failure.hint_for(&Cause::SecretVersion, CONFLICT_HINT));
         }
-        fates.extend(match self.atomic {
+        outcomes.extend(match self.atomic {
             true => self.transact(session, &client, &environment, changed).await?,
             false => writer::write(&self, session, &client, &environment, changed).await,
         });
-        self.report(session, &environment, fates)
+        self.report(session, &environment, outcomes)
     }
 
     /// Names and values of the document.
-    fn entries(&self, session: &Session) -> Result<Vec<Entry>, Failure> {
+    fn read_entries(&self, session: &Session) -> Result<Vec<Entry>, Failure> {
         let unknown = || {
-            let next = "give --format dotenv, docker, json, yaml or csv; save a spreadsheet as CSV first";
-            Failure::usage(format!("cannot detect the format of {}", self.file), "its file name has no known extension", next)
+            let hint = "give --format dotenv, docker, json, yaml or csv; save a spreadsheet as CSV first";
+            Failure::usage(format!("cannot detect the format of {}", self.file), "its file name has no known extension", hint)
         };
-        let form = self.format.or_else(|| Form::of_file(&self.file)).ok_or_else(unknown)?;
-        let text = input::text(&self.file)?;
-        if Archive::is_one(&text) {
+        let format = self.format.or_else(|| FileFormat::from_path(&self.file)).ok_or_else(unknown)?;
+        let text = input::read_text(&self.file)?;
+        if Archive::is_archive(&text) {
             let why = "it is a full export, which can write to several environments and create policies";
             return Err(Failure::usage(
                 format!("cannot import {}", self.file),
@@ -201,18 +203,18 @@ impl Import {
                 "add --all; --dry-run shows what it would write",
             ));
         }
-        let contents = form.parse(&text)?;
-        contents.remarks.iter().for_each(|remark| session.out.note(remark));
+        let contents = format.parse(&text)?;
+        contents.warnings.iter().for_each(|remark| session.out.note(remark));
         if contents.entries.is_empty() {
             session.out.warn(&format!("there are no names with values in {}", self.file));
         }
         let mut entries = contents.entries;
         make_relative(&mut entries)
-            .map_err(|flaw| Failure::usage(format!("cannot import {}", self.file), flaw.reason, "remove one of them"))?;
+            .map_err(|error| Failure::usage(format!("cannot import {}", self.file), error.reason, "remove one of them"))?;
         Ok(entries)
     }
 
-    fn expect(&self) -> Option<v1::Expectation> {
+    fn precondition(&self) -> Option<v1::Expectation> {
         let absent = v1::Expectation { kind: Some(v1::expectation::Kind::Absent(true)) };
         (!self.overwrite).then_some(absent)
     }
@@ -220,7 +222,11 @@ impl Import {
     fn transaction(&self, environment: &str, entries: &[Entry]) -> v1::TransactRequest {
         let item = |(path, plain): &Entry| {
             let put = v1::TransactPut { value: Some(v1::Value::from(plain)), metadata: None };
-            v1::TransactItem { path: path.clone(), expect: self.expect(), change: Some(v1::transact_item::Change::Put(put)) }
+            v1::TransactItem {
+                path: path.clone(),
+                expect: self.precondition(),
+                change: Some(v1::transact_item::Change::Put(put)),
+            }
         };
         v1::TransactRequest { environment: environment.to_owned(), items: entries.iter().map(item).collect() }
     }
@@ -231,35 +237,39 @@ impl Import {
         client: &Client,
         environment: &str,
         entries: Vec<Entry>,
-    ) -> Result<Vec<(String, Fate)>, Failure> {
-        let answer = client.secrets().transact(self.transaction(environment, &entries)).await;
-        let answer =
-            answer.doing(|| format!("import {} (nothing was written)", self.file)).map_err(|failure| match failure.exit {
-                Exit::Conflict => failure.next(WAY_ON),
-                Exit::Usage => failure.next("fix that, or import without --atomic to write each secret separately"),
+    ) -> Result<Vec<(String, EntryOutcome)>, Failure> {
+        let response = client.secrets().transact(self.transaction(environment, &entries)).await;
+        let response =
+            response.context(|| format!("import {} (nothing was written)", self.file)).map_err(|failure| match failure.exit {
+                Exit::Conflict => failure.hint(CONFLICT_HINT),
+                Exit::Usage => failure.hint("fix that, or import without --atomic to write each secret separately"),
                 _ => failure,
             })?;
-        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-        Ok(entries.into_iter().zip(answer.versions).map(|((path, _), version)| (path, Fate::Written(version))).collect())
+        response.warnings.iter().for_each(|warning| session.out.warn(warning));
+        Ok(entries
+            .into_iter()
+            .zip(response.versions)
+            .map(|((path, _), version)| (path, EntryOutcome::Written(version)))
+            .collect())
     }
 
-    fn fate(&self, answer: Result<v1::PutResponse, Failure>) -> Fate {
-        match answer {
-            Ok(answer) => Fate::Written(answer.version),
-            Err(failure) if *failure.cause() == Cause::ApprovalRequired => Fate::Failed(failure),
+    fn classify(&self, response: Result<v1::PutResponse, Failure>) -> EntryOutcome {
+        match response {
+            Ok(response) => EntryOutcome::Written(response.version),
+            Err(failure) if *failure.cause() == Cause::ApprovalRequired => EntryOutcome::Failed(failure),
             Err(failure) if failure.exit == Exit::Conflict && self.skip_existing && !failure.cause().affects_every_item() => {
-                Fate::Skipped
+                EntryOutcome::Skipped
             }
-            Err(failure) => Fate::Failed(failure),
+            Err(failure) => EntryOutcome::Failed(failure),
         }
     }
 
-    fn report(&self, session: &Session, environment: &str, fates: Vec<(String, Fate)>) -> Result<(), Failure> {
-        let count = |wanted: fn(&Fate) -> bool| fates.iter().filter(|(_, fate)| wanted(fate)).count();
-        let written = count(|fate| matches!(fate, Fate::Written(_)));
-        let unchanged = count(|fate| matches!(fate, Fate::Unchanged(_)));
-        let skipped = count(|fate| matches!(fate, Fate::Skipped));
-        let documents: Vec<_> = fates.iter().map(|(path, fate)| document(path, fate)).collect();
+    fn report(&self, session: &Session, environment: &str, outcomes: Vec<(String, EntryOutcome)>) -> Result<(), Failure> {
+        let count = |wanted: fn(&EntryOutcome) -> bool| outcomes.iter().filter(|(_, outcome)| wanted(outcome)).count();
+        let written = count(|outcome| matches!(outcome, EntryOutcome::Written(_)));
+        let unchanged = count(|outcome| matches!(outcome, EntryOutcome::Unchanged(_)));
+        let skipped = count(|outcome| matches!(outcome, EntryOutcome::Skipped));
+        let documents: Vec<_> = outcomes.iter().map(|(path, outcome)| to_json(path, outcome)).collect();
         let document = json!({
             "environment": environment,
             "written": written,
@@ -269,30 +279,31 @@ impl Import {
         });
         let done = written + unchanged + skipped;
         session.out.show(&document, |out| {
-            for (path, fate) in &fates {
-                if let Fate::Failed(failure) = fate
+            for (path, outcome) in &outcomes {
+                if let EntryOutcome::Failed(failure) = outcome
                     && (done > 0 || !failure.cause().affects_every_item())
                 {
                     writeln!(out, "failed: {path}: {}", failure.why())?;
                 }
             }
             let unchanged = if unchanged > 0 { format!("{unchanged} unchanged, ") } else { String::new() };
-            writeln!(out, "{written} written, {unchanged}{skipped} skipped, {} failed in {environment}", fates.len() - done)
+            writeln!(out, "{written} written, {unchanged}{skipped} skipped, {} failed in {environment}", outcomes.len() - done)
         })?;
-        let asked = fates.len();
-        let failed =
-            fates.into_iter().filter_map(|(_, fate)| if let Fate::Failed(failure) = fate { Some(failure) } else { None });
-        ended("imported", done, asked, failed.collect())
+        let total = outcomes.len();
+        let failed = outcomes
+            .into_iter()
+            .filter_map(|(_, outcome)| if let EntryOutcome::Failed(failure) = outcome { Some(failure) } else { None });
+        exit_result("imported", done, total, failed.collect())
     }
 }
 
 /// As [`partial`], with what to do about secrets that are there.
-fn ended(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
+fn exit_result(verb: &str, done: usize, total: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let has_conflict = failed.iter().any(|failure| failure.exit == Exit::Conflict);
-    partial(verb, done, asked, failed).map_err(|failure| match (has_conflict, done) {
-        (true, _) => failure.next(WAY_ON),
+    batch_result(verb, done, total, failed).map_err(|failure| match (has_conflict, done) {
+        (true, _) => failure.hint(CONFLICT_HINT),
         (false, 0) => failure,
-        (false, _) => failure.next("fix what failed, and import again: --skip-existing leaves existing secrets unchanged"),
+        (false, _) => failure.hint("fix what failed, and import again: --skip-existing leaves existing secrets unchanged"),
     })
 }
 
@@ -300,16 +311,18 @@ fn warn_of_empty(session: &Session, paths: &[&str]) {
     if !paths.is_empty() {
         session.out.warn(&format!(
             "an empty value replaces the current value of {}; `holdfast secret rollback` restores it",
-            several(paths)
+            join_truncated(paths)
         ));
     }
 }
 
-fn document(path: &str, fate: &Fate) -> Value {
-    match fate {
-        Fate::Written(version) => json!({ "path": path, "done": "written", "version": version }),
-        Fate::Unchanged(version) => json!({ "path": path, "done": "unchanged", "version": version }),
-        Fate::Skipped => json!({ "path": path, "done": "skipped" }),
-        Fate::Failed(failure) => json!({ "path": path, "done": "failed", "error": failure.why(), "exit": failure.exit as u8 }),
+fn to_json(path: &str, outcome: &EntryOutcome) -> Value {
+    match outcome {
+        EntryOutcome::Written(version) => json!({ "path": path, "done": "written", "version": version }),
+        EntryOutcome::Unchanged(version) => json!({ "path": path, "done": "unchanged", "version": version }),
+        EntryOutcome::Skipped => json!({ "path": path, "done": "skipped" }),
+        EntryOutcome::Failed(failure) => {
+            json!({ "path": path, "done": "failed", "error": failure.why(), "exit": failure.exit as u8 })
+        }
     }
 }

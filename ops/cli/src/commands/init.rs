@@ -41,13 +41,13 @@ impl Init {
     pub(crate) fn run(self, session: &Session) -> Result<(), Failure> {
         let what = format!("cannot write {PROJECT_FILE}");
         self.folder.iter().chain(&self.prefix).try_for_each(|text| check_text(text))?;
-        let (environment, own) = match self.folder.as_deref().and_then(|text| text.split_once(':')) {
-            Some((environment, own)) => (environment, Some(own)),
-            None => (session.given_environment().unwrap_or(ENVIRONMENT_DEFAULT), self.folder.as_deref()),
+        let (environment, base_folder) = match self.folder.as_deref().and_then(|text| text.split_once(':')) {
+            Some((environment, base_folder)) => (environment, Some(base_folder)),
+            None => (session.explicit_environment().unwrap_or(ENVIRONMENT_DEFAULT), self.folder.as_deref()),
         };
         let invalid =
             || Failure::usage(what.as_str(), "the argument is not a folder of secrets", "name one, as in `holdfast init app`");
-        let own = own.map(|text| project_folder(text).ok_or_else(invalid)).transpose()?;
+        let base_folder = base_folder.map(|text| project_folder(text).ok_or_else(invalid)).transpose()?;
         if !may_be_environment(environment) {
             let why = "an environment's name has only lower-case letters, digits and dashes";
             return Err(Failure::usage(what, why, "`holdfast env list` shows the names"));
@@ -60,55 +60,56 @@ impl Init {
                 "name one such as app/, or omit --prefix for all secrets",
             ));
         }
-        let text = contents(environment, own.as_deref(), &prefixes);
+        let text = render(environment, base_folder.as_deref(), &prefixes);
         let path = std::path::absolute(PROJECT_FILE)?;
         let old = if path.is_file() { std::fs::read_to_string(&path).unwrap_or_default() } else { String::new() };
         // 0.4.0 wrote no version.
-        let is_old = |text: &str| old == text || old == text.replacen(VERSION_1, "", 1);
-        let passed_on: Vec<String> = prefixes.iter().chain(&own).cloned().collect();
+        let matches_old = |text: &str| old == text || old == text.replacen(VERSION_1, "", 1);
+        let all_prefixes: Vec<String> = prefixes.iter().chain(&base_folder).cloned().collect();
         // Nothing is lost if `init` wrote the old file, with no folders or with the same ones.
-        let is_upgrade =
-            own.is_some() && (is_old(&contents(environment, None, &[])) || is_old(&contents(environment, None, &passed_on)));
-        if !self.overwrite && !is_old(&text) && !is_upgrade && path.symlink_metadata().is_ok() {
-            return Err(Failure::new(Exit::Conflict, what, "it exists already").next("edit it, or replace it with --overwrite"));
+        let is_upgrade = base_folder.is_some()
+            && (matches_old(&render(environment, None, &[])) || matches_old(&render(environment, None, &all_prefixes)));
+        if !self.overwrite && !matches_old(&text) && !is_upgrade && path.symlink_metadata().is_ok() {
+            return Err(Failure::new(Exit::Conflict, what, "it exists already").hint("edit it, or replace it with --overwrite"));
         }
-        if self.overwrite || !is_old(&text) {
+        if self.overwrite || !matches_old(&text) {
             replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
         }
         let mut document = json!({ "file": path.to_string_lossy(), "environment": environment, "prefixes": prefixes });
-        if let Some(own) = own {
-            document["folder"] = json!(own);
+        if let Some(base_folder) = base_folder {
+            document["folder"] = json!(base_folder);
             return session
                 .out
-                .done(&document, &format!("wrote {PROJECT_FILE}: commands here use the folder {own} in {environment}"));
+                .done(&document, &format!("wrote {PROJECT_FILE}: commands here use the folder {base_folder} in {environment}"));
         }
         let secrets = if prefixes.is_empty() { "all its secrets".to_owned() } else { prefixes.join(", ") };
         session.out.done(
             &document,
             &format!("wrote {PROJECT_FILE}: commands here use {environment}, and `holdfast run` passes on {secrets}"),
         )?;
-        session.out.note(&advice(&path, environment, &prefixes));
+        session.out.note(&folder_hint(&path, environment, &prefixes));
         Ok(())
     }
 }
 
 /// Without a folder, the file has no setting that 0.4.0 refuses. JSON's strings and lists are valid TOML.
-fn contents(environment: &str, own: Option<&str>, prefixes: &[String]) -> String {
+fn render(environment: &str, base_folder: Option<&str>, prefixes: &[String]) -> String {
     let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
-    let (remark, settings) = own.map_or((VERSION_1, String::new()), |own| ("", format!("version = 2\nfolder = \"{own}\"\n")));
+    let (remark, settings) =
+        base_folder.map_or((VERSION_1, String::new()), |base_folder| ("", format!("version = 2\nfolder = \"{base_folder}\"\n")));
     format!("{PROJECT_HEADER}{remark}: see `holdfast init --help`.\n{settings}environment = \"{environment}\"\n{listed}")
 }
 
 /// Suggests the last prefix as the project's folder, or else the name of the directory.
-fn advice(file: &Path, environment: &str, prefixes: &[String]) -> String {
+fn folder_hint(file: &Path, environment: &str, prefixes: &[String]) -> String {
     let directory = file.parent().and_then(Path::file_name).and_then(|name| project_folder(name.to_str()?));
-    let (own, others) = match prefixes.split_last() {
+    let (base_folder, others) = match prefixes.split_last() {
         Some((last, others)) => (last.as_str(), others),
         None => (directory.as_deref().unwrap_or("FOLDER"), prefixes),
     };
-    let mut words = vec![own.trim_end_matches('/')];
+    let mut words = vec![base_folder.trim_end_matches('/')];
     words.extend(others.iter().flat_map(|prefix| ["--prefix", prefix.as_str()]));
-    if own.contains(':') {
+    if base_folder.contains(':') {
         words.push("--overwrite");
     } else if environment != ENVIRONMENT_DEFAULT {
         words.extend(["-e", environment]);

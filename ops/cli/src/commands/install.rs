@@ -25,11 +25,11 @@ use self::{
     machine::Machine,
     node_directory::NodeDirectory,
     restore::{Restore, RestoreRun},
-    restored_node::RestoreNote,
+    restored_node::RestoreMarker,
 };
 use crate::{
     commands::cluster::join,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     settings::Session,
 };
@@ -90,20 +90,20 @@ impl Install {
 async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result<(), Failure> {
     let ticket = join::read_ticket(from)?;
     let source = format!("the ticket with the digest {:.16}", blake3::hash(ticket.token.as_bytes()).to_hex().as_str());
-    if !machine.resumes(&source)? {
+    if !machine.check_resume(&source)? {
         machine.begin(&source)?;
     }
     // The ticket works once, so its files are kept until the installation has finished.
-    let (fetched, partial) = (machine.progress("node"), machine.progress("node.partial"));
+    let (fetched, partial) = (machine.progress_path("node"), machine.progress_path("node.partial"));
     if !fetched.exists() {
         let was_interrupted = partial.exists();
         remove_directory(&partial)?;
-        let advice = "an interrupted run on this machine may have used the ticket: check its address in `holdfast audit query \
+        let hint = "an interrupted run on this machine may have used the ticket: check its address in `holdfast audit query \
                       --operation wrap.unwrap`, then remove the learner and invite it again";
         join::download(&ticket, &partial, session).await.map_err(|failure| {
-            if was_interrupted && failure.why().contains("unwrapped") { failure.next(advice) } else { failure }
+            if was_interrupted && failure.why().contains("unwrapped") { failure.hint(hint) } else { failure }
         })?;
-        std::fs::rename(&partial, &fetched).map_err(cannot("create", &fetched))?;
+        std::fs::rename(&partial, &fetched).map_err(io_error("create", &fetched))?;
     }
     let node = NodeDirectory::read(&fetched)?;
     if ticket.auto_promote {
@@ -123,18 +123,18 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
 /// It does not wait for the node, which may need others for a quorum.
 fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Result<(), Failure> {
     let source = format!("--from {}", directory.display());
-    let (resumes, node) = (machine.resumes(&source)?, NodeDirectory::read(directory)?);
+    let (resumes, node) = (machine.check_resume(&source)?, NodeDirectory::read(directory)?);
     let is_empty = node.is_empty();
     if is_empty && node.is_alone_in_kit() {
         let failure =
             Failure::new(Exit::Conflict, "nothing was installed", "the kit's only node is empty: its restore has not succeeded");
-        return Err(failure.next("run `holdfastd restore` again, or use `holdfast install --restore`"));
+        return Err(failure.hint("run `holdfastd restore` again, or use `holdfast install --restore`"));
     }
     if !resumes {
         machine.begin(&source)?;
     }
     machine.install(&node, session)?;
-    if RestoreNote::read(&machine.data).is_some_and(|note| note.is_test_copy) {
+    if RestoreMarker::read(&machine.data).is_some_and(|note| note.is_test_copy) {
         session.out.warn(
             "this is a test copy, which saves no backups. To replace it, run `holdfast install --restore` with --take-over",
         );
@@ -152,17 +152,17 @@ fn report(node: &NodeDirectory, state: &str, session: &Session) -> Result<(), Fa
 /// A client of this node only, whatever the profile and the variables say. It trusts the node's CA and `other_ca`.
 async fn connect(node: &NodeDirectory, other_ca: &str, session: &Session) -> Result<Client, Failure> {
     let mut config = ClientConfig::new([format!("https://{}", node.member.client_address)]);
-    config.ca_pem = Some(format!("{}\n{other_ca}", input::text_of(&node.path.join("tls/ca.pem"))?.as_str()).into_bytes());
+    config.ca_pem = Some(format!("{}\n{other_ca}", input::read_text_file(&node.path.join("tls/ca.pem"))?.as_str()).into_bytes());
     config.timeout = session.timeout;
     Ok(Client::connect(config).await?)
 }
 
 async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool, session: &Session) -> Result<(), Failure> {
-    let (id, began) = (node.member.node_id, Instant::now());
-    let limit = if session.has_own_timeout() { session.timeout } else { START_TIMEOUT };
+    let (id, started) = (node.member.node_id, Instant::now());
+    let timeout = if session.has_explicit_timeout() { session.timeout } else { START_TIMEOUT };
     session.out.note(&format!("waiting for node {id}"));
     loop {
-        let why = match client.cluster().health(v1::HealthRequest {}).await.doing(|| format!("reach node {id}")) {
+        let why = match client.cluster().health(v1::HealthRequest {}).await.context(|| format!("reach node {id}")) {
             Err(failure) => failure.why().to_owned(),
             Ok(health) if health.node_id != id => format!("node {} answers at its address", health.node_id),
             Ok(health) if !health.ready => {
@@ -172,20 +172,20 @@ async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool
             Ok(health) if !must_vote || matches!(health.role.as_str(), "leader" | "follower") => return Ok(()),
             Ok(_) => format!("it has no vote; `holdfast cluster promote {id}` gives it one, or says why it cannot"),
         };
-        if began.elapsed() > limit {
-            let next = "check `holdfastd check`, `journalctl -u holdfast` and the firewall, then run this command again";
-            return Err(Failure::new(Exit::Unavailable, format!("node {id} is not ready"), why).next(next));
+        if started.elapsed() > timeout {
+            let hint = "check `holdfastd check`, `journalctl -u holdfast` and the firewall, then run this command again";
+            return Err(Failure::new(Exit::Unavailable, format!("node {id} is not ready"), why).hint(hint));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, Failure> {
-    Ok(std::path::absolute(path).map_err(cannot("find", path))?.components().collect())
+    Ok(std::path::absolute(path).map_err(io_error("find", path))?.components().collect())
 }
 
 fn remove_directory(path: &Path) -> Result<(), Failure> {
-    if path.exists() { std::fs::remove_dir_all(path).map_err(cannot("remove", path)) } else { Ok(()) }
+    if path.exists() { std::fs::remove_dir_all(path).map_err(io_error("remove", path)) } else { Ok(()) }
 }
 
 /// Whether a directory is missing, or as empty as a new volume.
@@ -193,7 +193,7 @@ fn is_empty(directory: &Path) -> Result<bool, Failure> {
     if !directory.exists() {
         return Ok(true);
     }
-    let mut entries = std::fs::read_dir(directory).map_err(cannot("read", directory))?;
+    let mut entries = std::fs::read_dir(directory).map_err(io_error("read", directory))?;
     Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found")))
 }
 
@@ -202,6 +202,6 @@ fn is_in_use(data: &Path) -> bool {
     File::open(data.join("lock")).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
-fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {
+fn io_error<'a>(verb: &'a str, path: &'a Path) -> impl Fn(std::io::Error) -> Failure + 'a {
     move |error| Failure::io(format!("cannot {verb} {}", path.display()), &error)
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{change::Proposal, grants};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::table,
     settings::Session,
@@ -46,7 +46,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "URL")]
         jwks_url: Option<String>,
         /// A claim that must have exactly this value. Bind at least one claim that identifies the caller.
-        #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = claim)]
+        #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = parse_claim)]
         bound_claims: Vec<(String, String)>,
         /// Treat * in the values of bound claims as any text.
         #[arg(long, requires = "bound_claims")]
@@ -58,7 +58,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "CLAIM")]
         groups_claim: Option<String>,
         #[command(flatten)]
-        grants: Box<grants::Given>,
+        grants: Box<grants::GrantArgs>,
     },
     /// Have a second person confirm a changed identity provider.
     #[command(after_help = "Examples:\n  holdfast issuer confirm oidc.people --propose")]
@@ -79,7 +79,7 @@ pub(crate) enum Command {
     },
 }
 
-pub(super) fn claim(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_claim(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
     let parts = parts.filter(|(name, value)| !name.is_empty() && !value.is_empty());
     let (name, value) = parts.ok_or("write NAME=VALUE")?;
@@ -112,7 +112,7 @@ impl Command {
                     ));
                 }
                 let keys = match (jwks_file, jwks_url) {
-                    (Some(file), _) => Some(Keys::Jwks(input::text(&file)?.to_string())),
+                    (Some(file), _) => Some(Keys::Jwks(input::read_text(&file)?.to_string())),
                     (None, url) => url.map(Keys::JwksUrl),
                 };
                 let mut issuer = v1::Issuer {
@@ -120,22 +120,22 @@ impl Command {
                     url: url.unwrap_or_default(),
                     audience: audience.unwrap_or_default(),
                     keys,
-                    bound_claims: bound_claims.into_iter().map(|claim| bound(claim, glob)).collect(),
+                    bound_claims: bound_claims.into_iter().map(|claim| encode_claim(claim, glob)).collect(),
                     grants: Some(grants),
                     any_subject,
                     groups_claim: groups_claim.unwrap_or_default(),
                     ..Default::default()
                 };
-                preset.complete(&mut issuer)?;
-                let put = client.issuers().put(issuer).await.doing(|| format!("write issuer {name}"))?;
-                warn(session, [&put]);
-                session.out.done(&document(&put), &format!("wrote issuer {name}"))
+                preset.apply(&mut issuer)?;
+                let saved = client.issuers().put(issuer).await.context(|| format!("write issuer {name}"))?;
+                print_warnings(session, [&saved]);
+                session.out.done(&to_json(&saved), &format!("wrote issuer {name}"))
             }
             Command::List => {
                 let issuers = client.issuers().list(v1::ListIssuersRequest {}).await;
-                let issuers = issuers.doing(|| "list the issuers".to_owned())?.issuers;
-                let documents: Vec<_> = issuers.iter().map(document).collect();
-                warn(session, &issuers);
+                let issuers = issuers.context(|| "list the issuers".to_owned())?.issuers;
+                let documents: Vec<_> = issuers.iter().map(to_json).collect();
+                print_warnings(session, &issuers);
                 session.out.show(&json!({ "issuers": documents }), |out| {
                     let row = |issuer: &v1::Issuer| {
                         let names = grants::names(issuer.grants.as_ref());
@@ -147,8 +147,8 @@ impl Command {
             Command::Confirm { name, proposal } => confirm(session, &client, name, &proposal).await,
             Command::Delete { name } => {
                 let request = v1::IssuerRequest { name: name.clone() };
-                let done = client.issuers().delete(request).await.doing(|| format!("delete issuer {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted issuer {name}"))
+                let deleted = client.issuers().delete(request).await.context(|| format!("delete issuer {name}"))?;
+                session.out.done(&json!({ "name": name, "index": deleted.index }), &format!("deleted issuer {name}"))
             }
         }
     }
@@ -163,7 +163,7 @@ async fn confirm(session: &Session, client: &proto_client::Client, name: String,
 }
 
 /// A bound claim as the API takes it.
-fn bound((name, value): (String, String), is_glob: bool) -> (String, String) {
+fn encode_claim((name, value): (String, String), is_glob: bool) -> (String, String) {
     if !is_glob || !value.contains('*') || value.starts_with("glob:[") {
         return (name, value);
     }
@@ -172,13 +172,13 @@ fn bound((name, value): (String, String), is_glob: bool) -> (String, String) {
 }
 
 /// Names issuers that let in whom nobody may have meant.
-fn warn<'a>(session: &Session, issuers: impl IntoIterator<Item = &'a v1::Issuer>) {
+fn print_warnings<'a>(session: &Session, issuers: impl IntoIterator<Item = &'a v1::Issuer>) {
     for issuer in issuers {
         issuer.warnings.iter().for_each(|warning| session.out.warn(&format!("issuer {}: {warning}", issuer.name)));
     }
 }
 
-fn document(issuer: &v1::Issuer) -> Value {
+fn to_json(issuer: &v1::Issuer) -> Value {
     let keys = match &issuer.keys {
         Some(Keys::JwksUrl(url)) => url.clone(),
         Some(Keys::Jwks(_)) => "inline".to_owned(),
@@ -193,6 +193,6 @@ fn document(issuer: &v1::Issuer) -> Value {
         "any_subject": issuer.any_subject,
         "groups_claim": issuer.groups_claim,
         "warnings": issuer.warnings,
-        "grants": grants::document(issuer.grants.as_ref()),
+        "grants": grants::to_json(issuer.grants.as_ref()),
     })
 }

@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -40,30 +40,30 @@ impl Command {
 }
 
 async fn rotate(session: &Session, environment: String, system: bool) -> Result<(), Failure> {
-    let what = if system { "the system".to_owned() } else { environment.clone() };
-    let answer = session.client().await?.keys().rotate(v1::RotateKeyRequest { environment, system }).await;
-    let answer = answer.doing(|| format!("rotate the key of {what}"))?;
-    let document = json!({ "of": what, "version": answer.version, "index": answer.index });
+    let scope = if system { "the system".to_owned() } else { environment.clone() };
+    let response = session.client().await?.keys().rotate(v1::RotateKeyRequest { environment, system }).await;
+    let response = response.context(|| format!("rotate the key of {scope}"))?;
+    let document = json!({ "of": scope, "version": response.version, "index": response.index });
     session.out.done(
         &document,
-        &format!("the key of {what} is at v{}; `holdfast key status` shows the progress of re-encryption", answer.version),
+        &format!("the key of {scope} is at v{}; `holdfast key status` shows the progress of re-encryption", response.version),
     )
 }
 
 async fn status(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.keys().status(v1::KeyStatusRequest {}).await;
-    let status = answer.doing(|| "get the status of the keys".to_owned())?;
-    session.out.show(&document(&status), |out| people(out, &status))
+    let response = session.client().await?.keys().status(v1::KeyStatusRequest {}).await;
+    let status = response.context(|| "get the status of the keys".to_owned())?;
+    session.out.show(&to_json(&status), |out| write_status(out, &status))
 }
 
-fn people(out: &mut dyn Write, status: &v1::KeyStatusResponse) -> io::Result<()> {
+fn write_status(out: &mut dyn Write, status: &v1::KeyStatusResponse) -> io::Result<()> {
     let system = status.system_versions.last().map_or("none".to_owned(), |newest| format!("v{newest}"));
     let seal = match status.seal_shares {
         0 => status.seal_kind.clone(),
         shares => format!("{}, {} of {shares} shares", status.seal_kind, status.seal_threshold),
     };
     let seal = status.seals.iter().skip(1).fold(seal, |text, other| format!("{text}, or {other}"));
-    table::facts(
+    table::key_values(
         out,
         [
             ("root key", format!("v{}", status.root_version)),
@@ -76,18 +76,18 @@ fn people(out: &mut dyn Write, status: &v1::KeyStatusResponse) -> io::Result<()>
         let newest = environment.versions.last().map_or(0, |version| version.version);
         environment.versions.iter().map(move |version| {
             let added = if version.added_at_ms == 0 { String::new() } else { time::local(version.added_at_ms) };
-            let standing = match (environment.sealed, version.version == newest) {
+            let state = match (environment.sealed, version.version == newest) {
                 (true, _) => format!("sealed by {}", environment.sealed_by),
                 (false, true) => "newest".to_owned(),
                 (false, false) => "being retired".to_owned(),
             };
-            [environment.name.clone(), format!("v{}", version.version), version.values.to_string(), added, standing]
+            [environment.name.clone(), format!("v{}", version.version), version.values.to_string(), added, state]
         })
     });
     table::rows(out, &["ENVIRONMENT", "KEY", "VALUES", "ADDED", "STATE"], rows)
 }
 
-fn document(status: &v1::KeyStatusResponse) -> Value {
+fn to_json(status: &v1::KeyStatusResponse) -> Value {
     let version = |version: &v1::KeyVersion| {
         let added = (version.added_at_ms > 0).then(|| time::utc(version.added_at_ms));
         json!({ "version": version.version, "values": version.values, "added": added })

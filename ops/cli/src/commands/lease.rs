@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{PAGE_ENTRIES_MAX, confirm};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -52,7 +52,7 @@ pub(crate) enum Command {
         /// The name.
         lease: String,
         /// The new TTL, counted from now (default: the role's).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         increment: Option<u64>,
     },
     /// Revoke leases; their users are removed from the database within moments.
@@ -99,24 +99,31 @@ async fn list(session: &Session, prefix: String, principal: Option<String>) -> R
     let client = session.client().await?;
     let mut leases = Vec::new();
     let index = loop {
-        let page = client.leases().list(request.clone()).await.doing(|| format!("list the leases of {environment}"))?;
+        let page = client.leases().list(request.clone()).await.context(|| format!("list the leases of {environment}"))?;
         leases.extend(page.leases);
         if page.next_cursor.is_empty() {
             break page.index;
         }
         request.cursor = page.next_cursor;
     };
-    let documents: Vec<_> = leases.iter().map(document).collect();
+    let documents: Vec<_> = leases.iter().map(to_json).collect();
     session.out.show(&json!({ "leases": documents, "index": index }), |out| {
         let row = |lease: &v1::Lease| {
             let expires = time::local(lease.expires_at_ms);
-            [lease.name.clone(), lease.state.clone(), expires, lease.principal.clone(), lease.username.clone(), remarks(lease)]
+            [
+                lease.name.clone(),
+                lease.state.clone(),
+                expires,
+                lease.principal.clone(),
+                lease.username.clone(),
+                failure_summary(lease),
+            ]
         };
         table::rows(out, &["LEASE", "STATE", "EXPIRES", "HOLDER", "USER", "REMARKS"], leases.iter().map(row))
     })
 }
 
-fn remarks(lease: &v1::Lease) -> String {
+fn failure_summary(lease: &v1::Lease) -> String {
     if lease.failures == 0 {
         return String::new();
     }
@@ -126,11 +133,11 @@ fn remarks(lease: &v1::Lease) -> String {
 async fn renew(session: &Session, name: String, increment: Option<u64>) -> Result<(), Failure> {
     let request =
         v1::RenewLeaseRequest { environment: session.environment()?, lease: name.clone(), increment_ms: increment.unwrap_or(0) };
-    let lease = session.client().await?.leases().renew(request).await.doing(|| format!("renew the lease {name}"))?;
+    let lease = session.client().await?.leases().renew(request).await.context(|| format!("renew the lease {name}"))?;
     lease.warnings.iter().for_each(|warning| session.out.warn(&format!("the lease: {warning}")));
-    let mut shown = document(&lease);
-    shown["index"] = json!(lease.index);
-    session.out.done(&shown, &format!("the lease {name} expires {}", time::local(lease.expires_at_ms)))
+    let mut document = to_json(&lease);
+    document["index"] = json!(lease.index);
+    session.out.done(&document, &format!("the lease {name} expires {}", time::local(lease.expires_at_ms)))
 }
 
 impl Revoke {
@@ -147,15 +154,17 @@ impl Revoke {
             principal: self.principal.unwrap_or_default(),
             forget: self.forget,
         };
-        let answer = session.client().await?.leases().revoke(request).await;
-        let answer = answer.doing(|| format!("revoke leases of {environment}"))?;
-        let leases = if answer.count == 1 { "lease" } else { "leases" };
-        let done = if self.forget { "forgot" } else { "ended" };
-        session.out.done(&json!({ "count": answer.count, "index": answer.index }), &format!("{done} {} {leases}", answer.count))
+        let response = session.client().await?.leases().revoke(request).await;
+        let response = response.context(|| format!("revoke leases of {environment}"))?;
+        let leases = if response.count == 1 { "lease" } else { "leases" };
+        let verb = if self.forget { "forgot" } else { "ended" };
+        session
+            .out
+            .done(&json!({ "count": response.count, "index": response.index }), &format!("{verb} {} {leases}", response.count))
     }
 }
 
-pub(super) fn document(lease: &v1::Lease) -> Value {
+pub(super) fn to_json(lease: &v1::Lease) -> Value {
     json!({
         "environment": lease.environment,
         "name": lease.name,

@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, fmt};
 use proto_client::{Client, v1};
 use tonic::Code;
 
-use super::{all_below, folder, permissions::may};
+use super::{all_below, folder, permissions::has_permission};
 pub(super) use crate::resolver::environments;
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     resolver::{self, Purpose},
     secret_path::may_be_environment,
     settings::Session,
@@ -37,21 +37,21 @@ impl Location {
 
     /// As [`Location::parse`]. For [`Purpose::Folder`], `ENVIRONMENT` always means all of it.
     pub(super) async fn resolve(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Location, Failure> {
-        if let Some(whole) = Location::of_environment(client, text).await? {
-            let own = if purpose == Purpose::Folder { None } else { session.project_folder()? };
-            return Ok(Location { path: own.unwrap_or_default(), ..whole });
+        if let Some(whole) = Location::find_environment(client, text).await? {
+            let project = if purpose == Purpose::Folder { None } else { session.project_folder()? };
+            return Ok(Location { path: project.unwrap_or_default(), ..whole });
         }
         let (environment, path) = resolver::resolve(session, client, text, purpose).await?;
         Ok(Location { environment, path })
     }
 
     /// The whole environment of this name, if there is one.
-    pub(super) async fn of_environment(client: &Client, text: &str) -> Result<Option<Location>, Failure> {
+    pub(super) async fn find_environment(client: &Client, text: &str) -> Result<Option<Location>, Failure> {
         if text.is_empty() || text == "/" {
-            let next = "name a secret, a folder or an environment";
-            return Err(Failure::usage("an empty path was given", "it may come from an unset variable", next));
+            let hint = "name a secret, a folder or an environment";
+            return Err(Failure::usage("an empty path was given", "it may come from an unset variable", hint));
         }
-        let exists = may_be_environment(text) && environments(client).await?.iter().any(|known| known.name == text);
+        let exists = may_be_environment(text) && environments(client).await?.iter().any(|env| env.name == text);
         Ok(exists.then(|| Location { environment: text.to_owned(), path: String::new() }))
     }
 
@@ -69,16 +69,16 @@ impl Location {
     }
 
     /// Whether this is a folder, also if it was typed without its slash. A secret of the same name comes first.
-    pub(super) async fn means_folder(&self, client: &Client) -> Result<bool, Failure> {
+    pub(super) async fn resolves_to_folder(&self, client: &Client) -> Result<bool, Failure> {
         if self.is_folder() {
             return Ok(true);
         }
-        if may(client, &self.environment, &self.path, "list").await? && !self.list(client, false).await?.is_empty() {
+        if has_permission(client, &self.environment, &self.path, "list").await? && !self.list(client, false).await?.is_empty() {
             return Ok(false);
         }
         match self.to_folder().list(client, false).await {
             Err(failure) if failure.exit == Exit::Denied => Ok(false),
-            below => Ok(!below?.is_empty()),
+            listed => Ok(!listed?.is_empty()),
         }
     }
 
@@ -90,7 +90,7 @@ impl Location {
             let request = v1::HistoryRequest { environment: self.environment.clone(), path: self.path.clone() };
             match client.secrets().history(request).await {
                 Err(error) if error.code == Code::NotFound => Vec::new(),
-                answer => Vec::from_iter(answer.doing(|| format!("find {self}"))?.secret),
+                result => Vec::from_iter(result.context(|| format!("find {self}"))?.secret),
             }
         };
         let wanted = found.into_iter().filter(|secret| with_deleted || !secret.deleted);

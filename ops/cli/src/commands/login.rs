@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 use self::method::{Kind, Method, Options};
 use crate::{
-    exit::{Cause, Doing, Failure},
+    exit::{Cause, ErrorContext, Failure},
     input,
     output::{Format, display_names, mask, time},
     settings::Session,
@@ -80,14 +80,14 @@ pub(crate) struct Login {
 }
 
 /// The result of a login.
-struct Granted {
+struct LoginResult {
     token: Zeroizing<String>,
     details: v1::Token,
 }
 
-impl From<v1::LoginResponse> for Granted {
-    fn from(response: v1::LoginResponse) -> Granted {
-        Granted { token: Zeroizing::new(response.token), details: response.details.unwrap_or_default() }
+impl From<v1::LoginResponse> for LoginResult {
+    fn from(response: v1::LoginResponse) -> LoginResult {
+        LoginResult { token: Zeroizing::new(response.token), details: response.details.unwrap_or_default() }
     }
 }
 
@@ -95,21 +95,21 @@ impl Login {
     pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         let server = self.take_server()?;
         let session = session.for_login(server.as_deref())?;
-        if self.is_of_workload() {
-            return self.keep(&session, self.as_workload(&session).await?.into(), None);
+        if self.is_workload() {
+            return self.save_token(&session, self.log_in_workload(&session).await?.into(), None);
         }
-        let (granted, method) = interactive::log_in(&session, &self.person).await.map_err(|failure| {
+        let (result, method) = interactive::log_in(&session, &self.person).await.map_err(|failure| {
             let url = server.as_deref().unwrap_or("URL");
-            let next = format!(
+            let hint = format!(
                 "check the address. For a private CA, get its certificate from your administrator, and add it: \
                  `holdfast login {url} --ca-file ca.pem`"
             );
-            failure.next_for(&Cause::UnknownCa, next)
+            failure.hint_for(&Cause::UnknownCa, hint)
         })?;
-        self.keep(&session, granted, Some(method))
+        self.save_token(&session, result, Some(method))
     }
 
-    fn is_of_workload(&self) -> bool {
+    fn is_workload(&self) -> bool {
         self.role_id.is_some() || self.certificate.is_some() || self.issuer.is_some()
     }
 
@@ -120,7 +120,7 @@ impl Login {
         if target.contains("://") || has_port {
             return Ok(Some(target));
         }
-        if self.person.user.is_some() || self.person.method == Some(Kind::Oidc) || self.is_of_workload() {
+        if self.person.user.is_some() || self.person.method == Some(Kind::Oidc) || self.is_workload() {
             let why = format!("{target} is not a URL, and this login takes no further user name");
             return Err(Failure::usage("cannot log in", why, format!("if it is the server, write https://{target}")));
         }
@@ -128,27 +128,27 @@ impl Login {
         Ok(None)
     }
 
-    async fn as_workload(&self, session: &Session) -> Result<v1::LoginResponse, Failure> {
+    async fn log_in_workload(&self, session: &Session) -> Result<v1::LoginResponse, Failure> {
         let client = session.client().await?;
         if let (Some(role_id), Some(file)) = (&self.role_id, &self.secret_id_file) {
-            let secret_id = input::secret_line(file)?.to_string();
+            let secret_id = input::read_secret_line(file)?.to_string();
             let request = v1::LoginMachineRequest { role_id: role_id.clone(), secret_id };
-            client.login().machine(request).await.doing(|| "log in as a machine".to_owned())
+            client.login().machine(request).await.context(|| "log in as a machine".to_owned())
         } else if let (Some(issuer), Some(file)) = (&self.issuer, &self.jwt_file) {
-            let jwt = input::secret_line(file)?.to_string();
+            let jwt = input::read_secret_line(file)?.to_string();
             let request = v1::LoginJwtRequest { issuer: issuer.clone(), jwt };
-            client.login().jwt(request).await.doing(|| format!("log in with a token from {issuer}"))
+            client.login().jwt(request).await.context(|| format!("log in with a token from {issuer}"))
         } else if let (Some(issuer), Some(cloud)) = (&self.issuer, self.cloud) {
             let login = CloudLogin { cloud, issuer: issuer.clone(), audience: self.audience.clone() };
-            client.login().cloud(&login).await.doing(|| format!("log in with a token from {issuer}"))
+            client.login().cloud(&login).await.context(|| format!("log in with a token from {issuer}"))
         } else {
             let request = v1::LoginCertificateRequest { role: self.certificate.clone().unwrap_or_default() };
-            client.login().certificate(request).await.doing(|| "log in with a certificate".to_owned())
+            client.login().certificate(request).await.context(|| "log in with a certificate".to_owned())
         }
     }
 
-    fn keep(&self, session: &Session, granted: Granted, method: Option<Method>) -> Result<(), Failure> {
-        let Granted { token: text, details } = granted;
+    fn save_token(&self, session: &Session, result: LoginResult, method: Option<Method>) -> Result<(), Failure> {
+        let LoginResult { token: text, details } = result;
         if session.out.format() == Format::Raw {
             return session.out.text(&text);
         }
@@ -158,23 +158,23 @@ impl Login {
                 path.clone()
             }
             None => {
-                let path = session.keep_login(&text)?;
-                let of_method = method.map_or(Ok(()), |method| session.remember_login_method(&method));
+                let path = session.save_login(&text)?;
+                let saved = method.map_or(Ok(()), |method| session.remember_login_method(&method));
                 // The login itself has worked, and many containers have a read-only home directory.
-                if let Err(failure) = of_method.and(session.remember_server()) {
+                if let Err(failure) = saved.and(session.remember_server()) {
                     session.out.warn(&format!("the settings of this login are not saved: {failure:#}"));
                 }
                 path
             }
         };
         let name = display_names::label(&details.principal, &details.display_name);
-        let who = if name.is_empty() { format!("the holder of token {}", details.accessor) } else { mask::harmless(&name) };
+        let who = if name.is_empty() { format!("the holder of token {}", details.accessor) } else { mask::sanitize(&name) };
         if let Some(variable) = session.token_variable {
             session.out.warn(&format!("{variable} is set and overrides this login: unset {variable} to continue as {who}"));
         }
         let until = time::local(details.expires_at_ms);
-        let sentence = format!("logged in as {who} until {until}; the token is in {}", path.display());
-        session.out.done(&token::document(&details), &sentence)
+        let message = format!("logged in as {who} until {until}; the token is in {}", path.display());
+        session.out.done(&token::to_json(&details), &message)
     }
 }
 
@@ -185,17 +185,17 @@ pub(crate) struct Logout {}
 
 impl Logout {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (path, kept) = session.kept_login()?;
-        let client = session.client().await?.with_token(&kept)?;
+        let (path, stored) = session.load_login()?;
+        let client = session.client().await?.with_token(&stored)?;
         // Listing tokens without the permission would be recorded as a denial.
-        let may_list = super::permissions::may(&client, "", "", "tokens").await.unwrap_or(false);
-        let children = if may_list { super::token::ending_with(&client, None).await } else { None };
+        let may_list = super::permissions::has_permission(&client, "", "", "tokens").await.unwrap_or(false);
+        let children = if may_list { super::token::fetch_descendant_count(&client, None).await } else { None };
         let revoked = client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
         // One that has ended by itself is as good as revoked; any other failure leaves the file, to try again.
         if let Err(error) = revoked
             && error.code != tonic::Code::Unauthenticated
         {
-            return Err(Failure::of_call("revoke the token", &error));
+            return Err(Failure::from_rpc("revoke the token", &error));
         }
         std::fs::remove_file(&path).map_err(|error| Failure::io(format!("cannot delete {}", path.display()), &error))?;
         if let Some(count) = children.filter(|count| *count > 0) {

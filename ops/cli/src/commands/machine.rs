@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::{grants, token, unwrap};
 use crate::{
     accessor,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{Format, table, time},
     settings::Session,
 };
@@ -26,9 +26,9 @@ pub(crate) enum Command {
         /// Name of the machine; the audit log records it as machine/NAME.
         name: String,
         #[command(flatten)]
-        grants: grants::Given,
+        grants: grants::GrantArgs,
         /// Lifetime of each secret id (default: until revoked).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         secret_id_ttl: Option<u64>,
         /// Number of logins that each secret id allows (default: unlimited).
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -43,7 +43,7 @@ pub(crate) enum Command {
         /// The name.
         name: String,
         #[command(flatten)]
-        grants: grants::Given,
+        grants: grants::GrantArgs,
     },
     /// Delete a machine, its secret ids and its tokens.
     #[command(after_help = "Examples:\n  holdfast machine delete ci --yes")]
@@ -60,7 +60,7 @@ pub(crate) enum Command {
         /// Name of the machine.
         name: String,
         /// Lifetime of the secret id, at most the machine's limit.
-        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         duration: Option<u64>,
         /// Number of logins that it allows, at most the machine's limit.
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -69,7 +69,7 @@ pub(crate) enum Command {
         #[arg(long = "network", value_name = "NETWORK")]
         networks: Vec<String>,
         /// Print a single-use wrapping token with this TTL instead.
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "out")]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with = "out")]
         wrap_ttl: Option<u64>,
         /// Write it to a new private file.
         #[arg(long, value_name = "FILE")]
@@ -102,21 +102,22 @@ impl Command {
                     secret_id_uses: secret_id_uses.unwrap_or(0),
                 };
                 let client = session.client().await?;
-                let made = client.machines().create(request).await.doing(|| format!("create machine {name}"))?;
-                session.out.done(&document(&made), &format!("created machine {name}; its role id is {}", made.role_id))
+                let created = client.machines().create(request).await.context(|| format!("create machine {name}"))?;
+                session.out.done(&to_json(&created), &format!("created machine {name}; its role id is {}", created.role_id))
             }
             Command::List => list(session).await,
             Command::Grant { name, grants } => {
                 let request = v1::SetGrantsRequest { name: name.clone(), grants: Some(grants.into()) };
                 let client = session.client().await?;
-                let machine = client.machines().set_grants(request).await.doing(|| format!("set grants of {name}"))?;
-                session.out.done(&document(&machine), &format!("changed the grants of machine {name}; its tokens were revoked"))
+                let machine = client.machines().set_grants(request).await.context(|| format!("set grants of {name}"))?;
+                session.out.done(&to_json(&machine), &format!("changed the grants of machine {name}; its tokens were revoked"))
             }
             Command::Delete { name } => {
                 super::confirm(session, &format!("Machine {name}, its secret ids and its tokens will be deleted permanently."))?;
                 let request = v1::MachineRequest { name: name.clone() };
-                let done = session.client().await?.machines().delete(request).await.doing(|| format!("delete machine {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted machine {name}"))
+                let response =
+                    session.client().await?.machines().delete(request).await.context(|| format!("delete machine {name}"))?;
+                session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted machine {name}"))
             }
             Command::SecretId { name, duration, uses, networks, wrap_ttl, out } => {
                 let request = v1::IssueSecretIdRequest {
@@ -127,15 +128,15 @@ impl Command {
                     networks,
                     ..Default::default()
                 };
-                issue(session, request, out).await
+                issue_secret_id(session, request, out).await
             }
-            Command::SecretIds { name } => secret_ids(session, name).await,
+            Command::SecretIds { name } => list_secret_ids(session, name).await,
             Command::RevokeSecretId { name, accessor } => {
                 let client = session.client().await?;
-                let accessor = accessor::of_secret_id(&client, &name, &accessor).await?;
+                let accessor = accessor::resolve_secret_id(&client, &name, &accessor).await?;
                 let request = v1::RevokeSecretIdRequest { name: name.clone(), accessor: accessor.clone() };
-                let done = client.machines().revoke_secret_id(request).await;
-                let index = done.doing(|| format!("revoke secret id {accessor}"))?.index;
+                let response = client.machines().revoke_secret_id(request).await;
+                let index = response.context(|| format!("revoke secret id {accessor}"))?.index;
                 session
                     .out
                     .done(&json!({ "accessor": accessor, "index": index }), &format!("revoked secret id {accessor} of {name}"))
@@ -144,40 +145,43 @@ impl Command {
     }
 }
 
-async fn issue(session: &Session, request: v1::IssueSecretIdRequest, out: Option<PathBuf>) -> Result<(), Failure> {
+async fn issue_secret_id(session: &Session, request: v1::IssueSecretIdRequest, out: Option<PathBuf>) -> Result<(), Failure> {
     let name = request.name.clone();
     let client = session.client().await?;
-    let made = client.machines().issue_secret_id(request).await.doing(|| format!("create a secret id for {name}"))?;
-    made.warnings.iter().for_each(|warning| session.out.warn(&format!("the new secret id: {warning}")));
-    if let Some(wrapped) = made.wrapped {
-        return unwrap::hand_over(session, wrapped);
+    let issued = client.machines().issue_secret_id(request).await.context(|| format!("create a secret id for {name}"))?;
+    issued.warnings.iter().for_each(|warning| session.out.warn(&format!("the new secret id: {warning}")));
+    if let Some(wrapped) = issued.wrapped {
+        return unwrap::print_wrap_token(session, wrapped);
     }
-    let text = Zeroizing::new(made.secret_id);
-    let details = made.details.unwrap_or_default();
+    let text = Zeroizing::new(issued.secret_id);
+    let details = issued.details.unwrap_or_default();
     if let Some(path) = out {
         token::write_new(&path, &text)?;
-        let sentence = format!("the secret id of {name} is in {} (accessor {})", path.display(), details.accessor);
-        return session.out.done(&secret_document(&details), &sentence);
+        let message = format!("the secret id of {name} is in {} (accessor {})", path.display(), details.accessor);
+        return session.out.done(&secret_id_to_json(&details), &message);
     }
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }
-    let mut shown = secret_document(&details);
-    shown["secret_id"] = json!(text.as_str());
-    shown["role_id"] = json!(made.role_id);
-    session.out.show(&shown, |out| {
+    let mut body = secret_id_to_json(&details);
+    body["secret_id"] = json!(text.as_str());
+    body["role_id"] = json!(issued.role_id);
+    session.out.show(&body, |out| {
         writeln!(out, "secret id  {}", text.as_str())?;
         let expires = time::local(details.expires_at_ms);
-        table::facts(out, [("role id", made.role_id.clone()), ("accessor", details.accessor.clone()), ("expires", expires)])
+        table::key_values(
+            out,
+            [("role id", issued.role_id.clone()), ("accessor", details.accessor.clone()), ("expires", expires)],
+        )
     })?;
     session.out.note("the secret id is shown only once");
     Ok(())
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.machines().list(v1::ListMachinesRequest {}).await;
-    let machines = answer.doing(|| "list the machines".to_owned())?.machines;
-    let documents: Vec<_> = machines.iter().map(document).collect();
+    let response = session.client().await?.machines().list(v1::ListMachinesRequest {}).await;
+    let machines = response.context(|| "list the machines".to_owned())?.machines;
+    let documents: Vec<_> = machines.iter().map(to_json).collect();
     session.out.show(&json!({ "machines": documents }), |out| {
         let row = |machine: &v1::Machine| {
             let created = time::local(machine.created_at_ms);
@@ -188,25 +192,25 @@ async fn list(session: &Session) -> Result<(), Failure> {
     })
 }
 
-async fn secret_ids(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.machines().list_secret_ids(v1::MachineRequest { name: name.clone() }).await;
-    let secrets = answer.doing(|| format!("list the secret ids of {name}"))?.secret_ids;
-    let documents: Vec<_> = secrets.iter().map(secret_document).collect();
+async fn list_secret_ids(session: &Session, name: String) -> Result<(), Failure> {
+    let response = session.client().await?.machines().list_secret_ids(v1::MachineRequest { name: name.clone() }).await;
+    let secrets = response.context(|| format!("list the secret ids of {name}"))?.secret_ids;
+    let documents: Vec<_> = secrets.iter().map(secret_id_to_json).collect();
     session.out.show(&json!({ "secret_ids": documents }), |out| {
         let row = |secret: &v1::SecretId| {
             let uses = if secret.uses_left == 0 { "any".to_owned() } else { secret.uses_left.to_string() };
-            let (created, expires) = (time::local(secret.created_at_ms), time::end(secret.expires_at_ms));
+            let (created, expires) = (time::local(secret.created_at_ms), time::expiry(secret.expires_at_ms));
             [secret.accessor.clone(), uses, expires, created, secret.created_by.clone()]
         };
         table::rows(out, &["ACCESSOR", "USES LEFT", "EXPIRES", "CREATED", "BY"], secrets.iter().map(row))
     })
 }
 
-fn document(machine: &v1::Machine) -> Value {
+fn to_json(machine: &v1::Machine) -> Value {
     json!({
         "name": machine.name,
         "role_id": machine.role_id,
-        "grants": grants::document(machine.grants.as_ref()),
+        "grants": grants::to_json(machine.grants.as_ref()),
         "secret_id_ttl_ms": machine.secret_id_ttl_ms,
         "secret_id_uses": machine.secret_id_uses,
         "created": time::utc(machine.created_at_ms),
@@ -215,7 +219,7 @@ fn document(machine: &v1::Machine) -> Value {
     })
 }
 
-fn secret_document(secret: &v1::SecretId) -> Value {
+fn secret_id_to_json(secret: &v1::SecretId) -> Value {
     json!({
         "accessor": secret.accessor,
         "uses_left": secret.uses_left,

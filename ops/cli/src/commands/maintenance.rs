@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     numbers,
     output::{table, time},
     settings::Session,
@@ -33,7 +33,7 @@ pub(crate) enum Command {
         #[arg(long = "in", value_name = "DURATION", value_parser = time::parse_duration_ms)]
         delay: Option<u64>,
         /// How long it lasts, at most 7 days.
-        #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
+        #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
         duration: u64,
     },
     /// List planned maintenance.
@@ -43,7 +43,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast maintenance cancel 57")]
     Cancel {
         /// The id of the announcement.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
 }
@@ -55,26 +55,26 @@ impl Command {
             Command::Announce { text, at, delay, duration } => {
                 let starts_at_ms = at.or(delay.map(|ms| time::now_ms().saturating_add(ms))).unwrap_or(0);
                 let request = v1::AnnounceMaintenanceRequest { text, starts_at_ms, duration_ms: duration };
-                client.maintenance().announce(request).await.doing(|| "announce the maintenance".to_owned())?
+                client.maintenance().announce(request).await.context(|| "announce the maintenance".to_owned())?
             }
             Command::Cancel { id } => client
                 .maintenance()
                 .cancel(v1::CancelMaintenanceRequest { id })
                 .await
-                .doing(|| format!("cancel maintenance {id}"))?,
+                .context(|| format!("cancel maintenance {id}"))?,
             Command::List => {
                 let listed = client.maintenance().list(v1::ListMaintenanceRequest {}).await;
-                let windows = listed.doing(|| "list planned maintenance".to_owned())?.windows;
+                let windows = listed.context(|| "list planned maintenance".to_owned())?.windows;
                 let row = |window: &v1::PlannedMaintenance| {
                     [window.id.to_string(), time::local(window.starts_at_ms), time::local(window.ends_at_ms), window.text.clone()]
                 };
-                let answer = json!({ "windows": windows.iter().map(document).collect::<Vec<_>>() });
+                let body = json!({ "windows": windows.iter().map(to_json).collect::<Vec<_>>() });
                 return session
                     .out
-                    .show(&answer, |out| table::rows(out, &["ID", "STARTS", "ENDS", "TEXT"], windows.iter().map(row)));
+                    .show(&body, |out| table::rows(out, &["ID", "STARTS", "ENDS", "TEXT"], windows.iter().map(row)));
             }
         };
-        session.out.done(&document(&window), &sentence(&window))
+        session.out.done(&to_json(&window), &describe(&window))
     }
 }
 
@@ -83,16 +83,16 @@ fn parse_start(text: &str) -> Result<u64, String> {
     if !text.contains(':') && time::parse_duration(text).is_ok() {
         return Err(format!("`{text}` is a duration: write --in {text}"));
     }
-    time::parse_moment(text)
+    time::parse_time(text)
 }
 
-pub(super) fn sentence(window: &v1::PlannedMaintenance) -> String {
+pub(super) fn describe(window: &v1::PlannedMaintenance) -> String {
     let (starts, ends) = (time::local(window.starts_at_ms), time::local(window.ends_at_ms));
     let verb = if window.cancelled { "cancelled" } else { "planned" };
     format!("maintenance {} from {starts} to {ends} is {verb}: {}", window.id, window.text)
 }
 
-fn document(window: &v1::PlannedMaintenance) -> Value {
+fn to_json(window: &v1::PlannedMaintenance) -> Value {
     json!({
         "id": window.id,
         "text": window.text,

@@ -39,7 +39,7 @@ impl NewNode {
     }
 
     /// The value of `holdfastd kit --node`.
-    pub(super) fn plan(&self, id: u64) -> Result<String, Failure> {
+    pub(super) fn node_argument(&self, id: u64) -> Result<String, Failure> {
         let host = self.host.as_deref().unwrap_or_default();
         if host.contains([':', '/', ',']) && host.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_err() {
             let next = "give only a name or an IP address, and any port with --port";

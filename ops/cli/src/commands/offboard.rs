@@ -9,8 +9,8 @@ use proto_client::{Client, v1};
 
 use super::confirm;
 use crate::{
-    exit::{Doing, Exit, Failure},
-    output::{display_names, mask::harmless},
+    exit::{ErrorContext, Exit, Failure},
+    output::{display_names, mask::sanitize},
     settings::Session,
 };
 use checklist::Checklist;
@@ -76,7 +76,7 @@ impl Offboard {
         if is_change {
             self.check_arguments(session, &inventory)?;
             self.check_sign_offs(&client, &inventory).await?;
-            confirm(session, &self.question(&inventory))?;
+            confirm(session, &self.confirmation_prompt(&inventory))?;
             for kind in CASCADING.into_iter().map(Some).chain([None]) {
                 let done = self.apply(&client, &inventory, kind).await;
                 if !done.is_empty() {
@@ -90,30 +90,30 @@ impl Offboard {
                     };
                 }
             }
-            steps.extend(self.out_of_reach(&inventory));
+            steps.extend(self.impossible_steps(&inventory));
         }
-        let reads = Reads::of(&client, &inventory.principals).await;
-        let mut checklist = Checklist::of(&client, &inventory.principals).await;
+        let reads = Reads::fetch(&client, &inventory.principals).await;
+        let mut checklist = Checklist::fetch(&client, &inventory.principals).await;
         if let Some(reason) = &self.reason {
             steps.extend(checklist.sign_off(&client, &inventory, &self.sign_off, reason).await);
             inventory = self.inventory(&client).await?;
-            checklist = Checklist::of(&client, &inventory.principals).await;
+            checklist = Checklist::fetch(&client, &inventory.principals).await;
         }
         if self.rotate {
-            match self.why_not_rotate(&inventory) {
+            match self.rotation_blocker(&inventory) {
                 Some(why) => steps.push(Step::failed("rotate", "secrets", why)),
                 None => steps.extend(checklist.rotate(session, &client, &self.name).await),
             }
-            checklist = Checklist::of(&client, &inventory.principals).await;
+            checklist = Checklist::fetch(&client, &inventory.principals).await;
         }
         let has_failed = steps.iter().any(|step| step.error.is_some());
         Report { inventory, reads, checklist, steps, other_readers }.show(session)?;
-        if has_failed { Err(Failure::told(Exit::Partial)) } else { Ok(()) }
+        if has_failed { Err(Failure::silent(Exit::Partial)) } else { Ok(()) }
     }
 
     async fn inventory(&self, client: &Client) -> Result<v1::OffboardingInventory, Failure> {
         let request = v1::GetOffboardingRequest { name: self.name.clone() };
-        client.offboarding().get(request).await.doing(|| format!("list what {} holds", self.name))
+        client.offboarding().get(request).await.context(|| format!("list what {} holds", self.name))
     }
 
     /// A pause comes before a transfer, after which the item is someone else's.
@@ -123,7 +123,7 @@ impl Offboard {
     }
 
     fn is_selected(&self, item: &v1::OffboardingItem) -> bool {
-        (self.only.is_empty() || is_among(item, &self.only)) && !is_among(item, &self.except)
+        (self.only.is_empty() || matches_any(item, &self.only)) && !matches_any(item, &self.except)
     }
 
     fn plan<'a>(&self, inventory: &'a v1::OffboardingInventory) -> Vec<(&'static str, &'a v1::OffboardingItem)> {
@@ -136,19 +136,19 @@ impl Offboard {
     fn check_arguments(&self, session: &Session, inventory: &v1::OffboardingInventory) -> Result<(), Failure> {
         let (name, what) = (&self.name, "nothing was done");
         let next = format!("`holdfast offboard {name}` lists the items and their actions");
-        let is_listed = |text: &String| inventory.items.iter().any(|item| is_among(item, std::slice::from_ref(text)));
+        let is_listed = |text: &String| inventory.items.iter().any(|item| matches_any(item, std::slice::from_ref(text)));
         if let Some(unknown) = self.only.iter().chain(&self.except).find(|text| !is_listed(text)) {
             return Err(Failure::usage(what, format!("{name} has no item {unknown}"), next));
         }
         let plan = self.plan(inventory);
-        if let Some(idle) =
-            self.only.iter().find(|text| !plan.iter().any(|(_, item)| is_among(item, std::slice::from_ref(*text))))
+        if let Some(unaffected) =
+            self.only.iter().find(|text| !plan.iter().any(|(_, item)| matches_any(item, std::slice::from_ref(*text))))
         {
-            session.out.warn(&format!("the given flags change nothing about {idle}"));
+            session.out.warn(&format!("the given flags change nothing about {unaffected}"));
         }
         if inventory.items.is_empty() && inventory.omitted == 0 && !self.rotate && self.sign_off.is_empty() {
             let why = format!("{name} has no login, credential or object");
-            return Err(Failure::new(Exit::NotFound, what, why).next("check the name with `holdfast user list`"));
+            return Err(Failure::new(Exit::NotFound, what, why).hint("check the name with `holdfast user list`"));
         }
         Ok(())
     }
@@ -161,21 +161,21 @@ impl Offboard {
         if self.rotate && self.sign_off.iter().any(|text| text == checklist::ALL_SECRETS) {
             return Err(Failure::usage(what, "signing off all secrets leaves none to rotate", "run --rotate first"));
         }
-        let checklist = Checklist::of(client, &inventory.principals).await;
+        let checklist = Checklist::fetch(client, &inventory.principals).await;
         let Some(unknown) = self.sign_off.iter().find(|text| !checklist.can_sign_off(inventory, text)) else { return Ok(()) };
         let why = checklist.error.unwrap_or_else(|| format!("{unknown} names no open secret or account of {name}"));
         Err(Failure::usage(what, why, format!("`holdfast offboard {name}` lists what is open")))
     }
 
-    fn question(&self, inventory: &v1::OffboardingInventory) -> String {
+    fn confirmation_prompt(&self, inventory: &v1::OffboardingInventory) -> String {
         let mut lines: Vec<String> =
             self.plan(inventory).iter().map(|(action, item)| format!("  {action} {}", item.id)).collect();
-        lines.extend(self.sign_off.iter().map(|item| format!("  sign off {}", harmless(item))));
+        lines.extend(self.sign_off.iter().map(|item| format!("  sign off {}", sanitize(item))));
         lines.extend(self.rotate.then(|| "  rotate the secrets that they have read or entered".to_owned()));
         format!(
             "{}\nThis is the plan for {}, in all environments.",
             lines.join("\n"),
-            harmless(&display_names::label(&self.name, &inventory.display_name))
+            sanitize(&display_names::label(&self.name, &inventory.display_name))
         )
     }
 
@@ -195,14 +195,14 @@ impl Offboard {
                 action: action.to_owned(),
                 new_owner,
             };
-            let answer = client.offboarding().apply(request).await;
-            steps.push(Step::of(action, &item.id, answer.doing(|| format!("{action} {}", item.id))));
+            let response = client.offboarding().apply(request).await;
+            steps.push(Step::from_result(action, &item.id, response.context(|| format!("{action} {}", item.id))));
         }
         steps
     }
 
     /// What was asked for, but has no call that could do it.
-    fn out_of_reach(&self, inventory: &v1::OffboardingInventory) -> Vec<Step> {
+    fn impossible_steps(&self, inventory: &v1::OffboardingInventory) -> Vec<Step> {
         let logins =
             inventory.items.iter().filter(|item| self.revoke && item.kind == "login" && item.active && self.is_selected(item));
         let why = "it can still log in: link it to an entity with `holdfast entity link`, and run this again";
@@ -211,7 +211,8 @@ impl Offboard {
         let duplicates = inventory.items.iter().filter(|item| self.revoke && item.kind == "duplicate" && item.active);
         let why =
             "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --exclude";
-        steps.extend(duplicates.filter(|item| !is_among(item, &self.except)).map(|item| Step::failed("revoke", &item.id, why)));
+        steps
+            .extend(duplicates.filter(|item| !matches_any(item, &self.except)).map(|item| Step::failed("revoke", &item.id, why)));
         if inventory.omitted > 0 && self.only.is_empty() {
             let why = "ask someone who may manage them";
             steps.extend(self.actions().into_iter().map(|action| Step::failed(action, "items that are not listed", why)));
@@ -219,21 +220,21 @@ impl Offboard {
         steps
     }
 
-    fn why_not_rotate(&self, inventory: &v1::OffboardingInventory) -> Option<String> {
+    fn rotation_blocker(&self, inventory: &v1::OffboardingInventory) -> Option<String> {
         let open = inventory.items.iter().filter(|item| item.active && GIVES_ACCESS.contains(&item.kind.as_str()));
-        let mut open: Vec<&str> = open.filter(|item| !is_among(item, &self.except)).map(|item| item.id.as_str()).collect();
+        let mut open: Vec<&str> = open.filter(|item| !matches_any(item, &self.except)).map(|item| item.id.as_str()).collect();
         open.extend((inventory.omitted > 0).then_some("items that are not listed"));
         let advice = "revoke, pause or transfer them first, or name them with --exclude";
         (!open.is_empty()).then(|| format!("{} could get the new values through {}: {advice}", self.name, open.join(", ")))
     }
 }
 
-fn is_among(item: &v1::OffboardingItem, selectors: &[String]) -> bool {
+fn matches_any(item: &v1::OffboardingItem, selectors: &[String]) -> bool {
     selectors.contains(&item.id) || selectors.contains(&item.kind)
 }
 
 /// The owner of an object, as listings show it.
-pub(super) fn owner(name: &str, state: &str) -> String {
+pub(super) fn format_owner(name: &str, state: &str) -> String {
     match (name, state) {
         ("", _) => "unknown".to_owned(),
         (_, "active") => name.to_owned(),

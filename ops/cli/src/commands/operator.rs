@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::confirm,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     journal::hex,
     nodes::{self, Node, NodeName},
     output::table,
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// How long one node may take to say where it stands.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(4);
+const STATUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(4);
 
 /// The seal.
 #[derive(Subcommand)]
@@ -128,7 +128,7 @@ pub(crate) struct Seal {
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Init(wish) => init::init(session, wish).await,
+            Command::Init(args) => init::init(session, args).await,
             Command::Unseal(unseal) => unseal.run(session).await,
             Command::Status { node } => status(session, node.as_ref()).await,
             Command::Seal { node, .. } => seal(session, node.as_ref()).await,
@@ -148,50 +148,50 @@ fn is_kms(kind: &str) -> bool {
 }
 
 /// What one node says, or why it says nothing.
-type Standing = (Node, Result<v1::SealStatusResponse, Failure>);
+type NodeStatus = (Node, Result<v1::SealStatusResponse, Failure>);
 
-async fn standings(nodes: &[Node]) -> Vec<Standing> {
+async fn fetch_statuses(nodes: &[Node]) -> Vec<NodeStatus> {
     join_all(nodes.iter().map(|node| async move { (node.clone(), seal_status(node).await) })).await
 }
 
 async fn seal_status(node: &Node) -> Result<v1::SealStatusResponse, Failure> {
-    let answer = node.client()?.with_timeout(PATIENCE).seal().status(v1::SealStatusRequest {}).await;
-    let status = answer.doing(|| format!("get the seal status of {node}"))?;
+    let response = node.client()?.with_timeout(STATUS_TIMEOUT).seal().status(v1::SealStatusRequest {}).await;
+    let status = response.context(|| format!("get the seal status of {node}"))?;
     node.check_answered_by(status.node_id).map(|()| status)
 }
 
 async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
-    let standings = standings(&nodes::selected(session, only).await?).await;
-    show(session, &standings)?;
-    let (unsealed, others): (Vec<&Standing>, Vec<&Standing>) =
-        standings.iter().partition(|(_, standing)| standing.as_ref().is_ok_and(|status| status.phase == "unsealed"));
+    let statuses = fetch_statuses(&nodes::select(session, only).await?).await;
+    show(session, &statuses)?;
+    let (unsealed, others): (Vec<&NodeStatus>, Vec<&NodeStatus>) =
+        statuses.iter().partition(|(_, result)| result.as_ref().is_ok_and(|status| status.phase == "unsealed"));
     if let Some((node, _)) = unsealed.first() {
-        advise(session, node.client()?).await;
+        note_root_token(session, node.client()?).await;
     }
     if others.is_empty() {
         return Ok(());
     }
     let names = nodes::names(others.iter().map(|(node, _)| node));
-    let why = format!("{} of {} nodes are not unsealed: {names}", others.len(), standings.len());
+    let why = format!("{} of {} nodes are not unsealed: {names}", others.len(), statuses.len());
     Err(Failure::new(Exit::Unavailable, "not every node is serving requests", why)
-        .next("run holdfast operator unseal, or holdfast operator init on a new cluster"))
+        .hint("run holdfast operator unseal, or holdfast operator init on a new cluster"))
 }
 
 /// Says what health says of a root token that is left over.
-async fn advise(session: &Session, node: &Client) {
-    let health = node.with_timeout(PATIENCE).cluster().health(v1::HealthRequest {}).await;
+async fn note_root_token(session: &Session, node: &Client) {
+    let health = node.with_timeout(STATUS_TIMEOUT).cluster().health(v1::HealthRequest {}).await;
     let indicators = health.map(|health| health.indicators).unwrap_or_default();
     let overdue = indicators.iter().filter(|indicator| indicator.name == "root-token" && indicator.status != "pass");
     overdue.for_each(|indicator| session.out.note(&indicator.says));
 }
 
-fn show(session: &Session, standings: &[Standing]) -> Result<(), Failure> {
-    let documents: Vec<Value> = standings.iter().map(|(node, standing)| document(node, standing)).collect();
-    session.out.show(&json!({ "nodes": documents }), |out| people(out, standings))
+fn show(session: &Session, statuses: &[NodeStatus]) -> Result<(), Failure> {
+    let documents: Vec<Value> = statuses.iter().map(|(node, result)| to_json(node, result)).collect();
+    session.out.show(&json!({ "nodes": documents }), |out| write_table(out, statuses))
 }
 
-fn people(out: &mut dyn Write, standings: &[Standing]) -> io::Result<()> {
-    let row = |(node, standing): &Standing| match (node.columns(), standing) {
+fn write_table(out: &mut dyn Write, statuses: &[NodeStatus]) -> io::Result<()> {
+    let row = |(node, result): &NodeStatus| match (node.columns(), result) {
         ((id, address), Ok(status)) => {
             let shares = match (status.shares, status.phase.as_str()) {
                 (0, _) => String::new(),
@@ -213,11 +213,11 @@ fn people(out: &mut dyn Write, standings: &[Standing]) -> io::Result<()> {
         }
     };
     let titles = ["NODE", "ADDRESS", "PHASE", "KIND", "SHARES", "SET", "GENERATION", "ROOT KEYS", "MEMORY"];
-    table::rows(out, &titles, standings.iter().map(row))
+    table::rows(out, &titles, statuses.iter().map(row))
 }
 
-fn document(node: &Node, standing: &Result<v1::SealStatusResponse, Failure>) -> Value {
-    match standing {
+fn to_json(node: &Node, result: &Result<v1::SealStatusResponse, Failure>) -> Value {
+    match result {
         Ok(status) => json!({
             "address": node.address,
             "node_id": status.node_id,
@@ -243,7 +243,7 @@ fn document(node: &Node, standing: &Result<v1::SealStatusResponse, Failure>) -> 
 
 async fn seal(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
     let (nodes, is_complete) = match only {
-        Some(name) => (vec![nodes::named(session, name).await?], Ok(())),
+        Some(name) => (vec![nodes::find(session, name).await?], Ok(())),
         None => nodes::all(session).await?,
     };
     let names = nodes::names(&nodes);
@@ -256,16 +256,16 @@ async fn seal(session: &Session, only: Option<&NodeName>) -> Result<(), Failure>
     if let Some((_, failure)) = failed.first() {
         let missed = nodes::names(failed.iter().map(|(node, _)| *node));
         return Err(Failure::new(failure.exit, format!("{summary}; missed {missed}"), failure.why())
-            .next("run holdfast operator status, then seal each remaining node with --node, or stop its process"));
+            .hint("run holdfast operator status, then seal each remaining node with --node, or stop its process"));
     }
     is_complete.inspect_err(|_| session.out.note(&format!("sealed {names}")))?;
     let (addresses, ids): (Vec<_>, Vec<_>) = nodes.iter().map(|node| (&node.address, node.id)).unzip();
-    let sentence = if only.is_some() { format!("{names} is sealed") } else { summary };
-    session.out.done(&json!({ "sealed": addresses, "node_ids": ids }), &sentence)
+    let message = if only.is_some() { format!("{names} is sealed") } else { summary };
+    session.out.done(&json!({ "sealed": addresses, "node_ids": ids }), &message)
 }
 
 async fn seal_node(node: &Node) -> Result<(), Failure> {
-    let status = node.client()?.seal().seal(v1::SealRequest {}).await.doing(|| format!("seal {node}"))?;
+    let status = node.client()?.seal().seal(v1::SealRequest {}).await.context(|| format!("seal {node}"))?;
     node.check_answered_by(status.node_id)
 }
 
@@ -275,35 +275,35 @@ async fn adopt(
     file: Option<std::path::PathBuf>,
     setup_code: Option<&std::path::Path>,
 ) -> Result<(), Failure> {
-    let setup_code = String::clone(&*seal_input::setup_code(session, setup_code)?);
+    let setup_code = String::clone(&*seal_input::read_setup_code(session, setup_code)?);
     let seal_file = match file {
         Some(path) => {
             let read = std::fs::read(&path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error));
             read?.into()
         }
         None => {
-            let answer = session.client().await?.keys().seal_file(v1::SealFileRequest {}).await;
-            answer.doing(|| "fetch the seal file".to_owned())?.seal_file
+            let response = session.client().await?.keys().seal_file(v1::SealFileRequest {}).await;
+            response.context(|| "fetch the seal file".to_owned())?.seal_file
         }
     };
-    let (new, name) = match crate::numbers::id(&node) {
-        Ok(id) => (nodes::named(session, &NodeName::Id(id)).await?.client()?.clone(), format!("node {id}")),
-        Err(_) => (session.client_of(std::slice::from_ref(&node)).await?, node.clone()),
+    let (new, name) = match crate::numbers::parse_id(&node) {
+        Ok(id) => (nodes::find(session, &NodeName::Id(id)).await?.client()?.clone(), format!("node {id}")),
+        Err(_) => (session.client_for(std::slice::from_ref(&node)).await?, node.clone()),
     };
     let request = v1::AdoptRequest { seal_file, setup_code };
-    let answer = new.seal().adopt(request).await.doing(|| format!("send the seal file to {name}"));
-    let answer = answer.map_err(seal_input::about_setup_code)?;
+    let response = new.seal().adopt(request).await.context(|| format!("send the seal file to {name}"));
+    let response = response.map_err(seal_input::with_setup_code_hint)?;
     session.out.done(
-        &json!({ "node": node, "generation": answer.generation, "phase": answer.phase }),
-        &format!("{name} has generation {} of the seal file and is {}: unseal it", answer.generation, answer.phase),
+        &json!({ "node": node, "generation": response.generation, "phase": response.phase }),
+        &format!("{name} has generation {} of the seal file and is {}: unseal it", response.generation, response.phase),
     )
 }
 
 async fn rotate(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.keys().rotate_root(v1::RotateRootRequest {}).await;
-    let answer = answer.doing(|| "rotate the root key".to_owned())?;
-    let document = json!({ "version": answer.version, "index": answer.index });
-    session.out.done(&document, &format!("the root key is at v{} on every node", answer.version))?;
+    let response = session.client().await?.keys().rotate_root(v1::RotateRootRequest {}).await;
+    let response = response.context(|| "rotate the root key".to_owned())?;
+    let document = json!({ "version": response.version, "index": response.index });
+    session.out.done(&document, &format!("the root key is at v{} on every node", response.version))?;
     session.out.note("back up a node's seal.json again: the copy that you keep for restores cannot decrypt new snapshots");
     session.out.note(
         "anyone who held an older seal can still decrypt what the older root keys protect: remove those with `holdfast operator \
@@ -313,20 +313,20 @@ async fn rotate(session: &Session) -> Result<(), Failure> {
 }
 
 async fn drop_old(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.keys().drop_roots(v1::DropRootsRequest {}).await;
-    let answer = answer.doing(|| "drop older root keys".to_owned())?;
-    let dropped: Vec<String> = answer.dropped.iter().map(|version| format!("v{version}")).collect();
-    let words = match (dropped.is_empty(), answer.kept.is_empty()) {
+    let response = session.client().await?.keys().drop_roots(v1::DropRootsRequest {}).await;
+    let response = response.context(|| "drop older root keys".to_owned())?;
+    let dropped: Vec<String> = response.dropped.iter().map(|version| format!("v{version}")).collect();
+    let message = match (dropped.is_empty(), response.kept.is_empty()) {
         (true, true) => "there is no older root key".to_owned(),
-        (true, false) => format!("nothing was dropped; {}", answer.kept.join("; ")),
+        (true, false) => format!("nothing was dropped; {}", response.kept.join("; ")),
         (false, true) => format!("dropped {}", dropped.join(", ")),
-        (false, false) => format!("dropped {}; {}", dropped.join(", "), answer.kept.join("; ")),
+        (false, false) => format!("dropped {}; {}", dropped.join(", "), response.kept.join("; ")),
     };
     let (restorable, locked) =
-        (answer.restorable.map(super::snapshot::restorable::from_message), answer.snapshots_with_dropped_keys);
-    let document = json!({ "dropped": answer.dropped, "kept": answer.kept, "restorable": restorable, "snapshots_with_dropped_keys": locked });
+        (response.restorable.map(super::snapshot::restorable::from_proto), response.snapshots_with_dropped_keys);
+    let document = json!({ "dropped": response.dropped, "kept": response.kept, "restorable": restorable, "snapshots_with_dropped_keys": locked });
     let backups = restorable.map(|restorable| format!("\nbackup location: {restorable}")).unwrap_or_default();
-    session.out.done(&document, &format!("{words}{backups}"))?;
+    session.out.done(&document, &format!("{message}{backups}"))?;
     if locked > 0 {
         session.out.warn(&format!(
             "{locked} older snapshots need a dropped key: keep an earlier copy of seal.json until they are pruned"
@@ -335,7 +335,7 @@ async fn drop_old(session: &Session) -> Result<(), Failure> {
     if !dropped.is_empty() {
         session.out.note("snapshots outside backup.to were not checked: save a new one there, and back up seal.json again");
     }
-    session.out.note(if answer.kept.is_empty() {
+    session.out.note(if response.kept.is_empty() {
         "anyone who held an older seal can still decrypt earlier snapshots and disks: `holdfast key rotate ENVIRONMENT` \
          protects new values, and secrets that they could read must be changed at their source"
     } else {

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use proto_client::v1;
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     numbers,
     output::time,
     settings::Session,
@@ -34,7 +34,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast remediation get\n  holdfast remediation get 57 -o json")]
     Show {
         /// The id of the cycle (default: the newest).
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: Option<u64>,
     },
     /// List recent cycles, the newest first.
@@ -71,7 +71,7 @@ impl Command {
             Command::Run(command) => command.run(session).await,
             Command::Show { id } => {
                 let cycle = session.client().await?.pdca().get(v1::PdcaCycleRequest { id: id.unwrap_or(0) }).await;
-                show::cycle(session, &cycle.doing(|| "get the PDCA cycle".to_owned())?)
+                show::cycle(session, &cycle.context(|| "get the PDCA cycle".to_owned())?)
             }
             Command::List => show::list(session).await,
             Command::Settings => settings::show(session).await,
@@ -84,13 +84,15 @@ impl Run {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (pdca, request) = (client.pdca(), v1::PlanPdcaRequest { apply: self.apply && !self.dry_run, allow: self.allow });
-        let id = pdca.plan_phase(request).await.doing(|| "plan the PDCA cycle".to_owned())?.id;
-        let (request, doing) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
-        pdca.do_phase(request).await.doing(doing("do"))?;
+        let id = pdca.plan_phase(request).await.context(|| "plan the PDCA cycle".to_owned())?.id;
+        let (request, action) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
+        pdca.do_phase(request).await.context(action("do"))?;
         let started = Instant::now();
         // The node waits a few seconds in each check phase.
-        while count(&pdca.check_phase(request).await.doing(doing("check"))?, "pending") > 0 && started.elapsed() < self.wait {}
-        let cycle = pdca.act_phase(request).await.doing(doing("act"))?;
+        while count_tasks(&pdca.check_phase(request).await.context(action("check"))?, "pending") > 0
+            && started.elapsed() < self.wait
+        {}
+        let cycle = pdca.act_phase(request).await.context(action("act"))?;
         show::cycle(session, &cycle)?;
         let forbidden = cycle.tasks.iter().filter(|task| task.state == "not-allowed").map(|task| task.action.as_str());
         let forbidden = Vec::from_iter(std::collections::BTreeSet::from_iter(forbidden)).join(",");
@@ -98,14 +100,14 @@ impl Run {
             session
                 .out
                 .note(&format!("to take the actions that are not allowed: holdfast remediation run --apply --allow {forbidden}"));
-        } else if count(&cycle, "dry-run") > 0 {
+        } else if count_tasks(&cycle, "dry-run") > 0 {
             session.out.note("this was a dry run: add --apply to take the actions");
         }
-        let is_complete = ["pending", "failed", "undone"].iter().all(|state| count(&cycle, state) == 0);
-        if is_complete { Ok(()) } else { Err(Failure::told(Exit::Partial)) }
+        let is_complete = ["pending", "failed", "undone"].iter().all(|state| count_tasks(&cycle, state) == 0);
+        if is_complete { Ok(()) } else { Err(Failure::silent(Exit::Partial)) }
     }
 }
 
-fn count(cycle: &v1::PdcaCycle, state: &str) -> u64 {
+fn count_tasks(cycle: &v1::PdcaCycle, state: &str) -> u64 {
     cycle.task_counts.get(state).copied().unwrap_or(0)
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::confirm;
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -67,7 +67,7 @@ pub(crate) struct Create {
     #[arg(long, value_name = "NAME")]
     common_name: String,
     /// Lifetime of the CA. No certificate can outlive it.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "3650d")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, default_value = "3650d")]
     ttl: u64,
     /// The key type.
     #[arg(long = "type", value_name = "TYPE", default_value = "ec", value_parser = ["ec", "rsa", "ed25519"])]
@@ -84,20 +84,20 @@ impl Command {
             Command::Sign(command) => command.run(session).await,
             Command::List { authority: Some(authority) } => list_certificates(session, authority).await,
             Command::List { authority: None } => {
-                let names = authorities(session).await?;
+                let names = list_authorities(session).await?;
                 session.out.show(&json!({ "authorities": names }), |out| {
                     table::rows(out, &["CA"], names.iter().map(|name| [name.clone()]))
                 })
             }
             Command::Revoke { authority, serial } => revoke(session, authority, serial).await,
             Command::Ca { authority } => {
-                let v1::PublishedResponse { certificate, chain, .. } = published(session, &authority).await?;
+                let v1::PublishedResponse { certificate, chain, .. } = fetch_published(session, &authority).await?;
                 session.out.show(&json!({ "certificate": certificate, "chain": chain }), |out| {
                     writeln!(out, "{}", certificate.trim_end())
                 })
             }
             Command::Crl { authority } => {
-                let crl = published(session, &authority).await?.crl;
+                let crl = fetch_published(session, &authority).await?.crl;
                 if crl.is_empty() {
                     return Err(Failure::new(
                         Exit::NotFound,
@@ -115,9 +115,9 @@ impl Create {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let Create { authority, common_name, ttl, kind } = self;
         // The API would add a second root to it.
-        if authorities(session).await?.contains(&authority) {
+        if list_authorities(session).await?.contains(&authority) {
             let failure = Failure::new(Exit::Conflict, format!("cannot create the CA {authority}"), "it already exists");
-            return Err(failure.next(format!("`holdfast pki ca {authority}` prints its certificate")));
+            return Err(failure.hint(format!("`holdfast pki ca {authority}` prints its certificate")));
         }
         let subject = [("common_name".to_owned(), common_name)].into();
         let request = v1::CreatePkiRequest {
@@ -127,29 +127,29 @@ impl Create {
             r#type: kind,
             ..Default::default()
         };
-        let created = session.client().await?.pki().create(request).await.doing(|| format!("create the CA {authority}"))?;
+        let created = session.client().await?.pki().create(request).await.context(|| format!("create the CA {authority}"))?;
         let issuer = created.issuer.unwrap_or_default();
-        let answer = json!({ "name": authority, "certificate": issuer.certificate, "expires": time::utc(issuer.ends_at_ms) });
-        session.out.done(&answer, &format!("created the CA {authority}, valid until {}", time::local(issuer.ends_at_ms)))
+        let body = json!({ "name": authority, "certificate": issuer.certificate, "expires": time::utc(issuer.ends_at_ms) });
+        session.out.done(&body, &format!("created the CA {authority}, valid until {}", time::local(issuer.ends_at_ms)))
     }
 }
 
-async fn authorities(session: &Session) -> Result<Vec<String>, Failure> {
+async fn list_authorities(session: &Session) -> Result<Vec<String>, Failure> {
     let request = v1::ListPkiRequest { environment: session.environment()? };
-    Ok(session.client().await?.pki().list(request).await.doing(|| "list the CAs".to_owned())?.names)
+    Ok(session.client().await?.pki().list(request).await.context(|| "list the CAs".to_owned())?.names)
 }
 
-async fn published(session: &Session, authority: &str) -> Result<v1::PublishedResponse, Failure> {
+async fn fetch_published(session: &Session, authority: &str) -> Result<v1::PublishedResponse, Failure> {
     let request =
         v1::PublishedRequest { environment: session.environment()?, authority: authority.to_owned(), issuer: String::new() };
-    session.client().await?.pki().published(request).await.doing(|| format!("read the CA {authority}"))
+    session.client().await?.pki().published(request).await.context(|| format!("read the CA {authority}"))
 }
 
 async fn list_certificates(session: &Session, authority: String) -> Result<(), Failure> {
     let mut request = v1::ListCertificatesRequest { environment: session.environment()?, authority, ..Default::default() };
     let (client, mut certificates) = (session.client().await?, Vec::new());
     loop {
-        let page = client.pki().list_certificates(request.clone()).await.doing(|| "list the certificates".to_owned())?;
+        let page = client.pki().list_certificates(request.clone()).await.context(|| "list the certificates".to_owned())?;
         certificates.extend(page.certificates);
         if page.next_cursor.is_empty() {
             break;
@@ -158,36 +158,36 @@ async fn list_certificates(session: &Session, authority: String) -> Result<(), F
     }
     // The API lists nothing for a CA that does not exist.
     if certificates.is_empty() {
-        published(session, &request.authority).await?;
+        fetch_published(session, &request.authority).await?;
     }
-    let row = |one: &v1::Certificate| {
+    let row = |cert: &v1::Certificate| {
         [
-            one.serial.clone(),
-            one.common_name.clone(),
-            one.role.clone(),
-            time::local(one.ends_at_ms),
-            time::local(one.revoked_at_ms),
+            cert.serial.clone(),
+            cert.common_name.clone(),
+            cert.role.clone(),
+            time::local(cert.ends_at_ms),
+            time::local(cert.revoked_at_ms),
         ]
     };
-    session.out.show(&json!({ "certificates": certificates.iter().map(document).collect::<Vec<_>>() }), |out| {
+    session.out.show(&json!({ "certificates": certificates.iter().map(to_json).collect::<Vec<_>>() }), |out| {
         table::rows(out, &["SERIAL", "NAME", "ROLE", "EXPIRES", "REVOKED"], certificates.iter().map(row))
     })
 }
 
 async fn revoke(session: &Session, authority: String, serial: String) -> Result<(), Failure> {
-    let request = v1::CertificateRequest { environment: session.environment()?, authority, serial: with_colons(&serial) };
+    let request = v1::CertificateRequest { environment: session.environment()?, authority, serial: normalize_serial(&serial) };
     confirm(session, &format!("Revoking the certificate {serial} cannot be undone."))?;
-    let revoked = session.client().await?.pki().revoke(request).await.doing(|| format!("revoke the certificate {serial}"))?;
-    session.out.done(&document(&revoked), &format!("revoked the certificate {serial} of {}", revoked.common_name))
+    let revoked = session.client().await?.pki().revoke(request).await.context(|| format!("revoke the certificate {serial}"))?;
+    session.out.done(&to_json(&revoked), &format!("revoked the certificate {serial} of {}", revoked.common_name))
 }
 
 /// OpenSSL prints `serial=3AF1`, and the API takes `3a:f1`.
-fn with_colons(serial: &str) -> String {
+fn normalize_serial(serial: &str) -> String {
     let digits: Vec<char> = serial.trim_start_matches("serial=").replace([':', '-'], "").to_ascii_lowercase().chars().collect();
     digits.chunks(2).map(String::from_iter).collect::<Vec<_>>().join(":")
 }
 
-fn document(certificate: &v1::Certificate) -> Value {
+fn to_json(certificate: &v1::Certificate) -> Value {
     json!({
         "serial": certificate.serial,
         "common_name": certificate.common_name,

@@ -13,11 +13,11 @@ use clap::Subcommand;
 use proto_client::v1::{self, admin_request::Kind};
 use serde_json::{Value, json};
 
-use self::rule::{Document, Rule, When};
+use self::rule::{Conditions, Document, Rule};
 use crate::{
     commands::change::Proposal,
     documents::deserialize,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     settings::Session,
@@ -81,10 +81,10 @@ pub(crate) enum Command {
     Expiring,
     /// Test whether a request would be allowed; exits 0 if allowed and 4 if denied.
     #[command(after_help = test::TEST_EXAMPLES)]
-    Test(test::Question),
+    Test(test::AccessQuery),
     /// Show which rules match a request, and which one decides.
     #[command(after_help = test::EXPLAIN_EXAMPLES)]
-    Explain(test::Question),
+    Explain(test::AccessQuery),
     /// Replay past requests against a proposed policy, and show what would change.
     #[command(after_help = simulate::EXAMPLES)]
     Simulate(simulate::Simulate),
@@ -117,13 +117,13 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Put { name, file: Some(file), if_version, proposal, .. } => {
-                let Document { rules, vault_text, .. } = document_of(&file)?;
-                put(session, v1::Policy { vault_text, ..proposed(name, rules)? }, if_version, &proposal).await
+                let Document { rules, vault_text, .. } = read_document(&file)?;
+                put(session, v1::Policy { vault_text, ..build_policy(name, rules)? }, if_version, &proposal).await
             }
             Command::Put { name, file: None, allow, deny, when, if_version, proposal } => {
-                let when = When::parse(&when)?;
-                let rules = allow.into_iter().chain(deny).map(|rule| rule.under(when.clone())).collect();
-                put(session, proposed(name, rules)?, if_version, &proposal).await
+                let when = Conditions::parse(&when)?;
+                let rules = allow.into_iter().chain(deny).map(|rule| rule.with_conditions(when.clone())).collect();
+                put(session, build_policy(name, rules)?, if_version, &proposal).await
             }
             Command::Get { name } => show(session, name).await,
             Command::CheckUpgrade => upgrade::check(session).await,
@@ -136,18 +136,18 @@ impl Command {
                 propose::submit(session, &proposal, Kind::DeletePolicy(v1::DeletePolicyRequest { name })).await
             }
             Command::Delete { name, .. } => delete(session, name).await,
-            Command::Test(question) => question.test(session).await,
-            Command::Explain(question) => question.explain(session).await,
+            Command::Test(query) => query.test(session).await,
+            Command::Explain(query) => query.explain(session).await,
             Command::Review(review) => review.run(session).await,
             Command::Simulate(simulate) => simulate.run(session).await,
         }
     }
 }
 
-fn document_of(file: &str) -> Result<Document, Failure> {
-    let text = input::text(file)?;
-    let read = deserialize::read(&text);
-    if read.is_err() && text.lines().any(|line| line.trim_start().starts_with("path \"")) {
+fn read_document(file: &str) -> Result<Document, Failure> {
+    let text = input::read_text(file)?;
+    let parsed = deserialize::read(&text);
+    if parsed.is_err() && text.lines().any(|line| line.trim_start().starts_with("path \"")) {
         let next = "write it unchanged with `bao policy write NAME FILE` or `vault policy write`";
         return Err(Failure::usage(
             format!("cannot use the policy in {file}"),
@@ -155,10 +155,10 @@ fn document_of(file: &str) -> Result<Document, Failure> {
             next,
         ));
     }
-    read.map_err(|flaw| {
+    parsed.map_err(|error| {
         let next =
             "a rule has the keys environment, path, capabilities, deny and when; `holdfast policy put --help` shows the format";
-        Failure::usage(format!("cannot use the policy in {file}"), flaw.to_string(), next)
+        Failure::usage(format!("cannot use the policy in {file}"), error.to_string(), next)
     })
 }
 
@@ -166,7 +166,7 @@ fn document_of(file: &str) -> Result<Document, Failure> {
 pub(crate) fn parse_rule(text: &str, deny: bool, when: &[String]) -> Result<v1::Rule, Failure> {
     let rule =
         Rule::parse_allow(text).map_err(|next| Failure::usage("cannot use the rule", format!("{text:?} is not one"), next))?;
-    Ok(v1::Rule { deny, ..rule.under(When::parse(when)?).message()? })
+    Ok(v1::Rule { deny, ..rule.with_conditions(Conditions::parse(when)?).into_proto()? })
 }
 
 /// A rule as the REST API takes it.
@@ -178,8 +178,8 @@ pub(crate) fn rule_as_json(v1::Rule { environment, path, capabilities, deny, con
     rule.to_string()
 }
 
-fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
-    let rules = rules.into_iter().map(Rule::message).collect::<Result<_, _>>()?;
+fn build_policy(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
+    let rules = rules.into_iter().map(Rule::into_proto).collect::<Result<_, _>>()?;
     Ok(v1::Policy { name, rules, ..Default::default() })
 }
 
@@ -189,16 +189,16 @@ async fn put(session: &Session, policy: v1::Policy, if_version: Option<u64>, pro
     }
     let name = policy.name.clone();
     let client = session.client().await?;
-    let answer =
+    let response =
         client.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: super::expectation(if_version) }).await;
-    let answer = answer.doing(|| format!("write the policy {name}"))?;
-    session.out.done(&document(&answer), &format!("policy {name} is at v{}", answer.version))
+    let response = response.context(|| format!("write the policy {name}"))?;
+    session.out.done(&to_json(&response), &format!("policy {name} is at v{}", response.version))
 }
 
 async fn show(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.policies().get(v1::GetPolicyRequest { name: name.clone() }).await;
-    let policy = answer.doing(|| format!("read the policy {name}"))?;
-    session.out.show(&document(&policy), |out| {
+    let response = session.client().await?.policies().get(v1::GetPolicyRequest { name: name.clone() }).await;
+    let policy = response.context(|| format!("read the policy {name}"))?;
+    session.out.show(&to_json(&policy), |out| {
         writeln!(out, "{} v{}, {}", policy.name, policy.version, time::local(policy.updated_at_ms))?;
         if !policy.vault_text.is_empty() {
             return writeln!(out, "{}", policy.vault_text.trim_end());
@@ -209,9 +209,9 @@ async fn show(session: &Session, name: String) -> Result<(), Failure> {
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.policies().list(v1::ListPoliciesRequest {}).await;
-    let policies = answer.doing(|| "list the policies".to_owned())?.policies;
-    let documents: Vec<_> = policies.iter().map(document).collect();
+    let response = session.client().await?.policies().list(v1::ListPoliciesRequest {}).await;
+    let policies = response.context(|| "list the policies".to_owned())?.policies;
+    let documents: Vec<_> = policies.iter().map(to_json).collect();
     session.out.show(&json!({ "policies": documents }), |out| {
         let row = |policy: &v1::Policy| {
             let (version, rules) = (format!("v{}", policy.version), policy.rules.len().to_string());
@@ -222,16 +222,16 @@ async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.policies().delete(v1::DeletePolicyRequest { name: name.clone() }).await;
-    let answer = answer.doing(|| format!("delete the policy {name}"))?;
-    let sentence = format!("deleted the policy {name} (record {})", answer.index);
-    session.out.done(&json!({ "name": name, "index": answer.index }), &sentence)
+    let response = session.client().await?.policies().delete(v1::DeletePolicyRequest { name: name.clone() }).await;
+    let response = response.context(|| format!("delete the policy {name}"))?;
+    let message = format!("deleted the policy {name} (record {})", response.index);
+    session.out.done(&json!({ "name": name, "index": response.index }), &message)
 }
 
-fn document(policy: &v1::Policy) -> Value {
+fn to_json(policy: &v1::Policy) -> Value {
     let mut document = json!({
         "name": policy.name,
-        "rules": policy.rules.iter().map(rule::document).collect::<Vec<_>>(),
+        "rules": policy.rules.iter().map(rule::to_json).collect::<Vec<_>>(),
         "version": policy.version,
         "updated": time::utc(policy.updated_at_ms),
     });
@@ -244,7 +244,7 @@ fn document(policy: &v1::Policy) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto_text::samples::rewritten;
+    use proto_text::samples::variants;
 
     #[test]
     fn a_policy_is_the_same_however_it_was_written_again() {
@@ -257,12 +257,12 @@ mod tests {
         let file = folder.path().join("policy");
         let read = |bytes: &[u8]| {
             std::fs::write(&file, bytes).unwrap();
-            let rules = document_of(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}")).rules;
-            proposed("a".into(), rules).unwrap().rules
+            let rules = read_document(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}")).rules;
+            build_policy("a".into(), rules).unwrap().rules
         };
         let expected = read(yaml.as_bytes());
         assert!(expected.len() == 2 && expected[1].deny);
-        for bytes in rewritten(yaml).into_iter().chain(rewritten(json)) {
+        for bytes in variants(yaml).into_iter().chain(variants(json)) {
             assert_eq!(read(&bytes), expected, "{}", String::from_utf8_lossy(&bytes));
         }
     }
@@ -271,12 +271,12 @@ mod tests {
     fn what_get_writes_put_reads() {
         let plain = Rule::parse_deny("production:db/*:read,list").unwrap();
         let when = ["mfa", "address=10.0.0.0/8", "address=fd00::/8", "hours=mon-fri/08:00-18:00", "token-age=90m"];
-        let when = When::parse(&when.map(str::to_owned)).unwrap();
-        let rules = vec![plain.clone(), plain.under(when)];
-        let policy = v1::Policy { version: 3, updated_at_ms: 1, ..proposed("a".into(), rules.clone()).unwrap() };
-        for text in [crate::output::document::yaml(&document(&policy)), crate::output::document::json(&document(&policy))] {
+        let when = Conditions::parse(&when.map(str::to_owned)).unwrap();
+        let rules = vec![plain.clone(), plain.with_conditions(when)];
+        let policy = v1::Policy { version: 3, updated_at_ms: 1, ..build_policy("a".into(), rules.clone()).unwrap() };
+        for text in [crate::output::document::yaml(&to_json(&policy)), crate::output::document::json(&to_json(&policy))] {
             let read: Document = deserialize::read(&text).unwrap();
-            assert_eq!(proposed("a".into(), read.rules).unwrap().rules, policy.rules, "{text}");
+            assert_eq!(build_policy("a".into(), read.rules).unwrap().rules, policy.rules, "{text}");
         }
     }
 }

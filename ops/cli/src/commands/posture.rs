@@ -9,7 +9,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{
         document, page,
         report_file::{self, ReportFormat},
@@ -51,7 +51,7 @@ pub(crate) struct Posture {
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     skip: Vec<String>,
     /// Report secrets and tokens that were not used for this long (default: that of `remediation settings get`, 90d).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     unused_after: Option<u64>,
     /// Exit with 12 if there is a finding of this severity or a higher one.
     #[arg(long, value_enum, value_name = "SEVERITY", default_value = "critical")]
@@ -97,12 +97,12 @@ enum Threshold {
 impl Posture {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let format = match (self.format, &self.out) {
-            (None, Some(path)) => Some(PostureFormat::from(report_file::format_of(path)?)),
+            (None, Some(path)) => Some(PostureFormat::from(report_file::format_from_path(path)?)),
             (format, _) => format,
         };
         let is_grouped = !self.all && self.kind.is_empty() && self.limit == LIMIT_DEFAULT;
         let request = v1::PostureReportRequest {
-            environment: session.narrowing_environment()?,
+            environment: session.environment_filter()?,
             owner: self.owner.unwrap_or_default(),
             kinds: self.kind,
             skipped_kinds: self.skip,
@@ -124,13 +124,14 @@ impl Posture {
                 variable("HOLDFAST_ENV").is_some_and(|name| !name.is_empty() && name.trim() == request.environment);
             if is_by_variable { session.out.warn(&omitted) } else { session.out.note(&omitted) }
         }
-        let report = session.client().await?.posture().report(request).await.doing(|| "create the posture report".to_owned())?;
+        let report =
+            session.client().await?.posture().report(request).await.context(|| "create the posture report".to_owned())?;
         // A job whose token sees nothing must not pass.
         if report.checked.is_empty() && report.findings.is_empty() {
             let why = format!("nothing could be checked: {}", report.not_checked.join("; "));
             return Err(Failure::new(Exit::Denied, "cannot create the posture report", why));
         }
-        write(session, &report, format, is_grouped, self.out)?;
+        write_report(session, &report, format, is_grouped, self.out)?;
         report.not_checked.iter().for_each(|what| session.out.warn(&format!("not checked: {what}")));
         let v1::PostureCounts { critical, warning, note, .. } = report.counts.unwrap_or_default();
         let failing = match self.fail_on {
@@ -139,11 +140,11 @@ impl Posture {
             Threshold::Critical => critical,
             Threshold::Never => 0,
         };
-        if failing == 0 { Ok(()) } else { Err(Failure::told(Exit::PostureFindings)) }
+        if failing == 0 { Ok(()) } else { Err(Failure::silent(Exit::PostureFindings)) }
     }
 }
 
-fn write(
+fn write_report(
     session: &Session,
     report: &v1::PostureReport,
     format: Option<PostureFormat>,
@@ -151,7 +152,7 @@ fn write(
     out: Option<PathBuf>,
 ) -> Result<(), Failure> {
     let text = match format {
-        None => return session.out.show(&render::document(report), |out| render::table(out, report, is_grouped)),
+        None => return session.out.show(&render::to_json(report), |out| render::table(out, report, is_grouped)),
         Some(PostureFormat::Table) => {
             let mut bytes: Vec<u8> = Vec::new();
             render::table(&mut bytes, report, is_grouped)?;
@@ -159,7 +160,7 @@ fn write(
         }
         Some(PostureFormat::Markdown) => page::markdown(&render::blocks(report)),
         Some(PostureFormat::Html) => page::html(&render::blocks(report)),
-        Some(PostureFormat::Json) => document::json(&render::document(report)) + "\n",
+        Some(PostureFormat::Json) => document::json(&render::to_json(report)) + "\n",
     };
     let Some(path) = out else { return session.out.text(&text) };
     report_file::write(&path, &text)?;
@@ -168,7 +169,7 @@ fn write(
 }
 
 /// Counts of findings, as `pdca` shows them too.
-pub(super) fn counts_document(counts: &v1::PostureCounts) -> serde_json::Value {
+pub(super) fn counts_to_json(counts: &v1::PostureCounts) -> serde_json::Value {
     let by_kind: std::collections::BTreeMap<_, _> = counts.by_kind.iter().collect();
     json!({ "critical": counts.critical, "warning": counts.warning, "note": counts.note, "by_kind": by_kind })
 }

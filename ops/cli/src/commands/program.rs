@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::{exit::Failure, settings::Session};
 
 /// Set by the script of a shell while it asks for completions.
-pub(crate) const COMPLETING: &str = "HOLDFAST_COMPLETE";
+pub(crate) const COMPLETE_VARIABLE: &str = "HOLDFAST_COMPLETE";
 
 const COMPLETION_EXAMPLES: &str = "\
 Examples:
@@ -56,7 +56,7 @@ impl Completion {
         let mut script = Vec::new();
         let shells = Shells::builtins();
         let shell = shells.completer(&self.shell.to_string()).expect("every shell that can be named can be completed");
-        shell.write_registration(COMPLETING, "holdfast", "holdfast", "holdfast", &mut script)?;
+        shell.write_registration(COMPLETE_VARIABLE, "holdfast", "holdfast", "holdfast", &mut script)?;
         session.out.raw(&script)
     }
 }

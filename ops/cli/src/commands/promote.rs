@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use crate::{
     commands::{
         approvals::{changed_fields, progress},
-        folder, within,
+        folder, resolve_in,
     },
-    exit::{Cause, Doing, Failure},
+    exit::{Cause, ErrorContext, Failure},
     numbers,
     output::{display_names, table, time},
     resolver::Purpose,
@@ -35,7 +35,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast promote get 4711")]
     Show {
         /// The id of the plan.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// List plans.
@@ -49,14 +49,14 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast promote approve 4711")]
     Approve {
         /// The id of the plan.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Reject a plan.
     #[command(after_help = "Examples:\n  holdfast promote reject 4711 --reason 'not before the release'")]
     Reject {
         /// The id of the plan.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// The reason for the rejection.
         #[arg(long, default_value = "")]
@@ -66,14 +66,14 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast promote apply 4711")]
     Apply {
         /// The id of the plan.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Cancel a plan that you made.
     #[command(after_help = "Examples:\n  holdfast promote cancel 4711")]
     Cancel {
         /// The id of the plan.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
 }
@@ -99,38 +99,38 @@ pub(crate) struct Plan {
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (answer, doing) = match self {
-            Command::Plan(plan) => (plan.ask(session, &client).await?, "plan a promotion".to_owned()),
+        let (response, action) = match self {
+            Command::Plan(plan) => (plan.submit(session, &client).await?, "plan a promotion".to_owned()),
             Command::List { open } => return list(session, &client, open).await,
             Command::Show { id } => (client.promotions().get(request(id)).await, format!("show the promotion {id}")),
             Command::Approve { id } => (client.promotions().approve(request(id)).await, format!("approve the promotion {id}")),
             Command::Reject { id, reason } => {
-                let answer = client.promotions().reject(v1::PromotionRequest { id, reason }).await;
-                (answer, format!("reject the promotion {id}"))
+                let response = client.promotions().reject(v1::PromotionRequest { id, reason }).await;
+                (response, format!("reject the promotion {id}"))
             }
             Command::Apply { id } => (client.promotions().apply(request(id)).await, format!("apply the promotion {id}")),
             Command::Cancel { id } => (client.promotions().cancel(request(id)).await, format!("cancel the promotion {id}")),
         };
         let replan = "the secret has changed since the plan was made: create a new one with `holdfast promote plan`";
-        let plan = answer.doing(|| doing).map_err(|failure| failure.next_for(&Cause::SecretVersion, replan))?;
+        let plan = response.context(|| action).map_err(|failure| failure.hint_for(&Cause::SecretVersion, replan))?;
         plan.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
-        session.out.show(&document(&plan), |out| people(out, &plan))
+        session.out.show(&to_json(&plan), |out| write_plan(out, &plan))
     }
 }
 
 impl Plan {
     /// The inner error is the cluster's.
-    async fn ask(self, session: &Session, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
+    async fn submit(self, session: &Session, client: &Client) -> Result<Result<v1::Promotion, ClientError>, Failure> {
         let (mut items, mut prefixes) = (Vec::new(), Vec::new());
         for text in &self.items {
             let (from, to) = text.split_once('=').map_or((text.as_str(), text.as_str()), |(from, to)| (from.trim(), to.trim()));
-            let from = within(session, client, &self.from, from, Purpose::Lookup).await?;
+            let from = resolve_in(session, client, &self.from, from, Purpose::Lookup).await?;
             let to =
-                if text.contains('=') { within(session, client, &self.to, to, Purpose::Target).await? } else { from.clone() };
+                if text.contains('=') { resolve_in(session, client, &self.to, to, Purpose::Target).await? } else { from.clone() };
             items.push(v1::PromotionItem { from, to });
         }
         for prefix in &self.prefix {
-            prefixes.push(folder(&within(session, client, &self.from, prefix, Purpose::Folder).await?));
+            prefixes.push(folder(&resolve_in(session, client, &self.from, prefix, Purpose::Folder).await?));
         }
         let request = v1::PlanPromotionRequest { from: self.from, to: self.to, items, prefixes };
         Ok(client.promotions().plan(request).await)
@@ -142,19 +142,19 @@ fn request(id: u64) -> v1::PromotionRequest {
 }
 
 async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(), Failure> {
-    let answer = client.promotions().list(v1::ListPromotionsRequest { open_only }).await;
-    let answer = answer.doing(|| "list the promotions".to_owned())?;
-    let plans: Vec<_> = answer.promotions.iter().map(document).collect();
-    session.out.show(&json!({ "promotions": plans, "index": answer.index }), |out| {
+    let response = client.promotions().list(v1::ListPromotionsRequest { open_only }).await;
+    let response = response.context(|| "list the promotions".to_owned())?;
+    let plans: Vec<_> = response.promotions.iter().map(to_json).collect();
+    session.out.show(&json!({ "promotions": plans, "index": response.index }), |out| {
         let row = |plan: &v1::Promotion| {
-            let way = format!("{} → {}", plan.from, plan.to);
+            let direction = format!("{} → {}", plan.from, plan.to);
             let secrets = plan.items.len().to_string();
             let created = time::local(plan.created_at_ms);
-            let requester = display_names::one(&plan.display_names, &plan.requested_by);
-            [plan.id.to_string(), plan.state.clone(), way, secrets, requester, approvals(plan), created]
+            let requester = display_names::lookup(&plan.display_names, &plan.requested_by);
+            [plan.id.to_string(), plan.state.clone(), direction, secrets, requester, approvals(plan), created]
         };
         let titles = ["ID", "STATE", "DIRECTION", "SECRETS", "REQUESTED BY", "APPROVALS", "CREATED"];
-        table::rows(out, &titles, answer.promotions.iter().map(row))
+        table::rows(out, &titles, response.promotions.iter().map(row))
     })
 }
 
@@ -162,14 +162,14 @@ fn approvals(plan: &v1::Promotion) -> String {
     progress(&plan.display_names, &plan.approved_by, plan.approvals_needed)
 }
 
-fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
-    table::facts(
+fn write_plan(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
+    table::key_values(
         out,
         [
             ("promotion", plan.id.to_string()),
             ("state", plan.state.clone()),
             ("direction", format!("{} → {}", plan.from, plan.to)),
-            ("requested by", display_names::one(&plan.display_names, &plan.requested_by)),
+            ("requested by", display_names::lookup(&plan.display_names, &plan.requested_by)),
             ("approvals", approvals(plan)),
             ("reason", plan.reason.clone()),
             ("expires", time::local(plan.expires_at_ms)),
@@ -178,8 +178,8 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
     let row = |item: &v1::PromotionDifference| {
         let version = |number: u64| if number == 0 { "absent".to_owned() } else { format!("v{number}") };
         let from = format!("{} {}", item.from, version(item.from_version));
-        let standing = if item.new_version > 0 { item.new_version } else { item.to_version };
-        let to = format!("{} {}", item.to, version(standing));
+        let current = if item.new_version > 0 { item.new_version } else { item.to_version };
+        let to = format!("{} {}", item.to, version(current));
         let fields = changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed);
         [item.kind.clone(), from, to, sizes(item), fields, time::local(item.from_created_at_ms)]
     };
@@ -194,7 +194,7 @@ fn sizes(item: &v1::PromotionDifference) -> String {
     if item.to_version == 0 { from } else { format!("{to} → {from}") }
 }
 
-fn document(plan: &v1::Promotion) -> Value {
+fn to_json(plan: &v1::Promotion) -> Value {
     let item = |item: &v1::PromotionDifference| {
         json!({
             "from": item.from,

@@ -5,7 +5,7 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{display_names, table, time},
     settings::Session,
@@ -32,7 +32,7 @@ pub(crate) enum Command {
     #[command(after_help = EXAMPLES)]
     Lift {
         /// The id of the restriction.
-        #[arg(value_parser = numbers::id, required_unless_present = "principal", conflicts_with = "principal")]
+        #[arg(value_parser = numbers::parse_id, required_unless_present = "principal", conflicts_with = "principal")]
         id: Option<u64>,
         /// Lift every active restriction that this person or principal has caused.
         #[arg(long, value_name = "NAME")]
@@ -54,16 +54,16 @@ impl Command {
 
 async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>, Failure> {
     let listed = client.protection().list(v1::ListMeasuresRequest { include_ended }).await;
-    Ok(listed.doing(|| "list the protective measures".to_owned())?.measures)
+    Ok(listed.context(|| "list the protective measures".to_owned())?.measures)
 }
 
-async fn fetch_of_person(client: &Client, name: &str) -> Result<Vec<v1::Measure>, Failure> {
+async fn fetch_for_person(client: &Client, name: &str) -> Result<Vec<v1::Measure>, Failure> {
     match client.protection().list_of_person(v1::ListPersonMeasuresRequest { principal: name.to_owned() }).await {
         // A node of an earlier release knows only principals.
         Err(error) if error.code == tonic::Code::Unimplemented => {
             Ok(fetch(client, false).await?.into_iter().filter(|measure| measure.principal == name).collect())
         }
-        listed => Ok(listed.doing(|| format!("list the protective measures of {name}"))?.measures),
+        listed => Ok(listed.context(|| format!("list the protective measures of {name}"))?.measures),
     }
 }
 
@@ -82,28 +82,28 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
         [id, action, principal, measure.rule.clone(), state, ends, alert, measure.text.clone()]
     };
     let titles = ["ID", "MEASURE", "PRINCIPAL", "RULE", "STATE", "ENDS", "ALERT", "FINDING"];
-    session.out.show(&documents(&measures), |out| table::rows(out, &titles, measures.iter().map(row)))
+    session.out.show(&to_json(&measures), |out| table::rows(out, &titles, measures.iter().map(row)))
 }
 
 async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, reason: String) -> Result<(), Failure> {
     let (client, mut ids) = (session.client().await?, Vec::from_iter(id));
     if let Some(principal) = principal {
-        ids.extend(fetch_of_person(&client, &principal).await?.iter().map(|measure| measure.id));
+        ids.extend(fetch_for_person(&client, &principal).await?.iter().map(|measure| measure.id));
         if ids.is_empty() {
             let failure = Failure::new(Exit::NotFound, "nothing was lifted", format!("{principal} has no active measure"));
-            return Err(failure.next("run `holdfast protect list` to see the active measures"));
+            return Err(failure.hint("run `holdfast protect list` to see the active measures"));
         }
     }
     let mut lifted = Vec::new();
     for id in ids {
         let request = v1::LiftMeasureRequest { id, reason: reason.clone() };
-        lifted.push(client.protection().lift(request).await.doing(|| format!("lift measure {id}"))?);
+        lifted.push(client.protection().lift(request).await.context(|| format!("lift measure {id}"))?);
     }
-    let named: Vec<_> = lifted.iter().map(|measure| format!("measure {} ({})", measure.id, measure.action)).collect();
-    session.out.done(&documents(&lifted), &format!("lifted {}", named.join(", ")))
+    let labels: Vec<_> = lifted.iter().map(|measure| format!("measure {} ({})", measure.id, measure.action)).collect();
+    session.out.done(&to_json(&lifted), &format!("lifted {}", labels.join(", ")))
 }
 
-fn documents(measures: &[v1::Measure]) -> Value {
+fn to_json(measures: &[v1::Measure]) -> Value {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     let document = |measure: &v1::Measure| {
         let document = json!({

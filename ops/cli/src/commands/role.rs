@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -62,15 +62,15 @@ impl Command {
 
 async fn put(session: &Session, request: v1::PutRoleRequest) -> Result<(), Failure> {
     let name = request.name.clone();
-    let role = session.client().await?.roles().put(request).await.doing(|| format!("write the role {name}"))?;
-    session.out.done(&document(&role), &format!("role {name} is at v{}", role.version))
+    let role = session.client().await?.roles().put(request).await.context(|| format!("write the role {name}"))?;
+    session.out.done(&to_json(&role), &format!("role {name} is at v{}", role.version))
 }
 
 async fn show(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.roles().get(v1::GetRoleRequest { name: name.clone() }).await;
-    let role = answer.doing(|| format!("read the role {name}"))?;
-    session.out.show(&document(&role), |out| {
-        table::facts(
+    let response = session.client().await?.roles().get(v1::GetRoleRequest { name: name.clone() }).await;
+    let role = response.context(|| format!("read the role {name}"))?;
+    session.out.show(&to_json(&role), |out| {
+        table::key_values(
             out,
             [
                 ("role", format!("{} v{}", role.name, role.version)),
@@ -83,9 +83,9 @@ async fn show(session: &Session, name: String) -> Result<(), Failure> {
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.roles().list(v1::ListRolesRequest {}).await;
-    let roles = answer.doing(|| "list the roles".to_owned())?.roles;
-    let documents: Vec<_> = roles.iter().map(document).collect();
+    let response = session.client().await?.roles().list(v1::ListRolesRequest {}).await;
+    let roles = response.context(|| "list the roles".to_owned())?.roles;
+    let documents: Vec<_> = roles.iter().map(to_json).collect();
     session.out.show(&json!({ "roles": documents }), |out| {
         let row = |role: &v1::Role| {
             let (version, policies) = (format!("v{}", role.version), role.policies.join(","));
@@ -96,13 +96,13 @@ async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.roles().delete(v1::DeleteRoleRequest { name: name.clone() }).await;
-    let answer = answer.doing(|| format!("delete the role {name}"))?;
-    let sentence = format!("deleted the role {name} (record {})", answer.index);
-    session.out.done(&json!({ "name": name, "index": answer.index }), &sentence)
+    let response = session.client().await?.roles().delete(v1::DeleteRoleRequest { name: name.clone() }).await;
+    let response = response.context(|| format!("delete the role {name}"))?;
+    let message = format!("deleted the role {name} (record {})", response.index);
+    session.out.done(&json!({ "name": name, "index": response.index }), &message)
 }
 
-fn document(role: &v1::Role) -> Value {
+fn to_json(role: &v1::Role) -> Value {
     json!({
         "name": role.name,
         "description": role.description,

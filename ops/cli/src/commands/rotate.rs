@@ -31,7 +31,7 @@ pub(crate) enum Command {
   holdfast rotate schedule delete --type password -e production")]
     Unschedule {
         #[command(flatten)]
-        about: schedule::About,
+        about: schedule::Selector,
     },
     /// Rotate secrets as soon as possible, ignoring their window. Each needs a schedule.
     Now(now::Now),
@@ -53,14 +53,14 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast rotate approve 1842 -e production")]
     Approve {
         /// The id of the emergency rotation, as `rotate status` and its alert show it.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
     },
     /// Reject an emergency rotation that is waiting for approval, or cancel your own.
     #[command(after_help = "Examples:\n  holdfast rotate reject 1842 -e production --reason 'it was a drill'")]
     Reject {
         /// The id of the emergency rotation, as `rotate status` and its alert show it.
-        #[arg(value_parser = numbers::id)]
+        #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// The reason, which is recorded in the audit log.
         #[arg(long, default_value = "")]
@@ -73,7 +73,7 @@ impl Command {
         match self {
             Command::Schedule(put) => put.run(session).await,
             Command::Schedules => schedule::list(session).await,
-            Command::Unschedule { about } => schedule::delete(session, about).await,
+            Command::Unschedule { about: selector } => schedule::delete(session, selector).await,
             Command::Now(now) => now.run(session).await,
             Command::Status(status) => status.run(session).await,
             Command::Resume { path } => status::resume(session, &path).await,

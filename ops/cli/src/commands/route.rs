@@ -12,7 +12,7 @@ use clap::Subcommand;
 use proto_client::v1;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
 };
 use wait::Wait;
@@ -86,11 +86,11 @@ impl Command {
 async fn set_paused(session: &Session, name: String, is_paused: bool) -> Result<(), Failure> {
     let (request, client) =
         (v1::RouteRequest { environment: session.environment()?, name: name.clone() }, session.client().await?);
-    let (verb, answer) = if is_paused {
+    let (verb, response) = if is_paused {
         ("pause", client.routes().pause(request).await)
     } else {
         ("resume", client.routes().resume(request).await)
     };
-    let route = answer.doing(|| format!("{verb} route {name}"))?;
-    session.out.done(&definition::document(&route), &format!("{verb}d route {name}"))
+    let route = response.context(|| format!("{verb} route {name}"))?;
+    session.out.done(&definition::to_json(&route), &format!("{verb}d route {name}"))
 }

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     documents::json,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     settings::Session,
@@ -82,7 +82,7 @@ pub(crate) struct Put {
     #[arg(long, default_value = "allow")]
     reuse: String,
     /// Maximum lifetime of a version.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl_max: Option<u64>,
 }
 
@@ -99,7 +99,7 @@ impl Command {
 
 impl Put {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let json_schema = self.json_schema.as_deref().map(schema).transpose()?;
+        let json_schema = self.json_schema.as_deref().map(read_schema).transpose()?;
         let rule = v1::ValueRule {
             name: self.name.clone(),
             r#type: self.kind,
@@ -116,39 +116,39 @@ impl Put {
         };
         let client = session.client().await?;
         let rule = client.value_rules().put(v1::PutValueRuleRequest { rule: Some(rule) }).await;
-        let rule = rule.doing(|| format!("write the rule {}", self.name))?;
+        let rule = rule.context(|| format!("write the rule {}", self.name))?;
         let next = "values are checked against it when they are next written; `holdfast rule check` finds existing violations where it \
              can";
-        session.out.done(&document(&rule), &format!("rule {} is at v{}; {next}", rule.name, rule.version))
+        session.out.done(&to_json(&rule), &format!("rule {} is at v{}; {next}", rule.name, rule.version))
     }
 }
 
 /// The text of a JSON schema.
-fn schema(file: &str) -> Result<Zeroizing<String>, Failure> {
-    let text = input::text(file)?;
-    let read = json::read(&text).and_then(|schema| keywords::check(&schema));
-    read.map_err(|flaw| Failure::usage(format!("cannot use the schema in {file}"), flaw.to_string(), "fix that line"))?;
+fn read_schema(file: &str) -> Result<Zeroizing<String>, Failure> {
+    let text = input::read_text(file)?;
+    let result = json::read(&text).and_then(|schema| keywords::check(&schema));
+    result.map_err(|error| Failure::usage(format!("cannot use the schema in {file}"), error.to_string(), "fix that line"))?;
     Ok(text)
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.value_rules().list(v1::ListValueRulesRequest {}).await;
-    let answer = answer.doing(|| "list the value rules".to_owned())?;
-    let rules: Vec<_> = answer.rules.iter().map(document).collect();
-    session.out.show(&json!({ "rules": rules, "index": answer.index }), |out| {
+    let response = session.client().await?.value_rules().list(v1::ListValueRulesRequest {}).await;
+    let response = response.context(|| "list the value rules".to_owned())?;
+    let rules: Vec<_> = response.rules.iter().map(to_json).collect();
+    session.out.show(&json!({ "rules": rules, "index": response.index }), |out| {
         let any = |text: &str| if text.is_empty() { "*".to_owned() } else { text.to_owned() };
         let row = |rule: &v1::ValueRule| {
             let version = format!("v{}", rule.version);
-            [rule.name.clone(), version, any(&rule.environment), any(&rule.path), any(&rule.r#type), wants(rule)]
+            [rule.name.clone(), version, any(&rule.environment), any(&rule.path), any(&rule.r#type), requirements(rule)]
         };
-        table::rows(out, &["NAME", "VERSION", "ENVIRONMENT", "PATH", "TYPE", "REQUIRES"], answer.rules.iter().map(row))
+        table::rows(out, &["NAME", "VERSION", "ENVIRONMENT", "PATH", "TYPE", "REQUIRES"], response.rules.iter().map(row))
     })
 }
 
 /// What a rule wants, in a line.
-fn wants(rule: &v1::ValueRule) -> String {
-    let mut wants = Vec::new();
-    let mut add = |is_set: bool, text: String| wants.extend(is_set.then_some(text));
+fn requirements(rule: &v1::ValueRule) -> String {
+    let mut parts = Vec::new();
+    let mut add = |is_set: bool, text: String| parts.extend(is_set.then_some(text));
     add(rule.min_length > 0, format!("at least {} characters", rule.min_length));
     add(rule.max_length > 0, format!("at most {} characters", rule.max_length));
     add(!rule.classes.is_empty(), rule.classes.join(", "));
@@ -156,33 +156,33 @@ fn wants(rule: &v1::ValueRule) -> String {
     add(!rule.json_schema.is_empty(), "a schema".to_owned());
     add(rule.reuse != "allow", format!("reuse: {}", rule.reuse));
     add(rule.ttl_ms_max > 0, format!("valid for at most {}", time::span(rule.ttl_ms_max)));
-    wants.join("; ")
+    parts.join("; ")
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.value_rules().delete(v1::DeleteValueRuleRequest { name: name.clone() }).await;
-    let answer = answer.doing(|| format!("delete the rule {name}"))?;
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the rule {name}"))
+    let response = session.client().await?.value_rules().delete(v1::DeleteValueRuleRequest { name: name.clone() }).await;
+    let response = response.context(|| format!("delete the rule {name}"))?;
+    session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the rule {name}"))
 }
 
 async fn check(session: &Session, environment: String) -> Result<(), Failure> {
     let client = session.client().await?;
-    let answer = client.value_rules().check(v1::CheckValueRulesRequest { environment }).await;
-    let answer = answer.doing(|| "look for values that break rules".to_owned())?;
+    let response = client.value_rules().check(v1::CheckValueRulesRequest { environment }).await;
+    let response = response.context(|| "look for values that break rules".to_owned())?;
     let finding = |found: &v1::ValueFinding| json!({ "environment": found.environment, "path": found.path, "version": found.version, "rule": found.rule, "why": found.why });
-    let findings: Vec<_> = answer.findings.iter().map(finding).collect();
-    let body = json!({ "findings": findings, "checked": answer.checked, "more": answer.more, "index": answer.index });
+    let findings: Vec<_> = response.findings.iter().map(finding).collect();
+    let body = json!({ "findings": findings, "checked": response.checked, "more": response.more, "index": response.index });
     session.out.show(&body, |out| {
         let row = |found: &v1::ValueFinding| {
             let version = format!("v{}", found.version);
             [found.environment.clone(), found.path.clone(), version, found.rule.clone(), found.why.clone()]
         };
-        table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "RULE", "REASON"], answer.findings.iter().map(row))?;
-        writeln!(out, "{} secrets checked{}", answer.checked, if answer.more { "; there are more findings" } else { "" })
+        table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "RULE", "REASON"], response.findings.iter().map(row))?;
+        writeln!(out, "{} secrets checked{}", response.checked, if response.more { "; there are more findings" } else { "" })
     })
 }
 
-fn document(rule: &v1::ValueRule) -> Value {
+fn to_json(rule: &v1::ValueRule) -> Value {
     json!({
         "name": rule.name,
         "type": rule.r#type,
@@ -209,9 +209,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("schema");
         let text = "{\n\"type\": \"object\",\n\"required\": [\"päss\"]\n}\n";
-        for bytes in proto_text::samples::rewritten(text) {
+        for bytes in proto_text::samples::variants(text) {
             std::fs::write(&file, &bytes).unwrap();
-            let read = schema(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}"));
+            let read = read_schema(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}"));
             assert_eq!(serde_json::from_str::<Value>(&read).unwrap(), json!({ "type": "object", "required": ["päss"] }));
         }
     }

@@ -15,7 +15,7 @@ use self::{
 };
 use crate::{
     delivery::{Reader, Selection},
-    dev_session::{Access, SessionFlags},
+    dev_session::{SecretAccess, SessionFlags},
     exit::Failure,
     masking::Scope,
     output::time,
@@ -99,12 +99,12 @@ pub(crate) struct Run {
 impl Run {
     /// Returns only if the program could not be started.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let access = Access::open(session, &self.session).await?;
+        let access = SecretAccess::open(session, &self.session).await?;
         let selection = self.selection(&access)?;
         let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
         selected.warnings.iter().for_each(|warning| session.out.warn(warning));
         let launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
-        launch::explain(&session.out, &selected.variables);
+        launch::note_overrides(&session.out, &selected.variables);
         let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
         if masking.is_none() && !self.watch {
@@ -116,7 +116,7 @@ impl Run {
         Supervisor { access: &access, selection: &selection, launch, masking, on_change }.run(selected, reader).await
     }
 
-    fn selection(&self, access: &Access) -> Result<Selection, Failure> {
+    fn selection(&self, access: &SecretAccess) -> Result<Selection, Failure> {
         let (settings, mut selection) = (&access.settings, Selection::default());
         for text in &self.prefix {
             resolver::check_text(text)?;

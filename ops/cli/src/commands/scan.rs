@@ -122,7 +122,7 @@ impl Scan {
         let mut scanner = self.scanner()?;
         let mut own = None;
         if self.own {
-            let values = own::OwnValues::export(session, self.prefix.clone().unwrap_or_default()).await?;
+            let values = own::ExportedIndex::export(session, self.prefix.clone().unwrap_or_default()).await?;
             scanner = values.add_to(scanner);
             own = Some(values);
         }
@@ -171,7 +171,7 @@ impl Scan {
         let file = self.baseline.clone().unwrap_or_else(|| root.join(BASELINE_FILE));
         let what = format!("cannot read the baseline {}", file.display());
         if self.baseline.is_some() && !self.update_baseline {
-            fs::metadata(&file).map_err(|error| Failure::io(&what, &error).next("create it with --update-baseline"))?;
+            fs::metadata(&file).map_err(|error| Failure::io(&what, &error).hint("create it with --update-baseline"))?;
         }
         let baseline = if self.baseline.is_some() { Baseline::open(&file, &root) } else { Baseline::of_project(source) };
         let baseline = baseline.map_err(|why| Failure::usage(what, why.to_string(), "correct the file"))?;
@@ -184,8 +184,9 @@ impl Scan {
             Level::Medium => Confidence::Medium,
             Level::High => Confidence::High,
         };
-        let scanner =
-            tested(read_rules(&self.rules)?)?.with_min_confidence(confidence).with_ignored_directories(self.include_ignored);
+        let scanner = build_tested_scanner(read_rules(&self.rules)?)?
+            .with_min_confidence(confidence)
+            .with_ignored_directories(self.include_ignored);
         let scanner = self.exclude.iter().try_fold(scanner, |scanner, glob| scanner.excluding(glob));
         scanner.map_err(|why| Failure::usage("cannot use --exclude", why.to_string(), "correct the pattern"))
     }
@@ -193,10 +194,10 @@ impl Scan {
 
 fn scan_with_progress(session: &Session, scanner: Scanner, source: &Source) -> ops_scan::Report {
     let bar = session.out.progress(0, "scanning");
-    let shown = bar.clone();
-    let scanner = scanner.with_progress(move |done, all| {
-        shown.set_length(all);
-        shown.set_position(done);
+    let progress = bar.clone();
+    let scanner = scanner.with_progress(move |done, total| {
+        progress.set_length(total);
+        progress.set_position(done);
     });
     let report = scanner.scan(source);
     bar.finish_and_clear();
@@ -213,7 +214,7 @@ fn read_rules(files: &[PathBuf]) -> Result<RuleSet, Failure> {
 }
 
 /// A rule that fails its own test cases would let a scan pass without reason.
-fn tested(rules: RuleSet) -> Result<Scanner, Failure> {
+fn build_tested_scanner(rules: RuleSet) -> Result<Scanner, Failure> {
     let scanner = Scanner::new(rules);
     let failures: Vec<String> = ops_scan::test_rules(&scanner, false, 0).iter().map(ToString::to_string).collect();
     if failures.is_empty() {
@@ -226,15 +227,15 @@ fn tested(rules: RuleSet) -> Result<Scanner, Failure> {
 fn list_rules(session: &Session, files: &[PathBuf]) -> Result<(), Failure> {
     let rules = read_rules(files)?;
     let rows: Vec<[String; 2]> = rules.descriptions().into_iter().map(|(id, name)| [id.to_owned(), name.to_owned()]).collect();
-    tested(rules)?;
+    build_tested_scanner(rules)?;
     let list: Vec<_> = rows.iter().map(|[rule, description]| json!({ "rule": rule, "description": description })).collect();
     session.out.show(&json!({ "rules": list }), |out| table::rows(out, &["RULE", "DESCRIPTION"], rows))
 }
 
 fn install_hook(session: &Session) -> Result<(), Failure> {
-    let refused = |why: ops_scan::Error| {
+    let to_failure = |why: ops_scan::Error| {
         Failure::usage("cannot install the hook", why.to_string(), "run this in a Git repository without another pre-commit hook")
     };
-    let path = ops_scan::install_hook(Path::new(".")).map_err(refused)?.display().to_string();
+    let path = ops_scan::install_hook(Path::new(".")).map_err(to_failure)?.display().to_string();
     session.out.done(&json!({ "hook": path }), &format!("{path} now scans every commit"))
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use storage_crypto::{Ring, SealFile, SealKey, SealKind, SealedWith, SecretBytes, Shares};
+use storage_crypto::{Keyring, SealFile, SealKey, SealKind, SealedWith, SecretBytes, Shares};
 use zeroize::Zeroizing;
 
 use super::operator::seal_input;
@@ -35,31 +35,31 @@ impl UnsealOptions {
         path: &Path,
         key_file: Option<&Path>,
         server: Option<PathBuf>,
-    ) -> Result<(SealFile, Ring), Failure> {
+    ) -> Result<(SealFile, Keyring), Failure> {
         let json = std::fs::read(path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
-        let file = SealFile::parse(&json).map_err(|error| refused(path, error))?;
-        let beside = path.with_file_name("seal.key");
-        let uses_beside = file.kind() == SealKind::KeyFile && (!file.has_kms() || beside.exists());
+        let file = SealFile::parse(&json).map_err(|error| open_failure(path, error))?;
+        let default_key = path.with_file_name("seal.key");
+        let uses_default = file.kind() == SealKind::KeyFile && (!file.has_kms() || default_key.exists());
         let key = if self.unseal_stdin {
-            ask(path, &file)?
+            prompt_key(path, &file)?
         } else if self.server_config.is_some() {
-            self.decrypt(path, &file, server)?
-        } else if let Some(key_file) = key_file.or(uses_beside.then_some(beside.as_path())) {
-            SealKey::from_key_file(&input::text_of(key_file)?).map_err(|error| refused(path, error))?
+            self.decrypt_with_kms(path, &file, server)?
+        } else if let Some(key_file) = key_file.or(uses_default.then_some(default_key.as_path())) {
+            SealKey::from_key_file(&input::read_text_file(key_file)?).map_err(|error| open_failure(path, error))?
         } else if file.has_kms() {
-            self.decrypt(path, &file, server)?
+            self.decrypt_with_kms(path, &file, server)?
         } else if io::stdin().is_terminal() {
-            ask(path, &file)?
+            prompt_key(path, &file)?
         } else {
-            return Err(refused(path, format!("the seal is of kind {}", file.kind()))
-                .next("give the shares or the passphrase with --unseal-stdin"));
+            return Err(open_failure(path, format!("the seal is of kind {}", file.kind()))
+                .hint("give the shares or the passphrase with --unseal-stdin"));
         };
-        let ring = file.open(&key).map_err(|error| refused(path, error))?;
-        Ok((file, ring))
+        let keyring = file.open(&key).map_err(|error| open_failure(path, error))?;
+        Ok((file, keyring))
     }
 
     /// Only the server has the clients of the services. The key comes back through a pipe.
-    fn decrypt(&self, path: &Path, file: &SealFile, server: Option<PathBuf>) -> Result<SealKey, Failure> {
+    fn decrypt_with_kms(&self, path: &Path, file: &SealFile, server: Option<PathBuf>) -> Result<SealKey, Failure> {
         let mut command = Command::new(server::program(server)?);
         command.args(["seal-key", "--seal-file"]).arg(path).stdin(Stdio::null());
         // Settings beside the copy are not used unasked: they name a library to load and where credentials are sent.
@@ -69,34 +69,34 @@ impl UnsealOptions {
         let other = if file.kms().is_none() { ", or use the other seal with --unseal-stdin" } else { "" };
         let printed = server::run(&mut command, Exit::Unavailable).map(Zeroizing::new);
         let printed =
-            printed.map_err(|failure| failure.next(format!("name settings that reach the KMS with --server-config{other}")))?;
+            printed.map_err(|failure| failure.hint(format!("name settings that reach the KMS with --server-config{other}")))?;
         if !file.additional().is_empty() {
             crate::output::to_stderr("one KMS key opened the seal; this does not test the other seals");
         }
-        let key = SealKey::from_key_file(&String::from_utf8_lossy(&printed)).map_err(|error| refused(path, error))?;
+        let key = SealKey::from_key_file(&String::from_utf8_lossy(&printed)).map_err(|error| open_failure(path, error))?;
         Ok(file.seal_key(key.key().duplicate()))
     }
 }
 
-fn ask(path: &Path, file: &SealFile) -> Result<SealKey, Failure> {
+fn prompt_key(path: &Path, file: &SealFile) -> Result<SealKey, Failure> {
     let key = match file.sealed_with() {
         SealedWith::Shamir(set) => {
             let mut shares = Shares::new(set);
-            for text in seal_input::ask_current("shamir", set.threshold.into())? {
-                shares.add(&text).map_err(|error| refused(path, error))?;
+            for text in seal_input::prompt_current_keys("shamir", set.threshold.into())? {
+                shares.add(&text).map_err(|error| open_failure(path, error))?;
             }
             SealKey::from_shares(&shares).map_err(Into::into)
         }
         SealedWith::Passphrase(kdf) => {
-            SealKey::from_passphrase(&SecretBytes::from(seal_input::ask("passphrase")?.to_string()), kdf)
+            SealKey::from_passphrase(&SecretBytes::from(seal_input::prompt_secret("passphrase")?.to_string()), kdf)
         }
-        SealedWith::KeyFile => SealKey::from_key_file(&seal_input::ask("contents of the key file")?),
-        SealedWith::Kms(_) => return Err(refused(path, "only KMS keys open it").next("omit --unseal-stdin")),
+        SealedWith::KeyFile => SealKey::from_key_file(&seal_input::prompt_secret("contents of the key file")?),
+        SealedWith::Kms(_) => return Err(open_failure(path, "only KMS keys open it").hint("omit --unseal-stdin")),
     };
-    key.map_err(|error| refused(path, error))
+    key.map_err(|error| open_failure(path, error))
 }
 
-fn refused(path: &Path, why: impl std::fmt::Display) -> Failure {
+fn open_failure(path: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::usage(
         format!("cannot open the seal in {}", path.display()),
         why.to_string(),

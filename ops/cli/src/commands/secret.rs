@@ -20,10 +20,10 @@ pub(crate) use compare::Compare;
 pub(crate) use copy::{Copy, copy_environment};
 pub(crate) use delete::Delete;
 pub(crate) use edit::Edit;
-pub(crate) use get::{Get, partial};
+pub(crate) use get::{Get, batch_result};
 pub(crate) use put::Put;
 
-pub(crate) use crate::variables::variable;
+pub(crate) use crate::variables::variable_name;
 
 use clap::{Args, Subcommand};
 use proto_client::v1;
@@ -108,12 +108,12 @@ pub(crate) struct Expect {
     #[arg(long, conflicts_with = "if_version")]
     if_absent: bool,
     /// Write only if this is the newest version (check-and-set).
-    #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
+    #[arg(long, value_name = "VERSION", value_parser = numbers::parse_version)]
     if_version: Option<u64>,
 }
 
 impl Expect {
-    fn message(self) -> Option<v1::Expectation> {
+    fn to_proto(self) -> Option<v1::Expectation> {
         let version = self.if_version.map(v1::expectation::Kind::Version);
         let kind = if self.if_absent { Some(v1::expectation::Kind::Absent(true)) } else { version };
         kind.map(|kind| v1::Expectation { kind: Some(kind) })
@@ -121,31 +121,31 @@ impl Expect {
 }
 
 /// Says that a version was written, and what becomes of it.
-fn wrote(session: &Session, path: &str, environment: &str, answer: &v1::PutResponse) -> Result<(), Failure> {
-    answer.warning_text(path).iter().for_each(|warning| session.out.warn(warning));
+fn report_write(session: &Session, path: &str, environment: &str, response: &v1::PutResponse) -> Result<(), Failure> {
+    response.warning_text(path).iter().for_each(|warning| session.out.warn(warning));
     let mut document = json!({
         "environment": environment,
         "path": path,
-        "version": answer.version,
-        "index": answer.index,
-        "expires": time::utc(answer.expires_at_ms),
+        "version": response.version,
+        "index": response.index,
+        "expires": time::utc(response.expires_at_ms),
     });
-    let mut sentence = format!("{path} is at v{} in {environment} (record {})", answer.version, answer.index);
-    if answer.unchanged {
+    let mut message = format!("{path} is at v{} in {environment} (record {})", response.version, response.index);
+    if response.unchanged {
         document["unchanged"] = json!(true);
-        sentence.push_str("\nthe value is the same as before");
+        message.push_str("\nthe value is the same as before");
     }
-    if answer.expires_at_ms > 0 {
-        sentence.push_str(&format!("\nit expires at {}: it cannot be read after that", time::local(answer.expires_at_ms)));
+    if response.expires_at_ms > 0 {
+        message.push_str(&format!("\nit expires at {}: it cannot be read after that", time::local(response.expires_at_ms)));
     }
-    if answer.rotation_due_at_ms > 0 {
-        document["rotation_due"] = json!(time::utc(answer.rotation_due_at_ms));
-        sentence.push_str(&format!(
+    if response.rotation_due_at_ms > 0 {
+        document["rotation_due"] = json!(time::utc(response.rotation_due_at_ms));
+        message.push_str(&format!(
             "\nits type makes it due for rotation by {}; it stays readable",
-            time::local(answer.rotation_due_at_ms)
+            time::local(response.rotation_due_at_ms)
         ));
     }
-    session.out.done(&document, &sentence)
+    session.out.done(&document, &message)
 }
 
 pub(super) fn state(version: &v1::Version) -> &'static str {
@@ -157,7 +157,7 @@ pub(super) fn state(version: &v1::Version) -> &'static str {
     }
 }
 
-fn version_document(version: &v1::Version) -> Value {
+fn version_to_json(version: &v1::Version) -> Value {
     let document = json!({
         "version": version.version,
         "state": state(version),
@@ -168,18 +168,18 @@ fn version_document(version: &v1::Version) -> Value {
         "structured": version.structured,
         "index": version.index,
     });
-    with_rotation(document, version.rotation_due_at_ms)
+    with_rotation_due(document, version.rotation_due_at_ms)
 }
 
 /// Adds when a type wants a rotation, where it does: documents of other secrets stay what they were.
-fn with_rotation(mut document: Value, due_at_ms: u64) -> Value {
+fn with_rotation_due(mut document: Value, due_at_ms: u64) -> Value {
     if due_at_ms > 0 {
         document["rotation_due"] = json!(time::utc(due_at_ms));
     }
     document
 }
 
-fn summary_document(secret: &v1::SecretSummary) -> Value {
+fn summary_to_json(secret: &v1::SecretSummary) -> Value {
     let document = json!({
         "id": secret.id,
         "path": secret.path,
@@ -195,5 +195,5 @@ fn summary_document(secret: &v1::SecretSummary) -> Value {
         "expires": time::utc(secret.expires_at_ms),
         "deleted": secret.deleted,
     });
-    with_rotation(document, secret.rotation_due_at_ms)
+    with_rotation_due(document, secret.rotation_due_at_ms)
 }

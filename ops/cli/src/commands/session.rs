@@ -8,7 +8,7 @@ use std::path::Path;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::secrets;
+use super::count_secrets;
 use crate::{
     dev_session::{self, DevSession},
     exit::{Exit, Failure},
@@ -52,23 +52,27 @@ impl Command {
             Command::Start(start) => start.run(user).await,
             Command::Status => {
                 let none = || Failure::new(Exit::NotFound, "no session is active", "none was started here, or it has ended");
-                show(user, &DevSession::active(root(user)?)?.ok_or_else(|| none().next("`holdfast session start` starts one"))?)
+                show(
+                    user,
+                    &DevSession::active(project_root(user)?)?
+                        .ok_or_else(|| none().hint("`holdfast session start` starts one"))?,
+                )
             }
             Command::End => end(user).await,
             Command::Cache => cache::run(user).await,
             Command::Prune { follow: Some(accessor) } => {
-                dev_session::follow(user, &accessor).await;
+                dev_session::monitor(user, &accessor).await;
                 Ok(())
             }
             Command::Prune { follow: None } => {
-                dev_session::settle_all(user).await?;
+                dev_session::finalize_all(user).await?;
                 user.out.done(&json!({ "expired": expired }), &format!("expired sessions wiped: {expired}"))
             }
         }
     }
 }
 
-fn root(user: &Session) -> Result<&Path, Failure> {
+fn project_root(user: &Session) -> Result<&Path, Failure> {
     user.project_root().ok_or_else(|| {
         let why = "neither this folder nor one above it has a .holdfast.toml";
         Failure::usage("cannot find the repository", why, "`holdfast init` creates that file")
@@ -76,17 +80,17 @@ fn root(user: &Session) -> Result<&Path, Failure> {
 }
 
 async fn end(user: &Session) -> Result<(), Failure> {
-    let Some(session) = DevSession::active(root(user)?)? else {
-        dev_session::settle_all(user).await?;
+    let Some(session) = DevSession::active(project_root(user)?)? else {
+        dev_session::finalize_all(user).await?;
         return user.out.done(&json!({ "ended": false }), "no session is active");
     };
     let written = session.record.files.len();
     let ended = session.close(&user.out)?;
-    dev_session::settle(&ended, user).await.map_err(|failure| {
+    dev_session::finalize(&ended, user).await.map_err(|failure| {
         let what = "the files and the cache are deleted, but the token is not revoked yet";
         let until = time::local(ended.record.expires_at_ms);
         let next = format!("it is revoked in the background when the cluster is reachable, and expires at {until} in any case");
-        Failure::new(Exit::Partial, what, format!("{failure:#}")).next(next)
+        Failure::new(Exit::Partial, what, format!("{failure:#}")).hint(next)
     })?;
     let document = json!({ "ended": true, "accessor": ended.record.accessor, "files": ended.record.files });
     let deleted = ended.record.files.len();
@@ -112,7 +116,7 @@ fn show(user: &Session, session: &DevSession) -> Result<(), Failure> {
         "unreported_offline_reads": unreported,
     });
     let cache_line = match read_at_ms {
-        Some(at_ms) => format!("{}, read {} ago", secrets(cached), time::span(time::now_ms().saturating_sub(at_ms))),
+        Some(at_ms) => format!("{}, read {} ago", count_secrets(cached), time::span(time::now_ms().saturating_sub(at_ms))),
         None if cache.is_some() => "empty".to_owned(),
         None if record.cache_ttl_ms == 0 => "off, because cache_ttl is 0".to_owned(),
         None if record.is_cache_denied => format!("off, because a policy denies '{}:offline-cache:read'", record.environment),
@@ -122,7 +126,7 @@ fn show(user: &Session, session: &DevSession) -> Result<(), Failure> {
         format!("session in {} until {}", record.environment, time::local(record.expires_at_ms)),
         format!("offline cache: {cache_line}"),
     ];
-    lines.extend(record.files.iter().map(|file| format!("file: {}", crate::output::mask::harmless(&file.to_string_lossy()))));
+    lines.extend(record.files.iter().map(|file| format!("file: {}", crate::output::mask::sanitize(&file.to_string_lossy()))));
     lines.extend((unreported > 0).then(|| format!("offline reads not reported yet: {unreported}")));
     user.out.done(&document, &lines.join("\n"))
 }

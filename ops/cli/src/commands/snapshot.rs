@@ -135,16 +135,16 @@ Each restored value is a new write in your name, and history is kept. To restore
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Save { incremental, to: Some(place), name } => {
-                save::here(session, &place, incremental, name.as_deref()).await
+            Command::Save { incremental, to: Some(location), name } => {
+                save::to_location(session, &location, incremental, name.as_deref()).await
             }
-            Command::Save { incremental, to: None, name } => save::there(session, incremental, name.as_deref()).await,
+            Command::Save { incremental, to: None, name } => save::on_node(session, incremental, name.as_deref()).await,
             Command::Name { name, file, from } => names::name(session, from.as_deref(), &name, &file).await,
             Command::Unname { name, from } => names::unname(session, from.as_deref(), &name).await,
             Command::Inspect { file } => verify::inspect(session, &file),
-            Command::Verify { place, epoch, signer, seal_file, seal_key_file, unseal } => {
+            Command::Verify { place: location, epoch, signer, seal_file, seal_key_file, unseal } => {
                 let keys = keys::open(seal_file.as_deref(), seal_key_file.as_deref(), &unseal)?;
-                verify::verify(session, &place, epoch, signer.as_deref(), keys.as_ref()).await
+                verify::verify(session, &location, epoch, signer.as_deref(), keys.as_ref()).await
             }
             Command::List { from } => list::list(session, from.as_deref()).await,
             Command::Restore(restore) => restore.run(session).await,
@@ -156,41 +156,44 @@ impl Command {
 }
 
 /// A store that is named on the command line; a directory has to be there already.
-fn existing(place: &str) -> Result<Store, Failure> {
-    let place = &at_home(place);
-    if !place.contains("://") && !Path::new(place).is_dir() {
+fn open_existing(location: &str) -> Result<Store, Failure> {
+    let location = &expand_home(location);
+    if !location.contains("://") && !Path::new(location).is_dir() {
         return Err(Failure::usage(
-            format!("cannot use {place}"),
+            format!("cannot use {location}"),
             "it is not a directory",
             "name the directory that contains the snapshots",
         ));
     }
-    Store::open(place).map_err(refused)
+    Store::open(location).map_err(store_failure)
 }
 
 /// As [`existing`], for commands that only read: it may be a snapshot archive.
-pub(super) fn readable(place: &str) -> Result<Store, Failure> {
-    let path = at_home(place);
+pub(super) fn open_for_reading(location: &str) -> Result<Store, Failure> {
+    let path = expand_home(location);
     if !Path::new(&path).is_file() {
-        return existing(place);
+        return open_existing(location);
     }
-    Store::existing(&path).map_err(|error| Failure::new(Exit::Integrity, format!("cannot use {place}"), error.to_string()))
+    Store::open_existing(&path)
+        .map_err(|error| Failure::new(Exit::Integrity, format!("cannot use {location}"), error.to_string()))
 }
 
 /// A directory may begin with `~`, no address of a store does.
-fn at_home(place: &str) -> String {
-    proto_text::at_home(Path::new(place)).to_string_lossy().into_owned()
+fn expand_home(location: &str) -> String {
+    proto_text::expand_home(Path::new(location)).to_string_lossy().into_owned()
 }
 
-async fn set_of(store: &Store) -> Result<BackupSet, Failure> {
-    store.set().await.map_err(refused)
+async fn load_set(store: &Store) -> Result<BackupSet, Failure> {
+    store.set().await.map_err(store_failure)
 }
 
-pub(super) fn refused(error: StoreError) -> Failure {
+pub(super) fn store_failure(error: StoreError) -> Failure {
     let exit = match &error {
-        StoreError::Place { .. } | StoreError::Missing(_) | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => Exit::Usage,
+        StoreError::InvalidLocation { .. } | StoreError::Missing(_) | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => {
+            Exit::Usage
+        }
         StoreError::Store { .. } | StoreError::Unreadable { .. } => Exit::Unavailable,
-        StoreError::Disk { cause, .. } => Exit::of_io(cause),
+        StoreError::Disk { cause, .. } => Exit::from_io(cause),
     };
     Failure::new(exit, "cannot use the snapshot location", error.to_string())
 }

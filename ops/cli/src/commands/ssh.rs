@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::{
     delivery::Destination,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::time,
     settings::Session,
@@ -57,7 +57,7 @@ pub(crate) struct Sign {
     #[arg(long)]
     host: bool,
     /// Lifetime of the certificate (default: the role's).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl: Option<u64>,
     /// Write the certificate to this file, replacing it (default: KEY-cert.pub beside KEY.pub).
     #[arg(long, value_name = "FILE")]
@@ -70,12 +70,12 @@ impl Command {
         match self {
             Command::Create { name } => {
                 let request = v1::PutSshAuthorityRequest { environment: session.environment()?, name, ..Default::default() };
-                let ca = session.client().await?.ssh().put_authority(request).await.doing(|| "create the SSH CA".to_owned())?;
+                let ca = session.client().await?.ssh().put_authority(request).await.context(|| "create the SSH CA".to_owned())?;
                 session.out.done(&document(&ca), "created the SSH CA; `holdfast ssh ca` prints its public key")
             }
             Command::Ca { name } => {
                 let request = v1::SshAuthorityRequest { environment: session.environment()?, name };
-                let ca = session.client().await?.ssh().get_authority(request).await.doing(|| "read the SSH CA".to_owned())?;
+                let ca = session.client().await?.ssh().get_authority(request).await.context(|| "read the SSH CA".to_owned())?;
                 session.out.show(&document(&ca), |out| writeln!(out, "{}", ca.public_key.trim_end()))
             }
             Command::Role(command) => command.run(session).await,
@@ -86,7 +86,7 @@ impl Command {
 
 impl Sign {
     async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (key, name) = (input::text_of(&self.public_key)?, self.public_key.to_string_lossy());
+        let (key, name) = (input::read_text_file(&self.public_key)?, self.public_key.to_string_lossy());
         if key.contains("PRIVATE KEY") || key.starts_with("PuTTY-") {
             return Err(Failure::usage(
                 format!("cannot sign {name}"),
@@ -104,11 +104,11 @@ impl Sign {
             ttl_ms: self.ttl.unwrap_or(0),
             ..Default::default()
         };
-        let signed = session.client().await?.ssh().sign(request).await.doing(|| format!("sign {name}"))?;
+        let signed = session.client().await?.ssh().sign(request).await.context(|| format!("sign {name}"))?;
         signed.warnings.iter().for_each(|warning| session.out.warn(warning));
         let file = out.display().to_string();
         Destination::new(out, Some("0644"), None, None)?.write(format!("{}\n", signed.certificate.trim_end()).as_bytes())?;
-        let answer = json!({ "file": file, "serial": signed.serial, "expires": time::utc(signed.expires_at_ms) });
-        session.out.done(&answer, &format!("wrote {file}, valid until {}", time::local(signed.expires_at_ms)))
+        let body = json!({ "file": file, "serial": signed.serial, "expires": time::utc(signed.expires_at_ms) });
+        session.out.done(&body, &format!("wrote {file}, valid until {}", time::local(signed.expires_at_ms)))
     }
 }

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::offboard,
-    commands::within,
-    exit::{Cause, Doing, Exit, Failure},
+    commands::resolve_in,
+    exit::{Cause, ErrorContext, Exit, Failure},
     input,
     output::{mask, table, time},
     resolver::Purpose,
@@ -144,8 +144,9 @@ impl Command {
             Command::List => list(session).await,
             Command::Delete { name } => {
                 let request = v1::DeleteStoreRequest { environment: session.environment()?, name: name.clone() };
-                let done = session.client().await?.stores().delete(request).await.doing(|| format!("delete store {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted store {name}"))
+                let response =
+                    session.client().await?.stores().delete(request).await.context(|| format!("delete store {name}"))?;
+                session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted store {name}"))
             }
         }
     }
@@ -170,7 +171,7 @@ impl Put {
             ("expiry-days", self.expiry_days.map(|days| days.to_string())),
             ("replica-locations", self.replica_locations),
             ("keep-versions", self.keep_versions.then(|| "true".to_owned())),
-            ("ca-cert", self.ca_cert.map(|file| input::pem_of(&file)).transpose()?.map(|pem| pem.to_string())),
+            ("ca-cert", self.ca_cert.map(|file| input::read_pem(&file)).transpose()?.map(|pem| pem.to_string())),
             ("allow-http", self.allow_http.then(|| "true".to_owned())),
             ("endpoint", self.endpoint),
         ];
@@ -182,22 +183,23 @@ impl Put {
             return Err(Failure::usage(what, why, "check for an unset variable, or omit the flag"));
         }
         let client = session.client().await?;
-        let credential = within(session, &client, &environment, &self.credential.unwrap_or_default(), Purpose::Lookup).await?;
+        let credential =
+            resolve_in(session, &client, &environment, &self.credential.unwrap_or_default(), Purpose::Lookup).await?;
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
-        let store = client.stores().put(request).await.doing(|| format!("write store {name}"));
+        let store = client.stores().put(request).await.context(|| format!("write store {name}"));
         // The server names another kind than `secret` if the path may be a pasted credential.
         let is_missing = |failure: &Failure| matches!(failure.cause(), Cause::Missing(_));
-        let store = store.map_err(|failure| if is_missing(&failure) { failure.next(NO_CREDENTIAL) } else { failure })?;
-        let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
-        session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
+        let store = store.map_err(|failure| if is_missing(&failure) { failure.hint(NO_CREDENTIAL) } else { failure })?;
+        let hint = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
+        session.out.done(&to_json(&store), &format!("wrote store {name} at {}; {hint}", store.address))
     }
 }
 
 async fn check(session: &Session, name: String, prefix: String) -> Result<(), Failure> {
     let request = v1::CheckStoreRequest { environment: session.environment()?, name: name.clone(), prefix };
-    let answer = session.client().await?.stores().check(request).await.doing(|| format!("check store {name}"))?;
-    let of_access = |access: &v1::StoreAccess| {
+    let response = session.client().await?.stores().check(request).await.context(|| format!("check store {name}"))?;
+    let access_json = |access: &v1::StoreAccess| {
         json!({
             "route": access.route,
             "remote_prefix": access.remote_prefix,
@@ -207,44 +209,44 @@ async fn check(session: &Session, name: String, prefix: String) -> Result<(), Fa
             "policy": access.policy,
         })
     };
-    let access: Vec<_> = answer.access.iter().map(of_access).collect();
-    let body = json!({ "name": name, "ok": answer.ok, "error": answer.error, "resumed": answer.resumed, "access": access, "index": answer.index });
-    session.out.show(&body, |out| check_report(out, &name, &answer))?;
-    if !answer.error.is_empty() {
-        let failure = Failure::new(Exit::Unavailable, format!("cannot use store {name}"), mask::harmless(&answer.error));
-        return Err(failure.next("check its endpoint and its credential: `holdfast store list` shows them"));
+    let access: Vec<_> = response.access.iter().map(access_json).collect();
+    let body = json!({ "name": name, "ok": response.ok, "error": response.error, "resumed": response.resumed, "access": access, "index": response.index });
+    session.out.show(&body, |out| write_check_report(out, &name, &response))?;
+    if !response.error.is_empty() {
+        let failure = Failure::new(Exit::Unavailable, format!("cannot use store {name}"), mask::sanitize(&response.error));
+        return Err(failure.hint("check its endpoint and its credential: `holdfast store list` shows them"));
     }
-    if !answer.ok {
-        let missing: Vec<&str> = answer.access.iter().flat_map(|access| &access.missing).map(String::as_str).collect();
+    if !response.ok {
+        let missing: Vec<&str> = response.access.iter().flat_map(|access| &access.missing).map(String::as_str).collect();
         let failure =
-            Failure::new(Exit::Denied, format!("store {name} denies what Holdfast needs"), mask::harmless(&missing.join(", ")));
-        return Err(failure.next("give its credential the policy above, and look for rules in the store that override it"));
+            Failure::new(Exit::Denied, format!("store {name} denies what Holdfast needs"), mask::sanitize(&missing.join(", ")));
+        return Err(failure.hint("give its credential the policy above, and look for rules in the store that override it"));
     }
     Ok(())
 }
 
-fn check_report(out: &mut dyn Write, name: &str, answer: &v1::CheckStoreResponse) -> io::Result<()> {
-    if answer.ok {
+fn write_check_report(out: &mut dyn Write, name: &str, response: &v1::CheckStoreResponse) -> io::Result<()> {
+    if response.ok {
         writeln!(
             out,
             "store {name} accepts the login, and no permission is missing{}\n",
-            if answer.resumed { "; it is resumed" } else { "" }
+            if response.resumed { "; it is resumed" } else { "" }
         )?;
-    } else if answer.resumed {
+    } else if response.resumed {
         writeln!(out, "store {name} is resumed, although it denies some folders\n")?;
     }
-    for access in &answer.access {
-        let facts = [
+    for access in &response.access {
+        let details = [
             ("route", access.route.clone()),
             ("names", format!("{}*", access.remote_prefix)),
             ("missing", access.missing.join(", ")),
             ("not tested", access.unverified.join(", ")),
         ];
-        table::facts(out, facts)?;
+        table::key_values(out, details)?;
         for reason in &access.reasons {
-            writeln!(out, "The store says: {}", mask::harmless(reason))?;
+            writeln!(out, "The store says: {}", mask::sanitize(reason))?;
         }
-        writeln!(out, "\nLeast-privilege policy:\n{}\n", mask::harmless_lines(access.policy.trim_end()))?;
+        writeln!(out, "\nLeast-privilege policy:\n{}\n", mask::sanitize_lines(access.policy.trim_end()))?;
     }
     Ok(())
 }
@@ -252,7 +254,7 @@ fn check_report(out: &mut dyn Write, name: &str, answer: &v1::CheckStoreResponse
 async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let listed = session.client().await?.stores().list(v1::ListStoresRequest { environment: environment.clone() }).await;
-    let stores = listed.doing(|| format!("list the stores of {environment}"))?.stores;
+    let stores = listed.context(|| format!("list the stores of {environment}"))?.stores;
     let row = |store: &v1::Store| {
         let login = if store.credential.is_empty() { "node identity".to_owned() } else { store.credential.clone() };
         let state = match (store.paused, store.routes.is_empty(), store.breaker.as_str()) {
@@ -268,15 +270,15 @@ async fn list(session: &Session) -> Result<(), Failure> {
             login,
             store.routes.join(" "),
             state,
-            offboard::owner(&store.owner, &store.owner_state),
+            offboard::format_owner(&store.owner, &store.owner_state),
         ]
     };
     let (titles, documents) =
-        (["STORE", "KIND", "ADDRESS", "LOGIN", "ROUTES", "STATE", "OWNER"], stores.iter().map(document).collect::<Vec<_>>());
+        (["STORE", "KIND", "ADDRESS", "LOGIN", "ROUTES", "STATE", "OWNER"], stores.iter().map(to_json).collect::<Vec<_>>());
     session.out.show(&json!({ "stores": documents }), |out| table::rows(out, &titles, stores.iter().map(row)))
 }
 
-fn document(store: &v1::Store) -> Value {
+fn to_json(store: &v1::Store) -> Value {
     json!({
         "environment": store.environment,
         "name": store.name,

@@ -10,7 +10,7 @@ use clap::Args;
 use crate::{
     agent::Agent,
     delivery::{Destination, Leases, Reader},
-    dev_session::{Access, SessionFlags},
+    dev_session::{SecretAccess, SessionFlags},
     exit::Failure,
     input,
     output::time,
@@ -73,7 +73,7 @@ impl Template {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Some(path) = &self.out else { return self.print(session).await };
         let template = self.load(path)?;
-        let access = Access::open(session, &self.session).await?;
+        let access = SecretAccess::open(session, &self.session).await?;
         if self.watch {
             let reload = || match self.source.as_str() {
                 "-" => Err(Failure::usage("cannot reload the template", "it came from standard input", "name a file")),
@@ -98,14 +98,14 @@ impl Template {
             ));
         }
         let body = self.body()?;
-        let rendered = render(&Access::open(session, &self.session).await?, &body).await?;
+        let rendered = render(&SecretAccess::open(session, &self.session).await?, &body).await?;
         rendered.warn_of_empty_folders(&session.out);
         session.out.raw(&rendered.contents)
     }
 
     fn body(&self) -> Result<Body, Failure> {
         let name = if self.source == "-" { "standard input" } else { &self.source };
-        Body::jinja(name.to_owned(), &input::text(&self.source)?)
+        Body::jinja(name.to_owned(), &input::read_text(&self.source)?)
     }
 
     fn load(&self, path: &Path) -> Result<templates::Template, Failure> {
@@ -124,7 +124,7 @@ impl Template {
     }
 }
 
-async fn render(access: &Access, body: &Body) -> Result<Rendered, Failure> {
+async fn render(access: &SecretAccess, body: &Body) -> Result<Rendered, Failure> {
     let mut leases = Leases::default();
     let (rendered, _) = access.read(async |reader: &mut Reader| body.render(reader, &mut leases).await).await?;
     leases.warn_unrenewed(&access.settings.out);

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     accessor,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{Format, display_names, table, time},
     settings::Session,
 };
@@ -38,13 +38,13 @@ pub(crate) enum Command {
         #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
         roles: Vec<String>,
         /// Lifetime of the token, such as 8h (default: as long as your own token; with --orphan, until revoked).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         ttl: Option<u64>,
         /// Make the token renewable, by this much each time (default: not renewable).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         renewable: Option<u64>,
         /// Maximum lifetime, renewals included (default: unlimited).
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         max_ttl: Option<u64>,
         /// Maximum number of requests (default: unlimited).
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -59,7 +59,7 @@ pub(crate) enum Command {
         #[arg(long)]
         orphan: bool,
         /// Print a single-use wrapping token with this TTL instead.
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "out")]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with = "out")]
         wrap_ttl: Option<u64>,
         /// Write the token to a new private file.
         #[arg(long, value_name = "FILE")]
@@ -84,7 +84,7 @@ pub(crate) enum Command {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
         /// The new lifetime, at most one renewal period.
-        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         increment: Option<u64>,
     },
     /// Show a token's details and policies.
@@ -141,34 +141,34 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     // Opened first: a token that cannot be written down would be lost.
     let file = file.map(|path| new_private_file(path).map(|file| (file, path))).transpose()?;
     let client = session.client().await?;
-    let answer = client.tokens().create(request).await.doing(|| format!("create a token for {principal}"))?;
-    answer.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
-    if let Some(wrapped) = answer.wrapped {
-        return super::unwrap::hand_over(session, wrapped);
+    let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"))?;
+    response.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
+    if let Some(wrapped) = response.wrapped {
+        return super::unwrap::print_wrap_token(session, wrapped);
     }
-    let details = answer.details.unwrap_or_default();
+    let details = response.details.unwrap_or_default();
     // The server warns only if it shortens a lifetime that was asked for.
     if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
-        let end = time::local(details.expires_at_ms);
+        let expiry = time::local(details.expires_at_ms);
         session.out.warn(&format!(
-            "the new token expires at {end}, or earlier when you log out; --orphan makes it independent of your login"
+            "the new token expires at {expiry}, or earlier when you log out; --orphan makes it independent of your login"
         ));
     }
-    let text = Zeroizing::new(answer.token);
+    let text = Zeroizing::new(response.token);
     if let Some((mut file, path)) = file {
         let written = writeln!(file, "{}", text.as_str());
         written.map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
-        let sentence = format!("the token of {principal} is in {} (accessor {})", path.display(), details.accessor);
-        return session.out.done(&document(&details), &sentence);
+        let message = format!("the token of {principal} is in {} (accessor {})", path.display(), details.accessor);
+        return session.out.done(&to_json(&details), &message);
     }
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }
-    let mut with_text = document(&details);
-    with_text["token"] = json!(text.as_str());
-    session.out.show(&with_text, |out| {
+    let mut body = to_json(&details);
+    body["token"] = json!(text.as_str());
+    session.out.show(&body, |out| {
         writeln!(out, "token       {}", text.as_str())?;
-        facts(out, &details)
+        write_details(out, &details)
     })?;
     session.out.note("the token is shown only once");
     Ok(())
@@ -190,12 +190,12 @@ pub(crate) fn new_private_file(path: &Path) -> Result<std::fs::File, Failure> {
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.tokens().list(v1::ListTokensRequest {}).await;
-    let tokens = answer.doing(|| "list the tokens".to_owned())?.tokens;
-    let documents: Vec<_> = tokens.iter().map(document).collect();
+    let response = session.client().await?.tokens().list(v1::ListTokensRequest {}).await;
+    let tokens = response.context(|| "list the tokens".to_owned())?.tokens;
+    let documents: Vec<_> = tokens.iter().map(to_json).collect();
     session.out.show(&json!({ "tokens": documents }), |out| {
         let row = |token: &v1::Token| {
-            let (created, expires) = (time::local(token.created_at_ms), time::end(token.expires_at_ms));
+            let (created, expires) = (time::local(token.created_at_ms), time::expiry(token.expires_at_ms));
             [
                 token.accessor.clone(),
                 display_names::label(&token.principal, &token.display_name),
@@ -213,38 +213,38 @@ async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 /// How many tokens end with the one that has `accessor`: those that it made, and theirs. None where the caller may not list tokens.
-pub(super) async fn ending_with(client: &Client, accessor: Option<&str>) -> Option<usize> {
-    let own = match accessor {
+pub(super) async fn fetch_descendant_count(client: &Client, accessor: Option<&str>) -> Option<usize> {
+    let root = match accessor {
         Some(accessor) => accessor.to_owned(),
         None => client.tokens().lookup_self(v1::LookupSelfRequest {}).await.ok()?.accessor,
     };
     let tokens = client.tokens().list(v1::ListTokensRequest {}).await.ok()?.tokens;
-    Some(descendants(&own, &tokens))
+    Some(count_descendants(&root, &tokens))
 }
 
-fn descendants(of: &str, tokens: &[v1::Token]) -> usize {
-    let (mut ending, mut next) = (vec![of], 0);
-    while let Some(parent) = ending.get(next).copied() {
+fn count_descendants(root: &str, tokens: &[v1::Token]) -> usize {
+    let (mut queue, mut next) = (vec![root], 0);
+    while let Some(parent) = queue.get(next).copied() {
         // Tokens that have ended stay in the list for a while.
-        let made = tokens.iter().filter(|token| token.parent == parent && !time::has_passed(token.expires_at_ms));
-        ending.extend(made.map(|token| token.accessor.as_str()));
+        let children = tokens.iter().filter(|token| token.parent == parent && !time::has_passed(token.expires_at_ms));
+        queue.extend(children.map(|token| token.accessor.as_str()));
         next += 1;
     }
-    ending.len() - 1
+    queue.len() - 1
 }
 
 /// The accessor of the token that was named; none for the one in use.
-async fn named(client: &Client, accessor: Option<String>) -> Result<Option<String>, Failure> {
+async fn resolve_accessor(client: &Client, accessor: Option<String>) -> Result<Option<String>, Failure> {
     match accessor {
-        Some(text) => accessor::of_token(client, &text).await.map(Some),
+        Some(text) => accessor::resolve_token(client, &text).await.map(Some),
         None => Ok(None),
     }
 }
 
 async fn revoke(session: &Session, accessor: Option<String>) -> Result<(), Failure> {
     let client = session.client().await?;
-    let accessor = named(&client, accessor).await?;
-    let others = ending_with(&client, accessor.as_deref()).await;
+    let accessor = resolve_accessor(&client, accessor).await?;
+    let others = fetch_descendant_count(&client, accessor.as_deref()).await;
     let request = v1::RevokeTokenRequest { accessor: accessor.clone().unwrap_or_default() };
     let accessor = accessor.unwrap_or_else(|| "the token in use".to_owned());
     if let Some(others) = others.filter(|others| *others > 0)
@@ -252,39 +252,39 @@ async fn revoke(session: &Session, accessor: Option<String>) -> Result<(), Failu
     {
         super::confirm(session, &format!("{others} other tokens were created with {accessor} and will be revoked with it."))?;
     }
-    let answer = client.tokens().revoke(request).await.doing(|| format!("revoke {accessor}"))?;
-    answer.warning_text().iter().for_each(|warning| session.out.warn(warning));
-    let with_it = match others {
+    let response = client.tokens().revoke(request).await.context(|| format!("revoke {accessor}"))?;
+    response.warning_text().iter().for_each(|warning| session.out.warn(warning));
+    let suffix = match others {
         None | Some(0) => String::new(),
         Some(others) => format!(", and with it {others} other tokens that were created with it"),
     };
-    let sentence = format!("revoked {accessor}{with_it} (record {})", answer.index);
-    session.out.done(&json!({ "accessor": accessor, "index": answer.index, "ended_with_it": others }), &sentence)
+    let message = format!("revoked {accessor}{suffix} (record {})", response.index);
+    session.out.done(&json!({ "accessor": accessor, "index": response.index, "ended_with_it": others }), &message)
 }
 
 async fn renew(session: &Session, accessor: Option<String>, increment: Option<u64>) -> Result<(), Failure> {
     let client = session.client().await?;
-    let accessor = named(&client, accessor).await?.unwrap_or_default();
+    let accessor = resolve_accessor(&client, accessor).await?.unwrap_or_default();
     let request = v1::RenewTokenRequest { accessor, increment_ms: increment.unwrap_or(0) };
-    let token = client.tokens().renew(request).await.doing(|| "renew the token".to_owned())?;
+    let token = client.tokens().renew(request).await.context(|| "renew the token".to_owned())?;
     token.warnings.iter().for_each(|warning| session.out.warn(&format!("the token: {warning}")));
-    let sentence = format!("the token of {} is valid until {}", token.principal, time::local(token.expires_at_ms));
-    session.out.done(&document(&token), &sentence)
+    let message = format!("the token of {} is valid until {}", token.principal, time::local(token.expires_at_ms));
+    session.out.done(&to_json(&token), &message)
 }
 
 async fn lookup(session: &Session, accessor: Option<String>) -> Result<(), Failure> {
     let client = session.client().await?;
-    let token = match named(&client, accessor).await? {
+    let token = match resolve_accessor(&client, accessor).await? {
         Some(accessor) => client.tokens().lookup(v1::LookupTokenRequest { accessor }).await,
         None => client.tokens().lookup_self(v1::LookupSelfRequest {}).await,
     };
-    let token = token.doing(|| "look up the token".to_owned())?;
-    session.out.show(&document(&token), |out| facts(out, &token))
+    let token = token.context(|| "look up the token".to_owned())?;
+    session.out.show(&to_json(&token), |out| write_details(out, &token))
 }
 
-fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
+fn write_details(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
     let method = if token.login == "founding" { "initial setup" } else { &token.login };
-    table::facts(
+    table::key_values(
         out,
         [
             ("accessor", token.accessor.clone()),
@@ -294,7 +294,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("inherited", token.identity_policies.join(", ")),
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
-            ("expires", time::end(token.expires_at_ms)),
+            ("expires", time::expiry(token.expires_at_ms)),
             ("login method", format!("{method}{}", if token.mfa { ", with a second factor" } else { "" })),
             (
                 "renewal",
@@ -318,7 +318,7 @@ pub(crate) fn last_used(at_ms: u64) -> String {
     if at_ms == 0 { String::new() } else { time::local(at_ms) }
 }
 
-pub(crate) fn document(token: &v1::Token) -> Value {
+pub(crate) fn to_json(token: &v1::Token) -> Value {
     let document = json!({
         "accessor": token.accessor,
         "principal": token.principal,
@@ -352,6 +352,6 @@ mod tests {
     #[test]
     fn tokens_that_end_with_another_are_counted_with_theirs() {
         let tokens = [token("a", "", 0), token("b", "a", 0), token("c", "b", 0), token("d", "", 0), token("e", "a", 1)];
-        assert_eq!(["a", "b", "d"].map(|of| descendants(of, &tokens)), [2, 1, 0]);
+        assert_eq!(["a", "b", "d"].map(|of| count_descendants(of, &tokens)), [2, 1, 0]);
     }
 }

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::node::Node,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
-    output::{Format, mask::harmless_lines, table, time},
+    output::{Format, mask::sanitize_lines, table, time},
     settings::Session,
     value::Plain,
 };
@@ -67,18 +67,18 @@ pub(crate) enum Command {
     },
     /// Encrypt data.
     #[command(after_help = ENCRYPT_EXAMPLES)]
-    Encrypt(Given),
+    Encrypt(InputArgs),
     /// Decrypt a ciphertext.
     #[command(after_help = DECRYPT_EXAMPLES)]
-    Decrypt(Given),
+    Decrypt(InputArgs),
     /// Sign data.
     #[command(after_help = SIGN_EXAMPLES)]
-    Sign(Sign),
+    Sign(SignArgs),
     /// Verify a signature; exits 6 if it is not valid.
     #[command(after_help = VERIFY_EXAMPLES)]
     Verify {
         #[command(flatten)]
-        signed: Sign,
+        signed: SignArgs,
         /// The file that holds the signature.
         #[arg(long, value_name = "FILE")]
         signature: String,
@@ -99,13 +99,13 @@ pub(crate) struct Create {
     #[arg(long)]
     derived: bool,
     /// Rotate the key automatically at this interval.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     rotate_every: Option<u64>,
 }
 
 /// What a key is used on.
 #[derive(Args)]
-pub(crate) struct Given {
+pub(crate) struct InputArgs {
     /// Name of the key.
     name: String,
     /// Where to read the input: @FILE, or - for standard input.
@@ -118,9 +118,9 @@ pub(crate) struct Given {
 
 /// What is signed, and how.
 #[derive(Args)]
-pub(crate) struct Sign {
+pub(crate) struct SignArgs {
     #[command(flatten)]
-    given: Given,
+    given: InputArgs,
     /// The hash that is signed: sha2-256, sha2-384, sha2-512, sha3-256 and others. Ed25519 has its own.
     #[arg(long, default_value = "sha2-256")]
     hash: String,
@@ -139,10 +139,10 @@ impl Command {
             Command::List { prefix } => list(session, prefix).await,
             Command::Show { name } => show(session, name).await,
             Command::Rotate { name } => rotate(session, name).await,
-            Command::Encrypt(given) => encrypt(session, given).await,
-            Command::Decrypt(given) => decrypt(session, given).await,
-            Command::Sign(signed) => sign(session, signed).await,
-            Command::Verify { signed, signature } => verify(session, signed, &signature).await,
+            Command::Encrypt(args) => encrypt(session, args).await,
+            Command::Decrypt(args) => decrypt(session, args).await,
+            Command::Sign(sign_args) => sign(session, sign_args).await,
+            Command::Verify { signed: sign_args, signature } => verify(session, sign_args, &signature).await,
         }
     }
 }
@@ -158,34 +158,34 @@ impl Create {
             ..Default::default()
         };
         let key = session.client().await?.transit().create(request).await;
-        let key = key.doing(|| format!("create the key {}", self.name))?;
-        session.out.done(&document(&key), &format!("created the key {} of type {}", key.name, key.r#type))
+        let key = key.context(|| format!("create the key {}", self.name))?;
+        session.out.done(&to_json(&key), &format!("created the key {} of type {}", key.name, key.r#type))
     }
 }
 
 async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListTransitKeysRequest { environment: environment.clone(), prefix };
-    let answer = session.client().await?.transit().list(request).await;
-    let answer = answer.doing(|| format!("list the transit keys of {environment}"))?;
-    session.out.show(&json!({ "keys": answer.names, "index": answer.index }), |out| {
-        table::rows(out, &["KEY"], answer.names.iter().map(|name| [name.clone()]))
+    let response = session.client().await?.transit().list(request).await;
+    let response = response.context(|| format!("list the transit keys of {environment}"))?;
+    session.out.show(&json!({ "keys": response.names, "index": response.index }), |out| {
+        table::rows(out, &["KEY"], response.names.iter().map(|name| [name.clone()]))
     })
 }
 
 async fn show(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::TransitKeyRequest { environment: session.environment()?, name: name.clone() };
-    let key = session.client().await?.transit().get(request).await.doing(|| format!("show the key {name}"))?;
-    session.out.show(&document(&key), |out| {
-        let every = if key.rotate_every_ms == 0 { String::new() } else { time::span(key.rotate_every_ms) };
-        let facts = [
+    let key = session.client().await?.transit().get(request).await.context(|| format!("show the key {name}"))?;
+    session.out.show(&to_json(&key), |out| {
+        let interval = if key.rotate_every_ms == 0 { String::new() } else { time::span(key.rotate_every_ms) };
+        let details = [
             ("name", key.name.clone()),
             ("type", key.r#type.clone()),
             ("derived", if key.derived { "yes".to_owned() } else { String::new() }),
-            ("new version every", every),
+            ("new version every", interval),
             ("decrypts from", format!("v{}", key.min_decryption_version)),
         ];
-        table::facts(out, facts)?;
+        table::key_values(out, details)?;
         let row = |version: &v1::TransitKeyVersion| [format!("v{}", version.version), time::local(version.created_at_ms)];
         table::rows(out, &["VERSION", "CREATED"], key.versions.iter().map(row))?;
         let newest = key.versions.last().map(|version| version.public_key.trim()).unwrap_or_default();
@@ -195,14 +195,14 @@ async fn show(session: &Session, name: String) -> Result<(), Failure> {
 
 async fn rotate(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::TransitKeyRequest { environment: session.environment()?, name: name.clone() };
-    let key = session.client().await?.transit().rotate(request).await.doing(|| format!("rotate the key {name}"))?;
-    session.out.done(&document(&key), &format!("the key {name} is at v{}", key.newest_version))
+    let key = session.client().await?.transit().rotate(request).await.context(|| format!("rotate the key {name}"))?;
+    session.out.done(&to_json(&key), &format!("the key {name} is at v{}", key.newest_version))
 }
 
-impl Given {
+impl InputArgs {
     /// The bytes that are encrypted or signed.
-    fn text(&self) -> Result<Bytes, Failure> {
-        Ok(Bytes::from_owner(input::bytes_from(&self.from, "text")?))
+    fn read_input(&self) -> Result<Bytes, Failure> {
+        Ok(Bytes::from_owner(input::read_bytes(&self.from, "text")?))
     }
 
     fn context(&self) -> Bytes {
@@ -210,37 +210,37 @@ impl Given {
     }
 }
 
-async fn encrypt(session: &Session, given: Given) -> Result<(), Failure> {
-    let item = v1::PlainText { text: given.text()?, context: given.context(), ..Default::default() };
-    let request = v1::EncryptRequest { environment: session.environment()?, name: given.name.clone(), items: vec![item] };
-    let doing = || format!("encrypt with the key {}", given.name);
-    let answer = session.client().await?.transit().encrypt(request).await.doing(doing)?;
-    let sealed = answer.items.into_iter().next().unwrap_or_default();
-    refused(&sealed.error, doing)?;
-    let shown = json!({ "ciphertext": sealed.ciphertext, "key_version": sealed.key_version });
-    show_text(session, &sealed.ciphertext, &shown)
+async fn encrypt(session: &Session, args: InputArgs) -> Result<(), Failure> {
+    let item = v1::PlainText { text: args.read_input()?, context: args.context(), ..Default::default() };
+    let request = v1::EncryptRequest { environment: session.environment()?, name: args.name.clone(), items: vec![item] };
+    let action = || format!("encrypt with the key {}", args.name);
+    let response = session.client().await?.transit().encrypt(request).await.context(action)?;
+    let encrypted = response.items.into_iter().next().unwrap_or_default();
+    check_item(&encrypted.error, action)?;
+    let body = json!({ "ciphertext": encrypted.ciphertext, "key_version": encrypted.key_version });
+    show_text(session, &encrypted.ciphertext, &body)
 }
 
-async fn decrypt(session: &Session, given: Given) -> Result<(), Failure> {
-    let ciphertext = input::text(&given.from)?.trim().to_owned();
-    let item = v1::SealedText { ciphertext, context: given.context(), ..Default::default() };
-    let request = v1::DecryptRequest { environment: session.environment()?, name: given.name.clone(), items: vec![item] };
-    let doing = || format!("decrypt with the key {}", given.name);
-    let answer = session.client().await?.transit().decrypt(request).await.doing(doing)?;
-    let opened = answer.items.into_iter().next().unwrap_or_default();
-    refused(&opened.error, doing)?;
-    let plain = Plain::bytes(opened.text);
-    if session.out.format_of_value() == Format::Raw {
+async fn decrypt(session: &Session, args: InputArgs) -> Result<(), Failure> {
+    let ciphertext = input::read_text(&args.from)?.trim().to_owned();
+    let item = v1::SealedText { ciphertext, context: args.context(), ..Default::default() };
+    let request = v1::DecryptRequest { environment: session.environment()?, name: args.name.clone(), items: vec![item] };
+    let action = || format!("decrypt with the key {}", args.name);
+    let response = session.client().await?.transit().decrypt(request).await.context(action)?;
+    let decrypted = response.items.into_iter().next().unwrap_or_default();
+    check_item(&decrypted.error, action)?;
+    let plain = Plain::bytes(decrypted.text);
+    if session.out.value_format() == Format::Raw {
         return session.out.raw(&plain.raw());
     }
-    let shown = Node::from(&json!({})).with("text", plain.node());
-    session.out.show_values(shown, |out| writeln!(out, "{}", harmless_lines(&plain.readable())))
+    let body = Node::from(&json!({})).with("text", plain.to_node());
+    session.out.show_values(body, |out| writeln!(out, "{}", sanitize_lines(&plain.display_text())))
 }
 
-impl Sign {
+impl SignArgs {
     /// The request to sign, or to see whether `signature` is right.
     fn request(&self, session: &Session, signature: String) -> Result<v1::SignRequest, Failure> {
-        let item = v1::SignedText { text: self.given.text()?, context: self.given.context(), signature };
+        let item = v1::SignedText { text: self.given.read_input()?, context: self.given.context(), signature };
         Ok(v1::SignRequest {
             environment: session.environment()?,
             name: self.given.name.clone(),
@@ -253,41 +253,41 @@ impl Sign {
     }
 }
 
-async fn sign(session: &Session, signed: Sign) -> Result<(), Failure> {
-    let request = signed.request(session, String::new())?;
-    let doing = || format!("sign with the key {}", signed.given.name);
-    let answer = session.client().await?.transit().sign(request).await.doing(doing)?;
-    let made = answer.items.into_iter().next().unwrap_or_default();
-    refused(&made.error, doing)?;
-    show_text(session, &made.signature, &json!({ "signature": made.signature, "key_version": made.key_version }))
+async fn sign(session: &Session, sign_args: SignArgs) -> Result<(), Failure> {
+    let request = sign_args.request(session, String::new())?;
+    let action = || format!("sign with the key {}", sign_args.given.name);
+    let response = session.client().await?.transit().sign(request).await.context(action)?;
+    let result = response.items.into_iter().next().unwrap_or_default();
+    check_item(&result.error, action)?;
+    show_text(session, &result.signature, &json!({ "signature": result.signature, "key_version": result.key_version }))
 }
 
-async fn verify(session: &Session, signed: Sign, signature: &str) -> Result<(), Failure> {
-    let signature = input::text(signature)?.trim().to_owned();
-    let request = signed.request(session, signature)?;
-    let doing = || format!("verify with the key {}", signed.given.name);
-    let answer = session.client().await?.transit().verify(request).await.doing(doing)?;
-    let seen = answer.items.into_iter().next().unwrap_or_default();
-    refused(&seen.error, doing)?;
-    let sentence = if seen.valid { "the signature is valid" } else { "the signature does not match this input and key" };
-    session.out.done(&json!({ "valid": seen.valid }), sentence)?;
-    if seen.valid { Ok(()) } else { Err(Failure::told(Exit::Conflict)) }
+async fn verify(session: &Session, sign_args: SignArgs, signature: &str) -> Result<(), Failure> {
+    let signature = input::read_text(signature)?.trim().to_owned();
+    let request = sign_args.request(session, signature)?;
+    let action = || format!("verify with the key {}", sign_args.given.name);
+    let response = session.client().await?.transit().verify(request).await.context(action)?;
+    let result = response.items.into_iter().next().unwrap_or_default();
+    check_item(&result.error, action)?;
+    let message = if result.valid { "the signature is valid" } else { "the signature does not match this input and key" };
+    session.out.done(&json!({ "valid": result.valid }), message)?;
+    if result.valid { Ok(()) } else { Err(Failure::silent(Exit::Conflict)) }
 }
 
 /// Each text is answered, or refused, by itself.
-fn refused(error: &str, doing: impl FnOnce() -> String) -> Result<(), Failure> {
-    if error.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Usage, format!("cannot {}", doing()), error)) }
+fn check_item(error: &str, action: impl FnOnce() -> String) -> Result<(), Failure> {
+    if error.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Usage, format!("cannot {}", action()), error)) }
 }
 
 /// A ciphertext or a signature: a pipe gets it alone.
-fn show_text(session: &Session, text: &str, shown: &Value) -> Result<(), Failure> {
-    if session.out.format_of_value() == Format::Raw {
+fn show_text(session: &Session, text: &str, body: &Value) -> Result<(), Failure> {
+    if session.out.value_format() == Format::Raw {
         return session.out.text(text);
     }
-    session.out.show(shown, |out| writeln!(out, "{text}"))
+    session.out.show(body, |out| writeln!(out, "{text}"))
 }
 
-fn document(key: &v1::TransitKey) -> Value {
+fn to_json(key: &v1::TransitKey) -> Value {
     let version = |version: &v1::TransitKeyVersion| {
         json!({
             "version": version.version,

@@ -9,9 +9,9 @@ use zeroize::Zeroizing;
 
 use crate::{
     documents::node::Node,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
-    output::{Format, mask::harmless_lines, table, time},
+    output::{Format, mask::sanitize_lines, table, time},
     settings::Session,
     value::Plain,
 };
@@ -39,25 +39,25 @@ pub(crate) struct Unwrap {
 
 impl Unwrap {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let token = input::line_from(&self.from, "wrapping token")?.unwrap_or_else(|| Zeroizing::new(self.from.clone()));
-        let request = v1::UnwrapRequest { token: token_in(&token).to_owned() };
+        let token = input::read_line(&self.from, "wrapping token")?.unwrap_or_else(|| Zeroizing::new(self.from.clone()));
+        let request = v1::UnwrapRequest { token: extract_token(&token).to_owned() };
         let client = session.client().await?;
         if self.lookup {
-            let found = client.wrapping().lookup(request).await.doing(|| "look up the wrapping token".to_owned())?;
-            return session.out.show(&document(&found), |out| facts(out, &found));
+            let found = client.wrapping().lookup(request).await.context(|| "look up the wrapping token".to_owned())?;
+            return session.out.show(&to_json(&found), |out| write_details(out, &found));
         }
-        let opened = client.wrapping().unwrap(request).await.doing(|| "unwrap".to_owned())?;
-        show(session, opened)
+        let response = client.wrapping().unwrap(request).await.context(|| "unwrap".to_owned())?;
+        show(session, response)
     }
 }
 
 /// The token of a link to the web UI, or the text itself.
-pub(super) fn token_in(text: &str) -> &str {
+pub(super) fn extract_token(text: &str) -> &str {
     text.rsplit_once("?token=").map_or(text, |(_, token)| token)
 }
 
 /// A wrapping without its token.
-pub(crate) fn document(wrapped: &v1::WrapToken) -> Value {
+pub(crate) fn to_json(wrapped: &v1::WrapToken) -> Value {
     json!({
         "accessor": wrapped.accessor,
         "about": wrapped.about,
@@ -67,51 +67,53 @@ pub(crate) fn document(wrapped: &v1::WrapToken) -> Value {
     })
 }
 
-fn facts(out: &mut dyn Write, wrapped: &v1::WrapToken) -> std::io::Result<()> {
+fn write_details(out: &mut dyn Write, wrapped: &v1::WrapToken) -> std::io::Result<()> {
     let rows = [
         ("holds", wrapped.about.clone()),
         ("made", format!("{} by {}", time::local(wrapped.created_at_ms), wrapped.created_by)),
         ("expires", time::local(wrapped.expires_at_ms)),
     ];
-    table::facts(out, rows)
+    table::key_values(out, rows)
 }
 
 /// Shows a wrapping token to whoever made it, once.
-pub(crate) fn hand_over(session: &Session, wrapped: v1::WrapToken) -> Result<(), Failure> {
+pub(crate) fn print_wrap_token(session: &Session, wrapped: v1::WrapToken) -> Result<(), Failure> {
     let text = Zeroizing::new(wrapped.token.clone());
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }
-    let mut shown = document(&wrapped);
-    shown["wrap_token"] = json!(text.as_str());
-    session.out.show(&shown, |out| {
+    let mut body = to_json(&wrapped);
+    body["wrap_token"] = json!(text.as_str());
+    session.out.show(&body, |out| {
         writeln!(out, "wrapping token  {}", text.as_str())?;
-        facts(out, &wrapped)
+        write_details(out, &wrapped)
     })?;
     session.out.note("give it to the recipient: `holdfast unwrap` can open it once");
     Ok(())
 }
 
-fn show(session: &Session, opened: v1::UnwrapResponse) -> Result<(), Failure> {
-    let about = opened.about.clone();
-    let (text, mut shown) = match opened.contents {
-        Some(Contents::Token(made)) => {
-            (Zeroizing::new(made.token.into_bytes()), super::token::document(&made.details.unwrap_or_default()))
+fn show(session: &Session, response: v1::UnwrapResponse) -> Result<(), Failure> {
+    let description = response.about.clone();
+    let (text, mut body) = match response.contents {
+        Some(Contents::Token(created)) => {
+            (Zeroizing::new(created.token.into_bytes()), super::token::to_json(&created.details.unwrap_or_default()))
         }
-        Some(Contents::SecretId(made)) => (Zeroizing::new(made.secret_id.into_bytes()), json!({ "role_id": made.role_id })),
+        Some(Contents::SecretId(created)) => {
+            (Zeroizing::new(created.secret_id.into_bytes()), json!({ "role_id": created.role_id }))
+        }
         Some(Contents::Secret(read)) => (Plain::from(read.value).raw(), json!({})),
         Some(Contents::Given(bytes)) => (Zeroizing::new(bytes.to_vec()), json!({})),
         None => return Err(Failure::new(crate::exit::Exit::Unexpected, "cannot unwrap", "the wrapping token contained no data")),
     };
-    if session.out.format_of_value() == Format::Raw {
+    if session.out.value_format() == Format::Raw {
         return session.out.raw(&text);
     }
     let readable = Plain::bytes(text.to_vec());
-    shown["about"] = json!(about);
-    let role_id = shown["role_id"].as_str().unwrap_or_default().to_owned();
-    session.out.show_values(Node::from(&shown).with("contents", readable.node()), |out| {
-        writeln!(out, "{}", harmless_lines(&readable.readable()))?;
-        let made = format!("{} by {}", time::local(opened.created_at_ms), opened.created_by);
-        table::facts(out, [("was", about.clone()), ("role id", role_id), ("made", made)])
+    body["about"] = json!(description);
+    let role_id = body["role_id"].as_str().unwrap_or_default().to_owned();
+    session.out.show_values(Node::from(&body).with("contents", readable.to_node()), |out| {
+        writeln!(out, "{}", sanitize_lines(&readable.display_text()))?;
+        let created = format!("{} by {}", time::local(response.created_at_ms), response.created_by);
+        table::key_values(out, [("was", description.clone()), ("role id", role_id), ("made", created)])
     })
 }

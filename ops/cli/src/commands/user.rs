@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 use super::{grants, token};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     settings::Session,
@@ -32,7 +32,7 @@ pub(crate) enum Command {
         /// The user name, as the audit log records it.
         name: String,
         #[command(flatten)]
-        grants: grants::Given,
+        grants: grants::GrantArgs,
         /// Refuse logins without a second factor.
         #[arg(long)]
         require_totp: bool,
@@ -76,7 +76,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast user lockout\n  holdfast user lockout --period 30m")]
     Lockout {
         /// How long later lockouts last, from 15m to 24h. PCI DSS requires at least 30m.
-        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         period: Option<u64>,
     },
     /// Delete a user, revoke their tokens and wrapping tokens, and name what remains.
@@ -141,9 +141,9 @@ impl Command {
                     requires_totp: require_totp,
                 };
                 let client = session.client().await?;
-                let user = client.users().create(request).await.doing(|| format!("create user {name}"))?;
+                let user = client.users().create(request).await.context(|| format!("create user {name}"))?;
                 user.warnings.iter().for_each(|warning| session.out.warn(warning));
-                session.out.done(&document(&user), &format!("created user {name}"))
+                session.out.done(&to_json(&user), &format!("created user {name}"))
             }
             Command::Invite(command) => command.run(session).await,
             Command::Reset(command) => command.run(session).await,
@@ -153,8 +153,8 @@ impl Command {
             Command::Lockout { period } => lockout(session, period).await,
             Command::Get { name } => {
                 let request = v1::UserRequest { name: name.clone() };
-                let user = session.client().await?.users().get(request).await.doing(|| format!("show user {name}"))?;
-                session.out.show(&document(&user), |out| facts(out, &user))
+                let user = session.client().await?.users().get(request).await.context(|| format!("show user {name}"))?;
+                session.out.show(&to_json(&user), |out| write_details(out, &user))
             }
             Command::Grant(command) => command.run(session).await,
             Command::Password { name, current, password_file } => password(session, name, current, password_file).await,
@@ -167,7 +167,7 @@ impl Command {
         let client = session.client().await?;
         let users = client.users();
         let request = |name: &str| v1::UserRequest { name: name.to_owned() };
-        let (name, word, changed) = match self {
+        let (name, verb, changed) = match self {
             Command::Disable { name } => {
                 let changed = users.disable(request(&name)).await;
                 (name, "disabled", changed)
@@ -187,31 +187,31 @@ impl Command {
             }
             _ => return Ok(()),
         };
-        let v1::UserResponse { index, has_remaining } = changed.doing(|| format!("change user {name}"))?;
+        let v1::UserResponse { index, has_remaining } = changed.context(|| format!("change user {name}"))?;
         if has_remaining {
             // This fails for callers who have just disabled themselves, and during an upgrade.
             let inventory = client.offboarding().get(v1::GetOffboardingRequest { name: name.clone() }).await;
-            let named = inventory.ok().map(|inventory| inventory.remaining).filter(|text| !text.is_empty());
-            let unnamed = || format!("{name} leaves active credentials or settings behind: run `holdfast offboard {name}`");
-            session.out.warn(&named.unwrap_or_else(unnamed));
+            let details = inventory.ok().map(|inventory| inventory.remaining).filter(|text| !text.is_empty());
+            let fallback = || format!("{name} leaves active credentials or settings behind: run `holdfast offboard {name}`");
+            session.out.warn(&details.unwrap_or_else(fallback));
         }
-        session.out.done(&json!({ "name": name, "index": index }), &format!("{word} user {name} (record {index})"))
+        session.out.done(&json!({ "name": name, "index": index }), &format!("{verb} user {name} (record {index})"))
     }
 }
 
 fn new_password(name: &str, file: Option<&str>) -> Result<Zeroizing<String>, Failure> {
     match file {
-        Some(file) => input::secret_line(file),
-        None => input::ask_twice(&format!("new password of {name}")),
+        Some(file) => input::read_secret_line(file),
+        None => input::prompt_twice(&format!("new password of {name}")),
     }
 }
 
 async fn password(session: &Session, name: String, current: bool, file: Option<String>) -> Result<(), Failure> {
-    let current = if current { input::ask_once("current password")? } else { Zeroizing::default() };
+    let current = if current { input::prompt_once("current password")? } else { Zeroizing::default() };
     let password = new_password(&name, file.as_deref())?;
     let request = v1::SetPasswordRequest { name: name.clone(), password: password.to_string(), current: current.to_string() };
     let index =
-        session.client().await?.users().set_password(request).await.doing(|| format!("set the password of {name}"))?.index;
+        session.client().await?.users().set_password(request).await.context(|| format!("set the password of {name}"))?.index;
     session
         .out
         .done(&json!({ "name": name, "index": index }), &format!("the password of {name} is set; their tokens were revoked"))
@@ -221,9 +221,9 @@ async fn lockout(session: &Session, period_ms: Option<u64>) -> Result<(), Failur
     let client = session.client().await?;
     let v1::LockoutSettings { period_ms, attempts, window_ms, index } = match period_ms {
         Some(period_ms) => {
-            client.lockout().set(v1::SetLockoutRequest { period_ms }).await.doing(|| "set the lockout period".to_owned())?
+            client.lockout().set(v1::SetLockoutRequest { period_ms }).await.context(|| "set the lockout period".to_owned())?
         }
-        None => client.lockout().get(v1::GetLockoutRequest {}).await.doing(|| "read the lockout period".to_owned())?,
+        None => client.lockout().get(v1::GetLockoutRequest {}).await.context(|| "read the lockout period".to_owned())?,
     };
     let document = json!({ "period_ms": period_ms, "attempts": attempts, "window_ms": window_ms, "index": index });
     session.out.show(&document, |out| {
@@ -232,20 +232,20 @@ async fn lockout(session: &Session, period_ms: Option<u64>) -> Result<(), Failur
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.users().list(v1::ListUsersRequest {}).await;
-    let users = answer.doing(|| "list the users".to_owned())?.users;
-    let documents: Vec<_> = users.iter().map(document).collect();
+    let response = session.client().await?.users().list(v1::ListUsersRequest {}).await;
+    let users = response.context(|| "list the users".to_owned())?.users;
+    let documents: Vec<_> = users.iter().map(to_json).collect();
     session.out.show(&json!({ "users": documents }), |out| {
         let row = |user: &v1::User| {
             let names = grants::names(user.grants.as_ref());
             let (created, last) = (time::local(user.created_at_ms), time::local(user.last_used_at_ms));
-            [user.name.clone(), names, second_factor(user).to_owned(), state(user), created, last]
+            [user.name.clone(), names, totp_status(user).to_owned(), state(user), created, last]
         };
         table::rows(out, &["USER", "POLICIES", "TOTP", "STATE", "CREATED", "LAST USED"], users.iter().map(row))
     })
 }
 
-fn second_factor(user: &v1::User) -> &'static str {
+fn totp_status(user: &v1::User) -> &'static str {
     match (user.has_totp, user.requires_totp) {
         (true, true) => "yes, required",
         (true, false) => "yes",
@@ -264,21 +264,21 @@ fn state(user: &v1::User) -> String {
     }
 }
 
-fn facts(out: &mut dyn Write, user: &v1::User) -> std::io::Result<()> {
-    let mut facts = vec![("user", user.name.clone()), ("state", state(user)), ("totp", second_factor(user).to_owned())];
+fn write_details(out: &mut dyn Write, user: &v1::User) -> std::io::Result<()> {
+    let mut details = vec![("user", user.name.clone()), ("state", state(user)), ("totp", totp_status(user).to_owned())];
     if user.has_totp {
-        facts.push(("recovery codes", format!("{} left", user.recovery_codes_left)));
+        details.push(("recovery codes", format!("{} left", user.recovery_codes_left)));
     }
-    facts.extend(grants::facts(user.grants.as_ref()));
-    facts.push(("created", format!("{} by {}", time::local(user.created_at_ms), user.created_by)));
-    facts.push(("last used", token::last_used(user.last_used_at_ms)));
-    table::facts(out, facts)
+    details.extend(grants::details(user.grants.as_ref()));
+    details.push(("created", format!("{} by {}", time::local(user.created_at_ms), user.created_by)));
+    details.push(("last used", token::last_used(user.last_used_at_ms)));
+    table::key_values(out, details)
 }
 
-fn document(user: &v1::User) -> Value {
+fn to_json(user: &v1::User) -> Value {
     json!({
         "name": user.name,
-        "grants": grants::document(user.grants.as_ref()),
+        "grants": grants::to_json(user.grants.as_ref()),
         "disabled": user.disabled,
         "invited": user.invited,
         "invitation_expires": time::utc(user.invitation_expires_at_ms),
@@ -299,15 +299,17 @@ impl Totp {
         match self {
             Totp::Enrol { name } => {
                 let request = v1::UserRequest { name: name.clone() };
-                let made = client.users().enrol_totp(request).await.doing(|| format!("enrol a second factor of {name}"))?;
-                enrolled(session, &name, &made)
+                let enrolment =
+                    client.users().enrol_totp(request).await.context(|| format!("enrol a second factor of {name}"))?;
+                print_enrolment(session, &name, &enrolment)
             }
             Totp::Confirm { name, code } => {
                 let request = v1::ConfirmTotpRequest { name: name.clone(), code };
-                let done = client.users().confirm_totp(request).await.doing(|| format!("confirm the second factor of {name}"))?;
+                let response =
+                    client.users().confirm_totp(request).await.context(|| format!("confirm the second factor of {name}"))?;
                 session
                     .out
-                    .done(&json!({ "name": name, "index": done.index }), &format!("two-factor login is enabled for {name}"))
+                    .done(&json!({ "name": name, "index": response.index }), &format!("two-factor login is enabled for {name}"))
             }
             Totp::Remove { name } => {
                 super::confirm(
@@ -315,18 +317,19 @@ impl Totp {
                     &format!("{name} will then log in with the password alone, unless a second factor is required."),
                 )?;
                 let request = v1::UserRequest { name: name.clone() };
-                let done = client.users().remove_totp(request).await.doing(|| format!("remove the second factor of {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("{name} has no second factor"))
+                let response =
+                    client.users().remove_totp(request).await.context(|| format!("remove the second factor of {name}"))?;
+                session.out.done(&json!({ "name": name, "index": response.index }), &format!("{name} has no second factor"))
             }
         }
     }
 }
 
-fn enrolled(session: &Session, name: &str, made: &v1::EnrolTotpResponse) -> Result<(), Failure> {
-    let shown = json!({ "name": name, "uri": made.uri, "recovery_codes": made.recovery_codes });
-    session.out.show(&shown, |out| {
-        writeln!(out, "{}\n\nRecovery codes, each good for one login:", with_qr_code(&made.uri))?;
-        made.recovery_codes.iter().try_for_each(|code| writeln!(out, "  {code}"))
+fn print_enrolment(session: &Session, name: &str, enrolment: &v1::EnrolTotpResponse) -> Result<(), Failure> {
+    let body = json!({ "name": name, "uri": enrolment.uri, "recovery_codes": enrolment.recovery_codes });
+    session.out.show(&body, |out| {
+        writeln!(out, "{}\n\nRecovery codes, each good for one login:", with_qr_code(&enrolment.uri))?;
+        enrolment.recovery_codes.iter().try_for_each(|code| writeln!(out, "  {code}"))
     })?;
     session.out.note(&format!("this is shown only once; activate it with `holdfast user totp confirm {name} CODE`"));
     Ok(())

@@ -5,11 +5,11 @@ use proto_client::{Answers, Client, ClientError, v1};
 use serde_json::json;
 
 use crate::{
-    commands::{folder, located, maintenance},
-    exit::{Doing, Failure},
-    output::{mask::harmless, time},
+    commands::{folder, maintenance, resolve_existing},
+    exit::{ErrorContext, Failure},
+    output::{mask::sanitize, time},
     settings::Session,
-    stream_resume::{resume, until_broken},
+    stream_resume::{read_until_closed, resume},
 };
 
 /// Shows changes as they happen. It ends when it is interrupted.
@@ -33,16 +33,16 @@ impl Watch {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = match self.prefix.as_ref().or(self.path.first()) {
-            Some(text) => located(session, &client, text).await?,
+            Some(text) => resolve_existing(session, &client, text).await?,
             None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
         };
         let mut paths = Vec::new();
         for text in &self.path {
-            let (named, secret) = located(session, &client, text).await?;
-            if named != environment {
+            let (path_env, secret) = resolve_existing(session, &client, text).await?;
+            if path_env != environment {
                 let why = format!("the first secret is in {environment}");
                 return Err(Failure::usage(
-                    format!("cannot watch {secret} in {named}"),
+                    format!("cannot watch {secret} in {path_env}"),
                     why,
                     "run one watch for each environment",
                 ));
@@ -51,18 +51,18 @@ impl Watch {
         }
         let (target, mut after_index) = (Target { environment, prefix: folder(&path), paths }, self.after);
         let opened = target.open(&client, after_index).await;
-        let mut events = opened.doing(|| format!("watch {path}"))?;
+        let mut events = opened.context(|| format!("watch {path}"))?;
         loop {
             let show_next = |event: v1::WatchEvent| {
                 after_index = after_index.max(event.index);
                 show(session, &event)
             };
-            let broke = until_broken(&mut events, "continue watching", show_next).await?;
+            let reason = read_until_closed(&mut events, "continue watching", show_next).await?;
             let from = if after_index == 0 { "from now on".to_owned() } else { format!("after record {after_index}") };
-            session.out.note(&format!("continuing {from} on another node: {broke}"));
-            let again = async |after: u64| target.open(&client, after).await;
-            let opened = resume(events.timeline(), &mut after_index, &session.out, again).await;
-            events = opened.doing(|| format!("continue watching {path}"))?;
+            session.out.note(&format!("continuing {from} on another node: {reason}"));
+            let reopen = async |after: u64| target.open(&client, after).await;
+            let opened = resume(events.timeline(), &mut after_index, &session.out, reopen).await;
+            events = opened.context(|| format!("continue watching {path}"))?;
         }
     }
 }
@@ -90,7 +90,7 @@ impl Target {
 fn show(session: &Session, event: &v1::WatchEvent) -> Result<(), Failure> {
     // It goes to standard error, because programs take each line of the output for a change.
     if let Some(window) = &event.maintenance {
-        session.out.warn(&maintenance::sentence(window));
+        session.out.warn(&maintenance::describe(window));
     }
     if event.progress {
         return Ok(());
@@ -103,7 +103,7 @@ fn show(session: &Session, event: &v1::WatchEvent) -> Result<(), Failure> {
         "versions": event.versions,
     });
     let versions: Vec<_> = event.versions.iter().map(|version| format!("v{version}")).collect();
-    let (path, versions) = (harmless(&event.path), versions.join(","));
+    let (path, versions) = (sanitize(&event.path), versions.join(","));
     let line = format!("{} {:>8} {:<9} {path} {versions}", time::local(event.stamp_ms), event.index, event.change);
     session.out.show_item(&document, line.trim_end())
 }

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use clap::Args;
 use proto_client::v1;
 
-use super::unwrap::hand_over;
+use super::unwrap::print_wrap_token;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::time,
     settings::Session,
@@ -27,7 +27,7 @@ pub(crate) struct Wrap {
     #[arg(value_name = "FROM")]
     from: String,
     /// How long the wrapping token is valid, at most a week.
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
     ttl: u64,
     /// A description, which is recorded in the audit log and shown by `unwrap --lookup`.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
@@ -36,9 +36,9 @@ pub(crate) struct Wrap {
 
 impl Wrap {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let contents = input::bytes_from(&self.from, "what to wrap")?;
+        let contents = input::read_bytes(&self.from, "what to wrap")?;
         let request = v1::WrapRequest { about: self.about, contents: Bytes::from_owner(contents), ttl_ms: self.ttl };
-        let wrapped = session.client().await?.wrapping().wrap(request).await.doing(|| "wrap the data".to_owned())?;
-        hand_over(session, wrapped)
+        let wrapped = session.client().await?.wrapping().wrap(request).await.context(|| "wrap the data".to_owned())?;
+        print_wrap_token(session, wrapped)
     }
 }

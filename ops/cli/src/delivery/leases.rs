@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use super::reader::Reader;
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{Output, time},
 };
 
@@ -25,7 +25,7 @@ pub(crate) fn skew_after_renewal(skew_ms: i64, ttl_ms: u64, (expires_at_ms, late
     if expires_at_ms != latest_ms && skew_ms.max(measured_ms) > ORDINARY_SKEW_MS { measured_ms.max(0) } else { skew_ms }
 }
 
-struct Held {
+struct ActiveLease {
     password: Zeroizing<String>,
     lease: v1::Lease,
     ttl_ms: u64,
@@ -35,7 +35,7 @@ struct Held {
 
 /// One database user for each environment and role, shared by all templates.
 #[derive(Default)]
-pub(crate) struct Leases(BTreeMap<String, Held>);
+pub(crate) struct Leases(BTreeMap<String, ActiveLease>);
 
 impl Leases {
     /// User name and password for `orders-db` or `production:orders-db`. The user is created at the first call.
@@ -43,18 +43,18 @@ impl Leases {
         let client = reader.client(&format!("credentials of {text}"))?;
         let (environment, role) = reader.locate(text).await?;
         let key = format!("{environment}:{role}");
-        if let Some(held) = self.0.get(&key) {
-            return Ok((held.lease.username.clone(), held.password.clone()));
+        if let Some(active) = self.0.get(&key) {
+            return Ok((active.lease.username.clone(), active.password.clone()));
         }
         let request = v1::CreateCredentialsRequest { environment, role, ttl_ms: 0 };
-        let answer = client.credentials().create(request).await.doing(|| format!("create credentials of {text}"))?;
-        let lease = v1::Lease { username: answer.username.clone(), ..answer.lease.unwrap_or_default() };
+        let response = client.credentials().create(request).await.context(|| format!("create credentials of {text}"))?;
+        let lease = v1::Lease { username: response.username.clone(), ..response.lease.unwrap_or_default() };
         let skew_ms = lease.created_at_ms.checked_signed_diff(time::now_ms()).unwrap_or(0);
-        let password = Zeroizing::new(answer.password);
+        let password = Zeroizing::new(response.password);
         let ttl_ms = lease.expires_at_ms.saturating_sub(lease.created_at_ms);
         let due_ms = renewal_due_ms(lease.expires_at_ms, skew_ms);
-        self.0.insert(key, Held { password: password.clone(), lease, ttl_ms, skew_ms, due_ms });
-        Ok((answer.username, password))
+        self.0.insert(key, ActiveLease { password: password.clone(), lease, ttl_ms, skew_ms, due_ms });
+        Ok((response.username, password))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -63,15 +63,15 @@ impl Leases {
 
     /// When the next lease needs renewing.
     pub(crate) fn due_ms(&self) -> Option<u64> {
-        self.0.values().map(|held| held.due_ms).min()
+        self.0.values().map(|active| active.due_ms).min()
     }
 
     /// For a command that exits now.
     pub(crate) fn warn_unrenewed(&self, out: &Output) {
-        for Held { lease, .. } in self.0.values() {
-            let end = time::local(lease.expires_at_ms);
+        for ActiveLease { lease, .. } in self.0.values() {
+            let expiry = time::local(lease.expires_at_ms);
             out.warn(&format!(
-                "nothing renews the lease {}: its user works until {end} at most; a running agent would",
+                "nothing renews the lease {}: its user works until {expiry} at most; a running agent would",
                 lease.name
             ));
         }
@@ -80,14 +80,16 @@ impl Leases {
     /// Renews the lease that is due next. Returns false if it cannot be extended: it is forgotten, so that the next render creates a new
     /// user while the old one still works.
     pub(crate) async fn renew_next(&mut self, client: &Client) -> Result<bool, Failure> {
-        let Some((key, held)) = self.0.iter_mut().min_by_key(|(_, held)| held.due_ms) else { return Ok(true) };
-        let (key, name) = (key.clone(), held.lease.name.clone());
-        let request = v1::RenewLeaseRequest { environment: held.lease.environment.clone(), lease: name.clone(), increment_ms: 0 };
-        match client.leases().renew(request).await.doing(|| format!("renew the lease {name}")) {
-            Ok(lease) if lease.expires_at_ms > held.lease.expires_at_ms => {
-                held.skew_ms = skew_after_renewal(held.skew_ms, held.ttl_ms, (lease.expires_at_ms, lease.expires_latest_ms));
-                held.due_ms = renewal_due_ms(lease.expires_at_ms, held.skew_ms);
-                held.lease.expires_at_ms = lease.expires_at_ms;
+        let Some((key, active)) = self.0.iter_mut().min_by_key(|(_, active)| active.due_ms) else { return Ok(true) };
+        let (key, name) = (key.clone(), active.lease.name.clone());
+        let request =
+            v1::RenewLeaseRequest { environment: active.lease.environment.clone(), lease: name.clone(), increment_ms: 0 };
+        match client.leases().renew(request).await.context(|| format!("renew the lease {name}")) {
+            Ok(lease) if lease.expires_at_ms > active.lease.expires_at_ms => {
+                active.skew_ms =
+                    skew_after_renewal(active.skew_ms, active.ttl_ms, (lease.expires_at_ms, lease.expires_latest_ms));
+                active.due_ms = renewal_due_ms(lease.expires_at_ms, active.skew_ms);
+                active.lease.expires_at_ms = lease.expires_at_ms;
                 Ok(true)
             }
             Err(failure) if matches!(failure.exit, Exit::Unavailable | Exit::NotAuthenticated) => Err(failure),

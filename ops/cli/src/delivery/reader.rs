@@ -10,10 +10,10 @@ use zeroize::Zeroizing;
 
 use super::{
     reference::Reference,
-    snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot},
+    snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot},
 };
 use crate::{
-    exit::{self, Doing, Exit, Failure},
+    exit::{self, ErrorContext, Exit, Failure},
     output::time,
     secret_path::relative,
     settings::Session,
@@ -33,7 +33,7 @@ pub(crate) struct Reader {
     refusals: BTreeMap<SecretId, v1::Refusal>,
     /// The only environment in which the token of a development session is valid.
     pub(crate) session_environment: Option<String>,
-    pub(crate) interest: Interest,
+    pub(crate) read_set: ReadSet,
     pub(crate) snapshot: Snapshot,
 }
 
@@ -53,7 +53,7 @@ impl Reader {
             environments: OnceCell::new(),
             refusals: BTreeMap::new(),
             session_environment: None,
-            interest: Interest::default(),
+            read_set: ReadSet::default(),
             snapshot: Snapshot::default(),
         }
     }
@@ -77,7 +77,7 @@ impl Reader {
                 Origin::Cluster(client) => {
                     let service = client.environments();
                     let known = self.environments.get_or_try_init(|| service.list(v1::ListEnvironmentsRequest {})).await;
-                    known.doing(|| "list the environments".to_owned())?.environments.iter().any(|known| known.name == name)
+                    known.context(|| "list the environments".to_owned())?.environments.iter().any(|known| known.name == name)
                 }
                 // A session reads one environment.
                 Origin::Cache(_) => self.settings.environment()? == name,
@@ -95,14 +95,14 @@ impl Reader {
         self.check_session(&environment)?;
         let prefix = if path.is_empty() || path.ends_with('/') { path } else { path + "/" };
         let folder = Folder { environment, prefix };
-        self.interest.folders.insert(folder.clone());
+        self.read_set.folders.insert(folder.clone());
         let listing = match (self.snapshot.folders.get(&folder), &self.origin) {
             (Some(listing), _) => listing.clone(),
             (None, Origin::Cache(cache)) => {
                 let missing = || not_cached(&format!("the folder {}:{}", folder.environment, folder.prefix));
                 cache.folders.get(&folder).ok_or_else(missing)?.clone()
             }
-            (None, Origin::Cluster(client)) => fetch_listing(client, &folder, &mut self.interest).await?,
+            (None, Origin::Cluster(client)) => fetch_listing(client, &folder, &mut self.read_set).await?,
         };
         let paths = listing.paths.clone();
         self.snapshot.folders.insert(folder.clone(), listing);
@@ -111,13 +111,13 @@ impl Reader {
 
     /// The cluster would refuse it too, and record that as a violation.
     fn check_session(&self, environment: &str) -> Result<(), Failure> {
-        let Some(own) = self.session_environment.as_deref().filter(|own| *own != environment) else { return Ok(()) };
+        let Some(allowed) = self.session_environment.as_deref().filter(|allowed| *allowed != environment) else { return Ok(()) };
         Err(Failure::new(
             Exit::Denied,
             format!("cannot read {environment}"),
-            format!("the development session is only for {own}"),
+            format!("the development session is only for {allowed}"),
         )
-        .next(format!("give -e {environment} or run `holdfast session end`, to use your own token")))
+        .hint(format!("give -e {environment} or run `holdfast session end`, to use your own token")))
     }
 
     /// Reads these secrets together, so that [`Reader::value`] needs no more calls. It reports the refusal of a single secret then.
@@ -126,7 +126,7 @@ impl Reader {
         let is_new = |id: &&SecretId| !self.snapshot.secrets.contains_key(*id) && !self.refusals.contains_key(*id);
         let missing: BTreeSet<&SecretId> = ids.iter().filter(is_new).collect();
         let missing: Vec<SecretId> = missing.into_iter().cloned().collect();
-        self.interest.secrets.extend(missing.iter().cloned());
+        self.read_set.secrets.extend(missing.iter().cloned());
         let client = match &self.origin {
             Origin::Cluster(client) => client,
             Origin::Cache(cache) => {
@@ -134,10 +134,10 @@ impl Reader {
                 return Ok(());
             }
         };
-        let groups: Vec<&[SecretId]> = missing.chunk_by(|one, other| one.environment == other.environment).collect();
+        let groups: Vec<&[SecretId]> = missing.chunk_by(|left, right| left.environment == right.environment).collect();
         let calls: Vec<_> = groups.iter().map(|ids| fetch_values(client, ids)).collect();
-        let answers = join_all(calls).await;
-        for (ids, values) in groups.into_iter().zip(answers) {
+        let responses = join_all(calls).await;
+        for (ids, values) in groups.into_iter().zip(responses) {
             self.store(ids, values?);
         }
         Ok(())
@@ -146,25 +146,25 @@ impl Reader {
     /// As [`Reader::load`], but fails if any secret is refused.
     pub(crate) async fn prefetch(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
         self.load(ids).await?;
-        BTreeSet::from_iter(ids).into_iter().try_for_each(|id| self.loaded(id).map(|_| ()))
+        BTreeSet::from_iter(ids).into_iter().try_for_each(|id| self.entry(id).map(|_| ()))
     }
 
     fn store(&mut self, ids: &[SecretId], values: Values) {
-        self.interest.first_index.entry(ids[0].environment.clone()).or_insert(values.index);
+        self.read_set.first_index.entry(ids[0].environment.clone()).or_insert(values.index);
         for (id, result) in ids.iter().zip(values.results) {
             match result {
                 Ok(found) => {
                     let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
                     if expires_at_ms > 0 {
-                        self.interest.first_expiry_ms =
-                            Some(expires_at_ms.min(self.interest.first_expiry_ms.unwrap_or(u64::MAX)));
+                        self.read_set.first_expiry_ms =
+                            Some(expires_at_ms.min(self.read_set.first_expiry_ms.unwrap_or(u64::MAX)));
                     }
                     let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
                     self.snapshot.secrets.insert(id.clone(), entry);
                 }
                 Err(refusal) => {
                     if matches!(Code::from(refusal.code), Code::PermissionDenied | Code::InvalidArgument) {
-                        self.interest.denied.insert(id.clone());
+                        self.read_set.denied.insert(id.clone());
                     }
                     self.refusals.insert(id.clone(), refusal);
                 }
@@ -172,9 +172,9 @@ impl Reader {
         }
     }
 
-    fn loaded(&self, id: &SecretId) -> Result<&Entry, Failure> {
+    fn entry(&self, id: &SecretId) -> Result<&Entry, Failure> {
         self.snapshot.secrets.get(id).ok_or_else(|| match self.refusals.get(id) {
-            Some(refusal) => exit::refused(&format!("read {}", id.path), refusal.code, &refusal.message),
+            Some(refusal) => exit::item_failure(&format!("read {}", id.path), refusal.code, &refusal.message),
             None => not_cached(&id.path),
         })
     }
@@ -198,22 +198,22 @@ impl Reader {
 
     pub(crate) async fn value(&mut self, id: &SecretId) -> Result<Plain, Failure> {
         self.load(std::slice::from_ref(id)).await?;
-        Ok(self.loaded(id)?.plain.clone())
+        Ok(self.entry(id)?.plain.clone())
     }
 
-    pub(crate) fn id_of(&self, reference: &Reference) -> Result<SecretId, Failure> {
+    pub(crate) fn secret_id(&self, reference: &Reference) -> Result<SecretId, Failure> {
         let environment = reference.environment.clone().map_or_else(|| self.settings.environment(), Ok)?;
         Ok(SecretId { environment, path: reference.path.clone(), version: reference.version })
     }
 
     /// The bytes that a reference stands for; none where it names a field that is null.
     pub(crate) async fn resolve(&mut self, reference: &Reference) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
-        let plain = self.value(&self.id_of(reference)?).await?;
+        let plain = self.value(&self.secret_id(reference)?).await?;
         let Some(field) = &reference.field else { return Ok(Some(plain.raw())) };
         let missing = || {
             let names = plain.field_names().join(", ");
             let why = if names.is_empty() { "the value has no fields".to_owned() } else { format!("its fields are {names}") };
-            Failure::new(Exit::NotFound, format!("{} has no field {field}", reference.path), why).next("correct the reference")
+            Failure::new(Exit::NotFound, format!("{} has no field {field}", reference.path), why).hint("correct the reference")
         };
         Ok(Some(plain.field(field).ok_or_else(missing)?).filter(|_| !plain.is_null(field)))
     }
@@ -224,7 +224,7 @@ pub(super) fn is_missing(failure: &Failure) -> bool {
     matches!(failure.exit, Exit::NotFound | Exit::Conflict)
 }
 
-async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest) -> Result<Listing, Failure> {
+async fn fetch_listing(client: &Client, folder: &Folder, read_set: &mut ReadSet) -> Result<Listing, Failure> {
     let request = v1::ListRequest {
         environment: folder.environment.clone(),
         prefix: folder.prefix.clone(),
@@ -232,8 +232,8 @@ async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest
         names_only: true,
         ..Default::default()
     };
-    let listed = client.secrets().list_all(request).await.doing(|| format!("list the secrets of {}", folder.environment))?;
-    interest.first_index.entry(folder.environment.clone()).or_insert(listed.index);
+    let listed = client.secrets().list_all(request).await.context(|| format!("list the secrets of {}", folder.environment))?;
+    read_set.first_index.entry(folder.environment.clone()).or_insert(listed.index);
     Ok(Listing { paths: listed.entries.into_iter().map(|entry| entry.path).collect(), read_at_ms: time::now_ms() })
 }
 
@@ -241,10 +241,10 @@ async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest
 async fn fetch_values(client: &Client, ids: &[SecretId]) -> Result<Values, Failure> {
     let environment = &ids[0].environment;
     let items: Vec<_> = ids.iter().map(|id| v1::GetManyItem { path: id.path.clone(), version: id.version }).collect();
-    client.secrets().read_all(environment, &items, |_| ()).await.doing(|| format!("read the secrets of {environment}"))
+    client.secrets().read_all(environment, &items, |_| ()).await.context(|| format!("read the secrets of {environment}"))
 }
 
 fn not_cached(what: &str) -> Failure {
     Failure::new(Exit::Unavailable, format!("cannot read {what} offline"), "it is not in the session's cache")
-        .next("try again when the cluster is reachable; `holdfast session status` shows what is cached")
+        .hint("try again when the cluster is reachable; `holdfast session status` shows what is cached")
 }

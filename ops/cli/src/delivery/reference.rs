@@ -41,14 +41,14 @@ impl Reference {
         if !location.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err("the reference contains a space or a character that no path has".to_owned());
         }
-        let (field, version) = options(suffix)?;
+        let (field, version) = parse_suffix(suffix)?;
         let environment = (!environment.is_empty()).then(|| environment.to_owned());
         Ok(Some(Reference { environment, path: path.to_owned(), field, version }))
     }
 }
 
 /// `#field` and `?version=N`, in either order.
-fn options(suffix: &str) -> Result<(Option<String>, u64), String> {
+fn parse_suffix(suffix: &str) -> Result<(Option<String>, u64), String> {
     if suffix.matches('#').count() > 1 || suffix.matches('?').count() > 1 {
         return Err("a reference has at most one #field and one ?version=N".to_owned());
     }
@@ -58,7 +58,7 @@ fn options(suffix: &str) -> Result<(Option<String>, u64), String> {
         field => field.map(|name| percent_decode_str(name).decode_utf8_lossy().into_owned()),
     };
     let version = match part('?') {
-        Some(query) => numbers::version(query.strip_prefix("version=").ok_or("only version=N may follow ?")?)?,
+        Some(query) => numbers::parse_version(query.strip_prefix("version=").ok_or("only version=N may follow ?")?)?,
         None => 0,
     };
     Ok((field, version))

@@ -13,10 +13,10 @@ use super::{
     snapshot::SecretId,
 };
 use crate::{
-    documents::{Remark, dotenv},
+    documents::{Warning, dotenv},
     exit::{Exit, Failure},
     input,
-    transfer::several,
+    transfer::join_truncated,
     variables::{self, Variables},
 };
 
@@ -60,7 +60,7 @@ pub(crate) struct Assignment {
 
 /// The variables of a selection, and what the user should know about them.
 #[derive(Default)]
-pub(crate) struct Selected {
+pub(crate) struct SelectedVariables {
     pub(crate) variables: Variables,
     pub(crate) warnings: Vec<String>,
     /// Variables that are not optional, by their name or by their folder, with the precedence of their source.
@@ -69,25 +69,25 @@ pub(crate) struct Selected {
     empty_folders: BTreeSet<String>,
 }
 
-impl Selected {
+impl SelectedVariables {
     /// Refuses to take a required folder or variable away from a program that has it.
-    pub(crate) fn check_replaces(&self, previous: &Selected) -> Result<(), Failure> {
+    pub(crate) fn check_none_lost(&self, previous: &SelectedVariables) -> Result<(), Failure> {
         let present: BTreeSet<_> = self.variables.iter().map(|(name, _)| name).collect();
         let names = previous.variables.iter().map(|(name, _)| name);
         // What another folder has under the same name is no substitute.
         let is_lost = |name: &&str| previous.required.get(*name) > self.required.get(*name).filter(|_| present.contains(name));
         let lost: Vec<_> = names.filter(is_lost).collect();
         let why = match self.empty_folders.difference(&previous.empty_folders).next() {
-            Some(sentence) => sentence.clone(),
+            Some(message) => message.clone(),
             None if lost.is_empty() => return Ok(()),
-            None => format!("there is no longer a value for {}", several(&lost)),
+            None => format!("there is no longer a value for {}", join_truncated(&lost)),
         };
         Err(Failure::new(Exit::NotFound, "secrets are missing that --optional does not name", why))
     }
 }
 
 /// What is said about an empty folder.
-pub(crate) fn no_secrets(environment: &str, prefix: &str) -> String {
+pub(crate) fn empty_folder_message(environment: &str, prefix: &str) -> String {
     let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
     format!("there are no secrets{below} in {environment} that this token may list")
 }
@@ -96,16 +96,16 @@ impl Selection {
     /// Adds the lines of a dotenv file, whose values are references or literal text.
     pub(crate) fn add_env_file(&mut self, path: &Path) -> Result<(), Failure> {
         let invalid = |why: String| {
-            let next = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
-            Failure::usage(format!("cannot use {}", path.display()), why, next)
+            let hint = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
+            Failure::usage(format!("cannot use {}", path.display()), why, hint)
         };
-        let (entries, remarks) = dotenv::parse(&input::text_of(path)?).map_err(|flaw| invalid(flaw.to_string()))?;
+        let (entries, warnings) = dotenv::parse(&input::read_text_file(path)?).map_err(|error| invalid(error.to_string()))?;
         if entries.is_empty() {
             self.warnings.push(format!("{} sets no variables", path.display()));
         }
         for dotenv::Entry { name, value, line, .. } in entries {
             let reference = Reference::parse(&value).map_err(|why| invalid(format!("line {line}: {why}")))?;
-            if remarks.contains(&(Remark::Reference, line)) {
+            if warnings.contains(&(Warning::Reference, line)) {
                 self.warnings.push(format!("{}, line {line}: {name} is passed on as written, without expansion", path.display()));
             }
             self.assignments.push(Assignment { name, text: Zeroizing::new(value.into_bytes()), reference });
@@ -115,8 +115,8 @@ impl Selection {
 
     /// Drops the literal values of the env files, and their references to other environments. Returns the names of those variables.
     pub(crate) fn keep_references_to(&mut self, environment: &str) -> Vec<String> {
-        let fits = |reference: &Reference| reference.environment.as_ref().is_none_or(|named| named == environment);
-        self.assignments.extract_if(.., |line| !line.reference.as_ref().is_some_and(fits)).map(|line| line.name).collect()
+        let is_same_env = |reference: &Reference| reference.environment.as_ref().is_none_or(|named| named == environment);
+        self.assignments.extract_if(.., |line| !line.reference.as_ref().is_some_and(is_same_env)).map(|line| line.name).collect()
     }
 
     /// The variables that the env files set.
@@ -124,8 +124,8 @@ impl Selection {
         self.assignments.iter().map(|line| line.name.as_str())
     }
 
-    pub(crate) async fn read(&self, reader: &mut Reader) -> Result<Selected, Failure> {
-        let mut selected = Selected { warnings: self.warnings.clone(), ..Selected::default() };
+    pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
+        let mut selected = SelectedVariables { warnings: self.warnings.clone(), ..SelectedVariables::default() };
         self.check_optional()?;
         let mut unread = Vec::new();
         for (precedence, prefix) in self.prefixes.iter().enumerate() {
@@ -143,11 +143,11 @@ impl Selection {
             self.check_case(&selected.variables)?;
             let mut only = self.only.clone();
             only.retain(|name| !self.optional.contains(name) || selected.variables.iter().any(|(known, _)| known == name));
-            selected.variables.keep(&only, &unread)?;
+            selected.variables.retain_only(&only, &unread)?;
         } else if !withheld.is_empty() {
             selected.warnings.push(format!(
                 "not set from secrets, because such variables control how programs run: {}. To set them, give --allow {}",
-                several(&withheld),
+                join_truncated(&withheld),
                 withheld.join(",")
             ));
         }
@@ -163,7 +163,7 @@ impl Selection {
         reader: &mut Reader,
         prefix: Option<&str>,
         precedence: usize,
-        selected: &mut Selected,
+        selected: &mut SelectedVariables,
     ) -> Result<Vec<String>, Failure> {
         let (folder, paths) = reader.list(prefix.unwrap_or_default()).await?;
         if prefix.is_some() && folder.prefix.is_empty() {
@@ -171,15 +171,15 @@ impl Selection {
         }
         let is_required = !self.optional.iter().any(|name| is_same_folder(name, prefix));
         if paths.is_empty() && is_required {
-            let sentence = no_secrets(&folder.environment, prefix.unwrap_or_default());
-            selected.empty_folders.insert(sentence.clone());
-            selected.warnings.push(sentence);
+            let message = empty_folder_message(&folder.environment, prefix.unwrap_or_default());
+            selected.empty_folders.insert(message.clone());
+            selected.warnings.push(message);
         }
         let mut variables = Variables::with_case(self.keep_case);
         let mut by_full_path = Variables::default();
         // A folder that names its environment must not supply the variables of the command's own.
         let also_full_paths = self.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':'));
-        let wants_full_path = |path: &str| also_full_paths && self.wants(&variables::variable(path));
+        let wants_full_path = |path: &str| also_full_paths && self.wants(&variables::variable_name(path));
         let (wanted, others): (Vec<_>, Vec<_>) =
             paths.iter().partition(|path| self.wants(&variables.name(folder.relative(path))) || wants_full_path(path));
         let ids: Vec<_> = wanted.into_iter().map(|path| folder.id(path)).collect();
@@ -204,7 +204,7 @@ impl Selection {
         // A line that a later file overrides is not read.
         let last: BTreeMap<_, _> = self.assignments.iter().map(|line| (&line.name, line)).collect();
         let wanted: Vec<_> = last.into_values().filter(|line| self.only.is_empty() || self.only.contains(&line.name)).collect();
-        let ids = wanted.iter().filter_map(|line| line.reference.as_ref()).map(|reference| reader.id_of(reference));
+        let ids = wanted.iter().filter_map(|line| line.reference.as_ref()).map(|reference| reader.secret_id(reference));
         let ids = ids.collect::<Result<Vec<_>, _>>()?;
         reader.load(&ids).await?;
         for line in wanted {
@@ -231,8 +231,8 @@ impl Selection {
     fn check_optional(&self) -> Result<(), Failure> {
         let is_read = |name: &str| self.prefixes.iter().any(|prefix| is_same_folder(name, prefix.as_deref()));
         let Some(name) = self.optional.iter().find(|name| name.contains('/') && !is_read(name)) else { return Ok(()) };
-        let next = "name a variable, or a folder as --prefix names it";
-        Err(Failure::usage(format!("cannot use --optional {name}"), "it is not one of the folders that are read", next))
+        let hint = "name a variable, or a folder as --prefix names it";
+        Err(Failure::usage(format!("cannot use --optional {name}"), "it is not one of the folders that are read", hint))
     }
 
     fn check_case(&self, found: &Variables) -> Result<(), Failure> {
@@ -241,7 +241,7 @@ impl Selection {
         match lower.filter(|_| !self.keep_case && !self.prefixes.is_empty()) {
             Some(name) => Err(Failure::usage(
                 format!("there is no variable {name}"),
-                format!("names are converted to upper case, as in {}", variables::variable(name)),
+                format!("names are converted to upper case, as in {}", variables::variable_name(name)),
                 "write it that way, or give --keep-case",
             )),
             None => Ok(()),
@@ -257,7 +257,7 @@ fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
 pub(crate) fn is_protected(name: &str) -> bool {
     // Some tools, such as npm, read their variables in either case.
     let name = name.to_ascii_uppercase();
-    variables::is_of_the_machine(&name)
+    variables::is_system_variable(&name)
         || name.starts_with("GIT_CONFIG")
         || PROTECTED.split_whitespace().any(|known| known == name)
 }

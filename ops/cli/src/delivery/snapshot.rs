@@ -71,7 +71,7 @@ impl Snapshot {
 
 /// What was asked for, including what was refused or missing.
 #[derive(Default)]
-pub(crate) struct Interest {
+pub(crate) struct ReadSet {
     pub(crate) folders: BTreeSet<Folder>,
     pub(crate) secrets: BTreeSet<SecretId>,
     /// Those of `secrets` that no watch may name: it would be refused for all others too.

@@ -13,7 +13,7 @@ use super::{
     leases::{renewal_due_ms, skew_after_renewal},
 };
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::{Output, time},
     settings::Session,
@@ -58,12 +58,12 @@ pub(crate) struct TokenSource {
 }
 
 impl TokenSource {
-    pub(crate) fn logging_in(method: Method, sink: Option<Destination>) -> TokenSource {
+    pub(crate) fn with_login(method: Method, sink: Option<Destination>) -> TokenSource {
         TokenSource { method: Some(method), sink, ..TokenSource::default() }
     }
 
     /// Uses the token of the settings, and follows the file that it came from.
-    pub(crate) fn following(settings: &Session) -> TokenSource {
+    pub(crate) fn from_settings(settings: &Session) -> TokenSource {
         TokenSource {
             file: settings.token_file().map(Path::to_owned),
             token: settings.token().cloned(),
@@ -91,8 +91,8 @@ impl TokenSource {
         }
         let client = settings.client().await?;
         let (client, details, skew_ms) = if let Some(method) = &self.method {
-            let answer = method.log_in(&client).await?;
-            let (token, details) = (Token::parse(answer.token)?, answer.details.unwrap_or_default());
+            let response = method.log_in(&client).await?;
+            let (token, details) = (Token::parse(response.token)?, response.details.unwrap_or_default());
             let skew_ms = details.created_at_ms.checked_signed_diff(time::now_ms()).unwrap_or(0);
             if let Some(sink) = &self.sink {
                 let staged = sink.stage(token.expose().as_bytes(), None)?;
@@ -158,7 +158,7 @@ impl TokenSource {
 
     /// A file that is missing or empty, as in the middle of a write, replaces nothing. A pipe cannot be read twice.
     fn replacement(&self) -> Option<Token> {
-        let text = input::text_of(self.file.as_deref().filter(|file| file.is_file())?).ok()?;
+        let text = input::read_text_file(self.file.as_deref().filter(|file| file.is_file())?).ok()?;
         Token::parse(text.as_str()).ok().filter(|new| self.token.as_ref().is_none_or(|old| old.expose() != new.expose()))
     }
 
@@ -171,7 +171,7 @@ impl TokenSource {
     pub(crate) async fn log_out(&mut self) -> Result<(), Failure> {
         let Some(login) = self.login.take().filter(|_| self.method.is_some() && self.sink.is_none()) else { return Ok(()) };
         let revoked = login.client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
-        revoked.map(drop).doing(|| "revoke the agent's token".to_owned())
+        revoked.map(drop).context(|| "revoke the agent's token".to_owned())
     }
 }
 
@@ -183,11 +183,11 @@ impl Login {
             return Ok(());
         }
         let renewed = self.client.tokens().renew(v1::RenewTokenRequest::default()).await;
-        self.renewal_due_ms = match renewed.doing(|| "renew the token".to_owned()) {
+        self.renewal_due_ms = match renewed.context(|| "renew the token".to_owned()) {
             Ok(token) if token.expires_at_ms > self.details.expires_at_ms => {
                 self.details.expires_at_ms = token.expires_at_ms;
-                let ends_ms = (token.expires_at_ms, token.expires_latest_at_ms);
-                self.skew_ms = skew_after_renewal(self.skew_ms, self.details.renewal_ms, ends_ms);
+                let expiries_ms = (token.expires_at_ms, token.expires_latest_at_ms);
+                self.skew_ms = skew_after_renewal(self.skew_ms, self.details.renewal_ms, expiries_ms);
                 Some(renewal_due_ms(token.expires_at_ms, self.skew_ms))
             }
             Err(failure) if failure.exit == Exit::NotAuthenticated => return Err(failure),
@@ -214,13 +214,13 @@ impl Login {
 }
 
 async fn look_up(client: &Client) -> Result<v1::Token, Failure> {
-    client.tokens().lookup_self(v1::LookupSelfRequest {}).await.doing(|| "look up the token".to_owned())
+    client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up the token".to_owned())
 }
 
 impl Method {
     async fn log_in(&self, client: &Client) -> Result<v1::LoginResponse, Failure> {
-        let line = |file: &Path| input::text_of(file).map(|text| text.trim().to_owned());
-        let answer = match self {
+        let line = |file: &Path| input::read_text_file(file).map(|text| text.trim().to_owned());
+        let response = match self {
             Method::Machine { role_id, secret_id_file } => {
                 client
                     .login()
@@ -230,15 +230,15 @@ impl Method {
             Method::Certificate { role } => client.login().certificate(v1::LoginCertificateRequest { role: role.clone() }).await,
             Method::Cloud(login) => match client.login().cloud(login).await {
                 Err(CloudLoginError::Cluster(error)) => Err(*error),
-                result => return result.doing(|| "log in".to_owned()),
+                result => return result.context(|| "log in".to_owned()),
             },
             Method::Jwt { issuer, jwt_file } => {
                 client.login().jwt(v1::LoginJwtRequest { issuer: issuer.clone(), jwt: line(jwt_file)? }).await
             }
         };
-        let next = "check [auth] in the configuration; `holdfast audit query --operation login.failed` shows the cause";
-        answer
-            .doing(|| "log in".to_owned())
-            .map_err(|failure| if failure.exit == Exit::NotAuthenticated { failure.next(next) } else { failure })
+        let hint = "check [auth] in the configuration; `holdfast audit query --operation login.failed` shows the cause";
+        response
+            .context(|| "log in".to_owned())
+            .map_err(|failure| if failure.exit == Exit::NotAuthenticated { failure.hint(hint) } else { failure })
     }
 }

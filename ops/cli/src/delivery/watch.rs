@@ -8,9 +8,9 @@ use proto_time::Backoff;
 use tokio::time::sleep;
 use tonic::Code;
 
-use super::snapshot::{Interest, SecretId};
+use super::snapshot::{ReadSet, SecretId};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{Output, time},
 };
 
@@ -21,7 +21,7 @@ pub(crate) const RETRY: Backoff = Backoff::from_millis(500, 60_000).with_jitter(
 /// The most secrets that the server lets one watch name.
 const PATHS_MAX: usize = 1000;
 
-type Opened = Result<Answers<v1::WatchEvent>, ClientError>;
+type WatchResult = Result<Answers<v1::WatchEvent>, ClientError>;
 
 /// Says when to read again.
 pub(crate) struct Watcher {
@@ -51,21 +51,22 @@ impl Watcher {
     pub(crate) async fn wait(
         &mut self,
         client: &Client,
-        interest: &Interest,
+        read_set: &ReadSet,
         has_failed: bool,
         out: &Output,
     ) -> Result<(), Failure> {
         if has_failed {
             // Not every cure shows in a watch: a corrected policy does not.
             let retry = tokio::time::Instant::now() + self.backoff.next_delay();
-            match tokio::time::timeout_at(retry, self.changed(client, interest, true)).await {
+            match tokio::time::timeout_at(retry, self.wait_for_change(client, read_set, true)).await {
                 Ok(Err(failure)) if failure.exit == Exit::NotAuthenticated => return Err(failure),
                 Ok(Err(_)) => tokio::time::sleep_until(retry).await,
                 _ => {}
             }
             return Ok(());
         }
-        let watched = tokio::time::timeout(until_expiry(interest), self.changed(client, interest, false)).await.unwrap_or(Ok(()));
+        let watched =
+            tokio::time::timeout(until_expiry(read_set), self.wait_for_change(client, read_set, false)).await.unwrap_or(Ok(()));
         match watched {
             Err(failure) if failure.exit != Exit::NotAuthenticated => {
                 let pause = if failure.exit == Exit::Unavailable { self.backoff.next_delay() } else { RETRY.max() };
@@ -78,24 +79,24 @@ impl Watcher {
     }
 
     /// Refuses a secret whose changes the token would not see.
-    pub(crate) async fn check(&mut self, client: &Client, interest: &Interest) -> Result<(), Failure> {
-        for environment in interest.first_index.keys() {
-            if watch_paths(client, interest, environment, 0).await.is_none() {
-                self.check_listable(client, interest, environment).await?;
+    pub(crate) async fn check(&mut self, client: &Client, read_set: &ReadSet) -> Result<(), Failure> {
+        for environment in read_set.first_index.keys() {
+            if watch_paths(client, read_set, environment, 0).await.is_none() {
+                self.check_listable(client, read_set, environment).await?;
             }
         }
         Ok(())
     }
 
     /// Follows one stream for each environment.
-    async fn changed(&mut self, client: &Client, interest: &Interest, has_failed: bool) -> Result<(), Failure> {
+    async fn wait_for_change(&mut self, client: &Client, read_set: &ReadSet, has_failed: bool) -> Result<(), Failure> {
         let mut streams = Vec::new();
-        for (environment, index) in &interest.first_index {
-            let opened = watch_paths(client, interest, environment, *index).await;
+        for (environment, index) in &read_set.first_index {
+            let opened = watch_paths(client, read_set, environment, *index).await;
             if opened.is_none() && !has_failed {
-                self.check_listable(client, interest, environment).await?;
+                self.check_listable(client, read_set, environment).await?;
             }
-            streams.push(Box::pin(changed_in(client, interest, (environment.as_str(), *index), opened, self.timeline)));
+            streams.push(Box::pin(watch_environment(client, read_set, (environment.as_str(), *index), opened, self.timeline)));
         }
         if !has_failed {
             self.backoff = RETRY;
@@ -115,22 +116,22 @@ impl Watcher {
                 // Reading again, instead of resuming at an index, is also right after a restore, when indexes go back.
                 sleep(RETRY.delay(0)).await;
             }
-            Err(error) => return Err(Failure::of_call("watch for changes", &error)),
+            Err(error) => return Err(Failure::from_rpc("watch for changes", &error)),
         }
         Ok(())
     }
 
     /// The watch of a folder shows only the paths that the token may list.
-    async fn check_listable(&mut self, client: &Client, interest: &Interest, environment: &str) -> Result<(), Failure> {
-        for id in outside_folders(interest, environment) {
+    async fn check_listable(&mut self, client: &Client, read_set: &ReadSet, environment: &str) -> Result<(), Failure> {
+        for id in outside_folders(read_set, environment) {
             if self.visible.contains(id) {
                 continue;
             }
             let request = v1::HistoryRequest { environment: id.environment.clone(), path: id.path.clone() };
-            match client.secrets().history(request).await.doing(|| format!("watch {}", id.path)) {
+            match client.secrets().history(request).await.context(|| format!("watch {}", id.path)) {
                 Err(failure) if failure.exit == Exit::Denied => {
                     return Err(failure
-                        .next("with an older server or over 1,000 secrets, watching needs `list` on the path, besides `read`"));
+                        .hint("with an older server or over 1,000 secrets, watching needs `list` on the path, besides `read`"));
                 }
                 // An optional secret need not exist.
                 Err(failure) if failure.exit != Exit::NotFound => return Err(failure),
@@ -142,24 +143,24 @@ impl Watcher {
 }
 
 /// If the cluster still serves a value that has expired by this machine's clock, the waits grow.
-fn until_expiry(interest: &Interest) -> Duration {
-    interest.first_expiry_ms.map_or(Duration::MAX, |at_ms| Duration::from_millis(at_ms.abs_diff(time::now_ms())) + DEBOUNCE)
+fn until_expiry(read_set: &ReadSet) -> Duration {
+    read_set.first_expiry_ms.map_or(Duration::MAX, |at_ms| Duration::from_millis(at_ms.abs_diff(time::now_ms())) + DEBOUNCE)
 }
 
 /// The secrets that are in no folder that was listed.
-fn outside_folders<'a>(interest: &'a Interest, environment: &str) -> Vec<&'a SecretId> {
-    let is_listed = |id: &SecretId| interest.folders.iter().any(|folder| folder.contains(environment, &id.path));
-    interest.secrets.difference(&interest.denied).filter(|id| id.environment == environment && !is_listed(id)).collect()
+fn outside_folders<'a>(read_set: &'a ReadSet, environment: &str) -> Vec<&'a SecretId> {
+    let is_listed = |id: &SecretId| read_set.folders.iter().any(|folder| folder.contains(environment, &id.path));
+    read_set.secrets.difference(&read_set.denied).filter(|id| id.environment == environment && !is_listed(id)).collect()
 }
 
 /// Watches those secrets by name, for which `read` is enough, and the folders with them. `None` if only a folder can be watched.
-async fn watch_paths(client: &Client, interest: &Interest, environment: &str, after_index: u64) -> Option<Opened> {
-    let paths: Vec<String> = outside_folders(interest, environment).iter().map(|id| id.path.clone()).collect();
+async fn watch_paths(client: &Client, read_set: &ReadSet, environment: &str, after_index: u64) -> Option<WatchResult> {
+    let paths: Vec<String> = outside_folders(read_set, environment).iter().map(|id| id.path.clone()).collect();
     if paths.is_empty() || paths.len() > PATHS_MAX {
         return None;
     }
     let folders: Vec<&str> =
-        interest.folders.iter().filter(|folder| folder.environment == environment).map(|folder| folder.prefix.as_str()).collect();
+        read_set.folders.iter().filter(|folder| folder.environment == environment).map(|folder| folder.prefix.as_str()).collect();
     let prefix = (!folders.is_empty()).then(|| common_folder(folders.iter().copied()).to_owned());
     let request = v1::WatchPathsRequest { environment: environment.to_owned(), paths, after_index, prefix };
     match client.secrets().watch_paths(request).await {
@@ -170,16 +171,16 @@ async fn watch_paths(client: &Client, interest: &Interest, environment: &str, af
 }
 
 /// Follows `opened`, or else the folder that contains everything. Returns the stream's timeline, at once if it is not the `expected` one.
-async fn changed_in(
+async fn watch_environment(
     client: &Client,
-    interest: &Interest,
+    read_set: &ReadSet,
     (environment, after_index): (&str, u64),
-    opened: Option<Opened>,
+    opened: Option<WatchResult>,
     expected: Option<Timeline>,
 ) -> Result<Option<Timeline>, ClientError> {
-    let folders = || interest.folders.iter().filter(|folder| folder.environment == environment);
+    let folders = || read_set.folders.iter().filter(|folder| folder.environment == environment);
     let paths =
-        || interest.secrets.difference(&interest.denied).filter(|id| id.environment == environment).map(|id| id.path.as_str());
+        || read_set.secrets.difference(&read_set.denied).filter(|id| id.environment == environment).map(|id| id.path.as_str());
     let prefix = common_folder(folders().map(|folder| folder.prefix.as_str()).chain(paths())).to_owned();
     let is_by_name = opened.is_some();
     let mut events = match opened {
@@ -208,7 +209,8 @@ fn common_folder<'a>(paths: impl Iterator<Item = &'a str>) -> &'a str {
     let folder = |path: &'a str, length: usize| {
         &path[..path.as_bytes()[..length].iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1)]
     };
-    let shared = |one: &'a str, other: &'a str| folder(one, one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count());
+    let shared =
+        |left: &'a str, right: &'a str| folder(left, left.bytes().zip(right.bytes()).take_while(|(a, b)| a == b).count());
     paths.map(|path| folder(path, path.len())).reduce(shared).unwrap_or_default()
 }
 

@@ -12,7 +12,7 @@ use crate::{
     output::time,
     secret_path::may_be_environment,
     settings::{PROJECT_FILE, ProjectFile, Session, session_paths},
-    templates::beside,
+    templates::resolve_path,
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -30,7 +30,7 @@ pub(crate) struct SessionFlags {
 }
 
 /// A client, and the session that it belongs to.
-pub(crate) struct Access {
+pub(crate) struct SecretAccess {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
@@ -39,8 +39,8 @@ pub(crate) struct Access {
     is_offline: bool,
 }
 
-impl Access {
-    pub(crate) async fn open(user: &Session, flags: &SessionFlags) -> Result<Access, Failure> {
+impl SecretAccess {
+    pub(crate) async fn open(user: &Session, flags: &SessionFlags) -> Result<SecretAccess, Failure> {
         lifecycle::wipe_expired(&user.out);
         files::show_deferred_warnings(&user.out);
         let user = if flags.no_session { user.without_project() } else { user.clone() };
@@ -50,24 +50,24 @@ impl Access {
         let root = root.filter(|_| !user.is_deployed_checkout());
         let has_session = session.is_some();
         let mut why = "no development session is active here".to_owned();
-        if let Some(session) = session.filter(|session| !user.names_other_than(&session.record.connection)) {
-            let wanted = user.preferring_project()?.environment()?;
+        if let Some(session) = session.filter(|session| !user.selects_other_cluster(&session.record.connection)) {
+            let wanted = user.prefer_project()?.environment()?;
             if wanted == session.record.environment {
-                return Ok(Access { is_offline: flags.offline, ..Access::of(&user, session).await? });
+                return Ok(SecretAccess { is_offline: flags.offline, ..SecretAccess::from_session(&user, session).await? });
             }
             why = format!("the session is for {}, not for {wanted}", session.record.environment);
-            if !user.reaches(&session.record.connection) {
-                let next = "name the session's cluster with --addr or HOLDFAST_CONFIG, or run `holdfast session end`";
+            if !user.is_same_cluster(&session.record.connection) {
+                let hint = "name the session's cluster with --addr or HOLDFAST_CONFIG, or run `holdfast session end`";
                 return Err(Failure::usage(
                     format!("cannot read {wanted}"),
                     format!("{why}, and your own settings are for another cluster"),
-                    next,
+                    hint,
                 ));
             }
         }
         if flags.offline {
-            let next = "run `holdfast session start` in the repository while the cluster is reachable";
-            return Err(Failure::new(Exit::Unavailable, "cannot work offline", why).next(next));
+            let hint = "run `holdfast session start` in the repository while the cluster is reachable";
+            return Err(Failure::new(Exit::Unavailable, "cannot work offline", why).hint(hint));
         }
         let file = root.and_then(|root| ProjectFile::read(root).ok());
         let needing_session = file.filter(|file| !file.policies.is_empty() || !file.template.is_empty());
@@ -80,22 +80,22 @@ impl Access {
         let has_ended = root.is_some_and(session_paths::has_ended_in);
         let requires_session = has_ended
             && !has_session
-            && user.given_environment().is_none()
+            && user.explicit_environment().is_none()
             && needing_session.is_some_and(|file| file.version == 0 && !file.policies.is_empty());
-        let user = if has_ended { user.preferring_project()? } else { user };
+        let user = if has_ended { user.prefer_project()? } else { user };
         let user = if user.is_deployed_checkout() { user.without_project() } else { user };
         if let Some(file) = user.project_root().and_then(|root| ProjectFile::read(root).ok())
-            && user.given_environment().is_none()
+            && user.explicit_environment().is_none()
             && let Some(used) = user.environment().ok().filter(|used| *used != file.environment)
         {
             user.out.warn(&format!("using the profile's {used}, instead of {} from {PROJECT_FILE}", file.environment));
         }
-        Ok(Access { client: user.client().await?, settings: user, session: None, requires_session, is_offline: false })
+        Ok(SecretAccess { client: user.client().await?, settings: user, session: None, requires_session, is_offline: false })
     }
 
-    pub(crate) async fn of(user: &Session, session: DevSession) -> Result<Access, Failure> {
+    pub(crate) async fn from_session(user: &Session, session: DevSession) -> Result<SecretAccess, Failure> {
         let settings = session.settings(user)?;
-        Ok(Access {
+        Ok(SecretAccess {
             client: settings.client().await?,
             settings,
             session: Some(session),
@@ -111,13 +111,13 @@ impl Access {
         };
         if self.requires_session {
             let why = format!("the policies of {PROJECT_FILE} need one");
-            let next = "run `holdfast session start`, or give -e to use your own token";
-            return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).next(next));
+            let hint = "run `holdfast session start`, or give -e to use your own token";
+            return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).hint(hint));
         }
-        let selection = self.selection_of_project(root)?;
+        let selection = self.project_selection(root)?;
         for prefix in selection.prefixes.iter().flatten() {
             if let Some((named, _)) = prefix.split_once(':').filter(|(named, _)| may_be_environment(named))
-                && let Some(given) = self.settings.given_environment().filter(|given| *given != named)
+                && let Some(given) = self.settings.explicit_environment().filter(|given| *given != named)
             {
                 self.settings
                     .out
@@ -132,12 +132,12 @@ impl Access {
             return Ok(Selection { also_protected: Some(is_connection_setting), ..selection });
         }
         let why = format!("its env files set variables that control how programs run or connect: {}", refused.join(", "));
-        Err(ProjectFile::invalid(root, why).next(format!("if you trust this repository, give --allow {}", refused.join(","))))
+        Err(ProjectFile::invalid(root, why).hint(format!("if you trust this repository, give --allow {}", refused.join(","))))
     }
 
     /// Without a session, 0.3.0 ignored a file that has no version, and 0.4.0 applied it. So its folders still limit what the program gets,
     /// under the names of both releases. In another environment, the values of its own must not reach the program.
-    fn selection_of_project(&self, root: &Path) -> Result<Selection, Failure> {
+    fn project_selection(&self, root: &Path) -> Result<Selection, Failure> {
         let (file, used) = (ProjectFile::read(root)?, self.settings.environment()?);
         // 0.3.0 needed an environment from elsewhere.
         let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
@@ -146,7 +146,7 @@ impl Access {
         }
         let mut selection =
             Selection { prefixes: file.folders(), keep_case: file.keep_case, also_full_paths, ..Selection::default() };
-        let env_files = file.env_files.iter().flatten().map(|name| beside(&root.join(PROJECT_FILE), name));
+        let env_files = file.env_files.iter().flatten().map(|name| resolve_path(&root.join(PROJECT_FILE), name));
         // Developers often do not commit theirs.
         let (present, missing): (Vec<_>, Vec<_>) = env_files.partition(|path| path.exists());
         present.iter().try_for_each(|path| selection.add_env_file(path))?;
@@ -159,7 +159,7 @@ impl Access {
                 "not used in {used}, because {PROJECT_FILE} is for {own}: {skipped}. To use them, give --env-file and --prefix"
             ));
         }
-        if !file.lists_nothing() {
+        if !file.has_no_selection() {
             self.settings.out.note(&format!("passing on only what {PROJECT_FILE} lists; --no-project passes on all of {used}"));
         }
         Ok(selection)
@@ -167,7 +167,7 @@ impl Access {
 
     /// The file of a session's token is not followed: the next session may belong to another cluster.
     pub(crate) fn token_source(&self) -> TokenSource {
-        if self.session.is_some() { TokenSource::default() } else { TokenSource::following(&self.settings) }
+        if self.session.is_some() { TokenSource::default() } else { TokenSource::from_settings(&self.settings) }
     }
 
     /// Does `work` with the cluster, or with the session's cache if the cluster is unreachable. The reader tells what was read.
@@ -178,32 +178,32 @@ impl Access {
         let mut unreachable = None;
         if !self.is_offline {
             let has_cache = self.session.as_ref().is_some_and(|session| session.record.cache_file.exists());
-            let timeout = if has_cache && !self.settings.has_own_timeout() { FALLBACK_AFTER } else { self.settings.timeout };
+            let timeout = if has_cache && !self.settings.has_explicit_timeout() { FALLBACK_AFTER } else { self.settings.timeout };
             let mut reader = Reader::online(&self.settings, &self.client.with_timeout(timeout));
             reader.session_environment = self.session.as_ref().map(|session| session.record.environment.clone());
             let outcome = work(&mut reader).await;
-            match self.note_online(&reader, outcome).await {
+            match self.update_session(&reader, outcome).await {
                 Err(failure) if failure.exit == Exit::Unavailable && has_cache => unreachable = Some(failure),
-                outcome => return outcome.map(|done| (done, reader)),
+                outcome => return outcome.map(|value| (value, reader)),
             }
         }
         let no_cache = || {
             Failure::new(Exit::Unavailable, "cannot work offline", "the session has no cache")
-                .next("only `development` is cached, unless a policy has the rule 'ENVIRONMENT:offline-cache:read'")
+                .hint("only `development` is cached, unless a policy has the rule 'ENVIRONMENT:offline-cache:read'")
         };
         let session = self.session.as_ref().filter(|session| !session.has_expired()).ok_or_else(no_cache)?;
         if let Some(failure) = unreachable {
             self.settings.out.note(&format!("{failure:#}"));
         }
         let mut reader = Reader::offline(&self.settings, cache::load(session)?.ok_or_else(no_cache)?);
-        let done = work(&mut reader).await?;
+        let value = work(&mut reader).await?;
         reports::record(session, &reader.snapshot)?;
         self.settings.out.warn(&offline_warning(&reader.snapshot));
-        Ok((done, reader))
+        Ok((value, reader))
     }
 
     /// Brings the session up to date with what the cluster has answered, and passes `outcome` on.
-    pub(crate) async fn note_online<T>(&self, reader: &Reader, outcome: Result<T, Failure>) -> Result<T, Failure> {
+    pub(crate) async fn update_session<T>(&self, reader: &Reader, outcome: Result<T, Failure>) -> Result<T, Failure> {
         let Some(session) = &self.session else { return outcome };
         match outcome {
             Err(failure) if failure.exit == Exit::Unavailable => Err(failure),
@@ -213,7 +213,7 @@ impl Access {
                 let stored = stored.filter(|stored| stored.record.accessor == session.record.accessor);
                 stored.map(|stored| stored.close(&self.settings.out)).transpose()?;
                 Err(failure
-                    .next("the session has ended, and its files and cache are wiped; `holdfast session start` starts a new one"))
+                    .hint("the session has ended, and its files and cache are wiped; `holdfast session start` starts a new one"))
             }
             outcome => {
                 let reported = reports::send(session, &self.client).await;
@@ -229,8 +229,8 @@ impl Access {
 
 /// Whether a client of Holdfast in the started program would take its server or its CA from this variable.
 fn is_connection_setting(name: &str) -> bool {
-    let own = ["HOLDFAST_", "VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
-    own.is_some_and(|rest| {
+    let suffix = ["HOLDFAST_", "VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
+    suffix.is_some_and(|rest| {
         rest.ends_with("ADDR") || ["CONFIG", "CA_FILE", "CACERT", "CACERT_BYTES", "CAPATH", "SKIP_VERIFY"].contains(&rest)
     }) || ["HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"].contains(&name)
 }

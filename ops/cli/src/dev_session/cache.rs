@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use super::store::{DevSession, remove};
 use crate::{
     delivery::{Entry, Folder, Listing, Reader, SecretId, Snapshot, write_private},
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time,
     value::Plain,
 };
@@ -57,7 +57,7 @@ pub(crate) fn load(session: &DevSession) -> Result<Option<Snapshot>, Failure> {
     };
     let damaged = || {
         Failure::new(Exit::Integrity, what(), "it or the session's files were changed or damaged")
-            .next("`holdfast session start` fills it again while the cluster is reachable")
+            .hint("`holdfast session start` fills it again while the cluster is reachable")
     };
     let plaintext = storage_crypto::open(&key(session)?, &binding(session), &blob).map_err(|_| damaged())?;
     let contents: Contents = serde_json::from_slice(plaintext.expose()).map_err(|_| damaged())?;
@@ -88,19 +88,19 @@ pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reade
     }
     // A damaged cache is replaced.
     let mut cache = load(session).ok().flatten().unwrap_or_default();
-    let (asked, got) = (&reader.interest, &reader.snapshot);
-    cache.folders.retain(|folder, _| !asked.folders.contains(folder));
+    let (requested, received) = (&reader.read_set, &reader.snapshot);
+    cache.folders.retain(|folder, _| !requested.folders.contains(folder));
     cache.secrets.retain(|id, _| {
-        let has_left = |folder: &Folder| {
+        let is_removed = |folder: &Folder| {
             folder.contains(&id.environment, &id.path)
-                && got.folders.get(folder).is_none_or(|listing| !listing.paths.contains(&id.path))
+                && received.folders.get(folder).is_none_or(|listing| !listing.paths.contains(&id.path))
         };
-        !asked.secrets.contains(id) && !asked.folders.iter().any(has_left)
+        !requested.secrets.contains(id) && !requested.folders.iter().any(is_removed)
     });
-    cache.folders.extend(got.folders.clone());
-    cache.secrets.extend(got.secrets.clone());
+    cache.folders.extend(received.folders.clone());
+    cache.secrets.extend(received.secrets.clone());
     let contents =
-        Contents { folders: cache.folders.into_iter().collect(), secrets: cache.secrets.into_iter().map(stored).collect() };
+        Contents { folders: cache.folders.into_iter().collect(), secrets: cache.secrets.into_iter().map(to_stored).collect() };
     let plaintext = Zeroizing::new(serde_json::to_vec(&contents).expect("strings and numbers are valid JSON"));
     write_private(path, &storage_crypto::seal(&key(session)?, 1, &binding(session), &plaintext, &OsEntropy))?;
     if session.is_stored() { Ok(()) } else { remove(path) }
@@ -118,13 +118,13 @@ pub(super) async fn permission(client: &Client, environment: &str) -> Result<Opt
         path: PERMISSION_PATH.to_owned(),
         ..Default::default()
     };
-    let answer = client.policies().test(request).await.doing(|| format!("check whether {environment} may be cached"))?;
-    let Some(judgement) = answer.judgements.first() else { return Ok(Some(false)) };
-    let mut applying = judgement.considered.iter().filter(|rule| rule.counts).filter_map(|considered| considered.rule.as_ref());
-    Ok(applying.any(|rule| rule.path == PERMISSION_PATH).then_some(judgement.allowed))
+    let response = client.policies().test(request).await.context(|| format!("check whether {environment} may be cached"))?;
+    let Some(decision) = response.judgements.first() else { return Ok(Some(false)) };
+    let mut applicable = decision.considered.iter().filter(|rule| rule.counts).filter_map(|considered| considered.rule.as_ref());
+    Ok(applicable.any(|rule| rule.path == PERMISSION_PATH).then_some(decision.allowed))
 }
 
-fn stored((id, Entry { plain, version, read_at_ms, expires_at_ms }): (SecretId, Entry)) -> StoredEntry {
+fn to_stored((id, Entry { plain, version, read_at_ms, expires_at_ms }): (SecretId, Entry)) -> StoredEntry {
     let value = match plain {
         Plain::Bytes(bytes) => StoredValue::Base64(Zeroizing::new(STANDARD.encode(bytes))),
         Plain::Fields(fields) => StoredValue::Fields(fields),

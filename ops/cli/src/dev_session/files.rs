@@ -72,9 +72,9 @@ pub(crate) fn show_deferred_warnings(out: &Output) {
 
 /// Searches by inode, nearest directories first, from the old places and the working directory. Follows no link and opens no file.
 fn search(missing: &mut Vec<FileRecord>) -> Vec<FileRecord> {
-    let old_places =
+    let old_dirs =
         missing.iter().filter_map(|record| record.path.ancestors().skip(1).find_map(|folder| folder.canonicalize().ok()));
-    let mut queue: VecDeque<PathBuf> = old_places.chain(std::env::current_dir()).collect();
+    let mut queue: VecDeque<PathBuf> = old_dirs.chain(std::env::current_dir()).collect();
     let (mut visited, mut found, mut entries_left) = (BTreeSet::new(), Vec::new(), ENTRIES_MAX);
     while let Some(folder) = queue.pop_front().filter(|_| !missing.is_empty() && entries_left > 0) {
         if !visited.insert(folder.clone()) {
@@ -84,7 +84,7 @@ fn search(missing: &mut Vec<FileRecord>) -> Vec<FileRecord> {
         for entry in fs::read_dir(&folder).into_iter().flatten().flatten().take(entries_left) {
             entries_left -= 1;
             let Ok(metadata) = entry.metadata() else { continue };
-            let id = FileId::of(&metadata);
+            let id = FileId::from_metadata(&metadata);
             if metadata.is_dir() && Some(id.device) == device {
                 queue.push_back(entry.path());
             }

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     delivery::FileId,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{Output, time},
     process::withhold_credentials,
     settings::{Session, cache_home},
@@ -31,16 +31,16 @@ const RETRY: Duration = Duration::from_secs(30);
 pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSession, Failure> {
     let cache_folder = cache_home().ok_or_else(no_home)?.join("sessions");
     let client = user.client().await?;
-    let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.doing(|| "start a session".to_owned())?;
+    let parent = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "start a session".to_owned())?;
     // Listing other policies in the project's file must not get around a rule against caching.
     let is_cache_denied = !project.policies.is_empty() && cache::permission(&client, &project.environment).await? == Some(false);
     let (policies, roles) =
-        if project.policies.is_empty() { (own.policies, own.roles) } else { (project.policies.clone(), Vec::new()) };
-    let has_groups = project.policies.is_empty() && !own.identity_policies.is_empty();
+        if project.policies.is_empty() { (parent.policies, parent.roles) } else { (project.policies.clone(), Vec::new()) };
+    let has_groups = project.policies.is_empty() && !parent.identity_policies.is_empty();
     // The name root is reserved for tokens with the policy root.
-    let is_lesser_root = own.principal == "root" && !policies.iter().any(|policy| policy == "root");
+    let is_limited_root = parent.principal == "root" && !policies.iter().any(|policy| policy == "root");
     let request = v1::CreateTokenRequest {
-        principal: if is_lesser_root { "session/root".to_owned() } else { own.principal },
+        principal: if is_limited_root { "session/root".to_owned() } else { parent.principal },
         policies,
         roles,
         ttl_ms: project.ttl_ms,
@@ -48,8 +48,8 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         environments: vec![project.environment.clone()],
         ..Default::default()
     };
-    let answer = create_token(&client, request, has_groups).await.map_err(advise)?;
-    let details = answer.details.unwrap_or_default();
+    let response = create_token(&client, request, has_groups).await.map_err(add_permission_hint)?;
+    let details = response.details.unwrap_or_default();
     let record = Record {
         root: project.root.clone(),
         environment: project.environment.clone(),
@@ -65,8 +65,8 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         written: Some(Vec::new()),
         root_id: FileId::at(&project.root),
     };
-    let session = DevSession::create(record, &Token::parse(answer.token)?)?;
-    if let Err(error) = spawn_follower(&session, user) {
+    let session = DevSession::create(record, &Token::parse(response.token)?)?;
+    if let Err(error) = spawn_monitor(&session, user) {
         user.out.warn(&format!("cannot start the process that wipes the session at its expiry: {error}"));
     }
     Ok(session)
@@ -80,23 +80,23 @@ async fn create_token(
 ) -> Result<v1::CreateTokenResponse, Failure> {
     let mut shared = request.clone();
     shared.policies.extend(has_groups.then(|| "(entity)".to_owned()));
-    let answer = match client.tokens().create(shared).await {
+    let response = match client.tokens().create(shared).await {
         // An earlier release refuses that name.
         Err(error) if has_groups && error.code == tonic::Code::InvalidArgument => client.tokens().create(request).await,
-        answer => answer,
+        response => response,
     };
-    answer.doing(|| "create the session's token".to_owned())
+    response.context(|| "create the session's token".to_owned())
 }
 
-fn advise(failure: Failure) -> Failure {
+fn add_permission_hint(failure: Failure) -> Failure {
     if failure.exit != Exit::Denied {
         return failure;
     }
-    failure.next("you need the policies that .holdfast.toml lists, and permission to create tokens for yourself. An administrator grants that with \
+    failure.hint("you need the policies that .holdfast.toml lists, and permission to create tokens for yourself. An administrator grants that with \
          the rule 'vault:token/create:tokens', where vault is the built-in environment for such permissions")
 }
 
-fn spawn_follower(session: &DevSession, user: &Session) -> std::io::Result<()> {
+fn spawn_monitor(session: &DevSession, user: &Session) -> std::io::Result<()> {
     let mut command = Command::new(std::env::current_exe()?);
     command.args(["session", "prune", "--follow", &session.record.accessor]).current_dir("/");
     withhold_credentials(&mut command, user.token());
@@ -104,7 +104,7 @@ fn spawn_follower(session: &DevSession, user: &Session) -> std::io::Result<()> {
 }
 
 /// The background process of one session: reports its offline reads, wipes it at its expiry, and exits when nothing is left to do.
-pub(crate) async fn follow(settings: &Session, accessor: &str) {
+pub(crate) async fn monitor(settings: &Session, accessor: &str) {
     // Closing the terminal must not end it.
     let _ = rustix::process::setsid();
     let mut next_try = Instant::now() + RETRY;
@@ -116,7 +116,7 @@ pub(crate) async fn follow(settings: &Session, accessor: &str) {
         let Some(session) = session.filter(|session| session.token_file().exists()) else { return };
         if Instant::now() >= next_try {
             // What fails now is tried again.
-            let _ = if session.is_ended() { settle(&session, settings).await } else { report(&session, settings).await };
+            let _ = if session.is_ended() { finalize(&session, settings).await } else { report(&session, settings).await };
             next_try = Instant::now() + RETRY;
         }
         tokio::time::sleep(TICK).await;
@@ -129,7 +129,7 @@ pub(crate) fn wipe_expired(out: &Output) -> usize {
         let was_active = !session.is_ended();
         let ended = if was_active { session.close(out)? } else { session };
         remove(&ended.token_file())?;
-        forget_if_settled(&ended);
+        remove_if_reported(&ended);
         Ok::<_, Failure>(was_active)
     };
     let expired = DevSession::all().into_iter().filter(DevSession::has_expired);
@@ -140,7 +140,7 @@ pub(crate) fn wipe_expired(out: &Output) -> usize {
 }
 
 /// Reports the offline reads of an ended session, and revokes its token.
-pub(crate) async fn settle(ended: &DevSession, user: &Session) -> Result<(), Failure> {
+pub(crate) async fn finalize(ended: &DevSession, user: &Session) -> Result<(), Failure> {
     if ended.token_file().exists() {
         let client = ended.settings(user)?.client().await?;
         let reported = reports::send(ended, &client).await;
@@ -148,25 +148,25 @@ pub(crate) async fn settle(ended: &DevSession, user: &Session) -> Result<(), Fai
             return reported;
         }
         let revoked = client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
-        match revoked.doing(|| "revoke the session's token".to_owned()) {
+        match revoked.context(|| "revoke the session's token".to_owned()) {
             Err(failure) if failure.exit != Exit::NotAuthenticated => return Err(failure),
             _ => remove(&ended.token_file())?,
         }
     }
     // What the session's token could no longer report is reported with the user's own.
-    if user.reaches(&ended.record.connection) && !reports::pending(ended).is_empty() {
+    if user.is_same_cluster(&ended.record.connection) && !reports::pending(ended).is_empty() {
         let sent = reports::send(ended, &user.client().await?).await;
         sent.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}; `holdfast session prune` tries again")));
     }
-    forget_if_settled(ended);
+    remove_if_reported(ended);
     Ok(())
 }
 
 /// Settles every ended session, and returns the first failure.
-pub(crate) async fn settle_all(user: &Session) -> Result<(), Failure> {
+pub(crate) async fn finalize_all(user: &Session) -> Result<(), Failure> {
     let mut outcome = Ok(());
     for ended in DevSession::all().into_iter().filter(DevSession::is_ended) {
-        outcome = outcome.and(settle(&ended, user).await);
+        outcome = outcome.and(finalize(&ended, user).await);
     }
     outcome
 }
@@ -178,7 +178,7 @@ async fn report(session: &DevSession, settings: &Session) -> Result<(), Failure>
     reports::send(session, &session.settings(settings)?.client().await?).await
 }
 
-fn forget_if_settled(ended: &DevSession) {
+fn remove_if_reported(ended: &DevSession) {
     if reports::pending(ended).is_empty() {
         // It holds no secret any more, and is tried again next time.
         let _ = std::fs::remove_dir_all(&ended.folder);

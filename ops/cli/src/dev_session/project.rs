@@ -9,7 +9,7 @@ use crate::{
     exit::Failure,
     output::time,
     settings::{PROJECT_FILE, ProjectFile},
-    templates::{Template, beside},
+    templates::{Template, resolve_path},
 };
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
@@ -38,13 +38,13 @@ impl Project {
         let cache_ttl_ms = cache_ttl_ms.map_err(|why| invalid(format!("cache_ttl: {why}")))?;
         let mut selection = Selection { prefixes: file.folders(), keep_case: file.keep_case, ..Selection::default() };
         for env_file in file.env_files.iter().flatten() {
-            selection.add_env_file(&beside(&path, env_file))?;
+            selection.add_env_file(&resolve_path(&path, env_file))?;
         }
         for table in &file.template {
             if table.command.is_some() || table.owner.is_some() || table.group.is_some() {
                 return Err(invalid("command, owner and group are settings of `holdfast agent`, not of a session".to_owned()));
             }
-            if !is_inside(root, &beside(&path, &table.destination)) {
+            if !is_inside(root, &resolve_path(&path, &table.destination)) {
                 return Err(invalid(format!("the destination {} is outside the working tree", table.destination.display())));
             }
         }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::store::{DevSession, remove};
 use crate::{
     delivery::{Snapshot, write_private},
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time,
 };
 
@@ -48,7 +48,7 @@ fn request_id(at_ms: u64) -> Uuid {
 pub(crate) fn record(session: &DevSession, used: &Snapshot) -> Result<(), Failure> {
     if pending(session).len() >= PENDING_MAX {
         let why = format!("{PENDING_MAX} offline reads have not been reported yet");
-        return Err(Failure::new(Exit::Unavailable, "cannot use the offline cache", why).next("reconnect to the cluster"));
+        return Err(Failure::new(Exit::Unavailable, "cannot use the offline cache", why).hint("reconnect to the cluster"));
     }
     let items: Vec<_> = used.secrets.iter().map(|(id, entry)| (id.path.clone(), entry.version)).collect();
     for items in items.chunks(ITEMS_MAX) {
@@ -74,11 +74,11 @@ pub(super) async fn send(session: &DevSession, client: &Client) -> Result<(), Fa
         let what = || format!("cannot read {}", file.display());
         let bytes = fs::read(&file).map_err(|error| Failure::io(what(), &error))?;
         let report: Report = serde_json::from_slice(&bytes)
-            .map_err(|error| Failure::new(Exit::Integrity, what(), error.to_string()).next("delete that file"))?;
+            .map_err(|error| Failure::new(Exit::Integrity, what(), error.to_string()).hint("delete that file"))?;
         let items = report.items.into_iter().map(|(path, version)| v1::GetManyItem { path, version }).collect();
         let request = v1::GetManyRequest { environment: session.record.environment.clone(), items };
         let sent = client.with_request_id(report.request_id).secrets().get_many(request).await;
-        match sent.doing(|| "report offline reads".to_owned()) {
+        match sent.context(|| "report offline reads".to_owned()) {
             // The journal records a refusal, too.
             Err(failure) if !matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Err(failure),
             _ => remove(&file)?,

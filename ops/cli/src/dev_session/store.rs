@@ -16,7 +16,7 @@ use crate::{
     output::{Output, time},
     settings::{
         Connection, Session,
-        session_paths::{folder_of, markers_of},
+        session_paths::{marker_paths, session_dir},
         state_home,
     },
 };
@@ -56,7 +56,7 @@ pub(crate) struct DevSession {
 
 impl DevSession {
     pub(super) fn create(record: Record, token: &Token) -> Result<DevSession, Failure> {
-        let session = DevSession { folder: folder_of(&record.root).ok_or_else(no_home)?, record };
+        let session = DevSession { folder: session_dir(&record.root).ok_or_else(no_home)?, record };
         write_private(&session.token_file(), format!("{}\n", token.expose()).as_bytes())?;
         session.save()?;
         Ok(session)
@@ -64,14 +64,14 @@ impl DevSession {
 
     /// The session of the repository at `root`, unless there is none or it has expired.
     pub(crate) fn active(root: &Path) -> Result<Option<DevSession>, Failure> {
-        let session = folder_of(root).map(DevSession::read).transpose()?.flatten();
+        let session = session_dir(root).map(DevSession::read).transpose()?.flatten();
         let session = if session.is_some() { session } else { DevSession::follow_move(root)? };
         Ok(session.filter(|session| !session.has_expired()))
     }
 
     /// Brings along the session of a repository that has moved to `root`.
     fn follow_move(root: &Path) -> Result<Option<DevSession>, Failure> {
-        let (Some(id), Some(folder)) = (FileId::at(root), folder_of(root)) else { return Ok(None) };
+        let (Some(id), Some(folder)) = (FileId::at(root), session_dir(root)) else { return Ok(None) };
         let has_moved = |record: &Record| record.root_id == Some(id) && FileId::at(&record.root) != Some(id);
         let moved = DevSession::all().into_iter().find(|session| !session.is_ended() && has_moved(&session.record));
         let Some(DevSession { folder: old, mut record }) = moved else { return Ok(None) };
@@ -132,7 +132,7 @@ impl DevSession {
     }
 
     pub(super) fn token(&self) -> Result<Token, Failure> {
-        Ok(Token::parse(input::text_of(&self.token_file())?.as_str())?)
+        Ok(Token::parse(input::read_text_file(&self.token_file())?.as_str())?)
     }
 
     /// The user's settings with this session's cluster, token and environment.
@@ -161,7 +161,7 @@ impl DevSession {
         let _lock = fs::File::open(&self.folder).ok().filter(|folder| folder.lock().is_ok());
         let mut warnings = Vec::new();
         // Every step is tried, whatever happens to the others.
-        let marked = markers_of(&self.record.root, self.record.root_id).iter().try_for_each(fs::create_dir_all);
+        let marked = marker_paths(&self.record.root, self.record.root_id).iter().try_for_each(fs::create_dir_all);
         let cache_removed = remove(&self.record.cache_file);
         let removed = match self.record.written.take() {
             Some(_) if !self.is_stored() => Vec::new(),

@@ -11,8 +11,8 @@ use serde::{
 };
 
 use super::{
-    Flaw, json,
-    node::{Kind, Member, Node, is_json_word},
+    ParseError, json,
+    node::{Kind, Member, Node, is_json_literal},
     yaml,
 };
 
@@ -20,112 +20,114 @@ use super::{
 ///
 /// # Errors
 /// When it is neither, or does not fit the type.
-pub(crate) fn read<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, Flaw> {
+pub(crate) fn read<T: for<'de> Deserialize<'de>>(text: &str) -> Result<T, ParseError> {
     // JSON is YAML too, for the most part; what is both is read as JSON.
-    let read = json::read(text).or_else(|of_json| match yaml::read(text) {
+    let result = json::read(text).or_else(|json_error| match yaml::read(text) {
         Ok((node, _)) => Ok(node),
-        Err(_) if text.trim_start().starts_with('{') => Err(of_json),
-        Err(of_yaml) => Err(of_yaml),
+        Err(_) if text.trim_start().starts_with('{') => Err(json_error),
+        Err(yaml_error) => Err(yaml_error),
     });
-    of(read?)
+    from_node(result?)
 }
 
 /// The typed value of a document.
 ///
 /// # Errors
 /// When it does not fit the type.
-pub(crate) fn of<T: for<'de> Deserialize<'de>>(document: Node) -> Result<T, Flaw> {
-    T::deserialize(Typed(document))
+pub(crate) fn from_node<T: for<'de> Deserialize<'de>>(document: Node) -> Result<T, ParseError> {
+    T::deserialize(NodeDeserializer(document))
 }
 
-impl de::Error for Flaw {
-    fn custom<T: fmt::Display>(reason: T) -> Flaw {
-        Flaw::new(0, 0, reason.to_string())
+impl de::Error for ParseError {
+    fn custom<T: fmt::Display>(reason: T) -> ParseError {
+        ParseError::new(0, 0, reason.to_string())
     }
 
-    fn unknown_field(name: &str, known: &'static [&'static str]) -> Flaw {
-        Flaw::new(0, 0, proto_text::unknown(name, known))
+    fn unknown_field(name: &str, known: &'static [&'static str]) -> ParseError {
+        ParseError::new(0, 0, proto_text::unknown_name(name, known))
     }
 
-    fn unknown_variant(word: &str, known: &'static [&'static str]) -> Flaw {
-        Flaw::unknown_field(word, known)
+    fn unknown_variant(word: &str, known: &'static [&'static str]) -> ParseError {
+        ParseError::unknown_field(word, known)
     }
 
-    fn missing_field(name: &'static str) -> Flaw {
-        Flaw::new(0, 0, format!("{name} is missing here"))
+    fn missing_field(name: &'static str) -> ParseError {
+        ParseError::new(0, 0, format!("{name} is missing here"))
     }
 }
 
 /// `true`, `True` and `TRUE` are one word to YAML.
-fn truth(word: &str) -> Option<bool> {
+fn parse_bool(word: &str) -> Option<bool> {
     word.to_ascii_lowercase().parse().ok()
 }
 
 /// A node on its way into a type.
-struct Typed(Node);
+struct NodeDeserializer(Node);
 
-impl Typed {
-    fn wants(&self, what: &str) -> Flaw {
-        Flaw::new(self.0.line, self.0.column, format!("expected {what} here"))
+impl NodeDeserializer {
+    fn type_error(&self, expected: &str) -> ParseError {
+        ParseError::new(self.0.line, self.0.column, format!("expected {expected} here"))
     }
 }
 
-impl<'de> Deserializer<'de> for Typed {
-    type Error = Flaw;
+impl<'de> Deserializer<'de> for NodeDeserializer {
+    type Error = ParseError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         let Node { line, column, kind } = self.0;
-        let read = match kind {
-            Kind::Nothing | Kind::Null => visitor.visit_unit(),
-            Kind::Plain(word) if truth(&word).is_some() => visitor.visit_bool(truth(&word) == Some(true)),
+        let result = match kind {
+            Kind::Empty | Kind::Null => visitor.visit_unit(),
+            Kind::Plain(word) if parse_bool(&word).is_some() => visitor.visit_bool(parse_bool(&word) == Some(true)),
             Kind::Plain(word) => match word.parse::<u64>() {
-                Ok(number) if is_json_word(&word) => visitor.visit_u64(number),
+                Ok(number) if is_json_literal(&word) => visitor.visit_u64(number),
                 _ => visitor.visit_string(word),
             },
             Kind::Text(text) => visitor.visit_string(text),
             Kind::Bytes(bytes) => visitor.visit_byte_buf(bytes),
             Kind::List(items) => visitor.visit_seq(Items(items.into_iter())),
-            Kind::Members(members) => visitor.visit_map(Members { members: members.into_iter(), value: None }),
+            Kind::Object(members) => visitor.visit_map(Members { members: members.into_iter(), value: None }),
         };
-        read.map_err(|flaw: Flaw| flaw.or_at(line, column))
+        result.map_err(|error: ParseError| error.or_at(line, column))
     }
 
-    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
-        let truth = if let Kind::Plain(word) = &self.0.kind { truth(word) } else { None };
-        truth.map_or_else(|| Err(self.wants("true or false")), |truth| visitor.visit_bool(truth))
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
+        let value = if let Kind::Plain(word) = &self.0.kind { parse_bool(word) } else { None };
+        value.map_or_else(|| Err(self.type_error("true or false")), |value| visitor.visit_bool(value))
     }
 
     /// A text is what was typed, be it a number or a word that YAML knows.
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         let Node { line, column, kind } = self.0;
         match kind {
-            Kind::Plain(text) | Kind::Text(text) => visitor.visit_string(text).map_err(|flaw: Flaw| flaw.or_at(line, column)),
-            kind => Err(Typed(Node { line, column, kind }).wants("a string")),
+            Kind::Plain(text) | Kind::Text(text) => {
+                visitor.visit_string(text).map_err(|error: ParseError| error.or_at(line, column))
+            }
+            kind => Err(NodeDeserializer(Node { line, column, kind }).type_error("a string")),
         }
     }
 
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         self.deserialize_string(visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         match self.0.kind {
-            Kind::Nothing | Kind::Null => visitor.visit_none(),
+            Kind::Empty | Kind::Null => visitor.visit_none(),
             _ => visitor.visit_some(self),
         }
     }
 
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         match self.0.kind {
             Kind::List(_) => self.deserialize_any(visitor),
-            _ => Err(self.wants("a list such as [a, b]")),
+            _ => Err(self.type_error("a list such as [a, b]")),
         }
     }
 
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ParseError> {
         match self.0.kind {
-            Kind::Members(_) => self.deserialize_any(visitor),
-            _ => Err(self.wants("a mapping of names to values")),
+            Kind::Object(_) => self.deserialize_any(visitor),
+            _ => Err(self.type_error("a mapping of names to values")),
         }
     }
 
@@ -134,7 +136,7 @@ impl<'de> Deserializer<'de> for Typed {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Flaw> {
+    ) -> Result<V::Value, ParseError> {
         self.deserialize_map(visitor)
     }
 
@@ -147,10 +149,10 @@ impl<'de> Deserializer<'de> for Typed {
 struct Items(std::vec::IntoIter<Node>);
 
 impl<'de> SeqAccess<'de> for Items {
-    type Error = Flaw;
+    type Error = ParseError;
 
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Flaw> {
-        self.0.next().map(|node| seed.deserialize(Typed(node))).transpose()
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, ParseError> {
+        self.0.next().map(|node| seed.deserialize(NodeDeserializer(node))).transpose()
     }
 }
 
@@ -160,18 +162,18 @@ struct Members {
 }
 
 impl<'de> MapAccess<'de> for Members {
-    type Error = Flaw;
+    type Error = ParseError;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Flaw> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, ParseError> {
         let Some(Member { name, line, column, value }) = self.members.next() else { return Ok(None) };
         self.value = Some(value);
-        let read = seed.deserialize(name.into_deserializer());
-        read.map(Some).map_err(|flaw: Flaw| flaw.or_at(line, column))
+        let result = seed.deserialize(name.into_deserializer());
+        result.map(Some).map_err(|error: ParseError| error.or_at(line, column))
     }
 
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Flaw> {
-        let value = self.value.take().unwrap_or(Node { line: 0, column: 0, kind: Kind::Nothing });
-        seed.deserialize(Typed(value))
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ParseError> {
+        let value = self.value.take().unwrap_or(Node { line: 0, column: 0, kind: Kind::Empty });
+        seed.deserialize(NodeDeserializer(value))
     }
 }
 

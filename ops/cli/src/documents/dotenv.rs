@@ -5,12 +5,12 @@
 //! - in `"…"` a backslash at the end of a line joins it with the next;
 //! - nothing is ever substituted: `$` is a dollar sign.
 
-use proto_text::{called, is_typographic_quote, unseen, with_unix_line_ends};
+use proto_text::{describe_invisible, find_invisible, is_typographic_quote, normalize_newlines};
 
-use super::{Flaw, Names, Remark, Remarks, TYPOGRAPHIC_QUOTE, env_lines::is_variable, has_reference};
+use super::{Names, ParseError, TYPOGRAPHIC_QUOTE, Warning, Warnings, env_lines::is_variable, has_reference};
 
 /// Behind a value: it is the JSON of a secret with fields.
-pub(super) const FIELDS: &str = "holdfast: fields";
+pub(super) const FIELDS_MARKER: &str = "holdfast: fields";
 
 /// One `NAME=value`, with its line.
 #[derive(Clone, PartialEq, Eq)]
@@ -26,40 +26,40 @@ pub(crate) struct Entry {
 ///
 /// # Errors
 /// When a line cannot be read, or a name stands twice.
-pub(crate) fn parse(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
-    let text = with_unix_line_ends(text);
-    let mut reader = Reader { rest: &text, line: 1, remarks: Remarks::new(), references: Vec::new() };
+pub(crate) fn parse(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
+    let text = normalize_newlines(text);
+    let mut reader = Parser { rest: &text, line: 1, warnings: Warnings::new(), references: Vec::new() };
     let mut entries: Vec<Entry> = Vec::new();
     let mut names = Names::default();
-    while let Some(entry) = reader.entry()? {
+    while let Some(entry) = reader.parse_entry()? {
         names.add(&entry.name, entry.line)?;
         entries.push(entry);
     }
-    let Reader { mut remarks, references, .. } = reader;
+    let Parser { mut warnings, references, .. } = reader;
     let known = references.into_iter().filter(|(name, _)| names.has(name));
-    remarks.extend(known.map(|(_, line)| (Remark::Reference, line)));
-    Ok((entries, remarks))
+    warnings.extend(known.map(|(_, line)| (Warning::Reference, line)));
+    Ok((entries, warnings))
 }
 
 /// Whether a name can stand left of `=`.
 pub(crate) fn is_name(name: &str) -> bool {
-    let legal = |sign: char| sign.is_ascii_alphanumeric() || "_./-".contains(sign);
+    let legal = |ch: char| ch.is_ascii_alphanumeric() || "_./-".contains(ch);
     !name.is_empty() && name.chars().all(legal)
 }
 
 /// What is left of a file.
-struct Reader<'a> {
+struct Parser<'a> {
     rest: &'a str,
     line: usize,
-    remarks: Remarks,
+    warnings: Warnings,
     /// Names behind a dollar sign, each with its line. Passwords contain dollar signs, too, so only names that the file defines count as
     /// references.
     references: Vec<(String, usize)>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> Parser<'a> {
     /// The next entry; none at the end of the file.
-    fn entry(&mut self) -> Result<Option<Entry>, Flaw> {
+    fn parse_entry(&mut self) -> Result<Option<Entry>, ParseError> {
         loop {
             if self.rest.is_empty() {
                 return Ok(None);
@@ -72,23 +72,23 @@ impl<'a> Reader<'a> {
         }
         let line = self.line;
         let is_export = self.until_newline().trim_start().starts_with("export");
-        let name = self.name()?;
+        let name = self.parse_name()?;
         let is_unquoted = !self.rest.trim_start_matches([' ', '\t']).starts_with(['\'', '"', '`']);
-        let (value, has_fields) = self.value(&name)?;
+        let (value, has_fields) = self.parse_value(&name)?;
         if is_unquoted {
-            self.check_words(line, &value, is_export)?;
+            self.check_shell_syntax(line, &value, is_export)?;
         }
         Ok(Some(Entry { name, value, line, has_fields }))
     }
 
-    fn name(&mut self) -> Result<String, Flaw> {
-        let whole = self.until_newline();
-        let (left, _) = whole.split_once('=').ok_or_else(|| self.flaw(why_no_entry(whole.trim())))?;
+    fn parse_name(&mut self) -> Result<String, ParseError> {
+        let line_text = self.until_newline();
+        let (left, _) = line_text.split_once('=').ok_or_else(|| self.error(missing_equals_reason(line_text.trim())))?;
         let length = left.len() + 1;
         let left = left.trim();
         let name = left.strip_prefix("export").filter(|rest| rest.starts_with(char::is_whitespace)).unwrap_or(left).trim();
         if !is_name(name) {
-            return Err(self.flaw(&why_no_name(left)));
+            return Err(self.error(&invalid_name_reason(left)));
         }
         let name = name.to_owned();
         self.rest = &self.rest[length..];
@@ -96,155 +96,155 @@ impl<'a> Reader<'a> {
     }
 
     /// The value, and whether it is marked as the JSON of fields.
-    fn value(&mut self, name: &str) -> Result<(String, bool), Flaw> {
-        let spaced = self.rest.trim_start_matches([' ', '\t']);
-        let is_spaced = spaced.len() < self.rest.len();
-        self.rest = spaced;
-        let opened = self.line;
+    fn parse_value(&mut self, name: &str) -> Result<(String, bool), ParseError> {
+        let trimmed = self.rest.trim_start_matches([' ', '\t']);
+        let is_spaced = trimmed.len() < self.rest.len();
+        self.rest = trimmed;
+        let start_line = self.line;
         let value = match self.rest.chars().next() {
-            Some('\'') => self.literal('\'')?,
+            Some('\'') => self.parse_literal('\'')?,
             // Only Node's libraries know these quotes: one that does not close at the end of a line is a sign like any other.
-            Some('`') if self.closes('`') => self.literal('`')?,
-            Some('"') => self.double_quoted()?,
-            Some(sign) if is_typographic_quote(sign) => return Err(self.flaw(TYPOGRAPHIC_QUOTE)),
-            _ => return self.unquoted(name, is_spaced).map(|value| (value, false)),
+            Some('`') if self.has_closing_quote('`') => self.parse_literal('`')?,
+            Some('"') => self.parse_double_quoted()?,
+            Some(ch) if is_typographic_quote(ch) => return Err(self.error(TYPOGRAPHIC_QUOTE)),
+            _ => return self.parse_unquoted(name, is_spaced).map(|value| (value, false)),
         };
         let after = self.until_newline().trim();
         if !after.is_empty() && !after.starts_with('#') {
             let reason = "there is text after the closing quote: if the value contains quotes, enclose it in the other kind";
-            return Err(Flaw::new(opened, 0, reason));
+            return Err(ParseError::new(start_line, 0, reason));
         }
-        let has_fields = after.trim_start_matches(['#', ' ']) == FIELDS;
+        let has_fields = after.trim_start_matches(['#', ' ']) == FIELDS_MARKER;
         if value.lines().skip(1).any(is_entry) {
-            self.remarks.push((Remark::Lines, opened));
+            self.warnings.push((Warning::SpansEntries, start_line));
         }
         self.skip_line();
         Ok((value, has_fields))
     }
 
-    fn unquoted(&mut self, name: &str, is_spaced: bool) -> Result<String, Flaw> {
-        let whole = self.until_newline();
-        let comment = whole.char_indices().find(|(at, sign)| {
-            let behind_blank = if *at == 0 { is_spaced } else { whole[..*at].ends_with([' ', '\t']) };
-            *sign == '#' && behind_blank
+    fn parse_unquoted(&mut self, name: &str, is_spaced: bool) -> Result<String, ParseError> {
+        let line_text = self.until_newline();
+        let comment = line_text.char_indices().find(|(at, ch)| {
+            let follows_space = if *at == 0 { is_spaced } else { line_text[..*at].ends_with([' ', '\t']) };
+            *ch == '#' && follows_space
         });
-        let end = comment.map_or(whole.len(), |(at, _)| at);
+        let end = comment.map_or(line_text.len(), |(at, _)| at);
         // A blank that only looks like one is a part of the value.
-        let value = whole[..end].trim_matches([' ', '\t', '\r']);
+        let value = line_text[..end].trim_matches([' ', '\t', '\r']);
         if let Some((at, _)) = comment {
-            let is_remark = whole[at + 1..].is_empty() || whole[at + 1..].starts_with([' ', '\t', '#']);
-            match (value.is_empty(), is_remark) {
+            let is_clear_comment = line_text[at + 1..].is_empty() || line_text[at + 1..].starts_with([' ', '\t', '#']);
+            match (value.is_empty(), is_clear_comment) {
                 (true, false) => {
                     let reason =
                         format!("{name} has no value, because # begins a comment: a value that begins with # needs quotes");
-                    return Err(self.flaw(&reason));
+                    return Err(self.error(&reason));
                 }
                 (true, true) => {}
-                (false, _) => self.remarks.push((Remark::Comment, self.line)),
+                (false, _) => self.warnings.push((Warning::Comment, self.line)),
             }
         }
         if value.starts_with('#') {
-            self.remarks.push((Remark::NumberSign, self.line));
+            self.warnings.push((Warning::NumberSign, self.line));
         }
         if is_heredoc(value) {
             return Err(
-                self.flaw("the value is on the following lines: start it on this line, in quotes that span several lines")
+                self.error("the value is on the following lines: start it on this line, in quotes that span several lines")
             );
         }
         if value.contains('\r') {
-            return Err(self.flaw("the value contains a carriage return: put it in quotes, or change the file's line endings"));
+            return Err(self.error("the value contains a carriage return: put it in quotes, or change the file's line endings"));
         }
-        self.remark_references(value);
+        self.record_references(value);
         self.skip_line();
         if value.ends_with('\\') && self.rest.starts_with([' ', '\t']) && !self.until_newline().trim().is_empty() {
             let reason = "a backslash ends this line, and the next one is indented: write the value on one line, or in quotes";
-            return Err(Flaw::new(self.line - 1, 0, reason));
+            return Err(ParseError::new(self.line - 1, 0, reason));
         }
         Ok(value.to_owned())
     }
 
     /// Whether the next quote of this kind ends the value.
-    fn closes(&self, quote: char) -> bool {
-        let behind = self.rest[1..].split_once(quote).map(|(_, behind)| behind.split('\n').next().unwrap_or_default().trim());
-        behind.is_some_and(|behind| behind.is_empty() || behind.starts_with('#'))
+    fn has_closing_quote(&self, quote: char) -> bool {
+        let after = self.rest[1..].split_once(quote).map(|(_, after)| after.split('\n').next().unwrap_or_default().trim());
+        after.is_some_and(|after| after.is_empty() || after.starts_with('#'))
     }
 
     /// Text up to the next quote of the same kind, as it stands.
-    fn literal(&mut self, quote: char) -> Result<String, Flaw> {
+    fn parse_literal(&mut self, quote: char) -> Result<String, ParseError> {
         let body = &self.rest[1..];
-        let end = body.find(quote).ok_or_else(|| self.flaw(&format!("the quote {quote} is never closed")))?;
+        let end = body.find(quote).ok_or_else(|| self.error(&format!("the quote {quote} is never closed")))?;
         let value = body[..end].to_owned();
         self.line += value.matches('\n').count();
         self.rest = &body[end + 1..];
         Ok(value)
     }
 
-    fn double_quoted(&mut self) -> Result<String, Flaw> {
-        let opened = self.flaw("the quote \" is never closed");
+    fn parse_double_quoted(&mut self) -> Result<String, ParseError> {
+        let unclosed = self.error("the quote \" is never closed");
         let mut value = String::new();
-        let (mut changed, mut kept) = (false, false);
+        let (mut has_escape, mut has_backslash) = (false, false);
         let body = &self.rest[1..];
-        let mut signs = body.char_indices();
-        while let Some((at, sign)) = signs.next() {
-            match sign {
+        let mut chars = body.char_indices();
+        while let Some((at, ch)) = chars.next() {
+            match ch {
                 '"' => {
-                    if changed && (kept || is_windows_path(body)) {
+                    if has_escape && (has_backslash || is_windows_path(body)) {
                         let reason = "this value mixes escapes, such as \\n, with literal backslashes: \
                                       put it in single quotes to keep every backslash";
-                        return Err(Flaw { reason: reason.to_owned(), ..opened });
+                        return Err(ParseError { reason: reason.to_owned(), ..unclosed });
                     }
                     // `\$` is a dollar sign and no reference.
-                    self.remark_references(&body[..at].replace("\\$", ""));
+                    self.record_references(&body[..at].replace("\\$", ""));
                     self.line += body[..at].matches('\n').count();
                     self.rest = &body[at + 1..];
                     return Ok(value);
                 }
                 '\\' => {
-                    let Some((_, escaped)) = signs.next() else { return Err(opened) };
+                    let Some((_, escaped)) = chars.next() else { return Err(unclosed) };
                     match escaped {
-                        'n' | 'r' | 't' | '\\' => changed = true,
+                        'n' | 'r' | 't' | '\\' => has_escape = true,
                         '"' | '$' | '`' => {}
                         // As in shells. Libraries keep the backslash and the line break, which nobody means.
                         '\n' => {
-                            self.remarks.push((Remark::Joined, self.line + body[..at].matches('\n').count()));
+                            self.warnings.push((Warning::LineContinuation, self.line + body[..at].matches('\n').count()));
                             continue;
                         }
                         // As shells have it: a backslash before any other sign is a backslash.
                         _ => {
-                            kept = true;
+                            has_backslash = true;
                             value.push('\\');
                         }
                     }
-                    value.push(meant(escaped));
+                    value.push(unescape(escaped));
                 }
-                _ => value.push(sign),
+                _ => value.push(ch),
             }
         }
-        Err(opened)
+        Err(unclosed)
     }
 
     /// A shell takes more than one thing from such a line; here it is one value.
-    fn check_words(&mut self, line: usize, value: &str, is_export: bool) -> Result<(), Flaw> {
+    fn check_shell_syntax(&mut self, line: usize, value: &str, is_export: bool) -> Result<(), ParseError> {
         let is_assignment = |word: &str| word.split_once('=').is_some_and(|(name, _)| is_variable(name));
         if is_export && value.split([' ', '\t']).skip(1).any(is_assignment) {
             let reason = "this line sets several variables: put each on a line of its own, or quote the value";
-            return Err(Flaw::new(line, 0, reason));
+            return Err(ParseError::new(line, 0, reason));
         }
         if value.ends_with([';', ',', '\\']) || value.starts_with("$'") {
-            self.remarks.push((Remark::Shell, line));
+            self.warnings.push((Warning::ShellSyntax, line));
         }
         Ok(())
     }
 
-    fn remark_references(&mut self, value: &str) {
+    fn record_references(&mut self, value: &str) {
         if has_reference(value) {
-            self.remarks.push((Remark::Reference, self.line));
+            self.warnings.push((Warning::Reference, self.line));
             return;
         }
-        let ends = |sign: char| !sign.is_ascii_alphanumeric() && sign != '_';
-        let named = value.split('$').skip(1).map(|behind| behind.split(ends).next().unwrap_or_default());
+        let is_delimiter = |ch: char| !ch.is_ascii_alphanumeric() && ch != '_';
+        let names = value.split('$').skip(1).map(|after| after.split(is_delimiter).next().unwrap_or_default());
         let line = self.line;
-        self.references.extend(named.filter(|name| is_variable(name)).map(|name| (name.to_owned(), line)));
+        self.references.extend(names.filter(|name| is_variable(name)).map(|name| (name.to_owned(), line)));
     }
 
     fn until_newline(&self) -> &'a str {
@@ -256,8 +256,8 @@ impl<'a> Reader<'a> {
         self.line += 1;
     }
 
-    fn flaw(&self, reason: &str) -> Flaw {
-        Flaw::new(self.line, 0, reason)
+    fn error(&self, reason: &str) -> ParseError {
+        ParseError::new(self.line, 0, reason)
     }
 }
 
@@ -267,7 +267,7 @@ pub(crate) fn is_entry(line: &str) -> bool {
 }
 
 /// Why a line without `=` is refused.
-fn why_no_entry(line: &str) -> &'static str {
+fn missing_equals_reason(line: &str) -> &'static str {
     match line.as_bytes() {
         [b'[', .., b']'] => "a section begins here, but dotenv files have no sections: import its contents separately",
         [b';', ..] => "comments begin with # in dotenv files",
@@ -282,14 +282,14 @@ fn is_heredoc(value: &str) -> bool {
 }
 
 /// Why what stands left of `=` is no name.
-fn why_no_name(left: &str) -> String {
-    let known = "a name may contain only ASCII letters, digits and _ . / -";
-    match unseen(left) {
-        Some(sign) => format!("there is an invisible character ({}) before `=`: retype the line", called(sign)),
+fn invalid_name_reason(left: &str) -> String {
+    let rule = "a name may contain only ASCII letters, digits and _ . / -";
+    match find_invisible(left) {
+        Some(ch) => format!("there is an invisible character ({}) before `=`: retype the line", describe_invisible(ch)),
         None if left.starts_with(['"', '\'']) => {
-            format!("there is a quote before the name: quotes belong around the value; {known}")
+            format!("there is a quote before the name: quotes belong around the value; {rule}")
         }
-        None => format!("invalid variable name before `=`: {known}"),
+        None => format!("invalid variable name before `=`: {rule}"),
     }
 }
 
@@ -299,12 +299,12 @@ fn is_windows_path(text: &str) -> bool {
 }
 
 /// What a sign behind a backslash means in double quotes.
-fn meant(sign: char) -> char {
-    match sign {
+fn unescape(ch: char) -> char {
+    match ch {
         'n' => '\n',
         'r' => '\r',
         't' => '\t',
-        _ => sign,
+        _ => ch,
     }
 }
 
@@ -346,14 +346,14 @@ mod tests {
             assert_eq!(one(text), "", "{text}");
         }
         let (_, remarks) = parse("A=1 # cut\nB='x' # whole\nC= # nothing\nD=${A}/x\nE='${A}'\nF=\"${A}\n\"\nG=$A").ok().unwrap();
-        assert_eq!(remarks, [(Remark::Comment, 1), (Remark::Reference, 4), (Remark::Reference, 6), (Remark::Reference, 8)]);
+        assert_eq!(remarks, [(Warning::Comment, 1), (Warning::Reference, 4), (Warning::Reference, 6), (Warning::Reference, 8)]);
         let (_, remarks) = parse("A=1\nB=pa$$word$C\nC='$A'\nD=\"\\$A\"\nE=\"x:$A@y\"\n").ok().unwrap();
-        assert_eq!(remarks, [(Remark::Reference, 2), (Remark::Reference, 5)]);
+        assert_eq!(remarks, [(Warning::Reference, 2), (Warning::Reference, 5)]);
         let text = "A=abc;\nB=$'a'\nC=op://a/b/c\nD=a\u{a0}\nE='x;'\nF=1 G=2\nH=1,,\nI=C:\\a\\\nJ={{ a }}\n";
         let (entries, remarks) = parse(text).ok().unwrap();
-        let shell = [1, 2, 7, 8].map(|line| (Remark::Shell, line));
-        assert_eq!(remarks.iter().filter(|(remark, _)| *remark == Remark::Shell).copied().collect::<Vec<_>>(), shell);
-        assert!([3, 9].iter().all(|line| remarks.contains(&(Remark::Reference, *line))), "{remarks:?}");
+        let shell = [1, 2, 7, 8].map(|line| (Warning::ShellSyntax, line));
+        assert_eq!(remarks.iter().filter(|(remark, _)| *remark == Warning::ShellSyntax).copied().collect::<Vec<_>>(), shell);
+        assert!([3, 9].iter().all(|line| remarks.contains(&(Warning::Reference, *line))), "{remarks:?}");
         assert_eq!((entries[3].value.as_str(), entries[5].value.as_str()), ("a\u{a0}", "1 G=2"));
     }
 
@@ -374,14 +374,14 @@ mod tests {
             let (entries, remarks) = parse(&text).ok().unwrap();
             let values: Vec<_> = entries.iter().map(|entry| entry.value.as_str()).collect();
             assert_eq!(values, ["1", "-Xmx1g -Xms1g", "a\\\nb"]);
-            assert_eq!(remarks, [(Remark::Joined, 2), (Remark::Joined, 3)]);
+            assert_eq!(remarks, [(Warning::LineContinuation, 2), (Warning::LineContinuation, 3)]);
         }
     }
 
     #[test]
     fn a_quote_that_was_forgotten_is_remarked() {
         let (entries, remarks) = parse("A='x\nB=1\nC=2'\nD='-----BEGIN\nQUJD\nQQ==\n-----END'\n").ok().unwrap();
-        assert_eq!((entries.len(), remarks), (2, vec![(Remark::Lines, 1)]));
+        assert_eq!((entries.len(), remarks), (2, vec![(Warning::SpansEntries, 1)]));
     }
 
     #[test]

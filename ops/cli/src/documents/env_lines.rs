@@ -1,21 +1,21 @@
 //! Lines `NAME=value`, written for the programs that read them. Each has rules of its own for quotes and backslashes.
 
-use proto_text::with_unix_line_ends;
+use proto_text::normalize_newlines;
 
-use super::{Flaw, Names, dotenv};
+use super::{Names, ParseError, dotenv};
 
 /// A line for a shell.
 pub(crate) struct Line {
     pub(crate) text: String,
     /// Whether dotenv libraries of Node and Python read the same value from it.
-    pub(crate) is_common: bool,
+    pub(crate) is_portable: bool,
 }
 
 /// Whether every shell takes a variable of this name.
 pub(crate) fn is_variable(name: &str) -> bool {
     !name.starts_with(|first: char| first.is_ascii_digit())
         && !name.is_empty()
-        && name.bytes().all(|sign| sign.is_ascii_alphanumeric() || sign == b'_')
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 const ZERO_BYTE: &str = "it contains a zero byte, which a variable cannot hold";
@@ -31,8 +31,8 @@ pub(crate) fn for_shells(name: &str, value: &str) -> Result<Line, &'static str> 
     if value.contains('\0') {
         return Err(ZERO_BYTE);
     }
-    let (written, is_common) = quoted(value);
-    Ok(Line { text: format!("{name}={written}\n"), is_common })
+    let (quoted, is_portable) = quote(value);
+    Ok(Line { text: format!("{name}={quoted}\n"), is_portable })
 }
 
 /// Lines for shells, one for each name.
@@ -46,8 +46,8 @@ pub(crate) fn all_for_shells<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a s
 
 /// As [`for_shells`], for the JSON of a secret with fields: a mark behind it tells `holdfast import` that it is one.
 pub(crate) fn for_shells_with_fields(name: &str, json: &str) -> Line {
-    let (written, is_common) = quoted(json);
-    Line { text: format!("{name}={written} # {}\n", dotenv::FIELDS), is_common }
+    let (quoted, is_portable) = quote(json);
+    Line { text: format!("{name}={quoted} # {}\n", dotenv::FIELDS_MARKER), is_portable }
 }
 
 /// A line for Compose's `env_file`, which expands `$NAME` unless it is escaped. `holdfast import` reads it as dotenv.
@@ -59,9 +59,9 @@ pub(crate) fn for_compose(name: &str, value: &str, has_fields: bool) -> Result<L
         return Err(ZERO_BYTE);
     }
     let escapes = [('\\', r"\\"), ('"', r#"\""#), ('$', r"\$"), ('\n', r"\n"), ('\r', r"\r")];
-    let escaped = escapes.into_iter().fold(value.to_owned(), |text, (sign, escape)| text.replace(sign, escape));
-    let mark = if has_fields { format!(" # {}", dotenv::FIELDS) } else { String::new() };
-    Ok(Line { text: format!("{name}=\"{escaped}\"{mark}\n"), is_common: true })
+    let escaped = escapes.into_iter().fold(value.to_owned(), |text, (ch, escape)| text.replace(ch, escape));
+    let marker = if has_fields { format!(" # {}", dotenv::FIELDS_MARKER) } else { String::new() };
+    Ok(Line { text: format!("{name}=\"{escaped}\"{marker}\n"), is_portable: true })
 }
 
 /// A line for `docker run --env-file`, which takes all behind `=` as it is, quotes too.
@@ -82,17 +82,17 @@ pub(crate) fn for_docker(name: &str, value: &str) -> Result<String, &'static str
 ///
 /// # Errors
 /// When a line has no name or no value, or a name stands twice.
-pub(crate) fn of_docker(text: &str) -> Result<Vec<dotenv::Entry>, Flaw> {
+pub(crate) fn parse_docker(text: &str) -> Result<Vec<dotenv::Entry>, ParseError> {
     let mut entries: Vec<dotenv::Entry> = Vec::new();
     let mut names = Names::default();
-    let text = with_unix_line_ends(text);
+    let text = normalize_newlines(text);
     for (text, line) in text.lines().zip(1..) {
         let text = text.trim_start();
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
         let entry = text.split_once('=').filter(|(name, _)| dotenv::is_name(name));
-        let (name, value) = entry.ok_or_else(|| Flaw::new(line, 0, "expected NAME=value, without spaces in the name"))?;
+        let (name, value) = entry.ok_or_else(|| ParseError::new(line, 0, "expected NAME=value, without spaces in the name"))?;
         names.add(name, line)?;
         entries.push(dotenv::Entry { name: name.to_owned(), value: value.to_owned(), line, has_fields: false });
     }
@@ -104,26 +104,26 @@ pub(crate) fn of_docker(text: &str) -> Result<Vec<dotenv::Entry>, Flaw> {
 /// Where several ways are right the first of these is taken: no quotes, single quotes, double quotes (first for several lines),
 /// double quotes with backslashes. Libraries differ from shells in these points: python-dotenv fills in `${NAME}` everywhere and takes
 /// `\\` in single quotes for one backslash, dotenv for Node keeps the backslash of `\"`, both read a carriage return as a line end.
-fn quoted(value: &str) -> (String, bool) {
+fn quote(value: &str) -> (String, bool) {
     if value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_./:@%+,=-".contains(&byte)) {
         return (value.to_owned(), true);
     }
     let has_returns = value.contains('\r');
-    let in_double = !value.contains(['"', '\\', '$', '`']);
-    if in_double && (value.contains('\n') || value.contains('\'')) {
+    let can_double_quote = !value.contains(['"', '\\', '$', '`']);
+    if can_double_quote && (value.contains('\n') || value.contains('\'')) {
         return (format!("\"{value}\""), !has_returns);
     }
     if !value.contains('\'') {
-        let is_common = !has_returns && !value.contains("${") && !value.contains("\\\\") && !value.ends_with('\\');
-        return (format!("'{value}'"), is_common);
+        let is_portable = !has_returns && !value.contains("${") && !value.contains("\\\\") && !value.ends_with('\\');
+        return (format!("'{value}'"), is_portable);
     }
     let mut text = String::with_capacity(value.len() + 8);
     text.push('"');
-    for sign in value.chars() {
-        if matches!(sign, '"' | '\\' | '$' | '`') {
+    for ch in value.chars() {
+        if matches!(ch, '"' | '\\' | '$' | '`') {
             text.push('\\');
         }
-        text.push(sign);
+        text.push(ch);
     }
     text.push('"');
     (text, false)
@@ -154,7 +154,7 @@ pub(crate) mod tests {
         ];
         for (value, text, is_common) in cases {
             let line = for_shells("A", value).unwrap();
-            assert_eq!((line.text.as_str(), line.is_common), (text, is_common));
+            assert_eq!((line.text.as_str(), line.is_portable), (text, is_common));
         }
         assert!(for_shells("A", "a\0b").is_err());
     }
@@ -172,11 +172,11 @@ pub(crate) mod tests {
     fn docker_gets_a_value_as_it_is_or_not_at_all() {
         for value in ["", " a 'b' # c ", "\"x\"", "${X}"] {
             let text = for_docker("A", value).unwrap();
-            assert_eq!(of_docker(&text).ok().unwrap()[0].value, value);
+            assert_eq!(parse_docker(&text).ok().unwrap()[0].value, value);
         }
         assert!(for_docker("A", "a\nb").is_err() && for_docker("A", &"x".repeat(1 << 16)).is_err());
-        assert_eq!(of_docker("\u{20}# x\n\nA=1\nA=2").err().unwrap().to_string(), "line 4: A is already defined on line 3");
-        assert!(of_docker("A").is_err() && of_docker("A B=1").is_err());
+        assert_eq!(parse_docker("\u{20}# x\n\nA=1\nA=2").err().unwrap().to_string(), "line 4: A is already defined on line 3");
+        assert!(parse_docker("A").is_err() && parse_docker("A B=1").is_err());
     }
 
     proptest! {

@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use proto_text::strange;
+use proto_text::character_hint;
 use serde::de::IgnoredAny;
 
 use super::{
-    Flaw, Places, fence,
+    LineCursor, ParseError, code_fence_error,
     node::{Kind, Member, Node},
 };
 
@@ -14,7 +14,7 @@ use super::{
 const DEPTH_MAX: usize = 64;
 
 /// What the library says of a text that is no JSON, and what a person can do.
-const CAUSES: [(&str, &str); 12] = [
+const ERROR_MESSAGES: [(&str, &str); 12] = [
     ("trailing comma", "there is a comma before the closing bracket: remove it"),
     ("expected `,`", "a comma or a closing bracket is missing here"),
     ("expected `:`", "a colon is missing after the name"),
@@ -33,47 +33,49 @@ const CAUSES: [(&str, &str); 12] = [
 ///
 /// # Errors
 /// When it is not JSON, or an object has two members of one name.
-pub(crate) fn read(text: &str) -> Result<Node, Flaw> {
-    serde_json::from_str::<IgnoredAny>(text).map_err(|error| fence(text).unwrap_or_else(|| no_json(text, &error)))?;
-    Reader { text, at: 0, places: Places::of(text) }.node(0)
+pub(crate) fn read(text: &str) -> Result<Node, ParseError> {
+    serde_json::from_str::<IgnoredAny>(text)
+        .map_err(|error| code_fence_error(text).unwrap_or_else(|| syntax_error(text, &error)))?;
+    Parser { text, offset: 0, positions: LineCursor::new(text) }.parse_node(0)
 }
 
-fn no_json(text: &str, error: &serde_json::Error) -> Flaw {
+fn syntax_error(text: &str, error: &serde_json::Error) -> ParseError {
     // The library counts bytes, and lines as Unix has them.
     let before: usize = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
     let offset = text.floor_char_boundary(before + error.column().saturating_sub(1));
-    let said = error.to_string();
-    let known = CAUSES.iter().find(|(start, _)| said.starts_with(start)).map_or("this is not JSON", |(_, cause)| cause);
-    let (before, here) = text.split_at(offset);
-    let cause = match here.as_bytes() {
-        [b'}' | b']', ..] if before.trim_end().ends_with(',') => CAUSES[0].1,
+    let message = error.to_string();
+    let fallback =
+        ERROR_MESSAGES.iter().find(|(start, _)| message.starts_with(start)).map_or("this is not JSON", |(_, cause)| cause);
+    let (before, rest) = text.split_at(offset);
+    let cause = match rest.as_bytes() {
+        [b'}' | b']', ..] if before.trim_end().ends_with(',') => ERROR_MESSAGES[0].1,
         [b'/' | b'#', ..] => "JSON has no comments: remove this one",
         _ if text.trim().is_empty() => "the document is empty",
-        _ => strange(here).unwrap_or(known),
+        _ => character_hint(rest).unwrap_or(fallback),
     };
-    let (line, column) = Places::of(text).at(offset);
-    Flaw::new(line, column, cause)
+    let (line, column) = LineCursor::new(text).position(offset);
+    ParseError::new(line, column, cause)
 }
 
 /// Reads what is known to be JSON: only names, depth and halves of surrogate pairs are left to check.
-struct Reader<'a> {
+struct Parser<'a> {
     text: &'a str,
-    at: usize,
-    places: Places<'a>,
+    offset: usize,
+    positions: LineCursor<'a>,
 }
 
-impl<'a> Reader<'a> {
-    fn node(&mut self, depth: usize) -> Result<Node, Flaw> {
-        let first = self.next_sign();
-        let (line, column) = self.places.at(self.at);
+impl<'a> Parser<'a> {
+    fn parse_node(&mut self, depth: usize) -> Result<Node, ParseError> {
+        let first = self.peek_byte();
+        let (line, column) = self.positions.position(self.offset);
         let kind = match first {
             b'{' | b'[' if depth == DEPTH_MAX => {
-                return Err(Flaw::new(line, column, format!("objects and lists can be nested at most {DEPTH_MAX} deep")));
+                return Err(ParseError::new(line, column, format!("objects and lists can be nested at most {DEPTH_MAX} deep")));
             }
-            b'{' => Kind::Members(self.members(depth)?),
-            b'[' => Kind::List(self.items(depth)?),
-            b'"' => Kind::Text(self.string()?),
-            _ => match self.word() {
+            b'{' => Kind::Object(self.parse_object(depth)?),
+            b'[' => Kind::List(self.parse_array(depth)?),
+            b'"' => Kind::Text(self.parse_string()?),
+            _ => match self.parse_bare_token() {
                 "null" => Kind::Null,
                 word => Kind::Plain(word.to_owned()),
             },
@@ -81,71 +83,71 @@ impl<'a> Reader<'a> {
         Ok(Node { line, column, kind })
     }
 
-    fn members(&mut self, depth: usize) -> Result<Vec<Member>, Flaw> {
+    fn parse_object(&mut self, depth: usize) -> Result<Vec<Member>, ParseError> {
         let mut members: Vec<Member> = Vec::new();
         let mut lines = HashMap::new();
-        self.at += 1;
-        while self.next_sign() != b'}' {
+        self.offset += 1;
+        while self.peek_byte() != b'}' {
             self.skip(b',');
-            let (line, column) = self.places.at(self.at);
-            let name = self.string()?;
+            let (line, column) = self.positions.position(self.offset);
+            let name = self.parse_string()?;
             if let Some(first) = lines.insert(name.clone(), line) {
-                return Err(Flaw::new(line, column, format!("{name} is already defined on line {first}")));
+                return Err(ParseError::new(line, column, format!("{name} is already defined on line {first}")));
             }
             self.skip(b':');
-            members.push(Member { name, line, column, value: self.node(depth + 1)? });
+            members.push(Member { name, line, column, value: self.parse_node(depth + 1)? });
         }
-        self.at += 1;
+        self.offset += 1;
         Ok(members)
     }
 
-    fn items(&mut self, depth: usize) -> Result<Vec<Node>, Flaw> {
+    fn parse_array(&mut self, depth: usize) -> Result<Vec<Node>, ParseError> {
         let mut items = Vec::new();
-        self.at += 1;
-        while self.next_sign() != b']' {
+        self.offset += 1;
+        while self.peek_byte() != b']' {
             self.skip(b',');
-            items.push(self.node(depth + 1)?);
+            items.push(self.parse_node(depth + 1)?);
         }
-        self.at += 1;
+        self.offset += 1;
         Ok(items)
     }
 
-    fn string(&mut self) -> Result<String, Flaw> {
-        let start = self.at;
+    fn parse_string(&mut self) -> Result<String, ParseError> {
+        let start = self.offset;
         let mut bytes = self.text.as_bytes()[start + 1..].iter();
         let mut length = 2;
         while let Some(byte) = bytes.next().filter(|byte| **byte != b'"') {
             // What follows a backslash closes nothing.
             length += if *byte == b'\\' { bytes.next().map_or(1, |_| 2) } else { 1 };
         }
-        self.at = (start + length).min(self.text.len());
-        serde_json::from_str(&self.text[start..self.at]).map_err(|_| {
-            let (line, column) = self.places.at(start);
-            Flaw::new(line, column, "this string contains an unpaired surrogate (\\ud800 to \\udfff): write both halves")
+        self.offset = (start + length).min(self.text.len());
+        serde_json::from_str(&self.text[start..self.offset]).map_err(|_| {
+            let (line, column) = self.positions.position(start);
+            ParseError::new(line, column, "this string contains an unpaired surrogate (\\ud800 to \\udfff): write both halves")
         })
     }
 
-    fn word(&mut self) -> &'a str {
-        let rest = &self.text[self.at..];
-        let end = rest.find(|sign: char| sign.is_ascii_whitespace() || ",]}".contains(sign)).unwrap_or(rest.len());
-        self.at += end;
+    fn parse_bare_token(&mut self) -> &'a str {
+        let rest = &self.text[self.offset..];
+        let end = rest.find(|ch: char| ch.is_ascii_whitespace() || ",]}".contains(ch)).unwrap_or(rest.len());
+        self.offset += end;
         &rest[..end]
     }
 
     /// The next byte that is no white space; zero at the end.
-    fn next_sign(&mut self) -> u8 {
+    fn peek_byte(&mut self) -> u8 {
         let bytes = self.text.as_bytes();
-        while bytes.get(self.at).is_some_and(u8::is_ascii_whitespace) {
-            self.at += 1;
+        while bytes.get(self.offset).is_some_and(u8::is_ascii_whitespace) {
+            self.offset += 1;
         }
-        bytes.get(self.at).copied().unwrap_or_default()
+        bytes.get(self.offset).copied().unwrap_or_default()
     }
 
     /// Steps over a separator where there is one, and to what follows.
     fn skip(&mut self, separator: u8) {
-        if self.next_sign() == separator {
-            self.at += 1;
-            self.next_sign();
+        if self.peek_byte() == separator {
+            self.offset += 1;
+            self.peek_byte();
         }
     }
 }
@@ -155,7 +157,7 @@ mod tests {
     use super::{super::node::tests::values, *};
     use proptest::prelude::*;
 
-    fn flaw(text: &str) -> Flaw {
+    fn flaw(text: &str) -> ParseError {
         read(text).err().unwrap_or_else(|| panic!("{text} was read"))
     }
 

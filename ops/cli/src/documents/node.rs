@@ -13,7 +13,7 @@ pub(crate) struct Node {
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A name without a value (`NAME:` in YAML).
-    Nothing,
+    Empty,
     /// The word for no value: `null`, in YAML also `~`.
     Null,
     /// A scalar without quotes, as it was typed: `1.10`, `true`, in YAML any word.
@@ -23,7 +23,7 @@ pub(crate) enum Kind {
     /// Bytes of a YAML document (`!!binary`).
     Bytes(Vec<u8>),
     List(Vec<Node>),
-    Members(Vec<Member>),
+    Object(Vec<Member>),
 }
 
 /// A name and its value. Invariant of what was read: no two members of one node have the same name.
@@ -64,17 +64,17 @@ impl From<&serde_json::Value> for Node {
 impl FromIterator<(String, Node)> for Node {
     fn from_iter<I: IntoIterator<Item = (String, Node)>>(members: I) -> Node {
         let member = |(name, value)| Member { name, line: 0, column: 0, value };
-        Kind::Members(members.into_iter().map(member).collect()).into()
+        Kind::Object(members.into_iter().map(member).collect()).into()
     }
 }
 
 /// Whether JSON has this text without quotes: a number, `true` or `false`.
-pub(super) fn is_json_word(text: &str) -> bool {
+pub(super) fn is_json_literal(text: &str) -> bool {
     text == "true" || text == "false" || is_json_number(text)
 }
 
 fn is_json_number(text: &str) -> bool {
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|sign| sign.is_ascii_digit());
+    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).map_or((unsigned, None), |(left, right)| (left, Some(right)));
     let (whole, fraction) = mantissa.split_once('.').map_or((mantissa, None), |(left, right)| (left, Some(right)));
@@ -89,7 +89,7 @@ impl Node {
     pub(crate) fn text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Text(text) => Some(text),
-            Kind::Plain(word) if !is_json_word(word) => Some(word),
+            Kind::Plain(word) if !is_json_literal(word) => Some(word),
             _ => None,
         }
     }
@@ -102,8 +102,8 @@ impl Node {
     }
 
     /// The same with the members of another behind its own.
-    pub(crate) fn and(mut self, other: Node) -> Node {
-        if let (Kind::Members(members), Kind::Members(more)) = (&mut self.kind, other.kind) {
+    pub(crate) fn concat(mut self, other: Node) -> Node {
+        if let (Kind::Object(members), Kind::Object(more)) = (&mut self.kind, other.kind) {
             members.extend(more);
         }
         self
@@ -111,15 +111,15 @@ impl Node {
 
     /// The same with one member more.
     pub(crate) fn with(self, name: &str, value: Node) -> Node {
-        self.and([(name.to_owned(), value)].into_iter().collect())
+        self.concat([(name.to_owned(), value)].into_iter().collect())
     }
 
     /// The same with names in the order of their characters, at every depth.
     pub(crate) fn sorted(mut self) -> Node {
         match &mut self.kind {
             Kind::List(items) => *items = std::mem::take(items).into_iter().map(Node::sorted).collect(),
-            Kind::Members(members) => {
-                members.sort_by(|one, other| one.name.cmp(&other.name));
+            Kind::Object(members) => {
+                members.sort_by(|left, right| left.name.cmp(&right.name));
                 for member in members {
                     member.value = std::mem::replace(&mut member.value, Kind::Null.into()).sorted();
                 }
@@ -141,18 +141,18 @@ impl Node {
 fn write(text: &mut String, node: &Node, depth: Option<usize>) {
     match &node.kind {
         Kind::Null => text.push_str("null"),
-        Kind::Plain(word) if is_json_word(word) => text.push_str(word),
-        Kind::Plain(word) | Kind::Text(word) => text.push_str(&quoted(word)),
-        Kind::Nothing => text.push_str("\"\""),
-        Kind::Bytes(bytes) => text.push_str(&quoted(&String::from_utf8_lossy(bytes))),
-        Kind::List(items) => write_all(text, ['[', ']'], items, depth, write),
-        Kind::Members(members) => {
+        Kind::Plain(word) if is_json_literal(word) => text.push_str(word),
+        Kind::Plain(word) | Kind::Text(word) => text.push_str(&quote(word)),
+        Kind::Empty => text.push_str("\"\""),
+        Kind::Bytes(bytes) => text.push_str(&quote(&String::from_utf8_lossy(bytes))),
+        Kind::List(items) => write_collection(text, ['[', ']'], items, depth, write),
+        Kind::Object(members) => {
             let mut members: Vec<&Member> = members.iter().collect();
             if depth.is_none() {
-                members.sort_by(|one, other| one.name.cmp(&other.name));
+                members.sort_by(|left, right| left.name.cmp(&right.name));
             }
-            write_all(text, ['{', '}'], &members, depth, |text, member, depth| {
-                text.push_str(&quoted(&member.name));
+            write_collection(text, ['{', '}'], &members, depth, |text, member, depth| {
+                text.push_str(&quote(&member.name));
                 text.push_str(if depth.is_some() { ": " } else { ":" });
                 write(text, &member.value, depth);
             });
@@ -160,12 +160,12 @@ fn write(text: &mut String, node: &Node, depth: Option<usize>) {
     }
 }
 
-fn write_all<T>(
+fn write_collection<T>(
     text: &mut String,
     [open, close]: [char; 2],
     items: &[T],
     depth: Option<usize>,
-    one: impl Fn(&mut String, &T, Option<usize>),
+    write_item: impl Fn(&mut String, &T, Option<usize>),
 ) {
     let deeper = depth.map(|depth| depth + 1);
     let new_line = |text: &mut String, depth: Option<usize>| {
@@ -178,13 +178,13 @@ fn write_all<T>(
     for (index, item) in items.iter().enumerate() {
         text.push_str(if index > 0 { "," } else { "" });
         new_line(text, deeper);
-        one(text, item, deeper);
+        write_item(text, item, deeper);
     }
     new_line(text, depth.filter(|_| !items.is_empty()));
     text.push(close);
 }
 
-fn quoted(text: &str) -> String {
+fn quote(text: &str) -> String {
     serde_json::to_string(text).expect("a text is JSON")
 }
 

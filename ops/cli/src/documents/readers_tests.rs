@@ -29,7 +29,7 @@ fn dotenv(pairs: &BTreeMap<String, String>) -> String {
 }
 
 fn is_common(value: &str) -> bool {
-    env_lines::for_shells("A", value).is_ok_and(|line| line.is_common)
+    env_lines::for_shells("A", value).is_ok_and(|line| line.is_portable)
 }
 
 /// What a program prints that is given a file with the text.

@@ -2,12 +2,12 @@
 
 use zeroize::Zeroizing;
 
-use super::Flaw;
+use super::ParseError;
 
 /// The text in these bytes.
 ///
 /// # Errors
 /// When they are no text, or text in an encoding that cannot be known.
-pub(crate) fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, Flaw> {
-    proto_text::decode(bytes).map_err(|flaw| Flaw::new(flaw.line, flaw.column, flaw.reason))
+pub(crate) fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, ParseError> {
+    proto_text::decode(bytes).map_err(|error| ParseError::new(error.line, error.column, error.reason))
 }

@@ -1,44 +1,43 @@
 //! TOML, read into a tree that keeps the text of every number.
 
-use proto_text::{not_toml, with_unix_line_ends};
+use proto_text::{normalize_newlines, toml_hint};
 use toml::de::{DeTable, DeValue};
 
 use super::{
-    Flaw,
+    ParseError, line_column,
     node::{Kind, Member, Node},
-    place,
 };
 
 /// Reads one document.
 ///
 /// # Errors
 /// When it is not TOML.
-pub(crate) fn read(text: &str) -> Result<Node, Flaw> {
-    let text = &with_unix_line_ends(text);
+pub(crate) fn read(text: &str) -> Result<Node, ParseError> {
+    let text = &normalize_newlines(text);
     let table = DeTable::parse(text).map_err(|error| {
         let start = error.span().map_or(0, |span| span.start);
-        let (line, column) = place(text, start);
-        let here = text.get(start..).unwrap_or_default();
-        Flaw::new(line, column, format!("this is not TOML: {}", not_toml(error.message(), here)))
+        let (line, column) = line_column(text, start);
+        let rest = text.get(start..).unwrap_or_default();
+        ParseError::new(line, column, format!("this is not TOML: {}", toml_hint(error.message(), rest)))
     })?;
-    Ok(Node { line: 1, column: 1, kind: members(text, table.into_inner()) })
+    Ok(Node { line: 1, column: 1, kind: convert_table(text, table.into_inner()) })
 }
 
-fn members(text: &str, table: DeTable<'_>) -> Kind {
+fn convert_table(text: &str, table: DeTable<'_>) -> Kind {
     let member = |(name, value): (toml::Spanned<_>, toml::Spanned<_>)| {
-        let (line, column) = place(text, name.span().start);
-        Member { name: String::from(name.into_inner()), line, column, value: node(text, value) }
+        let (line, column) = line_column(text, name.span().start);
+        Member { name: String::from(name.into_inner()), line, column, value: convert_value(text, value) }
     };
-    Kind::Members(table.into_iter().map(member).collect())
+    Kind::Object(table.into_iter().map(member).collect())
 }
 
-fn node(text: &str, value: toml::Spanned<DeValue<'_>>) -> Node {
+fn convert_value(text: &str, value: toml::Spanned<DeValue<'_>>) -> Node {
     let span = value.span();
-    let (line, column) = place(text, span.start);
+    let (line, column) = line_column(text, span.start);
     let kind = match value.into_inner() {
         DeValue::String(string) => Kind::Text(string.into_owned()),
-        DeValue::Array(items) => Kind::List(items.into_iter().map(|item| node(text, item)).collect()),
-        DeValue::Table(table) => members(text, table),
+        DeValue::Array(items) => Kind::List(items.into_iter().map(|item| convert_value(text, item)).collect()),
+        DeValue::Table(table) => convert_table(text, table),
         DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) | DeValue::Datetime(_) => {
             Kind::Plain(text.get(span).unwrap_or_default().to_owned())
         }
@@ -56,7 +55,7 @@ mod tests {
             let text = "a = 'x'\n[b]\nc = [1_000, true]\n".replace('\n', line_end);
             let node = read(&text).unwrap_or_else(|flaw| panic!("{flaw}"));
             assert_eq!(node.json(), r#"{"a":"x","b":{"c":["1_000",true]}}"#);
-            let Kind::Members(members) = node.kind else { panic!("a document is a table") };
+            let Kind::Object(members) = node.kind else { panic!("a document is a table") };
             assert_eq!((members[1].name.as_str(), members[1].line), ("b", 2));
         }
         for value in ["hunter2", "127.0.0.1:8601", "01", "“hunter2”", "\"C:\\Program\""] {

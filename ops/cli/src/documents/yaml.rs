@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use granit_parser::{ErrorKind, Event, Parser, Placement, ScalarStyle, ScanError, Span, StrInput, Tag, options};
-use proto_text::{is_typographic_quote, strange, unseen};
+use proto_text::{character_hint, find_invisible, is_typographic_quote};
 
 use super::{
-    Flaw, Remark, Remarks, TYPOGRAPHIC_QUOTE, fence,
+    ParseError, TYPOGRAPHIC_QUOTE, Warning, Warnings, code_fence_error,
     node::{Kind, Member, Node},
 };
 
@@ -25,7 +25,7 @@ const COPIED_BYTES_MAX: usize = 16 << 20;
 ///
 /// # Errors
 /// When it is not YAML, a mapping has two members of one name, or there are several documents.
-pub(crate) fn read(text: &str) -> Result<(Node, Remarks), Flaw> {
+pub(crate) fn read(text: &str) -> Result<(Node, Warnings), ParseError> {
     let options = options! {
         flow_nesting_limit: DEPTH_MAX,
         block_nesting_limit: DEPTH_MAX,
@@ -37,19 +37,19 @@ pub(crate) fn read(text: &str) -> Result<(Node, Remarks), Flaw> {
         text,
         events: Parser::new_from_str_with_options(text, options),
         anchored: HashMap::new(),
-        unused: BTreeMap::new(),
-        copied: 0,
+        unused_anchors: BTreeMap::new(),
+        copied_bytes: 0,
         depth: 0,
         comments: Vec::new(),
-        ends: HashSet::new(),
-        left_out: HashMap::new(),
+        plain_ends: HashSet::new(),
+        empty_keys: HashMap::new(),
     };
-    let node = reader.document()?;
-    let remarks = reader.remarks()?;
-    Ok((node, remarks))
+    let node = reader.parse_document()?;
+    let warnings = reader.finish()?;
+    Ok((node, warnings))
 }
 
-type Place = (usize, usize);
+type Position = (usize, usize);
 
 struct Reader<'a> {
     text: &'a str,
@@ -57,40 +57,40 @@ struct Reader<'a> {
     /// What references name.
     anchored: HashMap<usize, Node>,
     /// Anchors of scalars that no reference has named yet.
-    unused: BTreeMap<usize, Place>,
-    copied: usize,
+    unused_anchors: BTreeMap<usize, Position>,
+    copied_bytes: usize,
     depth: usize,
     /// Lines with a comment behind something, and whether a blank stands behind its `#`.
     comments: Vec<(usize, bool)>,
     /// Lines on which a value without quotes ends.
-    ends: HashSet<usize>,
+    plain_ends: HashSet<usize>,
     /// Lines of names without a value.
-    left_out: HashMap<usize, String>,
+    empty_keys: HashMap<usize, String>,
 }
 
 impl<'a> Reader<'a> {
-    fn document(&mut self) -> Result<Node, Flaw> {
+    fn parse_document(&mut self) -> Result<Node, ParseError> {
         let mut node = None;
         loop {
-            let (event, span) = self.event()?;
-            let (line, column) = place(&span);
+            let (event, span) = self.next_event()?;
+            let (line, column) = span_position(&span);
             match event {
                 Event::StreamStart { .. } | Event::DocumentEnd { .. } => {}
                 Event::DocumentStart { .. } if node.is_some() => {
-                    return Err(Flaw::new(line, column, "a second document begins here: put each into a separate file"));
+                    return Err(ParseError::new(line, column, "a second document begins here: put each into a separate file"));
                 }
                 Event::DocumentStart { .. } => {
-                    let (event, span) = self.event()?;
-                    node = Some(self.node(event, &span)?);
+                    let (event, span) = self.next_event()?;
+                    node = Some(self.parse_node(event, &span)?);
                 }
-                Event::StreamEnd { .. } => return node.ok_or_else(|| Flaw::new(1, 0, "the document is empty")),
-                _ => return Err(Flaw::new(line, column, NOT_YAML)),
+                Event::StreamEnd { .. } => return node.ok_or_else(|| ParseError::new(1, 0, "the document is empty")),
+                _ => return Err(ParseError::new(line, column, NOT_YAML)),
             }
         }
     }
 
     /// The next event that is no comment.
-    fn event(&mut self) -> Result<(Event<'a>, Span), Flaw> {
+    fn next_event(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         loop {
             match self.events.next() {
                 Some(Ok((Event::Comment { value, placement, .. }, span))) => {
@@ -100,126 +100,128 @@ impl<'a> Reader<'a> {
                 }
                 Some(Ok(event)) => return Ok(event),
                 Some(Err(error)) => {
-                    let known = fence(self.text).or_else(|| no_break_space(self.text));
-                    return Err(known.unwrap_or_else(|| flaw(&error)));
+                    let specific = code_fence_error(self.text).or_else(|| no_break_space_error(self.text));
+                    return Err(specific.unwrap_or_else(|| convert_error(&error)));
                 }
-                None => return Err(Flaw::new(0, 0, NOT_YAML)),
+                None => return Err(ParseError::new(0, 0, NOT_YAML)),
             }
         }
     }
 
-    fn node(&mut self, event: Event<'a>, span: &Span) -> Result<Node, Flaw> {
-        let (line, column) = place(span);
-        let wrong = |reason: &str| Flaw::new(line, column, reason);
+    fn parse_node(&mut self, event: Event<'a>, span: &Span) -> Result<Node, ParseError> {
+        let (line, column) = span_position(span);
+        let invalid = |reason: &str| ParseError::new(line, column, reason);
         match event {
             Event::Scalar { value, style, anchor_id, tag, .. } => {
                 if matches!(style, ScalarStyle::Plain { implicit: false, .. }) {
                     let lines = span.slice(self.text).map_or(0, |text| text.trim_end().matches('\n').count());
-                    self.ends.insert(line + lines);
+                    self.plain_ends.insert(line + lines);
                 }
-                let kind = scalar(value.into_owned(), &style, tag.as_deref()).map_err(|reason| wrong(&reason))?;
-                if anchor_id > 0 && kind == Kind::Nothing {
-                    return Err(wrong("a value that begins with & needs quotes"));
+                let kind = parse_scalar(value.into_owned(), &style, tag.as_deref()).map_err(|reason| invalid(&reason))?;
+                if anchor_id > 0 && kind == Kind::Empty {
+                    return Err(invalid("a value that begins with & needs quotes"));
                 }
                 let node = Node { line, column, kind };
-                self.unused.extend((anchor_id > 0).then_some((anchor_id, (line, column))));
-                Ok(self.remember(anchor_id, node))
+                self.unused_anchors.extend((anchor_id > 0).then_some((anchor_id, (line, column))));
+                Ok(self.record_anchor(anchor_id, node))
             }
             Event::SequenceStart { tag, .. } | Event::MappingStart { tag, .. }
                 if tag.as_ref().is_some_and(|tag| !matches!(tag.core_suffix(), Some("seq" | "map"))) =>
             {
-                Err(wrong(NEEDS_QUOTES))
+                Err(invalid(NEEDS_QUOTES))
             }
-            Event::SequenceStart { .. } | Event::MappingStart { .. } if self.depth == DEPTH_MAX => Err(wrong(TOO_DEEP)),
+            Event::SequenceStart { .. } | Event::MappingStart { .. } if self.depth == DEPTH_MAX => Err(invalid(TOO_DEEP)),
             Event::SequenceStart { anchor_id, .. } => {
                 self.depth += 1;
-                let kind = Kind::List(self.items()?);
+                let kind = Kind::List(self.parse_sequence()?);
                 self.depth -= 1;
-                Ok(self.remember(anchor_id, Node { line, column, kind }))
+                Ok(self.record_anchor(anchor_id, Node { line, column, kind }))
             }
             Event::MappingStart { anchor_id, .. } => {
                 self.depth += 1;
-                let kind = Kind::Members(self.members()?);
+                let kind = Kind::Object(self.parse_mapping()?);
                 self.depth -= 1;
-                Ok(self.remember(anchor_id, Node { line, column, kind }))
+                Ok(self.record_anchor(anchor_id, Node { line, column, kind }))
             }
             Event::Alias { anchor_id, .. } => {
-                self.unused.remove(&anchor_id);
-                let Some(named) = self.anchored.get(&anchor_id) else {
-                    return Err(wrong("this alias refers to the node that contains it"));
+                self.unused_anchors.remove(&anchor_id);
+                let Some(target) = self.anchored.get(&anchor_id) else {
+                    return Err(invalid("this alias refers to the node that contains it"));
                 };
-                if self.depth + height(named) > DEPTH_MAX {
-                    return Err(wrong(TOO_DEEP));
+                if self.depth + height(target) > DEPTH_MAX {
+                    return Err(invalid(TOO_DEEP));
                 }
-                self.copied += weight(named);
-                if self.copied > COPIED_BYTES_MAX {
-                    return Err(wrong("aliases expand to a document that is too large: write out the values that they refer to"));
+                self.copied_bytes += size_bytes(target);
+                if self.copied_bytes > COPIED_BYTES_MAX {
+                    return Err(invalid(
+                        "aliases expand to a document that is too large: write out the values that they refer to",
+                    ));
                 }
-                Ok(Node { line, column, kind: named.kind.clone() })
+                Ok(Node { line, column, kind: target.kind.clone() })
             }
-            _ => Err(wrong(NOT_YAML)),
+            _ => Err(invalid(NOT_YAML)),
         }
     }
 
-    fn remember(&mut self, anchor: usize, node: Node) -> Node {
+    fn record_anchor(&mut self, anchor: usize, node: Node) -> Node {
         if anchor > 0 {
             self.anchored.insert(anchor, node.clone());
         }
         node
     }
 
-    fn items(&mut self) -> Result<Vec<Node>, Flaw> {
+    fn parse_sequence(&mut self) -> Result<Vec<Node>, ParseError> {
         let mut items = Vec::new();
         loop {
-            match self.event()? {
+            match self.next_event()? {
                 (Event::SequenceEnd { .. }, _) => return Ok(items),
-                (event, span) => items.push(self.node(event, &span)?),
+                (event, span) => items.push(self.parse_node(event, &span)?),
             }
         }
     }
 
-    fn members(&mut self) -> Result<Vec<Member>, Flaw> {
+    fn parse_mapping(&mut self) -> Result<Vec<Member>, ParseError> {
         let (mut members, mut merged) = (Vec::<Member>::new(), Vec::new());
         let mut lines = HashMap::new();
         loop {
-            let (event, span) = self.event()?;
-            let (line, column) = place(&span);
+            let (event, span) = self.next_event()?;
+            let (line, column) = span_position(&span);
             let (name, style) = match event {
                 Event::MappingEnd { .. } => break,
                 Event::Scalar { style: ScalarStyle::Plain { implicit: true, .. }, .. } => {
-                    return Err(Flaw::new(line, column, "a name is missing before the colon"));
+                    return Err(ParseError::new(line, column, "a name is missing before the colon"));
                 }
                 Event::Scalar { value, style, anchor_id, .. } => {
                     let name = value.into_owned();
-                    if let Some(reason) = strange_name(&name).filter(|_| matches!(style, ScalarStyle::Plain { .. })) {
-                        return Err(Flaw::new(line, column, reason));
+                    if let Some(reason) = invalid_key_reason(&name).filter(|_| matches!(style, ScalarStyle::Plain { .. })) {
+                        return Err(ParseError::new(line, column, reason));
                     }
-                    self.remember(anchor_id, Node { line, column, kind: Kind::Text(name.clone()) });
+                    self.record_anchor(anchor_id, Node { line, column, kind: Kind::Text(name.clone()) });
                     (name, style)
                 }
                 _ => {
-                    return Err(Flaw::new(
+                    return Err(ParseError::new(
                         line,
                         column,
                         "a name must be a plain word or string: if this is a value, put it in quotes",
                     ));
                 }
             };
-            let (event, span) = self.event()?;
-            let value = self.node(event, &span)?;
+            let (event, span) = self.next_event()?;
+            let value = self.parse_node(event, &span)?;
             if name == "<<" && matches!(style, ScalarStyle::Plain { .. }) {
-                merged.extend(mergeable(value)?);
+                merged.extend(members_to_merge(value)?);
                 continue;
             }
             match &value.kind {
-                Kind::Nothing => drop(self.left_out.insert(line, name.clone())),
-                Kind::Plain(text) if value.line > line && lacks_blank(text) => {
-                    return Err(Flaw::new(value.line, value.column, "a space is missing after the colon"));
+                Kind::Empty => drop(self.empty_keys.insert(line, name.clone())),
+                Kind::Plain(text) if value.line > line && lacks_space_after_colon(text) => {
+                    return Err(ParseError::new(value.line, value.column, "a space is missing after the colon"));
                 }
                 _ => {}
             }
             if let Some(first) = lines.insert(name.clone(), line) {
-                return Err(Flaw::new(line, column, format!("{name} is already defined on line {first}")));
+                return Err(ParseError::new(line, column, format!("{name} is already defined on line {first}")));
             }
             members.push(Member { name, line, column, value });
         }
@@ -234,59 +236,59 @@ impl<'a> Reader<'a> {
     }
 
     /// What is known only at the end: which comments cut a value off, and which anchors are none.
-    fn remarks(self) -> Result<Remarks, Flaw> {
-        if let Some((line, column)) = self.unused.into_values().next() {
+    fn finish(self) -> Result<Warnings, ParseError> {
+        if let Some((line, column)) = self.unused_anchors.into_values().next() {
             let reason = "nothing refers to this anchor: a value that begins with & needs quotes";
-            return Err(Flaw::new(line, column, reason));
+            return Err(ParseError::new(line, column, reason));
         }
-        let mut remarks = Remarks::new();
+        let mut warnings = Warnings::new();
         for (line, is_spaced) in self.comments {
-            match self.left_out.get(&line) {
+            match self.empty_keys.get(&line) {
                 Some(name) if !is_spaced => {
                     let reason =
                         format!("{name} has no value, because # begins a comment: a value that begins with # needs quotes");
-                    return Err(Flaw::new(line, 0, reason));
+                    return Err(ParseError::new(line, 0, reason));
                 }
-                None if self.ends.contains(&line) => remarks.push((Remark::Comment, line)),
+                None if self.plain_ends.contains(&line) => warnings.push((Warning::Comment, line)),
                 _ => {}
             }
         }
-        Ok(remarks)
+        Ok(warnings)
     }
 }
 
-fn place(span: &Span) -> Place {
+fn span_position(span: &Span) -> Position {
     (span.start.line(), span.start.col() + 1)
 }
 
 /// `port:5432` on a line of its own is a text to YAML, and a name with its value to whoever wrote it.
-fn lacks_blank(text: &str) -> bool {
+fn lacks_space_after_colon(text: &str) -> bool {
     let (name, value) = text.split_once(':').unwrap_or_default();
-    let is_name = !name.is_empty() && name.chars().all(|sign| sign.is_alphanumeric() || "_.-".contains(sign));
+    let is_name = !name.is_empty() && name.chars().all(|ch| ch.is_alphanumeric() || "_.-".contains(ch));
     is_name && !value.starts_with("//")
 }
 
 /// Why a name is refused that was copied from a web page: no-break spaces and typographic quotes around it would be part of the name.
-fn strange_name(name: &str) -> Option<&'static str> {
-    const UNSEEN: &str = "this name contains an invisible character, such as a no-break space: retype this line";
-    strange(name).or_else(|| unseen(name).map(|_| UNSEEN))
+fn invalid_key_reason(name: &str) -> Option<&'static str> {
+    const INVISIBLE: &str = "this name contains an invisible character, such as a no-break space: retype this line";
+    character_hint(name).or_else(|| find_invisible(name).map(|_| INVISIBLE))
 }
 
 /// Word processors and web pages put a no-break space where a blank belongs, and nobody sees the difference.
-fn no_break_space(text: &str) -> Option<Flaw> {
-    let (line, column) = super::place(text, text.find(":\u{a0}")?);
-    Some(Flaw::new(line, column, "there is a no-break space after this colon: replace it with a normal space"))
+fn no_break_space_error(text: &str) -> Option<ParseError> {
+    let (line, column) = super::line_column(text, text.find(":\u{a0}")?);
+    Some(ParseError::new(line, column, "there is a no-break space after this colon: replace it with a normal space"))
 }
 
 /// About how many bytes a copy of the node takes.
-fn weight(node: &Node) -> usize {
+fn size_bytes(node: &Node) -> usize {
     size_of::<Node>()
         + match &node.kind {
-            Kind::Nothing | Kind::Null => 0,
+            Kind::Empty | Kind::Null => 0,
             Kind::Plain(text) | Kind::Text(text) => text.len(),
             Kind::Bytes(bytes) => bytes.len(),
-            Kind::List(items) => items.iter().map(weight).sum(),
-            Kind::Members(members) => members.iter().map(|member| member.name.len() + weight(&member.value)).sum(),
+            Kind::List(items) => items.iter().map(size_bytes).sum(),
+            Kind::Object(members) => members.iter().map(|member| member.name.len() + size_bytes(&member.value)).sum(),
         }
 }
 
@@ -294,17 +296,17 @@ fn weight(node: &Node) -> usize {
 fn height(node: &Node) -> usize {
     match &node.kind {
         Kind::List(items) => 1 + items.iter().map(height).max().unwrap_or(0),
-        Kind::Members(members) => 1 + members.iter().map(|member| height(&member.value)).max().unwrap_or(0),
+        Kind::Object(members) => 1 + members.iter().map(|member| height(&member.value)).max().unwrap_or(0),
         _ => 0,
     }
 }
 
-fn scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result<Kind, String> {
+fn parse_scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result<Kind, String> {
     let is_plain = matches!(style, ScalarStyle::Plain { .. });
     let Some(tag) = tag else {
         return Ok(match value.as_str() {
             _ if !is_plain => Kind::Text(value),
-            _ if matches!(style, ScalarStyle::Plain { implicit: true, .. }) => Kind::Nothing,
+            _ if matches!(style, ScalarStyle::Plain { implicit: true, .. }) => Kind::Empty,
             "null" | "Null" | "NULL" | "~" => Kind::Null,
             text if text.starts_with(is_typographic_quote) => return Err(TYPOGRAPHIC_QUOTE.to_owned()),
             _ => Kind::Plain(value),
@@ -319,19 +321,19 @@ fn scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result<Kind,
         (Some("int" | "float" | "bool"), _) | (_, Some("timestamp")) => Ok(Kind::Plain(value)),
         (Some("null"), _) => Ok(Kind::Null),
         (_, Some("binary")) => {
-            let packed: String = value.split_whitespace().collect();
-            STANDARD.decode(packed).map(Kind::Bytes).map_err(|_| "the value after !!binary is not base64".to_owned())
+            let encoded: String = value.split_whitespace().collect();
+            STANDARD.decode(encoded).map(Kind::Bytes).map_err(|_| "the value after !!binary is not base64".to_owned())
         }
         _ => Err(NEEDS_QUOTES.to_owned()),
     }
 }
 
 /// The members that `<<` brings in: those of one mapping, or of several in a list.
-fn mergeable(node: Node) -> Result<Vec<Member>, Flaw> {
+fn members_to_merge(node: Node) -> Result<Vec<Member>, ParseError> {
     match node.kind {
-        Kind::Members(members) => Ok(members),
-        Kind::List(items) => items.into_iter().map(mergeable).collect::<Result<Vec<_>, _>>().map(|lists| lists.concat()),
-        _ => Err(Flaw::new(node.line, node.column, "<< merges mappings: to use it as a name, put it in quotes")),
+        Kind::Object(members) => Ok(members),
+        Kind::List(items) => items.into_iter().map(members_to_merge).collect::<Result<Vec<_>, _>>().map(|lists| lists.concat()),
+        _ => Err(ParseError::new(node.line, node.column, "<< merges mappings: to use it as a name, put it in quotes")),
     }
 }
 
@@ -339,7 +341,7 @@ const NOT_YAML: &str = "this is not YAML: a value with special characters needs 
 const TOO_DEEP: &str = "mappings and lists can be nested at most 64 deep";
 const NEEDS_QUOTES: &str = "a value that begins with ! needs quotes";
 
-fn flaw(error: &ScanError) -> Flaw {
+fn convert_error(error: &ScanError) -> ParseError {
     use ErrorKind as E;
     let reason = match error.kind() {
         E::TabNotAllowed | E::TabInBlockIndentation | E::TabAtBlockScalarStart | E::TabInIndentation | E::TabInPlainScalar => {
@@ -373,7 +375,7 @@ fn flaw(error: &ScanError) -> Flaw {
         _ => NOT_YAML,
     };
     let marker = error.marker();
-    Flaw::new(marker.line(), marker.col() + 1, reason)
+    ParseError::new(marker.line(), marker.col() + 1, reason)
 }
 
 #[cfg(test)]
@@ -385,7 +387,7 @@ mod tests {
         read(text).unwrap_or_else(|flaw| panic!("{text}: {flaw}")).0.json()
     }
 
-    fn flaw(text: &str) -> Flaw {
+    fn flaw(text: &str) -> ParseError {
         read(text).err().unwrap_or_else(|| panic!("{text} was read"))
     }
 
@@ -395,7 +397,7 @@ mod tests {
             "1.10 +15551234567 0x1F 81111e1 1_000 12:30:45 2024-01-05 no True 007 .5 1e400 123456789012345678901234567890 a#b";
         for word in words.split(' ') {
             let (node, remarks) = read(&format!("A: {word}\n")).unwrap_or_else(|flaw| panic!("{word}: {flaw}"));
-            let Kind::Members(members) = node.kind else { panic!("{word}") };
+            let Kind::Object(members) = node.kind else { panic!("{word}") };
             assert!(members[0].value.kind == Kind::Plain(word.to_owned()), "{word}");
             assert!(remarks.is_empty(), "{word}");
         }
@@ -459,7 +461,7 @@ mod tests {
     fn a_comment_behind_a_value_is_remarked() {
         let text = "# top\na: 1 # cut\nb: 'x' # whole\nc: # nothing\nd: # below\n  e: 2\nf: two\n  lines # cut\n";
         let (_, remarks) = read(text).unwrap_or_else(|flaw| panic!("{flaw}"));
-        assert_eq!(remarks, [(Remark::Comment, 2), (Remark::Comment, 8)]);
+        assert_eq!(remarks, [(Warning::Comment, 2), (Warning::Comment, 8)]);
         let many = "# a\n".repeat(500) + "a: 1\n";
         assert!(read(&many).is_ok());
     }

@@ -1,15 +1,15 @@
 //! YAML for every reader: whatever libraries of YAML 1.1 or 1.2 take for a number, a date or a yes stands in quotes.
 
-use super::node::{Kind, Member, Node, is_json_word};
+use super::node::{Kind, Member, Node, is_json_literal};
 
 /// Words that are no text to a library of YAML 1.1.
-const WORDS: [&str; 11] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf"];
+const RESERVED_WORDS: [&str; 11] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan", "inf"];
 
 /// The document as YAML.
 pub(crate) fn write(node: &Node) -> String {
     let mut text = String::new();
     match &node.kind {
-        Kind::Members(members) if !members.is_empty() => write_members(&mut text, members, 0),
+        Kind::Object(members) if !members.is_empty() => write_members(&mut text, members, 0),
         Kind::List(items) if !items.is_empty() => write_items(&mut text, items, 0),
         _ => write_leaf(&mut text, node, 0),
     }
@@ -19,10 +19,10 @@ pub(crate) fn write(node: &Node) -> String {
 fn write_members(text: &mut String, members: &[Member], depth: usize) {
     for Member { name, value, .. } in members {
         indent(text, depth);
-        text.push_str(&on_one_line(name));
+        text.push_str(&inline_scalar(name));
         text.push(':');
         match &value.kind {
-            Kind::Members(members) if !members.is_empty() => {
+            Kind::Object(members) if !members.is_empty() => {
                 text.push('\n');
                 write_members(text, members, depth + 1);
             }
@@ -42,14 +42,14 @@ fn write_items(text: &mut String, items: &[Node], depth: usize) {
     for item in items {
         indent(text, depth);
         text.push_str("- ");
-        let mut below = String::new();
+        let mut nested = String::new();
         match &item.kind {
-            Kind::Members(members) if !members.is_empty() => write_members(&mut below, members, depth + 1),
-            Kind::List(items) if !items.is_empty() => write_items(&mut below, items, depth + 1),
+            Kind::Object(members) if !members.is_empty() => write_members(&mut nested, members, depth + 1),
+            Kind::List(items) if !items.is_empty() => write_items(&mut nested, items, depth + 1),
             _ => write_leaf(text, item, depth + 1),
         }
         // The first line stands behind the dash.
-        text.push_str(below.trim_start_matches(' '));
+        text.push_str(nested.trim_start_matches(' '));
     }
 }
 
@@ -62,8 +62,8 @@ fn write_leaf(text: &mut String, node: &Node, depth: usize) {
     match &node.kind {
         Kind::Null => text.push_str("null"),
         Kind::List(_) => text.push_str("[]"),
-        Kind::Members(_) => text.push_str("{}"),
-        Kind::Plain(word) if is_json_word(word) => text.push_str(word),
+        Kind::Object(_) => text.push_str("{}"),
+        Kind::Plain(word) if is_json_literal(word) => text.push_str(word),
         Kind::Plain(word) | Kind::Text(word) if is_block(word) => {
             text.push_str(if word.ends_with('\n') { "|" } else { "|-" });
             for line in word.lines() {
@@ -72,9 +72,9 @@ fn write_leaf(text: &mut String, node: &Node, depth: usize) {
                 text.push_str(line);
             }
         }
-        Kind::Plain(word) | Kind::Text(word) => text.push_str(&on_one_line(word)),
-        Kind::Nothing => text.push_str("''"),
-        Kind::Bytes(bytes) => text.push_str(&on_one_line(&String::from_utf8_lossy(bytes))),
+        Kind::Plain(word) | Kind::Text(word) => text.push_str(&inline_scalar(word)),
+        Kind::Empty => text.push_str("''"),
+        Kind::Bytes(bytes) => text.push_str(&inline_scalar(&String::from_utf8_lossy(bytes))),
     }
     text.push('\n');
 }
@@ -88,7 +88,7 @@ fn is_block(text: &str) -> bool {
         && !text.contains('\r')
 }
 
-fn on_one_line(text: &str) -> String {
+fn inline_scalar(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
     }
@@ -96,14 +96,14 @@ fn on_one_line(text: &str) -> String {
         return format!("'{}'", text.replace('\'', "''"));
     }
     let mut quoted = String::from("\"");
-    for sign in text.chars() {
-        match sign {
-            '"' | '\\' => quoted.extend(['\\', sign]),
+    for ch in text.chars() {
+        match ch {
+            '"' | '\\' => quoted.extend(['\\', ch]),
             '\n' => quoted.push_str("\\n"),
             '\r' => quoted.push_str("\\r"),
             '\t' => quoted.push_str("\\t"),
-            _ if is_printable(sign) => quoted.push(sign),
-            _ => quoted.push_str(&match u32::from(sign) {
+            _ if is_printable(ch) => quoted.push(ch),
+            _ => quoted.push_str(&match u32::from(ch) {
                 code @ ..=0xff => format!("\\x{code:02x}"),
                 code @ ..=0xffff => format!("\\u{code:04x}"),
                 code => format!("\\U{code:08x}"),
@@ -116,21 +116,21 @@ fn on_one_line(text: &str) -> String {
 
 /// Whether a text needs no quotes anywhere: it begins with a letter, and no sign in it means anything.
 fn is_plain(text: &str) -> bool {
-    let harmless = |sign: char| sign.is_alphanumeric() || "_./@%+=~-".contains(sign);
-    let mut signs = text.chars().peekable();
-    let begins = signs.peek().is_some_and(|first| first.is_alphabetic() || *first == '/');
-    while let Some(sign) = signs.next() {
-        let between_words = matches!(sign, ' ' | ':') && signs.peek().copied().is_some_and(harmless);
-        if !harmless(sign) && !between_words {
+    let is_safe = |ch: char| ch.is_alphanumeric() || "_./@%+=~-".contains(ch);
+    let mut chars = text.chars().peekable();
+    let has_safe_start = chars.peek().is_some_and(|first| first.is_alphabetic() || *first == '/');
+    while let Some(ch) = chars.next() {
+        let between_words = matches!(ch, ' ' | ':') && chars.peek().copied().is_some_and(is_safe);
+        if !is_safe(ch) && !between_words {
             return false;
         }
     }
-    begins && !WORDS.contains(&text.to_lowercase().as_str())
+    has_safe_start && !RESERVED_WORDS.contains(&text.to_lowercase().as_str())
 }
 
 /// Whether YAML takes the sign as it is: no control characters, no other line ends, no marks.
-fn is_printable(sign: char) -> bool {
-    matches!(sign, ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}' | '\u{10000}'..)
+fn is_printable(ch: char) -> bool {
+    matches!(ch, ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}' | '\u{10000}'..)
 }
 
 #[cfg(test)]
@@ -149,10 +149,10 @@ mod tests {
             assert_eq!(write(&[("a".to_owned(), Node::from(word))].into_iter().collect()), format!("a: '{word}'\n"));
         }
         for text in ["- a", "a: b", "a #b", "@a", "!a", "&a", "*a", "[a", "{a", "%a", "`a", "a:", "", " a", "a ", "|", "? a"] {
-            assert!(on_one_line(text).starts_with('\''), "{text}");
+            assert!(inline_scalar(text).starts_with('\''), "{text}");
         }
         for text in ["postgres://a:b@c/d", "correct horse", "grün", "sha256:0f", "a/b"] {
-            assert_eq!(on_one_line(text), text);
+            assert_eq!(inline_scalar(text), text);
         }
     }
 

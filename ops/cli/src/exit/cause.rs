@@ -30,7 +30,7 @@ pub(crate) enum Cause {
     SecretVersion,
     PulledSecret,
     PulledFolder,
-    Stale,
+    StalePulledValue,
     /// A token or login would have neither a policy nor a role.
     NoPolicy,
     InvalidToken,
@@ -45,7 +45,7 @@ pub(crate) enum Cause {
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
 /// Kinds of objects as the server names them, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LISTS: [(&str, &str); 27] = [
+pub(crate) const LIST_COMMANDS: [(&str, &str); 27] = [
     ("secret", "ls"),
     ("environment", "env list"),
     ("token", "token list"),
@@ -77,9 +77,9 @@ pub(crate) const LISTS: [(&str, &str); 27] = [
 
 impl Cause {
     /// The server's words are those of `node/core/src/status/case.rs`.
-    pub(crate) fn of_call(error: &ClientError) -> Cause {
+    pub(crate) fn from_rpc(error: &ClientError) -> Cause {
         match (error.case.as_deref(), error.code) {
-            (Some(case), _) => Cause::of_case(case),
+            (Some(case), _) => Cause::from_case(case),
             (None, Code::Unauthenticated) => Cause::InvalidToken,
             (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled) => Cause::ClusterUnavailable,
             (None, Code::Unimplemented) => Cause::OlderServer,
@@ -88,7 +88,7 @@ impl Cause {
         }
     }
 
-    pub(crate) fn of_case(case: &str) -> Cause {
+    pub(crate) fn from_case(case: &str) -> Cause {
         let (word, name) = case.split_once(' ').unwrap_or((case, ""));
         match word {
             "missing-environment" => Cause::MissingEnvironment(name.to_owned()),
@@ -102,7 +102,7 @@ impl Cause {
             "secret-version" => Cause::SecretVersion,
             "pulled-secret" => Cause::PulledSecret,
             "pulled-folder" => Cause::PulledFolder,
-            "stale" => Cause::Stale,
+            "stale" => Cause::StalePulledValue,
             "no-policy" => Cause::NoPolicy,
             "unauthenticated" => Cause::InvalidToken,
             "not-logged-in" => Cause::LoginRefused,
@@ -133,7 +133,7 @@ impl Cause {
             Cause::Other | Cause::LoginRefused => return None,
             Cause::Missing(kind) if kind == "version" => return Cause::SecretVersion.advice(),
             Cause::Missing(kind) | Cause::Existing(kind) => {
-                format!("run `holdfast {}` to see what exists", LISTS.iter().find(|(listed, _)| listed == kind)?.1)
+                format!("run `holdfast {}` to see what exists", LIST_COMMANDS.iter().find(|(listed, _)| listed == kind)?.1)
             }
             Cause::MissingEnvironment(_) => LIST_ENVIRONMENTS.into(),
             Cause::MissingPerson => "check the name with `holdfast user list` and `holdfast entity list`; people with single \
@@ -153,7 +153,7 @@ impl Cause {
             Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
             Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),
             Cause::PulledFolder => "create the secret in the store, or choose a path outside the route's folder".into(),
-            Cause::Stale => {
+            Cause::StalePulledValue => {
                 "`holdfast route status` shows the store's error; reads work again once the store confirms the value".into()
             }
             Cause::NoPolicy => "give --policy NAME. `holdfast policy list` shows the policies, and \

@@ -234,7 +234,7 @@ fn every_flag_has_a_dependency_or_is_listed_as_independent() {
         .collect();
     let mut unlisted = Vec::new();
     // Each flag of a generated `update` sets a field of its own, and `--dry-run` applies to every edit.
-    let is_edit = |leaf: &Leaf| leaf.command.get_groups().any(|group| group.get_id() == crate::commands::edits::MARK);
+    let is_edit = |leaf: &Leaf| leaf.command.get_groups().any(|group| group.get_id() == crate::commands::edits::EDIT_GROUP);
     for leaf in leaves().into_iter().filter(|leaf| !(is_edit(leaf) && leaf.path.ends_with(" update"))) {
         let always = leaf.missing(&[]);
         let has_rule = |flag: &Arg| {

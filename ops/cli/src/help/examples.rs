@@ -15,7 +15,7 @@ pub(crate) struct AfterHelp {
 }
 
 impl AfterHelp {
-    pub(crate) fn of(command: &Command) -> AfterHelp {
+    pub(crate) fn from_command(command: &Command) -> AfterHelp {
         let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
         let (before, rest) = text.split_once(HEADING).unwrap_or((&text, ""));
         let (block, after) = rest.split_once("\n\n").unwrap_or((rest, ""));
@@ -32,14 +32,14 @@ impl AfterHelp {
         let mut lines = Vec::new();
         for (command, comment) in &self.examples {
             lines.extend((!comment.is_empty()).then(|| format!("  # {comment}")));
-            lines.push(wrapped(command));
+            lines.push(wrap_command(command));
         }
         if lines.is_empty() { String::new() } else { format!("\n\n{HEADING}{}", lines.join("\n")) }
     }
 }
 
 /// Breaks a long command with backslashes, before a flag or a pipe that is not in quotes.
-fn wrapped(command: &str) -> String {
+fn wrap_command(command: &str) -> String {
     let (mut parts, mut start, mut quote) = (Vec::new(), 0, None);
     for (at, character) in command.char_indices() {
         match (character, quote) {

@@ -8,7 +8,7 @@ use crate::value::Plain;
 
 /// What `--generate LENGTH[,ALPHABET]` asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Generate {
+pub(crate) struct GenerateSpec {
     length: usize,
     alphabet: &'static str,
 }
@@ -21,19 +21,19 @@ const ALPHABETS: [(&str, &str); 4] = [
     ("symbols", "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&()*+,-./:;<=>?@[]^_{|}~"),
 ];
 
-impl Generate {
-    pub(crate) fn parse(text: &str) -> Result<Generate, String> {
+impl GenerateSpec {
+    pub(crate) fn parse(text: &str) -> Result<GenerateSpec, String> {
         let (length, name) = text.split_once(',').unwrap_or((text, "alnum"));
         let length = length.trim().parse().ok().filter(|length| (8..=4096).contains(length));
         let length = length.ok_or("the length must be a number from 8 to 4096")?;
         let alphabet = ALPHABETS.iter().find(|(known, _)| *known == name.trim());
         let (_, alphabet) = alphabet.ok_or("the alphabet must be alnum, hex, digits or symbols")?;
-        Ok(Generate { length, alphabet })
+        Ok(GenerateSpec { length, alphabet })
     }
 
     /// Characters chosen evenly by the operating system's generator.
-    pub(crate) fn value(self) -> Plain {
-        Plain::Bytes(self.characters(&OsEntropy))
+    pub(crate) fn generate(self) -> Plain {
+        Plain::Bytes(self.random_characters(&OsEntropy))
     }
 
     /// How the cluster generates a value of the same length from the same alphabet, or from a part of it.
@@ -51,16 +51,16 @@ impl Generate {
         v1::ValueGenerator { kind: "password".into(), classes, length, ..Default::default() }
     }
 
-    fn characters(self, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
+    fn random_characters(self, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {
         let alphabet = self.alphabet.as_bytes();
         // A byte past the last whole multiple would favour the first characters: it is thrown again.
-        let fair = 256 / alphabet.len() * alphabet.len();
+        let limit = 256 / alphabet.len() * alphabet.len();
         let mut chosen = Zeroizing::new(Vec::with_capacity(self.length));
-        let mut chance = Zeroizing::new([0u8; 64]);
+        let mut random = Zeroizing::new([0u8; 64]);
         while chosen.len() < self.length {
-            entropy.fill(&mut *chance);
-            let fitting = chance.iter().filter(|byte| usize::from(**byte) < fair);
-            let characters = fitting.map(|byte| alphabet[usize::from(*byte) % alphabet.len()]);
+            entropy.fill(&mut *random);
+            let accepted = random.iter().filter(|byte| usize::from(**byte) < limit);
+            let characters = accepted.map(|byte| alphabet[usize::from(*byte) % alphabet.len()]);
             let missing = self.length - chosen.len();
             chosen.extend(characters.take(missing));
         }
@@ -75,11 +75,13 @@ mod tests {
 
     #[test]
     fn generated_values_have_the_length_and_every_character_of_the_alphabet() {
-        let characters = Generate::parse("4096,hex").unwrap().characters(&SeededEntropy::new(1));
+        let characters = GenerateSpec::parse("4096,hex").unwrap().random_characters(&SeededEntropy::new(1));
         assert_eq!(characters.len(), 4096);
         let counts = "0123456789abcdef".bytes().map(|sign| characters.iter().filter(|byte| **byte == sign).count());
         assert!(counts.into_iter().all(|count| (180..340).contains(&count)));
-        assert_eq!(Generate::parse("40, hex").map(|generate| generate.length), Ok(40));
-        assert!(Generate::parse("7").is_err() && Generate::parse("32,words").is_err() && Generate::parse("x").is_err());
+        assert_eq!(GenerateSpec::parse("40, hex").map(|generate| generate.length), Ok(40));
+        assert!(
+            GenerateSpec::parse("7").is_err() && GenerateSpec::parse("32,words").is_err() && GenerateSpec::parse("x").is_err()
+        );
     }
 }

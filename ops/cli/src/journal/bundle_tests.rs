@@ -125,7 +125,7 @@ fn sentences_name_record_and_byte() {
     let (header, records) = journal(1, 20);
     let (mut bytes, starts) = written(&header, &records);
     bytes[starts[16] + FRAME_BYTES + 32 + 50] ^= 1;
-    let sentence = verdict(&bytes).findings[0].sentence(Unit::Byte);
+    let sentence = verdict(&bytes).findings[0].message(Unit::Byte);
     assert_eq!(sentence, format!("record 17 was changed: its content does not match its chain hash (byte {})", starts[16]));
 }
 
@@ -196,7 +196,7 @@ proptest! {
         let (early, late) = (records[other].seq, records[one].seq);
         records.swap(one, other);
         let found = damages(&rewritten(&header, &records, &last));
-        let expected = Damage::OutOfPlace { seq: early, instead_of: late };
+        let expected = Damage::Early { seq: early, instead_of: late };
         prop_assert!(found.contains(&expected), "{:?}", found);
         let concerned = found.iter().all(|damage| damage.records().is_some_and(|(first, last)| first >= late && last <= early));
         prop_assert!(concerned, "{:?}", found);
@@ -210,7 +210,7 @@ proptest! {
         records.insert(other, moved);
         let found = damages(&rewritten(&header, &records, &last));
         let expected = [Damage::Late { seq, after: seq + (other - one) as u64 }];
-        let neighbours = [Damage::OutOfPlace { seq: seq + 1, instead_of: seq }];
+        let neighbours = [Damage::Early { seq: seq + 1, instead_of: seq }];
         prop_assert!(found == expected || found == neighbours, "{:?}", found);
     }
 
@@ -229,7 +229,7 @@ proptest! {
         let last = records.last().unwrap().clone();
         let at = if at_end { records.len() } else { one };
         let seq = records[0].seq + at as u64;
-        let before = if at == 0 { header.origin().unwrap().before.unwrap() } else { records[at - 1].chain };
+        let before = if at == 0 { header.chain_context().unwrap().prev_link.unwrap() } else { records[at - 1].chain };
         let content = leaf(seq, "forged");
         let chain = if chained { chain::next(&before, &content) } else { [9; 32] };
         records.insert(at, Record { seq, leaf: content, chain });
@@ -247,9 +247,9 @@ proptest! {
         let last = records.last().unwrap().seq;
         let lost = records.get(complete).map(|record| (record.seq, last));
         if at < starts[0] {
-            prop_assert_eq!(found, [Damage::Header, Damage::CutOff { lost: None }]);
+            prop_assert_eq!(found, [Damage::Header, Damage::Truncated { lost: None }]);
         } else {
-            prop_assert_eq!(found, [Damage::CutOff { lost }]);
+            prop_assert_eq!(found, [Damage::Truncated { lost }]);
         }
     }
 
@@ -257,7 +257,7 @@ proptest! {
     fn foreign_bytes_between_records_are_found((header, records, one, _) in places(), junk in proptest::collection::vec(any::<u8>(), 1..200)) {
         let (mut bytes, starts) = written(&header, &records);
         bytes.splice(starts[one]..starts[one], junk);
-        prop_assert_eq!(damages(&bytes), [Damage::Foreign]);
+        prop_assert_eq!(damages(&bytes), [Damage::StrayBytes]);
     }
 
     #[test]

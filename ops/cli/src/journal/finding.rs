@@ -12,18 +12,18 @@ use super::hex;
 pub(crate) struct Finding {
     pub(crate) damage: Damage,
     /// Where; none where a whole is meant.
-    pub(crate) place: Option<u64>,
+    pub(crate) position: Option<u64>,
 }
 
 /// The kinds of damage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Damage {
     /// The content or the link of a record was changed.
-    Changed { seq: u64, how: String },
+    Changed { seq: u64, reason: String },
     /// Records between two neighbours are not there.
     Missing { first: u64, last: u64 },
     /// A record stands too early.
-    OutOfPlace { seq: u64, instead_of: u64 },
+    Early { seq: u64, instead_of: u64 },
     /// A record stands too late.
     Late { seq: u64, after: u64 },
     /// A record that does not belong here, or stands twice.
@@ -31,9 +31,9 @@ pub(crate) enum Damage {
     /// The bytes around a record are damaged, so that it cannot be read.
     Frame { first: u64, last: u64 },
     /// Bytes between records that are no record.
-    Foreign,
+    StrayBytes,
     /// The end is missing. `lost` are the records known to be gone with it.
-    CutOff { lost: Option<(u64, u64)> },
+    Truncated { lost: Option<(u64, u64)> },
     /// The head of a bundle is damaged.
     Header,
     /// The end marker of a bundle is damaged or says something else than the records.
@@ -63,27 +63,27 @@ impl Unit {
 }
 
 impl Finding {
-    pub(crate) fn at(place: u64, damage: Damage) -> Finding {
-        Finding { damage, place: Some(place) }
+    pub(crate) fn at(position: u64, damage: Damage) -> Finding {
+        Finding { damage, position: Some(position) }
     }
 
     /// The sentence for people.
-    pub(crate) fn sentence(&self, unit: Unit) -> String {
-        match self.place {
-            Some(place) => format!("{} ({} {place})", self.damage, unit.name()),
+    pub(crate) fn message(&self, unit: Unit) -> String {
+        match self.position {
+            Some(position) => format!("{} ({} {position})", self.damage, unit.name()),
             None => self.damage.to_string(),
         }
     }
 
     /// The same for programs.
-    pub(crate) fn document(&self, unit: Unit) -> Value {
+    pub(crate) fn to_json(&self, unit: Unit) -> Value {
         let (first, last) = self.damage.records().unzip();
         json!({
             "damage": self.damage.word(),
             "first": first,
             "last": last,
-            unit.name(): self.place,
-            "text": self.sentence(unit),
+            unit.name(): self.position,
+            "text": self.message(unit),
         })
     }
 }
@@ -93,14 +93,14 @@ impl Damage {
     pub(crate) fn records(&self) -> Option<(u64, u64)> {
         match *self {
             Damage::Changed { seq, .. }
-            | Damage::OutOfPlace { seq, .. }
+            | Damage::Early { seq, .. }
             | Damage::Late { seq, .. }
             | Damage::Inserted { seq }
             | Damage::Head { seq, .. }
             | Damage::Anchor { seq, .. } => Some((seq, seq)),
             Damage::Missing { first, last } | Damage::Frame { first, last } => Some((first, last)),
-            Damage::CutOff { lost } => lost,
-            Damage::Foreign | Damage::Header | Damage::End | Damage::AfterEnd => None,
+            Damage::Truncated { lost } => lost,
+            Damage::StrayBytes | Damage::Header | Damage::End | Damage::AfterEnd => None,
         }
     }
 
@@ -108,11 +108,11 @@ impl Damage {
         match self {
             Damage::Changed { .. } => "changed",
             Damage::Missing { .. } => "missing",
-            Damage::OutOfPlace { .. } | Damage::Late { .. } => "reordered",
+            Damage::Early { .. } | Damage::Late { .. } => "reordered",
             Damage::Inserted { .. } => "inserted",
             Damage::Frame { .. } => "frame",
-            Damage::Foreign | Damage::AfterEnd => "foreign",
-            Damage::CutOff { .. } => "cut-off",
+            Damage::StrayBytes | Damage::AfterEnd => "foreign",
+            Damage::Truncated { .. } => "cut-off",
             Damage::Header => "header",
             Damage::End => "end",
             Damage::Head { .. } => "head",
@@ -124,20 +124,22 @@ impl Damage {
 impl fmt::Display for Damage {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Damage::Changed { seq, how } => write!(formatter, "record {seq} was changed: {how}"),
+            Damage::Changed { seq, reason } => write!(formatter, "record {seq} was changed: {reason}"),
             Damage::Missing { first, last } if first == last => write!(formatter, "record {first} is missing"),
             Damage::Missing { first, last } => write!(formatter, "records {first} to {last} are missing"),
-            Damage::OutOfPlace { seq, instead_of } => write!(formatter, "found record {seq} where record {instead_of} should be"),
+            Damage::Early { seq, instead_of } => write!(formatter, "found record {seq} where record {instead_of} should be"),
             Damage::Late { seq, after } => write!(formatter, "record {seq} is out of order, after {after}"),
             Damage::Inserted { seq } => write!(formatter, "a record was inserted: it claims to be record {seq}"),
             Damage::Frame { first, last } if first == last => write!(formatter, "record {first} is damaged and cannot be read"),
             Damage::Frame { first, last } => write!(formatter, "records {first} to {last} are damaged and cannot be read"),
-            Damage::Foreign => formatter.write_str("there are bytes that are not part of any record"),
-            Damage::CutOff { lost: Some((first, last)) } if first == last => {
+            Damage::StrayBytes => formatter.write_str("there are bytes that are not part of any record"),
+            Damage::Truncated { lost: Some((first, last)) } if first == last => {
                 write!(formatter, "cut off: record {first} is missing")
             }
-            Damage::CutOff { lost: Some((first, last)) } => write!(formatter, "cut off: records {first} to {last} are missing"),
-            Damage::CutOff { lost: None } => formatter.write_str("cut off: the end marker is missing"),
+            Damage::Truncated { lost: Some((first, last)) } => {
+                write!(formatter, "cut off: records {first} to {last} are missing")
+            }
+            Damage::Truncated { lost: None } => formatter.write_str("cut off: the end marker is missing"),
             Damage::Header => formatter.write_str("the header of the bundle is damaged"),
             Damage::End => formatter.write_str("the end marker is damaged"),
             Damage::AfterEnd => formatter.write_str("there are bytes after the end marker"),
@@ -158,9 +160,9 @@ mod tests {
     #[test]
     fn a_finding_names_the_record_and_the_place() {
         let missing = Finding::at(1_234, Damage::Missing { first: 17, last: 17 });
-        assert_eq!(missing.sentence(Unit::Byte), "record 17 is missing (byte 1234)");
-        let swapped = Finding::at(3, Damage::OutOfPlace { seq: 18, instead_of: 17 });
-        assert_eq!(swapped.sentence(Unit::Position), "found record 18 where record 17 should be (position 3)");
-        assert_eq!(swapped.document(Unit::Position)["damage"], "reordered");
+        assert_eq!(missing.message(Unit::Byte), "record 17 is missing (byte 1234)");
+        let swapped = Finding::at(3, Damage::Early { seq: 18, instead_of: 17 });
+        assert_eq!(swapped.message(Unit::Position), "found record 18 where record 17 should be (position 3)");
+        assert_eq!(swapped.to_json(Unit::Position)["damage"], "reordered");
     }
 }

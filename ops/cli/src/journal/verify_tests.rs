@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn item(seq: u64, place: u64, before: &Link) -> Item {
+fn item(seq: u64, place: u64, before: &Link) -> RawRecord {
     let leaf = Leaf {
         cluster: [1; 16],
         epoch: 1,
@@ -23,36 +23,37 @@ fn item(seq: u64, place: u64, before: &Link) -> Item {
         detail: &[],
     };
     let leaf = leaf.encode();
-    Item { seq, chain: chain::next(before, &leaf), leaf, place }
+    RawRecord { seq, chain: chain::next(before, &leaf), leaf, position: place }
 }
 
-fn origin(last_seq: u64) -> Origin {
-    let origin = Origin { cluster: Some([1; 16]), epoch: Some(1), first_seq: Some(1), last_seq: Some(last_seq), before: None };
+fn origin(last_seq: u64) -> ChainContext {
+    let origin =
+        ChainContext { cluster: Some([1; 16]), epoch: Some(1), first_seq: Some(1), last_seq: Some(last_seq), prev_link: None };
     origin.with_genesis()
 }
 
 #[test]
 fn a_stream_that_ends_too_early_names_what_is_missing() {
-    let mut verifier = Verifier::new(origin(3)).remember(1);
+    let mut verifier = Verifier::new(origin(3)).capture_link(1);
     let first = item(1, 1, &chain::genesis(&[1; 16]));
     let link = first.chain;
-    verifier.take(first);
-    let verdict = verifier.finish(End::Stream { place: 2 });
+    verifier.push(first);
+    let verdict = verifier.finish(End::Stream { position: 2 });
     assert_eq!(verdict.findings, [Finding::at(2, Damage::Missing { first: 2, last: 3 })]);
-    assert_eq!((verdict.records, verdict.last, verdict.remembered.get(&1)), (1, Some((1, link)), Some(&link)));
+    assert_eq!((verdict.records, verdict.last, verdict.captured.get(&1)), (1, Some((1, link)), Some(&link)));
 }
 
 #[test]
 fn the_first_record_must_follow_from_the_genesis_of_its_cluster() {
     let mut verifier = Verifier::new(origin(1));
-    verifier.take(item(1, 1, &chain::genesis(&[2; 16])));
-    let verdict = verifier.finish(End::Stream { place: 2 });
-    assert_eq!(verdict.findings, [Finding::at(1, changed(1))]);
+    verifier.push(item(1, 1, &chain::genesis(&[2; 16])));
+    let verdict = verifier.finish(End::Stream { position: 2 });
+    assert_eq!(verdict.findings, [Finding::at(1, hash_mismatch(1))]);
 }
 
 #[test]
 fn an_empty_journal_is_sound() {
-    let verdict = Verifier::new(Origin { last_seq: Some(0), ..origin(1) }).finish(End::Stream { place: 0 });
+    let verdict = Verifier::new(ChainContext { last_seq: Some(0), ..origin(1) }).finish(End::Stream { position: 0 });
     assert_eq!((verdict.findings.len(), verdict.records), (0, 0));
 }
 
@@ -66,9 +67,9 @@ fn a_stamp_that_goes_back_is_named() {
     let bytes = leaf.encode();
     second.chain = chain::next(&first.chain, &bytes);
     second.leaf = bytes;
-    verifier.take(first);
-    verifier.take(second);
+    verifier.push(first);
+    verifier.push(second);
     let texts: Vec<_> =
-        verifier.finish(End::Stream { place: 3 }).findings.iter().map(|finding| finding.damage.to_string()).collect();
+        verifier.finish(End::Stream { position: 3 }).findings.iter().map(|finding| finding.damage.to_string()).collect();
     assert_eq!(texts, ["record 2 was changed: its timestamp is not after that of the previous record"]);
 }

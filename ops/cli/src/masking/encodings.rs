@@ -46,7 +46,7 @@ fn base64_forms(value: &[u8]) -> Vec<Vec<u8>> {
     for whole in [value, &[value, b"\n"].concat()] {
         forms.extend([STANDARD_NO_PAD.encode(whole), STANDARD.encode(whole)].map(String::into_bytes));
     }
-    forms.extend(embedded_base64(value).map(|(encoded, own)| encoded.as_bytes()[own].to_vec()));
+    forms.extend(embedded_base64(value).map(|(encoded, range)| encoded.as_bytes()[range].to_vec()));
     let url_safe: Vec<_> = forms.iter().map(|form| replace(&replace(form, b'+', b"-"), b'/', b"_")).collect();
     forms.extend(url_safe);
     forms
@@ -77,29 +77,29 @@ fn url_forms(value: &[u8]) -> Vec<Vec<u8>> {
         }
         encoded
     };
-    let of_encoder = |safe: &&[u8]| [encode(safe, false, true), encode(safe, true, true), encode(safe, true, false)];
-    URL_SAFE.iter().flat_map(of_encoder).chain([encode(URL_SAFE[0], false, false)]).collect()
+    let variants = |safe: &&[u8]| [encode(safe, false, true), encode(safe, true, true), encode(safe, true, false)];
+    URL_SAFE.iter().flat_map(variants).chain([encode(URL_SAFE[0], false, false)]).collect()
 }
 
 /// The inside of a JSON string as JavaScript, Python, PHP and Go write it.
 fn json_forms(text: &str) -> Vec<Vec<u8>> {
-    let ascii = json(text, |sign| sign > '~');
-    let php = replace(&json(text, |sign| !sign.is_ascii()), b'/', br"\/");
-    vec![json(text, |_| false), ascii, php, json(text, |sign| "<>&\u{2028}\u{2029}".contains(sign))]
+    let ascii = json(text, |ch| ch > '~');
+    let php = replace(&json(text, |ch| !ch.is_ascii()), b'/', br"\/");
+    vec![json(text, |_| false), ascii, php, json(text, |ch| "<>&\u{2028}\u{2029}".contains(ch))]
 }
 
 fn json(text: &str, is_escaped: impl Fn(char) -> bool) -> Vec<u8> {
     let mut encoded = Vec::with_capacity(text.len());
-    for sign in text.chars() {
-        if let Some(index) = "\"\\\n\r\t\u{8}\u{c}".find(sign) {
+    for ch in text.chars() {
+        if let Some(index) = "\"\\\n\r\t\u{8}\u{c}".find(ch) {
             encoded.extend([b'\\', br#""\nrtbf"#[index]]);
-        } else if sign < ' ' || is_escaped(sign) {
-            for unit in sign.encode_utf16(&mut [0; 2]) {
+        } else if ch < ' ' || is_escaped(ch) {
+            for unit in ch.encode_utf16(&mut [0; 2]) {
                 encoded.extend(br"\u");
                 encoded.extend(HEXLOWER.encode(&unit.to_be_bytes()).bytes());
             }
         } else {
-            encoded.extend(sign.encode_utf8(&mut [0; 4]).as_bytes());
+            encoded.extend(ch.encode_utf8(&mut [0; 4]).as_bytes());
         }
     }
     encoded

@@ -53,8 +53,8 @@ fn base64_pieces(value: &[u8]) -> Vec<String> {
     let (length, step) =
         if value.len() <= FINE_BYTES_MAX { (BASE64_LINE_MIN, BASE64_GROUP) } else { (COARSE_PIECE, COARSE_PIECE) };
     let mut pieces = Vec::new();
-    for (encoded, own) in encodings::embedded_base64(value).into_iter().filter(|(_, own)| own.len() >= length) {
-        let starts = (0..own.end).step_by(step).map(|start| start.clamp(own.start, own.end - length));
+    for (encoded, range) in encodings::embedded_base64(value).into_iter().filter(|(_, range)| range.len() >= length) {
+        let starts = (0..range.end).step_by(step).map(|start| start.clamp(range.start, range.end - length));
         pieces.extend(starts.map(|start| encoded[start..start + length].to_owned()));
     }
     pieces

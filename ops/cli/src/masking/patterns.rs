@@ -16,9 +16,9 @@ const LONG_BYTES: usize = 8;
 pub(crate) struct Patterns {
     sorted: Vec<Box<[u8]>>,
     /// The first four bytes of every pattern.
-    beginnings: Filter,
+    short_prefixes: Filter,
     /// The first eight bytes of every pattern, or four of a shorter one. Few positions pass both filters, and only those are searched for.
-    longer_beginnings: Filter,
+    long_prefixes: Filter,
 }
 
 /// A Bloom filter with one hash function.
@@ -36,17 +36,19 @@ impl Patterns {
         }
         sorted.sort_unstable();
         sorted.dedup();
-        let beginnings = Filter::new(sorted.iter().map(|pattern| short_key(pattern)));
-        let longer_beginnings = Filter::new(sorted.iter().map(|pattern| long_key(pattern).unwrap_or_else(|| short_key(pattern))));
-        Patterns { sorted, beginnings, longer_beginnings }
+        let short_prefixes = Filter::new(sorted.iter().map(|pattern| short_key(pattern)));
+        let long_prefixes = Filter::new(sorted.iter().map(|pattern| long_key(pattern).unwrap_or_else(|| short_key(pattern))));
+        Patterns { sorted, short_prefixes, long_prefixes }
     }
 
     /// How many bytes at the start of `text` certainly begin no pattern, whatever follows `text`.
     pub(super) fn skip(&self, text: &[u8]) -> usize {
         let mut at = 0;
-        while let Some(skipped) = text[at..].windows(VALUE_BYTES_MIN).position(|window| self.beginnings.has(short_key(window))) {
+        while let Some(skipped) =
+            text[at..].windows(VALUE_BYTES_MIN).position(|window| self.short_prefixes.has(short_key(window)))
+        {
             at += skipped;
-            let (rest, filter) = (&text[at..], &self.longer_beginnings);
+            let (rest, filter) = (&text[at..], &self.long_prefixes);
             if filter.has(short_key(rest)) || long_key(rest).is_none_or(|key| filter.has(key)) {
                 return at;
             }

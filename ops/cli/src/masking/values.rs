@@ -13,7 +13,7 @@ use crate::{
 type Value = Zeroizing<Vec<u8>>;
 
 /// The value, its fields, and every string and number of the JSON in them. A part that is among `unmasked` is left out with its members.
-pub(crate) fn values_of(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
+pub(crate) fn values_to_mask(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
     let is_masked = |value: &Value| !unmasked.contains(&value.as_slice());
     let mut pending: Vec<Value> = plain.field_names().into_iter().filter_map(|name| plain.field(name)).collect();
     let mut values = Vec::new();
@@ -24,7 +24,7 @@ pub(crate) fn values_of(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
     while let Some(value) = pending.pop() {
         if is_masked(&value) {
             // A string may contain JSON again. This ends, because a member is shorter than its document.
-            if let Some(document) = document(&value) {
+            if let Some(document) = parse_json(&value) {
                 push_members(&document, &mut pending);
             }
             values.push(value);
@@ -33,7 +33,7 @@ pub(crate) fn values_of(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
     values
 }
 
-fn document(value: &[u8]) -> Option<Node> {
+fn parse_json(value: &[u8]) -> Option<Node> {
     let text = std::str::from_utf8(value).ok()?.trim_start_matches('\u{feff}').trim();
     if !text.starts_with(['{', '[', '"']) {
         return None;
@@ -44,10 +44,10 @@ fn document(value: &[u8]) -> Option<Node> {
 
 fn push_members(node: &Node, values: &mut Vec<Value>) {
     match &node.kind {
-        Kind::Members(members) => members.iter().for_each(|member| push_members(&member.value, values)),
+        Kind::Object(members) => members.iter().for_each(|member| push_members(&member.value, values)),
         Kind::List(items) => items.iter().for_each(|item| push_members(item, values)),
         Kind::Plain(word) if word == "true" || word == "false" => {}
         Kind::Plain(text) | Kind::Text(text) => values.push(Zeroizing::new(text.as_bytes().to_vec())),
-        Kind::Nothing | Kind::Null | Kind::Bytes(_) => {}
+        Kind::Empty | Kind::Null | Kind::Bytes(_) => {}
     }
 }

@@ -12,7 +12,7 @@ use crate::{exit::Failure, settings::Session};
 /// How long an address that does not answer delays a command.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) struct Survey<'a> {
+pub(super) struct Discovery<'a> {
     session: &'a Session,
     endpoints: Vec<(String, Client)>,
     request: v1::MembersRequest,
@@ -26,52 +26,53 @@ pub(super) struct Survey<'a> {
 struct Report {
     address: String,
     can_forward: bool,
-    answer: v1::MembersResponse,
+    response: v1::MembersResponse,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> Discovery<'a> {
     /// Asks every configured address. `wanted` is one more address whose node is to be identified.
-    pub(super) async fn start(session: &'a Session, wanted: Option<&str>) -> Result<Survey<'a>, Failure> {
+    pub(super) async fn start(session: &'a Session, wanted: Option<&str>) -> Result<Discovery<'a>, Failure> {
         let addresses = session.addresses.iter().map(String::as_str).chain(wanted).map(host_and_port).collect();
         let (endpoints, request) = (session.client().await?.each_node(), v1::MembersRequest { addresses });
-        let mut survey = Survey { session, endpoints, request, reports: Vec::new(), nodes: Vec::new(), members: BTreeSet::new() };
-        survey.ask_addresses(TIMEOUT).await;
-        Ok(survey)
+        let mut discovery =
+            Discovery { session, endpoints, request, reports: Vec::new(), nodes: Vec::new(), members: BTreeSet::new() };
+        discovery.query_addresses(TIMEOUT).await;
+        Ok(discovery)
     }
 
     /// If no address has answered, keeps trying for the rest of the command's timeout.
     pub(super) async fn wait_for_any(&mut self) {
         if self.reports.is_empty() && self.session.timeout > TIMEOUT {
-            self.ask_addresses(self.session.timeout.saturating_sub(TIMEOUT)).await;
+            self.query_addresses(self.session.timeout.saturating_sub(TIMEOUT)).await;
         }
     }
 
-    async fn ask_addresses(&mut self, timeout: Duration) {
-        let asked = self.endpoints.iter().map(|(address, client)| self.ask(address, client.with_timeout(timeout)));
-        let answers = join_all(asked).await;
-        self.reports = answers.iter().flatten().cloned().collect();
-        self.members = members_of(self.reports.iter().map(|report| &report.answer));
-        let nodes = self.endpoints.iter().zip(answers).map(|((address, client), report)| {
+    async fn query_addresses(&mut self, timeout: Duration) {
+        let queries = self.endpoints.iter().map(|(address, client)| self.query(address, client.with_timeout(timeout)));
+        let responses = join_all(queries).await;
+        self.reports = responses.iter().flatten().cloned().collect();
+        self.members = merge_members(self.reports.iter().map(|report| &report.response));
+        let nodes = self.endpoints.iter().zip(responses).map(|((address, client), report)| {
             let owner = self.id_at(address);
-            let id = report.as_ref().map_or(owner, |report| Some(report.answer.node_id));
+            let id = report.as_ref().map_or(owner, |report| Some(report.response.node_id));
             let client =
-                report.map(|report| if report.can_forward { client.for_node(report.answer.node_id) } else { client.clone() });
+                report.map(|report| if report.can_forward { client.for_node(report.response.node_id) } else { client.clone() });
             Node { id, address: address.clone(), has_own_address: id.is_some() && id == owner, client }
         });
         self.nodes = nodes.collect();
     }
 
-    async fn ask(&self, address: &str, client: Client) -> Result<Report, ClientError> {
+    async fn query(&self, address: &str, client: Client) -> Result<Report, ClientError> {
         let address = address.to_owned();
         match client.seal().members(self.request.clone()).await {
             Err(error) if is_older_release(&error) => {
-                Ok(Report { address, can_forward: false, answer: self.ask_older(&client).await? })
+                Ok(Report { address, can_forward: false, response: self.query_legacy(&client).await? })
             }
-            answer => Ok(Report { address, can_forward: true, answer: answer? }),
+            response => Ok(Report { address, can_forward: true, response: response? }),
         }
     }
 
-    async fn ask_older(&self, client: &Client) -> Result<v1::MembersResponse, ClientError> {
+    async fn query_legacy(&self, client: &Client) -> Result<v1::MembersResponse, ClientError> {
         let seal = client.seal().status(v1::SealStatusRequest {}).await?;
         // Only an unsealed node tells its version, and only for a valid token.
         let status = if seal.version.is_empty() { None } else { client.cluster().status(v1::StatusRequest {}).await.ok() };
@@ -88,18 +89,18 @@ impl<'a> Survey<'a> {
 
     /// Afterwards `nodes` has each member once.
     pub(super) async fn add_other_members(&mut self) -> Result<(), Failure> {
-        let Some(entry) = self.reports.iter().max_by_key(|report| (report.can_forward, report.answer.current)).cloned() else {
+        let Some(entry) = self.reports.iter().max_by_key(|report| (report.can_forward, report.response.current)).cloned() else {
             return Ok(());
         };
-        let client = self.session.client_of(std::slice::from_ref(&entry.address)).await?;
+        let client = self.session.client_for(std::slice::from_ref(&entry.address)).await?;
         // A sealed or isolated node may have missed a change of membership.
-        if entry.can_forward && !self.reports.iter().any(|report| report.answer.current) {
-            let others = join_all(self.missing().into_iter().map(|id| ask_members(client.for_node(id)))).await;
-            self.members = members_of(self.reports.iter().map(|report| &report.answer).chain(others.iter().flatten()));
+        if entry.can_forward && !self.reports.iter().any(|report| report.response.current) {
+            let others = join_all(self.missing().into_iter().map(|id| fetch_members(client.for_node(id)))).await;
+            self.members = merge_members(self.reports.iter().map(|report| &report.response).chain(others.iter().flatten()));
         }
         for node in self.nodes.iter_mut().filter(|node| entry.can_forward && node.client.is_err()) {
             if let Some(id) = node.id {
-                node.client = Ok(self.session.client_of(&[entry.address.clone(), node.address.clone()]).await?.for_node(id));
+                node.client = Ok(self.session.client_for(&[entry.address.clone(), node.address.clone()]).await?.for_node(id));
             }
         }
         for id in self.missing() {
@@ -123,33 +124,33 @@ impl<'a> Survey<'a> {
     }
 
     /// The node that has answered at a configured address.
-    pub(super) fn at(&self, address: &str) -> Option<&Node> {
+    pub(super) fn node_at(&self, address: &str) -> Option<&Node> {
         self.nodes.iter().find(|node| node.client.is_ok() && host_and_port(&node.address) == host_and_port(address))
     }
 
     /// The member whose own address this is.
     pub(super) fn id_at(&self, address: &str) -> Option<u64> {
         let address = host_and_port(address);
-        let index = self.request.addresses.iter().position(|asked| *asked == address)?;
-        self.reports.iter().filter_map(|report| report.answer.address_ids.get(index).copied()).find(|id| *id != 0)
+        let index = self.request.addresses.iter().position(|queried| *queried == address)?;
+        self.reports.iter().filter_map(|report| report.response.address_ids.get(index).copied()).find(|id| *id != 0)
     }
 
     pub(super) async fn has_older_release(&self) -> bool {
-        let answers = join_all(self.nodes.iter().filter_map(|node| node.client.clone().ok()).map(ask_members)).await;
+        let responses = join_all(self.nodes.iter().filter_map(|node| node.client.clone().ok()).map(fetch_members)).await;
         self.reports.iter().any(|report| !report.can_forward)
-            || answers.iter().any(|answer| answer.as_ref().is_err_and(is_older_release))
+            || responses.iter().any(|response| response.as_ref().is_err_and(is_older_release))
     }
 }
 
-pub(super) async fn ask_members(client: Client) -> Result<v1::MembersResponse, ClientError> {
+pub(super) async fn fetch_members(client: Client) -> Result<v1::MembersResponse, ClientError> {
     client.with_timeout(TIMEOUT).seal().members(v1::MembersRequest::default()).await
 }
 
 /// What nodes with a quorum say, or else every member that any node knows of.
-fn members_of<'a>(answers: impl Iterator<Item = &'a v1::MembersResponse>) -> BTreeSet<u64> {
-    let (current, outdated): (Vec<_>, Vec<_>) = answers.partition(|answer| answer.current);
+fn merge_members<'a>(responses: impl Iterator<Item = &'a v1::MembersResponse>) -> BTreeSet<u64> {
+    let (current, outdated): (Vec<_>, Vec<_>) = responses.partition(|response| response.current);
     let best = if current.is_empty() { outdated } else { current };
-    best.into_iter().flat_map(|answer| answer.member_ids.iter().copied()).collect()
+    best.into_iter().flat_map(|response| response.member_ids.iter().copied()).collect()
 }
 
 fn is_older_release(error: &ClientError) -> bool {

@@ -10,7 +10,7 @@ pub(crate) fn is_complete(coverage: Option<&v1::Coverage>) -> bool {
     coverage.is_some_and(|coverage| coverage.complete)
 }
 
-pub(crate) fn document(coverage: Option<&v1::Coverage>) -> Value {
+pub(crate) fn to_json(coverage: Option<&v1::Coverage>) -> Value {
     let Some(coverage) = coverage else { return Value::Null };
     let gap = |gap: &v1::CoverageGap| json!({ "kind": gap.kind, "from": time::utc(gap.from_ms), "to": time::utc(gap.to_ms), "seq": gap.seq, "text": gap.text });
     json!({
@@ -38,8 +38,8 @@ pub(crate) fn note(out: &Output, coverage: Option<&v1::Coverage>) {
 
 /// As [`note`], for a search that returned `count` records. Reaching a limit that the user chose is not a gap.
 pub(crate) fn note_search(out: &Output, coverage: Option<&v1::Coverage>, count: usize, chosen_limit: Option<u32>) {
-    let is_as_asked = chosen_limit.is_some_and(|limit| limit as usize == count);
-    let Some(coverage) = coverage.filter(|coverage| is_as_asked && !coverage.complete) else { return note(out, coverage) };
+    let is_at_limit = chosen_limit.is_some_and(|limit| limit as usize == count);
+    let Some(coverage) = coverage.filter(|coverage| is_at_limit && !coverage.complete) else { return note(out, coverage) };
     let (limits, gaps): (Vec<_>, Vec<_>) = coverage.gaps.iter().cloned().partition(|gap| gap.kind == "limit");
     if gaps.is_empty() {
         coverage.notes.iter().for_each(|note| out.note(note));

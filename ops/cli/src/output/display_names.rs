@@ -13,13 +13,13 @@ pub(crate) fn label(principal: &str, display_name: &str) -> String {
 }
 
 /// As `label`, with the name from the map of an answer.
-pub(crate) fn one(names: &Names, principal: &str) -> String {
+pub(crate) fn lookup(names: &Names, principal: &str) -> String {
     names.get(principal).map_or(principal, String::as_str).to_owned()
 }
 
 /// The labels of several principals, separated by commas.
 pub(crate) fn list(names: &Names, principals: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    principals.into_iter().map(|principal| one(names, principal.as_ref())).collect::<Vec<_>>().join(", ")
+    principals.into_iter().map(|principal| lookup(names, principal.as_ref())).collect::<Vec<_>>().join(", ")
 }
 
 /// Adds `display_name` to a document, if there is one.

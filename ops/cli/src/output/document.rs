@@ -15,7 +15,7 @@ struct Document<'a, T: Serialize> {
 
 /// An answer, with the reports of the edits that led to it.
 #[derive(Serialize)]
-pub(super) struct WithEdits<'a, T: Serialize> {
+pub(super) struct ResultWithEdits<'a, T: Serialize> {
     #[serde(flatten)]
     pub(super) answer: &'a T,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -44,9 +44,9 @@ pub(crate) fn yaml(body: &impl Serialize) -> String {
 }
 
 /// An answer that holds values, as documents of this schema have it: their numbers keep every digit.
-pub(crate) fn of_values(body: Node) -> Node {
+pub(crate) fn with_schema(body: Node) -> Node {
     let schema: Node = [("schema".to_owned(), Node::from(SCHEMA))].into_iter().collect();
-    schema.and(body.sorted())
+    schema.concat(body.sorted())
 }
 
 #[cfg(test)]
@@ -62,6 +62,6 @@ mod tests {
         let read: serde_json::Value = serde_norway::from_str(&yaml(&body)).unwrap();
         assert_eq!(read["schema"], "holdfast/v1");
         assert_eq!(json_line(&body).lines().count(), 1);
-        assert_eq!(of_values(Node::from(&body)).pretty_json(), json(&body));
+        assert_eq!(with_schema(Node::from(&body)).pretty_json(), json(&body));
     }
 }

@@ -11,7 +11,7 @@ use std::{
 use proto_client::{EditObserver, v1};
 use serde_json::{Value, json};
 
-use super::{mask::harmless, to_stderr};
+use super::{mask::sanitize, to_stderr};
 use crate::exit::{Exit, Failure};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,17 +24,18 @@ pub(crate) enum Mode {
 
 pub(crate) struct EditLog {
     pub(super) mode: Mode,
-    asks: bool,
-    ask: fn(&str) -> Result<bool, Failure>,
+    is_interactive: bool,
+    prompt: fn(&str) -> Result<bool, Failure>,
     is_declined: AtomicBool,
     reports: Mutex<Vec<v1::EditReport>>,
 }
 
 impl EditLog {
     /// Scripts are never asked: they get a warning.
-    pub(crate) fn new(mode: Mode, skip_confirmation: bool, ask: fn(&str) -> Result<bool, Failure>) -> EditLog {
-        let asks = mode != Mode::DryRun && !skip_confirmation && io::stdin().is_terminal() && io::stderr().is_terminal();
-        EditLog { mode, asks, ask, is_declined: AtomicBool::new(false), reports: Mutex::default() }
+    pub(crate) fn new(mode: Mode, skip_confirmation: bool, prompt: fn(&str) -> Result<bool, Failure>) -> EditLog {
+        let is_interactive =
+            mode != Mode::DryRun && !skip_confirmation && io::stdin().is_terminal() && io::stderr().is_terminal();
+        EditLog { mode, is_interactive, prompt, is_declined: AtomicBool::new(false), reports: Mutex::default() }
     }
 
     /// The error of a command whose edit the user has declined.
@@ -49,7 +50,7 @@ impl EditLog {
 
     pub(super) fn write(&self, out: &mut dyn Write, reports: &[v1::EditReport]) -> io::Result<()> {
         // The question has shown those with risks.
-        for report in reports.iter().filter(|report| !self.asks || report.risks.is_empty()) {
+        for report in reports.iter().filter(|report| !self.is_interactive || report.risks.is_empty()) {
             if !report.applied {
                 writeln!(out, "dry run: {}", heading(report))?;
             }
@@ -61,19 +62,23 @@ impl EditLog {
 
 impl EditObserver for EditLog {
     fn options(&self) -> v1::EditOptions {
-        v1::EditOptions { dry_run: self.mode == Mode::DryRun, require_confirmation: self.asks, confirmation: String::new() }
+        v1::EditOptions {
+            dry_run: self.mode == Mode::DryRun,
+            require_confirmation: self.is_interactive,
+            confirmation: String::new(),
+        }
     }
 
     fn confirm(&self, report: &v1::EditReport) -> bool {
         to_stderr(&format!("{}\n{}", heading(report), lines(report).join("\n")));
         warn(report);
-        let is_confirmed = (self.ask)("Apply this change?").unwrap_or(false);
+        let is_confirmed = (self.prompt)("Apply this change?").unwrap_or(false);
         self.is_declined.store(!is_confirmed, Ordering::Relaxed);
         is_confirmed
     }
 
     fn report(&self, report: &v1::EditReport) {
-        if !self.asks {
+        if !self.is_interactive {
             warn(report);
         }
         if self.mode != Mode::RisksOnly {
@@ -83,11 +88,11 @@ impl EditObserver for EditLog {
 }
 
 fn warn(report: &v1::EditReport) {
-    report.risks.iter().for_each(|risk| to_stderr(&format!("warning: {}", harmless(risk))));
+    report.risks.iter().for_each(|risk| to_stderr(&format!("warning: {}", sanitize(risk))));
 }
 
 fn heading(report: &v1::EditReport) -> String {
-    harmless(format!("this would {} {} {}", report.action, report.kind, report.name).trim_end()).to_string()
+    sanitize(format!("this would {} {} {}", report.action, report.kind, report.name).trim_end()).to_string()
 }
 
 fn lines(report: &v1::EditReport) -> Vec<String> {
@@ -110,10 +115,10 @@ fn lines(report: &v1::EditReport) -> Vec<String> {
     }
     lines.extend((report.revoked_tokens > 0).then(|| format!("revoked tokens: {}", report.revoked_tokens)));
     lines.extend(report.remaining.iter().map(|who| format!("remaining {who}")));
-    lines.iter().map(|line| format!("  {}", harmless(line))).collect()
+    lines.iter().map(|line| format!("  {}", sanitize(line))).collect()
 }
 
-pub(super) fn document(report: &v1::EditReport) -> Value {
+pub(super) fn to_json(report: &v1::EditReport) -> Value {
     let change = |change: &v1::FieldChange| json!({ "field": change.field, "removed": change.removed, "added": change.added });
     let access =
         |change: &v1::AccessChange| json!({ "identities": change.identities, "gained": change.gained, "lost": change.lost });

@@ -10,7 +10,7 @@ use crate::{
 
 /// The entry that was asked for.
 #[derive(Clone)]
-pub(crate) struct Entry {
+pub(crate) struct EntrySelector {
     /// The words between `holdfast` and `list`.
     pub(crate) group: &'static str,
     pub(crate) noun: &'static str,
@@ -19,7 +19,7 @@ pub(crate) struct Entry {
     pub(crate) name: String,
 }
 
-impl Entry {
+impl EntrySelector {
     /// Splits the environment off a name such as `production:db/orders`, if entries are named by a secret's path.
     pub(crate) fn take_environment(&mut self) -> Option<String> {
         let (environment, path) =
@@ -36,11 +36,11 @@ impl Entry {
         let entry = found.filter(|_| !self.name.is_empty()).ok_or_else(|| {
             let what = format!("cannot show the {} {}", self.noun, self.name);
             Failure::new(Exit::NotFound, what, "it does not exist, or this token may not see it")
-                .next(format!("`holdfast {} list` shows what exists", self.group))
+                .hint(format!("`holdfast {} list` shows what exists", self.group))
         })?;
         let rows = rows("", entry);
         Output { entry: None, ..out.clone() }
-            .show(entry, |out| table::facts(out, rows.iter().map(|(name, value)| (name.as_str(), value.clone()))))
+            .show(entry, |out| table::key_values(out, rows.iter().map(|(name, value)| (name.as_str(), value.clone()))))
     }
 }
 

@@ -4,26 +4,26 @@
 pub(crate) const MASK: &str = "••••••••";
 
 /// Text with every control character written out: a description may not move the cursor or set a title.
-pub(crate) fn harmless(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    for sign in text.chars() {
-        if sign.is_control() || is_bidirectional(sign) { safe.extend(sign.escape_default()) } else { safe.push(sign) }
+    for ch in text.chars() {
+        if ch.is_control() || is_bidirectional(ch) { safe.extend(ch.escape_default()) } else { safe.push(ch) }
     }
     safe
 }
 
 /// As [`harmless`], for a text of several lines.
-pub(crate) fn harmless_lines(text: &str) -> String {
+pub(crate) fn sanitize_lines(text: &str) -> String {
     let piece = |piece: &str| {
         let words = piece.trim_end_matches(['\n', '\t']);
-        harmless(words) + &piece[words.len()..]
+        sanitize(words) + &piece[words.len()..]
     };
     text.split_inclusive(['\n', '\t']).map(piece).collect()
 }
 
 /// Marks that make text read in another order than it stands.
-fn is_bidirectional(sign: char) -> bool {
-    matches!(sign, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+fn is_bidirectional(ch: char) -> bool {
+    matches!(ch, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]
@@ -32,9 +32,9 @@ mod tests {
 
     #[test]
     fn control_characters_are_written_out() {
-        assert_eq!(harmless("a\u{1b}[2Jb\n"), "a\\u{1b}[2Jb\\n");
-        assert_eq!(harmless("grün 🔑"), "grün 🔑");
-        assert_eq!(harmless("a\u{202e}b"), "a\\u{202e}b");
-        assert_eq!(harmless_lines("a\n\tb\u{1b}[2J\r\n"), "a\n\tb\\u{1b}[2J\\r\n");
+        assert_eq!(sanitize("a\u{1b}[2Jb\n"), "a\\u{1b}[2Jb\\n");
+        assert_eq!(sanitize("grün 🔑"), "grün 🔑");
+        assert_eq!(sanitize("a\u{202e}b"), "a\\u{202e}b");
+        assert_eq!(sanitize_lines("a\n\tb\u{1b}[2J\r\n"), "a\n\tb\\u{1b}[2J\\r\n");
     }
 }

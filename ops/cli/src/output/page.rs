@@ -1,13 +1,13 @@
 //! A report as HTML or Markdown. Reasons, notes and paths come from users, so all text is escaped here.
 
-use crate::output::mask::{harmless, harmless_lines};
+use crate::output::mask::{sanitize, sanitize_lines};
 
 /// One part of a report, as plain text.
 pub(crate) enum Block {
     Title(String),
     Heading(&'static str),
     Paragraph(String),
-    Facts(Vec<(&'static str, String)>),
+    KeyValues(Vec<(&'static str, String)>),
     /// Column titles and rows.
     Table(&'static [&'static str], Vec<Vec<String>>),
     Code(String),
@@ -43,16 +43,17 @@ const SHORT_BYTES_MAX: usize = 23;
 
 /// A page without scripts or external resources.
 pub(crate) fn html(blocks: &[Block]) -> String {
-    let text = |text: &str| harmless_lines(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    let cell =
-        |one: &String| format!("<td{}>{}</td>", if one.len() <= SHORT_BYTES_MAX { " class=\"short\"" } else { "" }, text(one));
+    let text = |text: &str| sanitize_lines(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let cell = |content: &String| {
+        format!("<td{}>{}</td>", if content.len() <= SHORT_BYTES_MAX { " class=\"short\"" } else { "" }, text(content))
+    };
     let part = |block: &Block| match block {
         Block::Title(title) => format!("<title>{0}</title>\n<h1>{0}</h1>", text(title)),
         Block::Heading(heading) => format!("<h2>{}</h2>", text(heading)),
         Block::Paragraph(paragraph) => format!("<p>{}</p>", text(paragraph)),
-        Block::Facts(facts) => {
+        Block::KeyValues(pairs) => {
             let rows: Vec<_> =
-                facts.iter().map(|(name, fact)| format!("<tr><th scope=\"row\">{name}</th>{}</tr>", cell(fact))).collect();
+                pairs.iter().map(|(name, value)| format!("<tr><th scope=\"row\">{name}</th>{}</tr>", cell(value))).collect();
             format!("<table>\n{}\n</table>", rows.join("\n"))
         }
         Block::Table(_, rows) if rows.is_empty() => format!("<p>{EMPTY_TABLE}</p>"),
@@ -71,24 +72,24 @@ pub(crate) fn html(blocks: &[Block]) -> String {
 /// GitHub Flavored Markdown, with aligned tables so that it also reads well in a terminal.
 pub(crate) fn markdown(blocks: &[Block]) -> String {
     let part = |block: &Block| match block {
-        Block::Title(title) => format!("# {}", inline(title)),
+        Block::Title(title) => format!("# {}", escape_inline(title)),
         Block::Heading(heading) => format!("## {heading}"),
-        Block::Paragraph(paragraph) => inline(paragraph),
-        Block::Facts(facts) => {
-            facts.iter().map(|(name, fact)| format!("- **{name}:** {}", inline(fact))).collect::<Vec<_>>().join("\n")
+        Block::Paragraph(paragraph) => escape_inline(paragraph),
+        Block::KeyValues(pairs) => {
+            pairs.iter().map(|(name, value)| format!("- **{name}:** {}", escape_inline(value))).collect::<Vec<_>>().join("\n")
         }
         Block::Table(_, rows) if rows.is_empty() => EMPTY_TABLE.to_owned(),
         Block::Table(titles, rows) => table(titles, rows),
-        Block::Code(code) => fenced(code),
-        Block::File(name, contents) => format!("`{name}`:\n\n{}", fenced(contents)),
+        Block::Code(code) => code_block(code),
+        Block::File(name, contents) => format!("`{name}`:\n\n{}", code_block(contents)),
     };
     blocks.iter().map(part).collect::<Vec<_>>().join("\n\n") + "\n"
 }
 
 /// Text on one line in which Markdown finds no markup, HTML or link.
-fn inline(text: &str) -> String {
+fn escape_inline(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
-    for character in harmless(&text.replace(['\r', '\n'], " ")).chars() {
+    for character in sanitize(&text.replace(['\r', '\n'], " ")).chars() {
         escaped.extend("\\`*_[]<>|~&$".contains(character).then_some('\\').into_iter().chain([character]));
     }
     escaped.replace("://", "\\://").replace("www.", "www\\.")
@@ -96,7 +97,7 @@ fn inline(text: &str) -> String {
 
 fn table(titles: &[&str], rows: &[Vec<String>]) -> String {
     let mut lines: Vec<Vec<String>> = vec![titles.iter().map(|title| (*title).to_owned()).collect()];
-    lines.extend(rows.iter().map(|row| row.iter().map(|cell| inline(cell)).collect::<Vec<_>>()));
+    lines.extend(rows.iter().map(|row| row.iter().map(|cell| escape_inline(cell)).collect::<Vec<_>>()));
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..titles.len()).map(width).collect();
     lines.insert(1, widths.iter().map(|width| "-".repeat(*width)).collect());
@@ -108,9 +109,9 @@ fn table(titles: &[&str], rows: &[Vec<String>]) -> String {
 }
 
 /// The fence is longer than any run of backticks in the code, which therefore cannot close it.
-fn fenced(code: &str) -> String {
+fn code_block(code: &str) -> String {
     let longest = code.split(|character| character != '`').map(str::len).max().unwrap_or(0);
-    format!("{0}\n{1}\n{0}", "`".repeat(longest.max(2) + 1), harmless_lines(code.trim_end_matches('\n')))
+    format!("{0}\n{1}\n{0}", "`".repeat(longest.max(2) + 1), sanitize_lines(code.trim_end_matches('\n')))
 }
 
 #[cfg(test)]
@@ -121,7 +122,7 @@ mod tests {
 
     fn every_block() -> Vec<Block> {
         let typed = || TYPED.to_owned();
-        let (facts, table) = (Block::Facts(vec![("reason", typed())]), Block::Table(&["Subject"], vec![vec![typed()]]));
+        let (facts, table) = (Block::KeyValues(vec![("reason", typed())]), Block::Table(&["Subject"], vec![vec![typed()]]));
         vec![
             Block::Title(typed()),
             Block::Paragraph(typed()),

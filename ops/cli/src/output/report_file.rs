@@ -14,7 +14,7 @@ pub(crate) enum ReportFormat {
     Json,
 }
 
-pub(crate) fn format_of(path: &Path) -> Result<ReportFormat, Failure> {
+pub(crate) fn format_from_path(path: &Path) -> Result<ReportFormat, Failure> {
     match path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase().as_str() {
         "html" | "htm" => Ok(ReportFormat::Html),
         "json" => Ok(ReportFormat::Json),

@@ -7,7 +7,7 @@ use std::{
 
 use comfy_table::{ContentArrangement, Table, presets};
 
-use super::mask::harmless;
+use super::mask::sanitize;
 
 /// Between two columns.
 const GAP: &str = "  ";
@@ -29,32 +29,33 @@ pub(crate) fn rows<R>(out: &mut dyn Write, titles: &[&str], rows: impl IntoItera
 where
     R: IntoIterator<Item = String>,
 {
-    let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.into_iter().map(|cell| harmless(&cell)).collect()).collect();
+    let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.into_iter().map(|cell| sanitize(&cell)).collect()).collect();
     write_rows(out, titles, &rows, WIDTH.get().copied().flatten())
 }
 
 /// Columns that exceed `width` move below their row, as `title: cell`. No cell is cut or broken, so that each can be copied.
 fn write_rows(out: &mut dyn Write, titles: &[&str], rows: &[Vec<String>], width: Option<usize>) -> io::Result<()> {
-    let mut whole = plain();
-    whole.set_header(titles).add_rows(rows);
-    let widths: Vec<usize> = whole.column_max_content_widths().into_iter().map(|width| usize::from(width) + GAP.len()).collect();
+    let mut full_table = borderless();
+    full_table.set_header(titles).add_rows(rows);
+    let widths: Vec<usize> =
+        full_table.column_max_content_widths().into_iter().map(|width| usize::from(width) + GAP.len()).collect();
     let Some(width) = width.filter(|width| widths.iter().sum::<usize>() > width + GAP.len()) else {
-        return write_trimmed(out, &whole);
+        return write_trimmed(out, &full_table);
     };
     let cell = |row: &[String], column: usize| row.get(column).cloned().unwrap_or_default();
     let is_used = |column: &usize| *column == 0 || rows.is_empty() || rows.iter().any(|row| !cell(row, *column).is_empty());
-    let mut room = width + GAP.len();
+    let mut remaining = width + GAP.len();
     let (kept, moved): (Vec<usize>, Vec<usize>) = (0..titles.len()).filter(is_used).partition(|&column| {
-        let fits = column == 0 || widths[column] <= room;
-        room = if fits { room.saturating_sub(widths[column]) } else { room };
+        let fits = column == 0 || widths[column] <= remaining;
+        remaining = if fits { remaining.saturating_sub(widths[column]) } else { remaining };
         fits
     });
-    let mut table = plain();
+    let mut table = borderless();
     table.set_header(kept.iter().map(|&column| titles[column]));
     table.add_rows(rows.iter().map(|row| kept.iter().map(|&column| cell(row, column)).collect::<Vec<_>>()));
     // The line of titles comes first, and has nothing below it.
     for (line, row) in table.lines().zip(std::iter::once(&Vec::new()).chain(rows)) {
-        writeln!(out, "{}", trimmed(&line))?;
+        writeln!(out, "{}", trim_line(&line))?;
         let cells = moved.iter().map(|&column| (titles[column], cell(row, column))).filter(|(_, cell)| !cell.is_empty());
         write_packed(out, cells.map(|(title, cell)| format!("{}: {cell}", title.to_lowercase())), width)?;
     }
@@ -75,26 +76,26 @@ fn write_packed(out: &mut dyn Write, cells: impl Iterator<Item = String>, width:
 }
 
 /// Writes names and what they stand for, leaving out what is empty.
-pub(crate) fn facts<'a>(out: &mut dyn Write, facts: impl IntoIterator<Item = (&'a str, String)>) -> io::Result<()> {
-    let mut table = plain();
-    for (name, fact) in facts.into_iter().filter(|(_, fact)| !fact.is_empty()) {
-        table.add_row([harmless(name), harmless(&fact)]);
+pub(crate) fn key_values<'a>(out: &mut dyn Write, pairs: impl IntoIterator<Item = (&'a str, String)>) -> io::Result<()> {
+    let mut table = borderless();
+    for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
+        table.add_row([sanitize(name), sanitize(&value)]);
     }
     write_trimmed(out, &table)
 }
 
-fn plain() -> Table {
+fn borderless() -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     table
 }
 
 fn write_trimmed(out: &mut dyn Write, table: &Table) -> io::Result<()> {
-    table.lines().try_for_each(|line| writeln!(out, "{}", trimmed(&line)))
+    table.lines().try_for_each(|line| writeln!(out, "{}", trim_line(&line)))
 }
 
 /// The first column starts at the edge, and no line ends in blanks.
-fn trimmed(line: &str) -> &str {
+fn trim_line(line: &str) -> &str {
     line.strip_prefix(' ').unwrap_or(line).trim_end()
 }
 
@@ -130,7 +131,7 @@ mod tests {
     #[test]
     fn facts_without_content_are_left_out() {
         let mut out = Vec::new();
-        facts(&mut out, [("path", "db".to_owned()), ("owner", String::new())]).unwrap();
+        key_values(&mut out, [("path", "db".to_owned()), ("owner", String::new())]).unwrap();
         assert_eq!(String::from_utf8(out).unwrap(), "path  db\n");
     }
 }

@@ -18,7 +18,7 @@ pub(crate) fn utc(stamp_ms: u64) -> Option<String> {
 }
 
 /// UTC as calendar programs write it, such as `20261122T100000Z`.
-pub(crate) fn of_calendars(stamp_ms: u64) -> Option<String> {
+pub(crate) fn icalendar(stamp_ms: u64) -> Option<String> {
     timestamp(stamp_ms).map(|stamp| stamp.strftime("%Y%m%dT%H%M%SZ").to_string())
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn has_passed(stamp_ms: u64) -> bool {
 }
 
 /// When something ends, and whether it has.
-pub(crate) fn end(stamp_ms: u64) -> String {
+pub(crate) fn expiry(stamp_ms: u64) -> String {
     let end = local(stamp_ms);
     if has_passed(stamp_ms) { format!("ended {end}") } else { end }
 }
@@ -64,17 +64,17 @@ pub(crate) fn relative(stamp_ms: u64) -> String {
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let text = text.trim();
     // A capital M is a minute to some and a month to others. ISO 8601 (`PT1M`) says which.
-    let is_unclear = !text.starts_with('P') && text.split(|sign: char| !sign.is_alphabetic()).any(|unit| unit == "M");
-    let no_duration = || match text.parse::<u64>() {
+    let is_ambiguous = !text.starts_with('P') && text.split(|ch: char| !ch.is_alphabetic()).any(|unit| unit == "M");
+    let invalid = || match text.parse::<u64>() {
         Ok(number) => format!("`{text}` has no unit: write {number}s, {number}h or {number}d"),
-        Err(_) if is_unclear => format!("`{text}` may mean minutes or months: write 5m or 30d"),
+        Err(_) if is_ambiguous => format!("`{text}` may mean minutes or months: write 5m or 30d"),
         Err(_) if text.contains(['.', ',']) => {
             format!("`{text}` is not a duration: fractions of a day are not supported, write 36h")
         }
         Err(_) => format!("`{text}` is not a duration: write 10s, 2h or 30d"),
     };
-    let span = if is_unclear { None } else { text.to_lowercase().parse::<Span>().ok() };
-    let span = span.ok_or_else(no_duration)?;
+    let span = if is_ambiguous { None } else { text.to_lowercase().parse::<Span>().ok() };
+    let span = span.ok_or_else(invalid)?;
     let duration = span.to_duration(SpanRelativeTo::days_are_24_hours());
     let duration = duration.map_err(|_| format!("`{text}` varies in length: write it in days, such as 30d"))?;
     Duration::try_from(duration).map_err(|_| format!("`{text}` is negative"))
@@ -87,7 +87,7 @@ pub(crate) fn parse_duration_ms(text: &str) -> Result<u64, String> {
 }
 
 /// As `parse_duration_ms`, for a bound: none at all would be taken for no bound.
-pub(crate) fn parse_bound_ms(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_nonzero_ms(text: &str) -> Result<u64, String> {
     match parse_duration_ms(text)? {
         0 => Err(format!("`{text}` is zero: give a longer duration, or omit the option for its default")),
         ms => Ok(ms),
@@ -95,7 +95,7 @@ pub(crate) fn parse_bound_ms(text: &str) -> Result<u64, String> {
 }
 
 /// A duration in milliseconds, or 0 for `never`.
-pub(crate) fn parse_bound_or_never_ms(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_ms_or_never(text: &str) -> Result<u64, String> {
     if text.trim().eq_ignore_ascii_case("never") {
         return Ok(0);
     }
@@ -105,14 +105,14 @@ pub(crate) fn parse_bound_or_never_ms(text: &str) -> Result<u64, String> {
 }
 
 /// A moment in milliseconds since 1970: RFC 3339, a local date or time, or a duration before now (`2h`).
-pub(crate) fn parse_moment(text: &str) -> Result<u64, String> {
-    parse_moment_at(text, Timestamp::now())
+pub(crate) fn parse_time(text: &str) -> Result<u64, String> {
+    parse_time_at(text, Timestamp::now())
 }
 
-fn parse_moment_at(text: &str, now: Timestamp) -> Result<u64, String> {
+fn parse_time_at(text: &str, now: Timestamp) -> Result<u64, String> {
     let text = text.trim();
     // The parser of durations takes `09:00:00` for nine hours, but who asks for a moment means nine o'clock.
-    if text.contains(':') && text.chars().all(|sign| sign.is_ascii_digit() || ":.".contains(sign)) {
+    if text.contains(':') && text.chars().all(|ch| ch.is_ascii_digit() || ":.".contains(ch)) {
         let today = now.to_zoned(TimeZone::system()).date();
         return Err(format!("`{text}` has no date: write {today}T09:00, or 9h for nine hours ago"));
     }
@@ -154,39 +154,39 @@ mod tests {
             assert_eq!(parse_duration_ms(&span(ms)), Ok(ms), "{}", span(ms));
         }
         let now = Timestamp::from_second(1_790_000_000).unwrap();
-        assert_eq!(parse_moment_at("2h ago", now), parse_moment_at("2h", now));
+        assert_eq!(parse_time_at("2h ago", now), parse_time_at("2h", now));
         let ms = 1_789_992_800_123;
         for shown in [local(ms), utc(ms).unwrap()] {
-            assert_eq!(parse_moment_at(&shown, now), Ok(ms), "{shown}");
+            assert_eq!(parse_time_at(&shown, now), Ok(ms), "{shown}");
         }
     }
 
     #[test]
     fn a_bound_is_some_time() {
-        assert_eq!(parse_bound_ms("8h"), Ok(28_800_000));
+        assert_eq!(parse_nonzero_ms("8h"), Ok(28_800_000));
         for bad in ["0s", "0d", "10us", "soon"] {
-            assert!(parse_bound_ms(bad).is_err(), "{bad}");
+            assert!(parse_nonzero_ms(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn moments_are_absolute_or_before_now() {
         let now = Timestamp::from_second(1_790_000_000).unwrap();
-        assert_eq!(parse_moment_at("2h", now), Ok(1_789_992_800_000));
-        assert_eq!(parse_moment_at("1970-01-01T00:00:01Z", now), Ok(1_000));
-        assert_eq!(parse_moment_at("1970-01-01T01:00:01+01:00", now), Ok(1_000));
-        assert!(parse_moment_at("2026-11-22", now).is_ok());
-        assert!(parse_moment_at("yesterday-ish", now).is_err());
+        assert_eq!(parse_time_at("2h", now), Ok(1_789_992_800_000));
+        assert_eq!(parse_time_at("1970-01-01T00:00:01Z", now), Ok(1_000));
+        assert_eq!(parse_time_at("1970-01-01T01:00:01+01:00", now), Ok(1_000));
+        assert!(parse_time_at("2026-11-22", now).is_ok());
+        assert!(parse_time_at("yesterday-ish", now).is_err());
         for clock in ["09:00:00", "9:00"] {
-            assert!(parse_moment_at(clock, now).unwrap_err().contains("has no date"), "{clock}");
+            assert!(parse_time_at(clock, now).unwrap_err().contains("has no date"), "{clock}");
         }
     }
 
     #[test]
     fn no_time_is_shown_as_none_and_what_has_ended_as_that() {
         assert_eq!((local(0).as_str(), utc(0)), ("-", None));
-        assert_eq!(end(0), "-");
-        assert!(end(1_000).starts_with("ended 19") && !end(now_ms() + 60_000).starts_with("ended"));
+        assert_eq!(expiry(0), "-");
+        assert!(expiry(1_000).starts_with("ended 19") && !expiry(now_ms() + 60_000).starts_with("ended"));
         assert_eq!(utc(1_000).as_deref(), Some("1970-01-01T00:00:01.000Z"));
     }
 }

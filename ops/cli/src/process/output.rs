@@ -44,15 +44,15 @@ impl MaskedOutput {
     pub(super) fn attach(command: &mut Command, mask: &Mask) -> io::Result<MaskedOutput> {
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let stderr = File::from(io::stderr().as_fd().try_clone_to_owned()?);
-        let (of_stdout, of_stderr) = (stdout.metadata()?, stderr.metadata()?);
+        let (stdout_meta, stderr_meta) = (stdout.metadata()?, stderr.metadata()?);
         let mut output = MaskedOutput { mask: mask.clone(), threads: Vec::new(), exited: Arc::default() };
         // Where both streams go to one place, one pipe keeps their order. Even a file is a log then: Jenkins collects a step's output that way.
-        if (of_stdout.dev(), of_stdout.ino()) == (of_stderr.dev(), of_stderr.ino()) {
+        if (stdout_meta.dev(), stdout_meta.ino()) == (stderr_meta.dev(), stderr_meta.ino()) {
             let both = output.pipe_to(stdout, "output")?;
             command.stdout(both.try_clone()?).stderr(both);
             return Ok(output);
         }
-        if mask.scope == Scope::Logs && (of_stdout.is_file() || of_stdout.file_type().is_block_device()) {
+        if mask.scope == Scope::Logs && (stdout_meta.is_file() || stdout_meta.file_type().is_block_device()) {
             mask.out.note("standard output is a file, so it is not masked; add --mask if that file is a log");
         } else if mask.scope == Scope::Logs
             && let Some(archiver) = data_pipe::archiver()

@@ -66,7 +66,7 @@ pub(crate) enum Intent {
 }
 
 impl Intent {
-    pub(crate) fn of(signal: Signal) -> Intent {
+    pub(crate) fn from_signal(signal: Signal) -> Intent {
         match signal {
             Signal::INT if tree::is_in_foreground() => Intent::MaybeStop,
             Signal::TERM | Signal::INT => Intent::Stop,

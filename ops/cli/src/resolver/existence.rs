@@ -4,8 +4,8 @@ use proto_client::{Client, v1};
 use tonic::Code;
 
 use crate::{
-    exit::{Doing, Failure},
-    numbers::with_version,
+    exit::{ErrorContext, Failure},
+    numbers::split_version,
     value::Plain,
 };
 
@@ -20,17 +20,17 @@ pub(super) async fn is_listed(
     let path = path.trim_end_matches('/');
     let parent = path.rfind('/').map_or("", |end| &path[..=end]);
     // A listing omits what the caller may not see, and a denied one may raise an alert.
-    let question = v1::TestPolicyRequest {
+    let policy_test = v1::TestPolicyRequest {
         capability: "list".to_owned(),
         environment: environment.to_owned(),
         path: probe.unwrap_or_else(|| format!("{parent}=")),
         ..Default::default()
     };
-    let answer = client.policies().test(question).await;
-    if !answer.is_ok_and(|answer| answer.judgements.iter().any(|judgement| judgement.allowed)) {
+    let response = client.policies().test(policy_test).await;
+    if !response.is_ok_and(|response| response.judgements.iter().any(|decision| decision.allowed)) {
         return Ok(None);
     }
-    let names = [path, with_version(path).map_or(path, |(path, _)| path)];
+    let names = [path, split_version(path).map_or(path, |(path, _)| path)];
     let request = v1::ListRequest {
         environment: environment.to_owned(),
         prefix: parent.to_owned(),
@@ -39,7 +39,7 @@ pub(super) async fn is_listed(
     };
     let listed = match client.secrets().list_all(request).await {
         Err(error) if error.code == Code::PermissionDenied => return Ok(None),
-        listed => listed.doing(|| format!("list the secrets of {environment}"))?,
+        listed => listed.context(|| format!("list the secrets of {environment}"))?,
     };
     Ok(Some(listed.entries.iter().any(|entry| names.contains(&entry.path.trim_end_matches('/')))))
 }

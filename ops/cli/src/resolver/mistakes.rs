@@ -39,7 +39,7 @@ pub(super) async fn check_assignment(client: &Client, environment: &str, path: &
             (Some(true), _) => {}
             (None, Purpose::Lookup | Purpose::Target) => break,
             (_, Purpose::Prompt) => return Err(value_as_path()),
-            _ => return Err(unsent(purpose)),
+            _ => return Err(not_sent_error(purpose)),
         }
     }
     Ok(())
@@ -60,20 +60,20 @@ pub(super) async fn check_token(
     }
     for start in up_to_segments(path, |segment| segment.split(['=', ':']).any(is_token)) {
         if !existence::is_listed(client, environment, start, None).await?.unwrap_or(may_be_intended) {
-            return Err(unsent(purpose));
+            return Err(not_sent_error(purpose));
         }
     }
     Ok(())
 }
 
 /// A lookup keeps the exit code of a missing secret.
-fn unsent(purpose: Purpose) -> Failure {
+fn not_sent_error(purpose: Purpose) -> Failure {
     let failure = if purpose == Purpose::Lookup {
         Failure::new(Exit::NotFound, "cannot find the secret", "the path looks like a value, so it was not sent")
     } else {
         value_as_path()
     };
-    failure.next(format!("{HOW_TO_PUT}. If it is a path, start it with /"))
+    failure.hint(format!("{HOW_TO_PUT}. If it is a path, start it with /"))
 }
 
 /// A known prefix, then characters that look generated. `sk_live_key` and `npm_publishToken2024` are names.
@@ -96,12 +96,14 @@ pub(super) async fn check_environment(
 ) -> Result<(), Failure> {
     let Some((name, rest)) = text.split_once(':') else { return Ok(()) };
     // Reading `Logging:Level` stays one call.
-    let plain = if purpose == Purpose::Lookup { name.to_owned() } else { name.to_ascii_lowercase().replace('_', "-") };
-    if !may_be_environment(&plain) {
+    let normalized = if purpose == Purpose::Lookup { name.to_owned() } else { name.to_ascii_lowercase().replace('_', "-") };
+    if !may_be_environment(&normalized) {
         return Ok(());
     }
     let known = environments(client).await?;
-    let Some(meant) = near_miss(name, &known).filter(|meant| !is_other_word(&plain, meant)) else { return Ok(()) };
+    let Some(intended) = suggest_environment(name, &known).filter(|intended| !is_other_word(&normalized, intended)) else {
+        return Ok(());
+    };
     let start = up_to_segments(path, |segment| segment.contains('=')).first().copied().unwrap_or(path);
     // A rule for `app/*` covers what is in the folder, not its name.
     let probe = if purpose == Purpose::Folder || path.ends_with('/') { format!("{}=", folder(path)) } else { path.to_owned() };
@@ -121,16 +123,16 @@ pub(super) async fn check_environment(
         path.split_once('/').filter(|(top, _)| purpose != Purpose::Prompt && top.contains(':') && !top.contains('='))
         && existence::is_listed(client, environment, top, Some(format!("{top}/="))).await? == Some(true)
     {
-        session.out.warn(&format!("{top}/ is a folder in {environment}, not in {meant}"));
+        session.out.warn(&format!("{top}/ is a folder in {environment}, not in {intended}"));
         return Ok(());
     }
     let rest = if rest.contains('=') { "PATH" } else { rest };
     Err(Failure::new(Exit::NotFound, format!("cannot use {name}:{rest}"), format!("environment {name} does not exist"))
-        .next(format!("did you mean {meant}:{rest}? For a path in {environment}, write {environment}:{name}:{rest}")))
+        .hint(format!("did you mean {intended}:{rest}? For a path in {environment}, write {environment}:{name}:{rest}")))
 }
 
 /// The environment that `prod`, `prd` or `Production` probably means.
-pub(crate) fn near_miss<'a>(name: &str, known: &'a [v1::Environment]) -> Option<&'a str> {
+pub(crate) fn suggest_environment<'a>(name: &str, known: &'a [v1::Environment]) -> Option<&'a str> {
     let mut names = known.iter().map(|environment| environment.name.as_str());
     let name = name.to_ascii_lowercase();
     proto_text::nearest(&name, names.clone())
@@ -143,7 +145,7 @@ fn is_other_word(name: &str, environment: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_lowercase())
         && !environment.starts_with(name)
         && !name.starts_with(environment)
-        && proto_text::mistyped(name, [environment]).is_none()
+        && proto_text::correct_typo(name, [environment]).is_none()
 }
 
 /// Whether the path ends like a line of a dotenv file. `CN=web`, `zone=eu` and the padding of Base64 do not.

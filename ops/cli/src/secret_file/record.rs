@@ -24,7 +24,7 @@ pub(crate) struct FileId {
 }
 
 impl FileId {
-    pub(crate) fn of(metadata: &Metadata) -> FileId {
+    pub(crate) fn from_metadata(metadata: &Metadata) -> FileId {
         FileId { device: metadata.dev(), inode: metadata.ino(), created: metadata.created().ok() }
     }
 
@@ -35,7 +35,7 @@ impl FileId {
 
     /// Does not follow a symbolic link.
     pub(crate) fn at(path: &Path) -> Option<FileId> {
-        path.symlink_metadata().ok().as_ref().map(FileId::of)
+        path.symlink_metadata().ok().as_ref().map(FileId::from_metadata)
     }
 }
 
@@ -59,7 +59,7 @@ impl FileRecord {
         let salt = Uuid::new_v4();
         FileRecord {
             path: std::path::absolute(path).unwrap_or_else(|_| path.to_owned()),
-            id: FileId::of(metadata),
+            id: FileId::from_metadata(metadata),
             owner: (metadata.uid(), metadata.gid()),
             has_configured_mode,
             salt,

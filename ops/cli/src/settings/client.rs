@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use proto_client::{Client, ClientConfig, Identity};
-use proto_text::with_unix_line_ends;
+use proto_text::normalize_newlines;
 use zeroize::Zeroizing;
 
 use super::{Session, state_home, timelines};
@@ -18,48 +18,48 @@ impl Session {
     /// A client for the cluster.
     pub(crate) async fn client(&self) -> Result<Client, Failure> {
         if !self.has_address && self.ca_file.is_none() {
-            let next = "run `holdfast login URL`, or set HOLDFAST_CONFIG to the client.toml that `holdfastd dev` or `holdfastd kit` wrote";
-            return Err(Failure::usage("cannot use the connection settings", "no server is configured", next));
+            let hint = "run `holdfast login URL`, or set HOLDFAST_CONFIG to the client.toml that `holdfastd dev` or `holdfastd kit` wrote";
+            return Err(Failure::usage("cannot use the connection settings", "no server is configured", hint));
         }
-        self.client_of(&self.addresses).await
+        self.client_for(&self.addresses).await
     }
 
     /// Whether the addresses come from `--addr` or its variable, not from a profile.
     pub(crate) fn has_address_flag(&self) -> bool {
-        !self.given.addr.is_empty()
+        !self.flags.addr.is_empty()
     }
 
     /// A client for calls whose work grows with the stored data.
     pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
         let client = self.client().await?;
-        Ok(if self.has_own_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
+        Ok(if self.has_explicit_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
     }
 
     /// A client of other nodes than the settings name, with everything else as they say.
-    pub(crate) async fn client_of(&self, addresses: &[String]) -> Result<Client, Failure> {
+    pub(crate) async fn client_for(&self, addresses: &[String]) -> Result<Client, Failure> {
         let mut config = ClientConfig::new(addresses.iter().cloned());
         config.token.clone_from(&self.token);
         config.timeout = self.timeout;
         config.server_name.clone_from(&self.server_name);
-        config.ca_pem = self.authority()?;
+        config.ca_pem = self.ca_pem()?;
         if let Some((certificate, key)) = &self.certificate {
-            config.identity = Some(Identity { certificate_pem: pem(certificate)?, key_pem: Zeroizing::new(pem(key)?) });
+            config.identity = Some(Identity { certificate_pem: read_pem(certificate)?, key_pem: Zeroizing::new(read_pem(key)?) });
         }
         let out = self.out.clone();
         let cluster = config.ca_pem.clone().unwrap_or_else(|| self.login_name().into_bytes());
-        let known = timelines::known(state_home().as_deref(), &cluster);
+        let known = timelines::load_known(state_home().as_deref(), &cluster);
         let client = Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning));
-        let client = client.with_rate_limit_timeout(if self.has_own_timeout() { self.timeout } else { RATE_LIMIT_TIMEOUT });
+        let client = client.with_rate_limit_timeout(if self.has_explicit_timeout() { self.timeout } else { RATE_LIMIT_TIMEOUT });
         Ok(self.out.edits.iter().fold(client, |client, log| client.with_edit_observer(log.clone())))
     }
 
     /// Whom the settings trust, as PEM.
-    pub(crate) fn authority(&self) -> Result<Option<Vec<u8>>, Failure> {
-        self.ca_file.as_deref().map(pem).transpose()
+    pub(crate) fn ca_pem(&self) -> Result<Option<Vec<u8>>, Failure> {
+        self.ca_file.as_deref().map(read_pem).transpose()
     }
 }
 
 /// Certificates or a key, as they are: PEM is text, however it was saved.
-pub(super) fn pem(path: &Path) -> Result<Vec<u8>, Failure> {
-    input::text_of(path).map(|text| with_unix_line_ends(&text).into_bytes())
+pub(super) fn read_pem(path: &Path) -> Result<Vec<u8>, Failure> {
+    input::read_text_file(path).map(|text| normalize_newlines(&text).into_bytes())
 }

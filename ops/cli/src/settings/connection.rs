@@ -6,7 +6,7 @@ use proto_client::Token;
 use proto_text::shell_word;
 use serde::{Deserialize, Serialize};
 
-use super::{Session, credentials::TokenFrom, home};
+use super::{Session, credentials::TokenOrigin, xdg_dir};
 
 /// How a cluster is reached.
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,22 +38,22 @@ impl Session {
     }
 
     /// Whether both have a node in common.
-    pub(crate) fn reaches(&self, connection: &Connection) -> bool {
+    pub(crate) fn is_same_cluster(&self, connection: &Connection) -> bool {
         self.addresses.iter().any(|address| connection.addresses.contains(address))
     }
 
     /// Whether a flag or a variable names another cluster.
-    pub(crate) fn names_other_than(&self, connection: &Connection) -> bool {
-        (!self.given.addr.is_empty() || self.given.profile_file.is_some()) && !self.reaches(connection)
+    pub(crate) fn selects_other_cluster(&self, connection: &Connection) -> bool {
+        (!self.flags.addr.is_empty() || self.flags.profile_file.is_some()) && !self.is_same_cluster(connection)
     }
 
     pub(crate) fn has_token_flag(&self) -> bool {
-        self.given.token_file.is_some()
+        self.flags.token_file.is_some()
     }
 
     /// Whether the user chose the timeout.
-    pub(crate) fn has_own_timeout(&self) -> bool {
-        self.given.timeout.is_some()
+    pub(crate) fn has_explicit_timeout(&self) -> bool {
+        self.flags.timeout.is_some()
     }
 
     pub(crate) fn token(&self) -> Option<&Token> {
@@ -62,27 +62,27 @@ impl Session {
 
     /// The file that the token came from.
     pub(crate) fn token_file(&self) -> Option<&Path> {
-        match &self.token_from {
-            TokenFrom::File(path) => Some(path),
-            TokenFrom::Login => self.login_file.as_deref(),
-            TokenFrom::Nowhere | TokenFrom::Variable(_) => None,
+        match &self.token_origin {
+            TokenOrigin::File(path) => Some(path),
+            TokenOrigin::Login => self.login_file.as_deref(),
+            TokenOrigin::Missing | TokenOrigin::Variable(_) => None,
         }
     }
 
     /// The same settings for a stored connection and its token, which was read from `file`.
     pub(crate) fn with_connection(&self, connection: &Connection, token: Token, file: PathBuf) -> Session {
         let Connection { addresses, ca_file, server_name, certificate } = connection.clone();
-        let (token, token_from) = (Some(token), TokenFrom::File(file));
-        Session { addresses, has_address: true, ca_file, server_name, certificate, token, token_from, ..self.clone() }
+        let (token, token_origin) = (Some(token), TokenOrigin::File(file));
+        Session { addresses, has_address: true, ca_file, server_name, certificate, token, token_origin, ..self.clone() }
     }
 }
 
 /// `$XDG_STATE_HOME/holdfast`.
 pub(crate) fn state_home() -> Option<PathBuf> {
-    home(&|name| std::env::var(name).ok(), "XDG_STATE_HOME", ".local/state")
+    xdg_dir(&|name| std::env::var(name).ok(), "XDG_STATE_HOME", ".local/state")
 }
 
 /// `$XDG_CACHE_HOME/holdfast`.
 pub(crate) fn cache_home() -> Option<PathBuf> {
-    home(&|name| std::env::var(name).ok(), "XDG_CACHE_HOME", ".cache")
+    xdg_dir(&|name| std::env::var(name).ok(), "XDG_CACHE_HOME", ".cache")
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use proto_client::Token;
 
-use super::{Variables, home};
+use super::{EnvLookup, xdg_dir};
 use crate::{exit::Failure, input, output::Output};
 
 /// Variables that give a token, the first that is set before the next, and both before what a login keeps.
@@ -15,9 +15,9 @@ pub(crate) const GRANTS_FOLDER: &str = "break-glass";
 
 /// Where the token in use came from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum TokenFrom {
+pub(super) enum TokenOrigin {
     #[default]
-    Nowhere,
+    Missing,
     /// This variable of the environment.
     Variable(&'static str),
     /// The last login to this cluster.
@@ -25,25 +25,25 @@ pub(super) enum TokenFrom {
     File(PathBuf),
 }
 
-impl TokenFrom {
+impl TokenOrigin {
     /// What helps when the cluster does not take the token.
     pub(super) fn advice(&self) -> String {
         match self {
-            TokenFrom::Nowhere => {
+            TokenOrigin::Missing => {
                 "no token was given: `holdfast login` gets one; or set HOLDFAST_TOKEN, or give --token-file".into()
             }
-            TokenFrom::Variable(name) => {
+            TokenOrigin::Variable(name) => {
                 format!("the cluster does not accept the token of {name}: set another, or unset it and use `holdfast login`")
             }
-            TokenFrom::Login => {
+            TokenOrigin::Login => {
                 "the login has expired or was revoked: run `holdfast login` again, or `holdfast logout` to continue without it"
                     .into()
             }
-            TokenFrom::File(path) if path.parent().is_some_and(|folder| folder.ends_with(GRANTS_FOLDER)) => {
+            TokenOrigin::File(path) if path.parent().is_some_and(|folder| folder.ends_with(GRANTS_FOLDER)) => {
                 "the break-glass grant has ended: `unset HOLDFAST_TOKEN_FILE`, or omit --token-file, to continue with your login"
                     .into()
             }
-            TokenFrom::File(path) => {
+            TokenOrigin::File(path) => {
                 format!("the cluster does not accept the token in {}: `holdfast login` gets one", path.display())
             }
         }
@@ -51,16 +51,16 @@ impl TokenFrom {
 }
 
 /// Where the token of a login to the cluster at these addresses is kept: what was given by one cluster is never shown to another.
-pub(super) fn login_file(addresses: &[String], variables: Variables<'_>) -> Option<PathBuf> {
-    home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("logins").join(login_name(addresses)))
+pub(super) fn login_file(addresses: &[String], variables: EnvLookup<'_>) -> Option<PathBuf> {
+    xdg_dir(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("logins").join(login_name(addresses)))
 }
 
 /// The addresses as a file name. The Python SDK computes the same.
 pub(super) fn login_name(addresses: &[String]) -> String {
-    let plain = |sign: char| if sign.is_ascii_alphanumeric() || sign == '.' { sign } else { '_' };
+    let sanitize = |ch: char| if ch.is_ascii_alphanumeric() || ch == '.' { ch } else { '_' };
     let mut names: Vec<String> = addresses
         .iter()
-        .map(|address| address.trim_start_matches("https://").trim_end_matches('/').chars().map(plain).collect())
+        .map(|address| address.trim_start_matches("https://").trim_end_matches('/').chars().map(sanitize).collect())
         .collect();
     names.sort();
     let mut name = names.join("+");
@@ -69,8 +69,8 @@ pub(super) fn login_name(addresses: &[String]) -> String {
 }
 
 /// The file with the token of last resort, if it exists. It does not say which cluster it is for.
-pub(super) fn unbound_token_file(variables: Variables<'_>) -> Option<PathBuf> {
-    home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file())
+pub(super) fn fallback_token_file(variables: EnvLookup<'_>) -> Option<PathBuf> {
+    xdg_dir(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file())
 }
 
 pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
@@ -85,44 +85,44 @@ pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
 }
 
 /// The token to use: each place before the next.
-pub(super) fn token(
+pub(super) fn resolve_token(
     flag: Option<PathBuf>,
-    of_login: Option<PathBuf>,
-    of_profile: Option<PathBuf>,
-    variables: Variables<'_>,
+    login_path: Option<PathBuf>,
+    profile_path: Option<PathBuf>,
+    variables: EnvLookup<'_>,
     out: &Output,
-) -> Result<(Option<Token>, TokenFrom), Failure> {
-    let from_file = |path: PathBuf| Ok((Some(read_token(&path, out)?), TokenFrom::File(path)));
+) -> Result<(Option<Token>, TokenOrigin), Failure> {
+    let from_file = |path: PathBuf| Ok((Some(read_token(&path, out)?), TokenOrigin::File(path)));
     if let Some(path) = flag {
         return from_file(path);
     }
     let [text, file] = TOKEN_VARIABLES;
     if let Some(found) = variables(text).filter(|text| !text.is_empty()) {
-        let next = format!("set {text} to a token, or unset it");
-        let token = Token::parse(found).map_err(|error| Failure::from(error).next(next))?;
-        return Ok((Some(token), TokenFrom::Variable(text)));
+        let hint = format!("set {text} to a token, or unset it");
+        let token = Token::parse(found).map_err(|error| Failure::from(error).hint(hint))?;
+        return Ok((Some(token), TokenOrigin::Variable(text)));
     }
     if let Some(path) = variables(file).filter(|path| !path.is_empty()) {
         return from_file(path.into());
     }
-    if let Some(path) = of_login {
-        return Ok((Some(read_token(&path, out)?), TokenFrom::Login));
+    if let Some(path) = login_path {
+        return Ok((Some(read_token(&path, out)?), TokenOrigin::Login));
     }
     // That of a kit is revoked one day, and its file deleted.
-    match of_profile.filter(|path| path.exists()).or_else(|| unbound_token_file(variables)) {
+    match profile_path.filter(|path| path.exists()).or_else(|| fallback_token_file(variables)) {
         Some(path) => from_file(path),
-        None => Ok((None, TokenFrom::Nowhere)),
+        None => Ok((None, TokenOrigin::Missing)),
     }
 }
 
 pub(super) fn read_token(path: &Path, out: &Output) -> Result<Token, Failure> {
-    let text = input::text_of(path)?;
+    let text = input::read_text_file(path)?;
     if is_open_to_others(path) {
         out.warn(&format!("{0} can be read by others: chmod 600 {0}", path.display()));
     }
     Token::parse(text.as_str()).map_err(|error| {
-        let next = format!("{} must contain one token and nothing else; `holdfast login` gets one", path.display());
-        Failure::from(error).next(next)
+        let hint = format!("{} must contain one token and nothing else; `holdfast login` gets one", path.display());
+        Failure::from(error).hint(hint)
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::atomic::Ordering};
 
-use super::{PROJECT_FILE, ProjectFile, Session, credentials::TokenFrom, session_paths};
+use super::{PROJECT_FILE, ProjectFile, Session, credentials::TokenOrigin, session_paths};
 use crate::exit::Failure;
 
 impl Session {
@@ -10,10 +10,10 @@ impl Session {
     pub(crate) fn environment(&self) -> Result<String, Failure> {
         self.has_used_environment.store(true, Ordering::Relaxed);
         // A profile that a flag or variable names ranks with them: a deployed checkout must not switch to its developers' environment.
-        let is_in_named_profile = self.given.profile_file.is_some() && self.profile_environment.is_some();
+        let is_in_named_profile = self.flags.profile_file.is_some() && self.profile_environment.is_some();
         let named = match (&self.environment, self.project_root().filter(|_| !is_in_named_profile)) {
             (Some(name), _) => Some(name.clone()),
-            (None, Some(root)) if !self.is_deployed_checkout() => Some(self.environment_of_project(root)?),
+            (None, Some(root)) if !self.is_deployed_checkout() => Some(self.project_environment(root)?),
             (None, _) => self.profile_environment.clone(),
         };
         let why = match named {
@@ -21,25 +21,25 @@ impl Session {
             Some(_) => "the environment name in -e or the profile is empty",
             None => "every secret belongs to an environment",
         };
-        let next =
+        let hint =
             "give -e NAME, set HOLDFAST_ENV, or run `holdfast init FOLDER` in a repository; `holdfast env list` shows the names";
-        Err(Failure::usage("no environment is named", why, next))
+        Err(Failure::usage("no environment is named", why, hint))
     }
 
     /// For commands about the whole cluster: the environment of -e or HOLDFAST_ENV, or an empty name. That of a file does not narrow them.
-    pub(crate) fn narrowing_environment(&self) -> Result<String, Failure> {
-        self.given_environment().map_or(Ok(String::new()), |_| self.environment())
+    pub(crate) fn environment_filter(&self) -> Result<String, Failure> {
+        self.explicit_environment().map_or(Ok(String::new()), |_| self.environment())
     }
 
     /// The environment that `-e` or `HOLDFAST_ENV` names.
-    pub(crate) fn given_environment(&self) -> Option<&str> {
+    pub(crate) fn explicit_environment(&self) -> Option<&str> {
         self.has_used_environment.store(true, Ordering::Relaxed);
-        self.given.environment.as_deref().map(str::trim)
+        self.flags.environment.as_deref().map(str::trim)
     }
 
     /// The environment that `-e` names.
     pub(crate) fn environment_flag(&self) -> Option<&str> {
-        self.given_environment().filter(|_| self.given.has_environment_flag)
+        self.explicit_environment().filter(|_| self.flags.has_environment_flag)
     }
 
     /// Whether the command has asked for its environment.
@@ -60,19 +60,20 @@ impl Session {
     /// Whether this is a server that ignores such a file: only its saved profile names an environment, that is another one, and no person
     /// logs in here. The first call warns if so.
     pub(crate) fn is_deployed_checkout(&self) -> bool {
-        let own = self.profile_environment.as_ref().filter(|_| self.environment.is_none() && self.given.profile_file.is_none());
-        let (Some(root), Some(own)) = (self.project_root(), own) else { return false };
+        let profile_env =
+            self.profile_environment.as_ref().filter(|_| self.environment.is_none() && self.flags.profile_file.is_none());
+        let (Some(root), Some(profile_env)) = (self.project_root(), profile_env) else { return false };
         *self.is_deployed.get_or_init(|| {
             // A workload's login stores no method.
-            let is_person = matches!(self.token_from, TokenFrom::Login | TokenFrom::Nowhere)
+            let is_person = matches!(self.token_origin, TokenOrigin::Login | TokenOrigin::Missing)
                 && self.last_login_method::<serde::de::IgnoredAny>().is_some();
             let is_deployed = !is_person
                 && self.has_unused_legacy_project()
-                && !ProjectFile::read(root).is_ok_and(|file| file.environment == *own);
+                && !ProjectFile::read(root).is_ok_and(|file| file.environment == *profile_env);
             if is_deployed {
                 let file = root.join(PROJECT_FILE);
                 self.out.warn(&format!(
-                    "using the profile's {own}, and ignoring the environment and the folders of {}; to work in the project, give its \
+                    "using the profile's {profile_env}, and ignoring the environment and the folders of {}; to work in the project, give its \
                      environment with -e",
                     file.display()
                 ));
@@ -82,9 +83,9 @@ impl Session {
     }
 
     /// The same settings, in which no profile comes before the project file.
-    pub(crate) fn preferring_project(&self) -> Result<Session, Failure> {
+    pub(crate) fn prefer_project(&self) -> Result<Session, Failure> {
         match (&self.environment, self.project_root()) {
-            (None, Some(root)) => Ok(self.clone().with_environment(&self.environment_of_project(root)?)),
+            (None, Some(root)) => Ok(self.clone().with_environment(&self.project_environment(root)?)),
             _ => Ok(self.clone()),
         }
     }
@@ -96,7 +97,7 @@ impl Session {
 
     /// The same settings with `environment` instead of that of a file. `-e` and `HOLDFAST_ENV` still come first.
     pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
-        Session { environment: Some(self.given_environment().unwrap_or(environment).to_owned()), ..self.clone() }
+        Session { environment: Some(self.explicit_environment().unwrap_or(environment).to_owned()), ..self.clone() }
     }
 
     /// The same settings with `environment`, whatever `-e` says.
@@ -105,7 +106,7 @@ impl Session {
     }
 
     /// Read at first use, so that a broken file stops only the commands that need it, and kept, so that a running command stays where it is.
-    fn environment_of_project(&self, root: &Path) -> Result<String, Failure> {
+    fn project_environment(&self, root: &Path) -> Result<String, Failure> {
         if let Some(name) = self.project_environment.get() {
             return Ok(name.clone());
         }

@@ -10,8 +10,8 @@ impl Session {
     /// The folder of `holdfast init FOLDER`, with its trailing slash. It applies in every environment.
     pub(crate) fn project_folder(&self) -> Result<Option<String>, Failure> {
         let Some(root) = self.project_root() else { return Ok(None) };
-        if let Some(known) = self.project_folder.get() {
-            return Ok(known.clone());
+        if let Some(cached) = self.project_folder.get() {
+            return Ok(cached.clone());
         }
         let read = ProjectFile::read_folder(root)?;
         Ok(self.project_folder.get_or_init(|| read).clone())

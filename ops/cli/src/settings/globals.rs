@@ -7,7 +7,7 @@ use clap::{
     builder::{EnumValueParser, FalseyValueParser, StringValueParser},
 };
 
-use super::Bare;
+use super::Unquoted;
 use crate::output::{self, Format};
 
 /// The flags that every command takes.
@@ -78,7 +78,7 @@ pub(crate) struct Globals {
 
     /// Time limit for one request, including retries [default: 10s, or 1h to save or prune snapshots].
     #[arg(long, global = true, env = "HOLDFAST_TIMEOUT", hide_env_values = true, value_name = "DURATION",
-          value_parser = Bare(output::time::parse_duration), help_heading = "Connection")]
+          value_parser = Unquoted(output::time::parse_duration), help_heading = "Connection")]
     pub(crate) timeout: Option<Duration>,
 
     /// The environment: development, staging, production … (default: that of .holdfast.toml, or of the profile).
@@ -89,7 +89,7 @@ pub(crate) struct Globals {
         env = "HOLDFAST_ENV",
         hide_env_values = true,
         value_name = "NAME",
-        value_parser = Bare(StringValueParser::new()),
+        value_parser = Unquoted(StringValueParser::new()),
         help_heading = "Connection"
     )]
     pub(crate) environment: Option<String>,
@@ -106,7 +106,7 @@ pub(crate) struct Globals {
         env = "HOLDFAST_OUTPUT",
         hide_env_values = true,
         value_name = "FORMAT",
-        value_parser = Bare(EnumValueParser::<Format>::new()),
+        value_parser = Unquoted(EnumValueParser::<Format>::new()),
         help_heading = "Output"
     )]
     pub(crate) output: Option<Format>,
@@ -121,6 +121,6 @@ pub(crate) struct Globals {
 
     /// Skip confirmation prompts.
     #[arg(long, global = true, env = "HOLDFAST_YES", hide_env_values = true,
-          value_parser = Bare(FalseyValueParser::new()), help_heading = "Output")]
+          value_parser = Unquoted(FalseyValueParser::new()), help_heading = "Output")]
     pub(crate) yes: bool,
 }

@@ -9,8 +9,8 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     ADDRESS_DEFAULT, Session,
-    credentials::{TokenFrom, login_file, unbound_token_file},
-    profile::{self, Profile, addresses_in, profile},
+    credentials::{TokenOrigin, fallback_token_file, login_file},
+    profile::{self, Profile, load_profile, parse_addresses},
     state_home, variable,
 };
 use crate::{exit::Failure, secret_file::write_private};
@@ -18,11 +18,12 @@ use crate::{exit::Failure, secret_file::write_private};
 impl Session {
     /// The settings for a login, at `server` if one is named. They have no token, because it might be another server's.
     pub(crate) fn for_login(&self, server: Option<&str>) -> Result<Session, Failure> {
-        let anonymous = Session { token: None, token_from: TokenFrom::Nowhere, ..self.clone() };
+        let anonymous = Session { token: None, token_origin: TokenOrigin::Missing, ..self.clone() };
         let Some(server) = server else { return Ok(anonymous) };
-        let named = addresses_in(server.split(',')).iter().map(|address| origin(address)).collect::<Result<Vec<_>, _>>()?;
-        let includes_named = |known: &[String]| named.iter().all(|address| known.iter().any(|one| is_same(one, address)));
-        let has_address_flag = !self.given.addr.is_empty() && !are_same(&self.addresses, &addresses_of_variable());
+        let named = parse_addresses(server.split(',')).iter().map(|address| origin(address)).collect::<Result<Vec<_>, _>>()?;
+        let includes_named =
+            |known: &[String]| named.iter().all(|address| known.iter().any(|candidate| is_same_address(candidate, address)));
+        let has_address_flag = !self.flags.addr.is_empty() && !same_addresses(&self.addresses, &env_addresses());
         if named.is_empty() || (has_address_flag && !includes_named(&self.addresses)) {
             return Err(Failure::usage(
                 "cannot log in",
@@ -30,19 +31,19 @@ impl Session {
                 "name one URL, and omit --addr",
             ));
         }
-        let mut profile = profile(self.given.profile_file.as_deref(), &variable)?;
-        let of_profile = profile.addresses();
-        if !of_profile.is_empty() && !includes_named(&of_profile) {
+        let mut profile = load_profile(self.flags.profile_file.as_deref(), &variable)?;
+        let from_profile = profile.addresses();
+        if !from_profile.is_empty() && !includes_named(&from_profile) {
             profile = Profile::default();
         }
         // Later commands look for the token under all addresses of the cluster.
-        let known = [self.addresses.clone(), of_profile].into_iter().find(|known| includes_named(known));
+        let known = [self.addresses.clone(), from_profile].into_iter().find(|known| includes_named(known));
         let addresses = known.unwrap_or(named);
         Ok(Session {
             login_file: login_file(&addresses, &variable),
             addresses,
             has_address: true,
-            ca_file: self.given.ca_file.clone().or(profile.ca_file),
+            ca_file: self.flags.ca_file.clone().or(profile.ca_file),
             server_name: profile.server_name,
             ..anonymous
         })
@@ -50,18 +51,18 @@ impl Session {
 
     /// Makes this server the one of later commands, or says what the user has to do for that.
     pub(crate) fn remember_server(&self) -> Result<(), Failure> {
-        let of_variable = addresses_of_variable();
-        let is_in_variable = are_same(&of_variable, &self.addresses);
-        if !of_variable.is_empty() && !is_in_variable {
+        let from_variable = env_addresses();
+        let is_in_variable = same_addresses(&from_variable, &self.addresses);
+        if !from_variable.is_empty() && !is_in_variable {
             self.out.warn("HOLDFAST_ADDR names another server: unset it to use this login");
         }
-        if self.is_described_by(&profile(self.given.profile_file.as_deref(), &variable)?) {
+        if self.matches_profile(&load_profile(self.flags.profile_file.as_deref(), &variable)?) {
             return Ok(());
         }
         let default = profile::default_path(&variable).ok_or_else(|| {
             Failure::usage("there is no place for a profile", "neither XDG_CONFIG_HOME nor HOME is set", "set HOME")
         })?;
-        let obstacle = match unbound_token_file(&variable) {
+        let obstacle = match fallback_token_file(&variable) {
             _ if !profile::is_replaceable(&default) => Some(format!("your profile {} is left unchanged", default.display())),
             Some(file) => {
                 Some(format!("the default server is not changed, because it would get the token in {}", file.display()))
@@ -75,7 +76,7 @@ impl Session {
         if profile::is_replaceable(&path) {
             write_private(&path, self.profile_text()?.as_bytes())?;
         }
-        let named = self.given.profile_file.as_ref().map(|file| format!("the profile {} has other settings", file.display()));
+        let named = self.flags.profile_file.as_ref().map(|file| format!("the profile {} has other settings", file.display()));
         match obstacle.or(named) {
             Some(_) if is_in_variable => {}
             Some(why) => {
@@ -102,24 +103,24 @@ impl Session {
         Some(state_home()?.join("login-methods").join(self.login_name()))
     }
 
-    fn is_described_by(&self, profile: &Profile) -> bool {
+    fn matches_profile(&self, profile: &Profile) -> bool {
         let addresses = Some(profile.addresses()).filter(|addresses| !addresses.is_empty());
         let resolved = |file: &Option<PathBuf>| file.as_deref().and_then(|file| file.canonicalize().ok());
-        are_same(&addresses.unwrap_or_else(|| vec![ADDRESS_DEFAULT.to_owned()]), &self.addresses)
+        same_addresses(&addresses.unwrap_or_else(|| vec![ADDRESS_DEFAULT.to_owned()]), &self.addresses)
             && resolved(&profile.ca_file) == resolved(&self.ca_file)
             && (self.ca_file.is_some() || !profile.addresses().is_empty())
     }
 
     fn profile_text(&self) -> Result<String, Failure> {
         // A pipe, as from `--ca-file <(…)`, is gone when the next command runs.
-        let lasting = |file: &Path| {
+        let durable_path = |file: &Path| {
             let absolute = std::path::absolute(file).ok().filter(|file| file.is_file() && !file.starts_with("/dev/fd"));
             absolute.filter(|file| file.to_str().is_some()).ok_or_else(|| {
                 Failure::usage(format!("cannot save the path {}", file.display()), "it is not a regular file", "use another file")
             })
         };
-        let ca_file = self.ca_file.as_deref().map(lasting).transpose()?;
-        Ok(profile::of_login(&self.addresses, ca_file.as_deref(), self.server_name.as_deref()))
+        let ca_file = self.ca_file.as_deref().map(durable_path).transpose()?;
+        Ok(profile::render_for_login(&self.addresses, ca_file.as_deref(), self.server_name.as_deref()))
     }
 }
 
@@ -136,14 +137,14 @@ fn origin(address: &str) -> Result<String, Failure> {
     Ok(format!("https://{host}"))
 }
 
-fn addresses_of_variable() -> Vec<String> {
-    addresses_in(variable("HOLDFAST_ADDR").unwrap_or_default().split(','))
+fn env_addresses() -> Vec<String> {
+    parse_addresses(variable("HOLDFAST_ADDR").unwrap_or_default().split(','))
 }
 
-pub(super) fn is_same(one: &str, other: &str) -> bool {
-    one.trim_end_matches('/') == other.trim_end_matches('/')
+pub(super) fn is_same_address(left: &str, right: &str) -> bool {
+    left.trim_end_matches('/') == right.trim_end_matches('/')
 }
 
-fn are_same(some: &[String], others: &[String]) -> bool {
-    some.len() == others.len() && some.iter().all(|one| others.iter().any(|other| is_same(one, other)))
+fn same_addresses(left: &[String], right: &[String]) -> bool {
+    left.len() == right.len() && left.iter().all(|address| right.iter().any(|other| is_same_address(address, other)))
 }

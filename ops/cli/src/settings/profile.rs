@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use proto_text::at_home;
+use proto_text::expand_home;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Variables, home};
+use super::{EnvLookup, xdg_dir};
 use crate::{
     documents::{deserialize, toml},
     exit::Failure,
@@ -33,7 +33,7 @@ pub(super) struct Profile {
 
 impl Profile {
     pub(super) fn addresses(&self) -> Vec<String> {
-        addresses_in(self.addr.list().iter().map(String::as_str))
+        parse_addresses(self.addr.list().iter().map(String::as_str))
     }
 }
 
@@ -61,8 +61,8 @@ impl Default for Addresses {
 impl Addresses {
     pub(super) fn list(&self) -> Vec<String> {
         match self {
-            Addresses::Several(several) => several.clone(),
-            Addresses::Text(text) => text.split(',').map(|one| one.trim().to_owned()).collect(),
+            Addresses::Several(list) => list.clone(),
+            Addresses::Text(text) => text.split(',').map(|address| address.trim().to_owned()).collect(),
         }
     }
 }
@@ -74,17 +74,17 @@ pub(super) fn with_scheme(address: &str) -> String {
 }
 
 /// The addresses among these texts, without the empty ones.
-pub(super) fn addresses_in<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<String> {
+pub(super) fn parse_addresses<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<String> {
     texts.filter(|text| !text.trim().is_empty()).map(with_scheme).collect()
 }
 
 /// The profile of commands that name none. The Python SDK reads it too.
-pub(super) fn default_path(variables: Variables<'_>) -> Option<PathBuf> {
-    home(variables, "XDG_CONFIG_HOME", ".config").map(|home| home.join("client.toml"))
+pub(super) fn default_path(variables: EnvLookup<'_>) -> Option<PathBuf> {
+    xdg_dir(variables, "XDG_CONFIG_HOME", ".config").map(|home| home.join("client.toml"))
 }
 
 /// The text of the profile that a login writes. JSON's strings and lists are valid TOML.
-pub(super) fn of_login(addresses: &[String], ca_file: Option<&Path>, server_name: Option<&str>) -> String {
+pub(super) fn render_for_login(addresses: &[String], ca_file: Option<&Path>, server_name: Option<&str>) -> String {
     let optional = [("ca_file", ca_file.and_then(Path::to_str)), ("server_name", server_name)];
     let lines: String = optional.into_iter().filter_map(|(key, text)| Some(format!("{key} = {}\n", json!(text?)))).collect();
     format!("{LOGIN_HEADER}\naddr = {}\n{lines}", json!(addresses))
@@ -99,8 +99,8 @@ pub(super) fn is_replaceable(path: &Path) -> bool {
 }
 
 /// What the profile says that was named, or the one where profiles are kept; nothing where there is none.
-pub(super) fn profile(given: Option<&Path>, variables: Variables<'_>) -> Result<Profile, Failure> {
-    let found = match given {
+pub(super) fn load_profile(explicit: Option<&Path>, variables: EnvLookup<'_>) -> Result<Profile, Failure> {
+    let found = match explicit {
         Some(path) => Some(path.to_owned()),
         None => default_path(variables).filter(|path| path.is_file()),
     };
@@ -108,22 +108,23 @@ pub(super) fn profile(given: Option<&Path>, variables: Variables<'_>) -> Result<
 }
 
 fn read(path: &Path) -> Result<Profile, Failure> {
-    let text = input::text_of(path)?;
-    let mut profile: Profile = toml::read(&text).and_then(deserialize::of).map_err(|flaw| {
-        let known = "it may hold addr, ca_file, token_file, environment and server_name, each as NAME = \"TEXT\"";
-        Failure::usage(format!("cannot use the profile {}", path.display()), flaw.to_string(), known)
+    let text = input::read_text_file(path)?;
+    let mut profile: Profile = toml::read(&text).and_then(deserialize::from_node).map_err(|error| {
+        let hint = "it may hold addr, ca_file, token_file, environment and server_name, each as NAME = \"TEXT\"";
+        Failure::usage(format!("cannot use the profile {}", path.display()), error.to_string(), hint)
     })?;
-    profile.is_from_login = *text == of_login(&profile.addr.list(), profile.ca_file.as_deref(), profile.server_name.as_deref());
-    profile.ca_file = profile.ca_file.map(|file| beside(path, &file));
-    profile.token_file = profile.token_file.map(|file| beside(path, &file));
-    profile.setup_code_file = Some(beside(path, Path::new(SETUP_CODE_FILE))).filter(|file| file.is_file());
+    profile.is_from_login =
+        *text == render_for_login(&profile.addr.list(), profile.ca_file.as_deref(), profile.server_name.as_deref());
+    profile.ca_file = profile.ca_file.map(|file| resolve_path(path, &file));
+    profile.token_file = profile.token_file.map(|file| resolve_path(path, &file));
+    profile.setup_code_file = Some(resolve_path(path, Path::new(SETUP_CODE_FILE))).filter(|file| file.is_file());
     Ok(profile)
 }
 
 /// Where a file is that a profile names: beside it, or where that is a link to another one, such as a kit's, beside that.
-fn beside(profile: &Path, file: &Path) -> PathBuf {
-    let file = at_home(file);
-    let named = profile.parent().unwrap_or(Path::new("")).join(&file);
+fn resolve_path(profile: &Path, file: &Path) -> PathBuf {
+    let file = expand_home(file);
+    let direct = profile.parent().unwrap_or(Path::new("")).join(&file);
     let linked = || Some(profile.canonicalize().ok()?.parent()?.join(&file)).filter(|linked| linked.exists());
-    if named.exists() { named } else { linked().unwrap_or(named) }
+    if direct.exists() { direct } else { linked().unwrap_or(direct) }
 }

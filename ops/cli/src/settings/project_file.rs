@@ -77,17 +77,17 @@ impl ProjectFile {
         // Anyone can leave a file in /tmp. A checkout that is mounted into a container has another owner too, but only one.
         let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
         if ![Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(&path)) {
-            let next = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
-            return Err(ProjectFile::invalid(root, "it belongs to another user").next(next));
+            let hint = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
+            return Err(ProjectFile::invalid(root, "it belongs to another user").hint(hint));
         }
-        let text = input::text_of(&path)?;
-        let version = version_of(&text);
+        let text = input::read_text_file(&path)?;
+        let version = detect_version(&text);
         if version > VERSION {
             let why = format!("it has version {version}, and this release knows version {VERSION}");
-            return Err(ProjectFile::invalid(root, why).next("upgrade holdfast"));
+            return Err(ProjectFile::invalid(root, why).hint("upgrade holdfast"));
         }
-        let read = toml::read(&text).and_then(deserialize::of);
-        let mut file: ProjectFile = read.map_err(|flaw| ProjectFile::invalid(root, flaw.to_string()))?;
+        let parsed = toml::read(&text).and_then(deserialize::from_node);
+        let mut file: ProjectFile = parsed.map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
         (file.version, file.environment) = (version, file.environment.trim().to_owned());
         if !may_be_environment(&file.environment) {
             return Err(ProjectFile::invalid(root, "environment must be a name of lower-case letters, digits and dashes"));
@@ -104,21 +104,21 @@ impl ProjectFile {
 
     /// An invalid file is an error only if it may have a folder: with `-e`, commands do not depend on older files.
     pub(super) fn read_folder(root: &Path) -> Result<Option<String>, Failure> {
-        let text = input::text_of(&root.join(PROJECT_FILE));
-        if text.is_ok_and(|text| version_of(&text) >= FOLDER_VERSION || has_line(&text, "folder")) {
+        let text = input::read_text_file(&root.join(PROJECT_FILE));
+        if text.is_ok_and(|text| detect_version(&text) >= FOLDER_VERSION || has_line(&text, "folder")) {
             return Ok(ProjectFile::read(root)?.folder);
         }
         Ok(None)
     }
 
     /// An empty list selects nothing; only a file without any list selects the whole environment.
-    pub(crate) fn lists_nothing(&self) -> bool {
+    pub(crate) fn has_no_selection(&self) -> bool {
         self.folder.is_none() && self.prefixes.is_none() && self.env_files.is_none() && self.template.is_empty()
     }
 
     /// The folders that `run` passes on. `None` is the whole environment.
     pub(crate) fn folders(&self) -> Vec<Option<String>> {
-        if self.lists_nothing() {
+        if self.has_no_selection() {
             vec![None]
         } else {
             self.prefixes.iter().flatten().chain(&self.folder).cloned().map(Some).collect()
@@ -127,12 +127,12 @@ impl ProjectFile {
 
     /// Also true of a file that cannot be used, which 0.3.0 never opened outside a session.
     pub(super) fn is_unversioned(root: &Path) -> bool {
-        input::text_of(&root.join(PROJECT_FILE)).is_ok_and(|text| version_of(&text) == 0)
+        input::read_text_file(&root.join(PROJECT_FILE)).is_ok_and(|text| detect_version(&text) == 0)
     }
 
     pub(crate) fn invalid(root: &Path, why: impl Into<String>) -> Failure {
-        let next = "correct the file; `holdfast init --help` shows what it may contain";
-        Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, next)
+        let hint = "correct the file; `holdfast init --help` shows what it may contain";
+        Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, hint)
     }
 }
 
@@ -140,8 +140,8 @@ fn has_line(text: &str, start: &str) -> bool {
     text.lines().any(|line| line.trim_start().starts_with(start))
 }
 
-fn version_of(text: &str) -> u32 {
-    match toml::read(text).and_then(deserialize::of::<Versioned>) {
+fn detect_version(text: &str) -> u32 {
+    match toml::read(text).and_then(deserialize::from_node::<Versioned>) {
         Ok(Versioned { version }) => version.unwrap_or(has_line(text, PROJECT_HEADER).into()),
         // A broken file with a version must fail, and not be ignored as an old one.
         Err(_) => (has_line(text, PROJECT_HEADER) || has_line(text, "version")).into(),

@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{
-    ADDRESS_DEFAULT, Globals, ProjectFile, Session, Variables,
-    credentials::{TOKEN_VARIABLES, TokenFrom, login_file, token},
+    ADDRESS_DEFAULT, EnvLookup, Globals, ProjectFile, Session,
+    credentials::{TOKEN_VARIABLES, TokenOrigin, login_file, resolve_token},
     login,
-    profile::{profile, with_scheme},
+    profile::{load_profile, with_scheme},
 };
 use crate::{exit::Failure, output::Output};
 
@@ -15,10 +15,10 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Session {
     /// Puts the settings together. Opens no connection.
-    pub(crate) fn new(globals: Globals, variables: Variables<'_>) -> Result<Session, Failure> {
-        let given = globals.clone();
+    pub(crate) fn new(globals: Globals, variables: EnvLookup<'_>) -> Result<Session, Failure> {
+        let flags = globals.clone();
         let out = Output::new(globals.output, globals.quiet);
-        let mut profile = profile(globals.profile_file.as_deref(), variables)?;
+        let mut profile = load_profile(globals.profile_file.as_deref(), variables)?;
         let default = || vec![ADDRESS_DEFAULT.to_owned()];
         let chosen = [globals.addr, profile.addr.list()].into_iter().find(|addresses| !addresses.is_empty());
         let has_address = chosen.is_some();
@@ -29,15 +29,15 @@ impl Session {
         }
         let addresses: Vec<String> = addresses.iter().map(|address| with_scheme(address)).collect();
         // A remembered CA file must not replace the system's trust store for other servers.
-        let is_chosen = |known: &String| addresses.iter().any(|address| login::is_same(address, known));
+        let is_chosen = |known: &String| addresses.iter().any(|address| login::is_same_address(address, known));
         if profile.is_from_login && !profile.addresses().iter().any(is_chosen) {
             (profile.ca_file, profile.server_name) = (None, None);
         }
         let login_file = login_file(&addresses, variables);
-        let kept = login_file.clone().filter(|file| file.is_file());
-        let (token, token_from) = token(globals.token_file, kept, profile.token_file, variables, &out)?;
+        let stored_login = login_file.clone().filter(|file| file.is_file());
+        let (token, token_origin) = resolve_token(globals.token_file, stored_login, profile.token_file, variables, &out)?;
         Ok(Session {
-            given,
+            flags,
             out,
             yes: globals.yes,
             addresses,
@@ -54,7 +54,7 @@ impl Session {
             certificate: globals.cert_file.zip(globals.key_file),
             server_name: profile.server_name,
             token,
-            token_from,
+            token_origin,
             setup_code_file: profile.setup_code_file,
             login_file,
             token_variable: TOKEN_VARIABLES.into_iter().find(|name| variables(name).is_some_and(|text| !text.is_empty())),
@@ -65,7 +65,7 @@ impl Session {
     /// For commands that need no settings of a cluster: only how to print counts, and how long to wait.
     pub(crate) fn offline(globals: &Globals) -> Session {
         Session {
-            given: globals.clone(),
+            flags: globals.clone(),
             out: Output::new(globals.output, globals.quiet),
             yes: globals.yes,
             addresses: Vec::new(),
@@ -81,7 +81,7 @@ impl Session {
             certificate: None,
             server_name: None,
             token: None,
-            token_from: TokenFrom::Nowhere,
+            token_origin: TokenOrigin::Missing,
             setup_code_file: None,
             login_file: None,
             token_variable: None,

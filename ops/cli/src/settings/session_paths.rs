@@ -9,23 +9,23 @@ use crate::{journal::hex, secret_file::FileId};
 
 /// Whether a session of the repository at `root` has ever ended on this machine.
 pub(crate) fn has_ended_in(root: &Path) -> bool {
-    markers_of(root, FileId::at(root)).iter().any(|marker| marker.exists())
+    marker_paths(root, FileId::at(root)).iter().any(|marker| marker.exists())
 }
 
 /// Whether the repository at `root` has a session on this machine, or ever had one.
 pub(super) fn was_started_in(root: &Path) -> bool {
-    has_ended_in(root) || folder_of(root).is_some_and(|folder| folder.exists())
+    has_ended_in(root) || session_dir(root).is_some_and(|folder| folder.exists())
 }
 
 /// One by path, which SDKs read too, and one that finds the repository after it has moved.
-pub(crate) fn markers_of(root: &Path, id: Option<FileId>) -> Vec<PathBuf> {
-    let by_path = folder_of(root).and_then(|folder| Some(folder.file_name()?.to_str()?.to_owned()));
+pub(crate) fn marker_paths(root: &Path, id: Option<FileId>) -> Vec<PathBuf> {
+    let by_path = session_dir(root).and_then(|folder| Some(folder.file_name()?.to_str()?.to_owned()));
     let names = by_path.into_iter().chain(id.and_then(|id| id.unique_name()));
     names.filter_map(|name| Some(state_home()?.join("projects").join(name))).collect()
 }
 
 /// SHA-256, because every SDK's standard library has it.
-pub(crate) fn folder_of(root: &Path) -> Option<PathBuf> {
+pub(crate) fn session_dir(root: &Path) -> Option<PathBuf> {
     let hash = Sha256::digest(root.as_os_str().as_encoded_bytes());
     Some(state_home()?.join("sessions").join(hex(&hash[..16])))
 }

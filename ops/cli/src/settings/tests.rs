@@ -1,6 +1,6 @@
 //! Which source gives each setting.
 
-use super::{client::pem, *};
+use super::{client::read_pem, *};
 
 fn session(globals: Globals, variables: &[(&str, &str)]) -> Result<Session, Failure> {
     let known: Vec<_> = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -57,7 +57,7 @@ fn a_link_to_a_kits_profile_finds_the_kits_files() {
 fn a_profile_is_the_same_however_it_was_written_again() {
     let folder = tempfile::tempdir().unwrap();
     let text = "# the shop\naddr = [\n'https://a:1',\n'https://b:1'\n]\nenvironment = \"staging\"\nca_file = 'é/ca.pem'\n";
-    for bytes in proto_text::samples::rewritten(text) {
+    for bytes in proto_text::samples::variants(text) {
         let profile = folder.path().join("client.toml");
         std::fs::write(&profile, &bytes).unwrap();
         let session = session(Globals { profile_file: Some(profile), ..Globals::default() }, &[]);
@@ -72,10 +72,10 @@ fn a_profile_is_the_same_however_it_was_written_again() {
 fn a_certificate_is_the_same_however_it_was_saved() {
     let folder = tempfile::tempdir().unwrap();
     let text = "-----BEGIN CERTIFICATE-----\nQUJD\n-----END CERTIFICATE-----\n";
-    for bytes in ["\n", "\r\n", "\r"].iter().flat_map(|end| proto_text::samples::saved(&text.replace('\n', end))) {
+    for bytes in ["\n", "\r\n", "\r"].iter().flat_map(|end| proto_text::samples::encodings(&text.replace('\n', end))) {
         let file = folder.path().join("ca.pem");
         std::fs::write(&file, bytes).unwrap();
-        assert_eq!(pem(&file).unwrap_or_else(|failure| panic!("{failure}")), text.as_bytes());
+        assert_eq!(read_pem(&file).unwrap_or_else(|failure| panic!("{failure}")), text.as_bytes());
     }
 }
 
@@ -116,7 +116,7 @@ fn a_token_that_does_not_count_is_told_by_where_it_came_from() {
     let advice = |variables: &[(&str, &str)]| session(Globals::default(), variables).unwrap().token_advice();
     assert!(advice(&[]).contains("no token was given: `holdfast login`"));
     assert!(advice(&[("HOLDFAST_TOKEN", "hf_a")]).contains("the token of HOLDFAST_TOKEN"));
-    session(Globals::default(), &[state]).unwrap().keep_login("hf_a").unwrap();
+    session(Globals::default(), &[state]).unwrap().save_login("hf_a").unwrap();
     assert!(advice(&[state]).contains("the login has expired or was revoked: run `holdfast login` again"));
 }
 

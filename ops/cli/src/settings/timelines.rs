@@ -18,12 +18,12 @@ use proto_client::{KnownTimelines, Timeline};
 const FILES_MAX: usize = 64;
 
 /// All clients of this process with the same `cluster`, its CA certificates or its addresses, share the result.
-pub(super) fn known(state_home: Option<&Path>, cluster: &[u8]) -> KnownTimelines {
+pub(super) fn load_known(state_home: Option<&Path>, cluster: &[u8]) -> KnownTimelines {
     static LOADED: Mutex<BTreeMap<String, KnownTimelines>> = Mutex::new(BTreeMap::new());
     let name = blake3::hash(cluster.trim_ascii()).to_hex()[..32].to_owned();
     let load = |name: &String| {
         let Some(folder) = state_home.map(|home| home.join("timelines").join(name)) else { return KnownTimelines::default() };
-        KnownTimelines::new(saved(&folder), move |timeline| {
+        KnownTimelines::new(read_saved(&folder), move |timeline| {
             // Many containers have no writable home. There the timeline is known for as long as the process runs.
             let _ = save(&folder, timeline);
         })
@@ -31,16 +31,16 @@ pub(super) fn known(state_home: Option<&Path>, cluster: &[u8]) -> KnownTimelines
     LOADED.lock().unwrap_or_else(PoisonError::into_inner).entry(name).or_insert_with_key(load).clone()
 }
 
-fn saved(folder: &Path) -> Vec<Timeline> {
+fn read_saved(folder: &Path) -> Vec<Timeline> {
     let files = fs::read_dir(folder).into_iter().flatten().flatten();
     files.filter_map(|file| Timeline::parse(file.file_name().to_str()?)).collect()
 }
 
 fn save(folder: &Path, timeline: Timeline) -> io::Result<()> {
-    let mut earlier = saved(folder);
+    let mut earlier = read_saved(folder);
     fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     fs::File::create(folder.join(timeline.to_string()))?;
     fs::File::open(folder)?.sync_all()?;
-    earlier.sort_by_key(|one| Reverse(one.epoch));
+    earlier.sort_by_key(|saved| Reverse(saved.epoch));
     earlier.iter().skip(FILES_MAX - 1).try_for_each(|old| fs::remove_file(folder.join(old.to_string())))
 }

@@ -6,18 +6,18 @@ use clap::{
     Arg, Command, Error,
     builder::{PossibleValue, TypedValueParser},
 };
-use storage_backup::bare_value;
+use storage_backup::trim_value;
 
 /// Reads a setting without the quotes around it: `docker run --env-file` hands them on.
 #[derive(Clone)]
-pub(crate) struct Bare<P>(pub(crate) P);
+pub(crate) struct Unquoted<P>(pub(crate) P);
 
-impl<P: TypedValueParser> TypedValueParser for Bare<P> {
+impl<P: TypedValueParser> TypedValueParser for Unquoted<P> {
     type Value = P::Value;
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<P::Value, Error> {
-        let meant = value.to_str().map_or(value, |text| OsStr::new(bare_value(text)));
-        self.0.parse_ref(command, argument, meant)
+        let unquoted = value.to_str().map_or(value, |text| OsStr::new(trim_value(text)));
+        self.0.parse_ref(command, argument, unquoted)
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {

@@ -103,10 +103,10 @@ fn help_uses_only_standard_words() {
         let flags = text.split([' ', '\n', '`', ',', '.']).filter_map(|word| word.strip_prefix("--"));
         let earlier = flags.filter(|flag| standard_flag(declared_path(path), flag).is_some());
         wrong.extend(earlier.map(|flag| format!("{path}: --{flag}")));
-        let examples = AfterHelp::of(command).examples;
+        let examples = AfterHelp::from_command(command).examples;
         let lines = examples.iter().filter_map(|(line, _)| Some(line.split_once("holdfast ")?.1));
         for line in lines.chain(text.split('`').skip(1).step_by(2).map(|span| span.trim_start_matches("holdfast "))) {
-            let named = Named::find(&root, &arguments(line));
+            let named = CommandPath::find(&root, &arguments(line));
             if RENAMED.iter().chain(SUPERSEDED).any(|(_, earlier)| *earlier == named.path) {
                 wrong.push(format!("{path}: {line}"));
             }
@@ -129,7 +129,7 @@ fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
             assert!(long.is_none() || page.get_arguments().any(|known| known.get_long() == long), "man: {path} {flag}");
         }
         for (verb, short) in [(" list", " ls"), (" delete", " rm")].into_iter().filter(|(verb, _)| path.ends_with(verb)) {
-            let named = Named::find(&standard, &arguments(&path.replace(verb, short)));
+            let named = CommandPath::find(&standard, &arguments(&path.replace(verb, short)));
             assert_eq!(named.path, path);
         }
     }
@@ -169,7 +169,7 @@ fn a_standard_or_guessed_command_line_becomes_the_declared_one() {
         ("pki role show web server", "pki role list web server"),
     ] {
         let matches = standard.try_get_matches_from_mut(arguments(typed)).unwrap();
-        let line = Named::find(&standard, &arguments(typed)).translate(&arguments(typed), &matches, cli::command());
+        let line = CommandPath::find(&standard, &arguments(typed)).translate(&arguments(typed), &matches, cli::command());
         assert_eq!(line.arguments, arguments(expected));
         assert!(cli::parse(arguments(typed)).is_ok(), "{typed}");
     }

@@ -51,7 +51,7 @@ pub(super) fn edit(command: Command, path: &str, change: &dyn Fn(Command) -> Com
     if command.find_subcommand(name).is_none() {
         return command;
     }
-    command.mut_subcommand(name, |below| edit(below, rest, change))
+    command.mut_subcommand(name, |subcommand| edit(subcommand, rest, change))
 }
 
 pub(super) fn find<'a>(root: &'a Command, path: &str) -> Option<&'a Command> {
@@ -105,9 +105,9 @@ fn insert(root: Command, path: &'static str, command: Command) -> Command {
 
 fn with_synonyms(mut command: Command) -> Command {
     for (verb, words) in SYNONYMS {
-        if command.get_subcommands().any(|below| below.get_name() == *verb) {
+        if command.get_subcommands().any(|subcommand| subcommand.get_name() == *verb) {
             let free: Vec<_> = words.iter().copied().filter(|word| command.find_subcommand(word).is_none()).collect();
-            command = command.mut_subcommand(verb, |below| below.aliases(free));
+            command = command.mut_subcommand(verb, |subcommand| subcommand.aliases(free));
         }
     }
     command.mut_subcommands(with_synonyms)
@@ -116,7 +116,7 @@ fn with_synonyms(mut command: Command) -> Command {
 /// `change` gets each flag that has a standard name, with that name and the declared one.
 fn with_flags(mut root: Command, change: &dyn Fn(Arg, &'static str, &'static str) -> Arg) -> Command {
     fn everywhere(command: Command, change: &dyn Fn(Arg) -> Arg) -> Command {
-        command.mut_args(change).mut_subcommands(|below| everywhere(below, change))
+        command.mut_args(change).mut_subcommands(|subcommand| everywhere(subcommand, change))
     }
     for &(standard, declared, path) in FLAGS {
         let changed = |flag: Arg| if flag.get_long() == Some(declared) { change(flag, standard, declared) } else { flag };
@@ -135,8 +135,8 @@ fn with_earlier_flags(mut command: Command, path: &str) -> Command {
             command = command.arg(Arg::new(id).long(declared).action(ArgAction::SetTrue).help(help));
         }
     }
-    command.mut_args(|flag| flag.hide(false)).mut_subcommands(|below| {
-        let path = format!("{path} {}", below.get_name());
-        with_earlier_flags(below.hide(false), path.trim_start())
+    command.mut_args(|flag| flag.hide(false)).mut_subcommands(|subcommand| {
+        let path = format!("{path} {}", subcommand.get_name());
+        with_earlier_flags(subcommand.hide(false), path.trim_start())
     })
 }

@@ -38,7 +38,7 @@ pub(super) const FUEL: u64 = 5_000_000;
 /// All but the unreserved characters of RFC 3986. The built-in filter leaves `/`, which breaks a password in a URL.
 const URL_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 /// Begins the details of our own errors, which never quote a value.
-const OWN: &str = "cannot print ";
+const SAFE_ERROR_PREFIX: &str = "cannot print ";
 
 /// A call of one of our functions.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +50,7 @@ enum Lookup {
 
 #[derive(Default)]
 struct Lookups {
-    answered: BTreeMap<Lookup, Value>,
+    resolved: BTreeMap<Lookup, Value>,
     missing: Option<Lookup>,
 }
 
@@ -72,8 +72,8 @@ pub(super) async fn render(name: &str, text: &str, reader: &mut Reader, leases: 
                 .map_err(|error| failure(name, &error))?;
             return Ok(Rendered { contents: Zeroizing::new(text.into_bytes()), folders });
         };
-        let answer = fetch(&lookup, reader, leases, &mut folders).await?;
-        lookups().answered.insert(lookup, answer);
+        let value = fetch(&lookup, reader, leases, &mut folders).await?;
+        lookups().resolved.insert(lookup, value);
     }
     let why = format!("it looks up more than {LOOKUPS_MAX} secrets one by one");
     Err(Failure::usage(format!("cannot render {name}"), why, "read a whole folder with secrets(\"FOLDER\")"))
@@ -83,8 +83,8 @@ pub(super) async fn render(name: &str, text: &str, reader: &mut Reader, leases: 
 pub(super) async fn load(reader: &mut Reader, texts: &[&str]) -> Result<(), Failure> {
     let mut ids = Vec::new();
     for text in texts.iter().take(LOOKUPS_MAX) {
-        let reference = reference(reader, text).await?;
-        ids.push(reader.id_of(&reference)?);
+        let reference = parse_reference(reader, text).await?;
+        ids.push(reader.secret_id(&reference)?);
     }
     reader.load(&ids).await
 }
@@ -94,14 +94,14 @@ fn check_nulls(lookups: &Mutex<Lookups>, renders_the_same: impl Fn() -> bool) ->
     let is_printed = Arc::<AtomicBool>::default();
     let probe =
         |leaf: &Value| Ok(if leaf.is_none() { Value::from_object(NullProbe(Arc::clone(&is_printed))) } else { leaf.clone() });
-    for value in lookups.lock().unwrap_or_else(PoisonError::into_inner).answered.values_mut() {
+    for value in lookups.lock().unwrap_or_else(PoisonError::into_inner).resolved.values_mut() {
         *value = filters::map_leaves(value, 0, &probe)?;
     }
     if renders_the_same() && is_printed.load(Ordering::Relaxed) { Err(unprintable("a field that is null")) } else { Ok(()) }
 }
 
 /// What `db/password`, `production:db/password` or a `holdfast://` reference means.
-pub(super) async fn reference(reader: &Reader, text: &str) -> Result<Reference, Failure> {
+pub(super) async fn parse_reference(reader: &Reader, text: &str) -> Result<Reference, Failure> {
     let invalid = |why| Failure::usage(format!("cannot use the reference {text:?}"), why, "correct it in the template");
     if let Some(reference) = Reference::parse(text).map_err(invalid)? {
         return Ok(reference);
@@ -119,9 +119,9 @@ async fn fetch(
     folders: &mut FolderContents,
 ) -> Result<Value, Failure> {
     Ok(match lookup {
-        Lookup::Secret(text) => match reference(reader, text).await? {
-            whole @ Reference { field: None, .. } => of_plain(&reader.value(&reader.id_of(&whole)?).await?),
-            field => reader.resolve(&field).await?.map_or(Value::from(()), |bytes| of_bytes(&bytes)),
+        Lookup::Secret(text) => match parse_reference(reader, text).await? {
+            whole @ Reference { field: None, .. } => plain_to_value(&reader.value(&reader.secret_id(&whole)?).await?),
+            field => reader.resolve(&field).await?.map_or(Value::from(()), |bytes| bytes_to_value(&bytes)),
         },
         Lookup::Folder { text, is_optional } => {
             let (folder, paths) = reader.list(text).await?;
@@ -130,7 +130,7 @@ async fn fetch(
                 folders.insert(format!("{}:{}", folder.environment, folder.prefix), paths.into_iter().collect());
             }
             let values = reader.values(&ids, |_| *is_optional).await?;
-            Value::from_pairs(values.iter().map(|(id, value)| (folder.relative(&id.path), of_plain(value))))
+            Value::from_pairs(values.iter().map(|(id, value)| (folder.relative(&id.path), plain_to_value(value))))
         }
         Lookup::Credentials(role) => {
             let (username, password) = leases.credentials(reader, role).await?;
@@ -148,46 +148,46 @@ fn environment<'a>(lookups: &Arc<Mutex<Lookups>>) -> Environment<'a> {
         .set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build().expect("the default delimiters are valid"));
     environment.set_formatter(|out, _, value| {
         // Strict mode lets only one undefined value get here: that of `x if false`, which prints nothing.
-        let text = if value.is_undefined() { String::new() } else { text(value)? };
+        let text = if value.is_undefined() { String::new() } else { to_text(value)? };
         out.write_str(&text).map_err(|_| Error::from(ErrorKind::WriteFailure))
     });
     for (name, kind) in [("secret", Lookup::Secret as fn(String) -> Lookup), ("credentials", Lookup::Credentials)] {
         let shared = Arc::clone(lookups);
-        environment.add_function(name, move |argument: String| answer(&shared, kind(argument)));
+        environment.add_function(name, move |argument: String| resolve(&shared, kind(argument)));
     }
     let shared = Arc::clone(lookups);
     environment.add_function("secrets", move |text: String, options: Kwargs| {
         let is_optional = options.get::<Option<bool>>("optional")?.unwrap_or(false);
         options.assert_all_used()?;
-        answer(&shared, Lookup::Folder { text, is_optional })
+        resolve(&shared, Lookup::Folder { text, is_optional })
     });
     filters::guard(&mut environment);
-    environment.add_filter("b64encode", |value: Value| bytes(&value).map(|bytes| STANDARD.encode(bytes)));
+    environment.add_filter("b64encode", |value: Value| to_bytes(&value).map(|bytes| STANDARD.encode(bytes)));
     environment.add_filter("b64decode", |value: Value| {
-        let mut encoded = bytes(&value)?;
+        let mut encoded = to_bytes(&value)?;
         encoded.retain(|byte| !byte.is_ascii_whitespace());
         STANDARD
             .decode(encoded)
-            .map(|bytes| of_bytes(&bytes))
+            .map(|bytes| bytes_to_value(&bytes))
             .map_err(|_| unprintable("the result of b64decode: it got no base64"))
     });
     environment
-        .add_filter("urlencode", |value: Value| bytes(&value).map(|bytes| percent_encode(&bytes, URL_ESCAPED).to_string()));
-    environment.add_filter("shellquote", |value: Value| text(&value).map(|text| format!("'{}'", text.replace('\'', r"'\''"))));
+        .add_filter("urlencode", |value: Value| to_bytes(&value).map(|bytes| percent_encode(&bytes, URL_ESCAPED).to_string()));
+    environment.add_filter("shellquote", |value: Value| to_text(&value).map(|text| format!("'{}'", text.replace('\'', r"'\''"))));
     environment
 }
 
 /// Ends the pass if the answer has not been fetched yet.
-fn answer(lookups: &Mutex<Lookups>, lookup: Lookup) -> Result<Value, Error> {
+fn resolve(lookups: &Mutex<Lookups>, lookup: Lookup) -> Result<Value, Error> {
     let mut lookups = lookups.lock().unwrap_or_else(PoisonError::into_inner);
-    lookups.answered.get(&lookup).cloned().ok_or_else(|| {
+    lookups.resolved.get(&lookup).cloned().ok_or_else(|| {
         lookups.missing.get_or_insert(lookup);
         Error::from(ErrorKind::InvalidOperation)
     })
 }
 
 /// A value as it is printed. What has no obvious text is an error, not a guess that ends up in a configuration file.
-fn text(value: &Value) -> Result<String, Error> {
+fn to_text(value: &Value) -> Result<String, Error> {
     match value.kind() {
         ValueKind::String | ValueKind::Number => Ok(value.to_string()),
         ValueKind::Bool => Ok(value.is_true().to_string()),
@@ -198,46 +198,48 @@ fn text(value: &Value) -> Result<String, Error> {
     }
 }
 
-fn bytes(value: &Value) -> Result<Vec<u8>, Error> {
-    value.as_bytes().map_or_else(|| text(value).map(String::into_bytes), |bytes| Ok(bytes.to_vec()))
+fn to_bytes(value: &Value) -> Result<Vec<u8>, Error> {
+    value.as_bytes().map_or_else(|| to_text(value).map(String::into_bytes), |bytes| Ok(bytes.to_vec()))
 }
 
 pub(super) fn unprintable(what: &str) -> Error {
-    Error::new(ErrorKind::InvalidOperation, format!("{OWN}{what}"))
+    Error::new(ErrorKind::InvalidOperation, format!("{SAFE_ERROR_PREFIX}{what}"))
 }
 
-fn of_plain(plain: &Plain) -> Value {
+fn plain_to_value(plain: &Plain) -> Value {
     match plain {
-        Plain::Bytes(bytes) => of_bytes(bytes),
-        Plain::Fields(_) => of_node(&plain.node()),
+        Plain::Bytes(bytes) => bytes_to_value(bytes),
+        Plain::Fields(_) => node_to_value(&plain.to_node()),
     }
 }
 
-fn of_bytes(bytes: &[u8]) -> Value {
+fn bytes_to_value(bytes: &[u8]) -> Value {
     std::str::from_utf8(bytes).map_or_else(|_| Value::from_bytes(bytes.to_vec()), Value::from)
 }
 
-fn of_node(node: &Node) -> Value {
+fn node_to_value(node: &Node) -> Value {
     match &node.kind {
-        Kind::Nothing | Kind::Null => Value::from(()),
+        Kind::Empty | Kind::Null => Value::from(()),
         Kind::Plain(word) => match (word.parse::<bool>(), word.parse::<i64>()) {
-            (Ok(truth), _) => Value::from(truth),
+            (Ok(flag), _) => Value::from(flag),
             (_, Ok(number)) => Value::from(number),
             _ => filters::decimal(word),
         },
         Kind::Text(text) => Value::from(text),
-        Kind::Bytes(bytes) => of_bytes(bytes),
-        Kind::List(items) => items.iter().map(of_node).collect(),
-        Kind::Members(members) => Value::from_pairs(members.iter().map(|member| (member.name.as_str(), of_node(&member.value)))),
+        Kind::Bytes(bytes) => bytes_to_value(bytes),
+        Kind::List(items) => items.iter().map(node_to_value).collect(),
+        Kind::Object(members) => {
+            Value::from_pairs(members.iter().map(|member| (member.name.as_str(), node_to_value(&member.value))))
+        }
     }
 }
 
 fn failure(name: &str, error: &Error) -> Failure {
     // The details of other errors may quote a value.
-    let about_the_source = [ErrorKind::SyntaxError, ErrorKind::UnknownFilter, ErrorKind::UnknownFunction, ErrorKind::UnknownTest]
+    let is_source_error = [ErrorKind::SyntaxError, ErrorKind::UnknownFilter, ErrorKind::UnknownFunction, ErrorKind::UnknownTest]
         .contains(&error.kind());
     let why = match error.detail() {
-        Some(detail) if about_the_source || detail.starts_with(OWN) => detail.to_owned(),
+        Some(detail) if is_source_error || detail.starts_with(SAFE_ERROR_PREFIX) => detail.to_owned(),
         _ if error.kind() == ErrorKind::UndefinedError => "a variable or field does not exist".to_owned(),
         _ if error.kind() == ErrorKind::OutOfFuel => format!("the template takes more than {FUEL} steps"),
         _ => error.kind().to_string(),

@@ -16,7 +16,8 @@ use minijinja::{
 use super::engine::{FUEL, unprintable};
 
 /// Filters that convert their input to text or to a number.
-const CONVERTING: &str = "capitalize e escape float format indent int join lower pprint replace safe string sum title trim upper";
+const CONVERSION_FILTERS: &str =
+    "capitalize e escape float format indent int join lower pprint replace safe string sum title trim upper";
 const DEPTH_MAX: usize = 200;
 
 static BUILT_IN: LazyLock<Environment<'static>> = LazyLock::new(|| {
@@ -59,12 +60,12 @@ fn is_decimal(value: &Value) -> bool {
 }
 
 /// The result of a filter is ordinary text, even if it looks like a number.
-fn unmarked(value: Value) -> Value {
+fn unmark_decimal(value: Value) -> Value {
     if is_decimal(&value) { Value::from(value.to_string()) } else { value }
 }
 
 pub(super) fn guard(environment: &mut Environment<'_>) {
-    for name in CONVERTING.split(' ') {
+    for name in CONVERSION_FILTERS.split(' ') {
         environment.add_filter(name, move |arguments: Rest<ValueOrKwargs>| convert(name, arguments.into_values()));
     }
     environment.add_test("none", |value: Value| is_null(&value));
@@ -87,7 +88,7 @@ fn convert(name: &str, arguments: Vec<Value>) -> Result<Value, Error> {
         if leaf.is_none() { Err(unprintable("a field that is null")) } else { Ok(leaf.clone()) }
     };
     map_leaves(&used, 0, &not_null)?;
-    built_in(name, &arguments).map(unmarked)
+    built_in(name, &arguments).map(unmark_decimal)
 }
 
 /// The built-in filter cannot write raw digits. So a [`decimal`] passes through it as a marked string, whose quotes are then removed.
@@ -102,7 +103,7 @@ fn to_json(mut arguments: Vec<Value>) -> Result<Value, Error> {
         *input = map_leaves(input, 0, &marked)?;
     }
     let json = built_in("tojson", &arguments)?.to_string();
-    Ok(unmarked(Value::from_safe_string(json.replace(&format!("\"{mark}"), "").replace(&format!("{mark}\""), ""))))
+    Ok(unmark_decimal(Value::from_safe_string(json.replace(&format!("\"{mark}"), "").replace(&format!("{mark}\""), ""))))
 }
 
 /// Applies `change` to each scalar in `value`, and refuses a missing field at any depth.

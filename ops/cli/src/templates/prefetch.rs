@@ -9,7 +9,7 @@ const CONDITIONAL_BLOCKS: [&str; 5] = ["if", "for", "macro", "call", "block"];
 const SHORT_CIRCUITS: [&str; 7] = ["and", "or", "in", "<", ">", "==", "!"];
 
 /// The arguments of those calls.
-pub(super) fn certain_lookups(mut source: &str) -> Vec<&str> {
+pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
     let (mut found, mut depth) = (Vec::new(), 0_usize);
     while let Some((_, rest)) = source.split_once('{') {
         source = rest;
@@ -133,7 +133,7 @@ mod tests {
             "{{ secret('yes') }}{% macro secret(x) %}{% endmacro %}{{ secret('no') }}",
         ];
         for source in sources {
-            assert_eq!(certain_lookups(source), ["yes"], "{source}");
+            assert_eq!(unconditional_lookups(source), ["yes"], "{source}");
         }
     }
 }

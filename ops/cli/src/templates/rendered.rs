@@ -3,10 +3,10 @@
 use zeroize::Zeroizing;
 
 use crate::{
-    delivery::{Destination, FileRecord, FolderContents, Staged, no_secrets},
+    delivery::{Destination, FileRecord, FolderContents, StagedFile, empty_folder_message},
     exit::{Exit, Failure},
     output::Output,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 /// The contents of a file, and the required folders that went into them.
@@ -17,7 +17,7 @@ pub(crate) struct Rendered {
 
 impl Rendered {
     /// Prepares the file and prints what the user should know about it. `previous` is the record of the last write.
-    pub(crate) fn stage(&self, to: &Destination, previous: Option<&FileRecord>, out: &Output) -> Result<Staged, Failure> {
+    pub(crate) fn stage(&self, to: &Destination, previous: Option<&FileRecord>, out: &Output) -> Result<StagedFile, Failure> {
         let path = to.path.display();
         let replaces = to.path.metadata().is_ok_and(|found| found.len() > 0) && !to.contains(&self.contents);
         let intact = previous.filter(|record| record.matches(&to.path));
@@ -25,11 +25,14 @@ impl Rendered {
             let before = intact.and_then(|record| record.folders.get(folder));
             if paths.is_empty() && before != Some(paths) {
                 return Err(Failure::new(Exit::NotFound, format!("{path} was not replaced"), describe_empty(folder))
-                    .next("check the folder and the environment; if it may be empty, write secrets(\"FOLDER\", optional=true)"));
+                    .hint("check the folder and the environment; if it may be empty, write secrets(\"FOLDER\", optional=true)"));
             }
             let removed: Vec<_> = before.into_iter().flat_map(|before| before.difference(paths)).collect();
             if !removed.is_empty() {
-                out.warn(&format!("{path} is rendered without secrets that have left their folder: {}", several(&removed)));
+                out.warn(&format!(
+                    "{path} is rendered without secrets that have left their folder: {}",
+                    join_truncated(&removed)
+                ));
             }
         }
         if replaces && self.contents.trim_ascii().is_empty() {
@@ -49,5 +52,5 @@ impl Rendered {
 
 fn describe_empty(folder: &str) -> String {
     let (environment, prefix) = folder.split_once(':').unwrap_or((folder, ""));
-    no_secrets(environment, prefix)
+    empty_folder_message(environment, prefix)
 }

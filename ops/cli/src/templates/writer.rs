@@ -10,7 +10,7 @@ use std::{
 
 use super::{Rendered, Template};
 use crate::{
-    delivery::{FileRecord, Staged, write_private},
+    delivery::{FileRecord, StagedFile, write_private},
     exit::Failure,
     output::Output,
     settings::{Session, state_home},
@@ -65,7 +65,7 @@ impl Writer {
         let hook = group.iter().filter_map(|template| template.hook.as_ref()).max_by_key(|hook| hook.timeout);
         let Some(hook) = hook.filter(|_| !pending.is_empty()) else { return Ok(()) };
         if let Err(failure) = hook.run(settings.token()).await {
-            return Err(failure.next(if pending.iter().any(|(path, _)| self.unstored.contains_key(*path)) {
+            return Err(failure.hint(if pending.iter().any(|(path, _)| self.unstored.contains_key(*path)) {
                 "the files are up to date; run the command yourself. To have it retried, set XDG_STATE_HOME to a writable folder"
             } else {
                 "the files are up to date; correct the cause and try again, which runs the command again"
@@ -91,7 +91,7 @@ impl Writer {
 }
 
 /// If a rename fails, the files before it get their old contents back.
-fn commit_all(group: &[&Template], files: Vec<Staged>, out: &Output) -> Result<bool, Failure> {
+fn commit_all(group: &[&Template], files: Vec<StagedFile>, out: &Output) -> Result<bool, Failure> {
     let mut replaced = Vec::new();
     for (template, file) in group.iter().zip(files).filter(|(_, file)| file.is_change()) {
         let (old, record) = (fs::read(&template.destination.path).ok(), file.record.clone());

@@ -2,11 +2,11 @@
 
 use csv::ReaderBuilder;
 
-use crate::documents::{Flaw, Names, Places, Remark, Remarks, dotenv::Entry, node::Node};
+use crate::documents::{LineCursor, Names, ParseError, Warning, Warnings, dotenv::Entry, node::Node};
 
 /// What a column is called that holds names, and one that holds values where there are just these two.
-const NAMES: [&str; 6] = ["name", "key", "variable", "secret", "path", "title"];
-const VALUES: [&str; 3] = ["value", "password", "token"];
+const NAME_HEADERS: [&str; 6] = ["name", "key", "variable", "secret", "path", "title"];
+const VALUE_HEADERS: [&str; 3] = ["value", "password", "token"];
 
 /// A row that holds something, and its line.
 struct Row {
@@ -17,91 +17,92 @@ struct Row {
 }
 
 /// What a spreadsheet makes of a password such as `=abc` or `-abc`.
-const ERRORS: [&str; 7] = ["#NAME?", "#VALUE!", "#REF!", "#DIV/0!", "#NULL!", "#NUM!", "#N/A"];
+const FORMULA_ERRORS: [&str; 7] = ["#NAME?", "#VALUE!", "#REF!", "#DIV/0!", "#NULL!", "#NUM!", "#N/A"];
 
 /// Reads a table. A secret with fields is the JSON of them, as in a dotenv file.
 ///
 /// # Errors
 /// When a row has no name or no value, a name stands twice, or nothing says what the columns are.
-pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
-    let rows = rows(text)?;
-    let Some((titles, below)) = rows.split_first() else { return Ok((Vec::new(), Remarks::new())) };
+pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Warnings), ParseError> {
+    let rows = parse_rows(text)?;
+    let Some((headers, body)) = rows.split_first() else { return Ok((Vec::new(), Warnings::new())) };
     let width = rows.iter().map(|row| row.cells.len()).max().unwrap_or_default();
-    let column = |known: &[&str]| titles.cells.iter().position(|title| known.contains(&title.trim().to_lowercase().as_str()));
-    let (names, values) = (column(&NAMES), column(&VALUES));
+    let column = |known: &[&str]| headers.cells.iter().position(|header| known.contains(&header.trim().to_lowercase().as_str()));
+    let (names, values) = (column(&NAME_HEADERS), column(&VALUE_HEADERS));
     let (name_at, value_at, rows) = match (width, names, values) {
-        (2, Some(name), Some(value)) => (name, Some(value), below),
+        (2, Some(name), Some(value)) => (name, Some(value), body),
         // A secret may be called `key`, and a value be `password`: whether these are titles, nobody can tell.
         (2, Some(_), None) | (2, None, Some(1)) => {
-            return Err(Flaw::new(titles.line, 0, "the header is ambiguous: name the two columns `name` and `value`"));
+            return Err(ParseError::new(headers.line, 0, "the header is ambiguous: name the two columns `name` and `value`"));
         }
         (2, ..) => (0, Some(1), rows.as_slice()),
-        (3.., Some(name), _) => (name, None, below),
-        (0 | 1, ..) => return Err(Flaw::new(titles.line, 0, "a table needs a column of names and a column of values")),
+        (3.., Some(name), _) => (name, None, body),
+        (0 | 1, ..) => return Err(ParseError::new(headers.line, 0, "a table needs a column of names and a column of values")),
         _ => {
-            return Err(Flaw::new(
-                titles.line,
+            return Err(ParseError::new(
+                headers.line,
                 0,
                 "the first line must contain the column headers, and one of them must be `name`",
             ));
         }
     };
-    let is_title = |row: &&Row| matches!(&*row.cells, [one, other] if is_pair_of_titles(one, other));
-    if let Some(row) = rows.iter().find(is_title).filter(|_| names.is_none() || values.is_none()) {
-        return Err(Flaw::new(row.line, 0, "the column headers are on this line: remove the lines above it"));
+    let is_header = |row: &&Row| matches!(&*row.cells, [left, right] if is_header_pair(left, right));
+    if let Some(row) = rows.iter().find(is_header).filter(|_| names.is_none() || values.is_none()) {
+        return Err(ParseError::new(row.line, 0, "the column headers are on this line: remove the lines above it"));
     }
-    let mut remarks = Remarks::new();
+    let mut warnings = Warnings::new();
     // A column called `value` is most likely meant as the whole secret, and not as one of its fields.
-    let has_value = titles.cells.iter().any(|title| title.trim().eq_ignore_ascii_case("value"));
-    remarks.extend((value_at.is_none() && has_value).then_some((Remark::Columns, titles.line)));
+    let has_value = headers.cells.iter().any(|header| header.trim().eq_ignore_ascii_case("value"));
+    warnings.extend((value_at.is_none() && has_value).then_some((Warning::ExtraColumns, headers.line)));
     for row in rows {
-        remarks.extend(row.cells.iter().any(|cell| is_rounded(cell)).then_some((Remark::Rounded, row.line)));
-        remarks.extend(row.is_formula.then_some((Remark::Formula, row.line)));
-        if row.cells.iter().any(|cell| ERRORS.contains(&cell.as_str())) {
+        warnings.extend(row.cells.iter().any(|cell| is_rounded(cell)).then_some((Warning::Rounded, row.line)));
+        warnings.extend(row.is_formula.then_some((Warning::Formula, row.line)));
+        if row.cells.iter().any(|cell| FORMULA_ERRORS.contains(&cell.as_str())) {
             let reason = "this value is a spreadsheet formula error: format the column as text, and enter the value again";
-            return Err(Flaw::new(row.line, 0, reason));
+            return Err(ParseError::new(row.line, 0, reason));
         }
     }
     let mut known = Names::default();
-    let entry = |row: &Row| -> Result<Entry, Flaw> {
-        let wrong = |reason: &str| Flaw::new(row.line, 0, reason);
+    let entry = |row: &Row| -> Result<Entry, ParseError> {
+        let invalid = |reason: &str| ParseError::new(row.line, 0, reason);
         let name = row.cells.get(name_at).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| wrong("this row has a value but no name"))?;
+        let name = name.ok_or_else(|| invalid("this row has a value but no name"))?;
         known.add(&name, row.line)?;
         let value = match value_at {
-            Some(at) => row.cells.get(at).cloned().ok_or_else(|| wrong("this row has a name but no value"))?,
-            None => fields(&titles.cells, &row.cells, name_at).map_err(wrong)?,
+            Some(at) => row.cells.get(at).cloned().ok_or_else(|| invalid("this row has a name but no value"))?,
+            None => fields_json(&headers.cells, &row.cells, name_at).map_err(invalid)?,
         };
         Ok(Entry { name, value, line: row.line, has_fields: value_at.is_none() })
     };
-    Ok((rows.iter().map(entry).collect::<Result<_, _>>()?, remarks))
+    Ok((rows.iter().map(entry).collect::<Result<_, _>>()?, warnings))
 }
 
-fn is_pair_of_titles(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|title| title.trim().to_lowercase());
-    let is_known = |known: &[&str], title: &String| known.contains(&title.as_str());
-    (is_known(&NAMES, &one) && is_known(&VALUES, &other)) || (is_known(&VALUES, &one) && is_known(&NAMES, &other))
+fn is_header_pair(left: &str, right: &str) -> bool {
+    let [left, right] = [left, right].map(|header| header.trim().to_lowercase());
+    let is_known = |known: &[&str], header: &String| known.contains(&header.as_str());
+    (is_known(&NAME_HEADERS, &left) && is_known(&VALUE_HEADERS, &right))
+        || (is_known(&VALUE_HEADERS, &left) && is_known(&NAME_HEADERS, &right))
 }
 
-fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
+fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
     // Excel says in such a line which sign stands between cells, and PowerShell of what type the rows are.
-    let told = text.split_once('\n').map(|(line, rest)| (line.to_lowercase(), rest));
-    let (separator, body, before) = match told {
+    let first_line = text.split_once('\n').map(|(line, rest)| (line.to_lowercase(), rest));
+    let (separator, body, line_offset) = match first_line {
         Some((line, rest)) if line.starts_with("sep=") => (line.as_bytes().get(4).copied().unwrap_or(b','), rest, 1),
-        Some((line, rest)) if line.starts_with("#type ") => (separator(rest), rest, 1),
-        _ => (separator(text), text, 0),
+        Some((line, rest)) if line.starts_with("#type ") => (detect_separator(rest), rest, 1),
+        _ => (detect_separator(text), text, 0),
     };
     if !body.matches('"').count().is_multiple_of(2) {
-        return Err(Flaw::new(0, 0, "a quote is not closed in this table: inside quotes, write a quote twice"));
+        return Err(ParseError::new(0, 0, "a quote is not closed in this table: inside quotes, write a quote twice"));
     }
     let mut reader = ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(body.as_bytes());
-    let (mut rows, mut places) = (Vec::new(), Places::of(body));
+    let (mut rows, mut positions) = (Vec::new(), LineCursor::new(body));
     for record in reader.records() {
-        let record = record.map_err(|_| Flaw::new(0, 0, "this is not a CSV table"))?;
+        let record = record.map_err(|_| ParseError::new(0, 0, "this is not a CSV table"))?;
         let start = record.position().map_or(0, |position| usize::try_from(position.byte()).unwrap_or_default());
         // Empty lines before a row are none of it.
         let skipped = body[start..].bytes().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
-        let line = places.at(start + skipped).0 + before;
+        let line = positions.position(start + skipped).0 + line_offset;
         let mut cells: Vec<String> = record.iter().map(str::to_owned).collect();
         // A spreadsheet gives every row as many cells as the longest has.
         while cells.len() > 2 && cells.last().is_some_and(String::is_empty) {
@@ -109,7 +110,7 @@ fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
         }
         if cells.iter().skip(1).any(|cell| cell.starts_with(" \"")) {
             let reason = "there is a space before a quote, so the quotes would become part of the value: remove the space";
-            return Err(Flaw::new(line, 0, reason));
+            return Err(ParseError::new(line, 0, reason));
         }
         let mut is_formula = false;
         for cell in &mut cells {
@@ -124,7 +125,7 @@ fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
     // Who types `name, value` puts a blank behind each comma.
     if rows
         .first()
-        .is_some_and(|titles| titles.cells.len() > 1 && titles.cells.iter().skip(1).all(|title| title.starts_with(' ')))
+        .is_some_and(|headers| headers.cells.len() > 1 && headers.cells.iter().skip(1).all(|header| header.starts_with(' ')))
     {
         for cell in rows.iter_mut().flat_map(|row| row.cells.iter_mut().skip(1)) {
             if let Some(rest) = cell.strip_prefix(' ') {
@@ -136,9 +137,9 @@ fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
 }
 
 /// The sign that stands most often in the first line; a comma where none does.
-fn separator(text: &str) -> u8 {
+fn detect_separator(text: &str) -> u8 {
     let first = text.trim_start().lines().next().unwrap_or_default();
-    let count = |sign: &u8| first.bytes().filter(|byte| byte == sign).count();
+    let count = |candidate: &u8| first.bytes().filter(|byte| byte == candidate).count();
     [b'\t', b';', b','].into_iter().max_by_key(count).unwrap_or(b',')
 }
 
@@ -157,30 +158,30 @@ fn is_rounded(cell: &str) -> bool {
 }
 
 /// The JSON of a field for each cell that holds something, named by its column.
-fn fields(titles: &[String], cells: &[String], name_at: usize) -> Result<String, &'static str> {
+fn fields_json(headers: &[String], cells: &[String], name_at: usize) -> Result<String, &'static str> {
     let mut members: Vec<(String, Node)> = Vec::new();
     for (at, cell) in cells.iter().enumerate().filter(|(at, cell)| *at != name_at && !cell.is_empty()) {
-        let title = titles.get(at).map(|title| title.trim()).filter(|title| !title.is_empty());
-        let title = title.ok_or("there is a value in a column without a header")?;
-        if members.iter().any(|(known, _)| known == title) {
+        let header = headers.get(at).map(|header| header.trim()).filter(|header| !header.is_empty());
+        let header = header.ok_or("there is a value in a column without a header")?;
+        if members.iter().any(|(known, _)| known == header) {
             return Err("this row has two values in columns with the same header: give each column its own");
         }
-        members.push((title.to_owned(), Node::from(cell.as_str())));
+        members.push((header.to_owned(), Node::from(cell.as_str())));
     }
     Ok(members.into_iter().collect::<Node>().json())
 }
 
 /// A table cannot be written: whoever opens it in a spreadsheet and saves it changes values.
-pub(super) const NOT_WRITTEN: &str = "a spreadsheet would change values such as 007 and 1.10";
+pub(super) const NO_EXPORT_REASON: &str = "a spreadsheet would change values such as 007 and 1.10";
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Contents, Form};
+    use super::super::{Contents, FileFormat};
     use crate::documents::text;
-    use proto_text::samples::rewritten;
+    use proto_text::samples::variants;
 
     fn read(text: &str) -> Contents {
-        Form::Csv.parse(text).unwrap_or_else(|failure| panic!("{text}: {failure}"))
+        FileFormat::Csv.parse(text).unwrap_or_else(|failure| panic!("{text}: {failure}"))
     }
 
     fn texts(text: &str) -> Vec<(String, String)> {
@@ -204,7 +205,7 @@ mod tests {
         }
         let table = "name,value\nA,ü\nB,\"a,b\"\n";
         let whole = texts(table);
-        for bytes in rewritten(table) {
+        for bytes in variants(table) {
             let saved = text::decode(&bytes).unwrap();
             // Blanks at the end belong to a cell.
             if !saved.contains("  ") {
@@ -220,7 +221,7 @@ mod tests {
         assert_eq!(entries[0].1.field("password").unwrap().as_slice(), b"x,1");
         assert_eq!((entries[1].0.as_str(), entries[1].1.field_names()), ("mail", vec!["password"]));
         let commented = read("name,value,comment\nA,1,of the shop\n");
-        assert!(commented.remarks[0].contains("each column becomes a field"), "{:?}", commented.remarks);
+        assert!(commented.warnings[0].contains("each column becomes a field"), "{:?}", commented.warnings);
         assert!(read("name,value,\nA,1,\n").entries[0].1 == crate::value::Plain::bytes("1"), "an empty column is none");
     }
 
@@ -242,14 +243,14 @@ mod tests {
             ("name, value\nA, \"hunter2\"\n", "line 2: there is a space before a quote"),
             ("name,value\nA,1\nB,#NAME?\n", "line 3: this value is a spreadsheet formula error"),
         ] {
-            let said = Form::Csv.parse(table).err().unwrap_or_else(|| panic!("{table} was read")).to_string();
+            let said = FileFormat::Csv.parse(table).err().unwrap_or_else(|| panic!("{table} was read")).to_string();
             assert!(said.contains(named) && !said.contains("hunter2"), "{said}");
         }
         for number in ["1.23457E+11", "3E+11", "1234567890123450"] {
-            assert!(read(&format!("A,{number}\n")).remarks[0].contains("rounded"), "{number}");
+            assert!(read(&format!("A,{number}\n")).warnings[0].contains("rounded"), "{number}");
         }
-        assert!(read("A,1234567890123456\nB,100\npassword,x\n").remarks.is_empty());
-        assert!(read("A,\"=\"\"007\"\"\"\n").remarks[0].contains("as a spreadsheet shows it"));
-        assert!(Form::Csv.format(&[]).err().unwrap().to_string().contains("007"));
+        assert!(read("A,1234567890123456\nB,100\npassword,x\n").warnings.is_empty());
+        assert!(read("A,\"=\"\"007\"\"\"\n").warnings[0].contains("as a spreadsheet shows it"));
+        assert!(FileFormat::Csv.format(&[]).err().unwrap().to_string().contains("007"));
     }
 }

@@ -2,48 +2,55 @@
 
 use std::collections::BTreeMap;
 
-use super::{Contents, check_brackets, entry, make_relative, mapping, sentence, sentences, unwrapped, values};
+use super::{
+    Contents, check_brackets, convert_member, expect_mapping, format_warning, format_warnings, make_relative, unwrap_manifest,
+    values,
+};
 use crate::{
-    documents::{Flaw, Remark, Remarks, node::Member, yaml},
+    documents::{ParseError, Warning, Warnings, node::Member, yaml},
     value::Plain,
 };
 
 /// The top-level entries of a YAML text, which may be empty.
-pub(crate) fn members(text: &str) -> Result<Vec<Member>, Flaw> {
+pub(crate) fn parse_members(text: &str) -> Result<Vec<Member>, ParseError> {
     if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#')) {
         return Ok(Vec::new());
     }
     values::check_document(text)?;
-    let (node, remarks) = yaml::read(text)?;
+    let (node, warnings) = yaml::read(text)?;
     // An import only notes this, because its file still exists afterwards.
-    if let Some((_, line)) = remarks.iter().find(|(remark, _)| *remark == Remark::Comment) {
-        return Err(Flaw::new(*line, 0, "` #` starts a comment, which would be lost: put the value in quotes, or remove it"));
+    if let Some((_, line)) = warnings.iter().find(|(warning, _)| *warning == Warning::Comment) {
+        return Err(ParseError::new(
+            *line,
+            0,
+            "` #` starts a comment, which would be lost: put the value in quotes, or remove it",
+        ));
     }
-    let members = mapping(node)?;
+    let members = expect_mapping(node)?;
     members.iter().try_for_each(check_brackets)?;
     Ok(members)
 }
 
 /// The secrets of a folder. Only added entries can be a pasted document of another program.
-pub(crate) fn folder(text: &str, stored: &BTreeMap<String, Plain>) -> Result<Contents, Flaw> {
+pub(crate) fn parse_folder(text: &str, stored: &BTreeMap<String, Plain>) -> Result<Contents, ParseError> {
     let (mut all, added): (Vec<Member>, Vec<Member>) =
-        members(text)?.into_iter().partition(|member| stored.contains_key(&member.name));
-    let mut remarks = Remarks::new();
+        parse_members(text)?.into_iter().partition(|member| stored.contains_key(&member.name));
+    let mut warnings = Warnings::new();
     let line = added.first().map_or(0, |member| member.line);
-    all.extend(unwrapped(added, line, &mut remarks)?);
-    let mut entries = all.into_iter().map(|member| entry(member, &mut remarks)).collect::<Result<Vec<_>, _>>()?;
+    all.extend(unwrap_manifest(added, line, &mut warnings)?);
+    let mut entries = all.into_iter().map(|member| convert_member(member, &mut warnings)).collect::<Result<Vec<_>, _>>()?;
     make_relative(&mut entries)?;
-    Ok(Contents { entries, remarks: sentences(remarks) })
+    Ok(Contents { entries, warnings: format_warnings(warnings) })
 }
 
 /// Checks a changed value, and returns notes on the likely mistakes that the old value did not have.
-pub(crate) fn review(path: &str, old: Option<&Plain>, new: &Plain) -> Result<Vec<String>, Flaw> {
+pub(crate) fn review(path: &str, old: Option<&Plain>, new: &Plain) -> Result<Vec<String>, ParseError> {
     if old.is_none_or(|old| values::check(old, 0).is_ok()) {
-        values::check(new, 0).map_err(|flaw| Flaw::new(0, 0, format!("{path}: {flaw}")))?;
+        values::check(new, 0).map_err(|error| ParseError::new(0, 0, format!("{path}: {error}")))?;
     }
-    let known = old.map(|old| values::remarks_with_references(old, 0)).unwrap_or_default();
-    let found = values::remarks_with_references(new, 0).into_iter().filter(|remark| !known.contains(remark));
-    let mut notes: Vec<String> = found.map(|(remark, _)| sentence(remark, "in", path)).collect();
+    let known = old.map(|old| values::all_warnings(old, 0)).unwrap_or_default();
+    let found = values::all_warnings(new, 0).into_iter().filter(|warning| !known.contains(warning));
+    let mut notes: Vec<String> = found.map(|(warning, _)| format_warning(warning, "in", path)).collect();
     notes.dedup();
     if notes.is_empty() {
         notes.extend(side_effect(old, new).map(|what| format!("the value in {path} {what}")));

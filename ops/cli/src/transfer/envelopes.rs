@@ -1,7 +1,7 @@
 //! What other managers answer with, and files of other programs: the secrets are inside, and the rest is about them.
 
 use crate::documents::{
-    Flaw,
+    ParseError,
     dotenv::is_entry,
     node::{Kind, Member, Node},
 };
@@ -9,48 +9,48 @@ use crate::documents::{
 /// What such a document is, and how its secrets are had.
 enum Origin {
     /// The answer of another manager, and what prints the secrets alone.
-    Answer(&'static str, &'static str),
+    Response(&'static str, &'static str),
     /// A file for another program, with what can be done.
     File(&'static str),
 }
 
-use Origin::{Answer, File};
+use Origin::{File, Response};
 
 const AWS: &str = "AWS Secrets Manager";
-const PARAMETERS: &str = "AWS Parameter Store";
+const PARAMETER_STORE: &str = "AWS Parameter Store";
 
 /// Members that only this document has.
 const ENVELOPES: [(&[&str], Origin); 17] = [
-    (&["request_id", "lease_id", "data"], Answer("Vault", "`vault kv get -format=json PATH | jq '.data.data // .data'`")),
+    (&["request_id", "lease_id", "data"], Response("Vault", "`vault kv get -format=json PATH | jq '.data.data // .data'`")),
     (
         &["ARN", "SecretString", "VersionId"],
-        Answer(AWS, "`aws secretsmanager get-secret-value … --query SecretString --output text`"),
+        Response(AWS, "`aws secretsmanager get-secret-value … --query SecretString --output text`"),
     ),
     (
         &["ARN", "SecretBinary", "VersionId"],
-        Answer(AWS, "`aws secretsmanager get-secret-value … --query SecretBinary --output text | base64 --decode`"),
+        Response(AWS, "`aws secretsmanager get-secret-value … --query SecretBinary --output text | base64 --decode`"),
     ),
     (
         &["SecretValues", "Errors"],
-        Answer(AWS, "`aws secretsmanager batch-get-secret-value … | jq '.SecretValues | map({(.Name): .SecretString}) | add'`"),
+        Response(AWS, "`aws secretsmanager batch-get-secret-value … | jq '.SecretValues | map({(.Name): .SecretString}) | add'`"),
     ),
-    (&["Parameters", "InvalidParameters"], OF_PARAMETERS),
-    (&["Parameters", "NextToken"], OF_PARAMETERS),
+    (&["Parameters", "InvalidParameters"], PARAMETERS_OUTPUT),
+    (&["Parameters", "NextToken"], PARAMETERS_OUTPUT),
     (
         &["attributes", "contentType", "value"],
-        Answer("Azure Key Vault", "`az keyvault secret show … --query value --output tsv`"),
+        Response("Azure Key Vault", "`az keyvault secret show … --query value --output tsv`"),
     ),
     (&["IsEncrypted", "Values"], File("these are settings of Azure Functions: import what `jq .Values FILE` prints")),
     (
         &["id", "vault", "category", "fields"],
-        Answer("1Password", "`op item get … --format json | jq '.fields | map({(.label): .value}) | add'`"),
+        Response("1Password", "`op item get … --format json | jq '.fields | map({(.label): .value}) | add'`"),
     ),
-    (&["label", "reference", "value"], Answer("1Password", "`op read REFERENCE`")),
-    (&["encrypted", "items"], Answer("Bitwarden", "`jq '.items | map({(.name): .login.password}) | add' FILE`")),
-    (&["terraform_version", "lineage"], OF_TERRAFORM),
-    (&["terraform_version", "format_version"], OF_TERRAFORM),
-    (&["KeyId", "Plaintext"], Answer("AWS KMS", "`aws kms decrypt … --query Plaintext --output text | base64 --decode`")),
-    (&["header", "kvs"], Answer("etcd", "`jq '.kvs | map({(.key | @base64d): (.value | @base64d)}) | add' FILE`")),
+    (&["label", "reference", "value"], Response("1Password", "`op read REFERENCE`")),
+    (&["encrypted", "items"], Response("Bitwarden", "`jq '.items | map({(.name): .login.password}) | add' FILE`")),
+    (&["terraform_version", "lineage"], TERRAFORM_OUTPUT),
+    (&["terraform_version", "format_version"], TERRAFORM_OUTPUT),
+    (&["KeyId", "Plaintext"], Response("AWS KMS", "`aws kms decrypt … --query Plaintext --output text | base64 --decode`")),
+    (&["header", "kvs"], Response("etcd", "`jq '.kvs | map({(.key | @base64d): (.value | @base64d)}) | add' FILE`")),
     (
         &["SecretList"],
         File("this lists AWS secrets without their values: get them with `aws secretsmanager batch-get-secret-value`"),
@@ -61,61 +61,65 @@ const ENVELOPES: [(&[&str], Origin); 17] = [
     ),
 ];
 
-const OF_TERRAFORM: Origin = Answer("Terraform", "`terraform output -json | jq 'map_values(.value)'`");
-const OF_PARAMETERS: Origin = Answer(PARAMETERS, "`aws ssm get-parameters … | jq '.Parameters | map({(.Name): .Value}) | add'`");
+const TERRAFORM_OUTPUT: Origin = Response("Terraform", "`terraform output -json | jq 'map_values(.value)'`");
+const PARAMETERS_OUTPUT: Origin =
+    Response(PARAMETER_STORE, "`aws ssm get-parameters … | jq '.Parameters | map({(.Name): .Value}) | add'`");
 
 /// Members that each member of this document has.
-const WRAPPED: [(&[&str], Origin); 3] = [
-    (&["raw", "computed"], Answer("Doppler", "`doppler secrets download --no-file --format json`")),
-    (&["sensitive", "type", "value"], OF_TERRAFORM),
-    (&["Name", "Type", "Value"], Answer(PARAMETERS, "`aws ssm get-parameter … --query Parameter.Value --output text`")),
+const ENTRY_KEYS: [(&[&str], Origin); 3] = [
+    (&["raw", "computed"], Response("Doppler", "`doppler secrets download --no-file --format json`")),
+    (&["sensitive", "type", "value"], TERRAFORM_OUTPUT),
+    (&["Name", "Type", "Value"], Response(PARAMETER_STORE, "`aws ssm get-parameter … --query Parameter.Value --output text`")),
 ];
 
 /// Members that this one member of the document has, or one of its members.
-const INSIDE: [(&str, &[&str], Origin); 3] = [
+const NESTED_KEYS: [(&str, &[&str], Origin); 3] = [
     (
         "payload",
         &["data", "dataCrc32c"],
-        Answer("Google Secret Manager", "`gcloud secrets versions access VERSION --secret NAME`"),
+        Response("Google Secret Manager", "`gcloud secrets versions access VERSION --secret NAME`"),
     ),
-    ("services", &["image"], OF_COMPOSE),
-    ("services", &["build"], OF_COMPOSE),
+    ("services", &["image"], COMPOSE_FILE),
+    ("services", &["build"], COMPOSE_FILE),
 ];
 
-const OF_COMPOSE: Origin =
+const COMPOSE_FILE: Origin =
     File("this is a Compose file: import the file that `env_file` names, or only the entries below `environment`");
 
 /// What the items of a list call the name and the value of a secret.
-const LISTED: [[&str; 2]; 4] = [["name", "value"], ["key", "value"], ["Name", "Value"], ["label", "value"]];
+const LIST_ITEM_KEYS: [[&str; 2]; 4] = [["name", "value"], ["key", "value"], ["Name", "Value"], ["label", "value"]];
 
 impl Origin {
     fn reason(&self) -> String {
         match self {
-            Answer(whose, inside) => {
-                format!("this is a response from {whose}, with the secrets nested inside: import the output of {inside}")
+            Response(product, command) => {
+                format!("this is a response from {product}, with the secrets nested inside: import the output of {command}")
             }
-            File(said) => (*said).to_owned(),
+            File(message) => (*message).to_owned(),
         }
     }
 }
 
 /// # Errors
 /// When the document is another manager's answer, or a file for another program: its members would become secrets.
-pub(super) fn check(members: &[Member], line: usize) -> Result<(), Flaw> {
-    let whole = || ENVELOPES.iter().find(|(names, _)| has(members, names)).map(|(_, origin)| origin);
+pub(super) fn check(members: &[Member], line: usize) -> Result<(), ParseError> {
+    let top_level = || ENVELOPES.iter().find(|(names, _)| has_keys(members, names)).map(|(_, origin)| origin);
     let wrapped = || {
-        let are_wrapped = |names: &[&str]| !members.is_empty() && members.iter().all(|member| holds(&member.value, names));
-        WRAPPED.iter().find(|(names, _)| are_wrapped(names)).map(|(_, origin)| origin)
+        let are_wrapped =
+            |names: &[&str]| !members.is_empty() && members.iter().all(|member| node_has_keys(&member.value, names));
+        ENTRY_KEYS.iter().find(|(names, _)| are_wrapped(names)).map(|(_, origin)| origin)
     };
-    let inside = || {
-        let is_inside = |name: &str, names: &[&str]| {
-            let of_name = members.iter().find(|member| member.name == name).map(|member| &member.value);
-            of_name.is_some_and(|value| holds(value, names) || members_of(value).iter().any(|inner| holds(&inner.value, names)))
+    let nested = || {
+        let is_nested = |name: &str, names: &[&str]| {
+            let parent = members.iter().find(|member| member.name == name).map(|member| &member.value);
+            parent.is_some_and(|value| {
+                node_has_keys(value, names) || object_members(value).iter().any(|inner| node_has_keys(&inner.value, names))
+            })
         };
-        INSIDE.iter().find(|(name, names, _)| is_inside(name, names)).map(|(.., origin)| origin)
+        NESTED_KEYS.iter().find(|(name, names, _)| is_nested(name, names)).map(|(.., origin)| origin)
     };
-    match (whole().or_else(wrapped).or_else(inside), members) {
-        (Some(origin), _) => Err(Flaw::new(line, 0, origin.reason())),
+    match (top_level().or_else(wrapped).or_else(nested), members) {
+        (Some(origin), _) => Err(ParseError::new(line, 0, origin.reason())),
         (None, [Member { value, .. }]) => check_list(value),
         (None, _) => Ok(()),
     }
@@ -123,11 +127,11 @@ pub(super) fn check(members: &[Member], line: usize) -> Result<(), Flaw> {
 
 /// # Errors
 /// When it is a list of names and values, as many programs have their settings.
-pub(super) fn check_list(node: &Node) -> Result<(), Flaw> {
+pub(super) fn check_list(node: &Node) -> Result<(), ParseError> {
     let Kind::List(items) = &node.kind else { return Ok(()) };
-    let listed = LISTED.iter().find(|names| !items.is_empty() && items.iter().all(|item| holds(item, *names)));
+    let listed = LIST_ITEM_KEYS.iter().find(|names| !items.is_empty() && items.iter().all(|item| node_has_keys(item, *names)));
     let reason = match listed {
-        Some(_) if items.iter().all(|item| holds(item, &["key", "flags", "value"])) => {
+        Some(_) if items.iter().all(|item| node_has_keys(item, &["key", "flags", "value"])) => {
             "this is an export of Consul, whose values are base64: convert it with `jq 'map({(.key): (.value | @base64d)}) | \
              add'`"
                 .to_owned()
@@ -140,24 +144,24 @@ pub(super) fn check_list(node: &Node) -> Result<(), Flaw> {
         }
         None => return Ok(()),
     };
-    Err(Flaw::new(node.line, node.column, reason))
+    Err(ParseError::new(node.line, node.column, reason))
 }
 
-fn members_of(node: &Node) -> &[Member] {
-    if let Kind::Members(members) = &node.kind { members } else { &[] }
+fn object_members(node: &Node) -> &[Member] {
+    if let Kind::Object(members) = &node.kind { members } else { &[] }
 }
 
-fn holds(node: &Node, names: &[&str]) -> bool {
-    has(members_of(node), names)
+fn node_has_keys(node: &Node, names: &[&str]) -> bool {
+    has_keys(object_members(node), names)
 }
 
-fn has(members: &[Member], names: &[&str]) -> bool {
+fn has_keys(members: &[Member], names: &[&str]) -> bool {
     names.iter().all(|name| members.iter().any(|member| member.name == *name))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::transfer::Form;
+    use crate::transfer::FileFormat;
 
     #[test]
     fn answers_of_other_managers_are_refused_with_the_way_to_what_is_inside() {
@@ -192,7 +196,7 @@ mod tests {
             (r#"[{"name":"A","value":"hunter2"},{"name":"B","value":"hunter2"}]"#, "map({(.name): .value})"),
         ];
         for (text, way) in answers {
-            let refused = Form::Json.parse(text).err().unwrap_or_else(|| panic!("{text} was read")).to_string();
+            let refused = FileFormat::Json.parse(text).err().unwrap_or_else(|| panic!("{text} was read")).to_string();
             assert!(refused.contains(way) && !refused.contains("hunter2"), "{refused}");
         }
         for plain in [
@@ -202,7 +206,7 @@ mod tests {
             r#"{"keys":["QUI="]}"#,
             "{}",
         ] {
-            assert!(Form::Json.parse(plain).is_ok(), "{plain}");
+            assert!(FileFormat::Json.parse(plain).is_ok(), "{plain}");
         }
     }
 }

@@ -37,7 +37,7 @@ pub fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u6
     token
 }
 
-fn keys_of(credential: &Credential) -> Result<Token, StoreError> {
+fn stored_keys(credential: &Credential) -> Result<Token, StoreError> {
     match (credential.field("access_key_id"), credential.field("secret_access_key")) {
         (Some(id), Some(secret)) => Ok(keys(id, secret, credential.field("session_token"), None)),
         _ => Err(missing_fields("the fields access_key_id and secret_access_key")),
@@ -56,14 +56,14 @@ fn is_confidential(url: &str) -> bool {
 
 impl Provider {
     pub fn new(settings: &Options, credential: Option<Credential>, config: Config) -> Result<Provider, StoreError> {
-        credential.as_ref().map(keys_of).transpose()?;
+        credential.as_ref().map(stored_keys).transpose()?;
         let sts = settings.auth_address().map_or_else(|| config.address("sts", settings), str::to_owned);
         Ok(Provider { credential, settings: settings.clone(), sts_url: format!("{}/", sts.trim_end_matches('/')), config })
     }
 
     pub async fn credentials(&self, http: &Http) -> Result<Token, StoreError> {
         let base = match &self.credential {
-            Some(credential) => keys_of(credential)?,
+            Some(credential) => stored_keys(credential)?,
             None => self.node_chain(http).await?,
         };
         let Some(role) = self.settings.option("role") else { return Ok(base) };
@@ -110,33 +110,33 @@ impl Provider {
     fn profile<'a>(&'a self, http: &'a Http, config: &'a Config, name: &'a str, depth: usize) -> Reply<'a, Option<Token>> {
         Box::pin(async move {
             let get = |key: &str| config.in_profile(name, key);
-            let wrong = |why: &str| no_identity(&format!("profile {name} {why}"));
-            let own = match (get("aws_access_key_id"), get("aws_secret_access_key")) {
+            let invalid = |why: &str| no_identity(&format!("profile {name} {why}"));
+            let static_keys = match (get("aws_access_key_id"), get("aws_secret_access_key")) {
                 (Some(id), Some(secret)) => Some(keys(id, secret, get("aws_session_token"), Some(FILE_LIFETIME_S))),
                 (None, None) => None,
-                _ => return Err(wrong("needs both aws_access_key_id and aws_secret_access_key")),
+                _ => return Err(invalid("needs both aws_access_key_id and aws_secret_access_key")),
             };
             // The keys of a source profile come before its role, so a profile can be its own source.
-            if depth > 0 && own.is_some() {
-                return Ok(own);
+            if depth > 0 && static_keys.is_some() {
+                return Ok(static_keys);
             }
             let (role, session) = (get("role_arn"), get("role_session_name"));
             if let Some(file) = get("web_identity_token_file") {
-                return self.web_identity(http, file, role.ok_or_else(|| wrong("needs role_arn"))?, session).await.map(Some);
+                return self.web_identity(http, file, role.ok_or_else(|| invalid("needs role_arn"))?, session).await.map(Some);
             }
             let base = match (role.and(get("source_profile")), get("credential_source").map(str::to_ascii_lowercase).as_deref()) {
-                (Some(_), None) if depth == PROFILE_DEPTH_MAX => return Err(wrong("is in a loop of source_profile")),
+                (Some(_), None) if depth == PROFILE_DEPTH_MAX => return Err(invalid("is in a loop of source_profile")),
                 (Some(source), None) => self.profile(http, config, source, depth + 1).await?,
                 (None, Some("environment")) => self.environment(),
                 (None, Some("ecscontainer")) => self.container().await?,
                 (None, Some("ec2instancemetadata")) => Some(self.instance().await?),
                 (None, None) if config.purpose == Purpose::Seal && UNSUPPORTED.into_iter().any(|key| get(key).is_some()) => {
-                    return Err(wrong("uses SSO, a console login or credential_process, which are not supported"));
+                    return Err(invalid("uses SSO, a console login or credential_process, which are not supported"));
                 }
-                (None, None) if role.is_none() => return Ok(own),
-                _ => return Err(wrong("needs either source_profile or a valid credential_source")),
+                (None, None) if role.is_none() => return Ok(static_keys),
+                _ => return Err(invalid("needs either source_profile or a valid credential_source")),
             };
-            let base = base.ok_or_else(|| wrong("has a source without credentials"))?;
+            let base = base.ok_or_else(|| invalid("has a source without credentials"))?;
             let Some(role) = role else { return Ok(Some(base)) };
             self.assume_role(http, &base, role, session, get("external_id")).await.map(Some)
         })
@@ -153,7 +153,7 @@ impl Provider {
         let session = ("RoleSessionName", session.unwrap_or("holdfast"));
         let mut fields = vec![("Action", "AssumeRole"), STS_VERSION, ("RoleArn", role), session];
         fields.extend(external_id.map(|id| ("ExternalId", id)));
-        self.ask_sts(self.sts_request(http, base, &fields)?).await.map_err(|error| error.redact(&base.session_token))
+        self.fetch_from_sts(self.sts_request(http, base, &fields)?).await.map_err(|error| error.redact(&base.session_token))
     }
 
     pub(super) fn sts_request(&self, http: &Http, keys: &Token, fields: &[(&str, &str)]) -> Result<RequestBuilder, StoreError> {
@@ -166,7 +166,7 @@ impl Provider {
         let (jwt, session) = (read_token_file(file).await?, ("RoleSessionName", session.unwrap_or("holdfast")));
         let fields =
             [("Action", "AssumeRoleWithWebIdentity"), STS_VERSION, ("RoleArn", role), session, ("WebIdentityToken", &jwt)];
-        self.ask_sts(http.form(&self.sts_url, &fields)).await.map_err(|error| error.redact(&jwt))
+        self.fetch_from_sts(http.form(&self.sts_url, &fields)).await.map_err(|error| error.redact(&jwt))
     }
 
     /// ECS task roles and EKS Pod Identity.
@@ -186,7 +186,7 @@ impl Provider {
         if let Some(authorization) = authorization {
             request = request.header("authorization", authorization.as_str());
         }
-        self.ask_metadata(request).await.map(Some)
+        self.fetch_from_metadata(request).await.map(Some)
     }
 
     async fn instance(&self) -> Result<Token, StoreError> {
@@ -194,16 +194,16 @@ impl Provider {
         let roles = http::send(read(ROLES_PATH), Effect::Reads).await?;
         let role = roles.text().lines().next().filter(|_| roles.is_success());
         let role = role.ok_or_else(|| no_identity("the instance has no IAM role"))?.trim();
-        self.ask_metadata(read(&format!("{ROLES_PATH}{role}"))).await
+        self.fetch_from_metadata(read(&format!("{ROLES_PATH}{role}"))).await
     }
 
-    async fn ask_metadata(&self, request: RequestBuilder) -> Result<Token, StoreError> {
+    async fn fetch_from_metadata(&self, request: RequestBuilder) -> Result<Token, StoreError> {
         let body = http::send(request, Effect::Reads).await?.into_login()?;
         let (id, secret) = (required(&body, "AccessKeyId")?, required(&body, "SecretAccessKey")?);
         Ok(keys(id, secret, body["Token"].as_str(), Some(self.seconds_until(&body["Expiration"]))))
     }
 
-    async fn ask_sts(&self, request: RequestBuilder) -> Result<Token, StoreError> {
+    async fn fetch_from_sts(&self, request: RequestBuilder) -> Result<Token, StoreError> {
         let response = http::send(request, Effect::Reads).await?;
         if !response.is_success() {
             return Err(throttled(&response).unwrap_or_else(|| response.refused_login()));

@@ -39,10 +39,10 @@ pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zer
         ("SigningAlgorithm", "ES384"),
     ];
     let response = http::send(provider.sts_request(http, &keys, &fields)?, Effect::Reads).await;
-    response.and_then(|response| token_in(&response)).map_err(|error| error.redact(&keys.session_token))
+    response.and_then(|response| parse_token(&response)).map_err(|error| error.redact(&keys.session_token))
 }
 
-fn token_in(response: &Response) -> Result<Zeroizing<String>, StoreError> {
+fn parse_token(response: &Response) -> Result<Zeroizing<String>, StoreError> {
     if response.is_success() {
         let token = response.element("WebIdentityToken").ok_or_else(|| StoreError::malformed("WebIdentityToken"))?;
         return Ok(Zeroizing::new(token.to_owned()));

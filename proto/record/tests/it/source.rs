@@ -14,7 +14,7 @@ fn the_first_product_of_a_user_agent_reads_back_from_the_source() {
         ("3/192.0.2.1", "3/192.0.2.1"),
         (&"a".repeat(500), &"a".repeat(40)),
     ] {
-        let stored = Source::of_client(2, "10.1.2.3".parse().ok(), user_agent);
+        let stored = Source::for_client(2, "10.1.2.3".parse().ok(), user_agent);
         let expected = Source { program, ..Source::new(2, "10.1.2.3") };
         assert_eq!(Source::parse(&stored), expected);
         let granted = Source { grant: Some(41), ..expected };

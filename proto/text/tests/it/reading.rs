@@ -1,7 +1,7 @@
 //! One text in every encoding, and the places in it.
 
 use proptest::prelude::*;
-use proto_text::{decode, place, samples::saved};
+use proto_text::{decode, line_column, samples::encodings};
 
 #[test]
 fn utf_16_without_a_mark_is_known_by_its_zero_bytes() {
@@ -31,16 +31,16 @@ fn what_is_no_text_is_refused_with_its_place() {
 #[test]
 fn places_are_those_of_an_editor_whatever_the_line_ends() {
     for text in ["a\nbc\nd", "a\r\nbc\r\nd", "a\rbc\rd"] {
-        assert_eq!(place(text, text.find('c').unwrap()), (2, 2), "{text:?}");
-        assert_eq!(place(text, text.len() - 1), (3, 1), "{text:?}");
+        assert_eq!(line_column(text, text.find('c').unwrap()), (2, 2), "{text:?}");
+        assert_eq!(line_column(text, text.len() - 1), (3, 1), "{text:?}");
     }
-    assert_eq!(place("", 0), (1, 1));
+    assert_eq!(line_column("", 0), (1, 1));
 }
 
 proptest! {
     #[test]
     fn a_text_is_the_same_however_it_was_saved(text in "[^\0\u{feff}]{0,40}") {
-        for bytes in saved(&text) {
+        for bytes in encodings(&text) {
             prop_assert_eq!(&*decode(&bytes).unwrap(), &text, "{:?}", bytes);
         }
     }

@@ -1,6 +1,6 @@
 //! What is said of misspelt names, of signs that nobody sees, and of files that are no TOML or PEM.
 
-use proto_text::{at_home, called, nearest, not_toml, pem::flaw, strange, unseen};
+use proto_text::{character_hint, describe_invisible, expand_home, find_invisible, nearest, pem::describe_error, toml_hint};
 use rustls_pki_types::{PrivateKeyDer, pem::PemObject};
 use std::path::Path;
 
@@ -18,32 +18,32 @@ fn a_misspelt_name_leads_to_the_known_one() {
 #[test]
 fn a_tilde_is_the_home_directory() {
     let home = std::env::home_dir().unwrap();
-    assert_eq!(at_home(Path::new("~/keys/a.pem")), home.join("keys/a.pem"));
-    assert_eq!(at_home(Path::new("~")), home);
+    assert_eq!(expand_home(Path::new("~/keys/a.pem")), home.join("keys/a.pem"));
+    assert_eq!(expand_home(Path::new("~")), home);
     for path in ["~ana/a", "a/~/b", "/~/a", "./~/a"] {
-        assert_eq!(at_home(Path::new(path)), Path::new(path));
+        assert_eq!(expand_home(Path::new(path)), Path::new(path));
     }
 }
 
 #[test]
 fn signs_that_nobody_sees_are_found() {
     for text in ["a\u{200b}", "a\u{a0}", "\u{feff}a", "a\u{2060}b", "\u{1b}[32ma", "a\0", "a\r", "a\rb", "a ", "\ta", " "] {
-        assert!(unseen(text).is_some(), "{text:?}");
+        assert!(find_invisible(text).is_some(), "{text:?}");
     }
     // The joiner belongs to emoji and to scripts.
     for text in ["", "p@ss w0rd", "grüß\tdich\r\n", "日本", "👩\u{200d}🔧", "one \n two"] {
-        assert_eq!(unseen(text), None, "{text:?}");
+        assert_eq!(find_invisible(text), None, "{text:?}");
     }
-    assert_eq!(called('\u{200b}'), "U+200B");
-    assert!(called('\r').contains("Windows"));
+    assert_eq!(describe_invisible('\u{200b}'), "U+200B");
+    assert!(describe_invisible('\r').contains("Windows"));
 }
 
 #[test]
 fn what_looks_like_a_quote_or_a_blank_is_told() {
-    assert!(strange("“a”").unwrap().contains("typographic"));
-    assert!(strange("\u{a0}a").unwrap().contains("invisible character"));
+    assert!(character_hint("“a”").unwrap().contains("typographic"));
+    assert!(character_hint("\u{a0}a").unwrap().contains("invisible character"));
     for text in ["", "\"a\"", " a", "\r\n", "é"] {
-        assert_eq!(strange(text), None, "{text:?}");
+        assert_eq!(character_hint(text), None, "{text:?}");
     }
 }
 
@@ -56,7 +56,7 @@ fn no_word_of_the_library_is_repeated() {
         ("string values must be quoted, expected literal string", "“a”", "typographic"),
         ("missing escaped value, expected `b`", "P", "backslash"),
     ] {
-        assert!(not_toml(said, here).contains(ours) && !not_toml(said, here).contains("expected"), "{said}");
+        assert!(toml_hint(said, here).contains(ours) && !toml_hint(said, here).contains("expected"), "{said}");
     }
 }
 
@@ -71,7 +71,7 @@ fn nothing_of_a_key_is_told() {
         (String::new(), "the file contains none"),
     ] {
         let error = PrivateKeyDer::from_pem_slice(text.as_bytes()).unwrap_err();
-        assert!(flaw(&error).contains(named), "{text}: {}", flaw(&error));
+        assert!(describe_error(&error).contains(named), "{text}: {}", describe_error(&error));
     }
     assert!(PrivateKeyDer::from_pem_slice(whole.as_bytes()).is_ok());
 }

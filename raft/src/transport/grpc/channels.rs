@@ -11,7 +11,7 @@ use tonic::{
 };
 
 use super::{Dial, PeerTrust, peer_name, proof::NotAccepted, trust::PeerConnection};
-use crate::config::{BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES};
+use crate::config::{BULK_PING_TIMEOUT, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES};
 
 /// Makes connections to other nodes, and keeps some to each: [`urgent`](PeerChannels::urgent), [`shared`](PeerChannels::shared) and
 /// [`shared_bulk`](PeerChannels::shared_bulk).
@@ -19,13 +19,13 @@ use crate::config::{BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, KEEP_
 pub struct PeerChannels {
     trust: PeerTrust,
     dial: Arc<dyn Dial>,
-    kept: Arc<Mutex<Kept>>,
+    pool: Arc<Mutex<Pool>>,
     /// Where nodes are that have moved.
-    moved: Arc<Mutex<HashMap<u64, String>>>,
+    redirects: Arc<Mutex<HashMap<u64, String>>>,
 }
 
 /// By node, and by what they are for: where the connections lead.
-type Kept = HashMap<(u64, Purpose), (String, Channel)>;
+type Pool = HashMap<(u64, Purpose), (String, Channel)>;
 
 /// What a kept connection is for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -40,10 +40,10 @@ enum Purpose {
 
 impl Purpose {
     /// How long the other node may take to say that the connection lives.
-    fn answer(self) -> Duration {
+    fn ping_timeout(self) -> Duration {
         match self {
             Purpose::Urgent | Purpose::Short => KEEP_ALIVE,
-            Purpose::Bulk => BULK_ANSWER,
+            Purpose::Bulk => BULK_PING_TIMEOUT,
         }
     }
 }
@@ -52,7 +52,7 @@ impl PeerChannels {
     /// Connections of the node that `trust` speaks for, to nodes that it makes sure of.
     #[must_use]
     pub fn new(trust: PeerTrust, dial: Arc<dyn Dial>) -> PeerChannels {
-        PeerChannels { trust, dial, kept: Arc::default(), moved: Arc::default() }
+        PeerChannels { trust, dial, pool: Arc::default(), redirects: Arc::default() }
     }
 
     /// The node that connects.
@@ -65,27 +65,27 @@ impl PeerChannels {
     ///
     /// # Errors
     /// When nobody is there, or somebody else.
-    pub async fn find(&self, target: u64, address: &str) -> io::Result<()> {
-        connect_in_time(&self.trust, &*self.dial, target, address).await.map(drop)
+    pub async fn probe(&self, target: u64, address: &str) -> io::Result<()> {
+        connect_with_timeout(&self.trust, &*self.dial, target, address).await.map(drop)
     }
 
     /// From now on every new connection to `target` goes to `address`, whatever callers say: replication keeps the address that it began
     /// with.
     pub fn redirect(&self, target: u64, address: &str) {
-        self.moved.lock().insert(target, address.to_owned());
+        self.redirects.lock().insert(target, address.to_owned());
     }
 
     /// Drops what is kept for read nodes that are not members any more.
     pub fn forget_read_nodes(&self, is_member: impl Fn(u64) -> bool) {
         let stays = |id: u64| !crate::is_read_node(id) || is_member(id);
-        self.kept.lock().retain(|(id, _), _| stays(*id));
-        self.moved.lock().retain(|id, _| stays(*id));
+        self.pool.lock().retain(|(id, _), _| stays(*id));
+        self.redirects.lock().retain(|id, _| stays(*id));
     }
 
     /// Where connections to `target` go instead of where callers say.
     #[must_use]
     pub fn redirected(&self, target: u64) -> Option<String> {
-        self.moved.lock().get(&target).cloned()
+        self.redirects.lock().get(&target).cloned()
     }
 
     /// The connection to `target` for votes, heartbeats and greetings, which may not wait behind anything else. It connects when it is first
@@ -93,67 +93,67 @@ impl PeerChannels {
     /// election needs it.
     #[must_use]
     pub fn urgent(&self, target: u64, address: &str) -> Channel {
-        self.kept(Purpose::Urgent, target, address)
+        self.pooled(Purpose::Urgent, target, address)
     }
 
     /// From now on [`urgent`](PeerChannels::urgent) gives `channel`.
-    pub(super) fn keep_urgent(&self, target: u64, address: &str, channel: Channel) {
-        self.kept.lock().insert((target, Purpose::Urgent), (address.to_owned(), channel));
+    pub(super) fn set_urgent(&self, target: u64, address: &str, channel: Channel) {
+        self.pool.lock().insert((target, Purpose::Urgent), (address.to_owned(), channel));
     }
 
     /// As [`urgent`](PeerChannels::urgent), for all other short calls.
     #[must_use]
     pub fn shared(&self, target: u64, address: &str) -> Channel {
-        self.kept(Purpose::Short, target, address)
+        self.pooled(Purpose::Short, target, address)
     }
 
     /// As [`shared`](PeerChannels::shared), for much at a time: it is not taken for dead while it is busy.
     #[must_use]
     pub fn shared_bulk(&self, target: u64, address: &str) -> Channel {
-        self.kept(Purpose::Bulk, target, address)
+        self.pooled(Purpose::Bulk, target, address)
     }
 
-    fn kept(&self, purpose: Purpose, target: u64, address: &str) -> Channel {
-        let mut kept = self.kept.lock();
-        if let Some((known, channel)) = kept.get(&(target, purpose))
-            && known == address
+    fn pooled(&self, purpose: Purpose, target: u64, address: &str) -> Channel {
+        let mut pool = self.pool.lock();
+        if let Some((pooled_address, channel)) = pool.get(&(target, purpose))
+            && pooled_address == address
         {
             return channel.clone();
         }
-        let channel = self.connect_within(purpose.answer(), target, address);
-        kept.insert((target, purpose), (address.to_owned(), channel.clone()));
+        let channel = self.connect_lazy(purpose.ping_timeout(), target, address);
+        pool.insert((target, purpose), (address.to_owned(), channel.clone()));
         channel
     }
 
     /// A connection of its own to `target`.
     #[must_use]
     pub fn connect(&self, target: u64, address: &str) -> Channel {
-        self.connect_within(KEEP_ALIVE, target, address)
+        self.connect_lazy(KEEP_ALIVE, target, address)
     }
 
     /// As [`connect`](PeerChannels::connect), for much at a time: it is not taken for dead while it is busy.
     #[must_use]
     pub fn connect_bulk(&self, target: u64, address: &str) -> Channel {
-        self.connect_within(BULK_ANSWER, target, address)
+        self.connect_lazy(BULK_PING_TIMEOUT, target, address)
     }
 
-    fn connect_within(&self, answer: Duration, target: u64, address: &str) -> Channel {
+    fn connect_lazy(&self, ping_timeout: Duration, target: u64, address: &str) -> Channel {
         // Not all of `self`: its `kept` holds this connection, and neither would ever be freed.
-        let (trust, dial, moved) = (self.trust.clone(), Arc::clone(&self.dial), Arc::clone(&self.moved));
+        let (trust, dial, redirects) = (self.trust.clone(), Arc::clone(&self.dial), Arc::clone(&self.redirects));
         let address = address.to_owned();
         let connector = tower::service_fn(move |_: Uri| {
             let (trust, dial) = (trust.clone(), Arc::clone(&dial));
-            let address = moved.lock().get(&target).unwrap_or(&address).clone();
-            let place = address.clone();
+            let address = redirects.lock().get(&target).unwrap_or(&address).clone();
+            let remote = address.clone();
             // On a task of its own, which goes on when the call that began it is given up: the next call finds the connection made, and the
             // other node sees no handshake that breaks off.
-            let connecting = tokio::spawn(async move { connect_in_time(&trust, &*dial, target, &place).await });
+            let connecting = tokio::spawn(async move { connect_with_timeout(&trust, &*dial, target, &remote).await });
             async move {
-                let stream = connecting.await.unwrap_or_else(|lost| Err(io::Error::other(lost)));
-                stream.map(TokioIo::new).map_err(|cause| NotConnected { target, address, cause })
+                let stream = connecting.await.unwrap_or_else(|error| Err(io::Error::other(error)));
+                stream.map(TokioIo::new).map_err(|cause| ConnectError { target, address, cause })
             }
         });
-        endpoint(target).keep_alive_timeout(answer).connect_with_connector_lazy(connector)
+        endpoint(target).keep_alive_timeout(ping_timeout).connect_with_connector_lazy(connector)
     }
 }
 
@@ -166,18 +166,18 @@ fn endpoint(target: u64) -> Endpoint {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
 }
 
-async fn connect_in_time(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
+async fn connect_with_timeout(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
     let connected = time::timeout(CONNECT_TIMEOUT, connect(trust, dial, target, address)).await;
     connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 async fn connect(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
     let stream = dial.dial(target, address).await?;
-    let other_end = stream.other_end();
-    let connection = trust.call(stream, target).await?;
-    if let Some(address) = other_end {
+    let peer_addr = stream.peer_addr();
+    let connection = trust.connect(stream, target).await?;
+    if let Some(address) = peer_addr {
         // That node will connect to this one, too, and should not be taken for a stranger.
-        trust.arrivals().meet(address.ip());
+        trust.limiter().record_node(address.ip());
     }
     Ok(connection)
 }
@@ -185,7 +185,7 @@ async fn connect(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str)
 /// Why there is no connection.
 #[derive(Debug, thiserror::Error)]
 #[error("connect to node {target} at {address}: {cause}")]
-struct NotConnected {
+struct ConnectError {
     target: u64,
     address: String,
     cause: io::Error,
@@ -194,21 +194,21 @@ struct NotConnected {
 /// Whether a call failed because its node, which was there, and this one do not accept each other.
 #[must_use]
 pub fn is_not_accepted(status: &Status) -> bool {
-    not_connected(status).and_then(|failed| failed.cause.get_ref()).is_some_and(|cause| cause.is::<NotAccepted>())
+    connect_error(status).and_then(|failed| failed.cause.get_ref()).is_some_and(|cause| cause.is::<NotAccepted>())
 }
 
 /// Whether a call has failed that may succeed over a new connection: its own has broken, or was tried for so long that the network may have
 /// healed since.
-pub(super) fn has_broken(status: &Status) -> bool {
+pub(super) fn is_connection_lost(status: &Status) -> bool {
     // What the other node itself says has no source.
     std::error::Error::source(status).is_some()
-        && not_connected(status).is_none_or(|failed| failed.cause.kind() == io::ErrorKind::TimedOut)
+        && connect_error(status).is_none_or(|failed| failed.cause.kind() == io::ErrorKind::TimedOut)
 }
 
-fn not_connected(status: &Status) -> Option<&NotConnected> {
+fn connect_error(status: &Status) -> Option<&ConnectError> {
     let mut source = std::error::Error::source(status);
     while let Some(error) = source {
-        if let Some(failed) = error.downcast_ref::<NotConnected>() {
+        if let Some(failed) = error.downcast_ref::<ConnectError>() {
             return Some(failed);
         }
         source = error.source();

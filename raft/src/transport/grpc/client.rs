@@ -23,7 +23,7 @@ use super::{
     PeerChannels,
     compat::{WireAppendResponse, WireStreamResponse, WireVoteRequest},
     message::{NEXT_INDEX, decode, encode, encode_append},
-    urgent::{Client, Urgent, client},
+    urgent::{Client, UrgentClient, client},
 };
 use crate::{
     config::{SNAPSHOT_CHUNK_BYTES, STREAM_SETUP_TIMEOUT},
@@ -31,9 +31,9 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::blocking,
     transport::{
-        ack_tracker::{Acknowledged, Conversation},
-        coalesce::{AwaitedCommits, Joined},
-        garbled, unreachable,
+        ack_tracker::{AckSession, AckTracker},
+        coalesce::{AwaitedCommits, Coalescer},
+        network_error, unreachable,
     },
     types::{Member, Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
@@ -45,7 +45,7 @@ const HEARTBEAT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct GrpcTransport {
     channels: PeerChannels,
-    acknowledged: Acknowledged,
+    acks: AckTracker,
     awaited: AwaitedCommits,
     epoch: Epoch,
 }
@@ -54,13 +54,13 @@ impl GrpcTransport {
     /// Links over `channels`, for data of `epoch`.
     #[must_use]
     pub fn new(channels: PeerChannels, epoch: Epoch) -> GrpcTransport {
-        GrpcTransport { channels, epoch, acknowledged: Acknowledged::default(), awaited: AwaitedCommits::default() }
+        GrpcTransport { channels, epoch, acks: AckTracker::default(), awaited: AwaitedCommits::default() }
     }
 
     /// What the other nodes have acknowledged, and which of them have lost it.
     #[must_use]
-    pub fn acknowledged(&self) -> &Acknowledged {
-        &self.acknowledged
+    pub fn ack_tracker(&self) -> &AckTracker {
+        &self.acks
     }
 
     /// Which commits the other nodes are to hear of at once.
@@ -72,9 +72,9 @@ impl GrpcTransport {
     fn link(&self, target: u64, member: &Member, heartbeats: bool) -> Link {
         let address = &member.peer_address;
         let client = client(self.channels.connect_bulk(target, address), &self.epoch);
-        let urgent = Urgent::new(&self.channels, &self.epoch, target, address);
-        let conversation = self.acknowledged.converse(target);
-        Link { target, client, urgent, heartbeats, conversation, awaited: self.awaited.clone(), is_down: false, upload: None }
+        let urgent = UrgentClient::new(&self.channels, &self.epoch, target, address);
+        let session = self.acks.session(target);
+        Link { target, client, urgent, heartbeats, session, awaited: self.awaited.clone(), is_down: false, upload: None }
     }
 }
 
@@ -106,10 +106,10 @@ pub struct Link {
     /// For appends and snapshots, over a connection of its own.
     client: Client,
     /// For everything else.
-    urgent: Urgent,
+    urgent: UrgentClient,
     /// One short message at a time: a call each costs less than a stream each.
     heartbeats: bool,
-    conversation: Conversation,
+    session: AckSession,
     awaited: AwaitedCommits,
     /// The last stream could not be opened. An outage is logged once.
     is_down: bool,
@@ -130,20 +130,20 @@ impl Upload {
     fn start(mut client: Client, position: (Vote, SnapshotMeta), file: SnapshotFile, timeout: Duration) -> Upload {
         let parts = stream::iter([header(&position, &file)]).chain(chunks(file));
         let mut task = JoinSet::new();
-        task.spawn(async move { answer(timeout, client.install_snapshot(parts)).await });
+        task.spawn(async move { await_response(timeout, client.install_snapshot(parts)).await });
         Upload { position, task }
     }
 }
 
 impl Link {
-    fn failed(&mut self, error: RPCError<TypeConfig>) -> RPCError<TypeConfig> {
+    fn mark_down(&mut self, error: RPCError<TypeConfig>) -> RPCError<TypeConfig> {
         if !std::mem::replace(&mut self.is_down, true) {
             tracing::warn!(node = self.target, %error, "node cannot be reached; retrying");
         }
         error
     }
 
-    fn succeeded(&mut self) {
+    fn mark_up(&mut self) {
         if std::mem::take(&mut self.is_down) {
             tracing::info!(node = self.target, "node is reachable again");
         }
@@ -158,15 +158,15 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-        let conversation = self.conversation.begin();
-        let append = encode_append(&request, conversation.asks(&request));
+        let session = self.session.renew();
+        let append = encode_append(&request, session.record_request(&request));
         // Only heartbeats come here, one at a time. openraft counts a late answer from the moment when the heartbeat was sent.
-        let answered = within(option.hard_ttl().max(HEARTBEAT_TIMEOUT_MIN), self.urgent.client().append(append)).await;
-        let answered = answered.map_err(|failed| conversation.hears(failed))?;
-        let response: WireAppendResponse = decode(answered.get_ref()).map_err(garbled)?;
-        let result = response.into_result(&request).ok_or_else(|| garbled("the response does not fit the request"))?;
+        let reply = with_timeout(option.hard_ttl().max(HEARTBEAT_TIMEOUT_MIN), self.urgent.client().append(append)).await;
+        let reply = reply.map_err(|error| session.record_error(error))?;
+        let response: WireAppendResponse = decode(reply.get_ref()).map_err(network_error)?;
+        let result = response.into_result(&request).ok_or_else(|| network_error("the response does not fit the request"))?;
         if result.is_err() {
-            conversation.answered(&result).map_err(unreachable)?;
+            session.record_response(&result).map_err(unreachable)?;
         }
         Ok(result)
     }
@@ -184,23 +184,23 @@ impl RaftNetworkV2<TypeConfig> for Link {
         }
         Box::pin(async move {
             // A stream belongs to one lead, and the link may outlive it.
-            let conversation = self.conversation.begin();
-            let asking = conversation.clone();
-            let requests = Joined::new(requests, self.target, self.awaited.clone());
-            let requests = requests.map(move |request| encode_append(&request, asking.asks(&request)));
-            let answers = match within(STREAM_SETUP_TIMEOUT, self.client.stream_append(requests)).await {
-                Ok(answers) => answers.into_inner(),
-                Err(failed) => return Err(self.failed(conversation.hears(failed))),
+            let session = self.session.renew();
+            let outbound = session.clone();
+            let requests = Coalescer::new(requests, self.target, self.awaited.clone());
+            let requests = requests.map(move |request| encode_append(&request, outbound.record_request(&request)));
+            let responses = match with_timeout(STREAM_SETUP_TIMEOUT, self.client.stream_append(requests)).await {
+                Ok(responses) => responses.into_inner(),
+                Err(error) => return Err(self.mark_down(session.record_error(error))),
             };
-            self.succeeded();
+            self.mark_up();
             // On a dead connection the stream ends with an error, because of the keep-alive.
-            let answers = answers.map(move |message| -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-                let message = message.map_err(|status| conversation.hears(Failed::Refused(status)))?;
-                let answer = decode::<WireStreamResponse>(&message).map_err(garbled)?.map_err(AppendError::from);
-                conversation.answered(&answer).map_err(unreachable)?;
-                Ok(answer)
+            let responses = responses.map(move |message| -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
+                let message = message.map_err(|status| session.record_error(CallError::Status(status)))?;
+                let response = decode::<WireStreamResponse>(&message).map_err(network_error)?.map_err(AppendError::from);
+                session.record_response(&response).map_err(unreachable)?;
+                Ok(response)
             });
-            Ok(answers.boxed() as BoxStream<'s, _>)
+            Ok(responses.boxed() as BoxStream<'s, _>)
         })
     }
 
@@ -209,9 +209,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let time = option.soft_ttl();
+        let timeout = option.soft_ttl();
         let call = |mut client: Client, request: RaftMessage| async move { client.vote(request).await };
-        answer(time, self.urgent.ask(time, encode(&WireVoteRequest::from(request)), call)).await
+        await_response(timeout, self.urgent.call_hedged(timeout, encode(&WireVoteRequest::from(request)), call)).await
     }
 
     async fn pre_vote(
@@ -219,9 +219,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let time = option.soft_ttl();
+        let timeout = option.soft_ttl();
         let call = |mut client: Client, request: RaftMessage| async move { client.pre_vote(request).await };
-        answer(time, self.urgent.ask(time, encode(&WireVoteRequest::from(request)), call)).await
+        await_response(timeout, self.urgent.call_hedged(timeout, encode(&WireVoteRequest::from(request)), call)).await
     }
 
     async fn transfer_leader(
@@ -229,9 +229,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let time = option.soft_ttl();
+        let timeout = option.soft_ttl();
         let call = |mut client: Client, request: RaftMessage| async move { client.transfer_leader(request).await };
-        answer(time, self.urgent.ask(time, encode(&request), call)).await
+        await_response(timeout, self.urgent.call_hedged(timeout, encode(&request), call)).await
     }
 
     async fn full_snapshot(
@@ -251,12 +251,12 @@ impl RaftNetworkV2<TypeConfig> for Link {
         }
         let start = || Upload::start(self.client.clone(), position, snapshot.snapshot, option.soft_ttl());
         let upload = self.upload.get_or_insert_with(start);
-        let ended = tokio::select! {
-            Some(ended) = upload.task.join_next() => ended,
+        let result = tokio::select! {
+            Some(result) = upload.task.join_next() => result,
             closed = cancel => return Err(StreamingError::Closed(closed)),
         };
         self.upload = None;
-        Ok(ended.map_err(unreachable)??)
+        Ok(result.map_err(unreachable)??)
     }
 }
 
@@ -287,62 +287,62 @@ fn log_unreadable(file: &SnapshotFile, error: &io::Error) {
     tracing::error!(path = %file.path().display(), %error, "a snapshot that is being sent cannot be read");
 }
 
-async fn answer<T: DeserializeOwned>(
-    time: Duration,
+async fn await_response<T: DeserializeOwned>(
+    timeout: Duration,
     call: impl Future<Output = Result<Response<RaftMessage>, Status>>,
 ) -> Result<T, RPCError<TypeConfig>> {
-    decode(within(time, call).await?.get_ref()).map_err(garbled)
+    decode(with_timeout(timeout, call).await?.get_ref()).map_err(network_error)
 }
 
 /// Why there is no answer.
-enum Failed {
-    Refused(Status),
+enum CallError {
+    Status(Status),
     TimedOut(Duration),
 }
 
-async fn within<T>(time: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, Failed> {
-    match time::timeout(time, call).await {
-        Ok(answer) => answer.map_err(Failed::Refused),
-        Err(_) => Err(Failed::TimedOut(time)),
+async fn with_timeout<T>(timeout: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, CallError> {
+    match time::timeout(timeout, call).await {
+        Ok(result) => result.map_err(CallError::Status),
+        Err(_) => Err(CallError::TimedOut(timeout)),
     }
 }
 
-impl From<Failed> for RPCError<TypeConfig> {
-    fn from(failed: Failed) -> RPCError<TypeConfig> {
-        match failed {
-            Failed::Refused(status) => refused(status),
-            Failed::TimedOut(time) => unreachable(format!("no answer within {} ms", time.as_millis())),
+impl From<CallError> for RPCError<TypeConfig> {
+    fn from(error: CallError) -> RPCError<TypeConfig> {
+        match error {
+            CallError::Status(status) => to_rpc_error(status),
+            CallError::TimedOut(timeout) => unreachable(format!("no answer within {} ms", timeout.as_millis())),
         }
     }
 }
 
-impl Conversation {
+impl AckSession {
     /// A receiver that has lost what it acknowledged says so instead of answering.
-    fn hears(&self, failed: Failed) -> RPCError<TypeConfig> {
-        if let Failed::Refused(status) = &failed
+    fn record_error(&self, error: CallError) -> RPCError<TypeConfig> {
+        if let CallError::Status(status) = &error
             && status.code() == Code::DataLoss
             && let Some(next_index) = status.metadata().get(NEXT_INDEX).and_then(|value| value.to_str().ok()?.parse().ok())
         {
-            self.admitted(next_index);
+            self.record_loss(next_index);
         }
-        failed.into()
+        error.into()
     }
 }
 
-fn refused(status: Status) -> RPCError<TypeConfig> {
-    unreachable(reason(status.message(), std::error::Error::source(&status)))
+fn to_rpc_error(status: Status) -> RPCError<TypeConfig> {
+    unreachable(describe_error(status.message(), std::error::Error::source(&status)))
 }
 
 /// What a status says with what lies beneath it: tonic says "transport error" and keeps the reason as its source, and many causes repeat
 /// theirs.
-fn reason(message: &str, mut source: Option<&(dyn std::error::Error + 'static)>) -> String {
+fn describe_error(message: &str, mut source: Option<&(dyn std::error::Error + 'static)>) -> String {
     let mut reason = if message == "transport error" { String::new() } else { message.to_owned() };
     while let Some(error) = source {
-        let words = error.to_string();
+        let text = error.to_string();
         // Where programmers read on is nothing for a log.
-        let words = words.split(": https://docs.rs/").next().unwrap_or_default();
-        if words != "transport error" && !reason.contains(words) {
-            reason = if reason.is_empty() { words.to_owned() } else { format!("{reason}: {words}") };
+        let text = text.split(": https://docs.rs/").next().unwrap_or_default();
+        if text != "transport error" && !reason.contains(text) {
+            reason = if reason.is_empty() { text.to_owned() } else { format!("{reason}: {text}") };
         }
         source = error.source();
     }
@@ -360,10 +360,10 @@ mod tests {
     #[test]
     fn a_reason_is_told_once() {
         let refused = Outer(io::Error::other("refused"));
-        assert_eq!(reason("transport error", Some(&refused)), "connect to node 2: refused");
-        assert_eq!(reason("node 2 is stopping", None), "node 2 is stopping");
-        assert_eq!(reason("transport error", None), "transport error");
+        assert_eq!(describe_error("transport error", Some(&refused)), "connect to node 2: refused");
+        assert_eq!(describe_error("node 2 is stopping", None), "node 2 is stopping");
+        assert_eq!(describe_error("transport error", None), "transport error");
         let cut = Outer(io::Error::other("no close_notify: https://docs.rs/rustls/latest"));
-        assert_eq!(reason("transport error", Some(&cut)), "connect to node 2: no close_notify");
+        assert_eq!(describe_error("transport error", Some(&cut)), "connect to node 2: no close_notify");
     }
 }

@@ -17,7 +17,7 @@ use super::PeerStream;
 /// How long an address of a name has to itself before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(250);
 /// How long DNS is waited for where it is known what a name has led to.
-const LOOKUP: Duration = Duration::from_millis(500);
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Names that are remembered. Invariant: a cluster has fewer.
 const NAMES_MAX: usize = 256;
 /// Names that are looked up at a time. Each lookup keeps a thread until DNS answers, also when nobody waits for it any more.
@@ -33,52 +33,52 @@ pub trait Dial: Send + Sync + 'static {
 /// it is.
 #[derive(Clone, Debug)]
 pub struct TcpDial {
-    known: Arc<Mutex<HashMap<String, Vec<SocketAddr>>>>,
+    cache: Arc<Mutex<HashMap<String, Vec<SocketAddr>>>>,
     lookups: Arc<Semaphore>,
 }
 
 impl Default for TcpDial {
     fn default() -> TcpDial {
-        TcpDial { known: Arc::default(), lookups: Arc::new(Semaphore::new(LOOKUPS_MAX)) }
+        TcpDial { cache: Arc::default(), lookups: Arc::new(Semaphore::new(LOOKUPS_MAX)) }
     }
 }
 
 impl TcpDial {
-    async fn addresses(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
+    async fn resolve(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = name.parse::<SocketAddr>() {
             return Ok(vec![address]);
         }
-        let answer = self.look_up(name.to_owned());
-        let before = self.known.lock().get(name).cloned();
-        let Some(before) = before else { return answer.await };
-        match tokio::time::timeout(LOOKUP, answer).await {
+        let lookup = self.look_up(name.to_owned());
+        let cached = self.cache.lock().get(name).cloned();
+        let Some(cached) = cached else { return lookup.await };
+        match tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(Ok(found)) => Ok(found),
-            _ => Ok(before),
+            _ => Ok(cached),
         }
     }
 
     async fn look_up(&self, name: String) -> io::Result<Vec<SocketAddr>> {
-        let place = Arc::clone(&self.lookups).acquire_owned().await.map_err(io::Error::other)?;
-        let known = Arc::clone(&self.known);
+        let permit = Arc::clone(&self.lookups).acquire_owned().await.map_err(io::Error::other)?;
+        let cache = Arc::clone(&self.cache);
         // An answer that comes after the connection was given up serves the next one.
-        let answer = tokio::spawn(async move {
+        let task = tokio::spawn(async move {
             let found: Vec<SocketAddr> = lookup_host(&name).await?.collect();
-            drop(place);
-            let mut known = known.lock();
-            if known.len() >= NAMES_MAX {
-                known.clear();
+            drop(permit);
+            let mut cache = cache.lock();
+            if cache.len() >= NAMES_MAX {
+                cache.clear();
             }
-            known.insert(name, found.clone());
+            cache.insert(name, found.clone());
             Ok::<_, io::Error>(found)
         });
-        answer.await.map_err(io::Error::other)?
+        task.await.map_err(io::Error::other)?
     }
 }
 
 impl Dial for TcpDial {
     fn dial(&self, _target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
-        let (own, address) = (self.clone(), address.to_owned());
-        Box::pin(async move { first_of(own.addresses(&address).await?).await.map(PeerStream::Tcp) })
+        let (this, address) = (self.clone(), address.to_owned());
+        Box::pin(async move { connect_first(this.resolve(&address).await?).await.map(PeerStream::Tcp) })
     }
 }
 
@@ -89,24 +89,24 @@ impl Dial for TcpDial {
 /// When the name is not known, or none of its addresses takes the connection.
 pub async fn connect_tcp(address: &str) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
-    first_of(addresses).await
+    connect_first(addresses).await
 }
 
-async fn first_of(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
-    let mut failed = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    let (mut addresses, mut trying) = (addresses.into_iter(), FuturesUnordered::new());
+async fn connect_first(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    let (mut addresses, mut attempts) = (addresses.into_iter(), FuturesUnordered::new());
     loop {
-        let answer = if let Some(next) = addresses.next() {
-            trying.push(TcpStream::connect(next));
-            tokio::time::timeout(HEAD_START, trying.next()).await.ok().flatten()
-        } else if let Some(answer) = trying.next().await {
-            Some(answer)
+        let result = if let Some(next) = addresses.next() {
+            attempts.push(TcpStream::connect(next));
+            tokio::time::timeout(HEAD_START, attempts.next()).await.ok().flatten()
+        } else if let Some(result) = attempts.next().await {
+            Some(result)
         } else {
-            return Err(failed);
+            return Err(last_error);
         };
-        match answer {
+        match result {
             Some(Ok(stream)) => return Ok(stream),
-            Some(Err(error)) => failed = error,
+            Some(Err(error)) => last_error = error,
             None => {}
         }
     }
@@ -137,11 +137,11 @@ mod tests {
         let closed_at = TcpListener::bind(any).await.unwrap().local_addr().unwrap();
 
         let within = Duration::from_secs(1);
-        let stream = timeout(within, first_of(vec![silent_at, closed_at, good_at])).await.unwrap().unwrap();
+        let stream = timeout(within, connect_first(vec![silent_at, closed_at, good_at])).await.unwrap().unwrap();
         assert_eq!(stream.peer_addr().unwrap(), good_at);
-        let refused = timeout(within, first_of(vec![closed_at])).await.unwrap().unwrap_err();
+        let refused = timeout(within, connect_first(vec![closed_at])).await.unwrap().unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
-        assert_eq!(first_of(Vec::new()).await.unwrap_err().kind(), io::ErrorKind::NotFound);
+        assert_eq!(connect_first(Vec::new()).await.unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[tokio::test]
@@ -150,7 +150,7 @@ mod tests {
         // No DNS server is asked for a name that is too long for one.
         let (dial, name) = (TcpDial::default(), format!("{}:7200", "x".repeat(64)));
         assert!(dial.dial(2, &name).await.is_err());
-        dial.known.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);
+        dial.cache.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);
         assert!(dial.dial(2, &name).await.is_ok());
     }
 
@@ -160,10 +160,10 @@ mod tests {
         let (dial, name) = (TcpDial::default(), format!("{}:7200", "x".repeat(64)));
         let others: Vec<_> = (0..LOOKUPS_MAX).map(|_| dial.lookups.try_acquire().unwrap()).collect();
         assert!(dial.dial(2, &name).now_or_never().is_none(), "it waits");
-        dial.known.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);
+        dial.cache.lock().insert(name.clone(), vec![node.local_addr().unwrap()]);
         assert!(dial.dial(2, &name).await.is_ok());
         drop(others);
-        dial.known.lock().clear();
+        dial.cache.lock().clear();
         assert!(dial.dial(2, &name).await.is_err(), "it was looked up");
     }
 }

@@ -14,87 +14,88 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time};
 
 /// Connections on their way in at a time, from all networks together where no node was met.
-const ARRIVING_MAX: usize = 256;
+const UNKNOWN_PENDING_MAX: usize = 256;
 /// Those of one network: an address of IPv4, or the /64 that one host of IPv6 may have. A node keeps up to five to each other node.
-const ARRIVING_EACH_MAX: usize = 32;
+const NETWORK_PENDING_MAX: usize = 32;
 /// How long a stranger who was refused keeps his place: so one network has 16 handshakes a second, and all together have 128.
-const REST: Duration = Duration::from_secs(2);
+const FAILURE_PENALTY: Duration = Duration::from_secs(2);
 /// Networks of nodes that are remembered.
 const NETWORKS_MAX: usize = 1024;
 
 /// The networks that connections come from.
 #[derive(Default)]
-pub(super) struct Arrivals {
+pub(super) struct HandshakeLimiter {
     networks: Mutex<HashMap<IpAddr, Network>>,
     /// Says that a node was met where none was before.
-    news: Notify,
+    node_seen: Notify,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Network {
     /// Connections on their way in.
-    arriving: usize,
-    met: Met,
+    pending: usize,
+    reputation: Reputation,
 }
 
 /// Who was met in a network.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Met {
+enum Reputation {
     /// No node yet.
     #[default]
-    Nobody,
+    Unknown,
     /// A node, and no stranger since.
-    Node,
+    Trusted,
     /// A node, and a stranger since: they share an address, or a node's handshake has failed.
-    Both,
+    Mixed,
 }
 
 /// One connection on its way in, until it is dropped.
-pub(super) struct Arrival {
-    arrivals: Arc<Arrivals>,
+pub(super) struct HandshakePermit {
+    limiter: Arc<HandshakeLimiter>,
     /// None in a simulation, where there are no strangers.
     network: Option<IpAddr>,
     is_expected: bool,
 }
 
-impl Arrivals {
+impl HandshakeLimiter {
     /// Takes a connection in, unless its network has too many, or all strangers together have.
-    pub(super) fn enter(self: &Arc<Self>, address: Option<IpAddr>) -> Option<Arrival> {
-        let arrivals = Arc::clone(self);
-        let Some(address) = address else { return Some(Arrival { arrivals, network: None, is_expected: true }) };
+    pub(super) fn try_acquire(self: &Arc<Self>, address: Option<IpAddr>) -> Option<HandshakePermit> {
+        let limiter = Arc::clone(self);
+        let Some(address) = address else { return Some(HandshakePermit { limiter, network: None, is_expected: true }) };
         let (address, mut networks) = (network(address), self.networks.lock());
-        let mut own = networks.get(&address).copied().unwrap_or_default();
-        let strangers = || networks.values().filter(|one| one.met == Met::Nobody).map(|one| one.arriving).sum::<usize>();
-        if own.arriving >= ARRIVING_EACH_MAX || own.met == Met::Nobody && strangers() >= ARRIVING_MAX {
+        let mut state = networks.get(&address).copied().unwrap_or_default();
+        let unknown =
+            || networks.values().filter(|net| net.reputation == Reputation::Unknown).map(|net| net.pending).sum::<usize>();
+        if state.pending >= NETWORK_PENDING_MAX || state.reputation == Reputation::Unknown && unknown() >= UNKNOWN_PENDING_MAX {
             return None;
         }
-        own.arriving += 1;
-        networks.insert(address, own);
-        Some(Arrival { arrivals, network: Some(address), is_expected: own.met == Met::Node })
+        state.pending += 1;
+        networks.insert(address, state);
+        Some(HandshakePermit { limiter, network: Some(address), is_expected: state.reputation == Reputation::Trusted })
     }
 
     /// A node was made sure of at this address.
-    pub(super) fn meet(&self, address: IpAddr) {
+    pub(super) fn record_node(&self, address: IpAddr) {
         let mut networks = self.networks.lock();
         if networks.len() >= NETWORKS_MAX {
             // Nodes whose addresses change leave many behind. Those that are forgotten with them are met again.
-            networks.retain(|_, one| one.arriving > 0);
+            networks.retain(|_, net| net.pending > 0);
         }
-        let before = std::mem::replace(&mut networks.entry(network(address)).or_default().met, Met::Node);
+        let before = std::mem::replace(&mut networks.entry(network(address)).or_default().reputation, Reputation::Trusted);
         drop(networks);
-        if before == Met::Nobody {
-            self.news.notify_waiters();
+        if before == Reputation::Unknown {
+            self.node_seen.notify_waiters();
         }
     }
 
     /// A stranger was met in this network; whether no node ever was.
-    fn meet_stranger(&self, network: IpAddr) -> bool {
+    fn record_failure(&self, network: IpAddr) -> bool {
         let mut networks = self.networks.lock();
-        let own = networks.entry(network).or_default();
-        if own.met == Met::Node {
-            own.met = Met::Both;
+        let state = networks.entry(network).or_default();
+        if state.reputation == Reputation::Trusted {
+            state.reputation = Reputation::Mixed;
         }
-        own.met == Met::Nobody
+        state.reputation == Reputation::Unknown
     }
 }
 
@@ -108,7 +109,7 @@ pub fn network(address: IpAddr) -> IpAddr {
     }
 }
 
-impl Arrival {
+impl HandshakePermit {
     /// Whether it is probably of a node: one was met in its network, and no stranger since.
     pub(super) fn is_expected(&self) -> bool {
         self.is_expected
@@ -117,26 +118,26 @@ impl Arrival {
     /// It is of a node.
     pub(super) fn accept(self) {
         if let Some(network) = self.network {
-            self.arrivals.meet(network);
+            self.limiter.record_node(network);
         }
     }
 
     /// It is of a stranger, who keeps his place for a while. Where a node was met it is free at once: the next one may be a node.
     pub(super) async fn refuse(self) {
-        let news = self.arrivals.news.notified();
-        if self.network.is_some_and(|network| self.arrivals.meet_stranger(network)) {
-            let _ = time::timeout(REST, news).await;
+        let node_seen = self.limiter.node_seen.notified();
+        if self.network.is_some_and(|network| self.limiter.record_failure(network)) {
+            let _ = time::timeout(FAILURE_PENALTY, node_seen).await;
         }
     }
 }
 
-impl Drop for Arrival {
+impl Drop for HandshakePermit {
     fn drop(&mut self) {
         let Some(network) = self.network else { return };
-        let mut networks = self.arrivals.networks.lock();
-        if let Some(own) = networks.get_mut(&network) {
-            own.arriving -= 1;
-            if own.arriving == 0 && own.met == Met::Nobody {
+        let mut networks = self.limiter.networks.lock();
+        if let Some(state) = networks.get_mut(&network) {
+            state.pending -= 1;
+            if state.pending == 0 && state.reputation == Reputation::Unknown {
                 networks.remove(&network);
             }
         }
@@ -154,18 +155,18 @@ mod tests {
 
     #[test]
     fn one_network_leaves_room_for_the_others_and_all_together_are_bounded() {
-        let arrivals = Arc::new(Arrivals::default());
-        let enter = |last| arrivals.enter(Some(address(last)));
-        let mut held: Vec<_> = (0..ARRIVING_EACH_MAX).map(|_| enter(1).unwrap()).collect();
+        let arrivals = Arc::new(HandshakeLimiter::default());
+        let enter = |last| arrivals.try_acquire(Some(address(last)));
+        let mut held: Vec<_> = (0..NETWORK_PENDING_MAX).map(|_| enter(1).unwrap()).collect();
         assert!(enter(1).is_none());
         held.pop();
         assert!(enter(1).is_some(), "one that has ended makes room");
         held.extend((2..=255).flat_map(enter));
-        assert_eq!(held.len(), ARRIVING_MAX);
+        assert_eq!(held.len(), UNKNOWN_PENDING_MAX);
         held.clear();
         let of_ipv6 = |host: u16| Some(IpAddr::from([0xfd00, 0, 0, 7, 0, 0, 0, host]));
-        held.extend((0..100).filter_map(|host| arrivals.enter(of_ipv6(host))));
-        assert_eq!(held.len(), ARRIVING_EACH_MAX);
+        held.extend((0..100).filter_map(|host| arrivals.try_acquire(of_ipv6(host))));
+        assert_eq!(held.len(), NETWORK_PENDING_MAX);
         held.clear();
         assert!(arrivals.networks.lock().is_empty());
     }
@@ -182,30 +183,30 @@ mod tests {
 
     #[test]
     fn strangers_from_elsewhere_keep_no_node_out() {
-        let arrivals = Arc::new(Arrivals::default());
-        arrivals.meet(address(1));
-        let everywhere = (2..=255).flat_map(|last| [last; ARRIVING_EACH_MAX]);
-        let held: Vec<_> = everywhere.filter_map(|last| arrivals.enter(Some(address(last)))).collect();
-        assert_eq!(held.len(), ARRIVING_MAX);
-        let nodes: Vec<_> = (0..ARRIVING_EACH_MAX).filter_map(|_| arrivals.enter(Some(address(1)))).collect();
-        assert!(nodes.len() == ARRIVING_EACH_MAX && nodes.iter().all(Arrival::is_expected));
+        let arrivals = Arc::new(HandshakeLimiter::default());
+        arrivals.record_node(address(1));
+        let everywhere = (2..=255).flat_map(|last| [last; NETWORK_PENDING_MAX]);
+        let held: Vec<_> = everywhere.filter_map(|last| arrivals.try_acquire(Some(address(last)))).collect();
+        assert_eq!(held.len(), UNKNOWN_PENDING_MAX);
+        let nodes: Vec<_> = (0..NETWORK_PENDING_MAX).filter_map(|_| arrivals.try_acquire(Some(address(1)))).collect();
+        assert!(nodes.len() == NETWORK_PENDING_MAX && nodes.iter().all(HandshakePermit::is_expected));
     }
 
     #[tokio::test]
     async fn strangers_have_few_tries_a_second_except_where_a_node_may_be_among_them() {
-        let arrivals = Arc::new(Arrivals::default());
-        let refuse = || Box::pin(arrivals.enter(Some(address(1))).unwrap().refuse());
-        let mut refused: Vec<_> = (0..ARRIVING_EACH_MAX).map(|_| refuse()).collect();
+        let arrivals = Arc::new(HandshakeLimiter::default());
+        let refuse = || Box::pin(arrivals.try_acquire(Some(address(1))).unwrap().refuse());
+        let mut refused: Vec<_> = (0..NETWORK_PENDING_MAX).map(|_| refuse()).collect();
         assert!(refused.iter_mut().all(|refused| refused.now_or_never().is_none()));
-        assert!(arrivals.enter(Some(address(1))).is_none(), "each keeps his place for a while");
+        assert!(arrivals.try_acquire(Some(address(1))).is_none(), "each keeps his place for a while");
         // This node has reached another one at that address.
-        arrivals.meet(address(1));
+        arrivals.record_node(address(1));
         assert!(refused.iter_mut().all(|refused| refused.now_or_never().is_some()));
         drop(refused);
-        assert!(arrivals.enter(Some(address(1))).unwrap().is_expected());
+        assert!(arrivals.try_acquire(Some(address(1))).unwrap().is_expected());
         assert!(refuse().now_or_never().is_some());
-        assert!(!arrivals.enter(Some(address(1))).unwrap().is_expected(), "it may be the stranger again");
-        arrivals.enter(Some(address(1))).unwrap().accept();
-        assert!(arrivals.enter(Some(address(1))).unwrap().is_expected());
+        assert!(!arrivals.try_acquire(Some(address(1))).unwrap().is_expected(), "it may be the stranger again");
+        arrivals.try_acquire(Some(address(1))).unwrap().accept();
+        assert!(arrivals.try_acquire(Some(address(1))).unwrap().is_expected());
     }
 }

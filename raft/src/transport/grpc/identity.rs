@@ -28,14 +28,14 @@ pub fn peer_name(id: u64) -> String {
 }
 
 /// The node that `certificate` names. A certificate that names several nodes names none.
-pub(super) fn of(certificate: &CertificateDer<'_>) -> Result<Subject, PeerTlsError> {
+pub(super) fn parse_subject(certificate: &CertificateDer<'_>) -> Result<Subject, PeerTlsError> {
     let (_, certificate) = x509_parser::certificate::X509Certificate::from_der(certificate)
         .map_err(|error| PeerTlsError::Certificate(error.to_string()))?;
     let names = certificate.subject_alternative_name().map_err(|error| PeerTlsError::Certificate(error.to_string()))?;
     let names = names.iter().flat_map(|names| &names.value.general_names);
     let is_shared = names.clone().any(|name| matches!(name, GeneralName::DNSName(READ_NODE_NAME)));
     let mut nodes = names.filter_map(|name| match name {
-        GeneralName::DNSName(name) => node(name),
+        GeneralName::DNSName(name) => parse_node_id(name),
         _ => None,
     });
     match (nodes.next(), nodes.next()) {
@@ -47,7 +47,7 @@ pub(super) fn of(certificate: &CertificateDer<'_>) -> Result<Subject, PeerTlsErr
 }
 
 /// `node-7` is 7; `node-07` is nobody.
-fn node(name: &str) -> Option<u64> {
+fn parse_node_id(name: &str) -> Option<u64> {
     let id = name.strip_prefix("node-")?.parse().ok()?;
     (peer_name(id) == name).then_some(id)
 }
@@ -58,9 +58,9 @@ mod tests {
 
     #[test]
     fn only_the_plain_form_of_a_name_is_a_node() {
-        assert_eq!(node("node-7"), Some(7));
+        assert_eq!(parse_node_id("node-7"), Some(7));
         for other in ["node-07", "node-", "node-x", "node-+7", "node-7.example", "7", "localhost", "node-9000000000"] {
-            assert_eq!(node(other), None, "{other}");
+            assert_eq!(parse_node_id(other), None, "{other}");
         }
     }
 }

@@ -19,9 +19,9 @@ pub const CHALLENGE_BYTES: usize = 32;
 pub const PROOF_BYTES_MAX: usize = 4096;
 
 /// The protocol of a connection that begins with proofs.
-pub(super) const PROVEN: &[u8] = b"holdfast-ring/1";
+pub(super) const ALPN_PROOF: &[u8] = b"holdfast-ring/1";
 /// The protocol of one that does not.
-pub(super) const UNPROVEN: &[u8] = b"h2";
+pub(super) const ALPN_H2: &[u8] = b"h2";
 
 const LABEL: &[u8] = b"EXPORTER-holdfast-ring-1";
 
@@ -37,53 +37,53 @@ pub trait Proof: Send + Sync + 'static {
     ///
     /// # Errors
     /// Why it does not, in words that go on from "node 2 is not accepted: ".
-    fn check(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String>;
+    fn verify(&self, challenge: &Challenge, response: &[u8]) -> Result<(), String>;
 
     /// Why a node that proves nothing is not accepted now, in words that go on from the same; none where it is.
-    fn required(&self) -> Option<&'static str>;
+    fn why_required(&self) -> Option<&'static str>;
 }
 
 /// The node at the other end has its certificate, and one of both does not accept the other all the same.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NotAccepted {
     #[error("node {0} is not accepted: {1}")]
-    Here(u64, String),
+    ByThisNode(u64, String),
     #[error("node {0} rejected this node's proof of membership: see its log")]
-    There(u64),
+    ByPeer(u64),
 }
 
 impl NotAccepted {
-    fn here(peer: u64, why: impl Into<String>) -> io::Error {
-        io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::Here(peer, why.into()))
+    fn by_this_node(peer: u64, why: impl Into<String>) -> io::Error {
+        io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::ByThisNode(peer, why.into()))
     }
 
-    fn there(peer: u64) -> io::Error {
-        io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::There(peer))
+    fn by_peer(peer: u64) -> io::Error {
+        io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::ByPeer(peer))
     }
 
     /// A node that proves nothing, where that is required.
     pub(super) fn unproven(peer: u64, why: &str) -> io::Error {
         let older = "it runs an older release, which does not prove that it belongs to the cluster";
-        NotAccepted::here(peer, format!("{older}, and {why}"))
+        NotAccepted::by_this_node(peer, format!("{older}, and {why}"))
     }
 }
 
 /// What both ends of one connection answer to.
 pub(super) struct Challenges {
     /// Who called.
-    caller: Challenge,
+    client: Challenge,
     /// Who was called.
-    called: Challenge,
+    server: Challenge,
 }
 
 impl Challenges {
     /// On the side that called node `to`.
-    pub(super) fn of_caller(connection: &ClientConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
+    pub(super) fn on_client(connection: &ClientConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
         Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
 
     /// On the side that node `from` called.
-    pub(super) fn of_called(connection: &ServerConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
+    pub(super) fn on_server(connection: &ServerConnection, (from, to): (u64, u64)) -> io::Result<Challenges> {
         Challenges::derive((from, to), |context| connection.export_keying_material([0; CHALLENGE_BYTES], LABEL, Some(context)))
     }
 
@@ -92,59 +92,59 @@ impl Challenges {
             let context = [&[side][..], &from.to_be_bytes(), &to.to_be_bytes()].concat();
             export(&context).map_err(io::Error::other)
         };
-        Ok(Challenges { caller: challenge(1)?, called: challenge(2)? })
+        Ok(Challenges { client: challenge(1)?, server: challenge(2)? })
     }
 }
 
 /// Shows node `peer` a proof first, because this node called, and makes sure of what comes back.
-pub(super) async fn call(
+pub(super) async fn exchange_as_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
     challenges: &Challenges,
     peer: u64,
 ) -> io::Result<()> {
-    write(stream, &proof.prove(&challenges.caller)).await?;
-    let shown = read(stream, peer).await?;
-    if shown.is_empty() {
-        return Err(NotAccepted::there(peer));
+    write(stream, &proof.prove(&challenges.client)).await?;
+    let response = read(stream, peer).await?;
+    if response.is_empty() {
+        return Err(NotAccepted::by_peer(peer));
     }
-    proof.check(&challenges.called, &shown).map_err(|why| NotAccepted::here(peer, why))
+    proof.verify(&challenges.server, &response).map_err(|why| NotAccepted::by_this_node(peer, why))
 }
 
 /// Makes sure of node `peer`, which called, before it is shown anything.
-pub(super) async fn answer(
+pub(super) async fn exchange_as_server(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
     challenges: &Challenges,
     peer: u64,
 ) -> io::Result<()> {
-    let shown = read(stream, peer).await?;
-    if let Err(why) = proof.check(&challenges.caller, &shown) {
+    let response = read(stream, peer).await?;
+    if let Err(why) = proof.verify(&challenges.client, &response) {
         // So that its log says why; whether it hears that is no concern of this node.
         let _ = write(stream, &[]).await;
         let _ = stream.shutdown().await;
-        return Err(NotAccepted::here(peer, why));
+        return Err(NotAccepted::by_this_node(peer, why));
     }
-    write(stream, &proof.prove(&challenges.called)).await
+    write(stream, &proof.prove(&challenges.server)).await
 }
 
-async fn write(stream: &mut (impl AsyncWrite + Unpin), shown: &[u8]) -> io::Result<()> {
-    let length = u16::try_from(shown.len()).map_err(io::Error::other)?;
-    stream.write_all(&[&length.to_be_bytes(), shown].concat()).await?;
+async fn write(stream: &mut (impl AsyncWrite + Unpin), response: &[u8]) -> io::Result<()> {
+    let length = u16::try_from(response.len()).map_err(io::Error::other)?;
+    stream.write_all(&[&length.to_be_bytes(), response].concat()).await?;
     stream.flush().await
 }
 
 async fn read(stream: &mut (impl AsyncRead + Unpin), peer: u64) -> io::Result<Vec<u8>> {
     let length = usize::from(stream.read_u16().await?);
     if length > PROOF_BYTES_MAX {
-        return Err(NotAccepted::here(
+        return Err(NotAccepted::by_this_node(
             peer,
             format!("its proof of membership has {length} bytes; the limit is {PROOF_BYTES_MAX}"),
         ));
     }
-    let mut shown = vec![0; length];
-    stream.read_exact(&mut shown).await?;
-    Ok(shown)
+    let mut response = vec![0; length];
+    stream.read_exact(&mut response).await?;
+    Ok(response)
 }
 
 #[cfg(test)]
@@ -161,16 +161,16 @@ mod tests {
             [&[self.0], &challenge[..]].concat()
         }
 
-        fn check(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
+        fn verify(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
             if shown == self.prove(challenge) { Ok(()) } else { Err("it says another word".to_owned()) }
         }
 
-        fn required(&self) -> Option<&'static str> {
+        fn why_required(&self) -> Option<&'static str> {
             None
         }
     }
 
-    const CHALLENGES: Challenges = Challenges { caller: [1; CHALLENGE_BYTES], called: [2; CHALLENGE_BYTES] };
+    const CHALLENGES: Challenges = Challenges { client: [1; CHALLENGE_BYTES], server: [2; CHALLENGE_BYTES] };
 
     fn word(word: u8) -> Arc<dyn Proof> {
         Arc::new(Word(word))
@@ -180,7 +180,7 @@ mod tests {
     fn answered(own: u8, bytes: &[u8]) -> (Option<io::Result<()>>, Vec<u8>) {
         let (mut here, mut there) = tokio::io::duplex(2 * PROOF_BYTES_MAX);
         there.write_all(bytes).now_or_never().expect("there is room").expect("nobody has closed it");
-        let outcome = answer(&mut here, &word(own), &CHALLENGES, 2).now_or_never();
+        let outcome = exchange_as_server(&mut here, &word(own), &CHALLENGES, 2).now_or_never();
         drop(here);
         let mut back = Vec::new();
         there.read_to_end(&mut back).now_or_never().expect("it is closed").expect("it can be read");
@@ -196,8 +196,10 @@ mod tests {
         for (caller, called, accepted) in [(7, 7, true), (7, 8, false)] {
             let (mut one, mut other) = tokio::io::duplex(PROOF_BYTES_MAX);
             let (caller, called) = (word(caller), word(called));
-            let (calls, answers) =
-                tokio::join!(call(&mut one, &caller, &CHALLENGES, 2), answer(&mut other, &called, &CHALLENGES, 1));
+            let (calls, answers) = tokio::join!(
+                exchange_as_client(&mut one, &caller, &CHALLENGES, 2),
+                exchange_as_server(&mut other, &called, &CHALLENGES, 1)
+            );
             assert_eq!((calls.is_ok(), answers.is_ok()), (accepted, accepted));
         }
     }
@@ -206,15 +208,15 @@ mod tests {
     fn what_was_shown_cannot_be_shown_back() {
         let (mut here, mut there) = tokio::io::duplex(PROOF_BYTES_MAX);
         // The node that was called knows no word, and sends back what it was shown.
-        let own = frame(&Word(7).prove(&CHALLENGES.caller));
+        let own = frame(&Word(7).prove(&CHALLENGES.client));
         there.write_all(&own).now_or_never().unwrap().unwrap();
-        let refused = call(&mut here, &word(7), &CHALLENGES, 2).now_or_never().unwrap().unwrap_err();
+        let refused = exchange_as_client(&mut here, &word(7), &CHALLENGES, 2).now_or_never().unwrap().unwrap_err();
         assert_eq!(refused.to_string(), "node 2 is not accepted: it says another word");
     }
 
     #[test]
     fn who_is_not_accepted_is_told_so_and_nothing_else() {
-        let (outcome, back) = answered(7, &frame(&Word(8).prove(&CHALLENGES.caller)));
+        let (outcome, back) = answered(7, &frame(&Word(8).prove(&CHALLENGES.client)));
         assert_eq!(outcome.unwrap().unwrap_err().to_string(), "node 2 is not accepted: it says another word");
         assert_eq!(back, [0, 0]);
     }
@@ -232,7 +234,7 @@ mod tests {
 
         #[test]
         fn a_proof_that_is_cut_off_is_waited_for(cut in 0..35_usize) {
-            let whole = frame(&Word(7).prove(&CHALLENGES.caller));
+            let whole = frame(&Word(7).prove(&CHALLENGES.client));
             let (outcome, back) = answered(7, &whole[..cut]);
             prop_assert!(outcome.is_none() && back.is_empty());
         }

@@ -18,16 +18,16 @@ use tokio::{
 use tonic::{codegen::http::Request, service::Routes};
 use tower::ServiceExt;
 
-use super::{PeerIdentity, PeerListener, PeerStream, PeerTrust, handshake_limit::Arrival, trust::PeerConnection};
+use super::{PeerIdentity, PeerListener, PeerStream, PeerTrust, handshake_limit::HandshakePermit, trust::PeerConnection};
 use crate::config::{
-    ACCEPTED_KEEP_ALIVE, BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, PEER_CONNECTIONS_MAX,
+    ACCEPTED_KEEP_ALIVE, BULK_PING_TIMEOUT, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, PEER_CONNECTIONS_MAX,
     STREAM_WINDOW_BYTES,
 };
 
 /// When the system has no more files to give, accepting again at once would only spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// A node that is refused asks again many times a second: for so long the same reason is not said again …
-const SAID_FOR: Duration = Duration::from_secs(10);
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// … and no more than so many different ones are.
 const REASONS_MAX: usize = 16;
 
@@ -43,7 +43,7 @@ pub async fn serve_peer(
     listener: impl Into<PeerListener>,
     trust: PeerTrust,
     routes: Routes,
-    strangers: Option<Handle>,
+    low_priority: Option<Handle>,
     shutdown: impl Future<Output = ()>,
 ) -> io::Result<()> {
     let mut listener = listener.into();
@@ -51,9 +51,9 @@ pub async fn serve_peer(
     let port = Arc::new(Port {
         trust,
         routes: routes.prepare(),
-        strangers,
-        room: Semaphore::new(PEER_CONNECTIONS_MAX),
-        refusals: Refusals::default(),
+        low_priority,
+        slots: Semaphore::new(PEER_CONNECTIONS_MAX),
+        refusals: RefusalLog::default(),
     });
     let mut connections = JoinSet::new();
     let mut shutdown = std::pin::pin!(shutdown);
@@ -64,8 +64,8 @@ pub async fn serve_peer(
             Some(_) = connections.join_next() => {}
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => {
-                    if let Some(arrival) = port.trust.arrivals().enter(from.map(|from| from.ip())) {
-                        drop(connections.spawn(Arc::clone(&port).serve(stream, from, arrival)));
+                    if let Some(permit) = port.trust.limiter().try_acquire(from.map(|from| from.ip())) {
+                        drop(connections.spawn(Arc::clone(&port).serve(stream, from, permit)));
                     }
                 }
                 Err(error) => {
@@ -84,25 +84,25 @@ struct Port {
     trust: PeerTrust,
     routes: Routes,
     /// Runs handshakes with callers that may be strangers.
-    strangers: Option<Handle>,
+    low_priority: Option<Handle>,
     /// For connections of nodes that have shown who they are.
-    room: Semaphore,
-    refusals: Refusals,
+    slots: Semaphore,
+    refusals: RefusalLog,
 }
 
 impl Port {
-    async fn serve(self: Arc<Self>, stream: PeerStream, from: Option<SocketAddr>, arrival: Arrival) {
-        let known = time::timeout(CONNECT_TIMEOUT, self.answer(stream, arrival.is_expected())).await;
-        let (stream, peer) = match known.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-            Ok(known) => known,
+    async fn serve(self: Arc<Self>, stream: PeerStream, from: Option<SocketAddr>, permit: HandshakePermit) {
+        let accepted = time::timeout(CONNECT_TIMEOUT, self.handshake(stream, permit.is_expected())).await;
+        let (stream, peer) = match accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            Ok(accepted) => accepted,
             Err(error) => {
-                self.refusals.say(from, &error);
-                return arrival.refuse().await;
+                self.refusals.log(from, &error);
+                return permit.refuse().await;
             }
         };
-        arrival.accept();
-        let Ok(_room) = self.room.try_acquire() else {
-            return self.refusals.say(from, &io::Error::other("too many peer connections are open on this node"));
+        permit.accept();
+        let Ok(_slot) = self.slots.try_acquire() else {
+            return self.refusals.log(from, &io::Error::other("too many peer connections are open on this node"));
         };
         let identified = self.routes.clone().map_request(move |mut request: Request<_>| {
             request.extensions_mut().insert(peer);
@@ -113,7 +113,7 @@ impl Port {
             .http2()
             .timer(TokioTimer::new())
             .keep_alive_interval(ACCEPTED_KEEP_ALIVE)
-            .keep_alive_timeout(BULK_ANSWER)
+            .keep_alive_timeout(BULK_PING_TIMEOUT)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_frame_size(FRAME_BYTES);
@@ -124,37 +124,39 @@ impl Port {
     }
 
     /// Does the handshake, and says which node has called. A caller that is probably a node does not wait behind strangers.
-    async fn answer(&self, stream: PeerStream, is_expected: bool) -> io::Result<(PeerConnection, PeerIdentity)> {
-        let Some(strangers) = self.strangers.as_ref().filter(|_| !is_expected) else { return self.trust.answer(stream).await };
+    async fn handshake(&self, stream: PeerStream, is_expected: bool) -> io::Result<(PeerConnection, PeerIdentity)> {
+        let Some(low_priority) = self.low_priority.as_ref().filter(|_| !is_expected) else {
+            return self.trust.accept(stream).await;
+        };
         let trust = self.trust.clone();
         // The handshake is dropped when this future is.
-        let (answering, answered) = async move { trust.answer(stream).await }.remote_handle();
-        strangers.spawn(answering);
-        answered.await
+        let (task, result) = async move { trust.accept(stream).await }.remote_handle();
+        low_priority.spawn(task);
+        result.await
     }
 }
 
 /// Why connections were refused lately, each with when that was said.
 #[derive(Default)]
-struct Refusals(Mutex<HashMap<String, Instant>>);
+struct RefusalLog(Mutex<HashMap<String, Instant>>);
 
-impl Refusals {
-    fn say(&self, from: Option<SocketAddr>, error: &io::Error) {
-        if self.is_news(error.to_string(), Instant::now()) {
+impl RefusalLog {
+    fn log(&self, from: Option<SocketAddr>, error: &io::Error) {
+        if self.should_warn(error.to_string(), Instant::now()) {
             tracing::warn!(?from, %error, "refused a connection to the peer port");
         } else {
             tracing::debug!(?from, %error, "refused a connection to the peer port");
         }
     }
 
-    fn is_news(&self, why: String, now: Instant) -> bool {
-        let mut said = self.0.lock();
-        said.retain(|_, at| now - *at < SAID_FOR);
-        let is_news = said.len() < REASONS_MAX && !said.contains_key(&why);
-        if is_news {
-            said.insert(why, now);
+    fn should_warn(&self, why: String, now: Instant) -> bool {
+        let mut warned = self.0.lock();
+        warned.retain(|_, at| now - *at < WARN_INTERVAL);
+        let is_new = warned.len() < REASONS_MAX && !warned.contains_key(&why);
+        if is_new {
+            warned.insert(why, now);
         }
-        is_news
+        is_new
     }
 }
 
@@ -164,10 +166,10 @@ mod tests {
 
     #[test]
     fn a_node_that_is_refused_again_and_again_fills_no_log() {
-        let (refusals, now) = (Refusals::default(), Instant::now());
-        let news = |why: &str, now| refusals.is_news(why.to_owned(), now);
+        let (refusals, now) = (RefusalLog::default(), Instant::now());
+        let news = |why: &str, now| refusals.should_warn(why.to_owned(), now);
         assert!(news("node 2", now) && !news("node 2", now) && news("node 3", now));
-        let later = now + SAID_FOR;
+        let later = now + WARN_INTERVAL;
         assert!(news("node 2", later));
         let said = (0..100).filter(|number| news(&format!("made up {number}"), later)).count();
         assert_eq!(said, REASONS_MAX - 1);

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     config::MESSAGE_BYTES_MAX,
     epoch::Epoch,
-    transport::{Arriving, Inbox, LostLog},
+    transport::{Inbox, IncomingSnapshot, LostLog},
     types::{SnapshotMeta, TypeConfig, Vote},
 };
 
@@ -41,84 +41,84 @@ pub struct RaftService {
     epoch: Epoch,
 }
 
-type Answers = Pin<Box<dyn Stream<Item = Result<RaftMessage, Status>> + Send>>;
+type ResponseStream = Pin<Box<dyn Stream<Item = Result<RaftMessage, Status>> + Send>>;
 
 #[tonic::async_trait]
 impl raft_server::Raft for RaftService {
-    type StreamAppendStream = Answers;
+    type StreamAppendStream = ResponseStream;
 
     async fn append(&self, request: Request<RaftAppend>) -> Result<Response<RaftMessage>, Status> {
-        let peer = self.admitted(&request)?;
+        let peer = self.check_request(&request)?;
         let append = read_append(&self.inbox, peer, Ok(request.into_inner()))?;
-        answer(self.inbox.append(append).await.map(WireAppendResponse::from))
+        respond(self.inbox.append(append).await.map(WireAppendResponse::from))
     }
 
-    async fn stream_append(&self, request: Request<Streaming<RaftAppend>>) -> Result<Response<Answers>, Status> {
-        let peer = self.admitted(&request)?;
+    async fn stream_append(&self, request: Request<Streaming<RaftAppend>>) -> Result<Response<ResponseStream>, Status> {
+        let peer = self.check_request(&request)?;
         // The first bad message ends the stream: to skip it would leave a gap.
         let refusal = Arc::new(Mutex::new(None));
-        let noted = Arc::clone(&refusal);
+        let refusal_slot = Arc::clone(&refusal);
         let inbox = self.inbox.clone();
         let requests = request
             .into_inner()
             .map(move |message| read_append(&inbox, peer, message))
-            .scan((), move |(), read| future::ready(read.map_err(|status| *noted.lock() = Some(status)).ok()));
-        let answers = self.inbox.stream_append(requests).map(|result| match result {
+            .scan((), move |(), read| future::ready(read.map_err(|status| *refusal_slot.lock() = Some(status)).ok()));
+        let responses = self.inbox.stream_append(requests).map(|result| match result {
             Ok(result) => Ok(encode::<WireStreamResponse>(&result.map_err(Into::into))),
             Err(fatal) => Err(Status::unavailable(fatal.to_string())),
         });
         let last = stream::once(async move { refusal.lock().take() }).filter_map(|status| future::ready(status.map(Err)));
-        Ok(Response::new(Box::pin(answers.chain(last))))
+        Ok(Response::new(Box::pin(responses.chain(last))))
     }
 
     async fn vote(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
         let vote = self.read_vote(&request).await?;
-        answer(self.inbox.vote(vote).await)
+        respond(self.inbox.vote(vote).await)
     }
 
     async fn pre_vote(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
         let vote = self.read_vote(&request).await?;
-        answer(self.inbox.pre_vote(vote).await)
+        respond(self.inbox.pre_vote(vote).await)
     }
 
     async fn transfer_leader(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
-        let peer = self.admitted(&request)?;
+        let peer = self.check_request(&request)?;
         let transfer: TransferLeaderRequest<TypeConfig> = decode(request.get_ref()).map_err(malformed)?;
-        speaks_for_itself(peer, transfer.from_leader())?;
-        answer(self.inbox.transfer_leader(transfer).await)
+        verify_sender(peer, transfer.from_leader())?;
+        respond(self.inbox.transfer_leader(transfer).await)
     }
 
     async fn install_snapshot(&self, request: Request<Streaming<RaftSnapshotPart>>) -> Result<Response<RaftMessage>, Status> {
-        let peer = self.admitted(&request)?;
+        let peer = self.check_request(&request)?;
         let mut parts = request.into_inner();
         let header = read_header(&mut parts).await?;
         let (vote, meta): (Vote, SnapshotMeta) = codec::decode(Kind::RaftMessage, &header.body).map_err(malformed)?;
-        speaks_for_itself(peer, &vote)?;
-        let mut arriving = self.inbox.receive().await.map_err(failed)?;
-        receive(&mut arriving, header.length, parts).await?;
-        answer(self.inbox.install(vote, meta, arriving).await)
+        verify_sender(peer, &vote)?;
+        let mut incoming = self.inbox.receive_snapshot().await.map_err(to_status)?;
+        receive(&mut incoming, header.length, parts).await?;
+        respond(self.inbox.install(vote, meta, incoming).await)
     }
 }
 
 impl RaftService {
     async fn read_vote(&self, request: &Request<RaftMessage>) -> Result<VoteRequest<TypeConfig>, Status> {
-        let peer = self.admitted(request)?;
+        let peer = self.check_request(request)?;
         let WireVoteRequest { vote, last_log_id, is_transfer } = decode(request.get_ref()).map_err(malformed)?;
-        speaks_for_itself(peer, &vote)?;
+        verify_sender(peer, &vote)?;
         // The message does not say which leader transfers, so it ends the lease of the current one. That is safe: no read relies on a lease.
-        let leadership_transfer_from = if is_transfer { Some(self.inbox.current_vote().await.map_err(failed)?) } else { None };
+        let leadership_transfer_from = if is_transfer { Some(self.inbox.current_vote().await.map_err(to_status)?) } else { None };
         Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
     }
 
     /// Who sent it, where its data is of the same timeline.
-    fn admitted<T>(&self, request: &Request<T>) -> Result<PeerIdentity, Status> {
+    fn check_request<T>(&self, request: &Request<T>) -> Result<PeerIdentity, Status> {
         let PeerIdentity(peer) = peer(request)?;
         let theirs = request.metadata().get(EPOCH_HEADER).and_then(|epoch| epoch.to_str().ok()?.parse().ok()).unwrap_or(0);
-        self.epoch.admit(peer, theirs).map_err(|why| {
+        self.epoch.check_peer(peer, theirs).map_err(|why| {
             tracing::warn!(peer, theirs, why, "refused a message from another epoch of the cluster");
             Status::failed_precondition(why)
         })?;
-        self.inbox.check_trusted().map_err(|lost| lost_log(&lost))?;
+        self.inbox.check_log_intact().map_err(|lost| lost_log(&lost))?;
         Ok(PeerIdentity(peer))
     }
 }
@@ -130,7 +130,7 @@ fn peer<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
 }
 
 /// Every message of raft comes from the leader or candidate that its vote names.
-fn speaks_for_itself(PeerIdentity(peer): PeerIdentity, vote: &Vote) -> Result<(), Status> {
+fn verify_sender(PeerIdentity(peer): PeerIdentity, vote: &Vote) -> Result<(), Status> {
     let claimed = vote.leader_id.node_id;
     if claimed == peer {
         return Ok(());
@@ -147,8 +147,8 @@ fn read_append(
     let message = message?;
     let acknowledged_to = message.acknowledged_to;
     let append = decode_append(message).map_err(malformed)?;
-    speaks_for_itself(peer, &append.vote)?;
-    inbox.check_holds(&append.vote, acknowledged_to).map_err(|lost| lost_log(&lost))?;
+    verify_sender(peer, &append.vote)?;
+    inbox.check_acknowledged(&append.vote, acknowledged_to).map_err(|lost| lost_log(&lost))?;
     Ok(append)
 }
 
@@ -167,25 +167,25 @@ async fn read_header(parts: &mut Streaming<RaftSnapshotPart>) -> Result<RaftSnap
 }
 
 /// Writes what arrives to disk and returns when it is all there.
-async fn receive(arriving: &mut Arriving, length: u64, mut parts: Streaming<RaftSnapshotPart>) -> Result<(), Status> {
+async fn receive(incoming: &mut IncomingSnapshot, length: u64, mut parts: Streaming<RaftSnapshotPart>) -> Result<(), Status> {
     while let Some(part) = parts.message().await? {
         let Some(Part::Chunk(chunk)) = part.part else { return Err(malformed("a snapshot must have only one header")) };
-        arriving.write(chunk).await.map_err(failed)?;
-        if arriving.length() > length {
+        incoming.write(chunk).await.map_err(to_status)?;
+        if incoming.length() > length {
             return Err(malformed(format!("snapshot is longer than the {length} bytes announced")));
         }
     }
-    if arriving.length() < length {
-        return Err(malformed(format!("snapshot ended after {} of {length} bytes", arriving.length())));
+    if incoming.length() < length {
+        return Err(malformed(format!("snapshot ended after {} of {length} bytes", incoming.length())));
     }
-    arriving.sync().await.map_err(failed)
+    incoming.sync().await.map_err(to_status)
 }
 
-fn answer<T: Serialize>(answered: io::Result<T>) -> Result<Response<RaftMessage>, Status> {
-    answered.map(|answer| Response::new(encode(&answer))).map_err(failed)
+fn respond<T: Serialize>(result: io::Result<T>) -> Result<Response<RaftMessage>, Status> {
+    result.map(|reply| Response::new(encode(&reply))).map_err(to_status)
 }
 
-fn failed(error: io::Error) -> Status {
+fn to_status(error: io::Error) -> Status {
     match error.kind() {
         io::ErrorKind::InvalidData => malformed(error),
         _ => Status::unavailable(error.to_string()),

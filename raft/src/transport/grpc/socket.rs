@@ -44,7 +44,7 @@ impl PeerStream {
     }
 
     /// Where it leads; none in a simulation, or when it has ended already.
-    pub(crate) fn other_end(&self) -> Option<SocketAddr> {
+    pub(crate) fn peer_addr(&self) -> Option<SocketAddr> {
         match self {
             PeerStream::Tcp(stream) => stream.peer_addr().ok(),
             PeerStream::Simulated(_) => None,

@@ -16,7 +16,7 @@ use super::identity::{self, Subject};
 use crate::read_node::is_read_node;
 
 /// What the library says quotes the text, and that may be a key.
-const DAMAGED: &str = "it is not valid PEM";
+const INVALID_PEM: &str = "it is not valid PEM";
 
 /// A node's certificate, its key, and the authority that it trusts, as PEM.
 #[derive(Clone)]
@@ -88,7 +88,7 @@ impl PeerTls {
     /// # Errors
     /// When a part does not read, the parts do not belong together, or the certificate is another node's.
     pub fn new(id: u64, credentials: &PeerCredentials) -> Result<PeerTls, PeerTlsError> {
-        Ok(PeerTls { id, current: ArcSwap::from_pointee(configs(id, credentials)?) })
+        Ok(PeerTls { id, current: ArcSwap::from_pointee(build_configs(id, credentials)?) })
     }
 
     /// Takes new credentials; open connections keep the old ones until they close.
@@ -96,7 +96,7 @@ impl PeerTls {
     /// # Errors
     /// As [`new`](PeerTls::new); the old ones stay in use then.
     pub fn replace(&self, credentials: &PeerCredentials) -> Result<(), PeerTlsError> {
-        self.current.store(Arc::new(configs(self.id, credentials)?));
+        self.current.store(Arc::new(build_configs(self.id, credentials)?));
         Ok(())
     }
 
@@ -125,51 +125,51 @@ impl fmt::Debug for PeerTls {
     }
 }
 
-fn configs(id: u64, credentials: &PeerCredentials) -> Result<Configs, PeerTlsError> {
-    let chain = certificates("certificate", &credentials.cert_pem)?;
-    match identity::of(&chain[0])? {
+fn build_configs(id: u64, credentials: &PeerCredentials) -> Result<Configs, PeerTlsError> {
+    let chain = parse_certificates("certificate", &credentials.cert_pem)?;
+    match identity::parse_subject(&chain[0])? {
         Subject::Node(found) if found != id => return Err(PeerTlsError::OtherNode { expected: id, found }),
         Subject::ReadNode if !is_read_node(id) => return Err(PeerTlsError::ForReadNodes(id)),
         Subject::Node(_) | Subject::ReadNode => {}
     }
     let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem)
-        .map_err(|_| PeerTlsError::Pem { what: "private key", reason: DAMAGED.to_owned() })?;
+        .map_err(|_| PeerTlsError::Pem { what: "private key", reason: INVALID_PEM.to_owned() })?;
     let mut roots = RootCertStore::empty();
-    for authority in certificates("cluster's certificate authority", &credentials.ca_pem)? {
-        roots.add(authority).map_err(setup)?;
+    for authority in parse_certificates("cluster's certificate authority", &credentials.ca_pem)? {
+        roots.add(authority).map_err(setup_error)?;
     }
     let roots = Arc::new(roots);
     Ok(Configs {
-        server: Arc::new(server(Arc::clone(&roots), chain.clone(), key.clone_key())?),
-        client: Arc::new(client(roots, chain, key)?),
+        server: Arc::new(build_server_config(Arc::clone(&roots), chain.clone(), key.clone_key())?),
+        client: Arc::new(build_client_config(roots, chain, key)?),
     })
 }
 
 /// At least one certificate.
-fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, PeerTlsError> {
+fn parse_certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, PeerTlsError> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match read {
         Ok(certificates) if certificates.is_empty() => {
             Err(PeerTlsError::Pem { what, reason: "there is no certificate in it".to_owned() })
         }
         Ok(certificates) => Ok(certificates),
-        Err(_) => Err(PeerTlsError::Pem { what, reason: DAMAGED.to_owned() }),
+        Err(_) => Err(PeerTlsError::Pem { what, reason: INVALID_PEM.to_owned() }),
     }
 }
 
-fn server(
+fn build_server_config(
     roots: Arc<RootCertStore>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, PeerTlsError> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider)).build().map_err(setup)?;
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider)).build().map_err(setup_error)?;
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&TLS13])
-        .map_err(setup)?
+        .map_err(setup_error)?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)
-        .map_err(setup)?;
+        .map_err(setup_error)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     // A session that resumes shows no certificate: one that has been replaced would live on.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -177,22 +177,22 @@ fn server(
     Ok(config)
 }
 
-fn client(
+fn build_client_config(
     roots: Arc<RootCertStore>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, PeerTlsError> {
     let mut config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_protocol_versions(&[&TLS13])
-        .map_err(setup)?
+        .map_err(setup_error)?
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
-        .map_err(setup)?;
+        .map_err(setup_error)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     config.resumption = Resumption::disabled();
     Ok(config)
 }
 
-fn setup(error: impl ToString) -> PeerTlsError {
+fn setup_error(error: impl ToString) -> PeerTlsError {
     PeerTlsError::Setup(error.to_string())
 }

@@ -18,35 +18,35 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::{
     PeerIdentity, PeerStream, PeerTls,
-    handshake_limit::Arrivals,
+    handshake_limit::HandshakeLimiter,
     identity::{self, Subject},
     peer_name,
-    proof::{self, Challenges, NotAccepted, PROVEN, Proof, UNPROVEN},
+    proof::{self, ALPN_H2, ALPN_PROOF, Challenges, NotAccepted, Proof},
 };
 use crate::read_node::is_read_node;
 
 /// How often it is looked whether a node that proved nothing is accepted no longer.
-const LOOK: Duration = Duration::from_secs(1);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What this node asks of others, and shows them, before anything else is said on a connection.
 #[derive(Clone)]
 pub struct PeerTrust {
     tls: Arc<PeerTls>,
     proof: Option<Arc<dyn Proof>>,
-    arrivals: Arc<Arrivals>,
+    limiter: Arc<HandshakeLimiter>,
 }
 
 impl PeerTrust {
     /// A certificate of the cluster's authority is enough.
     #[must_use]
-    pub fn of_certificates(tls: Arc<PeerTls>) -> PeerTrust {
-        PeerTrust { tls, proof: None, arrivals: Arc::default() }
+    pub fn certificates_only(tls: Arc<PeerTls>) -> PeerTrust {
+        PeerTrust { tls, proof: None, limiter: Arc::default() }
     }
 
     /// A proof besides, at least of every node that knows of it.
     #[must_use]
-    pub fn of_proofs(tls: Arc<PeerTls>, proof: Arc<dyn Proof>) -> PeerTrust {
-        PeerTrust { tls, proof: Some(proof), arrivals: Arc::default() }
+    pub fn with_proof(tls: Arc<PeerTls>, proof: Arc<dyn Proof>) -> PeerTrust {
+        PeerTrust { tls, proof: Some(proof), limiter: Arc::default() }
     }
 
     /// This node.
@@ -55,36 +55,36 @@ impl PeerTrust {
     }
 
     /// Connections on their way in, and the networks where nodes were met.
-    pub(super) fn arrivals(&self) -> &Arc<Arrivals> {
-        &self.arrivals
+    pub(super) fn limiter(&self) -> &Arc<HandshakeLimiter> {
+        &self.limiter
     }
 
     /// What is offered, the best first.
     fn protocols(&self) -> Vec<Vec<u8>> {
-        let proven = self.proof.as_ref().map(|_| PROVEN.to_vec());
-        proven.into_iter().chain([UNPROVEN.to_vec()]).collect()
+        let proven = self.proof.as_ref().map(|_| ALPN_PROOF.to_vec());
+        proven.into_iter().chain([ALPN_H2.to_vec()]).collect()
     }
 
     /// Makes sure that `stream` leads to node `target`, and that it is accepted there.
-    pub(super) async fn call(&self, stream: PeerStream, target: u64) -> io::Result<PeerConnection> {
+    pub(super) async fn connect(&self, stream: PeerStream, target: u64) -> io::Result<PeerConnection> {
         stream.set_nodelay()?;
         let name = ServerName::try_from(peer_name(target)).map_err(io::Error::other)?;
         let connector = TlsConnector::from(self.tls.client_config());
         let mut stream = connector.with_alpn(self.protocols()).connect(name, stream).await?;
         let connection = stream.get_ref().1;
-        let Some(proof) = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(PROVEN)) else {
-            return self.unproven(TlsStream::Client(stream), target);
+        let Some(proof) = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF)) else {
+            return self.allow_unproven(TlsStream::Client(stream), target);
         };
-        let challenges = Challenges::of_caller(connection, (self.id(), target))?;
+        let challenges = Challenges::on_client(connection, (self.id(), target))?;
         if is_read_node(self.id()) {
             stream.write_u64(self.id()).await?;
         }
-        proof::call(&mut stream, proof, &challenges, target).await?;
-        Ok(PeerConnection { stream: TlsStream::Client(stream), lapse: Lapse::Never })
+        proof::exchange_as_client(&mut stream, proof, &challenges, target).await?;
+        Ok(PeerConnection { stream: TlsStream::Client(stream), expiry: Expiry::Never })
     }
 
     /// Learns who called, and makes sure of it.
-    pub(super) async fn answer(&self, stream: PeerStream) -> io::Result<(PeerConnection, PeerIdentity)> {
+    pub(super) async fn accept(&self, stream: PeerStream) -> io::Result<(PeerConnection, PeerIdentity)> {
         stream.set_nodelay()?;
         let mut config = ServerConfig::clone(&self.tls.server_config());
         config.alpn_protocols = self.protocols();
@@ -93,26 +93,26 @@ impl PeerTrust {
         let certificate = connection.peer_certificates().and_then(|chain| chain.first());
         // The verifier asks for one; without it there is no identity.
         let certificate = certificate.ok_or_else(|| io::Error::other("peer showed no certificate"))?;
-        let proof = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(PROVEN));
-        let peer = PeerIdentity(match identity::of(certificate).map_err(io::Error::other)? {
+        let proof = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF));
+        let peer = PeerIdentity(match identity::parse_subject(certificate).map_err(io::Error::other)? {
             Subject::Node(id) => id,
             Subject::ReadNode if proof.is_some() => read_node_id(&mut stream).await?,
             Subject::ReadNode => return Err(io::Error::other("a read node must prove that it holds the keyring")),
         });
         let Some(proof) = proof else {
-            return Ok((self.unproven(TlsStream::Server(stream), peer.0)?, peer));
+            return Ok((self.allow_unproven(TlsStream::Server(stream), peer.0)?, peer));
         };
-        let challenges = Challenges::of_called(stream.get_ref().1, (peer.0, self.id()))?;
-        proof::answer(&mut stream, proof, &challenges, peer.0).await?;
-        Ok((PeerConnection { stream: TlsStream::Server(stream), lapse: Lapse::Never }, peer))
+        let challenges = Challenges::on_server(stream.get_ref().1, (peer.0, self.id()))?;
+        proof::exchange_as_server(&mut stream, proof, &challenges, peer.0).await?;
+        Ok((PeerConnection { stream: TlsStream::Server(stream), expiry: Expiry::Never }, peer))
     }
 
     /// A connection to a node that has proven nothing, where and as long as that is enough.
-    fn unproven(&self, stream: TlsStream<PeerStream>, peer: u64) -> io::Result<PeerConnection> {
-        let Some(proof) = self.proof.clone() else { return Ok(PeerConnection { stream, lapse: Lapse::Never }) };
-        match proof.required() {
+    fn allow_unproven(&self, stream: TlsStream<PeerStream>, peer: u64) -> io::Result<PeerConnection> {
+        let Some(proof) = self.proof.clone() else { return Ok(PeerConnection { stream, expiry: Expiry::Never }) };
+        match proof.why_required() {
             Some(why) => Err(NotAccepted::unproven(peer, why)),
-            None => Ok(PeerConnection { stream, lapse: Lapse::Awaited(lapse(proof, peer).boxed()) }),
+            None => Ok(PeerConnection { stream, expiry: Expiry::Pending(wait_until_required(proof, peer).boxed()) }),
         }
     }
 }
@@ -129,10 +129,10 @@ async fn read_node_id(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<u64> 
 }
 
 /// Returns when a node that proved nothing is accepted no longer, and why not.
-async fn lapse(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
+async fn wait_until_required(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
     loop {
-        time::sleep(LOOK).await;
-        if let Some(why) = proof.required() {
+        time::sleep(RECHECK_INTERVAL).await;
+        if let Some(why) = proof.why_required() {
             let refusal = NotAccepted::unproven(peer, why);
             tracing::warn!(peer, %refusal, "closed a peer connection that was opened before proofs of membership were required");
             return refusal;
@@ -143,28 +143,28 @@ async fn lapse(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
 /// A connection to a node that was made sure of.
 pub(super) struct PeerConnection {
     stream: TlsStream<PeerStream>,
-    lapse: Lapse,
+    expiry: Expiry,
 }
 
 /// When a connection ends though both ends are well.
-enum Lapse {
+enum Expiry {
     Never,
-    Awaited(BoxFuture<'static, io::Error>),
-    Lapsed,
+    Pending(BoxFuture<'static, io::Error>),
+    Expired,
 }
 
 impl AsyncRead for PeerConnection {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         // HTTP/2 always waits for the next frame: an error here ends the connection, whatever is under way.
-        match &mut self.lapse {
-            Lapse::Never => {}
-            Lapse::Awaited(lapse) => {
-                if let Poll::Ready(refusal) = lapse.poll_unpin(context) {
-                    self.lapse = Lapse::Lapsed;
+        match &mut self.expiry {
+            Expiry::Never => {}
+            Expiry::Pending(expiry) => {
+                if let Poll::Ready(refusal) = expiry.poll_unpin(context) {
+                    self.expiry = Expiry::Expired;
                     return Poll::Ready(Err(refusal));
                 }
             }
-            Lapse::Lapsed => return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
+            Expiry::Expired => return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)
     }

@@ -10,7 +10,7 @@ use proto::peer::v1::{RaftMessage, raft_client::RaftClient};
 use tokio::time;
 use tonic::{Response, Status, service::interceptor::InterceptedService, transport::Channel};
 
-use super::{PeerChannels, channels::has_broken};
+use super::{PeerChannels, channels::is_connection_lost};
 use crate::{config::MESSAGE_BYTES_MAX, epoch::Epoch};
 
 /// A client of another node's replica.
@@ -24,21 +24,21 @@ pub(super) fn client(channel: Channel, epoch: &Epoch) -> Client {
 }
 
 /// Makes urgent calls to one node.
-pub(super) struct Urgent {
+pub(super) struct UrgentClient {
     channels: PeerChannels,
     epoch: Epoch,
     target: u64,
     address: String,
 }
 
-impl Urgent {
-    pub(super) fn new(channels: &PeerChannels, epoch: &Epoch, target: u64, address: &str) -> Urgent {
-        Urgent { channels: channels.clone(), epoch: epoch.clone(), target, address: address.to_owned() }
+impl UrgentClient {
+    pub(super) fn new(channels: &PeerChannels, epoch: &Epoch, target: u64, address: &str) -> UrgentClient {
+        UrgentClient { channels: channels.clone(), epoch: epoch.clone(), target, address: address.to_owned() }
     }
 
     /// A client over the kept connection.
     pub(super) fn client(&self) -> Client {
-        client(self.kept(), &self.epoch)
+        client(self.pooled(), &self.epoch)
     }
 
     /// Makes a call that may arrive twice. It goes over the kept connection. Once that has broken, or has been silent for a quarter of `time`,
@@ -46,29 +46,29 @@ impl Urgent {
     ///
     /// # Errors
     /// When the node refuses, or is not reached. The caller gives up when `time` has passed.
-    pub(super) async fn ask<A>(
+    pub(super) async fn call_hedged<A>(
         &self,
-        time: Duration,
+        timeout: Duration,
         request: RaftMessage,
         call: impl Fn(Client, RaftMessage) -> A,
     ) -> Result<Response<RaftMessage>, Status>
     where
         A: Future<Output = Result<Response<RaftMessage>, Status>>,
     {
-        let mut kept = pin!(self.over(self.kept(), request.clone(), &call));
-        let first = time::timeout(time / 4, kept.as_mut()).await;
-        if let Ok(answer) = first {
-            return match answer {
-                Err(status) if has_broken(&status) => self.over(self.connect(), request, &call).await,
-                answer => answer,
+        let mut pooled = pin!(self.call_on(self.pooled(), request.clone(), &call));
+        let first = time::timeout(timeout / 4, pooled.as_mut()).await;
+        if let Ok(response) = first {
+            return match response {
+                Err(status) if is_connection_lost(&status) => self.call_on(self.connect(), request, &call).await,
+                response => response,
             };
         }
-        let new = pin!(self.over(self.connect(), request, &call));
-        select_ok([kept, new]).await.map(|(answer, _)| answer)
+        let new = pin!(self.call_on(self.connect(), request, &call));
+        select_ok([pooled, new]).await.map(|(response, _)| response)
     }
 
     /// Calls over `channel`. If it brings an answer, it is the kept connection from then on.
-    async fn over<A>(
+    async fn call_on<A>(
         &self,
         channel: Channel,
         request: RaftMessage,
@@ -77,12 +77,12 @@ impl Urgent {
     where
         A: Future<Output = Result<Response<RaftMessage>, Status>>,
     {
-        let answer = call(client(channel.clone(), &self.epoch), request).await?;
-        self.channels.keep_urgent(self.target, &self.address, channel);
-        Ok(answer)
+        let response = call(client(channel.clone(), &self.epoch), request).await?;
+        self.channels.set_urgent(self.target, &self.address, channel);
+        Ok(response)
     }
 
-    fn kept(&self) -> Channel {
+    fn pooled(&self) -> Channel {
         self.channels.urgent(self.target, &self.address)
     }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use raft::{Machine, Reply, SnapshotWrite, StoredSnapshot, Unfit};
+use raft::{ApplyError, Machine, Reply, SnapshotWrite, StoredSnapshot};
 use storage::disk::{Disk, RealDisk};
 
 /// A payload that fits no state.
@@ -80,16 +80,16 @@ impl Memory {
 }
 
 impl Machine for Memory {
-    fn apply(&self, _index: u64, payload: &Bytes) -> Result<Reply, Unfit> {
+    fn apply(&self, _index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
         if payload == UNFIT {
-            return Err(Unfit("the test says so".to_owned()));
+            return Err(ApplyError("the test says so".to_owned()));
         }
         let mut payloads = self.payloads.lock().unwrap();
         payloads.push(payload.clone());
         Ok(Reply::Accepted { revision: payloads.len() as u64 })
     }
 
-    fn applied(&self, _last_index: u64) {}
+    fn on_applied(&self, _last_index: u64) {}
 
     fn capture(&self, index: u64, position: Vec<u8>) -> SnapshotWrite {
         let (payloads, full, outdated) = (self.payloads(), Arc::clone(&self.full), Arc::clone(&self.outdated));

@@ -162,7 +162,7 @@ impl World {
                 (replica, None)
             }
             Net::Grpc { authority, links, listeners } => {
-                let trust = PeerTrust::of_certificates(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
+                let trust = PeerTrust::certificates_only(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
                 let channels = PeerChannels::new(trust.clone(), Arc::new(links.dial_from(id)));
                 let transport = GrpcTransport::new(channels, Epoch::default());
                 let replica = Replica::start(id, self.config.clone(), wal.wal(), machine, transport).await.unwrap();
@@ -237,7 +237,7 @@ impl World {
         let waits = ids.iter().map(|id| {
             let mut role = self.replica(*id).watch_role();
             Box::pin(async move {
-                role.wait_for(Role::leads).await.unwrap();
+                role.wait_for(Role::is_leader).await.unwrap();
                 *id
             })
         });

@@ -1,6 +1,6 @@
 //! Follows the hash chain of the audit backup backwards, one file at a time. Health, `snapshot verify` and drills all judge by it.
 
-use super::file::{BYTES_MAX, BYTES_MIN, CopyFile, RECORDS_MAX, copy_key};
+use super::file::{AuditFile, BYTES_MAX, BYTES_MIN, RECORDS_MAX, backup_key};
 use crate::store::{Store, StoreError};
 use object_store::ObjectMeta;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub struct Position {
 
 /// Why the audit backup does not have a record.
 #[derive(Debug, thiserror::Error)]
-pub enum AuditFault {
+pub enum AuditError {
     /// No file has it.
     #[error("the audit backup lacks record {record}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     Gap {
@@ -27,7 +27,7 @@ pub enum AuditFault {
         /// What is wrong with a file that should have it.
         why: Option<String>,
         /// The listed files that are missing, unreadable or damaged. Those of another history are not among them.
-        lost: Vec<CopyFile>,
+        lost: Vec<AuditFile>,
     },
     /// The store refused.
     #[error("the audit backup cannot be read: {0}")]
@@ -38,7 +38,7 @@ pub enum AuditFault {
 pub struct ChainVerifier {
     cluster: [u8; 16],
     key: Option<Key>,
-    verified: BTreeMap<CopyFile, Verified>,
+    verified: BTreeMap<AuditFile, Verified>,
 }
 
 struct Verified {
@@ -58,12 +58,12 @@ impl ChainVerifier {
     /// Without the cluster's identity key, it judges by names and sizes.
     #[must_use]
     pub fn new(cluster: [u8; 16], identity_key: Option<&Key>) -> ChainVerifier {
-        ChainVerifier { cluster, key: identity_key.map(|key| copy_key(key, &cluster)), verified: BTreeMap::new() }
+        ChainVerifier { cluster, key: identity_key.map(|key| backup_key(key, &cluster)), verified: BTreeMap::new() }
     }
 
     /// Those of the sorted `files` that should have a record. The one that reaches back furthest comes first.
     #[must_use]
-    pub fn candidates(files: &[CopyFile], record: u64) -> Vec<CopyFile> {
+    pub fn candidates(files: &[AuditFile], record: u64) -> Vec<AuditFile> {
         let start = files.partition_point(|file| file.first.saturating_add(RECORDS_MAX) <= record);
         files[start..].iter().take_while(|file| file.first <= record).filter(|file| file.last >= record).copied().collect()
     }
@@ -72,14 +72,14 @@ impl ChainVerifier {
     ///
     /// # Errors
     /// When there is none, or the store refuses.
-    pub async fn step_back(&mut self, store: &Store, candidates: &[CopyFile], to: Position) -> Result<Position, AuditFault> {
+    pub async fn step_back(&mut self, store: &Store, candidates: &[AuditFile], to: Position) -> Result<Position, AuditError> {
         let (mut why, mut lost) = (None, Vec::new());
         for &file in candidates {
             let path = file.path(&self.cluster);
             why = Some(match self.verify(store, file, to).await {
                 Ok(Outcome::Intact(before)) => return Ok(before),
                 Ok(Outcome::Missing) => format!("{path} is missing"),
-                Ok(Outcome::Damaged(how)) => format!("{path} was changed or damaged: {how}"),
+                Ok(Outcome::Damaged(reason)) => format!("{path} was changed or damaged: {reason}"),
                 Err(StoreError::Unreadable { cause, .. }) => format!("{path} cannot be read: {cause}"),
                 Err(error) => return Err(error.into()),
                 Ok(Outcome::OtherHistory) => {
@@ -89,27 +89,27 @@ impl ChainVerifier {
             });
             lost.push(file);
         }
-        Err(AuditFault::Gap { record: to.record, why, lost })
+        Err(AuditError::Gap { record: to.record, why, lost })
     }
 
     /// Forgets the files that are not among the sorted `files`.
-    pub fn retain(&mut self, files: &[CopyFile]) {
+    pub fn retain(&mut self, files: &[AuditFile]) {
         self.verified.retain(|file, _| files.binary_search(file).is_ok());
     }
 
-    async fn verify(&mut self, store: &Store, file: CopyFile, to: Position) -> Result<Outcome, StoreError> {
+    async fn verify(&mut self, store: &Store, file: AuditFile, to: Position) -> Result<Outcome, StoreError> {
         let path = file.path(&self.cluster);
         let bad_size =
             |bytes: u64| (!(BYTES_MIN..=BYTES_MAX).contains(&bytes)).then(|| Outcome::Damaged(format!("it has {bytes} bytes")));
         let Some(key) = self.key.as_ref().map(Key::duplicate) else {
             return Ok(bad_size(file.bytes).unwrap_or(Outcome::Intact(Position { record: file.first - 1, ..to })));
         };
-        if let Some(known) = self.verified.get(&file)
-            && known.after == to
+        if let Some(cached) = self.verified.get(&file)
+            && cached.after == to
             && let Ok(Some(version)) = store.probe(&path).await
-            && version == known.version
+            && version == cached.version
         {
-            return Ok(Outcome::Intact(known.before));
+            return Ok(Outcome::Intact(cached.before));
         }
         let Some(version) = store.describe(&path).await? else { return Ok(Outcome::Missing) };
         if let Some(outcome) = bad_size(version.size) {
@@ -120,8 +120,8 @@ impl ChainVerifier {
             // It may just have been merged.
             Err(error) => return store.describe(&path).await?.map_or(Ok(Outcome::Missing), |_| Err(error)),
         };
-        let outcome = tokio::task::spawn_blocking(move || follow(file, &key, &contents, to)).await;
-        let outcome = outcome.map_err(|error| StoreError::Disk { doing: "check", path: path.into(), cause: error.into() })?;
+        let outcome = tokio::task::spawn_blocking(move || verify_chain(file, &key, &contents, to)).await;
+        let outcome = outcome.map_err(|error| StoreError::Disk { action: "check", path: path.into(), cause: error.into() })?;
         if let Outcome::Intact(before) = outcome {
             self.verified.insert(file, Verified { version, before, after: to });
         }
@@ -129,13 +129,13 @@ impl ChainVerifier {
     }
 }
 
-fn follow(file: CopyFile, key: &Key, contents: &[u8], to: Position) -> Outcome {
+fn verify_chain(file: AuditFile, key: &Key, contents: &[u8], to: Position) -> Outcome {
     let Block { mut leaves, chain_before, .. } = match file.decrypt(key, contents) {
         Ok(block) => block,
-        Err(how) => return Outcome::Damaged(how),
+        Err(reason) => return Outcome::Damaged(reason),
     };
     leaves.truncate((to.record + 1 - file.first) as usize);
-    if Block::following(file.first, chain_before, leaves).chain_after != to.chain {
+    if Block::new(file.first, chain_before, leaves).chain_after != to.chain {
         return Outcome::OtherHistory;
     }
     Outcome::Intact(Position { record: file.first - 1, chain: chain_before })

@@ -20,7 +20,7 @@ pub(super) const BYTES_MIN: u64 = (MAGIC.len() + sealed::OVERHEAD_BYTES + 64) as
 
 /// A file, as its name describes it. Files sort by their first record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CopyFile {
+pub struct AuditFile {
     /// Its first record.
     pub first: u64,
     /// Its last record.
@@ -33,7 +33,7 @@ pub struct CopyFile {
     pub bytes: u64,
 }
 
-impl CopyFile {
+impl AuditFile {
     /// The number of its records.
     pub fn records(&self) -> u64 {
         self.last - self.first + 1
@@ -62,11 +62,11 @@ impl CopyFile {
     }
 
     /// `None` if no file of the audit backup has such a name.
-    pub fn parse(name: &str, bytes: u64) -> Option<CopyFile> {
+    pub fn parse(name: &str, bytes: u64) -> Option<AuditFile> {
         let (first, rest) = name.strip_suffix(EXTENSION)?.split_once('-')?;
         let (last, epoch) = rest.split_once('-')?;
         let file =
-            CopyFile { first: first.parse().ok()?, last: last.parse().ok()?, epoch: epoch.parse().ok()?, node: None, bytes };
+            AuditFile { first: first.parse().ok()?, last: last.parse().ok()?, epoch: epoch.parse().ok()?, node: None, bytes };
         let is_possible = file.first > 0 && file.last < u64::MAX && file.last.checked_sub(file.first)? < RECORDS_MAX;
         is_possible.then_some(file)
     }
@@ -87,7 +87,7 @@ pub fn folder(cluster: &[u8; 16], node: Option<u64>) -> String {
 }
 
 /// The identity key never rotates, so every later seal of the cluster opens every copy.
-pub fn copy_key(identity_key: &Key, cluster: &[u8; 16]) -> Key {
+pub fn backup_key(identity_key: &Key, cluster: &[u8; 16]) -> Key {
     identity_key.derive("holdfast/v1/audit-backup", cluster)
 }
 
@@ -97,12 +97,12 @@ mod tests {
 
     #[test]
     fn a_name_reads_back_and_impossible_ones_are_ignored() {
-        let file = CopyFile { first: 7, last: 90, epoch: 3, node: None, bytes: 5 };
+        let file = AuditFile { first: 7, last: 90, epoch: 3, node: None, bytes: 5 };
         let path = file.path(&[1; 16]);
         assert_eq!(path, "audit/01010101010101010101010101010101/00000000000000000007-00000000000000000090-3.records");
-        assert_eq!(CopyFile::parse(path.rsplit('/').next().unwrap(), 5), Some(file));
+        assert_eq!(AuditFile::parse(path.rsplit('/').next().unwrap(), 5), Some(file));
         for name in ["0-1-1.records", "9-8-1.records", "1-99999999-1.records", "1-2.records", "1-2-1.records#1", "notes.txt"] {
-            assert_eq!(CopyFile::parse(name, 5), None, "{name}");
+            assert_eq!(AuditFile::parse(name, 5), None, "{name}");
         }
     }
 }

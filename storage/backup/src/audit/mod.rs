@@ -4,6 +4,6 @@ mod chain;
 mod file;
 mod verdict;
 
-pub use chain::{AuditFault, ChainVerifier, Position};
-pub use file::{BYTES_MAX, CopyFile, copy_key, folder};
+pub use chain::{AuditError, ChainVerifier, Position};
+pub use file::{AuditFile, BYTES_MAX, backup_key, folder};
 pub use verdict::{AuditScope, AuditVerdict};

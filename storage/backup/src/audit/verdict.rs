@@ -1,14 +1,14 @@
 //! Whether a location has the audit log that leads to a record, for callers without a cluster to ask.
 
-use super::chain::{AuditFault, ChainVerifier, Position};
-use super::file::{CopyFile, folder};
+use super::chain::{AuditError, ChainVerifier, Position};
+use super::file::{AuditFile, folder};
 use crate::store::{Store, StoreError, temporary_directory};
 use serde::Serialize;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 use storage::RealDisk;
-use storage::journal::OpenCopy;
+use storage::journal::CopyReader;
 use storage_crypto::{Key, hex};
 
 /// The folder of archived segments, which are named `FIRST-DIGEST.segment`.
@@ -79,13 +79,13 @@ impl Store {
         let (mut at, mut listed_again_at, mut problem, mut needs_key) = (scope.last, None, None, false);
         while at.record >= scope.first.max(1) {
             let candidates = ChainVerifier::candidates(&files, at.record);
-            let fault = match verifier.step_back(self, &candidates, at).await {
+            let gap = match verifier.step_back(self, &candidates, at).await {
                 Ok(before) => {
                     at = before;
                     continue;
                 }
-                Err(AuditFault::Store(error)) => return Err(error),
-                Err(fault) => fault,
+                Err(AuditError::Store(error)) => return Err(error),
+                Err(gap) => gap,
             };
             if let Some(before) = self.step_back_in_archive(&segments, scope.identity_key, at).await? {
                 at = before;
@@ -100,7 +100,7 @@ impl Store {
                 let may_be_archived = scope.identity_key.is_none() && !segments.is_empty();
                 needs_key = may_be_archived && candidates.is_empty() && files.iter().any(|file| file.first > at.record);
                 let hint = if may_be_archived { "; add --seal-file to look for it in the archive" } else { "" };
-                problem = (!is_beginning && !needs_key).then(|| format!("{fault}{hint}"));
+                problem = (!is_beginning && !needs_key).then(|| format!("{gap}{hint}"));
                 break;
             }
         }
@@ -112,7 +112,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub async fn audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<CopyFile>, StoreError> {
+    pub async fn audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<AuditFile>, StoreError> {
         let mut files = self.all_audit_files(cluster).await?;
         let abandoned = self.abandoned().await?;
         files.retain(|file| !abandoned.contains(&file.path(cluster)));
@@ -120,7 +120,7 @@ impl Store {
     }
 
     /// An abandoned history may have been restored since. With the key, the chain hash decides, as it does on a restored node.
-    async fn files_in_scope(&self, scope: AuditScope<'_>) -> Result<Vec<CopyFile>, StoreError> {
+    async fn files_in_scope(&self, scope: AuditScope<'_>) -> Result<Vec<AuditFile>, StoreError> {
         if scope.identity_key.is_some() {
             self.all_audit_files(&scope.cluster).await
         } else {
@@ -128,9 +128,9 @@ impl Store {
         }
     }
 
-    async fn all_audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<CopyFile>, StoreError> {
+    async fn all_audit_files(&self, cluster: &[u8; 16]) -> Result<Vec<AuditFile>, StoreError> {
         let objects = self.list_folder(Some(&folder(cluster, None))).await?;
-        let mut files: Vec<CopyFile> = objects.iter().filter_map(|(name, bytes)| CopyFile::parse(name, *bytes)).collect();
+        let mut files: Vec<AuditFile> = objects.iter().filter_map(|(name, bytes)| AuditFile::parse(name, *bytes)).collect();
         files.sort_unstable();
         Ok(files)
     }
@@ -173,8 +173,8 @@ impl Store {
 }
 
 fn follow_segment(path: &Path, key: &Key, to: Position) -> Option<Position> {
-    let copy = OpenCopy::open_any(Arc::new(RealDisk), path, None, key).ok()?;
-    let leads_there =
+    let copy = CopyReader::open_any(Arc::new(RealDisk), path, None, key).ok()?;
+    let reaches_target =
         copy.records_around(to.record).ok()?.iter().any(|record| (record.seq, record.chain) == (to.record, to.chain));
-    leads_there.then(|| Position { record: copy.first_seq() - 1, chain: copy.chain_before() })
+    reaches_target.then(|| Position { record: copy.first_seq() - 1, chain: copy.chain_before() })
 }

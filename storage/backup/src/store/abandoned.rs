@@ -9,8 +9,8 @@ use super::listing::Listing;
 use super::unreadable_list::UnreadableList;
 use super::verification::temporary_directory;
 use super::{Store, StoreError};
-use crate::entry::{CONTINUOUS_FOLDER, ENTRY_EXTENSION, Entry, position_in};
-use crate::set::{ABANDONED_EXTENSION, BackupSet, Plan};
+use crate::entry::{CONTINUOUS_FOLDER, ENTRY_EXTENSION, Entry, parse_position};
+use crate::set::{ABANDONED_EXTENSION, BackupSet, RestorePlan};
 use crate::signed;
 use object_store::ObjectMeta;
 use serde::{Deserialize, Serialize};
@@ -45,13 +45,15 @@ impl Abandoned {
     /// Whether this file in one of a cluster's folders, or the file of this manifest, is abandoned.
     #[must_use]
     pub fn contains(&self, path: &str) -> bool {
-        self.lists.iter().any(|list| path.split('/').nth(1) == Some(list.cluster.as_str()) && list.paths.contains(file_of(path)))
+        self.lists
+            .iter()
+            .any(|list| path.split('/').nth(1) == Some(list.cluster.as_str()) && list.paths.contains(data_path(path)))
     }
 
     pub(super) fn remove_from(&self, snapshots: &mut BackupSet) {
         for list in &self.lists {
             if snapshots.entries.iter().any(|entry| entry.cluster == list.cluster) {
-                snapshots.bad.retain(|(path, _)| !list.paths.contains(file_of(path)));
+                snapshots.invalid.retain(|(path, _)| !list.paths.contains(data_path(path)));
             }
             snapshots.entries.retain(|entry| entry.cluster != list.cluster || !list.paths.contains(&entry.file));
             snapshots.strays.retain(|path| !list.paths.contains(path));
@@ -75,7 +77,7 @@ impl Store {
 
     /// A list applies only if its key has signed all snapshots of its cluster.
     pub(super) async fn read_abandoned(&self, files: &Listing, snapshots: &BackupSet) -> Result<Abandoned, StoreError> {
-        self.lists.lock().retain(|path, known| files.get(path) == Some(&known.0));
+        self.lists.lock().retain(|path, cached| files.get(path) == Some(&cached.0));
         let mut lists: Vec<Arc<AbandonedList>> = Vec::new();
         let mut unreadable: Vec<UnreadableList> = Vec::new();
         for (path, version) in files {
@@ -95,7 +97,7 @@ impl Store {
     }
 
     async fn read_list(&self, path: &str, version: &ObjectMeta) -> Result<Option<Arc<AbandonedList>>, StoreError> {
-        let cached = self.lists.lock().get(path).map(|known| known.1.clone());
+        let cached = self.lists.lock().get(path).map(|entry| entry.1.clone());
         if cached.is_some() {
             return Ok(cached);
         }
@@ -112,8 +114,8 @@ impl Store {
     pub async fn continuous_after(&self, cluster: &str, epoch: u32, revision: u64) -> Result<BTreeSet<String>, StoreError> {
         let folder = format!("{CONTINUOUS_FOLDER}/{cluster}");
         let names = self.list_from(&folder, &format!("{epoch:06}-{:020}", revision + 1), usize::MAX).await?;
-        let of_epoch = names.iter().filter(|(name, _)| position_in(name).is_some_and(|position| position.0 == epoch));
-        Ok(of_epoch.map(|(name, _)| format!("{folder}/{}", file_of(name))).collect())
+        let in_epoch = names.iter().filter(|(name, _)| parse_position(name).is_some_and(|position| position.0 == epoch));
+        Ok(in_epoch.map(|(name, _)| format!("{folder}/{}", data_path(name))).collect())
     }
 
     /// Marks files as abandoned. `name` must be new.
@@ -134,7 +136,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store or the disk refuses.
-    pub async fn copy_aside(&self, name: &str, plan: &Plan) -> Result<String, StoreError> {
+    pub async fn copy_abandoned(&self, name: &str, plan: &RestorePlan) -> Result<String, StoreError> {
         let entries: Vec<&Entry> = plan.files().collect();
         for entry in entries {
             let scratch = temporary_directory()?;
@@ -144,11 +146,11 @@ impl Store {
             let manifest = self.read_object(&entry.name()).await?;
             self.write_object(&format!("{to}.{ENTRY_EXTENSION}"), manifest.to_vec()).await?;
         }
-        Ok(format!("{}/abandoned/{name}", self.place.trim_end_matches('/')))
+        Ok(format!("{}/abandoned/{name}", self.location.trim_end_matches('/')))
     }
 }
 
-fn file_of(path: &str) -> &str {
+fn data_path(path: &str) -> &str {
     path.strip_suffix(ENTRY_EXTENSION).and_then(|rest| rest.strip_suffix('.')).unwrap_or(path)
 }
 

@@ -2,7 +2,7 @@
 
 use super::verification::temporary_directory;
 use super::{Store, StoreError};
-use crate::entry::position_in;
+use crate::entry::parse_position;
 use flate2::read::GzDecoder;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -21,21 +21,21 @@ impl Store {
     ///
     /// # Errors
     /// When there is nothing at that path, or the archive cannot be unpacked.
-    pub fn existing(place: &str) -> Result<Store, StoreError> {
-        let url = Url::parse(place).ok().filter(|url| url.scheme() == "file");
-        let path = url.and_then(|url| url.to_file_path().ok()).unwrap_or_else(|| PathBuf::from(place));
+    pub fn open_existing(location: &str) -> Result<Store, StoreError> {
+        let url = Url::parse(location).ok().filter(|url| url.scheme() == "file");
+        let path = url.and_then(|url| url.to_file_path().ok()).unwrap_or_else(|| PathBuf::from(location));
         if path.is_file() {
             let directory = temporary_directory()?;
             let unpacked = unpack(&path, directory.path());
-            unpacked.map_err(|cause| StoreError::Disk { doing: "cannot unpack the snapshot archive", path, cause })?;
+            unpacked.map_err(|cause| StoreError::Disk { action: "cannot unpack the snapshot archive", path, cause })?;
             let store = Store::directory(directory.path())?;
-            return Ok(Store { place: place.to_owned(), unpacked: Some(Arc::new(directory)), ..store });
+            return Ok(Store { location: location.to_owned(), unpacked: Some(Arc::new(directory)), ..store });
         }
         // What has a colon may be more than a path.
         if !path.is_dir() && !path.to_string_lossy().contains(':') {
-            return Err(StoreError::Missing(place.to_owned()));
+            return Err(StoreError::Missing(location.to_owned()));
         }
-        Store::open(place)
+        Store::open(location)
     }
 
     /// Whether it is an unpacked archive, so that nothing written to it would last.
@@ -57,7 +57,7 @@ fn unpack(archive: &Path, directory: &Path) -> io::Result<()> {
         let name = member.path()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
         // Release 0.2.0 named the manifest X.json.
         let name = name.strip_suffix(".json").map_or_else(|| name.clone(), |stem| format!("{stem}.full.entry"));
-        if member.header().entry_type().is_file() && position_in(&name).is_some() {
+        if member.header().entry_type().is_file() && parse_position(&name).is_some() {
             io::copy(&mut member, &mut File::create_new(directory.join(name))?)?;
         }
     }

@@ -1,12 +1,12 @@
 //! Azure Blob Storage. Without a key, `object_store` uses the pod's workload identity, and then the machine's managed identity.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::env_vars::AZURE_VARIABLES;
+use crate::env_vars::AZURE_PREFIX;
 use object_store::ClientConfigKey;
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 use url::Url;
 
-const VARIABLES: Variables<Key> = Variables { own: AZURE_VARIABLES, standard: "AZURE_", key, group };
+const VARIABLES: Variables<Key> = Variables { own: AZURE_PREFIX, standard: "AZURE_", key, group };
 
 fn key(name: &str) -> Option<Key> {
     match name.strip_prefix("storage_").unwrap_or(name) {

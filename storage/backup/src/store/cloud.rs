@@ -1,8 +1,8 @@
 //! Opens a location in an object store. Settings come from Holdfast's own environment variables, and otherwise from the provider's.
 //! A KMS seal reads the provider's variables too, and often needs other values.
 
-use super::{Store, StoreError, azure, bad, gcs, s3};
-use crate::env_vars::{bare_value, is_of_a_service};
+use super::{Store, StoreError, azure, gcs, invalid_location, s3};
+use crate::env_vars::{is_service_link, trim_value};
 use object_store::{ObjectStore, RetryConfig, path::Path as Location};
 use std::{sync::Arc, time::Duration};
 use url::Url;
@@ -53,8 +53,8 @@ impl<K: Copy + PartialEq> Variables<K> {
         let (mut own, mut settings) = (Vec::new(), Vec::new());
         let key = |rest: &str| (self.key)(&rest.to_ascii_lowercase());
         for (name, value) in variables {
-            let value = bare_value(&value).to_owned();
-            if value.is_empty() || (name.starts_with(self.own) && is_of_a_service(&name)) {
+            let value = trim_value(&value).to_owned();
+            if value.is_empty() || (name.starts_with(self.own) && is_service_link(&name)) {
                 continue;
             }
             if let Some(rest) = name.strip_prefix(self.own) {
@@ -75,10 +75,10 @@ pub(super) fn retries() -> RetryConfig {
 }
 
 impl Store {
-    pub(super) fn cloud(place: &str, url: &Url) -> Result<Store, StoreError> {
+    pub(super) fn cloud(location: &str, url: &Url) -> Result<Store, StoreError> {
         let variables = std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-        let (objects, prefix) = client(url, variables).map_err(|error| bad(place, error))?;
-        Ok(Store::new(objects, prefix, place.trim_end_matches('/').to_owned()))
+        let (objects, prefix) = client(url, variables).map_err(|error| invalid_location(location, error))?;
+        Ok(Store::new(objects, prefix, location.trim_end_matches('/').to_owned()))
     }
 }
 

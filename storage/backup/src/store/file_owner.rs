@@ -13,15 +13,15 @@ const STICKY: u32 = 0o1000;
 
 impl Store {
     /// Call this after writing `name`. Errors are ignored, because the file is saved, and some file servers allow no change of owner.
-    pub(super) async fn give_to_service(&self, name: &str) {
+    pub(super) async fn chown_to_service(&self, name: &str) {
         let Some(directory) = self.directory.clone() else { return };
         let path = directory.join(name);
-        let _ = tokio::task::spawn_blocking(move || give(&directory, &path)).await;
+        let _ = tokio::task::spawn_blocking(move || chown_path(&directory, &path)).await;
     }
 }
 
 /// Changes the owner of `written` and of its folders below `directory`. Both paths are canonical.
-fn give(directory: &Path, written: &Path) -> io::Result<()> {
+fn chown_path(directory: &Path, written: &Path) -> io::Result<()> {
     if written.symlink_metadata()?.uid() != 0 {
         return Ok(());
     }

@@ -2,12 +2,12 @@
 //! service account.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::env_vars::GCS_VARIABLES;
+use crate::env_vars::GCS_PREFIX;
 use object_store::ClientConfigKey;
 use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder, GoogleConfigKey as Key};
 use url::Url;
 
-const VARIABLES: Variables<Key> = Variables { own: GCS_VARIABLES, standard: "GOOGLE_", key, group };
+const VARIABLES: Variables<Key> = Variables { own: GCS_PREFIX, standard: "GOOGLE_", key, group };
 
 fn key(name: &str) -> Option<Key> {
     match name {

@@ -1,8 +1,8 @@
 //! Reads which files a store has. A manifest is read again only when it or its file has changed.
 
 use super::unreadable::is_unreadable;
-use super::{Abandoned, Store, StoreError, words};
-use crate::entry::{CONTINUOUS_FOLDER, ENTRY_BYTES_MAX, ENTRY_EXTENSION, Entry, position_in};
+use super::{Abandoned, Store, StoreError, error_message};
+use crate::entry::{CONTINUOUS_FOLDER, ENTRY_BYTES_MAX, ENTRY_EXTENSION, Entry, parse_position};
 use crate::set::BackupSet;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::{ObjectMeta, ObjectStoreExt};
@@ -13,7 +13,7 @@ use std::time::Instant;
 pub const CONTINUOUS_FILES_MAX: usize = 1024;
 /// Manifests read at once. A store far away takes 100 ms for each, and a set may have a thousand.
 const MANIFESTS_AT_ONCE: usize = 32;
-const KINDS: [&str; 2] = [".full", ".increment"];
+const DATA_EXTENSIONS: [&str; 2] = [".full", ".increment"];
 
 /// What is known of the listed files, by the path of their manifest.
 pub(super) type Cache = BTreeMap<String, Cached>;
@@ -45,7 +45,7 @@ impl Store {
     /// When the store cannot be read.
     pub async fn set(&self) -> Result<BackupSet, StoreError> {
         let (set, abandoned) = self.snapshots().await?;
-        Ok(self.without_doubtful(set, &abandoned))
+        Ok(self.apply_unreadable_list(set, &abandoned))
     }
 
     /// The snapshots and the continuous backup.
@@ -70,7 +70,7 @@ impl Store {
 
     async fn snapshots(&self) -> Result<(BackupSet, Abandoned), StoreError> {
         let files = self.list_snapshots().await?;
-        self.cache.lock().retain(|path, known| known.entry.is_continuous || files.contains_key(path));
+        self.cache.lock().retain(|path, cached| cached.entry.is_continuous || files.contains_key(path));
         let mut set = self.read_manifests(&files).await?;
         let abandoned = self.read_abandoned(&files, &set).await?;
         abandoned.remove_from(&mut set);
@@ -80,19 +80,21 @@ impl Store {
     async fn with_snapshots(&self, continuous: Vec<ObjectMeta>) -> Result<BackupSet, StoreError> {
         let (mut set, abandoned) = self.snapshots().await?;
         let files = self.newest_continuous(continuous, &abandoned);
-        self.cache.lock().retain(|path, known| !known.entry.is_continuous || files.contains_key(path));
-        let following = self.read_manifests(&files).await?;
-        set.entries = BackupSet::new([set.entries, following.entries].concat()).entries;
-        set.bad.extend(following.bad);
-        set.strays.extend(following.strays);
-        set.faults.extend(following.faults);
-        Ok(self.without_doubtful(set, &abandoned))
+        self.cache.lock().retain(|path, cached| !cached.entry.is_continuous || files.contains_key(path));
+        let continuous_set = self.read_manifests(&files).await?;
+        set.entries = BackupSet::new([set.entries, continuous_set.entries].concat()).entries;
+        set.invalid.extend(continuous_set.invalid);
+        set.strays.extend(continuous_set.strays);
+        set.faults.extend(continuous_set.faults);
+        Ok(self.apply_unreadable_list(set, &abandoned))
     }
 
-    fn without_doubtful(&self, mut set: BackupSet, abandoned: &Abandoned) -> BackupSet {
+    fn apply_unreadable_list(&self, mut set: BackupSet, abandoned: &Abandoned) -> BackupSet {
         if let Some(list) = &abandoned.unreadable {
             let cache = self.cache.lock();
-            list.apply(&mut set, |entry| cache.get(&entry.name()).map(|known| known.versions.0.last_modified.timestamp_millis()));
+            list.apply(&mut set, |entry| {
+                cache.get(&entry.name()).map(|cached| cached.versions.0.last_modified.timestamp_millis())
+            });
         }
         set
     }
@@ -106,26 +108,26 @@ impl Store {
     }
 
     pub(crate) async fn describe(&self, path: &str) -> Result<Option<ObjectMeta>, StoreError> {
-        match self.objects.head(&self.location(path)).await {
+        match self.objects.head(&self.key(path)).await {
             Ok(found) => Ok(Some(found)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(self.failed("read", path)(error)),
+            Err(error) => Err(self.error_for("read", path)(error)),
         }
     }
 
     pub(super) async fn list_snapshots(&self) -> Result<Listing, StoreError> {
-        let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await.map_err(self.failed("list", "files"))?;
+        let listed = self.objects.list_with_delimiter(Some(&self.prefix)).await.map_err(self.error_for("list", "files"))?;
         Ok(self.by_path(listed.objects))
     }
 
     fn newest_continuous(&self, listed: Vec<ObjectMeta>, abandoned: &Abandoned) -> Listing {
         let (mut newest, mut counts) = (Listing::new(), BTreeMap::<_, usize>::new());
         for (path, object) in self.by_path(listed).into_iter().rev().filter(|(path, _)| !abandoned.contains(path)) {
-            let (Some((folder, _)), Some((epoch, _))) = (path.rsplit_once('/'), position_in(&path)) else { continue };
+            let (Some((folder, _)), Some((epoch, _))) = (path.rsplit_once('/'), parse_position(&path)) else { continue };
             // Files that may be abandoned must not displace the others.
-            let is_doubtful =
+            let may_be_abandoned =
                 abandoned.unreadable.as_ref().is_some_and(|list| object.last_modified.timestamp_millis() < list.written_ms);
-            let count = counts.entry((folder.to_owned(), epoch, is_doubtful)).or_default();
+            let count = counts.entry((folder.to_owned(), epoch, may_be_abandoned)).or_default();
             *count += 1;
             // Each file has a manifest.
             if *count <= 2 * CONTINUOUS_FILES_MAX {
@@ -154,27 +156,27 @@ impl Store {
             Ok::<_, StoreError>((path, manifest))
         });
         let manifests: Vec<(String, Manifest)> = reads.buffered(MANIFESTS_AT_ONCE).try_collect().await?;
-        let (mut entries, mut bad, mut faults) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let (mut entries, mut invalid, mut faults) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (path, manifest) in manifests {
             match manifest {
-                Manifest::Valid(known) => {
-                    let Cached { entry, verdict, .. } = *known;
+                Manifest::Valid(cached) => {
+                    let Cached { entry, verdict, .. } = *cached;
                     faults.extend(verdict.and_then(Result::err).map(|why| (entry.file.clone(), why)));
                     entries.push(entry);
                 }
-                Manifest::Bad(why) => bad.push((path, why)),
+                Manifest::Bad(why) => invalid.push((path, why)),
                 Manifest::Gone => {}
             }
         }
         let described: BTreeSet<String> = entries.iter().map(Entry::path).collect();
-        let is_stray = |path: &&String| KINDS.iter().any(|kind| path.ends_with(kind)) && !described.contains(*path);
-        Ok(BackupSet { bad, faults, strays: files.keys().filter(is_stray).cloned().collect(), ..BackupSet::new(entries) })
+        let is_stray = |path: &&String| DATA_EXTENSIONS.iter().any(|kind| path.ends_with(kind)) && !described.contains(*path);
+        Ok(BackupSet { invalid, faults, strays: files.keys().filter(is_stray).cloned().collect(), ..BackupSet::new(entries) })
     }
 
     async fn read_manifest(&self, path: &str, mut versions: (ObjectMeta, Option<ObjectMeta>)) -> Result<Manifest, StoreError> {
-        let cached = self.cache.lock().get(path).filter(|known| known.versions == versions).cloned();
-        if let Some(known) = cached.filter(|known| known.expires_at.is_none_or(|at| Instant::now() < at)) {
-            return Ok(Manifest::Valid(Box::new(known)));
+        let cached = self.cache.lock().get(path).filter(|manifest| manifest.versions == versions).cloned();
+        if let Some(manifest) = cached.filter(|manifest| manifest.expires_at.is_none_or(|at| Instant::now() < at)) {
+            return Ok(Manifest::Valid(Box::new(manifest)));
         }
         if versions.0.size > ENTRY_BYTES_MAX {
             return Ok(Manifest::Bad("it is too large to be a snapshot manifest".to_owned()));
@@ -185,9 +187,9 @@ impl Store {
             Err(object_store::Error::NotFound { .. }) => return Ok(Manifest::Gone),
             // One that was archived does not keep the others from being read.
             Err(error) if is_unreadable(&error) => {
-                return Ok(Manifest::Bad(format!("it cannot be read: {}", words(&error))));
+                return Ok(Manifest::Bad(format!("it cannot be read: {}", error_message(&error))));
             }
-            Err(error) => return Err(self.failed("read", path)(error)),
+            Err(error) => return Err(self.error_for("read", path)(error)),
         };
         let entry = match Entry::parse(&bytes).map(|entry| Entry { is_continuous: path.contains('/'), ..entry }) {
             Ok(entry) if entry.name() == path => entry,
@@ -203,8 +205,8 @@ impl Store {
             Some(file) if file.size == entry.bytes => None,
             Some(file) => Some(Err(format!("{} is damaged: it has {} bytes instead of {}", entry.file, file.size, entry.bytes))),
         };
-        let known = Cached { versions, entry, verdict, read_at: None, expires_at: None };
-        self.cache.lock().insert(path.to_owned(), known.clone());
-        Ok(Manifest::Valid(Box::new(known)))
+        let manifest = Cached { versions, entry, verdict, read_at: None, expires_at: None };
+        self.cache.lock().insert(path.to_owned(), manifest.clone());
+        Ok(Manifest::Valid(Box::new(manifest)))
     }
 }

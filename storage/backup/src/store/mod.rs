@@ -51,11 +51,11 @@ const UPLOAD_PARTS_MAX: u64 = 9_000;
 pub enum StoreError {
     /// It is not named in a way that can be used.
     #[error(
-        "invalid snapshot location {place:?}: {why}; use a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix"
+        "invalid snapshot location {location:?}: {why}; use a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix"
     )]
-    Place {
+    InvalidLocation {
         /// What was named.
-        place: String,
+        location: String,
         /// What is wrong with it.
         why: String,
     },
@@ -71,32 +71,32 @@ pub enum StoreError {
     )]
     BuiltWithoutS3,
     /// The store refused.
-    #[error("{doing} {what} in {place}: {cause}")]
+    #[error("{action} {what} in {location}: {cause}")]
     Store {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// With what.
         what: String,
         /// Where.
-        place: String,
+        location: String,
         /// What it said.
         cause: String,
     },
     /// The store works, but will not return this object: it is in an archive tier, or permission is denied.
-    #[error("read {what} in {place}: {cause}")]
+    #[error("read {what} in {location}: {cause}")]
     Unreadable {
         /// The object.
         what: String,
         /// The location.
-        place: String,
+        location: String,
         /// The store's answer.
         cause: String,
     },
     /// The disk of this machine refused.
-    #[error("{doing} {path}: {cause}", path = path.display())]
+    #[error("{action} {path}: {cause}", path = path.display())]
     Disk {
         /// What was being tried.
-        doing: &'static str,
+        action: &'static str,
         /// With what.
         path: PathBuf,
         /// What the system said.
@@ -110,7 +110,7 @@ pub struct Store {
     objects: Arc<dyn ObjectStore>,
     prefix: Location,
     /// Without credentials.
-    place: String,
+    location: String,
     /// Where it is a directory of this machine.
     directory: Option<PathBuf>,
     /// Keeps `directory` while it holds the contents of an archive.
@@ -126,18 +126,18 @@ impl Store {
     ///
     /// # Errors
     /// When the name cannot be used.
-    pub fn open(place: &str) -> Result<Store, StoreError> {
-        match Url::parse(place) {
-            Ok(url) if is_in_object_store(&url) => Store::cloud(place, &url),
+    pub fn open(location: &str) -> Result<Store, StoreError> {
+        match Url::parse(location) {
+            Ok(url) if is_in_object_store(&url) => Store::cloud(location, &url),
             Ok(url) if url.scheme() == "file" => {
-                let path = url.to_file_path().map_err(|()| bad(place, "it is not a local path"))?;
+                let path = url.to_file_path().map_err(|()| invalid_location(location, "it is not a local path"))?;
                 Store::directory(&path)
             }
-            _ if is_of_another_machine(place) => Err(StoreError::Unmounted(place.to_owned())),
-            Ok(url) if url.scheme().len() > 1 => Err(bad(place, format!("{} is not known", url.scheme()))),
-            Err(error) if place.contains("://") => Err(bad(place, error)),
-            _ if place.is_empty() => Err(bad(place, "it is empty")),
-            _ => Store::directory(Path::new(place)),
+            _ if is_remote_export(location) => Err(StoreError::Unmounted(location.to_owned())),
+            Ok(url) if url.scheme().len() > 1 => Err(invalid_location(location, format!("{} is not known", url.scheme()))),
+            Err(error) if location.contains("://") => Err(invalid_location(location, error)),
+            _ if location.is_empty() => Err(invalid_location(location, "it is empty")),
+            _ => Store::directory(Path::new(location)),
         }
     }
 
@@ -146,19 +146,20 @@ impl Store {
     /// # Errors
     /// When it cannot be made or used.
     pub fn directory(path: &Path) -> Result<Store, StoreError> {
-        let disk = |doing| move |cause| StoreError::Disk { doing, path: path.to_owned(), cause };
-        std::fs::create_dir_all(path).map_err(disk("make"))?;
-        let path = path.canonicalize().map_err(disk("find"))?;
-        let shown = path.display().to_string();
-        let objects = LocalFileSystem::new_with_prefix(&path).map_err(|error| bad(&shown, error))?.with_fsync(true);
-        Ok(Store { directory: Some(path), ..Store::new(Arc::new(objects), Location::default(), shown) })
+        let disk_error = |action| move |cause| StoreError::Disk { action, path: path.to_owned(), cause };
+        std::fs::create_dir_all(path).map_err(disk_error("make"))?;
+        let path = path.canonicalize().map_err(disk_error("find"))?;
+        let location = path.display().to_string();
+        let objects =
+            LocalFileSystem::new_with_prefix(&path).map_err(|error| invalid_location(&location, error))?.with_fsync(true);
+        Ok(Store { directory: Some(path), ..Store::new(Arc::new(objects), Location::default(), location) })
     }
 
-    fn new(objects: Arc<dyn ObjectStore>, prefix: Location, place: String) -> Store {
+    fn new(objects: Arc<dyn ObjectStore>, prefix: Location, location: String) -> Store {
         Store {
             objects,
             prefix,
-            place,
+            location,
             directory: None,
             unpacked: None,
             cache: Arc::default(),
@@ -174,31 +175,33 @@ impl Store {
 
     /// Where it is, without credentials.
     #[must_use]
-    pub fn place(&self) -> &str {
-        &self.place
+    pub fn location(&self) -> &str {
+        &self.location
     }
 
     /// Where a file of the set lies on this machine, where it does.
     #[must_use]
-    pub fn local(&self, file: &str) -> Option<PathBuf> {
+    pub fn local_path(&self, file: &str) -> Option<PathBuf> {
         self.directory.as_ref().map(|directory| directory.join(file))
     }
 
     /// Where a file lies; a name with a slash is that of a file in a folder.
-    fn location(&self, name: &str) -> Location {
+    fn key(&self, name: &str) -> Location {
         name.split('/').fold(self.prefix.clone(), |folder, part| folder.join(part))
     }
 
-    fn failed(&self, doing: &'static str, what: &str) -> impl FnOnce(object_store::Error) -> StoreError + use<> {
-        let (what, place) = (what.to_owned(), self.place.clone());
-        move |error| match doing {
-            "read" if unreadable::is_unreadable(&error) => StoreError::Unreadable { what, place, cause: words(&error) },
-            _ => StoreError::Store { doing, what, place, cause: words(&error) },
+    fn error_for(&self, action: &'static str, what: &str) -> impl FnOnce(object_store::Error) -> StoreError + use<> {
+        let (what, location) = (what.to_owned(), self.location.clone());
+        move |error| match action {
+            "read" if unreadable::is_unreadable(&error) => {
+                StoreError::Unreadable { what, location, cause: error_message(&error) }
+            }
+            _ => StoreError::Store { action, what, location, cause: error_message(&error) },
         }
     }
 
     async fn get(&self, name: &str) -> object_store::Result<Bytes> {
-        self.objects.get(&self.location(name)).await?.bytes().await
+        self.objects.get(&self.key(name)).await?.bytes().await
     }
 
     /// Puts a file of this machine into the store, and its entry once it is there whole. `progress` is told how many bytes went up.
@@ -214,8 +217,8 @@ impl Store {
     ) -> Result<(), StoreError> {
         if entry.is_continuous && entry.bytes <= PART_BYTES {
             // One request instead of the three of a multipart upload.
-            let disk = |cause| StoreError::Disk { doing: "read", path: from.to_owned(), cause };
-            self.write_object(&entry.path(), tokio::fs::read(from).await.map_err(disk)?).await?;
+            let disk_error = |cause| StoreError::Disk { action: "read", path: from.to_owned(), cause };
+            self.write_object(&entry.path(), tokio::fs::read(from).await.map_err(disk_error)?).await?;
         } else {
             self.upload(from, &entry.path(), progress).await?;
         }
@@ -226,7 +229,7 @@ impl Store {
     ///
     /// # Errors
     /// When the file cannot be moved or the store refuses; nothing is in the set then.
-    pub async fn take(
+    pub async fn move_in(
         &self,
         from: &Path,
         entry: &Entry,
@@ -236,10 +239,10 @@ impl Store {
         let Some(directory) = self.directory.as_ref().filter(|directory| from.parent() == Some(directory)) else {
             return self.put(from, entry, signed, progress).await;
         };
-        let disk = |cause| StoreError::Disk { doing: "move", path: from.to_owned(), cause };
+        let disk_error = |cause| StoreError::Disk { action: "move", path: from.to_owned(), cause };
         let synced = std::fs::rename(from, directory.join(&entry.file)).and_then(|()| std::fs::File::open(directory)?.sync_all());
-        synced.map_err(disk)?;
-        self.give_to_service(&entry.file).await;
+        synced.map_err(disk_error)?;
+        self.chown_to_service(&entry.file).await;
         self.put_entry(entry, signed).await
     }
 
@@ -266,10 +269,10 @@ impl Store {
     /// # Errors
     /// When the store or the disk refuses.
     pub async fn fetch_file(&self, name: &str, to: &Path) -> Result<bool, StoreError> {
-        match self.objects.head(&self.location(name)).await {
+        match self.objects.head(&self.key(name)).await {
             Ok(found) => self.download(name, found.size, to, |_| ()).await.map(|()| true),
             Err(object_store::Error::NotFound { .. }) => Ok(false),
-            Err(error) => Err(self.failed("read", name)(error)),
+            Err(error) => Err(self.error_for("read", name)(error)),
         }
     }
 
@@ -278,22 +281,22 @@ impl Store {
         if Box::pin(self.equals_file(name, from)).await == Some(true) {
             return Ok(());
         }
-        let disk = |cause| StoreError::Disk { doing: "read", path: from.to_owned(), cause };
-        let mut file = tokio::fs::File::open(from).await.map_err(disk)?;
-        let part_bytes = PART_BYTES.max(file.metadata().await.map_err(disk)?.len() / UPLOAD_PARTS_MAX);
-        let part_room = usize::try_from(part_bytes).unwrap_or(usize::MAX);
-        let upload = self.objects.put_multipart(&self.location(name)).await.map_err(self.failed("write", name))?;
-        let mut upload = WriteMultipart::new_with_chunk_size(upload, part_room);
+        let disk_error = |cause| StoreError::Disk { action: "read", path: from.to_owned(), cause };
+        let mut file = tokio::fs::File::open(from).await.map_err(disk_error)?;
+        let part_bytes = PART_BYTES.max(file.metadata().await.map_err(disk_error)?.len() / UPLOAD_PARTS_MAX);
+        let part_capacity = usize::try_from(part_bytes).unwrap_or(usize::MAX);
+        let upload = self.objects.put_multipart(&self.key(name)).await.map_err(self.error_for("write", name))?;
+        let mut upload = WriteMultipart::new_with_chunk_size(upload, part_capacity);
         let mut sent = 0;
         loop {
-            let mut part = Vec::with_capacity(part_room);
+            let mut part = Vec::with_capacity(part_capacity);
             let read = (&mut file).take(part_bytes).read_to_end(&mut part).await;
             let read = match read {
                 Ok(read) => read,
                 Err(cause) => {
                     // Best effort: what was sent is in nobody's way.
                     let _ = upload.abort().await;
-                    return Err(disk(cause));
+                    return Err(disk_error(cause));
                 }
             };
             if read == 0 {
@@ -301,14 +304,14 @@ impl Store {
             }
             if let Err(error) = upload.wait_for_capacity(PARTS_MAX).await {
                 let _ = upload.abort().await;
-                return Err(self.failed("write", name)(error));
+                return Err(self.error_for("write", name)(error));
             }
             upload.put(part.into());
             sent += read as u64;
             progress(sent);
         }
-        upload.finish().await.map_err(self.failed("write", name))?;
-        self.give_to_service(name).await;
+        upload.finish().await.map_err(self.error_for("write", name))?;
+        self.chown_to_service(name).await;
         Ok(())
     }
 
@@ -317,25 +320,25 @@ impl Store {
     /// # Errors
     /// When the store or the disk refuses.
     pub async fn fetch(&self, entry: &Entry, to: &Path, progress: impl FnMut(u64) + Send) -> Result<(), StoreError> {
-        let found = self.objects.head(&self.location(&entry.path())).await.map_err(self.failed("read", &entry.file))?;
+        let found = self.objects.head(&self.key(&entry.path())).await.map_err(self.error_for("read", &entry.file))?;
         self.download(&entry.path(), found.size, to, progress).await
     }
 
     async fn download(&self, name: &str, bytes: u64, to: &Path, mut progress: impl FnMut(u64) + Send) -> Result<(), StoreError> {
-        let disk = |doing| move |cause| StoreError::Disk { doing, path: to.to_owned(), cause };
-        let location = self.location(name);
-        let mut file = tokio::fs::File::create_new(to).await.map_err(disk("make"))?;
+        let disk_error = |action| move |cause| StoreError::Disk { action, path: to.to_owned(), cause };
+        let key = self.key(name);
+        let mut file = tokio::fs::File::create_new(to).await.map_err(disk_error("make"))?;
         let starts = (0..bytes.div_ceil(PART_BYTES)).map(|part| part * PART_BYTES);
         let ranges = starts.map(|start| start..bytes.min(start + PART_BYTES));
-        let mut parts = stream::iter(ranges).map(|range| self.objects.get_range(&location, range)).buffered(PARTS_MAX);
+        let mut parts = stream::iter(ranges).map(|range| self.objects.get_range(&key, range)).buffered(PARTS_MAX);
         let mut received = 0;
         while let Some(part) = parts.next().await {
-            let part = part.map_err(self.failed("read", name))?;
-            file.write_all(&part).await.map_err(disk("write"))?;
+            let part = part.map_err(self.error_for("read", name))?;
+            file.write_all(&part).await.map_err(disk_error("write"))?;
             received += part.len() as u64;
             progress(received);
         }
-        file.flush().await.map_err(disk("write"))
+        file.flush().await.map_err(disk_error("write"))
     }
 
     /// Takes a file out of the set: its entry first, so that it is never in the set and not there.
@@ -344,9 +347,9 @@ impl Store {
     /// When the store refuses.
     pub async fn remove(&self, entry: &Entry) -> Result<(), StoreError> {
         for name in [entry.name(), entry.path()] {
-            match self.objects.delete(&self.location(&name)).await {
+            match self.objects.delete(&self.key(&name)).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(self.failed("delete", &name)(error)),
+                Err(error) => return Err(self.error_for("delete", &name)(error)),
             }
         }
         Ok(())
@@ -362,31 +365,31 @@ fn is_in_object_store(url: &Url) -> bool {
 }
 
 /// Whether a place is written as `server:/export`. Where there is a directory of that name, it is meant.
-fn is_of_another_machine(place: &str) -> bool {
-    let has_server = place.split_once(":/").is_some_and(|(server, rest)| server.len() > 1 && !rest.starts_with('/'));
-    has_server && !Path::new(place).exists()
+fn is_remote_export(location: &str) -> bool {
+    let has_server = location.split_once(":/").is_some_and(|(server, rest)| server.len() > 1 && !rest.starts_with('/'));
+    has_server && !Path::new(location).exists()
 }
 
 /// What a store says, without the page around it.
-fn words(error: &object_store::Error) -> String {
+fn error_message(error: &object_store::Error) -> String {
     let text = error.to_string();
-    let between = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0);
-    match (between("Code"), between("Message")) {
-        (Some(code), Some(said)) => format!("the store answers {code}: {said}"),
+    let element = |name: &str| Some(text.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0);
+    match (element("Code"), element("Message")) {
+        (Some(code), Some(message)) => format!("the store answers {code}: {message}"),
         _ => text,
     }
 }
 
-fn bad(place: &str, why: impl std::fmt::Display) -> StoreError {
-    StoreError::Place { place: without_credentials(place), why: why.to_string() }
+fn invalid_location(location: &str, why: impl std::fmt::Display) -> StoreError {
+    StoreError::InvalidLocation { location: without_credentials(location), why: why.to_string() }
 }
 
 /// A location as it may be shown or recorded. People paste URLs with a password or a shared access signature.
 #[must_use]
-pub fn without_credentials(place: &str) -> String {
+pub fn without_credentials(location: &str) -> String {
     let has_password = |rest: &str| rest.split_once('@').is_some_and(|(before, _)| before.contains(':'));
-    match place.split_once("://") {
+    match location.split_once("://") {
         Some((scheme, rest)) if scheme != "file" && (rest.contains('?') || has_password(rest)) => format!("{scheme}://…"),
-        _ => place.to_owned(),
+        _ => location.to_owned(),
     }
 }

@@ -34,9 +34,9 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn list_folder(&self, folder: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
-        let location = folder.map_or_else(|| self.prefix.clone(), |folder| self.location(folder));
+        let location = folder.map_or_else(|| self.prefix.clone(), |folder| self.key(folder));
         let listed = self.objects.list_with_delimiter(Some(&location)).await;
-        let objects = listed.map_err(self.failed("list", folder.unwrap_or("files")))?.objects;
+        let objects = listed.map_err(self.error_for("list", folder.unwrap_or("files")))?.objects;
         Ok(objects.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.size))).collect())
     }
 
@@ -50,21 +50,21 @@ impl Store {
     }
 
     pub(super) async fn objects_from(&self, folder: &str, start: &str, count_max: usize) -> Result<Vec<ObjectMeta>, StoreError> {
-        let (prefix, offset) = (self.location(folder), self.location(&format!("{folder}/{start}")));
+        let (prefix, offset) = (self.key(folder), self.key(&format!("{folder}/{start}")));
         let listed = if start.is_empty() {
             self.objects.list(Some(&prefix))
         } else {
             self.objects.list_with_offset(Some(&prefix), &offset)
         };
-        listed.take(count_max).try_collect::<Vec<_>>().await.map_err(self.failed("list", folder))
+        listed.take(count_max).try_collect::<Vec<_>>().await.map_err(self.error_for("list", folder))
     }
 
     /// Reads an object with one request. `None` if it is missing or too large.
     pub(crate) async fn read_if_present(&self, name: &str, bytes_max: u64) -> Result<Option<Bytes>, StoreError> {
-        match self.objects.get(&self.location(name)).await {
-            Ok(found) if found.meta.size <= bytes_max => found.bytes().await.map(Some).map_err(self.failed("read", name)),
+        match self.objects.get(&self.key(name)).await {
+            Ok(found) if found.meta.size <= bytes_max => found.bytes().await.map(Some).map_err(self.error_for("read", name)),
             Ok(_) | Err(object_store::Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(self.failed("read", name)(error)),
+            Err(error) => Err(self.error_for("read", name)(error)),
         }
     }
 
@@ -73,8 +73,8 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn write_object(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
-        self.objects.put(&self.location(name), bytes.into()).await.map_err(self.failed("write", name))?;
-        self.give_to_service(name).await;
+        self.objects.put(&self.key(name), bytes.into()).await.map_err(self.error_for("write", name))?;
+        self.chown_to_service(name).await;
         Ok(())
     }
 
@@ -90,7 +90,7 @@ impl Store {
 
     /// Whether an object has the contents of a local file. `None` if either cannot be read.
     pub(super) async fn equals_file(&self, name: &str, path: &Path) -> Option<bool> {
-        let (size, location) = (self.describe(name).await.ok()??.size, self.location(name));
+        let (size, location) = (self.describe(name).await.ok()??.size, self.key(name));
         let mut file = tokio::fs::File::open(path).await.ok()?;
         for start in (0..size).step_by(PART_BYTES as usize) {
             let stored = self.objects.get_range(&location, start..size.min(start + PART_BYTES)).await.ok()?;
@@ -109,7 +109,7 @@ impl Store {
     /// # Errors
     /// When it is missing, or the store refuses.
     pub async fn read_object(&self, name: &str) -> Result<Bytes, StoreError> {
-        self.get(name).await.map_err(self.failed("read", name))
+        self.get(name).await.map_err(self.error_for("read", name))
     }
 
     /// Deletes an object, if it exists.
@@ -117,9 +117,9 @@ impl Store {
     /// # Errors
     /// When the store refuses.
     pub async fn delete_object(&self, name: &str) -> Result<(), StoreError> {
-        match self.objects.delete(&self.location(name)).await {
+        match self.objects.delete(&self.key(name)).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-            Err(error) => Err(self.failed("delete", name)(error)),
+            Err(error) => Err(self.error_for("delete", name)(error)),
         }
     }
 }

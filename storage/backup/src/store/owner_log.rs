@@ -11,9 +11,9 @@ use std::path::Path;
 
 const FOLDER: &str = "continuous/owners";
 /// Records that pruning keeps, for readers that are behind.
-const KEPT: usize = 32;
+const RECORDS_KEPT: usize = 32;
 /// In a versioned bucket they fill a page of 1,000 names, so that a listing never has to scan the delete markers behind them.
-const KEPT_IF_VERSIONED: usize = 1100;
+const VERSIONED_RECORDS_KEPT: usize = 1100;
 /// One batch request of Azure.
 const DELETED_MAX: usize = 256;
 
@@ -25,16 +25,16 @@ impl Store {
     /// The numbers of the newest records, newest first.
     pub(crate) async fn owner_record_numbers(&self, cluster: &str, count_max: usize) -> Result<Vec<u64>, StoreError> {
         let folder = format!("{FOLDER}/{cluster}");
-        let mut numbers: Vec<u64> = match self.local(&folder) {
+        let mut numbers: Vec<u64> = match self.local_path(&folder) {
             Some(path) => {
                 let listed = numbers_in(&path).await;
-                listed.map_err(|cause| StoreError::Disk { doing: "list", path, cause })?
+                listed.map_err(|cause| StoreError::Disk { action: "list", path, cause })?
             }
             None => {
-                let (mut listed, mut found) = (self.objects.list(Some(&self.location(&folder))), Vec::new());
+                let (mut listed, mut found) = (self.objects.list(Some(&self.key(&folder))), Vec::new());
                 while found.len() < count_max {
-                    let Some(object) = listed.try_next().await.map_err(self.failed("list", &folder))? else { break };
-                    found.extend(object.location.filename().and_then(number_of));
+                    let Some(object) = listed.try_next().await.map_err(self.error_for("list", &folder))? else { break };
+                    found.extend(object.location.filename().and_then(parse_number));
                 }
                 found
             }
@@ -46,27 +46,26 @@ impl Store {
     /// Returns whether the store keeps versions.
     pub(crate) async fn write_owner_record(&self, cluster: &str, number: u64, bytes: Vec<u8>) -> Result<bool, StoreError> {
         let name = owner_record_path(cluster, number);
-        let written = self.objects.put(&self.location(&name), bytes.into()).await.map_err(self.failed("write", &name))?;
+        let written = self.objects.put(&self.key(&name), bytes.into()).await.map_err(self.error_for("write", &name))?;
         Ok(written.version.is_some())
     }
 
     /// Stops at the first refusal.
     pub(crate) async fn delete_old_owner_records(&self, cluster: &str, is_versioned: bool) -> Result<(), StoreError> {
-        let kept = if is_versioned { KEPT_IF_VERSIONED } else { KEPT };
+        let kept = if is_versioned { VERSIONED_RECORDS_KEPT } else { RECORDS_KEPT };
         let numbers = self.owner_record_numbers(cluster, kept + DELETED_MAX).await?;
-        let old: Vec<_> =
-            numbers.into_iter().skip(kept).rev().map(|old| self.location(&owner_record_path(cluster, old))).collect();
+        let old: Vec<_> = numbers.into_iter().skip(kept).rev().map(|old| self.key(&owner_record_path(cluster, old))).collect();
         let deleted = self.objects.delete_stream(stream::iter(old).map(Ok).boxed());
-        deleted.try_collect::<Vec<_>>().await.map(drop).map_err(self.failed("delete", FOLDER))
+        deleted.try_collect::<Vec<_>>().await.map(drop).map_err(self.error_for("delete", FOLDER))
     }
 
     /// The continuous backup of all clusters. An object store lists in order, so its owner records cost no request.
     pub(super) async fn continuous_objects(&self) -> Result<Vec<ObjectMeta>, StoreError> {
-        let (owners, is_unordered) = (self.location(FOLDER), self.directory.is_some());
-        let listed = self.objects.list(Some(&self.location(CONTINUOUS_FOLDER)));
+        let (owners, is_unordered) = (self.key(FOLDER), self.directory.is_some());
+        let listed = self.objects.list(Some(&self.key(CONTINUOUS_FOLDER)));
         let listed =
             listed.try_take_while(move |object| ready(Ok(is_unordered || !object.location.prefix_matches(&owners)))).boxed();
-        listed.try_collect::<Vec<_>>().await.map_err(self.failed("list", CONTINUOUS_FOLDER))
+        listed.try_collect::<Vec<_>>().await.map_err(self.error_for("list", CONTINUOUS_FOLDER))
     }
 }
 
@@ -77,12 +76,12 @@ async fn numbers_in(directory: &Path) -> io::Result<Vec<u64>> {
     };
     let mut numbers = Vec::new();
     while let Some(entry) = entries.next_entry().await? {
-        numbers.extend(entry.file_name().to_str().and_then(number_of));
+        numbers.extend(entry.file_name().to_str().and_then(parse_number));
     }
     Ok(numbers)
 }
 
 /// No writer gets as far as a name with a leading zero, so a stray file cannot use up the numbers.
-fn number_of(name: &str) -> Option<u64> {
+fn parse_number(name: &str) -> Option<u64> {
     name.parse::<u64>().ok().filter(|_| name.len() == 20 && name.starts_with('1')).map(|rest| u64::MAX - rest)
 }

@@ -1,12 +1,12 @@
 //! Amazon S3, and stores with its API.
 
 use super::cloud::{REQUEST_TIMEOUT, SettingsError, Variables, retries};
-use crate::env_vars::{S3_VARIABLES, bare_value};
+use crate::env_vars::{S3_PREFIX, trim_value};
 use object_store::ClientConfigKey;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use proto_cloud::aws::partition::Partition;
 
-const VARIABLES: Variables<Key> = Variables { own: S3_VARIABLES, standard: "AWS_", key, group };
+const VARIABLES: Variables<Key> = Variables { own: S3_PREFIX, standard: "AWS_", key, group };
 
 fn key(name: &str) -> Option<Key> {
     format!("aws_{name}").parse().ok()
@@ -24,7 +24,7 @@ fn group(key: Key) -> Option<u8> {
 pub(super) fn builder(bucket: &str, variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, SettingsError> {
     let variables: Vec<(String, String)> = variables.collect();
     let is_on =
-        |wanted: &str| variables.iter().any(|(name, value)| name == wanted && bare_value(value).eq_ignore_ascii_case("true"));
+        |wanted: &str| variables.iter().any(|(name, value)| name == wanted && trim_value(value).eq_ignore_ascii_case("true"));
     let mut settings = VARIABLES.read(variables.iter().cloned())?;
     // Buckets with Object Lock take nothing without a checksum, and some other stores nothing with one.
     if !settings.iter().any(|(key, _)| *key == Key::Checksum) {
@@ -137,7 +137,7 @@ mod tests {
     fn every_variable_of_the_manual_is_known() {
         let page =
             std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/object-stores.md")).unwrap();
-        let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(S3_VARIABLES));
+        let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(S3_PREFIX));
         let named: Vec<(&str, &str)> = quoted.map(|text| text.split_once('=').unwrap_or((text, "x"))).collect();
         assert_eq!(named.len(), 7, "{named:?}");
         assert_eq!(value(&named, Key::Region).as_deref(), Some("x"));
@@ -181,7 +181,7 @@ mod tests {
             // The whole object takes longer, a part of it does not.
             ("TIMEOUT", "2 seconds".to_owned()),
         ];
-        let settings = settings.into_iter().map(|(name, value)| (format!("{S3_VARIABLES}{name}"), value));
+        let settings = settings.into_iter().map(|(name, value)| (format!("{S3_PREFIX}{name}"), value));
         let objects = builder("bucket", settings).unwrap().with_url("s3://bucket").build().unwrap();
         let store = Store::new(Arc::new(objects), Location::default(), "s3://bucket".to_owned());
         let asked = Arc::new(Mutex::new(Vec::new()));

@@ -78,9 +78,9 @@ fn what_a_store_answers_is_told_without_its_markup() {
     let said =
         "Server returned 403: <Error><Code>InvalidObjectState</Code><Message>it is archived</Message><HostId>x</HostId></Error>";
     let error = object_store::Error::Generic { store: "S3", source: said.into() };
-    assert_eq!(words(&error), "the store answers InvalidObjectState: it is archived");
+    assert_eq!(error_message(&error), "the store answers InvalidObjectState: it is archived");
     let error = object_store::Error::Generic { store: "S3", source: "connection refused".into() };
-    assert!(words(&error).contains("connection refused"));
+    assert!(error_message(&error).contains("connection refused"));
 }
 
 #[allow(clippy::print_stderr, reason = "it says what was not checked")]
@@ -119,7 +119,7 @@ mod timed {
         }
         let store = Store::new(Arc::new(far), Location::default(), "far".to_owned());
         let begun = Instant::now();
-        assert_eq!(store.set().await.unwrap().bad.len(), ENTRIES as usize);
+        assert_eq!(store.set().await.unwrap().invalid.len(), ENTRIES as usize);
         assert!(begun.elapsed() < ENTRIES * ANSWER / 2, "they were read one after the other: {:?}", begun.elapsed());
     }
 }

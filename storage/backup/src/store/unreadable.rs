@@ -23,13 +23,13 @@ impl Store {
     /// Reads the first byte of an object that is not empty. Archiving and permissions change neither its time nor its ETag.
     pub(crate) async fn probe(&self, path: &str) -> Result<Option<ObjectMeta>, StoreError> {
         let options = GetOptions { range: Some(GetRange::Bounded(0..1)), ..GetOptions::default() };
-        let found = match self.objects.get_opts(&self.location(path), options).await {
+        let found = match self.objects.get_opts(&self.key(path), options).await {
             Ok(found) => found,
             Err(Error::NotFound { .. }) => return Ok(None),
-            Err(error) => return Err(self.failed("read", path)(error)),
+            Err(error) => return Err(self.error_for("read", path)(error)),
         };
         let version = found.meta.clone();
-        found.bytes().await.map_err(self.failed("read", path))?;
+        found.bytes().await.map_err(self.error_for("read", path))?;
         Ok(Some(version))
     }
 }

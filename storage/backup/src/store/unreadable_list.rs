@@ -41,7 +41,7 @@ impl UnreadableList {
             }
             set.entries.push(entry.clone());
         }
-        set.bad.push((path.clone(), format!("it cannot be read, so older snapshots may be left out: {cause}")));
+        set.invalid.push((path.clone(), format!("it cannot be read, so older snapshots may be left out: {cause}")));
     }
 }
 

@@ -1,11 +1,11 @@
 //! Reads files back, so that only intact ones count as restorable.
 
 use super::{Store, StoreError};
-use crate::check::{EntryFault, check_entry};
+use crate::check::{CheckError, check_entry};
 use crate::entry::Entry;
 use crate::restorable::Restorable;
-use crate::retention::{Keep, doomed};
-use crate::set::{BackupSet, Plan, Wanted};
+use crate::retention::{RetentionPolicy, select_expired};
+use crate::set::{BackupSet, RestorePlan, RestoreTarget};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -32,7 +32,7 @@ impl Store {
     /// When the store or the disk refuses.
     pub async fn checked_copy(&self, entry: &Entry, scratch: &Path) -> Result<Result<LocalCopy, String>, StoreError> {
         // A running cluster deletes the files of its continuous backup soon, so those are always copied.
-        let in_place = self.local(&entry.file).filter(|_| !entry.is_continuous);
+        let in_place = self.local_path(&entry.file).filter(|_| !entry.is_continuous);
         let path = in_place.clone().unwrap_or_else(|| scratch.join(format!("{}.copy", entry.file.replace('/', "_"))));
         if in_place.is_none() {
             // An earlier attempt may have left a copy. If it cannot be removed, the download fails.
@@ -46,18 +46,18 @@ impl Store {
         }
         let (file, expected) = (path.clone(), entry.clone());
         let checked = tokio::task::spawn_blocking(move || check_entry(&RealDisk, &file, &expected, None, None, |_| ())).await;
-        let checked = checked.map_err(|error| StoreError::Disk { doing: "check", path: path.clone(), cause: error.into() })?;
-        if let Err(EntryFault::Snapshot(SnapshotError::Io { source, .. })) = &checked
+        let checked = checked.map_err(|error| StoreError::Disk { action: "check", path: path.clone(), cause: error.into() })?;
+        if let Err(CheckError::Snapshot(SnapshotError::Io { source, .. })) = &checked
             && source.kind() == ErrorKind::PermissionDenied
         {
             return Ok(Err(self.note_unreadable(entry, &entry.file, &source.to_string())));
         }
         // A failed read may succeed next time.
-        let is_final = !matches!(checked, Err(EntryFault::Snapshot(SnapshotError::Io { .. })));
-        let checked = checked.map_err(|fault| fault.to_string().replace(&path.display().to_string(), &entry.file));
-        if is_final && let Some(known) = self.cache.lock().get_mut(&entry.name()) {
-            known.verdict = Some(checked.as_ref().map(drop).map_err(String::clone));
-            known.read_at = Some(Instant::now());
+        let is_final = !matches!(checked, Err(CheckError::Snapshot(SnapshotError::Io { .. })));
+        let checked = checked.map_err(|error| error.to_string().replace(&path.display().to_string(), &entry.file));
+        if is_final && let Some(cached) = self.cache.lock().get_mut(&entry.name()) {
+            cached.verdict = Some(checked.as_ref().map(drop).map_err(String::clone));
+            cached.read_at = Some(Instant::now());
         }
         Ok(checked.map(|found| LocalCopy { path, position: found.checked.header.position }))
     }
@@ -73,7 +73,7 @@ impl Store {
     }
 
     async fn verify_plan(&self, set: &mut BackupSet, probed_max: usize) -> Result<(), StoreError> {
-        while let Ok(plan) = set.usable_plan(Wanted::Newest) {
+        while let Ok(plan) = set.usable_plan(RestoreTarget::Newest) {
             let (probed, mut is_intact) = (self.due_for_probe(&plan, probed_max), true);
             for entry in plan.increments.iter().rev().chain([&plan.full]) {
                 is_intact &= self.verify(entry, set, probed.contains(&entry)).await?;
@@ -89,15 +89,15 @@ impl Store {
     ///
     /// # Errors
     /// When the store or the disk refuses.
-    pub async fn prunable(&self, set: &mut BackupSet, keep: Keep) -> Result<Vec<Entry>, StoreError> {
+    pub async fn prunable(&self, set: &mut BackupSet, policy: RetentionPolicy) -> Result<Vec<Entry>, StoreError> {
         let (fulls, mut intact) = (set.usable().fulls().rev().cloned().collect::<Vec<_>>(), 0);
         for full in &fulls {
-            if intact < keep.fulls.max(1) && self.verify(full, set, true).await? {
+            if intact < policy.fulls.max(1) && self.verify(full, set, true).await? {
                 intact += 1;
             }
         }
         self.verify_plan(set, usize::MAX).await?;
-        self.without_named(doomed(set, keep)).await
+        self.without_named(select_expired(set, policy)).await
     }
 
     /// As [`BackupSet::restorable`], for callers without a cluster to ask: the audit backup shows which later records existed.
@@ -110,15 +110,15 @@ impl Store {
         let cluster = storage_crypto::hex::decode(&entry.cluster).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
         let Some(cluster) = cluster else { return Ok(restorable) };
         let (copies, epoch) = (self.audit_files(&cluster).await?, restorable.epoch);
-        let lasts = copies.iter().filter(|file| file.epoch == epoch).map(|file| file.last);
-        Ok(restorable.knowing(lasts.max().unwrap_or(0)))
+        let last_records = copies.iter().filter(|file| file.epoch == epoch).map(|file| file.last);
+        Ok(restorable.with_known_revision(last_records.max().unwrap_or(0)))
     }
 
     /// The increments that were read longest ago, and always the full snapshot, which a lifecycle rule reaches first.
-    fn due_for_probe<'a>(&self, plan: &'a Plan, increments_max: usize) -> Vec<&'a Entry> {
+    fn due_for_probe<'a>(&self, plan: &'a RestorePlan, increments_max: usize) -> Vec<&'a Entry> {
         let mut due: Vec<&Entry> = plan.increments.iter().collect();
         let cache = self.cache.lock();
-        due.sort_by_cached_key(|entry| cache.get(&entry.name()).and_then(|known| known.read_at).unwrap_or_else(Instant::now));
+        due.sort_by_cached_key(|entry| cache.get(&entry.name()).and_then(|cached| cached.read_at).unwrap_or_else(Instant::now));
         due.truncate(increments_max);
         due.push(&plan.full);
         due
@@ -133,8 +133,8 @@ impl Store {
                 Err(error) => return Err(error),
             }
         }
-        if let Some(known) = self.cache.lock().get_mut(&entry.name()) {
-            known.read_at = Some(Instant::now());
+        if let Some(cached) = self.cache.lock().get_mut(&entry.name()) {
+            cached.read_at = Some(Instant::now());
         }
         Ok(Ok(()))
     }
@@ -142,14 +142,14 @@ impl Store {
     /// Returns the fault, and remembers it so that no new increment builds on the file.
     fn note_unreadable(&self, entry: &Entry, path: &str, cause: &str) -> String {
         let why = format!("{path} cannot be read: {cause}");
-        if let Some(known) = self.cache.lock().get_mut(&entry.name()) {
-            (known.verdict, known.expires_at) = (Some(Err(why.clone())), Some(Instant::now() + UNREADABLE_RETRY));
+        if let Some(cached) = self.cache.lock().get_mut(&entry.name()) {
+            (cached.verdict, cached.expires_at) = (Some(Err(why.clone())), Some(Instant::now() + UNREADABLE_RETRY));
         }
         why
     }
 
     async fn verify(&self, entry: &Entry, set: &mut BackupSet, is_probed: bool) -> Result<bool, StoreError> {
-        let cached = self.cache.lock().get(&entry.name()).and_then(|known| known.verdict.clone());
+        let cached = self.cache.lock().get(&entry.name()).and_then(|manifest| manifest.verdict.clone());
         let verdict = match cached {
             Some(Ok(())) if is_probed => self.probe_entry(entry).await?,
             Some(verdict) => verdict,
@@ -166,7 +166,7 @@ impl Store {
 
 pub(crate) fn temporary_directory() -> Result<tempfile::TempDir, StoreError> {
     tempfile::tempdir().map_err(|cause| StoreError::Disk {
-        doing: "create a directory in",
+        action: "create a directory in",
         path: tempfile::env::temp_dir(),
         cause,
     })

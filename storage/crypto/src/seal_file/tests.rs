@@ -21,8 +21,8 @@ fn key_file_key() -> SealKey {
     SealKey::from_key_file(KEY_TEXT).unwrap()
 }
 
-fn ring() -> Ring {
-    Ring::generate(&SeededEntropy::new(1))
+fn ring() -> Keyring {
+    Keyring::generate(&SeededEntropy::new(1))
 }
 
 fn file_of(seal_key: &SealKey) -> SealFile {
@@ -148,11 +148,11 @@ fn resealing_counts_generations_and_changes_the_seal_or_the_ring_or_both() {
     rotated.add_root(2, Key::generate(&entropy)).unwrap();
     let second = first.reseal(&seal_key, &rotated, &entropy).unwrap();
     assert_eq!((second.generation(), second.cluster()), (2, CLUSTER));
-    assert_ne!(second.ring_check(), first.ring_check());
+    assert_ne!(second.keyring_check(), first.keyring_check());
     assert_eq!(second.open(&seal_key).unwrap(), rotated);
     let other = SealKey::from_kms(Key::generate(&entropy), reference()).unwrap();
     let third = second.reseal(&other, &rotated, &entropy).unwrap();
-    assert_eq!((third.generation(), third.kind(), third.ring_check()), (3, SealKind::AwsKms, second.ring_check()));
+    assert_eq!((third.generation(), third.kind(), third.keyring_check()), (3, SealKind::AwsKms, second.keyring_check()));
     assert_eq!(third.open(&other).unwrap(), rotated);
 }
 
@@ -236,7 +236,7 @@ fn what_is_out_of_bounds_is_refused_before_any_work() {
     let (seal_key, _) = SealKey::split(2, 3, &SeededEntropy::new(8)).unwrap();
     let json = String::from_utf8(file_of(&seal_key).to_json()).unwrap();
     let shape = SealFile::parse(json.replace("\"threshold\": 2", "\"threshold\": 4").as_bytes());
-    assert!(matches!(shape, Err(SealFileError::Share(ShareError::Shape { .. }))));
+    assert!(matches!(shape, Err(SealFileError::Share(ShareError::InvalidParams { .. }))));
     let long = SealFile::parse(&vec![b' '; SEAL_FILE_BYTES_MAX + 1]).unwrap_err().to_string();
     assert!(long.contains("65537 bytes, at most 65536"), "{long}");
 }

@@ -41,7 +41,7 @@ pub enum ShareError {
         "share {index} claims a threshold of {} of {}, but its set has {} of {}: it was not made by holdfast",
         found.0, found.1, needed.0, needed.1
     )]
-    OtherShape {
+    ParamsMismatch {
         /// Which share it is.
         index: u8,
         /// Threshold and number of shares that it names.
@@ -72,7 +72,7 @@ pub enum ShareError {
     WrongKey,
     /// No key can be split like this.
     #[error("a key cannot be split into {shares} shares of which {threshold} are needed: {why}")]
-    Shape {
+    InvalidParams {
         /// How many should be needed.
         threshold: u8,
         /// How many there should be.
@@ -104,7 +104,7 @@ impl ShareSet {
     /// # Errors
     /// Says what is allowed.
     pub fn check(&self) -> Result<(), ShareError> {
-        check_shape(self.threshold, self.shares)
+        check_params(self.threshold, self.shares)
     }
 
     pub(crate) fn bind(&self, binding: Binding) -> Binding {
@@ -112,16 +112,16 @@ impl ShareSet {
     }
 }
 
-pub(crate) fn check_shape(threshold: u8, shares: u8) -> Result<(), ShareError> {
-    let refused = |why| Err(ShareError::Shape { threshold, shares, why });
+pub(crate) fn check_params(threshold: u8, shares: u8) -> Result<(), ShareError> {
+    let invalid = |why| Err(ShareError::InvalidParams { threshold, shares, why });
     if !(1..=SHARES_MAX).contains(&shares) {
-        return refused("1 to 32 shares are allowed");
+        return invalid("1 to 32 shares are allowed");
     }
     if !(1..=shares).contains(&threshold) {
-        return refused("the threshold must be between 1 and the number of shares");
+        return invalid("the threshold must be between 1 and the number of shares");
     }
     if threshold == 1 && shares > 1 {
-        return refused("with a threshold of 1 each share would be the whole key; for a single holder, create one share");
+        return invalid("with a threshold of 1 each share would be the whole key; for a single holder, create one share");
     }
     Ok(())
 }

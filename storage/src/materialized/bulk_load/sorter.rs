@@ -1,7 +1,7 @@
 //! Seals rows as they come, sorts them, and writes them in the order in which they lie.
 
 use super::Row;
-use crate::keyspace::Place;
+use crate::keyspace::SledKey;
 use crate::materialized::{Database, MaterializedError};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,24 +12,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Bytes of a piece of memory for rows: one that had to grow would be copied, and memory that is new is slow.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 const READ_BYTES: usize = 64 << 10;
 /// Bytes that are written before they are made durable: one sync of gigabytes would stall the log beside it.
 const SYNC_BYTES: usize = 128 << 20;
 const WRITE_BYTES: usize = 1 << 20;
 
 /// In which of the databases, and where in it.
-type Spot = (u32, Place);
+type SortKey = (u32, SledKey);
 
 /// Some of the rows.
 pub(super) struct Sorter {
     directory: PathBuf,
-    gathered_bytes: usize,
+    buffer_bytes: usize,
     databases: Vec<Arc<Database>>,
-    rows: Vec<Gathered>,
+    rows: Vec<BufferedRow>,
     /// Sealed bytes in the order in which they came: full pieces, the one that is being filled, and those that wait to be filled again.
-    pieces: Vec<Vec<u8>>,
-    piece: usize,
+    chunks: Vec<Vec<u8>>,
+    chunk: usize,
     /// Sorted rows on the disk: a file, and where in it each run ends.
     spilled: Option<File>,
     runs: Vec<u64>,
@@ -37,55 +37,46 @@ pub(super) struct Sorter {
 
 /// Where a row lies, which of two in one place came first, and where its sealed bytes are meanwhile.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Gathered {
-    spot: Spot,
-    piece: usize,
+struct BufferedRow {
+    sort_key: SortKey,
+    chunk: usize,
     start: usize,
     end: usize,
 }
 
 impl Sorter {
     /// With room in memory for so many bytes; what does not fit lies in `directory`.
-    pub(super) fn new(directory: &Path, gathered_bytes: usize) -> Sorter {
-        let (databases, rows, piece, spilled, runs) = Default::default();
-        Sorter {
-            directory: directory.to_owned(),
-            gathered_bytes,
-            databases,
-            rows,
-            pieces: vec![Vec::new()],
-            piece,
-            spilled,
-            runs,
-        }
+    pub(super) fn new(directory: &Path, buffer_bytes: usize) -> Sorter {
+        let (databases, rows, chunk, spilled, runs) = Default::default();
+        Sorter { directory: directory.to_owned(), buffer_bytes, databases, rows, chunks: vec![Vec::new()], chunk, spilled, runs }
     }
 
     /// Takes rows.
-    pub(super) fn take_all(&mut self, rows: Vec<Row>) -> Result<(), MaterializedError> {
-        rows.iter().try_for_each(|row| self.take(row))
+    pub(super) fn push_all(&mut self, rows: Vec<Row>) -> Result<(), MaterializedError> {
+        rows.iter().try_for_each(|row| self.push(row))
     }
 
-    fn take(&mut self, row: &Row) -> Result<(), MaterializedError> {
-        let Row { database, place, key, value } = row;
-        let known = self.databases.iter().rposition(|known| Arc::ptr_eq(known, database));
-        let number = known.unwrap_or_else(|| {
+    fn push(&mut self, row: &Row) -> Result<(), MaterializedError> {
+        let Row { database, sled_key, key, value } = row;
+        let existing = self.databases.iter().rposition(|existing| Arc::ptr_eq(existing, database));
+        let number = existing.unwrap_or_else(|| {
             self.databases.push(database.clone());
             self.databases.len() - 1
         });
-        if self.pieces[self.piece].len() >= PIECE_BYTES {
-            self.piece += 1;
-            if self.piece == self.pieces.len() {
-                self.pieces.push(Vec::with_capacity(PIECE_BYTES + PIECE_BYTES / 16));
+        if self.chunks[self.chunk].len() >= CHUNK_BYTES {
+            self.chunk += 1;
+            if self.chunk == self.chunks.len() {
+                self.chunks.push(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 16));
             }
         }
-        let blobs = &mut self.pieces[self.piece];
+        let blobs = &mut self.chunks[self.chunk];
         let start = blobs.len();
-        database.keyspace.seal_row_into(place, key, value, &*database.entropy, blobs);
+        database.keyspace.seal_row_into(sled_key, key, value, &*database.entropy, blobs);
         // Nobody has four thousand million environments.
-        let spot = (u32::try_from(number).unwrap_or(u32::MAX), *place);
-        self.rows.push(Gathered { spot, piece: self.piece, start, end: blobs.len() });
-        if self.piece * PIECE_BYTES + blobs.len() + self.rows.len() * size_of::<Gathered>() >= self.gathered_bytes {
-            self.spill().map_err(|source| self.failed(source))?;
+        let sort_key = (u32::try_from(number).unwrap_or(u32::MAX), *sled_key);
+        self.rows.push(BufferedRow { sort_key, chunk: self.chunk, start, end: blobs.len() });
+        if self.chunk * CHUNK_BYTES + blobs.len() + self.rows.len() * size_of::<BufferedRow>() >= self.buffer_bytes {
+            self.spill().map_err(|source| self.io_error(source))?;
         }
         Ok(())
     }
@@ -93,14 +84,14 @@ impl Sorter {
     /// Writes everything.
     pub(super) fn finish(mut self) -> Result<(), MaterializedError> {
         if self.spilled.is_some() {
-            self.spill().map_err(|source| self.failed(source))?;
+            self.spill().map_err(|source| self.io_error(source))?;
             // What is read back takes its place.
-            self.pieces = Vec::new();
+            self.chunks = Vec::new();
             return self.merge();
         }
         self.rows.sort_unstable();
         for row in std::mem::take(&mut self.rows) {
-            self.databases[row.spot.0 as usize].insert(&row.spot.1, self.blob(&row))?;
+            self.databases[row.sort_key.0 as usize].insert(&row.sort_key.1, self.blob(&row))?;
         }
         Ok(())
     }
@@ -109,22 +100,22 @@ impl Sorter {
     fn merge(mut self) -> Result<(), MaterializedError> {
         let Some(file) = self.spilled.take() else { return Ok(()) };
         let starts = std::iter::once(0).chain(self.runs.iter().copied());
-        let run = |(at, end): (u64, &u64)| BufReader::with_capacity(READ_BYTES, Run { file: &file, at, end: *end });
+        let run = |(offset, end): (u64, &u64)| BufReader::with_capacity(READ_BYTES, Run { file: &file, offset, end: *end });
         let mut runs: Vec<_> = starts.zip(&self.runs).map(run).collect();
         let head = |run: &mut _, number: usize| {
-            let head = read_head(run).map_err(|source| self.failed(source))?;
-            Ok(head.map(|(spot, len)| Reverse((spot, number, len))))
+            let head = read_row_header(run).map_err(|source| self.io_error(source))?;
+            Ok(head.map(|(sort_key, len)| Reverse((sort_key, number, len))))
         };
         let mut next = BinaryHeap::with_capacity(runs.len());
         for (number, run) in runs.iter_mut().enumerate() {
             next.extend(head(run, number)?);
         }
         let (mut blob, mut unsynced) = (Vec::new(), 0);
-        while let Some(Reverse(((database, place), number, len))) = next.pop() {
+        while let Some(Reverse(((database, sled_key), number, len))) = next.pop() {
             let (run, database) = (&mut runs[number], &self.databases[database as usize]);
             blob.resize(len, 0);
-            run.read_exact(&mut blob).map_err(|source| self.failed(source))?;
-            database.insert(&place, &blob)?;
+            run.read_exact(&mut blob).map_err(|source| self.io_error(source))?;
+            database.insert(&sled_key, &blob)?;
             unsynced += len;
             if unsynced >= SYNC_BYTES {
                 database.make_durable()?;
@@ -144,9 +135,9 @@ impl Sorter {
         };
         let mut run = BufWriter::with_capacity(WRITE_BYTES, file);
         for row in &self.rows {
-            let ((number, place), blob) = (row.spot, self.blob(row));
+            let ((number, sled_key), blob) = (row.sort_key, self.blob(row));
             run.write_all(&number.to_le_bytes())?;
-            run.write_all(&place)?;
+            run.write_all(&sled_key)?;
             run.write_all(&u32::try_from(blob.len()).map_err(io::Error::other)?.to_le_bytes())?;
             run.write_all(blob)?;
         }
@@ -154,45 +145,45 @@ impl Sorter {
         self.runs.push(file.stream_position()?);
         self.spilled = Some(file);
         self.rows.clear();
-        self.pieces.iter_mut().for_each(Vec::clear);
-        self.piece = 0;
+        self.chunks.iter_mut().for_each(Vec::clear);
+        self.chunk = 0;
         Ok(())
     }
 
-    fn blob(&self, row: &Gathered) -> &[u8] {
-        &self.pieces[row.piece][row.start..row.end]
+    fn blob(&self, row: &BufferedRow) -> &[u8] {
+        &self.chunks[row.chunk][row.start..row.end]
     }
 
-    fn failed(&self, source: io::Error) -> MaterializedError {
-        MaterializedError::Io { doing: "sorting rows in", path: self.directory.clone(), source }
+    fn io_error(&self, source: io::Error) -> MaterializedError {
+        MaterializedError::Io { action: "sorting rows in", path: self.directory.clone(), source }
     }
 }
 
 /// A part of a file.
 struct Run<'a> {
     file: &'a File,
-    at: u64,
+    offset: u64,
     end: u64,
 }
 
 impl Read for Run<'_> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        let left = usize::try_from(self.end - self.at).unwrap_or(usize::MAX).min(bytes.len());
-        let read = self.file.read_at(&mut bytes[..left], self.at)?;
-        self.at += read as u64;
+        let left = usize::try_from(self.end - self.offset).unwrap_or(usize::MAX).min(bytes.len());
+        let read = self.file.read_at(&mut bytes[..left], self.offset)?;
+        self.offset += read as u64;
         Ok(read)
     }
 }
 
 /// Where the next row of a run lies, and how long it is; its bytes follow.
-fn read_head(run: &mut impl BufRead) -> io::Result<Option<(Spot, usize)>> {
+fn read_row_header(run: &mut impl BufRead) -> io::Result<Option<(SortKey, usize)>> {
     // A run ends between two rows.
     if run.fill_buf()?.is_empty() {
         return Ok(None);
     }
-    let (mut number, mut place, mut len) = ([0; 4], Place::default(), [0; 4]);
+    let (mut number, mut sled_key, mut len) = ([0; 4], SledKey::default(), [0; 4]);
     run.read_exact(&mut number)?;
-    run.read_exact(&mut place)?;
+    run.read_exact(&mut sled_key)?;
     run.read_exact(&mut len)?;
-    Ok(Some(((u32::from_le_bytes(number), place), u32::from_le_bytes(len) as usize)))
+    Ok(Some(((u32::from_le_bytes(number), sled_key), u32::from_le_bytes(len) as usize)))
 }

@@ -9,7 +9,7 @@ use crate::key_issuer::malformed;
 use crate::stores::http::{self, Effect, FORM, Http, Response, query};
 use crate::stores::token_cache::Token;
 use crate::stores::{ErrorKind, StoreContext, StoreError};
-use crate::{Answer, Fault, Key, KeyIssuer, KeyList, Login};
+use crate::{Key, KeyIssuer, KeyList, Login, TargetError, TargetFuture};
 
 pub(crate) const NAME: &str = "AWS IAM";
 /// A quota of IAM that cannot be raised.
@@ -41,14 +41,15 @@ struct Service {
 
 impl Iam {
     /// An address that is not one of AWS has to serve STS too, as emulators do.
-    pub(crate) fn new(address: &str, administrator: &Login, context: StoreContext) -> Result<Iam, Fault> {
+    pub(crate) fn new(address: &str, administrator: &Login, context: StoreContext) -> Result<Iam, TargetError> {
         let url = Url::parse(address).ok().filter(|url| url.query().is_none());
-        let url = url.ok_or_else(|| Fault::Refused("the address must be a URL like https://iam.amazonaws.com".to_owned()))?;
+        let url =
+            url.ok_or_else(|| TargetError::Refused("the address must be a URL like https://iam.amazonaws.com".to_owned()))?;
         let (region, sts_url) = match ENDPOINTS.into_iter().find(|(host, ..)| url.host_str() == Some(*host)) {
             Some((_, region, sts)) => (region, format!("https://{sts}/")),
             None => (ENDPOINTS[0].1, url.to_string()),
         };
-        let (http, node) = context.into_parts_trusting(None).map_err(fault)?;
+        let (http, node) = context.into_parts_trusting(None).map_err(target_error)?;
         Ok(Iam {
             http,
             iam: Service { url: url.to_string(), version: "2010-05-08", signer: Signer::in_region("iam", region, node.clone()) },
@@ -57,59 +58,62 @@ impl Iam {
         })
     }
 
-    async fn send(&self, service: &Service, key: &Token, fields: &[(&str, &str)]) -> Result<Response, Fault> {
+    async fn send(&self, service: &Service, key: &Token, fields: &[(&str, &str)]) -> Result<Response, TargetError> {
         let body = format!("{}&Version={}", query(fields), service.version);
         let request = self.http.request(Method::POST, &service.url);
-        let signed = service.signer.sign(request, &service.url, &[("content-type", FORM)], body, key, None).map_err(fault)?;
-        let response = http::send(signed, Effect::Changes).await.map_err(fault)?;
-        throttled(&response).map_or(Ok(response), |error| Err(fault(error)))
+        let signed =
+            service.signer.sign(request, &service.url, &[("content-type", FORM)], body, key, None).map_err(target_error)?;
+        let response = http::send(signed, Effect::Changes).await.map_err(target_error)?;
+        throttled(&response).map_or(Ok(response), |error| Err(target_error(error)))
     }
 
-    async fn manage(&self, action: &str, user: &str) -> Result<Response, Fault> {
-        succeeded(self.send(&self.iam, &self.administrator, &[("Action", action), ("UserName", user)]).await?, action)
+    async fn manage(&self, action: &str, user: &str) -> Result<Response, TargetError> {
+        check_status(self.send(&self.iam, &self.administrator, &[("Action", action), ("UserName", user)]).await?, action)
     }
 
     /// `GetCallerIdentity` needs no permission, so it tests the key alone.
-    async fn identify(&self, key: &Token) -> Result<Response, Fault> {
+    async fn identify(&self, key: &Token) -> Result<Response, TargetError> {
         self.send(&self.sts, key, &[("Action", "GetCallerIdentity")]).await
     }
 }
 
 impl KeyIssuer for Iam {
-    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
         Box::pin(async move {
-            identified(self.identify(&self.administrator).await?)?;
+            check_identity(self.identify(&self.administrator).await?)?;
             let mut missing = Vec::new();
             for user in users {
                 let probed = match self.list(user).await {
                     Ok(_) => self.revoke(user, NONEXISTENT_KEY).await,
-                    Err(fault) => Err(fault),
+                    Err(error) => Err(error),
                 };
                 match probed {
                     Ok(()) => {}
-                    Err(Fault::Refused(why)) => missing.push(format!(
+                    Err(TargetError::Refused(why)) => missing.push(format!(
                         "allow iam:ListAccessKeys, iam:CreateAccessKey and iam:DeleteAccessKey on the user {user}: {why}"
                     )),
-                    Err(away) => return Err(away),
+                    Err(error) => return Err(error),
                 }
             }
             Ok(missing)
         })
     }
 
-    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList> {
+    fn list<'a>(&'a self, user: &'a str) -> TargetFuture<'a, KeyList> {
         Box::pin(async move {
-            listed(self.manage("ListAccessKeys", user).await?.text()).map_err(|what| malformed(NAME, "ListAccessKeys", &what))
+            parse_key_list(self.manage("ListAccessKeys", user).await?.text())
+                .map_err(|what| malformed(NAME, "ListAccessKeys", &what))
         })
     }
 
-    fn issue<'a>(&'a self, user: &'a str, _label: &'a str) -> Answer<'a, Key> {
+    fn issue<'a>(&'a self, user: &'a str, _label: &'a str) -> TargetFuture<'a, Key> {
         Box::pin(async move {
-            issued(self.manage("CreateAccessKey", user).await?.text()).map_err(|what| malformed(NAME, "CreateAccessKey", &what))
+            parse_key(self.manage("CreateAccessKey", user).await?.text())
+                .map_err(|what| malformed(NAME, "CreateAccessKey", &what))
         })
     }
 
-    fn test<'a>(&'a self, _user: &'a str, key: &'a Key) -> Answer<'a, Option<String>> {
+    fn test<'a>(&'a self, _user: &'a str, key: &'a Key) -> TargetFuture<'a, Option<String>> {
         Box::pin(async move {
             // A placeholder is no key, and could not be signed with.
             if key.check_name(&key.id).is_err() || !key.id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
@@ -120,37 +124,43 @@ impl KeyIssuer for Iam {
             if UNKNOWN_KEY.contains(&code(&response)) {
                 return Ok(None);
             }
-            identified(response).map(|()| Some(key.id.clone()))
+            check_identity(response).map(|()| Some(key.id.clone()))
         })
     }
 
-    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()> {
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> TargetFuture<'a, ()> {
         Box::pin(async move {
             if id == self.administrator.access_key_id {
-                return Err(Fault::Refused(format!("cannot revoke the key {id}: the connection itself authenticates with it")));
+                return Err(TargetError::Refused(format!(
+                    "cannot revoke the key {id}: the connection itself authenticates with it"
+                )));
             }
             let fields = [("Action", "DeleteAccessKey"), ("UserName", user), ("AccessKeyId", id)];
             let response = self.send(&self.iam, &self.administrator, &fields).await?;
-            if code(&response) == "NoSuchEntity" { Ok(()) } else { succeeded(response, "DeleteAccessKey").map(drop) }
+            if code(&response) == "NoSuchEntity" { Ok(()) } else { check_status(response, "DeleteAccessKey").map(drop) }
         })
     }
 }
 
-fn fault(error: StoreError) -> Fault {
+fn target_error(error: StoreError) -> TargetError {
     // Stores and connections name this flag differently.
     let why = error.message.replace("--ca-cert", "--ca");
     match error.kind {
-        ErrorKind::Throttled | ErrorKind::Unavailable | ErrorKind::UnknownOutcome => Fault::Away(why),
-        _ => Fault::Refused(why),
+        ErrorKind::Throttled | ErrorKind::Unavailable | ErrorKind::UnknownOutcome => TargetError::Unavailable(why),
+        _ => TargetError::Refused(why),
     }
 }
 
-fn succeeded(response: Response, action: &str) -> Result<Response, Fault> {
-    if response.is_success() { Ok(response) } else { Err(fault(response.error(ErrorKind::Denied, &format!("refused {action}")))) }
+fn check_status(response: Response, action: &str) -> Result<Response, TargetError> {
+    if response.is_success() {
+        Ok(response)
+    } else {
+        Err(target_error(response.error(ErrorKind::Denied, &format!("refused {action}"))))
+    }
 }
 
-fn identified(response: Response) -> Result<(), Fault> {
-    let has_identity = succeeded(response, "GetCallerIdentity")?.element("Arn").is_some();
+fn check_identity(response: Response) -> Result<(), TargetError> {
+    let has_identity = check_status(response, "GetCallerIdentity")?.element("Arn").is_some();
     if has_identity { Ok(()) } else { Err(malformed("AWS STS", "GetCallerIdentity", "no identity")) }
 }
 
@@ -160,17 +170,17 @@ fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
     xml.split(start.as_str()).skip(1).filter_map(|rest| Some(rest.split_once(end.as_str())?.0.trim())).collect()
 }
 
-pub(crate) fn listed(xml: &str) -> Result<KeyList, String> {
+pub(crate) fn parse_key_list(xml: &str) -> Result<KeyList, String> {
     if !xml.contains("</ListAccessKeysResponse>") || elements(xml, "IsTruncated").contains(&"true") {
         return Err("no complete list of keys".to_owned());
     }
     let keys = elements(xml, "AccessKeyId").into_iter().map(|id| (id.to_owned(), None)).collect();
-    KeyList { keys, limit: Some(KEYS_PER_USER) }.checked()
+    KeyList { keys, limit: Some(KEYS_PER_USER) }.validate()
 }
 
-pub(crate) fn issued(xml: &str) -> Result<Key, String> {
+pub(crate) fn parse_key(xml: &str) -> Result<Key, String> {
     match (elements(xml, "AccessKeyId").as_slice(), elements(xml, "SecretAccessKey").as_slice()) {
-        ([id], [secret]) => Key { id: (*id).to_owned(), secret: (*secret).to_owned().into() }.checked(),
+        ([id], [secret]) => Key { id: (*id).to_owned(), secret: (*secret).to_owned().into() }.validate(),
         _ => Err("no access key".to_owned()),
     }
 }
@@ -183,10 +193,10 @@ mod tests {
     fn a_reply_that_is_cut_anywhere_yields_no_partial_key_or_list() {
         let created = "<AccessKey><AccessKeyId>AKIA1</AccessKeyId><SecretAccessKey>ab/cd+ef</SecretAccessKey>";
         let list = "<AccessKeyId>AKIA1</AccessKeyId><AccessKeyId>AKIA2</AccessKeyId></ListAccessKeysResponse>";
-        assert_eq!(issued(created).unwrap().secret.expose(), b"ab/cd+ef");
-        assert_eq!(listed(list).unwrap().keys, [("AKIA1".to_owned(), None), ("AKIA2".to_owned(), None)]);
-        assert!((0..created.len()).all(|end| issued(&created[..end]).is_err()));
-        assert!((0..list.len()).all(|end| listed(&list[..end]).is_err()));
-        assert!(listed(&format!("<IsTruncated>true</IsTruncated>{list}")).is_err());
+        assert_eq!(parse_key(created).unwrap().secret.expose(), b"ab/cd+ef");
+        assert_eq!(parse_key_list(list).unwrap().keys, [("AKIA1".to_owned(), None), ("AKIA2".to_owned(), None)]);
+        assert!((0..created.len()).all(|end| parse_key(&created[..end]).is_err()));
+        assert!((0..list.len()).all(|end| parse_key_list(&list[..end]).is_err()));
+        assert!(parse_key_list(&format!("<IsTruncated>true</IsTruncated>{list}")).is_err());
     }
 }

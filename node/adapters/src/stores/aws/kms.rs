@@ -28,7 +28,7 @@ impl KmsClient {
         let region = region.ok_or_else(|| StoreError::misconfigured("no region: name it in the settings or in AWS_REGION"))?;
         let settings = StoreSettings::parse(StoreKind::Aws, &[("region".to_owned(), region.clone())].into());
         let settings = settings.map_err(|_| StoreError::misconfigured("the region must be a name such as eu-west-1"))?;
-        Session::with(&settings, endpoint, None, context.into_parts(&settings.options)?.0, config)
+        Session::with_config(&settings, endpoint, None, context.into_parts(&settings.options)?.0, config)
             .map(|session| KmsClient { session, region })
     }
 

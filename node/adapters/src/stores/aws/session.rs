@@ -45,11 +45,11 @@ impl Session {
         http: Http,
         node: Node,
     ) -> Result<Session, StoreError> {
-        Session::with(settings, settings.option("endpoint"), credential, http, Config::new(node, Purpose::Store))
+        Session::with_config(settings, settings.option("endpoint"), credential, http, Config::new(node, Purpose::Store))
     }
 
     /// A session with the service that the purpose of `config` needs.
-    pub(super) fn with(
+    pub(super) fn with_config(
         settings: &StoreSettings,
         endpoint: Option<&str>,
         credential: Option<Credential>,

@@ -7,20 +7,20 @@ use super::session::{code, into_body, is_gone};
 use super::{CURRENT, Description, PENDING, SecretsManager, current_in};
 use crate::stores::http::{Effect, items};
 use crate::stores::store::OWNER_TAG;
-use crate::stores::{ErrorKind, Origin, SecretStore as _, StoreError, Version, Write, Written, version_id};
+use crate::stores::{ErrorKind, Origin, SecretStore as _, StoreError, Version, Write, WriteResult, version_id};
 
 impl SecretsManager {
-    pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<Written, StoreError> {
+    pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<WriteResult, StoreError> {
         let id = version_id::from_token(write.name, write.token);
         let written =
-            |is_repeat: bool, origin: Origin| Written::new(Version { id: id.clone(), created_ms: None }, is_repeat, origin);
+            |is_repeat: bool, origin: Origin| WriteResult::new(Version { id: id.clone(), created_ms: None }, is_repeat, origin);
         let conflict = || StoreError::conflict(write.name, write.expected);
         let mut secret = self.description(write.name).await?;
         if secret.is_none() && write.expected.is_none() {
             if self.create(write, &id).await? {
                 return Ok(written(false, Origin::Created));
             }
-            secret = Some(self.description(write.name).await?.ok_or_else(|| lagging(write.name))?);
+            secret = Some(self.description(write.name).await?.ok_or_else(|| lag_error(write.name))?);
         }
         let secret = secret.ok_or_else(conflict)?;
         if secret.has_label(&id, CURRENT) || secret.has_label(&id, "AWSPREVIOUS") {
@@ -69,7 +69,7 @@ impl SecretsManager {
         let request = with_value(json!({ "SecretId": arn, "ClientRequestToken": id, "VersionStages": [PENDING] }), write);
         let response = self.session.send("PutSecretValue", &request, Effect::Changes).await?;
         if is_gone(&response) {
-            return Err(if secret.is_deleted() { lagging(write.name) } else { conflict() });
+            return Err(if secret.is_deleted() { lag_error(write.name) } else { conflict() });
         }
         // The first version of a secret is always current.
         if items(&into_body(response)?["VersionStages"]).iter().any(|stage| stage == CURRENT) {
@@ -86,7 +86,7 @@ impl SecretsManager {
         }
         match self.description(write.name).await?.as_ref().and_then(Description::current) {
             Some(current) if current == id => Ok(()),
-            current if current == from => Err(lagging(write.name)),
+            current if current == from => Err(lag_error(write.name)),
             _ => Err(conflict()),
         }
     }
@@ -101,6 +101,6 @@ fn with_value(mut request: Value, write: &Write<'_>) -> Value {
 }
 
 /// AWS is eventually consistent, so two responses can contradict each other for a moment.
-fn lagging(name: &str) -> StoreError {
+fn lag_error(name: &str) -> StoreError {
     StoreError::new(ErrorKind::Throttled, format!("AWS Secrets Manager has not yet applied a change to {name}"))
 }

@@ -3,7 +3,7 @@
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
-use super::versions::{Item, WRITE_TAG};
+use super::versions::{VersionItem, WRITE_TAG};
 use super::{BINARY, KeyVault};
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{StoreError, Write};
@@ -18,7 +18,7 @@ const JSON: &str = "application/json";
 const TEXT: &str = "text/plain";
 
 impl KeyVault {
-    pub(super) fn body(&self, write: &Write<'_>, write_tag: String, previous: Option<&Item>) -> Result<Value, StoreError> {
+    pub(super) fn body(&self, write: &Write<'_>, write_tag: String, previous: Option<&VersionItem>) -> Result<Value, StoreError> {
         let mut tags = previous.map(|item| item.tags.clone()).unwrap_or_default();
         tags.remove(EXPIRY_TAG);
         tags.insert(WRITE_TAG.to_owned(), write_tag.into());
@@ -51,7 +51,7 @@ pub(super) fn encode(value: &[u8]) -> String {
 }
 
 /// The date that someone else has set. If it has passed, the new value gets the lifetime that the old one had, and at least a day.
-fn foreign_expiry_s(previous: &Item, now_s: u64) -> Option<u64> {
+fn foreign_expiry_s(previous: &VersionItem, now_s: u64) -> Option<u64> {
     let expires_s: u64 = match previous.tags.get(EXPIRY_TAG).and_then(|tag| tag.as_str()?.split_once(':')) {
         Some((own, replaced)) if own.parse::<u64>().ok() == previous.expires_s => replaced.parse().ok()?,
         _ => previous.expires_s?,

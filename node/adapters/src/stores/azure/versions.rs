@@ -20,7 +20,7 @@ pub(super) type TieBreaks = Mutex<HashMap<String, (usize, String)>>;
 
 /// One version, without its value.
 #[derive(Clone)]
-pub(super) struct Item {
+pub(super) struct VersionItem {
     pub(super) version: Version,
     pub(super) is_enabled: bool,
     /// It belongs to a certificate.
@@ -31,11 +31,11 @@ pub(super) struct Item {
     pub(super) expires_s: Option<u64>,
 }
 
-impl Item {
-    pub(super) fn parse(item: &Value) -> Result<Item, StoreError> {
+impl VersionItem {
+    pub(super) fn parse(item: &Value) -> Result<VersionItem, StoreError> {
         let id = required(item, "id")?.rsplit('/').next().unwrap_or_default().to_owned();
         let attributes = &item["attributes"];
-        Ok(Item {
+        Ok(VersionItem {
             version: Version { id, created_ms: attributes["created"].as_u64().map(|seconds| seconds.saturating_mul(1000)) },
             is_enabled: attributes["enabled"] != false,
             is_managed: item["managed"] == true,
@@ -59,19 +59,19 @@ impl Item {
 
 impl KeyVault {
     /// All versions of a secret, oldest first as far as that is known.
-    pub(super) async fn items(&self, name: &str) -> Result<Vec<Item>, StoreError> {
+    pub(super) async fn list_items(&self, name: &str) -> Result<Vec<VersionItem>, StoreError> {
         let (path, mut link, mut all) = (format!("secrets/{name}/versions"), None, Vec::new());
         for _ in 0..VERSION_PAGES_MAX {
             let body = self.page(&path, link.as_deref()).await?;
             for item in items(&body["value"]) {
-                all.push(Item::parse(item)?);
+                all.push(VersionItem::parse(item)?);
             }
             link = next_page(&body["nextLink"]);
             if link.is_none() {
-                let order = |item: &Item| (item.version.created_ms, item.write_tag().map(|(_, earlier)| earlier));
+                let order = |item: &VersionItem| (item.version.created_ms, item.write_tag().map(|(_, earlier)| earlier));
                 all.sort_by_cached_key(|item| (order(item), item.version.id.clone()));
                 // A version that is added during the listing can shift another onto a second page.
-                all.dedup_by(|one, other| one.version.id == other.version.id);
+                all.dedup_by(|left, right| left.version.id == right.version.id);
                 return Ok(all);
             }
         }
@@ -79,12 +79,12 @@ impl KeyVault {
     }
 
     /// The current version, given all of them. `None`: there is none, or it is disabled.
-    pub(super) async fn current_of(&self, name: &str, all: &[Item]) -> Result<Option<Item>, StoreError> {
+    pub(super) async fn current_of(&self, name: &str, all: &[VersionItem]) -> Result<Option<VersionItem>, StoreError> {
         let Some(last) = all.last() else { return Ok(None) };
-        let tied: Vec<&Item> = all.iter().filter(|item| item.version.created_ms == last.version.created_ms).collect();
+        let tied: Vec<&VersionItem> = all.iter().filter(|item| item.version.created_ms == last.version.created_ms).collect();
         let remembered = self.tie_breaks.lock().get(name).filter(|(count, _)| *count == all.len()).map(|(_, id)| id.clone());
         // Versions cannot be deleted, so one that was written after all others were seen is the newest.
-        let is_newest = |item: &&&Item| {
+        let is_newest = |item: &&&VersionItem| {
             tied.len() == 1
                 || item.write_tag().is_some_and(|(_, earlier)| earlier == all.len() - 1)
                 || remembered.as_ref() == Some(&item.version.id)
@@ -92,7 +92,7 @@ impl KeyVault {
         if let Some(newest) = tied.iter().find(is_newest) {
             return Ok(newest.is_enabled.then(|| (*newest).clone()));
         }
-        let Some(current) = self.bundle(name, None).await?.as_ref().map(Item::parse).transpose()? else { return Ok(None) };
+        let Some(current) = self.bundle(name, None).await?.as_ref().map(VersionItem::parse).transpose()? else { return Ok(None) };
         let mut tie_breaks = self.tie_breaks.lock();
         if tie_breaks.len() >= TIE_BREAKS_MAX {
             tie_breaks.clear();

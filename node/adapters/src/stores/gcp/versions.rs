@@ -13,7 +13,7 @@ use crate::stores::{ErrorKind, StoreError, Version, version_id};
 pub(super) const WALK_MAX: u64 = 64;
 
 /// One version, without its value.
-pub(super) struct Item {
+pub(super) struct VersionItem {
     pub(super) number: u64,
     pub(super) version: Version,
     pub(super) is_enabled: bool,
@@ -22,29 +22,29 @@ pub(super) struct Item {
     etag: Value,
 }
 
-impl Item {
-    pub(super) fn parse(item: &Value) -> Result<Item, StoreError> {
+impl VersionItem {
+    pub(super) fn parse(item: &Value) -> Result<VersionItem, StoreError> {
         let number = required(item, "name")?.rsplit('/').next().and_then(|number| number.parse::<u32>().ok());
         let number = number.ok_or_else(|| StoreError::malformed("version number"))?.into();
         let version = version_id::numbered(number, &item["createTime"])?;
         let is_destroyed = item["state"] == "DESTROYED" || item["scheduledDestroyTime"].is_string();
-        Ok(Item { number, version, is_destroyed, is_enabled: item["state"] == "ENABLED", etag: item["etag"].clone() })
+        Ok(VersionItem { number, version, is_destroyed, is_enabled: item["state"] == "ENABLED", etag: item["etag"].clone() })
     }
 }
 
 impl SecretManager {
-    pub(super) async fn item(&self, name: &str, number: u64) -> Result<Option<Item>, StoreError> {
-        self.fetch(&format!("{name}/versions/{number}")).await?.as_ref().map(Item::parse).transpose()
+    pub(super) async fn item(&self, name: &str, number: u64) -> Result<Option<VersionItem>, StoreError> {
+        self.fetch(&format!("{name}/versions/{number}")).await?.as_ref().map(VersionItem::parse).transpose()
     }
 
-    pub(super) async fn item_with_id(&self, name: &str, id: &str) -> Result<Option<Item>, StoreError> {
+    pub(super) async fn item_with_id(&self, name: &str, id: &str) -> Result<Option<VersionItem>, StoreError> {
         let Some(number) = version_id::number(id) else { return Ok(None) };
         Ok(self.item(name, number).await?.filter(|item| item.version.id == id))
     }
 
     /// The version with the highest number, in any state.
-    pub(super) async fn newest(&self, name: &str) -> Result<Option<Item>, StoreError> {
-        let mut newest = self.fetch(&format!("{name}/versions/latest")).await?.as_ref().map(Item::parse).transpose()?;
+    pub(super) async fn newest(&self, name: &str) -> Result<Option<VersionItem>, StoreError> {
+        let mut newest = self.fetch(&format!("{name}/versions/latest")).await?.as_ref().map(VersionItem::parse).transpose()?;
         for _ in 0..WALK_MAX {
             match self.item(name, newest.as_ref().map_or(1, |item| item.number + 1)).await? {
                 Some(next) => newest = Some(next),
@@ -73,7 +73,7 @@ impl SecretManager {
     }
 
     /// The etag keeps this from hitting another version with the same number.
-    pub(super) async fn destroy(&self, name: &str, item: &Item) -> Result<(), StoreError> {
+    pub(super) async fn destroy(&self, name: &str, item: &VersionItem) -> Result<(), StoreError> {
         let url = self.url(&format!("{name}/versions/{}:destroy", item.number));
         let response = self.session.send(Method::POST, &url, Some(&json!({ "etag": item.etag }))).await?;
         match status(&response) {

@@ -4,13 +4,13 @@ use data_encoding::BASE64;
 use reqwest::Method;
 use serde_json::json;
 
-use super::versions::{Item, WALK_MAX, crc32c};
+use super::versions::{VersionItem, WALK_MAX, crc32c};
 use super::{CREATED_TAG, SecretManager, into_body, status};
 use crate::stores::store::OWNER_TAG;
-use crate::stores::{ErrorKind, Origin, SecretStore as _, StoreError, Write, Written, version_id};
+use crate::stores::{ErrorKind, Origin, SecretStore as _, StoreError, Write, WriteResult, version_id};
 
 impl SecretManager {
-    pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<Written, StoreError> {
+    pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<WriteResult, StoreError> {
         let (name, value) = (write.name, write.value.expose());
         let newest = self.newest(name).await?;
         let checked = newest.as_ref().map_or(0, |item| item.number);
@@ -32,14 +32,14 @@ impl SecretManager {
         if status(&response) == "NOT_FOUND" {
             return Err(StoreError::conflict(name, Some("")));
         }
-        let ours = Item::parse(&into_body(response)?).map_err(StoreError::after_change)?;
+        let ours = VersionItem::parse(&into_body(response)?).map_err(StoreError::after_change)?;
         // A number that is not higher means that the secret was deleted and created again since the check.
         let first = if ours.number > checked { checked + 1 } else { 1 };
         let mut displaced = Vec::new();
         for number in first.max(ours.number.saturating_sub(WALK_MAX))..ours.number {
             displaced.extend(self.item(name, number).await.map_err(StoreError::after_change)?.map(|item| item.version));
         }
-        Ok(Written { version: ours.version, is_repeat: false, displaced, origin })
+        Ok(WriteResult { version: ours.version, is_repeat: false, displaced, origin })
     }
 
     /// Creates the secret without a version, unless it exists.
@@ -63,7 +63,7 @@ impl SecretManager {
     }
 
     /// Looks for the value among the versions after the expected one. Versions have no tags that could hold a token.
-    async fn find_earlier_attempt(&self, write: &Write<'_>, newest: u64) -> Result<Option<Written>, StoreError> {
+    async fn find_earlier_attempt(&self, write: &Write<'_>, newest: u64) -> Result<Option<WriteResult>, StoreError> {
         let expected = match write.expected {
             Some(id) if self.item_with_id(write.name, id).await?.is_none() => return Ok(None),
             Some(id) => version_id::number(id).unwrap_or(0),
@@ -80,7 +80,7 @@ impl SecretManager {
         let mut displaced = Vec::new();
         for item in later.into_iter().rev() {
             if self.access(write.name, item.number).await?.as_ref() == Some(write.value) {
-                return Ok(Some(Written { version: item.version, is_repeat: true, displaced, origin: Origin::Existing }));
+                return Ok(Some(WriteResult { version: item.version, is_repeat: true, displaced, origin: Origin::Existing }));
             }
             displaced.push(item.version);
         }

@@ -13,7 +13,7 @@ use crate::stores::http::{Effect, items};
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{
     Access, Attributes, DeniedFolder, Entry, ErrorKind, Metadata, Origin, Page, Permissions, RemoteState, Reply, Secret,
-    SecretStore, StoreError, Version, Write, Written, vault_fields, version_id,
+    SecretStore, StoreError, Version, Write, WriteResult, vault_fields, version_id,
 };
 
 /// Vault lists one folder per request. A page takes as many as it can in this time.
@@ -98,7 +98,7 @@ impl Kv {
     }
 
     /// Adds a version if the highest version number is `cas`. `None`: it is not.
-    async fn put(&self, write: &Write<'_>, cas: u64) -> Result<Option<Written>, StoreError> {
+    async fn put(&self, write: &Write<'_>, cas: u64) -> Result<Option<WriteResult>, StoreError> {
         let mut body = json!({ "options": { "cas": cas } });
         body["data"] = vault_fields::encode(write.value.expose());
         let path = self.0.path("data", write.name);
@@ -117,10 +117,10 @@ impl Kv {
             (None, 1..) => Origin::Restored { owner: custom[OWNER_TAG].as_str().map(str::to_owned) },
             _ => Origin::Existing,
         };
-        Ok(Some(Written::new(version_of(&data).map_err(StoreError::after_change)?, false, origin)))
+        Ok(Some(WriteResult::new(version_of(&data).map_err(StoreError::after_change)?, false, origin)))
     }
 
-    async fn write_value(&self, write: &Write<'_>) -> Result<Written, StoreError> {
+    async fn write_value(&self, write: &Write<'_>) -> Result<WriteResult, StoreError> {
         // A new secret takes one request. An update reads the metadata first, because `cas` compares only the number.
         if write.expected.is_none()
             && let Some(written) = self.put(write, 0).await?
@@ -138,7 +138,7 @@ impl Kv {
             && let Some(secret) = self.read(write.name, Some(&candidate.id)).await?
             && vault_fields::are_same(secret.value.expose(), write.value.expose())
         {
-            return Ok(Written::new(secret.version, true, Origin::Existing));
+            return Ok(WriteResult::new(secret.version, true, Origin::Existing));
         }
         Err(StoreError::conflict(write.name, write.expected))
     }
@@ -223,7 +223,7 @@ impl SecretStore for Kv {
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(async move {
             let written = self.write_value(write).await?;
             if let (Some(owner), None) = (write.owner, write.expected) {

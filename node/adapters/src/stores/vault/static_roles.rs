@@ -8,7 +8,7 @@ use super::session::Session;
 use crate::stores::http::{Effect, items, required};
 use crate::stores::{
     Access, Attributes, Entry, Metadata, Page, Permissions, RemoteState, Reply, Secret, SecretStore, StoreError, Version, Write,
-    Written, version_id,
+    WriteResult, version_id,
 };
 
 pub(super) struct StaticRoles(pub(super) Session);
@@ -67,7 +67,7 @@ impl SecretStore for StaticRoles {
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         read_only(write.name)
     }
 

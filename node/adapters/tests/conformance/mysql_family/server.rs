@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use node_adapters::{Kind, Outside, Place, Tls, connect};
+use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 
 use crate::applications::stay;
 use crate::authority::AUTHORITY;
@@ -122,14 +122,14 @@ impl Database {
         Shell { folder: self.server.folder.clone(), port: self.server.port, flavor: self.flavor, client: self.client.clone() }
     }
 
-    pub(crate) fn outside(&self, user: &str, password: &str) -> Box<dyn Outside> {
+    pub(crate) fn outside(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
         connect(place(self.server.port), login(user, password), webhooks())
     }
 }
 
-pub(crate) fn place(port: u16) -> Place {
+pub(crate) fn place(port: u16) -> Endpoint {
     let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    Place { kind: Kind::Mysql, address: format!("127.0.0.1:{port}"), database: String::new(), tls }
+    Endpoint { kind: Kind::Mysql, address: format!("127.0.0.1:{port}"), database: String::new(), tls }
 }
 
 impl Shell {

@@ -1,6 +1,6 @@
 //! What every store promises while nothing fails.
 
-use node_adapters::stores::{Access, ErrorKind, Origin, StoreError, StoreKind, Write, Written, list_all};
+use node_adapters::stores::{Access, ErrorKind, Origin, StoreError, StoreKind, Write, WriteResult, list_all};
 
 use super::server::Store;
 
@@ -8,7 +8,7 @@ pub(super) const OWNER: &str = "holdfast/0123/production/apps";
 pub(super) const EVERYTHING: Access = Access { write: true, delete: true, rotate: false };
 
 /// One attempt. The value is also the token, so a test that repeats a value repeats the write.
-pub(super) async fn attempt(store: &Store, name: &str, value: &[u8], expected: Option<&str>) -> Result<Written, StoreError> {
+pub(super) async fn attempt(store: &Store, name: &str, value: &[u8], expected: Option<&str>) -> Result<WriteResult, StoreError> {
     let token = format!("{expected:?} {}", String::from_utf8_lossy(value));
     store
         .write(&Write {
@@ -24,7 +24,7 @@ pub(super) async fn attempt(store: &Store, name: &str, value: &[u8], expected: O
 }
 
 /// A write that is repeated while the store is busy, as Azure is after a deletion.
-pub(super) async fn write(store: &Store, name: &str, value: &[u8], expected: Option<&str>) -> Result<Written, StoreError> {
+pub(super) async fn write(store: &Store, name: &str, value: &[u8], expected: Option<&str>) -> Result<WriteResult, StoreError> {
     match attempt(store, name, value, expected).await {
         Err(error) if error.kind == ErrorKind::Throttled => attempt(store, name, value, expected).await,
         result => result,

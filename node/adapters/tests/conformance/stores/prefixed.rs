@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use node_adapters::stores::{
-    Access, Attributes, ErrorKind, Metadata, Page, Permissions, Reply, Secret, SecretStore, StoreError, Version, Write, Written,
-    list_all,
+    Access, Attributes, ErrorKind, Metadata, Page, Permissions, Reply, Secret, SecretStore, StoreError, Version, Write,
+    WriteResult, list_all,
 };
 use parking_lot::Mutex;
 
@@ -74,7 +74,7 @@ impl SecretStore for Prefixed {
         })
     }
 
-    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, WriteResult> {
         Box::pin(async move {
             let (name, begun) = (self.full(write.name), Instant::now());
             let write = Write { name: &name, ..*write };

@@ -1,6 +1,6 @@
 //! Findings about the identities of the access inventory.
 
-use super::finding::{Finding, Kind, between};
+use super::finding::{Finding, Kind, time_between};
 use super::{Inputs, Survey};
 use crate::access::holders::{self, Holder, Source};
 use node_domain::State;
@@ -24,21 +24,23 @@ pub(super) const REPLACEMENT: &str = "a replacement for its holder first";
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
     let may = |capability, subject: &str| viewer.may_see(capability, subject);
-    if section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], ("tokens", Capability::Tokens), survey) {
+    if begin_section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], ("tokens", Capability::Tokens), survey)
+    {
         for holder in holders::tokens(state, viewer.now).filter(|holder| may(Capability::Tokens, &holder.name)) {
             check_token(inputs, &holder, survey);
         }
     }
-    let of_users = section(
+    let wants_users = begin_section(
         inputs,
         &[Kind::SharedApprover, Kind::LikelyDuplicate, Kind::NoSecondFactor],
         ("users", Capability::Identities),
         survey,
     );
-    let of_logins = section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], ("logins", Capability::Identities), survey);
-    if of_users || of_logins {
+    let wants_logins =
+        begin_section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], ("logins", Capability::Identities), survey);
+    if wants_users || wants_logins {
         // A suspension ends by itself.
-        let logins: Vec<_> = holders::logins(state).filter(|holder| holder.blocked() != Some("disabled")).collect();
+        let logins: Vec<_> = holders::logins(state).filter(|holder| holder.blocked_reason() != Some("disabled")).collect();
         let users = || logins.iter().filter_map(|holder| if let Source::User(user) = holder.source { Some(user) } else { None });
         let findings = (shared_approvers(state, users()).into_iter())
             .chain(users().filter_map(no_second_factor))
@@ -48,7 +50,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
-    if section(inputs, &[Kind::RoleId], ("logins", Capability::Identities), survey) {
+    if begin_section(inputs, &[Kind::RoleId], ("logins", Capability::Identities), survey) {
         let roles = state.roles_with_recorded_ids().into_iter().filter(|role| may(Capability::Identities, role.name.as_str()));
         survey.findings.extend(roles.map(|role| {
             let detail = "it logs in by a role id alone, which old audit records contain".to_owned();
@@ -59,7 +61,12 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
 }
 
 /// Whether any of these kinds is wanted. If so, notes whether the viewer may see all of the section.
-pub(super) fn section(inputs: &Inputs<'_>, kinds: &[Kind], (name, capability): (&str, Capability), survey: &mut Survey) -> bool {
+pub(super) fn begin_section(
+    inputs: &Inputs<'_>,
+    kinds: &[Kind],
+    (name, capability): (&str, Capability),
+    survey: &mut Survey,
+) -> bool {
     let is_wanted = kinds.iter().any(|kind| inputs.scope.wants(*kind));
     match (is_wanted, inputs.viewer.may_see(capability, "")) {
         (true, true) if !survey.checked.iter().any(|known| known == name) => survey.checked.push(name.to_owned()),
@@ -97,7 +104,7 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, holder: &Holder<'_>
         match usage.is_in_use(&accessor) {
             Ok(true) => {}
             Ok(false) => {
-                let what = format!("was not used in the last {}", between(usage.since, now));
+                let what = format!("was not used in the last {}", time_between(usage.since, now));
                 let target = Target::Token { accessor, principal: token.principal.clone() };
                 let task = (!state.is_administrative(token)).then_some((Action::RevokeUnusedToken, target));
                 survey.findings.push(Finding { task, ..found(Kind::UnusedToken, Severity::Warning, what) });
@@ -108,7 +115,7 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, holder: &Holder<'_>
 }
 
 fn lifetime(expires: Option<Stamp>, now: Stamp) -> String {
-    expires.map_or_else(|| "never expires".to_owned(), |end| format!("expires in {}", between(now, end)))
+    expires.map_or_else(|| "never expires".to_owned(), |end| format!("expires in {}", time_between(now, end)))
 }
 
 fn is_long_lived(expires: Option<Stamp>, now: Stamp) -> bool {
@@ -163,8 +170,8 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
     let (mut findings, mut by_chooser) = (Vec::new(), BTreeMap::<_, Vec<&User>>::new());
     for user in users.filter(|user| state.is_approver(user)) {
         let name = user_principal(&user.name);
-        let history = state.areas().credentials.of(&name);
-        if let Some(by) = state.reset_by(&name, None).first() {
+        let history = state.areas().credentials.history(&name);
+        if let Some(by) = state.resetters(&name, None).first() {
             let detail = format!("{by} reset this approver's credentials, so both count as one person");
             let fix = format!("holdfast user confirm {}", user.name);
             let found = Finding::new(Kind::SharedApprover, Severity::Warning, user.name.as_str(), detail, fix).proposed();
@@ -184,9 +191,10 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
     findings
 }
 
-fn likely_duplicate(state: &State, Duplicate { logins: [one, other], reason }: &Duplicate) -> Finding {
-    let detail = format!("{} and {} are probably one person, but are not linked: {reason}", state.label(one), state.label(other));
-    Finding::new(Kind::LikelyDuplicate, Severity::Warning, one.as_str(), detail, "holdfast entity duplicates".to_owned())
+fn likely_duplicate(state: &State, Duplicate { logins: [first, second], reason }: &Duplicate) -> Finding {
+    let detail =
+        format!("{} and {} are probably one person, but are not linked: {reason}", state.label(first), state.label(second));
+    Finding::new(Kind::LikelyDuplicate, Severity::Warning, first.as_str(), detail, "holdfast entity duplicates".to_owned())
         .needs("a choice between the two commands that it prints")
 }
 

@@ -1,6 +1,6 @@
 //! Findings about protected folders whose changes too few people can approve.
 
-use super::access::section;
+use super::access::begin_section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey};
 use node_domain::State;
@@ -11,16 +11,16 @@ use node_domain::policy::Capability;
 use proto_text::shell_word;
 
 /// Leaves room for a prefix and a number in the name of a policy.
-const PLACE_CHARS_MAX: usize = 45;
+const FOLDER_CHARS_MAX: usize = 45;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
-    let is_wanted = section(inputs, &[Kind::TooFewApprovers], ("users", Capability::Identities), survey);
+    let is_wanted = begin_section(inputs, &[Kind::TooFewApprovers], ("users", Capability::Identities), survey);
     if !is_wanted || !viewer.may_see(Capability::Identities, "") || !state.areas().changes.has_rules() {
         return;
     }
     let (approvers, rules) = (state.approvers(viewer.now), state.areas().changes.rules());
-    let visible = rules.filter(|rule| viewer.asking().is_none_or(|asking| state.may_see_change_rule(&asking, rule)));
+    let visible = rules.filter(|rule| viewer.access_context().is_none_or(|access| state.may_see_change_rule(&access, rule)));
     survey.findings.extend(visible.filter_map(|rule| too_few(state, rule, approvers.headcount(rule))));
 }
 
@@ -28,13 +28,13 @@ fn too_few(state: &State, rule: &ChangeRule, count: Headcount) -> Option<Finding
     if count.is_enough() {
         return None;
     }
-    let (severity, whose) = if count.people < rule.approvals as usize {
+    let (severity, changes) = if count.people < rule.approvals as usize {
         (Severity::Warning, "changes")
     } else {
         (Severity::Note, "an approver's own changes")
     };
-    let detail = format!("too few people can approve {whose} in this folder ({} known, {} needed)", count.people, count.needed);
-    let found = Finding::new(Kind::TooFewApprovers, severity, &rule.place(), detail, add_approver(state, rule));
+    let detail = format!("too few people can approve {changes} in this folder ({} known, {} needed)", count.people, count.needed);
+    let found = Finding::new(Kind::TooFewApprovers, severity, &rule.location(), detail, add_approver_command(state, rule));
     Some(
         found.needs(
             "another person in that variable: user/NAME of a confirmed user, or the email address of an SSO or LDAP login",
@@ -43,11 +43,11 @@ fn too_few(state: &State, rule: &ChangeRule, count: Headcount) -> Option<Finding
 }
 
 /// Grants a policy that only allows approving in the folder. No existing policy is replaced.
-fn add_approver(state: &State, rule: &ChangeRule) -> String {
-    let place = rule.place();
-    let allow = format!("{place}*:approve");
-    let words = place.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let stem = format!("approver-{:.PLACE_CHARS_MAX$}", Vec::from_iter(words).join("-").to_ascii_lowercase());
+fn add_approver_command(state: &State, rule: &ChangeRule) -> String {
+    let folder = rule.location();
+    let allow = format!("{folder}*:approve");
+    let words = folder.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let stem = format!("approver-{:.FOLDER_CHARS_MAX$}", Vec::from_iter(words).join("-").to_ascii_lowercase());
     let grant = |name: &str| format!("holdfast policy grant {name} --to \"${{APPROVER:?}}\"");
     let (mut name, mut number) = (stem.clone(), 1_u32);
     while let Some(policy) = state.policies().find(|policy| policy.name().as_str() == name) {

@@ -1,6 +1,6 @@
 //! Caps that are nearly full, and the gauges of all caps.
 
-use super::access::section;
+use super::access::begin_section;
 use super::{Finding, Inputs, Kind, Survey};
 use node_domain::capacity::{self, Usage};
 use node_domain::guard::Severity;
@@ -13,7 +13,8 @@ const ROOT_KEYS: &str = "root-key-versions";
 
 pub(super) fn check(inputs: &Inputs<'_>, root_versions: usize, survey: &mut Survey) {
     let viewer = inputs.viewer;
-    if !(section(inputs, &[Kind::Capacity], ("capacity", Capability::Cluster), survey) && viewer.may_see(Capability::Cluster, ""))
+    if !(begin_section(inputs, &[Kind::Capacity], ("capacity", Capability::Cluster), survey)
+        && viewer.may_see(Capability::Cluster, ""))
     {
         return;
     }

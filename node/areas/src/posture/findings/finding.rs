@@ -49,7 +49,7 @@ impl Finding {
         if self.needs.is_empty() { text } else { format!("{text}; the fix needs {}", self.needs) }
     }
 
-    pub(super) fn within(self, environment: &EnvironmentName) -> Finding {
+    pub(super) fn in_environment(self, environment: &EnvironmentName) -> Finding {
         Finding { environment: Some(environment.clone()), ..self }
     }
 
@@ -68,12 +68,12 @@ impl Finding {
     }
 
     /// The subject, with its environment if it has one.
-    pub(in crate::posture) fn place(&self) -> String {
+    pub(in crate::posture) fn qualified_subject(&self) -> String {
         self.environment.as_ref().map_or_else(|| self.subject.clone(), |name| format!("{name}:{}", self.subject))
     }
 }
 
 /// The approximate time between two moments.
-pub(super) fn between(one: Stamp, other: Stamp) -> String {
-    proto_time::duration::approximate(one.0.abs_diff(other.0) / 1000)
+pub(super) fn time_between(first: Stamp, second: Stamp) -> String {
+    proto_time::duration::approximate(first.0.abs_diff(second.0) / 1000)
 }

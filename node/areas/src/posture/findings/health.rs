@@ -1,6 +1,6 @@
 //! Puts the problems in this node's health on the list, unless they came from it.
 
-use super::access::section;
+use super::access::begin_section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey, recovery};
 use crate::feature::NodeParts;
@@ -9,12 +9,12 @@ use node_domain::policy::Capability;
 use node_services::health::{Grade, Indicator, Report};
 
 pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, survey: &mut Survey) {
-    section(inputs, &[Kind::Health], ("health", Capability::Cluster), survey);
+    begin_section(inputs, &[Kind::Health], ("health", Capability::Cluster), survey);
     if !inputs.viewer.may_see(Capability::Cluster, "") {
         return;
     }
-    for indicator in report.indicators.iter().filter(|one| one.status != Grade::Pass && !is_listed_otherwise(one)) {
-        let (kind, subject, usual_fix) = match indicator.name {
+    for indicator in report.indicators.iter().filter(|item| item.status != Grade::Pass && !is_listed_otherwise(item)) {
+        let (kind, subject, default_fix) = match indicator.name {
             "backup" => (Kind::NoBackup, recovery::SUBJECT, None),
             "drill" => (Kind::NoDrill, recovery::SUBJECT, Some(recovery::drill_command(parts))),
             name => (Kind::Health, name, None),
@@ -23,8 +23,9 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
             continue;
         }
         let severity = if indicator.status == Grade::Fail { Severity::Critical } else { Severity::Warning };
-        let found = |fix| Finding::new(kind, severity, subject, format!("{} (node {})", indicator.in_full(), report.node), fix);
-        survey.findings.push(match indicator.fix.clone().or(usual_fix) {
+        let found =
+            |fix| Finding::new(kind, severity, subject, format!("{} (node {})", indicator.full_message(), report.node), fix);
+        survey.findings.push(match indicator.fix.clone().or(default_fix) {
             Some(fix) if fix.ends_with("--replace-ca switch") => {
                 found(fix).needs("the kit's ca.pem on every client first, and its tls/ on every node afterwards")
             }
@@ -36,7 +37,7 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, report: &Report, sur
             None => found("holdfast cluster health".to_owned()).needs("the cause repaired first; the command only checks again"),
         });
     }
-    paused(inputs, survey);
+    check_paused(inputs, survey);
 }
 
 fn is_listed_otherwise(indicator: &Indicator) -> bool {
@@ -44,16 +45,17 @@ fn is_listed_otherwise(indicator: &Indicator) -> bool {
     is_about_secrets || Kind::all().any(|kind| kind.indicator() == Some(indicator.name))
 }
 
-fn paused(Inputs { viewer, .. }: &Inputs<'_>, survey: &mut Survey) {
-    for (environment, home) in viewer.state().rotation().homes() {
-        for connection in home.connections.values().filter(|connection| connection.is_paused) {
+fn check_paused(Inputs { viewer, .. }: &Inputs<'_>, survey: &mut Survey) {
+    for (environment, env) in viewer.state().rotation().environments() {
+        for connection in env.connections.values().filter(|connection| connection.is_paused) {
             if !viewer.is_auditor() && !viewer.may_everywhere(Capability::Governance, environment) {
                 survey.skip("paused connections without `governance`".to_owned());
                 break;
             }
             let detail = "the connection is paused since a restore or an offboarding".to_owned();
             let fix = format!("holdfast connection check {} -e {environment}", connection.name);
-            let found = Finding::new(Kind::Health, Severity::Warning, connection.name.as_str(), detail, fix).within(environment);
+            let found =
+                Finding::new(Kind::Health, Severity::Warning, connection.name.as_str(), detail, fix).in_environment(environment);
             survey.findings.push(found.needs("a review of its address first, because the command resumes it"));
         }
     }

@@ -86,7 +86,7 @@ impl Kind {
         })
     }
 
-    pub(super) fn is_of_secret(self) -> bool {
+    pub(super) fn is_about_secret(self) -> bool {
         self <= Kind::Unused
     }
 }

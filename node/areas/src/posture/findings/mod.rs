@@ -20,7 +20,7 @@ pub(super) use finding::{Finding, Kind};
 pub(super) use usage::Usage;
 pub(super) use values::inspect;
 
-use super::service::Shared;
+use super::service::PostureContext;
 use super::viewer::Viewer;
 use node_domain::areas::posture::Measurement;
 use node_domain::guard::Severity;
@@ -61,7 +61,7 @@ struct Inputs<'a> {
 }
 
 /// Runs all checks except those that decrypt values.
-pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Reply<Survey> {
+pub(super) async fn survey(shared: &PostureContext, viewer: Viewer, scope: Scope) -> Reply<Survey> {
     let (engine, parts) = (shared.services().engine.clone(), shared.parts.get().cloned());
     // The cluster's own surveys feed health, so they do not read it.
     let node_health = parts.as_ref().filter(|_| !viewer.is_cluster()).and_then(|parts| parts.health.upgrade());
@@ -78,7 +78,7 @@ pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Rep
         policies::check(&inputs, &mut survey);
         offboarding::check(&inputs, &mut survey);
         deadlines::check(&inputs, &mut survey);
-        capacity::check(&inputs, engine.sealing.root_version_count(), &mut survey);
+        capacity::check(&inputs, engine.barrier.root_version_count(), &mut survey);
         if let Some(parts) = &parts {
             recovery::check(&inputs, parts, &engine.backup.progress(), &mut survey);
             if let Some(report) = &report {
@@ -97,7 +97,7 @@ impl Scope {
     }
 
     pub(super) fn wants(&self, kind: Kind) -> bool {
-        self.kinds.contains(&kind) && (kind.is_of_secret() || (self.environment.is_none() && self.owner.is_none()))
+        self.kinds.contains(&kind) && (kind.is_about_secret() || (self.environment.is_none() && self.owner.is_none()))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Leavers who have left something active. The values that they know are findings of those secrets.
 
-use super::access::section;
+use super::access::begin_section;
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey};
 use node_domain::areas::offboarding::ItemKind;
@@ -10,13 +10,13 @@ use node_services::api::leavers;
 use proto_text::shell_word;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
-    if !section(inputs, &[Kind::Offboarding], ("leavers", Capability::Identities), survey) {
+    if !begin_section(inputs, &[Kind::Offboarding], ("leavers", Capability::Identities), survey) {
         return;
     }
     let state = inputs.viewer.state();
     let mut names = leavers::all(state);
     names.retain(|name| inputs.viewer.may_see(Capability::Identities, name.as_str()));
-    for (name, items) in leavers::unfinished(state, &names) {
+    for (name, items) in leavers::with_active_items(state, &names) {
         let mut kinds: Vec<ItemKind> = items.iter().map(|item| item.id.kind).collect();
         kinds.dedup();
         let words: Vec<&str> = kinds.iter().map(|kind| kind.word()).collect();

@@ -1,6 +1,6 @@
 //! Findings about policies that are too wide, and about outdated starter policies.
 
-use super::access::{REPLACEMENT, section};
+use super::access::{REPLACEMENT, begin_section};
 use super::finding::{Finding, Kind};
 use super::{Inputs, Survey};
 use crate::access::holders::{self, Holder, Source};
@@ -16,18 +16,18 @@ use std::collections::BTreeSet;
 const REVIEW_AFTER_MS: u64 = 30 * DAY_MS;
 /// Only a person knows where an application runs, and a guess could cut it off. Without the variable, a shell runs nothing.
 const ENVIRONMENT: &str = "${ENVIRONMENT:?}";
-const ON_VALUES: [Capability; 5] =
+const VALUE_CAPABILITIES: [Capability; 5] =
     [Capability::Read, Capability::Create, Capability::Update, Capability::Delete, Capability::Destroy];
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let (viewer, state) = (inputs.viewer, inputs.viewer.state());
-    if !section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], ("policies", Capability::Policies), survey) {
+    if !begin_section(inputs, &[Kind::WidePolicy, Kind::OutdatedPolicy], ("policies", Capability::Policies), survey) {
         return;
     }
     let all = state.policies().map(|policy| &**policy.for_display());
     let visible = all.filter(|policy| viewer.may_see(Capability::Policies, policy.name.as_str()));
     let reviewable = visible.filter(|policy| state.is_reviewable(&policy.name));
-    survey.findings.extend(reviewable.filter_map(|policy| wide(inputs, policy)));
+    survey.findings.extend(reviewable.filter_map(|policy| wide_finding(inputs, policy)));
     if inputs.scope.wants(Kind::OutdatedPolicy) {
         check_starters(inputs, survey);
     }
@@ -51,9 +51,9 @@ fn check_starters(inputs: &Inputs<'_>, survey: &mut Survey) {
         let detail = "it reads three environments, and the policies for single ones do not exist yet";
         return survey.findings.push(note(APPLICATION, detail, "holdfast policy init".to_owned()));
     }
-    let logins = holders::logins(state).filter_map(|holder| unbound(&holder));
+    let logins = holders::logins(state).filter_map(|holder| unbound_finding(&holder));
     survey.findings.extend(logins.filter(|found| viewer.may_see(Capability::Identities, &found.subject)));
-    let tokens = holders::tokens(state, viewer.now).filter_map(|holder| unbound(&holder));
+    let tokens = holders::tokens(state, viewer.now).filter_map(|holder| unbound_finding(&holder));
     survey.findings.extend(tokens.filter(|found| viewer.may_see(Capability::Tokens, &found.subject)));
 }
 
@@ -82,7 +82,7 @@ fn is_first_edition(policy: &Policy) -> bool {
 }
 
 /// A program that has `application`, and is not bound to any environment.
-fn unbound(holder: &Holder<'_>) -> Option<Finding> {
+fn unbound_finding(holder: &Holder<'_>) -> Option<Finding> {
     let (name, environments) = match holder.source {
         Source::Machine(machine) => (machine.name.as_str(), &machine.grants.environments),
         Source::CertRole(role) => (role.name.as_str(), &role.grants.environments),
@@ -90,8 +90,8 @@ fn unbound(holder: &Holder<'_>) -> Option<Finding> {
         Source::Token(token) if token.login == Login::Token => (token.principal.as_str(), &token.terms.environments),
         _ => return None,
     };
-    let (kind, ways) = (holder.kind(), holder.ways_to(APPLICATION));
-    if ways.is_empty() || !environments.is_empty() {
+    let (kind, sources) = (holder.kind(), holder.policy_sources(APPLICATION));
+    if sources.is_empty() || !environments.is_empty() {
         return None;
     }
     let detail = format!("this {kind} has the policy {APPLICATION}, which reads development, staging and production");
@@ -99,7 +99,7 @@ fn unbound(holder: &Holder<'_>) -> Option<Finding> {
         Source::Token(token) => {
             return Some(note(name, &detail, format!("holdfast token revoke {}", token.accessor)).needs(REPLACEMENT));
         }
-        _ if ways == ["direct"] => format!("--remove-policy {APPLICATION} --add-policy {APPLICATION}-{ENVIRONMENT}"),
+        _ if sources == ["direct"] => format!("--remove-policy {APPLICATION} --add-policy {APPLICATION}-{ENVIRONMENT}"),
         _ => format!("--bind-env {ENVIRONMENT}"),
     };
     let found = note(name, &detail, format!("holdfast {kind} update {name} {flags}"));
@@ -113,18 +113,18 @@ fn note(subject: &str, detail: &str, fix: String) -> Finding {
 
 /// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
 /// The rules of starter policies are wide on purpose.
-fn wide(inputs: &Inputs<'_>, policy: &Policy) -> Option<Finding> {
+fn wide_finding(inputs: &Inputs<'_>, policy: &Policy) -> Option<Finding> {
     let open = || {
         policy.rules.iter().filter(|rule| {
             !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every() && !is_starter_rule(policy, rule)
         })
     };
     let has = |rule: &Rule, any_of: &[Capability]| any_of.iter().any(|capability| rule.capabilities.has(*capability));
-    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &ON_VALUES));
+    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &VALUE_CAPABILITIES));
     let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Capability::Read])))?;
-    let (severity, place) =
+    let (severity, scope) =
         rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
-    let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
+    let detail = format!("it allows {} on every path of {scope}", Vec::from_iter(rule.capabilities.words()).join(", "));
     // Administrators need permissions that they rarely use, and may be unable to grant themselves a removed one again.
     let administers = policy.rules.iter().any(|rule| !rule.deny && rule.capabilities.has(Capability::Policies));
     let name = policy.name.as_str();
@@ -136,7 +136,8 @@ fn wide(inputs: &Inputs<'_>, policy: &Policy) -> Option<Finding> {
     if inputs.viewer.state().policy(&policy.name).is_some_and(|stored| stored.native().is_none()) {
         return Some(found(format!("holdfast policy get {name}")).needs("narrower paths, written with `vault policy write`"));
     }
-    let too_wide = open().filter(|rule| has(rule, &[Capability::Read]) || (rule.environment.is_none() && has(rule, &ON_VALUES)));
+    let too_wide =
+        open().filter(|rule| has(rule, &[Capability::Read]) || (rule.environment.is_none() && has(rule, &VALUE_CAPABILITIES)));
     let flags: Vec<String> = too_wide.map(limit_to_folder).collect();
     let found = found(format!("holdfast policy update {name} {}", flags.join(" ")));
     Some(if is_held(inputs, name) {
@@ -150,13 +151,13 @@ fn wide(inputs: &Inputs<'_>, policy: &Policy) -> Option<Finding> {
 fn limit_to_folder(rule: &Rule) -> String {
     let environment = rule.environment.as_ref().map_or("*", EnvironmentName::as_str);
     let (limited, kept): (Vec<&str>, Vec<&str>) =
-        rule.capabilities.words().partition(|word| ON_VALUES.iter().any(|one| one.word() == *word));
+        rule.capabilities.words().partition(|word| VALUE_CAPABILITIES.iter().any(|capability| capability.word() == *word));
     let kept = if kept.is_empty() { String::new() } else { format!(" --add-allow '{environment}:*:{}'", kept.join(",")) };
     format!("--remove-allow '{}' --add-allow \"{environment}:${{FOLDER:?}}/*:{}\"{kept}", rule.as_argument(), limited.join(","))
 }
 
 /// Editing a policy that one holds needs an approval.
 fn is_held(inputs: &Inputs<'_>, policy: &str) -> bool {
-    let own = inputs.viewer.asking().map(|asking| Holder::of_token(inputs.viewer.state(), asking.token));
-    own.is_some_and(|own| !own.is_root() && !own.ways_to(policy).is_empty())
+    let own = inputs.viewer.access_context().map(|access| Holder::from_token(inputs.viewer.state(), access.token));
+    own.is_some_and(|own| !own.is_root() && !own.policy_sources(policy).is_empty())
 }

@@ -1,7 +1,7 @@
 //! Findings about snapshots and restore drills.
 
-use super::access::section;
-use super::finding::{Finding, Kind, between};
+use super::access::begin_section;
+use super::finding::{Finding, Kind, time_between};
 use super::{Inputs, Survey};
 use crate::feature::NodeParts;
 use node_core::backups::BackupProgress;
@@ -15,10 +15,10 @@ use proto_text::shell_word;
 
 pub(super) const SUBJECT: &str = "cluster";
 /// Where the commands put snapshots if the node has no `backup.to`.
-const LOCAL_PLACE: &str = "./backups";
+const LOCAL_DIRECTORY: &str = "./backups";
 
 pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, progress: &BackupProgress, survey: &mut Survey) {
-    let is_wanted = section(inputs, &[Kind::NoBackup, Kind::NoDrill], ("backups", Capability::Cluster), survey);
+    let is_wanted = begin_section(inputs, &[Kind::NoBackup, Kind::NoDrill], ("backups", Capability::Cluster), survey);
     if is_wanted && inputs.viewer.may_see(Capability::Cluster, "") {
         let (recovery, now) = (inputs.viewer.state().recovery(), inputs.viewer.now);
         survey.findings.extend(
@@ -33,10 +33,10 @@ pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, progress: &BackupPro
 /// A snapshot is missing after twice its interval, as in the health indicator `backup`.
 fn backup(recovery: &RecoveryState, config: &BackupConfig, now: Stamp) -> Option<Finding> {
     let every_ms = if config.to.is_some() { config.due_every_ms() } else { config.full_every_ms };
-    let detail = match recovery.saved() {
+    let detail = match recovery.last_snapshot() {
         None => "no snapshot was ever saved".to_owned(),
         Some(saved) if now > saved.at.plus_ms(every_ms.saturating_mul(2)) => {
-            format!("the newest snapshot is {} old", between(saved.at, now))
+            format!("the newest snapshot is {} old", time_between(saved.at, now))
         }
         Some(_) => return None,
     };
@@ -46,7 +46,7 @@ fn backup(recovery: &RecoveryState, config: &BackupConfig, now: Stamp) -> Option
             Finding { task: Some((Action::SaveSnapshot, Target::Cluster)), ..found(detail, "holdfast snapshot save".to_owned()) }
         }
         None => {
-            found(format!("{detail}; set backup.to for automatic ones"), format!("holdfast snapshot save --to {LOCAL_PLACE}"))
+            found(format!("{detail}; set backup.to for automatic ones"), format!("holdfast snapshot save --to {LOCAL_DIRECTORY}"))
         }
     })
 }
@@ -62,12 +62,12 @@ fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Find
     let every_ms = parts.backup.drill_every_ms;
     let (severity, detail) = match recovery.drill() {
         Some(last) if !last.drill.passed => {
-            (Severity::Critical, format!("the last restore drill failed {} ago", between(last.at, now)))
+            (Severity::Critical, format!("the last restore drill failed {} ago", time_between(last.at, now)))
         }
         _ if every_ms == 0 => return None,
         None => (Severity::Warning, "no restore drill was ever reported".to_owned()),
         Some(last) if now > last.at.plus_ms(every_ms) => {
-            (Severity::Warning, format!("the last restore drill was {} ago", between(last.at, now)))
+            (Severity::Warning, format!("the last restore drill was {} ago", time_between(last.at, now)))
         }
         Some(_) => return None,
     };
@@ -76,6 +76,6 @@ fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Find
 
 pub(super) fn drill_command(parts: &NodeParts) -> String {
     let (from, seal) =
-        (shell_word(parts.backup.to.as_deref().unwrap_or(LOCAL_PLACE)), shell_word(&parts.seal_directory.to_string_lossy()));
+        (shell_word(parts.backup.to.as_deref().unwrap_or(LOCAL_DIRECTORY)), shell_word(&parts.seal_directory.to_string_lossy()));
     format!("holdfast drill --from {from} --seal {seal} --report-to-cluster")
 }

@@ -1,6 +1,6 @@
 //! Walks the secrets that a viewer may list, and collects their findings.
 
-use super::finding::{Kind, between};
+use super::finding::{Kind, time_between};
 use super::subject::Subject;
 use super::values::{self, Reuses};
 use super::{Inputs, Survey};
@@ -12,23 +12,23 @@ use node_domain::state::Environment;
 
 pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let Inputs { viewer, scope, .. } = inputs;
-    if !Kind::all().any(|kind| kind.is_of_secret() && scope.wants(kind)) {
+    if !Kind::all().any(|kind| kind.is_about_secret() && scope.wants(kind)) {
         return;
     }
     if scope.wants(Kind::Exposed) {
         super::exposures::check(inputs, survey);
     }
-    let reuses = Reuses::of(inputs);
-    for home in
-        viewer.state().environments().filter(|home| scope.environment.as_ref().is_none_or(|only| *only == home.about.name))
+    let reuses = Reuses::collect(inputs);
+    for env in
+        viewer.state().environments().filter(|env| scope.environment.as_ref().is_none_or(|only| *only == env.metadata.name))
     {
-        let name = &home.about.name;
+        let name = &env.metadata.name;
         if viewer.state().keys().sealed(name).is_some() {
             survey.skip_in(name, "secrets of sealed environments");
         } else if viewer.may_list(name) {
             survey.checked.push(format!("secrets of {name}"));
             note_missing_permissions(inputs, name, survey);
-            check_environment(inputs, home, &reuses, survey);
+            check_environment(inputs, env, &reuses, survey);
         } else {
             survey.skip_in(name, "secrets that you may not list");
         }
@@ -37,7 +37,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
 
 fn note_missing_permissions(Inputs { viewer, scope, .. }: &Inputs<'_>, name: &EnvironmentName, survey: &mut Survey) {
     let lacks = |capability| !viewer.may_everywhere(capability, name);
-    let has_rules = viewer.state().guard().rules.rules().any(|rule| rule.looks_into_values());
+    let has_rules = viewer.state().guard().rules.rules().any(|rule| rule.checks_content());
     let gaps = [
         (lacks(Capability::List) && (!viewer.is_auditor() || lacks(Capability::Audit)), "secrets that you may not list"),
         (scope.wants(Kind::Unused) && lacks(Capability::Audit), "use of secrets without `audit`"),
@@ -54,26 +54,27 @@ fn note_missing_permissions(Inputs { viewer, scope, .. }: &Inputs<'_>, name: &En
     gaps.into_iter().filter(|(is_missing, _)| *is_missing).for_each(|(_, what)| survey.skip_in(name, what));
 }
 
-fn check_environment(inputs: &Inputs<'_>, home: &Environment, reuses: &Reuses<'_>, survey: &mut Survey) {
+fn check_environment(inputs: &Inputs<'_>, env: &Environment, reuses: &Reuses<'_>, survey: &mut Survey) {
     let Inputs { viewer, scope, usage } = inputs;
-    let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
+    let (state, environment, now) = (viewer.state(), &env.metadata.name, viewer.now);
     let mut timings = Timings::new(state, &viewer.dates, environment, now);
     let [wants_undated, wants_unused, wants_violations] =
         [Kind::NoRotation, Kind::Unused, Kind::RuleViolation].map(|kind| scope.wants(kind));
-    for secret in viewer.secrets(home).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
+    for secret in viewer.secrets(env).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
         let Some(version) = secret.live() else { continue };
-        let (subject, may) =
-            (Subject { state, environment, secret, version }, |can| viewer.may(can, Some(environment), secret.path.as_str()));
+        let (subject, may) = (Subject { state, environment, secret, version }, |capability| {
+            viewer.may(capability, Some(environment), secret.path.as_str())
+        });
         survey.secrets_checked += 1;
-        let timing = Some(timings.of(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
-        survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timing?, now)));
+        let timing = Some(timings.for_secret(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
+        survey.findings.extend(subject.stuck_finding(now).or_else(|| subject.timing_finding(timing?, now)));
         let could_be_unused =
-            wants_unused && secret.created < usage.since && !timings.own.contains(&secret.path) && !subject.is_synced();
+            wants_unused && secret.created < usage.since && !timings.internal.contains(&secret.path) && !subject.is_synced();
         if could_be_unused && may(Capability::Audit) {
             match usage.was_read(secret.id) {
                 Ok(true) => {}
                 Ok(false) => {
-                    let detail = format!("it was not read in the last {}", between(usage.since, now));
+                    let detail = format!("it was not read in the last {}", time_between(usage.since, now));
                     survey.findings.push(subject.finding(Kind::Unused, Severity::Note, detail, subject.command("rm", "")));
                 }
                 Err(why) => survey.skip(format!("unused secrets, because {why}")),

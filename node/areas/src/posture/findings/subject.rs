@@ -1,13 +1,13 @@
 //! The findings of one secret, and the commands that fix them.
 
-use super::finding::{Finding, Kind, between};
+use super::finding::{Finding, Kind, time_between};
 use crate::posture::deadline::Deadline;
 use crate::posture::timing::Timing;
 use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{self, Alphabet, GeneratorKind, Home, Phase, When};
+use node_domain::rotation::{self, Alphabet, EnvironmentRotations, GeneratorKind, Phase, When};
 use node_domain::secret::{Secret, SecretType, Version};
 use node_domain::{State, limits};
 use proto_text::shell_word;
@@ -41,12 +41,12 @@ impl Subject<'_> {
     pub(super) fn command(&self, verb: &str, flags: &str) -> String {
         let (path, environment) = (self.secret.path.as_str(), self.environment);
         // Alone, such a path would be taken for a flag or for `environment:path`.
-        let place = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
-        format!("holdfast {verb} {place}{path} -e {environment}{flags}")
+        let prefix = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
+        format!("holdfast {verb} {prefix}{path} -e {environment}{flags}")
     }
 
     /// The command that stores a value which a person provides, or asks the external store that owns the secret for one.
-    pub(super) fn put(&self, flags: &str) -> String {
+    pub(super) fn put_command(&self, flags: &str) -> String {
         if self.is_pulled() {
             return self.command("rotate now", " --by-store");
         }
@@ -54,11 +54,11 @@ impl Subject<'_> {
     }
 
     /// The command that replaces the value. A random value would be useless for a secret that another system issues.
-    pub(super) fn replacement(&self, rotate_flags: &str) -> String {
+    pub(super) fn replace_command(&self, rotate_flags: &str) -> String {
         if !self.state.custody(self.environment, self.secret).is_rotatable() {
-            self.put("")
+            self.put_command("")
         } else if self.state.is_rotation_protected(self.environment, self.secret) {
-            self.put(&self.generate_flag().unwrap_or_default())
+            self.put_command(&self.generate_flag().unwrap_or_default())
         } else {
             self.command("rotate now", rotate_flags)
         }
@@ -79,7 +79,7 @@ impl Subject<'_> {
             .then(|| format!(" --generate {},{alphabet}", generator.length))
     }
 
-    pub(super) fn stuck(&self, now: Stamp) -> Option<Finding> {
+    pub(super) fn stuck_finding(&self, now: Stamp) -> Option<Finding> {
         let run = self.rotation().runs.get(&self.secret.id).filter(|run| run.failures > 0)?;
         let severity = if now >= run.begun.plus_ms(limits::LATE_MS) { Severity::Critical } else { Severity::Warning };
         let detail = format!("its rotation has failed {} times; fix the cause first: {}", run.failures, run.last_failure);
@@ -87,42 +87,42 @@ impl Subject<'_> {
         Some(Finding { task: Some((Action::RetryRotation, self.target())), ..found })
     }
 
-    pub(super) fn by_timing(&self, timing: Timing, now: Stamp) -> Option<Finding> {
+    pub(super) fn timing_finding(&self, timing: Timing, now: Stamp) -> Option<Finding> {
         let rotation = self.rotation();
-        let wished = rotation.wishes.get(&self.secret.id).map(|wish| wish.since);
-        let started = wished.or(rotation.runs.get(&self.secret.id).filter(|run| !run.is_finished()).map(|run| run.begun));
+        let requested = rotation.queued.get(&self.secret.id).map(|request| request.since);
+        let started = requested.or(rotation.runs.get(&self.secret.id).filter(|run| !run.is_published()).map(|run| run.begun));
         if started.is_some_and(|since| now < since.plus_ms(limits::LATE_MS)) {
             return None;
         }
         let is_automatic = self.state.expiry_rotation(self.environment, self.secret).is_some();
-        let warning = |kind, date, detail| self.finding(kind, Severity::Warning, detail, self.replacement("")).due(date);
+        let warning = |kind, date, detail| self.finding(kind, Severity::Warning, detail, self.replace_command("")).due(date);
         Some(match timing {
             Timing::Scheduled(date, true) => {
                 let severity = if now >= date.plus_ms(limits::LATE_MS) { Severity::Critical } else { Severity::Warning };
                 self.blocked_by_grace(severity, date, now).unwrap_or_else(|| self.overdue(severity, date, now)).due(date)
             }
             Timing::Dated(date, Some(Stage::Overdue)) => self.overdue(Severity::Critical, date, now).due(date),
-            Timing::Embedded(deadline) => self.embedded(deadline),
+            Timing::Embedded(deadline) => self.embedded_finding(deadline),
             Timing::Expires(end, Some(Stage::Overdue)) => {
-                warning(Kind::Overdue, end, format!("it expired {} ago, and cannot be read", between(end, now)))
+                warning(Kind::Overdue, end, format!("it expired {} ago, and cannot be read", time_between(end, now)))
             }
             Timing::Expires(end, Some(Stage::Expiring)) => {
                 let deadline = Deadline::by_log(self.version.created, end, now);
                 let alert = (deadline.is_near() && !deadline.is_temporary()).then_some(AlertKind::Expiry);
-                Finding { alert, ..warning(Kind::Expiring, end, format!("it becomes unreadable in {}", between(end, now))) }
+                Finding { alert, ..warning(Kind::Expiring, end, format!("it becomes unreadable in {}", time_between(end, now))) }
             }
             Timing::Dated(date, Some(_)) if !is_automatic => {
-                warning(Kind::Expiring, date, format!("it is due for rotation in {}", between(date, now)))
+                warning(Kind::Expiring, date, format!("it is due for rotation in {}", time_between(date, now)))
             }
-            Timing::Undated => return self.undated(),
+            Timing::Undated => return self.undated_finding(),
             Timing::Scheduled(..) | Timing::Dated(..) | Timing::Expires(..) => return None,
         })
     }
 
-    fn embedded(&self, deadline: Deadline) -> Finding {
+    fn embedded_finding(&self, deadline: Deadline) -> Finding {
         let kind = if deadline.has_passed() { Kind::Overdue } else { Kind::Expiring };
-        let detail = format!("the certificate or token in it {}", deadline.words());
-        let found = self.finding(kind, deadline.severity(), detail, self.replacement("")).due(deadline.date());
+        let detail = format!("the certificate or token in it {}", deadline.describe());
+        let found = self.finding(kind, deadline.severity(), detail, self.replace_command("")).due(deadline.date());
         Finding { alert: (deadline.has_passed() || !deadline.is_temporary()).then_some(AlertKind::Expiry), ..found }
     }
 
@@ -135,41 +135,45 @@ impl Subject<'_> {
             other => shell_word(&other.to_string()),
         };
         let interval_ms = (date.as_ms().saturating_sub(self.version.in_use_since().as_ms()) / 1000).max(1) * 1000;
-        let [least, most] = [schedule.grace_ms_min, schedule.grace_ms_max].map(|ms| single_unit(ms.min(interval_ms)));
-        let fix =
-            format!("holdfast rotate schedule update {target} -e {} --grace-min {least} --grace-max {most}", self.environment);
-        let detail =
-            format!("it was due for rotation {} ago, but its previous value is still in its grace period", between(date, now));
+        let [min, max] = [schedule.grace_ms_min, schedule.grace_ms_max].map(|ms| single_unit(ms.min(interval_ms)));
+        let fix = format!("holdfast rotate schedule update {target} -e {} --grace-min {min} --grace-max {max}", self.environment);
+        let detail = format!(
+            "it was due for rotation {} ago, but its previous value is still in its grace period",
+            time_between(date, now)
+        );
         Some(Finding { alert: Some(AlertKind::Rotation), ..self.finding(Kind::Overdue, severity, detail, fix) })
     }
 
     fn overdue(&self, severity: Severity, date: Stamp, now: Stamp) -> Finding {
-        let (rotation, detail) = (self.rotation(), format!("it was due for rotation {} ago", between(date, now)));
-        let outside = rotation.schedule(self.secret).and_then(|schedule| schedule.outside.as_ref());
-        match outside.and_then(|outside| rotation.connections.get(&outside.connection)).filter(|known| known.is_paused) {
+        let (rotation, detail) = (self.rotation(), format!("it was due for rotation {} ago", time_between(date, now)));
+        let external = rotation.schedule(self.secret).and_then(|schedule| schedule.outside.as_ref());
+        match external
+            .and_then(|external| rotation.connections.get(&external.connection))
+            .filter(|connection| connection.is_paused)
+        {
             Some(paused) => {
                 let fix = format!("holdfast connection check {} -e {}", paused.name, self.environment);
                 self.finding(Kind::Overdue, severity, format!("{detail}, and its connection is paused"), fix)
             }
             None => {
-                self.with_rotation(self.finding(Kind::Overdue, severity, detail, self.replacement("")), Action::RotateOverdue)
+                self.with_rotation(self.finding(Kind::Overdue, severity, detail, self.replace_command("")), Action::RotateOverdue)
             }
         }
     }
 
     /// A schedule or a TTL, even `--never` or `0s`, is a decision about its lifetime. A schedule that skips the secret is none.
-    fn undated(&self) -> Option<Finding> {
-        let about = &self.secret.about;
+    fn undated_finding(&self) -> Option<Finding> {
+        let metadata = &self.secret.about;
         let schedule = self.rotation().schedule(self.secret);
         let is_scheduled = schedule.is_some_and(|schedule| schedule.when == When::Never || self.may_replace(Trigger::Schedule));
-        if about.ttl_ms.is_some() || is_scheduled {
+        if metadata.ttl_ms.is_some() || is_scheduled {
             return None;
         }
         let can_retype =
-            about.kind == SecretType::Generic && self.state.areas().posture.expiry().period_ms(SecretType::Password).is_some();
+            metadata.kind == SecretType::Generic && self.state.areas().posture.expiry().period_ms(SecretType::Password).is_some();
         let fix = match can_retype {
             true => self.command("secret metadata", " --type password"),
-            false => format!("holdfast expiry set --type {} --period 90d", about.kind.word()),
+            false => format!("holdfast expiry set --type {} --period 90d", metadata.kind.word()),
         };
         let mut detail = match schedule.and(self.state.custody(self.environment, self.secret).objection(Trigger::Schedule)) {
             Some(why) => format!("it has no date when it is due, and its schedule skips it: {why}"),
@@ -184,7 +188,7 @@ impl Subject<'_> {
     /// Adds the task that rotates the secret, if a cycle could start one now.
     pub(super) fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
         let (rotation, id) = (self.rotation(), &self.secret.id);
-        let can_start = self.may_replace(Trigger::Pdca) && !rotation.runs.contains_key(id) && !rotation.wishes.contains_key(id);
+        let can_start = self.may_replace(Trigger::Pdca) && !rotation.runs.contains_key(id) && !rotation.queued.contains_key(id);
         Finding { task: can_start.then(|| (action, self.target())), ..finding }
     }
 
@@ -202,8 +206,8 @@ impl Subject<'_> {
         self.state.may_replace(trigger, self.environment, self.secret)
     }
 
-    pub(super) fn rotation(&self) -> &Home {
-        self.state.rotation().of(self.environment)
+    pub(super) fn rotation(&self) -> &EnvironmentRotations {
+        self.state.rotation().environment(self.environment)
     }
 
     fn target(&self) -> Target {

@@ -8,7 +8,7 @@ use proto_record::leaf::Outcome;
 use std::cell::OnceCell;
 use std::collections::HashSet;
 use storage::journal::JournalError;
-use storage::journal_index::Wanted;
+use storage::journal_index::RecordFilter;
 
 const TOO_SHORT: &str = "this node's audit log does not reach back far enough: use a shorter --unused-after";
 const RESTORED: &str = "a restore or recovery left a gap in the audit log of that time: use a shorter --unused-after";
@@ -22,10 +22,10 @@ pub(in crate::posture) struct Usage<'a> {
     viewer: &'a Viewer,
     /// What was not used since then is unused.
     pub(super) since: Stamp,
-    used: OnceCell<Result<Used, &'static str>>,
+    used: OnceCell<Result<UsedIds, &'static str>>,
 }
 
-struct Used {
+struct UsedIds {
     secrets: HashSet<SecretId>,
     tokens: HashSet<Accessor>,
 }
@@ -45,11 +45,11 @@ impl<'a> Usage<'a> {
         Ok(self.used()?.tokens.contains(token))
     }
 
-    fn used(&self) -> Result<&Used, &'static str> {
+    fn used(&self) -> Result<&UsedIds, &'static str> {
         self.used.get_or_init(|| self.search()).as_ref().map_err(|why| *why)
     }
 
-    fn search(&self) -> Result<Used, &'static str> {
+    fn search(&self) -> Result<UsedIds, &'static str> {
         let (index, state) = (&self.engine.index, self.viewer.state());
         if state.recovery().is_test_copy() {
             return Err(TEST_COPY);
@@ -57,7 +57,7 @@ impl<'a> Usage<'a> {
         // After a promotion, the gap lasts until the old primary is known to have stopped.
         let timelines = state.recovery().timelines();
         let mut failbacks = timelines.iter().filter_map(|timeline| state.recovery().failback_into(timeline.epoch));
-        if failbacks.any(|failback| failback.ended().is_none_or(|ended| ended >= self.since)) {
+        if failbacks.any(|failback| failback.stopped_at().is_none_or(|ended| ended >= self.since)) {
             return Err(PROMOTED);
         }
         if timelines.iter().any(|timeline| timeline.since >= self.since) {
@@ -69,13 +69,13 @@ impl<'a> Usage<'a> {
             if from <= first && first > 1 { Err(TOO_SHORT) } else { Ok(()) }
         };
         check_on_disk()?;
-        let mut used = Used { secrets: HashSet::new(), tokens: HashSet::new() };
-        let counted = index.count(&Wanted::default(), from, |deed, _| {
-            if deed.operation == Operation::SecretRead as u16 && deed.outcome == Outcome::Done {
-                used.secrets.insert(SecretId(deed.secret));
+        let mut used = UsedIds { secrets: HashSet::new(), tokens: HashSet::new() };
+        let counted = index.count(&RecordFilter::default(), from, |record, _| {
+            if record.operation == Operation::SecretRead as u16 && record.outcome == Outcome::Done {
+                used.secrets.insert(SecretId(record.secret));
             }
-            if state.token_by_accessor(&Accessor(deed.accessor)).is_some() {
-                used.tokens.insert(Accessor(deed.accessor));
+            if state.token_by_accessor(&Accessor(record.accessor)).is_some() {
+                used.tokens.insert(Accessor(record.accessor));
             }
         });
         // The start of the period may have been archived meanwhile.
@@ -85,7 +85,7 @@ impl<'a> Usage<'a> {
         let active = state.tokens().filter(|token| token.created >= self.since || used.tokens.contains(&token.accessor));
         let with_ancestors: HashSet<Accessor> =
             active.flat_map(|token| state.lineage(token)).map(|token| token.accessor).collect();
-        Ok(Used { tokens: with_ancestors, ..used })
+        Ok(UsedIds { tokens: with_ancestors, ..used })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Findings that depend on values: reuse across environments, and value rules. Each tells something about a value, so it needs `read`.
 
 use super::Inputs;
-use super::finding::{Finding, Kind, between};
+use super::finding::{Finding, Kind, time_between};
 use super::subject::Subject;
 use crate::posture::viewer::Viewer;
 use node_core::engine::rules::Candidate;
@@ -22,12 +22,12 @@ const REUSED_BYTES_MIN: u32 = 6;
 pub(super) struct Reuses<'a>(HashMap<[u8; 16], (&'a EnvironmentName, Option<&'a EnvironmentName>)>);
 
 impl<'a> Reuses<'a> {
-    pub(super) fn of(inputs: &Inputs<'a>) -> Reuses<'a> {
+    pub(super) fn collect(inputs: &Inputs<'a>) -> Reuses<'a> {
         let (viewer, mut places) = (inputs.viewer, HashMap::new());
         let is_wanted = inputs.scope.wants(Kind::Reused) && !viewer.is_cluster();
-        for home in viewer.state().environments().filter(|_| is_wanted) {
-            let (name, sees_all) = (&home.about.name, may_compare_all(viewer));
-            for secret in viewer.secrets(home).filter(|secret| sees_all || may_read(viewer, name, secret)) {
+        for env in viewer.state().environments().filter(|_| is_wanted) {
+            let (name, sees_all) = (&env.metadata.name, may_compare_all(viewer));
+            for secret in viewer.secrets(env).filter(|secret| sees_all || may_read(viewer, name, secret)) {
                 let Some(fingerprint) = secret.live().and_then(|version| version.reuse.whole()) else { continue };
                 let (first, second) = places.entry(fingerprint).or_insert((name, None));
                 if *first != name {
@@ -48,7 +48,7 @@ impl<'a> Reuses<'a> {
                 Kind::Reused,
                 Severity::Warning,
                 format!("the same value is used in {other}"),
-                subject.replacement(""),
+                subject.replace_command(""),
             )
         })
     }
@@ -62,20 +62,20 @@ pub(super) fn may_compare_all(viewer: &Viewer) -> bool {
 /// The finding for a version that is valid for longer than a rule allows.
 pub(super) fn too_long(subject: &Subject<'_>) -> Option<Finding> {
     let Subject { state, environment, secret, version } = *subject;
-    let broken = state.guard().rules.about(environment, &secret.path, secret.about.kind);
+    let broken = state.guard().rules.rules_for(environment, &secret.path, secret.about.kind);
     let broken = broken.filter(|rule| rule.is_too_long(version.created, version.expires.get()));
-    let (rule, most_ms) = broken.filter_map(|rule| Some((rule, rule.ttl_ms_max?))).min_by_key(|(_, most_ms)| *most_ms)?;
+    let (rule, max_ms) = broken.filter_map(|rule| Some((rule, rule.ttl_ms_max?))).min_by_key(|(_, max_ms)| *max_ms)?;
     let detail =
-        format!("rule {}: a version may be valid for at most {}", rule.name, between(Stamp(0), Stamp(0).plus_ms(most_ms)));
+        format!("rule {}: a version may be valid for at most {}", rule.name, time_between(Stamp(0), Stamp(0).plus_ms(max_ms)));
     // A TTL that equals a type's period ends a moment later, which the rule would refuse.
-    let ttl = format!(" --ttl {}s", (most_ms / 1000).saturating_sub(1).max(1));
-    Some(subject.finding(Kind::RuleViolation, Severity::Warning, detail, subject.put(&ttl)))
+    let ttl = format!(" --ttl {}s", (max_ms / 1000).saturating_sub(1).max(1));
+    Some(subject.finding(Kind::RuleViolation, Severity::Warning, detail, subject.put_command(&ttl)))
 }
 
 /// Whether a rule about its contents changed after the value was written. Later values were checked when they were written.
 pub(super) fn predates_a_rule(subject: &Subject<'_>) -> bool {
-    let mut rules = subject.state.guard().rules.about(subject.environment, &subject.secret.path, subject.secret.about.kind);
-    rules.any(|rule| rule.looks_into_values() && rule.updated > subject.version.created)
+    let mut rules = subject.state.guard().rules.rules_for(subject.environment, &subject.secret.path, subject.secret.about.kind);
+    rules.any(|rule| rule.checks_content() && rule.updated > subject.version.created)
 }
 
 /// Decrypts these values and checks them against the rules. Returns the findings, and how many values could not be decrypted.
@@ -86,9 +86,9 @@ pub(in crate::posture) fn inspect(
     secrets: &[Arc<Secret>],
 ) -> (Vec<Finding>, usize) {
     let check = |secret: &Arc<Secret>| {
-        let (version, home) = (secret.live()?, state.environment(environment).ok()?);
+        let (version, env) = (secret.live()?, state.environment(environment).ok()?);
         let payload = services.values.find_uncached(environment, (secret.id, version.number)).ok()??;
-        let opened = services.sealing.open(&home.about, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
+        let opened = services.barrier.open(&env.metadata, Purpose::Comparison.clearance(&version.seal), &payload).ok()?;
         let (path, kind, structured) = (&secret.path, secret.about.kind, version.seal.structured);
         let checked = services
             .rules
@@ -97,7 +97,7 @@ pub(in crate::posture) fn inspect(
             let subject = Subject { state, environment, secret, version };
             // Its generator produced what the rule refuses. But a rotation target learns of a new value only through a rotation.
             let has_target = subject.rotation().schedule(secret).is_some_and(|schedule| schedule.outside.is_some());
-            let fix = if has_target { subject.replacement("") } else { subject.put("") };
+            let fix = if has_target { subject.replace_command("") } else { subject.put_command("") };
             subject.finding(Kind::RuleViolation, Severity::Warning, format!("rule {rule}: {why}"), fix)
         }))
     };

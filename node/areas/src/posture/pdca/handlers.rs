@@ -23,24 +23,24 @@ impl PdcaService {
     pub(in crate::posture) async fn plan_phase(&self, call: Call<v1::PlanPdcaRequest>) -> Reply<v1::PdcaCycle> {
         let services = self.0.services();
         let (caller, message) = services.receive_change(call, Operation::PdcaPlan);
-        let permitted = services.check_may(&caller, Capability::Governance, (None, CYCLES_FOLDER)).await;
-        let command = match permitted.and_then(|()| actions(&message.allow)) {
+        let permitted = services.authorize(&caller, Capability::Governance, (None, CYCLES_FOLDER)).await;
+        let command = match permitted.and_then(|()| parse_actions(&message.allow)) {
             Ok(allow) => Ok(phase(steps::plan(&self.0, services.catch_up(&caller).await, message.apply, allow).await?)),
             Err(rejection) => Err(rejection),
         };
-        let done = services.submit(&caller, &message, command).await?;
-        views::answer(&self.0, &caller, &done, new_id(&done)?)
+        let committed = services.submit(&caller, &message, command).await?;
+        views::response(&self.0, &caller, &committed, new_id(&committed)?)
     }
 
     pub(in crate::posture) async fn do_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
         let (caller, message) = self.0.services().receive_change(call, Operation::PdcaDo);
         let command = match self.current_view(&caller, message.id).await {
-            Ok(view) => Ok(phase(steps::carry_out(&self.0, view, message.id).await?)),
+            Ok(view) => Ok(phase(steps::execute(&self.0, view, message.id).await?)),
             Err(rejection) => Err(rejection),
         };
-        let done = self.0.services().submit(&caller, &message, command).await?;
-        steps::after_do(&self.0, &done.view.state, message.id);
-        views::answer(&self.0, &caller, &done, message.id)
+        let committed = self.0.services().submit(&caller, &message, command).await?;
+        steps::after_do(&self.0, &committed.view.state, message.id);
+        views::response(&self.0, &caller, &committed, message.id)
     }
 
     pub(in crate::posture) async fn check_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
@@ -49,41 +49,42 @@ impl PdcaService {
             Ok(_) => Ok(phase(steps::check(&self.0, self.settled_view(message.id).await, message.id).await?)),
             Err(rejection) => Err(rejection),
         };
-        views::answer(&self.0, &caller, &self.0.services().submit(&caller, &message, command).await?, message.id)
+        views::response(&self.0, &caller, &self.0.services().submit(&caller, &message, command).await?, message.id)
     }
 
     pub(in crate::posture) async fn act_phase(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
         let (caller, message) = self.0.services().receive_change(call, Operation::PdcaAct);
         let command = phase(CycleStep::Act { id: message.id });
-        views::answer(&self.0, &caller, &self.0.services().submit(&caller, &message, Ok(command)).await?, message.id)
+        views::response(&self.0, &caller, &self.0.services().submit(&caller, &message, Ok(command)).await?, message.id)
     }
 
     pub(in crate::posture) async fn get(&self, call: Call<v1::PdcaCycleRequest>) -> Reply<v1::PdcaCycle> {
         let (caller, message) = self.0.services().receive(call, Operation::PdcaRead);
-        let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ReadCycle { id: message.id }))).await?;
-        let newest = || done.view.state.areas().posture.cycles().next_back().map(|cycle| cycle.id);
+        let committed =
+            self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ReadCycle { id: message.id }))).await?;
+        let newest = || committed.view.state.areas().posture.cycles().next_back().map(|cycle| cycle.id);
         let id = Some(message.id).filter(|id| *id != 0).or_else(newest);
-        views::answer(&self.0, &caller, &done, id.ok_or_else(|| Refused::not_found("no PDCA cycle has run yet"))?)
+        views::response(&self.0, &caller, &committed, id.ok_or_else(|| Refused::not_found("no PDCA cycle has run yet"))?)
     }
 
     pub(in crate::posture) async fn list(&self, call: Call<v1::ListPdcaCyclesRequest>) -> Reply<v1::ListPdcaCyclesResponse> {
         let (caller, message) = self.0.services().receive(call, Operation::PdcaList);
-        let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListCycles))).await?;
-        let cycles = done.view.state.areas().posture.cycles().rev().map(|cycle| views::summary(cycle)).collect();
-        Ok(v1::ListPdcaCyclesResponse { cycles, index: done.index })
+        let committed = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListCycles))).await?;
+        let cycles = committed.view.state.areas().posture.cycles().rev().map(|cycle| views::summary(cycle)).collect();
+        Ok(v1::ListPdcaCyclesResponse { cycles, index: committed.index })
     }
 
     pub(in crate::posture) async fn get_settings(&self, call: Call<v1::GetPdcaSettingsRequest>) -> Reply<v1::PdcaSettings> {
         let (caller, message) = self.0.services().receive(call, Operation::PdcaSettings);
-        let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ReadPdcaSettings))).await?;
-        Ok(views::settings(&done.view.state))
+        let committed = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ReadPdcaSettings))).await?;
+        Ok(views::settings(&committed.view.state))
     }
 
     pub(in crate::posture) async fn set_settings(&self, call: Call<v1::SetPdcaSettingsRequest>) -> Reply<v1::PdcaSettings> {
         let (caller, message) = self.0.services().receive_change(call, Operation::PdcaSet);
-        let command = actions(&message.allow).and_then(|allow| {
+        let command = parse_actions(&message.allow).and_then(|allow| {
             let (every_ms, apply, unused_after_ms) = (message.every_ms, message.apply, message.unused_after_ms);
-            let change = PdcaChange { every_ms, apply, allow, disallow: actions(&message.disallow)?, unused_after_ms };
+            let change = PdcaChange { every_ms, apply, allow, disallow: parse_actions(&message.disallow)?, unused_after_ms };
             Ok(posture(PostureCommand::SetPdca(change)))
         });
         if let Some(idle) = message.unused_after_ms.filter(|ms| *ms < 24 * 60 * 60 * 1000).map(proto_time::duration::exact) {
@@ -95,7 +96,7 @@ impl PdcaService {
     /// A view that has the cycle's earlier phases, which another node may have recorded. Nothing is measured for a caller without permission.
     async fn current_view(&self, caller: &Caller, id: u64) -> Result<Arc<View>, Rejection> {
         let services = self.0.services();
-        services.check_may(caller, Capability::Governance, (None, &cycle_path(id))).await?;
+        services.authorize(caller, Capability::Governance, (None, &cycle_path(id))).await?;
         let view = services.view();
         let is_started = view.state.areas().posture.cycle(id).is_some_and(|cycle| cycle.phase() > Phase::Plan);
         Ok(if is_started { view } else { services.catch_up(caller).await })
@@ -119,6 +120,6 @@ fn phase(step: CycleStep) -> Command {
     posture(PostureCommand::Cycle(step))
 }
 
-fn actions(words: &[String]) -> Result<BTreeSet<Action>, Rejection> {
+fn parse_actions(words: &[String]) -> Result<BTreeSet<Action>, Rejection> {
     words.iter().map(|word| Action::parse(word)).collect()
 }

@@ -2,7 +2,7 @@
 
 use crate::posture::counts::Counts;
 use crate::posture::findings::{self, Scope, Survey, Usage};
-use crate::posture::service::Shared;
+use crate::posture::service::PostureContext;
 use crate::posture::viewer::Viewer;
 use node_core::engine::View;
 use node_domain::State;
@@ -14,7 +14,7 @@ use node_services::request::Reply;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-pub(super) async fn plan(shared: &Shared, view: Arc<View>, apply: bool, allow: BTreeSet<Action>) -> Reply<CycleStep> {
+pub(super) async fn plan(shared: &PostureContext, view: Arc<View>, apply: bool, allow: BTreeSet<Action>) -> Reply<CycleStep> {
     let (before, mut survey) = measure(shared, view.clone()).await?;
     survey.sort();
     let mut secrets = HashSet::new();
@@ -28,7 +28,7 @@ pub(super) async fn plan(shared: &Shared, view: Arc<View>, apply: bool, allow: B
 }
 
 /// Searches the audit log again for the planned tokens, which may have been used since the plan.
-pub(super) async fn carry_out(shared: &Shared, view: Arc<View>, id: u64) -> Reply<CycleStep> {
+pub(super) async fn execute(shared: &PostureContext, view: Arc<View>, id: u64) -> Reply<CycleStep> {
     let cycle = view.state.areas().posture.cycle(id).filter(|cycle| !cycle.is_dry_run);
     let planned = cycle.iter().flat_map(|cycle| cycle.tasks_in(TaskState::Planned));
     let tokens: Vec<Accessor> =
@@ -44,7 +44,7 @@ pub(super) async fn carry_out(shared: &Shared, view: Arc<View>, id: u64) -> Repl
 }
 
 /// Starts what a recorded do phase leaves to the node.
-pub(super) fn after_do(shared: &Shared, state: &State, id: u64) {
+pub(super) fn after_do(shared: &PostureContext, state: &State, id: u64) {
     let Some(cycle) = state.areas().posture.cycle(id) else { return };
     let started = cycle.time_of(Phase::Do);
     let mut snapshots = cycle.tasks_in(TaskState::Pending).filter(|task| task.action == Action::SaveSnapshot);
@@ -59,16 +59,16 @@ pub(super) fn is_waiting(state: &State, cycle: &Cycle) -> bool {
     cycle.tasks_in(TaskState::Pending).any(|task| state.task_result(task, started).0 == TaskState::Pending)
 }
 
-pub(super) async fn check(shared: &Shared, view: Arc<View>, id: u64) -> Reply<CycleStep> {
+pub(super) async fn check(shared: &PostureContext, view: Arc<View>, id: u64) -> Reply<CycleStep> {
     Ok(CycleStep::Check { id, after: measure(shared, view).await?.0 })
 }
 
-async fn measure(shared: &Shared, view: Arc<View>) -> Reply<(Measurement, Survey)> {
+async fn measure(shared: &PostureContext, view: Arc<View>) -> Reply<(Measurement, Survey)> {
     let open_alerts = view.state.guard().outbox.alerts().filter(|alert| alert.acknowledged.is_none()).count() as u64;
     let (tokens, now) = (view.state.token_count() as u64, shared.now(&view.state));
     let viewer = Viewer::cluster(shared, view, now);
     let survey = findings::survey(shared, viewer.clone(), Scope::everything()).await?;
-    let counts = shared.scan(move || Counts::of(&viewer, None)).await?;
+    let counts = shared.scan(move || Counts::compute(&viewer, None)).await?;
     let mut measured = survey.measurement();
     let metrics = [
         ("secrets", counts.secrets),

@@ -1,22 +1,22 @@
 //! Cycles and their settings as the contract has them.
 
-use crate::posture::report::show_counts;
-use crate::posture::service::Shared;
+use crate::posture::report::counts_to_proto;
+use crate::posture::service::PostureContext;
 use crate::posture::viewer::Viewer;
 use node_domain::areas::posture::{Action, Cycle, Measurement, Target, Task, TaskState};
-use node_domain::decide::FOUNDER;
+use node_domain::decide::SYSTEM_PRINCIPAL;
 use node_domain::ids::Stamp;
 use node_domain::policy::Capability;
 use node_domain::{Rejection, State};
-use node_services::request::{Caller, Done, Reply};
+use node_services::request::{Caller, Committed, Reply};
 use proto::v1;
 use std::collections::BTreeSet;
 
 /// A cycle with its tasks, as far as the caller may see their targets.
-pub(super) fn answer(shared: &Shared, caller: &Caller, done: &Done, id: u64) -> Reply<v1::PdcaCycle> {
-    let cycle = done.view.state.areas().posture.cycle(id).ok_or_else(|| Rejection::not_found("PDCA cycle", id))?;
-    let viewer = Viewer::caller(shared, caller, &done.view)?;
-    Ok(v1::PdcaCycle { tasks: cycle.tasks.iter().map(|task| show_task(&viewer, task)).collect(), ..summary(cycle) })
+pub(super) fn response(shared: &PostureContext, caller: &Caller, committed: &Committed, id: u64) -> Reply<v1::PdcaCycle> {
+    let cycle = committed.view.state.areas().posture.cycle(id).ok_or_else(|| Rejection::not_found("PDCA cycle", id))?;
+    let viewer = Viewer::caller(shared, caller, &committed.view)?;
+    Ok(v1::PdcaCycle { tasks: cycle.tasks.iter().map(|task| task_to_proto(&viewer, task)).collect(), ..summary(cycle) })
 }
 
 /// A cycle without its tasks.
@@ -28,35 +28,35 @@ pub(super) fn summary(cycle: &Cycle) -> v1::PdcaCycle {
         phase: cycle.phase().word().to_owned(),
         dry_run: cycle.is_dry_run,
         scheduled: cycle.started_by.is_none(),
-        started_by: cycle.started_by.as_ref().map_or(FOUNDER, |name| name.as_str()).to_owned(),
+        started_by: cycle.started_by.as_ref().map_or(SYSTEM_PRINCIPAL, |name| name.as_str()).to_owned(),
         phases: phases
             .map(|(phase, (record, at))| v1::PdcaPhase { phase: phase.word().to_owned(), record: record.0, at_ms: at.as_ms() })
             .collect(),
-        before: Some(show_measurement(&cycle.before)),
-        after: cycle.after.as_ref().map(show_measurement),
+        before: Some(measurement_to_proto(&cycle.before)),
+        after: cycle.after.as_ref().map(measurement_to_proto),
         tasks: Vec::new(),
         task_counts: counts.filter(|(_, count)| *count > 0).collect(),
         omitted_tasks: cycle.omitted_tasks,
-        kept: words(&cycle.kept),
-        dropped: words(&cycle.dropped),
+        kept: action_names(&cycle.kept),
+        dropped: action_names(&cycle.dropped),
         escalation: cycle.escalation.clone(),
     }
 }
 
 pub(crate) fn settings(state: &State) -> v1::PdcaSettings {
-    let (known, settings) = (&state.areas().posture, state.areas().posture.pdca());
+    let (posture, settings) = (&state.areas().posture, state.areas().posture.pdca());
     let rule = |(action, cycle): (&Action, &u64)| v1::PdcaStandingRule { action: action.word().to_owned(), cycle: *cycle };
     v1::PdcaSettings {
         every_ms: settings.every_ms,
         apply: settings.apply,
-        allowed: words(&settings.allowed),
+        allowed: action_names(&settings.allowed),
         standing_rules: settings.standing.iter().map(rule).collect(),
         unused_after_ms: settings.idle_ms_max(),
-        next_at_ms: known.next_cycle_at(state.stamp()).map_or(0, Stamp::as_ms),
+        next_at_ms: posture.next_cycle_at(state.stamp()).map_or(0, Stamp::as_ms),
     }
 }
 
-fn show_task(viewer: &Viewer, task: &Task) -> v1::PdcaTask {
+fn task_to_proto(viewer: &Viewer, task: &Task) -> v1::PdcaTask {
     let (is_visible, environment, subject) = match &task.target {
         Target::Secret { environment, path, .. } => {
             // The action says that the secret is exposed, which a report shows to fewer callers.
@@ -78,15 +78,15 @@ fn show_task(viewer: &Viewer, task: &Task) -> v1::PdcaTask {
     hidden
 }
 
-fn show_measurement(measured: &Measurement) -> v1::PdcaMeasurement {
+fn measurement_to_proto(measured: &Measurement) -> v1::PdcaMeasurement {
     let grade = |(name, fails): (&String, &bool)| (name.clone(), if *fails { "fail" } else { "warn" }.to_owned());
     v1::PdcaMeasurement {
-        findings: Some(show_counts(measured)),
+        findings: Some(counts_to_proto(measured)),
         health: measured.health.iter().map(grade).collect(),
         metrics: measured.metrics.clone().into_iter().collect(),
     }
 }
 
-fn words(actions: &BTreeSet<Action>) -> Vec<String> {
+fn action_names(actions: &BTreeSet<Action>) -> Vec<String> {
     actions.iter().map(|action| action.word().to_owned()).collect()
 }

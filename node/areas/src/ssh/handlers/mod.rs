@@ -23,7 +23,7 @@ fn ssh(command: SshCommand) -> Command {
 }
 
 /// Where something is, and its name.
-fn named(environment: &str, name: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
+fn parse_names(environment: &str, name: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
     Ok((EnvironmentName::parse(environment)?, convert::path(name)?))
 }
 

@@ -1,20 +1,22 @@
 //! Signing keys.
 
-use super::{SshService, named, ssh};
+use super::{SshService, parse_names, ssh};
 use node_core::status::Refused;
-use node_domain::areas::ssh::{CertificateFor, CertificateWish, Part, Place, SshCommand, SshGives, SshRole, authority_beside};
-use node_domain::areas::transit::{KeyKind, Terms};
+use node_domain::areas::ssh::{
+    CertificateSpec, CertificateType, PathKind, SshCommand, SshRole, SshRoleKind, SshTarget, authority_for,
+};
+use node_domain::areas::transit::{KeyKind, KeySettings};
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::limits::SSH_CERTIFICATE_MS_USUAL;
+use node_domain::limits::SSH_CERTIFICATE_MS_DEFAULT;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::SSH;
 use node_domain::state::MountTtls;
-use node_domain::{Answer, Rejection};
+use node_domain::{CommandReply, Rejection};
 use node_services::api::convert;
-use node_services::api::transit::opened;
-use node_services::request::{Call, Caller, Done, Reply, TRIES};
-use node_services::ssh::{PublicKey, Stamped, certify, draw_pair};
+use node_services::api::transit::decrypt_version;
+use node_services::request::{ATTEMPTS_MAX, Call, Caller, Committed, Reply};
+use node_services::ssh::{Issuance, PublicKey, certify, generate_pair};
 use proto::v1;
 use std::sync::Arc;
 use storage_crypto::entropy::random;
@@ -25,21 +27,22 @@ const NO_PRINCIPALS: &str = "the certificate has no principals: OpenSSH 10.3 and
                              name. Name the users or hosts that it is for";
 
 /// A request whose key is at hand.
-struct Draft {
+struct SignRequest {
     environment: EnvironmentName,
     role: SecretPath,
     key: PublicKey,
     /// Of a pair that was made for this request.
     private_key: Option<Zeroizing<String>>,
-    wish: Box<CertificateWish>,
+    spec: Box<CertificateSpec>,
 }
 
 /// The lifetime of a certificate whose request names none, within the limits of the role's mount. 0 leaves it to the role.
 fn default_ttl_ms(role: &SshRole, mount: MountTtls) -> u64 {
     match &role.gives {
-        SshGives::Certificates(terms) if mount != MountTtls::default() => {
-            let wanted_ms = if terms.ttl_ms > 0 { terms.ttl_ms } else { mount.default_ms.unwrap_or(SSH_CERTIFICATE_MS_USUAL) };
-            mount.capped(wanted_ms).min(terms.longest_ms())
+        SshRoleKind::Certificates(settings) if mount != MountTtls::default() => {
+            let wanted_ms =
+                if settings.ttl_ms > 0 { settings.ttl_ms } else { mount.default_ms.unwrap_or(SSH_CERTIFICATE_MS_DEFAULT) };
+            mount.capped(wanted_ms).min(settings.max_ttl_ms())
         }
         _ => 0,
     }
@@ -48,44 +51,44 @@ fn default_ttl_ms(role: &SshRole, mount: MountTtls) -> u64 {
 impl SshService {
     pub(super) async fn sign(&self, call: Call<v1::SignSshKeyRequest>) -> Reply<v1::SshCertificate> {
         let (caller, message) = self.0.receive(call, Operation::SshSign);
-        let mut draft = match self.draft(&caller, &message).await {
-            Ok(draft) => draft,
+        let mut request = match self.prepare(&caller, &message).await {
+            Ok(request) => request,
             Err(rejection) => {
                 self.0.submit(&caller, &message, Err(rejection.clone())).await?;
                 return Err(rejection.into());
             }
         };
-        let mut tries = TRIES;
-        let (role, done) = loop {
+        let mut tries = ATTEMPTS_MAX;
+        let (role, committed) = loop {
             tries -= 1;
-            let role = self.known_role(&caller, &draft).await;
+            let role = self.find_role(&caller, &request).await;
             if message.ttl_ms == 0 {
-                let mount = self.0.view().state.mount_ttls(&draft.environment, SSH, draft.role.as_str());
-                draft.wish.ttl_ms = role.as_deref().map_or(0, |role| default_ttl_ms(role, mount));
+                let mount = self.0.view().state.mount_ttls(&request.environment, SSH, request.role.as_str());
+                request.spec.ttl_ms = role.as_deref().map_or(0, |role| default_ttl_ms(role, mount));
             }
             let command = SshCommand::Sign {
-                environment: draft.environment.clone(),
-                role: draft.role.clone(),
+                environment: request.environment.clone(),
+                role: request.role.clone(),
                 // Where this node knows none, the leader says so: or that the caller may not know.
                 version: role.as_ref().map_or(0, |role| role.version),
-                wish: draft.wish.clone(),
-                issued: draft.private_key.is_some(),
+                spec: request.spec.clone(),
+                issued: request.private_key.is_some(),
             };
-            match (self.0.decided(&caller, &message, Ok(ssh(command))).await?, role) {
+            match (self.0.try_submit(&caller, &message, Ok(ssh(command))).await?, role) {
                 // The role was changed meanwhile.
                 (Err(Rejection::Conflict { .. }), _) if tries > 0 => {}
                 (Err(rejection), _) => return Err(rejection.into()),
-                (Ok(done), Some(role)) => break (role, done),
+                (Ok(committed), Some(role)) => break (role, committed),
                 (Ok(_), None) => {
                     return Err(Refused::internal("the certificate was signed for an SSH role that this node does not know"));
                 }
             }
         };
-        self.certified(&caller, draft, role, &done).await
+        self.issue(&caller, request, role, &committed).await
     }
 
-    async fn draft(&self, caller: &Caller, message: &v1::SignSshKeyRequest) -> Result<Draft, Rejection> {
-        let (environment, role) = named(&message.environment, &message.role)?;
+    async fn prepare(&self, caller: &Caller, message: &v1::SignSshKeyRequest) -> Result<SignRequest, Rejection> {
+        let (environment, role) = parse_names(&message.environment, &message.role)?;
         let (key, private_key) = match message.new_key_type.as_str() {
             "" => (PublicKey::parse(&message.public_key).map_err(Rejection::Invalid)?, None),
             _ if !message.public_key.is_empty() => {
@@ -93,79 +96,79 @@ impl SshService {
             }
             word => {
                 let kind = KeyKind::parse(word)?;
-                let place = Place::new(&environment, &role, Part::Issue)?;
+                let target = SshTarget::new(&environment, &role, PathKind::Issue)?;
                 // Generating a key is expensive, so the permission is checked first.
-                self.0.check_may_in(caller, Capability::Update, &environment, place.subject.as_str()).await?;
+                self.0.authorize_in(caller, Capability::Update, &environment, target.subject.as_str()).await?;
                 let context = self.0.clone();
-                let drawn = raft::offload(move || draw_pair(kind, context.sealing.entropy())).await;
-                let pair = drawn.map_err(|error| Rejection::NodeFault(error.to_string()))?.map_err(Rejection::Invalid)?;
+                let generated = raft::offload(move || generate_pair(kind, context.barrier.entropy())).await;
+                let pair = generated.map_err(|error| Rejection::NodeFault(error.to_string()))?.map_err(Rejection::Invalid)?;
                 (pair.public, Some(pair.private))
             }
         };
-        let wish = Box::new(CertificateWish {
-            whose: if message.host { CertificateFor::Host } else { CertificateFor::User },
+        let spec = Box::new(CertificateSpec {
+            whose: if message.host { CertificateType::Host } else { CertificateType::User },
             principals: message.principals.clone(),
             ttl_ms: message.ttl_ms,
             key_id: message.key_id.clone(),
             critical_options: message.critical_options.clone(),
             extensions: message.extensions.clone(),
-            key: key.about.clone(),
+            key: key.metadata.clone(),
         });
-        Ok(Draft { environment, role, key, private_key, wish })
+        Ok(SignRequest { environment, role, key, private_key, spec })
     }
 
-    async fn known_role(&self, caller: &Caller, draft: &Draft) -> Option<Arc<SshRole>> {
-        let found = self.0.view().state.areas().ssh.role(&draft.environment, &draft.role).cloned();
+    async fn find_role(&self, caller: &Caller, request: &SignRequest) -> Option<Arc<SshRole>> {
+        let found = self.0.view().state.areas().ssh.role(&request.environment, &request.role).cloned();
         match found {
             Some(found) => Some(found),
             // It may have come through another node a moment ago.
-            None => self.0.catch_up(caller).await.state.areas().ssh.role(&draft.environment, &draft.role).cloned(),
+            None => self.0.catch_up(caller).await.state.areas().ssh.role(&request.environment, &request.role).cloned(),
         }
     }
 
     /// Signs what the record says.
-    async fn certified(
+    async fn issue(
         &self,
         caller: &Caller,
-        draft: Draft,
+        request: SignRequest,
         role: Arc<SshRole>,
-        done: &Done,
+        committed: &Committed,
     ) -> Result<v1::SshCertificate, Refused> {
-        let Answer::Written { version: serial, expires: Some(expires) } = done.answer else {
+        let CommandReply::Written { version: serial, expires: Some(expires) } = committed.reply else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };
-        let state = &done.view.state;
-        let name = authority_beside(&draft.role)?;
-        let gone = || Refused::not_found(format!("SSH authority {name} in {} was deleted meanwhile", draft.environment));
-        let authority = state.areas().ssh.authority(&draft.environment, &name).cloned().ok_or_else(gone)?;
-        let who = caller.token_of_answer(&done.view)?.principal.clone();
-        let base = draft.role.as_str().rsplit('/').next().unwrap_or_default();
+        let state = &committed.view.state;
+        let name = authority_for(&request.role)?;
+        let gone = || Refused::not_found(format!("SSH authority {name} in {} was deleted meanwhile", request.environment));
+        let authority = state.areas().ssh.authority(&request.environment, &name).cloned().ok_or_else(gone)?;
+        let principal = caller.token_for_reply(&committed.view)?.principal.clone();
+        let base = request.role.as_str().rsplit('/').next().unwrap_or_default();
         // The leader has come to the same by the same role.
-        let certificate = role.certificate(base, who.as_str(), &draft.wish)?;
+        let certificate = role.certificate(base, principal.as_str(), &request.spec)?;
         let warnings = certificate.principals.is_empty().then(|| NO_PRINCIPALS.to_owned()).into_iter().collect();
-        let home = state.environment(&draft.environment)?.about.clone();
-        let terms = Terms { kind: authority.kind, ..Terms::default() };
-        let opened = opened(&self.0.sealing, &home, terms, authority.key.clone())?;
-        let stamped = Stamped { serial, expires, nonce: random(self.0.sealing.entropy()) };
-        let key = draft.key;
+        let env = state.environment(&request.environment)?.metadata.clone();
+        let settings = KeySettings { kind: authority.kind, ..KeySettings::default() };
+        let ca_key = decrypt_version(&self.0.barrier, &env, settings, authority.key.clone())?;
+        let issuance = Issuance { serial, expires, nonce: random(self.0.barrier.entropy()) };
+        let key = request.key;
         // RSA takes milliseconds.
         let signed = raft::offload(move || {
             let algorithm = match &role.gives {
-                SshGives::Certificates(terms) => terms.algorithm.as_str(),
-                SshGives::Passwords(_) => "",
+                SshRoleKind::Certificates(settings) => settings.algorithm.as_str(),
+                SshRoleKind::Passwords(_) => "",
             };
-            certify(&opened, algorithm, &key, &certificate, &stamped)
+            certify(&ca_key, algorithm, &key, &certificate, &issuance)
         });
         let signed = signed.await.map_err(|error| Refused::fault("sign a key", &error))?;
         let certificate = signed.map_err(|why| Refused::fault("sign a key", &why))?;
-        let kind = if draft.wish.whose == CertificateFor::Host { "host" } else { "user" };
+        let kind = if request.spec.whose == CertificateType::Host { "host" } else { "user" };
         metrics::counter!("holdfast_ssh_certificates_total", "kind" => kind).increment(1);
         Ok(v1::SshCertificate {
             certificate,
             serial,
-            expires_at_ms: convert::show_end(Some(expires)),
-            private_key: draft.private_key.map(|key| key.to_string()).unwrap_or_default(),
-            index: done.index,
+            expires_at_ms: convert::ms_or_zero(Some(expires)),
+            private_key: request.private_key.map(|key| key.to_string()).unwrap_or_default(),
+            index: committed.index,
             warnings,
         })
     }

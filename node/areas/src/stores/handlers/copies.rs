@@ -21,56 +21,57 @@ impl RoutesService {
         let list = parsed.clone().and_then(|(environment, ..)| {
             prefix_or_placeholder(&message.prefix).map(|prefix| command(StoresCommand::ListCopies { environment, prefix }))
         });
-        let done = self.0.services.submit(&caller, &message, list).await?;
-        let ((environment, wanted, limit), state) = (parsed?, &done.view.state);
-        let sight = state.sight(&caller.asking(&done.view, caller.token_of_answer(&done.view)?), &environment);
-        let (home, secrets) = (state.areas().stores.of(&environment), &state.environment(&environment)?.secrets);
+        let committed = self.0.services.submit(&caller, &message, list).await?;
+        let ((environment, wanted, limit), state) = (parsed?, &committed.view.state);
+        let visibility =
+            state.list_filter(&caller.access(&committed.view, caller.token_for_reply(&committed.view)?), &environment);
+        let (env, secrets) = (state.areas().stores.of(&environment), &state.environment(&environment)?.secrets);
         // A cursor names the first copy of its page. No store has a slash in its name.
         let first = cursor::decode(&message.cursor);
         let (prefix, (first_store, first_path)) = (message.prefix.as_str(), first.split_once('/').unwrap_or_default());
-        let rows = home.stores.keys().filter(|store| store.as_str() >= first_store).flat_map(|store| {
+        let rows = env.stores.keys().filter(|store| store.as_str() >= first_store).flat_map(|store| {
             let start = if store.as_str() == first_store { first_path.max(prefix) } else { prefix };
-            home.copies_from(store, start).take_while(move |copy| copy.path.as_str().starts_with(prefix))
+            env.copies_from(store, start).take_while(move |copy| copy.path.as_str().starts_with(prefix))
         });
-        let mut shown = rows.filter(|copy| {
-            let is_wanted = wanted.is_none_or(|wanted| home.state_of(copy, secrets.get(&copy.path).map(Arc::as_ref)) == wanted);
-            is_wanted && sight.shows(copy.path.as_str())
+        let mut visible = rows.filter(|copy| {
+            let is_wanted = wanted.is_none_or(|wanted| env.state_of(copy, secrets.get(&copy.path).map(Arc::as_ref)) == wanted);
+            is_wanted && visibility.allows(copy.path.as_str())
         });
-        let copies = shown.by_ref().take(limit).map(|copy| views::copy(state, &environment, copy)).collect();
+        let copies = visible.by_ref().take(limit).map(|copy| views::copy(state, &environment, copy)).collect();
         let next_cursor =
-            shown.next().map(|copy| cursor::encode(state, format!("{}/{}", copy.store, copy.path))).unwrap_or_default();
-        Ok(v1::ListStoreCopiesResponse { copies, next_cursor, index: done.index })
+            visible.next().map(|copy| cursor::encode(state, format!("{}/{}", copy.store, copy.path))).unwrap_or_default();
+        Ok(v1::ListStoreCopiesResponse { copies, next_cursor, index: committed.index })
     }
 
     pub(super) async fn resolve(&self, call: Call<v1::ResolveDriftRequest>) -> Reply<v1::StoreCopy> {
         let (caller, message) = self.0.services.receive_change(call, Operation::RouteResolve);
-        let resolve = place(&message.environment, &message.path).and_then(|(environment, path)| {
+        let resolve = parse_location(&message.environment, &message.path).and_then(|(environment, path)| {
             let (store, keep) = (convert::optional(&message.store, IdentityName::parse)?, Keep::parse(&message.keep)?);
             Ok(command(StoresCommand::Resolve { environment, path, store, keep }))
         });
-        let done = self.0.services.submit(&caller, &message, resolve).await?;
-        let (environment, path) = place(&message.environment, &message.path)?;
-        let home = done.view.state.areas().stores.of(&environment);
-        let stores = home.stores.keys().filter(|store| message.store.is_empty() || store.as_str() == message.store);
+        let committed = self.0.services.submit(&caller, &message, resolve).await?;
+        let (environment, path) = parse_location(&message.environment, &message.path)?;
+        let env = committed.view.state.areas().stores.of(&environment);
+        let stores = env.stores.keys().filter(|store| message.store.is_empty() || store.as_str() == message.store);
         // The leader may have settled it already, or dropped the row.
-        let copy = stores.filter_map(|store| home.copy(store, &path)).max_by_key(|copy| (copy.resolution.is_some(), copy.turn));
+        let copy = stores.filter_map(|store| env.copy(store, &path)).max_by_key(|copy| (copy.resolution.is_some(), copy.turn));
         let gone = || v1::StoreCopy { path: message.path.clone(), store: message.store.clone(), ..Default::default() };
-        Ok(copy.map_or_else(gone, |copy| views::copy(&done.view.state, &environment, copy)))
+        Ok(copy.map_or_else(gone, |copy| views::copy(&committed.view.state, &environment, copy)))
     }
 
     pub(super) async fn rotate(&self, call: Call<v1::RotateByStoreRequest>) -> Reply<v1::StoreCopy> {
         let (caller, message) = self.0.services.receive_change(call, Operation::RouteRotate);
-        let (parsed, every_ms) = (place(&message.environment, &message.path), message.every_ms);
+        let (parsed, every_ms) = (parse_location(&message.environment, &message.path), message.every_ms);
         let rotate = parsed.clone().map(|(environment, path)| command(StoresCommand::Rotate { environment, path, every_ms }));
-        let done = self.0.services.submit(&caller, &message, rotate).await?;
+        let committed = self.0.services.submit(&caller, &message, rotate).await?;
         let (environment, path) = parsed?;
-        let pulled = done.view.state.areas().stores.of(&environment).pulled(&path);
+        let pulled = committed.view.state.areas().stores.of(&environment).pulled(&path);
         let (_, copy) = pulled.ok_or_else(|| Rejection::not_found("pulled secret", &path))?;
-        Ok(views::copy(&done.view.state, &environment, copy))
+        Ok(views::copy(&committed.view.state, &environment, copy))
     }
 }
 
-fn place(environment: &str, path: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
+fn parse_location(environment: &str, path: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
     Ok((convert::environment(environment)?, convert::path(path)?))
 }
 

@@ -13,7 +13,7 @@ use node_domain::areas::stores::StoresCommand;
 use node_domain::ids::{EnvironmentName, IdentityName};
 use node_domain::policy::Capability;
 use node_domain::{Command, Rejection};
-use node_services::request::{Caller, Done, served};
+use node_services::request::{Caller, Committed, served};
 use proto::v1;
 use std::time::Duration;
 
@@ -52,13 +52,17 @@ fn command(command: StoresCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Stores(command)))
 }
 
-fn names(environment: &str, name: &str) -> Result<(EnvironmentName, IdentityName), Rejection> {
+fn parse_names(environment: &str, name: &str) -> Result<(EnvironmentName, IdentityName), Rejection> {
     Ok((EnvironmentName::parse(environment)?, IdentityName::parse(name)?))
 }
 
 /// Whether a listing shows the store or route with this path.
-fn governs(caller: &Caller, done: &Done, environment: &EnvironmentName, path: &str) -> bool {
-    caller.token_of_answer(&done.view).is_ok_and(|token| {
-        done.view.state.authorize(&caller.asking(&done.view, token), Capability::Governance, Some(environment), path).is_ok()
+fn may_govern(caller: &Caller, committed: &Committed, environment: &EnvironmentName, path: &str) -> bool {
+    caller.token_for_reply(&committed.view).is_ok_and(|token| {
+        committed
+            .view
+            .state
+            .authorize(&caller.access(&committed.view, token), Capability::Governance, Some(environment), path)
+            .is_ok()
     })
 }

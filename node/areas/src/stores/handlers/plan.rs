@@ -7,7 +7,7 @@ use crate::stores::sync::collision;
 use node_adapters::stores::{Page, list_all};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::areas::stores::{Direction, Home, Route, Store, StoresCommand};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Route, Store, StoresCommand};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::state::Environment;
@@ -21,8 +21,8 @@ const ITEMS_MAX: usize = 1_000;
 const ORDER: [&str; 5] = ["fail", "compare", "update", "create", "unchanged"];
 
 /// The route as if it existed, with one of its stores and the names that this store has.
-struct Supposed<'a> {
-    home: &'a Home,
+struct DryRun<'a> {
+    stores: &'a EnvironmentStores,
     environment: &'a Environment,
     route: &'a Route,
     store: &'a Store,
@@ -36,14 +36,14 @@ impl RoutesService {
         let plan = parsed.clone().map(|(environment, route)| {
             command(StoresCommand::PutRoute { environment, route: Box::new(route), is_dry_run: true })
         });
-        let done = self.0.services.submit(&caller, &message, plan).await?;
+        let committed = self.0.services.submit(&caller, &message, plan).await?;
         let (name, route) = parsed?;
         let route = Arc::new(route);
-        let home = done.view.state.areas().stores.of(&name).supposing(route.clone());
-        let stores: Vec<Arc<Store>> = home.stores.values().filter(|store| route.has_copies_in(&store.name)).cloned().collect();
-        let listings: Vec<_> = stores.iter().map(|store| self.names_in(&done.view, &name, store, &route)).collect();
+        let env = committed.view.state.areas().stores.of(&name).with_route(route.clone());
+        let stores: Vec<Arc<Store>> = env.stores.values().filter(|store| route.has_copies_in(&store.name)).cloned().collect();
+        let listings: Vec<_> = stores.iter().map(|store| self.names_in(&committed.view, &name, store, &route)).collect();
         let listings = futures::future::join_all(listings).await;
-        let (environment, index) = (done.view.state.environment(&name)?.clone(), done.index);
+        let (environment, index) = (committed.view.state.environment(&name)?.clone(), committed.index);
         let planned = raft::offload(move || {
             let mut plan = v1::RoutePlan { index, ..Default::default() };
             for (store, listed) in stores.iter().zip(listings) {
@@ -55,13 +55,13 @@ impl RoutesService {
                 plan.warnings
                     .extend(listed.denied.iter().take(ITEMS_MAX).map(|folder| format!("store {}: {folder}", store.name)));
                 let names: BTreeSet<String> = listed.entries.into_iter().map(|entry| entry.name).collect();
-                let supposed = Supposed { home: &home, environment: &environment, route: &route, store, names: &names };
-                plan.items.extend(if route.direction == Direction::Push { supposed.pushes() } else { supposed.pulls() });
+                let dry_run = DryRun { stores: &env, environment: &environment, route: &route, store, names: &names };
+                plan.items.extend(if route.direction == Direction::Push { dry_run.pushes() } else { dry_run.pulls() });
             }
-            let others = home.routes.values().filter(|other| other.name != route.name && route.may_take_secrets_from(other));
+            let others = env.routes.values().filter(|other| other.name != route.name && route.may_take_secrets_from(other));
             plan.warnings
                 .extend(others.map(|other| format!("route {} no longer syncs the secrets that this route selects", other.name)));
-            summarized(plan)
+            summarize(plan)
         });
         planned.await.map_err(|error| Refused::fault("plan a route", &error))
     }
@@ -74,7 +74,7 @@ impl RoutesService {
     }
 }
 
-fn summarized(mut plan: v1::RoutePlan) -> v1::RoutePlan {
+fn summarize(mut plan: v1::RoutePlan) -> v1::RoutePlan {
     plan.items.iter().for_each(|item| *plan.counts.entry(item.action.clone()).or_default() += 1);
     plan.items.sort_by_key(|item| (item.note.is_empty(), ORDER.iter().position(|action| *action == item.action)));
     plan.items.truncate(ITEMS_MAX);
@@ -84,7 +84,7 @@ fn summarized(mut plan: v1::RoutePlan) -> v1::RoutePlan {
     plan
 }
 
-impl Supposed<'_> {
+impl DryRun<'_> {
     fn item(&self, path: &str, remote_name: String, action: &str, note: String) -> v1::PlannedCopy {
         v1::PlannedCopy {
             path: path.to_owned(),
@@ -97,13 +97,13 @@ impl Supposed<'_> {
 
     fn pushes(&self) -> Vec<v1::PlannedCopy> {
         let (kind, store) = (client::kind_of(self.store), &self.store.name);
-        let written = self.home.copies_from(store, "").filter(|copy| copy.remote.is_some());
+        let written = self.stores.copies_from(store, "").filter(|copy| copy.remote.is_some());
         let mut claims: HashMap<String, &SecretPath> = written.map(|copy| (copy.name.clone(), &copy.path)).collect();
         // Azure ignores case, and its remote names are in lower case.
         let names: BTreeSet<String> =
             self.names.iter().map(|name| kind.remote_name(name).unwrap_or_else(|_| name.clone())).collect();
         let mut items = Vec::new();
-        for secret in self.home.pushed_by(self.route, store, &self.environment.secrets) {
+        for secret in self.stores.pushed_by(self.route, store, &self.environment.secrets) {
             let path = &secret.path;
             let name = match kind.remote_name(&self.route.target(path)) {
                 Ok(name) => name,
@@ -115,13 +115,13 @@ impl Supposed<'_> {
             let owner = *claims.entry(name.clone()).or_insert(path);
             // Only the size is known. That of fields is about the same as JSON.
             let size = secret.live().filter(|_| self.route.field.is_empty()).map(|live| live.seal.size_bytes as usize);
-            let unfit = size.and_then(|size| kind.check_value(&vec![b'x'; size]).err()).map(|error| error.to_string());
+            let size_error = size.and_then(|size| kind.check_value(&vec![b'x'; size]).err()).map(|error| error.to_string());
             let has_no_fields = !self.route.field.is_empty() && secret.live().is_some_and(|live| !live.seal.structured);
             let problem = (owner != path)
                 .then(|| collision(&name, owner))
-                .or(unfit)
+                .or(size_error)
                 .or(has_no_fields.then(|| "the value has no fields".to_owned()));
-            let action = match self.home.copy(store, path).filter(|copy| copy.name == name && copy.remote.is_some()) {
+            let action = match self.stores.copy(store, path).filter(|copy| copy.name == name && copy.remote.is_some()) {
                 _ if problem.is_some() => "fail",
                 Some(copy) if copy.drift.is_some() => "compare",
                 Some(copy) if (copy.secret, copy.version, &copy.field) == (secret.id, secret.newest, &self.route.field) => {
@@ -142,10 +142,10 @@ impl Supposed<'_> {
             let Some(path) = pulled_path(self.route, client::kind_of(self.store), name) else {
                 return Some(self.item("", name.clone(), "fail", "the name cannot be a path in Holdfast".to_owned()));
             };
-            self.home.pull_route(&path).filter(|own| own.name == self.route.name)?;
+            self.stores.pull_route(&path).filter(|own| own.name == self.route.name)?;
             let action = match self.environment.secrets.get(&path).and_then(|secret| secret.live()) {
                 None => "create",
-                Some(_) if self.home.pulled(&path).is_some() => "unchanged",
+                Some(_) if self.stores.pulled(&path).is_some() => "unchanged",
                 Some(_) => "compare",
             };
             Some(self.item(path.as_str(), name.clone(), action, String::new()))

@@ -1,7 +1,7 @@
 //! Writing, listing, changing and deleting routes, and their status.
 
 use super::status::status_of;
-use super::{RoutesService, command, governs, names, views};
+use super::{RoutesService, command, may_govern, parse_names, views};
 use node_core::status::Refused;
 use node_domain::areas::stores::{Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, StoresCommand, route_path};
 use node_domain::folder::Folder;
@@ -10,7 +10,7 @@ use node_domain::operation::Operation;
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, limits};
 use node_services::api::convert;
-use node_services::request::{Call, Done, Reply};
+use node_services::request::{Call, Committed, Reply};
 use proto::v1;
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ impl RoutesService {
         let put = parse(&message).map(|(environment, route)| {
             command(StoresCommand::PutRoute { environment, route: Box::new(route), is_dry_run: false })
         });
-        shown(&self.0.services.submit(&caller, &message, put).await?, &message.environment, &message.name)
+        route_response(&self.0.services.submit(&caller, &message, put).await?, &message.environment, &message.name)
     }
 
     pub(super) async fn check(&self, call: Call<v1::RouteRequest>) -> Reply<v1::Route> {
@@ -37,31 +37,31 @@ impl RoutesService {
 
     async fn change(&self, call: Call<v1::RouteRequest>, action: RouteAction) -> Reply<v1::Route> {
         let (caller, message) = self.0.services.receive_change(call, action.operation());
-        let change = names(&message.environment, &message.name)
+        let change = parse_names(&message.environment, &message.name)
             .map(|(environment, name)| command(StoresCommand::ChangeRoute { environment, name, action }));
-        shown(&self.0.services.submit(&caller, &message, change).await?, &message.environment, &message.name)
+        route_response(&self.0.services.submit(&caller, &message, change).await?, &message.environment, &message.name)
     }
 
     pub(super) async fn delete(&self, call: Call<v1::DeleteRouteRequest>) -> Reply<v1::DeleteRouteResponse> {
         let (caller, message) = self.0.services.receive_change(call, Operation::RouteDelete);
         let action = if message.remove_copies { RouteAction::Remove } else { RouteAction::Delete };
-        let delete = names(&message.environment, &message.name)
+        let delete = parse_names(&message.environment, &message.name)
             .map(|(environment, name)| command(StoresCommand::ChangeRoute { environment, name, action }));
-        let done = self.0.services.submit(&caller, &message, delete).await?;
-        Ok(v1::DeleteRouteResponse { index: done.index, removing: message.remove_copies })
+        let committed = self.0.services.submit(&caller, &message, delete).await?;
+        Ok(v1::DeleteRouteResponse { index: committed.index, removing: message.remove_copies })
     }
 
     pub(super) async fn list(&self, call: Call<v1::ListRoutesRequest>) -> Reply<v1::ListRoutesResponse> {
         let (caller, message) = self.0.services.receive(call, Operation::RouteList);
         let list =
             convert::environment(&message.environment).map(|environment| command(StoresCommand::ListRoutes { environment }));
-        let done = self.0.services.submit(&caller, &message, list).await?;
+        let committed = self.0.services.submit(&caller, &message, list).await?;
         let environment = convert::environment(&message.environment)?;
-        let routes = done.view.state.areas().stores.of(&environment).routes.values();
-        let routes = routes.filter(|route| governs(&caller, &done, &environment, &route_path(route.name.as_str())));
+        let routes = committed.view.state.areas().stores.of(&environment).routes.values();
+        let routes = routes.filter(|route| may_govern(&caller, &committed, &environment, &route_path(route.name.as_str())));
         Ok(v1::ListRoutesResponse {
-            routes: routes.map(|route| views::route(&done.view.state, &environment, route, done.index)).collect(),
-            index: done.index,
+            routes: routes.map(|route| views::route(&committed.view.state, &environment, route, committed.index)).collect(),
+            index: committed.index,
         })
     }
 
@@ -70,17 +70,18 @@ impl RoutesService {
         let parsed = convert::environment(&message.environment)
             .and_then(|environment| Ok((environment, convert::optional(&message.name, IdentityName::parse)?)));
         let status = parsed.clone().map(|(environment, _)| command(StoresCommand::RouteStatus { environment }));
-        let done = self.0.services.submit(&caller, &message, status).await?;
+        let committed = self.0.services.submit(&caller, &message, status).await?;
         let (environment, name) = parsed?;
         let is_shown = |route: &&Arc<Route>| {
             name.as_ref().is_none_or(|name| *name == route.name)
-                && governs(&caller, &done, &environment, &route_path(route.name.as_str()))
+                && may_govern(&caller, &committed, &environment, &route_path(route.name.as_str()))
         };
-        let routes: Vec<_> = done.view.state.areas().stores.of(&environment).routes.values().filter(is_shown).cloned().collect();
+        let routes: Vec<_> =
+            committed.view.state.areas().stores.of(&environment).routes.values().filter(is_shown).cloned().collect();
         if let Some(name) = name.filter(|_| routes.is_empty()) {
             return Err(Rejection::not_found("route", name).into());
         }
-        let Done { index, view, .. } = done;
+        let Committed { index, view, .. } = committed;
         let counted = raft::offload(move || {
             routes.iter().map(|route| status_of(&view.state, &environment, route, index)).collect::<Result<Vec<_>, _>>()
         });
@@ -89,15 +90,22 @@ impl RoutesService {
     }
 }
 
-fn shown(done: &Done, environment: &str, name: &str) -> Reply<v1::Route> {
-    let (environment, name) = names(environment, name)?;
-    let route =
-        done.view.state.areas().stores.of(&environment).routes.get(&name).ok_or_else(|| Rejection::not_found("route", &name))?;
-    Ok(views::route(&done.view.state, &environment, route, done.index))
+fn route_response(committed: &Committed, environment: &str, name: &str) -> Reply<v1::Route> {
+    let (environment, name) = parse_names(environment, name)?;
+    let route = committed
+        .view
+        .state
+        .areas()
+        .stores
+        .of(&environment)
+        .routes
+        .get(&name)
+        .ok_or_else(|| Rejection::not_found("route", &name))?;
+    Ok(views::route(&committed.view.state, &environment, route, committed.index))
 }
 
 pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, Route), Rejection> {
-    let (environment, name) = names(&message.environment, &message.name)?;
+    let (environment, name) = parse_names(&message.environment, &message.name)?;
     let (direction, store, every_ms) = match (message.to.as_str(), message.from.as_str()) {
         (to, "") if !to.is_empty() => (Direction::Push, to, limits::PUSH_SCAN_MS_DEFAULT),
         ("", from) if !from.is_empty() => (Direction::Pull, from, limits::PULL_SCAN_MS_DEFAULT),

@@ -5,7 +5,7 @@ use crate::stores::client::{credential_written, kind_of};
 use crate::stores::metrics::lag_ms;
 use crate::stores::names::remote_prefix;
 use crate::stores::sync::is_store_changed;
-use node_domain::areas::stores::{CopyState, Direction, Home, Progress, Route, Store};
+use node_domain::areas::stores::{CopyState, Direction, EnvironmentStores, Progress, Route, Store};
 use node_domain::ids::EnvironmentName;
 use node_domain::{Rejection, State};
 use proto::v1;
@@ -19,18 +19,18 @@ pub(super) fn status_of(
     route: &Route,
     index: u64,
 ) -> Result<v1::RouteStatus, Rejection> {
-    let (home, secrets) = (state.areas().stores.of(environment), &state.environment(environment)?.secrets);
-    let (active, first) = (home.active_store(route), home.progress(route, &route.store, secrets));
+    let (env, secrets) = (state.areas().stores.of(environment), &state.environment(environment)?.secrets);
+    let (active, primary) = (env.active_store(route), env.progress(route, &route.store, secrets));
     let (mut stores, mut warnings) = (Vec::new(), Vec::new());
-    for store in route.stores().filter_map(|name| home.stores.get(name)) {
-        let progress = if store.name == route.store { first.clone() } else { home.progress(route, &store.name, secrets) };
+    for store in route.stores().filter_map(|name| env.stores.get(name)) {
+        let progress = if store.name == route.store { primary.clone() } else { env.progress(route, &store.name, secrets) };
         let scan = route.status.scans.get(&store.name);
         let error = store.outage.as_ref().map(|outage| &outage.error).or(scan.map(|scan| &scan.error));
         let breaker = if store.outage.is_some() { "open" } else { "closed" };
         let is_changed = is_store_changed(route, store, credential_written(state, environment, store));
-        let shown = v1::RouteStoreStatus {
+        let status = v1::RouteStoreStatus {
             store: store.name.to_string(),
-            state: state_in(home, route, store, is_changed, if route.direction == Direction::Pull { &first } else { &progress })
+            state: state_in(env, route, store, is_changed, if route.direction == Direction::Pull { &primary } else { &progress })
                 .to_owned(),
             breaker: if store.is_paused { "paused" } else { breaker }.to_owned(),
             last_error: error.cloned().unwrap_or_default(),
@@ -43,15 +43,15 @@ pub(super) fn status_of(
             scanned_at_ms: scan.map_or(0, |scan| scan.begins.as_ms()),
             scanned_index: scan.map_or(0, |scan| scan.index),
         };
-        warnings.extend(warning(route, store, &shown, store.name == *active));
-        stores.push(shown);
+        warnings.extend(warning(route, store, &status, store.name == *active));
+        stores.push(status);
     }
     let any_is = |word: &str| stores.iter().any(|store| store.state == word);
     let has_scan_error = route.status.scans.get(active).is_some_and(|scan| !scan.error.is_empty());
     let states = [
         (route.status.is_removing, "removing"),
-        (route.status.is_paused || home.stores.get(&route.store).is_some_and(|store| store.is_paused), "paused"),
-        (!home.is_available(active), "down"),
+        (route.status.is_paused || env.stores.get(&route.store).is_some_and(|store| store.is_paused), "paused"),
+        (!env.is_available(active), "down"),
         (stores.iter().any(|store| store.drifted > 0), "drift"),
         (stores.iter().any(|store| store.failed > 0) || has_scan_error, "failed"),
         (*active != route.store, "failed-over"),
@@ -59,7 +59,7 @@ pub(super) fn status_of(
         (any_is("syncing"), "syncing"),
         (any_is("empty"), "empty"),
     ];
-    let problems = home.problems().filter(|copy| copy.route == route.name).take(PROBLEMS_MAX);
+    let problems = env.problems().filter(|copy| copy.route == route.name).take(PROBLEMS_MAX);
     Ok(v1::RouteStatus {
         route: Some(views::route(state, environment, route, index)),
         state: first_that_applies(&states).to_owned(),
@@ -70,9 +70,9 @@ pub(super) fn status_of(
     })
 }
 
-fn state_in(home: &Home, route: &Route, store: &Store, is_changed: bool, progress: &Progress) -> &'static str {
+fn state_in(env: &EnvironmentStores, route: &Route, store: &Store, is_changed: bool, progress: &Progress) -> &'static str {
     let (is_pull, scan) = (route.direction == Direction::Pull, route.status.scans.get(&store.name));
-    let is_standby = is_pull && store.name != *home.active_store(route);
+    let is_standby = is_pull && store.name != *env.active_store(route);
     let has = |state: CopyState| !is_standby && progress.count(state) > 0;
     // A push has the store's reply to each write as its evidence.
     let is_unscanned = is_changed || (is_pull && scan.is_none_or(|scan| scan.index < route.status.scan_wanted));
@@ -92,14 +92,14 @@ fn first_that_applies(states: &[(bool, &'static str)]) -> &'static str {
     states.iter().find(|(applies, _)| *applies).map_or("in-sync", |(_, word)| *word)
 }
 
-fn warning(route: &Route, store: &Store, shown: &v1::RouteStoreStatus, is_active: bool) -> Option<String> {
+fn warning(route: &Route, store: &Store, status: &v1::RouteStoreStatus, is_active: bool) -> Option<String> {
     let (name, store_name) = (&route.name, &store.name);
     if !is_active {
-        let why = if store.is_paused { "it is paused" } else { shown.last_error.as_str() };
+        let why = if store.is_paused { "it is paused" } else { status.last_error.as_str() };
         let is_unready = store.name != route.store && !why.is_empty();
         return is_unready.then(|| format!("route {name} cannot fail over to store {store_name}: {why}"));
     }
-    (shown.state == "empty").then(|| match route.direction {
+    (status.state == "empty").then(|| match route.direction {
         Direction::Push => format!("route {name} matches no secret. Check its folder, type and tags"),
         Direction::Pull => {
             let prefix = remote_prefix(route, kind_of(store));

@@ -1,13 +1,13 @@
 //! Writing, listing, checking and deleting stores.
 
-use super::{STORE_TIMEOUT, StoresService, command, governs, names, views};
+use super::{STORE_TIMEOUT, StoresService, command, may_govern, parse_names, views};
 use crate::stores::client;
 use crate::stores::names::remote_prefix;
 use futures::future::try_join_all;
 use node_adapters::stores::{self, Access};
 use node_core::engine::View;
 use node_domain::Rejection;
-use node_domain::areas::stores::{Direction, Home, OnDelete, Store, StoreKind, StoresCommand, store_path};
+use node_domain::areas::stores::{Direction, EnvironmentStores, OnDelete, Store, StoreKind, StoresCommand, store_path};
 use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::limits;
 use node_domain::operation::{CONTROLS_LEVEL, Operation};
@@ -21,25 +21,25 @@ const LATER_OPTIONS: [&str; 3] = ["expiry-days", "replica-locations", "keep-vers
 impl StoresService {
     pub(super) async fn put(&self, call: Call<v1::PutStoreRequest>) -> Reply<v1::Store> {
         let (caller, message) = self.0.services.receive_change(call, Operation::StorePut);
-        let put = self.validated(&caller, &message).await;
+        let put = self.validate(&caller, &message).await;
         let before = self.0.services.view();
-        let done = self.0.services.submit(&caller, &message, put).await?;
-        let (environment, name) = names(&message.environment, &message.name)?;
-        let home = done.view.state.areas().stores.of(&environment);
-        let store = home.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
+        let committed = self.0.services.submit(&caller, &message, put).await?;
+        let (environment, name) = parse_names(&message.environment, &message.name)?;
+        let env = committed.view.state.areas().stores.of(&environment);
+        let store = env.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
         if let Some(old) = before.state.areas().stores.of(&environment).stores.get(&name) {
             warn_of_dropped_options(&caller, old, store);
         }
-        Ok(views::store(&done.view.state, &environment, home, store))
+        Ok(views::store(&committed.view.state, &environment, env, store))
     }
 
     /// A credential with the wrong fields is refused now, rather than reported as an outage later. Only a caller who may read it is told.
-    async fn validated(&self, caller: &Caller, message: &v1::PutStoreRequest) -> Result<node_domain::Command, Rejection> {
-        caller.admitted()?;
+    async fn validate(&self, caller: &Caller, message: &v1::PutStoreRequest) -> Result<node_domain::Command, Rejection> {
+        caller.check_admitted()?;
         let (environment, store) = parse(message)?;
         let put = command(StoresCommand::PutStore { environment: environment.clone(), store: Box::new(store.clone()) });
         let view = self.0.services.view();
-        if self.0.services.foresee(caller, &put).is_none() {
+        if self.0.services.predict_rejection(caller, &put).is_none() {
             if let Some(option) = LATER_OPTIONS.into_iter().find(|option| store.options.contains_key(*option)) {
                 view.state.check_feature(CONTROLS_LEVEL, &format!("--{option}"))?;
             }
@@ -52,19 +52,20 @@ impl StoresService {
         let (caller, message) = self.0.services.receive(call, Operation::StoreList);
         let list =
             convert::environment(&message.environment).map(|environment| command(StoresCommand::ListStores { environment }));
-        let done = self.0.services.submit(&caller, &message, list).await?;
+        let committed = self.0.services.submit(&caller, &message, list).await?;
         let environment = convert::environment(&message.environment)?;
-        let home = done.view.state.areas().stores.of(&environment);
-        let shown = home.stores.values().filter(|store| governs(&caller, &done, &environment, &store_path(store.name.as_str())));
+        let env = committed.view.state.areas().stores.of(&environment);
+        let visible =
+            env.stores.values().filter(|store| may_govern(&caller, &committed, &environment, &store_path(store.name.as_str())));
         Ok(v1::ListStoresResponse {
-            stores: shown.map(|store| views::store(&done.view.state, &environment, home, store)).collect(),
-            index: done.index,
+            stores: visible.map(|store| views::store(&committed.view.state, &environment, env, store)).collect(),
+            index: committed.index,
         })
     }
 
     pub(super) async fn delete(&self, call: Call<v1::DeleteStoreRequest>) -> Reply<v1::DeleteStoreResponse> {
         let (caller, message) = self.0.services.receive_change(call, Operation::StoreDelete);
-        let delete = names(&message.environment, &message.name)
+        let delete = parse_names(&message.environment, &message.name)
             .map(|(environment, name)| command(StoresCommand::DeleteStore { environment, name }));
         Ok(v1::DeleteStoreResponse { index: self.0.services.submit(&caller, &message, delete).await?.index })
     }
@@ -75,42 +76,43 @@ impl StoresService {
             if message.prefix.len() > limits::PATH_BYTES_MAX {
                 return Err(Rejection::invalid(format!("a prefix is at most {} bytes", limits::PATH_BYTES_MAX)));
             }
-            names(&message.environment, &message.name)
+            parse_names(&message.environment, &message.name)
                 .map(|(environment, name)| command(StoresCommand::CheckStore { environment, name, passed }))
         };
-        let done = self.0.services.submit(&caller, &message, check(None)).await?;
-        let (environment, name) = names(&message.environment, &message.name)?;
-        let home = done.view.state.areas().stores.of(&environment);
-        let store = home.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
-        let (needs, settings) = (needs(home, store, &message.prefix), client::settings(store).map_err(Rejection::invalid)?);
+        let committed = self.0.services.submit(&caller, &message, check(None)).await?;
+        let (environment, name) = parse_names(&message.environment, &message.name)?;
+        let env = committed.view.state.areas().stores.of(&environment);
+        let store = env.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
+        let (needs, settings) =
+            (required_access(env, store, &message.prefix), client::settings(store).map_err(Rejection::invalid)?);
         let describe = |(route, prefix, access): &(String, String, Access)| v1::StoreAccess {
             route: route.clone(),
             remote_prefix: prefix.clone(),
             policy: settings.policy(*access, prefix),
             ..Default::default()
         };
-        let mut answer =
-            v1::CheckStoreResponse { access: needs.iter().map(describe).collect(), index: done.index, ..Default::default() };
+        let mut response =
+            v1::CheckStoreResponse { access: needs.iter().map(describe).collect(), index: committed.index, ..Default::default() };
         let mut is_usable = false;
-        match self.permissions(&done.view, &environment, store, &needs).await {
+        match self.check_permissions(&committed.view, &environment, store, &needs).await {
             Ok(found) => {
                 is_usable = found.iter().all(|found| found.missing.is_empty());
-                for (access, found) in answer.access.iter_mut().zip(found) {
+                for (access, found) in response.access.iter_mut().zip(found) {
                     access.missing = [found.missing, found.missing_in_folders].concat();
                     (access.unverified, access.reasons) = (found.unverified, found.reasons);
                 }
-                answer.ok = answer.access.iter().all(|access| access.missing.is_empty());
+                response.ok = response.access.iter().all(|access| access.missing.is_empty());
             }
-            Err(why) => answer.error = why,
+            Err(why) => response.error = why,
         }
         if is_usable && store.is_paused {
-            answer.index = self.0.services.submit(&caller.again(), &message, check(Some(store.version))).await?.index;
-            answer.resumed = true;
+            response.index = self.0.services.submit(&caller.follow_up(), &message, check(Some(store.version))).await?.index;
+            response.resumed = true;
         }
-        Ok(answer)
+        Ok(response)
     }
 
-    async fn permissions(
+    async fn check_permissions(
         &self,
         view: &View,
         environment: &EnvironmentName,
@@ -125,11 +127,10 @@ impl StoresService {
 }
 
 /// Route, remote prefix and access of each part of the store that is to be checked.
-fn needs(home: &Home, store: &Store, prefix: &str) -> Vec<(String, String, Access)> {
+fn required_access(env: &EnvironmentStores, store: &Store, prefix: &str) -> Vec<(String, String, Access)> {
     let kind = client::kind_of(store);
-    let of_routes = home.routes_of(&store.name).filter(|_| prefix.is_empty()).map(|route| {
-        let is_scheduled =
-            || home.copies_from(&store.name, "").any(|copy| copy.route == route.name && copy.rotation.every_ms > 0);
+    let by_route = env.routes_of(&store.name).filter(|_| prefix.is_empty()).map(|route| {
+        let is_scheduled = || env.copies_from(&store.name, "").any(|copy| copy.route == route.name && copy.rotation.every_ms > 0);
         let write = route.direction == Direction::Push;
         let access = Access {
             write,
@@ -138,7 +139,7 @@ fn needs(home: &Home, store: &Store, prefix: &str) -> Vec<(String, String, Acces
         };
         (route.name.to_string(), remote_prefix(route, kind), access)
     });
-    let mut needs: Vec<_> = of_routes.collect();
+    let mut needs: Vec<_> = by_route.collect();
     if needs.is_empty() {
         // Names that only the store can create can only be pulled.
         let write = !store.is_read_only() && kind.existing_prefix(prefix) == kind.remote_prefix(prefix);
@@ -161,7 +162,7 @@ fn warn_of_dropped_options(caller: &Caller, old: &Store, new: &Store) {
 }
 
 fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Rejection> {
-    let (environment, name) = names(&message.environment, &message.name)?;
+    let (environment, name) = parse_names(&message.environment, &message.name)?;
     let kind = match message.kind.parse::<stores::StoreKind>() {
         Ok(stores::StoreKind::Vault) => StoreKind::Vault,
         Ok(stores::StoreKind::Aws) => StoreKind::Aws,

@@ -3,7 +3,7 @@
 use crate::stores::client;
 use node_domain::State;
 use node_domain::areas::offboarding::{ItemId, ItemKind};
-use node_domain::areas::stores::{Home, Route, Store, StoreCopy};
+use node_domain::areas::stores::{EnvironmentStores, Route, Store, StoreCopy};
 use node_domain::ids::EnvironmentName;
 use proto::v1;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ fn text(optional: Option<&impl ToString>) -> String {
     optional.map(ToString::to_string).unwrap_or_default()
 }
 
-pub(crate) fn store(state: &State, environment: &EnvironmentName, home: &Home, store: &Store) -> v1::Store {
+pub(crate) fn store(state: &State, environment: &EnvironmentName, stores: &EnvironmentStores, store: &Store) -> v1::Store {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Store, environment, &store.name));
     let mut options = store.options.clone();
     v1::Store {
@@ -32,7 +32,7 @@ pub(crate) fn store(state: &State, environment: &EnvironmentName, home: &Home, s
         opened_at_ms: store.outage.as_ref().map_or(0, |outage| outage.since.as_ms()),
         last_error: text(store.outage.as_ref().map(|outage| &outage.error)),
         paused: store.is_paused,
-        routes: home.routes_of(&store.name).map(|route| route.name.to_string()).collect(),
+        routes: stores.routes_of(&store.name).map(|route| route.name.to_string()).collect(),
         updated_at_ms: store.updated.as_ms(),
         owner,
         owner_state: owner_state.word().to_owned(),
@@ -70,17 +70,17 @@ pub(crate) fn route(state: &State, environment: &EnvironmentName, route: &Route,
 }
 
 pub(super) fn copy(state: &State, environment: &EnvironmentName, copy: &StoreCopy) -> v1::StoreCopy {
-    let home = state.areas().stores.of(environment);
-    let secret = state.environment(environment).ok().and_then(|own| own.secrets.get(&copy.path));
-    let is_pulled = home.pulled(&copy.path).is_some_and(|(route, _)| route.name == copy.route);
-    let freshness = home.freshness(&copy.path, state.stamp()).filter(|_| is_pulled);
+    let stores = state.areas().stores.of(environment);
+    let secret = state.environment(environment).ok().and_then(|env| env.secrets.get(&copy.path));
+    let is_pulled = stores.pulled(&copy.path).is_some_and(|(route, _)| route.name == copy.route);
+    let freshness = stores.freshness(&copy.path, state.stamp()).filter(|_| is_pulled);
     v1::StoreCopy {
         path: copy.path.to_string(),
         store: copy.store.to_string(),
         route: copy.route.to_string(),
-        direction: home.routes.get(&copy.route).map_or("", |route| route.direction.word()).to_owned(),
+        direction: stores.routes.get(&copy.route).map_or("", |route| route.direction.word()).to_owned(),
         remote_name: copy.name.clone(),
-        state: home.state_of(copy, secret.map(Arc::as_ref)).word().to_owned(),
+        state: stores.state_of(copy, secret.map(Arc::as_ref)).word().to_owned(),
         version: copy.version,
         remote_version: text(copy.remote.as_ref()),
         synced_at_ms: copy.synced.as_ms(),

@@ -3,18 +3,18 @@
 use super::job::{Job, Outcome, invalid};
 use super::link::{CALLS_MAX, is_outage};
 use super::planner::Task;
-use super::push::{Outgoing, Prepared};
-use super::removal::{self, Namesake};
+use super::push::{Outgoing, PreparedPush};
+use super::removal::{self, SameNameRow};
 use super::{inspect, pull, push, resolve};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_adapters::stores::ErrorKind;
 use node_core::engine::View;
-use node_domain::Answer;
-use node_domain::areas::stores::{CopyStep, CopyUpdate, Store, StoreCopy, StoresUpkeep, UpdateResult};
+use node_domain::CommandReply;
+use node_domain::areas::stores::{CopyStep, CopyUpdate, Store, StoreCopy, StoresSystemCommand, UpdateResult};
 use node_domain::ids::SecretPath;
 use node_domain::limits;
-use node_domain::redaction::without_tokens;
+use node_domain::redaction::mask_tokens;
 use node_domain::sealed::Sealed;
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ const RECORD_BYTES_MAX: usize = 2 << 20;
 const MARKED_AT_ONCE_MAX: usize = 32;
 
 /// What the lane learns of one job.
-pub(super) struct Finished {
+pub(super) struct JobResult {
     pub(super) path: SecretPath,
     /// The scan for which the secret has been compared.
     pub(super) scan: Option<u64>,
@@ -34,7 +34,7 @@ pub(super) struct Finished {
 }
 
 /// What a job does after the first record.
-enum Next {
+enum NextStep {
     Run,
     Send(Outgoing),
     Done(Box<Outcome>),
@@ -42,77 +42,83 @@ enum Next {
     Retry,
 }
 
-pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<Finished> {
+pub(super) async fn run(store: Arc<Store>, mut jobs: Vec<Job>) -> Vec<JobResult> {
     let next = record_sends(&store, &mut jobs).await;
-    let namesakes = removal::namesakes(&jobs).await;
+    let same_name_rows = removal::find_same_name(&jobs).await;
     let is_small = jobs.len() <= MARKED_AT_ONCE_MAX;
     let mut finished: Vec<_> =
-        jobs.iter().map(|job| Finished { path: job.copy.path.clone(), scan: None, needs_retry: true }).collect();
+        jobs.iter().map(|job| JobResult { path: job.copy.path.clone(), scan: None, needs_retry: true }).collect();
     let (mut waiting, mut running, mut updates) = (next.into_iter().enumerate(), FuturesUnordered::new(), Vec::new());
     loop {
         while running.len() < CALLS_MAX
-            && let Some((at, next)) = waiting.next()
+            && let Some((index, next)) = waiting.next()
         {
-            running.push(perform(at, &jobs[at], next, is_small, &namesakes));
+            running.push(perform(index, &jobs[index], next, is_small, &same_name_rows));
         }
-        let Some((at, outcome)) = running.next().await else { break };
-        let Some((update, needs_retry)) = outcome.and_then(|outcome| judge(&jobs[at], outcome)) else { continue };
-        (finished[at].scan, finished[at].needs_retry) = (jobs[at].scan, needs_retry);
-        updates.extend(update.map(|update| (at, update)));
+        let Some((index, outcome)) = running.next().await else { break };
+        let Some((update, needs_retry)) = outcome.and_then(|outcome| classify(&jobs[index], outcome)) else { continue };
+        (finished[index].scan, finished[index].needs_retry) = (jobs[index].scan, needs_retry);
+        updates.extend(update.map(|update| (index, update)));
     }
-    for (at, (result, _)) in record(&store, &jobs, updates).await {
-        finished[at].needs_retry |= result != UpdateResult::Done as u64;
-        finished[at].scan = finished[at].scan.filter(|_| result != UpdateResult::Outdated as u64);
+    for (index, (result, _)) in record(&store, &jobs, updates).await {
+        finished[index].needs_retry |= result != UpdateResult::Done as u64;
+        finished[index].scan = finished[index].scan.filter(|_| result != UpdateResult::Outdated as u64);
     }
     finished
 }
 
 /// Records each send as a read by the store, and leaves the recorded row in its job.
-async fn record_sends(store: &Store, jobs: &mut [Job]) -> Vec<Next> {
+async fn record_sends(store: &Store, jobs: &mut [Job]) -> Vec<NextStep> {
     let (mut next, mut intents) = (Vec::with_capacity(jobs.len()), Vec::new());
-    for (at, job) in jobs.iter().enumerate() {
+    for (index, job) in jobs.iter().enumerate() {
         if job.task != Task::Send {
-            next.push(Next::Run);
+            next.push(NextStep::Run);
             continue;
         }
         next.push(match push::prepare(job).await {
-            Ok(Prepared::Send(intent)) => {
-                intents.push((at, intent));
-                Next::Retry
+            Ok(PreparedPush::Send(intent)) => {
+                intents.push((index, intent));
+                NextStep::Retry
             }
-            Ok(Prepared::Unchanged(update)) => Next::Done(Box::new(Ok(Some(update)))),
-            Err(error) => Next::Done(Box::new(Err(error))),
+            Ok(PreparedPush::Unchanged(update)) => NextStep::Done(Box::new(Ok(Some(update)))),
+            Err(error) => NextStep::Done(Box::new(Err(error))),
         });
     }
-    for (at, (result, view)) in record(store, jobs, intents).await {
-        let job = &mut jobs[at];
+    for (index, (result, view)) in record(store, jobs, intents).await {
+        let job = &mut jobs[index];
         let Some(view) = view.filter(|_| result == UpdateResult::Done as u64) else { continue };
         let Some(recorded) = view.state.areas().stores.of(&job.environment).copy(&store.name, &job.copy.path) else { continue };
-        next[at] = Outgoing::of(job, &view).await.map_or_else(|error| Next::Done(Box::new(Err(error))), Next::Send);
+        next[index] = Outgoing::load(job, &view).await.map_or_else(|error| NextStep::Done(Box::new(Err(error))), NextStep::Send);
         job.copy = StoreCopy::clone(recorded);
     }
     next
 }
 
-async fn perform(at: usize, job: &Job, next: Next, is_small: bool, namesakes: &[Namesake]) -> (usize, Option<Outcome>) {
+async fn perform(
+    index: usize,
+    job: &Job,
+    next: NextStep,
+    is_small: bool,
+    same_name_rows: &[SameNameRow],
+) -> (usize, Option<Outcome>) {
     let outcome = match (next, &job.task) {
-        (Next::Retry, _) => return (at, None),
-        (Next::Done(outcome), _) => *outcome,
-        (Next::Send(outgoing), _) => push::send(job, &outgoing, is_small || job.scan.is_some()).await,
-        (Next::Run, Task::Wait) if job.scan.is_none() => Ok(None),
-        (Next::Run, Task::Inspect | Task::Wait | Task::Send) => inspect::inspect(job, job.copy.intent != 0).await,
-        (Next::Run, Task::Remove) => removal::remove(job, namesakes).await,
-        (Next::Run, Task::Pull) => pull::pull(job).await,
-        (Next::Run, Task::Resolve(keep)) => resolve::resolve(job, *keep).await,
-        (Next::Run, Task::Note) => Ok(Some(job.update(CopyStep::Confirmed, job.copy.clone()))),
-        (Next::Run, Task::Release) => Ok(Some(job.update(CopyStep::Released, job.row()))),
-        (Next::Run, Task::Fail(why)) => Err(invalid(why)),
+        (NextStep::Retry, _) => return (index, None),
+        (NextStep::Done(outcome), _) => *outcome,
+        (NextStep::Send(outgoing), _) => push::send(job, &outgoing, is_small || job.scan.is_some()).await,
+        (NextStep::Run, Task::Wait) if job.scan.is_none() => Ok(None),
+        (NextStep::Run, Task::Inspect | Task::Wait | Task::Send) => inspect::inspect(job, job.copy.intent != 0).await,
+        (NextStep::Run, Task::Remove) => removal::remove(job, same_name_rows).await,
+        (NextStep::Run, Task::Pull) => pull::pull(job).await,
+        (NextStep::Run, Task::Resolve(keep)) => resolve::resolve(job, *keep).await,
+        (NextStep::Run, Task::Record) => Ok(Some(job.update(CopyStep::Confirmed, job.copy.clone()))),
+        (NextStep::Run, Task::Release) => Ok(Some(job.update(CopyStep::Released, job.row()))),
+        (NextStep::Run, Task::Fail(why)) => Err(invalid(why)),
     };
-    (at, Some(outcome))
+    (index, Some(outcome))
 }
 
 /// What to record, and whether to try again later. `None` if the store was not reached, so that a scan has learned nothing.
-fn judge(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
+fn classify(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
     let error = match outcome {
         Ok(update) => {
             let is_polling = job.task == Task::Pull && job.copy.rotation.started.is_some();
@@ -125,7 +131,7 @@ fn judge(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
         return None;
     }
     // As the record would have it, so that the same failure is recorded once.
-    let error = without_tokens(limits::cut(error.to_string(), limits::STORE_ERROR_BYTES_MAX));
+    let error = mask_tokens(limits::truncate(error.to_string(), limits::STORE_ERROR_BYTES_MAX));
     Some((job.if_changed(CopyStep::Failed, StoreCopy { error, ..job.copy.clone() }), true))
 }
 
@@ -133,21 +139,21 @@ fn judge(job: &Job, outcome: Outcome) -> Option<(Option<CopyUpdate>, bool)> {
 async fn record(store: &Store, jobs: &[Job], updates: Vec<(usize, CopyUpdate)>) -> Vec<(usize, (u64, Option<Arc<View>>))> {
     let (mut results, mut updates) = (Vec::with_capacity(updates.len()), updates.into_iter().peekable());
     while let Some(job) = jobs.first().filter(|_| updates.peek().is_some()) {
-        let (mut places, mut together, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let (mut indexes, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
         while bytes < RECORD_BYTES_MAX
-            && let Some((at, update)) = updates.next()
+            && let Some((index, update)) = updates.next()
         {
             bytes += update.values.iter().map(Sealed::payload_bytes).sum::<usize>();
-            places.push(at);
-            together.push(update);
+            indexes.push(index);
+            batch.push(update);
         }
         let (environment, name) = (job.environment.clone(), store.name.clone());
-        let upkeep = StoresUpkeep::Update { environment, store: name, version: store.version, updates: together };
-        match job.leader.record(upkeep).await {
-            Some((Answer::Versions(codes), view)) => {
-                results.extend(places.into_iter().zip(codes).map(|(at, code)| (at, (code, Some(view.clone())))))
+        let system_command = StoresSystemCommand::Update { environment, store: name, version: store.version, updates: batch };
+        match job.leader.record(system_command).await {
+            Some((CommandReply::Versions(codes), view)) => {
+                results.extend(indexes.into_iter().zip(codes).map(|(index, code)| (index, (code, Some(view.clone())))))
             }
-            _ => results.extend(places.into_iter().map(|at| (at, (UpdateResult::Outdated as u64, None)))),
+            _ => results.extend(indexes.into_iter().map(|index| (index, (UpdateResult::Outdated as u64, None)))),
         }
     }
     results

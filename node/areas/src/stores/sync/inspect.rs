@@ -1,6 +1,6 @@
 //! Comparing the copy of one secret with its row. When the store has an unknown version, its value says whose it is.
 
-use super::job::{Job, Outcome, invalid, unsettled};
+use super::job::{Job, Outcome, inconsistent, invalid};
 use super::value::canonical;
 use node_adapters::stores::{ErrorKind, RemoteState, Secret, StoreError, StoreKind, Version};
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, StoreCopy};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// A store that may lag is asked again after this long, before a new secret is reported as deleted.
-const SECOND_LOOK: Duration = Duration::from_secs(1);
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 /// Ends the owner mark of a secret that Holdfast did not create. The mark outlasts the row.
 pub(super) const ADOPTED: &str = "/adopted";
@@ -23,7 +23,7 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
     let (link, old, mut copy) = (&job.link, &job.copy, job.row());
     let mut found = link.describe(&old.name).await?;
     if found.state.current().is_none() && old.drift.is_none() && job.may_lag() {
-        tokio::time::sleep(SECOND_LOOK).await;
+        tokio::time::sleep(RECHECK_DELAY).await;
         found = link.describe(&old.name).await?;
     }
     let Some(current) = found.state.current() else {
@@ -42,22 +42,23 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
             return Err(invalid("its copy has expired in the store. Write a new version, or change the date there"));
         }
         copy.drift = copy.drift.filter(|drift| !drift.displaced.is_empty());
-        mark(job, &mut copy).await?;
+        mark_owner(job, &mut copy).await?;
         return Ok(job.if_changed(CopyStep::Confirmed, copy));
     }
     if old.drift.as_ref().is_some_and(|drift| drift.remote.as_ref() == id) {
         return Ok(job.if_changed(CopyStep::Drifted, copy));
     }
     if id == old.other_remote.as_ref() && job.may_lag() {
-        return if old.is_marked && old.error.is_empty() { Ok(None) } else { Err(unsettled()) };
+        return if old.is_marked && old.error.is_empty() { Ok(None) } else { Err(inconsistent()) };
     }
-    examine(job, link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?, may_have_landed).await
+    examine(job, link.read(&old.name, Some(&current.id)).await?.ok_or_else(inconsistent)?, may_have_landed).await
 }
 
 /// An unknown version that has a value of ours is adopted, and any other is drift.
 pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> Outcome {
     let (link, old, mut copy, digest) = (&job.link, &job.copy, job.row(), digest(job, &found.value));
-    let is_newest = job.local().await?.is_some_and(|(_, plain)| plain.is_rendered_as(link.kind, &job.route.field, &found.value));
+    let is_newest =
+        job.local_value().await?.is_some_and(|(_, plain)| plain.is_rendered_as(link.kind, &job.route.field, &found.value));
     let was_sent = old.digests.contains(&digest);
     let mut displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
     if may_have_landed || (was_sent && old.intent == 0) {
@@ -81,8 +82,8 @@ pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> 
     if is_newest {
         job.set_current(&mut copy);
     }
-    mark(job, &mut copy).await?;
-    Ok(Some(moved_to(job, copy, (found.version, digest), displaced)))
+    mark_owner(job, &mut copy).await?;
+    Ok(Some(track_version(job, copy, (found.version, digest), displaced)))
 }
 
 /// Where writes are not conditional, one of ours may have landed on a foreign version between the known one and `current`.
@@ -100,7 +101,7 @@ async fn displaced_before(job: &Job, current: &Version) -> Result<Vec<String>, S
             if link.kind == StoreKind::Azure { version.created_ms.is_none_or(|ms| ms >= known_ms) } else { Some(*at) > known_at };
         is_later && ![old.remote.as_ref(), old.other_remote.as_ref(), Some(&current.id)].contains(&Some(&version.id))
     };
-    Ok(foreign_among(job, versions.into_iter().enumerate().filter(may_be_later).map(|(_, version)| version).collect()).await)
+    Ok(foreign_versions(job, versions.into_iter().enumerate().filter(may_be_later).map(|(_, version)| version).collect()).await)
 }
 
 fn drift(kind: DriftKind, remote: String, mut displaced: Vec<String>) -> Drift {
@@ -109,7 +110,12 @@ fn drift(kind: DriftKind, remote: String, mut displaced: Vec<String>) -> Drift {
 }
 
 /// The row names another version of the store from now on.
-pub(super) fn moved_to(job: &Job, mut copy: StoreCopy, (version, digest): (Version, u64), displaced: Vec<String>) -> CopyUpdate {
+pub(super) fn track_version(
+    job: &Job,
+    mut copy: StoreCopy,
+    (version, digest): (Version, u64),
+    displaced: Vec<String>,
+) -> CopyUpdate {
     // After a resolution the previous version is a foreign one, which must never be retired.
     copy.other_remote = copy.remote.replace(version.id.clone()).filter(|_| job.copy.version > 0);
     (copy.remote_created_ms, copy.digest, copy.intent) = (version.created_ms.unwrap_or(0), digest, 0);
@@ -120,7 +126,7 @@ pub(super) fn moved_to(job: &Job, mut copy: StoreCopy, (version, digest): (Versi
 }
 
 /// The ids of the versions whose values Holdfast has neither sent nor kept. One that cannot be read now is taken to be foreign.
-pub(super) async fn foreign_among(job: &Job, versions: Vec<Version>) -> Vec<String> {
+pub(super) async fn foreign_versions(job: &Job, versions: Vec<Version>) -> Vec<String> {
     let mut foreign = Vec::new();
     for version in versions {
         let is_ours = match job.link.read(&job.copy.name, Some(&version.id)).await {
@@ -135,7 +141,7 @@ pub(super) async fn foreign_among(job: &Job, versions: Vec<Version>) -> Vec<Stri
 }
 
 /// A copy works without the mark, although it is then never deleted. So a store that refuses it is not asked again.
-async fn mark(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
+async fn mark_owner(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
     let (link, owner) = (&job.link, owner_mark(job, copy.is_created));
     if !copy.is_marked {
         match link.change(|| link.client.set_owner(&job.copy.name, &owner)).await {

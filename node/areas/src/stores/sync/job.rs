@@ -2,8 +2,8 @@
 
 use super::Leader;
 use super::link::{Link, error};
-use super::planner::{Planned, Task};
-use super::value::Plain;
+use super::planner::{PlannedTask, Task};
+use super::value::Plaintext;
 use node_adapters::stores::{ErrorKind, RemoteState, StoreError, StoreKind};
 use node_core::engine::View;
 use node_core::engine::rules::Candidate;
@@ -46,7 +46,7 @@ pub(super) fn invalid(why: impl ToString) -> StoreError {
 }
 
 /// The store's answers do not fit together yet, as happens while it lags. The task is repeated.
-pub(super) fn unsettled() -> StoreError {
+pub(super) fn inconsistent() -> StoreError {
     error(ErrorKind::Unavailable, "the store gives conflicting answers about its current version")
 }
 
@@ -55,7 +55,7 @@ impl Job {
         leader: Arc<Leader>,
         (view, environment): (Arc<View>, EnvironmentName),
         link: Arc<Link>,
-        Planned { route, copy, secret, task, listed_name }: Planned,
+        PlannedTask { route, copy, secret, task, listed_name }: PlannedTask,
         (scan, failures): (Option<u64>, u32),
     ) -> Job {
         Job { leader, view, environment, link, route, copy, secret, task, listed_name, scan, failures }
@@ -95,7 +95,7 @@ impl Job {
     /// When the newest version becomes unreadable. The date on which its rotation is due is no expiry.
     pub(super) fn expires_ms(&self) -> Option<u64> {
         let secret = self.secret.as_ref()?;
-        Some(secret.end_of(secret.live()?)?.as_ms())
+        Some(secret.expires_at(secret.live()?)?.as_ms())
     }
 
     /// Whether the store may still report the state from before the last change. AWS is eventually consistent.
@@ -111,7 +111,7 @@ impl Job {
     }
 
     /// The newest value in Holdfast, as it is stored and decrypted, for comparisons. `None` if there is none.
-    pub(super) async fn local(&self) -> Result<Option<(Sealed, Plain)>, StoreError> {
+    pub(super) async fn local_value(&self) -> Result<Option<(Sealed, Plaintext)>, StoreError> {
         let Some(version) = self.secret.as_deref().and_then(Secret::live) else { return Ok(None) };
         self.decrypt(Purpose::Comparison.clearance(&version.seal)).await.map(Some)
     }
@@ -124,11 +124,11 @@ impl Job {
         plain.render(&self.route.field).map_err(invalid)
     }
 
-    async fn decrypt(&self, clearance: Clearance<'_>) -> Result<(Sealed, Plain), StoreError> {
+    async fn decrypt(&self, clearance: Clearance<'_>) -> Result<(Sealed, Plaintext), StoreError> {
         let newest = self.secret.as_ref().and_then(|secret| Some((secret.id, secret.live()?)));
         let (id, version) = newest.ok_or_else(|| invalid("it has no value"))?;
-        let opened = self.leader.context.services.opened(&self.view, &self.environment, id, version, clearance).await;
-        opened.map(|(sealed, bytes)| (sealed, Plain { bytes, is_structured: version.seal.structured })).map_err(invalid)
+        let opened = self.leader.context.services.decrypt_version(&self.view, &self.environment, id, version, clearance).await;
+        opened.map(|(sealed, bytes)| (sealed, Plaintext { bytes, is_structured: version.seal.structured })).map_err(invalid)
     }
 
     /// Whether any readable version of the secret has this value of the store.
@@ -139,9 +139,9 @@ impl Job {
                 .leader
                 .context
                 .services
-                .opened(&self.view, &self.environment, secret.id, version, Purpose::Comparison.clearance(&version.seal))
+                .decrypt_version(&self.view, &self.environment, secret.id, version, Purpose::Comparison.clearance(&version.seal))
                 .await
-                && (Plain { bytes, is_structured: version.seal.structured }).is_rendered_as(
+                && (Plaintext { bytes, is_structured: version.seal.structured }).is_rendered_as(
                     self.link.kind,
                     &self.copy.field,
                     remote,
@@ -154,14 +154,14 @@ impl Job {
     }
 
     /// Encrypts a value of the store. One that readers are to get must obey the value rules.
-    pub(super) fn seal(&self, plain: &Plain, is_for_readers: bool) -> Result<Sealed, StoreError> {
+    pub(super) fn seal(&self, plain: &Plaintext, is_for_readers: bool) -> Result<Sealed, StoreError> {
         if plain.bytes.len() > limits::VALUE_BYTES_MAX {
             return Err(invalid(format!("the value has {} bytes; the limit is {}", plain.bytes.len(), limits::VALUE_BYTES_MAX)));
         }
         let (services, view) = (&self.leader.context.services, self.leader.view());
         let (plaintext, structured) = (plain.bytes.expose(), plain.is_structured);
-        let about = &view.state.environment(&self.environment).map_err(invalid)?.about;
-        let mut sealed = services.sealing.seal(about, plaintext, structured).map_err(invalid)?;
+        let env = &view.state.environment(&self.environment).map_err(invalid)?.metadata;
+        let mut sealed = services.barrier.seal(env, plaintext, structured).map_err(invalid)?;
         let kind = self.secret.as_ref().map(|secret| secret.about.kind).unwrap_or_default();
         let candidate = Candidate { environment: &self.environment, path: &self.copy.path, kind, plaintext, structured };
         sealed.checked = is_for_readers.then(|| services.rules.check(&view.state.guard().rules, &candidate)).flatten();
@@ -175,6 +175,6 @@ impl Job {
     pub(super) fn digest(&self, bytes: &[u8]) -> u64 {
         let input: [&[u8]; 6] =
             [b"store-copy\0", self.environment.as_str().as_bytes(), b"\0", self.copy.path.as_str().as_bytes(), b"\0", bytes];
-        self.leader.context.services.sealing.fingerprint(&zeroize::Zeroizing::new(input.concat()))
+        self.leader.context.services.barrier.fingerprint(&zeroize::Zeroizing::new(input.concat()))
     }
 }

@@ -1,13 +1,13 @@
 //! One direction of one store. It follows the changes of the state, so a million secrets cost nothing while nobody writes to them.
 
-use super::batch::{self, Finished};
+use super::batch::{self, JobResult};
 use super::job::Job;
 use super::planner::Planner;
 use super::queue::{Priority, Queue};
 use super::scans::{Listing, Scans};
 use super::{Leader, StoreKey};
 use node_core::engine::View;
-use node_domain::areas::stores::{Direction, Home, Route, StoresUpkeep};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Route, StoresSystemCommand};
 use node_domain::ids::{IdentityName, SecretPath};
 use node_domain::limits;
 use std::sync::Arc;
@@ -24,23 +24,23 @@ const BATCHES_MAX: usize = 3;
 /// A batch is full when its values have this size.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Paths that are planned without a pause. A new leader looks at all of them, on a thread that also serves requests.
-const LOOKS_MAX: usize = 4_096;
+const PLANNED_MAX: usize = 4_096;
 
 /// What a lane's work depends on, besides secrets and copies: the versions and states of all stores and routes of the environment.
-type Setup = Vec<(u64, bool, bool)>;
+type ConfigVersions = Vec<(u64, bool, bool)>;
 
 pub(super) struct Lane {
     leader: Arc<Leader>,
     key: StoreKey,
     direction: Direction,
     /// The state that `queue` is up to date with.
-    followed: Option<(Arc<View>, Setup)>,
+    followed: Option<(Arc<View>, ConfigVersions)>,
     /// The links that were usable last time, by address. Another one ends all pauses.
     links: Vec<usize>,
     queue: Queue,
     planner: Planner,
     scans: Scans,
-    batches: JoinSet<Vec<Finished>>,
+    batches: JoinSet<Vec<JobResult>>,
     listings: JoinSet<Listing>,
 }
 
@@ -52,7 +52,7 @@ impl Lane {
     }
 
     pub(super) async fn run(mut self) {
-        let mut revision = self.leader.context.services.conduit.published().follow_writes();
+        let mut revision = self.leader.context.services.forwarder.published().follow_writes();
         loop {
             revision.mark_seen();
             let has_routes = self.step(self.leader.view()).await;
@@ -63,14 +63,14 @@ impl Lane {
             tokio::select! {
                 Some(finished) = self.batches.join_next() => {
                     for finished in finished.expect("a batch does not panic") {
-                        self.scans.checked(&finished.path, finished.scan);
+                        self.scans.mark_checked(&finished.path, finished.scan);
                         self.queue.finish(finished.path, finished.needs_retry);
                     }
                 }
                 Some(listing) = self.listings.join_next() => {
                     let (view, listing) = (self.leader.view(), listing.expect("a listing does not panic"));
-                    let home = view.state.areas().stores.of(&self.key.0);
-                    self.scans.listed(home, listing).into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
+                    let stores = view.state.areas().stores.of(&self.key.0);
+                    self.scans.apply_listing(stores, listing).into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
                 }
                 () = changed, if has_routes => {}
                 () = tokio::time::sleep(TICK) => {}
@@ -80,15 +80,15 @@ impl Lane {
 
     /// Starts what can be started. Returns whether the lane has any route.
     async fn step(&mut self, view: Arc<View>) -> bool {
-        let home = view.state.areas().stores.of(&self.key.0);
+        let stores = view.state.areas().stores.of(&self.key.0);
         let is_own = |route: &&Arc<Route>| route.direction == self.direction && route.has_copies_in(&self.key.1);
-        let routes: Vec<Arc<Route>> = home.routes.values().filter(is_own).cloned().collect();
+        let routes: Vec<Arc<Route>> = stores.routes.values().filter(is_own).cloned().collect();
         if routes.is_empty() {
             self.followed = None;
             return false;
         }
         self.follow(&view, &routes).await;
-        let links: Vec<_> = routes.iter().map(|route| self.leader.link(&view, &self.key.0, self.source(home, route))).collect();
+        let links: Vec<_> = routes.iter().map(|route| self.leader.link(&view, &self.key.0, self.source(stores, route))).collect();
         let addresses: Vec<usize> = links.iter().flatten().map(|link| Arc::as_ptr(link).addr()).collect();
         let is_same = std::mem::replace(&mut self.links, addresses) == self.links;
         self.queue.end_pauses(is_same.then(Instant::now));
@@ -100,7 +100,7 @@ impl Lane {
                 let unused =
                     route.backup.as_ref().filter(|backup| self.direction == Direction::Pull && **backup != link.store.name);
                 if let Some(backup) = unused.and_then(|backup| self.leader.link(&view, &self.key.0, backup)) {
-                    self.scans.start_standby_if_due(home, (route, &backup), self.leader.now(), &mut self.listings);
+                    self.scans.start_standby_if_due(stores, (route, &backup), self.leader.now(), &mut self.listings);
                 }
             }
         }
@@ -112,35 +112,38 @@ impl Lane {
         for route in
             routes.iter().filter(|route| route.status.is_removing && route.store == self.key.1 && self.batches.is_empty())
         {
-            if !home.all_copies().any(|copy| copy.route == route.name) {
-                self.leader.record(StoresUpkeep::Removed { environment: self.key.0.clone(), route: route.name.clone() }).await;
+            if !stores.all_copies().any(|copy| copy.route == route.name) {
+                self.leader
+                    .record(StoresSystemCommand::Removed { environment: self.key.0.clone(), route: route.name.clone() })
+                    .await;
             }
         }
         true
     }
 
     /// The store that the lane talks to for a route.
-    fn source<'a>(&'a self, home: &Home, route: &'a Route) -> &'a IdentityName {
-        if self.direction == Direction::Pull { home.active_store(route) } else { &self.key.1 }
+    fn source<'a>(&'a self, stores: &EnvironmentStores, route: &'a Route) -> &'a IdentityName {
+        if self.direction == Direction::Pull { stores.active_store(route) } else { &self.key.1 }
     }
 
     /// Queues what has changed since the last look.
     async fn follow(&mut self, view: &Arc<View>, routes: &[Arc<Route>]) {
         let (environment, store) = &self.key;
-        let home = view.state.areas().stores.of(environment);
-        let of_routes = home.routes.values().map(|route| (route.version, route.status.is_paused, route.status.is_removing));
-        let setup: Setup = home.stores.values().map(|store| (store.version, store.is_paused, false)).chain(of_routes).collect();
+        let stores = view.state.areas().stores.of(environment);
+        let route_states = stores.routes.values().map(|route| (route.version, route.status.is_paused, route.status.is_removing));
+        let setup: ConfigVersions =
+            stores.stores.values().map(|store| (store.version, store.is_paused, false)).chain(route_states).collect();
         let Some((before, _)) = self.followed.replace((view.clone(), setup.clone())).filter(|(_, known)| *known == setup) else {
             let (view, key, routes) = (view.clone(), self.key.clone(), routes.to_vec());
             let (paths, planner) =
-                raft::offload(move || everything(&view, &key, &routes)).await.expect("listing paths does not panic");
+                raft::offload(move || all_paths(&view, &key, &routes)).await.expect("listing paths does not panic");
             self.planner = planner;
             return paths.into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
         };
-        for path in home.copies_changed_since(before.state.areas().stores.of(environment), store) {
+        for path in stores.copies_changed_since(before.state.areas().stores.of(environment), store) {
             let old = before.state.areas().stores.of(environment).copy(store, &path);
             // Only a request sets these, or clears the error while they are set.
-            let is_requested = home.copy(store, &path).is_some_and(|new| {
+            let is_requested = stores.copy(store, &path).is_some_and(|new| {
                 let is_resolving = new.resolution.is_some() && new.error.is_empty();
                 is_resolving || (new.rotation.is_wanted && old.is_none_or(|old| !old.rotation.is_wanted))
             });
@@ -158,25 +161,25 @@ impl Lane {
     /// Returns whether there was work.
     fn start_batch(&mut self, view: &Arc<View>) -> bool {
         let (environment, name) = &self.key;
-        let home = view.state.areas().stores.of(environment);
-        let Some(store) = home.stores.get(name) else { return false };
-        let least = if self.batches.len() == BATCHES_MAX { Priority::Urgent } else { Priority::Bulk };
+        let stores = view.state.areas().stores.of(environment);
+        let Some(store) = stores.stores.get(name) else { return false };
+        let min_priority = if self.batches.len() == BATCHES_MAX { Priority::Urgent } else { Priority::Bulk };
         let (mut jobs, mut bytes, now) = (Vec::new(), 0, self.leader.now());
-        let mut looks = 0..LOOKS_MAX;
+        let mut budget = 0..PLANNED_MAX;
         while jobs.len() < limits::COPY_UPDATES_MAX
-            && looks.next().is_some()
+            && budget.next().is_some()
             && bytes < BATCH_BYTES_MAX
-            && let Some((path, failures)) = self.queue.take(least)
+            && let Some((path, failures)) = self.queue.take(min_priority)
         {
             let scanned = self.scans.waiting_for(&path);
             let planned = self.planner.plan(&view.state, (environment, store, self.direction), &path, scanned.as_ref(), now);
             let scan = scanned.map(|scanned| scanned.id);
             let Some(planned) = planned else {
-                self.scans.checked(&path, scan);
+                self.scans.mark_checked(&path, scan);
                 self.queue.finish(path, false);
                 continue;
             };
-            let Some(link) = self.leader.link(view, environment, self.source(home, &planned.route)) else {
+            let Some(link) = self.leader.link(view, environment, self.source(stores, &planned.route)) else {
                 self.queue.finish(path, true);
                 continue;
             };
@@ -192,13 +195,14 @@ impl Lane {
 }
 
 /// All paths that the routes have or should have a copy of, and a planner that knows which names are taken.
-fn everything(view: &View, (environment, store): &StoreKey, routes: &[Arc<Route>]) -> (Vec<SecretPath>, Planner) {
-    let home = view.state.areas().stores.of(environment);
-    let copies = || home.copies_from(store, "").filter(|copy| routes.iter().any(|route| route.name == copy.route));
+fn all_paths(view: &View, (environment, store): &StoreKey, routes: &[Arc<Route>]) -> (Vec<SecretPath>, Planner) {
+    let stores = view.state.areas().stores.of(environment);
+    let copies = || stores.copies_from(store, "").filter(|copy| routes.iter().any(|route| route.name == copy.route));
     let mut paths: Vec<SecretPath> = copies().map(|copy| copy.path.clone()).collect();
-    if let Ok(own) = view.state.environment(environment) {
-        paths
-            .extend(routes.iter().flat_map(|route| home.pushed_by(route, store, &own.secrets)).map(|secret| secret.path.clone()));
+    if let Ok(env) = view.state.environment(environment) {
+        paths.extend(
+            routes.iter().flat_map(|route| stores.pushed_by(route, store, &env.secrets)).map(|secret| secret.path.clone()),
+        );
     }
-    (paths, Planner::knowing(copies()))
+    (paths, Planner::from_copies(copies()))
 }

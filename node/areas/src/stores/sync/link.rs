@@ -24,7 +24,7 @@ const THROTTLE: Backoff = Backoff::from_millis(100, 60_000);
 /// How often a call looks whether the probe has ended that it waits for.
 const PROBE_WAIT: Duration = Duration::from_millis(20);
 /// A leader that a quorum has answered within this time is the only one.
-const CONFIRMED: Duration = Duration::from_secs(1);
+const LEADER_LEASE: Duration = Duration::from_secs(1);
 
 pub(super) struct Link {
     pub(super) store: Arc<Store>,
@@ -103,23 +103,23 @@ impl Link {
 
     /// A call that changes nothing.
     pub(super) async fn call<'a, T>(&self, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
-        self.repeat(false, request).await
+        self.retry(false, request).await
     }
 
     /// A call that changes something. It is sent only while no other node can lead.
     pub(super) async fn change<'a, T>(&self, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
-        self.repeat(true, request).await
+        self.retry(true, request).await
     }
 
-    async fn repeat<'a, T>(&self, is_change: bool, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
+    async fn retry<'a, T>(&self, is_change: bool, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
         let _permit = self.calls.acquire().await;
         let (mut failures, mut throttles) = (0, 0);
         loop {
-            self.ready(is_change).await?;
+            self.wait_ready(is_change).await?;
             let error = match request().await {
-                Ok(answer) => {
+                Ok(response) => {
                     self.count("ok");
-                    return Ok(answer);
+                    return Ok(response);
                 }
                 Err(error) => error,
             };
@@ -137,31 +137,33 @@ impl Link {
             }
             if failures == FAILURES_MAX || throttles == THROTTLES_MAX {
                 // The caller tells an outage from one bad secret by the verdict.
-                self.ready(false).await?;
+                self.wait_ready(false).await?;
                 return Err(error);
             }
         }
     }
 
-    async fn ready(&self, is_change: bool) -> Result<(), StoreError> {
+    async fn wait_ready(&self, is_change: bool) -> Result<(), StoreError> {
         let until = *self.throttled_until.lock();
         if until > Instant::now() {
             tokio::time::sleep_until(until).await;
         }
-        while !self.is_down() && (self.is_suspect() || (is_change && !self.leads().await)) {
+        while !self.is_down() && (self.is_suspect() || (is_change && !self.has_lease().await)) {
             tokio::time::sleep(PROBE_WAIT).await;
         }
         if self.is_down() { Err(error(ErrorKind::Unavailable, "the store is down")) } else { Ok(()) }
     }
 
-    async fn leads(&self) -> bool {
+    async fn has_lease(&self) -> bool {
         let (now, until) = (Instant::now(), *self.leads_until.lock());
         if now < until {
-            return self.replica.leads();
+            return self.replica.is_leader();
         }
-        let Some(left) = self.replica.silence().await.and_then(|silence| CONFIRMED.checked_sub(silence)) else { return false };
+        let Some(left) = self.replica.since_last_contact().await.and_then(|silence| LEADER_LEASE.checked_sub(silence)) else {
+            return false;
+        };
         *self.leads_until.lock() = now + left;
-        self.replica.leads()
+        self.replica.is_leader()
     }
 
     pub(super) fn count(&self, outcome: &'static str) {

@@ -1,10 +1,10 @@
 //! The names that a pull route finds in a store, and what follows from them.
 
 use super::link::{Link, error};
-use crate::stores::client::first_kind;
+use crate::stores::client::primary_kind;
 use crate::stores::names::{counterpart, pulled_path};
 use node_adapters::stores::{DeniedFolder, ErrorKind, StoreError, StoreKind};
-use node_domain::areas::stores::{Home, Route};
+use node_domain::areas::stores::{EnvironmentStores, Route};
 use node_domain::ids::SecretPath;
 use std::collections::{HashMap, HashSet};
 
@@ -18,17 +18,17 @@ const QUOTED_MAX: usize = 3;
 pub(super) type Paths = HashMap<SecretPath, Option<String>>;
 
 #[derive(Default)]
-pub(super) struct Names {
+pub(super) struct RemoteNames {
     names: Vec<String>,
     /// Those that are known to have no value.
     valueless: HashSet<String>,
     denied: Vec<DeniedFolder>,
 }
 
-impl Names {
+impl RemoteNames {
     /// Each page is a call of its own, so that throttling does not restart the listing.
-    pub(super) async fn list(link: &Link, prefix: &str) -> Result<Names, StoreError> {
-        let (mut found, mut next) = (Names::default(), None::<String>);
+    pub(super) async fn list(link: &Link, prefix: &str) -> Result<RemoteNames, StoreError> {
+        let (mut found, mut next) = (RemoteNames::default(), None::<String>);
         for _ in 0..PAGES_MAX {
             let page = match link.call(|| link.client.list(prefix, next.as_deref())).await {
                 // The secrets that are known may still be readable.
@@ -54,7 +54,7 @@ impl Names {
     }
 
     /// Asks for one secret too, because the permission to list says nothing about the secrets.
-    pub(super) async fn sampled(mut self, link: &Link, sample: Option<String>) -> Result<Names, StoreError> {
+    pub(super) async fn check_sample(mut self, link: &Link, sample: Option<String>) -> Result<RemoteNames, StoreError> {
         if let Some(name) = sample
             && link.describe(&name).await?.state.current().is_none()
         {
@@ -64,26 +64,26 @@ impl Names {
     }
 
     /// The paths that were listed or pulled before, and what could not be included.
-    pub(super) fn into_paths(self, home: &Home, route: &Route, link: &Link) -> (Paths, String) {
-        let copies = || home.copies_from(&route.store, "").filter(|copy| copy.route == route.name);
+    pub(super) fn into_paths(self, stores: &EnvironmentStores, route: &Route, link: &Link) -> (Paths, String) {
+        let copies = || stores.copies_from(&route.store, "").filter(|copy| copy.route == route.name);
         let mut paths: Paths = copies().map(|copy| (copy.path.clone(), None)).collect();
         // A backup with another alphabet has known secrets under names that lead to other paths.
-        let (is_backup, first) = (link.store.name != route.store, first_kind(home, route).unwrap_or(link.kind));
+        let (is_backup, primary) = (link.store.name != route.store, primary_kind(stores, route).unwrap_or(link.kind));
         let known: HashSet<String> =
-            copies().filter(|_| is_backup).map(|copy| counterpart(route, &copy.name, first, link.kind)).collect();
+            copies().filter(|_| is_backup).map(|copy| counterpart(route, &copy.name, primary, link.kind)).collect();
         let (denial, mut skipped) = (self.denial(), Vec::new());
         for name in self.names.into_iter().filter(|name| !is_backup || !known.contains(&link.kind.existing_prefix(name))) {
             let Some(path) = pulled_path(route, link.kind, &name) else {
                 skipped.push(name);
                 continue;
             };
-            if home.pull_route(&path).is_none_or(|own| own.name != route.name) {
+            if stores.pull_route(&path).is_none_or(|own| own.name != route.name) {
                 continue;
             }
             // At Vault, one name can look like the escaped form of another. The one that was pulled first keeps the path.
             let row =
-                home.copy(&route.store, &path).filter(|copy| copy.route == route.name && copy.target == route.target(&path));
-            let taken = row.filter(|_| path.as_str().contains('~') && first == link.kind).map(|copy| &copy.name);
+                stores.copy(&route.store, &path).filter(|copy| copy.route == route.name && copy.target == route.target(&path));
+            let taken = row.filter(|_| path.as_str().contains('~') && primary == link.kind).map(|copy| &copy.name);
             if taken.or(paths.get(&path).and_then(Option::as_ref)).is_some_and(|taken| !taken.eq_ignore_ascii_case(&name)) {
                 skipped.push(name);
             } else {
@@ -95,10 +95,11 @@ impl Names {
     }
 
     /// Why a backup with these names could not take over. Empty if it has every secret that the route has pulled.
-    pub(super) fn gaps(&self, home: &Home, route: &Route, link: &Link) -> String {
+    pub(super) fn gaps(&self, stores: &EnvironmentStores, route: &Route, link: &Link) -> String {
         let listed: HashSet<String> = self.names.iter().map(|name| link.kind.existing_prefix(name)).collect();
-        let missing: Vec<String> =
-            needed(home, route, link.kind).filter(|name| !listed.contains(name) || self.valueless.contains(name)).collect();
+        let missing: Vec<String> = required_names(stores, route, link.kind)
+            .filter(|name| !listed.contains(name) || self.valueless.contains(name))
+            .collect();
         self.denial().or_else(|| quote("the backup lacks secrets", &missing)).unwrap_or_default()
     }
 
@@ -109,12 +110,12 @@ impl Names {
 }
 
 /// The names that a backup of this kind must have.
-pub(super) fn needed(home: &Home, route: &Route, kind: StoreKind) -> impl Iterator<Item = String> {
-    let first = first_kind(home, route).unwrap_or(kind);
-    let pulled = home
+pub(super) fn required_names(stores: &EnvironmentStores, route: &Route, kind: StoreKind) -> impl Iterator<Item = String> {
+    let primary = primary_kind(stores, route).unwrap_or(kind);
+    let pulled = stores
         .copies_from(&route.store, "")
         .filter(move |copy| copy.route == route.name && copy.version > 0 && copy.drift.is_none());
-    pulled.map(move |copy| counterpart(route, &copy.name, first, kind))
+    pulled.map(move |copy| counterpart(route, &copy.name, primary, kind))
 }
 
 fn quote(what: &str, names: &[String]) -> Option<String> {

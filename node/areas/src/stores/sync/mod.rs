@@ -37,10 +37,10 @@ use crate::stores::client::credential_written;
 use lane::Lane;
 use link::Link;
 use node_core::engine::View;
-use node_domain::Answer;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::stores::{Direction, StoresUpkeep};
-use node_domain::command::{Command, Upkeep};
+use node_domain::CommandReply;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::stores::{Direction, StoresSystemCommand};
+use node_domain::command::{Command, SystemCommand};
 use node_domain::ids::{EnvironmentName, IdentityName, Stamp};
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
@@ -66,9 +66,9 @@ struct Leader {
 pub(super) async fn run(context: FeatureContext) {
     let mut role = context.replica.watch_role();
     loop {
-        let leads = role.borrow_and_update().leads();
+        let is_leader = role.borrow_and_update().is_leader();
         tokio::select! {
-            () = supervise(&context), if leads => {}
+            () = supervise(&context), if is_leader => {}
             changed = role.changed() => if changed.is_err() { return },
         }
     }
@@ -76,7 +76,7 @@ pub(super) async fn run(context: FeatureContext) {
 
 /// Starts and stops the tasks of each store. Dropping it ends them all.
 async fn supervise(context: &FeatureContext) {
-    let mut revision = context.services.conduit.published().follow_control();
+    let mut revision = context.services.forwarder.published().follow_control();
     let leader = Arc::new(Leader { context: context.clone(), links: Mutex::default() });
     let (mut tasks, mut running) = (JoinSet::new(), HashMap::<StoreKey, AbortHandle>::new());
     loop {
@@ -104,11 +104,12 @@ async fn supervise(context: &FeatureContext) {
 }
 
 fn stores_in_use(view: &View) -> BTreeSet<StoreKey> {
-    let open = view.state.areas().stores.homes().filter(|(environment, _)| view.state.keys().check_open(environment).is_ok());
-    let of_routes = open.flat_map(|(environment, home)| {
-        home.routes.values().flat_map(|route| route.stores()).map(move |store| (environment.clone(), store.clone()))
+    let open =
+        view.state.areas().stores.environments().filter(|(environment, _)| view.state.keys().check_unsealed(environment).is_ok());
+    let keys = open.flat_map(|(environment, env)| {
+        env.routes.values().flat_map(|route| route.stores()).map(move |store| (environment.clone(), store.clone()))
     });
-    of_routes.collect()
+    keys.collect()
 }
 
 async fn serve(leader: Arc<Leader>, key: StoreKey) {
@@ -146,11 +147,11 @@ impl Leader {
     }
 
     /// Has the cluster record something, if this node still leads. `None` if that failed; the caller plans again later.
-    async fn record(&self, upkeep: StoresUpkeep) -> Option<(Answer, Arc<View>)> {
-        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Stores(upkeep))));
-        let submitted = self.context.services.submit_here("sync", command, RECORD_TIMEOUT).await;
+    async fn record(&self, system_command: StoresSystemCommand) -> Option<(CommandReply, Arc<View>)> {
+        let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Stores(system_command))));
+        let submitted = self.context.services.submit_local("sync", command, RECORD_TIMEOUT).await;
         let (decided, view) = submitted.inspect_err(|lost| tracing::debug!(%lost, "a step of a sync was not recorded")).ok()?;
-        let answer = decided.answer.inspect_err(|rejection| tracing::debug!(%rejection, "a step of a sync was outdated")).ok()?;
-        Some((answer, view))
+        let reply = decided.answer.inspect_err(|rejection| tracing::debug!(%rejection, "a step of a sync was outdated")).ok()?;
+        Some((reply, view))
     }
 }

@@ -7,7 +7,7 @@ use super::{Leader, StoreKey};
 use crate::stores::{client, names};
 use node_adapters::stores::{ErrorKind, StoreError};
 use node_core::engine::View;
-use node_domain::areas::stores::{Home, Route, Store, StoresUpkeep};
+use node_domain::areas::stores::{EnvironmentStores, Route, Store, StoresSystemCommand};
 use node_domain::ids::SecretId;
 use proto_time::Backoff;
 use std::sync::Arc;
@@ -59,14 +59,14 @@ pub(super) async fn run(leader: Arc<Leader>, key: StoreKey) {
 impl Monitor {
     async fn step(&mut self) {
         let view = self.leader.view();
-        let home = view.state.areas().stores.of(&self.key.0);
-        let Some(store) = home.stores.get(&self.key.1).filter(|store| !store.is_paused) else { return self.reset(None) };
+        let stores = view.state.areas().stores.of(&self.key.0);
+        let Some(store) = stores.stores.get(&self.key.1).filter(|store| !store.is_paused) else { return self.reset(None) };
         let credential = store.credential.as_ref().and_then(|path| view.state.environment(&self.key.0).ok()?.secrets.get(path));
         let settings = (store.version, credential.and_then(|secret| Some((secret.id, secret.live()?.number))));
         if self.settings != Some(settings) {
             self.reset(Some(settings));
         }
-        let active = || home.routes_of(&store.name).filter(|route| !route.status.is_paused);
+        let active = || stores.routes_of(&store.name).filter(|route| !route.status.is_paused);
         let (scan_wanted, has_backup) =
             (active().map(|route| route.status.scan_wanted).max(), active().any(|route| route.backup.is_some()));
         let Some(scan_wanted) = scan_wanted.or(self.link.as_ref().filter(|link| link.is_suspect()).map(|_| 0)) else { return };
@@ -76,9 +76,9 @@ impl Monitor {
         let is_requested = std::mem::replace(&mut self.scan_wanted, scan_wanted) < scan_wanted && is_failing;
         if is_alarmed || is_requested || ((is_failing || has_backup) && Instant::now() >= self.next_probe) {
             let began = Instant::now();
-            match self.probe(&view, home, store).await {
-                Ok(()) => self.succeeded(store).await,
-                Err(error) => self.failed(store, &error, began).await,
+            match self.probe(&view, stores, store).await {
+                Ok(()) => self.on_success(store).await,
+                Err(error) => self.on_failure(store, &error, began).await,
             }
         }
     }
@@ -92,7 +92,8 @@ impl Monitor {
         let (context, environment) = (&self.leader.context, self.key.0.clone());
         let client =
             client::connect(context, view, &environment, store).await.map_err(|why| error(ErrorKind::Misconfigured, why))?;
-        let login = StoresUpkeep::LogIn { environment: environment.clone(), store: store.name.clone(), version: store.version };
+        let login =
+            StoresSystemCommand::LogIn { environment: environment.clone(), store: store.name.clone(), version: store.version };
         if store.credential.is_some() && self.leader.record(login).await.is_none() {
             return Err(error(ErrorKind::Unavailable, "the use of its credential could not be recorded"));
         }
@@ -104,36 +105,36 @@ impl Monitor {
     }
 
     /// A store that throttles the probe, or denies only some names, has answered.
-    async fn probe(&mut self, view: &View, home: &Home, store: &Arc<Store>) -> Result<(), StoreError> {
+    async fn probe(&mut self, view: &View, stores: &EnvironmentStores, store: &Arc<Store>) -> Result<(), StoreError> {
         let link = match self.link.clone() {
             Some(link) => link,
             None => self.connect(view, store).await?,
         };
         // A least-privilege policy covers the names of the routes only.
-        let prefix = home.routes_of(&store.name).next().map(|route| names::remote_prefix(route, link.kind)).unwrap_or_default();
+        let prefix = stores.routes_of(&store.name).next().map(|route| names::remote_prefix(route, link.kind)).unwrap_or_default();
         let name = Some(prefix + PROBE_NAME).filter(|name| link.kind.check_name(name).is_ok());
-        let answer = tokio::time::timeout(PROBE_TIMEOUT, ask(&link, home, name.as_deref().unwrap_or(PROBE_NAME))).await;
-        let answer = answer.unwrap_or_else(|_| Err(error(ErrorKind::Unavailable, "it did not answer in time")));
-        link.count(answer.as_ref().map_or_else(|error| error.kind.as_str(), |()| "ok"));
-        answer.err().filter(is_outage).map_or(Ok(()), Err)
+        let result = tokio::time::timeout(PROBE_TIMEOUT, send_probe(&link, stores, name.as_deref().unwrap_or(PROBE_NAME))).await;
+        let result = result.unwrap_or_else(|_| Err(error(ErrorKind::Unavailable, "it did not answer in time")));
+        link.count(result.as_ref().map_or_else(|error| error.kind.as_str(), |()| "ok"));
+        result.err().filter(is_outage).map_or(Ok(()), Err)
     }
 
-    async fn succeeded(&mut self, store: &Store) {
+    async fn on_success(&mut self, store: &Store) {
         (self.failures, self.next_probe) = (None, Instant::now() + HEARTBEAT);
         if store.outage.is_none() || self.set_breaker(store, None).await {
             self.link.iter().for_each(|link| link.set_down(false));
         }
     }
 
-    async fn failed(&mut self, store: &Store, error: &StoreError, began: Instant) {
+    async fn on_failure(&mut self, store: &Store, error: &StoreError, began: Instant) {
         let (count, since) = self.failures.map_or((1, began), |(count, since)| (count.saturating_add(1), since));
         self.failures = Some((count, since));
         // Up to a quarter shorter, so that many stores behind one outage are not probed at the same moment.
-        let [jitter]: [u8; 1] = random(self.leader.context.services.sealing.entropy());
+        let [jitter]: [u8; 1] = random(self.leader.context.services.barrier.entropy());
         let pause = RETRY.delay(count - 1);
         self.next_probe = Instant::now() + pause - pause * u32::from(jitter) / 1024;
-        let is_lasting = matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::Misconfigured);
-        if is_lasting || count >= FAILURES_MAX || (count >= 2 && since.elapsed() >= FAILING_MAX) {
+        let is_permanent = matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::Misconfigured);
+        if is_permanent || count >= FAILURES_MAX || (count >= 2 && since.elapsed() >= FAILING_MAX) {
             self.link.iter().for_each(|link| link.set_down(true));
             if store.outage.is_none() {
                 tracing::warn!(environment = %self.key.0, store = %store.name, %error, "an external store is down");
@@ -144,25 +145,28 @@ impl Monitor {
 
     async fn set_breaker(&self, store: &Store, error: Option<String>) -> bool {
         let (environment, name) = self.key.clone();
-        self.leader.record(StoresUpkeep::SetBreaker { environment, store: name, version: store.version, error }).await.is_some()
+        self.leader
+            .record(StoresSystemCommand::SetBreaker { environment, store: name, version: store.version, error })
+            .await
+            .is_some()
     }
 }
 
 /// AWS and Vault report a network rule like a missing permission, and a lost role has the same effect everywhere. So where a backup can
 /// take over, a store is down if it denies each route's secrets. A list counts as an answer until all of them have failed.
-async fn ask(link: &Link, home: &Home, name: &str) -> Result<(), StoreError> {
+async fn send_probe(link: &Link, stores: &EnvironmentStores, name: &str) -> Result<(), StoreError> {
     let is_denied = |error: &StoreError| error.kind == ErrorKind::Denied;
-    let routes: Vec<_> = home.routes_of(&link.store.name).filter(|route| !route.status.is_paused).collect();
+    let routes: Vec<_> = stores.routes_of(&link.store.name).filter(|route| !route.status.is_paused).collect();
     let denial = match link.client.describe(name).await {
         Err(error) if is_denied(&error) && routes.iter().any(|route| route.backup.is_some()) => error,
-        answer => return answer.map(drop),
+        result => return result.map(drop),
     };
     for route in routes {
-        let (samples, have_all_failed) = samples(link, home, route);
+        let (samples, have_all_failed) = samples(link, stores, route);
         for sample in &samples {
             match link.client.describe(sample).await {
                 Err(error) if is_denied(&error) => {}
-                answer => return answer.map(drop),
+                result => return result.map(drop),
             }
         }
         if !samples.is_empty() && (have_all_failed || link.is_down()) {
@@ -170,23 +174,23 @@ async fn ask(link: &Link, home: &Home, name: &str) -> Result<(), StoreError> {
         }
         match link.client.list(&names::remote_prefix(route, link.kind), None).await {
             Err(error) if is_denied(&error) => {}
-            answer => return answer.map(drop),
+            result => return result.map(drop),
         }
     }
     Err(error(ErrorKind::Blocked, format!("it denies every route: {denial}")))
 }
 
 /// The names of some secrets that the route has synced, those without a failure first, and whether all have failed.
-fn samples(link: &Link, home: &Home, route: &Route) -> (Vec<String>, bool) {
+fn samples(link: &Link, stores: &EnvironmentStores, route: &Route) -> (Vec<String>, bool) {
     let has_rows = route.has_copies_in(&link.store.name);
     let (store, kind) = if has_rows {
         (&link.store.name, link.kind)
     } else {
-        (&route.store, client::first_kind(home, route).unwrap_or(link.kind))
+        (&route.store, client::primary_kind(stores, route).unwrap_or(link.kind))
     };
     let rows = |has_failed: bool| {
         let in_folder =
-            home.copies_from(store, &route.prefix).take_while(move |copy| copy.path.as_str().starts_with(&route.prefix));
+            stores.copies_from(store, &route.prefix).take_while(move |copy| copy.path.as_str().starts_with(&route.prefix));
         in_folder.filter(move |copy| copy.route == route.name && copy.version > 0 && copy.error.is_empty() != has_failed)
     };
     let names =

@@ -1,10 +1,10 @@
 //! Chooses the task for one secret from the state alone. Nothing is decrypted or sent here.
 
-use super::scans::Scanned;
+use super::scans::PendingScan;
 use crate::stores::client::kind_of;
 use crate::stores::names::counterpart;
 use node_domain::State;
-use node_domain::areas::stores::{Direction, Home, Keep, Route, Store, StoreCopy};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Keep, Route, Store, StoreCopy};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
@@ -25,7 +25,7 @@ pub(super) enum Task {
     Pull,
     Resolve(Keep),
     /// Record the row as it is planned.
-    Note,
+    Record,
     /// Drop the row.
     Release,
     Fail(String),
@@ -33,7 +33,7 @@ pub(super) enum Task {
     Wait,
 }
 
-pub(super) struct Planned {
+pub(super) struct PlannedTask {
     pub(super) route: Arc<Route>,
     /// The row to start from.
     pub(super) copy: StoreCopy,
@@ -53,7 +53,7 @@ pub(super) struct Planner {
 struct Subject<'a> {
     state: &'a State,
     environment: &'a Environment,
-    home: &'a Home,
+    stores: &'a EnvironmentStores,
     store: &'a Store,
     path: &'a SecretPath,
     old: Option<&'a StoreCopy>,
@@ -64,7 +64,7 @@ struct Subject<'a> {
 type Choice<'a> = Option<(&'a Arc<Route>, StoreCopy, Task)>;
 
 impl Planner {
-    pub(super) fn knowing<'a>(copies: impl Iterator<Item = &'a Arc<StoreCopy>>) -> Planner {
+    pub(super) fn from_copies<'a>(copies: impl Iterator<Item = &'a Arc<StoreCopy>>) -> Planner {
         let written = copies.filter(|copy| copy.remote.is_some() || copy.intent != 0);
         Planner { claims: written.map(|copy| (copy.name.clone(), copy.path.clone())).collect() }
     }
@@ -75,23 +75,23 @@ impl Planner {
         state: &State,
         (name, store, direction): (&EnvironmentName, &Store, Direction),
         path: &SecretPath,
-        scanned: Option<&Scanned>,
+        scanned: Option<&PendingScan>,
         now: Stamp,
-    ) -> Option<Planned> {
-        let (environment, home) = (state.environment(name).ok()?, state.areas().stores.of(name));
-        let (old, secret) = (home.copy(&store.name, path).map(Arc::as_ref), environment.secrets.get(path));
-        let subject = Subject { state, environment, home, store, path, old, secret: secret.map(Arc::as_ref), now };
+    ) -> Option<PlannedTask> {
+        let (environment, stores) = (state.environment(name).ok()?, state.areas().stores.of(name));
+        let (old, secret) = (stores.copy(&store.name, path).map(Arc::as_ref), environment.secrets.get(path));
+        let subject = Subject { state, environment, stores, store, path, old, secret: secret.map(Arc::as_ref), now };
         let (route, copy, task) = match direction {
             Direction::Push => self.push(&subject, scanned.is_some())?,
             Direction::Pull => pull(&subject, scanned)?,
         };
         let listed_name = scanned.and_then(|scanned| scanned.listed_name.clone());
-        Some(Planned { route: route.clone(), copy, secret: secret.cloned(), task, listed_name })
+        Some(PlannedTask { route: route.clone(), copy, secret: secret.cloned(), task, listed_name })
     }
 
     fn push<'a>(&mut self, subject: &Subject<'a>, is_scanned: bool) -> Choice<'a> {
-        let Subject { home, store, path, old, .. } = *subject;
-        let Some((secret, route)) = subject.secret.and_then(|secret| Some((secret, home.push_route(&store.name, secret)?)))
+        let Subject { stores, store, path, old, .. } = *subject;
+        let Some((secret, route)) = subject.secret.and_then(|secret| Some((secret, stores.push_route(&store.name, secret)?)))
         else {
             return self.leftover(subject);
         };
@@ -107,7 +107,7 @@ impl Planner {
             None => StoreCopy { turn: old.map_or(0, |old| old.turn), ..StoreCopy::new(route, &store.name, path, name) },
         };
         let task = if old.is_some_and(|old| (&old.route, &old.target) != (&copy.route, &copy.target)) {
-            Task::Note
+            Task::Record
         } else if route.status.is_paused {
             return None;
         } else if let Err(why) = named.and_then(|name| self.claim(subject, name)) {
@@ -133,7 +133,7 @@ impl Planner {
             return Some((
                 route,
                 StoreCopy { drift: None, resolution: None, error: String::new(), is_created, ..old.clone() },
-                Task::Note,
+                Task::Record,
             ));
         } else {
             return None;
@@ -144,7 +144,7 @@ impl Planner {
     fn claim(&mut self, subject: &Subject<'_>, name: String) -> Result<(), String> {
         let still_has_it = |owner: &&SecretPath| {
             let route =
-                subject.environment.secrets.get(*owner).and_then(|secret| subject.home.push_route(&subject.store.name, secret));
+                subject.environment.secrets.get(*owner).and_then(|secret| subject.stores.push_route(&subject.store.name, secret));
             route.is_some_and(|route| kind_of(subject.store).remote_name(&route.target(owner)).is_ok_and(|own| own == name))
         };
         if let Some(owner) = self.claims.get(&name).filter(|owner| *owner != subject.path).filter(still_has_it) {
@@ -161,12 +161,12 @@ pub(in crate::stores) fn collision(name: &str, owner: &SecretPath) -> String {
 
 impl<'a> Subject<'a> {
     fn old_route(&self) -> Option<&'a Arc<Route>> {
-        self.home.routes.get(&self.old?.route)
+        self.stores.routes.get(&self.old?.route)
     }
 
     fn is_paced(&self, copy: &StoreCopy, secret: &Secret) -> bool {
         let (since, count) = copy.writes;
-        let run = self.state.rotation().of(&self.environment.about.name).runs.get(&secret.id);
+        let run = self.state.rotation().environment(&self.environment.metadata.name).runs.get(&secret.id);
         !kind_of(self.store).min_write_interval().is_zero()
             && count >= DAILY_BURST
             && self.now < since.plus_ms(DAY_MS).min(copy.synced.plus_ms(PACE_MS))
@@ -182,21 +182,21 @@ fn push_task(subject: &Subject<'_>, (route, secret): (&Route, &Secret), copy: &S
     if copy.is_current(route, secret) {
         return (is_scanned || !copy.is_marked || !copy.error.is_empty()).then_some(Task::Inspect);
     }
-    if secret.live().and_then(|live| secret.end_of(live)).is_some_and(|end| end <= subject.now) {
+    if secret.live().and_then(|live| secret.expires_at(live)).is_some_and(|end| end <= subject.now) {
         return Some(Task::Fail("its newest version has expired".to_owned()));
     }
     Some(if subject.is_paced(copy, secret) { Task::Wait } else { Task::Send })
 }
 
-fn pull<'a>(subject: &Subject<'a>, scanned: Option<&Scanned>) -> Choice<'a> {
-    let Subject { home, store, path, .. } = *subject;
-    let route = home.pull_route(path).filter(|route| route.store == store.name);
+fn pull<'a>(subject: &Subject<'a>, scanned: Option<&PendingScan>) -> Choice<'a> {
+    let Subject { stores, store, path, .. } = *subject;
+    let route = stores.pull_route(path).filter(|route| route.store == store.name);
     let old = subject.old.filter(|old| route.is_some_and(|route| old.route == route.name && old.target == route.target(path)));
     let listed = scanned.and_then(|scanned| scanned.listed_name.clone());
     let (route, copy) = match (route, old, listed) {
         (Some(route), Some(old), _) => (route, old.clone()),
         (Some(route), None, Some(listed)) => {
-            let active = home.stores.get(home.active_store(route))?;
+            let active = stores.stores.get(stores.active_store(route))?;
             let name =
                 if active.name == store.name { listed } else { counterpart(route, &listed, kind_of(active), kind_of(store)) };
             (route, StoreCopy { turn: subject.old.map_or(0, |old| old.turn), ..StoreCopy::new(route, &store.name, path, name) })
@@ -209,11 +209,11 @@ fn pull<'a>(subject: &Subject<'a>, scanned: Option<&Scanned>) -> Choice<'a> {
             ));
         }
     };
-    let is_first_store = *home.active_store(route) == store.name;
-    let is_rotating = is_first_store && copy.drift.is_none() && (copy.rotation.is_wanted || copy.rotation.started.is_some());
+    let is_primary = *stores.active_store(route) == store.name;
+    let is_rotating = is_primary && copy.drift.is_none() && (copy.rotation.is_wanted || copy.rotation.started.is_some());
     let task = match copy.resolution {
         _ if route.status.is_paused => return None,
-        Some(keep) if is_first_store => Task::Resolve(keep),
+        Some(keep) if is_primary => Task::Resolve(keep),
         _ if scanned.is_some() || is_rotating || copy.resolution.is_some() => Task::Pull,
         _ => return None,
     };

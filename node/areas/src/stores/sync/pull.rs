@@ -1,9 +1,9 @@
 //! Pulling one secret from its store or from the backup, and having the store rotate it.
 
-use super::job::{Job, Outcome, invalid, unsettled};
+use super::job::{Job, Outcome, inconsistent, invalid};
 use super::link::is_outage;
-use super::value::Plain;
-use crate::stores::client::first_kind;
+use super::value::Plaintext;
+use crate::stores::client::primary_kind;
 use crate::stores::names::counterpart;
 use node_adapters::stores::{ErrorKind, Secret, StoreError, Version};
 use node_domain::areas::stores::{CopyStep, CopyUpdate, DriftKind, OnDrift, StoreCopy};
@@ -40,7 +40,7 @@ pub(super) async fn pull(job: &Job) -> Outcome {
             recovered => Ok(recovered),
         };
     }
-    let found = link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?;
+    let found = link.read(&old.name, Some(&current.id)).await?.ok_or_else(inconsistent)?;
     let (plain, is_same) = compare(job, &found).await?;
     let is_older = found.version.created_ms.is_some_and(|ms| ms < old.remote_created_ms);
     if !is_same && job.may_lag() && is_older && !old.is_from_backup && old.digests.last() == Some(&digest(job, &plain)) {
@@ -59,7 +59,7 @@ pub(super) async fn pull(job: &Job) -> Outcome {
     if copy.rotation.started.take().is_some() {
         copy.rotation.failure = None;
     }
-    let mut update = take(job, copy, &plain, is_same)?;
+    let mut update = accept(job, copy, &plain, is_same)?;
     if !is_same && has_local && old.version == 0 {
         update.step = CopyStep::Resolved;
     }
@@ -69,8 +69,8 @@ pub(super) async fn pull(job: &Job) -> Outcome {
 /// The backup may lag, so a value that is older than what Holdfast has is refused, and readers are told that theirs is unconfirmed.
 async fn from_backup(job: &Job) -> Outcome {
     let (link, old) = (&job.link, &job.copy);
-    let first = first_kind(job.view.state.areas().stores.of(&job.environment), &job.route).unwrap_or(link.kind);
-    let name = job.listed_name.clone().unwrap_or_else(|| counterpart(&job.route, &old.name, first, link.kind));
+    let primary = primary_kind(job.view.state.areas().stores.of(&job.environment), &job.route).unwrap_or(link.kind);
+    let name = job.listed_name.clone().unwrap_or_else(|| counterpart(&job.route, &old.name, primary, link.kind));
     let unconfirmed = |why: &str| StoreCopy { error: format!("the backup store {} {why}", link.store.name), ..old.clone() };
     if old.drift.is_some() {
         return Ok(None);
@@ -81,7 +81,7 @@ async fn from_backup(job: &Job) -> Outcome {
     if Some(&current.id) == old.other_remote.as_ref() && (old.error.is_empty() || old.error.ends_with(NOT_USED)) {
         return Ok(None);
     }
-    let found = link.read(&name, Some(&current.id)).await?.ok_or_else(unsettled)?;
+    let found = link.read(&name, Some(&current.id)).await?.ok_or_else(inconsistent)?;
     let (plain, is_same) = compare(job, &found).await?;
     let is_older = old.digests.contains(&digest(job, &plain)) || may_be_older(job, &found.version);
     let is_foreign = old.version == 0 && job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
@@ -99,7 +99,7 @@ async fn from_backup(job: &Job) -> Outcome {
         is_from_backup: old.is_from_backup || !is_same,
         ..job.row()
     };
-    take(job, copy, &plain, is_same).map(Some)
+    accept(job, copy, &plain, is_same).map(Some)
 }
 
 /// A version without a time may be older. A row without one, as release 0.2.0 wrote for AWS, is as old as its version in Holdfast.
@@ -111,21 +111,22 @@ fn may_be_older(job: &Job, version: &Version) -> bool {
     version.created_ms.is_none_or(|ms| ms < known_ms)
 }
 
-pub(super) fn digest(job: &Job, plain: &Plain) -> u64 {
+pub(super) fn digest(job: &Job, plain: &Plaintext) -> u64 {
     job.digest(plain.bytes.expose())
 }
 
 /// The store's value as Holdfast would keep it, and whether the newest version has it already.
-async fn compare(job: &Job, found: &Secret) -> Result<(Plain, bool), StoreError> {
-    let plain = Plain::parse(&found.value);
+async fn compare(job: &Job, found: &Secret) -> Result<(Plaintext, bool), StoreError> {
+    let plain = Plaintext::parse(&found.value);
     // After `keep ours` the two sides differ on purpose, until the store's value changes.
     let is_known = job.copy.version > 0 && digest(job, &plain) == job.copy.digest;
-    let is_same = is_known || job.local().await?.is_some_and(|(_, local)| local.is_rendered_as(job.link.kind, "", &found.value));
+    let is_same =
+        is_known || job.local_value().await?.is_some_and(|(_, local)| local.is_rendered_as(job.link.kind, "", &found.value));
     Ok((plain, is_same))
 }
 
 /// The value is current from now on. It becomes a version unless the newest one has it.
-fn take(job: &Job, mut copy: StoreCopy, plain: &Plain, is_same: bool) -> Result<CopyUpdate, StoreError> {
+fn accept(job: &Job, mut copy: StoreCopy, plain: &Plaintext, is_same: bool) -> Result<CopyUpdate, StoreError> {
     let superseded = std::mem::replace(&mut copy.digest, digest(job, plain));
     copy.drift = None;
     copy.resolution = None;
@@ -161,7 +162,7 @@ async fn rotate(job: &Job, current: &Version) -> Outcome {
     };
     let mut copy = job.row();
     (copy.rotation.started, copy.rotation.failure) =
-        (None, Some((now, limits::cut(error.to_string(), limits::STORE_ERROR_BYTES_MAX))));
+        (None, Some((now, limits::truncate(error.to_string(), limits::STORE_ERROR_BYTES_MAX))));
     Ok(Some(job.update(CopyStep::RotationFailed, copy)))
 }
 

@@ -1,7 +1,7 @@
 //! Sending the copy of one secret. Every write is conditional on the version that the row names.
 
-use super::inspect::{ADOPTED, digest, examine, foreign_among, inspect, moved_to, owner_mark, owner_prefix};
-use super::job::{Job, Outcome, invalid, unsettled};
+use super::inspect::{ADOPTED, digest, examine, foreign_versions, inspect, owner_mark, owner_prefix, track_version};
+use super::job::{Job, Outcome, inconsistent, invalid};
 use super::planner::DAY_MS;
 use node_adapters::stores::{ErrorKind, Origin, Secret, StoreError, StoreKind, Write};
 use node_core::engine::View;
@@ -19,35 +19,35 @@ pub(super) struct Outgoing {
 
 impl Outgoing {
     /// `recorded` contains the intent, and the job still has the row from before it.
-    pub(super) async fn of(job: &Job, recorded: &View) -> Result<Outgoing, StoreError> {
+    pub(super) async fn load(job: &Job, recorded: &View) -> Result<Outgoing, StoreError> {
         let value = job.outgoing(recorded).await?;
         Ok(Outgoing { digest: digest(job, &value), value, is_retry: job.copy.intent != 0 })
     }
 }
 
-pub(super) enum Prepared {
+pub(super) enum PreparedPush {
     /// The intent, which must be recorded first.
     Send(CopyUpdate),
     /// The store has this value already.
     Unchanged(CopyUpdate),
 }
 
-pub(super) async fn prepare(job: &Job) -> Result<Prepared, StoreError> {
-    let (_, plain) = job.local().await?.ok_or_else(|| invalid("it has no value"))?;
+pub(super) async fn prepare(job: &Job) -> Result<PreparedPush, StoreError> {
+    let (_, plain) = job.local_value().await?.ok_or_else(|| invalid("it has no value"))?;
     let value = plain.render(&job.route.field).map_err(invalid)?;
     job.link.kind.check_value(value.expose())?;
     let (digest, is_retry) = (digest(job, &value), job.copy.intent != 0);
     if job.copy.remote.is_some() && digest == job.copy.digest && !is_retry && !renews_expiry(job) {
         let mut copy = job.row();
         job.set_current(&mut copy);
-        return Ok(Prepared::Unchanged(job.update(CopyStep::Confirmed, copy)));
+        return Ok(PreparedPush::Unchanged(job.update(CopyStep::Confirmed, copy)));
     }
     // Twice is enough to remember a lost attempt beside the one that will succeed.
     let mut copy = job.copy.clone();
     if copy.digests.iter().filter(|known| **known == digest).count() < 2 {
         copy.remember(digest);
     }
-    Ok(Prepared::Send(job.update(CopyStep::Sending, copy)))
+    Ok(PreparedPush::Send(job.update(CopyStep::Sending, copy)))
 }
 
 pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) -> Outcome {
@@ -76,7 +76,7 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     let written = match written {
         Ok(written) => written,
         Err(error) if error.kind == ErrorKind::Conflict => {
-            return inspect(job, may_have_landed).await?.ok_or_else(unsettled).map(Some);
+            return inspect(job, may_have_landed).await?.ok_or_else(inconsistent).map(Some);
         }
         Err(error) => return Err(error),
     };
@@ -108,8 +108,8 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     {
         let _ = link.change(|| link.client.retire(&old.name, retired)).await;
     }
-    let displaced = foreign_among(job, written.displaced).await;
-    Ok(Some(moved_to(job, copy, (written.version, outgoing.digest), displaced)))
+    let displaced = foreign_versions(job, written.displaced).await;
+    Ok(Some(track_version(job, copy, (written.version, outgoing.digest), displaced)))
 }
 
 /// At Azure, a new version with the same value is still sent if it may change the copy's expiry date.
@@ -119,7 +119,7 @@ fn renews_expiry(job: &Job) -> bool {
     };
     job.link.store.options.contains_key("expiry-days")
         || !job.copy.error.is_empty()
-        || secret.versions.iter().any(|version| secret.end_of(version).is_some())
+        || secret.versions.iter().any(|version| secret.expires_at(version).is_some())
 }
 
 /// A copy that Holdfast has removed is its own again when it is restored. One that its row or mark shows as adopted is not.

@@ -55,8 +55,8 @@ impl Queue {
     }
 
     /// The next path of at least this priority, with its failures in a row. The caller must `finish` it.
-    pub(super) fn take(&mut self, least: Priority) -> Option<(SecretPath, u32)> {
-        for priority in [Priority::Urgent, Priority::Bulk].into_iter().filter(|priority| *priority >= least) {
+    pub(super) fn take(&mut self, min_priority: Priority) -> Option<(SecretPath, u32)> {
+        for priority in [Priority::Urgent, Priority::Bulk].into_iter().filter(|priority| *priority >= min_priority) {
             while let Some(path) = self.order[priority as usize].pop_front() {
                 self.queued.remove(&(priority, path.clone()));
                 let (failures, pause) = self.retries.get(&path).copied().unwrap_or_default();

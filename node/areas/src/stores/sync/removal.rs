@@ -1,7 +1,7 @@
 //! Removing the copy of one secret. It needs proof that Holdfast created the copy, and that nothing else depends on it.
 
-use super::inspect::{foreign_among, owner_prefix};
-use super::job::{Job, Outcome, unsettled};
+use super::inspect::{foreign_versions, owner_prefix};
+use super::job::{Job, Outcome, inconsistent};
 use super::planner::Task;
 use crate::stores::names::pulled_path;
 use node_adapters::stores::{RemoteState, StoreError, Version};
@@ -17,17 +17,17 @@ const CHANGED: &str = "someone has changed it in the store";
 const NOT_CREATED: &str = "Holdfast did not create it, or cannot be sure that it did";
 
 /// A row of any store and environment that has the remote name of a copy that is to be removed.
-pub(super) type Namesake = (EnvironmentName, Arc<StoreCopy>);
+pub(super) type SameNameRow = (EnvironmentName, Arc<StoreCopy>);
 
 /// One server can have several store entries, so this walks all rows of the cluster, once for a whole batch.
-pub(super) async fn namesakes(jobs: &[Job]) -> Vec<Namesake> {
+pub(super) async fn find_same_name(jobs: &[Job]) -> Vec<SameNameRow> {
     let names: HashSet<String> =
         jobs.iter().filter(|job| job.task == Task::Remove).map(|job| job.copy.name.to_ascii_lowercase()).collect();
     let Some(view) = jobs.first().filter(|_| !names.is_empty()).map(|job| job.view.clone()) else { return Vec::new() };
     let walk = move || {
         let mut found = Vec::new();
-        for (environment, home) in view.state.areas().stores.homes() {
-            let rows = home.all_copies().filter(|copy| names.contains(&copy.name.to_ascii_lowercase()));
+        for (environment, stores) in view.state.areas().stores.environments() {
+            let rows = stores.all_copies().filter(|copy| names.contains(&copy.name.to_ascii_lowercase()));
             found.extend(rows.map(|copy| (environment.clone(), copy.clone())));
         }
         found
@@ -36,18 +36,18 @@ pub(super) async fn namesakes(jobs: &[Job]) -> Vec<Namesake> {
 }
 
 /// A copy that must stay is no longer tracked, and an alert says why it stays.
-pub(super) async fn remove(job: &Job, namesakes: &[Namesake]) -> Outcome {
+pub(super) async fn remove(job: &Job, same_name_rows: &[SameNameRow]) -> Outcome {
     let (link, name) = (&job.link, &job.copy.name);
     let found = link.describe(name).await?;
-    let objection = match &found.state {
+    let reason = match &found.state {
         RemoteState::Absent | RemoteState::Empty | RemoteState::Deleted => None,
         RemoteState::Disabled(_) => Some("someone has disabled it in the store".to_owned()),
         RemoteState::Present(_) if found.is_rotated_by_store => Some("the store rotates it".to_owned()),
-        RemoteState::Present(current) => objection(job, current, namesakes).await?,
+        RemoteState::Present(current) => reason_to_keep(job, current, same_name_rows).await?,
     };
-    if let Some(error) = objection {
+    if let Some(error) = reason {
         let released = job.update(CopyStep::Released, StoreCopy { error, ..job.row() });
-        return if link.is_down() { Err(unsettled()) } else { Ok(Some(released)) };
+        return if link.is_down() { Err(inconsistent()) } else { Ok(Some(released)) };
     }
     if let Some(current) = found.state.current() {
         link.change(|| link.client.delete(name, &current.id)).await?;
@@ -56,16 +56,18 @@ pub(super) async fn remove(job: &Job, namesakes: &[Namesake]) -> Outcome {
 }
 
 /// Why the copy must stay, if it must.
-async fn objection(job: &Job, current: &Version, namesakes: &[Namesake]) -> Result<Option<String>, StoreError> {
+async fn reason_to_keep(job: &Job, current: &Version, same_name_rows: &[SameNameRow]) -> Result<Option<String>, StoreError> {
     let (link, old) = (&job.link, &job.copy);
-    let is_unchanged = Some(&current.id) == old.remote.as_ref() || foreign_among(job, vec![current.clone()]).await.is_empty();
+    let is_unchanged = Some(&current.id) == old.remote.as_ref() || foreign_versions(job, vec![current.clone()]).await.is_empty();
     if !old.is_created {
         return Ok(Some(NOT_CREATED.to_owned()));
     }
     if !is_unchanged || old.drift.is_some() {
         return Ok(Some(CHANGED.to_owned()));
     }
-    if is_pulled(job) || namesakes.iter().any(|other| is_same_secret(job, current, other) && is_in_use(&job.view.state, other)) {
+    if is_pulled(job)
+        || same_name_rows.iter().any(|other| is_same_secret(job, current, other) && is_in_use(&job.view.state, other))
+    {
         return Ok(Some("another route uses it".to_owned()));
     }
     // After a large batch, Vault's marks may still be on their way.
@@ -90,18 +92,18 @@ async fn objection(job: &Job, current: &Version, namesakes: &[Namesake]) -> Resu
 
 /// Whether a pull route covers the name. It has a row only after its next scan.
 fn is_pulled(job: &Job) -> bool {
-    job.view.state.areas().stores.homes().any(|(environment, home)| {
-        let is_here = |store: &Arc<Store>| is_same_place(&job.link.store, store, *environment == job.environment);
-        home.routes.values().filter(|route| route.direction == Direction::Pull).any(|route| {
-            route.stores().filter_map(|name| home.stores.get(name)).any(is_here)
+    job.view.state.areas().stores.environments().any(|(environment, stores)| {
+        let is_here = |store: &Arc<Store>| is_same_backend(&job.link.store, store, *environment == job.environment);
+        stores.routes.values().filter(|route| route.direction == Direction::Pull).any(|route| {
+            route.stores().filter_map(|name| stores.stores.get(name)).any(is_here)
                 && pulled_path(route, job.link.kind, &job.copy.name).is_some()
         })
     })
 }
 
 /// Version ids are unique, so a shared one shows the same secret even behind another address.
-fn is_same_secret(job: &Job, current: &Version, (environment, other): &Namesake) -> bool {
-    let (own, store, home) = (&job.copy, &job.link.store, job.view.state.areas().stores.of(environment));
+fn is_same_secret(job: &Job, current: &Version, (environment, other): &SameNameRow) -> bool {
+    let (own, store, stores) = (&job.copy, &job.link.store, job.view.state.areas().stores.of(environment));
     let is_own_row = *environment == job.environment && (&other.store, &other.path) == (&own.store, &own.path);
     let is_same_name = other.name == own.name || (store.kind == StoreKind::Azure && other.name.eq_ignore_ascii_case(&own.name));
     if is_own_row || !is_same_name {
@@ -109,17 +111,17 @@ fn is_same_secret(job: &Job, current: &Version, (environment, other): &Namesake)
     }
     let ids = [Some(&current.id), own.other_remote.as_ref()];
     other.remote.iter().chain(&other.other_remote).any(|id| ids.contains(&Some(id)))
-        || home.stores.get(&other.store).is_some_and(|entry| is_same_place(store, entry, *environment == job.environment))
+        || stores.stores.get(&other.store).is_some_and(|entry| is_same_backend(store, entry, *environment == job.environment))
 }
 
 /// At AWS and Google, the login selects the account unless an option does.
-fn is_same_place(one: &Store, other: &Store, is_same_environment: bool) -> bool {
-    let is_same = |option: &str| one.options.get(option) == other.options.get(option);
-    let is_same_login = one.credential == other.credential && (is_same_environment || one.credential.is_none());
-    let is_same_account = |option: &str| is_same(option) && (one.options.contains_key(option) || is_same_login);
-    one.kind == other.kind
+fn is_same_backend(first: &Store, other: &Store, is_same_environment: bool) -> bool {
+    let is_same = |option: &str| first.options.get(option) == other.options.get(option);
+    let is_same_login = first.credential == other.credential && (is_same_environment || first.credential.is_none());
+    let is_same_account = |option: &str| is_same(option) && (first.options.contains_key(option) || is_same_login);
+    first.kind == other.kind
         && ["endpoint", "region", "mount", "namespace"].into_iter().all(is_same)
-        && match one.kind {
+        && match first.kind {
             StoreKind::Vault | StoreKind::Azure => true,
             StoreKind::Aws => is_same_account("role"),
             StoreKind::Gcp => is_same_account("project"),
@@ -127,8 +129,8 @@ fn is_same_place(one: &Store, other: &Store, is_same_environment: bool) -> bool 
 }
 
 /// A route that removes its copy too has no use for it, nor has one that never got to sync it.
-fn is_in_use(state: &State, (environment, copy): &Namesake) -> bool {
-    let secret = state.environment(environment).ok().and_then(|own| own.secrets.get(&copy.path));
+fn is_in_use(state: &State, (environment, copy): &SameNameRow) -> bool {
+    let secret = state.environment(environment).ok().and_then(|env| env.secrets.get(&copy.path));
     let route = state.areas().stores.of(environment).routes.get(&copy.route);
     (copy.remote.is_some() || copy.version > 0 || (copy.intent != 0 && !copy.has_problem()))
         && route.is_some_and(|route| !route.removes_copy_of(secret.map(Arc::as_ref)))

@@ -1,7 +1,7 @@
 //! Settles drift. The store is only read: the losing values become versions first, and a push overwrites the store afterwards.
 
 use super::job::{Job, Outcome, invalid};
-use super::value::Plain;
+use super::value::Plaintext;
 use super::{inspect, pull};
 use node_adapters::stores::{RemoteState, Secret, StoreError};
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Direction, DriftKind, Keep, StoreCopy};
@@ -32,7 +32,7 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
     }
     let values = new_versions(job, &foreign, keep).await?;
     copy.digest = current.as_ref().map_or(0, |current| {
-        if is_pull { pull::digest(job, &Plain::parse(&current.value)) } else { inspect::digest(job, &current.value) }
+        if is_pull { pull::digest(job, &Plaintext::parse(&current.value)) } else { inspect::digest(job, &current.value) }
     });
     copy.remote_created_ms = current.as_ref().and_then(|current| current.version.created_ms).unwrap_or(0);
     let disabled = if let RemoteState::Disabled(version) = state { Some(version.id) } else { None };
@@ -59,7 +59,7 @@ async fn foreign_values(job: &Job, current: Option<&Secret>) -> Result<Vec<Secre
 
 /// The versions to add, with the winner last. Ours is added again, so that readers never get a value that has lost.
 async fn new_versions(job: &Job, foreign: &[SecretBytes], keep: Keep) -> Result<Vec<Sealed>, StoreError> {
-    let (ours, local) = job.local().await?.ok_or_else(|| invalid("it has no value in Holdfast"))?;
+    let (ours, local) = job.local_value().await?.ok_or_else(|| invalid("it has no value in Holdfast"))?;
     let is_ours = |value: &SecretBytes| local.is_rendered_as(job.link.kind, &job.route.field, value);
     let winner = foreign.last().filter(|last| keep == Keep::Theirs && !is_ours(last));
     let losers = &foreign[..foreign.len() - usize::from(winner.is_some())];

@@ -1,11 +1,11 @@
 //! The scans of one lane. A scan is complete when each of its secrets has been compared with the store, and then gets one record.
 
 use super::link::Link;
-use super::listing::{Names, Paths, needed};
+use super::listing::{Paths, RemoteNames, required_names};
 use crate::stores::names::remote_prefix;
 use node_adapters::stores::StoreError;
 use node_core::engine::View;
-use node_domain::areas::stores::{Direction, Home, Route, Scan, Store, StoresUpkeep};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Route, Scan, Store, StoresSystemCommand};
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath, Stamp};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use tokio::task::JoinSet;
 #[derive(Default)]
 pub(super) struct Scans {
     /// By route.
-    running: HashMap<IdentityName, Running>,
+    running: HashMap<IdentityName, RunningScan>,
     /// By route: the listings of backups that are not in use.
-    standby: HashMap<IdentityName, Running>,
+    standby: HashMap<IdentityName, RunningScan>,
     last_id: u64,
 }
 
-struct Running {
+struct RunningScan {
     id: u64,
     route: Arc<Route>,
     link: Arc<Link>,
@@ -31,13 +31,13 @@ struct Running {
 }
 
 /// A scan waits for a path.
-pub(super) struct Scanned {
+pub(super) struct PendingScan {
     pub(super) id: u64,
     pub(super) listed_name: Option<String>,
 }
 
 /// The names in a store, for the scan with this id.
-pub(super) struct Listing(u64, Result<Names, StoreError>);
+pub(super) struct Listing(u64, Result<RemoteNames, StoreError>);
 
 impl Scans {
     /// Drops the scans whose route has changed or whose link is gone. They start again.
@@ -77,17 +77,17 @@ impl Scans {
             return Vec::new();
         }
         self.last_id += 1;
-        let (id, home, mut paths) = (self.last_id, view.state.areas().stores.of(environment), Vec::new());
+        let (id, stores, mut paths) = (self.last_id, view.state.areas().stores.of(environment), Vec::new());
         if route.direction == Direction::Pull {
             spawn_listing(id, route, link, None, listings);
-        } else if let Ok(own) = view.state.environment(environment) {
-            paths.extend(home.pushed_by(route, store, &own.secrets).map(|secret| secret.path.clone()));
+        } else if let Ok(env) = view.state.environment(environment) {
+            paths.extend(stores.pushed_by(route, store, &env.secrets).map(|secret| secret.path.clone()));
         }
         let waiting = (route.direction == Direction::Push).then(|| paths.iter().map(|path| (path.clone(), None)).collect());
         let scan = Scan { index: view.state.revision().0, begins: now, ends: now, error: String::new() };
         self.running.insert(
             route.name.clone(),
-            Running { id, route: route.clone(), link: link.clone(), scan, is_complete: true, waiting },
+            RunningScan { id, route: route.clone(), link: link.clone(), scan, is_complete: true, waiting },
         );
         paths
     }
@@ -95,13 +95,13 @@ impl Scans {
     /// Lists the unused backup of a pull route after each scan of its first store. That confirms no value.
     pub(super) fn start_standby_if_due(
         &mut self,
-        home: &Home,
+        stores: &EnvironmentStores,
         (route, link): (&Arc<Route>, &Arc<Link>),
         now: Stamp,
         listings: &mut JoinSet<Listing>,
     ) {
-        let Some(first) = route.status.scans.get(&route.store).filter(|first| first.index >= route.version) else { return };
-        let index = first.index.max(link.store.version);
+        let Some(primary) = route.status.scans.get(&route.store).filter(|primary| primary.index >= route.version) else { return };
+        let index = primary.index.max(link.store.version);
         if self.standby.contains_key(&route.name)
             || route
                 .status
@@ -113,16 +113,16 @@ impl Scans {
         }
         self.last_id += 1;
         let (id, scan) = (self.last_id, Scan { index, begins: now, ends: now, error: String::new() });
-        spawn_listing(id, route, link, needed(home, route, link.kind).next(), listings);
-        let running = Running { id, route: route.clone(), link: link.clone(), scan, is_complete: false, waiting: None };
+        spawn_listing(id, route, link, required_names(stores, route, link.kind).next(), listings);
+        let running = RunningScan { id, route: route.clone(), link: link.clone(), scan, is_complete: false, waiting: None };
         self.standby.insert(route.name.clone(), running);
     }
 
     /// Returns the paths to look at: those that were listed, and those that were pulled before.
-    pub(super) fn listed(&mut self, home: &Home, Listing(id, names): Listing) -> Vec<SecretPath> {
+    pub(super) fn apply_listing(&mut self, stores: &EnvironmentStores, Listing(id, names): Listing) -> Vec<SecretPath> {
         if let Some(running) = self.standby.values_mut().find(|running| running.id == id) {
             running.scan.error =
-                names.map_or_else(|error| error.to_string(), |names| names.gaps(home, &running.route, &running.link));
+                names.map_or_else(|error| error.to_string(), |names| names.gaps(stores, &running.route, &running.link));
             running.waiting = Some(HashMap::new());
             return Vec::new();
         }
@@ -137,19 +137,19 @@ impl Scans {
                 return Vec::new();
             }
         };
-        let (waiting, error) = names.into_paths(home, &running.route, &running.link);
+        let (waiting, error) = names.into_paths(stores, &running.route, &running.link);
         running.scan.error = error;
         running.waiting.insert(waiting).keys().cloned().collect()
     }
 
-    pub(super) fn waiting_for(&self, path: &SecretPath) -> Option<Scanned> {
+    pub(super) fn waiting_for(&self, path: &SecretPath) -> Option<PendingScan> {
         self.running
             .values()
-            .find_map(|running| Some(Scanned { id: running.id, listed_name: running.waiting.as_ref()?.get(path)?.clone() }))
+            .find_map(|running| Some(PendingScan { id: running.id, listed_name: running.waiting.as_ref()?.get(path)?.clone() }))
     }
 
     /// The path has been compared for the scan with this id.
-    pub(super) fn checked(&mut self, path: &SecretPath, scan: Option<u64>) {
+    pub(super) fn mark_checked(&mut self, path: &SecretPath, scan: Option<u64>) {
         if let Some(waiting) =
             self.running.values_mut().find(|running| Some(running.id) == scan).and_then(|running| running.waiting.as_mut())
         {
@@ -158,12 +158,12 @@ impl Scans {
     }
 
     /// Removes the scans that have ended, and returns their records.
-    pub(super) fn complete(&mut self, environment: &EnvironmentName) -> Vec<StoresUpkeep> {
-        let has_ended = |_: &IdentityName, running: &mut Running| running.waiting.as_ref().is_some_and(HashMap::is_empty);
+    pub(super) fn complete(&mut self, environment: &EnvironmentName) -> Vec<StoresSystemCommand> {
+        let has_ended = |_: &IdentityName, running: &mut RunningScan| running.waiting.as_ref().is_some_and(HashMap::is_empty);
         let ended = self.running.extract_if(has_ended).chain(self.standby.extract_if(has_ended));
-        let records = ended.map(|(route, Running { route: settings, link, scan, is_complete, .. })| {
+        let records = ended.map(|(route, RunningScan { route: settings, link, scan, is_complete, .. })| {
             let (environment, store) = (environment.clone(), link.store.name.clone());
-            StoresUpkeep::Scanned { environment, route, version: settings.version, store, scan, is_complete }
+            StoresSystemCommand::Scanned { environment, route, version: settings.version, store, scan, is_complete }
         });
         records.collect()
     }
@@ -178,6 +178,6 @@ pub(in crate::stores) fn is_store_changed(route: &Route, store: &Store, credenti
 
 fn spawn_listing(id: u64, route: &Route, link: &Arc<Link>, sample: Option<String>, listings: &mut JoinSet<Listing>) {
     let (link, prefix) = (link.clone(), remote_prefix(route, link.kind));
-    let names = async move { Names::list(&link, &prefix).await?.sampled(&link, sample).await };
+    let names = async move { RemoteNames::list(&link, &prefix).await?.check_sample(&link, sample).await };
     listings.spawn(async move { Listing(id, names.await) });
 }

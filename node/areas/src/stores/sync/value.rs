@@ -12,26 +12,26 @@ use storage_crypto::secret_bytes::SecretBytes;
 
 /// A decrypted value.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Plain {
+pub(super) struct Plaintext {
     pub(super) bytes: SecretBytes,
     /// Whether `bytes` are encoded fields.
     pub(super) is_structured: bool,
 }
 
-impl Plain {
+impl Plaintext {
     /// A JSON object becomes fields, unless that would change it or Holdfast could not keep them.
-    pub(super) fn parse(remote: &SecretBytes) -> Plain {
+    pub(super) fn parse(remote: &SecretBytes) -> Plaintext {
         let object = object(remote).filter(|object| !object.is_empty() && !has_inexact_number(remote.expose()));
         let fields =
             object.map(|object| v1::Fields { json: object.into_iter().map(|(name, value)| (name, value.to_string())).collect() });
         match fields.filter(|fields| check_fields(fields).is_ok()) {
-            Some(fields) => Plain::of_fields(&fields),
-            None => Plain { bytes: remote.expose().to_vec().into(), is_structured: false },
+            Some(fields) => Plaintext::from_fields(&fields),
+            None => Plaintext { bytes: remote.expose().to_vec().into(), is_structured: false },
         }
     }
 
-    fn of_fields(fields: &v1::Fields) -> Plain {
-        Plain { bytes: fields.encode_to_vec().into(), is_structured: true }
+    fn from_fields(fields: &v1::Fields) -> Plaintext {
+        Plaintext { bytes: fields.encode_to_vec().into(), is_structured: true }
     }
 
     /// What is sent: the whole value, or one field. A field that is a string is sent without its quotes.
@@ -52,17 +52,17 @@ impl Plain {
     pub(super) fn is_rendered_as(&self, kind: StoreKind, field: &str, remote: &SecretBytes) -> bool {
         let Ok(rendered) = self.render(field) else { return false };
         kind.is_same_value(rendered.expose(), remote.expose())
-            || (self.is_structured && Plain::parse(&rendered) == Plain::parse(remote))
+            || (self.is_structured && Plaintext::parse(&rendered) == Plaintext::parse(remote))
     }
 
     /// This value as it would be with the store's in its place, or in the place of the one field that is pushed.
-    pub(super) fn with_remote(&self, field: &str, remote: &SecretBytes) -> Plain {
+    pub(super) fn with_remote(&self, field: &str, remote: &SecretBytes) -> Plaintext {
         let fields = decode_fields(&self.bytes).ok().filter(|_| self.is_structured && !field.is_empty());
-        let Some(mut fields) = fields else { return Plain::parse(remote) };
+        let Some(mut fields) = fields else { return Plaintext::parse(remote) };
         let value = std::str::from_utf8(remote.expose())
             .map_or_else(|_| json!({ "$base64": STANDARD.encode(remote.expose()) }), Value::from);
         fields.json.insert(field.to_owned(), value.to_string());
-        Plain::of_fields(&fields)
+        Plaintext::from_fields(&fields)
     }
 }
 
@@ -123,21 +123,21 @@ mod tests {
     #[test]
     fn a_pulled_value_is_pushed_again_with_the_same_meaning() {
         for text in [r#"{"a":"1.10","b":[1,-2.5,{"c":null}]}"#, r#"{"q":"\"1.10"}"#] {
-            let plain = Plain::parse(&bytes(text));
+            let plain = Plaintext::parse(&bytes(text));
             assert!(plain.is_structured, "{text}");
             assert_eq!(plain.render("").unwrap().expose(), text.as_bytes());
         }
         for text in ["", "text", "[1]", "{}", r#"{"":1}"#, r#"{"a":1.10}"#, r#"{"a":123456789012345678901234567890}"#] {
-            assert_eq!(Plain::parse(&bytes(text)), Plain { bytes: bytes(text), is_structured: false }, "{text}");
+            assert_eq!(Plaintext::parse(&bytes(text)), Plaintext { bytes: bytes(text), is_structured: false }, "{text}");
         }
     }
 
     #[test]
     fn one_field_is_sent_without_quotes_and_a_foreign_edit_replaces_that_field_only() {
-        let plain = Plain::parse(&bytes(r#"{"password":"old","port":5432}"#));
+        let plain = Plaintext::parse(&bytes(r#"{"password":"old","port":5432}"#));
         assert_eq!((plain.render("password").unwrap(), plain.render("port").unwrap()), (bytes("old"), bytes("5432")));
         assert!(plain.render("user").is_err());
-        assert_eq!(plain.with_remote("password", &bytes("new")), Plain::parse(&bytes(r#"{"password":"new","port":5432}"#)));
+        assert_eq!(plain.with_remote("password", &bytes("new")), Plaintext::parse(&bytes(r#"{"password":"new","port":5432}"#)));
     }
 
     #[test]

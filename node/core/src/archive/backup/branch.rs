@@ -3,10 +3,10 @@
 //! An old node exports them as files of the audit backup, and a head. Both are encrypted with a key from the seal, so a token is not enough to
 //! forge them. Each node has its own folder, because their logs can end in different uncommitted records.
 
-use super::file::{CopyFile, copy_key};
+use super::file::{AuditFile, backup_key};
 use super::upload::read_block;
 use crate::archive::Archive;
-use crate::engine::Sealing;
+use crate::engine::Barrier;
 use crate::status::Refused;
 use bytes::Bytes;
 use node_domain::ids::Revision;
@@ -28,7 +28,7 @@ const FILE_BYTES: usize = 2 << 20;
 /// Reads a branch from its first record on, and checks that the hash chain leads from the live journal to its head.
 pub struct BranchReader<'a> {
     archive: &'a Archive,
-    files: std::vec::IntoIter<(Store, CopyFile)>,
+    files: std::vec::IntoIter<(Store, AuditFile)>,
     reached: ChainPoint,
     head: ChainPoint,
 }
@@ -49,7 +49,7 @@ impl<'a> BranchReader<'a> {
         let (first, before) = (self.reached.revision.0 + 1, self.reached.chain);
         let leaves = self.archive.read_copy(&store, file).await.map_err(Refused::data_loss)?.leaves;
         let leaves = leaves.into_iter().skip(first.saturating_sub(file.first) as usize).collect();
-        let block = raft::offload(move || Block::following(first, before, leaves)).await;
+        let block = raft::offload(move || Block::new(first, before, leaves)).await;
         let block = block.map_err(|error| Refused::fault("verify the branch", &error))?;
         self.reached = ChainPoint { revision: Revision(block.next_seq() - 1), chain: block.chain_after };
         Ok(Some(block))
@@ -60,17 +60,17 @@ impl<'a> BranchReader<'a> {
 pub(crate) fn write_branch(
     journal: &Journal,
     branch: &Branch,
-    (identity_key, sealing): (&Key, &Sealing),
+    (identity_key, barrier): (&Key, &Barrier),
     out: &Path,
 ) -> io::Result<()> {
-    let (key, mut first) = (copy_key(identity_key, &sealing.cluster()), journal.first_seq().max(branch.after.0 + 1));
+    let (key, mut first) = (backup_key(identity_key, &barrier.cluster()), journal.first_seq().max(branch.after.0 + 1));
     while first <= branch.head.revision.0 {
         let block = read_block(journal, first, first..branch.head.revision.0 + 1, FILE_BYTES).map_err(io::Error::other)?;
-        let file = CopyFile { first, last: block.next_seq() - 1, epoch: branch.epoch, node: Some(branch.node), bytes: 0 };
-        std::fs::write(out.join(file.name()), file.encrypt(&key, &block, sealing.entropy()))?;
+        let file = AuditFile { first, last: block.next_seq() - 1, epoch: branch.epoch, node: Some(branch.node), bytes: 0 };
+        std::fs::write(out.join(file.name()), file.encrypt(&key, &block, barrier.entropy()))?;
         first = block.next_seq();
     }
-    let head = sealed::seal(&key, 0, &head_binding(branch.node), &codec::encode(Kind::Row, branch), sealing.entropy());
+    let head = sealed::seal(&key, 0, &head_binding(branch.node), &codec::encode(Kind::Row, branch), barrier.entropy());
     std::fs::write(out.join(BRANCH_HEAD), head)
 }
 
@@ -78,23 +78,23 @@ impl Archive {
     /// Stores an exported file of records.
     pub async fn put_branch_file(&self, node: u64, name: &str, contents: Bytes) -> Result<(), Refused> {
         self.engine.check_live()?;
-        let file = CopyFile { node: Some(node), ..CopyFile::parse(name, 0).ok_or_else(|| not_exported(node))? };
+        let file = AuditFile { node: Some(node), ..AuditFile::parse(name, 0).ok_or_else(|| not_exported(node))? };
         let key = self.copy_key();
         let checked = raft::offload(move || file.decrypt(&key, &contents).map(|block| (block, contents.to_vec()))).await;
         let (block, contents) = checked.ok().and_then(Result::ok).ok_or_else(|| not_exported(node))?;
-        if !self.has_place() {
+        if !self.has_location() {
             return Err(Refused::failed_precondition(
                 "branches are kept in the backup location: set backup.to on the live nodes",
             ));
         }
-        let store = self.place.store().await.map_err(|error| Refused::Later(error.to_string()))?;
+        let store = self.location.store().await.map_err(|error| Refused::RetryLater(error.to_string()))?;
         if self.stored_copy(&store, file, &block).await.is_some() {
             return Ok(());
         }
         store
-            .write_object(&file.path(&self.engine.sealing.cluster()), contents)
+            .write_object(&file.path(&self.engine.barrier.cluster()), contents)
             .await
-            .map_err(|error| Refused::Later(error.to_string()))
+            .map_err(|error| Refused::RetryLater(error.to_string()))
     }
 
     /// Verifies the stored files against an exported head. Returns the branch without the records that the live journal has too.
@@ -116,7 +116,7 @@ impl Archive {
         // The node may have been behind the promoted standby.
         let (journal, head) = (self.engine.journal.clone(), branch.head);
         let is_behind = move || {
-            head.revision.0 < journal.head().next_seq && journal.link_before(head.revision.0 + 1).ok() == Some(head.chain)
+            head.revision.0 < journal.head().next_seq && journal.chain_before(head.revision.0 + 1).ok() == Some(head.chain)
         };
         if raft::offload(is_behind).await.unwrap_or(false) {
             branch.after = head.revision;
@@ -132,8 +132,8 @@ impl Archive {
     }
 
     /// The files with all records of a branch, in order.
-    pub(super) async fn branch_files(&self, branch: &Branch) -> Result<Vec<(Store, CopyFile)>, Refused> {
-        let mut files = self.readable_files(Some(branch.node)).await.map_err(Refused::Later)?;
+    pub(super) async fn branch_files(&self, branch: &Branch) -> Result<Vec<(Store, AuditFile)>, Refused> {
+        let mut files = self.readable_files(Some(branch.node)).await.map_err(Refused::RetryLater)?;
         let (mut next, last) = (branch.after.0 + 1, branch.head.revision.0);
         files.retain(|(_, file)| {
             let is_next = file.epoch == branch.epoch && file.last <= last && (file.first..=file.last).contains(&next);

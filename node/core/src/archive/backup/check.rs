@@ -5,7 +5,7 @@ use crate::archive::{Archive, files_per_check};
 use crate::backups::AuditBackup;
 use std::time::Duration;
 use storage_backup::Store;
-use storage_backup::audit::{AuditFault, ChainVerifier, Position};
+use storage_backup::audit::{AuditError, ChainVerifier, Position};
 
 /// After this time, the rest is left to the next check.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,10 +24,10 @@ impl Archive {
         if !self.has_backup() {
             return None;
         }
-        let store = self.place.store().await.ok()?;
+        let store = self.location.store().await.ok()?;
         let mut pass = self.backup.pass.lock().await;
         let pass = pass.get_or_insert_with(|| Pass {
-            verifier: ChainVerifier::new(self.engine.sealing.cluster(), Some(&self.identity_key)),
+            verifier: ChainVerifier::new(self.engine.barrier.cluster(), Some(&self.identity_key)),
             next: 0,
             problem: None,
         });
@@ -60,13 +60,13 @@ impl Archive {
             if !self.is_listed(pass.next).await {
                 return;
             }
-            let Some(chain) = self.held_chain_at(pass.next).await else {
+            let Some(chain) = self.local_chain_at(pass.next).await else {
                 pass.next = 0;
                 return;
             };
             let to = Position { record: pass.next, chain };
             let mut step = self.step_back(store, pass, to).await;
-            if matches!(step, Err(AuditFault::Gap { .. })) && self.copy_new(to.record).await.is_ok() {
+            if matches!(step, Err(AuditError::Gap { .. })) && self.copy_new(to.record).await.is_ok() {
                 if !self.is_listed(to.record).await {
                     return;
                 }
@@ -79,17 +79,17 @@ impl Archive {
     }
 
     /// Takes unusable files off the listing, so that their records are uploaded again.
-    async fn step_back(&self, store: &Store, pass: &mut Pass, to: Position) -> Result<Position, AuditFault> {
+    async fn step_back(&self, store: &Store, pass: &mut Pass, to: Position) -> Result<Position, AuditError> {
         let candidates =
             self.backup.uploaded.lock().await.as_ref().map(|listing| ChainVerifier::candidates(&listing.files, to.record));
         let (candidates, epoch) = (candidates.unwrap_or_default(), self.engine.view().state.epoch());
         let step = pass.verifier.step_back(store, &candidates, to).await;
-        if let Err(fault @ AuditFault::Gap { lost, .. }) = &step
+        if let Err(fault @ AuditError::Gap { lost, .. }) = &step
             && let Some(listing) = self.backup.uploaded.lock().await.as_mut()
         {
             let listed = listing.files.len();
             for file in lost {
-                let path = file.path(&self.engine.sealing.cluster());
+                let path = file.path(&self.engine.barrier.cluster());
                 if !matches!(store.object_version(&path).await, Ok(None)) {
                     listing.unusable.push(*file);
                 }

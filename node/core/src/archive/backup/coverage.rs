@@ -3,8 +3,8 @@
 //! After a restore, two epochs have different records under the same numbers. A file of an earlier epoch belongs to today's journal only
 //! up to the record where the next epoch began.
 
-use super::file::CopyFile;
-use node_domain::recovery::{FOUNDING_EPOCH, Timeline};
+use super::file::AuditFile;
+use node_domain::recovery::{BOOTSTRAP_EPOCH, Timeline};
 use node_domain::{State, limits};
 use std::ops::Range;
 
@@ -28,32 +28,32 @@ pub(super) struct Upload {
     /// The first record that no file has.
     pub(super) next: u64,
     /// The small files before it, oldest first, whose records the new file takes over.
-    pub(super) replaces: Vec<CopyFile>,
+    pub(super) replaces: Vec<AuditFile>,
 }
 
 impl<'a> Lineage<'a> {
-    pub(super) fn of(state: &'a State) -> Lineage<'a> {
+    pub(super) fn from_state(state: &'a State) -> Lineage<'a> {
         Lineage { epoch: state.epoch(), timelines: state.recovery().timelines() }
     }
 
     /// The last record that an earlier epoch shares with this one. `None` for this epoch, and for those that did not lead to it.
     pub(super) fn shared_with(&self, epoch: u32) -> Option<u64> {
         // A full list may have lost the timeline that followed the founding.
-        let founding = (epoch == FOUNDING_EPOCH && self.timelines.len() < limits::TIMELINES_MAX).then_some(0);
-        let following = self.timelines.iter().position(|timeline| timeline.epoch == epoch).map(|at| at + 1).or(founding)?;
+        let initial = (epoch == BOOTSTRAP_EPOCH && self.timelines.len() < limits::TIMELINES_MAX).then_some(0);
+        let following = self.timelines.iter().position(|timeline| timeline.epoch == epoch).map(|at| at + 1).or(initial)?;
         self.timelines.get(following).map(|timeline| timeline.after.0)
     }
 
     /// The records of a file that are in this epoch's journal.
-    fn records_in(&self, file: &CopyFile) -> Range<u64> {
+    fn records_in(&self, file: &AuditFile) -> Range<u64> {
         let last = if file.epoch == self.epoch { file.last } else { file.last.min(self.shared_with(file.epoch).unwrap_or(0)) };
         file.first..last + 1
     }
 
     /// What to upload so that the sorted `files` cover the records `held`.
-    pub(super) fn next_upload(&self, files: &[CopyFile], held: Range<u64>) -> Option<Upload> {
+    pub(super) fn next_upload(&self, files: &[AuditFile], held: Range<u64>) -> Option<Upload> {
         // Until the first record of a new epoch has committed, the state does not say where the last one ended.
-        if self.epoch != self.timelines.last().map_or(FOUNDING_EPOCH, |timeline| timeline.epoch) {
+        if self.epoch != self.timelines.last().map_or(BOOTSTRAP_EPOCH, |timeline| timeline.epoch) {
             return None;
         }
         let mut next = held.start;
@@ -78,8 +78,8 @@ impl<'a> Lineage<'a> {
 }
 
 /// The oldest record from which the sorted `files` lead to `state` without a gap. That is the state's next record if they do not reach it.
-pub(crate) fn oldest_copied(files: &[CopyFile], state: &State) -> u64 {
-    let (lineage, mut oldest) = (Lineage::of(state), state.revision().0 + 1);
+pub(crate) fn oldest_copied(files: &[AuditFile], state: &State) -> u64 {
+    let (lineage, mut oldest) = (Lineage::from_state(state), state.revision().0 + 1);
     for records in files.iter().rev().map(|file| lineage.records_in(file)) {
         if records.contains(&(oldest - 1)) {
             oldest = records.start;
@@ -95,13 +95,13 @@ mod tests {
 
     const FOUNDED: Lineage<'static> = Lineage { epoch: 1, timelines: &[] };
 
-    fn file(first: u64, last: u64, epoch: u32) -> CopyFile {
-        CopyFile { first, last, epoch, node: None, bytes: 100 }
+    fn file(first: u64, last: u64, epoch: u32) -> AuditFile {
+        AuditFile { first, last, epoch, node: None, bytes: 100 }
     }
 
     #[test]
     fn a_gap_is_filled_and_a_complete_backup_needs_nothing() {
-        let next = |files: &[CopyFile]| FOUNDED.next_upload(files, 1..31).map(|upload| upload.next);
+        let next = |files: &[AuditFile]| FOUNDED.next_upload(files, 1..31).map(|upload| upload.next);
         assert_eq!(next(&[]), Some(1));
         assert_eq!(next(&[file(1, 10, 1), file(21, 30, 1)]), Some(11));
         assert_eq!(next(&[file(1, 25, 1), file(5, 6, 1), file(21, 30, 1)]), None);

@@ -18,10 +18,10 @@ mod upload;
 pub(crate) use branch::write_branch;
 pub use branch::{BRANCH_HEAD, BranchReader};
 pub(crate) use coverage::oldest_copied;
-pub(crate) use file::{CopyFile, copy_key, list, read};
-pub use scrub::keep_scrubbing;
+pub(crate) use file::{AuditFile, backup_key, list, read};
+pub use scrub::run_scrub;
 pub use unrestored::UnrestoredSearch;
-pub use upload::keep_copying;
+pub use upload::run_audit_backup;
 
 use parking_lot::Mutex;
 use storage_backup::Store;
@@ -36,7 +36,7 @@ pub(super) struct Backup {
     /// The files in `backup.to`. Holding the lock is the permission to upload.
     uploaded: tokio::sync::Mutex<Option<recent::RecentFiles>>,
     /// The files in all locations that records can be read from.
-    readable: Mutex<Option<Listing<(Store, CopyFile)>>>,
+    readable: Mutex<Option<Listing<(Store, AuditFile)>>>,
     pass: tokio::sync::Mutex<Option<check::Pass>>,
     scrub_error: Mutex<Option<String>>,
     status: Mutex<BackupStatus>,
@@ -60,7 +60,7 @@ struct Listing<T> {
 impl super::Archive {
     /// Whether records are copied to the backup store as they are written.
     pub fn has_backup(&self) -> bool {
-        self.has_place() && self.config.copy_every_ms > 0 && !self.engine.view().state.recovery().is_test_copy()
+        self.has_location() && self.config.copy_every_ms > 0 && !self.engine.view().state.recovery().is_test_copy()
     }
 
     pub fn backup_status(&self) -> BackupStatus {

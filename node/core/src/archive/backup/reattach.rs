@@ -1,6 +1,6 @@
 //! Reads the records that precede this node's journal from the audit backup.
 
-use super::file::{CopyFile, list_of};
+use super::file::{AuditFile, list_branch};
 use super::{Listing, RESTORED_FROM};
 use crate::archive::Archive;
 use node_domain::areas::archive::ArchivedSegment;
@@ -18,7 +18,7 @@ const LOCATION_BYTES_MAX: u64 = 8192;
 
 impl Archive {
     /// As many of the records `from..first` as lead to `link` without a gap. `None` if the backup does not have the last of them.
-    pub(crate) async fn copied_before(&self, from: u64, first: u64, link: Link) -> Result<Option<Block>, String> {
+    pub(crate) async fn read_before(&self, from: u64, first: u64, link: Link) -> Result<Option<Block>, String> {
         let read = tokio::time::timeout(TIMEOUT, self.read_backwards(from, first, link)).await;
         let read = read.unwrap_or_else(|_| Err("the backup store does not answer".to_owned()));
         self.backup.status.lock().reattach_error = read.as_ref().err().cloned();
@@ -29,7 +29,7 @@ impl Archive {
     }
 
     /// The records of an archived segment, and perhaps earlier ones. `None` unless the backup has all of them.
-    pub(in crate::archive) async fn copy_of(&self, segment: ArchivedSegment) -> Option<Block> {
+    pub(in crate::archive) async fn read_segment_copy(&self, segment: ArchivedSegment) -> Option<Block> {
         for _ in 0..2 {
             let read = self.read_backwards(segment.first.0, segment.last.0 + 1, segment.chain).await;
             if let Some(block) = read.ok().flatten().filter(|block| block.first_seq <= segment.first.0) {
@@ -47,8 +47,8 @@ impl Archive {
     }
 
     async fn read_backwards(&self, from: u64, first: u64, link: Link) -> Result<Option<Block>, String> {
-        let known = self.backup.readable.lock().clone().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX);
-        let listing = match known {
+        let cached = self.backup.readable.lock().clone().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX);
+        let listing = match cached {
             Some(listing) => listing,
             None => Listing { at: Instant::now(), files: self.all_files().await? },
         };
@@ -69,7 +69,7 @@ impl Archive {
     }
 
     /// With those of branches, which begin before the fork if the promoted standbys lacked older records.
-    async fn all_files(&self) -> Result<Vec<(Store, CopyFile)>, String> {
+    async fn all_files(&self) -> Result<Vec<(Store, AuditFile)>, String> {
         let nodes: Vec<u64> =
             self.engine.view().state.recovery().failbacks().iter().flat_map(|failback| &failback.nodes).copied().collect();
         let mut files = self.readable_files(None).await?;
@@ -80,7 +80,7 @@ impl Archive {
     }
 
     /// The records before `next` from any one file, if they lead to `link`. Files of other epochs do not.
-    async fn part_before(&self, files: &[(Store, CopyFile)], next: u64, link: Link) -> Result<Option<Block>, String> {
+    async fn part_before(&self, files: &[(Store, AuditFile)], next: u64, link: Link) -> Result<Option<Block>, String> {
         let mut error = None;
         for (store, file) in files.iter().filter(|(_, file)| file.first < next && next <= file.last + 1) {
             let mut block = match self.read_copy(store, *file).await {
@@ -91,7 +91,7 @@ impl Archive {
                 }
             };
             block.leaves.truncate((next - file.first) as usize);
-            let chained = raft::offload(move || Block::following(block.first_seq, block.chain_before, block.leaves));
+            let chained = raft::offload(move || Block::new(block.first_seq, block.chain_before, block.leaves));
             let part = chained.await.map_err(|error| error.to_string())?;
             if part.chain_after == link {
                 return Ok(Some(part));
@@ -101,17 +101,19 @@ impl Archive {
     }
 
     /// The files in `backup.to` and in the location that this node was restored from, sorted. One location that answers is enough.
-    pub(super) async fn readable_files(&self, branch_of: Option<u64>) -> Result<Vec<(Store, CopyFile)>, String> {
+    pub(super) async fn readable_files(&self, branch_of: Option<u64>) -> Result<Vec<(Store, AuditFile)>, String> {
         let mut stores = Vec::new();
-        if self.has_place() {
-            stores.push(self.place.store().await.map_err(|error| error.to_string()));
+        if self.has_location() {
+            stores.push(self.location.store().await.map_err(|error| error.to_string()));
         }
         stores.extend(self.restored_from().await);
-        stores.dedup_by(|one, other| one.as_ref().map(Store::place) == other.as_ref().map(Store::place));
+        stores.dedup_by(|one, other| one.as_ref().map(Store::location) == other.as_ref().map(Store::location));
         let (mut files, mut error) = (Vec::new(), None);
         for store in stores {
             let listed = match &store {
-                Ok(store) => list_of(store, &self.engine.sealing.cluster(), branch_of).await.map_err(|error| error.to_string()),
+                Ok(store) => {
+                    list_branch(store, &self.engine.barrier.cluster(), branch_of).await.map_err(|error| error.to_string())
+                }
                 Err(why) => Err(why.clone()),
             };
             match (store, listed) {
@@ -128,7 +130,7 @@ impl Archive {
 
     /// The store that `holdfastd restore` read, if it ran on this node.
     async fn restored_from(&self) -> Option<Result<Store, String>> {
-        let marker = self.disk.open(&self.data.join(RESTORED_FROM)).ok()?;
+        let marker = self.disk.open(&self.data_dir.join(RESTORED_FROM)).ok()?;
         let location = String::from_utf8(storage::disk::read_all(&*marker, LOCATION_BYTES_MAX).ok()?).ok()?;
         drop(marker);
         let open = move || {

@@ -2,7 +2,7 @@
 
 use super::coverage::FILE_RECORDS;
 use node_domain::ids::ClusterId;
-use storage_backup::audit::{CopyFile, folder};
+use storage_backup::audit::{AuditFile, folder};
 use storage_backup::{Abandoned, Store, StoreError};
 use tokio::time::Instant;
 
@@ -16,11 +16,11 @@ pub(super) struct RecentFiles {
     pub(super) at: Instant,
     /// Earlier records were not listed. Files are written in order, so those were copied.
     pub(super) from: u64,
-    pub(super) files: Vec<CopyFile>,
+    pub(super) files: Vec<AuditFile>,
     /// Their names must not be used again.
     pub(super) abandoned: Abandoned,
     /// Files that a check found unusable. Their replacements get other names, because the store may forbid overwriting.
-    pub(super) unusable: Vec<CopyFile>,
+    pub(super) unusable: Vec<AuditFile>,
 }
 
 impl RecentFiles {
@@ -57,8 +57,8 @@ pub(super) async fn paths_after(
     Ok(files.iter().filter(|file| file.epoch == epoch && file.last > revision).map(|file| file.path(cluster)).collect())
 }
 
-fn parse(objects: &[(String, u64)], cluster: &ClusterId, abandoned: &Abandoned) -> Vec<CopyFile> {
-    let mut files: Vec<CopyFile> = objects.iter().filter_map(|(name, bytes)| CopyFile::parse(name, *bytes)).collect();
+fn parse(objects: &[(String, u64)], cluster: &ClusterId, abandoned: &Abandoned) -> Vec<AuditFile> {
+    let mut files: Vec<AuditFile> = objects.iter().filter_map(|(name, bytes)| AuditFile::parse(name, *bytes)).collect();
     files.retain(|file| !abandoned.contains(&file.path(cluster)));
     files.sort_unstable();
     files

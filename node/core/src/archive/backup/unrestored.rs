@@ -3,8 +3,8 @@
 //! They show who read what shortly before a disaster. The journal reuses their numbers, so they cannot be reattached.
 
 use super::coverage::Lineage;
-use super::file::CopyFile;
-use crate::archive::{Archive, Unreached};
+use super::file::AuditFile;
+use crate::archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use proto_record::leaf::Leaf;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +19,7 @@ type Filter = Box<dyn Fn(&Leaf<'_>) -> bool + Send + Sync>;
 pub struct UnrestoredSearch {
     archive: Arc<Archive>,
     /// The files that are left, each with the first of its records that no other one has.
-    files: VecDeque<(Store, CopyFile, u64)>,
+    files: VecDeque<(Store, AuditFile, u64)>,
     found: VecDeque<(u64, Bytes)>,
     filter: Filter,
     oldest_first: bool,
@@ -29,19 +29,19 @@ pub struct UnrestoredSearch {
 impl UnrestoredSearch {
     /// # Errors
     /// When this node has no backup store, or cannot list it.
-    pub async fn new(archive: Arc<Archive>, filter: Filter, oldest_first: bool) -> Result<UnrestoredSearch, Unreached> {
-        let permit = archive.readers.clone().try_acquire_owned().map_err(|_| Unreached::Busy)?;
-        let mut listed = archive.readable_files(None).await.map_err(Unreached::Backup)?;
+    pub async fn new(archive: Arc<Archive>, filter: Filter, oldest_first: bool) -> Result<UnrestoredSearch, ArchiveError> {
+        let permit = archive.readers.clone().try_acquire_owned().map_err(|_| ArchiveError::Busy)?;
+        let mut listed = archive.readable_files(None).await.map_err(ArchiveError::Backup)?;
         listed.sort_by_key(|(_, file)| (file.epoch, file.first));
         let view = archive.engine.view();
-        let (lineage, mut taken, mut files) = (Lineage::of(&view.state), BTreeMap::new(), Vec::new());
+        let (lineage, mut taken, mut files) = (Lineage::from_state(&view.state), BTreeMap::new(), Vec::new());
         for branch in view.state.recovery().failbacks().iter().filter_map(|failback| failback.branch.as_ref()) {
-            let own = archive.branch_files(branch).await.map_err(|why| Unreached::Backup(why.to_string()))?;
+            let own = archive.branch_files(branch).await.map_err(|why| ArchiveError::Backup(why.to_string()))?;
             files.extend(own.into_iter().map(|(store, file)| (store, file, branch.after.0 + 1)));
             taken.insert(branch.epoch, branch.head.revision.0.max(lineage.shared_with(branch.epoch).unwrap_or(0)));
         }
         if listed.is_empty() && taken.is_empty() {
-            return Err(Unreached::NoBackup);
+            return Err(ArchiveError::NoBackup);
         }
         for (store, file) in listed {
             let Some(shared) = lineage.shared_with(file.epoch) else { continue };
@@ -61,12 +61,12 @@ impl UnrestoredSearch {
     ///
     /// # Errors
     /// When a file cannot be read.
-    pub async fn next(&mut self, most: usize) -> Result<Option<Vec<(u64, Bytes)>>, Unreached> {
+    pub async fn next(&mut self, limit: usize) -> Result<Option<Vec<(u64, Bytes)>>, ArchiveError> {
         if self.found.is_empty() {
             let Some((store, file, from)) = self.files.pop_front() else { return Ok(None) };
-            let block = self.archive.read_copy(&store, file).await.map_err(Unreached::Backup)?;
+            let block = self.archive.read_copy(&store, file).await.map_err(ArchiveError::Backup)?;
             for (seq, bytes) in (block.first_seq..).zip(block.leaves).filter(|(seq, _)| *seq >= from) {
-                let leaf = Leaf::decode(&bytes).map_err(|error| Unreached::Backup(format!("record {seq}: {error}")))?;
+                let leaf = Leaf::decode(&bytes).map_err(|error| ArchiveError::Backup(format!("record {seq}: {error}")))?;
                 match ((self.filter)(&leaf), self.oldest_first) {
                     (true, true) => self.found.push_back((seq, bytes)),
                     (true, false) => self.found.push_front((seq, bytes)),
@@ -74,6 +74,6 @@ impl UnrestoredSearch {
                 }
             }
         }
-        Ok(Some(self.found.drain(..most.min(self.found.len())).collect()))
+        Ok(Some(self.found.drain(..limit.min(self.found.len())).collect()))
     }
 }

@@ -1,7 +1,7 @@
 //! Copies new records to the backup store.
 
 use super::coverage::{FILE_RECORDS, Lineage, Upload};
-use super::file::CopyFile;
+use super::file::AuditFile;
 use super::recent::{RecentFiles, paths_after};
 use crate::archive::Archive;
 use crate::backups::AuditBackup;
@@ -23,7 +23,7 @@ const LISTING_AGE_MAX: Duration = Duration::from_secs(600);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Copies records while this node leads. It writes no record itself.
-pub async fn keep_copying(archive: Arc<Archive>, replica: Replica) {
+pub async fn run_audit_backup(archive: Arc<Archive>, replica: Replica) {
     if !archive.has_backup() {
         return;
     }
@@ -32,11 +32,11 @@ pub async fn keep_copying(archive: Arc<Archive>, replica: Replica) {
         tokio::time::sleep(Duration::from_millis(archive.config.copy_every_ms)).await;
         let (began, through) = (Instant::now(), archive.engine.view().state.revision().0);
         let mut copied = Ok(true);
-        while copied == Ok(true) && replica.leads() && archive.engine.check_live().is_ok() {
-            copied = archive.upload_in_time(through).await;
+        while copied == Ok(true) && replica.is_leader() && archive.engine.check_live().is_ok() {
+            copied = archive.upload_with_timeout(through).await;
             metrics::gauge!("holdfast_audit_backup_lag_seconds").set(complete_at.elapsed().as_secs_f64());
         }
-        if !replica.leads() {
+        if !replica.is_leader() {
             // The next leader changes the files.
             *archive.backup.uploaded.lock().await = None;
         }
@@ -65,7 +65,7 @@ impl AuditBackup for Archive {
     }
 
     fn paths_after<'a>(&'a self, store: &'a Store, revision: u64) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
-        let (cluster, epoch) = (self.engine.sealing.cluster(), self.engine.view().state.epoch());
+        let (cluster, epoch) = (self.engine.barrier.cluster(), self.engine.view().state.epoch());
         Box::pin(async move { paths_after(store, &cluster, epoch, revision).await })
     }
 
@@ -93,7 +93,7 @@ impl AuditBackup for Archive {
 }
 
 impl Archive {
-    async fn upload_in_time(&self, through: u64) -> Result<bool, String> {
+    async fn upload_with_timeout(&self, through: u64) -> Result<bool, String> {
         let uploaded = tokio::time::timeout(TIMEOUT, self.upload(through)).await;
         uploaded.unwrap_or_else(|_| Err(format!("the backup store did not answer within {} s", TIMEOUT.as_secs())))
     }
@@ -101,19 +101,19 @@ impl Archive {
     /// Writes one file if a record up to `through` is in none, and returns whether to go on.
     async fn upload(&self, through: u64) -> Result<bool, String> {
         let (view, head) = (self.engine.view(), self.engine.journal.head());
-        if !view.state.is_founded() || head.is_empty() {
+        if !view.state.is_initialized() || head.is_empty() {
             return Ok(false);
         }
-        let (lineage, cluster) = (Lineage::of(&view.state), view.state.cluster());
+        let (lineage, cluster) = (Lineage::from_state(&view.state), view.state.cluster());
         let mut uploaded = self.backup.uploaded.lock().await;
         // Taken out, so that the store is listed again after an error or a timeout.
         let mut listing = match uploaded
             .take()
-            .filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX && !self.place.was_claimed_since(listing.at))
+            .filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX && !self.location.was_claimed_since(listing.at))
         {
             Some(listing) => listing,
             None => {
-                let store = self.place.store().await.map_err(|error| error.to_string())?;
+                let store = self.location.store().await.map_err(|error| error.to_string())?;
                 RecentFiles::list(&store, cluster, lineage.epoch, view.state.revision().0)
                     .await
                     .map_err(|error| error.to_string())?
@@ -128,7 +128,7 @@ impl Archive {
         let (abandoned, epoch, id) = (listing.abandoned.clone(), lineage.epoch, *cluster);
         let unusable = listing.unusable.clone();
         let is_taken = move |first, last| {
-            let path = CopyFile { first, last, epoch, node: None, bytes: 0 }.path(&id);
+            let path = AuditFile { first, last, epoch, node: None, bytes: 0 }.path(&id);
             abandoned.contains(&path) || unusable.iter().any(|file| file.path(&id) == path)
         };
         let block = raft::offload(move || read_with_free_name(&journal, first, next..end, is_taken)).await;
@@ -136,8 +136,8 @@ impl Archive {
             *uploaded = Some(listing);
             return Ok(false);
         };
-        let store = self.place.writable(&self.engine, self).await.map_err(|error| error.to_string())?;
-        if self.place.was_claimed_since(listing.at) {
+        let store = self.location.writable_store(&self.engine, self).await.map_err(|error| error.to_string())?;
+        if self.location.was_claimed_since(listing.at) {
             return Ok(true);
         }
         let written = self.write_copy(&store, lineage.epoch, block).await?;
@@ -187,5 +187,5 @@ pub(super) fn read_block(journal: &Journal, first: u64, new: Range<u64>, bytes_m
         return Err(JournalError::NotKept { seq: next, first_seq: journal.first_seq() });
     };
     let leaves = merged.into_iter().chain(new).map(|record| record.leaf).collect();
-    Ok(Block { first_seq: first, leaves, chain_before: journal.link_before(first)?, chain_after })
+    Ok(Block { first_seq: first, leaves, chain_before: journal.chain_before(first)?, chain_after })
 }

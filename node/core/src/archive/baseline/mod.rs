@@ -8,7 +8,7 @@ mod file;
 
 pub use file::{Baseline, BaselineId};
 
-use super::{Archive, Unreached};
+use super::{Archive, ArchiveError};
 use crate::backups::BackupError;
 use bytes::Bytes;
 use node_domain::ids::Stamp;
@@ -37,7 +37,7 @@ pub enum BaselineError {
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("its last record cannot be read: {0}")]
-    Record(Box<Unreached>),
+    Record(Box<ArchiveError>),
     #[error(transparent)]
     Cancelled(#[from] tokio::task::JoinError),
 }
@@ -51,12 +51,12 @@ enum Source {
 impl Archive {
     /// The newest valid baseline whose last record is older than `before`.
     pub async fn baseline_before(self: &Arc<Self>, before: Stamp) -> Option<Baseline> {
-        let (archive, held) = (self.clone(), self.engine.journal.first_seq());
+        let (archive, first_local) = (self.clone(), self.engine.journal.first_seq());
         let local = raft::offload(move || archive.local_baselines()).await.unwrap_or_default();
         let (recent, mut older): (Vec<_>, Vec<_>) =
-            local.into_iter().map(|id| (id, Source::Disk)).partition(|(id, _)| id.record >= held.saturating_sub(1));
+            local.into_iter().map(|id| (id, Source::Disk)).partition(|(id, _)| id.record >= first_local.saturating_sub(1));
         let found = self.newest_valid(recent, before).await;
-        if found.is_some() || held <= 1 {
+        if found.is_some() || first_local <= 1 {
             return found;
         }
         match self.archived_baselines().await {
@@ -72,23 +72,23 @@ impl Archive {
         id: BaselineId,
         rows: impl Iterator<Item = Result<Bytes, BaselineError>>,
     ) -> Result<u64, BaselineError> {
-        let contents = id.encrypt(&self.baseline_key(), rows, self.engine.sealing.entropy())?;
-        self.disk.create_dir_all(&self.data.join(FOLDER))?;
+        let contents = id.encrypt(&self.baseline_key(), rows, self.engine.barrier.entropy())?;
+        self.disk.create_dir_all(&self.data_dir.join(FOLDER))?;
         disk::replace(&*self.disk, &self.baseline_path(id), &contents)?;
         Ok(contents.len() as u64)
     }
 
     /// Removes the baselines of records that have left this node, except the newest. The leader copies them to the backup store first.
     pub async fn archive_baselines(self: &Arc<Self>, is_leader: bool) -> Result<(), BaselineError> {
-        let (archive, held) = (self.clone(), self.engine.journal.first_seq());
+        let (archive, first_local) = (self.clone(), self.engine.journal.first_seq());
         let archived = self.engine.view().state.areas().archive.newest().0;
         let mut ids = raft::offload(move || archive.local_baselines()).await?;
         ids.retain(|id| id.record <= archived);
-        let kept = ids.iter().rfind(|id| id.record < held).map_or(0, |id| id.record);
+        let kept = ids.iter().rfind(|id| id.record < first_local).map_or(0, |id| id.record);
         for id in ids {
             let (disk, path) = (self.disk.clone(), self.baseline_path(id));
-            if is_leader && self.has_place() && self.engine.check_live().is_ok() {
-                let (store, name) = (self.place.store().await?, format!("{}/{}", self.baseline_folder(), id.name()));
+            if is_leader && self.has_location() && self.engine.check_live().is_ok() {
+                let (store, name) = (self.location.store().await?, format!("{}/{}", self.baseline_folder(), id.name()));
                 if store.object_version(&name).await?.is_none() {
                     store.put_file(&path, &name).await?;
                 }
@@ -127,33 +127,35 @@ impl Archive {
         let (disk, path, key) = (self.disk.clone(), self.baseline_path(id), self.baseline_key());
         let contents = match source {
             Source::Disk => Bytes::from(raft::offload(move || disk::read_all(&*disk.open(&path)?, BYTES_MAX)).await??),
-            Source::Store => self.place.store().await?.read_object(&format!("{}/{}", self.baseline_folder(), id.name())).await?,
+            Source::Store => {
+                self.location.store().await?.read_object(&format!("{}/{}", self.baseline_folder(), id.name())).await?
+            }
         };
         raft::offload(move || Baseline::decrypt(id, &key, &contents)).await?.ok_or(BaselineError::Invalid)
     }
 
     /// Oldest first. The folder is created with the first of them.
     fn local_baselines(&self) -> Vec<BaselineId> {
-        let names = self.disk.list(&self.data.join(FOLDER)).unwrap_or_default();
+        let names = self.disk.list(&self.data_dir.join(FOLDER)).unwrap_or_default();
         let mut ids: Vec<BaselineId> = names.iter().filter_map(|name| BaselineId::parse(name)).collect();
         ids.sort_unstable();
         ids
     }
 
     async fn archived_baselines(&self) -> Result<Vec<BaselineId>, BaselineError> {
-        let objects = self.place.store().await?.list_folder(Some(&self.baseline_folder())).await?;
+        let objects = self.location.store().await?.list_folder(Some(&self.baseline_folder())).await?;
         Ok(objects.iter().filter(|(_, bytes)| *bytes <= BYTES_MAX).filter_map(|(name, _)| BaselineId::parse(name)).collect())
     }
 
     fn baseline_path(&self, id: BaselineId) -> PathBuf {
-        self.data.join(FOLDER).join(id.name())
+        self.data_dir.join(FOLDER).join(id.name())
     }
 
     fn baseline_folder(&self) -> String {
-        format!("{FOLDER}/{}", hex::encode(&self.engine.sealing.cluster()))
+        format!("{FOLDER}/{}", hex::encode(&self.engine.barrier.cluster()))
     }
 
     fn baseline_key(&self) -> Key {
-        self.identity_key.derive("holdfast/v1/access-baseline", &self.engine.sealing.cluster())
+        self.identity_key.derive("holdfast/v1/access-baseline", &self.engine.barrier.cluster())
     }
 }

@@ -1,6 +1,6 @@
 //! The system's own key, and the small secrets that the system keeps for itself: seeds of second factors, keys of web hooks.
 
-use super::{Sealing, SealingError};
+use super::{Barrier, BarrierError};
 use bytes::Bytes;
 use node_domain::State;
 use storage_crypto::environment_keys::{WrappedKey, unwrap_system_key, wrap_system_key};
@@ -8,21 +8,21 @@ use storage_crypto::key::Key;
 use storage_crypto::sealed::{self, Binding, OpenError, Purpose, key_version};
 use storage_crypto::secret_bytes::SecretBytes;
 
-impl Sealing {
+impl Barrier {
     /// Seals something small that the system keeps for itself. `what` says what and whose it is, such as `totp/ana`: nothing sealed as
     /// one thing opens as another.
-    pub fn seal_system(&self, what: &str, plaintext: &[u8]) -> Result<Vec<u8>, SealingError> {
-        let learned = self.learned.read();
-        let (version, key) = learned.system.last_key_value().ok_or(SealingError::NoSystemKey { version: 0 })?;
-        Ok(sealed::seal(key, *version, &self.system_binding(what), plaintext, self.entropy()))
+    pub fn seal_system(&self, label: &str, plaintext: &[u8]) -> Result<Vec<u8>, BarrierError> {
+        let cache = self.cache.read();
+        let (version, key) = cache.system.last_key_value().ok_or(BarrierError::NoSystemKey { version: 0 })?;
+        Ok(sealed::seal(key, *version, &self.system_binding(label), plaintext, self.entropy()))
     }
 
     /// Opens what [`seal_system`](Sealing::seal_system) sealed as `what`, by whichever version of the key.
-    pub fn open_system(&self, what: &str, blob: &[u8]) -> Result<SecretBytes, SealingError> {
-        let version = key_version(blob).map_err(SealingError::Value)?;
-        let learned = self.learned.read();
-        let key = learned.system.get(&version).ok_or(SealingError::NoSystemKey { version })?;
-        sealed::open(key, &self.system_binding(what), blob).map_err(SealingError::Value)
+    pub fn open_system(&self, label: &str, blob: &[u8]) -> Result<SecretBytes, BarrierError> {
+        let version = key_version(blob).map_err(BarrierError::Value)?;
+        let cache = self.cache.read();
+        let key = cache.system.get(&version).ok_or(BarrierError::NoSystemKey { version })?;
+        sealed::open(key, &self.system_binding(label), blob).map_err(BarrierError::Value)
     }
 
     /// The first version of the system's key, wrapped: for a founding.
@@ -38,19 +38,19 @@ impl Sealing {
     }
 
     fn wrap_system(&self, version: u32, key: &Key) -> Bytes {
-        self.with_root(|number, root| {
-            Bytes::from(wrap_system_key(root, number, &self.cluster, version, key, self.entropy()).sealed)
+        self.with_root(|root_version, root| {
+            Bytes::from(wrap_system_key(root, root_version, &self.cluster, version, key, self.entropy()).sealed)
         })
     }
 
     pub(super) fn open_system_key(&self, version: u32, wrapped: &Bytes) -> Result<Key, OpenError> {
         let wrapped = WrappedKey { version, sealed: wrapped.to_vec() };
-        let number = key_version(&wrapped.sealed)?;
-        let ring = self.ring.read();
-        unwrap_system_key(ring.root(number).ok_or(OpenError::WrongKey)?, &self.cluster, &wrapped)
+        let root_version = key_version(&wrapped.sealed)?;
+        let keyring = self.keyring.read();
+        unwrap_system_key(keyring.root(root_version).ok_or(OpenError::WrongKey)?, &self.cluster, &wrapped)
     }
 
-    fn system_binding(&self, what: &str) -> Binding {
-        Binding::new(Purpose::SystemSecret).bytes(&self.cluster).bytes(what.as_bytes())
+    fn system_binding(&self, label: &str) -> Binding {
+        Binding::new(Purpose::SystemSecret).bytes(&self.cluster).bytes(label.as_bytes())
     }
 }

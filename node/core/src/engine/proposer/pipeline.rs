@@ -35,12 +35,12 @@ struct ProposedBatch {
 }
 
 impl Pipeline {
-    pub(super) fn proposed(&mut self, decisions: usize, bytes: usize) {
+    pub(super) fn on_proposed(&mut self, decisions: usize, bytes: usize) {
         self.in_flight.push_back(ProposedBatch { decisions, bytes, at: Instant::now() });
     }
 
     /// The oldest batch has its outcome.
-    pub(super) fn finished(&mut self, is_accepted: bool) {
+    pub(super) fn on_finished(&mut self, is_accepted: bool) {
         self.in_flight.pop_front();
         self.is_confirmed = is_accepted;
     }
@@ -50,14 +50,14 @@ impl Pipeline {
     }
 
     /// Whether another batch may be in flight.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         let bytes: usize = self.in_flight.iter().map(|batch| batch.bytes).sum();
         let batches_max = if bytes < BYTES_MAX { BATCHES_MAX } else { LARGE_BATCHES_MAX };
         self.is_empty() || (self.is_confirmed && self.in_flight.len() < batches_max)
     }
 
     /// Until when a batch of so many decisions, which is not full, waits for those in flight. `None`: it is due now.
-    pub(super) fn waits_until(&self, decisions: usize) -> Option<Instant> {
+    pub(super) fn deadline(&self, decisions: usize) -> Option<Instant> {
         let newest = self.in_flight.back()?;
         let requests = decisions + self.in_flight.iter().map(|batch| batch.decisions).sum::<usize>();
         let until = newest.at + INTERVAL_PER_REQUEST * u32::try_from(requests).unwrap_or(u32::MAX);
@@ -72,12 +72,12 @@ mod tests {
     #[test]
     fn the_first_batch_of_a_head_is_in_flight_alone() {
         let mut pipeline = Pipeline::default();
-        assert!(pipeline.has_room());
-        pipeline.proposed(1, 100);
-        assert!(!pipeline.has_room());
-        pipeline.finished(true);
-        pipeline.proposed(1, 100);
-        assert!(pipeline.has_room());
+        assert!(pipeline.has_capacity());
+        pipeline.on_proposed(1, 100);
+        assert!(!pipeline.has_capacity());
+        pipeline.on_finished(true);
+        pipeline.on_proposed(1, 100);
+        assert!(pipeline.has_capacity());
     }
 
     fn confirmed() -> Pipeline {
@@ -88,8 +88,8 @@ mod tests {
     fn fewer_large_batches_than_small_ones_are_in_flight() {
         for (bytes, batches) in [(100, BATCHES_MAX), (FULL_BYTES / 2, 8), (6 * FULL_BYTES, LARGE_BATCHES_MAX)] {
             let mut pipeline = confirmed();
-            while pipeline.has_room() {
-                pipeline.proposed(1, bytes);
+            while pipeline.has_capacity() {
+                pipeline.on_proposed(1, bytes);
             }
             assert_eq!(pipeline.in_flight.len(), batches);
         }
@@ -99,9 +99,9 @@ mod tests {
     async fn requests_5_ms_apart_do_not_wait_during_a_round_trip_of_40_ms() {
         let mut pipeline = confirmed();
         for _ in 0..8 {
-            assert!(pipeline.has_room());
-            assert_eq!(pipeline.waits_until(1), None);
-            pipeline.proposed(1, 100);
+            assert!(pipeline.has_capacity());
+            assert_eq!(pipeline.deadline(1), None);
+            pipeline.on_proposed(1, 100);
             tokio::time::advance(Duration::from_millis(5)).await;
         }
     }
@@ -110,10 +110,10 @@ mod tests {
     async fn the_interval_grows_with_the_callers_and_ends_with_the_commit() {
         for (decisions, interval_ms) in [(1, 1), (32, 32)] {
             let mut pipeline = confirmed();
-            pipeline.proposed(decisions, 100);
-            assert_eq!(pipeline.waits_until(decisions), Some(Instant::now() + Duration::from_millis(interval_ms)));
-            pipeline.finished(true);
-            assert_eq!(pipeline.waits_until(decisions), None);
+            pipeline.on_proposed(decisions, 100);
+            assert_eq!(pipeline.deadline(decisions), Some(Instant::now() + Duration::from_millis(interval_ms)));
+            pipeline.on_finished(true);
+            assert_eq!(pipeline.deadline(decisions), None);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! When the leader [rebases](Head::rebase) its head on the committed state, so that it does not hold the state twice.
 
-use super::Gathering;
+use super::OpenBatch;
 use bytes::Bytes;
 use node_domain::ids::Revision;
 use node_domain::{Batch, Head, State};
@@ -22,12 +22,12 @@ pub(super) struct Rebaser {
 }
 
 impl Rebaser {
-    pub(super) fn proposed(&mut self, payload: Bytes, is_change: bool) {
+    pub(super) fn on_proposed(&mut self, payload: Bytes, is_change: bool) {
         self.in_flight.push_back((payload, is_change));
     }
 
     /// The oldest batch has its outcome, whichever that is.
-    pub(super) fn finished(&mut self) {
+    pub(super) fn on_finished(&mut self) {
         if let Some((payload, true)) = self.in_flight.pop_front() {
             self.changed_bytes += payload.len();
         }
@@ -35,27 +35,27 @@ impl Rebaser {
 
     /// `accepted` is the revision after the batch that has just finished. Only that state is known to be one that the head has passed
     /// through: a later one may contain another leader's records.
-    pub(super) fn rebase_if_due(&mut self, head: &mut Head, published: &State, accepted: Revision, gathering: &Gathering) {
-        if published.revision() != accepted || !self.is_due(gathering) {
+    pub(super) fn rebase_if_due(&mut self, head: &mut Head, published: &State, accepted: Revision, open_batch: &OpenBatch) {
+        if published.revision() != accepted || !self.is_due(open_batch) {
             return;
         }
         self.changed_bytes = 0;
         let batches: Result<Vec<Batch>, _> =
             self.in_flight.iter().map(|(payload, _)| codec::decode(Kind::Batch, payload)).collect();
         let is_rebased = batches.is_ok_and(|batches| {
-            head.rebase(published, batches.iter().flat_map(|batch| &batch.decisions).chain(&gathering.decisions))
+            head.rebase(published, batches.iter().flat_map(|batch| &batch.decisions).chain(&open_batch.decisions))
         });
         if !is_rebased {
             tracing::error!(revision = accepted.0, "the leader's pending changes do not apply to the committed state");
         }
     }
 
-    fn is_due(&self, gathering: &Gathering) -> bool {
+    fn is_due(&self, open_batch: &OpenBatch) -> bool {
         // A simulation writes too little to reach the limits.
         if storage::workers::are_simulated() {
             return self.changed_bytes > 0;
         }
-        let pending_bytes = gathering.bytes + self.in_flight.iter().map(|(payload, _)| payload.len()).sum::<usize>();
+        let pending_bytes = open_batch.bytes + self.in_flight.iter().map(|(payload, _)| payload.len()).sum::<usize>();
         self.changed_bytes >= CHANGED_BYTES_MIN.max(CHANGED_PER_PENDING * pending_bytes)
     }
 }
@@ -63,29 +63,29 @@ impl Rebaser {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{World, world};
+    use crate::testing::{Fixture, fixture};
     use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
-    use node_domain::secret::AboutChange;
-    use node_domain::{Answer, Ask, Command};
+    use node_domain::secret::MetadataPatch;
+    use node_domain::{Command, CommandReply, RequestMeta};
 
     struct Leader {
-        world: World,
+        world: Fixture,
         head: Head,
         rebaser: Rebaser,
     }
 
     impl Leader {
         fn new() -> Leader {
-            let world = world();
+            let world = fixture();
             Leader { head: Head::new(world.state.clone()), world, rebaser: Rebaser::default() }
         }
 
-        fn put(&mut self, path: &str, bytes: usize) -> (Batch, Answer) {
-            let (based_on, credential) = (self.head.revision(), Some(self.world.sealing.token_hash("hf_root")));
+        fn put(&mut self, path: &str, bytes: usize) -> (Batch, CommandReply) {
+            let (based_on, credential) = (self.head.revision(), Some(self.world.barrier.token_hash("hf_root")));
             let request = u128::from(based_on.0).to_be_bytes();
-            let ask = Ask { credential, request, fingerprint: 0, source: "1/test".into(), address: None };
+            let ask = RequestMeta { credential, request, fingerprint: 0, source: "1/test".into(), address: None };
             let (environment, path) = (production(), SecretPath::parse(path).unwrap());
-            let (sealed, about) = (self.world.seal("production", &"x".repeat(bytes)), AboutChange::default());
+            let (sealed, about) = (self.world.seal("production", &"x".repeat(bytes)), MetadataPatch::default());
             let command = Command::Put { environment, path, sealed, expect: None, about, patch: false };
             let (decision, answer) = self.head.decide(Stamp(0), ask, command).unwrap();
             (Batch { based_on, decisions: vec![decision] }, answer.unwrap())
@@ -93,7 +93,7 @@ mod tests {
 
         fn propose(&mut self, path: &str, bytes: usize) -> Batch {
             let (batch, _) = self.put(path, bytes);
-            self.rebaser.proposed(codec::encode(Kind::Batch, &batch).into(), true);
+            self.rebaser.on_proposed(codec::encode(Kind::Batch, &batch).into(), true);
             batch
         }
 
@@ -102,13 +102,13 @@ mod tests {
             for _ in 0..16 {
                 let batch = self.propose("committed", bytes / 16);
                 assert_eq!(self.world.state.apply_batch(&batch), Ok(true));
-                self.rebaser.finished();
+                self.rebaser.on_finished();
             }
             self.world.state.revision()
         }
 
         /// Whether the head and the committed state hold one copy of the secret afterwards.
-        fn rebases(&mut self, accepted: Revision, gathering: &Gathering) -> bool {
+        fn rebases(&mut self, accepted: Revision, gathering: &OpenBatch) -> bool {
             self.rebaser.rebase_if_due(&mut self.head, &self.world.state, accepted, gathering);
             let secret = |state: &State| state.environment(&production()).unwrap().secrets.get("committed").unwrap().clone();
             std::sync::Arc::ptr_eq(&secret(node_domain::testing::state_of(&self.head)), &secret(&self.world.state))
@@ -125,20 +125,20 @@ mod tests {
         let accepted = leader.commit(CHANGED_BYTES_MIN);
         leader.propose("pending", 1);
         leader.propose("pending", 2);
-        let gathering = Gathering { decisions: leader.put("pending", 3).0.decisions, ..Gathering::default() };
+        let gathering = OpenBatch { decisions: leader.put("pending", 3).0.decisions, ..OpenBatch::default() };
         assert!(leader.rebases(accepted, &gathering));
-        assert_eq!(leader.put("pending", 4).1, Answer::Written { version: 4, expires: None });
+        assert_eq!(leader.put("pending", 4).1, CommandReply::Written { version: 4, expires: None });
     }
 
     #[test]
     fn a_rebase_waits_for_enough_changes_and_for_the_state_of_the_accepted_batch() {
-        let (mut leader, empty) = (Leader::new(), Gathering::default());
+        let (mut leader, empty) = (Leader::new(), OpenBatch::default());
         let early = leader.commit(CHANGED_BYTES_MIN / 2);
         assert!(!leader.rebases(early, &empty), "too few changes");
         let accepted = leader.commit(CHANGED_BYTES_MIN / 2);
         assert!(!leader.rebases(early, &empty), "the published state is a later one");
         assert!(
-            !leader.rebases(accepted, &Gathering { bytes: CHANGED_BYTES_MIN, ..Gathering::default() }),
+            !leader.rebases(accepted, &OpenBatch { bytes: CHANGED_BYTES_MIN, ..OpenBatch::default() }),
             "too much is pending"
         );
         assert!(leader.rebases(accepted, &empty));

@@ -10,17 +10,17 @@ pub(super) struct Schema(jsonschema::Validator);
 
 impl Schema {
     pub(super) fn compile(text: &str) -> Result<Schema, String> {
-        jsonschema::validator_for(&parse(text)?).map(Schema).map_err(|_| unusable())
+        jsonschema::validator_for(&parse(text)?).map(Schema).map_err(|_| invalid_schema())
     }
 
     /// As `compile`, with bounds for what is new.
     pub(super) fn check(text: &str) -> Result<(), String> {
         let schema = parse(text)?;
-        if patterns(&schema) > PATTERNS_MAX {
+        if count_patterns(&schema) > PATTERNS_MAX {
             return Err(format!("a schema can contain at most {PATTERNS_MAX} regular expressions"));
         }
         let bounded = jsonschema::PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX);
-        jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| unusable())
+        jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| invalid_schema())
     }
 
     /// The first place at which a value does not fit. The validator's own words would quote the value.
@@ -35,22 +35,22 @@ fn parse(text: &str) -> Result<Value, String> {
         .map_err(|error| format!("the schema is not JSON (line {}, column {})", error.line(), error.column()))
 }
 
-fn unusable() -> String {
+fn invalid_schema() -> String {
     "the schema cannot be used: it is not a valid JSON schema, refers to an external schema, or contains an invalid or \
      oversized regular expression"
         .to_owned()
 }
 
 /// How many regular expressions there are at most in a schema.
-fn patterns(schema: &Value) -> usize {
+fn count_patterns(schema: &Value) -> usize {
     match schema {
-        Value::Array(items) => items.iter().map(patterns).sum(),
-        Value::Object(members) => members.iter().map(|(name, value)| patterns_of(name, value) + patterns(value)).sum(),
+        Value::Array(items) => items.iter().map(count_patterns).sum(),
+        Value::Object(members) => members.iter().map(|(name, value)| keyword_patterns(name, value) + count_patterns(value)).sum(),
         _ => 0,
     }
 }
 
-fn patterns_of(name: &str, value: &Value) -> usize {
+fn keyword_patterns(name: &str, value: &Value) -> usize {
     match (name, value) {
         ("pattern", Value::String(_)) => 1,
         ("patternProperties", Value::Object(by_pattern)) => by_pattern.len(),

@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 pub(crate) struct Removals(Mutex<Option<BTreeSet<ValueKey>>>);
 
 /// Removals are recorded until this is dropped.
-pub(super) struct Recording<'a>(&'a Removals);
+pub(super) struct RemovalsGuard<'a>(&'a Removals);
 
 impl Removals {
     /// Only one recording may exist at a time.
-    pub(super) fn record(&self) -> Recording<'_> {
+    pub(super) fn record(&self) -> RemovalsGuard<'_> {
         *self.0.lock() = Some(BTreeSet::new());
-        Recording(self)
+        RemovalsGuard(self)
     }
 
     pub(crate) fn add(&self, keys: impl IntoIterator<Item = ValueKey>) {
@@ -29,7 +29,7 @@ impl Removals {
     }
 }
 
-impl Drop for Recording<'_> {
+impl Drop for RemovalsGuard<'_> {
     fn drop(&mut self) {
         *self.0.0.lock() = None;
     }

@@ -1,9 +1,9 @@
 //! Restores a node's state and databases from a snapshot: the newest usable one at startup, or one received from another node.
 
 use super::{Snapshots, is_damage};
-use crate::engine::applied_state::Standing;
+use crate::engine::applied_state::AppliedState;
 use crate::engine::materializer::Materializer;
-use crate::engine::stores::{Home, StagedValues};
+use crate::engine::stores::{DatabaseId, StagedValues};
 use crate::engine::values::Values;
 use node_domain::State;
 use std::io;
@@ -15,11 +15,11 @@ use storage::workers;
 const BACKGROUND_BYTES_MIN: u64 = 16 << 20;
 
 /// What the snapshots of a node amount to when it starts.
-pub(crate) enum Restored {
+pub(crate) enum RestoreOutcome {
     /// A state, from which the log goes on.
-    Standing(Box<Standing>),
+    State(Box<AppliedState>),
     /// There is none, and the log starts at the beginning.
-    Beginning,
+    Empty,
     /// The log goes on from entry `index_min`, and no snapshot here reaches it: another member has to give one.
     Lost { index_min: u64 },
 }
@@ -27,9 +27,9 @@ pub(crate) enum Restored {
 impl Snapshots {
     /// Takes over a received file that has verified: names it, and rebuilds the databases from it. Waits for a snapshot that is being
     /// written, whose values would be taken away under it.
-    pub(crate) fn install(&self, received: &Path, materializer: &Materializer, values: &Values) -> io::Result<Standing> {
-        let _turn = self.turn.lock();
-        let path = self.name(read_header(&*self.disk, received).map_err(io::Error::other)?.at.revision);
+    pub(crate) fn install(&self, received: &Path, materializer: &Materializer, values: &Values) -> io::Result<AppliedState> {
+        let _guard = self.exclusive.lock();
+        let path = self.path_at(read_header(&*self.disk, received).map_err(io::Error::other)?.at.revision);
         self.disk.rename(received, &path)?;
         self.disk.sync_dir(&self.directory)?;
         self.restore(&path, materializer, values)
@@ -43,35 +43,35 @@ impl Snapshots {
         materializer: &Materializer,
         values: &Values,
         purged: Option<u64>,
-        mut damaged: impl FnMut(String),
-    ) -> io::Result<Restored> {
-        for path in self.complete()? {
-            match self.bring_up(&path, materializer, values, purged) {
-                Ok(Some(standing)) => return Ok(Restored::Standing(Box::new(standing))),
-                Ok(None) => damaged(format!("snapshot {} is too old for the log", path.display())),
+        mut on_damage: impl FnMut(String),
+    ) -> io::Result<RestoreOutcome> {
+        for path in self.list()? {
+            match self.load(&path, materializer, values, purged) {
+                Ok(Some(applied)) => return Ok(RestoreOutcome::State(Box::new(applied))),
+                Ok(None) => on_damage(format!("snapshot {} is too old for the log", path.display())),
                 Err(error) if is_damage(&error) => {
-                    self.set_aside(&path)?;
-                    damaged(error.to_string());
+                    self.quarantine(&path)?;
+                    on_damage(error.to_string());
                 }
                 Err(error) => return Err(error),
             }
         }
         if let Some(index_min) = purged {
-            return Ok(Restored::Lost { index_min });
+            return Ok(RestoreOutcome::Lost { index_min });
         }
         // The log reaches back to the beginning and writes every row again: whatever is there is not needed, and may be another's.
-        self.stores.start_anew()?;
-        Ok(Restored::Beginning)
+        self.stores.reset()?;
+        Ok(RestoreOutcome::Empty)
     }
 
     /// `None` where the log does not go on from the snapshot.
-    fn bring_up(
+    fn load(
         &self,
         path: &Path,
         materializer: &Materializer,
         values: &Values,
         purged: Option<u64>,
-    ) -> io::Result<Option<Standing>> {
+    ) -> io::Result<Option<AppliedState>> {
         let header = read_header(&*self.disk, path).map_err(io::Error::other)?;
         if raft::snapshot_index(&header.position)? < purged {
             return Ok(None);
@@ -87,42 +87,42 @@ impl Snapshots {
             self.restore(path, materializer, values).map(Some)
         };
         // One says enough: then the snapshot is read once.
-        if !self.stores.reach(&[Home::System], header.at.revision) {
+        if !self.stores.have_reached(&[DatabaseId::System], header.at.revision) {
             return rebuild();
         }
-        let standing = Standing::read_state(&self.reader(path)?, path)?;
-        let names = standing.state.environments().map(|environment| environment.about.name.clone());
-        let homes: Vec<Home> = names.map(Home::Environment).collect();
-        if self.stores.reach(&homes, header.at.revision) { Ok(Some(standing)) } else { rebuild() }
+        let applied = AppliedState::read_state(&self.reader(path)?, path)?;
+        let names = applied.state.environments().map(|environment| environment.metadata.name.clone());
+        let databases: Vec<DatabaseId> = names.map(DatabaseId::Environment).collect();
+        if self.stores.have_reached(&databases, header.at.revision) { Ok(Some(applied)) } else { rebuild() }
     }
 
     /// The state of a snapshot, whose values can be read on return. Large databases are filled in the background.
-    fn restore(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<Standing> {
-        let (standing, bytes) = self.stage(path, materializer, values)?;
+    fn restore(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<AppliedState> {
+        let (applied, bytes) = self.stage(path, materializer, values)?;
         if bytes < BACKGROUND_BYTES_MIN || workers::are_simulated() {
             self.stores.fill().map_err(io::Error::other)?;
-            materializer.flush_to(&standing.state)?;
+            materializer.flush_to(&applied.state)?;
         } else {
-            materializer.fill_in_background(&standing.state)?;
+            materializer.fill_in_background(&applied.state)?;
         }
-        Ok(standing)
+        Ok(applied)
     }
 
     /// Empties the databases, and stages a snapshot's values once all of it has verified. Returns its state and the bytes of its values.
-    fn stage(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<(Standing, u64)> {
+    fn stage(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<(AppliedState, u64)> {
         materializer.flush()?;
         let reader = self.reader(path)?;
         values.clear();
-        self.stores.start_anew()?;
+        self.stores.reset()?;
         // Until the last row is in, the databases say that they stand at the beginning, whoever flushes: a crash halfway starts anew.
         materializer.flush_to(&State::empty(self.owner.cluster))?;
         let mut staged = StagedValues::new(self.stores.directory());
-        let standing = Standing::read(&reader, path, |environment, key, payload| {
+        let applied = AppliedState::read(&reader, path, |environment, key, payload| {
             staged.add(environment, key, &payload).map_err(io::Error::other)
         })?;
         let bytes = staged.bytes();
         self.stores.stage(staged);
-        Ok((standing, bytes))
+        Ok((applied, bytes))
     }
 }
 

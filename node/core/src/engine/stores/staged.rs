@@ -53,7 +53,7 @@ impl StagedValues {
         if self.buffer.len() < BUFFER_BYTES {
             return Ok(());
         }
-        self.write_buffer().map_err(|source| self.failed(source))
+        self.write_buffer().map_err(|source| self.io_error(source))
     }
 
     /// The size of all rows.
@@ -75,11 +75,11 @@ impl StagedValues {
     /// Every row, in the order of the file.
     pub(super) fn each_row(
         &self,
-        mut take: impl FnMut(&EnvironmentName, ValueKey, Vec<u8>) -> Result<(), MaterializedError>,
+        mut visit: impl FnMut(&EnvironmentName, ValueKey, Vec<u8>) -> Result<(), MaterializedError>,
     ) -> Result<(), MaterializedError> {
         let mut entries: Vec<&Entry> = self.index.iter().collect();
         entries.sort_unstable_by_key(|entry| entry.offset);
-        entries.into_iter().try_for_each(|entry| take(&self.environments[entry.environment], entry.key, self.read(entry)?))
+        entries.into_iter().try_for_each(|entry| visit(&self.environments[entry.environment], entry.key, self.read(entry)?))
     }
 
     fn write_buffer(&mut self) -> io::Result<()> {
@@ -103,7 +103,7 @@ impl StagedValues {
             return Ok(self.buffer[start..start + len].to_vec());
         };
         let mut row = vec![0; len];
-        file.read_exact_at(&mut row, entry.offset).map_err(|source| self.failed(source))?;
+        file.read_exact_at(&mut row, entry.offset).map_err(|source| self.io_error(source))?;
         if crc32fast::hash(&row) != entry.checksum {
             let why = "its temporary copy does not match its checksum".to_owned();
             return Err(MaterializedError::Damaged { path: self.directory.clone(), why });
@@ -111,8 +111,8 @@ impl StagedValues {
         Ok(row)
     }
 
-    fn failed(&self, source: io::Error) -> MaterializedError {
-        MaterializedError::Io { doing: "using a temporary file in", path: self.directory.clone(), source }
+    fn io_error(&self, source: io::Error) -> MaterializedError {
+        MaterializedError::Io { action: "using a temporary file in", path: self.directory.clone(), source }
     }
 }
 

@@ -32,17 +32,17 @@ pub fn lag_service(standbys: Arc<Standbys>) -> StandbyLagServer<Standbys> {
 impl Standbys {
     /// One entry for each standby.
     pub fn progress(&self) -> Vec<StandbyProgress> {
-        let known = if self.replica.leads() { self.measure() } else { self.reported.lock().clone() };
-        let of = |node_id: u64| {
+        let known = if self.replica.is_leader() { self.measure() } else { self.reported.lock().clone() };
+        let progress_of = |node_id: u64| {
             let unknown = StandbyProgress { node_id, lag_ms: None, silent_ms: None };
             known.iter().find(|progress| progress.node_id == node_id).copied().unwrap_or(unknown)
         };
-        self.ids().into_iter().map(of).collect()
+        self.ids().into_iter().map(progress_of).collect()
     }
 
     /// Asks the leader, if that is another node. Without an answer the progress is unknown.
     pub async fn refresh(&self) {
-        let reported = self.ask_leader().await.unwrap_or_default();
+        let reported = self.query_leader().await.unwrap_or_default();
         *self.reported.lock() = reported;
     }
 
@@ -50,7 +50,7 @@ impl Standbys {
     pub async fn monitor(self: Arc<Self>, transport: AwaitedCommits) {
         loop {
             let standbys = self.ids();
-            let is_measuring = self.replica.leads() && !standbys.is_empty();
+            let is_measuring = self.replica.is_leader() && !standbys.is_empty();
             transport.set_standbys(standbys);
             if is_measuring {
                 self.commit_times.lock().record(self.replica.applied_index().unwrap_or(0), Instant::now());
@@ -77,11 +77,11 @@ impl Standbys {
         status.followers.iter().filter(|follower| standbys.contains(&follower.id)).map(progress).collect()
     }
 
-    async fn ask_leader(&self) -> Option<Vec<StandbyProgress>> {
+    async fn query_leader(&self) -> Option<Vec<StandbyProgress>> {
         let leader = self.replica.leader().filter(|leader| leader.id != self.replica.id() && !self.ids().is_empty())?;
         let mut client = StandbyLagClient::new(self.channels.shared(leader.id, &leader.member?.peer_address));
-        let answer = timeout(REFRESH_TIMEOUT, client.get(StandbyLagRequest {})).await.ok()?.ok()?;
-        Some(answer.into_inner().standbys)
+        let response = timeout(REFRESH_TIMEOUT, client.get(StandbyLagRequest {})).await.ok()?.ok()?;
+        Some(response.into_inner().standbys)
     }
 }
 

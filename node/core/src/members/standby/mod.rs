@@ -12,7 +12,7 @@ pub use lag::{is_in_sync, lag_service};
 pub use proto::peer::v1::StandbyProgress;
 pub use switch::mark;
 
-use crate::engine::Published;
+use crate::engine::PublishedView;
 use parking_lot::Mutex;
 use raft::transport::grpc::PeerChannels;
 use raft::{MemberState, Replica};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The standbys of the cluster, as this node knows them.
 pub struct Standbys {
     pub(super) replica: Replica,
-    published: Arc<Published>,
+    published: Arc<PublishedView>,
     channels: PeerChannels,
     /// Kept while this node leads.
     commit_times: Mutex<commit_times::CommitTimes>,
@@ -35,7 +35,7 @@ pub struct Standbys {
 }
 
 impl Standbys {
-    pub fn new(replica: &Replica, published: &Arc<Published>, channels: &PeerChannels) -> Arc<Standbys> {
+    pub fn new(replica: &Replica, published: &Arc<PublishedView>, channels: &PeerChannels) -> Arc<Standbys> {
         Arc::new(Standbys {
             replica: replica.clone(),
             published: published.clone(),

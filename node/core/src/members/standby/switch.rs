@@ -11,9 +11,9 @@
 use super::Standbys;
 use crate::engine::Engine;
 use crate::fault;
-use crate::members::{LOOK, PATIENCE, SOURCE, placement, upkeep};
+use crate::members::{POLL_EVERY, SOURCE, TIMEOUT, placement, system_command};
 use crate::status::Refused;
-use node_domain::members::MembersUpkeep;
+use node_domain::members::MembersSystemCommand;
 use raft::MembershipError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ const SWITCH_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Sets or clears the standby mark of members. Only the leader can.
 pub async fn mark(engine: &Engine, nodes: Vec<u64>, is_marked: bool) -> Result<(), Refused> {
-    let command = upkeep(MembersUpkeep::MarkStandbys { nodes, is_marked });
-    let (decided, _) = engine.submit_here(SOURCE, command, PATIENCE).await?;
+    let command = system_command(MembersSystemCommand::MarkStandbys { nodes, is_marked });
+    let (decided, _) = engine.submit_local(SOURCE, command, TIMEOUT).await?;
     Ok(decided.answer.map(drop)?)
 }
 
@@ -49,10 +49,11 @@ impl Standbys {
     /// Completes or undoes interrupted switches while this node leads.
     pub async fn finish_switches(self: Arc<Self>, engine: Arc<Engine>) {
         loop {
-            sleep(LOOK).await;
-            let Ok(_turn) = self.switching.try_acquire() else { continue };
-            let is_open = self.replica.leads() && self.marked().iter().any(|member| member.voter || member.id == engine.node_id);
-            if is_open && let Err(why) = self.finish(&engine).await {
+            sleep(POLL_EVERY).await;
+            let Ok(_permit) = self.switching.try_acquire() else { continue };
+            let is_unfinished =
+                self.replica.is_leader() && self.marked().iter().any(|member| member.voter || member.id == engine.node_id);
+            if is_unfinished && let Err(why) = self.finish(&engine).await {
                 tracing::debug!(%why, "the switch of voters is not finished yet");
             }
         }
@@ -60,7 +61,7 @@ impl Standbys {
 
     async fn run_steps(&self, engine: &Engine, voters: BTreeSet<u64>, allows_fewer: bool) -> Result<(), Refused> {
         self.check_leading()?;
-        let _turn = self.switching.acquire().await;
+        let _permit = self.switching.acquire().await;
         self.finish(engine).await?;
         let current = self.replica.voters();
         if current == voters {
@@ -72,16 +73,16 @@ impl Standbys {
         fault::point("switch: marked");
         fault::hold("switch: marked", "leader").await;
         tracing::info!(from = ?current, to = ?voters, "moving the votes to the standbys");
-        self.replica.change_voters(voters).await.map_err(retry)?;
+        self.replica.change_voters(voters).await.map_err(retryable)?;
         fault::point("switch: votes moved");
         self.finish(engine).await
     }
 
     /// The rest of step 2, and then step 3 or 4.
     async fn finish(&self, engine: &Engine) -> Result<(), Refused> {
-        self.replica.finish_change().await.map_err(retry)?;
+        self.replica.finish_change().await.map_err(retryable)?;
         // Raft answers a change before it publishes the commit.
-        while self.replica.agreed_members().is_none() {
+        while self.replica.committed_members().is_none() {
             self.check_leading()?;
             sleep(CHECK_INTERVAL).await;
         }
@@ -89,7 +90,7 @@ impl Standbys {
             let successor = placement::successor(&self.primary_members(), &self.replica.status());
             let successor =
                 successor.ok_or_else(|| Refused::unavailable("none of the new voters has answered this node as the leader"))?;
-            return self.replica.transfer_leader(successor).await.map_err(retry);
+            return self.replica.transfer_leader(successor).await.map_err(retryable);
         }
         let marked_voters: Vec<u64> = self.marked().iter().filter(|member| member.voter).map(|member| member.id).collect();
         if marked_voters.is_empty() { Ok(()) } else { mark(engine, marked_voters, false).await }
@@ -133,10 +134,10 @@ impl Standbys {
     }
 
     fn check_leading(&self) -> Result<(), Refused> {
-        if self.replica.leads() {
+        if self.replica.is_leader() {
             return Ok(());
         }
-        Err(retry(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }))
+        Err(retryable(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }))
     }
 }
 
@@ -159,6 +160,6 @@ fn check_choice(voters: &BTreeSet<u64>, standbys: &BTreeSet<u64>, voters_min: us
 }
 
 /// Every step can be repeated, so clients try again, at the leader.
-fn retry(error: MembershipError) -> Refused {
+fn retryable(error: MembershipError) -> Refused {
     Refused::unavailable(error.to_string())
 }

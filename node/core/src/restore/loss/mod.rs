@@ -46,7 +46,7 @@ pub(super) async fn assess(
     let followed: BTreeSet<u32> = sources.followed.entries.iter().map(|entry| entry.epoch).chain([restored.epoch()]).collect();
     let mut visit = |record: Record| {
         versions.note(restored, &record.event);
-        replay.take(&record, if followed.contains(&record.epoch) { reapply } else { Reapply::Nothing });
+        replay.process(&record, if followed.contains(&record.epoch) { reapply } else { Reapply::Nothing });
     };
     let unreadable = sources.read_after(restored, &mut visit).await?;
     let Replay { current, mut events, mut loss, .. } = replay;
@@ -65,7 +65,7 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    fn take(&mut self, record: &Record, reapply: Reapply) {
+    fn process(&mut self, record: &Record, reapply: Reapply) {
         self.loss.records += 1;
         self.loss.newest_us = self.loss.newest_us.max(record.stamp_us);
         let is_promotion = reapply == Reapply::WithTokens;
@@ -80,7 +80,7 @@ impl Replay<'_> {
         if is_reapplied {
             self.loss.reapplied.add(record);
         }
-        if !is_reapplied || !revocation.is_whole {
+        if !is_reapplied || !revocation.is_complete {
             self.loss.to_review.add(record);
         }
     }
@@ -94,7 +94,7 @@ impl Replay<'_> {
         }
         let decision = Decision {
             stamp: Stamp(self.current.stamp().0 + 1),
-            actor: PrincipalName::parse(node_domain::decide::FOUNDER).ok(),
+            actor: PrincipalName::parse(node_domain::decide::SYSTEM_PRINCIPAL).ok(),
             accessor: None,
             policies: self.current.policies_changed(),
             request: u128::from(self.current.revision().0).to_be_bytes(),
@@ -103,11 +103,11 @@ impl Replay<'_> {
             events: vec![event],
         };
         let mut next = self.current.clone();
-        let fits = next.apply(&decision).is_ok();
-        if fits {
+        let is_applied = next.apply(&decision).is_ok();
+        if is_applied {
             (self.current, self.bytes) = (next, bytes);
             self.events.extend(decision.events);
         }
-        fits
+        is_applied
     }
 }

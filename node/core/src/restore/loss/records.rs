@@ -1,7 +1,7 @@
 //! Reads the records after a restore point, from incremental snapshots and from the audit backup: either can be ahead, or have gaps.
 
-use crate::archive::backup::{self, CopyFile};
-use crate::restore::fold::reader;
+use crate::archive::backup::{self, AuditFile};
+use crate::restore::fold::open_snapshot;
 use crate::seal::Unsealed;
 use node_domain::{Batch, Event, State};
 use proto_record::codec::{self, Kind};
@@ -31,7 +31,7 @@ pub(super) struct Record {
 
 enum File<'a> {
     Increment(&'a Entry),
-    Audit(CopyFile),
+    Audit(AuditFile),
 }
 
 type Visit<'a> = &'a mut (dyn FnMut(Record) + Send);
@@ -52,7 +52,7 @@ impl Sources<'_> {
         Ok(unreadable)
     }
 
-    async fn read_epoch(&self, epoch: u32, mut after: Option<u64>, audit: &[CopyFile], visit: Visit<'_>) -> u64 {
+    async fn read_epoch(&self, epoch: u32, mut after: Option<u64>, audit: &[AuditFile], visit: Visit<'_>) -> u64 {
         let (mut files, mut newest, mut unreadable) = (Vec::new(), 0, 0);
         for entry in self.followed.entries.iter().filter(|entry| entry.epoch == epoch) {
             newest = newest.max(entry.revision);
@@ -84,9 +84,9 @@ impl Sources<'_> {
         unreadable + after.map_or(0, |after| newest.saturating_sub(after))
     }
 
-    async fn read_audit(&self, file: CopyFile, visit: Visit<'_>) -> ReadResult {
+    async fn read_audit(&self, file: AuditFile, visit: Visit<'_>) -> ReadResult {
         let cluster = self.unsealed.file.cluster();
-        let key = backup::copy_key(self.unsealed.ring.identity(), &cluster);
+        let key = backup::backup_key(self.unsealed.keyring.identity(), &cluster);
         for bytes in backup::read(self.store, &cluster, key, file).await?.leaves {
             let Leaf { epoch, seq, stamp_us, detail, .. } = Leaf::decode(&bytes)?;
             // A record of a newer release leaves a gap, which is counted.
@@ -100,8 +100,8 @@ impl Sources<'_> {
     async fn read_increment(&self, entry: &Entry, visit: Visit<'_>) -> ReadResult {
         let scratch = tempfile::tempdir()?;
         let path = self.store.checked_copy(entry, scratch.path()).await??.path;
-        let keys = |version: u32| self.unsealed.ring.snapshot_key(version, &self.unsealed.file.cluster());
-        let reader = reader(self.disk, &path, &keys)?;
+        let keys = |version: u32| self.unsealed.keyring.snapshot_key(version, &self.unsealed.file.cluster());
+        let reader = open_snapshot(self.disk, &path, &keys)?;
         let epoch = reader.header().epoch;
         for bytes in reader.records() {
             let batch: Batch = codec::decode(Kind::Batch, &bytes?)?;

@@ -64,20 +64,22 @@ impl ChangeList {
     pub(super) fn add(&mut self, record: &Record) {
         self.count += 1;
         let masked = role_ids::masked(&record.event);
-        let what = masked.as_ref().unwrap_or(&record.event).about_what();
+        let target = masked.as_ref().unwrap_or(&record.event).audit_target();
         let subject = match &record.event {
             // Revoking it again needs the accessor.
             Event::TokenRevoked { accessor, .. } | Event::Identity(IdentityEvent::TokenRevokedAlone { accessor, .. }) => {
-                format!("{accessor} of {}", what.subject)
+                format!("{accessor} of {}", target.subject)
             }
-            _ => what.subject.to_owned(),
+            _ => target.subject.to_owned(),
         };
-        let key = (record.event.operation().word(), what.environment.to_owned(), subject);
-        let count = self.changes.get(&key).map_or(1, |known| known.count + 1);
+        let key = (record.event.operation().word(), target.environment.to_owned(), subject);
+        let count = self.changes.get(&key).map_or(1, |change| change.count + 1);
         if count > 1 || self.changes.len() < LISTED_MAX {
             let ((operation, environment, subject), &Record { epoch, seq, stamp_us, .. }) = (key.clone(), record);
-            self.changes
-                .insert(key, LostChange { operation, environment, subject, count, version: what.version, epoch, seq, stamp_us });
+            self.changes.insert(
+                key,
+                LostChange { operation, environment, subject, count, version: target.version, epoch, seq, stamp_us },
+            );
         }
     }
 }

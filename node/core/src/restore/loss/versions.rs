@@ -2,7 +2,7 @@
 
 use super::report::Loss;
 use node_domain::areas::AreaEvent;
-use node_domain::areas::pki::{PkiEvent, PkiItem, PkiTarget, PkiTerms};
+use node_domain::areas::pki::{PkiEvent, PkiItem, PkiSettings, PkiTarget};
 use node_domain::areas::transit::TransitEvent;
 use node_domain::decide::after_restore::is_vault_setting;
 use node_domain::ids::{ClockTime, EnvironmentName, PkiName, SecretId, SecretPath};
@@ -34,20 +34,21 @@ impl Versions {
             }
             Event::SecretRenamed { environment, from, to, secret } => {
                 let written = self.secrets.get(environment).and_then(|paths| paths.get(from)).map(|(_, newest)| *newest);
-                let kept = restored.environment(environment).ok().and_then(|home| home.secret_by_id(*secret));
-                self.note_secret(environment, to, *secret, written.max(kept.map(|secret| secret.newest)).unwrap_or(0));
+                let existing = restored.environment(environment).ok().and_then(|env| env.secret_by_id(*secret));
+                self.note_secret(environment, to, *secret, written.max(existing.map(|secret| secret.newest)).unwrap_or(0));
             }
             Event::Area(AreaEvent::Transit(
-                TransitEvent::Rotated { on, version } | TransitEvent::Imported { on, version, .. },
+                TransitEvent::Rotated { on: target, version } | TransitEvent::Imported { on: target, version, .. },
             )) => {
-                let newest = self.transit_keys.entry((on.environment.clone(), on.key.clone())).or_default();
+                let newest = self.transit_keys.entry((target.environment.clone(), target.key.clone())).or_default();
                 *newest = version.number.max(*newest);
             }
-            Event::Area(AreaEvent::Pki(PkiEvent::Changed { on, put, .. })) => {
+            Event::Area(AreaEvent::Pki(PkiEvent::Changed { on: target, put, .. })) => {
                 for item in put {
-                    let PkiItem::Terms(terms) = item else { continue };
-                    let (_, newest) = self.crls.entry((on.environment.clone(), on.authority.clone())).or_insert((on.clone(), 0));
-                    *newest = terms.crl_number.max(*newest);
+                    let PkiItem::Terms(settings) = item else { continue };
+                    let (_, newest) =
+                        self.crls.entry((target.environment.clone(), target.authority.clone())).or_insert((target.clone(), 0));
+                    *newest = settings.crl_number.max(*newest);
                 }
             }
             _ => {}
@@ -57,33 +58,35 @@ impl Versions {
     fn note_secret(&mut self, environment: &EnvironmentName, path: &SecretPath, secret: SecretId, version: u64) {
         // No client sees the versions of these.
         if !is_vault_setting(environment.as_str(), path.as_str()) {
-            let known = self.secrets.entry(environment.clone()).or_default().entry(path.clone()).or_insert((secret, 0));
-            *known = (secret, version.max(known.1));
+            let entry = self.secrets.entry(environment.clone()).or_default().entry(path.clone()).or_insert((secret, 0));
+            *entry = (secret, version.max(entry.1));
         }
     }
 
     /// The events that make `state` skip these numbers.
     pub(super) fn reserve(self, state: &State, now: ClockTime, loss: &mut Loss) -> Vec<Event> {
         let mut events: Vec<Event> =
-            self.crls.into_values().filter_map(|(on, number)| next_crl(state, on, number, now)).collect();
+            self.crls.into_values().filter_map(|(target, number)| next_crl(state, target, number, now)).collect();
         let mut bytes = 0;
-        let mut has_room = |path: &SecretPath| {
+        let mut try_reserve = |path: &SecretPath| {
             bytes += path.as_str().len() + PATH_OVERHEAD_BYTES;
             *(if bytes <= BYTES_MAX { &mut loss.reserved } else { &mut loss.over_limit }) += 1;
             bytes <= BYTES_MAX
         };
         let reserved = |versions| Event::Recovery(RecoveryEvent::VersionsReserved(Box::new(versions)));
         for ((environment, name), newest) in self.transit_keys {
-            if state.areas().transit.key(&environment, &name).is_some_and(|key| newest >= key.next_version()) && has_room(&name) {
+            if state.areas().transit.key(&environment, &name).is_some_and(|key| newest >= key.next_version())
+                && try_reserve(&name)
+            {
                 events.push(reserved(ReservedVersions { environment, secrets: Vec::new(), transit_keys: vec![(name, newest)] }));
             }
         }
         for (environment, paths) in self.secrets {
-            let Ok(home) = state.environment(&environment) else { continue };
+            let Ok(env) = state.environment(&environment) else { continue };
             // An id is a record number, so the new timeline may give that of a lost secret to another one.
-            let known = |id| home.secret_by_id(id).map_or(SecretId(0), |secret| secret.id);
-            let lost = paths.into_iter().filter(|(path, (_, newest))| *newest >= home.next_version(path) && has_room(path));
-            let lost: Vec<_> = lost.map(|(path, (id, newest))| (path, known(id), newest)).collect();
+            let existing_id = |id| env.secret_by_id(id).map_or(SecretId(0), |secret| secret.id);
+            let lost = paths.into_iter().filter(|(path, (_, newest))| *newest >= env.next_version(path) && try_reserve(path));
+            let lost: Vec<_> = lost.map(|(path, (id, newest))| (path, existing_id(id), newest)).collect();
             for secrets in lost.chunks(PATHS_PER_RECORD).map(<[_]>::to_vec) {
                 events.push(reserved(ReservedVersions { environment: environment.clone(), secrets, transit_keys: Vec::new() }));
             }
@@ -93,9 +96,10 @@ impl Versions {
 }
 
 /// Relying parties ignore a CRL whose number is not above that of their cached one.
-fn next_crl(state: &State, on: PkiTarget, newest: u64, now: ClockTime) -> Option<Event> {
-    let terms = state.areas().pki.authority(&on.environment, &on.authority)?.terms();
-    let terms = PkiTerms { crl_number: newest.max(terms.crl_number) + 1, crl_begins: now.as_stamp(), ..terms };
-    let (on, put) = (PkiTarget { operation: Operation::VersionsReserved, ..on }, vec![PkiItem::Terms(Arc::new(terms))]);
-    Some(Event::Area(AreaEvent::Pki(PkiEvent::Changed { on, put, gone: Vec::new() })))
+fn next_crl(state: &State, target: PkiTarget, newest: u64, now: ClockTime) -> Option<Event> {
+    let settings = state.areas().pki.authority(&target.environment, &target.authority)?.settings();
+    let settings = PkiSettings { crl_number: newest.max(settings.crl_number) + 1, crl_begins: now.as_stamp(), ..settings };
+    let (target, put) =
+        (PkiTarget { operation: Operation::VersionsReserved, ..target }, vec![PkiItem::Terms(Arc::new(settings))]);
+    Some(Event::Area(AreaEvent::Pki(PkiEvent::Changed { on: target, put, gone: Vec::new() })))
 }

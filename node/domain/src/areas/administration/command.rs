@@ -5,7 +5,7 @@ use crate::areas::{Described, Recorded};
 use crate::ids::{IdentityName, PrincipalName};
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
 /// What callers do without an approval.
@@ -19,7 +19,7 @@ pub enum AdministrationCommand {
 
 /// What the leader asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum AdministrationUpkeep {
+pub enum AdministrationSystemCommand {
     /// Removes a record that is due, and the policy of a temporary grant.
     Expire(Box<GrantRecord>),
 }
@@ -54,9 +54,9 @@ impl Described for AdministrationCommand {
     }
 }
 
-impl Described for AdministrationUpkeep {
+impl Described for AdministrationSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let AdministrationUpkeep::Expire(record) = self;
+        let AdministrationSystemCommand::Expire(record) = self;
         (Operation::PolicyGrantEnd, String::new(), record.to.subject())
     }
 }
@@ -70,10 +70,12 @@ impl Recorded for AdministrationEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            AdministrationEvent::Granted { subject, .. } | AdministrationEvent::Ended { subject, .. } => What::system(subject),
-            AdministrationEvent::Confirmed { user, .. } => What::system(user.as_str()),
+            AdministrationEvent::Granted { subject, .. } | AdministrationEvent::Ended { subject, .. } => {
+                AuditTarget::system(subject)
+            }
+            AdministrationEvent::Confirmed { user, .. } => AuditTarget::system(user.as_str()),
         }
     }
 

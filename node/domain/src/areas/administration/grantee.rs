@@ -4,7 +4,7 @@ use crate::areas::entities::Entry;
 use crate::ids::{IdentityName, PrincipalName};
 use crate::limits;
 use crate::rejection::Rejection;
-use crate::token_text::holds_token;
+use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -27,7 +27,7 @@ impl Grantee {
     /// When the kind is unknown or the name is invalid.
     pub fn parse(text: &str) -> Result<Grantee, Rejection> {
         let is_name = |name: &str| (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control);
-        match text.split_once('/').filter(|(_, name)| is_name(name) && !holds_token(name)) {
+        match text.split_once('/').filter(|(_, name)| is_name(name) && !contains_token(name)) {
             Some(("user", name)) => Ok(Grantee::User(IdentityName::parse(name)?)),
             Some(("machine", name)) => Ok(Grantee::Machine(IdentityName::parse(name)?)),
             Some(("entity", name)) => Ok(Grantee::Entity(name.to_owned())),
@@ -42,7 +42,7 @@ impl Grantee {
     }
 
     /// The user, machine or login role through which a principal logs in.
-    pub(crate) fn of_principal(principal: &PrincipalName) -> Option<Grantee> {
+    pub(crate) fn from_principal(principal: &PrincipalName) -> Option<Grantee> {
         let mut parts = principal.as_str().split('/');
         let grantee = match (parts.next()?, parts.next()) {
             (name, None) => IdentityName::parse(name).map(Grantee::User),
@@ -54,7 +54,7 @@ impl Grantee {
         grantee.ok()
     }
 
-    pub(crate) fn of_entry(entry: &Entry) -> Grantee {
+    pub(crate) fn from_entry(entry: &Entry) -> Grantee {
         let name = entry.name().to_owned();
         if entry.group().is_some() { Grantee::Group(name) } else { Grantee::Entity(name) }
     }

@@ -9,9 +9,9 @@ mod grantee;
 mod state;
 
 pub use change::{AdminChange, AdminRequest, PolicyEdit, PolicyGrant, PolicyRemoval};
-pub use command::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep};
+pub use command::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 pub use grantee::Grantee;
-pub use state::{Administration, AdministrationRow, GrantRecord, Term};
+pub use state::{Administration, AdministrationRow, GrantRecord, GrantTerms};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// How long a requester may use an approved delegation.

@@ -1,10 +1,10 @@
 //! The terms of grants, and the confirmed users.
 
-use super::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep, Grantee};
+use super::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand, Grantee};
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
@@ -28,13 +28,13 @@ pub struct GrantRecord {
     /// Who granted or requested it.
     pub by: PrincipalName,
     /// The terms.
-    pub term: Term,
+    pub term: GrantTerms,
 }
 
 /// New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Term {
+pub enum GrantTerms {
     /// The grantee loses the policy at this time.
     Temporary { expires: Stamp },
     /// The requester may grant the policy to the grantee, unless it has changed since `written`.
@@ -51,13 +51,13 @@ pub enum AdministrationRow {
     Confirmed(PrincipalName, Stamp),
 }
 
-impl Term {
+impl GrantTerms {
     /// When it expires, if it does.
     #[must_use]
     pub fn expiry(self) -> Option<Stamp> {
         match self {
-            Term::Temporary { expires } | Term::Delegated { expires, .. } => Some(expires),
-            Term::Requested => None,
+            GrantTerms::Temporary { expires } | GrantTerms::Delegated { expires, .. } => Some(expires),
+            GrantTerms::Requested => None,
         }
     }
 }
@@ -69,19 +69,19 @@ impl Administration {
     }
 
     pub(crate) fn temporary(&self) -> impl Iterator<Item = &GrantRecord> {
-        self.grants().filter(|record| matches!(record.term, Term::Temporary { .. }))
+        self.grants().filter(|record| matches!(record.term, GrantTerms::Temporary { .. }))
     }
 }
 
 impl Area for Administration {
     type Command = AdministrationCommand;
-    type Upkeep = AdministrationUpkeep;
+    type SystemCommand = AdministrationSystemCommand;
     type Event = AdministrationEvent;
     type Row = AdministrationRow;
 
     const ROWS: u8 = 247;
 
-    fn fold(&mut self, event: &AdministrationEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &AdministrationEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             AdministrationEvent::Granted { records, .. } => {
                 for record in records {
@@ -100,8 +100,8 @@ impl Area for Administration {
                     digest.subtract(Self::ROWS, &AdministrationRow::Confirmed(name.clone(), old));
                 }
                 if self.confirmed.get(user).is_none() {
-                    self.confirmed.insert(user.clone(), at.stamp);
-                    digest.add(Self::ROWS, &AdministrationRow::Confirmed(user.clone(), at.stamp));
+                    self.confirmed.insert(user.clone(), ctx.stamp);
+                    digest.add(Self::ROWS, &AdministrationRow::Confirmed(user.clone(), ctx.stamp));
                 }
             }
         }
@@ -113,7 +113,7 @@ impl Area for Administration {
         self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed)
     }
 
-    fn take(&mut self, row: AdministrationRow) {
+    fn load_row(&mut self, row: AdministrationRow) {
         match row {
             AdministrationRow::Grant(record) => {
                 self.grants.insert(record);

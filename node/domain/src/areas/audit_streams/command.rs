@@ -40,7 +40,7 @@ pub enum AuditStreamsCommand {
 /// What the leader reports about the stream `name`, as the record `version` wrote it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum AuditStreamsUpkeep {
+pub enum AuditStreamsSystemCommand {
     Delivered { name: IdentityName, version: Revision, through: Revision },
     Failed { name: IdentityName, version: Revision, error: String },
 }
@@ -62,11 +62,11 @@ impl Described for AuditStreamsCommand {
     }
 }
 
-impl Described for AuditStreamsUpkeep {
+impl Described for AuditStreamsSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         let (operation, name) = match self {
-            AuditStreamsUpkeep::Delivered { name, .. } => (Operation::AuditStreamDelivered, name),
-            AuditStreamsUpkeep::Failed { name, .. } => (Operation::AuditStreamFailed, name),
+            AuditStreamsSystemCommand::Delivered { name, .. } => (Operation::AuditStreamDelivered, name),
+            AuditStreamsSystemCommand::Failed { name, .. } => (Operation::AuditStreamFailed, name),
         };
         (operation, String::new(), stream_path(name.as_str()))
     }

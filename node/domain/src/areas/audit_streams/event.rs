@@ -4,7 +4,7 @@ use super::{ApplicationEvent, Stream, stream_path};
 use crate::areas::Recorded;
 use crate::ids::{EnvironmentName, IdentityName, Revision};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use bytes::Bytes;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
@@ -61,15 +61,15 @@ impl Recorded for AuditStreamsEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
             AuditStreamsEvent::Put { subject, .. }
             | AuditStreamsEvent::Deleted { subject, .. }
             | AuditStreamsEvent::Delivered { subject, .. }
             | AuditStreamsEvent::Failed { subject, .. }
-            | AuditStreamsEvent::RetentionSet { subject, .. } => What::system(subject),
+            | AuditStreamsEvent::RetentionSet { subject, .. } => AuditTarget::system(subject),
             AuditStreamsEvent::Application(event) => {
-                What { environment: event.environment.as_str(), ..What::system(event.path.as_str()) }
+                AuditTarget { environment: event.environment.as_str(), ..AuditTarget::system(event.path.as_str()) }
             }
         }
     }

@@ -7,7 +7,7 @@ mod state;
 mod stream;
 
 pub use application_event::ApplicationEvent;
-pub use command::{AuditStreamsCommand, AuditStreamsUpkeep};
+pub use command::{AuditStreamsCommand, AuditStreamsSystemCommand};
 pub use event::AuditStreamsEvent;
 pub use state::{AuditStreams, AuditStreamsRow};
 pub use stream::{Destination, Stream, StreamFailure, StreamKind};

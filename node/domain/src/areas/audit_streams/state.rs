@@ -3,10 +3,10 @@
 //! Saving a cursor writes a record, which the streams deliver too. If that moved the cursor again, an idle cluster would never stop
 //! writing. So the state knows the newest run of such records, and they alone are no reason to save a cursor.
 
-use super::{AuditStreamsCommand, AuditStreamsEvent, AuditStreamsUpkeep, Stream, StreamFailure};
+use super::{AuditStreamsCommand, AuditStreamsEvent, AuditStreamsSystemCommand, Stream, StreamFailure};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, IdentityName, Revision};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
@@ -80,13 +80,13 @@ impl AuditStreams {
 
 impl Area for AuditStreams {
     type Command = AuditStreamsCommand;
-    type Upkeep = AuditStreamsUpkeep;
+    type SystemCommand = AuditStreamsSystemCommand;
     type Event = AuditStreamsEvent;
     type Row = AuditStreamsRow;
 
     const ROWS: u8 = 212;
 
-    fn fold(&mut self, event: &AuditStreamsEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &AuditStreamsEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             AuditStreamsEvent::Put { stream, .. } => self.put(AuditStreamsRow::Stream(Stream::clone(stream)), digest),
             AuditStreamsEvent::Deleted { name, .. } => {
@@ -96,12 +96,12 @@ impl Area for AuditStreams {
             AuditStreamsEvent::Delivered { name, through, .. } => {
                 let stream = Stream { delivered: *through, failure: None, ..self.stream(name)? };
                 self.put(AuditStreamsRow::Stream(stream), digest);
-                let run = self.cursor_records.filter(|(_, last)| last.0 + 1 == at.seq.0);
-                self.put(AuditStreamsRow::CursorRecords(run.map_or(at.seq, |(first, _)| first), at.seq), digest);
+                let run = self.cursor_records.filter(|(_, last)| last.0 + 1 == ctx.seq.0);
+                self.put(AuditStreamsRow::CursorRecords(run.map_or(ctx.seq, |(first, _)| first), ctx.seq), digest);
             }
             AuditStreamsEvent::Failed { name, error, .. } => {
                 let mut stream = self.stream(name)?;
-                let since = stream.failure.as_ref().map_or(at.stamp, |failure| failure.since);
+                let since = stream.failure.as_ref().map_or(ctx.stamp, |failure| failure.since);
                 stream.failure = Some(StreamFailure { since, error: error.clone() });
                 self.put(AuditStreamsRow::Stream(stream), digest);
             }
@@ -125,7 +125,7 @@ impl Area for AuditStreams {
         self.all().cloned().map(AuditStreamsRow::Stream).chain(retention).chain(cursor_records)
     }
 
-    fn take(&mut self, row: AuditStreamsRow) {
+    fn load_row(&mut self, row: AuditStreamsRow) {
         self.replace(row);
     }
 

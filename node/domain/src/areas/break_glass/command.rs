@@ -29,7 +29,7 @@ pub enum BreakGlassCommand {
 
 /// What the leader asks. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BreakGlassUpkeep {
+pub enum BreakGlassSystemCommand {
     /// Take the step that is due: a reminder, the end, or a part of the clean-up. The decision works out which, so repeating it is safe.
     Advance {
         /// The request.
@@ -80,9 +80,9 @@ impl Described for BreakGlassCommand {
     }
 }
 
-impl Described for BreakGlassUpkeep {
+impl Described for BreakGlassSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let BreakGlassUpkeep::Advance { id } = self;
+        let BreakGlassSystemCommand::Advance { id } = self;
         (Operation::BreakGlassCleanUp, String::new(), audit_tag(*id))
     }
 }

@@ -1,10 +1,12 @@
 //! What happens to profiles and requests.
 
-use super::{AccessRequest, Approval, Closure, Ending, ExposureKey, ExposureState, Grant, Profile, RequestKind, Review, Usage};
+use super::{
+    AccessRequest, Approval, Closure, ClosureKind, ExposureKey, ExposureState, Grant, Profile, RequestKind, Review, Usage,
+};
 use crate::areas::Recorded;
 use crate::ids::{IdentityName, PrincipalName};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -79,10 +81,10 @@ impl Recorded for BreakGlassEvent {
                 Step::Used { .. } => Operation::BreakGlassUse,
                 Step::Reminded => Operation::BreakGlassRemind,
                 Step::Closed(closure) => match closure.ending {
-                    Ending::Denied => Operation::BreakGlassDeny,
-                    Ending::Withdrawn => Operation::BreakGlassWithdraw,
-                    Ending::Expired => Operation::BreakGlassExpire,
-                    Ending::Ended => Operation::BreakGlassEnd,
+                    ClosureKind::Denied => Operation::BreakGlassDeny,
+                    ClosureKind::Withdrawn => Operation::BreakGlassWithdraw,
+                    ClosureKind::Expired => Operation::BreakGlassExpire,
+                    ClosureKind::Ended => Operation::BreakGlassEnd,
                 },
                 Step::CleanedUp { .. } => Operation::BreakGlassCleanUp,
                 Step::Reviewed(_) => Operation::BreakGlassReview,
@@ -90,17 +92,19 @@ impl Recorded for BreakGlassEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            BreakGlassEvent::ProfilePut { subject, profile } => What { version: profile.version, ..What::system(subject) },
+            BreakGlassEvent::ProfilePut { subject, profile } => {
+                AuditTarget { version: profile.version, ..AuditTarget::system(subject) }
+            }
             BreakGlassEvent::ProfileDeleted { subject, .. }
             | BreakGlassEvent::PasswordReset { subject, .. }
             | BreakGlassEvent::Requested { subject, .. }
-            | BreakGlassEvent::Stepped { subject, .. } => What::system(subject),
+            | BreakGlassEvent::Stepped { subject, .. } => AuditTarget::system(subject),
         }
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         matches!(self.operation(), Operation::BreakGlassUse | Operation::BreakGlassPasswordReset)
     }
 

@@ -137,7 +137,7 @@ pub struct Grant {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Closure {
     /// How it ended.
-    pub ending: Ending,
+    pub ending: ClosureKind,
     /// When.
     pub at: Stamp,
     /// Who ended it; `None` if it ended by itself.
@@ -149,7 +149,7 @@ pub struct Closure {
 /// The ways in which a request ends: see [`Status`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Ending {
+pub enum ClosureKind {
     Denied,
     Withdrawn,
     Expired,
@@ -167,15 +167,15 @@ pub struct Review {
     pub notes: String,
 }
 
-impl Ending {
+impl ClosureKind {
     /// The state that it leads to.
     #[must_use]
     pub fn status(self) -> Status {
         match self {
-            Ending::Denied => Status::Denied,
-            Ending::Withdrawn => Status::Withdrawn,
-            Ending::Expired => Status::Expired,
-            Ending::Ended => Status::Ended,
+            ClosureKind::Denied => Status::Denied,
+            ClosureKind::Withdrawn => Status::Withdrawn,
+            ClosureKind::Expired => Status::Expired,
+            ClosureKind::Ended => Status::Ended,
         }
     }
 }

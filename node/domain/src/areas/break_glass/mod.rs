@@ -11,9 +11,9 @@ mod profile;
 mod state;
 
 pub use activity::{Action, Activity, Effect, Exposure, ExposureKey, ExposureState, Tally, Usage};
-pub use command::{BreakGlassCommand, BreakGlassUpkeep};
+pub use command::{BreakGlassCommand, BreakGlassSystemCommand};
 pub use event::{BreakGlassEvent, Step};
-pub use incident::{AccessRequest, Approval, Closure, Ending, Grant, Incident, RequestKind, Review, Signature, Status};
+pub use incident::{AccessRequest, Approval, Closure, ClosureKind, Grant, Incident, RequestKind, Review, Signature, Status};
 pub use profile::{Approver, Profile, Requester};
 pub use state::{BreakGlass, BreakGlassRow};
 

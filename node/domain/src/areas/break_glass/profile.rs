@@ -4,7 +4,7 @@ use crate::ids::{IdentityName, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
-use crate::token_text::holds_token;
+use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -132,15 +132,15 @@ impl Profile {
 
     /// Checks what does not depend on the state.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
-        let (fewest, most) = (limits::BREAK_GLASS_APPROVALS_MIN, limits::APPROVALS_MAX);
+        let (min, max) = (limits::BREAK_GLASS_APPROVALS_MIN, limits::APPROVALS_MAX);
         let why = if self.name.as_str() == ROOT {
             "the name root is reserved for the reviews of `operator root`: choose another name".to_owned()
         } else if self.description.len() > limits::TEXT_BYTES_MAX {
             format!("the description is longer than {} bytes", limits::TEXT_BYTES_MAX)
         } else if self.requesters.is_empty() || self.policies.is_empty() {
             "a profile needs at least one requester and one policy".to_owned()
-        } else if !(fewest..=most).contains(&self.approvals) {
-            format!("a profile must require {fewest} to {most} approvals, not {}", self.approvals)
+        } else if !(min..=max).contains(&self.approvals) {
+            format!("a profile must require {min} to {max} approvals, not {}", self.approvals)
         } else if !(1000..=limits::BREAK_GLASS_TTL_MS_MAX).contains(&self.ttl_ms_max) || !self.ttl_ms_max.is_multiple_of(1000) {
             "the longest duration of a grant must be 1 second to 4 hours, in whole seconds".to_owned()
         } else if !(1000..=limits::BREAK_GLASS_REVIEW_MS_MAX).contains(&self.review_within_ms) {
@@ -158,9 +158,9 @@ impl Profile {
         check_list("reviewer", self.reviewers.iter())?;
         let mut keys = BTreeSet::new();
         for Approver { name, ssh_keys } in &self.approvers {
-            let (most, most_bytes) = (limits::BREAK_GLASS_KEYS_MAX, limits::BREAK_GLASS_KEY_BYTES_MAX);
-            if ssh_keys.len() > most || ssh_keys.iter().any(|key| key.len() > most_bytes) {
-                return Err(Rejection::invalid(format!("{name} can have at most {most} SSH keys of {most_bytes} bytes")));
+            let (max, max_bytes) = (limits::BREAK_GLASS_KEYS_MAX, limits::BREAK_GLASS_KEY_BYTES_MAX);
+            if ssh_keys.len() > max || ssh_keys.iter().any(|key| key.len() > max_bytes) {
+                return Err(Rejection::invalid(format!("{name} can have at most {max} SSH keys of {max_bytes} bytes")));
             }
             if !ssh_keys.iter().all(|key| keys.insert(key)) {
                 return Err(Rejection::invalid(format!(
@@ -182,7 +182,7 @@ fn check_list<T: Ord + fmt::Display>(what: &str, entries: impl ExactSizeIterator
     let mut seen = BTreeSet::new();
     for entry in entries {
         let name = entry.to_string();
-        if holds_token(&name) {
+        if contains_token(&name) {
             return Err(Rejection::invalid(format!("the {what} list contains what looks like a token: remove it")));
         }
         if !seen.insert(entry) {

@@ -1,12 +1,12 @@
 //! The state of break-glass, and how events change it.
 
 use super::{
-    Action, Activity, BreakGlassCommand, BreakGlassEvent, BreakGlassUpkeep, Effect, Exposure, ExposureKey, ExposureState,
+    Action, Activity, BreakGlassCommand, BreakGlassEvent, BreakGlassSystemCommand, Effect, Exposure, ExposureKey, ExposureState,
     Incident, Profile, Step, Tally, Usage,
 };
 use crate::areas::Area;
 use crate::ids::{Accessor, EnvironmentName, IdentityName, PrincipalName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl BreakGlass {
         self.resets.iter().filter(move |(_, approver, _)| approver == user).map(|(.., by)| by)
     }
 
-    fn step(&mut self, id: u64, step: &Step, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
+    fn apply_step(&mut self, id: u64, step: &Step, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
         let mut incident = Incident::clone(self.incidents.get(&id).ok_or("its break-glass request does not exist")?);
         match step {
             Step::Approved { approval, is_enough } => {
@@ -101,8 +101,8 @@ impl BreakGlass {
             Step::Closed(closure) => incident.closure = Some(closure.clone()),
             Step::CleanedUp { exposures, is_complete } => {
                 for (key, state) in exposures {
-                    let known = self.activity(id).and_then(|activity| activity.exposures.get(key));
-                    let exposure = Exposure { state: *state, ..known.ok_or("its exposure does not exist")?.clone() };
+                    let existing = self.activity(id).and_then(|activity| activity.exposures.get(key));
+                    let exposure = Exposure { state: *state, ..existing.ok_or("its exposure does not exist")?.clone() };
                     self.put(BreakGlassRow::Exposure(id, key.clone(), exposure), digest);
                 }
                 incident.cleaned_up = incident.cleaned_up.or(is_complete.then_some(now));
@@ -115,8 +115,8 @@ impl BreakGlass {
 
     fn add_usage(&mut self, id: u64, (usage, fingerprints): (&Usage, &[Option<[u8; 16]>]), at: Stamp, digest: &mut Digest) {
         for (index, (key, path, record)) in usage.reads.iter().enumerate() {
-            let known = self.activity(id).and_then(|activity| activity.exposures.get(key)).cloned();
-            let mut exposure = known.unwrap_or_else(|| Exposure {
+            let existing = self.activity(id).and_then(|activity| activity.exposures.get(key)).cloned();
+            let mut exposure = existing.unwrap_or_else(|| Exposure {
                 path: path.clone(),
                 fingerprint: fingerprints.get(index).copied().flatten(),
                 reads: Tally { record: *record, at, count: 0 },
@@ -126,8 +126,8 @@ impl BreakGlass {
             self.put(BreakGlassRow::Exposure(id, key.clone(), exposure), digest);
         }
         for (action, record) in &usage.actions {
-            let known = self.activity(id).and_then(|activity| activity.actions.get(action)).copied();
-            let tally = known.unwrap_or(Tally { record: *record, at, count: 0 });
+            let existing = self.activity(id).and_then(|activity| activity.actions.get(action)).copied();
+            let tally = existing.unwrap_or(Tally { record: *record, at, count: 0 });
             self.put(BreakGlassRow::Action(id, action.clone(), Tally { count: tally.count + 1, ..tally }), digest);
             if let Effect::Derived(credential) = action.effect {
                 self.put(BreakGlassRow::Credential(id, credential), digest);
@@ -169,8 +169,9 @@ impl BreakGlass {
         }
     }
 
-    fn remove_resets(&mut self, name: &IdentityName, of: impl Fn(&PrincipalName) -> bool, digest: &mut Digest) {
-        let resets: Vec<_> = self.resets.iter().filter(|(profile, user, _)| profile == name && of(user)).cloned().collect();
+    fn remove_resets(&mut self, name: &IdentityName, is_selected: impl Fn(&PrincipalName) -> bool, digest: &mut Digest) {
+        let resets: Vec<_> =
+            self.resets.iter().filter(|(profile, user, _)| profile == name && is_selected(user)).cloned().collect();
         for reset in resets {
             self.resets.remove(&reset);
             digest.subtract(Self::ROWS, &reset_row(reset));
@@ -198,13 +199,13 @@ impl BreakGlass {
 
 impl Area for BreakGlass {
     type Command = BreakGlassCommand;
-    type Upkeep = BreakGlassUpkeep;
+    type SystemCommand = BreakGlassSystemCommand;
     type Event = BreakGlassEvent;
     type Row = BreakGlassRow;
 
     const ROWS: u8 = 240;
 
-    fn fold(&mut self, event: &BreakGlassEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &BreakGlassEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             BreakGlassEvent::ProfilePut { profile, .. } => {
                 self.remove_resets(&profile.name, |user| !profile.is_approver_or_reviewer(user), digest);
@@ -221,7 +222,7 @@ impl Area for BreakGlass {
                 replaces.map_or(Ok(()), |id| self.remove_incident(id, digest))?;
                 self.put(BreakGlassRow::Incident(Arc::new(Incident::new(request.clone()))), digest);
             }
-            BreakGlassEvent::Stepped { id, step, .. } => self.step(*id, step, at.stamp, digest)?,
+            BreakGlassEvent::Stepped { id, step, .. } => self.apply_step(*id, step, ctx.stamp, digest)?,
         }
         Ok(())
     }
@@ -233,7 +234,7 @@ impl Area for BreakGlass {
         profiles.chain(self.resets.iter().cloned().map(reset_row)).chain(incidents).chain(activities)
     }
 
-    fn take(&mut self, row: BreakGlassRow) {
+    fn load_row(&mut self, row: BreakGlassRow) {
         self.replace(row);
     }
 
@@ -254,7 +255,8 @@ fn reset_row((profile, approver, by): (IdentityName, PrincipalName, PrincipalNam
 }
 
 fn activity_rows(id: u64, activity: &Activity) -> impl Iterator<Item = BreakGlassRow> + '_ {
-    let exposures = activity.exposures.iter().map(move |(key, known)| BreakGlassRow::Exposure(id, key.clone(), known.clone()));
+    let exposures =
+        activity.exposures.iter().map(move |(key, exposure)| BreakGlassRow::Exposure(id, key.clone(), exposure.clone()));
     let actions = activity.actions.iter().map(move |(action, tally)| BreakGlassRow::Action(id, action.clone(), *tally));
     let credentials = activity.credentials.iter().map(move |credential| BreakGlassRow::Credential(id, *credential));
     exposures.chain(actions).chain(credentials)

@@ -1,7 +1,7 @@
 //! What callers and the leader ask about change requests.
 
 use super::event::subject;
-use super::{Change, ChangeRule, Prepared};
+use super::{Change, ChangeRule, PreparedItem};
 use crate::areas::Described;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
@@ -14,27 +14,27 @@ use serde::{Deserialize, Serialize};
 pub enum ChangesCommand {
     SetRule(ChangeRule),
     ListRules { environment: Option<EnvironmentName> },
-    Propose { change: Change, reason: String, prepared: Vec<Prepared> },
+    Propose { change: Change, reason: String, prepared: Vec<PreparedItem> },
     Read { id: u64 },
     List,
     Approve { id: u64 },
     Reject { id: u64, reason: String },
     Cancel { id: u64 },
-    Apply { id: u64, prepared: Vec<Prepared> },
+    Apply { id: u64, prepared: Vec<PreparedItem> },
     Reveal { id: u64 },
 }
 
 /// What the leader asks by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum ChangesUpkeep {
+pub enum ChangesSystemCommand {
     Expire { id: u64 },
     Rewrap { id: u64, item: u32, sealed: Box<Sealed> },
 }
 
 impl Described for ChangesCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let of_request = |operation, id: &u64| (operation, String::new(), subject(*id));
+        let for_request = |operation, id: &u64| (operation, String::new(), subject(*id));
         let name = |environment: Option<&EnvironmentName>| environment.map(ToString::to_string).unwrap_or_default();
         match self {
             Self::SetRule(rule) => (Operation::ChangeRuleSet, rule.environment.to_string(), rule.folder.clone()),
@@ -43,18 +43,18 @@ impl Described for ChangesCommand {
                 let first = change.items().first().map_or(change.kind(), |item| item.path.as_str());
                 (Operation::ChangePropose, name(change.environment()), first.to_owned())
             }
-            Self::Read { id } => of_request(Operation::ChangeRead, id),
+            Self::Read { id } => for_request(Operation::ChangeRead, id),
             Self::List => (Operation::ChangeRead, String::new(), String::new()),
-            Self::Approve { id } => of_request(Operation::ChangeApprove, id),
-            Self::Reject { id, .. } => of_request(Operation::ChangeReject, id),
-            Self::Cancel { id } => of_request(Operation::ChangeCancel, id),
-            Self::Apply { id, .. } => of_request(Operation::ChangeApply, id),
-            Self::Reveal { id } => of_request(Operation::ChangeReveal, id),
+            Self::Approve { id } => for_request(Operation::ChangeApprove, id),
+            Self::Reject { id, .. } => for_request(Operation::ChangeReject, id),
+            Self::Cancel { id } => for_request(Operation::ChangeCancel, id),
+            Self::Apply { id, .. } => for_request(Operation::ChangeApply, id),
+            Self::Reveal { id } => for_request(Operation::ChangeReveal, id),
         }
     }
 }
 
-impl Described for ChangesUpkeep {
+impl Described for ChangesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match self {
             Self::Expire { id } => (Operation::ChangeExpire, String::new(), subject(*id)),

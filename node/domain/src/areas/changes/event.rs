@@ -6,7 +6,7 @@ use crate::areas::exposures::VersionId;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 
@@ -98,7 +98,7 @@ impl Recorded for ChangesEvent {
     }
 
     /// Numbers of approvals take the place of the version, so that they can be verified without decoding events.
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let (environment, subject, version) = match self {
             Self::RuleSet { rule } => (rule.environment.as_str(), rule.folder.as_str(), u64::from(rule.approvals)),
             Self::RuleRemoved { environment, folder } => (environment.as_str(), folder.as_str(), 0),
@@ -114,14 +114,14 @@ impl Recorded for ChangesEvent {
             | Self::Rewrapped { request, .. } => (request.environment.as_str(), request.subject.as_str(), 0),
         };
         let secret = if let Self::Seen { version, .. } = self { version.secret.0 } else { 0 };
-        What { environment, subject, secret, version }
+        AuditTarget { environment, subject, secret, version }
     }
 
     fn is_change(&self) -> bool {
         !matches!(self, Self::Exempted { .. })
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         matches!(self, Self::Exempted { .. } | Self::ViewerAdded { .. } | Self::Seen { .. })
     }
 
@@ -130,8 +130,8 @@ impl Recorded for ChangesEvent {
             Self::RuleSet { rule } => rule.size_hint(),
             Self::Proposed { proposal, sealed, .. } => {
                 let values: usize = sealed.iter().map(|(_, value)| value.payload_bytes() + 96).sum();
-                let makers: usize = proposal.makers.iter().map(|name| name.as_str().len() + 4).sum();
-                proposal.change.size_hint() + proposal.reason.len() + makers + values
+                let creators: usize = proposal.makers.iter().map(|name| name.as_str().len() + 4).sum();
+                proposal.change.size_hint() + proposal.reason.len() + creators + values
             }
             Self::Closed { outcome: Outcome::Applied { approvers, versions, .. }, .. } => {
                 approvers.iter().map(|name| name.as_str().len() + 4).sum::<usize>() + versions.len() * 9

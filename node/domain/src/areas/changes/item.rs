@@ -2,8 +2,8 @@
 
 use crate::guard::Difference;
 use crate::ids::{SecretId, SecretPath, Stamp};
-use crate::sealed::{Held, Sealed};
-use crate::secret::{AboutChange, Expectation, Secret, Selection};
+use crate::sealed::{Sealed, StoredValueCheck};
+use crate::secret::{Expectation, MetadataPatch, Secret, Selection};
 use serde::{Deserialize, Serialize};
 
 /// The change of one secret, without its value.
@@ -14,9 +14,9 @@ pub struct ChangeItem {
     /// How it changes.
     pub step: Step,
     /// What was at `path` when the request was created.
-    pub reviewed: Option<Reviewed>,
+    pub reviewed: Option<ReviewedState>,
     /// The same for [`Step::other_path`].
-    pub other_reviewed: Option<Reviewed>,
+    pub other_reviewed: Option<ReviewedState>,
     /// The masked diff, if the step adds a version.
     pub difference: Option<Difference>,
 }
@@ -25,21 +25,21 @@ pub struct ChangeItem {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Step {
-    Put(AboutChange),
+    Put(MetadataPatch),
     Patch,
     Rollback { to: u64 },
     Copy { from: SecretPath },
     Delete(Selection),
     Undelete(Selection),
     Destroy(Selection),
-    Metadata(AboutChange),
+    Metadata(MetadataPatch),
     Move { to: SecretPath },
 }
 
 /// Identifies the state of a secret. Any change of its versions or metadata gives another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub struct Reviewed {
+pub struct ReviewedState {
     pub secret: SecretId,
     pub newest: u64,
     pub updated: Stamp,
@@ -47,11 +47,11 @@ pub struct Reviewed {
 
 /// What the receiving node adds to an item, because the leader's decision cannot decrypt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Prepared {
+pub struct PreparedItem {
     /// The value of the new version, checked against the value rules.
     pub sealed: Option<Sealed>,
     /// The check of the current value for a new path or type.
-    pub held: Option<Box<Held>>,
+    pub held: Option<Box<StoredValueCheck>>,
     /// The proposer's own precondition.
     pub expect: Option<Expectation>,
 }
@@ -65,7 +65,7 @@ impl ChangeItem {
 
     pub(super) fn size_hint(&self) -> usize {
         let step = match &self.step {
-            Step::Put(about) | Step::Metadata(about) => about.size_hint(),
+            Step::Put(metadata) | Step::Metadata(metadata) => metadata.size_hint(),
             Step::Delete(Selection::These(versions))
             | Step::Undelete(Selection::These(versions))
             | Step::Destroy(Selection::These(versions)) => versions.len() * 9,
@@ -114,10 +114,10 @@ impl Step {
     }
 }
 
-impl Reviewed {
+impl ReviewedState {
     /// The current state of a secret.
     #[must_use]
-    pub fn of(secret: &Secret) -> Reviewed {
-        Reviewed { secret: secret.id, newest: secret.newest, updated: secret.updated }
+    pub fn from_secret(secret: &Secret) -> ReviewedState {
+        ReviewedState { secret: secret.id, newest: secret.newest, updated: secret.updated }
     }
 }

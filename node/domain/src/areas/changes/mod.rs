@@ -10,9 +10,9 @@ mod request;
 mod rule;
 mod state;
 
-pub use command::{ChangesCommand, ChangesUpkeep};
+pub use command::{ChangesCommand, ChangesSystemCommand};
 pub use event::{ChangesEvent, RequestRef};
-pub use item::{ChangeItem, Prepared, Reviewed, Step};
+pub use item::{ChangeItem, PreparedItem, ReviewedState, Step};
 pub use request::{Change, ChangeRequest, Closure, Outcome};
 pub use rule::{ChangeRule, Exception};
 pub use state::{Changes, ChangesRow};

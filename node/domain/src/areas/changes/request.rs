@@ -135,8 +135,8 @@ impl Change {
                 items => format!("change {} in {environment}", quantity::count(items.len(), "secret", "secrets")),
             },
             Change::Admin(change) => change.summary(),
-            Change::Rule { before, after: None } => format!("stop protecting {}", before.place()),
-            Change::Rule { before, after: Some(_) } => format!("change the approval rule of {}", before.place()),
+            Change::Rule { before, after: None } => format!("stop protecting {}", before.location()),
+            Change::Rule { before, after: Some(_) } => format!("change the approval rule of {}", before.location()),
         }
     }
 

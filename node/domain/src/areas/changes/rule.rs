@@ -35,7 +35,7 @@ pub enum Exception {
 impl ChangeRule {
     /// As users write it: `production:payments/`.
     #[must_use]
-    pub fn place(&self) -> String {
+    pub fn location(&self) -> String {
         format!("{}:{}", self.environment, self.folder)
     }
 
@@ -61,7 +61,7 @@ impl ChangeRule {
     /// The refusal of `action`, such as "changing db/password".
     pub(crate) fn refusal(&self, action: String, advice: impl Into<String>) -> Rejection {
         let rule =
-            format!("{} is protected, {}", self.place(), quantity::count(self.approvals as usize, "approval", "approvals"));
+            format!("{} is protected, {}", self.location(), quantity::count(self.approvals as usize, "approval", "approvals"));
         Rejection::ApprovalRequired { action, rule, advice: advice.into() }
     }
 

@@ -1,11 +1,11 @@
 //! The stored rules, requests and pending values.
 
-use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesUpkeep, Closure, Outcome};
+use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesSystemCommand, Closure, Outcome};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::vault_settings::is_setting;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::sealed::Sealed;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -101,11 +101,11 @@ impl Changes {
     }
 
     /// Cancels the open requests of someone who leaves: a value that they know must not go into use afterwards.
-    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, at: &At<'_>, digest: &mut Digest) {
-        let theirs = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
-        let ids: Vec<_> = theirs.map(|request| request.id).collect();
+    pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        let open = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
+        let ids: Vec<_> = open.map(|request| request.id).collect();
         for id in ids {
-            self.close(id, Outcome::Cancelled, at, digest).expect("the request is open");
+            self.close(id, Outcome::Cancelled, ctx, digest).expect("the request is open");
         }
     }
 
@@ -137,8 +137,8 @@ impl Changes {
         Ok(())
     }
 
-    fn close(&mut self, id: u64, outcome: Outcome, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
-        let closure = Closure { by: at.actor.cloned(), outcome };
+    fn close(&mut self, id: u64, outcome: Outcome, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let closure = Closure { by: ctx.actor.cloned(), outcome };
         self.update(id, digest, |request| request.closure = Some(closure))?;
         if let Some(old) = self.viewers.remove(&id) {
             digest.subtract(Self::ROWS, &ChangesRow::Viewers(id, old));
@@ -152,7 +152,7 @@ impl Changes {
         Ok(())
     }
 
-    fn make_room(&mut self, digest: &mut Digest) {
+    fn evict_if_full(&mut self, digest: &mut Digest) {
         let oldest_closed = self.requests().find(|request| request.closure.is_some()).map(|request| request.id);
         if self.requests.len() >= limits::CHANGE_REQUESTS_MAX
             && let Some(old) = oldest_closed.and_then(|id| self.requests.remove(&id))
@@ -164,18 +164,18 @@ impl Changes {
 
 impl Area for Changes {
     type Command = ChangesCommand;
-    type Upkeep = ChangesUpkeep;
+    type SystemCommand = ChangesSystemCommand;
     type Event = ChangesEvent;
     type Row = ChangesRow;
 
     const ROWS: u8 = 246;
 
-    fn fold(&mut self, event: &ChangesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ChangesEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             ChangesEvent::RuleSet { rule } => {
                 self.put(ChangesRow::Rule(Arc::new(rule.clone())), digest);
                 if self.protected_since.is_none() {
-                    self.put(ChangesRow::ProtectedSince(at.stamp), digest);
+                    self.put(ChangesRow::ProtectedSince(ctx.stamp), digest);
                 }
             }
             ChangesEvent::RuleRemoved { environment, folder } => {
@@ -191,18 +191,18 @@ impl Area for Changes {
                 }
             }
             ChangesEvent::Proposed { proposal, sealed, .. } => {
-                self.make_room(digest);
+                self.evict_if_full(digest);
                 self.put(ChangesRow::Request(Arc::new(ChangeRequest::clone(proposal))), digest);
                 for (item, value) in sealed {
                     self.put(ChangesRow::Value((proposal.id, *item), Arc::new(value.clone())), digest);
                 }
             }
             ChangesEvent::Approved { request } => {
-                let approver = at.actor.ok_or("an approval has no actor")?;
+                let approver = ctx.actor.ok_or("an approval has no actor")?;
                 self.update(request.id, digest, |request| request.approved_by.push(approver.clone()))?;
             }
             ChangesEvent::Closed { request, outcome } => {
-                self.close(request.id, outcome.clone(), at, digest)?;
+                self.close(request.id, outcome.clone(), ctx, digest)?;
             }
             ChangesEvent::Rewrapped { request, item, sealed } => {
                 let reuse = self.value(request.id, *item).ok_or("its pending value does not exist")?.reuse.clone();
@@ -228,7 +228,7 @@ impl Area for Changes {
             .chain(self.viewers.iter().map(|(id, names)| ChangesRow::Viewers(*id, names.clone())))
     }
 
-    fn take(&mut self, row: ChangesRow) {
+    fn load_row(&mut self, row: ChangesRow) {
         self.insert(row);
     }
 
@@ -238,8 +238,8 @@ impl Area for Changes {
     }
 
     fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str> {
-        let own = self.requests().filter(|request| request.change.environment() == Some(environment));
-        let mut values = own.flat_map(|request| self.values(request.id));
+        let requests = self.requests().filter(|request| request.change.environment() == Some(environment));
+        let mut values = requests.flat_map(|request| self.values(request.id));
         values.any(|(_, value)| value.seal.key_version == version).then_some("a pending value of a change request")
     }
 }

@@ -1,11 +1,11 @@
 //! What is asked of entities, and what happens to them.
 
-use super::entry::{About, EntityId, Entry};
+use super::entry::{EntityId, Entry, EntryBody};
 use super::native_command::NamedCommand;
 use crate::areas::{Described, Recorded};
 use crate::ids::{Accessor, PrincipalName};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ pub enum Change {
 /// What a node asks that has let somebody in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum EntitiesUpkeep {
-    Meet(Meeting),
+pub enum EntitiesSystemCommand {
+    Meet(AliasLogin),
     SyncGroups(GroupSync),
     /// Removes those of these CI identities from an external group that are still idle.
     RemoveIdleMembers {
@@ -61,7 +61,7 @@ pub struct GroupSync {
 
 /// Somebody has logged in under a name by which no entity is known yet, or another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Meeting {
+pub struct AliasLogin {
     /// What the journal calls him.
     pub principal: PrincipalName,
     /// The accessor of the mount that he came by.
@@ -90,13 +90,13 @@ impl Described for EntitiesCommand {
     }
 }
 
-impl Described for EntitiesUpkeep {
+impl Described for EntitiesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match self {
-            EntitiesUpkeep::Meet(meeting) => (Operation::EntityMet, String::new(), meeting.principal.to_string()),
-            EntitiesUpkeep::SyncGroups(sync) => (Operation::GroupSync, String::new(), sync.principal.to_string()),
-            EntitiesUpkeep::RemoveIdleMembers { .. } => (Operation::GroupSync, String::new(), String::new()),
-            EntitiesUpkeep::DeleteIdle(_) => (Operation::EntityDelete, String::new(), String::new()),
+            EntitiesSystemCommand::Meet(login) => (Operation::EntityMet, String::new(), login.principal.to_string()),
+            EntitiesSystemCommand::SyncGroups(sync) => (Operation::GroupSync, String::new(), sync.principal.to_string()),
+            EntitiesSystemCommand::RemoveIdleMembers { .. } => (Operation::GroupSync, String::new(), String::new()),
+            EntitiesSystemCommand::DeleteIdle(_) => (Operation::EntityDelete, String::new(), String::new()),
         }
     }
 }
@@ -107,9 +107,9 @@ impl Recorded for EntitiesEvent {
         *operation
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let EntitiesEvent::Changed { subject, .. } = self;
-        What::system(subject)
+        AuditTarget::system(subject)
     }
 
     fn varying_bytes(&self) -> usize {
@@ -131,8 +131,8 @@ impl Recorded for EntitiesEvent {
 impl Change {
     /// Writes the next version of an entry.
     #[must_use]
-    pub fn update(entry: &Entry, about: About) -> Change {
-        Change::Put(Arc::new(entry.next(about)))
+    pub fn update(entry: &Entry, body: EntryBody) -> Change {
+        Change::Put(Arc::new(entry.next_version(body)))
     }
 
     pub(crate) fn id(&self) -> EntityId {

@@ -23,13 +23,13 @@ pub struct Entry {
     /// When it was written last; whatever is sent, it is the stamp of the record.
     pub updated: Stamp,
     /// What it is.
-    pub about: About,
+    pub about: EntryBody,
 }
 
 /// What an entry is. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum About {
+pub enum EntryBody {
     Entity(Entity),
     Group(Group),
     Alias(Alias),
@@ -89,8 +89,8 @@ pub struct Alias {
 impl Alias {
     /// An alias under which nobody has logged in yet.
     #[must_use]
-    pub fn new(of: EntityId, is_of_group: bool, mount: String, name: String) -> Alias {
-        Alias { of, is_of_group, mount, name, metadata: Metadata::new(), merged_from: Vec::new(), principals: Vec::new() }
+    pub fn new(owner: EntityId, is_of_group: bool, mount: String, name: String) -> Alias {
+        Alias { of: owner, is_of_group, mount, name, metadata: Metadata::new(), merged_from: Vec::new(), principals: Vec::new() }
     }
 }
 
@@ -117,83 +117,83 @@ impl Key {
 impl Entry {
     /// A new entry.
     #[must_use]
-    pub fn new(id: EntityId, about: About) -> Entry {
-        Entry { id, version: 1, created: Stamp(0), updated: Stamp(0), about }
+    pub fn new(id: EntityId, body: EntryBody) -> Entry {
+        Entry { id, version: 1, created: Stamp(0), updated: Stamp(0), about: body }
     }
 
     /// The next version of this one.
     #[must_use]
-    pub fn next(&self, about: About) -> Entry {
-        Entry { version: self.version + 1, about, ..*self }
+    pub fn next_version(&self, body: EntryBody) -> Entry {
+        Entry { version: self.version + 1, about: body, ..*self }
     }
 
     /// What it is called.
     #[must_use]
     pub fn name(&self) -> &str {
         match &self.about {
-            About::Entity(entity) => &entity.name,
-            About::Group(group) => &group.name,
-            About::Alias(alias) => &alias.name,
+            EntryBody::Entity(entity) => &entity.name,
+            EntryBody::Group(group) => &group.name,
+            EntryBody::Alias(alias) => &alias.name,
         }
     }
 
     /// The entity, where it is one.
     #[must_use]
     pub fn entity(&self) -> Option<&Entity> {
-        if let About::Entity(entity) = &self.about { Some(entity) } else { None }
+        if let EntryBody::Entity(entity) = &self.about { Some(entity) } else { None }
     }
 
     /// The group, where it is one.
     #[must_use]
     pub fn group(&self) -> Option<&Group> {
-        if let About::Group(group) = &self.about { Some(group) } else { None }
+        if let EntryBody::Group(group) = &self.about { Some(group) } else { None }
     }
 
     /// The alias, where it is one.
     #[must_use]
     pub fn alias(&self) -> Option<&Alias> {
-        if let About::Alias(alias) = &self.about { Some(alias) } else { None }
+        if let EntryBody::Alias(alias) = &self.about { Some(alias) } else { None }
     }
 
     /// The policies that it gives by itself.
     pub(crate) fn policies(&self) -> &[PolicyName] {
         match &self.about {
-            About::Entity(entity) => &entity.policies,
-            About::Group(group) => &group.policies,
-            About::Alias(_) => &[],
+            EntryBody::Entity(entity) => &entity.policies,
+            EntryBody::Group(group) => &group.policies,
+            EntryBody::Alias(_) => &[],
         }
     }
 
     pub(crate) fn metadata(&self) -> &Metadata {
         match &self.about {
-            About::Entity(entity) => &entity.metadata,
-            About::Group(group) => &group.metadata,
-            About::Alias(alias) => &alias.metadata,
+            EntryBody::Entity(entity) => &entity.metadata,
+            EntryBody::Group(group) => &group.metadata,
+            EntryBody::Alias(alias) => &alias.metadata,
         }
     }
 
     pub(super) fn metadata_mut(&mut self) -> &mut Metadata {
         match &mut self.about {
-            About::Entity(entity) => &mut entity.metadata,
-            About::Group(group) => &mut group.metadata,
-            About::Alias(alias) => &mut alias.metadata,
+            EntryBody::Entity(entity) => &mut entity.metadata,
+            EntryBody::Group(group) => &mut group.metadata,
+            EntryBody::Alias(alias) => &mut alias.metadata,
         }
     }
 
     /// Entries that have to be there for this one: members, or whose alias it is.
-    pub(crate) fn needed(&self) -> Vec<EntityId> {
+    pub(crate) fn references(&self) -> Vec<EntityId> {
         match &self.about {
-            About::Entity(_) => Vec::new(),
-            About::Group(group) => group.entities.iter().chain(&group.groups).copied().collect(),
-            About::Alias(alias) => vec![alias.of],
+            EntryBody::Entity(_) => Vec::new(),
+            EntryBody::Group(group) => group.entities.iter().chain(&group.groups).copied().collect(),
+            EntryBody::Alias(alias) => vec![alias.of],
         }
     }
 
     pub(super) fn keys(&self) -> Vec<Key> {
         match &self.about {
-            About::Entity(entity) => vec![Key::name(false, &entity.name)],
-            About::Group(group) => vec![Key::name(true, &group.name)],
-            About::Alias(alias) => {
+            EntryBody::Entity(entity) => vec![Key::name(false, &entity.name)],
+            EntryBody::Group(group) => vec![Key::name(true, &group.name)],
+            EntryBody::Alias(alias) => {
                 let login = Key::login(alias.is_of_group, &alias.mount, &alias.name);
                 alias.principals.iter().cloned().map(Key::Principal).chain([login]).collect()
             }
@@ -202,12 +202,12 @@ impl Entry {
 
     /// About how many bytes of varying size it takes.
     pub(crate) fn varying_bytes(&self) -> usize {
-        let texts = self.metadata().iter().map(|(name, value)| name.len() + value.len() + 16).sum::<usize>();
+        let metadata_bytes = self.metadata().iter().map(|(name, value)| name.len() + value.len() + 16).sum::<usize>();
         let ids = match &self.about {
-            About::Entity(entity) => entity.merged.len(),
-            About::Group(group) => group.entities.len() + group.groups.len(),
-            About::Alias(alias) => alias.merged_from.len() + alias.principals.len() * 4 + alias.mount.len().div_ceil(16),
+            EntryBody::Entity(entity) => entity.merged.len(),
+            EntryBody::Group(group) => group.entities.len() + group.groups.len(),
+            EntryBody::Alias(alias) => alias.merged_from.len() + alias.principals.len() * 4 + alias.mount.len().div_ceil(16),
         };
-        128 + self.name().len() + texts + ids * 17 + self.policies().len() * 64
+        128 + self.name().len() + metadata_bytes + ids * 17 + self.policies().len() * 64
     }
 }

@@ -9,10 +9,10 @@ mod native_command;
 mod plans;
 mod state;
 
-pub use command::{Change, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, GroupSync, Meeting};
-pub use entry::{About, Alias, Entity, EntityId, Entry, Group};
+pub use command::{AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, GroupSync};
+pub use entry::{Alias, Entity, EntityId, Entry, EntryBody, Group};
 pub use native_command::{
     Action, AliasRef, ENTITIES_FOLDER, EntitySettings, GROUPS_FOLDER, GroupSettings, NamedCommand, Provider,
 };
 pub use plans::AliasClash;
-pub use state::{Entities, Owned};
+pub use state::{Entities, EntryAndBody};

@@ -1,17 +1,17 @@
 //! All entities, groups and aliases, as the records have made them.
 
-use super::command::{Change, EntitiesCommand, EntitiesEvent, EntitiesUpkeep};
+use super::command::{Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand};
 use super::entry::{Alias, Entity, EntityId, Entry, Group, Key};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Beginnings of the accessors of mounts where Holdfast itself knows who logs in. At all other mounts it trusts an issuer of tokens or a
 /// certificate authority.
-const OWN: [&str; 3] = ["approle_", "token_", "userpass_"];
+const LOCAL_MOUNTS: [&str; 3] = ["approle_", "token_", "userpass_"];
 
 /// The part of the state that is about entities. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug, Default)]
@@ -20,7 +20,7 @@ pub struct Entities {
     /// Invariant: the keys of every entry, and no others.
     keys: OrdMap<Key, EntityId>,
     /// Which entries need this one: its aliases, and the groups that it is in. Invariant: as `keys`.
-    needing: OrdMap<EntityId, OrdSet<EntityId>>,
+    referrers: OrdMap<EntityId, OrdSet<EntityId>>,
     /// How many entities are disabled.
     disabled: usize,
     /// A new allocation after every change. Unlike a counter, it also tells apart two clones that have changed differently.
@@ -28,7 +28,7 @@ pub struct Entities {
 }
 
 /// Something of an entry, with the entry.
-pub type Owned<'a, T> = (&'a Arc<Entry>, &'a T);
+pub type EntryAndBody<'a, T> = (&'a Arc<Entry>, &'a T);
 
 impl Entities {
     /// The entry with this id.
@@ -50,29 +50,29 @@ impl Entities {
 
     /// The entity with this id.
     #[must_use]
-    pub fn entity(&self, id: EntityId) -> Option<Owned<'_, Entity>> {
+    pub fn entity(&self, id: EntityId) -> Option<EntryAndBody<'_, Entity>> {
         let entry = self.entry(id)?;
         Some((entry, entry.entity()?))
     }
 
     /// The group with this id.
     #[must_use]
-    pub fn group(&self, id: EntityId) -> Option<Owned<'_, Group>> {
+    pub fn group(&self, id: EntityId) -> Option<EntryAndBody<'_, Group>> {
         let entry = self.entry(id)?;
         Some((entry, entry.group()?))
     }
 
     /// The alias with this id.
     #[must_use]
-    pub fn alias(&self, id: EntityId) -> Option<Owned<'_, Alias>> {
+    pub fn alias(&self, id: EntityId) -> Option<EntryAndBody<'_, Alias>> {
         let entry = self.entry(id)?;
         Some((entry, entry.alias()?))
     }
 
     /// The entity or group of this name.
     #[must_use]
-    pub fn named(&self, is_group: bool, name: &str) -> Option<&Arc<Entry>> {
-        self.at(&Key::name(is_group, name))
+    pub fn find(&self, is_group: bool, name: &str) -> Option<&Arc<Entry>> {
+        self.lookup(&Key::name(is_group, name))
     }
 
     /// The entities or groups whose names begin with `prefix` and come after `after`, sorted by their names in lower case.
@@ -96,96 +96,96 @@ impl Entities {
 
     /// The aliases of groups at this mount or issuer.
     pub(crate) fn group_aliases_at<'a>(&'a self, provider: &'a str) -> impl Iterator<Item = &'a Alias> {
-        let from_here = self.keys.range(Key::login(true, provider, "")..);
-        let here = from_here.take_while(move |(key, _)| matches!(key, Key::Login { mount, .. } if mount == provider));
-        here.filter_map(|(_, id)| Some(self.alias(*id)?.1))
+        let range = self.keys.range(Key::login(true, provider, "")..);
+        let matching = range.take_while(move |(key, _)| matches!(key, Key::Login { mount, .. } if mount == provider));
+        matching.filter_map(|(_, id)| Some(self.alias(*id)?.1))
     }
 
     /// The alias of this name at a mount.
     #[must_use]
-    pub fn login(&self, is_of_group: bool, mount: &str, name: &str) -> Option<Owned<'_, Alias>> {
-        let entry = self.at(&Key::login(is_of_group, mount, name))?;
+    pub fn alias_at(&self, is_of_group: bool, mount: &str, name: &str) -> Option<EntryAndBody<'_, Alias>> {
+        let entry = self.lookup(&Key::login(is_of_group, mount, name))?;
         Some((entry, entry.alias()?))
     }
 
     /// The alias under which somebody logs in.
     #[must_use]
-    pub fn login_of(&self, principal: &PrincipalName) -> Option<Owned<'_, Alias>> {
+    pub fn alias_for(&self, principal: &PrincipalName) -> Option<EntryAndBody<'_, Alias>> {
         // Most clusters have none: nothing is spent there.
         if self.entries.is_empty() {
             return None;
         }
-        let entry = self.at(&Key::Principal(principal.clone()))?;
+        let entry = self.lookup(&Key::Principal(principal.clone()))?;
         Some((entry, entry.alias()?))
     }
 
     /// The entity that logs in as this principal.
     #[must_use]
-    pub fn of_principal(&self, principal: &PrincipalName) -> Option<Owned<'_, Entity>> {
-        self.entity(self.login_of(principal)?.1.of)
+    pub fn entity_for(&self, principal: &PrincipalName) -> Option<EntryAndBody<'_, Entity>> {
+        self.entity(self.alias_for(principal)?.1.of)
     }
 
     /// All principals of the person who logs in as this one: this principal, and all others of the same entity.
     pub(crate) fn all_logins_of(&self, principal: &PrincipalName) -> BTreeSet<PrincipalName> {
-        let entity = self.of_principal(principal).map(|(entry, _)| entry.id);
+        let entity = self.entity_for(principal).map(|(entry, _)| entry.id);
         let aliases = entity.into_iter().flat_map(|id| self.aliases_of(id));
         aliases.flat_map(|(_, alias)| &alias.principals).chain([principal]).cloned().collect()
     }
 
     /// The aliases of an entity or group.
-    pub fn aliases_of(&self, id: EntityId) -> impl Iterator<Item = Owned<'_, Alias>> {
-        self.needing(id).filter_map(|entry| Some((entry, entry.alias()?)))
+    pub fn aliases_of(&self, id: EntityId) -> impl Iterator<Item = EntryAndBody<'_, Alias>> {
+        self.referrers(id).filter_map(|entry| Some((entry, entry.alias()?)))
     }
 
     /// The groups that name an entity or a group as a member.
-    pub fn groups_of(&self, id: EntityId) -> impl Iterator<Item = Owned<'_, Group>> {
-        self.needing(id).filter_map(|entry| Some((entry, entry.group()?)))
+    pub fn groups_of(&self, id: EntityId) -> impl Iterator<Item = EntryAndBody<'_, Group>> {
+        self.referrers(id).filter_map(|entry| Some((entry, entry.group()?)))
     }
 
     /// The groups above an entity or a group, each once: first those that name it, then those above them.
     #[must_use]
-    pub fn groups_above(&self, id: EntityId) -> Vec<EntityId> {
-        let mut above: Vec<EntityId> = self.groups_of(id).map(|(group, _)| group.id).collect();
-        let mut seen: BTreeSet<EntityId> = above.iter().copied().collect();
+    pub fn ancestor_groups(&self, id: EntityId) -> Vec<EntityId> {
+        let mut ancestors: Vec<EntityId> = self.groups_of(id).map(|(group, _)| group.id).collect();
+        let mut seen: BTreeSet<EntityId> = ancestors.iter().copied().collect();
         let mut next = 0;
-        while let Some(group) = above.get(next).copied() {
-            above.extend(self.groups_of(group).map(|(group, _)| group.id).filter(|id| seen.insert(*id)));
+        while let Some(group) = ancestors.get(next).copied() {
+            ancestors.extend(self.groups_of(group).map(|(group, _)| group.id).filter(|id| seen.insert(*id)));
             next += 1;
         }
-        above
+        ancestors
     }
 
     /// The policies of an entity or a group, with those of all groups above it.
     #[must_use]
     pub fn policies_of(&self, id: EntityId) -> BTreeSet<PolicyName> {
-        let all = std::iter::once(id).chain(self.groups_above(id));
+        let all = std::iter::once(id).chain(self.ancestor_groups(id));
         all.filter_map(|id| self.entry(id)).flat_map(|entry| entry.policies()).cloned().collect()
     }
 
     /// The policies that a principal gets from its entity by logging in.
-    pub(crate) fn given_by_logins_of(&self, principal: &PrincipalName) -> BTreeSet<PolicyName> {
-        self.of_principal(principal).map(|(entry, _)| self.policies_of(entry.id)).unwrap_or_default()
+    pub(crate) fn login_policies(&self, principal: &PrincipalName) -> BTreeSet<PolicyName> {
+        self.entity_for(principal).map(|(entry, _)| self.policies_of(entry.id)).unwrap_or_default()
     }
 
     /// The policies that entities give to people whom issuers and certificate authorities vouch for: one set for each person.
-    pub(crate) fn given_to_vouched(&self) -> BTreeSet<BTreeSet<PolicyName>> {
-        let is_vouched = |alias: &&Alias| !OWN.iter().any(|start| alias.mount.starts_with(start));
-        let vouched = self.entries().filter_map(|entry| entry.alias()).filter(is_vouched);
-        vouched.map(|alias| self.policies_of(alias.of)).collect()
+    pub(crate) fn external_policy_sets(&self) -> BTreeSet<BTreeSet<PolicyName>> {
+        let is_external = |alias: &&Alias| !LOCAL_MOUNTS.iter().any(|prefix| alias.mount.starts_with(prefix));
+        let external = self.entries().filter_map(|entry| entry.alias()).filter(is_external);
+        external.map(|alias| self.policies_of(alias.of)).collect()
     }
 
     /// Everybody whose logins give the policy besides their own.
-    pub(crate) fn principals_given(&self, policy: &PolicyName) -> BTreeSet<PrincipalName> {
-        let giving = self.entries().filter(|entry| entry.policies().contains(policy)).map(|entry| entry.id);
-        self.principals_below(giving.collect())
+    pub(crate) fn principals_with(&self, policy: &PolicyName) -> BTreeSet<PrincipalName> {
+        let holders = self.entries().filter(|entry| entry.policies().contains(policy)).map(|entry| entry.id);
+        self.principals_below(holders.collect())
     }
 
     /// Everybody who logs in by one of these entries: by an alias, as an entity, or as a member of a group.
-    pub(crate) fn principals_below(&self, mut open: Vec<EntityId>) -> BTreeSet<PrincipalName> {
+    pub(crate) fn principals_below(&self, mut pending: Vec<EntityId>) -> BTreeSet<PrincipalName> {
         let mut seen = BTreeSet::new();
-        while let Some(id) = open.pop() {
+        while let Some(id) = pending.pop() {
             if seen.insert(id) {
-                open.extend(self.group(id).iter().flat_map(|(entry, _)| entry.needed()));
+                pending.extend(self.group(id).iter().flat_map(|(entry, _)| entry.references()));
             }
         }
         let aliases = seen.into_iter().flat_map(|id| self.alias(id).into_iter().chain(self.aliases_of(id)));
@@ -195,7 +195,7 @@ impl Entities {
     /// Whether this principal belongs to a disabled entity.
     #[must_use]
     pub fn is_disabled(&self, principal: &PrincipalName) -> bool {
-        self.of_principal(principal).is_some_and(|(_, entity)| entity.disabled)
+        self.entity_for(principal).is_some_and(|(_, entity)| entity.disabled)
     }
 
     /// Whether any entity is disabled.
@@ -204,15 +204,15 @@ impl Entities {
     }
 
     /// Which entry has a key of this one already.
-    pub(crate) fn taken(&self, entry: &Entry) -> Option<&Arc<Entry>> {
-        entry.keys().iter().find_map(|key| self.at(key).filter(|other| other.id != entry.id))
+    pub(crate) fn find_conflict(&self, entry: &Entry) -> Option<&Arc<Entry>> {
+        entry.keys().iter().find_map(|key| self.lookup(key).filter(|other| other.id != entry.id))
     }
 
-    pub(crate) fn needing(&self, id: EntityId) -> impl Iterator<Item = &Arc<Entry>> {
-        self.needing.get(&id).into_iter().flatten().filter_map(|id| self.entry(*id))
+    pub(crate) fn referrers(&self, id: EntityId) -> impl Iterator<Item = &Arc<Entry>> {
+        self.referrers.get(&id).into_iter().flatten().filter_map(|id| self.entry(*id))
     }
 
-    fn at(&self, key: &Key) -> Option<&Arc<Entry>> {
+    fn lookup(&self, key: &Key) -> Option<&Arc<Entry>> {
         self.entry(*self.keys.get(key)?)
     }
 
@@ -220,21 +220,21 @@ impl Entities {
     ///
     /// # Errors
     /// When one of them does not fit.
-    pub(crate) fn change(&mut self, changes: &[Change], stamp: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
+    pub(crate) fn apply(&mut self, changes: &[Change], stamp: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
         changes.iter().try_for_each(|change| match change {
             Change::Drop(id) => self.remove(*id, 0, digest).map(drop).ok_or("its entry does not exist"),
             Change::Put(entry) => {
                 // A login appends one member to a group of thousands, whose index entries can stay.
-                let old = self.entry(entry.id).map(|known| known.needed()).unwrap_or_default();
-                let kept = if entry.needed().starts_with(&old) { old.len() } else { 0 };
-                let known = self.remove(entry.id, kept, digest);
-                if entry.version != known.as_ref().map_or(1, |known| known.version + 1) {
+                let old = self.entry(entry.id).map(|existing| existing.references()).unwrap_or_default();
+                let kept = if entry.references().starts_with(&old) { old.len() } else { 0 };
+                let existing = self.remove(entry.id, kept, digest);
+                if entry.version != existing.as_ref().map_or(1, |existing| existing.version + 1) {
                     return Err("its entry is of another version");
                 }
-                if self.taken(entry).is_some() {
+                if self.find_conflict(entry).is_some() {
                     return Err("another entry has its name");
                 }
-                let created = known.map_or(stamp, |known| known.created);
+                let created = existing.map_or(stamp, |existing| existing.created);
                 let entry = Arc::new(Entry { created, updated: stamp, ..Entry::clone(entry) });
                 digest.add(Self::ROWS, &*entry);
                 self.insert(entry, kept);
@@ -246,8 +246,8 @@ impl Entities {
     /// The first `kept` entries that it needs are indexed already.
     fn insert(&mut self, entry: Arc<Entry>, kept: usize) {
         self.keys.extend(entry.keys().into_iter().map(|key| (key, entry.id)));
-        for needed in entry.needed().into_iter().skip(kept) {
-            self.needing.entry(needed).or_default().insert(entry.id);
+        for target in entry.references().into_iter().skip(kept) {
+            self.referrers.entry(target).or_default().insert(entry.id);
         }
         self.disabled += usize::from(entry.entity().is_some_and(|entity| entity.disabled));
         self.entries.insert(entry.id, entry);
@@ -262,11 +262,11 @@ impl Entities {
         for key in entry.keys() {
             self.keys.remove(&key);
         }
-        for needed in entry.needed().into_iter().skip(kept) {
-            if let Some(needing) = self.needing.get_mut(&needed) {
-                needing.remove(&id);
-                if needing.is_empty() {
-                    self.needing.remove(&needed);
+        for target in entry.references().into_iter().skip(kept) {
+            if let Some(referrers) = self.referrers.get_mut(&target) {
+                referrers.remove(&id);
+                if referrers.is_empty() {
+                    self.referrers.remove(&target);
                 }
             }
         }
@@ -277,22 +277,22 @@ impl Entities {
 
 impl Area for Entities {
     type Command = EntitiesCommand;
-    type Upkeep = EntitiesUpkeep;
+    type SystemCommand = EntitiesSystemCommand;
     type Event = EntitiesEvent;
     type Row = Arc<Entry>;
 
     const ROWS: u8 = 216;
 
-    fn fold(&mut self, event: &EntitiesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &EntitiesEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let EntitiesEvent::Changed { changes, .. } = event;
-        self.change(changes, at.stamp, digest)
+        self.apply(changes, ctx.stamp, digest)
     }
 
     fn rows(&self) -> impl Iterator<Item = Arc<Entry>> + '_ {
         self.entries.values().cloned()
     }
 
-    fn take(&mut self, row: Arc<Entry>) {
+    fn load_row(&mut self, row: Arc<Entry>) {
         self.insert(row, 0);
     }
 

@@ -4,7 +4,7 @@ use super::{Access, ExposureCause, VersionId};
 use crate::areas::{Described, Recorded};
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::secret::fingerprints::Fingerprints;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
@@ -36,7 +36,7 @@ pub enum ExposuresCommand {
 /// What the leader has found in the audit log. Each step may be repeated. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum ExposuresUpkeep {
+pub enum ExposuresSystemCommand {
     /// Part of what the leaver of the record `left` knows.
     Found {
         leaver: PrincipalName,
@@ -127,7 +127,7 @@ impl Described for ExposuresCommand {
     }
 }
 
-impl Described for ExposuresUpkeep {
+impl Described for ExposuresSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         (Operation::ExposureIndex, String::new(), String::new())
     }
@@ -145,18 +145,20 @@ impl Recorded for ExposuresEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            Self::Opened { cause: ExposureCause::Leak, .. } => What::system("leak"),
-            Self::Opened { cause: ExposureCause::Emergency, .. } => What::system("emergency"),
-            Self::Opened { cause, .. } => What::system(cause.principal().map_or("break-glass", PrincipalName::as_str)),
-            Self::SignedOff { environment, path, version, .. } => What::secret(environment, path, version.secret, version.number),
-            Self::AccountSignedOff { account: name, .. } | Self::Searched { leaver: name } => What::system(name.as_str()),
-            Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => What::system(""),
+            Self::Opened { cause: ExposureCause::Leak, .. } => AuditTarget::system("leak"),
+            Self::Opened { cause: ExposureCause::Emergency, .. } => AuditTarget::system("emergency"),
+            Self::Opened { cause, .. } => AuditTarget::system(cause.principal().map_or("break-glass", PrincipalName::as_str)),
+            Self::SignedOff { environment, path, version, .. } => {
+                AuditTarget::secret(environment, path, version.secret, version.number)
+            }
+            Self::AccountSignedOff { account: name, .. } | Self::Searched { leaver: name } => AuditTarget::system(name.as_str()),
+            Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => AuditTarget::system(""),
         }
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         matches!(self, Self::Opened { .. })
     }
 

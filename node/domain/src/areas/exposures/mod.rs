@@ -11,7 +11,7 @@ mod state;
 mod token_names;
 mod value;
 
-pub use command::{ExposuresCommand, ExposuresEvent, ExposuresUpkeep, Fact, ParsedSecret};
+pub use command::{ExposuresCommand, ExposuresEvent, ExposuresSystemCommand, Fact, ParsedSecret};
 pub use state::{Departure, Exposures, ExposuresRow, Progress};
 pub use token_names::{TokenName, TokenNames};
 pub use value::{Access, Exposure, ExposureCause, Holder, Lineage, Revocation, SignOff, ValueId, VersionId};

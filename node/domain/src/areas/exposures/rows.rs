@@ -12,18 +12,18 @@ pub(super) const ROWS: u8 = 245;
 pub(super) fn rows_of<K: Ord + Clone, V: Clone>(
     map: &OrdMap<(ValueId, K), V>,
     value: ValueId,
-    least: K,
+    min_key: K,
 ) -> impl Iterator<Item = (&K, &V)> {
-    map.range((value, least)..).take_while(move |(key, _)| key.0 == value).map(|(key, entry)| (&key.1, entry))
+    map.range((value, min_key)..).take_while(move |(key, _)| key.0 == value).map(|(key, entry)| (&key.1, entry))
 }
 
 pub(super) fn clear<K: Ord + Clone, V: Clone + PartialEq, R: Serialize>(
     map: &mut OrdMap<(ValueId, K), V>,
-    (value, least): (ValueId, K),
+    (value, min_key): (ValueId, K),
     row: fn((ValueId, K), V) -> R,
     digest: &mut Digest,
 ) {
-    let keys: Vec<K> = rows_of(map, value, least).map(|(key, _)| key.clone()).collect();
+    let keys: Vec<K> = rows_of(map, value, min_key).map(|(key, _)| key.clone()).collect();
     for key in keys {
         set(map, (value, key), None, row, digest);
     }
@@ -51,7 +51,7 @@ pub(super) fn set<K: Ord + Clone, V: Clone + PartialEq, R: Serialize>(
     }
 }
 
-pub(super) fn mark<K: Ord + Clone, R: Serialize>(
+pub(super) fn set_member<K: Ord + Clone, R: Serialize>(
     members: &mut OrdSet<K>,
     key: K,
     is_member: bool,
@@ -70,19 +70,19 @@ pub(super) fn mark<K: Ord + Clone, R: Serialize>(
 /// Gives `to` the entries of `from` that it lacks.
 pub(super) fn copy<K: Ord + Clone, V: Clone + PartialEq, R: Serialize>(
     map: &mut OrdMap<(ValueId, K), V>,
-    (from, least): (ValueId, K),
+    (from, min_key): (ValueId, K),
     to: ValueId,
     row: fn((ValueId, K), V) -> R,
     digest: &mut Digest,
 ) {
-    let copied = rows_of(map, from, least).map(|(key, entry)| ((to, key.clone()), entry.clone()));
+    let copied = rows_of(map, from, min_key).map(|(key, entry)| ((to, key.clone()), entry.clone()));
     for (key, entry) in copied.filter(|(key, _)| !map.contains_key(key)).collect::<Vec<_>>() {
         set(map, key, Some(entry), row, digest);
     }
 }
 
 /// Changes a set that is derived from rows.
-pub(super) fn index<K: Ord + Clone>(members: &mut OrdSet<K>, key: K, is_member: bool) {
+pub(super) fn update_index<K: Ord + Clone>(members: &mut OrdSet<K>, key: K, is_member: bool) {
     match (members.contains(&key), is_member) {
         (false, true) => members.insert(key),
         (true, false) => members.remove(&key),

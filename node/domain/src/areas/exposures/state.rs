@@ -1,13 +1,13 @@
 //! The stored rows. `state/exposures` folds the events that refer to secrets, and answers what is open.
 
-use super::rows::{self, clear, copy, mark, rows_of, set};
+use super::rows::{self, clear, copy, rows_of, set, set_member};
 use super::{
-    Access, Exposure, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, HOLDERS_MAX, Holder, Lineage, Revocation,
-    SignOff, TokenName, TokenNames, ValueId, VersionId,
+    Access, Exposure, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresSystemCommand, HOLDERS_MAX, Holder, Lineage,
+    Revocation, SignOff, TokenName, TokenNames, ValueId, VersionId,
 };
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::secret::fingerprints::Fingerprint;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -15,11 +15,11 @@ use std::collections::BTreeSet;
 use std::ops::{Bound, RangeInclusive};
 
 /// A value with this many holders names no further person.
-const NAMED_PEOPLE: usize = 1_024;
+const NAMED_PEOPLE_MAX: usize = 1_024;
 /// The same for other principals, such as the subjects of CI jobs. They also get only half of `HOLDERS_MAX`.
-const NAMED_PROGRAMS: usize = 128;
+const NAMED_PROGRAMS_MAX: usize = 128;
 /// If one cause has exposed a credential in more secrets, only this many are considered for each of the others.
-const COMPARED_SOURCES: usize = 64;
+const SOURCES_MAX: usize = 64;
 
 /// Rows about a value stay while a version has it, and afterwards until the leader needs the room.
 #[derive(Clone, Debug, Default)]
@@ -111,20 +111,20 @@ impl Exposures {
 
     /// The leavers for whom the audit log has yet to be searched, each with the record by which they left.
     pub fn pending(&self) -> impl Iterator<Item = (&PrincipalName, Revision)> {
-        self.departures.iter().filter(|(_, left)| !left.is_searched).map(|(name, left)| (name, left.record))
+        self.departures.iter().filter(|(_, departure)| !departure.is_searched).map(|(name, departure)| (name, departure.record))
     }
 
     /// What these principals know according to the summarized records. It looks at all holders.
     pub fn held_by(&self, principals: &BTreeSet<PrincipalName>) -> Vec<(ValueId, Access)> {
         let wanted: BTreeSet<_> =
             principals.iter().flat_map(|name| [Holder::Named(name.clone()), Holder::group_of(name)]).collect();
-        let theirs = self.holders.iter().filter(|((_, holder), _)| wanted.contains(holder));
-        theirs.map(|((value, _), access)| (*value, *access)).collect()
+        let matching = self.holders.iter().filter(|((_, holder), _)| wanted.contains(holder));
+        matching.map(|((value, _), access)| (*value, *access)).collect()
     }
 
     /// Whether the summarized records name this principal. It looks at all holders.
     #[must_use]
-    pub fn names(&self, principal: &PrincipalName) -> bool {
+    pub fn has_holder(&self, principal: &PrincipalName) -> bool {
         self.holders.keys().any(|(_, holder)| matches!(holder, Holder::Named(name) if name == principal))
     }
 
@@ -133,12 +133,12 @@ impl Exposures {
         if !self.lineages.contains_key(&value) {
             return vec![value];
         }
-        let others = self.remembered_in(value.fingerprint).map(|secret| ValueId { secret, ..value });
+        let others = self.secrets_with(value.fingerprint).map(|secret| ValueId { secret, ..value });
         others.filter(|other| self.are_linked(value, *other)).collect()
     }
 
-    pub(crate) fn are_linked(&self, one: ValueId, other: ValueId) -> bool {
-        self.lineage(one).zip(self.lineage(other)).is_some_and(|(one, other)| one.origin == other.origin)
+    pub(crate) fn are_linked(&self, value: ValueId, other: ValueId) -> bool {
+        self.lineage(value).zip(self.lineage(other)).is_some_and(|(value, other)| value.origin == other.origin)
     }
 
     pub(crate) fn lineage(&self, value: ValueId) -> Option<Lineage> {
@@ -146,7 +146,7 @@ impl Exposures {
     }
 
     /// The secrets that have a lineage of this credential.
-    pub(crate) fn remembered_in(&self, fingerprint: Fingerprint) -> impl Iterator<Item = SecretId> {
+    pub(crate) fn secrets_with(&self, fingerprint: Fingerprint) -> impl Iterator<Item = SecretId> {
         self.lineage_index.range((fingerprint, SecretId(0))..=(fingerprint, SecretId(u64::MAX))).map(|(_, secret)| *secret)
     }
 
@@ -158,8 +158,7 @@ impl Exposures {
             let rest = self.exposed_index.range((start, Bound::Unbounded));
             let mut rest = rest.take_while(|key| key.0 == value.fingerprint).peekable();
             let Some((_, cause, _)) = rest.peek().copied() else { return found };
-            let sources =
-                rest.take_while(|key| key.1 == *cause).take(COMPARED_SOURCES).map(|key| ValueId { secret: key.2, ..value });
+            let sources = rest.take_while(|key| key.1 == *cause).take(SOURCES_MAX).map(|key| ValueId { secret: key.2, ..value });
             found.extend(sources.filter_map(|source| Some((source, cause, self.exposed.get(&(source, cause.clone()))?))));
             start = Bound::Excluded((value.fingerprint, cause.clone(), SecretId(u64::MAX)));
         }
@@ -174,7 +173,7 @@ impl Exposures {
     }
 
     pub(crate) fn revocations_of(&self, secret: SecretId) -> impl Iterator<Item = (ValueId, &Revocation)> {
-        self.revocations.range(all_of(secret)).map(|(value, revocation)| (*value, revocation))
+        self.revocations.range(value_range(secret)).map(|(value, revocation)| (*value, revocation))
     }
 
     pub(crate) fn causes_of(&self, value: ValueId) -> impl Iterator<Item = (&ExposureCause, &Exposure)> {
@@ -199,31 +198,31 @@ impl Exposures {
 
     pub(crate) fn is_held(&self, value: ValueId, principal: &PrincipalName, access: Access) -> bool {
         let holders = [Holder::Named(principal.clone()), Holder::group_of(principal)];
-        holders.into_iter().any(|holder| self.holders.get(&(value, holder)).is_some_and(|known| *known <= access))
+        holders.into_iter().any(|holder| self.holders.get(&(value, holder)).is_some_and(|existing| *existing <= access))
     }
 
     /// The values that a version which is no longer kept may have had.
-    pub(crate) fn spanning(&self, VersionId { secret, number }: VersionId) -> Vec<ValueId> {
-        let own = self.lineages.range(all_of(secret));
-        own.filter(|(_, lineage)| (lineage.first..=lineage.last).contains(&number)).map(|(value, _)| *value).collect()
+    pub(crate) fn possible_values(&self, VersionId { secret, number }: VersionId) -> Vec<ValueId> {
+        let lineages = self.lineages.range(value_range(secret));
+        lineages.filter(|(_, lineage)| (lineage.first..=lineage.last).contains(&number)).map(|(value, _)| *value).collect()
     }
 
     /// The values that have rows, of the secrets from `first` to `last`.
     pub(crate) fn values(&self, first: SecretId, last: SecretId) -> BTreeSet<ValueId> {
-        let (start, fits) = (ValueId { secret: first, fingerprint: [0; 16] }, |value: &ValueId| value.secret <= last);
-        let exposed = self.exposed.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(fits);
-        let signed = self.sign_offs.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(fits);
-        let held = self.holders.range((start, first_holder())..).map(|(key, _)| key.0).take_while(fits);
-        let linked = self.lineages.range(start..).map(|(value, _)| *value).take_while(fits);
+        let (start, in_range) = (ValueId { secret: first, fingerprint: [0; 16] }, |value: &ValueId| value.secret <= last);
+        let exposed = self.exposed.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(in_range);
+        let signed = self.sign_offs.range((start, ExposureCause::Leak)..).map(|(key, _)| key.0).take_while(in_range);
+        let held = self.holders.range((start, first_holder())..).map(|(key, _)| key.0).take_while(in_range);
+        let linked = self.lineages.range(start..).map(|(value, _)| *value).take_while(in_range);
         exposed.chain(signed).chain(held).chain(linked).collect()
     }
 }
 
 impl Exposures {
     /// If it is known already, its earlier sign-offs no longer apply.
-    pub(crate) fn open(&mut self, key: (ValueId, ExposureCause), access: Access, at: &At<'_>, digest: &mut Digest) {
-        let (access, since) = self.exposed.get(&key).map_or((access, at.stamp), |known| (known.access, known.since));
-        let exposure = Exposure { access, since, record: at.seq };
+    pub(crate) fn open(&mut self, key: (ValueId, ExposureCause), access: Access, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        let (access, since) = self.exposed.get(&key).map_or((access, ctx.stamp), |existing| (existing.access, existing.since));
+        let exposure = Exposure { access, since, record: ctx.seq };
         self.set_exposure(key, Some(exposure), digest);
     }
 
@@ -254,31 +253,36 @@ impl Exposures {
         if self.is_held(value, name, access) {
             return;
         }
-        let (in_all, of_value) = if is_person { (HOLDERS_MAX, NAMED_PEOPLE) } else { (HOLDERS_MAX / 2, NAMED_PROGRAMS) };
-        let has_room = self.holders.len() < in_all && rows_of(&self.holders, value, first_holder()).count() < of_value;
-        let holder = if has_room { Holder::Named(name.clone()) } else { Holder::group_of(name) };
+        let (total_max, value_max) =
+            if is_person { (HOLDERS_MAX, NAMED_PEOPLE_MAX) } else { (HOLDERS_MAX / 2, NAMED_PROGRAMS_MAX) };
+        let has_capacity = self.holders.len() < total_max && rows_of(&self.holders, value, first_holder()).count() < value_max;
+        let holder = if has_capacity { Holder::Named(name.clone()) } else { Holder::group_of(name) };
         set(&mut self.holders, (value, holder), Some(access), ExposuresRow::Holder, digest);
     }
 
     /// Below feature level 16, records that two versions, each given by its value and number, have the same value.
     pub(crate) fn link(&mut self, from: (ValueId, u64), to: (ValueId, u64), digest: &mut Digest) {
-        let origin = self.lineages.get(&from.0).map_or(from.0.secret, |known| known.origin);
-        if self.lineages.get(&to.0).is_some_and(|known| known.origin != origin) {
+        let origin = self.lineages.get(&from.0).map_or(from.0.secret, |existing| existing.origin);
+        if self.lineages.get(&to.0).is_some_and(|existing| existing.origin != origin) {
             for copy in self.linked_copies(to.0) {
-                let merged = self.lineages.get(&copy).map(|known| Lineage { origin, ..*known });
+                let merged = self.lineages.get(&copy).map(|existing| Lineage { origin, ..*existing });
                 self.set_lineage(copy, merged, digest);
             }
         }
         for (value, number) in [from, to] {
-            let (first, last) = self.lineages.get(&value).map_or((number, number), |known| (known.first, known.last));
+            let (first, last) = self.lineages.get(&value).map_or((number, number), |existing| (existing.first, existing.last));
             self.set_lineage(value, Some(Lineage { origin, first: first.min(number), last: last.max(number) }), digest);
         }
     }
 
     /// Records that the version with this number had the value.
     pub(crate) fn extend_lineage(&mut self, value: ValueId, number: u64, digest: &mut Digest) {
-        let known = self.lineage(value).unwrap_or(Lineage { origin: value.secret, first: number, last: number });
-        self.set_lineage(value, Some(Lineage { first: known.first.min(number), last: known.last.max(number), ..known }), digest);
+        let existing = self.lineage(value).unwrap_or(Lineage { origin: value.secret, first: number, last: number });
+        self.set_lineage(
+            value,
+            Some(Lineage { first: existing.first.min(number), last: existing.last.max(number), ..existing }),
+            digest,
+        );
     }
 
     pub(crate) fn set_revocation(&mut self, value: ValueId, revocation: Option<Revocation>, digest: &mut Digest) {
@@ -288,7 +292,8 @@ impl Exposures {
     /// Everyone who knows `from` knows `to`.
     pub(crate) fn copy_rows(&mut self, from: ValueId, to: ValueId, digest: &mut Digest) {
         for (cause, exposure) in self.causes_of(from).map(|(cause, exposure)| (cause.clone(), *exposure)).collect::<Vec<_>>() {
-            if self.exposed.get(&(to, cause.clone())).is_none_or(|known| cause.reopens() && known.record < exposure.record) {
+            if self.exposed.get(&(to, cause.clone())).is_none_or(|existing| cause.reopens() && existing.record < exposure.record)
+            {
                 self.set_exposure((to, cause), Some(exposure), digest);
             }
         }
@@ -312,9 +317,9 @@ impl Exposures {
 
     /// Withdraws the sign-offs of an account: for one leaver, or for all.
     pub(crate) fn reopen_account(&mut self, account: &PrincipalName, leaver: Option<&PrincipalName>, digest: &mut Digest) {
-        let signed = self.accounts.iter().filter(|(own, by)| own == account && leaver.is_none_or(|leaver| leaver == by));
+        let signed = self.accounts.iter().filter(|(name, by)| name == account && leaver.is_none_or(|leaver| leaver == by));
         for key in signed.cloned().collect::<Vec<_>>() {
-            mark(&mut self.accounts, key, false, ExposuresRow::Account, digest);
+            set_member(&mut self.accounts, key, false, ExposuresRow::Account, digest);
         }
     }
 
@@ -333,24 +338,28 @@ impl Exposures {
     }
 
     fn set_exposure(&mut self, key: (ValueId, ExposureCause), exposure: Option<Exposure>, digest: &mut Digest) {
-        rows::index(&mut self.exposed_index, (key.0.fingerprint, key.1.clone(), key.0.secret), exposure.is_some());
+        rows::update_index(&mut self.exposed_index, (key.0.fingerprint, key.1.clone(), key.0.secret), exposure.is_some());
         set(&mut self.exposed, key, exposure, ExposuresRow::Exposed, digest);
     }
 
     fn set_lineage(&mut self, value: ValueId, lineage: Option<Lineage>, digest: &mut Digest) {
-        rows::index(&mut self.lineage_index, (value.fingerprint, value.secret), lineage.is_some());
+        rows::update_index(&mut self.lineage_index, (value.fingerprint, value.secret), lineage.is_some());
         set(&mut self.lineages, value, lineage, ExposuresRow::Lineage, digest);
     }
 
     fn advance(&mut self, through: Revision, is_unread: bool, digest: &mut Digest) {
-        mark(&mut self.unread, through, is_unread, ExposuresRow::Unread, digest);
+        set_member(&mut self.unread, through, is_unread, ExposuresRow::Unread, digest);
         self.set_progress(Progress { through: through.max(self.progress.through), ..self.progress }, digest);
         if !self.has_backlog() {
-            let searched = self.departures.iter().filter(|(_, left)| left.is_searched).map(|(name, left)| (name.clone(), *left));
-            for (name, left) in searched.collect::<Vec<_>>() {
+            let searched = self
+                .departures
+                .iter()
+                .filter(|(_, departure)| departure.is_searched)
+                .map(|(name, departure)| (name.clone(), *departure));
+            for (name, departure) in searched.collect::<Vec<_>>() {
                 // The first search could not follow their tokens into the archive.
-                let has_tokens = !self.token_names.of(&name).is_empty();
-                self.set_departure(&name, has_tokens.then_some(Departure { is_searched: false, ..left }), digest);
+                let has_tokens = !self.token_names.created_by(&name).is_empty();
+                self.set_departure(&name, has_tokens.then_some(Departure { is_searched: false, ..departure }), digest);
             }
         }
     }
@@ -358,23 +367,23 @@ impl Exposures {
 
 impl Area for Exposures {
     type Command = ExposuresCommand;
-    type Upkeep = ExposuresUpkeep;
+    type SystemCommand = ExposuresSystemCommand;
     type Event = ExposuresEvent;
     type Row = ExposuresRow;
 
     const ROWS: u8 = rows::ROWS;
 
-    fn fold(&mut self, event: &ExposuresEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ExposuresEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use ExposuresEvent as E;
         match event {
             E::AccountSignedOff { account, leavers, .. } => {
                 for leaver in leavers {
-                    mark(&mut self.accounts, (account.clone(), leaver.clone()), true, ExposuresRow::Account, digest);
+                    set_member(&mut self.accounts, (account.clone(), leaver.clone()), true, ExposuresRow::Account, digest);
                 }
             }
             E::Searched { leaver } => {
                 let waiting = self.departure(leaver).filter(|_| self.has_backlog());
-                self.set_departure(leaver, waiting.map(|left| Departure { is_searched: true, ..left }), digest);
+                self.set_departure(leaver, waiting.map(|departure| Departure { is_searched: true, ..departure }), digest);
             }
             E::Advanced { through, is_unread } => self.advance(*through, *is_unread, digest),
             // These refer to secrets: `State::fold_exposures`.
@@ -390,7 +399,7 @@ impl Area for Exposures {
             .chain(self.sign_offs.iter().map(|(key, sign_off)| R::SignedOff(key.clone(), sign_off.clone())))
             .chain(self.holders.iter().map(|(key, access)| R::Holder(key.clone(), *access)))
             .chain(self.lineages.iter().map(|(value, lineage)| R::Lineage(*value, *lineage)))
-            .chain(self.departures.iter().map(|(name, left)| R::Departure(name.clone(), *left)))
+            .chain(self.departures.iter().map(|(name, departure)| R::Departure(name.clone(), *departure)))
             .chain(self.accounts.iter().cloned().map(R::Account))
             .chain(self.unread().map(R::Unread))
             .chain(self.progress_row())
@@ -398,14 +407,14 @@ impl Area for Exposures {
             .chain(self.revocations.iter().map(|(value, revocation)| R::Revocation(*value, revocation.clone())))
     }
 
-    fn take(&mut self, row: ExposuresRow) {
+    fn load_row(&mut self, row: ExposuresRow) {
         match row {
-            ExposuresRow::Exposed(key, exposure) => self.set_exposure(key, Some(exposure), &mut Digest::idle()),
+            ExposuresRow::Exposed(key, exposure) => self.set_exposure(key, Some(exposure), &mut Digest::disabled()),
             ExposuresRow::Revocation(value, revocation) => self.revocations.extend([(value, revocation)]),
             ExposuresRow::SignedOff(key, sign_off) => self.sign_offs.extend([(key, sign_off)]),
             ExposuresRow::Holder(key, access) => self.holders.extend([(key, access)]),
-            ExposuresRow::Lineage(value, lineage) => self.set_lineage(value, Some(lineage), &mut Digest::idle()),
-            ExposuresRow::Departure(name, left) => self.departures.extend([(name, left)]),
+            ExposuresRow::Lineage(value, lineage) => self.set_lineage(value, Some(lineage), &mut Digest::disabled()),
+            ExposuresRow::Departure(name, departure) => self.departures.extend([(name, departure)]),
             ExposuresRow::Account(key) => self.accounts.extend([key]),
             ExposuresRow::Unread(last) => self.unread.extend([last]),
             ExposuresRow::Progress(progress) => self.progress = progress,
@@ -426,6 +435,6 @@ fn first_holder() -> Holder {
     Holder::Group(String::new())
 }
 
-fn all_of(secret: SecretId) -> RangeInclusive<ValueId> {
+fn value_range(secret: SecretId) -> RangeInclusive<ValueId> {
     ValueId { secret, fingerprint: [0; 16] }..=ValueId { secret, fingerprint: [u8::MAX; 16] }
 }

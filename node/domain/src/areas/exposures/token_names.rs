@@ -8,7 +8,7 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 /// The most pairs. Programs get only half, because they may use a new name for each job.
-const PAIRS: usize = HOLDERS_MAX / 4;
+const PAIRS_MAX: usize = HOLDERS_MAX / 4;
 
 /// One stored row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub struct TokenNames(pub(super) OrdSet<TokenName>);
 impl TokenNames {
     /// The names of the tokens that this principal has created.
     #[must_use]
-    pub fn of(&self, creator: &PrincipalName) -> Vec<PrincipalName> {
+    pub fn created_by(&self, creator: &PrincipalName) -> Vec<PrincipalName> {
         let creator = Holder::Named(creator.clone());
         let rows = self.0.range(TokenName { creator: creator.clone(), name: None }..);
         rows.take_while(|row| row.creator == creator).filter_map(|row| row.name.clone()).collect()
@@ -43,8 +43,8 @@ impl TokenNames {
     }
 
     pub(crate) fn add(&mut self, creator: &PrincipalName, is_person: bool, name: &PrincipalName, digest: &mut Digest) {
-        let fits = self.contains(creator, name) || self.0.len() < if is_person { PAIRS } else { PAIRS / 2 };
-        let row = if fits { TokenName::new(creator, name) } else { TokenName::omitted(creator) };
+        let has_capacity = self.contains(creator, name) || self.0.len() < if is_person { PAIRS_MAX } else { PAIRS_MAX / 2 };
+        let row = if has_capacity { TokenName::new(creator, name) } else { TokenName::omitted(creator) };
         if self.0.insert(row.clone()).is_none() {
             digest.add(Exposures::ROWS, &ExposuresRow::TokenName(row));
         }

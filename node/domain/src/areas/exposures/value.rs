@@ -74,7 +74,7 @@ pub enum Access {
 impl Access {
     /// What a successful record of this operation says about its actor. A rollback, move or promotion does not show them the value.
     #[must_use]
-    pub fn of(operation: u16) -> Option<Access> {
+    pub fn from_operation(operation: u16) -> Option<Access> {
         match Operation::from_number(operation)? {
             Operation::SecretRead | Operation::SecretForward => Some(Access::Read),
             Operation::SecretPut | Operation::SecretPatch | Operation::SecretTransact => Some(Access::Entered),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// Which leases are meant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Which {
+pub enum LeaseSelector {
     /// This one.
     One(LeaseName),
     /// All whose names begin so: `orders-db/` are those of a role.
@@ -51,19 +51,19 @@ pub enum LeasesCommand {
     },
     Revoke {
         environment: EnvironmentName,
-        which: Which,
+        which: LeaseSelector,
     },
     /// Their users may still be there.
     Forget {
         environment: EnvironmentName,
-        which: Which,
+        which: LeaseSelector,
     },
 }
 
 /// What nodes ask by themselves. They have seen an older state: what they decided on has to hold still.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum LeasesUpkeep {
+pub enum LeasesSystemCommand {
     /// The node that took the request has made the user.
     Made { environment: EnvironmentName, lease: LeaseName },
     /// The node that took the request could not, or nobody can be told the password any more.
@@ -76,12 +76,12 @@ pub enum LeasesUpkeep {
     End { environment: EnvironmentName, lease: LeaseName },
 }
 
-impl std::fmt::Display for Which {
+impl std::fmt::Display for LeaseSelector {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Which::One(lease) => write!(formatter, "{lease}"),
-            Which::Under(prefix) => write!(formatter, "{prefix}*"),
-            Which::Of(principal) => write!(formatter, "leases of {principal}"),
+            LeaseSelector::One(lease) => write!(formatter, "{lease}"),
+            LeaseSelector::Under(prefix) => write!(formatter, "{prefix}*"),
+            LeaseSelector::Of(principal) => write!(formatter, "leases of {principal}"),
         }
     }
 }
@@ -103,9 +103,9 @@ impl Described for LeasesCommand {
     }
 }
 
-impl Described for LeasesUpkeep {
+impl Described for LeasesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        use LeasesUpkeep as U;
+        use LeasesSystemCommand as U;
         let (operation, environment, lease) = match self {
             U::Made { environment, lease } => (Operation::CredsMade, environment, lease),
             U::Abandon { environment, lease, .. } | U::Expire { environment, lease } => {

@@ -1,12 +1,12 @@
 //! What happened to credentials for a while. No password is in any of it.
 
-use super::lease::Beginning;
+use super::lease::LeaseSpec;
 use super::role::CredsRole;
 use crate::areas::Recorded;
 use crate::ids::{CredsRoleName, EnvironmentName, LeaseName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 
 /// One thing that happened. New kinds are added at the end.
@@ -26,7 +26,7 @@ pub enum LeasesEvent {
     Begun {
         environment: EnvironmentName,
         lease: LeaseName,
-        beginning: Box<Beginning>,
+        beginning: Box<LeaseSpec>,
     },
     /// It has it, and the holder is told the password.
     Made {
@@ -85,7 +85,7 @@ impl Recorded for LeasesEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let (environment, subject, version) = match self {
             LeasesEvent::RolePut { environment, role } => (environment, role.name.as_str(), role.version),
             LeasesEvent::RoleDeleted { environment, name } => (environment, name.as_str(), 0),
@@ -95,19 +95,18 @@ impl Recorded for LeasesEvent {
             | LeasesEvent::Expired { environment, lease, .. }
             | LeasesEvent::Failed { environment, lease, .. }
             | LeasesEvent::Ended { environment, lease } => (environment, lease.as_str(), 0),
-            LeasesEvent::Revoked { environment, about, .. } | LeasesEvent::Forgotten { environment, about, .. } => {
-                (environment, about.as_str(), 0)
-            }
+            LeasesEvent::Revoked { environment, about: selector, .. }
+            | LeasesEvent::Forgotten { environment, about: selector, .. } => (environment, selector.as_str(), 0),
         };
-        What { environment: environment.as_str(), version, ..What::system(subject) }
+        AuditTarget { environment: environment.as_str(), version, ..AuditTarget::system(subject) }
     }
 
     fn varying_bytes(&self) -> usize {
         match self {
             LeasesEvent::RolePut { role, .. } => role.size_hint(),
-            LeasesEvent::Begun { beginning, .. } => beginning.user.len() + beginning.rights_of.len(),
-            LeasesEvent::Revoked { about, leases, .. } | LeasesEvent::Forgotten { about, leases, .. } => {
-                about.len() + leases.len() * (limits::NAME_BYTES_MAX + 2)
+            LeasesEvent::Begun { beginning: spec, .. } => spec.user.len() + spec.rights_of.len(),
+            LeasesEvent::Revoked { about: selector, leases, .. } | LeasesEvent::Forgotten { about: selector, leases, .. } => {
+                selector.len() + leases.len() * (limits::NAME_BYTES_MAX + 2)
             }
             LeasesEvent::Expired { why, .. } | LeasesEvent::Failed { why, .. } => why.len(),
             _ => 0,

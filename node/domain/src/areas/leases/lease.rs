@@ -6,11 +6,11 @@ use proto_time::Backoff;
 use serde::{Deserialize, Serialize};
 
 /// An outside system: its environment, and the name of its connection there.
-pub type System = (EnvironmentName, ConnectionName);
+pub type ExternalSystem = (EnvironmentName, ConnectionName);
 
 /// What a lease begins with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Beginning {
+pub struct LeaseSpec {
     /// The outside system.
     pub connection: ConnectionName,
     /// The user there, whom the node that took the request has named.
@@ -48,7 +48,7 @@ pub struct Lease {
     /// Its name in that environment.
     pub name: LeaseName,
     /// What it began with; its end moves.
-    pub beginning: Beginning,
+    pub beginning: LeaseSpec,
     /// Whose it is.
     pub principal: PrincipalName,
     /// Since when.
@@ -67,24 +67,24 @@ impl Lease {
     pub(super) fn new(
         environment: EnvironmentName,
         name: LeaseName,
-        beginning: Beginning,
+        spec: LeaseSpec,
         principal: PrincipalName,
         now: Stamp,
     ) -> Lease {
         let (phase, failures, last_failure) = (Phase::Making, 0, String::new());
-        Lease { environment, name, beginning, principal, begun: now, phase, failures, last_failure, next_try: now }
+        Lease { environment, name, beginning: spec, principal, begun: now, phase, failures, last_failure, next_try: now }
     }
 
     /// The outside system that has its user.
     #[must_use]
-    pub fn system(&self) -> System {
+    pub fn system(&self) -> ExternalSystem {
         (self.environment.clone(), self.beginning.connection.clone())
     }
 
     /// When it is clear whether the user was made.
     #[must_use]
-    pub fn made_by(&self) -> Stamp {
-        self.begun.plus_ms(limits::LEASE_MAKING_MS)
+    pub fn creation_deadline(&self) -> Stamp {
+        self.begun.plus_ms(limits::LEASE_CREATION_MS)
     }
 
     /// Whether its user could not be removed so often that people have to look.
@@ -97,16 +97,16 @@ impl Lease {
     #[must_use]
     pub fn due(&self) -> Stamp {
         match self.phase {
-            Phase::Making => self.made_by().min(self.beginning.expires),
+            Phase::Making => self.creation_deadline().min(self.beginning.expires),
             Phase::Active => self.beginning.expires,
             Phase::Ending => self.next_try,
         }
     }
 
     /// Its user goes. What makes it may still be on the way to the outside system: then the removal waits until that has arrived.
-    pub(super) fn end(&mut self, now: Stamp) {
+    pub(super) fn schedule_removal(&mut self, now: Stamp) {
         self.next_try = match self.phase {
-            Phase::Making => self.made_by().max(now),
+            Phase::Making => self.creation_deadline().max(now),
             Phase::Ending if self.failures == 0 => self.next_try,
             Phase::Active | Phase::Ending => now,
         };
@@ -114,7 +114,7 @@ impl Lease {
         self.failures = 0;
     }
 
-    pub(super) fn fail(&mut self, why: &str, now: Stamp) {
+    pub(super) fn record_failure(&mut self, why: &str, now: Stamp) {
         let wait_ms = Backoff::from_millis(limits::LEASE_WAIT_MS_MIN, limits::LEASE_WAIT_MS_MAX).delay_ms(self.failures);
         self.failures = self.failures.saturating_add(1);
         why.clone_into(&mut self.last_failure);

@@ -10,8 +10,8 @@ mod lease;
 mod role;
 mod state;
 
-pub use command::{LeasesCommand, LeasesUpkeep, Which};
+pub use command::{LeaseSelector, LeasesCommand, LeasesSystemCommand};
 pub use event::LeasesEvent;
-pub use lease::{Beginning, Lease, Phase, System};
-pub use role::{CredsRole, path_of, path_under, sets_default};
+pub use lease::{ExternalSystem, Lease, LeaseSpec, Phase};
+pub use role::{CredsRole, creds_path, creds_prefix, sets_default};
 pub use state::{LeaseRow, Leases};

@@ -36,16 +36,16 @@ impl CredsRole {
     /// # Errors
     /// When its times are out of bounds, or it names no rights.
     pub fn check(&self) -> Result<(), Rejection> {
-        let (name, rights) = (&self.name, &self.rights_of);
-        let most = if self.is_of_statements() { limits::STATEMENTS_BYTES_MAX } else { limits::USER_BYTES_MAX };
-        if rights.is_empty() || rights.len() > most || rights.contains(char::is_control) {
+        let (name, privileges) = (&self.name, &self.rights_of);
+        let max = if self.uses_statements() { limits::STATEMENTS_BYTES_MAX } else { limits::USER_BYTES_MAX };
+        if privileges.is_empty() || privileges.len() > max || privileges.contains(char::is_control) {
             return Err(Rejection::invalid(format!(
-                "dynamic credentials role {name}: name the database role whose privileges its users get, in at most {most} bytes"
+                "dynamic credentials role {name}: name the database role whose privileges its users get, in at most {max} bytes"
             )));
         }
         let is_allowed =
             |statement: &str| (statement.starts_with("GRANT ") && statement.contains("{{name}}")) || sets_default(statement);
-        if self.is_of_statements() && !self.statements().all(is_allowed) {
+        if self.uses_statements() && !self.statements().all(is_allowed) {
             return Err(Rejection::invalid(format!(
                 "dynamic credentials role {name}: each statement must begin with GRANT and name the user as {{{{name}}}}. \
                  ALTER DEFAULT PRIVILEGES … GRANT and ALTER ROLE \"{{{{name}}}}\" SET may follow"
@@ -61,7 +61,7 @@ impl CredsRole {
     }
 
     /// Whether users get their rights by SQL statements, and not from a role.
-    pub(crate) fn is_of_statements(&self) -> bool {
+    pub(crate) fn uses_statements(&self) -> bool {
         self.rights_of == "GRANT" || self.rights_of.starts_with("GRANT ")
     }
 
@@ -69,7 +69,7 @@ impl CredsRole {
     #[must_use]
     pub fn needs_acl_level(&self) -> bool {
         self.name.as_str().len() > limits::IDENTITY_NAME_BYTES_MAX
-            || (self.is_of_statements() && self.statements().any(sets_default))
+            || (self.uses_statements() && self.statements().any(sets_default))
     }
 
     fn statements(&self) -> impl Iterator<Item = &str> {
@@ -99,12 +99,12 @@ pub fn sets_default(statement: &str) -> bool {
 ///
 /// # Errors
 /// Never for the name of a role: it fits a path.
-pub fn path_of(role: &str) -> Result<SecretPath, Rejection> {
-    Ok(SecretPath::parse(&path_under(role))?)
+pub fn creds_path(role: &str) -> Result<SecretPath, Rejection> {
+    Ok(SecretPath::parse(&creds_prefix(role))?)
 }
 
 /// The path under which a rule allows credentials of roles, or leases, whose names begin so.
 #[must_use]
-pub fn path_under(prefix: &str) -> String {
+pub fn creds_prefix(prefix: &str) -> String {
     format!("{FOLDER}{prefix}")
 }

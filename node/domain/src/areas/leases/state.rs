@@ -1,12 +1,12 @@
 //! What all records so far amount to, as far as credentials for a while go.
 
-use super::command::Which;
+use super::command::LeaseSelector;
 use super::event::LeasesEvent;
-use super::lease::{Lease, Phase, System};
+use super::lease::{ExternalSystem, Lease, Phase};
 use super::role::CredsRole;
 use crate::areas::Area;
 use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, RequestId, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -18,16 +18,16 @@ type Key = (EnvironmentName, LeaseName);
 /// The part of the state that is about credentials for a while. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Leases {
-    homes: OrdMap<EnvironmentName, Home>,
+    environments: OrdMap<EnvironmentName, EnvironmentLeases>,
     /// Invariant: leases that end, by outside system, each with the time at which its user is to be removed; follows from the leases.
-    ending: OrdMap<System, OrdSet<(Stamp, LeaseName)>>,
+    removals: OrdMap<ExternalSystem, OrdSet<(Stamp, LeaseName)>>,
     /// Invariant: whose each lease is; follows from the leases.
     owners: OrdMap<PrincipalName, OrdSet<Key>>,
 }
 
 /// What there is of it in one environment.
 #[derive(Clone, Debug, Default)]
-struct Home {
+struct EnvironmentLeases {
     roles: OrdMap<CredsRoleName, Arc<CredsRole>>,
     leases: OrdMap<LeaseName, Arc<Lease>>,
 }
@@ -44,60 +44,60 @@ impl Leases {
     /// The role for credentials with this name.
     #[must_use]
     pub fn role(&self, environment: &EnvironmentName, name: &CredsRoleName) -> Option<&Arc<CredsRole>> {
-        self.homes.get(environment)?.roles.get(name)
+        self.environments.get(environment)?.roles.get(name)
     }
 
     /// All roles of an environment, by name.
     pub fn roles(&self, environment: &EnvironmentName) -> impl Iterator<Item = &Arc<CredsRole>> {
-        self.homes.get(environment).into_iter().flat_map(|home| home.roles.values())
+        self.environments.get(environment).into_iter().flat_map(|env| env.roles.values())
     }
 
     /// The lease with this name.
     #[must_use]
     pub fn lease(&self, environment: &EnvironmentName, name: &LeaseName) -> Option<&Arc<Lease>> {
-        self.homes.get(environment)?.leases.get(name)
+        self.environments.get(environment)?.leases.get(name)
     }
 
     /// All leases.
     pub fn all(&self) -> impl Iterator<Item = &Arc<Lease>> {
-        self.homes.values().flat_map(|home| home.leases.values())
+        self.environments.values().flat_map(|env| env.leases.values())
     }
 
     /// How many leases there are.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.homes.values().map(|home| home.leases.len()).sum()
+        self.environments.values().map(|env| env.leases.len()).sum()
     }
 
     /// Leases whose names begin so, by name, and after `cursor` where there is one.
-    pub fn under<'a>(
+    pub fn with_prefix<'a>(
         &'a self,
         environment: &EnvironmentName,
         prefix: &'a str,
         cursor: &str,
     ) -> impl Iterator<Item = &'a Arc<Lease>> + use<'a> {
         let start = if cursor >= prefix && !cursor.is_empty() { Excluded(cursor) } else { Included(prefix) };
-        let home = self.homes.get(environment);
-        let from = home.map(|home| home.leases.range::<_, str>((start, Unbounded)));
-        from.into_iter().flatten().map(|(_, lease)| lease).take_while(move |lease| lease.name.as_str().starts_with(prefix))
+        let env = self.environments.get(environment);
+        let range = env.map(|env| env.leases.range::<_, str>((start, Unbounded)));
+        range.into_iter().flatten().map(|(_, lease)| lease).take_while(move |lease| lease.name.as_str().starts_with(prefix))
     }
 
     /// Outside systems with users whose leases end.
-    pub fn ending_systems(&self) -> impl Iterator<Item = &System> {
-        self.ending.keys()
+    pub fn systems_with_removals(&self) -> impl Iterator<Item = &ExternalSystem> {
+        self.removals.keys()
     }
 
     /// Leases whose users are to be removed from a system at `now`: what is due first comes first.
-    pub fn ending(&self, system: &System, now: Stamp) -> impl Iterator<Item = &Arc<Lease>> {
-        let theirs = self.ending.get(system).into_iter().flatten();
-        let due = theirs.take_while(move |(at, _)| *at <= now);
+    pub fn due_removals(&self, system: &ExternalSystem, now: Stamp) -> impl Iterator<Item = &Arc<Lease>> {
+        let queue = self.removals.get(system).into_iter().flatten();
+        let due = queue.take_while(move |(at, _)| *at <= now);
         due.filter_map(move |(_, name)| self.lease(&system.0, name))
     }
 
     /// Leases that a principal has.
     pub fn owned_by(&self, principal: &PrincipalName) -> impl Iterator<Item = &Arc<Lease>> {
-        let theirs = self.owners.get(principal).into_iter().flatten();
-        theirs.filter_map(|(environment, name)| self.lease(environment, name))
+        let keys = self.owners.get(principal).into_iter().flatten();
+        keys.filter_map(|(environment, name)| self.lease(environment, name))
     }
 
     /// How many those are.
@@ -108,68 +108,70 @@ impl Leases {
 
     /// The lease that this request of a principal led to.
     #[must_use]
-    pub fn asked_by(&self, principal: &PrincipalName, request: &RequestId) -> Option<&Arc<Lease>> {
+    pub fn find_by_request(&self, principal: &PrincipalName, request: &RequestId) -> Option<&Arc<Lease>> {
         self.owned_by(principal).find(|lease| lease.beginning.request == *request)
     }
 
     /// Leases that somebody means.
-    pub fn meant<'a>(
+    pub fn select<'a>(
         &'a self,
         environment: &'a EnvironmentName,
-        which: &'a Which,
+        selector: &'a LeaseSelector,
     ) -> Box<dyn Iterator<Item = &'a Arc<Lease>> + 'a> {
-        match which {
-            Which::One(name) => Box::new(self.lease(environment, name).into_iter()),
-            Which::Under(prefix) => Box::new(self.under(environment, prefix, "")),
-            Which::Of(principal) => Box::new(self.owned_by(principal).filter(move |lease| lease.environment == *environment)),
+        match selector {
+            LeaseSelector::One(name) => Box::new(self.lease(environment, name).into_iter()),
+            LeaseSelector::Under(prefix) => Box::new(self.with_prefix(environment, prefix, "")),
+            LeaseSelector::Of(principal) => {
+                Box::new(self.owned_by(principal).filter(move |lease| lease.environment == *environment))
+            }
         }
     }
 
     /// What needs a connection: a role or a lease.
     #[must_use]
-    pub fn user_of(&self, environment: &EnvironmentName, connection: &ConnectionName) -> Option<String> {
+    pub fn dependent_of(&self, environment: &EnvironmentName, connection: &ConnectionName) -> Option<String> {
         let role = self.roles(environment).find(|role| role.connection == *connection);
-        let lease = || self.under(environment, "", "").find(|lease| lease.beginning.connection == *connection);
+        let lease = || self.with_prefix(environment, "", "").find(|lease| lease.beginning.connection == *connection);
         let role = role.map(|role| format!("the role {} for credentials", role.name));
         role.or_else(|| lease().map(|lease| format!("the lease {}", lease.name)))
     }
 
     /// How many roles there are.
     pub(crate) fn roles_count(&self) -> usize {
-        self.homes.values().map(|home| home.roles.len()).sum()
+        self.environments.values().map(|env| env.roles.len()).sum()
     }
 
-    fn home(&mut self, environment: &EnvironmentName) -> &mut Home {
-        self.homes.entry(environment.clone()).or_default()
+    fn environment_mut(&mut self, environment: &EnvironmentName) -> &mut EnvironmentLeases {
+        self.environments.entry(environment.clone()).or_default()
     }
 
     /// Changes a lease in its place.
-    fn change(
+    fn update(
         &mut self,
         key: Key,
         digest: &mut Digest,
         change: impl FnOnce(&mut Lease) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
-        let old = self.take_out(&key, digest)?;
+        let old = self.remove(&key, digest)?;
         let mut lease = Lease::clone(&old);
         change(&mut lease)?;
-        self.put_in(Arc::new(lease), digest);
+        self.put(Arc::new(lease), digest);
         Ok(())
     }
 
-    fn take_out(&mut self, key: &Key, digest: &mut Digest) -> Result<Arc<Lease>, &'static str> {
-        let lease = self.home(&key.0).leases.remove(&key.1).ok_or("its lease does not exist")?;
+    fn remove(&mut self, key: &Key, digest: &mut Digest) -> Result<Arc<Lease>, &'static str> {
+        let lease = self.environment_mut(&key.0).leases.remove(&key.1).ok_or("its lease does not exist")?;
         if lease.phase == Phase::Ending {
             let system = lease.system();
-            let theirs = self.ending.entry(system.clone()).or_default();
-            theirs.remove(&(lease.next_try, lease.name.clone()));
-            if theirs.is_empty() {
-                self.ending.remove(&system);
+            let entries = self.removals.entry(system.clone()).or_default();
+            entries.remove(&(lease.next_try, lease.name.clone()));
+            if entries.is_empty() {
+                self.removals.remove(&system);
             }
         }
-        if let Some(theirs) = self.owners.get_mut(&lease.principal) {
-            theirs.remove(key);
-            if theirs.is_empty() {
+        if let Some(entries) = self.owners.get_mut(&lease.principal) {
+            entries.remove(key);
+            if entries.is_empty() {
                 self.owners.remove(&lease.principal);
             }
         }
@@ -177,95 +179,95 @@ impl Leases {
         Ok(lease)
     }
 
-    fn put_in(&mut self, lease: Arc<Lease>, digest: &mut Digest) {
+    fn put(&mut self, lease: Arc<Lease>, digest: &mut Digest) {
         digest.add(Self::ROWS, &LeaseRow::Lease(lease.clone()));
-        self.place(lease);
+        self.insert(lease);
     }
 
-    fn place(&mut self, lease: Arc<Lease>) {
+    fn insert(&mut self, lease: Arc<Lease>) {
         let key = (lease.environment.clone(), lease.name.clone());
         if lease.phase == Phase::Ending {
-            self.ending.entry(lease.system()).or_default().insert((lease.next_try, lease.name.clone()));
+            self.removals.entry(lease.system()).or_default().insert((lease.next_try, lease.name.clone()));
         }
         self.owners.entry(lease.principal.clone()).or_default().insert(key);
-        self.home(&lease.environment.clone()).leases.insert(lease.name.clone(), lease);
+        self.environment_mut(&lease.environment.clone()).leases.insert(lease.name.clone(), lease);
     }
 }
 
 impl Area for Leases {
     type Command = super::LeasesCommand;
-    type Upkeep = super::LeasesUpkeep;
+    type SystemCommand = super::LeasesSystemCommand;
     type Event = LeasesEvent;
     type Row = LeaseRow;
 
     const ROWS: u8 = 192;
 
-    fn fold(&mut self, event: &LeasesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
-        let actor = || at.actor.cloned().ok_or("it changes something without an actor");
+    fn fold(&mut self, event: &LeasesEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let actor = || ctx.actor.cloned().ok_or("it changes something without an actor");
         let key = |environment: &EnvironmentName, lease: &LeaseName| (environment.clone(), lease.clone());
         match event {
             LeasesEvent::RolePut { environment, role } => {
-                let role = Arc::new(CredsRole { updated: at.stamp, updated_by: actor()?, ..CredsRole::clone(role) });
+                let role = Arc::new(CredsRole { updated: ctx.stamp, updated_by: actor()?, ..CredsRole::clone(role) });
                 digest.add(Self::ROWS, &LeaseRow::Role(environment.clone(), role.clone()));
-                if let Some(old) = self.home(environment).roles.insert(role.name.clone(), role) {
+                if let Some(old) = self.environment_mut(environment).roles.insert(role.name.clone(), role) {
                     digest.subtract(Self::ROWS, &LeaseRow::Role(environment.clone(), old));
                 }
                 Ok(())
             }
             LeasesEvent::RoleDeleted { environment, name } => {
-                let old = self.home(environment).roles.remove(name).ok_or("its role does not exist")?;
+                let old = self.environment_mut(environment).roles.remove(name).ok_or("its role does not exist")?;
                 digest.subtract(Self::ROWS, &LeaseRow::Role(environment.clone(), old));
                 Ok(())
             }
-            LeasesEvent::Begun { environment, lease, beginning } => {
+            LeasesEvent::Begun { environment, lease, beginning: spec } => {
                 if self.lease(environment, lease).is_some() {
                     return Err("its lease exists already");
                 }
-                let lease = Lease::new(environment.clone(), lease.clone(), (**beginning).clone(), actor()?, at.stamp);
-                self.put_in(Arc::new(lease), digest);
+                let lease = Lease::new(environment.clone(), lease.clone(), (**spec).clone(), actor()?, ctx.stamp);
+                self.put(Arc::new(lease), digest);
                 Ok(())
             }
-            LeasesEvent::Made { environment, lease } => self.change(key(environment, lease), digest, |lease| {
-                let was_making = lease.phase == Phase::Making;
+            LeasesEvent::Made { environment, lease } => self.update(key(environment, lease), digest, |lease| {
+                let was_creating = lease.phase == Phase::Making;
                 lease.phase = Phase::Active;
-                if was_making { Ok(()) } else { Err("its lease has its user already") }
+                if was_creating { Ok(()) } else { Err("its lease has its user already") }
             }),
-            LeasesEvent::Renewed { environment, lease, expires } => self.change(key(environment, lease), digest, |lease| {
+            LeasesEvent::Renewed { environment, lease, expires } => self.update(key(environment, lease), digest, |lease| {
                 lease.beginning.expires = *expires;
                 Ok(())
             }),
-            LeasesEvent::Expired { environment, lease, .. } => self.change(key(environment, lease), digest, |lease| {
-                lease.end(at.stamp);
+            LeasesEvent::Expired { environment, lease, .. } => self.update(key(environment, lease), digest, |lease| {
+                lease.schedule_removal(ctx.stamp);
                 Ok(())
             }),
-            LeasesEvent::Failed { environment, lease, why } => self.change(key(environment, lease), digest, |lease| {
-                lease.fail(why, at.stamp);
+            LeasesEvent::Failed { environment, lease, why } => self.update(key(environment, lease), digest, |lease| {
+                lease.record_failure(why, ctx.stamp);
                 Ok(())
             }),
-            LeasesEvent::Ended { environment, lease } => self.take_out(&key(environment, lease), digest).map(drop),
+            LeasesEvent::Ended { environment, lease } => self.remove(&key(environment, lease), digest).map(drop),
             LeasesEvent::Revoked { environment, leases, .. } => leases.iter().try_for_each(|lease| {
-                self.change(key(environment, lease), digest, |lease| {
-                    lease.end(at.stamp);
+                self.update(key(environment, lease), digest, |lease| {
+                    lease.schedule_removal(ctx.stamp);
                     Ok(())
                 })
             }),
             LeasesEvent::Forgotten { environment, leases, .. } => {
-                leases.iter().try_for_each(|lease| self.take_out(&key(environment, lease), digest).map(drop))
+                leases.iter().try_for_each(|lease| self.remove(&key(environment, lease), digest).map(drop))
             }
         }
     }
 
     fn rows(&self) -> impl Iterator<Item = LeaseRow> + '_ {
-        self.homes.iter().flat_map(|(environment, home)| {
-            let roles = home.roles.values().map(|role| LeaseRow::Role(environment.clone(), role.clone()));
-            roles.chain(home.leases.values().map(|lease| LeaseRow::Lease(lease.clone())))
+        self.environments.iter().flat_map(|(environment, env)| {
+            let roles = env.roles.values().map(|role| LeaseRow::Role(environment.clone(), role.clone()));
+            roles.chain(env.leases.values().map(|lease| LeaseRow::Lease(lease.clone())))
         })
     }
 
-    fn take(&mut self, row: LeaseRow) {
+    fn load_row(&mut self, row: LeaseRow) {
         match row {
-            LeaseRow::Role(environment, role) => drop(self.home(&environment).roles.insert(role.name.clone(), role)),
-            LeaseRow::Lease(lease) => self.place(lease),
+            LeaseRow::Role(environment, role) => drop(self.environment_mut(&environment).roles.insert(role.name.clone(), role)),
+            LeaseRow::Lease(lease) => self.insert(lease),
         }
     }
 

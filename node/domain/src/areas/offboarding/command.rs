@@ -4,7 +4,7 @@ use super::ItemId;
 use crate::areas::{Described, Recorded};
 use crate::ids::{EnvironmentName, PrincipalName};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,7 @@ impl Action {
 
 /// Offboarding has no background task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OffboardingUpkeep {}
+pub enum OffboardingSystemCommand {}
 
 /// One thing that happened. `subject` is that of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +73,7 @@ impl Described for OffboardingCommand {
     }
 }
 
-impl Described for OffboardingUpkeep {
+impl Described for OffboardingSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match *self {}
     }
@@ -88,12 +88,13 @@ impl Recorded for OffboardingEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            Self::TokensRevoked { principal } | Self::LoginsRevoked { principal } => What::system(principal.as_str()),
-            Self::Paused { subject, item } | Self::Transferred { subject, item, .. } => {
-                What { environment: item.environment.as_ref().map_or("", EnvironmentName::as_str), ..What::system(subject) }
-            }
+            Self::TokensRevoked { principal } | Self::LoginsRevoked { principal } => AuditTarget::system(principal.as_str()),
+            Self::Paused { subject, item } | Self::Transferred { subject, item, .. } => AuditTarget {
+                environment: item.environment.as_ref().map_or("", EnvironmentName::as_str),
+                ..AuditTarget::system(subject)
+            },
         }
     }
 

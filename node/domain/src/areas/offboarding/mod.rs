@@ -7,7 +7,7 @@ mod command;
 mod item;
 mod state;
 
-pub use command::{Action, OffboardingCommand, OffboardingEvent, OffboardingUpkeep};
+pub use command::{Action, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
 pub use item::{Item, ItemId, ItemKind, Leaver};
 pub use state::{Offboarding, OffboardingRow, OwnerState, Ownership};
 

@@ -1,11 +1,11 @@
 //! The stored owners. `state/owners.rs` keeps them in step with the objects of other areas.
 
-use super::{ItemId, ItemKind, OffboardingCommand, OffboardingEvent, OffboardingUpkeep};
+use super::{ItemId, ItemKind, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, PrincipalName};
 use crate::limits;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use crate::rejection::Rejection;
 use crate::words::words;
 use imbl::{OrdMap, OrdSet};
@@ -125,23 +125,23 @@ impl Offboarding {
 
     fn add(&mut self, row: OffboardingRow, digest: &mut Digest) {
         digest.add(Self::ROWS, &row);
-        self.take(row);
+        self.load_row(row);
     }
 }
 
 impl Area for Offboarding {
     type Command = OffboardingCommand;
-    type Upkeep = OffboardingUpkeep;
+    type SystemCommand = OffboardingSystemCommand;
     type Event = OffboardingEvent;
     type Row = OffboardingRow;
 
     const ROWS: u8 = 236;
 
-    fn fold(&mut self, event: &OffboardingEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &OffboardingEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             OffboardingEvent::Transferred { item, owner, .. } => {
                 // Otherwise a leaver could take an object out of their own inventory.
-                let editor = at.actor.unwrap_or(owner).clone();
+                let editor = ctx.actor.unwrap_or(owner).clone();
                 self.set_ownership(item, Some(Ownership { editor, ..Ownership::new(owner) }), digest);
             }
             OffboardingEvent::Paused { item, .. } if item.kind == ItemKind::Pipeline => {
@@ -161,7 +161,7 @@ impl Area for Offboarding {
         owners.chain(paused).chain(self.stale_aliases.iter().copied().map(OffboardingRow::StaleAlias)).chain(readmitted)
     }
 
-    fn take(&mut self, row: OffboardingRow) {
+    fn load_row(&mut self, row: OffboardingRow) {
         match row {
             OffboardingRow::Owner(item, ownership) => self.owners.extend([(item, ownership)]),
             OffboardingRow::PausedPipeline(name) => self.paused_pipelines.extend([name]),

@@ -6,7 +6,7 @@ use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::{Described, Recorded};
 use crate::ids::{IdentityName, PrincipalName};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -66,8 +66,8 @@ impl Recorded for PeopleEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
-        What::system(match self {
+    fn audit_target(&self) -> AuditTarget<'_> {
+        AuditTarget::system(match self {
             Self::ProfileSet(profile) => profile.principal.as_str(),
             Self::ProfileForgotten(principal) => principal.as_str(),
             Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
@@ -82,7 +82,7 @@ impl Recorded for PeopleEvent {
         !matches!(self, Self::LoginRefused { .. })
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         !matches!(self, Self::MarkedDistinct { .. })
     }
 

@@ -73,7 +73,7 @@ pub struct ProviderChange {
 }
 
 impl DistinctPair {
-    pub(crate) fn key(one: &PrincipalName, other: &PrincipalName) -> [PrincipalName; 2] {
-        [one.min(other).clone(), one.max(other).clone()]
+    pub(crate) fn key(first: &PrincipalName, second: &PrincipalName) -> [PrincipalName; 2] {
+        [first.min(second).clone(), first.max(second).clone()]
     }
 }

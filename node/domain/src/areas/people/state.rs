@@ -5,7 +5,7 @@ use crate::areas::Area;
 use crate::areas::administration::Grantee;
 use crate::areas::credentials::NoRequest;
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use std::sync::Arc;
 
@@ -30,8 +30,8 @@ impl People {
         self.profiles.values().map(|profile| &**profile)
     }
 
-    pub(crate) fn distinct_since(&self, one: &PrincipalName, other: &PrincipalName) -> Option<Stamp> {
-        self.distinct.get(&DistinctPair::key(one, other)).map(|pair| pair.created)
+    pub(crate) fn distinct_since(&self, first: &PrincipalName, second: &PrincipalName) -> Option<Stamp> {
+        self.distinct.get(&DistinctPair::key(first, second)).map(|pair| pair.created)
     }
 
     pub(crate) fn distinct_count(&self) -> usize {
@@ -65,13 +65,13 @@ impl People {
 
 impl Area for People {
     type Command = PeopleCommand;
-    type Upkeep = NoRequest;
+    type SystemCommand = NoRequest;
     type Event = PeopleEvent;
     type Row = PeopleRow;
 
     const ROWS: u8 = 218;
 
-    fn fold(&mut self, event: &PeopleEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &PeopleEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let mut put = |people: &mut People, row: PeopleRow| {
             digest.add(Self::ROWS, &row);
             people.insert(row)
@@ -99,7 +99,7 @@ impl Area for People {
         profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role)).chain(changes)
     }
 
-    fn take(&mut self, row: PeopleRow) {
+    fn load_row(&mut self, row: PeopleRow) {
         self.insert(row);
     }
 

@@ -39,7 +39,7 @@ pub enum PipelinesCommand {
 /// What the leader asks by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum PipelinesUpkeep {
+pub enum PipelinesSystemCommand {
     Expire { id: u64 },
 }
 
@@ -59,9 +59,9 @@ impl Described for PipelinesCommand {
     }
 }
 
-impl Described for PipelinesUpkeep {
+impl Described for PipelinesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let PipelinesUpkeep::Expire { id } = self;
+        let PipelinesSystemCommand::Expire { id } = self;
         (Operation::PipelineExpire, String::new(), run_path(*id))
     }
 }

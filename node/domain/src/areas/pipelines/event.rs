@@ -4,7 +4,7 @@ use super::{Deployment, Outcome, Pipeline, Run};
 use crate::areas::Recorded;
 use crate::ids::{IdentityName, Stamp};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -65,12 +65,12 @@ impl Recorded for PipelinesEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let (PipelinesEvent::Put { subject, .. }
         | PipelinesEvent::Deleted { subject, .. }
         | PipelinesEvent::Began { subject, .. }
         | PipelinesEvent::Stepped { subject, .. }) = self;
-        What::system(subject)
+        AuditTarget::system(subject)
     }
 
     fn varying_bytes(&self) -> usize {

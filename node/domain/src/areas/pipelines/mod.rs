@@ -8,7 +8,7 @@ mod run;
 mod state;
 
 pub use crate::identity::{BeginRun, IdentityToken, Job, PIPELINES_FOLDER, pipeline_path};
-pub use command::{PipelinesCommand, PipelinesUpkeep};
+pub use command::{PipelinesCommand, PipelinesSystemCommand};
 pub use event::{PipelinesEvent, RunStep};
 pub use pipeline::{PRINCIPAL_PREFIX, Pipeline};
 pub use provider::{Claims, Provider};

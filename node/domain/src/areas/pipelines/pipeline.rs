@@ -99,7 +99,7 @@ impl Pipeline {
             if values.is_empty() {
                 return Err(format!("pipeline {} binds the claim {name}, which the identity token does not have", self.name));
             }
-            if !values.iter().any(|value| patterns.iter().any(|pattern| glob::fits(pattern, value))) {
+            if !values.iter().any(|value| patterns.iter().any(|pattern| glob::is_match(pattern, value))) {
                 return Err(format!("the claim {name} of the identity token does not match pipeline {}", self.name));
             }
         }
@@ -117,17 +117,17 @@ impl Pipeline {
     /// Refuses what exceeds a limit, and a binding that would accept anyone's repository.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let refuse = |why: String| Err(Rejection::invalid(why));
-        let (bytes, most) = (limits::TEXT_BYTES_MAX, limits::PIPELINE_ALTERNATIVES_MAX);
+        let (bytes, max) = (limits::TEXT_BYTES_MAX, limits::PIPELINE_ALTERNATIVES_MAX);
         let is_text = |text: &String| (1..=bytes).contains(&text.len());
-        let is_list = |texts: &Vec<String>| (1..=most).contains(&texts.len()) && texts.iter().all(is_text);
+        let is_list = |texts: &Vec<String>| (1..=max).contains(&texts.len()) && texts.iter().all(is_text);
         if !is_text(&self.url) || !is_list(&self.audiences) {
-            return refuse(format!("a pipeline needs an issuer URL and 1 to {most} audiences, each of 1 to {bytes} bytes"));
+            return refuse(format!("a pipeline needs an issuer URL and 1 to {max} audiences, each of 1 to {bytes} bytes"));
         }
         if self.bound_claims.len() > limits::BOUND_CLAIMS_MAX
             || !self.bound_claims.iter().all(|(name, patterns)| is_text(name) && is_list(patterns))
         {
             let claims = limits::BOUND_CLAIMS_MAX;
-            return refuse(format!("a pipeline binds at most {claims} claims, each to 1 to {most} values of 1 to {bytes} bytes"));
+            return refuse(format!("a pipeline binds at most {claims} claims, each to 1 to {max} values of 1 to {bytes} bytes"));
         }
         if self.read_folders.len().max(self.write_folders.len()) > limits::PIPELINE_FOLDERS_MAX {
             return refuse(format!("a pipeline reads at most {0} folders and writes at most {0}", limits::PIPELINE_FOLDERS_MAX));
@@ -144,7 +144,7 @@ impl Pipeline {
     }
 
     fn check_binding(&self) -> Result<(), Rejection> {
-        if let Some(hosted) = Provider::of_url(&self.url).filter(|hosted| *hosted != self.provider) {
+        if let Some(hosted) = Provider::from_url(&self.url).filter(|hosted| *hosted != self.provider) {
             return Err(Rejection::invalid(format!("{} belongs to the issuer {}: name that issuer", self.url, hosted.word())));
         }
         let mut exact = self.bound_claims.iter().filter(|(_, patterns)| !patterns.iter().any(|pattern| pattern.contains('*')));

@@ -61,9 +61,9 @@ const GITLAB_SOURCES: &str = "api chat container_registry_push external ondemand
 impl Provider {
     /// The hosted service whose tokens have this `iss`.
     #[must_use]
-    pub fn of_url(url: &str) -> Option<Provider> {
+    pub fn from_url(url: &str) -> Option<Provider> {
         let url = url.trim_end_matches('/');
-        let is_below = |own: &str| url.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        let is_below = |base: &str| url.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
         let hosted = Provider::ALL.iter().copied().find(|provider| provider.hosted_url().is_some_and(is_below));
         hosted.or_else(|| is_below("https://oidc.circleci.com").then_some(Provider::CircleCi))
     }
@@ -108,7 +108,7 @@ impl Provider {
         match self {
             Provider::Other => {
                 let claim = claim.trim_start_matches('/');
-                !crate::identity::is_same_for_all(claim) && !SHARED_CLAIMS.iter().any(|shared| claim.starts_with(shared))
+                !crate::identity::is_generic_claim(claim) && !SHARED_CLAIMS.iter().any(|shared| claim.starts_with(shared))
             }
             _ => self.stable_ids().contains(&claim),
         }
@@ -116,7 +116,7 @@ impl Provider {
 
     /// The claim that shows that a pull request started the job. Its code or its input may then come from a fork.
     pub(super) fn pull_request_claim(claims: Claims<'_>) -> Option<&'static str> {
-        let signs: [(&'static str, &[&str]); 6] = [
+        let indicators: [(&'static str, &[&str]); 6] = [
             ("event_name", &["pull_request*", "workflow_run", "issue_comment"]),
             ("pipeline_source", &["merge_request_event", "external_pull_request_event"]),
             ("ref", &["refs/pull/*", "refs/merge-requests/*"]),
@@ -125,7 +125,7 @@ impl Provider {
             ("build_branch", &["*:*", "pull/*"]),
             ("oidc.circleci.com/vcs-ref", &["refs/pull/*", "refs/heads/pull/*"]),
         ];
-        let matches = |value: &String, patterns: &[&str]| patterns.iter().any(|pattern| crate::glob::fits(pattern, value));
+        let matches = |value: &String, patterns: &[&str]| patterns.iter().any(|pattern| crate::glob::is_match(pattern, value));
         // GitLab's child pipelines do not say what started their parent. That of a merge request has the source branch as its ref.
         if claims("pipeline_source") == ["parent_pipeline"] && claims("ref_protected") != ["true"] {
             return Some("pipeline_source");
@@ -134,7 +134,7 @@ impl Provider {
         if !claims("event_name").is_empty() && claims("ref") == [""] {
             return Some("ref");
         }
-        signs
+        indicators
             .into_iter()
             .find(|(claim, patterns)| claims(claim).iter().any(|value| matches(value, patterns)))
             .map(|(claim, _)| claim)
@@ -174,7 +174,7 @@ impl Provider {
         };
         let [repository, git_ref, commit, actor, ci_run, attempt, ci_job] = names.map(|name| {
             let value = claims(name).into_iter().next().filter(|_| !name.is_empty());
-            limits::cut(value.unwrap_or_default(), limits::PIPELINE_CLAIM_BYTES_MAX)
+            limits::truncate(value.unwrap_or_default(), limits::PIPELINE_CLAIM_BYTES_MAX)
         });
         Job { repository, git_ref, commit, actor, ci_run, attempt, ci_job }
     }

@@ -1,9 +1,9 @@
 //! The state of pipelines, and how events change it.
 
-use super::{IdentityToken, Outcome, Pipeline, PipelinesCommand, PipelinesEvent, PipelinesUpkeep, Run, RunEnd, RunStep};
+use super::{IdentityToken, Outcome, Pipeline, PipelinesCommand, PipelinesEvent, PipelinesSystemCommand, Run, RunEnd, RunStep};
 use crate::areas::Area;
 use crate::ids::{Accessor, EnvironmentName, IdentityName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -66,13 +66,15 @@ impl Pipelines {
         self.runs.get(self.spent.get(&identity.digest)?)
     }
 
-    fn step(&mut self, id: u64, step: RunStep, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
+    fn apply_step(&mut self, id: u64, step: RunStep, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
         let mut run = Run::clone(self.runs.get(&id).filter(|run| run.revoked.is_none()).ok_or("its pipeline run is not open")?);
         match step {
-            RunStep::Deployed(deployment) => match run.deployments.iter_mut().find(|known| known.record == deployment.record) {
-                Some(known) => *known = deployment,
-                None => run.deployments.push(deployment),
-            },
+            RunStep::Deployed(deployment) => {
+                match run.deployments.iter_mut().find(|existing| existing.record == deployment.record) {
+                    Some(existing) => *existing = deployment,
+                    None => run.deployments.push(deployment),
+                }
+            }
             RunStep::Ended { outcome, expires } => {
                 if run.end.replace(RunEnd { outcome, at: now, held_until: expires }).is_some() {
                     return Err("its pipeline run has ended before");
@@ -117,13 +119,13 @@ impl Pipelines {
 
 impl Area for Pipelines {
     type Command = PipelinesCommand;
-    type Upkeep = PipelinesUpkeep;
+    type SystemCommand = PipelinesSystemCommand;
     type Event = PipelinesEvent;
     type Row = PipelinesRow;
 
     const ROWS: u8 = 244;
 
-    fn fold(&mut self, event: &PipelinesEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &PipelinesEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             PipelinesEvent::Put { pipeline, .. } => self.put(PipelinesRow::Pipeline(pipeline.clone()), digest),
             PipelinesEvent::Deleted { name, .. } => {
@@ -138,7 +140,7 @@ impl Area for Pipelines {
                 }
                 self.put(PipelinesRow::Run(run.clone()), digest);
             }
-            PipelinesEvent::Stepped { id, step, .. } => self.step(*id, *step, at.stamp, digest)?,
+            PipelinesEvent::Stepped { id, step, .. } => self.apply_step(*id, *step, ctx.stamp, digest)?,
         }
         Ok(())
     }
@@ -147,7 +149,7 @@ impl Area for Pipelines {
         self.definitions.values().cloned().map(PipelinesRow::Pipeline).chain(self.runs.values().cloned().map(PipelinesRow::Run))
     }
 
-    fn take(&mut self, row: PipelinesRow) {
+    fn load_row(&mut self, row: PipelinesRow) {
         self.replace(row);
     }
 

@@ -1,6 +1,6 @@
 //! A certificate authority, with what it has issued.
 
-use super::event::{PkiGone, PkiItem};
+use super::event::{PkiItem, PkiItemId};
 use super::key_kind::PkiKeyKind;
 use super::role::PkiRole;
 use crate::ids::{ClockTime, PkiName, RequestId, SerialNumber, Stamp};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// Settings of an authority, and its list of revoked certificates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PkiTerms {
+pub struct PkiSettings {
     /// The id of the certificate that signs where none is named; empty where there is none.
     pub issuer: String,
     /// Where others find the certificate of who has signed.
@@ -31,9 +31,9 @@ pub struct PkiTerms {
     pub crl_begins: Stamp,
 }
 
-impl Default for PkiTerms {
-    fn default() -> PkiTerms {
-        PkiTerms {
+impl Default for PkiSettings {
+    fn default() -> PkiSettings {
+        PkiSettings {
             issuer: String::new(),
             issuing_urls: Vec::new(),
             crl_urls: Vec::new(),
@@ -49,10 +49,10 @@ impl Default for PkiTerms {
 /// How far the clocks of two successive leaders may differ.
 const CLOCK_SKEW_MS: u64 = 5000;
 
-impl PkiTerms {
+impl PkiSettings {
     /// The same, with a new list of revoked certificates.
-    pub(crate) fn with_next_crl(self, now: ClockTime) -> PkiTerms {
-        PkiTerms { crl_number: self.crl_number + 1, crl_begins: now.as_stamp(), ..self }
+    pub(crate) fn with_next_crl(self, now: ClockTime) -> PkiSettings {
+        PkiSettings { crl_number: self.crl_number + 1, crl_begins: now.as_stamp(), ..self }
     }
 
     /// Whether a new CRL is due: half of its lifetime has passed, or it was dated by a clock that was ahead.
@@ -125,7 +125,7 @@ pub struct Certificate {
 /// An authority. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authority {
-    pub(super) terms: Option<Arc<PkiTerms>>,
+    pub(super) settings: Option<Arc<PkiSettings>>,
     /// By id.
     pub keys: OrdMap<PkiName, Arc<CaKey>>,
     /// Certificates of its own, by id.
@@ -139,8 +139,8 @@ pub struct Authority {
 impl Authority {
     /// Its settings.
     #[must_use]
-    pub fn terms(&self) -> PkiTerms {
-        self.terms.as_deref().cloned().unwrap_or_default()
+    pub fn settings(&self) -> PkiSettings {
+        self.settings.as_deref().cloned().unwrap_or_default()
     }
 
     /// The certificate of its own that somebody means: by id or name, or the one that signs where none is named for `default` and an empty
@@ -148,37 +148,37 @@ impl Authority {
     #[must_use]
     pub fn issuer(&self, reference: &str) -> Option<&Arc<Issuer>> {
         match reference {
-            "" | "default" => self.issuers.get(self.terms.as_ref()?.issuer.as_str()),
+            "" | "default" => self.issuers.get(self.settings.as_ref()?.issuer.as_str()),
             other => self.issuers.get(other).or_else(|| self.issuers.values().find(|issuer| issuer.name == other)),
         }
     }
 
     /// The id of the certificate that somebody means, as [`Authority::issuer`] finds it; what he calls it where there is none.
     pub(super) fn issuer_id<'a>(&'a self, reference: &'a str) -> &'a str {
-        let called = if reference.is_empty() { "default" } else { reference };
-        self.issuer(reference).map_or(called, |issuer| issuer.id.as_str())
+        let fallback = if reference.is_empty() { "default" } else { reference };
+        self.issuer(reference).map_or(fallback, |issuer| issuer.id.as_str())
     }
 
     /// How rules name the certificate that `reference` means: by its name, or by its id if it has none.
-    pub(crate) fn issuer_title<'a>(&'a self, reference: &'a str) -> &'a str {
-        self.issuer(reference).map_or_else(|| self.issuer_id(reference), |issuer| title(&issuer.id, &issuer.name))
+    pub(crate) fn issuer_label<'a>(&'a self, reference: &'a str) -> &'a str {
+        self.issuer(reference).map_or_else(|| self.issuer_id(reference), |issuer| name_or_id(&issuer.id, &issuer.name))
     }
 
     /// As `issuer_title`, of a key.
-    fn key_title<'a>(&'a self, reference: &'a str) -> &'a str {
-        self.key(reference).map_or(reference, |key| title(&key.id, &key.name))
+    fn key_label<'a>(&'a self, reference: &'a str) -> &'a str {
+        self.key(reference).map_or(reference, |key| name_or_id(&key.id, &key.name))
     }
 
     /// A path of the authority as rules know it. A caller names the certificate or key in it by id or by name, and rules by its name.
-    pub(crate) fn titled(&self, path: &str) -> String {
+    pub(crate) fn canonical_path(&self, path: &str) -> String {
         let mut parts = path.splitn(3, '/');
         let (kind, reference, rest) = (parts.next(), parts.next(), parts.next());
-        let title = match (kind, reference) {
-            (Some("issuer"), Some(reference)) => self.issuer_title(reference),
-            (Some("key"), Some(reference)) => self.key_title(reference),
+        let label = match (kind, reference) {
+            (Some("issuer"), Some(reference)) => self.issuer_label(reference),
+            (Some("key"), Some(reference)) => self.key_label(reference),
             _ => return path.to_owned(),
         };
-        [kind, Some(title), rest].into_iter().flatten().collect::<Vec<_>>().join("/")
+        [kind, Some(label), rest].into_iter().flatten().collect::<Vec<_>>().join("/")
     }
 
     /// The key that somebody means, by id or name.
@@ -188,51 +188,52 @@ impl Authority {
     }
 
     /// Whether a role, a key or a certificate of its own has this name or id.
-    pub(super) fn has_named(&self, name: &str) -> bool {
+    pub(super) fn has_name(&self, name: &str) -> bool {
         self.roles.contains_key(name) || self.issuer(name).is_some() || self.key(name).is_some()
     }
 
     /// What a request led to before.
     #[must_use]
-    pub fn made_by(&self, request: &RequestId) -> Option<&Arc<Certificate>> {
+    pub fn find_by_request(&self, request: &RequestId) -> Option<&Arc<Certificate>> {
         self.certificates.values().find(|certificate| certificate.request == *request)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let Authority { terms, keys, issuers, roles, certificates } = self;
-        terms.is_none() && keys.is_empty() && issuers.is_empty() && roles.is_empty() && certificates.is_empty()
+        let Authority { settings, keys, issuers, roles, certificates } = self;
+        settings.is_none() && keys.is_empty() && issuers.is_empty() && roles.is_empty() && certificates.is_empty()
     }
 
     /// Puts something in, and hands over what it takes the place of.
-    pub(super) fn place(&mut self, item: PkiItem) -> Option<PkiItem> {
+    pub(super) fn insert(&mut self, item: PkiItem) -> Option<PkiItem> {
         match item {
-            PkiItem::Terms(terms) => self.terms.replace(terms).map(PkiItem::Terms),
+            PkiItem::Terms(settings) => self.settings.replace(settings).map(PkiItem::Terms),
             PkiItem::Key(key) => self.keys.insert(key.id.clone(), key).map(PkiItem::Key),
             PkiItem::Issuer(issuer) => self.issuers.insert(issuer.id.clone(), issuer).map(PkiItem::Issuer),
             PkiItem::Role(role) => self.roles.insert(role.name.clone(), role).map(PkiItem::Role),
-            PkiItem::Certificate(signed) => self.certificates.insert(signed.serial.clone(), signed).map(PkiItem::Certificate),
+            PkiItem::Certificate(cert) => self.certificates.insert(cert.serial.clone(), cert).map(PkiItem::Certificate),
         }
     }
 
-    pub(super) fn take_out(&mut self, gone: &PkiGone) -> Option<PkiItem> {
-        match gone {
-            PkiGone::Key(id) => self.keys.remove(id).map(PkiItem::Key),
-            PkiGone::Issuer(id) => self.issuers.remove(id).map(PkiItem::Issuer),
-            PkiGone::Role(name) => self.roles.remove(name).map(PkiItem::Role),
-            PkiGone::Certificate(serial) => self.certificates.remove(serial).map(PkiItem::Certificate),
+    pub(super) fn remove(&mut self, item: &PkiItemId) -> Option<PkiItem> {
+        match item {
+            PkiItemId::Key(id) => self.keys.remove(id).map(PkiItem::Key),
+            PkiItemId::Issuer(id) => self.issuers.remove(id).map(PkiItem::Issuer),
+            PkiItemId::Role(name) => self.roles.remove(name).map(PkiItem::Role),
+            PkiItemId::Certificate(serial) => self.certificates.remove(serial).map(PkiItem::Certificate),
         }
     }
 
     pub(super) fn items(&self) -> impl Iterator<Item = PkiItem> + '_ {
-        let own = self.terms.iter().cloned().map(PkiItem::Terms);
-        let own = own.chain(self.keys.values().cloned().map(PkiItem::Key));
-        let own = own.chain(self.issuers.values().cloned().map(PkiItem::Issuer));
-        own.chain(self.roles.values().cloned().map(PkiItem::Role))
+        let items = self.settings.iter().cloned().map(PkiItem::Terms);
+        let items = items.chain(self.keys.values().cloned().map(PkiItem::Key));
+        let items = items.chain(self.issuers.values().cloned().map(PkiItem::Issuer));
+        items
+            .chain(self.roles.values().cloned().map(PkiItem::Role))
             .chain(self.certificates.values().cloned().map(PkiItem::Certificate))
     }
 }
 
 /// What people call something, or its id where it has no name.
-fn title<'a>(id: &'a PkiName, name: &'a str) -> &'a str {
+fn name_or_id<'a>(id: &'a PkiName, name: &'a str) -> &'a str {
     if name.is_empty() { id.as_str() } else { name }
 }

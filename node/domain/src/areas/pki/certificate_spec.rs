@@ -62,7 +62,7 @@ pub type Subject = BTreeMap<SubjectPart, String>;
 
 /// Whether a certificate signs others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rank {
+pub enum CertificateKind {
     /// It is for a service or a person.
     #[default]
     Leaf,
@@ -77,7 +77,7 @@ pub enum Rank {
 
 /// What somebody wants in a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
+pub struct CertificateSpec {
     /// Whom it is about. A role has its own words for all but the common name.
     pub subject: Subject,
     /// DNS names and mail addresses.
@@ -91,7 +91,7 @@ pub struct Wish {
     /// The key that it is about.
     pub key: PkiKeyKind,
     /// Whether it signs others.
-    pub rank: Rank,
+    pub rank: CertificateKind,
     /// What it is used for, where no role says that.
     pub usages: Usages,
     /// How long it is valid, in milliseconds; 0: as the role says.
@@ -107,105 +107,105 @@ pub struct Wish {
 /// What gets into a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub struct Draft {
+pub struct CertificateDraft {
     pub subject: Subject,
     pub names: Vec<String>,
     pub ips: Vec<IpAddr>,
     pub uris: Vec<String>,
-    pub rank: Rank,
+    pub kind: CertificateKind,
     pub usages: Usages,
-    pub begins: Stamp,
-    pub ends: Stamp,
+    pub not_before: Stamp,
+    pub not_after: Stamp,
 }
 
 /// How long a certificate is valid where nobody says it, in milliseconds: 32 days.
-const TTL_MS: u64 = 32 * 24 * 60 * 60 * 1000;
+const TTL_MS_DEFAULT: u64 = 32 * 24 * 60 * 60 * 1000;
 
 impl PkiRole {
     /// What a certificate has that this role allows, made at `now`. `latest` is the end of who signs it, where it must not outlast that.
     ///
     /// # Errors
     /// When the role does not allow what is wished for; the refusal says what.
-    pub fn draft(&self, wish: &Wish, now: Stamp, latest: Option<Stamp>) -> Result<Draft, Rejection> {
-        wish.check()?;
-        if wish.rank != Rank::Leaf && !self.is_boundless {
+    pub fn draft(&self, spec: &CertificateSpec, now: Stamp, issuer_expiry: Option<Stamp>) -> Result<CertificateDraft, Rejection> {
+        spec.check()?;
+        if spec.rank != CertificateKind::Leaf && !self.is_boundless {
             return Err(Rejection::invalid("a role cannot issue CA certificates"));
         }
-        if !wish.key.satisfies(self.key) {
+        if !spec.key.satisfies(self.key) {
             let wanted = self.key.map_or_else(|| "a stronger key".to_owned(), |kind| format!("a key of type {kind}, or longer"));
-            return Err(Rejection::invalid(format!("{} needs {wanted}, not {}", self.called(), wish.key)));
+            return Err(Rejection::invalid(format!("{} needs {wanted}, not {}", self.label(), spec.key)));
         }
-        let common_name = wish.subject.get(&SubjectPart::CommonName).map_or("", String::as_str);
+        let common_name = spec.subject.get(&SubjectPart::CommonName).map_or("", String::as_str);
         if common_name.is_empty() && self.requires_common_name {
             return Err(Rejection::invalid("the common_name field is required"));
         }
         let not_allowed = |what: &str, name: &str| Err(Rejection::invalid(format!("{what} {name} not allowed by this role")));
-        if !common_name.is_empty() && !self.is_boundless && !self.names.allow(common_name) {
+        if !common_name.is_empty() && !self.is_boundless && !self.names.allows(common_name) {
             return not_allowed("common name", common_name);
         }
-        if let Some(number) = wish.subject.get(&SubjectPart::SerialNumber).filter(|_| !self.is_boundless) {
+        if let Some(number) = spec.subject.get(&SubjectPart::SerialNumber).filter(|_| !self.is_boundless) {
             return not_allowed("serial_number", number);
         }
-        let mut names = wish.names.clone();
-        let is_name = is_host(common_name) || (common_name.contains('@') && is_plain(common_name));
-        if !wish.excludes_common_name && is_name {
+        let mut names = spec.names.clone();
+        let is_name = is_hostname(common_name) || (common_name.contains('@') && is_printable(common_name));
+        if !spec.excludes_common_name && is_name {
             names.insert(0, common_name.to_owned());
         }
         let mut seen = std::collections::BTreeSet::new();
         names.retain(|name| seen.insert(name.to_ascii_lowercase()));
-        if let Some(name) = names.iter().find(|name| !self.is_boundless && !self.names.allow(name)) {
+        if let Some(name) = names.iter().find(|name| !self.is_boundless && !self.names.allows(name)) {
             return not_allowed(if name.contains('@') { "email address" } else { "subject alternate name" }, name);
         }
-        if !wish.ips.is_empty() && !self.names.ips {
+        if !spec.ips.is_empty() && !self.names.ips {
             return Err(Rejection::invalid("IP Subject Alternative Names are not allowed in this role"));
         }
-        if let Some(uri) = wish.uris.iter().find(|uri| !self.names.allow_uri(uri)) {
+        if let Some(uri) = spec.uris.iter().find(|uri| !self.names.allows_uri(uri)) {
             return not_allowed("URI", uri);
         }
-        let (begins, ends) = self.times(wish, now, latest)?;
-        Ok(Draft {
-            subject: self.subject_of(wish),
+        let (not_before, not_after) = self.validity(spec, now, issuer_expiry)?;
+        Ok(CertificateDraft {
+            subject: self.subject_of(spec),
             names,
-            ips: wish.ips.clone(),
-            uris: wish.uris.clone(),
-            rank: wish.rank.clone(),
-            usages: match (&wish.rank, self.is_boundless) {
-                (Rank::Authority { .. }, _) => Usages::of_authority(),
-                (Rank::Leaf, true) => wish.usages,
-                (Rank::Leaf, false) => self.usages,
+            ips: spec.ips.clone(),
+            uris: spec.uris.clone(),
+            kind: spec.rank.clone(),
+            usages: match (&spec.rank, self.is_boundless) {
+                (CertificateKind::Authority { .. }, _) => Usages::for_ca(),
+                (CertificateKind::Leaf, true) => spec.usages,
+                (CertificateKind::Leaf, false) => self.usages,
             },
-            begins,
-            ends,
+            not_before,
+            not_after,
         })
     }
 
-    fn subject_of(&self, wish: &Wish) -> Subject {
+    fn subject_of(&self, spec: &CertificateSpec) -> Subject {
         if self.is_boundless {
-            return wish.subject.clone();
+            return spec.subject.clone();
         }
         let mut subject = self.subject.clone();
-        subject.extend(wish.subject.get(&SubjectPart::CommonName).map(|name| (SubjectPart::CommonName, name.clone())));
+        subject.extend(spec.subject.get(&SubjectPart::CommonName).map(|name| (SubjectPart::CommonName, name.clone())));
         subject
     }
 
-    fn times(&self, wish: &Wish, now: Stamp, latest: Option<Stamp>) -> Result<(Stamp, Stamp), Rejection> {
-        if let (Some(begins), Some(ends)) = (wish.begins.filter(|_| self.is_boundless), wish.ends) {
-            return Ok((begins, ends));
+    fn validity(&self, spec: &CertificateSpec, now: Stamp, issuer_expiry: Option<Stamp>) -> Result<(Stamp, Stamp), Rejection> {
+        if let (Some(not_before), Some(not_after)) = (spec.begins.filter(|_| self.is_boundless), spec.ends) {
+            return Ok((not_before, not_after));
         }
-        let most = [self.ttl_ms_max, wish.ttl_ms_max, limits::CERTIFICATE_MS_MAX].into_iter().filter(|ms| *ms > 0).min();
-        let most = most.unwrap_or(limits::CERTIFICATE_MS_MAX);
-        let wanted = [wish.ttl_ms, self.ttl_ms].into_iter().find(|ms| *ms > 0).unwrap_or(TTL_MS);
-        let longest = now.plus_ms(most);
-        let ends = wish.ends.unwrap_or(now.plus_ms(wanted)).min(longest);
-        if ends <= now {
+        let max_ms = [self.ttl_ms_max, spec.ttl_ms_max, limits::CERTIFICATE_MS_MAX].into_iter().filter(|ms| *ms > 0).min();
+        let max_ms = max_ms.unwrap_or(limits::CERTIFICATE_MS_MAX);
+        let ttl_ms = [spec.ttl_ms, self.ttl_ms].into_iter().find(|ms| *ms > 0).unwrap_or(TTL_MS_DEFAULT);
+        let max_expiry = now.plus_ms(max_ms);
+        let not_after = spec.ends.unwrap_or(now.plus_ms(ttl_ms)).min(max_expiry);
+        if not_after <= now {
             return Err(Rejection::invalid("the certificate would already be expired"));
         }
-        if let Some(latest) = latest.filter(|latest| ends > *latest) {
+        if let Some(issuer_expiry) = issuer_expiry.filter(|issuer_expiry| not_after > *issuer_expiry) {
             let why =
                 "cannot satisfy request, as TTL would result in notAfter that is beyond the expiration of the CA certificate";
-            return Err(Rejection::invalid(format!("{why}, in {} s", latest.0.saturating_sub(now.0) / 1_000_000)));
+            return Err(Rejection::invalid(format!("{why}, in {} s", issuer_expiry.0.saturating_sub(now.0) / 1_000_000)));
         }
-        Ok((whole_seconds(Stamp(now.0.saturating_sub(self.backdated_ms.saturating_mul(1000)))), whole_seconds(ends)))
+        Ok((whole_seconds(Stamp(now.0.saturating_sub(self.backdated_ms.saturating_mul(1000)))), whole_seconds(not_after)))
     }
 }
 
@@ -214,18 +214,18 @@ fn whole_seconds(stamp: Stamp) -> Stamp {
     Stamp(stamp.0 / 1_000_000 * 1_000_000)
 }
 
-impl Wish {
+impl CertificateSpec {
     /// A certificate for this key, and nothing else yet.
     #[must_use]
-    pub fn of(key: PkiKeyKind) -> Wish {
-        Wish {
+    pub fn new(key: PkiKeyKind) -> CertificateSpec {
+        CertificateSpec {
             subject: Subject::new(),
             names: Vec::new(),
             ips: Vec::new(),
             uris: Vec::new(),
             excludes_common_name: false,
             key,
-            rank: Rank::Leaf,
+            rank: CertificateKind::Leaf,
             usages: Usages::default(),
             ttl_ms: 0,
             ttl_ms_max: 0,
@@ -235,12 +235,12 @@ impl Wish {
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        let domains = if let Rank::Authority { domains, .. } = &self.rank { domains.as_slice() } else { &[] };
+        let domains = if let CertificateKind::Authority { domains, .. } = &self.rank { domains.as_slice() } else { &[] };
         if self.names.len() + self.ips.len() + self.uris.len() + domains.len() > limits::PKI_NAMES_MAX {
             return Err(Rejection::invalid(format!("a certificate can have at most {} names", limits::PKI_NAMES_MAX)));
         }
         let names = || self.names.iter().chain(&self.uris).chain(domains);
-        if !names().all(|name| is_plain(name)) {
+        if !names().all(|name| is_printable(name)) {
             return Err(Rejection::invalid(
                 "names and URIs must be ASCII without spaces: write international names in Punycode (xn--…)",
             ));
@@ -250,23 +250,23 @@ impl Wish {
 }
 
 /// Whether certificates can have a name like this.
-fn is_plain(name: &str) -> bool {
+fn is_printable(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 pub(super) fn check_texts<'a>(mut texts: impl Iterator<Item = &'a String>) -> Result<(), Rejection> {
-    let long = |text: &String| text.len() > limits::PKI_TEXT_BYTES_MAX || text.contains(char::is_control);
-    if texts.any(long) {
-        let most = limits::PKI_TEXT_BYTES_MAX;
+    let is_invalid = |text: &String| text.len() > limits::PKI_TEXT_BYTES_MAX || text.contains(char::is_control);
+    if texts.any(is_invalid) {
+        let max = limits::PKI_TEXT_BYTES_MAX;
         return Err(Rejection::invalid(format!(
-            "each name and subject attribute can have at most {most} bytes, and no line breaks"
+            "each name and subject attribute can have at most {max} bytes, and no line breaks"
         )));
     }
     Ok(())
 }
 
 /// Whether it is a name of hosts, `*.example.org` included.
-pub(super) fn is_host(name: &str) -> bool {
+pub(super) fn is_hostname(name: &str) -> bool {
     let name = name.strip_prefix("*.").unwrap_or(name);
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())

@@ -1,7 +1,7 @@
 //! What is asked of certificate authorities.
 
 use super::authority::{Authority, CaKey, Certificate, Issuer};
-use super::certificate_spec::{Draft, SubjectPart, Wish};
+use super::certificate_spec::{CertificateDraft, CertificateSpec, SubjectPart};
 use super::event::FOLDER;
 use super::role::PkiRole;
 use crate::areas::Described;
@@ -18,13 +18,13 @@ pub enum PkiCommand {
     /// Which authorities there are.
     List { environment: EnvironmentName },
     /// Something of one authority. There is one as soon as it has something.
-    Of { environment: EnvironmentName, authority: PkiName, ask: Box<PkiAsk> },
+    Of { environment: EnvironmentName, authority: PkiName, ask: Box<PkiAction> },
 }
 
 /// What is asked of one authority. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum PkiAsk {
+pub enum PkiAction {
     /// At this path below it: `certs`, `roles/web`.
     Look {
         path: String,
@@ -32,20 +32,20 @@ pub enum PkiAsk {
     },
     /// Keys and certificates of its own.
     Add {
-        how: Adding,
+        how: CaSource,
         keys: Vec<CaKey>,
         issuers: Vec<Issuer>,
     },
-    Configure(PkiTermsChange),
+    Configure(PkiSettingsChange),
     /// A certificate of its own gets this name, or signs no more.
     ChangeIssuer {
         issuer: String,
         name: Option<String>,
         revokes: bool,
     },
-    Delete(Unwanted),
+    Delete(PkiDeletion),
     PutRole(PkiRole),
-    Issue(Issuing),
+    Issue(Issuance),
     Revoke {
         serial: SerialNumber,
     },
@@ -64,7 +64,7 @@ pub enum PkiAsk {
 /// How keys and certificates of an authority come to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Adding {
+pub enum CaSource {
     /// With a certificate that the key has signed itself.
     Root { is_exported: bool },
     /// With a request that another authority signs.
@@ -82,7 +82,7 @@ pub enum Adding {
 /// Something to be deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Unwanted {
+pub enum PkiDeletion {
     /// The authority with all that it has.
     Everything,
     /// All its keys and certificates of its own.
@@ -95,7 +95,7 @@ pub enum Unwanted {
 /// A change of settings: what is `None` stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub struct PkiTermsChange {
+pub struct PkiSettingsChange {
     pub issuer: Option<String>,
     pub issuing_urls: Option<Vec<String>>,
     pub crl_urls: Option<Vec<String>>,
@@ -107,7 +107,7 @@ pub struct PkiTermsChange {
 /// By which right something is signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Signing {
+pub enum SignMode {
     /// By a role, for a key that the node has made.
     Issued,
     /// By a role, for a key that somebody has.
@@ -122,15 +122,15 @@ pub enum Signing {
 
 /// A certificate that a node has signed, with what it was made from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Issuing {
+pub struct Issuance {
     /// By which right.
-    pub signing: Signing,
+    pub signing: SignMode,
     /// The role, and its version as the node knew it.
     pub role: Option<(PkiName, u64)>,
     /// The id of the certificate of the authority that signed it.
     pub issuer: PkiName,
     /// What was wished for.
-    pub wish: Wish,
+    pub spec: CertificateSpec,
     /// The clock time at which it was signed. It is never later than log time.
     pub now: Stamp,
     /// Its serial number.
@@ -142,7 +142,7 @@ pub struct Issuing {
 /// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum PkiUpkeep {
+pub enum PkiSystemCommand {
     /// Keys under a newer key of their environment, by id.
     Keep { environment: EnvironmentName, authority: PkiName, keys: Vec<(PkiName, Sealed)> },
     /// The list of revoked certificates is half as old as it gets.
@@ -151,69 +151,69 @@ pub enum PkiUpkeep {
     Tidy { environment: EnvironmentName, authority: PkiName },
 }
 
-impl PkiAsk {
+impl PkiAction {
     /// What is done, and the path of that below the authority.
-    pub(crate) fn place(&self) -> (Operation, String) {
+    pub(crate) fn endpoint(&self) -> (Operation, String) {
         match self {
-            PkiAsk::Look { path, lists: true } => (Operation::PkiList, path.clone()),
-            PkiAsk::Look { path, lists: false } => (Operation::PkiRead, path.clone()),
-            PkiAsk::Add { how, .. } => how.place(),
-            PkiAsk::Configure(change) => (Operation::PkiConfigure, change.paths().next().unwrap_or("config/urls").to_owned()),
-            PkiAsk::ChangeIssuer { issuer, revokes: true, .. } => (Operation::PkiConfigure, format!("issuer/{issuer}/revoke")),
-            PkiAsk::ChangeIssuer { issuer, .. } => (Operation::PkiConfigure, format!("issuer/{issuer}")),
-            PkiAsk::Delete(unwanted) => match unwanted {
-                Unwanted::Everything => (Operation::PkiDelete, "all".to_owned()),
-                Unwanted::Issuers => (Operation::PkiDelete, "root".to_owned()),
-                Unwanted::Issuer(issuer) => (Operation::PkiDelete, format!("issuer/{issuer}")),
-                Unwanted::Key(key) => (Operation::PkiDelete, format!("key/{key}")),
-                Unwanted::Role(role) => (Operation::PkiRoleDelete, format!("roles/{role}")),
+            PkiAction::Look { path, lists: true } => (Operation::PkiList, path.clone()),
+            PkiAction::Look { path, lists: false } => (Operation::PkiRead, path.clone()),
+            PkiAction::Add { how, .. } => how.endpoint(),
+            PkiAction::Configure(change) => (Operation::PkiConfigure, change.paths().next().unwrap_or("config/urls").to_owned()),
+            PkiAction::ChangeIssuer { issuer, revokes: true, .. } => (Operation::PkiConfigure, format!("issuer/{issuer}/revoke")),
+            PkiAction::ChangeIssuer { issuer, .. } => (Operation::PkiConfigure, format!("issuer/{issuer}")),
+            PkiAction::Delete(deletion) => match deletion {
+                PkiDeletion::Everything => (Operation::PkiDelete, "all".to_owned()),
+                PkiDeletion::Issuers => (Operation::PkiDelete, "root".to_owned()),
+                PkiDeletion::Issuer(issuer) => (Operation::PkiDelete, format!("issuer/{issuer}")),
+                PkiDeletion::Key(key) => (Operation::PkiDelete, format!("key/{key}")),
+                PkiDeletion::Role(role) => (Operation::PkiRoleDelete, format!("roles/{role}")),
             },
-            PkiAsk::PutRole(role) => (Operation::PkiRolePut, format!("roles/{}", role.name)),
-            PkiAsk::Issue(issuing) => issuing.signing.place(issuing.role.as_ref().map(|(role, _)| role)),
-            PkiAsk::Revoke { .. } => (Operation::PkiRevoke, "revoke".to_owned()),
-            PkiAsk::Tidy { .. } => (Operation::PkiTidy, "tidy".to_owned()),
-            PkiAsk::NextCrl => (Operation::PkiCrl, "crl/rotate".to_owned()),
-            PkiAsk::RenameKey { key, .. } => (Operation::PkiConfigure, format!("key/{key}")),
+            PkiAction::PutRole(role) => (Operation::PkiRolePut, format!("roles/{}", role.name)),
+            PkiAction::Issue(issuance) => issuance.signing.endpoint(issuance.role.as_ref().map(|(role, _)| role)),
+            PkiAction::Revoke { .. } => (Operation::PkiRevoke, "revoke".to_owned()),
+            PkiAction::Tidy { .. } => (Operation::PkiTidy, "tidy".to_owned()),
+            PkiAction::NextCrl => (Operation::PkiCrl, "crl/rotate".to_owned()),
+            PkiAction::RenameKey { key, .. } => (Operation::PkiConfigure, format!("key/{key}")),
         }
     }
 
     /// Paths of what else the same request changes: each takes a right of its own.
-    pub(crate) fn besides(&self) -> Vec<String> {
+    pub(crate) fn extra_paths(&self) -> Vec<String> {
         match self {
-            PkiAsk::Configure(change) => change.paths().skip(1).map(str::to_owned).collect(),
-            PkiAsk::ChangeIssuer { issuer, name: Some(_), revokes: true } => vec![format!("issuer/{issuer}")],
+            PkiAction::Configure(change) => change.paths().skip(1).map(str::to_owned).collect(),
+            PkiAction::ChangeIssuer { issuer, name: Some(_), revokes: true } => vec![format!("issuer/{issuer}")],
             _ => Vec::new(),
         }
     }
 
     /// As `place`, for an authority that is known. The path then says which certificate signs. It has the names of certificates and keys, even
     /// if the caller gave an id: otherwise he could get around a rule that denies him a name.
-    pub(crate) fn place_at(&self, known: &Authority) -> (Operation, String) {
-        if let PkiAsk::Issue(issuing) = self {
-            return issuing.signing.place_by(known, issuing.role.as_ref().map(|(role, _)| role), issuing.issuer.as_str());
+    pub(crate) fn endpoint_in(&self, ca: &Authority) -> (Operation, String) {
+        if let PkiAction::Issue(issuance) = self {
+            return issuance.signing.endpoint_in(ca, issuance.role.as_ref().map(|(role, _)| role), issuance.issuer.as_str());
         }
-        let (operation, path) = self.place();
-        (operation, known.titled(&path))
+        let (operation, path) = self.endpoint();
+        (operation, ca.canonical_path(&path))
     }
 }
 
-impl Adding {
+impl CaSource {
     /// What is done, and the path of that below the authority.
     #[must_use]
-    pub fn place(self) -> (Operation, String) {
-        let told = |is_exported| if is_exported { "exported" } else { "internal" };
+    pub fn endpoint(self) -> (Operation, String) {
+        let mode = |is_exported| if is_exported { "exported" } else { "internal" };
         match self {
-            Adding::Root { is_exported } => (Operation::PkiCreate, format!("root/generate/{}", told(is_exported))),
-            Adding::Request { is_exported } => (Operation::PkiCreate, format!("intermediate/generate/{}", told(is_exported))),
-            Adding::Bundle => (Operation::PkiImport, "config/ca".to_owned()),
-            Adding::Signed => (Operation::PkiImport, "intermediate/set-signed".to_owned()),
-            Adding::Key { is_exported } => (Operation::PkiCreate, format!("keys/generate/{}", told(is_exported))),
-            Adding::ForeignKey => (Operation::PkiImport, "keys/import".to_owned()),
+            CaSource::Root { is_exported } => (Operation::PkiCreate, format!("root/generate/{}", mode(is_exported))),
+            CaSource::Request { is_exported } => (Operation::PkiCreate, format!("intermediate/generate/{}", mode(is_exported))),
+            CaSource::Bundle => (Operation::PkiImport, "config/ca".to_owned()),
+            CaSource::Signed => (Operation::PkiImport, "intermediate/set-signed".to_owned()),
+            CaSource::Key { is_exported } => (Operation::PkiCreate, format!("keys/generate/{}", mode(is_exported))),
+            CaSource::ForeignKey => (Operation::PkiImport, "keys/import".to_owned()),
         }
     }
 }
 
-impl PkiTermsChange {
+impl PkiSettingsChange {
     /// The paths of the settings that it changes. Each kind of setting has its own.
     fn paths(&self) -> impl Iterator<Item = &'static str> + use<> {
         let has_urls = [&self.issuing_urls, &self.crl_urls, &self.ocsp_urls].into_iter().any(Option::is_some);
@@ -226,77 +226,81 @@ impl PkiTermsChange {
     }
 }
 
-impl Signing {
+impl SignMode {
     /// What is done, and the path of that below the authority.
     #[must_use]
-    pub fn place(self, role: Option<&PkiName>) -> (Operation, String) {
-        let by = |start: &str| role.map_or_else(|| start.to_owned(), |role| format!("{start}/{role}"));
+    pub fn endpoint(self, role: Option<&PkiName>) -> (Operation, String) {
+        let with_role = |prefix: &str| role.map_or_else(|| prefix.to_owned(), |role| format!("{prefix}/{role}"));
         match self {
-            Signing::Issued => (Operation::PkiIssue, by("issue")),
-            Signing::Requested => (Operation::PkiSign, by("sign")),
-            Signing::Verbatim => (Operation::PkiSignAny, by("sign-verbatim")),
-            Signing::Authority => (Operation::PkiSignAny, "root/sign-intermediate".to_owned()),
-            Signing::SelfIssued => (Operation::PkiSignAny, "root/sign-self-issued".to_owned()),
+            SignMode::Issued => (Operation::PkiIssue, with_role("issue")),
+            SignMode::Requested => (Operation::PkiSign, with_role("sign")),
+            SignMode::Verbatim => (Operation::PkiSignAny, with_role("sign-verbatim")),
+            SignMode::Authority => (Operation::PkiSignAny, "root/sign-intermediate".to_owned()),
+            SignMode::SelfIssued => (Operation::PkiSignAny, "root/sign-self-issued".to_owned()),
         }
     }
 
     /// The same, where this certificate of the authority is to sign; if `issuer` is empty, that of the role. Another one than usual has paths of
     /// its own, as in Vault: `issuer/old/issue/server`. Nobody gets there by a right to the role alone.
     #[must_use]
-    pub fn place_by(self, known: &Authority, role: Option<&PkiName>, issuer: &str) -> (Operation, String) {
-        let of_role = role.and_then(|role| known.roles.get(role)).map_or("", |role| role.issuer.as_str());
+    pub fn endpoint_in(self, ca: &Authority, role: Option<&PkiName>, issuer: &str) -> (Operation, String) {
+        let role_issuer = role.and_then(|role| ca.roles.get(role)).map_or("", |role| role.issuer.as_str());
         // The issuer of a role is usual only for what the role limits.
-        let usual = if self.is_by_role() { of_role } else { "" };
-        let signer = if issuer.is_empty() { of_role } else { issuer };
-        let (operation, path) = self.place(role);
-        let is_usual = known.issuer_id(signer) == known.issuer_id(usual);
-        (operation, if is_usual { path } else { self.path_of(known, role, signer) })
+        let default_issuer = if self.is_role_bound() { role_issuer } else { "" };
+        let signer = if issuer.is_empty() { role_issuer } else { issuer };
+        let (operation, path) = self.endpoint(role);
+        let is_default = ca.issuer_id(signer) == ca.issuer_id(default_issuer);
+        (operation, if is_default { path } else { self.issuer_path(ca, role, signer) })
     }
 
     /// The path that says by name which certificate signs.
-    pub(crate) fn path_of(self, known: &Authority, role: Option<&PkiName>, issuer: &str) -> String {
-        let (_, path) = self.place(role);
-        format!("issuer/{}/{}", known.issuer_title(issuer), path.strip_prefix("root/").unwrap_or(&path))
+    pub(crate) fn issuer_path(self, ca: &Authority, role: Option<&PkiName>, issuer: &str) -> String {
+        let (_, path) = self.endpoint(role);
+        format!("issuer/{}/{}", ca.issuer_label(issuer), path.strip_prefix("root/").unwrap_or(&path))
     }
 
     /// Whether a role says what may be in the certificate.
     #[must_use]
-    pub fn is_by_role(self) -> bool {
-        matches!(self, Signing::Issued | Signing::Requested)
+    pub fn is_role_bound(self) -> bool {
+        matches!(self, SignMode::Issued | SignMode::Requested)
     }
 
     /// Whether the certificate may outlast who signs it.
     #[must_use]
-    pub fn may_outlast(self) -> bool {
-        matches!(self, Signing::Authority | Signing::SelfIssued)
+    pub fn may_outlive_issuer(self) -> bool {
+        matches!(self, SignMode::Authority | SignMode::SelfIssued)
     }
 }
 
-impl Issuing {
+impl Issuance {
     /// The certificate as the authority keeps it. `draft` is what was signed, `issuer` the id of the certificate that signed it.
     #[must_use]
-    pub fn certificate(&self, draft: &Draft, issuer: &PkiName, request: RequestId) -> Certificate {
+    pub fn certificate(&self, draft: &CertificateDraft, issuer: &PkiName, request: RequestId) -> Certificate {
         Certificate {
             serial: self.serial.clone(),
             issuer: issuer.clone(),
             role: self.role.as_ref().map(|(role, _)| role.clone()),
             name: draft.subject.get(&SubjectPart::CommonName).cloned().unwrap_or_default(),
             der: self.der.clone(),
-            begins: draft.begins,
-            ends: draft.ends,
+            begins: draft.not_before,
+            ends: draft.not_after,
             revoked: None,
             request,
         }
     }
 }
 
-impl PkiUpkeep {
+impl PkiSystemCommand {
     /// Where, and what is done there.
-    pub(crate) fn place(&self) -> (&EnvironmentName, &PkiName, (Operation, String)) {
+    pub(crate) fn target(&self) -> (&EnvironmentName, &PkiName, (Operation, String)) {
         match self {
-            PkiUpkeep::Keep { environment, authority, .. } => (environment, authority, (Operation::KeyRewrap, "keys".to_owned())),
-            PkiUpkeep::NextCrl { environment, authority } => (environment, authority, PkiAsk::NextCrl.place()),
-            PkiUpkeep::Tidy { environment, authority } => (environment, authority, PkiAsk::Tidy { older_than_ms: 0 }.place()),
+            PkiSystemCommand::Keep { environment, authority, .. } => {
+                (environment, authority, (Operation::KeyRewrap, "keys".to_owned()))
+            }
+            PkiSystemCommand::NextCrl { environment, authority } => (environment, authority, PkiAction::NextCrl.endpoint()),
+            PkiSystemCommand::Tidy { environment, authority } => {
+                (environment, authority, PkiAction::Tidy { older_than_ms: 0 }.endpoint())
+            }
         }
     }
 }
@@ -305,17 +309,17 @@ impl Described for PkiCommand {
     fn describe(&self) -> (Operation, String, String) {
         match self {
             PkiCommand::List { environment } => (Operation::PkiList, environment.to_string(), FOLDER.to_owned()),
-            PkiCommand::Of { environment, authority, ask } => {
-                let (operation, path) = ask.place();
+            PkiCommand::Of { environment, authority, ask: action } => {
+                let (operation, path) = action.endpoint();
                 (operation, environment.to_string(), format!("{FOLDER}{authority}/{path}"))
             }
         }
     }
 }
 
-impl Described for PkiUpkeep {
+impl Described for PkiSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let (environment, authority, (operation, path)) = self.place();
+        let (environment, authority, (operation, path)) = self.target();
         (operation, environment.to_string(), format!("{FOLDER}{authority}/{path}"))
     }
 }

@@ -1,11 +1,11 @@
 //! What happened to certificate authorities, and what they have signed.
 
-use super::authority::{CaKey, Certificate, Issuer, PkiTerms};
+use super::authority::{CaKey, Certificate, Issuer, PkiSettings};
 use super::role::PkiRole;
 use crate::areas::Recorded;
 use crate::ids::{EnvironmentName, PkiName, SecretPath, SerialNumber};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ impl PkiTarget {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PkiItem {
-    Terms(Arc<PkiTerms>),
+    Terms(Arc<PkiSettings>),
     Key(Arc<CaKey>),
     Issuer(Arc<Issuer>),
     Role(Arc<PkiRole>),
@@ -57,7 +57,7 @@ pub enum PkiItem {
 /// Something that an authority has no more. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum PkiGone {
+pub enum PkiItemId {
     Key(PkiName),
     Issuer(PkiName),
     Role(PkiName),
@@ -69,7 +69,7 @@ pub enum PkiGone {
 #[allow(missing_docs)]
 pub enum PkiEvent {
     /// The authority has these items from now on, and those no more.
-    Changed { on: PkiTarget, put: Vec<PkiItem>, gone: Vec<PkiGone> },
+    Changed { on: PkiTarget, put: Vec<PkiItem>, gone: Vec<PkiItemId> },
     /// It has signed this certificate. One that is not kept stands in this record alone.
     Issued { on: PkiTarget, certificate: Arc<Certificate>, is_kept: bool },
     /// The authority is gone with all that it had.
@@ -79,9 +79,12 @@ pub enum PkiEvent {
 }
 
 impl PkiEvent {
-    pub(super) fn on(&self) -> &PkiTarget {
+    pub(super) fn target(&self) -> &PkiTarget {
         match self {
-            PkiEvent::Changed { on, .. } | PkiEvent::Issued { on, .. } | PkiEvent::Deleted { on } | PkiEvent::Looked { on } => on,
+            PkiEvent::Changed { on: target, .. }
+            | PkiEvent::Issued { on: target, .. }
+            | PkiEvent::Deleted { on: target }
+            | PkiEvent::Looked { on: target } => target,
         }
     }
 }
@@ -89,8 +92,8 @@ impl PkiEvent {
 impl PkiItem {
     fn varying_bytes(&self) -> usize {
         match self {
-            PkiItem::Terms(terms) => {
-                let urls = terms.issuing_urls.iter().chain(&terms.crl_urls).chain(&terms.ocsp_urls);
+            PkiItem::Terms(settings) => {
+                let urls = settings.issuing_urls.iter().chain(&settings.crl_urls).chain(&settings.ocsp_urls);
                 urls.map(|url| url.len() + 16).sum()
             }
             PkiItem::Key(key) => key.sealed.payload_bytes() + 512,
@@ -109,12 +112,12 @@ impl Certificate {
 
 impl Recorded for PkiEvent {
     fn operation(&self) -> Operation {
-        self.on().operation
+        self.target().operation
     }
 
-    fn about_what(&self) -> What<'_> {
-        let on = self.on();
-        What { environment: on.environment.as_str(), subject: on.subject.as_str(), secret: 0, version: 0 }
+    fn audit_target(&self) -> AuditTarget<'_> {
+        let target = self.target();
+        AuditTarget { environment: target.environment.as_str(), subject: target.subject.as_str(), secret: 0, version: 0 }
     }
 
     fn is_change(&self) -> bool {
@@ -123,7 +126,9 @@ impl Recorded for PkiEvent {
 
     fn varying_bytes(&self) -> usize {
         match self {
-            PkiEvent::Changed { put, gone, .. } => put.iter().map(PkiItem::varying_bytes).sum::<usize>() + gone.len() * 160,
+            PkiEvent::Changed { put, gone: removed, .. } => {
+                put.iter().map(PkiItem::varying_bytes).sum::<usize>() + removed.len() * 160
+            }
             PkiEvent::Issued { certificate, .. } => certificate.varying_bytes(),
             PkiEvent::Deleted { .. } | PkiEvent::Looked { .. } => 0,
         }

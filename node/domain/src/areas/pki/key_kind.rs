@@ -48,15 +48,15 @@ impl PkiKeyKind {
     ///
     /// # Errors
     /// When no such key is made.
-    pub fn parse(word: &str, bits: u32) -> Result<PkiKeyKind, Rejection> {
+    pub fn parse(name: &str, bits: u32) -> Result<PkiKeyKind, Rejection> {
         let all = [KeyFamily::Rsa, KeyFamily::Ec, KeyFamily::Ed25519];
-        let family = all.into_iter().find(|family| family.word() == word);
+        let family = all.into_iter().find(|family| family.word() == name);
         let family = family.ok_or_else(|| Rejection::invalid("unknown key type: use rsa, ec or ed25519"))?;
         let sizes = family.sizes();
         let bits = if bits == 0 || family == KeyFamily::Ed25519 { sizes[0] } else { bits };
         if !sizes.contains(&bits) {
-            let known: Vec<String> = sizes.iter().map(u32::to_string).collect();
-            return Err(Rejection::invalid(format!("a key of type {word} has {} bits, not {bits}", known.join(", "))));
+            let supported: Vec<String> = sizes.iter().map(u32::to_string).collect();
+            return Err(Rejection::invalid(format!("a key of type {name} has {} bits, not {bits}", supported.join(", "))));
         }
         Ok(PkiKeyKind { family, bits })
     }
@@ -64,8 +64,8 @@ impl PkiKeyKind {
     /// Whether a key of this kind will do where `wanted` is asked for, or any that is strong enough.
     #[must_use]
     pub fn satisfies(self, wanted: Option<PkiKeyKind>) -> bool {
-        let least = wanted.unwrap_or(PkiKeyKind { family: self.family, bits: self.family.sizes()[0] });
-        self.family == least.family && self.bits >= least.bits
+        let minimum = wanted.unwrap_or(PkiKeyKind { family: self.family, bits: self.family.sizes()[0] });
+        self.family == minimum.family && self.bits >= minimum.bits
     }
 }
 

@@ -15,11 +15,11 @@ mod role;
 mod state;
 mod usages;
 
-pub use authority::{Authority, CaKey, Certificate, Issuer, PkiTerms};
-pub use certificate_spec::{Draft, Rank, Subject, SubjectPart, Wish};
-pub use command::{Adding, Issuing, PkiAsk, PkiCommand, PkiTermsChange, PkiUpkeep, Signing, Unwanted};
-pub use event::{FOLDER, PkiEvent, PkiGone, PkiItem, PkiTarget};
+pub use authority::{Authority, CaKey, Certificate, Issuer, PkiSettings};
+pub use certificate_spec::{CertificateDraft, CertificateKind, CertificateSpec, Subject, SubjectPart};
+pub use command::{CaSource, Issuance, PkiAction, PkiCommand, PkiDeletion, PkiSettingsChange, PkiSystemCommand, SignMode};
+pub use event::{FOLDER, PkiEvent, PkiItem, PkiItemId, PkiTarget};
 pub use key_kind::{KeyFamily, PkiKeyKind};
 pub use role::{NameRules, PkiRole};
 pub use state::{Pki, PkiRow};
-pub use usages::{KEY_USAGES, PURPOSES, Usages};
+pub use usages::{EXT_KEY_USAGES, KEY_USAGES, Usages};

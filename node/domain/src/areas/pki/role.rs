@@ -1,9 +1,9 @@
 //! Which certificates can be asked for.
 
-use super::certificate_spec::{Subject, check_texts, is_host};
+use super::certificate_spec::{Subject, check_texts, is_hostname};
 use super::key_kind::PkiKeyKind;
 use super::usages::Usages;
-use crate::glob::fits;
+use crate::glob::is_match;
 use crate::ids::{PkiName, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
@@ -100,13 +100,13 @@ impl PkiRole {
 
     /// Everything that can be signed, with the times of a role where one is named.
     #[must_use]
-    pub fn boundless(like: Option<&PkiRole>) -> PkiRole {
+    pub fn unrestricted(template: Option<&PkiRole>) -> PkiRole {
         let names = NameRules { any: true, wildcards: true, ips: true, uris: vec!["*".to_owned()], ..NameRules::default() };
-        let whole = match like {
-            Some(like) => like.clone(),
+        let base = match template {
+            Some(template) => template.clone(),
             None => PkiRole::new(PkiName::parse("any").expect("it is a name")),
         };
-        PkiRole { names, requires_common_name: false, key: None, is_boundless: true, ..whole }
+        PkiRole { names, requires_common_name: false, key: None, is_boundless: true, ..base }
     }
 
     /// Whether it can be kept as it is.
@@ -128,7 +128,7 @@ impl PkiRole {
         Ok(())
     }
 
-    pub(super) fn called(&self) -> String {
+    pub(super) fn label(&self) -> String {
         if self.is_boundless { "a certificate".to_owned() } else { format!("role {}", self.name) }
     }
 
@@ -140,38 +140,39 @@ impl PkiRole {
 
 impl NameRules {
     /// Whether certificates may be for this DNS name or mail address.
-    pub(super) fn allow(&self, name: &str) -> bool {
-        let whole = name.to_ascii_lowercase();
-        let (host, is_mail) = match whole.split_once('@') {
+    pub(super) fn allows(&self, name: &str) -> bool {
+        let lowercase = name.to_ascii_lowercase();
+        let (host, is_email) = match lowercase.split_once('@') {
             Some((_, host)) if host.contains('@') => return false,
             Some((_, host)) => (host, true),
-            None => (whole.as_str(), false),
+            None => (lowercase.as_str(), false),
         };
-        if self.hosts_only && !is_host(&host.replace('*', "x")) {
+        if self.hosts_only && !is_hostname(&host.replace('*', "x")) {
             return false;
         }
         // What stands behind the label with the star, which is the first.
-        let (host, is_wild) = match host.split_once('.') {
+        let (host, is_wildcard) = match host.split_once('.') {
             _ if !host.contains('*') => (host, false),
             Some((label, rest)) if !rest.contains('*') && label.matches('*').count() == 1 => (rest, true),
             _ => return false,
         };
-        if is_wild && (is_mail || !self.wildcards) {
+        if is_wildcard && (is_email || !self.wildcards) {
             return false;
         }
-        let is_below =
-            |domain: &str| (is_wild && host == domain) || host.strip_suffix(domain).is_some_and(|own| own.ends_with('.'));
-        let is_local = |domain: &str| (host == domain && !is_wild) || (self.subdomains && is_below(domain));
+        let is_subdomain = |domain: &str| {
+            (is_wildcard && host == domain) || host.strip_suffix(domain).is_some_and(|prefix| prefix.ends_with('.'))
+        };
+        let is_local = |domain: &str| (host == domain && !is_wildcard) || (self.subdomains && is_subdomain(domain));
         self.any
             || (self.localhost && ["localhost", "localdomain"].into_iter().any(is_local))
             || self.domains.iter().map(|domain| domain.to_ascii_lowercase()).filter(|domain| !domain.is_empty()).any(|domain| {
-                (self.bare && !is_wild && host == domain)
-                    || (self.subdomains && is_below(&domain))
-                    || (self.globs && domain.contains('*') && fits(&domain, &whole))
+                (self.bare && !is_wildcard && host == domain)
+                    || (self.subdomains && is_subdomain(&domain))
+                    || (self.globs && domain.contains('*') && is_match(&domain, &lowercase))
             })
     }
 
-    pub(super) fn allow_uri(&self, uri: &str) -> bool {
-        self.uris.iter().any(|allowed| fits(allowed, uri))
+    pub(super) fn allows_uri(&self, uri: &str) -> bool {
+        self.uris.iter().any(|allowed| is_match(allowed, uri))
     }
 }

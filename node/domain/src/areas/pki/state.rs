@@ -1,11 +1,11 @@
 //! All certificate authorities, as the records have made them.
 
 use super::authority::Authority;
-use super::command::{PkiCommand, PkiUpkeep};
+use super::command::{PkiCommand, PkiSystemCommand};
 use super::event::{PkiEvent, PkiItem, PkiTarget};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PkiName};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The part of the state that is about certificate authorities. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pki {
-    homes: OrdMap<EnvironmentName, OrdMap<PkiName, Arc<Authority>>>,
+    environments: OrdMap<EnvironmentName, OrdMap<PkiName, Arc<Authority>>>,
 }
 
 /// One row of it.
@@ -24,35 +24,35 @@ impl Pki {
     /// The authority with this name.
     #[must_use]
     pub fn authority(&self, environment: &EnvironmentName, name: &PkiName) -> Option<&Arc<Authority>> {
-        self.homes.get(environment)?.get(name)
+        self.environments.get(environment)?.get(name)
     }
 
     /// The authorities of an environment, by name.
     pub fn authorities(&self, environment: &EnvironmentName) -> impl Iterator<Item = (&PkiName, &Arc<Authority>)> {
-        self.homes.get(environment).into_iter().flatten()
+        self.environments.get(environment).into_iter().flatten()
     }
 
-    fn change(
+    fn update(
         &mut self,
-        on: &PkiTarget,
+        target: &PkiTarget,
         change: impl FnOnce(&mut Authority) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
-        let home = self.homes.entry(on.environment.clone()).or_default();
-        let mut authority = home.get(&on.authority).map(|known| Authority::clone(known)).unwrap_or_default();
+        let authorities = self.environments.entry(target.environment.clone()).or_default();
+        let mut authority = authorities.get(&target.authority).map(|existing| Authority::clone(existing)).unwrap_or_default();
         change(&mut authority)?;
         if authority.is_empty() {
-            home.remove(&on.authority);
+            authorities.remove(&target.authority);
         } else {
-            home.insert(on.authority.clone(), Arc::new(authority));
+            authorities.insert(target.authority.clone(), Arc::new(authority));
         }
         Ok(())
     }
 }
 
 /// Adds and subtracts items of one authority.
-struct Rows<'a>(&'a PkiTarget, &'a mut Digest);
+struct RowWriter<'a>(&'a PkiTarget, &'a mut Digest);
 
-impl Rows<'_> {
+impl RowWriter<'_> {
     fn row(&self, item: &PkiItem) -> PkiRow {
         PkiRow(self.0.environment.clone(), self.0.authority.clone(), item.clone())
     }
@@ -60,7 +60,7 @@ impl Rows<'_> {
     fn put(&mut self, authority: &mut Authority, item: &PkiItem) {
         let row = self.row(item);
         self.1.add(Pki::ROWS, &row);
-        if let Some(old) = authority.place(item.clone()) {
+        if let Some(old) = authority.insert(item.clone()) {
             self.subtract(&old);
         }
     }
@@ -73,65 +73,66 @@ impl Rows<'_> {
 
 impl Area for Pki {
     type Command = PkiCommand;
-    type Upkeep = PkiUpkeep;
+    type SystemCommand = PkiSystemCommand;
     type Event = PkiEvent;
     type Row = PkiRow;
 
     const ROWS: u8 = 224;
 
-    fn fold(&mut self, event: &PkiEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &PkiEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             PkiEvent::Looked { .. } | PkiEvent::Issued { is_kept: false, .. } => Ok(()),
-            PkiEvent::Changed { on, put, gone } => self.change(on, |authority| {
-                let mut rows = Rows(on, digest);
+            PkiEvent::Changed { on: target, put, gone: removed } => self.update(target, |authority| {
+                let mut rows = RowWriter(target, digest);
                 put.iter().for_each(|item| rows.put(authority, item));
-                for gone in gone {
-                    rows.subtract(&authority.take_out(gone).ok_or("what it takes away does not exist")?);
+                for removed in removed {
+                    rows.subtract(&authority.remove(removed).ok_or("what it takes away does not exist")?);
                 }
                 Ok(())
             }),
-            PkiEvent::Issued { on, certificate, .. } => self.change(on, |authority| {
+            PkiEvent::Issued { on: target, certificate, .. } => self.update(target, |authority| {
                 if authority.certificates.contains_key(&certificate.serial) {
                     return Err("its certificate exists already");
                 }
-                Rows(on, digest).put(authority, &PkiItem::Certificate(certificate.clone()));
+                RowWriter(target, digest).put(authority, &PkiItem::Certificate(certificate.clone()));
                 Ok(())
             }),
-            PkiEvent::Deleted { on } => {
-                let home = self.homes.get_mut(&on.environment).ok_or("its environment has no authorities")?;
-                let gone = home.remove(&on.authority).ok_or("its authority does not exist")?;
-                let mut rows = Rows(on, digest);
-                gone.items().for_each(|item| rows.subtract(&item));
+            PkiEvent::Deleted { on: target } => {
+                let authorities = self.environments.get_mut(&target.environment).ok_or("its environment has no authorities")?;
+                let removed = authorities.remove(&target.authority).ok_or("its authority does not exist")?;
+                let mut rows = RowWriter(target, digest);
+                removed.items().for_each(|item| rows.subtract(&item));
                 Ok(())
             }
         }
     }
 
     fn rows(&self) -> impl Iterator<Item = PkiRow> + '_ {
-        self.homes.iter().flat_map(|(environment, home)| {
-            home.iter()
+        self.environments.iter().flat_map(|(environment, authorities)| {
+            authorities
+                .iter()
                 .flat_map(move |(name, authority)| authority.items().map(|item| PkiRow(environment.clone(), name.clone(), item)))
         })
     }
 
-    fn take(&mut self, row: PkiRow) {
+    fn load_row(&mut self, row: PkiRow) {
         let PkiRow(environment, name, item) = row;
-        let home = self.homes.entry(environment).or_default();
-        Arc::make_mut(home.entry(name).or_default()).place(item);
+        let authorities = self.environments.entry(environment).or_default();
+        Arc::make_mut(authorities.entry(name).or_default()).insert(item);
     }
 
     fn new_names<'a>(&self, event: &'a PkiEvent) -> Vec<&'a str> {
-        let on = event.on();
-        let known = self.authority(&on.environment, &on.authority);
-        let is_new = |name: &&str| known.is_none_or(|known| *name != on.authority.as_str() && !known.has_named(name));
+        let target = event.target();
+        let existing = self.authority(&target.environment, &target.authority);
+        let is_new = |name: &&str| existing.is_none_or(|existing| *name != target.authority.as_str() && !existing.has_name(name));
         let put = if let PkiEvent::Changed { put, .. } = event { put.as_slice() } else { &[] };
-        let titles = put.iter().filter_map(|item| match item {
+        let names = put.iter().filter_map(|item| match item {
             PkiItem::Key(key) => Some(key.name.as_str()),
             PkiItem::Issuer(issuer) => Some(issuer.name.as_str()),
             PkiItem::Terms(_) | PkiItem::Role(_) | PkiItem::Certificate(_) => None,
         });
         // The path names the authority and the role. Callers may look at paths where nothing is, and that is recorded, too.
-        on.subject.as_str().split('/').chain(titles).filter(is_new).collect()
+        target.subject.as_str().split('/').chain(names).filter(is_new).collect()
     }
 
     fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str> {

@@ -17,7 +17,7 @@ pub const KEY_USAGES: [&str; 9] = [
 ];
 
 /// Purposes beyond those. Stored certificates and roles hold positions: new ones go to the end.
-pub const PURPOSES: [&str; 7] =
+pub const EXT_KEY_USAGES: [&str; 7] =
     ["ServerAuth", "ClientAuth", "CodeSigning", "EmailProtection", "TimeStamping", "OCSPSigning", "Any"];
 
 /// Both, each as a set: bit `n` is the `n`-th of its list.
@@ -35,32 +35,36 @@ impl Usages {
     /// # Errors
     /// When one is unknown; the error lists those that there are.
     pub fn parse(key: &[String], purposes: &[String]) -> Result<Usages, Rejection> {
-        Ok(Usages { key: set(key, "KeyUsage", &KEY_USAGES)?, purposes: set(purposes, "ExtKeyUsage", &PURPOSES)? })
+        Ok(Usages {
+            key: parse_bits(key, "KeyUsage", &KEY_USAGES)?,
+            purposes: parse_bits(purposes, "ExtKeyUsage", &EXT_KEY_USAGES)?,
+        })
     }
 
     /// The words of both.
     #[must_use]
-    pub fn words(self) -> (Vec<String>, Vec<String>) {
-        (words(self.key, &KEY_USAGES), words(self.purposes, &PURPOSES))
+    pub fn names(self) -> (Vec<String>, Vec<String>) {
+        (bit_names(self.key, &KEY_USAGES), bit_names(self.purposes, &EXT_KEY_USAGES))
     }
 
     /// What the certificate of an authority is for.
     #[must_use]
-    pub(super) fn of_authority() -> Usages {
+    pub(super) fn for_ca() -> Usages {
         Usages { key: 1 << 5 | 1 << 6, purposes: 0 }
     }
 }
 
 /// Programs in Go write `KeyUsageDigitalSignature`, too.
-fn set(words: &[String], prefix: &str, known: &[&str]) -> Result<u16, Rejection> {
-    words.iter().try_fold(0, |all, word| {
-        let word = word.strip_prefix(prefix).unwrap_or(word);
-        let at = known.iter().position(|known| known.eq_ignore_ascii_case(word));
-        let at = at.ok_or_else(|| Rejection::invalid(format!("unknown certificate key usage: use {}", known.join(", "))))?;
-        Ok(all | 1 << at)
+fn parse_bits(names: &[String], prefix: &str, known: &[&str]) -> Result<u16, Rejection> {
+    names.iter().try_fold(0, |bits, name| {
+        let name = name.strip_prefix(prefix).unwrap_or(name);
+        let index = known.iter().position(|known| known.eq_ignore_ascii_case(name));
+        let index =
+            index.ok_or_else(|| Rejection::invalid(format!("unknown certificate key usage: use {}", known.join(", "))))?;
+        Ok(bits | 1 << index)
     })
 }
 
-fn words(set: u16, known: &[&str]) -> Vec<String> {
-    known.iter().enumerate().filter(|(at, _)| set & 1 << at != 0).map(|(_, word)| (*word).to_owned()).collect()
+fn bit_names(bits: u16, known: &[&str]) -> Vec<String> {
+    known.iter().enumerate().filter(|(index, _)| bits & 1 << index != 0).map(|(_, name)| (*name).to_owned()).collect()
 }

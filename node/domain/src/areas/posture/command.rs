@@ -75,7 +75,7 @@ pub enum CycleStep {
 /// What the leader asks by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum PostureUpkeep {
+pub enum PostureSystemCommand {
     RotateExpiring { environment: EnvironmentName, secrets: BTreeSet<SecretId> },
     Notify { environment: EnvironmentName, owner: String, stage: Stage, secrets: BTreeSet<SecretId> },
     Cycle(CycleStep),
@@ -118,16 +118,16 @@ impl Described for CycleStep {
     }
 }
 
-impl Described for PostureUpkeep {
+impl Described for PostureSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match self {
-            PostureUpkeep::RotateExpiring { environment, .. } => {
+            PostureSystemCommand::RotateExpiring { environment, .. } => {
                 (Operation::ExpiryRotate, environment.to_string(), String::new())
             }
-            PostureUpkeep::Notify { environment, stage, .. } => {
+            PostureSystemCommand::Notify { environment, stage, .. } => {
                 (Operation::ExpiryNotice, environment.to_string(), stage.word().to_owned())
             }
-            PostureUpkeep::Cycle(step) => step.describe(),
+            PostureSystemCommand::Cycle(step) => step.describe(),
         }
     }
 }

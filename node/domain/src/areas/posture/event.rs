@@ -4,7 +4,7 @@ use super::{Cycle, EXPIRY_PATH, ExpirySettings, MaintenanceWindow, PDCA_SETTINGS
 use crate::areas::Recorded;
 use crate::ids::{EnvironmentName, SecretId};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -63,14 +63,16 @@ impl Recorded for PostureEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            PostureEvent::ExpirySet(_) => What::system(EXPIRY_PATH),
+            PostureEvent::ExpirySet(_) => AuditTarget::system(EXPIRY_PATH),
             PostureEvent::Notified { environment, stage, .. } => {
-                What { environment: environment.as_str(), ..What::system(stage.word()) }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system(stage.word()) }
             }
-            PostureEvent::PdcaSet(_) => What::system(PDCA_SETTINGS_PATH),
-            PostureEvent::PhaseRecorded { subject, .. } | PostureEvent::MaintenanceSet { subject, .. } => What::system(subject),
+            PostureEvent::PdcaSet(_) => AuditTarget::system(PDCA_SETTINGS_PATH),
+            PostureEvent::PhaseRecorded { subject, .. } | PostureEvent::MaintenanceSet { subject, .. } => {
+                AuditTarget::system(subject)
+            }
         }
     }
 

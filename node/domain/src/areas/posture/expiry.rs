@@ -67,7 +67,7 @@ impl ExpirySettings {
     /// The age at which a value of this type is due; `None` for never.
     #[must_use]
     pub fn period_ms(&self, kind: SecretType) -> Option<u64> {
-        self.set_period_ms(kind).or(kind.validity_ms()).filter(|ms| *ms > 0)
+        self.custom_period_ms(kind).or(kind.validity_ms()).filter(|ms| *ms > 0)
     }
 
     /// How long before its date a value of this type is expiring.
@@ -86,7 +86,7 @@ impl ExpirySettings {
         let by_type = || self.period_ms(secret.about.kind).map(|ms| start.plus_ms(ms));
         match stored_due_from(start, secret, version) {
             stored if secret.about.ttl_ms.is_some() => stored,
-            Some(stored) if self.set_period_ms(secret.about.kind).is_none() => Some(stored),
+            Some(stored) if self.custom_period_ms(secret.about.kind).is_none() => Some(stored),
             _ => by_type(),
         }
     }
@@ -94,12 +94,12 @@ impl ExpirySettings {
     /// The date that a schedule with `--before-expiry` counts back from.
     #[must_use]
     pub fn schedule_date_of(&self, secret: &Secret, version: &Version) -> Option<Stamp> {
-        let is_set = secret.about.ttl_ms.is_none() && self.set_period_ms(secret.about.kind).is_some();
+        let is_set = secret.about.ttl_ms.is_none() && self.custom_period_ms(secret.about.kind).is_some();
         let start = version.in_use_since();
         if is_set {
             self.due_from(start, secret, version)
         } else {
-            stored_due_from(start, secret, version).or(secret.end_of(version))
+            stored_due_from(start, secret, version).or(secret.expires_at(version))
         }
     }
 
@@ -130,7 +130,7 @@ impl ExpirySettings {
     }
 
     /// The settings after a change.
-    pub(crate) fn changed(&self, change: &ExpiryChange) -> Result<ExpirySettings, Rejection> {
+    pub(crate) fn with_change(&self, change: &ExpiryChange) -> Result<ExpirySettings, Rejection> {
         let TypePeriods { period_ms, lead_ms } = change.periods;
         match (change.kind.is_some(), period_ms.or(lead_ms).is_some()) {
             (false, true) => return Err(Rejection::invalid("a period or lead time needs the type that it applies to")),
@@ -154,13 +154,13 @@ impl ExpirySettings {
         Ok(changed)
     }
 
-    fn set_period_ms(&self, kind: SecretType) -> Option<u64> {
+    fn custom_period_ms(&self, kind: SecretType) -> Option<u64> {
         self.types.get(&kind)?.period_ms
     }
 }
 
 /// The period that applied when the version was written, counted from `start`.
 fn stored_due_from(start: Stamp, secret: &Secret, version: &Version) -> Option<Stamp> {
-    let due = secret.due_of(version)?;
+    let due = secret.due_at(version)?;
     Some(if start == version.created { due } else { start.plus_ms(due.0.saturating_sub(version.created.0).div_ceil(1000)) })
 }

@@ -11,7 +11,7 @@ mod maintenance;
 mod pdca_settings;
 mod state;
 
-pub use command::{CycleStep, PostureCommand, PostureUpkeep};
+pub use command::{CycleStep, PostureCommand, PostureSystemCommand};
 pub use cycle::{Action, CYCLES_FOLDER, Cycle, Measurement, Phase, Target, Task, TaskState, cycle_path};
 pub use event::PostureEvent;
 pub use expiry::{EXPIRY_PATH, ExpiryChange, ExpirySettings, ExpiryStep, Stage, TypePeriods};

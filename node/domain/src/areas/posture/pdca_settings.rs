@@ -50,7 +50,7 @@ impl PdcaSettings {
     }
 
     /// The settings after a change.
-    pub(crate) fn changed(&self, change: &PdcaChange) -> Result<PdcaSettings, Rejection> {
+    pub(crate) fn with_change(&self, change: &PdcaChange) -> Result<PdcaSettings, Rejection> {
         if *change == PdcaChange::default() {
             return Err(Rejection::invalid("name at least one setting to change"));
         }

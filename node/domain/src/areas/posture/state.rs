@@ -1,9 +1,11 @@
 //! The state of this area, and how events change it.
 
-use super::{Cycle, ExpirySettings, MaintenanceWindow, PdcaSettings, Phase, PostureCommand, PostureEvent, PostureUpkeep, Stage};
+use super::{
+    Cycle, ExpirySettings, MaintenanceWindow, PdcaSettings, Phase, PostureCommand, PostureEvent, PostureSystemCommand, Stage,
+};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, LazyLock};
@@ -126,13 +128,13 @@ impl Posture {
 
 impl Area for Posture {
     type Command = PostureCommand;
-    type Upkeep = PostureUpkeep;
+    type SystemCommand = PostureSystemCommand;
     type Event = PostureEvent;
     type Row = PostureRow;
 
     const ROWS: u8 = 228;
 
-    fn fold(&mut self, event: &PostureEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &PostureEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             PostureEvent::ExpirySet(settings) => self.put(PostureRow::Expiry(settings.clone()), digest),
             PostureEvent::Notified { stage, versions, .. } => {
@@ -169,7 +171,7 @@ impl Area for Posture {
             .chain(self.windows.values().cloned().map(PostureRow::Window))
     }
 
-    fn take(&mut self, row: PostureRow) {
+    fn load_row(&mut self, row: PostureRow) {
         self.replace(row);
     }
 

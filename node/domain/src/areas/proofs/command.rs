@@ -52,7 +52,7 @@ impl Described for ProofsCommand {
 
 /// What nodes ask.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ProofsUpkeep {
+pub enum ProofsSystemCommand {
     /// Begin a round over all records so far.
     Request {
         /// The first record of the tree.
@@ -94,14 +94,14 @@ pub enum ProofsUpkeep {
     },
 }
 
-impl Described for ProofsUpkeep {
+impl Described for ProofsSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         let operation = match self {
-            ProofsUpkeep::Request { .. } => Operation::CheckpointRequested,
-            ProofsUpkeep::Sign { .. } => Operation::CheckpointSigned,
-            ProofsUpkeep::Publish { .. } => Operation::CheckpointPublished,
-            ProofsUpkeep::Cosign { .. } => Operation::CheckpointWitnessed,
-            ProofsUpkeep::RecordRefusal { .. } => Operation::CheckpointWitnessRefused,
+            ProofsSystemCommand::Request { .. } => Operation::CheckpointRequested,
+            ProofsSystemCommand::Sign { .. } => Operation::CheckpointSigned,
+            ProofsSystemCommand::Publish { .. } => Operation::CheckpointPublished,
+            ProofsSystemCommand::Cosign { .. } => Operation::CheckpointWitnessed,
+            ProofsSystemCommand::RecordRefusal { .. } => Operation::CheckpointWitnessRefused,
         };
         (operation, String::new(), SUBJECT.to_owned())
     }

@@ -3,7 +3,7 @@
 use super::{Cosignature, Destination, Hash, NodeSignature, Round, SUBJECT, SignedCheckpoint, WitnessRefusal};
 use crate::areas::Recorded;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -63,11 +63,11 @@ impl Recorded for ProofsEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            ProofsEvent::Published { destination, .. } => What::system(destination.word()),
-            ProofsEvent::Cosigned { witness, .. } | ProofsEvent::WitnessRefused { witness, .. } => What::system(witness),
-            _ => What::system(SUBJECT),
+            ProofsEvent::Published { destination, .. } => AuditTarget::system(destination.word()),
+            ProofsEvent::Cosigned { witness, .. } | ProofsEvent::WitnessRefused { witness, .. } => AuditTarget::system(witness),
+            _ => AuditTarget::system(SUBJECT),
         }
     }
 

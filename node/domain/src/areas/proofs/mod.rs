@@ -9,7 +9,7 @@ mod event;
 mod state;
 mod witness;
 
-pub use command::{ProofsCommand, ProofsUpkeep};
+pub use command::{ProofsCommand, ProofsSystemCommand};
 pub use event::ProofsEvent;
 pub use state::{Destination, NodeSignature, Proofs, ProofsRow, Round, SignedCheckpoint, Tree, Voters};
 pub use witness::{Cosignature, WitnessRefusal, WitnessStatus};

@@ -1,9 +1,9 @@
 //! Trees, keys, voters and the current round.
 
-use super::{Hash, ProofsCommand, ProofsEvent, ProofsUpkeep, TILE_RECORDS, WITNESSES_MAX, WitnessStatus};
+use super::{Hash, ProofsCommand, ProofsEvent, ProofsSystemCommand, TILE_RECORDS, WITNESSES_MAX, WitnessStatus};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet, Vector};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -215,7 +215,7 @@ impl Proofs {
     }
 
     fn put_witness(&mut self, status: WitnessStatus) {
-        self.take(ProofsRow::Witness(Arc::new(status)));
+        self.load_row(ProofsRow::Witness(Arc::new(status)));
         let oldest = self.witnesses().min_by_key(|status| status.at).map(|status| status.name.clone());
         if let Some(oldest) = oldest.filter(|_| self.witnesses.len() > WITNESSES_MAX) {
             self.witnesses.remove(&oldest);
@@ -235,15 +235,15 @@ impl Proofs {
 
     fn complete(&mut self, checkpoint: &Arc<SignedCheckpoint>, tiles: &[Hash], digest: &mut Digest) -> Result<(), &'static str> {
         let round = self.round.clone().filter(|round| round.id == checkpoint.round).ok_or("the round is not the current one")?;
-        self.take(ProofsRow::Checkpoint(checkpoint.clone()));
+        self.load_row(ProofsRow::Checkpoint(checkpoint.clone()));
         for (index, &hash) in (round.base..).zip(tiles) {
             let row = ProofsRow::Tile { first: round.first, index, hash };
             digest.add(Self::ROWS, &row);
-            self.take(row);
+            self.load_row(row);
         }
         let last = checkpoint.last();
-        match self.voters.back_mut().filter(|known| known.epoch == round.epoch && known.nodes == round.voters) {
-            Some(known) => (known.from, known.to) = (known.from.min(last), known.to.max(last)),
+        match self.voters.back_mut().filter(|existing| existing.epoch == round.epoch && existing.nodes == round.voters) {
+            Some(existing) => (existing.from, existing.to) = (existing.from.min(last), existing.to.max(last)),
             None => self.voters.push_back(Voters { epoch: round.epoch, from: last, to: last, nodes: round.voters.clone() }),
         }
         Ok(())
@@ -252,13 +252,13 @@ impl Proofs {
 
 impl Area for Proofs {
     type Command = ProofsCommand;
-    type Upkeep = ProofsUpkeep;
+    type SystemCommand = ProofsSystemCommand;
     type Event = ProofsEvent;
     type Row = ProofsRow;
 
     const ROWS: u8 = 204;
 
-    fn fold(&mut self, event: &ProofsEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ProofsEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         self.small_rows().for_each(|row| digest.subtract(Self::ROWS, &row));
         match event {
             ProofsEvent::Requested(round) => self.round = Some(round.clone()),
@@ -272,17 +272,17 @@ impl Area for Proofs {
             }
             ProofsEvent::Completed { checkpoint, tiles } => self.complete(checkpoint, tiles, digest)?,
             ProofsEvent::Published { round, destination } => {
-                let newest = self.published.get(destination).map_or(*round, |known| *known.max(round));
+                let newest = self.published.get(destination).map_or(*round, |existing| *existing.max(round));
                 self.published.insert(*destination, newest);
             }
             ProofsEvent::Cosigned { witness, cosignature } => {
                 let cosignature = Some(cosignature.clone());
-                self.put_witness(WitnessStatus { name: witness.clone(), cosignature, refusal: None, at: at.stamp });
+                self.put_witness(WitnessStatus { name: witness.clone(), cosignature, refusal: None, at: ctx.stamp });
             }
             ProofsEvent::WitnessRefused { witness, round, refusal } => {
                 let cosignature = self.witness(witness).and_then(|status| status.cosignature.clone());
                 let refusal = Some((*round, *refusal));
-                self.put_witness(WitnessStatus { name: witness.clone(), cosignature, refusal, at: at.stamp });
+                self.put_witness(WitnessStatus { name: witness.clone(), cosignature, refusal, at: ctx.stamp });
             }
         }
         self.small_rows().for_each(|row| digest.add(Self::ROWS, &row));
@@ -297,7 +297,7 @@ impl Area for Proofs {
         self.small_rows().chain(tiles)
     }
 
-    fn take(&mut self, row: ProofsRow) {
+    fn load_row(&mut self, row: ProofsRow) {
         match row {
             ProofsRow::Round(round) => self.round = Some(round),
             ProofsRow::Checkpoint(checkpoint) => {

@@ -48,7 +48,7 @@ pub enum ProtectionCommand {
 /// What the leader asks by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum ProtectionUpkeep {
+pub enum ProtectionSystemCommand {
     Report(Box<Finding>),
     /// Escalates the alert, or cancels that if it has been acknowledged.
     Escalate {
@@ -84,13 +84,13 @@ impl Described for ProtectionCommand {
     }
 }
 
-impl Described for ProtectionUpkeep {
+impl Described for ProtectionSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         let (operation, subject) = match self {
-            ProtectionUpkeep::Report(finding) => (Operation::DetectionReport, finding.subject.clone()),
-            ProtectionUpkeep::Escalate { alert } => (Operation::DetectionEscalate, format!("alert-{alert}")),
-            ProtectionUpkeep::End { id } => (Operation::ProtectionEnd, measure_path(*id)),
-            ProtectionUpkeep::Rotate { id, .. } => (Operation::ProtectionRotate, measure_path(*id)),
+            ProtectionSystemCommand::Report(finding) => (Operation::DetectionReport, finding.subject.clone()),
+            ProtectionSystemCommand::Escalate { alert } => (Operation::DetectionEscalate, format!("alert-{alert}")),
+            ProtectionSystemCommand::End { id } => (Operation::ProtectionEnd, measure_path(*id)),
+            ProtectionSystemCommand::Rotate { id, .. } => (Operation::ProtectionRotate, measure_path(*id)),
         };
         (operation, String::new(), subject)
     }

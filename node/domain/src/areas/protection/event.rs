@@ -4,7 +4,7 @@ use super::{Finding, Measure, Rule, SILENCES_PATH, Silence};
 use crate::areas::Recorded;
 use crate::ids::{EnvironmentName, PrincipalName, SecretId, SecretPath, Stamp};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -104,16 +104,16 @@ impl Recorded for ProtectionEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         use ProtectionEvent as E;
         match self {
-            E::Silenced { .. } | E::Unsilenced { .. } => What::system(SILENCES_PATH),
+            E::Silenced { .. } | E::Unsilenced { .. } => AuditTarget::system(SILENCES_PATH),
             // Without the secret's id, so that statistics and lists of a secret's records do not show a change of it.
             E::CanaryAdded { environment, path, .. } | E::CanaryRemoved { environment, path, .. } => {
-                What { environment: environment.as_str(), ..What::system(path.as_str()) }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system(path.as_str()) }
             }
-            E::Detected { finding, .. } => What::system(&finding.subject),
-            E::SecretsCounted { principal, .. } => What::system(principal.as_str()),
+            E::Detected { finding, .. } => AuditTarget::system(&finding.subject),
+            E::SecretsCounted { principal, .. } => AuditTarget::system(principal.as_str()),
             E::RuleSet { subject, .. }
             | E::Escalated { subject, .. }
             | E::Settled { subject, .. }
@@ -121,11 +121,11 @@ impl Recorded for ProtectionEvent {
             | E::Lifted { subject, .. }
             | E::Ended { subject, .. }
             | E::RotationsStarted { subject, .. }
-            | E::ReadsCounted { subject, .. } => What::system(subject),
+            | E::ReadsCounted { subject, .. } => AuditTarget::system(subject),
         }
     }
 
-    fn is_aside(&self) -> bool {
+    fn is_side_effect(&self) -> bool {
         use ProtectionEvent as E;
         matches!(self, E::Detected { .. } | E::Imposed { .. } | E::SecretsCounted { .. } | E::ReadsCounted { .. })
     }

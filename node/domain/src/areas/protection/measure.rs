@@ -65,7 +65,7 @@ pub enum Restriction {
 
 impl Restriction {
     /// How the `why` of its denial begins. Stored denials are recognized by it, so it never changes.
-    pub(crate) fn opening(self) -> &'static str {
+    pub(crate) fn message_prefix(self) -> &'static str {
         match self {
             Restriction::Suspended => "the principal is suspended",
             Restriction::LimitReached => "the limit on distinct secrets is reached",
@@ -74,8 +74,8 @@ impl Restriction {
 
     /// The restriction behind a denial, if there is one.
     #[must_use]
-    pub fn of(rejection: &Rejection) -> Option<Restriction> {
+    pub fn from_rejection(rejection: &Rejection) -> Option<Restriction> {
         let Rejection::Denied { why, .. } = rejection else { return None };
-        [Restriction::Suspended, Restriction::LimitReached].into_iter().find(|known| why.starts_with(known.opening()))
+        [Restriction::Suspended, Restriction::LimitReached].into_iter().find(|kind| why.starts_with(kind.message_prefix()))
     }
 }

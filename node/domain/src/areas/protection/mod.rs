@@ -14,7 +14,7 @@ mod silence;
 mod state;
 
 pub use command::{
-    CANARIES_PATH, MEASURES_FOLDER, ProtectionCommand, ProtectionUpkeep, REPLAY_PATH, RULES_FOLDER, SILENCES_PATH,
+    CANARIES_PATH, MEASURES_FOLDER, ProtectionCommand, ProtectionSystemCommand, REPLAY_PATH, RULES_FOLDER, SILENCES_PATH,
 };
 pub use command::{measure_path, rule_path};
 pub use event::ProtectionEvent;

@@ -20,29 +20,29 @@ pub struct ReadCounts {
 #[derive(Clone, Debug, Default)]
 struct Reads {
     by_secret: OrdMap<SecretId, Stamp>,
-    by_end: OrdSet<(Stamp, SecretId)>,
+    by_expiry: OrdSet<(Stamp, SecretId)>,
 }
 
 impl ReadCounts {
     /// Whether this secret is counted for the principal at `now`.
     #[must_use]
     pub fn contains(&self, principal: &str, secret: SecretId, now: Stamp) -> bool {
-        self.by_principal.get(principal).and_then(|reads| reads.by_secret.get(&secret)).is_some_and(|ends| now < *ends)
+        self.by_principal.get(principal).and_then(|reads| reads.by_secret.get(&secret)).is_some_and(|expires| now < *expires)
     }
 
     /// Whether at least `limit` secrets are counted for the principal at `now`.
     #[must_use]
     pub fn has_reached(&self, principal: &str, limit: usize, now: Stamp) -> bool {
         let Some(reads) = self.by_principal.get(principal) else { return limit == 0 };
-        let Some(surplus) = reads.by_end.len().checked_sub(limit) else { return false };
-        reads.by_end.iter().take_while(|(ends, _)| *ends <= now).nth(surplus).is_none()
+        let Some(surplus) = reads.by_expiry.len().checked_sub(limit) else { return false };
+        reads.by_expiry.iter().take_while(|(expires, _)| *expires <= now).nth(surplus).is_none()
     }
 
     /// Counts a read, and returns those that it drops: an older one of the same secret, and expired ones.
     pub(crate) fn add(&mut self, read: CountedRead, now: Stamp) -> Vec<CountedRead> {
         let (_, principal, secret) = &read;
         let older = self.by_principal.get(principal).and_then(|reads| reads.by_secret.get(secret));
-        let mut dropped: Vec<_> = older.map(|ends| (*ends, principal.clone(), *secret)).into_iter().collect();
+        let mut dropped: Vec<_> = older.map(|expires| (*expires, principal.clone(), *secret)).into_iter().collect();
         dropped.iter().for_each(|old| self.remove(old));
         while let Some(oldest) = self.all.get_min().cloned()
             && (self.all.len() >= COUNTED_READS_MAX || (oldest.0 <= now && dropped.len() < SWEPT_PER_READ))
@@ -57,7 +57,7 @@ impl ReadCounts {
     /// Drops all reads of a principal, and returns them.
     pub(crate) fn clear(&mut self, principal: &PrincipalName) -> Vec<CountedRead> {
         let reads = self.by_principal.remove(principal).unwrap_or_default();
-        let dropped: Vec<_> = reads.by_end.iter().map(|(ends, secret)| (*ends, principal.clone(), *secret)).collect();
+        let dropped: Vec<_> = reads.by_expiry.iter().map(|(expires, secret)| (*expires, principal.clone(), *secret)).collect();
         for read in &dropped {
             self.all.remove(read);
         }
@@ -69,20 +69,20 @@ impl ReadCounts {
     }
 
     pub(super) fn insert(&mut self, read: CountedRead) {
-        let (ends, principal, secret) = read.clone();
+        let (expires, principal, secret) = read.clone();
         let reads = self.by_principal.entry(principal).or_default();
-        reads.by_secret.insert(secret, ends);
-        reads.by_end.insert((ends, secret));
+        reads.by_secret.insert(secret, expires);
+        reads.by_expiry.insert((expires, secret));
         self.all.insert(read);
     }
 
     fn remove(&mut self, read: &CountedRead) {
-        let (ends, principal, secret) = read;
+        let (expires, principal, secret) = read;
         self.all.remove(read);
         let Some(reads) = self.by_principal.get_mut(principal) else { return };
         reads.by_secret.remove(secret);
-        reads.by_end.remove(&(*ends, *secret));
-        if reads.by_end.is_empty() {
+        reads.by_expiry.remove(&(*expires, *secret));
+        if reads.by_expiry.is_empty() {
             self.by_principal.remove(principal);
         }
     }

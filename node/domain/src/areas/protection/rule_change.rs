@@ -30,7 +30,7 @@ impl RuleChange {
     ///
     /// # Errors
     /// If a setting is out of range, or would have no effect.
-    pub fn applied_to(&self, old: &Rule) -> Result<Rule, Rejection> {
+    pub fn apply_to(&self, old: &Rule) -> Result<Rule, Rejection> {
         let old = if self.reset { Rule { updated: old.updated, ..old.kind.defaults() } } else { old.clone() };
         let sorted = |new: &Option<Vec<Action>>, old: Vec<Action>| match new {
             Some(new) => Action::ALL.iter().copied().filter(|action| new.contains(action)).collect(),
@@ -78,7 +78,7 @@ impl RuleChange {
                 "cannot seal, because a token without any access to an environment could then close it",
             ),
         ];
-        match problems.into_iter().find(|(is_so, _)| *is_so) {
+        match problems.into_iter().find(|(applies, _)| *applies) {
             Some((_, problem)) => Err(Rejection::invalid(format!("the rule {name} {problem}"))),
             None => Ok(()),
         }

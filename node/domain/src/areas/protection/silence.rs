@@ -26,8 +26,8 @@ pub struct Silence {
 
 impl Silence {
     pub(super) fn covers(&self, principal: &str, (environment, path): (&str, &str)) -> bool {
-        (self.principal.is_empty() || glob::fits(&self.principal, principal))
-            && (self.secrets.is_empty() || glob::fits(&self.secrets, &format!("{environment}:{path}")))
+        (self.principal.is_empty() || glob::is_match(&self.principal, principal))
+            && (self.secrets.is_empty() || glob::is_match(&self.secrets, &format!("{environment}:{path}")))
     }
 }
 

@@ -1,11 +1,11 @@
 //! The state of detection and protection, and how events change it.
 
 use super::limits::MEASURES_MAX;
-use super::{Action, Canary, Closure, Escalation, Measure, ProtectionCommand, ProtectionEvent, ProtectionUpkeep};
+use super::{Action, Canary, Closure, Escalation, Measure, ProtectionCommand, ProtectionEvent, ProtectionSystemCommand};
 use super::{ReadCounts, Rule, RuleKind, Silence};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, SecretId, Stamp};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, LazyLock};
@@ -150,7 +150,7 @@ impl Protection {
         self.escalations.get(&alert)
     }
 
-    pub(crate) fn has_room_for_measures(&self) -> bool {
+    pub(crate) fn has_measure_capacity(&self) -> bool {
         // One request can impose the actions of two rules.
         self.open.len() + 2 * Action::ALL.len() <= MEASURES_MAX
     }
@@ -200,19 +200,24 @@ impl Protection {
         Ok(())
     }
 
-    fn fold_settings(&mut self, event: &ProtectionEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold_settings(
+        &mut self,
+        event: &ProtectionEvent,
+        ctx: &RecordContext<'_>,
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
         use {ProtectionEvent as E, ProtectionRow as R};
         match event {
             E::RuleSet { rule, .. } => self.put(R::Rule(rule.clone()), digest),
             E::Silenced { silence } => {
-                let ended: Vec<_> = self.silences.values().filter(|old| old.ends <= at.stamp).map(|old| old.id).collect();
+                let ended: Vec<_> = self.silences.values().filter(|old| old.ends <= ctx.stamp).map(|old| old.id).collect();
                 subtract(ended.iter().filter_map(|id| self.silences.remove(id)).map(R::Silence), digest);
                 self.put(R::Silence(silence.clone()), digest);
             }
             E::Unsilenced { id } => subtract([R::Silence(self.silences.remove(id).ok_or("its silence does not exist")?)], digest),
             _ => return Err("it changes no setting of detection"),
         }
-        self.put(R::Progress(Progress { configured: at.seq.0, ..self.progress() }), digest);
+        self.put(R::Progress(Progress { configured: ctx.seq.0, ..self.progress() }), digest);
         Ok(())
     }
 
@@ -231,20 +236,20 @@ fn subtract(rows: impl IntoIterator<Item = ProtectionRow>, digest: &mut Digest) 
 
 impl Area for Protection {
     type Command = ProtectionCommand;
-    type Upkeep = ProtectionUpkeep;
+    type SystemCommand = ProtectionSystemCommand;
     type Event = ProtectionEvent;
     type Row = ProtectionRow;
 
     const ROWS: u8 = 220;
 
-    fn fold(&mut self, event: &ProtectionEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ProtectionEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use {ProtectionEvent as E, ProtectionRow as R};
-        let actor = || at.actor.cloned().ok_or("it changes protection but has no actor");
+        let actor = || ctx.actor.cloned().ok_or("it changes protection but has no actor");
         match event {
-            E::RuleSet { .. } | E::Silenced { .. } | E::Unsilenced { .. } => self.fold_settings(event, at, digest)?,
+            E::RuleSet { .. } | E::Silenced { .. } | E::Unsilenced { .. } => self.fold_settings(event, ctx, digest)?,
             E::CanaryAdded { environment, secret, .. } => {
                 let canary =
-                    Canary { environment: environment.clone(), secret: *secret, created_by: actor()?, created: at.stamp };
+                    Canary { environment: environment.clone(), secret: *secret, created_by: actor()?, created: ctx.stamp };
                 self.put(R::Canary(Arc::new(canary)), digest);
             }
             E::CanaryRemoved { secret, .. } => {
@@ -263,14 +268,14 @@ impl Area for Protection {
             }
             E::Imposed { measure, .. } => self.impose(measure, digest),
             E::Lifted { id, principal, .. } => {
-                let closure = Closure { at: at.stamp, lifted_by: Some(actor()?) };
+                let closure = Closure { at: ctx.stamp, lifted_by: Some(actor()?) };
                 self.change_measure(*id, digest, |measure| measure.closure = Some(closure))?;
                 let alert = self.measures.get(id).map(|measure| measure.alert);
                 subtract(alert.and_then(|alert| self.escalations.remove(&alert)).map(R::Escalation), digest);
                 subtract(self.counts.clear(principal).into_iter().map(R::CountedRead), digest);
             }
             E::Ended { id, .. } => self.change_measure(*id, digest, |measure| {
-                measure.closure = Some(Closure { at: at.stamp.min(measure.ends), lifted_by: None });
+                measure.closure = Some(Closure { at: ctx.stamp.min(measure.ends), lifted_by: None });
             })?,
             E::RotationsStarted { id, rotated, not_rotated, .. } => self.change_measure(*id, digest, |measure| {
                 measure.rotated = measure.rotated.saturating_add(*rotated);
@@ -283,7 +288,7 @@ impl Area for Protection {
                 for secret in secrets {
                     let read = (*ends, principal.clone(), *secret);
                     digest.add(Self::ROWS, &R::CountedRead(read.clone()));
-                    subtract(self.counts.add(read, at.stamp).into_iter().map(R::CountedRead), digest);
+                    subtract(self.counts.add(read, ctx.stamp).into_iter().map(R::CountedRead), digest);
                 }
             }
         }
@@ -301,7 +306,7 @@ impl Area for Protection {
             .chain(self.progress.map(R::Progress))
     }
 
-    fn take(&mut self, row: ProtectionRow) {
+    fn load_row(&mut self, row: ProtectionRow) {
         self.replace(row);
     }
 

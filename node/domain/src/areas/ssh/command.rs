@@ -1,8 +1,8 @@
 //! What is asked about SSH.
 
 use super::authority::Authority;
-use super::certificate::CertificateWish;
-use super::paths::Part;
+use super::certificate::CertificateSpec;
+use super::paths::PathKind;
 use super::role::SshRole;
 use crate::areas::Described;
 use crate::ids::{Accessor, EnvironmentName, SecretPath, TokenHash};
@@ -51,13 +51,13 @@ pub enum SshCommand {
         environment: EnvironmentName,
         role: SecretPath,
         version: u64,
-        wish: Box<CertificateWish>,
+        spec: Box<CertificateSpec>,
         issued: bool,
     },
     CreatePassword {
         environment: EnvironmentName,
         role: SecretPath,
-        wish: Box<PasswordWish>,
+        spec: Box<PasswordSpec>,
     },
     /// Of the roles that [`is_meant`](super::is_meant) finds.
     ListPasswords {
@@ -74,7 +74,7 @@ pub enum SshCommand {
 
 /// A password that somebody wants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PasswordWish {
+pub struct PasswordSpec {
     /// Who logs in; empty: as the role says.
     pub user: String,
     /// At which host.
@@ -88,7 +88,7 @@ pub struct PasswordWish {
 /// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum SshUpkeep {
+pub enum SshSystemCommand {
     /// The key of an authority, under a newer key of its environment.
     Keep { environment: EnvironmentName, name: SecretPath, sealed: Box<Sealed> },
 }
@@ -96,35 +96,37 @@ pub enum SshUpkeep {
 impl Described for SshCommand {
     fn describe(&self) -> (Operation, String, String) {
         use SshCommand as C;
-        let (operation, environment, part, name) = match self {
-            C::PutAuthority { environment, name, .. } => (Operation::SshAuthorityPut, environment, Part::Authority, name),
-            C::ReadAuthority { environment, name } => (Operation::SshAuthorityRead, environment, Part::Authority, name),
-            C::DeleteAuthority { environment, name } => (Operation::SshAuthorityDelete, environment, Part::Authority, name),
-            C::PutRole { environment, name, .. } => (Operation::SshRolePut, environment, Part::Role, name),
-            C::ReadRole { environment, name } => (Operation::SshRoleRead, environment, Part::Role, name),
-            C::DeleteRole { environment, name } => (Operation::SshRoleDelete, environment, Part::Role, name),
-            C::Sign { environment, role, issued: false, .. } => (Operation::SshSign, environment, Part::Sign, role),
-            C::Sign { environment, role, issued: true, .. } => (Operation::SshSign, environment, Part::Issue, role),
-            C::CreatePassword { environment, role, .. } => (Operation::SshPasswordCreate, environment, Part::Password, role),
-            C::ListRoles { environment, prefix } => return below(Operation::SshRoleList, environment, Part::Role, prefix),
+        let (operation, environment, kind, name) = match self {
+            C::PutAuthority { environment, name, .. } => (Operation::SshAuthorityPut, environment, PathKind::Authority, name),
+            C::ReadAuthority { environment, name } => (Operation::SshAuthorityRead, environment, PathKind::Authority, name),
+            C::DeleteAuthority { environment, name } => (Operation::SshAuthorityDelete, environment, PathKind::Authority, name),
+            C::PutRole { environment, name, .. } => (Operation::SshRolePut, environment, PathKind::Role, name),
+            C::ReadRole { environment, name } => (Operation::SshRoleRead, environment, PathKind::Role, name),
+            C::DeleteRole { environment, name } => (Operation::SshRoleDelete, environment, PathKind::Role, name),
+            C::Sign { environment, role, issued: false, .. } => (Operation::SshSign, environment, PathKind::Sign, role),
+            C::Sign { environment, role, issued: true, .. } => (Operation::SshSign, environment, PathKind::Issue, role),
+            C::CreatePassword { environment, role, .. } => (Operation::SshPasswordCreate, environment, PathKind::Password, role),
+            C::ListRoles { environment, prefix } => {
+                return describe_at(Operation::SshRoleList, environment, PathKind::Role, prefix);
+            }
             C::ListPasswords { environment, roles } => {
-                return below(Operation::SshPasswordList, environment, Part::Password, roles);
+                return describe_at(Operation::SshPasswordList, environment, PathKind::Password, roles);
             }
             C::RevokePasswords { environment, roles, .. } => {
-                return below(Operation::SshPasswordRevoke, environment, Part::Password, roles);
+                return describe_at(Operation::SshPasswordRevoke, environment, PathKind::Password, roles);
             }
         };
-        below(operation, environment, part, name.as_str())
+        describe_at(operation, environment, kind, name.as_str())
     }
 }
 
-fn below(operation: Operation, environment: &EnvironmentName, part: Part, rest: &str) -> (Operation, String, String) {
-    (operation, environment.to_string(), format!("{}{rest}", part.folder()))
+fn describe_at(operation: Operation, environment: &EnvironmentName, kind: PathKind, name: &str) -> (Operation, String, String) {
+    (operation, environment.to_string(), format!("{}{name}", kind.folder()))
 }
 
-impl Described for SshUpkeep {
+impl Described for SshSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let SshUpkeep::Keep { environment, name, .. } = self;
-        below(Operation::KeyRewrap, environment, Part::Authority, name.as_str())
+        let SshSystemCommand::Keep { environment, name, .. } = self;
+        describe_at(Operation::KeyRewrap, environment, PathKind::Authority, name.as_str())
     }
 }

@@ -2,13 +2,13 @@
 
 use super::authority::Authority;
 use super::certificate::Certificate;
-use super::otp::LoginOnce;
-use super::paths::Place;
+use super::otp::OneTimePassword;
+use super::paths::SshTarget;
 use super::role::SshRole;
 use crate::areas::Recorded;
 use crate::ids::{Accessor, EnvironmentName, Stamp};
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -18,37 +18,37 @@ use std::sync::Arc;
 #[allow(missing_docs)]
 pub enum SshEvent {
     AuthorityPut {
-        place: Place,
+        place: SshTarget,
         authority: Arc<Authority>,
     },
     AuthorityDeleted {
-        place: Place,
+        place: SshTarget,
     },
     /// Its key is under a newer key of its environment.
     AuthorityKept {
-        place: Place,
+        place: SshTarget,
         sealed: Box<Sealed>,
     },
     RolePut {
-        place: Place,
+        place: SshTarget,
         role: Arc<SshRole>,
     },
     RoleDeleted {
-        place: Place,
+        place: SshTarget,
     },
     /// This was signed. Its serial number is that of this record.
     Signed {
-        place: Place,
+        place: SshTarget,
         certificate: Box<Certificate>,
         expires: Stamp,
     },
     PasswordCreated {
-        place: Place,
-        password: Arc<LoginOnce>,
+        place: SshTarget,
+        password: Arc<OneTimePassword>,
     },
     /// The password was used to log in.
     PasswordUsed {
-        place: Place,
+        place: SshTarget,
         accessor: Accessor,
     },
     /// These passwords were revoked. `about` is what the caller named.
@@ -74,21 +74,21 @@ impl Recorded for SshEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
-        let (place, version) = match self {
-            SshEvent::AuthorityPut { place, authority } => (place, authority.key.number.into()),
-            SshEvent::RolePut { place, role } => (place, role.version),
-            SshEvent::AuthorityDeleted { place }
-            | SshEvent::AuthorityKept { place, .. }
-            | SshEvent::RoleDeleted { place }
-            | SshEvent::Signed { place, .. }
-            | SshEvent::PasswordCreated { place, .. }
-            | SshEvent::PasswordUsed { place, .. } => (place, 0),
-            SshEvent::PasswordsRevoked { environment, about, .. } => {
-                return What { environment: environment.as_str(), ..What::system(about) };
+    fn audit_target(&self) -> AuditTarget<'_> {
+        let (target, version) = match self {
+            SshEvent::AuthorityPut { place: target, authority } => (target, authority.key.number.into()),
+            SshEvent::RolePut { place: target, role } => (target, role.version),
+            SshEvent::AuthorityDeleted { place: target }
+            | SshEvent::AuthorityKept { place: target, .. }
+            | SshEvent::RoleDeleted { place: target }
+            | SshEvent::Signed { place: target, .. }
+            | SshEvent::PasswordCreated { place: target, .. }
+            | SshEvent::PasswordUsed { place: target, .. } => (target, 0),
+            SshEvent::PasswordsRevoked { environment, about: selector, .. } => {
+                return AuditTarget { environment: environment.as_str(), ..AuditTarget::system(selector) };
             }
         };
-        What { environment: place.environment.as_str(), subject: place.subject.as_str(), secret: 0, version }
+        AuditTarget { environment: target.environment.as_str(), subject: target.subject.as_str(), secret: 0, version }
     }
 
     fn is_change(&self) -> bool {
@@ -102,7 +102,7 @@ impl Recorded for SshEvent {
             SshEvent::RolePut { role, .. } => role.size(),
             SshEvent::Signed { certificate, .. } => certificate.size(),
             SshEvent::PasswordCreated { password, .. } => password.user.len(),
-            SshEvent::PasswordsRevoked { about, accessors, .. } => about.len() + accessors.len() * 12,
+            SshEvent::PasswordsRevoked { about: selector, accessors, .. } => selector.len() + accessors.len() * 12,
             _ => 0,
         }
     }
@@ -120,7 +120,7 @@ impl Recorded for SshEvent {
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
             SshEvent::Signed { certificate, .. } => certificate.principals.iter_mut().chain([&mut certificate.key_id]).collect(),
-            SshEvent::PasswordsRevoked { about, .. } => vec![about],
+            SshEvent::PasswordsRevoked { about: selector, .. } => vec![selector],
             _ => Vec::new(),
         }
     }

@@ -13,10 +13,10 @@ mod role;
 mod state;
 
 pub use authority::Authority;
-pub use certificate::{Certificate, CertificateFor, CertificateWish, SignedKey};
-pub use command::{PasswordWish, SshCommand, SshUpkeep};
+pub use certificate::{Certificate, CertificateSpec, CertificateType, SignedKey};
+pub use command::{PasswordSpec, SshCommand, SshSystemCommand};
 pub use event::SshEvent;
-pub use otp::LoginOnce;
-pub use paths::{Part, Place, authority_beside, is_meant};
-pub use role::{CertificateTerms, KeySize, OptionTerms, PasswordTerms, SshGives, SshRole};
+pub use otp::OneTimePassword;
+pub use paths::{PathKind, SshTarget, authority_for, matches_role};
+pub use role::{CertificateSettings, KeySize, OptionRules, OtpSettings, SshRole, SshRoleKind};
 pub use state::{Ssh, SshRow};

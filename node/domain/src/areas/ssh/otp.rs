@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 /// A password that logs in at one host, once. Only the caller who asked for it has its text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LoginOnce {
+pub struct OneTimePassword {
     /// By which lists and records name it.
     pub accessor: Accessor,
     /// Keyed hash of its text.
@@ -32,15 +32,15 @@ pub struct LoginOnce {
     pub used: Option<Stamp>,
 }
 
-impl LoginOnce {
+impl OneTimePassword {
     /// Whether somebody may still log in by it, as far as time says.
     #[must_use]
-    pub fn counts_at(&self, now: Stamp) -> bool {
+    pub fn is_valid_at(&self, now: Stamp) -> bool {
         self.used.is_none() && now < self.expires
     }
 
     /// Whether nobody needs to know of it any more. Whoever has used it is told a moment later what it is for.
-    pub(super) fn is_over(&self, now: Stamp) -> bool {
+    pub(super) fn is_removable(&self, now: Stamp) -> bool {
         self.expires <= now || self.used.is_some_and(|used| used.plus_ms(limits::SSH_PASSWORD_USED_MS) <= now)
     }
 

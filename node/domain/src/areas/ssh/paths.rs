@@ -13,7 +13,7 @@ const AUTHORITY: &str = "ca";
 
 /// What is asked about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Part {
+pub enum PathKind {
     /// An authority.
     Authority,
     /// A role.
@@ -26,23 +26,23 @@ pub enum Part {
     Password,
 }
 
-impl Part {
+impl PathKind {
     /// What the path begins with.
     #[must_use]
     pub fn folder(self) -> &'static str {
         match self {
-            Part::Authority => "ssh/config/",
-            Part::Role => "ssh/roles/",
-            Part::Sign => "ssh/sign/",
-            Part::Issue => "ssh/issue/",
-            Part::Password => "ssh/creds/",
+            PathKind::Authority => "ssh/config/",
+            PathKind::Role => "ssh/roles/",
+            PathKind::Sign => "ssh/sign/",
+            PathKind::Issue => "ssh/issue/",
+            PathKind::Password => "ssh/creds/",
         }
     }
 }
 
 /// An authority or a role, and the path that rules are asked about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct SshTarget {
     /// Where it is.
     pub environment: EnvironmentName,
     /// Its name. It may have folders, as paths of secrets do.
@@ -51,34 +51,34 @@ pub struct Place {
     pub subject: SecretPath,
 }
 
-impl Place {
+impl SshTarget {
     /// What has this name.
     ///
     /// # Errors
     /// When the name is too long.
-    pub fn new(environment: &EnvironmentName, name: &SecretPath, part: Part) -> Result<Place, Rejection> {
+    pub fn new(environment: &EnvironmentName, name: &SecretPath, kind: PathKind) -> Result<SshTarget, Rejection> {
         if name.as_str().len() > limits::SSH_NAME_BYTES_MAX {
-            let most = limits::SSH_NAME_BYTES_MAX;
+            let max = limits::SSH_NAME_BYTES_MAX;
             return Err(Rejection::invalid(format!(
-                "the name of an SSH role or certificate authority can be at most {most} bytes"
+                "the name of an SSH role or certificate authority can be at most {max} bytes"
             )));
         }
-        let subject = SecretPath::parse(&format!("{}{name}", part.folder()))?;
-        Ok(Place { environment: environment.clone(), name: name.clone(), subject })
+        let subject = SecretPath::parse(&format!("{}{name}", kind.folder()))?;
+        Ok(SshTarget { environment: environment.clone(), name: name.clone(), subject })
     }
 }
 
 /// Whether a role is meant by a name: its own, that of its folder with `/` behind it, or none for all.
 #[must_use]
-pub fn is_meant(role: &SecretPath, named: &str) -> bool {
-    named.is_empty() || role.as_str() == named || (named.ends_with('/') && role.as_str().starts_with(named))
+pub fn matches_role(role: &SecretPath, selector: &str) -> bool {
+    selector.is_empty() || role.as_str() == selector || (selector.ends_with('/') && role.as_str().starts_with(selector))
 }
 
 /// The authority that signs for the roles which stand beside `name`.
 ///
 /// # Errors
 /// Never for a name that fits a [`Place`].
-pub fn authority_beside(name: &SecretPath) -> Result<SecretPath, Rejection> {
-    let beside = name.as_str().rsplit_once('/').map(|(folder, _)| format!("{folder}/{AUTHORITY}"));
-    Ok(SecretPath::parse(beside.as_deref().unwrap_or(AUTHORITY))?)
+pub fn authority_for(name: &SecretPath) -> Result<SecretPath, Rejection> {
+    let sibling = name.as_str().rsplit_once('/').map(|(folder, _)| format!("{folder}/{AUTHORITY}"));
+    Ok(SecretPath::parse(sibling.as_deref().unwrap_or(AUTHORITY))?)
 }

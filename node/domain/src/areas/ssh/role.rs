@@ -18,23 +18,23 @@ pub struct SshRole {
     /// Who may be named besides; `*` is anybody.
     pub users: Vec<String>,
     /// What it gives.
-    pub gives: SshGives,
+    pub gives: SshRoleKind,
     /// Counts changes, from 1.
     pub version: u64,
 }
 
 /// One of two things.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SshGives {
+pub enum SshRoleKind {
     /// Signed keys.
-    Certificates(Box<CertificateTerms>),
+    Certificates(Box<CertificateSettings>),
     /// Passwords that log in once.
-    Passwords(PasswordTerms),
+    Passwords(OtpSettings),
 }
 
 /// Where a password logs in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PasswordTerms {
+pub struct OtpSettings {
     /// Hosts with these addresses …
     pub networks: Vec<IpNet>,
     /// … but for these.
@@ -47,7 +47,7 @@ pub struct PasswordTerms {
 
 /// How keys are signed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CertificateTerms {
+pub struct CertificateSettings {
     /// Keys of people are signed.
     pub for_users: bool,
     /// Keys of hosts are signed.
@@ -67,9 +67,9 @@ pub struct CertificateTerms {
     /// So long before it is signed it counts already, for hosts whose clocks are slow.
     pub backdate_ms: u64,
     /// Options that a host must understand.
-    pub critical_options: OptionTerms,
+    pub critical_options: OptionRules,
     /// Options that a host may leave out.
-    pub extensions: OptionTerms,
+    pub extensions: OptionRules,
     /// Callers may say which id a certificate has.
     pub own_key_ids: bool,
     /// The id that others have, with `{{token_display_name}}`, `{{role_name}}` and `{{public_key_hash}}`. Empty: the first and the last.
@@ -82,7 +82,7 @@ pub struct CertificateTerms {
 
 /// Options of a certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OptionTerms {
+pub struct OptionRules {
     /// Those that it has where nobody names any.
     pub usual: BTreeMap<String, String>,
     /// Those that callers may name; `*` is any.
@@ -99,8 +99,8 @@ pub struct KeySize {
 }
 
 /// Whether a list allows this.
-pub(super) fn allows(list: &[String], one: &str) -> bool {
-    allows_all(list) || list.iter().any(|allowed| allowed == one)
+pub(super) fn allows(list: &[String], name: &str) -> bool {
+    allows_all(list) || list.iter().any(|allowed| allowed == name)
 }
 
 /// Whether it allows whatever there is.
@@ -110,8 +110,8 @@ pub(super) fn allows_all(list: &[String]) -> bool {
 
 impl SshRole {
     /// Whether somebody is the one whom it is for anyway.
-    pub(super) fn is_default(&self, user: &str) -> bool {
-        self.default_users().any(|known| known == user)
+    pub(super) fn is_default_user(&self, user: &str) -> bool {
+        self.default_users().any(|name| name == user)
     }
 
     pub(super) fn default_users(&self) -> impl Iterator<Item = &str> {
@@ -125,25 +125,25 @@ impl SshRole {
     pub fn check(&self) -> Result<(), Rejection> {
         let (texts, bytes) = (self.texts(), self.size());
         if bytes > limits::SSH_TEXT_BYTES_MAX || texts.iter().any(|text| text.contains(char::is_control)) {
-            let most = limits::SSH_TEXT_BYTES_MAX;
+            let max = limits::SSH_TEXT_BYTES_MAX;
             return Err(Rejection::invalid(format!(
-                "the text fields of an SSH role can have at most {most} bytes, and no control characters"
+                "the text fields of an SSH role can have at most {max} bytes, and no control characters"
             )));
         }
         match &self.gives {
-            SshGives::Passwords(_) if self.default_user.is_empty() => Err(Rejection::invalid("missing default user")),
-            SshGives::Passwords(_) => Ok(()),
-            SshGives::Certificates(terms) => terms.check(),
+            SshRoleKind::Passwords(_) if self.default_user.is_empty() => Err(Rejection::invalid("missing default user")),
+            SshRoleKind::Passwords(_) => Ok(()),
+            SshRoleKind::Certificates(settings) => settings.check(),
         }
     }
 
     fn texts(&self) -> Vec<&str> {
         let mut texts: Vec<&str> = vec![&self.default_user];
         texts.extend(self.users.iter().map(String::as_str));
-        if let SshGives::Certificates(terms) = &self.gives {
-            texts.extend([terms.key_id_format.as_str(), terms.algorithm.as_str()]);
-            texts.extend(terms.domains.iter().chain(terms.key_sizes.iter().map(|size| &size.kind)).map(String::as_str));
-            for options in [&terms.critical_options, &terms.extensions] {
+        if let SshRoleKind::Certificates(settings) = &self.gives {
+            texts.extend([settings.key_id_format.as_str(), settings.algorithm.as_str()]);
+            texts.extend(settings.domains.iter().chain(settings.key_sizes.iter().map(|size| &size.kind)).map(String::as_str));
+            for options in [&settings.critical_options, &settings.extensions] {
                 texts.extend(
                     options.usual.iter().flat_map(|(name, value)| [name, value]).chain(&options.allowed).map(String::as_str),
                 );
@@ -155,8 +155,8 @@ impl SshRole {
     /// About how many bytes it takes.
     pub(crate) fn size(&self) -> usize {
         let networks = match &self.gives {
-            SshGives::Passwords(terms) => terms.networks.len() + terms.excluded.len(),
-            SshGives::Certificates(_) => 0,
+            SshRoleKind::Passwords(settings) => settings.networks.len() + settings.excluded.len(),
+            SshRoleKind::Certificates(_) => 0,
         };
         // Each text has its length before it.
         self.texts().iter().map(|text| text.len() + 4).sum::<usize>() + networks * 20
@@ -167,21 +167,21 @@ impl SshRole {
     /// # Errors
     /// When it does not, in the words that clients of Vault know.
     pub fn check_login(&self, user: &str, address: IpAddr) -> Result<(), Rejection> {
-        let SshGives::Passwords(terms) = &self.gives else {
+        let SshRoleKind::Passwords(settings) = &self.gives else {
             return Err(Rejection::invalid("this SSH role signs keys and cannot issue one-time passwords"));
         };
-        if !self.is_default(user) && !allows(&self.users, user) {
+        if !self.is_default_user(user) && !allows(&self.users, user) {
             return Err(Rejection::invalid("Username is not present is allowed users list"));
         }
         let is_in = |networks: &[IpNet]| networks.iter().any(|network| network.contains(&address));
-        if terms.any_address || (is_in(&terms.networks) && !is_in(&terms.excluded)) {
+        if settings.any_address || (is_in(&settings.networks) && !is_in(&settings.excluded)) {
             return Ok(());
         }
         Err(Rejection::invalid("Error validating IP: IP does not belong to role"))
     }
 }
 
-impl CertificateTerms {
+impl CertificateSettings {
     fn check(&self) -> Result<(), Rejection> {
         if !self.for_users && !self.for_hosts {
             let why = "Either 'allow_user_certificates' or 'allow_host_certificates' must be set to 'true'";
@@ -190,7 +190,7 @@ impl CertificateTerms {
         if self.ttl_ms_max > 0 && self.ttl_ms > self.ttl_ms_max {
             return Err(Rejection::invalid("\"ttl\" value must be less than \"max_ttl\" when both are specified"));
         }
-        if self.longest_ms().max(self.backdate_ms) > limits::SSH_CERTIFICATE_MS_MAX {
+        if self.max_ttl_ms().max(self.backdate_ms) > limits::SSH_CERTIFICATE_MS_MAX {
             return Err(Rejection::invalid("an SSH certificate can be valid for ten years at most"));
         }
         if !["", "rsa-sha2-256", "rsa-sha2-512"].contains(&self.algorithm.as_str()) {
@@ -203,7 +203,7 @@ impl CertificateTerms {
 
     /// How long a certificate counts at most.
     #[must_use]
-    pub fn longest_ms(&self) -> u64 {
-        if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms.max(limits::SSH_CERTIFICATE_MS_USUAL) }
+    pub fn max_ttl_ms(&self) -> u64 {
+        if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms.max(limits::SSH_CERTIFICATE_MS_DEFAULT) }
     }
 }

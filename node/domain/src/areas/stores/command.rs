@@ -79,7 +79,7 @@ pub enum RouteAction {
 /// What the leader asks by itself. `version` is that of the store or route on which it has acted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum StoresUpkeep {
+pub enum StoresSystemCommand {
     /// Records a read of the credential, before it is sent.
     LogIn {
         environment: EnvironmentName,
@@ -152,11 +152,11 @@ impl RouteAction {
     }
 }
 
-impl StoresUpkeep {
+impl StoresSystemCommand {
     /// The store, where its reads and writes of secrets are recorded under its name.
     pub(crate) fn actor(&self) -> Option<PrincipalName> {
         match self {
-            StoresUpkeep::LogIn { store, .. } | StoresUpkeep::Update { store, .. } => Some(store_principal(store)),
+            StoresSystemCommand::LogIn { store, .. } | StoresSystemCommand::Update { store, .. } => Some(store_principal(store)),
             _ => None,
         }
     }
@@ -185,9 +185,9 @@ impl Described for StoresCommand {
     }
 }
 
-impl Described for StoresUpkeep {
+impl Described for StoresSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        use StoresUpkeep as U;
+        use StoresSystemCommand as U;
         let (operation, environment, subject) = match self {
             U::LogIn { environment, store, .. } => (Operation::StoreCheck, environment, store_path(store.as_str())),
             U::SetBreaker { environment, store, error, .. } => {

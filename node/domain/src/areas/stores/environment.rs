@@ -16,7 +16,7 @@ type Copies = OrdMap<SecretPath, Arc<StoreCopy>>;
 
 /// The stores, routes and copies of one environment.
 #[derive(Clone, Debug, Default)]
-pub struct Home {
+pub struct EnvironmentStores {
     /// By name.
     pub stores: OrdMap<IdentityName, Arc<Store>>,
     /// By name. Invariant: their stores exist.
@@ -60,9 +60,9 @@ impl Progress {
     }
 }
 
-impl Home {
-    pub(super) fn new(environment: &EnvironmentName) -> Home {
-        Home { has_settings: environment.as_str() == vault_settings::HOME, ..Home::default() }
+impl EnvironmentStores {
+    pub(super) fn new(environment: &EnvironmentName) -> EnvironmentStores {
+        EnvironmentStores { has_settings: environment.as_str() == vault_settings::VAULT_ENV, ..EnvironmentStores::default() }
     }
 
     /// The row of one secret in one store.
@@ -95,7 +95,7 @@ impl Home {
 
     /// The paths whose rows in one store differ from those in `before`. It costs what has changed.
     #[must_use]
-    pub fn copies_changed_since(&self, before: &Home, store: &IdentityName) -> Vec<SecretPath> {
+    pub fn copies_changed_since(&self, before: &EnvironmentStores, store: &IdentityName) -> Vec<SecretPath> {
         let (Some(old), Some(new)) = (before.copies.get(store), self.copies.get(store)) else { return Vec::new() };
         let paths = old.diff(new).map(|difference| match difference {
             DiffItem::Add(path, _) | DiffItem::Remove(path, _) | DiffItem::Update { new: (path, _), .. } => path.clone(),
@@ -144,19 +144,21 @@ impl Home {
     pub(crate) fn selecting_route(&self, store: &IdentityName, secret: &Secret) -> Option<&Arc<Route>> {
         let selects =
             |route: &&Arc<Route>| route.direction == Direction::Push && !route.status.is_removing && route.selects(secret);
-        let narrowest = self.routes_above(&secret.path).filter(selects).map(|route| route.narrowness()).max()?;
-        let route =
-            self.routes_above(&secret.path).filter(selects).find(|route| route.narrowness() == narrowest && route.uses(store))?;
+        let narrowest = self.routes_above(&secret.path).filter(selects).map(|route| route.specificity()).max()?;
+        let route = self
+            .routes_above(&secret.path)
+            .filter(selects)
+            .find(|route| route.specificity() == narrowest && route.uses(store))?;
         let is_pulled = self.pull_route(&secret.path).is_some_and(|pull| pull.uses(store));
         (!is_pulled && self.is_routable(&secret.path)).then_some(route)
     }
 
     /// The stores that are to have the newest version of a secret, and do not have it.
-    pub fn lacking<'a>(&'a self, secret: &'a Secret) -> impl Iterator<Item = &'a IdentityName> {
-        let has_it = move |store, route: &Route| {
+    pub fn unsynced_stores<'a>(&'a self, secret: &'a Secret) -> impl Iterator<Item = &'a IdentityName> {
+        let is_synced = move |store, route: &Route| {
             self.copy(store, &secret.path).is_some_and(|copy| copy.drift.is_none() && copy.is_current(route, secret))
         };
-        self.stores.keys().filter(move |store| self.push_route(store, secret).is_some_and(|route| !has_it(*store, route)))
+        self.stores.keys().filter(move |store| self.push_route(store, secret).is_some_and(|route| !is_synced(*store, route)))
     }
 
     /// The store that a route relies on now: its backup while the breaker of the first is open and the backup works.
@@ -236,12 +238,16 @@ impl Home {
         secrets
             .values_from(route.prefix.as_str())
             .take_while(|secret| route.direction == Direction::Push && secret.path.as_str().starts_with(&route.prefix))
-            .filter(move |secret| self.push_route(store, secret).is_some_and(|own| own.name == route.name))
+            .filter(move |secret| self.push_route(store, secret).is_some_and(|selected| selected.name == route.name))
     }
 
     /// The same with this route, for a dry run.
     #[must_use]
-    pub fn supposing(&self, route: Arc<Route>) -> Home {
-        Home { routes: self.routes.update(route.name.clone(), route), routes_by_folder: Cached::default(), ..self.clone() }
+    pub fn with_route(&self, route: Arc<Route>) -> EnvironmentStores {
+        EnvironmentStores {
+            routes: self.routes.update(route.name.clone(), route),
+            routes_by_folder: Cached::default(),
+            ..self.clone()
+        }
     }
 }

@@ -4,7 +4,7 @@ use super::{Route, Store, StoreCopy};
 use crate::areas::Recorded;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -154,13 +154,15 @@ impl Recorded for StoresEvent {
         }
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            StoresEvent::Copy { environment, copy, .. } => What::secret(environment, &copy.path, copy.secret, copy.version),
+            StoresEvent::Copy { environment, copy, .. } => {
+                AuditTarget::secret(environment, &copy.path, copy.secret, copy.version)
+            }
             StoresEvent::Store { environment, subject, .. }
             | StoresEvent::Route { environment, subject, .. }
             | StoresEvent::Sending { environment, subject, .. } => {
-                What { environment: environment.as_str(), ..What::system(subject) }
+                AuditTarget { environment: environment.as_str(), ..AuditTarget::system(subject) }
             }
         }
     }

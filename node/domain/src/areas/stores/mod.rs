@@ -8,9 +8,9 @@ mod route;
 mod state;
 mod store;
 
-pub use command::{CopyUpdate, RouteAction, StoresCommand, StoresUpkeep, UpdateResult};
+pub use command::{CopyUpdate, RouteAction, StoresCommand, StoresSystemCommand, UpdateResult};
 pub use copy::{CopyState, Drift, DriftKind, Keep, NativeRotation, StoreCopy};
-pub use environment::{Freshness, Home, Progress};
+pub use environment::{EnvironmentStores, Freshness, Progress};
 pub use event::{CopyStep, RouteStep, StoreStep, StoresEvent};
 pub use route::{Direction, OnDelete, OnDrift, ROUTES_FOLDER, Route, RouteStatus, Scan, route_path};
 pub use state::{Stores, StoresRow};

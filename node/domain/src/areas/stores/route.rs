@@ -116,7 +116,7 @@ impl Route {
     /// Whether it has this store, as its first or as its backup.
     #[must_use]
     pub fn uses(&self, store: &IdentityName) -> bool {
-        self.stores().any(|own| own == store)
+        self.stores().any(|name| name == store)
     }
 
     /// Whether rows of copies are kept under this store. A pull route keeps all of them under its first store.
@@ -159,7 +159,7 @@ impl Route {
     }
 
     /// Of the routes that select a secret, those with the highest value apply.
-    pub(crate) fn narrowness(&self) -> (usize, usize) {
+    pub(crate) fn specificity(&self) -> (usize, usize) {
         (self.prefix.len(), usize::from(self.kind.is_some()) + self.tags.len())
     }
 
@@ -168,11 +168,11 @@ impl Route {
     pub fn may_take_secrets_from(&self, other: &Route) -> bool {
         let is_within = self.prefix.starts_with(&other.prefix);
         let shares_store = self.stores().any(|store| other.uses(store));
-        let shares_type = self.kind.zip(other.kind).is_none_or(|(own, theirs)| own == theirs);
+        let shares_type = self.kind.zip(other.kind).is_none_or(|(kind, other_kind)| kind == other_kind);
         match (self.direction, other.direction) {
             (Direction::Push, Direction::Push) => {
-                let is_tied = self.narrowness() == other.narrowness() && shares_store;
-                is_within && shares_type && (self.narrowness() > other.narrowness() || is_tied)
+                let is_tied = self.specificity() == other.specificity() && shares_store;
+                is_within && shares_type && (self.specificity() > other.specificity() || is_tied)
             }
             (Direction::Pull, Direction::Pull) => is_within,
             (Direction::Pull, Direction::Push) => shares_store && (is_within || other.prefix.starts_with(&self.prefix)),
@@ -182,7 +182,7 @@ impl Route {
 
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let is_pull = self.direction == Direction::Pull;
-        let is_text = |text: &str, most: usize| text.len() <= most && !text.contains(char::is_control);
+        let is_text = |text: &str, max: usize| text.len() <= max && !text.contains(char::is_control);
         let is_tag = |tag: &String| !tag.is_empty() && is_text(tag, limits::TAG_BYTES_MAX);
         let problems = [
             (self.backup.as_ref() == Some(&self.store), "the backup must be another store"),

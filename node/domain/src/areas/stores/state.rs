@@ -1,9 +1,9 @@
 //! The state of stores, and how events change it.
 
-use super::{Home, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, StoresUpkeep};
+use super::{EnvironmentStores, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, StoresSystemCommand};
 use crate::areas::Area;
 use crate::ids::EnvironmentName;
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, LazyLock};
@@ -12,7 +12,7 @@ use std::sync::{Arc, LazyLock};
 #[derive(Clone, Debug, Default)]
 pub struct Stores {
     /// Invariant: each has a store.
-    homes: OrdMap<EnvironmentName, Home>,
+    environments: OrdMap<EnvironmentName, EnvironmentStores>,
 }
 
 /// One row of the state. New kinds are added at the end.
@@ -27,26 +27,26 @@ pub enum StoresRow {
 impl Stores {
     /// What one environment has.
     #[must_use]
-    pub fn of(&self, environment: &EnvironmentName) -> &Home {
-        static EMPTY: LazyLock<Home> = LazyLock::new(Home::default);
-        self.homes.get(environment).unwrap_or(&EMPTY)
+    pub fn of(&self, environment: &EnvironmentName) -> &EnvironmentStores {
+        static EMPTY: LazyLock<EnvironmentStores> = LazyLock::new(EnvironmentStores::default);
+        self.environments.get(environment).unwrap_or(&EMPTY)
     }
 
     /// The environments that have a store.
-    pub fn homes(&self) -> impl Iterator<Item = (&EnvironmentName, &Home)> {
-        self.homes.iter()
+    pub fn environments(&self) -> impl Iterator<Item = (&EnvironmentName, &EnvironmentStores)> {
+        self.environments.iter()
     }
 
     /// Whether the cluster has no store.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.homes.is_empty()
+        self.environments.is_empty()
     }
 
     /// Pauses every store, after a restore.
     pub(crate) fn pause_all(&mut self, digest: &mut Digest) {
-        for (environment, home) in &self.homes.clone() {
-            for store in home.stores.values() {
+        for (environment, env) in &self.environments.clone() {
+            for store in env.stores.values() {
                 let paused = Store { is_paused: true, outage: None, ..Store::clone(store) };
                 self.put(StoresRow::Store(environment.clone(), Arc::new(paused)), digest);
             }
@@ -59,8 +59,8 @@ impl Stores {
         name: &str,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        let known = self.of(environment).stores.get(name).ok_or("its store does not exist")?;
-        let paused = Store { is_paused: true, outage: None, ..Store::clone(known) };
+        let existing = self.of(environment).stores.get(name).ok_or("its store does not exist")?;
+        let paused = Store { is_paused: true, outage: None, ..Store::clone(existing) };
         self.put(StoresRow::Store(environment.clone(), Arc::new(paused)), digest);
         Ok(())
     }
@@ -87,46 +87,46 @@ impl Stores {
     /// Stores a row, and returns the one that it replaces.
     fn replace(&mut self, row: StoresRow) -> Option<StoresRow> {
         let (StoresRow::Store(environment, _) | StoresRow::Route(environment, _) | StoresRow::Copy(environment, _)) = &row;
-        let home = self.homes.entry(environment.clone()).or_insert_with(|| Home::new(environment));
+        let env = self.environments.entry(environment.clone()).or_insert_with(|| EnvironmentStores::new(environment));
         match row {
             StoresRow::Store(environment, store) => {
-                home.copies.entry(store.name.clone()).or_default();
-                home.stores.insert(store.name.clone(), store).map(|old| StoresRow::Store(environment, old))
+                env.copies.entry(store.name.clone()).or_default();
+                env.stores.insert(store.name.clone(), store).map(|old| StoresRow::Store(environment, old))
             }
             StoresRow::Route(environment, route) => {
-                home.routes_by_folder.invalidate();
-                home.routes.insert(route.name.clone(), route).map(|old| StoresRow::Route(environment, old))
+                env.routes_by_folder.invalidate();
+                env.routes.insert(route.name.clone(), route).map(|old| StoresRow::Route(environment, old))
             }
             StoresRow::Copy(environment, copy) => {
                 let key = (copy.store.clone(), copy.path.clone());
                 if copy.has_problem() {
-                    home.problems.insert(key);
+                    env.problems.insert(key);
                 } else {
-                    home.problems.remove(&key);
+                    env.problems.remove(&key);
                 }
-                let copies = home.copies.entry(copy.store.clone()).or_default();
+                let copies = env.copies.entry(copy.store.clone()).or_default();
                 copies.insert(copy.path.clone(), copy).map(|old| StoresRow::Copy(environment, old))
             }
         }
     }
 
     fn drop_copy(&mut self, environment: &EnvironmentName, copy: &StoreCopy, digest: &mut Digest) -> Result<(), &'static str> {
-        let home = self.homes.get_mut(environment).ok_or("its environment has no store")?;
-        let old = home.copies.get_mut(&copy.store).and_then(|copies| copies.remove(&copy.path));
-        home.problems.remove(&(copy.store.clone(), copy.path.clone()));
+        let env = self.environments.get_mut(environment).ok_or("its environment has no store")?;
+        let old = env.copies.get_mut(&copy.store).and_then(|copies| copies.remove(&copy.path));
+        env.problems.remove(&(copy.store.clone(), copy.path.clone()));
         digest.subtract(Self::ROWS, &StoresRow::Copy(environment.clone(), old.ok_or("its copy does not exist")?));
         Ok(())
     }
 
     fn drop_store(&mut self, environment: &EnvironmentName, store: &Store, digest: &mut Digest) -> Result<(), &'static str> {
-        let home = self.homes.get_mut(environment).ok_or("its environment has no store")?;
-        let old = home.stores.remove(&store.name).ok_or("its store does not exist")?;
+        let env = self.environments.get_mut(environment).ok_or("its environment has no store")?;
+        let old = env.stores.remove(&store.name).ok_or("its store does not exist")?;
         digest.subtract(Self::ROWS, &StoresRow::Store(environment.clone(), old));
-        if home.copies.remove(&store.name).is_some_and(|copies| !copies.is_empty()) {
+        if env.copies.remove(&store.name).is_some_and(|copies| !copies.is_empty()) {
             return Err("its store still has copies");
         }
-        if home.stores.is_empty() {
-            self.homes.remove(environment);
+        if env.stores.is_empty() {
+            self.environments.remove(environment);
         }
         Ok(())
     }
@@ -137,21 +137,21 @@ impl Stores {
         (step, route): (RouteStep, &Arc<Route>),
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        let is_gone = matches!(step, RouteStep::Deleted | RouteStep::Removed);
+        let is_deleted = matches!(step, RouteStep::Deleted | RouteStep::Removed);
         let before = self.of(environment).clone();
         let stores = before.routes.get(&route.name).into_iter().flat_map(|old| old.stores());
-        for store in stores.filter(|store| is_gone || !route.has_copies_in(store)) {
+        for store in stores.filter(|store| is_deleted || !route.has_copies_in(store)) {
             for copy in before.copies_from(store, "").filter(|copy| copy.route == route.name) {
                 self.drop_copy(environment, copy, digest)?;
             }
         }
-        if !is_gone {
+        if !is_deleted {
             self.put(StoresRow::Route(environment.clone(), route.clone()), digest);
             return Ok(());
         }
-        let old = self.homes.get_mut(environment).and_then(|home| {
-            home.routes_by_folder.invalidate();
-            home.routes.remove(&route.name)
+        let old = self.environments.get_mut(environment).and_then(|env| {
+            env.routes_by_folder.invalidate();
+            env.routes.remove(&route.name)
         });
         digest.subtract(Self::ROWS, &StoresRow::Route(environment.clone(), old.ok_or("its route does not exist")?));
         Ok(())
@@ -160,13 +160,13 @@ impl Stores {
 
 impl Area for Stores {
     type Command = StoresCommand;
-    type Upkeep = StoresUpkeep;
+    type SystemCommand = StoresSystemCommand;
     type Event = StoresEvent;
     type Row = StoresRow;
 
     const ROWS: u8 = 196;
 
-    fn fold(&mut self, event: &StoresEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &StoresEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         let environment = event.environment();
         match event {
             StoresEvent::Store { step: StoreStep::Deleted, store, .. } => self.drop_store(environment, store, digest)?,
@@ -182,14 +182,14 @@ impl Area for Stores {
     }
 
     fn rows(&self) -> impl Iterator<Item = StoresRow> + '_ {
-        self.homes.iter().flat_map(|(environment, home)| {
-            let stores = home.stores.values().map(|store| StoresRow::Store(environment.clone(), store.clone()));
-            let routes = home.routes.values().map(|route| StoresRow::Route(environment.clone(), route.clone()));
-            stores.chain(routes).chain(home.all_copies().map(|copy| StoresRow::Copy(environment.clone(), copy.clone())))
+        self.environments.iter().flat_map(|(environment, env)| {
+            let stores = env.stores.values().map(|store| StoresRow::Store(environment.clone(), store.clone()));
+            let routes = env.routes.values().map(|route| StoresRow::Route(environment.clone(), route.clone()));
+            stores.chain(routes).chain(env.all_copies().map(|copy| StoresRow::Copy(environment.clone(), copy.clone())))
         })
     }
 
-    fn take(&mut self, row: StoresRow) {
+    fn load_row(&mut self, row: StoresRow) {
         self.replace(row);
     }
 

@@ -1,7 +1,7 @@
 //! What is asked about named keys.
 
-use super::key::{Brought, KeyVersion, Terms};
-use super::operation::{Deed, KEYS};
+use super::key::{ImportState, KeySettings, KeyVersion};
+use super::operation::{KEYS, KeyOperation};
 use crate::areas::Described;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::Operation;
@@ -15,14 +15,14 @@ pub enum TransitCommand {
     Create {
         environment: EnvironmentName,
         key: SecretPath,
-        making: Making,
-        terms: Terms,
+        creation: CreationMode,
+        terms: KeySettings,
         versions: Vec<KeyVersion>,
     },
     Configure {
         environment: EnvironmentName,
         key: SecretPath,
-        change: TermsChange,
+        change: KeySettingsChange,
     },
     /// `version` is the next one, as the node that made it knew the key.
     Rotate {
@@ -46,7 +46,7 @@ pub enum TransitCommand {
     Use {
         environment: EnvironmentName,
         key: SecretPath,
-        deed: Deed,
+        operation: KeyOperation,
         version: u32,
         texts: u32,
     },
@@ -58,9 +58,9 @@ pub enum TransitCommand {
     Import {
         environment: EnvironmentName,
         key: SecretPath,
-        terms: Terms,
+        terms: KeySettings,
         version: Box<KeyVersion>,
-        brought: Brought,
+        imported: ImportState,
     },
     /// A version from elsewhere: the next one, or the private key of one that has only its public key.
     ImportVersion {
@@ -74,7 +74,7 @@ pub enum TransitCommand {
 /// How a key comes to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Making {
+pub enum CreationMode {
     Asked,
     /// Something is to be encrypted by a key that does not exist.
     Needed,
@@ -84,12 +84,12 @@ pub enum Making {
     Replaced,
 }
 
-impl Making {
-    pub(crate) fn deed(self) -> Deed {
+impl CreationMode {
+    pub(crate) fn key_operation(self) -> KeyOperation {
         match self {
-            Making::Asked => Deed::Create,
-            Making::Needed => Deed::CreateByNeed,
-            Making::Restored | Making::Replaced => Deed::Restore,
+            CreationMode::Asked => KeyOperation::Create,
+            CreationMode::Needed => KeyOperation::CreateByNeed,
+            CreationMode::Restored | CreationMode::Replaced => KeyOperation::Restore,
         }
     }
 }
@@ -97,7 +97,7 @@ impl Making {
 /// A change of terms: what is `None` stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub struct TermsChange {
+pub struct KeySettingsChange {
     pub min_decryption: Option<u32>,
     pub min_encryption: Option<u32>,
     pub deletion_allowed: Option<bool>,
@@ -111,7 +111,7 @@ pub struct TermsChange {
 /// What the node that leads asks. It has seen an older state: what it decided on has to hold still.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum TransitUpkeep {
+pub enum TransitSystemCommand {
     /// Versions under a newer key of their environment, by number.
     Keep { environment: EnvironmentName, key: SecretPath, versions: Vec<(u32, Sealed)> },
     /// The newest version is as old as it gets.
@@ -122,30 +122,30 @@ pub enum TransitUpkeep {
 
 impl Described for TransitCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let (environment, key, deed) = match self {
-            TransitCommand::Create { environment, key, making, .. } => (environment, key, making.deed()),
-            TransitCommand::Configure { environment, key, .. } => (environment, key, Deed::Configure),
-            TransitCommand::Rotate { environment, key, .. } => (environment, key, Deed::Rotate),
-            TransitCommand::Trim { environment, key, .. } => (environment, key, Deed::Trim),
-            TransitCommand::Delete { environment, key, .. } => (environment, key, Deed::Delete),
-            TransitCommand::Use { environment, key, deed, .. } => (environment, key, *deed),
-            TransitCommand::Import { environment, key, .. } => (environment, key, Deed::Import),
-            TransitCommand::ImportVersion { environment, key, .. } => (environment, key, Deed::ImportVersion),
+        let (environment, key, op) = match self {
+            TransitCommand::Create { environment, key, creation: mode, .. } => (environment, key, mode.key_operation()),
+            TransitCommand::Configure { environment, key, .. } => (environment, key, KeyOperation::Configure),
+            TransitCommand::Rotate { environment, key, .. } => (environment, key, KeyOperation::Rotate),
+            TransitCommand::Trim { environment, key, .. } => (environment, key, KeyOperation::Trim),
+            TransitCommand::Delete { environment, key, .. } => (environment, key, KeyOperation::Delete),
+            TransitCommand::Use { environment, key, operation: op, .. } => (environment, key, *op),
+            TransitCommand::Import { environment, key, .. } => (environment, key, KeyOperation::Import),
+            TransitCommand::ImportVersion { environment, key, .. } => (environment, key, KeyOperation::ImportVersion),
             TransitCommand::List { environment, prefix } => {
                 return (Operation::TransitList, environment.to_string(), format!("{KEYS}{prefix}"));
             }
         };
-        (deed.operation(), environment.to_string(), deed.subject(key))
+        (op.operation(), environment.to_string(), op.subject(key))
     }
 }
 
-impl Described for TransitUpkeep {
+impl Described for TransitSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let (environment, key, deed) = match self {
-            TransitUpkeep::Keep { environment, key, .. } => (environment, key, Deed::Keep),
-            TransitUpkeep::Rotate { environment, key, .. } => (environment, key, Deed::Rotate),
-            TransitUpkeep::Trim { environment, key, .. } => (environment, key, Deed::Trim),
+        let (environment, key, op) = match self {
+            TransitSystemCommand::Keep { environment, key, .. } => (environment, key, KeyOperation::Keep),
+            TransitSystemCommand::Rotate { environment, key, .. } => (environment, key, KeyOperation::Rotate),
+            TransitSystemCommand::Trim { environment, key, .. } => (environment, key, KeyOperation::Trim),
         };
-        (deed.operation(), environment.to_string(), deed.subject(key))
+        (op.operation(), environment.to_string(), op.subject(key))
     }
 }

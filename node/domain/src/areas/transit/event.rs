@@ -1,10 +1,10 @@
 //! What happened to named keys, and what was done with them.
 
-use super::key::{Brought, KeyVersion, Terms};
+use super::key::{ImportState, KeySettings, KeyVersion};
 use super::operation::Target;
 use crate::areas::Recorded;
 use crate::operation::Operation;
-use crate::record::What;
+use crate::record::AuditTarget;
 use crate::sealed::Sealed;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use std::sync::Arc;
 pub enum TransitEvent {
     Created {
         on: Target,
-        terms: Terms,
+        terms: KeySettings,
         versions: Vec<Arc<KeyVersion>>,
     },
     /// These terms hold from now on.
     Configured {
         on: Target,
-        terms: Terms,
+        terms: KeySettings,
     },
     Rotated {
         on: Target,
@@ -50,39 +50,44 @@ pub enum TransitEvent {
     Imported {
         on: Target,
         version: Arc<KeyVersion>,
-        brought: Brought,
+        brought: ImportState,
     },
 }
 
 impl TransitEvent {
-    fn on(&self) -> &Target {
+    fn target(&self) -> &Target {
         match self {
-            TransitEvent::Created { on, .. }
-            | TransitEvent::Configured { on, .. }
-            | TransitEvent::Rotated { on, .. }
-            | TransitEvent::Trimmed { on, .. }
-            | TransitEvent::Deleted { on }
-            | TransitEvent::Used { on, .. }
-            | TransitEvent::Kept { on, .. }
-            | TransitEvent::Imported { on, .. } => on,
+            TransitEvent::Created { on: target, .. }
+            | TransitEvent::Configured { on: target, .. }
+            | TransitEvent::Rotated { on: target, .. }
+            | TransitEvent::Trimmed { on: target, .. }
+            | TransitEvent::Deleted { on: target }
+            | TransitEvent::Used { on: target, .. }
+            | TransitEvent::Kept { on: target, .. }
+            | TransitEvent::Imported { on: target, .. } => target,
         }
     }
 }
 
 impl Recorded for TransitEvent {
     fn operation(&self) -> Operation {
-        self.on().deed.operation()
+        self.target().deed.operation()
     }
 
-    fn about_what(&self) -> What<'_> {
+    fn audit_target(&self) -> AuditTarget<'_> {
         let version = match self {
             TransitEvent::Created { versions, .. } => versions.last().map_or(0, |version| version.number),
             TransitEvent::Rotated { version, .. } | TransitEvent::Imported { version, .. } => version.number,
             TransitEvent::Used { version, .. } => *version,
             _ => 0,
         };
-        let on = self.on();
-        What { environment: on.environment.as_str(), subject: on.subject.as_str(), secret: 0, version: u64::from(version) }
+        let target = self.target();
+        AuditTarget {
+            environment: target.environment.as_str(),
+            subject: target.subject.as_str(),
+            secret: 0,
+            version: u64::from(version),
+        }
     }
 
     fn is_change(&self) -> bool {
@@ -93,7 +98,7 @@ impl Recorded for TransitEvent {
         match self {
             TransitEvent::Created { versions, .. } => versions.iter().map(|version| version.varying_bytes()).sum(),
             TransitEvent::Rotated { version, .. } => version.varying_bytes(),
-            TransitEvent::Imported { version, brought, .. } => version.varying_bytes() + brought.public_only.len() * 5,
+            TransitEvent::Imported { version, brought: import, .. } => version.varying_bytes() + import.public_only.len() * 5,
             TransitEvent::Kept { versions, .. } => versions.iter().map(|(_, sealed)| sealed.payload_bytes() + 160).sum(),
             _ => 0,
         }

@@ -92,7 +92,7 @@ impl KeyKind {
 
 /// What holds for all versions of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct KeySettings {
     /// What it is for.
     pub kind: KeyKind,
     /// Each use names a context, and has a key of its own that is derived by it.
@@ -140,7 +140,7 @@ impl KeyVersion {
 
 /// What is kept only of keys that were brought from elsewhere.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Brought {
+pub struct ImportState {
     /// Whether the cluster may add versions of its own.
     pub may_rotate: bool,
     /// Versions that have only their public key, ascending.
@@ -151,11 +151,11 @@ pub struct Brought {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransitKey {
     /// What holds for all versions.
-    pub terms: Terms,
+    pub settings: KeySettings,
     /// By number.
     pub versions: OrdMap<u32, Arc<KeyVersion>>,
     /// Set if the key was brought from elsewhere.
-    pub brought: Option<Arc<Brought>>,
+    pub import: Option<Arc<ImportState>>,
     /// The newest version that a restore has lost.
     pub reserved: Option<u32>,
 }
@@ -177,42 +177,42 @@ impl TransitKey {
     ///
     /// # Errors
     /// When it does not exist or is too old for that.
-    pub fn to_protect(&self, asked: u32, purpose: &str) -> Result<&Arc<KeyVersion>, Rejection> {
-        let number = if asked == 0 { self.newest() } else { asked };
+    pub fn encryption_version(&self, requested: u32, purpose: &str) -> Result<&Arc<KeyVersion>, Rejection> {
+        let number = if requested == 0 { self.newest() } else { requested };
         if number > self.newest() {
             return Err(Rejection::invalid(format!("requested version for {purpose} is higher than the latest key version")));
         }
-        if number < self.terms.min_encryption {
+        if number < self.settings.min_encryption {
             let why = format!("requested version for {purpose} is less than the minimum encryption key version");
             return Err(Rejection::invalid(why));
         }
-        self.usable(number)
+        self.usable_version(number)
     }
 
     /// The version by which something was encrypted or signed before. `what` names that for the refusal: `ciphertext`.
     ///
     /// # Errors
     /// When it does not exist, or is too old to be trusted.
-    pub fn to_check(&self, number: u32, what: &str) -> Result<&Arc<KeyVersion>, Rejection> {
+    pub fn decryption_version(&self, number: u32, what: &str) -> Result<&Arc<KeyVersion>, Rejection> {
         if number > self.newest() {
             return Err(Rejection::invalid(format!("invalid {what}: version is too new")));
         }
-        if number < self.terms.min_decryption {
+        if number < self.settings.min_decryption {
             return Err(Rejection::invalid("ciphertext or signature version is disallowed by policy (too old)"));
         }
-        self.usable(number)
+        self.usable_version(number)
     }
 
     /// Versions that are still used for something, oldest first.
-    pub fn in_use(&self) -> impl Iterator<Item = &Arc<KeyVersion>> {
-        self.versions.range(self.terms.min_decryption..).map(|(_, version)| version)
+    pub fn active_versions(&self) -> impl Iterator<Item = &Arc<KeyVersion>> {
+        self.versions.range(self.settings.min_decryption..).map(|(_, version)| version)
     }
 
     /// When the cluster adds a version by itself, where it does.
     #[must_use]
-    pub fn due(&self) -> Option<Stamp> {
+    pub fn rotation_due(&self) -> Option<Stamp> {
         let (_, newest) = self.versions.get_max().filter(|_| self.may_rotate())?;
-        (self.terms.rotate_every_ms > 0).then(|| newest.created.plus_ms(self.terms.rotate_every_ms))
+        (self.settings.rotate_every_ms > 0).then(|| newest.created.plus_ms(self.settings.rotate_every_ms))
     }
 
     /// For a key of identity tokens: when each version begins to sign, and when the next one is due.
@@ -221,7 +221,7 @@ impl TransitKey {
     /// was due is a manual rotation, which may follow a leak, and signs from its creation.
     #[must_use]
     pub fn signing_schedule(&self) -> (Vec<(u32, Stamp)>, Option<Stamp>) {
-        let period_ms = self.terms.rotate_every_ms;
+        let period_ms = self.settings.rotate_every_ms;
         let lead_ms = (period_ms / 2).min(24 * 60 * 60 * 1000);
         let (mut starts, mut due) = (Vec::new(), None::<Stamp>);
         for version in self.versions.values() {
@@ -230,18 +230,18 @@ impl TransitKey {
             starts.push((version.number, start));
             due = Some(start.plus_ms(period_ms - lead_ms));
         }
-        (starts, self.due().and(due))
+        (starts, self.rotation_due().and(due))
     }
 
     /// Whether the cluster may add versions of its own.
     #[must_use]
     pub fn may_rotate(&self) -> bool {
-        self.brought.as_ref().is_none_or(|brought| brought.may_rotate)
+        self.import.as_ref().is_none_or(|import| import.may_rotate)
     }
 
     /// What decrypts no more encrypts no more either.
-    fn usable(&self, number: u32) -> Result<&Arc<KeyVersion>, Rejection> {
-        let found = self.versions.get(&number).filter(|_| number >= self.terms.min_decryption);
+    fn usable_version(&self, number: u32) -> Result<&Arc<KeyVersion>, Rejection> {
+        let found = self.versions.get(&number).filter(|_| number >= self.settings.min_decryption);
         found.ok_or_else(|| Rejection::invalid("no such key version"))
     }
 }

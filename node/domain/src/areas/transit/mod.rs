@@ -9,8 +9,8 @@ mod key;
 mod operation;
 mod state;
 
-pub use command::{Making, TermsChange, TransitCommand, TransitUpkeep};
+pub use command::{CreationMode, KeySettingsChange, TransitCommand, TransitSystemCommand};
 pub use event::TransitEvent;
-pub use key::{Brought, KeyKind, KeyVersion, Terms, TransitKey};
-pub use operation::{Deed, KEYS, Target};
+pub use key::{ImportState, KeyKind, KeySettings, KeyVersion, TransitKey};
+pub use operation::{KEYS, KeyOperation, Target};
 pub use state::{Transit, TransitRow};

@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 pub const KEYS: &str = "transit/keys/";
 
 /// The last parts of paths below [`KEYS`] that name what is done with a key: no key is called so.
-const ENDS: [&str; 5] = ["/config", "/rotate", "/trim", "/import", "/import_version"];
+const RESERVED_SUFFIXES: [&str; 5] = ["/config", "/rotate", "/trim", "/import", "/import_version"];
 
 /// What is done with a key. New kinds are added at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum Deed {
+pub enum KeyOperation {
     Create,
     /// It is made because something is to be encrypted by it.
     CreateByNeed,
@@ -50,54 +50,54 @@ pub enum Deed {
     ImportVersion,
 }
 
-impl Deed {
+impl KeyOperation {
     /// The operation, and what stands around the name of the key in the path.
-    fn place(self) -> (Operation, &'static str, &'static str) {
+    fn endpoint(self) -> (Operation, &'static str, &'static str) {
         match self {
-            Deed::Create => (Operation::TransitCreate, "keys/", ""),
-            Deed::CreateByNeed => (Operation::TransitCreate, "encrypt/", ""),
-            Deed::Read => (Operation::TransitRead, "keys/", ""),
-            Deed::Configure => (Operation::TransitConfigure, "keys/", "/config"),
-            Deed::Rotate => (Operation::TransitRotate, "keys/", "/rotate"),
-            Deed::Trim => (Operation::TransitTrim, "keys/", "/trim"),
-            Deed::Delete => (Operation::TransitDelete, "keys/", ""),
-            Deed::Encrypt => (Operation::TransitEncrypt, "encrypt/", ""),
-            Deed::Decrypt => (Operation::TransitDecrypt, "decrypt/", ""),
-            Deed::Rewrap => (Operation::TransitRewrap, "rewrap/", ""),
-            Deed::DataKey => (Operation::TransitDataKey, "datakey/plaintext/", ""),
-            Deed::WrappedDataKey => (Operation::TransitDataKey, "datakey/wrapped/", ""),
-            Deed::Sign => (Operation::TransitSign, "sign/", ""),
-            Deed::Verify => (Operation::TransitVerify, "verify/", ""),
-            Deed::Hmac => (Operation::TransitHmac, "hmac/", ""),
-            Deed::ExportEncryptionKey => (Operation::TransitExport, "export/encryption-key/", ""),
-            Deed::ExportSigningKey => (Operation::TransitExport, "export/signing-key/", ""),
-            Deed::ExportHmacKey => (Operation::TransitExport, "export/hmac-key/", ""),
-            Deed::ExportPublicKey => (Operation::TransitExport, "export/public-key/", ""),
-            Deed::Backup => (Operation::TransitBackup, "backup/", ""),
-            Deed::Restore => (Operation::TransitRestore, "restore/", ""),
-            Deed::Keep => (Operation::KeyRewrap, "keys/", ""),
-            Deed::Import => (Operation::TransitRestore, "keys/", "/import"),
-            Deed::ImportVersion => (Operation::TransitRestore, "keys/", "/import_version"),
+            KeyOperation::Create => (Operation::TransitCreate, "keys/", ""),
+            KeyOperation::CreateByNeed => (Operation::TransitCreate, "encrypt/", ""),
+            KeyOperation::Read => (Operation::TransitRead, "keys/", ""),
+            KeyOperation::Configure => (Operation::TransitConfigure, "keys/", "/config"),
+            KeyOperation::Rotate => (Operation::TransitRotate, "keys/", "/rotate"),
+            KeyOperation::Trim => (Operation::TransitTrim, "keys/", "/trim"),
+            KeyOperation::Delete => (Operation::TransitDelete, "keys/", ""),
+            KeyOperation::Encrypt => (Operation::TransitEncrypt, "encrypt/", ""),
+            KeyOperation::Decrypt => (Operation::TransitDecrypt, "decrypt/", ""),
+            KeyOperation::Rewrap => (Operation::TransitRewrap, "rewrap/", ""),
+            KeyOperation::DataKey => (Operation::TransitDataKey, "datakey/plaintext/", ""),
+            KeyOperation::WrappedDataKey => (Operation::TransitDataKey, "datakey/wrapped/", ""),
+            KeyOperation::Sign => (Operation::TransitSign, "sign/", ""),
+            KeyOperation::Verify => (Operation::TransitVerify, "verify/", ""),
+            KeyOperation::Hmac => (Operation::TransitHmac, "hmac/", ""),
+            KeyOperation::ExportEncryptionKey => (Operation::TransitExport, "export/encryption-key/", ""),
+            KeyOperation::ExportSigningKey => (Operation::TransitExport, "export/signing-key/", ""),
+            KeyOperation::ExportHmacKey => (Operation::TransitExport, "export/hmac-key/", ""),
+            KeyOperation::ExportPublicKey => (Operation::TransitExport, "export/public-key/", ""),
+            KeyOperation::Backup => (Operation::TransitBackup, "backup/", ""),
+            KeyOperation::Restore => (Operation::TransitRestore, "restore/", ""),
+            KeyOperation::Keep => (Operation::KeyRewrap, "keys/", ""),
+            KeyOperation::Import => (Operation::TransitRestore, "keys/", "/import"),
+            KeyOperation::ImportVersion => (Operation::TransitRestore, "keys/", "/import_version"),
         }
     }
 
     /// What a record calls it.
     #[must_use]
     pub fn operation(self) -> Operation {
-        self.place().0
+        self.endpoint().0
     }
 
     /// Whether it changes no key.
     #[must_use]
     pub fn is_use(self) -> bool {
-        use Deed::{Configure, Create, CreateByNeed, Delete, Import, ImportVersion, Keep, Restore, Rotate, Trim};
+        use KeyOperation::{Configure, Create, CreateByNeed, Delete, Import, ImportVersion, Keep, Restore, Rotate, Trim};
         !matches!(self, Create | CreateByNeed | Configure | Rotate | Trim | Delete | Restore | Keep | Import | ImportVersion)
     }
 
     /// Whether it shows the secret half of the key, as far as that may be had at all.
     #[must_use]
     pub fn is_export(self) -> bool {
-        use Deed::{Backup, ExportEncryptionKey, ExportHmacKey, ExportSigningKey};
+        use KeyOperation::{Backup, ExportEncryptionKey, ExportHmacKey, ExportSigningKey};
         matches!(self, Backup | ExportEncryptionKey | ExportSigningKey | ExportHmacKey)
     }
 
@@ -110,26 +110,26 @@ impl Deed {
     /// The path of what an operation does with a key, also where `key` is no name that one can have. An operation with several paths has that of the
     /// key itself.
     #[must_use]
-    pub fn path_by(operation: Operation, key: &str) -> String {
-        let deed = match operation {
-            Operation::TransitConfigure => Deed::Configure,
-            Operation::TransitRotate => Deed::Rotate,
-            Operation::TransitTrim => Deed::Trim,
-            Operation::TransitEncrypt => Deed::Encrypt,
-            Operation::TransitDecrypt => Deed::Decrypt,
-            Operation::TransitRewrap => Deed::Rewrap,
-            Operation::TransitSign => Deed::Sign,
-            Operation::TransitVerify => Deed::Verify,
-            Operation::TransitHmac => Deed::Hmac,
-            Operation::TransitBackup => Deed::Backup,
-            _ => Deed::Read,
+    pub fn path_for(operation: Operation, key: &str) -> String {
+        let op = match operation {
+            Operation::TransitConfigure => KeyOperation::Configure,
+            Operation::TransitRotate => KeyOperation::Rotate,
+            Operation::TransitTrim => KeyOperation::Trim,
+            Operation::TransitEncrypt => KeyOperation::Encrypt,
+            Operation::TransitDecrypt => KeyOperation::Decrypt,
+            Operation::TransitRewrap => KeyOperation::Rewrap,
+            Operation::TransitSign => KeyOperation::Sign,
+            Operation::TransitVerify => KeyOperation::Verify,
+            Operation::TransitHmac => KeyOperation::Hmac,
+            Operation::TransitBackup => KeyOperation::Backup,
+            _ => KeyOperation::Read,
         };
-        deed.path(key)
+        op.path(key)
     }
 
     fn path(self, key: &str) -> String {
-        let (_, start, end) = self.place();
-        format!("transit/{start}{key}{end}")
+        let (_, prefix, suffix) = self.endpoint();
+        format!("transit/{prefix}{key}{suffix}")
     }
 }
 
@@ -141,7 +141,7 @@ pub struct Target {
     /// Its name. It may have folders, as paths of secrets do.
     pub key: SecretPath,
     /// What is done.
-    pub deed: Deed,
+    pub deed: KeyOperation,
     /// Invariant: [`Deed::subject`] of both, as the record shows it.
     pub subject: SecretPath,
 }
@@ -151,12 +151,12 @@ impl Target {
     ///
     /// # Errors
     /// When the name is too long.
-    pub fn new(environment: &EnvironmentName, key: &SecretPath, deed: Deed) -> Result<Target, Rejection> {
+    pub fn new(environment: &EnvironmentName, key: &SecretPath, op: KeyOperation) -> Result<Target, Rejection> {
         if key.as_str().len() > limits::TRANSIT_NAME_BYTES_MAX {
             return Err(Rejection::invalid(format!("the name of a key is at most {} bytes", limits::TRANSIT_NAME_BYTES_MAX)));
         }
-        let subject = SecretPath::parse(&deed.subject(key))?;
-        Ok(Target { environment: environment.clone(), key: key.clone(), deed, subject })
+        let subject = SecretPath::parse(&op.subject(key))?;
+        Ok(Target { environment: environment.clone(), key: key.clone(), deed: op, subject })
     }
 
     /// Whether a new key can have this name.
@@ -164,11 +164,12 @@ impl Target {
     /// # Errors
     /// When paths about it would be those of another key.
     pub(crate) fn check_new(&self) -> Result<(), Rejection> {
-        match ENDS.iter().find(|end| self.key.as_str().ends_with(**end)) {
+        match RESERVED_SUFFIXES.iter().find(|suffix| self.key.as_str().ends_with(**suffix)) {
             None => Ok(()),
-            Some(end) => {
-                Err(Rejection::invalid(format!("a key cannot be named {}: that word is reserved for a key operation", &end[1..])))
-            }
+            Some(suffix) => Err(Rejection::invalid(format!(
+                "a key cannot be named {}: that word is reserved for a key operation",
+                &suffix[1..]
+            ))),
         }
     }
 }

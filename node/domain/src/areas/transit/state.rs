@@ -1,33 +1,33 @@
 //! All named keys, as the records have made them.
 
-use super::command::{TransitCommand, TransitUpkeep};
+use super::command::{TransitCommand, TransitSystemCommand};
 use super::event::TransitEvent;
-use super::key::{Brought, KeyVersion, Terms, TransitKey};
+use super::key::{ImportState, KeySettings, KeyVersion, TransitKey};
 use super::operation::Target;
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
-use crate::policy::vault_settings::HOME;
-use crate::record::{At, Digest};
+use crate::policy::vault_settings::VAULT_ENV;
+use crate::record::{Digest, RecordContext};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-type Home = OrdMap<SecretPath, Arc<TransitKey>>;
+type KeysByName = OrdMap<SecretPath, Arc<TransitKey>>;
 
 /// The part of the state that is about named keys. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transit {
-    homes: OrdMap<EnvironmentName, Home>,
+    environments: OrdMap<EnvironmentName, KeysByName>,
 }
 
 /// One row of it. The terms of a key come before its versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum TransitRow {
-    Key(EnvironmentName, SecretPath, Terms),
+    Key(EnvironmentName, SecretPath, KeySettings),
     Version(EnvironmentName, SecretPath, Arc<KeyVersion>),
-    Brought(EnvironmentName, SecretPath, Arc<Brought>),
+    Brought(EnvironmentName, SecretPath, Arc<ImportState>),
     Reserved(EnvironmentName, SecretPath, u32),
 }
 
@@ -35,34 +35,34 @@ impl Transit {
     /// The key with this name.
     #[must_use]
     pub fn key(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<&Arc<TransitKey>> {
-        self.homes.get(environment)?.get(key)
+        self.environments.get(environment)?.get(key)
     }
 
     /// The keys of an environment, by name.
     pub fn keys(&self, environment: &EnvironmentName) -> impl Iterator<Item = (&SecretPath, &Arc<TransitKey>)> {
-        self.homes.get(environment).into_iter().flatten()
+        self.environments.get(environment).into_iter().flatten()
     }
 
     /// The oldest version to keep of a key that signs who somebody is, where there are many older ones: its versions are believed for ten times
     /// as long at most as one of them signs.
     #[must_use]
-    pub fn surplus(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<u32> {
-        let known = self.key(environment, key).filter(|_| signs_identity_tokens(environment, key))?;
-        let is_full = known.versions.len() >= 2 * limits::SIGNING_VERSIONS_KEPT;
-        is_full.then(|| known.newest().saturating_sub(u32::try_from(limits::SIGNING_VERSIONS_KEPT).unwrap_or(u32::MAX)))
+    pub fn trim_point(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<u32> {
+        let existing = self.key(environment, key).filter(|_| signs_identity_tokens(environment, key))?;
+        let is_full = existing.versions.len() >= 2 * limits::SIGNING_VERSIONS_KEPT;
+        is_full.then(|| existing.newest().saturating_sub(u32::try_from(limits::SIGNING_VERSIONS_KEPT).unwrap_or(u32::MAX)))
     }
 
     /// When the cluster adds the next version of a key.
     #[must_use]
-    pub fn due(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<crate::ids::Stamp> {
-        let known = self.key(environment, key)?;
-        if signs_identity_tokens(environment, key) { known.signing_schedule().1 } else { known.due() }
+    pub fn rotation_due(&self, environment: &EnvironmentName, key: &SecretPath) -> Option<crate::ids::Stamp> {
+        let existing = self.key(environment, key)?;
+        if signs_identity_tokens(environment, key) { existing.signing_schedule().1 } else { existing.rotation_due() }
     }
 
     /// How many keys an environment has.
     #[must_use]
     pub fn count(&self, environment: &EnvironmentName) -> usize {
-        self.homes.get(environment).map_or(0, OrdMap::len)
+        self.environments.get(environment).map_or(0, OrdMap::len)
     }
 
     /// Makes a key skip the version numbers up to `newest`.
@@ -73,7 +73,7 @@ impl Transit {
         newest: u32,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        let key = self.homes.get_mut(environment).and_then(|home| home.get_mut(name)).ok_or("its key does not exist")?;
+        let key = self.environments.get_mut(environment).and_then(|keys| keys.get_mut(name)).ok_or("its key does not exist")?;
         let row = |newest| TransitRow::Reserved(environment.clone(), name.clone(), newest);
         digest.add(Self::ROWS, &row(newest));
         if let Some(old) = Arc::make_mut(key).reserved.replace(newest) {
@@ -82,48 +82,48 @@ impl Transit {
         Ok(())
     }
 
-    fn put(&mut self, on: &Target, key: TransitKey) {
-        self.homes.entry(on.environment.clone()).or_default().insert(on.key.clone(), Arc::new(key));
+    fn put(&mut self, target: &Target, key: TransitKey) {
+        self.environments.entry(target.environment.clone()).or_default().insert(target.key.clone(), Arc::new(key));
     }
 
     /// Changes a key that is there.
-    fn change(
+    fn update(
         &mut self,
-        on: &Target,
+        target: &Target,
         change: impl FnOnce(&mut TransitKey) -> Result<(), &'static str>,
     ) -> Result<(), &'static str> {
-        let known = self.key(&on.environment, &on.key).ok_or("its key does not exist")?;
-        let mut key = TransitKey::clone(known);
+        let existing = self.key(&target.environment, &target.key).ok_or("its key does not exist")?;
+        let mut key = TransitKey::clone(existing);
         change(&mut key)?;
-        self.put(on, key);
+        self.put(target, key);
         Ok(())
     }
 }
 
 /// Rows of one key in the digest.
-struct Rows<'a> {
-    on: &'a Target,
+struct RowWriter<'a> {
+    target: &'a Target,
     digest: &'a mut Digest,
 }
 
-impl Rows<'_> {
-    fn terms(&self, terms: &Terms) -> TransitRow {
-        TransitRow::Key(self.on.environment.clone(), self.on.key.clone(), terms.clone())
+impl RowWriter<'_> {
+    fn settings_row(&self, settings: &KeySettings) -> TransitRow {
+        TransitRow::Key(self.target.environment.clone(), self.target.key.clone(), settings.clone())
     }
 
-    fn version(&self, version: &Arc<KeyVersion>) -> TransitRow {
-        TransitRow::Version(self.on.environment.clone(), self.on.key.clone(), version.clone())
+    fn version_row(&self, version: &Arc<KeyVersion>) -> TransitRow {
+        TransitRow::Version(self.target.environment.clone(), self.target.key.clone(), version.clone())
     }
 
-    fn brought(&self, brought: &Arc<Brought>) -> TransitRow {
-        TransitRow::Brought(self.on.environment.clone(), self.on.key.clone(), brought.clone())
+    fn import_row(&self, import: &Arc<ImportState>) -> TransitRow {
+        TransitRow::Brought(self.target.environment.clone(), self.target.key.clone(), import.clone())
     }
 
-    fn swap_brought(&mut self, key: &mut TransitKey, new: &Brought) {
+    fn set_import(&mut self, key: &mut TransitKey, new: &ImportState) {
         let new = Arc::new(new.clone());
-        self.add(&self.brought(&new));
-        if let Some(old) = key.brought.replace(new) {
-            self.subtract(&self.brought(&old));
+        self.add(&self.import_row(&new));
+        if let Some(old) = key.import.replace(new) {
+            self.subtract(&self.import_row(&old));
         }
     }
 
@@ -135,98 +135,98 @@ impl Rows<'_> {
         self.digest.subtract(Transit::ROWS, row);
     }
 
-    fn swap_terms(&mut self, old: &mut Terms, new: Terms) {
-        self.subtract(&self.terms(old));
-        self.add(&self.terms(&new));
+    fn set_settings(&mut self, old: &mut KeySettings, new: KeySettings) {
+        self.subtract(&self.settings_row(old));
+        self.add(&self.settings_row(&new));
         *old = new;
     }
 
-    fn place(&mut self, key: &mut TransitKey, version: &Arc<KeyVersion>) {
-        self.add(&self.version(version));
+    fn put_version(&mut self, key: &mut TransitKey, version: &Arc<KeyVersion>) {
+        self.add(&self.version_row(version));
         if let Some(old) = key.versions.insert(version.number, version.clone()) {
-            self.subtract(&self.version(&old));
+            self.subtract(&self.version_row(&old));
         }
     }
 }
 
 /// A version that is new was made when its record was.
-fn stamped(version: &Arc<KeyVersion>, at: &At<'_>) -> Arc<KeyVersion> {
+fn with_timestamp(version: &Arc<KeyVersion>, ctx: &RecordContext<'_>) -> Arc<KeyVersion> {
     match version.created {
-        Stamp(0) => Arc::new(KeyVersion { created: at.stamp, ..KeyVersion::clone(version) }),
+        Stamp(0) => Arc::new(KeyVersion { created: ctx.stamp, ..KeyVersion::clone(version) }),
         _ => version.clone(),
     }
 }
 
 impl Area for Transit {
     type Command = TransitCommand;
-    type Upkeep = TransitUpkeep;
+    type SystemCommand = TransitSystemCommand;
     type Event = TransitEvent;
     type Row = TransitRow;
 
     const ROWS: u8 = 200;
 
-    fn fold(&mut self, event: &TransitEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &TransitEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             TransitEvent::Used { .. } => Ok(()),
-            TransitEvent::Created { on, terms, versions } => {
-                if self.key(&on.environment, &on.key).is_some() {
+            TransitEvent::Created { on: target, terms: settings, versions } => {
+                if self.key(&target.environment, &target.key).is_some() {
                     return Err("its key exists already");
                 }
-                let mut rows = Rows { on, digest };
-                rows.add(&rows.terms(terms));
-                let mut key = TransitKey { terms: terms.clone(), ..TransitKey::default() };
-                versions.iter().for_each(|version| rows.place(&mut key, &stamped(version, at)));
-                self.put(on, key);
+                let mut rows = RowWriter { target, digest };
+                rows.add(&rows.settings_row(settings));
+                let mut key = TransitKey { settings: settings.clone(), ..TransitKey::default() };
+                versions.iter().for_each(|version| rows.put_version(&mut key, &with_timestamp(version, ctx)));
+                self.put(target, key);
                 Ok(())
             }
-            TransitEvent::Configured { on, terms } => self.change(on, |key| {
-                Rows { on, digest }.swap_terms(&mut key.terms, terms.clone());
+            TransitEvent::Configured { on: target, terms: settings } => self.update(target, |key| {
+                RowWriter { target, digest }.set_settings(&mut key.settings, settings.clone());
                 Ok(())
             }),
-            TransitEvent::Rotated { on, version } => self.change(on, |key| {
+            TransitEvent::Rotated { on: target, version } => self.update(target, |key| {
                 if version.number != key.next_version() {
                     return Err("its version is not the next");
                 }
-                Rows { on, digest }.place(key, &stamped(version, at));
+                RowWriter { target, digest }.put_version(key, &with_timestamp(version, ctx));
                 Ok(())
             }),
-            TransitEvent::Trimmed { on, oldest } => self.change(on, |key| {
-                let mut rows = Rows { on, digest };
-                let (gone, kept): (OrdMap<_, _>, OrdMap<_, _>) =
+            TransitEvent::Trimmed { on: target, oldest } => self.update(target, |key| {
+                let mut rows = RowWriter { target, digest };
+                let (removed, kept): (OrdMap<_, _>, OrdMap<_, _>) =
                     key.versions.clone().into_iter().partition(|(number, _)| number < oldest);
-                gone.values().for_each(|version| rows.subtract(&rows.version(version)));
+                removed.values().for_each(|version| rows.subtract(&rows.version_row(version)));
                 key.versions = kept;
-                let terms = Terms { min_available: *oldest, ..key.terms.clone() };
-                rows.swap_terms(&mut key.terms, terms);
+                let settings = KeySettings { min_available: *oldest, ..key.settings.clone() };
+                rows.set_settings(&mut key.settings, settings);
                 Ok(())
             }),
-            TransitEvent::Deleted { on } => {
-                let home = self.homes.get_mut(&on.environment).ok_or("its environment has no keys")?;
-                let gone = home.remove(&on.key).ok_or("its key does not exist")?;
-                let mut rows = Rows { on, digest };
-                rows.subtract(&rows.terms(&gone.terms));
-                gone.versions.values().for_each(|version| rows.subtract(&rows.version(version)));
-                gone.brought.iter().for_each(|brought| rows.subtract(&rows.brought(brought)));
-                if let Some(newest) = gone.reserved {
-                    rows.subtract(&TransitRow::Reserved(on.environment.clone(), on.key.clone(), newest));
+            TransitEvent::Deleted { on: target } => {
+                let keys = self.environments.get_mut(&target.environment).ok_or("its environment has no keys")?;
+                let removed = keys.remove(&target.key).ok_or("its key does not exist")?;
+                let mut rows = RowWriter { target, digest };
+                rows.subtract(&rows.settings_row(&removed.settings));
+                removed.versions.values().for_each(|version| rows.subtract(&rows.version_row(version)));
+                removed.import.iter().for_each(|import| rows.subtract(&rows.import_row(import)));
+                if let Some(newest) = removed.reserved {
+                    rows.subtract(&TransitRow::Reserved(target.environment.clone(), target.key.clone(), newest));
                 }
                 Ok(())
             }
-            TransitEvent::Imported { on, version, brought } => self.change(on, |key| {
-                let mut rows = Rows { on, digest };
-                rows.place(key, &stamped(version, at));
-                rows.swap_brought(key, brought);
+            TransitEvent::Imported { on: target, version, brought: import } => self.update(target, |key| {
+                let mut rows = RowWriter { target, digest };
+                rows.put_version(key, &with_timestamp(version, ctx));
+                rows.set_import(key, import);
                 Ok(())
             }),
-            TransitEvent::Kept { on, versions } => self.change(on, |key| {
-                let mut rows = Rows { on, digest };
+            TransitEvent::Kept { on: target, versions } => self.update(target, |key| {
+                let mut rows = RowWriter { target, digest };
                 for (number, sealed) in versions {
-                    let known = key.versions.get(number).ok_or("its version does not exist")?;
-                    if known.sealed.seal.value_id != sealed.seal.value_id {
+                    let existing = key.versions.get(number).ok_or("its version does not exist")?;
+                    if existing.sealed.seal.value_id != sealed.seal.value_id {
                         return Err("it is not the key that it seals anew");
                     }
-                    let version = KeyVersion { sealed: sealed.clone(), ..KeyVersion::clone(known) };
-                    rows.place(key, &Arc::new(version));
+                    let version = KeyVersion { sealed: sealed.clone(), ..KeyVersion::clone(existing) };
+                    rows.put_version(key, &Arc::new(version));
                 }
                 Ok(())
             }),
@@ -234,55 +234,57 @@ impl Area for Transit {
     }
 
     fn rows(&self) -> impl Iterator<Item = TransitRow> + '_ {
-        self.homes.iter().flat_map(|(environment, home)| {
-            home.iter().flat_map(move |(name, key)| {
+        self.environments.iter().flat_map(|(environment, keys)| {
+            keys.iter().flat_map(move |(name, key)| {
                 let versions = key
                     .versions
                     .values()
                     .map(move |version| TransitRow::Version(environment.clone(), name.clone(), version.clone()));
-                let brought = key.brought.iter().cloned();
-                let brought = brought.map(move |brought| TransitRow::Brought(environment.clone(), name.clone(), brought));
-                let terms = TransitRow::Key(environment.clone(), name.clone(), key.terms.clone());
+                let import = key.import.iter().cloned();
+                let import = import.map(move |import| TransitRow::Brought(environment.clone(), name.clone(), import));
+                let settings = TransitRow::Key(environment.clone(), name.clone(), key.settings.clone());
                 let reserved = key.reserved.map(|newest| TransitRow::Reserved(environment.clone(), name.clone(), newest));
-                std::iter::once(terms).chain(versions).chain(brought).chain(reserved)
+                std::iter::once(settings).chain(versions).chain(import).chain(reserved)
             })
         })
     }
 
-    fn take(&mut self, row: TransitRow) {
+    fn load_row(&mut self, row: TransitRow) {
         match row {
-            TransitRow::Key(environment, name, terms) => {
-                let key = TransitKey { terms, ..TransitKey::default() };
-                self.homes.entry(environment).or_default().insert(name, Arc::new(key));
+            TransitRow::Key(environment, name, settings) => {
+                let key = TransitKey { settings, ..TransitKey::default() };
+                self.environments.entry(environment).or_default().insert(name, Arc::new(key));
             }
             TransitRow::Version(environment, name, version) => {
-                let key = self.homes.entry(environment).or_default().entry(name).or_default();
+                let key = self.environments.entry(environment).or_default().entry(name).or_default();
                 Arc::make_mut(key).versions.insert(version.number, version);
             }
             TransitRow::Reserved(environment, name, newest) => {
-                let key = self.homes.entry(environment).or_default().entry(name).or_default();
+                let key = self.environments.entry(environment).or_default().entry(name).or_default();
                 Arc::make_mut(key).reserved = Some(newest);
             }
-            TransitRow::Brought(environment, name, brought) => {
-                let key = self.homes.entry(environment).or_default().entry(name).or_default();
-                Arc::make_mut(key).brought = Some(brought);
+            TransitRow::Brought(environment, name, import) => {
+                let key = self.environments.entry(environment).or_default().entry(name).or_default();
+                Arc::make_mut(key).import = Some(import);
             }
         }
     }
 
     fn new_names<'a>(&self, event: &'a TransitEvent) -> Vec<&'a str> {
         match event {
-            TransitEvent::Created { on, .. } if self.key(&on.environment, &on.key).is_none() => vec![on.key.as_str()],
+            TransitEvent::Created { on: target, .. } if self.key(&target.environment, &target.key).is_none() => {
+                vec![target.key.as_str()]
+            }
             _ => Vec::new(),
         }
     }
 
     fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str> {
         let mut versions = self.keys(environment).flat_map(|(_, key)| key.versions.values());
-        versions.any(|known| known.sealed.seal.key_version == version).then_some("a transit key")
+        versions.any(|existing| existing.sealed.seal.key_version == version).then_some("a transit key")
     }
 }
 
 fn signs_identity_tokens(environment: &EnvironmentName, key: &SecretPath) -> bool {
-    environment.as_str() == HOME && key.as_str().starts_with("identity/")
+    environment.as_str() == VAULT_ENV && key.as_str().starts_with("identity/")
 }

@@ -3,7 +3,7 @@
 //! Removing a policy that denies something would grant access, so such a policy is never taken away.
 
 use super::{Restore, Revocation};
-use crate::areas::entities::{About, Change, EntitiesEvent, Entity, EntityId, Entry, Group};
+use crate::areas::entities::{Change, EntitiesEvent, Entity, EntityId, Entry, EntryBody, Group};
 use crate::event::Event;
 use crate::identity::{Grants, IdentityEvent};
 use crate::ids::{PolicyName, RoleName};
@@ -12,24 +12,24 @@ use crate::policy::{Conditions, PolicyView, Rule};
 use std::sync::Arc;
 
 impl Restore<'_> {
-    pub(super) fn narrowed_policy(&self, event: &Event) -> Option<Revocation> {
+    pub(super) fn policy_revocation(&self, event: &Event) -> Option<Revocation> {
         let is_revocation = match event {
             Event::PolicyDeleted { name } => !self.denies(name),
             Event::RoleDeleted { name } => !self.role_denies(name),
             Event::PolicyPut { name, rules, .. } => is_within(rules, &self.restored.policy(name)?.native()?.rules),
             Event::RolePut { name, description, policies: later, version } => {
                 let policies = self.remaining_policies(&self.restored.role(name)?.policies, later);
-                let (is_whole, is_new) =
+                let (is_complete, is_new) =
                     (policies == *later, self.current.role(name).is_none_or(|role| role.policies != policies));
                 let event = Event::RolePut { name: name.clone(), description: description.clone(), policies, version: *version };
-                return is_new.then_some(Revocation { event, is_whole });
+                return is_new.then_some(Revocation { event, is_complete });
             }
             _ => false,
         };
-        is_revocation.then(|| Revocation::whole(event.clone()))
+        is_revocation.then(|| Revocation::complete(event.clone()))
     }
 
-    pub(super) fn narrowed_login(&self, event: &IdentityEvent) -> Option<Revocation<IdentityEvent>> {
+    pub(super) fn login_revocation(&self, event: &IdentityEvent) -> Option<Revocation<IdentityEvent>> {
         use IdentityEvent as E;
         let (restored, current) = (self.restored.identity(), self.current.identity());
         let is_revocation = match event {
@@ -55,57 +55,57 @@ impl Restore<'_> {
             }
             _ => false,
         };
-        is_revocation.then(|| Revocation::whole(event.clone()))
+        is_revocation.then(|| Revocation::complete(event.clone()))
     }
 
-    pub(super) fn narrowed_entities(&self, event: &EntitiesEvent) -> Option<Revocation<EntitiesEvent>> {
+    pub(super) fn entity_revocation(&self, event: &EntitiesEvent) -> Option<Revocation<EntitiesEvent>> {
         let EntitiesEvent::Changed { operation, subject, changes: later } = event;
         // A merge removes entries too, but revokes nothing.
         if *operation == Operation::EntityMerge {
             return None;
         }
-        let narrowed: Vec<_> = later.iter().filter_map(|change| self.of_entry(change)).collect();
-        let is_whole = narrowed.len() == later.len() && narrowed.iter().all(|change| change.is_whole);
+        let narrowed: Vec<_> = later.iter().filter_map(|change| self.entry_revocation(change)).collect();
+        let is_complete = narrowed.len() == later.len() && narrowed.iter().all(|change| change.is_complete);
         let changes: Vec<_> = narrowed.into_iter().map(|change| change.event).collect();
         (!changes.is_empty()).then(|| Revocation {
             event: EntitiesEvent::Changed { operation: *operation, subject: subject.clone(), changes },
-            is_whole,
+            is_complete,
         })
     }
 
     /// A deleted entity or group stays, without what it granted: restored entries may refer to it.
-    fn of_entry(&self, change: &Change) -> Option<Revocation<Change>> {
+    fn entry_revocation(&self, change: &Change) -> Option<Revocation<Change>> {
         let (id, later): (EntityId, Option<&Entry>) = match change {
             Change::Put(entry) => (entry.id, Some(entry)),
             Change::Drop(id) => (*id, None),
         };
         let entities = &self.restored.areas().entities;
-        let about = match &entities.entry(id)?.about {
-            About::Entity(entity) => {
+        let body = match &entities.entry(id)?.about {
+            EntryBody::Entity(entity) => {
                 let later = later.and_then(Entry::entity);
                 let policies = self.remaining_policies(&entity.policies, later.map_or(&[], |later| &later.policies));
-                About::Entity(Entity {
+                EntryBody::Entity(Entity {
                     policies,
                     disabled: entity.disabled || later.is_some_and(|later| later.disabled),
                     ..entity.clone()
                 })
             }
-            About::Group(group) => {
+            EntryBody::Group(group) => {
                 let later = later.and_then(Entry::group);
                 let denies = group.policies.iter().chain(&entities.policies_of(id)).any(|policy| self.denies(policy));
-                About::Group(Group {
+                EntryBody::Group(Group {
                     policies: self.remaining_policies(&group.policies, later.map_or(&[], |later| &later.policies)),
                     entities: remaining(&group.entities, later.map_or(&[], |later| &later.entities), |_| denies),
                     groups: remaining(&group.groups, later.map_or(&[], |later| &later.groups), |_| denies),
                     ..group.clone()
                 })
             }
-            About::Alias(_) => return None,
+            EntryBody::Alias(_) => return None,
         };
-        let current = self.current.areas().entities.entry(id).filter(|current| current.about != about)?;
+        let current = self.current.areas().entities.entry(id).filter(|current| current.about != body)?;
         Some(Revocation {
-            is_whole: later.is_some_and(|later| later.about == about),
-            event: Change::Put(Arc::new(current.next(about))),
+            is_complete: later.is_some_and(|later| later.about == body),
+            event: Change::Put(Arc::new(current.next_version(body))),
         })
     }
 
@@ -117,7 +117,7 @@ impl Restore<'_> {
             environments: narrower_limit(&restored.environments, &later.environments),
             ..restored.clone()
         };
-        (grants != *current).then(|| Revocation { is_whole: grants == *later, event: Box::new(grants) })
+        (grants != *current).then(|| Revocation { is_complete: grants == *later, event: Box::new(grants) })
     }
 
     fn remaining_policies(&self, restored: &[PolicyName], later: &[PolicyName]) -> Vec<PolicyName> {

@@ -27,27 +27,27 @@ use crate::areas::transit::TransitEvent;
 use crate::operation::{Effect, MAINTENANCE_LEVEL, Operation};
 
 impl Restore<'_> {
-    pub(super) fn of_area(&self, event: &AreaEvent) -> AfterRestore<AreaEvent> {
+    pub(super) fn assess_area(&self, event: &AreaEvent) -> AfterRestore<AreaEvent> {
         use AreaEvent as A;
         match event {
-            A::Leases(event) => self.of_leases(event).map(A::Leases),
-            A::Transit(event) => self.of_transit(event).map(A::Transit),
-            A::Ssh(event) => self.of_ssh(event).map(A::Ssh),
-            A::Pki(event) => self.of_pki(event).map(A::Pki),
-            A::Entities(event) => self.of_entities(event).map(A::Entities),
-            A::Offboarding(event) => self.of_offboarding(event).map(A::Offboarding),
-            A::Stores(event) => self.of_stores(event).map(A::Stores),
-            A::Changes(event) => of_changes(event).map(A::Changes),
-            A::Scan(event) => of_scan(event).map(A::Scan),
+            A::Leases(event) => self.assess_leases(event).map(A::Leases),
+            A::Transit(event) => self.assess_transit(event).map(A::Transit),
+            A::Ssh(event) => self.assess_ssh(event).map(A::Ssh),
+            A::Pki(event) => self.assess_pki(event).map(A::Pki),
+            A::Entities(event) => self.assess_entities(event).map(A::Entities),
+            A::Offboarding(event) => self.assess_offboarding(event).map(A::Offboarding),
+            A::Stores(event) => self.assess_stores(event).map(A::Stores),
+            A::Changes(event) => assess_changes(event).map(A::Changes),
+            A::Scan(event) => assess_scan(event).map(A::Scan),
             A::BreakGlass(event) => {
-                self.exposed_by_grant(event).map_or_else(|| of_break_glass(event).map(A::BreakGlass), Reapply)
+                self.exposed_by_grant(event).map_or_else(|| assess_break_glass(event).map(A::BreakGlass), Reapply)
             }
-            A::Exposures(event) => self.of_exposures(event).map(A::Exposures),
-            A::Pipelines(event) => of_pipelines(event).map(A::Pipelines),
-            A::AuditStreams(event) => of_audit_streams(event).map(A::AuditStreams),
-            A::Posture(event) => of_posture(event).map(A::Posture),
-            A::Protection(event) => of_protection(event).map(A::Protection),
-            A::People(event) => of_people(event).map(A::People),
+            A::Exposures(event) => self.assess_exposures(event).map(A::Exposures),
+            A::Pipelines(event) => assess_pipelines(event).map(A::Pipelines),
+            A::AuditStreams(event) => assess_audit_streams(event).map(A::AuditStreams),
+            A::Posture(event) => assess_posture(event).map(A::Posture),
+            A::Protection(event) => assess_protection(event).map(A::Protection),
+            A::People(event) => assess_people(event).map(A::People),
             A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
             A::Administration(AdministrationEvent::Granted { .. }) => Review,
             A::Administration(AdministrationEvent::Confirmed { .. }) => Lost,
@@ -66,7 +66,7 @@ impl Restore<'_> {
         }
     }
 
-    fn of_leases(&self, event: &LeasesEvent) -> AfterRestore<LeasesEvent> {
+    fn assess_leases(&self, event: &LeasesEvent) -> AfterRestore<LeasesEvent> {
         use LeasesEvent as E;
         match event {
             E::RoleDeleted { .. } => reapply(event),
@@ -82,17 +82,17 @@ impl Restore<'_> {
         }
     }
 
-    fn of_transit(&self, event: &TransitEvent) -> AfterRestore<TransitEvent> {
+    fn assess_transit(&self, event: &TransitEvent) -> AfterRestore<TransitEvent> {
         use TransitEvent as E;
         match event {
             E::Deleted { .. } => reapply(event),
-            E::Configured { .. } | E::Trimmed { .. } => self.narrowed_key(event).map_or(Review, Reapply),
+            E::Configured { .. } | E::Trimmed { .. } => self.transit_revocation(event).map_or(Review, Reapply),
             E::Created { .. } | E::Rotated { .. } | E::Kept { .. } | E::Imported { .. } => Lost,
             E::Used { .. } => Ignore,
         }
     }
 
-    fn of_ssh(&self, event: &SshEvent) -> AfterRestore<SshEvent> {
+    fn assess_ssh(&self, event: &SshEvent) -> AfterRestore<SshEvent> {
         use SshEvent as E;
         match event {
             E::AuthorityDeleted { .. } | E::RoleDeleted { .. } => reapply(event),
@@ -103,15 +103,15 @@ impl Restore<'_> {
         }
     }
 
-    fn of_pki(&self, event: &PkiEvent) -> AfterRestore<PkiEvent> {
+    fn assess_pki(&self, event: &PkiEvent) -> AfterRestore<PkiEvent> {
         use PkiEvent as E;
         match event {
             E::Deleted { .. } => reapply(event),
-            E::Changed { on, put, gone } => match self.narrowed_authority(on, put, gone) {
-                Some(narrowed) => Reapply(Revocation::whole(narrowed)),
-                None if on.operation.effect() == Effect::AccessChange => Review,
-                None if on.operation == Operation::PkiRevoke => self.review_after_promotion(Lost),
-                None if on.operation == Operation::VersionsReserved => Ignore,
+            E::Changed { on: target, put, gone: removed } => match self.pki_revocation(target, put, removed) {
+                Some(narrowed) => Reapply(Revocation::complete(narrowed)),
+                None if target.operation.effect() == Effect::AccessChange => Review,
+                None if target.operation == Operation::PkiRevoke => self.review_after_promotion(Lost),
+                None if target.operation == Operation::VersionsReserved => Ignore,
                 None => Lost,
             },
             E::Issued { .. } => Lost,
@@ -119,14 +119,14 @@ impl Restore<'_> {
         }
     }
 
-    fn of_entities(&self, event: &EntitiesEvent) -> AfterRestore<EntitiesEvent> {
+    fn assess_entities(&self, event: &EntitiesEvent) -> AfterRestore<EntitiesEvent> {
         let EntitiesEvent::Changed { operation, .. } = event;
         let otherwise = if operation.effect() == Effect::Progress { Ignore } else { Review };
-        self.narrowed_entities(event).map_or(otherwise, Reapply)
+        self.entity_revocation(event).map_or(otherwise, Reapply)
     }
 
     /// A restore can bring back a value that was exposed, and replaced since.
-    fn of_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
+    fn assess_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
         use ExposuresEvent as E;
         match event {
             E::Opened { cause, .. } => reapply_if(self.current.members().level() >= cause.level(), event, Review),
@@ -144,10 +144,10 @@ impl Restore<'_> {
         let new = read.filter(|version| state.values_of(*version).iter().any(|value| !state.is_exposed_by(*value, &cause)));
         let versions: Vec<_> = new.map(|version| (version, Access::Read)).collect();
         (!versions.is_empty() && state.members().level() >= MAINTENANCE_LEVEL)
-            .then_some(Revocation { event: AreaEvent::Exposures(ExposuresEvent::Opened { cause, versions }), is_whole: false })
+            .then_some(Revocation { event: AreaEvent::Exposures(ExposuresEvent::Opened { cause, versions }), is_complete: false })
     }
 
-    fn of_offboarding(&self, event: &OffboardingEvent) -> AfterRestore<OffboardingEvent> {
+    fn assess_offboarding(&self, event: &OffboardingEvent) -> AfterRestore<OffboardingEvent> {
         use OffboardingEvent as E;
         match event {
             E::Paused { .. } => reapply(event),
@@ -158,7 +158,7 @@ impl Restore<'_> {
 }
 
 /// A rejected value does not come back. An applied request is open again, because its change is lost too.
-fn of_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
+fn assess_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
     use ChangesEvent as E;
     match event {
         E::Closed { outcome: Outcome::Rejected { .. } | Outcome::Cancelled, .. } => reapply(event),
@@ -174,7 +174,7 @@ fn of_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
     }
 }
 
-fn of_scan(event: &ScanEvent) -> AfterRestore<ScanEvent> {
+fn assess_scan(event: &ScanEvent) -> AfterRestore<ScanEvent> {
     use ScanEvent as E;
     match event {
         E::ConsentWithdrawn(_) => reapply(event),
@@ -183,7 +183,7 @@ fn of_scan(event: &ScanEvent) -> AfterRestore<ScanEvent> {
     }
 }
 
-fn of_break_glass(event: &BreakGlassEvent) -> AfterRestore<BreakGlassEvent> {
+fn assess_break_glass(event: &BreakGlassEvent) -> AfterRestore<BreakGlassEvent> {
     use BreakGlassEvent as E;
     match event {
         E::ProfileDeleted { .. } => reapply(event),
@@ -196,7 +196,7 @@ fn of_break_glass(event: &BreakGlassEvent) -> AfterRestore<BreakGlassEvent> {
     }
 }
 
-fn of_pipelines(event: &PipelinesEvent) -> AfterRestore<PipelinesEvent> {
+fn assess_pipelines(event: &PipelinesEvent) -> AfterRestore<PipelinesEvent> {
     use PipelinesEvent as E;
     match event {
         E::Deleted { .. } => reapply(event),
@@ -205,7 +205,7 @@ fn of_pipelines(event: &PipelinesEvent) -> AfterRestore<PipelinesEvent> {
     }
 }
 
-fn of_audit_streams(event: &AuditStreamsEvent) -> AfterRestore<AuditStreamsEvent> {
+fn assess_audit_streams(event: &AuditStreamsEvent) -> AfterRestore<AuditStreamsEvent> {
     use AuditStreamsEvent as E;
     match event {
         // An intruder may have deleted a stream to go unnoticed.
@@ -215,14 +215,14 @@ fn of_audit_streams(event: &AuditStreamsEvent) -> AfterRestore<AuditStreamsEvent
     }
 }
 
-fn of_posture(event: &PostureEvent) -> AfterRestore<PostureEvent> {
+fn assess_posture(event: &PostureEvent) -> AfterRestore<PostureEvent> {
     use PostureEvent as E;
     match event {
         E::ExpirySet(_) | E::Notified { .. } | E::PdcaSet(_) | E::PhaseRecorded { .. } | E::MaintenanceSet { .. } => Lost,
     }
 }
 
-fn of_protection(event: &ProtectionEvent) -> AfterRestore<ProtectionEvent> {
+fn assess_protection(event: &ProtectionEvent) -> AfterRestore<ProtectionEvent> {
     use ProtectionEvent as E;
     match event {
         E::RuleSet { .. }
@@ -237,7 +237,7 @@ fn of_protection(event: &ProtectionEvent) -> AfterRestore<ProtectionEvent> {
     }
 }
 
-fn of_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
+fn assess_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
     use PeopleEvent as E;
     match event {
         E::MarkedDistinct { .. } => Lost,

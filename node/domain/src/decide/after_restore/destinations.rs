@@ -2,12 +2,12 @@
 
 use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
 use super::{Restore, Revocation, reapply_if};
-use crate::areas::stores::{Direction, Home, Route, RouteStep, StoreStep, StoresEvent};
+use crate::areas::stores::{Direction, EnvironmentStores, Route, RouteStep, StoreStep, StoresEvent};
 use crate::ids::EnvironmentName;
 use std::sync::Arc;
 
 impl Restore<'_> {
-    pub(super) fn of_stores(&self, event: &StoresEvent) -> AfterRestore<StoresEvent> {
+    pub(super) fn assess_stores(&self, event: &StoresEvent) -> AfterRestore<StoresEvent> {
         match event {
             StoresEvent::Store { environment, step, store, .. } => match step {
                 StoreStep::Deleted => {
@@ -18,7 +18,7 @@ impl Restore<'_> {
                 StoreStep::Resumed | StoreStep::Down | StoreStep::Up => Lost,
             },
             StoresEvent::Route { environment, subject, step, route } => {
-                self.of_route(environment, *step, route).map(|(step, route)| StoresEvent::Route {
+                self.assess_route(environment, *step, route).map(|(step, route)| StoresEvent::Route {
                     environment: environment.clone(),
                     subject: subject.clone(),
                     step,
@@ -30,21 +30,23 @@ impl Restore<'_> {
     }
 
     /// An event contains the whole row, and `later` may lead elsewhere. So the row to apply is built from the restored one.
-    fn of_route(&self, environment: &EnvironmentName, step: RouteStep, later: &Route) -> AfterRestore<(RouteStep, Route)> {
-        let home = self.current.areas().stores.of(environment);
-        let known = home.routes.get(&later.name);
+    fn assess_route(&self, environment: &EnvironmentName, step: RouteStep, later: &Route) -> AfterRestore<(RouteStep, Route)> {
+        let env = self.current.areas().stores.of(environment);
+        let existing = env.routes.get(&later.name);
         match step {
-            RouteStep::Paused => known.map_or(Review, |route| Reapply(Revocation::whole(paused(route, true)))),
+            RouteStep::Paused => existing.map_or(Review, |route| Reapply(Revocation::complete(with_paused(route, true)))),
             // It only undoes a pause that was applied again, and only if the route was not edited in between.
             RouteStep::Resumed => {
                 let restored = self.restored.areas().stores.of(environment).routes.get(&later.name);
                 let was_running = restored.is_some_and(|route| !route.status.is_paused && route.updated == later.updated);
-                known.filter(|_| was_running).map_or(Review, |route| Reapply(Revocation::whole(paused(route, false))))
+                existing.filter(|_| was_running).map_or(Review, |route| Reapply(Revocation::complete(with_paused(route, false))))
             }
-            RouteStep::Deleted => known.map_or(Review, |route| Reapply(deletion(home, route))),
+            RouteStep::Deleted => existing.map_or(Review, |route| Reapply(deletion(env, route))),
             // A restore deletes nothing in a store, so copies may be left there.
-            RouteStep::Removing => known.map_or(Review, |route| Reapply(Revocation { is_whole: false, ..deletion(home, route) })),
-            RouteStep::Removed => known.map_or(Ignore, |route| Reapply(deletion(home, route))),
+            RouteStep::Removing => {
+                existing.map_or(Review, |route| Reapply(Revocation { is_complete: false, ..deletion(env, route) }))
+            }
+            RouteStep::Removed => existing.map_or(Ignore, |route| Reapply(deletion(env, route))),
             RouteStep::Put => Review,
             RouteStep::ScanRequested | RouteStep::FailedOver | RouteStep::Returned => Lost,
             RouteStep::Scanned => Ignore,
@@ -53,23 +55,23 @@ impl Restore<'_> {
 }
 
 /// A route is only paused if another one could take over its secrets, and send them where the restored state does not.
-fn deletion(home: &Home, route: &Route) -> Revocation<(RouteStep, Route)> {
+fn deletion(env: &EnvironmentStores, route: &Route) -> Revocation<(RouteStep, Route)> {
     let could_take_over = |other: &Arc<Route>| {
         let is_within = route.prefix.starts_with(&other.prefix);
         match route.direction {
-            Direction::Push => is_within && other.narrowness() < route.narrowness(),
+            Direction::Push => is_within && other.specificity() < route.specificity(),
             Direction::Pull => {
                 (is_within || other.prefix.starts_with(&route.prefix)) && route.stores().any(|store| other.uses(store))
             }
         }
     };
-    if home.routes.values().filter(|other| other.direction == Direction::Push).any(could_take_over) {
-        return Revocation { event: paused(route, true), is_whole: false };
+    if env.routes.values().filter(|other| other.direction == Direction::Push).any(could_take_over) {
+        return Revocation { event: with_paused(route, true), is_complete: false };
     }
-    Revocation::whole((RouteStep::Deleted, route.clone()))
+    Revocation::complete((RouteStep::Deleted, route.clone()))
 }
 
-fn paused(route: &Route, is_paused: bool) -> (RouteStep, Route) {
+fn with_paused(route: &Route, is_paused: bool) -> (RouteStep, Route) {
     let mut route = route.clone();
     route.status.is_paused = is_paused;
     (if is_paused { RouteStep::Paused } else { RouteStep::Resumed }, route)

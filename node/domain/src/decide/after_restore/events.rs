@@ -13,11 +13,13 @@ use crate::repair::RepairEvent;
 use crate::rotation::RotationEvent;
 
 impl Restore<'_> {
-    pub(super) fn of_event(&self, event: &Event) -> AfterRestore<Event> {
+    pub(super) fn assess_event(&self, event: &Event) -> AfterRestore<Event> {
         match event {
-            Event::SecretVersionsDestroyed { .. } => self.destruction(event).map_or(self.review_after_promotion(Lost), Reapply),
+            Event::SecretVersionsDestroyed { .. } => {
+                self.secret_revocation(event).map_or(self.review_after_promotion(Lost), Reapply)
+            }
             Event::PolicyPut { .. } | Event::PolicyDeleted { .. } | Event::RolePut { .. } | Event::RoleDeleted { .. } => {
-                self.narrowed_policy(event).map_or(Review, Reapply)
+                self.policy_revocation(event).map_or(Review, Reapply)
             }
             Event::TokenRevoked { accessor, .. } => reapply_if(self.keeps_token(accessor), event, Ignore),
             Event::EnvironmentCreated { .. }
@@ -34,11 +36,11 @@ impl Restore<'_> {
             | Event::Observed { .. }
             | Event::AnsweredAgain { .. }
             | Event::Refused { .. } => Ignore,
-            Event::Keys(event) => self.of_keys(event).map(Event::Keys),
-            Event::Identity(event) => self.of_identity(event).map(Event::Identity),
-            Event::Guard(event) => of_guard(event).map(Event::Guard),
-            Event::Rotation(event) => self.of_rotation(event).map(Event::Rotation),
-            Event::Area(event) => self.of_area(event).map(Event::Area),
+            Event::Keys(event) => self.assess_keys(event).map(Event::Keys),
+            Event::Identity(event) => self.assess_identity(event).map(Event::Identity),
+            Event::Guard(event) => assess_guard(event).map(Event::Guard),
+            Event::Rotation(event) => self.assess_rotation(event).map(Event::Rotation),
+            Event::Area(event) => self.assess_area(event).map(Event::Area),
             // A new timeline has its own members and backups.
             Event::Members(
                 MembersEvent::MemberSeen { .. }
@@ -66,7 +68,7 @@ impl Restore<'_> {
         }
     }
 
-    fn of_keys(&self, event: &KeysEvent) -> AfterRestore<KeysEvent> {
+    fn assess_keys(&self, event: &KeysEvent) -> AfterRestore<KeysEvent> {
         use KeysEvent as E;
         match event {
             E::EnvironmentSealed { .. } => reapply(event),
@@ -87,7 +89,7 @@ impl Restore<'_> {
         }
     }
 
-    fn of_identity(&self, event: &IdentityEvent) -> AfterRestore<IdentityEvent> {
+    fn assess_identity(&self, event: &IdentityEvent) -> AfterRestore<IdentityEvent> {
         use IdentityEvent as E;
         match event {
             E::UserDisabled { .. }
@@ -101,10 +103,10 @@ impl Restore<'_> {
             | E::UserGrantsSet { .. }
             | E::UserGrantsUpdated { .. }
             | E::MachineGrantsSet { .. }
-            | E::MachineGrantsUpdated { .. } => self.narrowed_login(event).map_or(Review, Reapply),
+            | E::MachineGrantsUpdated { .. } => self.login_revocation(event).map_or(Review, Reapply),
             // A spent recovery code or secret id stays spent.
             E::UserLoggedIn { recovery, .. } => reapply_if(recovery.is_some(), event, Ignore),
-            E::SecretIdUsed { .. } => self.narrowed_login(event).map_or(Ignore, Reapply),
+            E::SecretIdUsed { .. } => self.login_revocation(event).map_or(Ignore, Reapply),
             E::TokenRevokedAlone { accessor, .. } => reapply_if(self.keeps_token(accessor), event, Ignore),
             E::Unwrapped { .. } => self.review_after_promotion(Ignore),
             E::UserCreated { .. }
@@ -135,7 +137,7 @@ impl Restore<'_> {
         }
     }
 
-    fn of_rotation(&self, event: &RotationEvent) -> AfterRestore<RotationEvent> {
+    fn assess_rotation(&self, event: &RotationEvent) -> AfterRestore<RotationEvent> {
         use RotationEvent as E;
         match event {
             E::ConnectionDeleted { environment, name } => {
@@ -165,7 +167,7 @@ impl Restore<'_> {
     }
 }
 
-fn of_guard(event: &GuardEvent) -> AfterRestore<GuardEvent> {
+fn assess_guard(event: &GuardEvent) -> AfterRestore<GuardEvent> {
     use GuardEvent as E;
     match event {
         // An intruder may have deleted a sink to go unnoticed.

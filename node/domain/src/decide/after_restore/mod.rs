@@ -15,7 +15,7 @@ mod events;
 mod revocations;
 
 use crate::event::Event;
-use crate::policy::vault_settings::HOME;
+use crate::policy::vault_settings::VAULT_ENV;
 use crate::state::State;
 
 /// What a later event is compared with.
@@ -49,16 +49,16 @@ pub struct Revocation<E = Event> {
     /// It does not fit the state if its object was created after the restore point.
     pub event: E,
     /// Whether that is all that the later event did to the restored objects. If not, it is also listed for review.
-    pub is_whole: bool,
+    pub is_complete: bool,
 }
 
 impl Restore<'_> {
     /// What becomes of this event.
     #[must_use]
     pub fn assess(&self, event: &Event) -> AfterRestore {
-        let what = event.about_what();
-        match self.of_event(event) {
-            AfterRestore::Lost if is_vault_setting(what.environment, what.subject) => AfterRestore::Review,
+        let target = event.audit_target();
+        match self.assess_event(event) {
+            AfterRestore::Lost if is_vault_setting(target.environment, target.subject) => AfterRestore::Review,
             rule => rule.map(Box::new),
         }
     }
@@ -71,7 +71,7 @@ impl Restore<'_> {
 /// The Vault API stores its mounts and roles as secrets.
 #[must_use]
 pub fn is_vault_setting(environment: &str, path: &str) -> bool {
-    environment == HOME && !["kv/", "pki/", "ssh/", "transit/"].iter().any(|folder| path.starts_with(folder))
+    environment == VAULT_ENV && !["kv/", "pki/", "ssh/", "transit/"].iter().any(|folder| path.starts_with(folder))
 }
 
 impl<E> AfterRestore<E> {
@@ -86,17 +86,17 @@ impl<E> AfterRestore<E> {
 }
 
 impl<E> Revocation<E> {
-    fn whole(event: E) -> Revocation<E> {
-        Revocation { event, is_whole: true }
+    fn complete(event: E) -> Revocation<E> {
+        Revocation { event, is_complete: true }
     }
 
     fn map<T>(self, wrap: impl FnOnce(E) -> T) -> Revocation<T> {
-        Revocation { event: wrap(self.event), is_whole: self.is_whole }
+        Revocation { event: wrap(self.event), is_complete: self.is_complete }
     }
 }
 
 fn reapply<E: Clone>(event: &E) -> AfterRestore<E> {
-    AfterRestore::Reapply(Revocation::whole(event.clone()))
+    AfterRestore::Reapply(Revocation::complete(event.clone()))
 }
 
 fn reapply_if<E: Clone>(condition: bool, event: &E, otherwise: AfterRestore<E>) -> AfterRestore<E> {

@@ -1,22 +1,22 @@
 //! What the node that leads may say of the journal's archive. It may have led long ago, and another may have been faster.
 
 use crate::areas::AreaEvent;
-use crate::areas::archive::{ArchiveCommand, ArchiveEvent, ArchiveUpkeep, ArchivedSegment};
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::areas::archive::{ArchiveCommand, ArchiveEvent, ArchiveSystemCommand, ArchivedSegment};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::operation::ARCHIVE_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(super) fn decide(_desk: &Desk<'_>, command: &ArchiveCommand) -> Decided {
+pub(super) fn decide(_ctx: &RequestContext<'_>, command: &ArchiveCommand) -> DecideResult {
     match *command {}
 }
 
-pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &ArchiveUpkeep) -> Decided {
-    let ArchiveUpkeep::Stored(segment) = upkeep;
+pub(super) fn system_command(state: &State, _context: &Context, system_command: &ArchiveSystemCommand) -> DecideResult {
+    let ArchiveSystemCommand::Stored(segment) = system_command;
     state.check_archivable(segment)?;
     let event = ArchiveEvent::Stored { file: segment.file(), segment: *segment };
-    Ok((vec![Event::Area(AreaEvent::Archive(event))], Answer::Done))
+    Ok((vec![Event::Area(AreaEvent::Archive(event))], CommandReply::Done))
 }
 
 impl State {
@@ -33,8 +33,9 @@ impl State {
             return Err(Rejection::invalid(why));
         }
         // A restored cluster has no journal from before.
-        let begins = |after: u64| self.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 == after);
-        if first.0 > newest.0 + 1 && !begins(first.0 - 1) {
+        let starts_timeline =
+            |after: u64| self.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 == after);
+        if first.0 > newest.0 + 1 && !starts_timeline(first.0 - 1) {
             let why = format!("records {} to {} are missing between the archive and this segment", newest.0 + 1, first.0 - 1);
             return Err(Rejection::invalid(why));
         }

@@ -1,81 +1,82 @@
 //! The rules of audit streams, audit retention and snapshot names.
 
 use crate::areas::audit_streams::{
-    ApplicationEvent, AuditStreamsCommand, AuditStreamsEvent, AuditStreamsUpkeep, Destination, Stream, StreamKind,
+    ApplicationEvent, AuditStreamsCommand, AuditStreamsEvent, AuditStreamsSystemCommand, Destination, Stream, StreamKind,
 };
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Context, Decided, Desk, alert};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{IdentityName, Revision};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::redaction::holds_token;
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &AuditStreamsCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) -> DecideResult {
     use AuditStreamsCommand as C;
     let (operation, _, subject) = command.describe();
-    desk.state.check_level(operation)?;
+    ctx.state.check_level(operation)?;
     if !matches!(command, C::RecordEvent(_)) {
-        desk.permit_system(super::needed(operation)?, &subject)?;
+        ctx.permit_system(super::required_capability(operation)?, &subject)?;
     }
     let event = match command {
         C::Put { name, description, destination, from } => {
             // The receiver gets the whole journal.
-            desk.permit_system(Capability::Audit, "")?;
-            let stream = Box::new(stream(desk, name, description, destination, *from)?);
-            recorded(AuditStreamsEvent::Put { subject, stream, digest: *blake3::hash(&destination.sealed).as_bytes() })
+            ctx.permit_system(Capability::Audit, "")?;
+            let stream = Box::new(build_stream(ctx, name, description, destination, *from)?);
+            to_event(AuditStreamsEvent::Put { subject, stream, digest: *blake3::hash(&destination.sealed).as_bytes() })
         }
-        C::Delete { name } => recorded(AuditStreamsEvent::deleted(&existing(desk.state, name)?.name)),
+        C::Delete { name } => to_event(AuditStreamsEvent::deleted(&find_stream(ctx.state, name)?.name)),
         C::SetRetention { environment, keep_ms } => {
             // A minimum outlives its environment, as the records do.
-            if !desk.state.areas.audit_streams.retention_ms().any(|(name, _)| name == environment) {
-                desk.state.environment(environment)?;
+            if !ctx.state.areas.audit_streams.retention_ms().any(|(name, _)| name == environment) {
+                ctx.state.environment(environment)?;
             }
             if *keep_ms > limits::AUDIT_RETENTION_MS_MAX {
                 return Err(Rejection::invalid("the retention of audit records is at most 100 years"));
             }
-            recorded(AuditStreamsEvent::RetentionSet { subject, environment: environment.clone(), keep_ms: *keep_ms })
+            to_event(AuditStreamsEvent::RetentionSet { subject, environment: environment.clone(), keep_ms: *keep_ms })
         }
         C::NameSnapshot { name } | C::UnnameSnapshot { name } => {
             check_snapshot_name(name)?;
             Event::Observed { operation, environment: None, subject }
         }
-        C::RecordEvent(event) => return application_event(desk, event),
+        C::RecordEvent(event) => return application_event(ctx, event),
         C::List | C::ReadRetention => Event::Observed { operation, environment: None, subject },
     };
-    Ok((vec![event], Answer::Done))
+    Ok((vec![event], CommandReply::Done))
 }
 
-pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &AuditStreamsUpkeep) -> Decided {
-    let (operation, _, subject) = upkeep.describe();
+pub(super) fn system_command(state: &State, _context: &Context, system_command: &AuditStreamsSystemCommand) -> DecideResult {
+    let (operation, _, subject) = system_command.describe();
     state.check_level(operation)?;
-    let (AuditStreamsUpkeep::Delivered { name, version, .. } | AuditStreamsUpkeep::Failed { name, version, .. }) = upkeep;
-    let (stream, name) = (existing(state, name)?, name.clone());
+    let (AuditStreamsSystemCommand::Delivered { name, version, .. } | AuditStreamsSystemCommand::Failed { name, version, .. }) =
+        system_command;
+    let (stream, name) = (find_stream(state, name)?, name.clone());
     if stream.version != *version {
         return Err(Rejection::invalid(format!("the audit stream {name} was replaced")));
     }
-    let event = match upkeep {
-        AuditStreamsUpkeep::Delivered { through, .. } => {
+    let event = match system_command {
+        AuditStreamsSystemCommand::Delivered { through, .. } => {
             if *through > state.revision() || state.areas().audit_streams.pending(stream, *through) == 0 {
                 return Err(Rejection::invalid(format!("record {} does not advance the audit stream {name}", through.0)));
             }
             AuditStreamsEvent::Delivered { subject, name, through: *through }
         }
-        AuditStreamsUpkeep::Failed { error, .. } => {
-            AuditStreamsEvent::Failed { subject, name, error: limits::cut(error.clone(), limits::TEXT_BYTES_MAX) }
+        AuditStreamsSystemCommand::Failed { error, .. } => {
+            AuditStreamsEvent::Failed { subject, name, error: limits::truncate(error.clone(), limits::TEXT_BYTES_MAX) }
         }
     };
-    Ok((vec![recorded(event)], Answer::Done))
+    Ok((vec![to_event(event)], CommandReply::Done))
 }
 
 /// A caller who may read a secret may say what became of it.
-fn application_event(desk: &Desk<'_>, event: &ApplicationEvent) -> Decided {
+fn application_event(ctx: &RequestContext<'_>, event: &ApplicationEvent) -> DecideResult {
     let ApplicationEvent { environment, path, principal, action, result, details } = event;
-    desk.permit_operation(Operation::ApplicationEvent, environment, path.clone())?;
+    ctx.permit_operation(Operation::ApplicationEvent, environment, path.clone())?;
     if action.is_empty() || result.is_empty() {
         return Err(Rejection::invalid("an event needs an action and a result"));
     }
@@ -83,46 +84,46 @@ fn application_event(desk: &Desk<'_>, event: &ApplicationEvent) -> Decided {
     if texts.iter().any(|text| text.len() > limits::TEXT_BYTES_MAX) {
         return Err(Rejection::invalid(format!("each text of an event is at most {} bytes", limits::TEXT_BYTES_MAX)));
     }
-    if texts.into_iter().chain([path.as_str()]).any(holds_token) {
+    if texts.into_iter().chain([path.as_str()]).any(contains_token) {
         return Err(Rejection::invalid("the event contains what looks like a token, and audit records are permanent"));
     }
-    let mut events = vec![recorded(AuditStreamsEvent::Application(Box::new(event.clone())))];
+    let mut events = vec![to_event(AuditStreamsEvent::Application(Box::new(event.clone())))];
     if result == "violation" {
         // The subject has no text of the caller's choice, so that one application cannot fill the list of alerts.
-        let reporter = &desk.token.principal;
+        let reporter = &ctx.token.principal;
         let text = format!(
             "{reporter} reports that it blocked a caller from another environment: {principal} tried to {action} {path} in {environment}"
         );
         events.extend(alert(
-            desk.state,
+            ctx.state,
             AlertKind::Violation,
             Severity::Critical,
             &format!("via {reporter} in {environment}"),
             text,
         ));
     }
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
-fn stream(
-    desk: &Desk<'_>,
+fn build_stream(
+    ctx: &RequestContext<'_>,
     name: &IdentityName,
     description: &str,
     destination: &Destination,
     from: Option<Revision>,
 ) -> Result<Stream, Rejection> {
-    let (streams, version) = (&desk.state.areas().audit_streams, desk.seq(0));
+    let (streams, version) = (&ctx.state.areas().audit_streams, ctx.seq(0));
     let old = streams.get(name.as_str());
     if old.is_none() && streams.all().count() >= limits::AUDIT_STREAMS_MAX {
         return Err(Rejection::Limit(format!("the limit of {} audit streams is reached: delete one", limits::AUDIT_STREAMS_MAX)));
     }
     if description.len().max(destination.address.len()) > limits::TEXT_BYTES_MAX {
-        let most = limits::TEXT_BYTES_MAX;
-        return Err(Rejection::invalid(format!("the address and the description of an audit stream are at most {most} bytes")));
+        let max = limits::TEXT_BYTES_MAX;
+        return Err(Rejection::invalid(format!("the address and the description of an audit stream are at most {max} bytes")));
     }
     if destination.sealed.len() > limits::AUDIT_STREAM_BYTES_MAX {
-        let most = limits::AUDIT_STREAM_BYTES_MAX;
-        return Err(Rejection::Limit(format!("the credentials and certificates of an audit stream are at most {most} bytes")));
+        let max = limits::AUDIT_STREAM_BYTES_MAX;
+        return Err(Rejection::Limit(format!("the credentials and certificates of an audit stream are at most {max} bytes")));
     }
     let writes_same_file = |other: &&Stream| {
         let kinds = [other.destination.kind, destination.kind];
@@ -146,12 +147,10 @@ fn stream(
 fn check_snapshot_name(name: &str) -> Result<(), Rejection> {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
     if name.is_empty() || name.len() > limits::SNAPSHOT_NAME_BYTES_MAX || !name.chars().all(is_allowed) {
-        let most = limits::SNAPSHOT_NAME_BYTES_MAX;
-        return Err(Rejection::invalid(format!(
-            "a snapshot's name has 1 to {most} letters, digits, dots, dashes or underscores"
-        )));
+        let max = limits::SNAPSHOT_NAME_BYTES_MAX;
+        return Err(Rejection::invalid(format!("a snapshot's name has 1 to {max} letters, digits, dots, dashes or underscores")));
     }
-    if holds_token(name) {
+    if contains_token(name) {
         return Err(Rejection::invalid(
             "the name contains what looks like a token: choose another name, and revoke the token if it is real",
         ));
@@ -159,10 +158,10 @@ fn check_snapshot_name(name: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-fn existing<'a>(state: &'a State, name: &IdentityName) -> Result<&'a Stream, Rejection> {
+fn find_stream<'a>(state: &'a State, name: &IdentityName) -> Result<&'a Stream, Rejection> {
     state.areas().audit_streams.get(name.as_str()).ok_or_else(|| Rejection::not_found("audit stream", name))
 }
 
-fn recorded(event: AuditStreamsEvent) -> Event {
+fn to_event(event: AuditStreamsEvent) -> Event {
     Event::Area(AreaEvent::AuditStreams(event))
 }

@@ -6,7 +6,7 @@
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::{BreakGlassEvent, profile_path};
 use crate::areas::credentials::{CredentialsEvent, NoRequest, ResetHistory};
-use crate::decide::{Context, Decided, Desk, FOUNDER, alert};
+use crate::decide::{Context, DecideResult, RequestContext, SYSTEM_PRINCIPAL, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityEvent, User, user_principal};
@@ -30,12 +30,12 @@ enum Change {
     CreatedAgain,
 }
 
-pub(super) fn decide(_desk: &Desk<'_>, command: &NoRequest) -> Decided {
+pub(super) fn decide(_ctx: &RequestContext<'_>, command: &NoRequest) -> DecideResult {
     match *command {}
 }
 
-pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &NoRequest) -> Decided {
-    match *upkeep {}
+pub(super) fn system_command(_state: &State, _context: &Context, system_command: &NoRequest) -> DecideResult {
+    match *system_command {}
 }
 
 /// The records that accompany an event which the holder of `token` caused.
@@ -62,8 +62,7 @@ impl State {
     #[must_use]
     pub fn is_approver(&self, user: &User) -> bool {
         let name = user_principal(&user.name);
-        let policies: Vec<_> =
-            user.grants.policies.iter().cloned().chain(self.areas.entities.given_by_logins_of(&name)).collect();
+        let policies: Vec<_> = user.grants.policies.iter().cloned().chain(self.areas.entities.login_policies(&name)).collect();
         let mut rules = self.policies_of(&policies, &user.grants.roles).flat_map(PolicyView::native_rules);
         rules.any(|rule| !rule.deny && rule.capabilities.has(Capability::Approve))
             || self.areas.break_glass.profiles().any(|profile| profile.is_approver_or_reviewer(&name))
@@ -90,7 +89,7 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
             user.map(|user| (user, Change::SecondFactor))
         }
         IdentityEvent::UserDeleted { name } => state.identity.user(name).map(|user| (user, Change::Deleted)),
-        IdentityEvent::UserCreated { user } => match state.areas.credentials.of(&user_principal(&user.name)) {
+        IdentityEvent::UserCreated { user } => match state.areas.credentials.history(&user_principal(&user.name)) {
             Some(_) => Some((&**user, Change::CreatedAgain)),
             None => (!indirect_creators(state, token).is_empty()).then_some((&**user, Change::Created)),
         },
@@ -102,10 +101,10 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
 fn is_resent_invitation(state: &State, token: &Token, user: &User) -> bool {
     let name = user_principal(&user.name);
     let is_untouched = |history: &ResetHistory| history.replaced == Stamp(0) && !history.is_password_own;
-    let is_unused = user.invitation().is_some() && state.areas.credentials.of(&name).is_none_or(is_untouched);
+    let is_unused = user.invitation().is_some() && state.areas.credentials.history(&name).is_none_or(is_untouched);
     is_unused
         && token.principal == user.created_by
-        && callers(state, token).iter().all(|by| state.hands_of_login(&name).contains(by))
+        && callers(state, token).iter().all(|by| state.login_controllers(&name).contains(by))
 }
 
 /// The record for a user who is confirmed as independent. Their earlier requests and approvals stay tied to who reset them.
@@ -123,9 +122,9 @@ pub(in crate::decide) fn own_password_chosen(state: &State, user: &PrincipalName
 }
 
 fn history_of(state: &State, user: &PrincipalName) -> ResetHistory {
-    state.areas.credentials.of(user).cloned().unwrap_or_else(|| ResetHistory {
+    state.areas.credentials.history(user).cloned().unwrap_or_else(|| ResetHistory {
         user: user.clone(),
-        reset_by: distinct(state.reset_by(user, None)),
+        reset_by: distinct(state.resetters(user, None)),
         formerly: Vec::new(),
         replaced: Stamp(0),
         is_password_own: false,
@@ -155,7 +154,7 @@ fn history_after(state: &State, token: &Token, (user, change): (&PrincipalName, 
 
 /// Everyone who may be using this token, its principal first. That includes a person who logged in with a password that they had reset.
 fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
-    let (resetters, creators) = (resetters(state, token), state.leading_to(token));
+    let (resetters, creators) = (resetters(state, token), state.creator_chain(token));
     distinct(std::iter::once(&token.principal).chain(&resetters).chain(&creators))
 }
 
@@ -163,8 +162,8 @@ fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
 fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
     let mut names = resetters(state, token);
     if state.members().level() >= MAINTENANCE_LEVEL {
-        let is_other = |name: &PrincipalName| *name != token.principal && ![ROOT, FOUNDER].contains(&name.as_str());
-        names.extend(state.leading_to(token).into_iter().filter(is_other));
+        let is_other = |name: &PrincipalName| *name != token.principal && ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str());
+        names.extend(state.creator_chain(token).into_iter().filter(is_other));
     }
     distinct(&names)
 }
@@ -172,8 +171,8 @@ fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
 /// Who may have obtained this token through a reset, or by changing an identity provider.
 fn resetters(state: &State, token: &Token) -> Vec<PrincipalName> {
     let mut names: Vec<&PrincipalName> = state.provider_authors(token);
-    for name in state.names_behind(token) {
-        names.extend(state.reset_by(name, state.outlives_resets(token).then_some(Stamp(0))));
+    for name in state.lineage_principals(token) {
+        names.extend(state.resetters(name, state.outlives_resets(token).then_some(Stamp(0))));
         names.extend(state.created_under(name));
     }
     distinct(names)
@@ -181,7 +180,7 @@ fn resetters(state: &State, token: &Token) -> Vec<PrincipalName> {
 
 fn distinct<'a>(names: impl IntoIterator<Item = &'a PrincipalName>) -> Vec<PrincipalName> {
     let mut seen = BTreeSet::new();
-    names.into_iter().filter(|name| seen.insert(*name)).take(limits::HANDS_MAX).cloned().collect()
+    names.into_iter().filter(|name| seen.insert(*name)).take(limits::CONTROLLERS_MAX).cloned().collect()
 }
 
 fn approver_alert(state: &State, by: &PrincipalName, user: &User, change: Change) -> Option<Event> {

@@ -14,11 +14,11 @@ pub(in crate::decide) use provider_logins::AuthenticatedUser;
 
 use crate::areas::administration::Grantee;
 use crate::areas::entities::{
-    About, Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, EntityId, Entry,
+    Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, EntityId, Entry, EntryBody,
 };
 use crate::areas::{AreaEvent, Described as _};
 use crate::decide::policies::{DELEGATE, PROPOSE};
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::IdentityState;
 use crate::ids::{PolicyName, PrincipalName};
@@ -26,136 +26,137 @@ use crate::limits;
 use crate::operation::{ENTITIES_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
 use crate::record::Digest;
-use crate::redaction::holds_token;
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &EntitiesCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &EntitiesCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
     if operation.level() != ENTITIES_LEVEL || operation.capability() != Some(Capability::Identities) {
         return Err(Rejection::invalid("this operation does not apply to entities"));
     }
     if subject.len() > limits::ENTITY_NAME_BYTES_MAX + "entity/".len() {
-        return Err(too_long());
+        return Err(invalid_name());
     }
-    desk.state.check_level(operation)?;
+    ctx.state.check_level(operation)?;
     match command {
-        EntitiesCommand::Change { changes, .. } => change(desk, operation, &subject, changes),
-        EntitiesCommand::Look { entry, .. } => look(desk, operation, &subject, *entry),
-        EntitiesCommand::Named(command) => native_api::decide(desk, command),
+        EntitiesCommand::Change { changes, .. } => decide_changes(ctx, operation, &subject, changes),
+        EntitiesCommand::Look { entry, .. } => read(ctx, operation, &subject, *entry),
+        EntitiesCommand::Named(command) => native_api::decide(ctx, command),
     }
 }
 
-pub(super) fn upkeep(state: &State, context: &Context, upkeep: &EntitiesUpkeep) -> Decided {
-    match upkeep {
-        EntitiesUpkeep::Meet(meeting) => logins::upkeep(state, context, meeting),
-        EntitiesUpkeep::SyncGroups(sync) => external_groups::upkeep(state, context, sync),
-        EntitiesUpkeep::RemoveIdleMembers { group, members } => idle::remove_members(state, context, *group, members),
-        EntitiesUpkeep::DeleteIdle(entities) => idle::delete(state, context, entities),
+pub(super) fn system_command(state: &State, context: &Context, system_command: &EntitiesSystemCommand) -> DecideResult {
+    match system_command {
+        EntitiesSystemCommand::Meet(login) => logins::system_command(state, context, login),
+        EntitiesSystemCommand::SyncGroups(sync) => external_groups::system_command(state, context, sync),
+        EntitiesSystemCommand::RemoveIdleMembers { group, members } => idle::remove_members(state, context, *group, members),
+        EntitiesSystemCommand::DeleteIdle(entities) => idle::delete(state, context, entities),
     }
 }
 
-fn look(desk: &Desk<'_>, operation: Operation, subject: &str, entry: Option<EntityId>) -> Decided {
-    let own = desk.state.entity_of(desk.token).map(|(own, _)| own.id);
+fn read(ctx: &RequestContext<'_>, operation: Operation, subject: &str, entry: Option<EntityId>) -> DecideResult {
+    let own = ctx.state.entity_of(ctx.token).map(|(own, _)| own.id);
     // Rules and the journal know an entity by its name, also if the caller gave an id, an alias, or the name in another case.
-    let known = &desk.state.areas.entities;
-    let named = entry.and_then(|id| known.entry(id)).map(|entry| subject_of(known, &[], entry));
+    let entities = &ctx.state.areas.entities;
+    let named = entry.and_then(|id| entities.entry(id)).map(|entry| subject_of(entities, &[], entry));
     let subject = named.unwrap_or_else(|| subject.to_owned());
     if own.is_none() || own != entry {
-        desk.permit_system(Capability::Identities, &subject)?;
+        ctx.permit_system(Capability::Identities, &subject)?;
     }
-    Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+    Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
 }
 
-fn done(operation: Operation, subject: &str, changes: Vec<Change>) -> Decided {
-    Ok((vec![changed_event(operation, subject, changes)], Answer::Done))
+fn changed_result(operation: Operation, subject: &str, changes: Vec<Change>) -> DecideResult {
+    Ok((vec![changed_event(operation, subject, changes)], CommandReply::Done))
 }
 
 fn changed_event(operation: Operation, subject: &str, changes: Vec<Change>) -> Event {
     Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject: subject.to_owned(), changes }))
 }
 
-fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Change]) -> Decided {
-    let before = &desk.state.areas.entities;
-    desk.permit_system(Capability::Identities, subject)?;
+fn decide_changes(ctx: &RequestContext<'_>, operation: Operation, subject: &str, changes: &[Change]) -> DecideResult {
+    let before = &ctx.state.areas.entities;
+    ctx.permit_system(Capability::Identities, subject)?;
     for change in changes {
-        let (known, new) = match change {
+        let (old, new) = match change {
             Change::Put(entry) => (before.entry(entry.id), Some(entry)),
             Change::Drop(id) => (before.entry(*id), None),
         };
-        for entry in known.into_iter().chain(new) {
-            desk.permit_system(Capability::Identities, &subject_of(before, changes, entry))?;
+        for entry in old.into_iter().chain(new) {
+            ctx.permit_system(Capability::Identities, &subject_of(before, changes, entry))?;
         }
         if let Some(entry) = new {
-            permit_binding(desk, changes, entry)?;
-            if desk.state.gets_stranger(entry) {
+            permit_binding(ctx, changes, entry)?;
+            if ctx.state.adds_foreign_login(entry) {
                 // An issuer or the settings of the mount have changed since.
-                return Err(moved(entry.name(), "changed", "unchanged since it was read"));
+                return Err(conflict(entry.name(), "changed", "unchanged since it was read"));
             }
         }
     }
-    let after = changed(before, changes, desk.context)?;
+    let after = apply_changes(before, changes, ctx.context)?;
     let emptied = external_groups::remove_stale_members(before, &after, changes);
-    let after = changed(&after, &emptied, desk.context)?;
+    let after = apply_changes(&after, &emptied, ctx.context)?;
     let changes = &[changes, &emptied].concat();
-    let (mut given, mut grantees, mut flags) = (BTreeSet::new(), BTreeSet::new(), PROPOSE);
+    let (mut granted, mut grantees, mut flags) = (BTreeSet::new(), BTreeSet::new(), PROPOSE);
     for change in changes {
         match change {
             Change::Put(entry) if after.entry(entry.id).is_some() => {
-                check_needed(desk.state, &after, entry)?;
-                let more = gained(before, &after, entry);
-                let owner = after.entry(entry.alias().map_or(entry.id, |alias| alias.of)).filter(|_| !more.is_empty());
+                check_references(ctx.state, &after, entry)?;
+                let added = gained_policies(before, &after, entry);
+                let owner = after.entry(entry.alias().map_or(entry.id, |alias| alias.of)).filter(|_| !added.is_empty());
                 // By its former name, so that renaming a group does not give it the delegation of another.
-                grantees.extend(owner.map(|owner| Grantee::of_entry(before.entry(owner.id).unwrap_or(owner))));
+                grantees.extend(owner.map(|owner| Grantee::from_entry(before.entry(owner.id).unwrap_or(owner))));
                 if owner.is_some() && before.entry(entry.id).is_none_or(|old| old.policies() == entry.policies()) {
                     flags = DELEGATE;
                 }
-                given.extend(more);
+                granted.extend(added);
             }
             Change::Put(_) => {}
             Change::Drop(id) => {
-                if let Some(needing) = after.needing(*id).next() {
-                    return Err(moved(needing.name(), "changed", "unchanged since it was read"));
+                if let Some(dependent) = after.referrers(*id).next() {
+                    return Err(conflict(dependent.name(), "changed", "unchanged since it was read"));
                 }
             }
         }
     }
-    if !given.is_empty() {
-        desk.check_grants_to(grantees.first().filter(|_| grantees.len() == 1), &Vec::from_iter(given), &[], flags)?;
+    if !granted.is_empty() {
+        ctx.check_grants_to(grantees.first().filter(|_| grantees.len() == 1), &Vec::from_iter(granted), &[], flags)?;
     }
-    desk.check_entities_keep_caller_disabled(&after)?;
-    desk.check_taking(&lost(desk.state, &after, changes)).map_err(|denial| denial.because(&advice(desk, &after, changes)))?;
-    done(operation, subject, changes.clone())
+    ctx.check_entities_keep_caller_disabled(&after)?;
+    ctx.check_policy_removal(&lost_policies(ctx.state, &after, changes))
+        .map_err(|denial| denial.with_detail(&removal_hint(ctx, &after, changes)))?;
+    changed_result(operation, subject, changes.clone())
 }
 
 /// How to propose the removal of the deny rules that these changes take from an entity or group.
-fn advice(desk: &Desk<'_>, after: &Entities, changes: &[Change]) -> String {
-    let mut texts = changes.iter().filter_map(|change| desk.state.areas.entities.entry(change.id())).map(|old| {
+fn removal_hint(ctx: &RequestContext<'_>, after: &Entities, changes: &[Change]) -> String {
+    let mut texts = changes.iter().filter_map(|change| ctx.state.areas.entities.entry(change.id())).map(|old| {
         let kept = after.entry(old.id).map(|new| new.policies()).unwrap_or_default();
-        desk.how_to_propose_removal(&Grantee::of_entry(old), old.policies(), kept)
+        ctx.removal_hint(&Grantee::from_entry(old), old.policies(), kept)
     });
     texts.find(|text| !text.is_empty()).unwrap_or_default()
 }
 
 /// An entity or a group can be disabled, or denied something. So whoever brings somebody under one needs the right over him, too: over each new
 /// member, and over whoever logs in by an alias. Where nobody can tell yet who that will be, it is the right over all entities.
-fn permit_binding(desk: &Desk<'_>, changes: &[Change], entry: &Entry) -> Result<(), Rejection> {
-    let before = &desk.state.areas.entities;
-    let known = before.entry(entry.id);
-    let permit = |subject: &str| desk.permit_system(Capability::Identities, subject).map(drop);
+fn permit_binding(ctx: &RequestContext<'_>, changes: &[Change], entry: &Entry) -> Result<(), Rejection> {
+    let before = &ctx.state.areas.entities;
+    let existing = before.entry(entry.id);
+    let permit = |subject: &str| ctx.permit_system(Capability::Identities, subject).map(drop);
     match &entry.about {
-        About::Entity(_) => Ok(()),
-        About::Group(_) => {
-            let old = known.map(|known| known.needed()).unwrap_or_default();
-            let new = entry.needed().into_iter().filter(|id| !old.contains(id)).filter_map(|id| before.entry(id));
+        EntryBody::Entity(_) => Ok(()),
+        EntryBody::Group(_) => {
+            let old = existing.map(|existing| existing.references()).unwrap_or_default();
+            let new = entry.references().into_iter().filter(|id| !old.contains(id)).filter_map(|id| before.entry(id));
             new.map(|member| subject_of(before, changes, member)).try_for_each(|member| permit(&member))
         }
-        About::Alias(alias) if alias.is_of_group || permit(ALL).is_ok() => Ok(()),
-        About::Alias(alias) => {
-            let old = known.and_then(|known| known.alias());
+        EntryBody::Alias(alias) if alias.is_of_group || permit(ALL).is_ok() => Ok(()),
+        EntryBody::Alias(alias) => {
+            let old = existing.and_then(|existing| existing.alias());
             let old = old.filter(|old| old.mount == alias.mount && old.name == alias.name);
-            if old.is_none() && alias.principals.iter().all(is_vouched) {
+            if old.is_none() && alias.principals.iter().all(is_federated) {
                 return permit(ALL);
             }
             let new = alias.principals.iter().filter(|who| old.is_none_or(|old| !old.principals.contains(who)));
@@ -172,67 +173,70 @@ fn identity_of(principal: &PrincipalName) -> &str {
 }
 
 /// Whether an issuer or an authority says who it is.
-fn is_vouched(principal: &PrincipalName) -> bool {
-    ["cert/", "jwt/"].iter().any(|start| principal.as_str().starts_with(start))
+fn is_federated(principal: &PrincipalName) -> bool {
+    ["cert/", "jwt/"].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
 /// How rules name an entry: an alias as whatever it belongs to.
-fn subject_of(known: &Entities, changes: &[Change], entry: &Entry) -> String {
+fn subject_of(entities: &Entities, changes: &[Change], entry: &Entry) -> String {
     let put = |id: EntityId| {
         changes.iter().find_map(|change| match change {
             Change::Put(entry) if entry.id == id => Some(&**entry),
             _ => None,
         })
     };
-    let owner = entry.alias().and_then(|alias| known.entry(alias.of).map(|entry| &**entry).or_else(|| put(alias.of)));
+    let owner = entry.alias().and_then(|alias| entities.entry(alias.of).map(|entry| &**entry).or_else(|| put(alias.of)));
     let named = owner.unwrap_or(entry);
     format!("{}/{}", if named.group().is_some() { "group" } else { "entity" }, named.name())
 }
 
 /// The entries after these changes, each of which fits those before it.
-fn changed(before: &Entities, changes: &[Change], context: &Context) -> Result<Entities, Rejection> {
+fn apply_changes(before: &Entities, changes: &[Change], context: &Context) -> Result<Entities, Rejection> {
     let bytes: usize = changes.iter().map(Change::varying_bytes).sum();
     if changes.len() > limits::ENTITY_CHANGES_MAX || bytes > limits::TRANSACTION_BYTES_MAX {
-        let most = limits::ENTITY_CHANGES_MAX;
+        let max = limits::ENTITY_CHANGES_MAX;
         return Err(Rejection::Limit(format!(
-            "this request changes more than {most} entries, or entries that are too large: split it into smaller requests"
+            "this request changes more than {max} entries, or entries that are too large: split it into smaller requests"
         )));
     }
     let mut after = before.clone();
     for change in changes {
         match change {
             Change::Put(entry) => check_entry(&after, entry)?,
-            Change::Drop(id) => drop(after.entry(*id).ok_or_else(|| moved("an entry", "gone", "there"))?),
+            Change::Drop(id) => drop(after.entry(*id).ok_or_else(|| conflict("an entry", "gone", "there"))?),
         }
-        after.change(std::slice::from_ref(change), context.stamp, &mut Digest::default()).map_err(Rejection::invalid)?;
+        after.apply(std::slice::from_ref(change), context.stamp, &mut Digest::default()).map_err(Rejection::invalid)?;
     }
     if after.count() > limits::ENTITY_ENTRIES_MAX.max(before.count()) {
-        let most = limits::ENTITY_ENTRIES_MAX;
-        return Err(Rejection::Limit(format!("the limit of {most} entities, groups and aliases is reached")));
+        let max = limits::ENTITY_ENTRIES_MAX;
+        return Err(Rejection::Limit(format!("the limit of {max} entities, groups and aliases is reached")));
     }
     Ok(after)
 }
 
 /// The entry has changed since the caller read it.
-fn moved(path: &str, found: &str, expected: &str) -> Rejection {
+fn conflict(path: &str, found: &str, expected: &str) -> Rejection {
     Rejection::Conflict { path: path.to_owned(), found: found.to_owned(), expected: expected.to_owned() }
 }
 
-fn is_name(text: &str) -> bool {
-    (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&text.len()) && !holds_token(text)
+fn is_valid_name(text: &str) -> bool {
+    (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&text.len()) && !contains_token(text)
 }
 
-fn too_long() -> Rejection {
+fn invalid_name() -> Rejection {
     Rejection::invalid(format!("a name must have 1 to {} bytes and must not contain a token", limits::ENTITY_NAME_BYTES_MAX))
 }
 
 /// What can be said of an entry by itself, and of its place among the others.
-fn check_entry(known: &Entities, entry: &Entry) -> Result<(), Rejection> {
-    if !is_name(entry.name()) || entry.alias().is_some_and(|alias| !is_name(&alias.mount)) {
-        return Err(too_long());
+fn check_entry(stored: &Entities, entry: &Entry) -> Result<(), Rejection> {
+    if !is_valid_name(entry.name()) || entry.alias().is_some_and(|alias| !is_valid_name(&alias.mount)) {
+        return Err(invalid_name());
     }
     let is_long = |(name, value): (&String, &String)| {
-        name.is_empty() || name.len() > limits::TAG_BYTES_MAX || value.len() > limits::CUSTOM_VALUE_BYTES_MAX || holds_token(name)
+        name.is_empty()
+            || name.len() > limits::TAG_BYTES_MAX
+            || value.len() > limits::CUSTOM_VALUE_BYTES_MAX
+            || contains_token(name)
     };
     if entry.metadata().len() > limits::CUSTOM_ENTRIES_MAX || entry.metadata().iter().any(is_long) {
         return Err(Rejection::invalid(format!(
@@ -245,25 +249,25 @@ fn check_entry(known: &Entities, entry: &Entry) -> Result<(), Rejection> {
     if entry.policies().iter().any(|policy| policy.as_str() == ROOT) {
         return Err(Rejection::invalid("policies cannot contain root"));
     }
-    if entry.needed().len() > limits::GROUP_MEMBERS_MAX || entry.policies().len() > limits::TOKEN_POLICIES_MAX {
+    if entry.references().len() > limits::GROUP_MEMBERS_MAX || entry.policies().len() > limits::TOKEN_POLICIES_MAX {
         let (members, policies) = (limits::GROUP_MEMBERS_MAX, limits::TOKEN_POLICIES_MAX);
         return Err(Rejection::Limit(format!("a group can have at most {members} members and {policies} policies")));
     }
-    let found = known.entry(entry.id).map_or(0, |known| known.version);
+    let found = stored.entry(entry.id).map_or(0, |stored| stored.version);
     if entry.version != found + 1 {
-        return Err(moved(entry.name(), &format!("v{found}"), &format!("v{}", entry.version.saturating_sub(1))));
+        return Err(conflict(entry.name(), &format!("v{found}"), &format!("v{}", entry.version.saturating_sub(1))));
     }
-    match known.taken(entry) {
+    match stored.find_conflict(entry) {
         Some(other) => Err(Rejection::Exists { what: "the name".into(), name: other.name().to_owned() }),
         None => Ok(()),
     }
 }
 
 /// That what an entry names is there, and may be named by it.
-fn check_needed(state: &State, after: &Entities, entry: &Entry) -> Result<(), Rejection> {
+fn check_references(state: &State, after: &Entities, entry: &Entry) -> Result<(), Rejection> {
     match &entry.about {
-        About::Entity(_) => Ok(()),
-        About::Group(group) => {
+        EntryBody::Entity(_) => Ok(()),
+        EntryBody::Group(group) => {
             if group.is_external && !group.groups.is_empty() {
                 return Err(Rejection::invalid("an external group cannot have subgroups"));
             }
@@ -273,17 +277,17 @@ fn check_needed(state: &State, after: &Entities, entry: &Entry) -> Result<(), Re
             if group.entities.iter().any(|id| after.entity(*id).is_none())
                 || group.groups.iter().any(|id| after.group(*id).is_none())
             {
-                return Err(moved(&group.name, "missing a member", "complete"));
+                return Err(conflict(&group.name, "missing a member", "complete"));
             }
-            if after.groups_above(entry.id).contains(&entry.id) {
+            if after.ancestor_groups(entry.id).contains(&entry.id) {
                 return Err(Rejection::invalid(format!("group {:?} would be a member of itself", group.name)));
             }
             Ok(())
         }
-        About::Alias(alias) => {
+        EntryBody::Alias(alias) => {
             let owner =
                 after.entry(alias.of).filter(|owner| owner.alias().is_none() && owner.group().is_some() == alias.is_of_group);
-            owner.ok_or_else(|| moved(&alias.name, "without its owner", "whole"))?;
+            owner.ok_or_else(|| conflict(&alias.name, "without its owner", "whole"))?;
             let others = after.aliases_of(alias.of).filter(|(other, _)| other.id != entry.id);
             match others.map(|(_, other)| other).find(|other| other.mount == alias.mount || alias.is_of_group) {
                 Some(other) => Err(Rejection::Exists { what: "an alias at this mount:".into(), name: other.name.clone() }),
@@ -294,40 +298,40 @@ fn check_needed(state: &State, after: &Entities, entry: &Entry) -> Result<(), Re
 }
 
 /// The policies that somebody has by this entry now, and had not by it before.
-fn gained(before: &Entities, after: &Entities, entry: &Entry) -> BTreeSet<PolicyName> {
-    let about = entry.alias().map_or(entry.id, |alias| alias.of);
-    let now = after.policies_of(about);
-    let has_holders_of_before = before.entry(entry.id).is_some_and(|known| match (&known.about, &entry.about) {
-        (About::Entity(old), About::Entity(_)) => !old.disabled,
-        (About::Group(_), About::Group(_)) => {
-            let old = known.needed();
-            entry.needed().iter().all(|member| old.contains(member))
+fn gained_policies(before: &Entities, after: &Entities, entry: &Entry) -> BTreeSet<PolicyName> {
+    let owner = entry.alias().map_or(entry.id, |alias| alias.of);
+    let policies = after.policies_of(owner);
+    let no_new_holders = before.entry(entry.id).is_some_and(|existing| match (&existing.about, &entry.about) {
+        (EntryBody::Entity(old), EntryBody::Entity(_)) => !old.disabled,
+        (EntryBody::Group(_), EntryBody::Group(_)) => {
+            let old = existing.references();
+            entry.references().iter().all(|member| old.contains(member))
         }
-        (About::Alias(old), About::Alias(new)) => {
+        (EntryBody::Alias(old), EntryBody::Alias(new)) => {
             (old.of, &old.mount, &old.name) == (new.of, &new.mount, &new.name)
                 && new.principals.iter().all(|principal| old.principals.contains(principal))
         }
         _ => false,
     });
-    if has_holders_of_before { now.difference(&before.policies_of(about)).cloned().collect() } else { now }
+    if no_new_holders { policies.difference(&before.policies_of(owner)).cloned().collect() } else { policies }
 }
 
 /// The policies that somebody has before these changes, and has not after all of them.
-fn lost(state: &State, after: &Entities, changes: &[Change]) -> BTreeSet<PolicyName> {
+fn lost_policies(state: &State, after: &Entities, changes: &[Change]) -> BTreeSet<PolicyName> {
     let before = &state.areas.entities;
     let touched = changes.iter().map(Change::id);
-    let has = |known: &Entities, who: &PrincipalName| {
-        known.of_principal(who).map(|(entry, _)| known.policies_of(entry.id)).unwrap_or_default()
+    let policies_of = |entities: &Entities, who: &PrincipalName| {
+        entities.entity_for(who).map(|(entry, _)| entities.policies_of(entry.id)).unwrap_or_default()
     };
     let mut lost = BTreeSet::new();
-    for who in before.principals_below(touched.collect()).iter().filter(|who| is_there(&state.identity, who)) {
-        lost.extend(has(before, who).difference(&has(after, who)).cloned());
+    for who in before.principals_below(touched.collect()).iter().filter(|who| principal_exists(&state.identity, who)) {
+        lost.extend(policies_of(before, who).difference(&policies_of(after, who)).cloned());
     }
     lost
 }
 
 /// Whether somebody can still come under this name. A disabled user counts, too: he can be enabled again. So does the name of tokens with an
 /// alias: they need no login.
-fn is_there(identity: &IdentityState, principal: &PrincipalName) -> bool {
+fn principal_exists(identity: &IdentityState, principal: &PrincipalName) -> bool {
     principal.as_str().starts_with("token/") || identity.login_source(principal).is_some()
 }

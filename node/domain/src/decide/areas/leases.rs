@@ -2,10 +2,10 @@
 
 use crate::areas::AreaEvent;
 use crate::areas::leases::{
-    Beginning, CredsRole, Lease, LeasesCommand, LeasesEvent, LeasesUpkeep, Phase, Which, path_of, path_under,
+    CredsRole, Lease, LeaseSelector, LeaseSpec, LeasesCommand, LeasesEvent, LeasesSystemCommand, Phase, creds_path, creds_prefix,
 };
 use crate::decide::guard::alerts;
-use crate::decide::{Answer, Context, Decided, Desk, quota};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, Stamp};
@@ -17,33 +17,33 @@ use crate::rotation::Connection;
 use crate::state::State;
 use std::sync::Arc;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &LeasesCommand) -> Decided {
-    desk.state.check_level(Operation::CredsCreate)?;
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &LeasesCommand) -> DecideResult {
+    ctx.state.check_level(Operation::CredsCreate)?;
     match command.clone() {
-        LeasesCommand::PutRole { environment, role } => desk.put_creds_role(environment, *role),
+        LeasesCommand::PutRole { environment, role } => ctx.put_creds_role(environment, *role),
         LeasesCommand::DeleteRole { environment, name } => {
-            desk.permit_governing(&environment, &path_under(name.as_str()))?;
-            desk.state.creds_role(&environment, &name)?;
+            ctx.permit_governance(&environment, &creds_prefix(name.as_str()))?;
+            ctx.state.creds_role(&environment, &name)?;
             done(LeasesEvent::RoleDeleted { environment, name })
         }
-        LeasesCommand::ListRoles { environment } => desk.list(environment, path_under(""), Operation::CredsRoleList),
-        LeasesCommand::Create { environment, role, user, ttl_ms } => desk.create_credentials(environment, &role, user, ttl_ms),
+        LeasesCommand::ListRoles { environment } => ctx.list(environment, creds_prefix(""), Operation::CredsRoleList),
+        LeasesCommand::Create { environment, role, user, ttl_ms } => ctx.create_credentials(environment, &role, user, ttl_ms),
         LeasesCommand::List { environment, prefix } => {
             let role = prefix.split('/').next().unwrap_or_default();
-            desk.list(environment, path_under(role), Operation::LeaseList)
+            ctx.list(environment, creds_prefix(role), Operation::LeaseList)
         }
-        LeasesCommand::Renew { environment, lease, increment_ms } => desk.renew_lease(environment, lease, increment_ms),
-        LeasesCommand::Revoke { environment, which } => {
-            let leases = desk.leases_for(&environment, &which, Capability::Delete)?;
+        LeasesCommand::Renew { environment, lease, increment_ms } => ctx.renew_lease(environment, lease, increment_ms),
+        LeasesCommand::Revoke { environment, which: selector } => {
+            let leases = ctx.leases_for(&environment, &selector, Capability::Delete)?;
             // Those that end already are left alone, unless that has failed: then it is tried again now.
-            let living = leases.into_iter().filter(|lease| lease.phase != Phase::Ending || lease.failures > 0);
-            let event = |environment, about, leases| LeasesEvent::Revoked { environment, about, leases };
-            ended((environment, &which, Operation::LeaseRevoke), living, event)
+            let revocable = leases.into_iter().filter(|lease| lease.phase != Phase::Ending || lease.failures > 0);
+            let event = |environment, subject, leases| LeasesEvent::Revoked { environment, about: subject, leases };
+            close_leases((environment, &selector, Operation::LeaseRevoke), revocable, event)
         }
-        LeasesCommand::Forget { environment, which } => {
-            let leases = desk.leases_for(&environment, &which, Capability::Governance)?;
-            let event = |environment, about, leases| LeasesEvent::Forgotten { environment, about, leases };
-            ended((environment, &which, Operation::LeaseForget), leases.into_iter(), event)
+        LeasesCommand::Forget { environment, which: selector } => {
+            let leases = ctx.leases_for(&environment, &selector, Capability::Governance)?;
+            let event = |environment, subject, leases| LeasesEvent::Forgotten { environment, about: subject, leases };
+            close_leases((environment, &selector, Operation::LeaseForget), leases.into_iter(), event)
         }
     }
 }
@@ -52,29 +52,29 @@ pub(super) fn decide(desk: &Desk<'_>, command: &LeasesCommand) -> Decided {
 ///
 /// The other answers show neither: whoever ends leases learns at most their number. The password of a new user cannot be told twice, so the
 /// node gives up that lease and asks for another.
-pub(super) fn permit_again(desk: &Desk<'_>, command: &LeasesCommand) -> Result<(), Rejection> {
+pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &LeasesCommand) -> Result<(), Rejection> {
     use LeasesCommand as C;
     match command {
-        C::PutRole { environment, role } => desk.permit_governing(environment, &path_under(role.name.as_str())),
-        C::DeleteRole { environment, name } => desk.permit_governing(environment, &path_under(name.as_str())),
-        C::Renew { environment, lease, .. } => desk.lease_for(environment, lease, Capability::Update).map(drop),
+        C::PutRole { environment, role } => ctx.permit_governance(environment, &creds_prefix(role.name.as_str())),
+        C::DeleteRole { environment, name } => ctx.permit_governance(environment, &creds_prefix(name.as_str())),
+        C::Renew { environment, lease, .. } => ctx.lease_for(environment, lease, Capability::Update).map(drop),
         C::Create { .. } | C::Revoke { .. } | C::Forget { .. } | C::ListRoles { .. } | C::List { .. } => Ok(()),
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Whoever makes a role lets its holders into the outside system.
-    fn put_creds_role(&self, environment: EnvironmentName, role: CredsRole) -> Decided {
-        self.permit_governing(&environment, &path_under(role.name.as_str()))?;
+    fn put_creds_role(&self, environment: EnvironmentName, role: CredsRole) -> DecideResult {
+        self.permit_governance(&environment, &creds_prefix(role.name.as_str()))?;
         role.check()?;
-        if role.is_of_statements() {
+        if role.uses_statements() {
             self.state.check_feature(ENTITIES_LEVEL, "a role with SQL statements")?;
         }
         if role.needs_acl_level() {
             self.state.check_feature(ACL_LEVEL, "a role with ALTER statements, or with a name of more than 40 characters")?;
         }
-        if self.state.rotation.of(&environment).connections.contains_key(&role.connection) {
-            if self.permit_entry(&environment, &role.connection)?.kind.issues_keys() {
+        if self.state.rotation.environment(&environment).connections.contains_key(&role.connection) {
+            if self.permit_connection_admin(&environment, &role.connection)?.kind.issues_keys() {
                 let name = &role.connection;
                 return Err(Rejection::invalid(format!("connection {name} issues keys for rotation, and cannot create users")));
             }
@@ -98,19 +98,19 @@ impl Desk<'_> {
         connection: &ConnectionName,
     ) -> Result<(), Rejection> {
         let waiting = self.state.areas.leases.roles(environment).filter(|role| role.connection == *connection);
-        waiting.map(|role| path_under(role.name.as_str())).try_for_each(|role| self.permit_governing(environment, &role))
+        waiting.map(|role| creds_prefix(role.name.as_str())).try_for_each(|role| self.permit_governance(environment, &role))
     }
 
-    fn create_credentials(&self, environment: EnvironmentName, name: &CredsRoleName, user: String, ttl_ms: u64) -> Decided {
-        self.permit(Capability::Read, &environment, path_of(name.as_str())?)?;
+    fn create_credentials(&self, environment: EnvironmentName, name: &CredsRoleName, user: String, ttl_ms: u64) -> DecideResult {
+        self.permit(Capability::Read, &environment, creds_path(name.as_str())?)?;
         let role = self.state.creds_role(&environment, name)?;
-        let (_, of_mount) = self.state.database_role_in_mount(&environment, name.as_str());
-        let max_ms = of_mount.map_or(role.ttl_ms_max, |ms| ms.min(role.ttl_ms_max));
+        let (_, mount_max_ms) = self.state.database_role_in_mount(&environment, name.as_str());
+        let max_ms = mount_max_ms.map_or(role.ttl_ms_max, |ms| ms.min(role.ttl_ms_max));
         let ttl_ms = if ttl_ms == 0 { role.ttl_ms.min(max_ms) } else { ttl_ms };
         if !(limits::LEASE_MS_MIN..=max_ms).contains(&ttl_ms) {
-            let most = max_ms / 1000;
+            let max_seconds = max_ms / 1000;
             return Err(Rejection::invalid(format!(
-                "the TTL for credentials of {name} must be 1 to {most} seconds, not {}",
+                "the TTL for credentials of {name} must be 1 to {max_seconds} seconds, not {}",
                 ttl_ms / 1000
             )));
         }
@@ -131,9 +131,9 @@ impl Desk<'_> {
                 expected: format!("active: run holdfast connection check {}", connection.name),
             });
         }
-        self.check_room_for_lease()?;
+        self.check_lease_quota()?;
         let now = self.context.stamp;
-        let beginning = Beginning {
+        let spec = LeaseSpec {
             connection: role.connection.clone(),
             user,
             rights_of: role.rights_of.clone(),
@@ -144,10 +144,10 @@ impl Desk<'_> {
             latest: now.plus_ms(max_ms),
         };
         let lease = LeaseName::new(name, self.seq(0).0);
-        done(LeasesEvent::Begun { environment, lease, beginning: Box::new(beginning) })
+        done(LeasesEvent::Begun { environment, lease, beginning: Box::new(spec) })
     }
 
-    fn check_room_for_lease(&self) -> Result<(), Rejection> {
+    fn check_lease_quota(&self) -> Result<(), Rejection> {
         let leases = &self.state.areas.leases;
         quota::LEASES.check(leases.count(), &self.token.principal, || leases.owned_count(&self.token.principal))
     }
@@ -159,35 +159,35 @@ impl Desk<'_> {
         name: &LeaseName,
         capability: Capability,
     ) -> Result<&Arc<Lease>, Rejection> {
-        let known = self.state.areas.leases.lease(environment, name);
+        let existing = self.state.areas.leases.lease(environment, name);
         // A lease that has ended has no holder. Clients that may get credentials of its role must learn that they need new ones.
         let may_have_held = || {
             capability != Capability::Governance
-                && self.state.token_could(self.token, Capability::Read, Some(environment), &path_under(name.role()))
+                && self.state.token_could(self.token, Capability::Read, Some(environment), &creds_prefix(name.role()))
         };
-        if !known.map_or_else(may_have_held, |lease| self.has_lease(lease, capability)) {
+        if !existing.map_or_else(may_have_held, |lease| self.may_act_as_holder(lease, capability)) {
             self.permit_leases(capability, environment, name.role())?;
         }
-        known.ok_or_else(|| Rejection::not_found("lease", name))
+        existing.ok_or_else(|| Rejection::not_found("lease", name))
     }
 
     /// Nobody leaves a user behind in a database because the lease was his.
-    fn has_lease(&self, lease: &Lease, capability: Capability) -> bool {
-        let is_own = lease.principal == self.token.principal && !self.asking().is_bound_elsewhere(Some(&lease.environment));
+    fn may_act_as_holder(&self, lease: &Lease, capability: Capability) -> bool {
+        let is_own = lease.principal == self.token.principal && !self.access().is_out_of_scope(Some(&lease.environment));
         is_own && capability != Capability::Governance
     }
 
     /// Unlike a secret, a lease can be ended while its environment is sealed.
     fn permit_leases(&self, capability: Capability, environment: &EnvironmentName, role: &str) -> Result<(), Rejection> {
-        let subject = path_under(role);
-        let permit = self.state.authorize(&self.asking(), capability, Some(environment), subject.as_str());
-        permit.map(drop).map_err(|rejection| self.sharpened(environment, &subject, rejection))
+        let subject = creds_prefix(role);
+        let permit = self.state.authorize(&self.access(), capability, Some(environment), subject.as_str());
+        permit.map(drop).map_err(|rejection| self.classify_denial(environment, &subject, rejection))
     }
 
-    fn renew_lease(&self, environment: EnvironmentName, name: LeaseName, increment_ms: u64) -> Decided {
+    fn renew_lease(&self, environment: EnvironmentName, name: LeaseName, increment_ms: u64) -> DecideResult {
         let lease = self.lease_for(&environment, &name, Capability::Update)?;
         let now = self.context.stamp;
-        if lease.phase != Phase::Active || self.state.is_over(lease, now).is_some() {
+        if lease.phase != Phase::Active || self.state.revocation_reason(lease, now).is_some() {
             let found = if lease.phase == Phase::Making { "still being created" } else { "being revoked" };
             return Err(Rejection::Conflict { path: format!("lease {name}"), found: found.into(), expected: "active".into() });
         }
@@ -200,31 +200,31 @@ impl Desk<'_> {
     fn leases_for(
         &self,
         environment: &EnvironmentName,
-        which: &Which,
+        selector: &LeaseSelector,
         capability: Capability,
     ) -> Result<Vec<Arc<Lease>>, Rejection> {
-        if let Which::One(name) = which {
+        if let LeaseSelector::One(name) = selector {
             return Ok(vec![self.lease_for(environment, name, capability)?.clone()]);
         }
-        let prefix = if let Which::Under(prefix) = which { prefix.as_str() } else { "" };
+        let prefix = if let LeaseSelector::Under(prefix) = selector { prefix.as_str() } else { "" };
         if prefix.len() > limits::NAME_BYTES_MAX {
             return Err(Rejection::invalid(format!("a lease prefix can have at most {} bytes", limits::NAME_BYTES_MAX)));
         }
-        let are_own = matches!(which, Which::Of(principal) if *principal == self.token.principal);
+        let are_own = matches!(selector, LeaseSelector::Of(principal) if *principal == self.token.principal);
         match prefix.split_once('/') {
             Some((role, _)) => self.permit_leases(capability, environment, role)?,
             None if are_own && capability != Capability::Governance => {}
             None => {
-                let permit = self.state.authorize_under(&self.asking(), capability, environment, path_under(prefix));
-                permit.map_err(|rejection| self.sharpened(environment, prefix, rejection))?;
+                let permit = self.state.authorize_under(&self.access(), capability, environment, creds_prefix(prefix));
+                permit.map_err(|rejection| self.classify_denial(environment, prefix, rejection))?;
             }
         }
         self.state.environment(environment)?;
-        let leases: Vec<_> = self.state.areas.leases.meant(environment, which).cloned().collect();
+        let leases: Vec<_> = self.state.areas.leases.select(environment, selector).cloned().collect();
         let mut permitted = "";
         for lease in &leases {
             let role = lease.name.role();
-            if role != permitted && !self.has_lease(lease, capability) {
+            if role != permitted && !self.may_act_as_holder(lease, capability) {
                 self.permit_leases(capability, environment, role)?;
                 permitted = role;
             }
@@ -235,60 +235,61 @@ impl Desk<'_> {
 
 /// Records the end of these, as many as one record holds, and answers with their number. That somebody asked stands in the journal, though
 /// there was nothing to do.
-fn ended(
-    (environment, which, operation): (EnvironmentName, &Which, Operation),
+fn close_leases(
+    (environment, selector, operation): (EnvironmentName, &LeaseSelector, Operation),
     leases: impl Iterator<Item = Arc<Lease>>,
     event: impl FnOnce(EnvironmentName, String, Vec<LeaseName>) -> LeasesEvent,
-) -> Decided {
-    let leases: Vec<_> = leases.take(limits::LEASES_ENDED_MAX).map(|lease| lease.name.clone()).collect();
-    let (subject, count) = (which.to_string(), leases.len() as u64);
+) -> DecideResult {
+    let leases: Vec<_> = leases.take(limits::LEASES_REVOKED_MAX).map(|lease| lease.name.clone()).collect();
+    let (subject, count) = (selector.to_string(), leases.len() as u64);
     let event = if leases.is_empty() {
         Event::Observed { operation, environment: Some(environment), subject }
     } else {
         Event::Area(AreaEvent::Leases(event(environment, subject, leases)))
     };
-    Ok((vec![event], Answer::Versions(vec![count])))
+    Ok((vec![event], CommandReply::Versions(vec![count])))
 }
 
 /// What nodes do for leases by themselves: what they took for granted is looked at again.
-pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -> Decided {
+pub(super) fn system_command(state: &State, context: &Context, command: &LeasesSystemCommand) -> DecideResult {
     state.check_level(Operation::CredsCreate)?;
     let now = context.stamp;
-    let found = |environment, name: &LeaseName| {
+    let find = |environment, name: &LeaseName| {
         state.areas.leases.lease(environment, name).ok_or_else(|| Rejection::not_found("lease", name))
     };
     match command.clone() {
-        LeasesUpkeep::Made { environment, lease: name } => {
-            let lease = found(&environment, &name)?;
+        LeasesSystemCommand::Made { environment, lease: name } => {
+            let lease = find(&environment, &name)?;
             // After that the leader removes the user: nobody may be told that he has it.
-            if lease.phase != Phase::Making || now >= lease.made_by() {
-                return Err(moved(&name, "being revoked", "still being created"));
+            if lease.phase != Phase::Making || now >= lease.creation_deadline() {
+                return Err(conflict(&name, "being revoked", "still being created"));
             }
             done(LeasesEvent::Made { environment, lease: name })
         }
-        LeasesUpkeep::Abandon { environment, lease: name, why } => {
-            if found(&environment, &name)?.phase == Phase::Ending {
-                return Err(moved(&name, "being revoked", "active"));
+        LeasesSystemCommand::Abandon { environment, lease: name, why } => {
+            if find(&environment, &name)?.phase == Phase::Ending {
+                return Err(conflict(&name, "being revoked", "active"));
             }
-            done(LeasesEvent::Expired { environment, lease: name, why: brief(&why) })
+            done(LeasesEvent::Expired { environment, lease: name, why: truncate(&why) })
         }
-        LeasesUpkeep::Expire { environment, lease: name } => {
-            let why = state.is_over(found(&environment, &name)?, now).ok_or_else(|| moved(&name, "active", "over"))?;
+        LeasesSystemCommand::Expire { environment, lease: name } => {
+            let why =
+                state.revocation_reason(find(&environment, &name)?, now).ok_or_else(|| conflict(&name, "active", "over"))?;
             done(LeasesEvent::Expired { environment, lease: name, why: why.to_owned() })
         }
-        LeasesUpkeep::Fail { environment, lease: name, failures, why } => {
-            let lease = found(&environment, &name)?;
+        LeasesSystemCommand::Fail { environment, lease: name, failures, why } => {
+            let lease = find(&environment, &name)?;
             if lease.phase != Phase::Ending || lease.failures != failures {
-                return Err(moved(&name, "in another removal attempt", "in the one that failed"));
+                return Err(conflict(&name, "in another removal attempt", "in the one that failed"));
             }
-            let alert = (failures + 1 == limits::LEASE_TRIES_MAX).then(|| irrevocable(state, lease, &why)).flatten();
-            let (mut events, answer) = done(LeasesEvent::Failed { environment, lease: name, why: brief(&why) })?;
+            let alert = (failures + 1 == limits::LEASE_TRIES_MAX).then(|| irrevocable_alert(state, lease, &why)).flatten();
+            let (mut events, reply) = done(LeasesEvent::Failed { environment, lease: name, why: truncate(&why) })?;
             events.extend(alert);
-            Ok((events, answer))
+            Ok((events, reply))
         }
-        LeasesUpkeep::End { environment, lease: name } => {
-            if found(&environment, &name)?.phase != Phase::Ending {
-                return Err(moved(&name, "active", "being revoked"));
+        LeasesSystemCommand::End { environment, lease: name } => {
+            if find(&environment, &name)?.phase != Phase::Ending {
+                return Err(conflict(&name, "active", "being revoked"));
             }
             done(LeasesEvent::Ended { environment, lease: name })
         }
@@ -296,7 +297,7 @@ pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -
 }
 
 /// One alert for all leases of a database that is away.
-fn irrevocable(state: &State, lease: &Lease, why: &str) -> Option<Event> {
+fn irrevocable_alert(state: &State, lease: &Lease, why: &str) -> Option<Event> {
     let (environment, connection) = (&lease.environment, &lease.beginning.connection);
     let text = format!(
         "the lease {} in {environment} has ended, but its user {} could not be removed from {connection}: {why}",
@@ -309,10 +310,12 @@ fn irrevocable(state: &State, lease: &Lease, why: &str) -> Option<Event> {
 impl State {
     /// Why a lease that has not ended yet is over at `now`, where it is.
     #[must_use]
-    pub fn is_over(&self, lease: &Lease, now: Stamp) -> Option<&'static str> {
+    pub fn revocation_reason(&self, lease: &Lease, now: Stamp) -> Option<&'static str> {
         match lease.phase {
             Phase::Ending => return None,
-            Phase::Making if now >= lease.made_by() => return Some("the creation of its database user was never confirmed"),
+            Phase::Making if now >= lease.creation_deadline() => {
+                return Some("the creation of its database user was never confirmed");
+            }
             _ if now >= lease.beginning.expires => return Some("it expired"),
             _ => {}
         }
@@ -328,19 +331,19 @@ impl State {
     }
 
     fn connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<&Arc<Connection>, Rejection> {
-        let connection = self.rotation.of(environment).connections.get(name);
+        let connection = self.rotation.environment(environment).connections.get(name);
         connection.ok_or_else(|| Rejection::not_found("connection", name))
     }
 }
 
-fn moved(name: &LeaseName, found: &str, expected: &str) -> Rejection {
+fn conflict(name: &LeaseName, found: &str, expected: &str) -> Rejection {
     Rejection::Conflict { path: format!("lease {name}"), found: found.to_owned(), expected: expected.to_owned() }
 }
 
-fn brief(text: &str) -> String {
-    limits::cut(text.to_owned(), limits::ALERT_TEXT_BYTES_MAX)
+fn truncate(text: &str) -> String {
+    limits::truncate(text.to_owned(), limits::ALERT_TEXT_BYTES_MAX)
 }
 
-fn done(event: LeasesEvent) -> Decided {
-    Ok((vec![Event::Area(AreaEvent::Leases(event))], Answer::Done))
+fn done(event: LeasesEvent) -> DecideResult {
+    Ok((vec![Event::Area(AreaEvent::Leases(event))], CommandReply::Done))
 }

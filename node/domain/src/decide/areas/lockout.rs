@@ -3,16 +3,16 @@
 use crate::areas::credentials::NoRequest;
 use crate::areas::lockout::{LockoutCommand, LockoutEvent};
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::limits;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &LockoutCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &LockoutCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    desk.state.check_level(operation)?;
-    desk.permit_system(super::needed(operation)?, &subject)?;
+    ctx.state.check_level(operation)?;
+    ctx.permit_system(super::required_capability(operation)?, &subject)?;
     let event = match *command {
         LockoutCommand::Read => Event::Observed { operation, environment: None, subject },
         LockoutCommand::Set { period_ms } => {
@@ -23,9 +23,9 @@ pub(super) fn decide(desk: &Desk<'_>, command: &LockoutCommand) -> Decided {
             Event::Area(AreaEvent::Lockout(LockoutEvent::PeriodSet { period_ms }))
         }
     };
-    Ok((vec![event], Answer::Done))
+    Ok((vec![event], CommandReply::Done))
 }
 
-pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &NoRequest) -> Decided {
-    match *upkeep {}
+pub(super) fn system_command(_state: &State, _context: &Context, system_command: &NoRequest) -> DecideResult {
+    match *system_command {}
 }

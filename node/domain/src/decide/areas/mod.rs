@@ -24,11 +24,11 @@ pub(super) mod stores;
 mod transit;
 
 pub(super) use entities::AuthenticatedUser;
-pub(super) use ssh::log_in_once;
+pub(super) use ssh::redeem_otp;
 
-use super::{Context, Decided, Desk};
+use super::{Context, DecideResult, RequestContext};
 use crate::areas::ssh::SshCommand;
-use crate::areas::{AreaCommand, AreaUpkeep, Described, each_area};
+use crate::areas::{AreaCommand, AreaSystemCommand, Described, each_area};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::Operation;
 use crate::policy::Capability;
@@ -39,13 +39,13 @@ use crate::state::State;
 macro_rules! rules {
     ($($name:ident $area:ident: $state:ty;)*) => {
         /// What a caller's command leads to.
-        pub(super) fn decide(desk: &Desk<'_>, command: &AreaCommand) -> Decided {
-            match command { $(AreaCommand::$name(command) => $area::decide(desk, command),)* }
+        pub(super) fn decide(ctx: &RequestContext<'_>, command: &AreaCommand) -> DecideResult {
+            match command { $(AreaCommand::$name(command) => $area::decide(ctx, command),)* }
         }
 
         /// What the leader's own command leads to.
-        pub(super) fn upkeep(state: &State, context: &Context, upkeep: &AreaUpkeep) -> Decided {
-            match upkeep { $(AreaUpkeep::$name(upkeep) => $area::upkeep(state, context, upkeep),)* }
+        pub(super) fn system_command(state: &State, context: &Context, system_command: &AreaSystemCommand) -> DecideResult {
+            match system_command { $(AreaSystemCommand::$name(system_command) => $area::system_command(state, context, system_command),)* }
         }
     };
 }
@@ -55,32 +55,32 @@ each_area!(rules);
 /// Refuses a repeated request if the caller has lost the right to it: the answer shows the present state, not only what he was told before.
 ///
 /// The right is the one that the operation needs on the subject of the command. Areas with other rules check it themselves.
-pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(), Rejection> {
+pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &AreaCommand) -> Result<(), Rejection> {
     match command {
-        AreaCommand::Leases(command) => return leases::permit_again(desk, command),
-        AreaCommand::BreakGlass(command) => return break_glass::permit_again(desk, command),
-        AreaCommand::Changes(command) => return changes::permit_again(desk, command),
-        AreaCommand::Pipelines(command) => return pipelines::permit(desk, command),
-        AreaCommand::Pki(command) => return pki::permit_again(desk, command),
-        AreaCommand::Posture(command) => return posture::permit(desk, command),
-        AreaCommand::Proofs(_) => return proofs::permit(desk),
-        AreaCommand::Scan(command) => return scan::permit(desk, command),
+        AreaCommand::Leases(command) => return leases::permit_retry(ctx, command),
+        AreaCommand::BreakGlass(command) => return break_glass::permit_retry(ctx, command),
+        AreaCommand::Changes(command) => return changes::permit_retry(ctx, command),
+        AreaCommand::Pipelines(command) => return pipelines::permit(ctx, command),
+        AreaCommand::Pki(command) => return pki::permit_retry(ctx, command),
+        AreaCommand::Posture(command) => return posture::permit(ctx, command),
+        AreaCommand::Proofs(_) => return proofs::permit(ctx),
+        AreaCommand::Scan(command) => return scan::permit(ctx, command),
         // Callers revoke their own passwords without any right, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),
         _ => {}
     }
     let (operation, environment, subject) = command.describe();
     if environment.is_empty() {
-        return desk.permit_system(needed(operation)?, &subject).map(drop);
+        return ctx.permit_system(required_capability(operation)?, &subject).map(drop);
     }
-    desk.permit_operation(operation, &EnvironmentName::parse(&environment)?, SecretPath::parse(&subject)?)
+    ctx.permit_operation(operation, &EnvironmentName::parse(&environment)?, SecretPath::parse(&subject)?)
 }
 
-fn needed(operation: Operation) -> Result<Capability, Rejection> {
+fn required_capability(operation: Operation) -> Result<Capability, Rejection> {
     operation.capability().ok_or_else(|| Rejection::invalid("only the cluster itself can perform this operation"))
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses an operation that the caller may not do at `subject`, whether anything exists there or not.
     fn permit_operation(
         &self,
@@ -88,7 +88,7 @@ impl Desk<'_> {
         environment: &EnvironmentName,
         subject: SecretPath,
     ) -> Result<(), Rejection> {
-        let capability = needed(operation)?;
+        let capability = required_capability(operation)?;
         self.state.check_level(operation)?;
         self.permit(capability, environment, subject)?;
         self.state.environment(environment)?;

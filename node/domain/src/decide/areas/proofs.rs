@@ -1,11 +1,11 @@
 //! Who may ask for proofs, and when signatures make a checkpoint.
 
 use crate::areas::proofs::{
-    Hash, NodeSignature, ProofsCommand, ProofsEvent, ProofsUpkeep, ROUND_TILES_MAX, ROUND_TIMEOUT_MS, Round, SignedCheckpoint,
-    TILE_RECORDS, WitnessRefusal,
+    Hash, NodeSignature, ProofsCommand, ProofsEvent, ProofsSystemCommand, ROUND_TILES_MAX, ROUND_TIMEOUT_MS, Round,
+    SignedCheckpoint, TILE_RECORDS, WitnessRefusal,
 };
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Context, Decided, Desk, alert};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::Stamp;
@@ -15,23 +15,23 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::sync::Arc;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &ProofsCommand) -> Decided {
-    permit(desk)?;
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProofsCommand) -> DecideResult {
+    permit(ctx)?;
     let (operation, _, subject) = command.describe();
-    Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+    Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
 }
 
 /// A proof contains a whole record, so it takes the same permission as an export.
-pub(super) fn permit(desk: &Desk<'_>) -> Result<(), Rejection> {
-    desk.state.check_level(Operation::AuditProve)?;
-    desk.permit_system(Capability::Audit, "").map(drop)
+pub(super) fn permit(ctx: &RequestContext<'_>) -> Result<(), Rejection> {
+    ctx.state.check_level(Operation::AuditProve)?;
+    ctx.permit_system(Capability::Audit, "").map(drop)
 }
 
-pub(super) fn upkeep(state: &State, context: &Context, upkeep: &ProofsUpkeep) -> Decided {
-    state.check_level(upkeep.describe().0)?;
-    let events = match upkeep {
-        ProofsUpkeep::Request { first } => vec![request(state, *first, context.stamp)?],
-        ProofsUpkeep::Sign { round, signature, tiles, tail } => {
+pub(super) fn system_command(state: &State, context: &Context, system_command: &ProofsSystemCommand) -> DecideResult {
+    state.check_level(system_command.describe().0)?;
+    let events = match system_command {
+        ProofsSystemCommand::Request { first } => vec![request(state, *first, context.stamp)?],
+        ProofsSystemCommand::Sign { round, signature, tiles, tail } => {
             if state.members().members().all(|(node, _)| node != signature.node) {
                 return Err(Rejection::invalid(format!("node {} is not a member, so it cannot sign", signature.node)));
             }
@@ -39,25 +39,27 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &ProofsUpkeep) ->
             let completed = open.map(|open| complete(open, signature, (tiles, *tail), context.stamp)).transpose()?.flatten();
             std::iter::once(ProofsEvent::Signed { round: *round, signature: signature.clone() }).chain(completed).collect()
         }
-        ProofsUpkeep::Publish { round, destination } => {
+        ProofsSystemCommand::Publish { round, destination } => {
             if state.areas().proofs.latest().is_none_or(|latest| latest.round < *round) {
                 return Err(Rejection::not_found("checkpoint", round));
             }
             vec![ProofsEvent::Published { round: *round, destination: *destination }]
         }
-        ProofsUpkeep::Cosign { witness, cosignature } => {
-            let known = state.areas().proofs.witness(witness).and_then(|status| status.cosignature.as_ref());
-            if known.is_some_and(|known| known.checkpoint.round > cosignature.checkpoint.round) {
+        ProofsSystemCommand::Cosign { witness, cosignature } => {
+            let stored = state.areas().proofs.witness(witness).and_then(|status| status.cosignature.as_ref());
+            if stored.is_some_and(|stored| stored.checkpoint.round > cosignature.checkpoint.round) {
                 return Err(Rejection::invalid("the witness has cosigned a newer checkpoint"));
             }
             vec![ProofsEvent::Cosigned { witness: witness.clone(), cosignature: cosignature.clone() }]
         }
-        ProofsUpkeep::RecordRefusal { witness, round, refusal } => return record_refusal(state, witness, *round, *refusal),
+        ProofsSystemCommand::RecordRefusal { witness, round, refusal } => {
+            return record_refusal(state, witness, *round, *refusal);
+        }
     };
-    Ok((events.into_iter().map(|event| Event::Area(AreaEvent::Proofs(event))).collect(), Answer::Done))
+    Ok((events.into_iter().map(|event| Event::Area(AreaEvent::Proofs(event))).collect(), CommandReply::Done))
 }
 
-fn record_refusal(state: &State, witness: &str, round: u64, refusal: WitnessRefusal) -> Decided {
+fn record_refusal(state: &State, witness: &str, round: u64, refusal: WitnessRefusal) -> DecideResult {
     // A deposed leader finds the witness ahead because its successor has sent a newer checkpoint.
     let signed = state.areas().proofs.latest().map_or(0, SignedCheckpoint::last);
     if matches!(refusal, WitnessRefusal::Ahead { last } if last <= signed) {
@@ -66,7 +68,7 @@ fn record_refusal(state: &State, witness: &str, round: u64, refusal: WitnessRefu
     let text = with_manual(&format!("witness {witness} {refusal}"), "audit/witnesses.md#when-a-witness-refuses");
     let raised = alert(state, AlertKind::Damage, Severity::Critical, &format!("witness {witness}: {}", refusal.word()), text);
     let refused = Event::Area(AreaEvent::Proofs(ProofsEvent::WitnessRefused { witness: witness.to_owned(), round, refusal }));
-    Ok((std::iter::once(refused).chain(raised).collect(), Answer::Done))
+    Ok((std::iter::once(refused).chain(raised).collect(), CommandReply::Done))
 }
 
 fn request(state: &State, first: u64, now: Stamp) -> Result<ProofsEvent, Rejection> {
@@ -123,6 +125,6 @@ impl State {
     }
 
     fn voter_ids(&self) -> Vec<u64> {
-        self.members().members().filter(|(_, member)| member.seat.voter).map(|(node, _)| node).collect()
+        self.members().members().filter(|(_, member)| member.placement.voter).map(|(node, _)| node).collect()
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::areas::AreaEvent;
 use crate::areas::exposures::{Access, ExposureCause, VersionId};
-use crate::areas::scan::{Consent, ScanCommand, ScanEvent, ScanUpkeep, Scope};
-use crate::decide::{Answer, Context, Decided, Desk, alert, quota};
+use crate::areas::scan::{Consent, ScanCommand, ScanEvent, ScanSystemCommand, Scope};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, alert, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{EnvironmentName, SecretPath};
@@ -12,9 +12,9 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &ScanCommand) -> Decided {
-    permit(desk, command)?;
-    let consents = &desk.state.areas().scan;
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &ScanCommand) -> DecideResult {
+    permit(ctx, command)?;
+    let consents = &ctx.state.areas().scan;
     let observed = |operation, environment: &EnvironmentName, prefix: &String| Event::Observed {
         operation,
         environment: Some(environment.clone()),
@@ -25,7 +25,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &ScanCommand) -> Decided {
         ScanCommand::Report { environment, prefix } => observed(Operation::ScanReport, environment, prefix),
         ScanCommand::ListConsents { environment, prefix } => observed(Operation::ScanConsentList, environment, prefix),
         ScanCommand::RecordLeak { environment, path, version, is_current } => {
-            return record_leak(desk, environment, path, *version, *is_current);
+            return record_leak(ctx, environment, path, *version, *is_current);
         }
         ScanCommand::Consent(consent) => {
             if !consents.contains(consent) {
@@ -39,66 +39,72 @@ pub(super) fn decide(desk: &Desk<'_>, command: &ScanCommand) -> Decided {
         }
         ScanCommand::Withdraw(consent) => event(ScanEvent::ConsentWithdrawn(consent.clone())),
     };
-    Ok((vec![event], Answer::Done))
+    Ok((vec![event], CommandReply::Done))
 }
 
-pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &ScanUpkeep) -> Decided {
-    match *upkeep {}
+pub(super) fn system_command(_state: &State, _context: &Context, system_command: &ScanSystemCommand) -> DecideResult {
+    match *system_command {}
 }
 
 /// Checks the permissions of a command, also when it is repeated.
-pub(super) fn permit(desk: &Desk<'_>, command: &ScanCommand) -> Result<(), Rejection> {
-    desk.state.check_level(Operation::ScanExport)?;
+pub(super) fn permit(ctx: &RequestContext<'_>, command: &ScanCommand) -> Result<(), Rejection> {
+    ctx.state.check_level(Operation::ScanExport)?;
     let (capability, environment, prefix) = match command {
         ScanCommand::Export { environment, prefix } | ScanCommand::Report { environment, prefix } => {
             (Capability::Scan, environment, prefix)
         }
         ScanCommand::ListConsents { environment, prefix } => (Capability::List, environment, prefix),
         ScanCommand::RecordLeak { environment, path, .. } => {
-            return desk.permit_operation(Operation::ScanLeak, environment, path.clone());
+            return ctx.permit_operation(Operation::ScanLeak, environment, path.clone());
         }
-        ScanCommand::Consent(consent) | ScanCommand::Withdraw(consent) => return permit_consent(desk, consent),
+        ScanCommand::Consent(consent) | ScanCommand::Withdraw(consent) => return permit_consent(ctx, consent),
     };
-    let permit = desk.state.authorize_under(&desk.asking(), capability, environment, prefix.clone());
-    permit.map_err(|rejection| desk.sharpened(environment, prefix, rejection))?;
-    desk.state.environment(environment)?;
+    let permit = ctx.state.authorize_under(&ctx.access(), capability, environment, prefix.clone());
+    permit.map_err(|rejection| ctx.classify_denial(environment, prefix, rejection))?;
+    ctx.state.environment(environment)?;
     match command {
-        ScanCommand::ListConsents { .. } => desk.state.check_open_at(environment, prefix),
-        _ => desk.gate().check_unsealed(environment, prefix),
+        ScanCommand::ListConsents { .. } => ctx.state.check_unsealed_at(environment, prefix),
+        _ => ctx.gate().check_unsealed(environment, prefix),
     }
 }
 
 /// An index lets its holder guess a weak value, so only a caller who may read all values in the scope can allow it.
-fn permit_consent(desk: &Desk<'_>, Consent { environment, scope }: &Consent) -> Result<(), Rejection> {
+fn permit_consent(ctx: &RequestContext<'_>, Consent { environment, scope }: &Consent) -> Result<(), Rejection> {
     for capability in [Capability::Metadata, Capability::Read] {
         match scope.prefix() {
             Some(prefix) => {
-                let permit = desk.state.authorize_all_under(&desk.asking(), capability, environment, prefix);
-                permit.map_err(|rejection| desk.sharpened(environment, prefix, rejection))?;
+                let permit = ctx.state.authorize_all_under(&ctx.access(), capability, environment, prefix);
+                permit.map_err(|rejection| ctx.classify_denial(environment, prefix, rejection))?;
             }
-            None => drop(desk.permit(capability, environment, SecretPath::parse(scope.as_str())?)?),
+            None => drop(ctx.permit(capability, environment, SecretPath::parse(scope.as_str())?)?),
         }
     }
-    desk.state.environment(environment)?;
-    desk.state.check_open_at(environment, scope.prefix().unwrap_or(scope.as_str()))
+    ctx.state.environment(environment)?;
+    ctx.state.check_unsealed_at(environment, scope.prefix().unwrap_or(scope.as_str()))
 }
 
 /// A leak starts no rotation: otherwise every reader could cause an outage by reporting a value.
-fn record_leak(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath, version: u64, is_current: bool) -> Decided {
-    let secret = desk.state.environment(environment)?.secret(path)?;
+fn record_leak(
+    ctx: &RequestContext<'_>,
+    environment: &EnvironmentName,
+    path: &SecretPath,
+    version: u64,
+    is_current: bool,
+) -> DecideResult {
+    let secret = ctx.state.environment(environment)?.secret(path)?;
     let (severity, advice) = if !is_current {
         (Severity::Warning, "it has been replaced; make sure that it no longer works".to_owned())
-    } else if desk.state.custody(environment, secret).is_rotatable() {
+    } else if ctx.state.custody(environment, secret).is_rotatable() {
         (Severity::Critical, format!("replace it with `holdfast rotate now {path} -e {environment} --emergency --reason leaked`"))
     } else {
         (Severity::Critical, format!("revoke it, and store a new one with `holdfast secret put {path} -e {environment}`"))
     };
-    let text = format!("a scan by {} found the value of {path} v{version} in {environment}: {advice}", desk.token.principal);
-    let raised = alert(desk.state, AlertKind::Leak, severity, &format!("{environment}:{path} v{version}"), text);
+    let text = format!("a scan by {} found the value of {path} v{version} in {environment}: {advice}", ctx.token.principal);
+    let raised = alert(ctx.state, AlertKind::Leak, severity, &format!("{environment}:{path} v{version}"), text);
     let found = ScanEvent::LeakFound { environment: environment.clone(), path: path.clone(), secret: secret.id, version };
     let versions = vec![(VersionId { secret: secret.id, number: version }, Access::Read)];
-    let opened = super::exposures::opened(desk.state, ExposureCause::Leak, versions);
-    Ok((std::iter::once(event(found)).chain(raised).chain(opened).collect(), Answer::Done))
+    let opened = super::exposures::opened_event(ctx.state, ExposureCause::Leak, versions);
+    Ok((std::iter::once(event(found)).chain(raised).chain(opened).collect(), CommandReply::Done))
 }
 
 fn event(event: ScanEvent) -> Event {

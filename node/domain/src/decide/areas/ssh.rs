@@ -2,10 +2,11 @@
 
 use crate::areas::AreaEvent;
 use crate::areas::ssh::{
-    Authority, LoginOnce, Part, PasswordWish, Place, SshCommand, SshEvent, SshRole, SshUpkeep, authority_beside, is_meant,
+    Authority, OneTimePassword, PasswordSpec, PathKind, SshCommand, SshEvent, SshRole, SshSystemCommand, SshTarget,
+    authority_for, matches_role,
 };
 use crate::decide::secrets::check_sealed;
-use crate::decide::{Answer, Context, Decided, Desk, quota};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::ids::{Accessor, EnvironmentName, SecretPath, TokenHash};
 use crate::limits;
@@ -16,96 +17,97 @@ use crate::state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &SshCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideResult {
     use SshCommand as C;
-    let areas = &desk.state.areas.ssh;
+    let ssh = &ctx.state.areas.ssh;
     match command {
         C::PutAuthority { environment, name, authority } => {
-            let place = permitted(desk, Operation::SshAuthorityPut, (environment, name, Part::Authority))?;
-            put_authority(desk.state, place, authority)
+            let target = authorize(ctx, Operation::SshAuthorityPut, (environment, name, PathKind::Authority))?;
+            put_authority(ctx.state, target, authority)
         }
         C::ReadAuthority { environment, name } => {
-            let place = permitted(desk, Operation::SshAuthorityRead, (environment, name, Part::Authority))?;
-            known_authority(desk.state, &place)?;
-            seen(Operation::SshAuthorityRead, place)
+            let target = authorize(ctx, Operation::SshAuthorityRead, (environment, name, PathKind::Authority))?;
+            find_authority(ctx.state, &target)?;
+            record_read(Operation::SshAuthorityRead, target)
         }
         C::DeleteAuthority { environment, name } => {
-            let place = permitted(desk, Operation::SshAuthorityDelete, (environment, name, Part::Authority))?;
-            known_authority(desk.state, &place)?;
-            done(SshEvent::AuthorityDeleted { place })
+            let target = authorize(ctx, Operation::SshAuthorityDelete, (environment, name, PathKind::Authority))?;
+            find_authority(ctx.state, &target)?;
+            done(SshEvent::AuthorityDeleted { place: target })
         }
         C::PutRole { environment, name, role } => {
-            let place = permitted(desk, Operation::SshRolePut, (environment, name, Part::Role))?;
+            let target = authorize(ctx, Operation::SshRolePut, (environment, name, PathKind::Role))?;
             // Whoever makes a role lets others in to all hosts that trust its folder: he may change whom they trust, too.
-            permitted(desk, Operation::SshAuthorityPut, (environment, &authority_beside(name)?, Part::Authority))?;
+            authorize(ctx, Operation::SshAuthorityPut, (environment, &authority_for(name)?, PathKind::Authority))?;
             role.check()?;
-            let known = areas.role(environment, name);
-            if known.is_none() && areas.roles(environment).count() >= limits::SSH_ROLES_MAX {
+            let existing = ssh.role(environment, name);
+            if existing.is_none() && ssh.roles(environment).count() >= limits::SSH_ROLES_MAX {
                 return Err(Rejection::Limit(format!(
                     "{environment} has reached the limit of {} SSH roles",
                     limits::SSH_ROLES_MAX
                 )));
             }
-            let version = known.map_or(1, |known| known.version + 1);
-            done(SshEvent::RolePut { place, role: Arc::new(SshRole { version, ..SshRole::clone(role) }) })
+            let version = existing.map_or(1, |existing| existing.version + 1);
+            done(SshEvent::RolePut { place: target, role: Arc::new(SshRole { version, ..SshRole::clone(role) }) })
         }
         C::ReadRole { environment, name } => {
-            let place = permitted(desk, Operation::SshRoleRead, (environment, name, Part::Role))?;
-            known_role(desk.state, &place)?;
-            seen(Operation::SshRoleRead, place)
+            let target = authorize(ctx, Operation::SshRoleRead, (environment, name, PathKind::Role))?;
+            find_role(ctx.state, &target)?;
+            record_read(Operation::SshRoleRead, target)
         }
         C::DeleteRole { environment, name } => {
-            let place = permitted(desk, Operation::SshRoleDelete, (environment, name, Part::Role))?;
-            known_role(desk.state, &place)?;
-            done(SshEvent::RoleDeleted { place })
+            let target = authorize(ctx, Operation::SshRoleDelete, (environment, name, PathKind::Role))?;
+            find_role(ctx.state, &target)?;
+            done(SshEvent::RoleDeleted { place: target })
         }
-        C::ListRoles { environment, prefix } => desk.list_for_ssh(environment, Part::Role, prefix, Operation::SshRoleList),
-        C::Sign { environment, role, version, wish, issued } => {
-            let part = if *issued { Part::Issue } else { Part::Sign };
-            let place = permitted(desk, Operation::SshSign, (environment, role, part))?;
-            let known = known_role(desk.state, &place)?;
-            if known.version != *version {
-                return Err(moved(role, known.version, *version));
+        C::ListRoles { environment, prefix } => ctx.list_for_ssh(environment, PathKind::Role, prefix, Operation::SshRoleList),
+        C::Sign { environment, role, version, spec, issued } => {
+            let kind = if *issued { PathKind::Issue } else { PathKind::Sign };
+            let target = authorize(ctx, Operation::SshSign, (environment, role, kind))?;
+            let existing = find_role(ctx.state, &target)?;
+            if existing.version != *version {
+                return Err(conflict(role, existing.version, *version));
             }
-            let authority = Place::new(environment, &authority_beside(role)?, Part::Authority)?;
-            known_authority(desk.state, &authority)?;
-            let certificate = known.certificate(base(role), desk.token.principal.as_str(), wish)?;
-            desk.state.mount_ttls(environment, SSH, role.as_str()).check(certificate.ttl_ms)?;
-            let expires = desk.context.clock.plus_ms(certificate.ttl_ms).as_stamp();
-            let (events, _) = done(SshEvent::Signed { place, certificate: Box::new(certificate), expires })?;
+            let authority = SshTarget::new(environment, &authority_for(role)?, PathKind::Authority)?;
+            find_authority(ctx.state, &authority)?;
+            let certificate = existing.certificate(base_name(role), ctx.token.principal.as_str(), spec)?;
+            ctx.state.mount_ttls(environment, SSH, role.as_str()).check(certificate.ttl_ms)?;
+            let expires = ctx.context.clock.plus_ms(certificate.ttl_ms).as_stamp();
+            let (events, _) = done(SshEvent::Signed { place: target, certificate: Box::new(certificate), expires })?;
             // What a host writes to its log leads to the record.
-            Ok((events, Answer::Written { version: desk.seq(0).0, expires: Some(expires) }))
+            Ok((events, CommandReply::Written { version: ctx.seq(0).0, expires: Some(expires) }))
         }
-        C::CreatePassword { environment, role, wish } => {
-            let place = permitted(desk, Operation::SshPasswordCreate, (environment, role, Part::Password))?;
-            desk.create_ssh_password(place, wish)
+        C::CreatePassword { environment, role, spec } => {
+            let target = authorize(ctx, Operation::SshPasswordCreate, (environment, role, PathKind::Password))?;
+            ctx.create_ssh_password(target, spec)
         }
         C::ListPasswords { environment, roles } => {
-            desk.list_for_ssh(environment, Part::Password, roles, Operation::SshPasswordList)
+            ctx.list_for_ssh(environment, PathKind::Password, roles, Operation::SshPasswordList)
         }
-        C::RevokePasswords { environment, roles, accessor } => desk.revoke_ssh_passwords(environment, roles, *accessor),
+        C::RevokePasswords { environment, roles, accessor } => ctx.revoke_ssh_passwords(environment, roles, *accessor),
     }
 }
 
-impl Desk<'_> {
-    fn list_for_ssh(&self, environment: &EnvironmentName, part: Part, prefix: &str, operation: Operation) -> Decided {
+impl RequestContext<'_> {
+    fn list_for_ssh(&self, environment: &EnvironmentName, kind: PathKind, prefix: &str, operation: Operation) -> DecideResult {
         self.state.check_level(operation)?;
-        self.list(environment.clone(), format!("{}{prefix}", part.folder()), operation)
+        self.list(environment.clone(), format!("{}{prefix}", kind.folder()), operation)
     }
 
-    fn create_ssh_password(&self, place: Place, wish: &PasswordWish) -> Decided {
-        let (role, now) = (known_role(self.state, &place)?, self.context.stamp);
-        let user = if wish.user.is_empty() { role.default_user.clone() } else { wish.user.clone() };
+    fn create_ssh_password(&self, target: SshTarget, spec: &PasswordSpec) -> DecideResult {
+        let (role, now) = (find_role(self.state, &target)?, self.context.stamp);
+        let user = if spec.user.is_empty() { role.default_user.clone() } else { spec.user.clone() };
         if user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control) {
             return Err(Rejection::invalid(format!(
                 "a user name can have at most {} bytes, and no control characters",
                 limits::USER_BYTES_MAX
             )));
         }
-        role.check_login(&user, wish.address)?;
-        let mount = self.state.mount_ttls(&place.environment, SSH, place.name.as_str());
-        let default_ms = mount.capped(mount.default_ms.unwrap_or(limits::SSH_PASSWORD_MS_USUAL)).min(limits::SSH_PASSWORD_MS_MAX);
-        let ttl_ms = if wish.ttl_ms == 0 { default_ms } else { wish.ttl_ms };
+        role.check_login(&user, spec.address)?;
+        let mount = self.state.mount_ttls(&target.environment, SSH, target.name.as_str());
+        let default_ms =
+            mount.capped(mount.default_ms.unwrap_or(limits::SSH_PASSWORD_MS_DEFAULT)).min(limits::SSH_PASSWORD_MS_MAX);
+        let ttl_ms = if spec.ttl_ms == 0 { default_ms } else { spec.ttl_ms };
         mount.check(ttl_ms)?;
         if !(limits::LEASE_MS_MIN..=limits::SSH_PASSWORD_MS_MAX).contains(&ttl_ms) {
             return Err(Rejection::invalid("a one-time password must be valid for between a second and a day"));
@@ -116,131 +118,132 @@ impl Desk<'_> {
                  with more uses",
             ));
         }
-        let accessor = Accessor::of(&wish.hash);
+        let accessor = Accessor::from_hash(&spec.hash);
         let (all, own) = self.state.areas.ssh.count_passwords(&self.token.principal, now);
         quota::SSH_PASSWORDS.check(all, &self.token.principal, || own)?;
         if self.state.areas.ssh.password(&accessor).is_some() {
             return Err(Rejection::Exists { what: "password".into(), name: accessor.to_string() });
         }
-        let password = LoginOnce {
+        let password = OneTimePassword {
             accessor,
-            hash: wish.hash,
-            environment: place.environment.clone(),
-            role: place.name.clone(),
+            hash: spec.hash,
+            environment: target.environment.clone(),
+            role: target.name.clone(),
             user,
-            address: wish.address,
+            address: spec.address,
             token: self.token.accessor,
             created_by: self.token.principal.clone(),
             created: now,
             expires: now.plus_ms(ttl_ms),
             used: None,
         };
-        done(SshEvent::PasswordCreated { place, password: Arc::new(password) })
+        done(SshEvent::PasswordCreated { place: target, password: Arc::new(password) })
     }
 
     /// Whoever asked for a password takes it back without any right.
-    fn revoke_ssh_passwords(&self, environment: &EnvironmentName, roles: &str, accessor: Option<Accessor>) -> Decided {
+    fn revoke_ssh_passwords(&self, environment: &EnvironmentName, roles: &str, accessor: Option<Accessor>) -> DecideResult {
         let operation = Operation::SshPasswordRevoke;
         self.state.check_level(operation)?;
         if roles.len() > limits::SSH_NAME_BYTES_MAX {
             return Err(Rejection::invalid(format!("the name of a role is at most {} bytes", limits::SSH_NAME_BYTES_MAX)));
         }
-        let living = self.state.areas.ssh.passwords(environment, self.context.stamp);
-        let meant = living
-            .filter(|password| is_meant(&password.role, roles) && accessor.is_none_or(|accessor| accessor == password.accessor));
-        let meant: Vec<_> = meant.take(limits::LEASES_ENDED_MAX).collect();
-        let is_here = !self.asking().is_bound_elsewhere(Some(environment));
-        let others = meant.iter().filter(|password| !is_here || password.created_by != self.token.principal);
+        let active = self.state.areas.ssh.passwords(environment, self.context.stamp);
+        let selected = active.filter(|password| {
+            matches_role(&password.role, roles) && accessor.is_none_or(|accessor| accessor == password.accessor)
+        });
+        let selected: Vec<_> = selected.take(limits::LEASES_REVOKED_MAX).collect();
+        let is_in_scope = !self.access().is_out_of_scope(Some(environment));
+        let others = selected.iter().filter(|password| !is_in_scope || password.created_by != self.token.principal);
         for role in others.map(|password| &password.role).collect::<BTreeSet<_>>() {
-            permitted(self, operation, (environment, role, Part::Password))?;
+            authorize(self, operation, (environment, role, PathKind::Password))?;
         }
-        let (about, count) = (format!("{}{roles}", Part::Password.folder()), meant.len() as u64);
-        let accessors: Vec<Accessor> = meant.iter().map(|password| password.accessor).collect();
+        let (subject, count) = (format!("{}{roles}", PathKind::Password.folder()), selected.len() as u64);
+        let accessors: Vec<Accessor> = selected.iter().map(|password| password.accessor).collect();
         let event = if accessors.is_empty() {
-            Event::Observed { operation, environment: Some(environment.clone()), subject: about }
+            Event::Observed { operation, environment: Some(environment.clone()), subject }
         } else {
             let environment = environment.clone();
-            Event::Area(AreaEvent::Ssh(SshEvent::PasswordsRevoked { environment, about, accessors }))
+            Event::Area(AreaEvent::Ssh(SshEvent::PasswordsRevoked { environment, about: subject, accessors }))
         };
-        Ok((vec![event], Answer::Versions(vec![count])))
+        Ok((vec![event], CommandReply::Versions(vec![count])))
     }
 }
 
 /// Uses up a password at a host, which has no token: it shows what somebody has typed there.
-pub(in crate::decide) fn log_in_once(
+pub(in crate::decide) fn redeem_otp(
     state: &State,
     context: &Context,
     (environment, folder): (&EnvironmentName, &str),
     hash: &TokenHash,
-) -> Decided {
+) -> DecideResult {
     state.check_level(Operation::SshPasswordUse)?;
-    let (accessor, now) = (Accessor::of(hash), context.stamp);
+    let (accessor, now) = (Accessor::from_hash(hash), context.stamp);
     let found = state.areas.ssh.password(&accessor).filter(|password| {
-        let is_meant = password.hash == *hash && password.counts_at(now) && password.is_within(environment, folder);
-        is_meant && state.token_by_accessor(&password.token).is_some_and(|token| state.is_good_at(token, now))
+        let is_match = password.hash == *hash && password.is_valid_at(now) && password.is_within(environment, folder);
+        is_match && state.token_by_accessor(&password.token).is_some_and(|token| state.is_active_at(token, now))
     });
     // The same words whatever is wrong.
     let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has expired".into());
     let password = found.ok_or_else(unknown)?;
-    let place = Place::new(environment, &password.role, Part::Password)?;
-    state.check_open_at(environment, place.subject.as_str())?;
-    done(SshEvent::PasswordUsed { place, accessor })
+    let target = SshTarget::new(environment, &password.role, PathKind::Password)?;
+    state.check_unsealed_at(environment, target.subject.as_str())?;
+    done(SshEvent::PasswordUsed { place: target, accessor })
 }
 
-pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &SshUpkeep) -> Decided {
-    let SshUpkeep::Keep { environment, name, sealed } = upkeep;
-    let place = Place::new(environment, name, Part::Authority)?;
-    if !known_authority(state, &place)?.key.sealed.seal.is_renewed_by(&sealed.seal) {
+pub(super) fn system_command(state: &State, _context: &Context, system_command: &SshSystemCommand) -> DecideResult {
+    let SshSystemCommand::Keep { environment, name, sealed } = system_command;
+    let target = SshTarget::new(environment, name, PathKind::Authority)?;
+    if !find_authority(state, &target)?.key.sealed.seal.is_rewrapped_as(&sealed.seal) {
         return Err(Rejection::invalid("the certificate authority's key changed while it was being re-encrypted"));
     }
-    check_sealed(sealed, &state.environment(environment)?.about.keys)?;
-    done(SshEvent::AuthorityKept { place, sealed: sealed.clone() })
+    check_sealed(sealed, &state.environment(environment)?.metadata.keys)?;
+    done(SshEvent::AuthorityKept { place: target, sealed: sealed.clone() })
 }
 
-fn done(event: SshEvent) -> Decided {
-    Ok((vec![Event::Area(AreaEvent::Ssh(event))], Answer::Done))
+fn done(event: SshEvent) -> DecideResult {
+    Ok((vec![Event::Area(AreaEvent::Ssh(event))], CommandReply::Done))
 }
 
-fn seen(operation: Operation, place: Place) -> Decided {
-    let (environment, subject) = (Some(place.environment), place.subject.to_string());
-    Ok((vec![Event::Observed { operation, environment, subject }], Answer::Done))
+fn record_read(operation: Operation, target: SshTarget) -> DecideResult {
+    let (environment, subject) = (Some(target.environment), target.subject.to_string());
+    Ok((vec![Event::Observed { operation, environment, subject }], CommandReply::Done))
 }
 
 /// That the caller may do this, whether something of that name exists or not.
-fn permitted(
-    desk: &Desk<'_>,
+fn authorize(
+    ctx: &RequestContext<'_>,
     operation: Operation,
-    (environment, name, part): (&EnvironmentName, &SecretPath, Part),
-) -> Result<Place, Rejection> {
-    let place = Place::new(environment, name, part)?;
-    desk.permit_operation(operation, environment, place.subject.clone())?;
-    Ok(place)
+    (environment, name, kind): (&EnvironmentName, &SecretPath, PathKind),
+) -> Result<SshTarget, Rejection> {
+    let target = SshTarget::new(environment, name, kind)?;
+    ctx.permit_operation(operation, environment, target.subject.clone())?;
+    Ok(target)
 }
 
-fn known_authority<'a>(state: &'a State, place: &Place) -> Result<&'a Arc<Authority>, Rejection> {
-    let found = state.areas.ssh.authority(&place.environment, &place.name);
-    found.ok_or_else(|| Rejection::not_found("SSH authority", format!("{} in {}", place.name, place.environment)))
+fn find_authority<'a>(state: &'a State, target: &SshTarget) -> Result<&'a Arc<Authority>, Rejection> {
+    let found = state.areas.ssh.authority(&target.environment, &target.name);
+    found.ok_or_else(|| Rejection::not_found("SSH authority", format!("{} in {}", target.name, target.environment)))
 }
 
-fn known_role<'a>(state: &'a State, place: &Place) -> Result<&'a Arc<SshRole>, Rejection> {
-    let found = state.areas.ssh.role(&place.environment, &place.name);
-    found.ok_or_else(|| Rejection::not_found("SSH role", format!("{} in {}", place.name, place.environment)))
+fn find_role<'a>(state: &'a State, target: &SshTarget) -> Result<&'a Arc<SshRole>, Rejection> {
+    let found = state.areas.ssh.role(&target.environment, &target.name);
+    found.ok_or_else(|| Rejection::not_found("SSH role", format!("{} in {}", target.name, target.environment)))
 }
 
-fn put_authority(state: &State, place: Place, authority: &Authority) -> Decided {
-    if authority_beside(&place.name)? != place.name {
+fn put_authority(state: &State, target: SshTarget, authority: &Authority) -> DecideResult {
+    if authority_for(&target.name)? != target.name {
         return Err(Rejection::invalid("an SSH certificate authority must be named ca, in the same folder as its roles"));
     }
-    if known_authority(state, &place).is_ok() {
+    if find_authority(state, &target).is_ok() {
         // Whatever it signs is trusted by name: nobody replaces it by chance.
-        let name = format!("{} in {}", place.name, place.environment);
+        let name = format!("{} in {}", target.name, target.environment);
         return Err(Rejection::Exists { what: "SSH authority".into(), name });
     }
-    if state.areas.ssh.authorities(&place.environment).count() >= limits::SSH_AUTHORITIES_MAX {
-        let most = limits::SSH_AUTHORITIES_MAX;
+    if state.areas.ssh.authorities(&target.environment).count() >= limits::SSH_AUTHORITIES_MAX {
+        let max = limits::SSH_AUTHORITIES_MAX;
         return Err(Rejection::Limit(format!(
-            "{} has reached the limit of {most} SSH certificate authorities",
-            place.environment
+            "{} has reached the limit of {max} SSH certificate authorities",
+            target.environment
         )));
     }
     if !authority.kind.signs() || authority.key.number != 1 {
@@ -252,15 +255,15 @@ fn put_authority(state: &State, place: Place, authority: &Authority) -> Decided 
             limits::TRANSIT_VERSION_BYTES_MAX
         )));
     }
-    check_sealed(&authority.key.sealed, &state.environment(&place.environment)?.about.keys)?;
-    done(SshEvent::AuthorityPut { place, authority: Arc::new(authority.clone()) })
+    check_sealed(&authority.key.sealed, &state.environment(&target.environment)?.metadata.keys)?;
+    done(SshEvent::AuthorityPut { place: target, authority: Arc::new(authority.clone()) })
 }
 
 /// The name without its folders.
-fn base(name: &SecretPath) -> &str {
+fn base_name(name: &SecretPath) -> &str {
     name.as_str().rsplit('/').next().unwrap_or_default()
 }
 
-fn moved(role: &SecretPath, found: u64, expected: u64) -> Rejection {
+fn conflict(role: &SecretPath, found: u64, expected: u64) -> Rejection {
     Rejection::Conflict { path: format!("SSH role {role}"), found: format!("v{found}"), expected: format!("v{expected}") }
 }

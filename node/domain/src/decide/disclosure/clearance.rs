@@ -2,7 +2,7 @@
 
 use super::{Gate, Recipient};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Revision, SecretId};
-use crate::policy::Asking;
+use crate::policy::AccessContext;
 use crate::sealed::SealRef;
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
@@ -72,11 +72,11 @@ impl State {
     #[must_use]
     pub fn scan_clearance<'a>(
         &self,
-        asking: &Asking<'_>,
+        access: &AccessContext<'_>,
         environment: &EnvironmentName,
         (secret, version): (&Secret, &'a Version),
     ) -> Option<Clearance<'a>> {
-        let admitted = Gate::new(self, asking.now, Recipient::Scanner(asking)).admit(environment, &secret.path);
+        let admitted = Gate::new(self, access.now, Recipient::Scanner(access)).admit(environment, &secret.path);
         (admitted.is_ok() && version.state != VersionState::Destroyed).then_some(Clearance(&version.seal))
     }
 

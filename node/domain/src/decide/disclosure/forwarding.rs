@@ -7,7 +7,7 @@ use super::ReadBudget;
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::{Action, Effect, ExposureKey, Incident};
 use crate::areas::stores::{RouteStep, StoresEvent, store_principal};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::decide::areas::break_glass;
 use crate::event::Event;
 use crate::ids::{ConnectionName, EnvironmentName, IdentityName, SecretPath};
@@ -45,25 +45,25 @@ pub(in crate::decide) enum Scope<'a> {
 }
 
 /// The records of all secrets that `events` give a new destination. Each passes the gate and counts against `budget`.
-pub(super) fn records(desk: &Desk<'_>, events: &[Event], budget: &mut ReadBudget<'_>) -> Result<Vec<Event>, Rejection> {
-    let state = desk.state;
+pub(super) fn records(ctx: &RequestContext<'_>, events: &[Event], budget: &mut ReadBudget<'_>) -> Result<Vec<Event>, Rejection> {
+    let state = ctx.state;
     let is_connected = |environment: &EnvironmentName| {
-        !state.areas.stores.of(environment).stores.is_empty() || !state.rotation.of(environment).connections.is_empty()
+        !state.areas.stores.of(environment).stores.is_empty() || !state.rotation.environment(environment).connections.is_empty()
     };
     let scopes = || events.iter().filter_map(scope).filter(|(environment, _)| is_connected(environment));
     if scopes().next().is_none() {
         return Ok(Vec::new());
     }
-    events.iter().try_for_each(|event| check_webhook_schedule(desk, event))?;
-    let after = state.after_events(events, desk.context.stamp, &desk.token.principal)?;
+    events.iter().try_for_each(|event| check_webhook_schedule(ctx, event))?;
+    let after = state.after_events(events, ctx.context.stamp, &ctx.token.principal)?;
     let (mut records, mut unlisted) = (Vec::new(), 0);
     for (environment, scope) in scopes().collect::<BTreeSet<_>>() {
-        let (home, changed) = (state.environment(environment)?, after.environment(environment)?);
-        for secret in home.secrets.values_from::<str>(scope.start()).take_while(|secret| scope.contains(&secret.path)) {
+        let (env, changed) = (state.environment(environment)?, after.environment(environment)?);
+        for secret in env.secrets.values_from::<str>(scope.start()).take_while(|secret| scope.contains(&secret.path)) {
             let Some(changed) = changed.secret_by_id(secret.id) else { continue };
-            let known = destinations(state, environment, secret);
-            for destination in destinations(&after, environment, changed).iter().filter(|found| !known.contains(found)) {
-                permit(desk, (environment, scope), secret, destination)?;
+            let previous = destinations(state, environment, secret);
+            for destination in destinations(&after, environment, changed).iter().filter(|found| !previous.contains(found)) {
+                permit(ctx, (environment, scope), secret, destination)?;
                 if !after.holds_value(environment, secret.id, changed.newest) {
                     continue;
                 }
@@ -75,7 +75,7 @@ pub(super) fn records(desk: &Desk<'_>, events: &[Event], budget: &mut ReadBudget
                     destination: destination.principal(),
                     unlisted: 0,
                 };
-                budget.take(&record).map_err(|rejection| rejection.because(&destination.explanation()))?;
+                budget.charge(&record).map_err(|rejection| rejection.with_detail(&destination.explanation()))?;
                 if records.len() < limits::FORWARDED_RECORDS_MAX || state.areas.protection.is_canary(secret.id) {
                     records.push(record);
                 } else {
@@ -84,33 +84,35 @@ pub(super) fn records(desk: &Desk<'_>, events: &[Event], budget: &mut ReadBudget
             }
         }
     }
-    finish(desk, records, unlisted)
+    finish(ctx, records, unlisted)
 }
 
-fn finish(desk: &Desk<'_>, mut records: Vec<Event>, count: u64) -> Result<Vec<Event>, Rejection> {
-    break_glass::check_effects(desk, &records)?;
-    if count > 0 && desk.state.restricting_grant(&desk.token.accessor).is_some() {
-        let most = limits::FORWARDED_RECORDS_MAX;
-        return Err(Rejection::Limit(format!("a break-glass grant can forward {most} secrets at once: choose a smaller folder")));
+fn finish(ctx: &RequestContext<'_>, mut records: Vec<Event>, count: u64) -> Result<Vec<Event>, Rejection> {
+    break_glass::check_effects(ctx, &records)?;
+    if count > 0 && ctx.state.restricting_grant(&ctx.token.accessor).is_some() {
+        let max = limits::FORWARDED_RECORDS_MAX;
+        return Err(Rejection::Limit(format!("a break-glass grant can forward {max} secrets at once: choose a smaller folder")));
     }
     if let Some(Event::SecretForwarded { unlisted, .. }) = records.last_mut() {
         *unlisted = count;
     }
     // Members of an older release cannot read these records.
-    Ok(if desk.state.members.level() >= CONTROLS_LEVEL { records } else { Vec::new() })
+    Ok(if ctx.state.members.level() >= CONTROLS_LEVEL { records } else { Vec::new() })
 }
 
 fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
     Some(match event {
-        Event::SecretVersionAdded { environment, path, about, .. }
-        | Event::SecretMetadataChanged { environment, path, about, .. }
-            if about.tags.is_some() || about.kind.is_some() =>
+        Event::SecretVersionAdded { environment, path, about: metadata, .. }
+        | Event::SecretMetadataChanged { environment, path, about: metadata, .. }
+            if metadata.tags.is_some() || metadata.kind.is_some() =>
         {
             (environment, Scope::Path(path.as_str()))
         }
         Event::SecretRenamed { environment, from, .. } => (environment, Scope::Path(from.as_str())),
-        Event::Rotation(RotationEvent::SchedulePut { environment, schedule }) => (environment, Scope::of(&schedule.target)),
-        Event::Rotation(RotationEvent::ScheduleDeleted { environment, target }) => (environment, Scope::of(target)),
+        Event::Rotation(RotationEvent::SchedulePut { environment, schedule }) => {
+            (environment, Scope::from_target(&schedule.target))
+        }
+        Event::Rotation(RotationEvent::ScheduleDeleted { environment, target }) => (environment, Scope::from_target(target)),
         // A route may have had another folder before, whose secrets now fall to other routes.
         Event::Rotation(RotationEvent::ConnectionPut { environment, .. })
         | Event::Area(AreaEvent::Stores(
@@ -123,47 +125,52 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
 
 /// Paused routes and deleted versions count, because resuming and undeleting need no `read`.
 fn destinations<'a>(state: &'a State, environment: &EnvironmentName, secret: &Secret) -> Vec<Destination<'a>> {
-    let home = state.areas.stores.of(environment);
-    let stores = home.stores.values().filter_map(|store| {
-        let (route, account) = (home.selecting_route(&store.name, secret)?, (&store.options, store.credential.as_ref()));
+    let env = state.areas.stores.of(environment);
+    let stores = env.stores.values().filter_map(|store| {
+        let (route, account) = (env.selecting_route(&store.name, secret)?, (&store.options, store.credential.as_ref()));
         Some(Destination::Store { name: &store.name, account, remote_prefix: &route.remote_prefix, field: &route.field })
     });
     let connection =
-        state.rotation.of(environment).schedule(secret).and_then(|schedule| connection_of(state, environment, schedule));
+        state.rotation.environment(environment).schedule(secret).and_then(|schedule| connection_of(state, environment, schedule));
     stores.chain(connection.map(|to| Destination::Connection { name: &to.name, kind: to.kind, address: &to.address })).collect()
 }
 
 fn connection_of<'a>(state: &'a State, environment: &EnvironmentName, schedule: &Schedule) -> Option<&'a Connection> {
-    state.rotation.of(environment).connections.get(&schedule.outside.as_ref()?.connection).map(|connection| &**connection)
+    state
+        .rotation
+        .environment(environment)
+        .connections
+        .get(&schedule.outside.as_ref()?.connection)
+        .map(|connection| &**connection)
 }
 
 fn permit(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     (environment, scope): (&EnvironmentName, Scope<'_>),
     secret: &Secret,
     destination: &Destination<'_>,
 ) -> Result<(), Rejection> {
     let is_database = matches!(destination, Destination::Connection { kind, .. } if !kind.is_webhook());
-    let mut permit = desk.gate().admit(environment, &secret.path).map(drop);
+    let mut permit = ctx.gate().admit(environment, &secret.path).map(drop);
     if permit.is_ok() && !is_database {
-        permit = desk.check_unconditional(Capability::Read, environment, Scope::Path(secret.path.as_str()));
+        permit = ctx.check_unconditional(Capability::Read, environment, Scope::Path(secret.path.as_str()));
     }
     // The caller did not name this path, and may not be allowed to list it.
     if let (Err(Rejection::Denied { subject, .. }), Scope::Prefix(_)) = (&mut permit, scope)
-        && !desk.state.sight(&desk.asking(), environment).shows(secret.path.as_str())
+        && !ctx.state.list_filter(&ctx.access(), environment).allows(secret.path.as_str())
     {
         *subject = "an affected secret".to_owned();
     }
-    permit.map_err(|rejection| rejection.because(&destination.explanation()))
+    permit.map_err(|rejection| rejection.with_detail(&destination.explanation()))
 }
 
 /// A schedule also covers secrets that are created later.
-fn check_webhook_schedule(desk: &Desk<'_>, event: &Event) -> Result<(), Rejection> {
+fn check_webhook_schedule(ctx: &RequestContext<'_>, event: &Event) -> Result<(), Rejection> {
     match event {
         Event::Rotation(RotationEvent::SchedulePut { environment, schedule })
-            if connection_of(desk.state, environment, schedule).is_some_and(|to| to.kind.is_webhook()) =>
+            if connection_of(ctx.state, environment, schedule).is_some_and(|to| to.kind.is_webhook()) =>
         {
-            desk.check_unconditional(Capability::Read, environment, Scope::of(&schedule.target))
+            ctx.check_unconditional(Capability::Read, environment, Scope::from_target(&schedule.target))
         }
         _ => Ok(()),
     }
@@ -191,7 +198,7 @@ impl State {
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses to pass on a permission that the caller has only under conditions. A route, webhook or pipeline has no second factor, and
     /// works at any hour.
     pub(in crate::decide) fn check_unconditional(
@@ -215,7 +222,7 @@ impl Desk<'_> {
 }
 
 impl<'a> Scope<'a> {
-    fn of(target: &'a Target) -> Scope<'a> {
+    fn from_target(target: &'a Target) -> Scope<'a> {
         if let Target::Secret(path) = target { Scope::Path(path.as_str()) } else { Scope::Prefix(target.prefix()) }
     }
 

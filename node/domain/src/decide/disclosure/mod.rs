@@ -19,11 +19,11 @@ pub(in crate::decide) use forwarding::Scope;
 use super::areas::break_glass;
 use super::areas::protection::{self, ReadBudget};
 use super::two_person::next_login;
-use super::{Context, Desk};
+use super::{Context, RequestContext};
 use crate::event::Event;
 use crate::identity::Wrapped;
 use crate::ids::{EnvironmentName, Revision, SecretPath, Stamp};
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::secret::{Secret, Version};
 use crate::state::State;
@@ -33,9 +33,9 @@ use crate::token::Token;
 #[derive(Clone, Copy)]
 pub(in crate::decide) enum Recipient<'a> {
     /// The caller of a request, or a destination that the caller chooses.
-    Caller(&'a Desk<'a>),
+    Caller(&'a RequestContext<'a>),
     /// A caller who gets only keyed tags of the value.
-    Scanner(&'a Asking<'a>),
+    Scanner(&'a AccessContext<'a>),
     /// The holder of a wrapping token, on the authority of its creator.
     Bearer(&'a Wrapped),
     /// A store that has no copy of the secret yet.
@@ -65,9 +65,9 @@ impl<'a> Gate<'a> {
     /// Permissions come before the lookup, so that a denial does not show whether the secret exists.
     pub(in crate::decide) fn admit(&self, environment: &EnvironmentName, path: &SecretPath) -> Result<Admitted<'a>, Rejection> {
         match self.recipient {
-            Recipient::Caller(desk) => drop(desk.permit(Capability::Read, environment, path.clone())?),
-            Recipient::Scanner(asking) => {
-                self.state.authorize(asking, Capability::Scan, Some(environment), path.as_str())?;
+            Recipient::Caller(ctx) => drop(ctx.permit(Capability::Read, environment, path.clone())?),
+            Recipient::Scanner(access) => {
+                self.state.authorize(access, Capability::Scan, Some(environment), path.as_str())?;
                 self.check_unsealed(environment, path.as_str())?;
             }
             Recipient::Bearer(wrapped) => {
@@ -76,16 +76,16 @@ impl<'a> Gate<'a> {
             }
             Recipient::NewStore | Recipient::Integration => self.check_unsealed(environment, path.as_str())?,
         }
-        let home = self.state.environment(environment)?;
-        Ok(Admitted { environment: &home.about.name, secret: home.secret(path)? })
+        let env = self.state.environment(environment)?;
+        Ok(Admitted { environment: &env.metadata.name, secret: env.secret(path)? })
     }
 
     /// An operator's seal stops every recipient. A protective seal spares break-glass and integrations.
     pub(in crate::decide) fn check_unsealed(&self, environment: &EnvironmentName, path: &str) -> Result<(), Rejection> {
-        self.state.check_open_at(environment, path)?;
+        self.state.check_unsealed_at(environment, path)?;
         let credential = match self.recipient {
-            Recipient::Caller(desk) => Some(&desk.token.accessor),
-            Recipient::Scanner(asking) => Some(&asking.token.accessor),
+            Recipient::Caller(ctx) => Some(&ctx.token.accessor),
+            Recipient::Scanner(access) => Some(&access.token.accessor),
             Recipient::Bearer(wrapped) => Some(&wrapped.accessor),
             Recipient::NewStore => None,
             Recipient::Integration => return Ok(()),
@@ -103,9 +103,9 @@ impl<'a> Gate<'a> {
             next_login(&state.identity, creator).is_some()
                 || state
                     .tokens()
-                    .any(|token| token.principal == *creator && state.is_good_at(token, self.now) && has_changed(token))
+                    .any(|token| token.principal == *creator && state.is_active_at(token, self.now) && has_changed(token))
         };
-        if state.could(creator, Capability::Read, (environment, &[path.as_str()]), self.now) || !has_credential() {
+        if state.could_access(creator, Capability::Read, (environment, &[path.as_str()]), self.now) || !has_credential() {
             return Ok(());
         }
         Err(Rejection::Denied {
@@ -130,7 +130,7 @@ impl Admitted<'_> {
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     pub(in crate::decide) fn gate(&self) -> Gate<'_> {
         Gate::new(self.state, self.context.stamp, Recipient::Caller(self))
     }
@@ -142,10 +142,10 @@ pub(in crate::decide) fn read_record(environment: &EnvironmentName, secret: &Sec
 }
 
 /// Adds the records of what a request forwards, and refuses it if all that it discloses exceeds the caller's limits.
-pub(super) fn review(desk: &Desk<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
-    let mut budget = ReadBudget::of(desk.state, desk.token, desk.context.stamp);
-    events.iter().try_for_each(|event| budget.take(event))?;
-    let forwarded = forwarding::records(desk, events, &mut budget)?;
+pub(super) fn review(ctx: &RequestContext<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
+    let mut budget = ReadBudget::new(ctx.state, ctx.token, ctx.context.stamp);
+    events.iter().try_for_each(|event| budget.charge(event))?;
+    let forwarded = forwarding::records(ctx, events, &mut budget)?;
     events.extend(forwarded);
     Ok(())
 }

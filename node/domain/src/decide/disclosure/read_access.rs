@@ -1,7 +1,7 @@
 //! Tells clients when values that they have cached may no longer pass the gate.
 
 use crate::ids::{EnvironmentName, Stamp};
-use crate::policy::Asking;
+use crate::policy::AccessContext;
 use crate::state::State;
 use crate::token::Token;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -10,12 +10,12 @@ impl State {
     /// A number that changes with the caller's policies, and when a condition on `read` begins or ceases to hold. `None` while a protective
     /// seal stops all their reads. Compare it only within one process.
     #[must_use]
-    pub fn read_access(&self, asking: &Asking<'_>, environment: &EnvironmentName) -> Option<u64> {
-        let token = asking.token;
-        self.check_protective_seal(Some(&token.accessor), environment, asking.now).ok()?;
+    pub fn read_access(&self, access: &AccessContext<'_>, environment: &EnvironmentName) -> Option<u64> {
+        let token = access.token;
+        self.check_protective_seal(Some(&token.accessor), environment, access.now).ok()?;
         let mut hasher = DefaultHasher::new();
         self.policy_stamps(token).iter().for_each(|stamp| stamp.map(|at| at.0).hash(&mut hasher));
-        self.grants_of(token).read_conditions_met(environment, &asking.circumstances()).hash(&mut hasher);
+        self.grants_of(token).read_conditions_met(environment, &access.condition_context()).hash(&mut hasher);
         Some(hasher.finish())
     }
 

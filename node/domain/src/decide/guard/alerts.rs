@@ -18,12 +18,12 @@ use std::collections::HashMap;
 /// the same kind with the same subject is one alert that counts up. `None` when it was counted so often that more says nothing.
 #[must_use]
 pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
-    let subject = limits::cut(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
-    let repeated = state.guard.outbox.repeated(kind, &subject, state.stamp);
+    let subject = limits::truncate(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
+    let repeated = state.guard.outbox.find_duplicate(kind, &subject, state.stamp);
     if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX && alert.severity >= severity) {
         return None;
     }
-    let text = limits::cut(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
+    let text = limits::truncate(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
     Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
 }
 
@@ -70,23 +70,23 @@ pub(crate) fn approval_outcome(
 pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
-        let is_active = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if is_active { safe.extend(character.escape_default()) } else { safe.push(character) }
+        let is_unsafe = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if is_unsafe { safe.extend(character.escape_default()) } else { safe.push(character) }
     }
     safe
 }
 
 /// Denials of the last minute, as the leader remembers them. They go with the leader: a burst is noticed by whoever saw it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Recent {
+pub(crate) struct RecentDenials {
     /// By principal, or by address where no valid token was shown: since when, how many, and whether one was a write.
     /// Invariant: bounded.
     denials: HashMap<String, (Stamp, u32, bool)>,
 }
 
-impl Recent {
+impl RecentDenials {
     /// Counts a denied request; `true` when they have become a burst just now. Writes count once: an import makes one for each key.
-    fn denied(&mut self, who: &str, now: Stamp, is_write: bool) -> bool {
+    fn record(&mut self, who: &str, now: Stamp, is_write: bool) -> bool {
         let expired = |since: Stamp| now >= since.plus_ms(limits::BURST_WINDOW_MS);
         if self.denials.len() >= limits::BURST_PRINCIPALS_MAX && !self.denials.contains_key(who) {
             self.denials.retain(|_, (since, ..)| !expired(*since));
@@ -107,40 +107,40 @@ impl Recent {
 }
 
 /// What goes with the events of a decision. It costs next to nothing where nobody is refused and the address is known.
-pub(crate) fn of_decision(
+pub(crate) fn follow_up_events(
     state: &State,
     context: &Context,
     token: Option<&Token>,
-    recent: &mut Recent,
+    recent: &mut RecentDenials,
     events: &[Event],
 ) -> Vec<Event> {
-    let mut noticed = Vec::new();
+    let mut added = Vec::new();
     let mut denied = None;
     for event in events {
-        noticed.extend(super::event_alerts::of_event(state, context, token, event));
+        added.extend(super::event_alerts::alert_for(state, context, token, event));
         if let (Event::Identity(event), Some(token)) = (event, token) {
-            noticed.extend(credentials::accompanying_records(state, token, event, context.stamp));
-            noticed.extend(people::role_record(state, token, event, context.stamp));
+            added.extend(credentials::accompanying_records(state, token, event, context.stamp));
+            added.extend(people::role_record(state, token, event, context.stamp));
         }
         if let Some(token) = token {
-            noticed.extend(people::provider_records(state, token, event, context.stamp));
+            added.extend(people::provider_records(state, token, event, context.stamp));
         }
         let Event::Refused { operation, rejection, .. } = event else { continue };
         denied = denied.or(rejection.is_denial().then_some(*operation));
-        let raised = of_rejection(state, context.stamp, token, *operation, rejection);
-        noticed.extend(raised.filter(|raised| !noticed.iter().any(|known| concerns_same(known, raised))));
+        let raised = rejection_alert(state, context.stamp, token, *operation, rejection);
+        added.extend(raised.filter(|raised| !added.iter().any(|earlier| is_same_alert(earlier, raised))));
     }
     if let Some(operation) = denied {
-        noticed.extend(of_denials(state, context, token, recent, operation));
+        added.extend(burst_alert(state, context, token, recent, operation));
     }
     if let (Some(token), Some(address)) = (token, context.address) {
-        noticed.extend(of_address(state, &token.principal, address, context.stamp));
+        added.extend(new_address_events(state, &token.principal, address, context.stamp));
     }
-    noticed
+    added
 }
 
 /// A message often repeats within one decision: one alert is enough.
-fn concerns_same(one: &Event, other: &Event) -> bool {
+fn is_same_alert(one: &Event, other: &Event) -> bool {
     match (one, other) {
         (
             Event::Guard(GuardEvent::AlertRaised { kind, subject, .. }),
@@ -150,12 +150,18 @@ fn concerns_same(one: &Event, other: &Event) -> bool {
     }
 }
 
-fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Operation, rejection: &Rejection) -> Option<Event> {
+fn rejection_alert(
+    state: &State,
+    now: Stamp,
+    token: Option<&Token>,
+    operation: Operation,
+    rejection: &Rejection,
+) -> Option<Event> {
     match rejection {
         Rejection::Violation { principal, subject, environment, .. } => {
-            let concerns = format!("{principal} in {environment}");
+            let topic = format!("{principal} in {environment}");
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
-            let earlier = state.guard.outbox.repeated(AlertKind::Violation, &concerns, now);
+            let earlier = state.guard.outbox.find_duplicate(AlertKind::Violation, &topic, now);
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
             // Below this level, a note would keep a later critical alert from its sinks.
             let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
@@ -165,7 +171,7 @@ fn of_rejection(state: &State, now: Stamp, token: Option<&Token>, operation: Ope
                 return None;
             }
             let is_note = is_mistake && !is_persistent;
-            alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &concerns, text)
+            alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &topic, text)
         }
         Rejection::Denied { principal, subject, environment, .. }
             if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) =>
@@ -196,11 +202,11 @@ fn is_likely_mistake(state: &State, token: Option<&Token>, operation: Operation)
     }
 }
 
-fn of_denials(
+fn burst_alert(
     state: &State,
     context: &Context,
     token: Option<&Token>,
-    recent: &mut Recent,
+    recent: &mut RecentDenials,
     operation: Operation,
 ) -> Option<Event> {
     let who = match (token, context.address) {
@@ -208,7 +214,7 @@ fn of_denials(
         (None, Some(address)) => format!("address {address}"),
         (None, None) => "an unauthenticated client".to_owned(),
     };
-    if !recent.denied(&who, context.stamp, token.is_some() && operation == Operation::SecretPut) {
+    if !recent.record(&who, context.stamp, token.is_some() && operation == Operation::SecretPut) {
         return None;
     }
     let text = format!("{who} was denied {} times or more within a minute", limits::BURST_DENIALS);
@@ -216,8 +222,8 @@ fn of_denials(
 }
 
 /// An address that the principal never came from before is remembered, and told of where it is not the first one.
-fn of_address(state: &State, principal: &PrincipalName, address: std::net::IpAddr, now: Stamp) -> Vec<Event> {
-    let known = state.guard.known.of(principal);
+fn new_address_events(state: &State, principal: &PrincipalName, address: std::net::IpAddr, now: Stamp) -> Vec<Event> {
+    let known = state.guard.addresses.get(principal);
     if known.is_some_and(|known| !known.is_new(address, now)) {
         return Vec::new();
     }

@@ -1,7 +1,7 @@
 //! Which approvals of promotions, change requests and emergencies count: those of principals who could still give them.
 
 use super::alerts;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::decide::two_person::next_login;
 use crate::event::Event;
 use crate::guard::{AlertKind, Promotion, Severity};
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Approvals<'a> {
     /// Who could still do so.
-    pub counting: Vec<&'a PrincipalName>,
+    pub valid: Vec<&'a PrincipalName>,
     /// Who could not: no valid token and no login of theirs allows it any more.
     pub lapsed: Vec<&'a PrincipalName>,
 }
@@ -25,11 +25,11 @@ pub struct Approvals<'a> {
 impl Approvals<'_> {
     /// Refuses `what` if too few are valid.
     pub(in crate::decide) fn require(self, state: &State, what: String, needed: u32) -> Result<(), Rejection> {
-        let Approvals { counting, lapsed } = self;
-        if counting.len() >= needed as usize {
+        let Approvals { valid, lapsed } = self;
+        if valid.len() >= needed as usize {
             return Ok(());
         }
-        let mut found = format!("{} of {needed} approvals", counting.len());
+        let mut found = format!("{} of {needed} approvals", valid.len());
         if !lapsed.is_empty() {
             let who: Vec<_> = lapsed.into_iter().map(|who| state.label(who)).collect();
             found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));
@@ -38,7 +38,7 @@ impl Approvals<'_> {
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// That as many approved a plan as its target wants, and could do so still.
     pub(super) fn check_approved(&self, plan: &Promotion) -> Result<(), Rejection> {
         self.state.approvals(plan, self.context.stamp).require(
@@ -50,40 +50,46 @@ impl Desk<'_> {
 
     /// An alert if one person may have asked for `what` and approved it under another name, or approved it under two. That is not refused, because an
     /// administrator may have made these names for two people.
-    pub(in crate::decide) fn one_hand(
+    pub(in crate::decide) fn same_person_alert(
         &self,
         (kind, what): (AlertKind, &str),
-        (asked, makers): (&PrincipalName, &[PrincipalName]),
+        (requester, creators): (&PrincipalName, &[PrincipalName]),
         approved_by: &[PrincipalName],
     ) -> Option<Event> {
         let who = &self.token.principal;
         let approved_too = |other: &PrincipalName| {
             let tokens = self.state.tokens_of(other);
-            let makers: Vec<_> = tokens.flat_map(|token| self.state.names_behind(token)).cloned().collect();
-            Some(format!("{other} and {who} approved {what}, and {}", self.why_one_hand(&makers)?))
+            let creators: Vec<_> = tokens.flat_map(|token| self.state.lineage_principals(token)).cloned().collect();
+            Some(format!("{other} and {who} approved {what}, and {}", self.why_same_creator(&creators)?))
         };
-        let asked_for_it = self.why_one_hand(makers).map(|why| format!("{asked} asked for {what}, {who} approved it, and {why}"));
-        let told = asked_for_it.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
+        let requested_too =
+            self.why_same_creator(creators).map(|why| format!("{requester} asked for {what}, {who} approved it, and {why}"));
+        let text = requested_too.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
         alerts::alert(
             self.state,
             kind,
             Severity::Warning,
             who.as_str(),
-            format!("{told}: check that they are two different people"),
+            format!("{text}: check that they are two different people"),
         )
     }
 
     /// Why the caller may be the same person as the one to whose token `makers` led.
-    fn why_one_hand(&self, makers: &[PrincipalName]) -> Option<String> {
+    fn why_same_creator(&self, creators: &[PrincipalName]) -> Option<String> {
         let all_names = |name: &PrincipalName| self.state.areas.entities.all_logins_of(name);
-        let makers: BTreeSet<_> = makers.iter().flat_map(all_names).collect();
+        let creators: BTreeSet<_> = creators.iter().flat_map(all_names).collect();
         let lineage = || self.state.lineage(self.token);
-        let before = lineage().skip(1).filter(|maker| !self.state.gives_root(maker)).map(|maker| &maker.principal);
+        let ancestors = lineage().skip(1).filter(|creator| !self.state.has_root(creator)).map(|creator| &creator.principal);
         // A token that outlives its maker's token has no parent. Only its note tells that it was made by another one.
-        let is_noted =
-            |token: &&Token| self.state.identity.token_note(&token.accessor).is_some_and(|note| !note.makers.is_empty());
-        let noted = lineage().filter(is_noted).map(|token| &token.created_by).filter(|maker| maker.as_str() != ROOT);
-        before.chain(noted).find(|maker| makers.contains(*maker)).map(|maker| format!("{maker} created the tokens of both"))
+        let has_creators = |token: &&Token| {
+            self.state.identity.token_attributes(&token.accessor).is_some_and(|attributes| !attributes.makers.is_empty())
+        };
+        let recorded_creators =
+            lineage().filter(has_creators).map(|token| &token.created_by).filter(|creator| creator.as_str() != ROOT);
+        ancestors
+            .chain(recorded_creators)
+            .find(|creator| creators.contains(*creator))
+            .map(|creator| format!("{creator} created the tokens of both"))
     }
 }
 
@@ -109,40 +115,40 @@ impl State {
 
     fn approvals_on<'a>(
         &self,
-        place: (&EnvironmentName, &[&str]),
-        asked_by: &PrincipalName,
+        scope: (&EnvironmentName, &[&str]),
+        requested_by: &PrincipalName,
         approved_by: &'a [PrincipalName],
         now: Stamp,
     ) -> Approvals<'a> {
-        self.count_people(asked_by, approved_by, now, |who| self.could_approve(who, place, now))
+        self.count_people(requested_by, approved_by, now, |who| self.could_approve(who, scope, now))
     }
 
     /// Each person counts once, and the one who asked does not count, whatever names they log in by. That two names belong to one person can
     /// become known after an approval.
     pub(in crate::decide) fn count_people<'a>(
         &self,
-        asked_by: &PrincipalName,
+        requested_by: &PrincipalName,
         approved_by: &'a [PrincipalName],
         now: Stamp,
         could_approve: impl Fn(&PrincipalName) -> bool,
     ) -> Approvals<'a> {
-        let requester = self.person(asked_by);
+        let requester = self.person(requested_by);
         let mut counted: Vec<&PrincipalName> = Vec::new();
-        let (counting, lapsed) = approved_by.iter().partition(|who| {
-            let is_another =
-                self.person(who).why_same(&requester).is_none() && !counted.iter().any(|other| self.are_one(other, who, now));
-            let counts = is_another && could_approve(who);
-            if counts {
+        let (valid, lapsed) = approved_by.iter().partition(|who| {
+            let is_another = self.person(who).why_same(&requester).is_none()
+                && !counted.iter().any(|other| self.are_one_person(other, who, now));
+            let is_valid = is_another && could_approve(who);
+            if is_valid {
                 counted.push(*who);
             }
-            counts
+            is_valid
         });
-        Approvals { counting, lapsed }
+        Approvals { valid, lapsed }
     }
 
     /// Whether a principal could use `capability` on all these paths, by its next login or by a token that it has.
     #[must_use]
-    pub fn could(
+    pub fn could_access(
         &self,
         who: &PrincipalName,
         capability: Capability,
@@ -152,6 +158,6 @@ impl State {
         let by_login = next_login(&self.identity, who)
             .is_some_and(|grants| paths.iter().all(|path| self.login_could((who, grants), capability, Some(environment), path)));
         let by_token = |token: &Token| paths.iter().all(|path| self.token_could(token, capability, Some(environment), path));
-        by_login || self.tokens_of(who).any(|token| self.is_good_at(token, now) && by_token(token))
+        by_login || self.tokens_of(who).any(|token| self.is_active_at(token, now) && by_token(token))
     }
 }

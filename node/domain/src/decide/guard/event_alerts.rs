@@ -1,8 +1,8 @@
 //! What happens to seals, keys and logins that somebody should hear of, whoever asked for it: each is raised as an alert.
 
 use super::alerts::alert;
-use crate::decide::identity::locks;
-use crate::decide::{Context, FOUNDER};
+use crate::decide::identity::triggers_lockout;
+use crate::decide::{Context, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::identity::IdentityEvent;
@@ -15,21 +15,22 @@ use crate::rotation::{RotationEvent, RunStep};
 use crate::state::State;
 use crate::token::Token;
 
-const COPY_OF_OLD_SEAL: &str =
-    "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal";
-const COPY_OF_OLD_VERSION: &str = "; back up a node's seal.json again before you disable an old version of its KMS key";
+const OLD_SEAL_HINT: &str = "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal";
+const OLD_KMS_KEY_HINT: &str = "; back up a node's seal.json again before you disable an old version of its KMS key";
 const OLD_SEAL_SECTION: &str = "operate/alerts.md#the-copy-of-the-seal-is-old";
 
 /// The alert that goes with an event, decided on `state`.
-pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, event: &Event) -> Option<Event> {
+pub(super) fn alert_for(state: &State, context: &Context, token: Option<&Token>, event: &Event) -> Option<Event> {
     match event {
-        Event::Keys(event) => of_keys(state, token, event),
-        Event::Recovery(event) => of_recovery(state, event),
-        Event::Rotation(event) => {
-            of_rotation(state, context, event).or_else(|| of_emergency(state, event)).or_else(|| of_left_keys(state, event))
-        }
-        Event::Repair(RepairEvent::Repair { node, part, step }) => of_repair(state, node, *part, step),
-        Event::Identity(IdentityEvent::LoginFailed { user: Some(name), cause, .. }) if locks(state, context, name, *cause) => {
+        Event::Keys(event) => keys_alert(state, token, event),
+        Event::Recovery(event) => recovery_alert(state, event),
+        Event::Rotation(event) => rotation_alert(state, context, event)
+            .or_else(|| emergency_alert(state, event))
+            .or_else(|| leftover_keys_alert(state, event)),
+        Event::Repair(RepairEvent::Repair { node, part, step }) => repair_alert(state, node, *part, step),
+        Event::Identity(IdentityEvent::LoginFailed { user: Some(name), cause, .. })
+            if triggers_lockout(state, context, name, *cause) =>
+        {
             let text = format!("{name} failed to log in too often and is temporarily locked out");
             alert(state, AlertKind::Lockout, Severity::Warning, &format!("user {name}"), text)
         }
@@ -38,8 +39,8 @@ pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, 
 }
 
 /// Opposites have subjects of their own: an alert that counts up says what happened the first time.
-fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Event> {
-    let who = token.map_or(FOUNDER, |token| token.principal.as_str());
+fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Event> {
+    let who = token.map_or(SYSTEM_PRINCIPAL, |token| token.principal.as_str());
     let (kind, severity, subject, text) = match event {
         KeysEvent::EnvironmentSealed { environment } => {
             let text = format!("{who} sealed {environment}: its secrets cannot be read or written until it is unsealed");
@@ -56,8 +57,8 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
             (AlertKind::Key, Severity::Critical, format!("root token {subject}"), text)
         }
         KeysEvent::NodeSealedAlone { subject, accessor, .. } => {
-            let known = state.token_by_accessor(accessor).map(|token| token.principal.to_string());
-            let by = known.unwrap_or_else(|| format!("the holder of token {accessor}"));
+            let principal = state.token_by_accessor(accessor).map(|token| token.principal.to_string());
+            let by = principal.unwrap_or_else(|| format!("the holder of token {accessor}"));
             let text = format!("{by} sealed {subject} while the cluster had no quorum, so this is recorded only now");
             (AlertKind::Seal, Severity::Warning, format!("{subject} sealed alone"), text)
         }
@@ -66,16 +67,16 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         }
         KeysEvent::SealChanged { seal } => {
             // A new root key changes the seal file, too, but has its own alert about the copy.
-            let is_another = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
+            let is_new_seal = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
             let has_kms = !matches!(seal.kind.as_str(), "key-file" | "passphrase" | "shamir");
-            let aside = if is_another {
-                with_manual(COPY_OF_OLD_SEAL, OLD_SEAL_SECTION)
+            let hint = if is_new_seal {
+                with_manual(OLD_SEAL_HINT, OLD_SEAL_SECTION)
             } else if has_kms {
-                with_manual(COPY_OF_OLD_VERSION, OLD_SEAL_SECTION)
+                with_manual(OLD_KMS_KEY_HINT, OLD_SEAL_SECTION)
             } else {
                 String::new()
             };
-            let text = format!("the seal was changed: it is {} now, generation {}{aside}", seal.kind, seal.generation);
+            let text = format!("the seal was changed: it is {} now, generation {}{hint}", seal.kind, seal.generation);
             (AlertKind::Seal, Severity::Warning, format!("the seal, generation {}", seal.generation), text)
         }
         KeysEvent::EnvironmentKeyAdded { environment, version, .. } => {
@@ -105,7 +106,7 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
     alert(state, kind, severity, &subject, text)
 }
 
-fn of_recovery(state: &State, event: &RecoveryEvent) -> Option<Event> {
+fn recovery_alert(state: &State, event: &RecoveryEvent) -> Option<Event> {
     match event {
         RecoveryEvent::SnapshotFailed { to, why } => {
             let text = format!("a snapshot that was due was not saved to {to}: {why}");
@@ -121,7 +122,7 @@ fn of_recovery(state: &State, event: &RecoveryEvent) -> Option<Event> {
 }
 
 /// Damage is somebody's business though it is repaired: a disk that lies once lies again.
-fn of_repair(state: &State, node: &str, part: RepairPart, step: &RepairStep) -> Option<Event> {
+fn repair_alert(state: &State, node: &str, part: RepairPart, step: &RepairStep) -> Option<Event> {
     let part = part.word();
     match step {
         RepairStep::Began { found } => {
@@ -137,15 +138,15 @@ fn of_repair(state: &State, node: &str, part: RepairPart, step: &RepairStep) -> 
 }
 
 /// The second failure in a row is somebody's business, and each day that a secret is late more urgent than the failures before it.
-fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Option<Event> {
+fn rotation_alert(state: &State, context: &Context, event: &RotationEvent) -> Option<Event> {
     let RotationEvent::RunStepped { environment, path, secret, step: RunStep::Failed { why } | RunStep::Refused { why }, .. } =
         event
     else {
         return None;
     };
-    let run = state.rotation.of(environment).runs.get(secret)?;
+    let run = state.rotation.environment(environment).runs.get(secret)?;
     // Once readers have the new value, what can be late is the end of the old one.
-    let due = if run.is_finished() { run.since } else { run.beginning.due };
+    let due = if run.is_published() { run.since } else { run.beginning.due };
     let days_late = |at: Stamp| at.0.saturating_sub(due.0) / (limits::LATE_MS * 1000);
     let (before, now) = (days_late(run.failed), days_late(context.stamp));
     let severity = match run.failures + 1 {
@@ -154,7 +155,7 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
         _ => return None,
     };
     let days = if now == 1 { "a day".to_owned() } else { format!("{now} days") };
-    let what = match (run.is_finished(), severity) {
+    let what = match (run.is_published(), severity) {
         (false, Severity::Critical) => {
             format!("the rotation of {path} in {environment} is {days} late; readers still get the current value")
         }
@@ -170,7 +171,7 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
 }
 
 /// Keys that a rotation will not revoke, because it cannot prove that they are the secret's. Nothing else would name them.
-fn of_left_keys(state: &State, event: &RotationEvent) -> Option<Event> {
+fn leftover_keys_alert(state: &State, event: &RotationEvent) -> Option<Event> {
     let RotationEvent::RunStepped { environment, path, secret, step, .. } = event else { return None };
     let (severity, subject, text) = match step {
         RunStep::KeysLeft { ids } => {
@@ -184,7 +185,7 @@ fn of_left_keys(state: &State, event: &RotationEvent) -> Option<Event> {
         // A value that fails its test may still work for others: from another address, or without a stray line break.
         RunStep::KeyRequested { ledger } if ledger.current.is_none() => {
             let others: Vec<&str> = ledger.before.iter().filter(|id| !ledger.owned.contains(id)).map(String::as_str).collect();
-            let run = state.rotation.of(environment).runs.get(secret).filter(|_| !others.is_empty())?;
+            let run = state.rotation.environment(environment).runs.get(secret).filter(|_| !others.is_empty())?;
             let text = format!(
                 "the old value of {path} in {environment} fails its test, so Holdfast cannot tell which key it is, and will not \
                  revoke it. If it is one of these, delete it in the rotation target: {}",
@@ -194,12 +195,12 @@ fn of_left_keys(state: &State, event: &RotationEvent) -> Option<Event> {
         }
         _ => return None,
     };
-    let text = limits::cut(text, limits::ALERT_TEXT_BYTES_MAX);
+    let text = limits::truncate(text, limits::ALERT_TEXT_BYTES_MAX);
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {subject}"), text)
 }
 
 /// Raises a critical alert when an emergency rotation ends without a new value. The leaked value may still be in use then.
-fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
+fn emergency_alert(state: &State, event: &RotationEvent) -> Option<Event> {
     let (environment, path, why) = match event {
         RotationEvent::RunStepped {
             environment,
@@ -208,17 +209,17 @@ fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
             step: RunStep::GivenUp { why } | RunStep::Cancelled { why },
             ..
         } => {
-            let home = state.rotation.of(environment);
-            (home.runs.get(secret)?.is_emergency() && !home.is_urgent(*secret)).then_some((environment, path, why))?
+            let rotation = state.rotation.environment(environment);
+            (rotation.runs.get(secret)?.is_emergency() && !rotation.is_urgent(*secret)).then_some((environment, path, why))?
         }
         RotationEvent::Unwanted { environment, path, secret, why } => {
-            state.rotation.of(environment).is_urgent(*secret).then_some((environment, path, why))?
+            state.rotation.environment(environment).is_urgent(*secret).then_some((environment, path, why))?
         }
         _ => return None,
     };
-    let home = state.rotation.of(environment);
+    let rotation = state.rotation.environment(environment);
     let is_issued = matches!(event, RotationEvent::RunStepped { secret, .. }
-        if home.runs.get(secret).is_some_and(|run| home.issuer_of(&run.beginning).is_some()));
+        if rotation.runs.get(secret).is_some_and(|run| rotation.issuer_of(&run.beginning).is_some()));
     let unless = if is_issued {
         "the old key may still work. Revoke it at its issuer, or if it is still the current value"
     } else {

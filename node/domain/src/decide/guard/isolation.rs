@@ -2,13 +2,13 @@
 
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::APPROVALS_LEVEL;
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::{NO_RULE, Rejection};
 use crate::state::State;
 use crate::token::Token;
 
 /// What a rule can allow on secrets, rather than on the system.
-const ON_SECRETS: [Capability; 10] = [
+const SECRET_CAPABILITIES: [Capability; 10] = [
     Capability::Read,
     Capability::Create,
     Capability::Update,
@@ -24,33 +24,33 @@ const ON_SECRETS: [Capability; 10] = [
 /// A denial in `environment` as it is told: a violation where the token may do nothing at all there, and something elsewhere.
 ///
 /// An environment that does not exist is no wall, and says nothing either: its denial stays what it is.
-pub(crate) fn sharpened(
+pub(crate) fn classify_denial(
     state: &State,
-    asking: &Asking<'_>,
+    access: &AccessContext<'_>,
     environment: &EnvironmentName,
     subject: &str,
     rejection: Rejection,
 ) -> Rejection {
-    let crosses = matches!(rejection, Rejection::Denied { .. })
+    let is_violation = matches!(rejection, Rejection::Denied { .. })
         && state.environments.contains_key(environment)
-        && !state.has_business(asking.token, environment)
-        && (asking.is_bound_elsewhere(Some(environment)) || !state.acl_reaches(asking.token, environment))
-        && state.environments.keys().any(|other| other != environment && state.has_business(asking.token, other));
-    if !crosses {
+        && !state.has_any_access(access.token, environment)
+        && (access.is_out_of_scope(Some(environment)) || !state.acl_reaches(access.token, environment))
+        && state.environments.keys().any(|other| other != environment && state.has_any_access(access.token, other));
+    if !is_violation {
         let lacks_rule = matches!(&rejection, Rejection::Denied { why, .. } if why == NO_RULE);
         if lacks_rule
-            && is_stray_read(state, asking.token, &rejection)
-            && let Some(own) = readable_in(state, asking, environment, subject)
+            && is_stray_read(state, access.token, &rejection)
+            && let Some(own) = readable_in(state, access, environment, subject)
         {
-            return rejection.because(&format!(". Did you mean {own}:{subject}?"));
+            return rejection.with_detail(&format!(". Did you mean {own}:{subject}?"));
         }
         return rejection;
     }
     Rejection::Violation {
-        principal: asking.token.principal.to_string(),
+        principal: access.token.principal.to_string(),
         subject: subject.to_owned(),
         environment: environment.to_string(),
-        hint: readable_in(state, asking, environment, subject)
+        hint: readable_in(state, access, environment, subject)
             .map(|own| format!(": the one for {own} is {own}:{subject}"))
             .unwrap_or_default(),
     }
@@ -61,38 +61,38 @@ pub(crate) fn sharpened(
 /// A developer who lists and approves in production is an example. That stays a denial, so no detection rule counts it as a violation.
 pub(super) fn is_stray_read(state: &State, token: &Token, rejection: &Rejection) -> bool {
     let Rejection::Denied { capability, environment, .. } = rejection else { return false };
-    let Ok(asked) = EnvironmentName::parse(environment) else { return false };
+    let Ok(requested) = EnvironmentName::parse(environment) else { return false };
     let reads = |name: &EnvironmentName| state.grants_of(token).estimate_in(name).has(Capability::Read);
     capability == Capability::Read.word()
         && state.members().level() >= APPROVALS_LEVEL
-        && state.environments.contains_key(&asked)
-        && !reads(&asked)
-        && !state.acl_reaches(token, &asked)
+        && state.environments.contains_key(&requested)
+        && !reads(&requested)
+        && !state.acl_reaches(token, &requested)
         && state.environments.keys().any(reads)
 }
 
 impl State {
     /// Whether the token may do anything with secrets of this environment, at some hour or from some place.
     #[must_use]
-    pub fn has_business(&self, token: &Token, environment: &EnvironmentName) -> bool {
+    pub fn has_any_access(&self, token: &Token, environment: &EnvironmentName) -> bool {
         let bound = &token.terms.environments;
         if !bound.is_empty() && !bound.contains(environment) {
             return false;
         }
         let allowed = self.grants_of(token).estimate_in(environment);
-        ON_SECRETS.iter().any(|capability| allowed.has(*capability))
+        SECRET_CAPABILITIES.iter().any(|capability| allowed.has(*capability))
     }
 }
 
 /// Where the same path may be read. It tells only what its reader may know anyway, and nothing of what was asked for.
-fn readable_in(state: &State, asking: &Asking<'_>, asked: &EnvironmentName, subject: &str) -> Option<EnvironmentName> {
+fn readable_in(state: &State, access: &AccessContext<'_>, requested: &EnvironmentName, subject: &str) -> Option<EnvironmentName> {
     let path = SecretPath::parse(subject).ok()?;
-    let own = state.environments.iter().find(|(name, home)| {
-        *name != asked
-            && home.secrets.contains_key(&path)
-            && state.has_business(asking.token, name)
-            && state.keys.check_open(name).is_ok()
-            && state.authorize(asking, Capability::Read, Some(name), subject.to_owned()).is_ok()
+    let own = state.environments.iter().find(|(name, env)| {
+        *name != requested
+            && env.secrets.contains_key(&path)
+            && state.has_any_access(access.token, name)
+            && state.keys.check_unsealed(name).is_ok()
+            && state.authorize(access, Capability::Read, Some(name), subject.to_owned()).is_ok()
     });
     own.map(|(name, _)| name.clone())
 }

@@ -12,9 +12,11 @@ mod visibility;
 pub use approvals::Approvals;
 pub(super) use value_rules::Incoming;
 
-use super::{Answer, Context, Decided, Desk};
+use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
-use crate::guard::{AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardUpkeep, Severity, Sink, SinkKind, SinkWish};
+use crate::guard::{
+    AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardSystemCommand, Severity, Sink, SinkKind, SinkSpec,
+};
 use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation, SINK_ROUTING_LEVEL};
@@ -22,19 +24,19 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-impl Desk<'_> {
-    pub(crate) fn decide_guard(&self, command: GuardCommand) -> Decided {
+impl RequestContext<'_> {
+    pub(crate) fn decide_guard(&self, command: GuardCommand) -> DecideResult {
         match command {
             GuardCommand::ListAlerts => self.observe_system(Capability::Alerts, Operation::AlertList, String::new()),
             GuardCommand::Acknowledge { alert } => self.acknowledge(alert),
             GuardCommand::TestAlert { severity, text } => self.test_alert(severity, text),
             GuardCommand::ListSinks => self.observe_system(Capability::Alerts, Operation::SinkList, String::new()),
-            GuardCommand::PutSink(wish) => self.put_sink(wish, Vec::new()),
+            GuardCommand::PutSink(spec) => self.put_sink(spec, Vec::new()),
             GuardCommand::PutRoutedSink { sink, kinds } => self.put_sink(sink, kinds),
             GuardCommand::DeleteSink { name } => self.delete_sink(name),
             GuardCommand::SetEnvironment { environment, change } => self.set_environment(environment, change),
             GuardCommand::PlanPromotion { from, to, items } => self.plan_promotion(from, to, items),
-            GuardCommand::ReadPromotion { id } => self.look_at_promotion(id),
+            GuardCommand::ReadPromotion { id } => self.read_promotion(id),
             GuardCommand::ListPromotions => self.list_promotions(),
             GuardCommand::ApprovePromotion { id } => self.approve_promotion(id),
             GuardCommand::RejectPromotion { id, reason } => self.reject_promotion(id, reason),
@@ -47,17 +49,17 @@ impl Desk<'_> {
         }
     }
 
-    fn acknowledge(&self, alert: u64) -> Decided {
+    fn acknowledge(&self, alert: u64) -> DecideResult {
         self.permit_system(Capability::Alerts, &format!("alert-{alert}"))?;
         let outbox = &self.state.guard.outbox;
         let found = outbox.alert(alert).ok_or_else(|| Rejection::not_found("alert", alert))?;
         if let Some((by, _)) = &found.acknowledged {
             return Err(Rejection::Exists { what: "acknowledgement of alert".into(), name: format!("{alert} by {by}") });
         }
-        Ok((vec![Event::Guard(GuardEvent::AlertAcknowledged { alert })], Answer::Done))
+        Ok((vec![Event::Guard(GuardEvent::AlertAcknowledged { alert })], CommandReply::Done))
     }
 
-    fn test_alert(&self, severity: Severity, text: String) -> Decided {
+    fn test_alert(&self, severity: Severity, text: String) -> DecideResult {
         self.permit_system(Capability::Alerts, "test")?;
         if text.len() > limits::ALERT_TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("the text of an alert is at most {} bytes", limits::ALERT_TEXT_BYTES_MAX)));
@@ -65,43 +67,43 @@ impl Desk<'_> {
         // A test is an alert of its own each time: it is raised to see it arrive.
         let subject = format!("test {} by {}", self.seq(0).0, self.token.principal);
         let raised = alerts::alert(self.state, AlertKind::Test, severity, &subject, text);
-        Ok((raised.into_iter().collect(), Answer::Done))
+        Ok((raised.into_iter().collect(), CommandReply::Done))
     }
 
-    fn put_sink(&self, wish: SinkWish, mut kinds: Vec<AlertKind>) -> Decided {
-        self.permit_system(Capability::Alerts, wish.name.as_str())?;
-        wish.check()?;
-        self.state.check_sink_level(wish.kind, &kinds)?;
+    fn put_sink(&self, spec: SinkSpec, mut kinds: Vec<AlertKind>) -> DecideResult {
+        self.permit_system(Capability::Alerts, spec.name.as_str())?;
+        spec.check()?;
+        self.state.check_sink_level(spec.kind, &kinds)?;
         let outbox = &self.state.guard.outbox;
-        if outbox.sink(&wish.name).is_none() && outbox.sinks_count() >= limits::SINKS_MAX {
+        if outbox.sink(&spec.name).is_none() && outbox.sinks_count() >= limits::SINKS_MAX {
             return Err(Rejection::Limit(format!("the limit of {} alert sinks is reached: delete one", limits::SINKS_MAX)));
         }
-        let digest = *blake3::hash(&wish.sealed).as_bytes();
+        let digest = *blake3::hash(&spec.sealed).as_bytes();
         kinds.sort_unstable();
         kinds.dedup();
-        let routed = (!kinds.is_empty()).then(|| GuardEvent::SinkRouted { name: wish.name.clone(), kinds });
-        let put = GuardEvent::SinkPut { sink: Box::new(Sink::new(wish)), digest };
-        Ok((std::iter::once(put).chain(routed).map(Event::Guard).collect(), Answer::Done))
+        let routed = (!kinds.is_empty()).then(|| GuardEvent::SinkRouted { name: spec.name.clone(), kinds });
+        let put = GuardEvent::SinkPut { sink: Box::new(Sink::new(spec)), digest };
+        Ok((std::iter::once(put).chain(routed).map(Event::Guard).collect(), CommandReply::Done))
     }
 
-    pub(in crate::decide) fn set_environment(&self, environment: EnvironmentName, change: EnvironmentChange) -> Decided {
+    pub(in crate::decide) fn set_environment(&self, environment: EnvironmentName, change: EnvironmentChange) -> DecideResult {
         self.permit_system(Capability::Governance, environment.as_str())?;
         self.state.environment(&environment)?;
         change.check()?;
-        let alone = (change.approvals == Some(0)).then(|| {
+        let warning = (change.approvals == Some(0)).then(|| {
             let text = format!("{} allowed promotions to {environment} to be applied without any approval", self.token.principal);
             // The environment alone is no subject: of two alerts with one subject only the first text is told.
             let subject = format!("promotions to {environment}");
             alerts::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
         let set = Event::Guard(GuardEvent::EnvironmentSet { environment, change });
-        Ok((std::iter::once(set).chain(alone.flatten()).collect(), Answer::Done))
+        Ok((std::iter::once(set).chain(warning.flatten()).collect(), CommandReply::Done))
     }
 
-    fn delete_sink(&self, name: SinkName) -> Decided {
+    fn delete_sink(&self, name: SinkName) -> DecideResult {
         self.permit_system(Capability::Alerts, name.as_str())?;
         self.state.guard.outbox.sink(&name).ok_or_else(|| Rejection::not_found("sink", &name))?;
-        Ok((vec![Event::Guard(GuardEvent::SinkDeleted { name })], Answer::Done))
+        Ok((vec![Event::Guard(GuardEvent::SinkDeleted { name })], CommandReply::Done))
     }
 }
 
@@ -127,27 +129,27 @@ impl State {
 }
 
 /// What the cluster asks of itself. It may come late: what it is about may have gone meanwhile.
-pub(crate) fn upkeep(state: &State, _context: &Context, command: &GuardUpkeep) -> Decided {
+pub(crate) fn system_command(state: &State, _context: &Context, command: &GuardSystemCommand) -> DecideResult {
     let event = match command {
-        GuardUpkeep::Delivered { alert, sink } => {
-            check_owed(state, *alert, sink)?;
+        GuardSystemCommand::Delivered { alert, sink } => {
+            check_pending(state, *alert, sink)?;
             GuardEvent::AlertDelivered { alert: *alert, sink: sink.clone() }
         }
-        GuardUpkeep::Attempted { alert, sink, error } => {
-            check_owed(state, *alert, sink)?;
-            let error = limits::cut(error.clone(), limits::ALERT_TEXT_BYTES_MAX);
+        GuardSystemCommand::Attempted { alert, sink, error } => {
+            check_pending(state, *alert, sink)?;
+            let error = limits::truncate(error.clone(), limits::ALERT_TEXT_BYTES_MAX);
             GuardEvent::AlertAttempted { alert: *alert, sink: sink.clone(), error }
         }
-        GuardUpkeep::Raise { kind, severity, subject, text } => {
+        GuardSystemCommand::Raise { kind, severity, subject, text } => {
             let raised = alerts::alert(state, *kind, *severity, subject, text.as_str());
-            let counted_out = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
-            return Ok((vec![raised.ok_or_else(counted_out)?], Answer::Done));
+            let limit_reached = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
+            return Ok((vec![raised.ok_or_else(limit_reached)?], CommandReply::Done));
         }
     };
-    Ok((vec![Event::Guard(event)], Answer::Done))
+    Ok((vec![Event::Guard(event)], CommandReply::Done))
 }
 
-fn check_owed(state: &State, alert: u64, sink: &SinkName) -> Result<(), Rejection> {
-    let owed = state.guard.outbox.alert(alert).is_some_and(|alert| alert.owed.contains(sink));
-    if owed { Ok(()) } else { Err(Rejection::not_found("alert", format!("{alert} pending for {sink}"))) }
+fn check_pending(state: &State, alert: u64, sink: &SinkName) -> Result<(), Rejection> {
+    let is_pending = state.guard.outbox.alert(alert).is_some_and(|alert| alert.owed.contains(sink));
+    if is_pending { Ok(()) } else { Err(Rejection::not_found("alert", format!("{alert} pending for {sink}"))) }
 }

@@ -2,8 +2,8 @@
 
 use super::alerts;
 use crate::decide::areas::changes::approvers;
-use crate::decide::secrets::{Adding, check_valid};
-use crate::decide::{Answer, Decided, Desk, quota};
+use crate::decide::secrets::{NewVersion, check_not_expired};
+use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
 use crate::ids::EnvironmentName;
@@ -13,16 +13,16 @@ use crate::policy::Capability;
 use crate::quantity;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
-use crate::secret::AboutChange;
+use crate::secret::MetadataPatch;
 use proto_record::codec;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Desk<'_> {
-    pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> DecideResult {
         check_shape(&from, &to, &items, self.state.members.level())?;
         self.permit_promotion(&from, &to, &items)?;
-        let items = self.as_told(&from, &to, items);
+        let items = self.redact_diffs(&from, &to, items);
         self.check_own_plans(&from, &to, &items)?;
         self.check_fresh(&from, &to, &items)?;
         let plan = Promotion {
@@ -39,16 +39,16 @@ impl Desk<'_> {
             format!("promote {} from {} to {}", quantity::count(plan.items.len(), "secret", "secrets"), plan.from, plan.to);
         let notification = alerts::approval_request(self.state, "promote", plan.id, &plan.requested_by, &summary, "")
             .filter(|_| self.state.approvals_needed(&plan) > 0);
-        let (id, to, compared) = (plan.id, plan.to.clone(), self.compared(&plan));
+        let (id, to, reads) = (plan.id, plan.to.clone(), self.comparison_reads(&plan));
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
-        let makers = self.makers();
-        if !makers.is_empty() {
+        let creators = self.token_creators();
+        if !creators.is_empty() {
             // Now: when it is approved, that token may have gone.
-            events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers }));
+            events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers: creators }));
         }
-        events.extend(compared);
+        events.extend(reads);
         events.extend(notification);
-        Ok((events, Answer::Versions(vec![id])))
+        Ok((events, CommandReply::Versions(vec![id])))
     }
 
     /// Nobody fills the room of all with plans of his own, nor asks for the same twice.
@@ -64,51 +64,52 @@ impl Desk<'_> {
         quota::PROMOTIONS.check(open().count(), who, || own.len())
     }
 
-    pub(super) fn look_at_promotion(&self, id: u64) -> Decided {
+    pub(super) fn read_promotion(&self, id: u64) -> DecideResult {
         let plan = self.promotion(id)?;
         // A plan names what stands in both.
-        self.state.keys.check_open(&plan.from)?;
-        self.state.keys.check_open(&plan.to)?;
+        self.state.keys.check_unsealed(&plan.from)?;
+        self.state.keys.check_unsealed(&plan.to)?;
         self.observe_promotions(plan.to.clone(), format!("promotion-{id}"))
     }
 
-    pub(super) fn list_promotions(&self) -> Decided {
+    pub(super) fn list_promotions(&self) -> DecideResult {
         // Everybody may ask; the door shows each only what they may see.
         let event = Event::Observed { operation: Operation::PromotionRead, environment: None, subject: String::new() };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
-    fn observe_promotions(&self, environment: EnvironmentName, subject: String) -> Decided {
+    fn observe_promotions(&self, environment: EnvironmentName, subject: String) -> DecideResult {
         let event = Event::Observed { operation: Operation::PromotionRead, environment: Some(environment), subject };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
-    pub(super) fn approve_promotion(&self, id: u64) -> Decided {
+    pub(super) fn approve_promotion(&self, id: u64) -> DecideResult {
         let plan = self.open_promotion(id)?;
         self.permit_approval(plan)?;
-        let makers = self.state.guard.promotions.makers(id);
-        let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to)) > 0;
-        let same_person = self.why_not_another("a promotion", (&plan.requested_by, makers, plan.created), &plan.approved_by);
+        let creators = self.state.guard.promotions.creators(id);
+        let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.items_to_write().map(|item| &item.to)) > 0;
+        let same_person =
+            self.why_not_independent("a promotion", (&plan.requested_by, creators, plan.created), &plan.approved_by);
         if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
             return Err(self.promotion_denied(plan, "approve", &why));
         }
         let who = &self.token.principal;
-        if plan.approved_by.iter().any(|other| self.state.are_one(who, other, self.context.stamp)) {
+        if plan.approved_by.iter().any(|other| self.state.are_one_person(who, other, self.context.stamp)) {
             return Err(Rejection::Exists {
                 what: "approval of promotion".into(),
                 name: format!("{id} by {}", self.state.label(who)),
             });
         }
         let mut events = vec![Event::Guard(GuardEvent::PromotionApproved { promotion: id, to: plan.to.clone() })];
-        if self.state.approvals(plan, self.context.stamp).counting.len() + 1 == self.state.approvals_needed(plan) as usize {
+        if self.state.approvals(plan, self.context.stamp).valid.len() + 1 == self.state.approvals_needed(plan) as usize {
             events.extend(alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "approved", Some(who), ""));
         }
         let what = format!("promotion {id} to {}", plan.to);
-        events.extend(self.one_hand((AlertKind::Promotion, &what), (&plan.requested_by, makers), &plan.approved_by));
-        Ok((events, Answer::Done))
+        events.extend(self.same_person_alert((AlertKind::Promotion, &what), (&plan.requested_by, creators), &plan.approved_by));
+        Ok((events, CommandReply::Done))
     }
 
-    pub(super) fn reject_promotion(&self, id: u64, reason: String) -> Decided {
+    pub(super) fn reject_promotion(&self, id: u64, reason: String) -> DecideResult {
         let plan = self.open_promotion(id)?;
         self.permit_approval(plan)?;
         if reason.len() > limits::TEXT_BYTES_MAX {
@@ -117,26 +118,26 @@ impl Desk<'_> {
         let by = Some(&self.token.principal);
         let notification = alerts::approval_outcome(self.state, ("promote", id, &plan.requested_by), "rejected", by, &reason);
         let event = GuardEvent::PromotionRejected { promotion: id, to: plan.to.clone(), reason };
-        Ok((std::iter::once(Event::Guard(event)).chain(notification).collect(), Answer::Done))
+        Ok((std::iter::once(Event::Guard(event)).chain(notification).collect(), CommandReply::Done))
     }
 
-    pub(super) fn cancel_promotion(&self, id: u64) -> Decided {
+    pub(super) fn cancel_promotion(&self, id: u64) -> DecideResult {
         let plan = self.open_promotion(id)?;
         if plan.requested_by != self.token.principal {
             return Err(self.promotion_denied(plan, "cancel", "only the requester can cancel a promotion; others can reject it"));
         }
-        Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], Answer::Done))
+        Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], CommandReply::Done))
     }
 
     /// All of it or nothing: every version is still the one that was planned with, or nothing is written.
-    pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> Decided {
+    pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> DecideResult {
         let plan = self.open_promotion(id)?.clone();
         self.permit_promotion(&plan.from, &plan.to, &plan.items)?;
         if !self.context.assumes_approval {
             self.check_approved(&plan)?;
         }
         self.check_fresh(&plan.from, &plan.to, &plan.items)?;
-        if sealed.len() != plan.writing().count() {
+        if sealed.len() != plan.items_to_write().count() {
             return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
         }
         if sealed.iter().map(Sealed::payload_bytes).sum::<usize>() > limits::TRANSACTION_BYTES_MAX {
@@ -160,7 +161,7 @@ impl Desk<'_> {
         );
         let subject = format!("promotion {id} to {}", plan.to);
         events.extend(alerts::alert(self.state, AlertKind::Promotion, Severity::Note, &subject, text));
-        Ok((events, Answer::Versions(versions)))
+        Ok((events, CommandReply::Versions(versions)))
     }
 
     /// A promotion reads its source, and both sides stand in the journal.
@@ -176,23 +177,23 @@ impl Desk<'_> {
         events.push(admitted.record(item.from_version));
         let existing = self.state.environment(&plan.to)?.secrets.get(&item.to);
         // A new secret is described as its source is; one that stands there keeps what is said of it.
-        let about = if existing.is_some() { AboutChange::default() } else { AboutChange::all_of(&source.about) };
-        let (mut added, answer) = self.added(Adding {
+        let metadata = if existing.is_some() { MetadataPatch::default() } else { MetadataPatch::from_metadata(&source.about) };
+        let (mut added, reply) = self.add_version(NewVersion {
             environment: plan.to.clone(),
             path: item.to.clone(),
             existing,
             sealed,
-            about,
+            metadata,
             cause: Cause::Promotion(Box::new(PromotedFrom {
                 promotion: plan.id,
                 environment: plan.from.clone(),
                 path: item.from.clone(),
                 version: item.from_version,
             })),
-            at: events.len(),
+            event_index: events.len(),
         })?;
         events.append(&mut added);
-        let Answer::Written { version, .. } = answer else {
+        let CommandReply::Written { version, .. } = reply else {
             return Err(Rejection::invalid("a promotion can only write new versions"));
         };
         Ok(version)
@@ -204,7 +205,7 @@ impl Desk<'_> {
             self.permit(Capability::Promote, from, item.from.clone())?;
             self.permit(Capability::Read, from, item.from.clone())?;
             self.permit(Capability::Promote, to, item.to.clone())?;
-            self.check_brought(to, &item.to)?;
+            self.check_setting_transfer(to, &item.to)?;
         }
         Ok(())
     }
@@ -226,7 +227,7 @@ impl Desk<'_> {
             if secret.newest != item.from_version {
                 return stale(from, &item.from, secret.newest, item.from_version);
             }
-            check_valid(secret, secret.readable(Some(item.from_version))?, self.context.stamp)?;
+            check_not_expired(secret, secret.readable(Some(item.from_version))?, self.context.stamp)?;
             let newest = target.secrets.get(&item.to).map_or(0, |secret| secret.newest);
             if newest != item.to_version {
                 return stale(to, &item.to, newest, item.to_version);
@@ -238,8 +239,8 @@ impl Desk<'_> {
     /// A plan that the caller may see; one that they may not does not exist for them.
     pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
         let found = self.state.guard.promotions.plan(id);
-        let seen = found.filter(|plan| self.state.concerns_promotion(&self.asking(), plan));
-        seen.ok_or_else(|| Rejection::not_found("promotion", id))
+        let visible = found.filter(|plan| self.state.is_promotion_party(&self.access(), plan));
+        visible.ok_or_else(|| Rejection::not_found("promotion", id))
     }
 
     fn open_promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
@@ -266,27 +267,27 @@ impl crate::state::State {
     /// Whether this caller may see a plan: who asked for it, and who may promote or approve all that it touches; by a token that counts
     /// there, and while nothing that it names is sealed away.
     #[must_use]
-    pub fn may_see_promotion(&self, asking: &crate::policy::Asking<'_>, plan: &Promotion) -> bool {
-        let open = |name| self.keys.check_open(name).is_ok();
-        open(&plan.from) && open(&plan.to) && self.concerns_promotion(asking, plan)
+    pub fn may_see_promotion(&self, access: &crate::policy::AccessContext<'_>, plan: &Promotion) -> bool {
+        let open = |name| self.keys.check_unsealed(name).is_ok();
+        open(&plan.from) && open(&plan.to) && self.is_promotion_party(access, plan)
     }
 
     /// As `may_see_promotion`, sealed or not: whom a plan concerns is told that it is sealed, and may take it back.
-    fn concerns_promotion(&self, asking: &crate::policy::Asking<'_>, plan: &Promotion) -> bool {
+    fn is_promotion_party(&self, access: &crate::policy::AccessContext<'_>, plan: &Promotion) -> bool {
         let may = |capability| {
             let mut targets = plan.items.iter().map(|item| &item.to);
-            targets.all(|path| self.authorize(asking, capability, Some(&plan.to), path.as_str()).is_ok())
+            targets.all(|path| self.authorize(access, capability, Some(&plan.to), path.as_str()).is_ok())
         };
-        let is_auditor = self.judge(asking, Capability::Audit, None, "").is_allowed();
-        let is_shown = (is_auditor || plan.requested_by == asking.token.principal) && !asking.is_bound_elsewhere(Some(&plan.to));
+        let is_auditor = self.evaluate(access, Capability::Audit, None, "").is_allowed();
+        let is_shown = (is_auditor || plan.requested_by == access.token.principal) && !access.is_out_of_scope(Some(&plan.to));
         is_shown || may(Capability::Approve) || may(Capability::Promote)
     }
 
     /// Approvals that this plan needs.
     #[must_use]
     pub fn approvals_needed(&self, plan: &Promotion) -> u32 {
-        let of_folders = self.areas.changes.approvals_for(&plan.to, plan.writing().map(|item| &item.to));
-        self.guard.settings.of(&plan.to).approvals.max(of_folders)
+        let of_folders = self.areas.changes.approvals_for(&plan.to, plan.items_to_write().map(|item| &item.to));
+        self.guard.settings.get(&plan.to).approvals.max(of_folders)
     }
 }
 
@@ -306,14 +307,14 @@ fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionI
     if let Some(twice) = items.iter().find(|item| !targets.insert(&item.to)) {
         return Err(Rejection::invalid(format!("{} is listed twice as a target", twice.to)));
     }
-    let fields = |item: &PromotionItem| {
+    let has_bounded_diff = |item: &PromotionItem| {
         let difference = &item.difference;
         let lists = [&difference.added, &difference.removed, &difference.changed];
         lists.iter().all(|names| {
             names.len() <= limits::DIFFERENCE_FIELDS_MAX && names.iter().all(|name| name.len() <= limits::TAG_BYTES_MAX)
         })
     };
-    if !items.iter().all(fields) {
+    if !items.iter().all(has_bounded_diff) {
         return Err(Rejection::invalid("the promotion's diff lists too many fields, or field names that are too long"));
     }
     Ok(())

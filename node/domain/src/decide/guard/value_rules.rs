@@ -1,8 +1,8 @@
 //! What rules for values decide, and what a request about them leads to.
 
 use super::alerts;
-use super::inspection::Look;
-use crate::decide::{Answer, Decided, Desk};
+use super::inspection::Inspection;
+use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::guard::{AlertKind, GuardEvent, Reuse, Severity, ValueRule};
 use crate::ids::{EnvironmentName, RuleName, SecretPath, Stamp};
@@ -10,7 +10,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
-use crate::sealed::{Checked, Held};
+use crate::sealed::{RuleCheck, StoredValueCheck};
 use crate::secret::{Secret, SecretType, VersionState};
 use crate::state::State;
 
@@ -20,14 +20,14 @@ pub(crate) struct Incoming<'a> {
     pub(crate) path: &'a SecretPath,
     pub(crate) kind: SecretType,
     /// What the node found that had the plaintext.
-    pub(crate) checked: Option<&'a Checked>,
+    pub(crate) checked: Option<&'a RuleCheck>,
     pub(crate) reuse: Option<[u8; 16]>,
     pub(crate) created: Stamp,
     pub(crate) expires: Option<Stamp>,
 }
 
-impl Desk<'_> {
-    pub(super) fn put_rule(&self, rule: ValueRule) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn put_rule(&self, rule: ValueRule) -> DecideResult {
         self.permit_system(Capability::Governance, rule.name.as_str())?;
         rule.check()?;
         if let Some(environment) = &rule.environment {
@@ -40,49 +40,51 @@ impl Desk<'_> {
         }
         let version = old.map_or(1, |old| old.version + 1);
         let rule = Box::new(ValueRule { version, updated: self.context.stamp, ..rule });
-        Ok((vec![Event::Guard(GuardEvent::RulePut { rule })], Answer::Versions(vec![version])))
+        Ok((vec![Event::Guard(GuardEvent::RulePut { rule })], CommandReply::Versions(vec![version])))
     }
 
-    pub(super) fn delete_rule(&self, name: RuleName) -> Decided {
+    pub(super) fn delete_rule(&self, name: RuleName) -> DecideResult {
         self.permit_system(Capability::Governance, name.as_str())?;
         self.state.guard.rules.rule(&name).ok_or_else(|| Rejection::not_found("rule for values", &name))?;
-        Ok((vec![Event::Guard(GuardEvent::RuleDeleted { name })], Answer::Done))
+        Ok((vec![Event::Guard(GuardEvent::RuleDeleted { name })], CommandReply::Done))
     }
 
-    pub(super) fn check_rules(&self, environment: Option<EnvironmentName>) -> Decided {
+    pub(super) fn check_rules(&self, environment: Option<EnvironmentName>) -> DecideResult {
         let subject = environment.as_ref().map_or("", EnvironmentName::as_str);
         self.permit_system(Capability::Governance, subject)?;
         // It lists what stands there.
         match &environment {
             Some(name) => {
                 self.state.environment(name)?;
-                self.state.keys.check_open(name)?;
+                self.state.keys.check_unsealed(name)?;
             }
-            None => self.state.environments.keys().try_for_each(|name| self.state.keys.check_open(name))?,
+            None => self.state.environments.keys().try_for_each(|name| self.state.keys.check_unsealed(name))?,
         }
-        Ok((vec![Event::Observed { operation: Operation::RuleCheck, environment, subject: String::new() }], Answer::Done))
+        Ok((vec![Event::Observed { operation: Operation::RuleCheck, environment, subject: String::new() }], CommandReply::Done))
     }
 
     /// Holds a value that stands already against the rules for where it is going, or for the type that it is to have: the read that
     /// this amounts to, where a rule looks into the value, and what goes with it.
-    pub(crate) fn check_standing(
+    pub(crate) fn check_stored_value(
         &self,
         environment: &EnvironmentName,
         (path, kind): (&SecretPath, SecretType),
         secret: &Secret,
-        held: Option<&Held>,
+        value_check: Option<&StoredValueCheck>,
     ) -> Result<(Option<Event>, Option<Event>), Rejection> {
         // What was destroyed is nothing to hold against a rule; what is hidden may be brought back.
         let newest = secret.versions.last().filter(|newest| newest.state != VersionState::Destroyed);
         let Some(newest) = newest else { return Ok((None, None)) };
-        let read = self.look(&Look { environment, secret, version: newest.number, to: path, kind })?;
+        let read = self.inspect(&Inspection { environment, secret, version: newest.number, to: path, kind })?;
         let alert = self.state.check_value_rules(
             self.token.principal.as_str(),
             &Incoming {
                 environment,
                 path,
                 kind,
-                checked: held.filter(|held| held.value_id == newest.seal.value_id).map(|held| &held.checked),
+                checked: value_check
+                    .filter(|value_check| value_check.value_id == newest.seal.value_id)
+                    .map(|value_check| &value_check.checked),
                 reuse: newest.reuse.whole(),
                 created: newest.created,
                 expires: newest.expires.get(),
@@ -107,7 +109,7 @@ impl State {
         if checked.is_none_or(|checked| (checked.rules, checked.kind) != expected) {
             return Err(Rejection::RulesMoved { path: path.to_string(), rules: rules.changed() });
         }
-        let against = |rule: &ValueRule, why: String| Rejection::AgainstRule {
+        let violation = |rule: &ValueRule, why: String| Rejection::AgainstRule {
             path: path.to_string(),
             environment: environment.to_string(),
             rule: rule.name.to_string(),
@@ -117,21 +119,21 @@ impl State {
             let (path, environment) = (path.to_string(), environment.to_string());
             return Err(Rejection::AgainstRule { path, environment, rule: name.to_string(), why });
         }
-        let elsewhere = reuse.as_ref().and_then(|value| self.other_environment_with(*value, environment));
-        let mut told = None;
-        for rule in rules.about(environment, path, *kind) {
+        let reused_in = reuse.as_ref().and_then(|value| self.other_environment_with(*value, environment));
+        let mut reuse_alert = None;
+        for rule in rules.rules_for(environment, path, *kind) {
             if rule.is_too_long(*created, *expires) {
-                let most = rule.ttl_ms_max.unwrap_or(0);
-                return Err(against(rule, format!("a version may be valid for {most} ms at most")));
+                let max = rule.ttl_ms_max.unwrap_or(0);
+                return Err(violation(rule, format!("a version may be valid for {max} ms at most")));
             }
-            match (elsewhere, rule.reuse) {
+            match (reused_in, rule.reuse) {
                 // Where the same value stands is nobody's business who only writes here.
-                (Some(_), Reuse::Refuse) => return Err(against(rule, "the value is used in another environment too".into())),
-                (Some(other), Reuse::Alert) => told = Some((rule.name.clone(), other.clone())),
+                (Some(_), Reuse::Refuse) => return Err(violation(rule, "the value is used in another environment too".into())),
+                (Some(other), Reuse::Alert) => reuse_alert = Some((rule.name.clone(), other.clone())),
                 _ => {}
             }
         }
-        Ok(told.and_then(|(rule, other)| {
+        Ok(reuse_alert.and_then(|(rule, other)| {
             let subject = format!("{environment}:{path}");
             let text = format!("rule {rule}: the value that {by} put at {subject} is used in {other} too");
             alerts::alert(self, AlertKind::Governance, Severity::Warning, &subject, text)

@@ -1,12 +1,12 @@
 //! Machines: programs that log in with a role id and a secret id.
 
 use super::done;
-use super::login::{Failed, Passed};
-use super::vault_settings::said_of;
-use crate::decide::{Answer, Context, Decided, Desk};
+use super::login::{Authenticated, FailedLogin};
+use super::vault_settings::login_settings;
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::{
-    FailedBy, Grants, IdentityEvent, Machine, MachineLogin, SecretId, SecretIdTerms, SecretIdWish, machine_principal,
+    Grants, IdentityEvent, LoginFailure, Machine, MachineLogin, SecretId, SecretIdOptions, SecretIdSpec, machine_principal,
 };
 use crate::ids::{Accessor, IdentityName};
 use crate::limits;
@@ -19,22 +19,23 @@ use crate::token::{Login, is_within};
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv6Addr};
 
-pub(super) fn judge(state: &State, context: &Context, login: &MachineLogin) -> Result<Passed, Failed> {
-    let failed = |cause| Failed { user: None, cause };
-    let machine = state.identity.machine_by_role_id(&login.role_id).ok_or(failed(FailedBy::Unknown))?;
+pub(super) fn authenticate(state: &State, context: &Context, login: &MachineLogin) -> Result<Authenticated, FailedLogin> {
+    let failed = |cause| FailedLogin { user: None, cause };
+    let machine = state.identity.machine_by_role_id(&login.role_id).ok_or(failed(LoginFailure::Unknown))?;
     let secret = state.identity.secret_id(&login.secret).filter(|secret| secret.machine == machine.name);
-    let secret = secret.ok_or(failed(FailedBy::Secret))?;
+    let secret = secret.ok_or(failed(LoginFailure::Secret))?;
     if secret.expires.is_some_and(|end| end <= context.stamp) {
-        return Err(failed(FailedBy::Secret));
+        return Err(failed(LoginFailure::Secret));
     }
-    let said = said_of(state, MACHINES, machine.name.as_str());
-    let login_networks = said.and_then(|said| said.get(LOGIN_NETWORKS)).map(|text| parsed(text));
+    let settings = login_settings(state, MACHINES, machine.name.as_str());
+    let login_networks = settings.and_then(|settings| settings.get(LOGIN_NETWORKS)).map(|text| parse_networks(text));
     if !is_within(login_networks.as_ref().unwrap_or(&machine.grants.networks), context.address) {
-        return Err(failed(FailedBy::Address));
+        return Err(failed(LoginFailure::Address));
     }
-    let networks = own_networks(state.identity.secret_id_terms(&secret.hash), machine).ok_or(failed(FailedBy::Address))?;
+    let networks =
+        secret_id_networks(state.identity.secret_id_options(&secret.hash), machine).ok_or(failed(LoginFailure::Address))?;
     if !is_within(&networks, context.address) {
-        return Err(failed(FailedBy::Address));
+        return Err(failed(LoginFailure::Address));
     }
     let mut token = machine.grants.token(login.token, machine_principal(&machine.name), Login::Machine, false, context);
     if !networks.is_empty() {
@@ -45,24 +46,24 @@ pub(super) fn judge(state: &State, context: &Context, login: &MachineLogin) -> R
 }
 
 /// The networks in a list with commas. One that cannot be read becomes the node's own address, so that a mistake never lets more callers in.
-fn parsed(text: &str) -> Vec<IpNet> {
+fn parse_networks(text: &str) -> Vec<IpNet> {
     text.split(',').map(|network| network.parse().unwrap_or_else(|_| IpAddr::V6(Ipv6Addr::LOCALHOST).into())).collect()
 }
 
 /// The networks of a secret id that are also the machine's, which may have changed since; `None` where that leaves none of them.
-fn own_networks(terms: Option<&SecretIdTerms>, machine: &Machine) -> Option<Vec<IpNet>> {
-    let own = terms.map(|terms| terms.networks.as_slice()).unwrap_or_default();
-    let left: Vec<IpNet> = own.iter().copied().filter(|network| is_of(network, machine)).collect();
-    (own.is_empty() || !left.is_empty()).then_some(left)
+fn secret_id_networks(options: Option<&SecretIdOptions>, machine: &Machine) -> Option<Vec<IpNet>> {
+    let own = options.map(|options| options.networks.as_slice()).unwrap_or_default();
+    let remaining: Vec<IpNet> = own.iter().copied().filter(|network| is_machine_subnet(network, machine)).collect();
+    (own.is_empty() || !remaining.is_empty()).then_some(remaining)
 }
 
 /// Whether every address of a network is one of the machine's.
-fn is_of(network: &IpNet, machine: &Machine) -> bool {
+fn is_machine_subnet(network: &IpNet, machine: &Machine) -> bool {
     let all = &machine.grants.networks;
     all.is_empty() || all.iter().any(|wider| wider.contains(network))
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     pub(super) fn create_machine(
         &self,
         name: IdentityName,
@@ -70,12 +71,12 @@ impl Desk<'_> {
         grants: Grants,
         secret_ttl_ms: u64,
         secret_uses: u32,
-    ) -> Decided {
+    ) -> DecideResult {
         self.permit_system(Capability::Identities, name.as_str())?;
-        self.check_giving(&grants, &machine_principal(&name))?;
+        self.check_login_grants(&grants, &machine_principal(&name))?;
         let identity = &self.state.identity;
-        self.check_room("machine", identity.counts()[1], identity.machine(&name).map(|machine| &machine.name))?;
-        self.check_room("role id of machine", 0, identity.machine_by_role_id(&role_id).map(|machine| &machine.name))?;
+        self.check_can_create("machine", identity.counts()[1], identity.machine(&name).map(|machine| &machine.name))?;
+        self.check_can_create("role id of machine", 0, identity.machine_by_role_id(&role_id).map(|machine| &machine.name))?;
         let (created, created_by) = (self.context.stamp, self.token.principal.clone());
         let machine = Machine { name, role_id, grants, secret_ttl_ms, secret_uses, created, created_by };
         done(IdentityEvent::MachineCreated { machine: Box::new(machine) })
@@ -86,28 +87,28 @@ impl Desk<'_> {
         self.state.identity.machine(name).ok_or_else(|| Rejection::not_found("machine", name))
     }
 
-    pub(super) fn set_machine_grants(&self, name: IdentityName, grants: Grants) -> Decided {
+    pub(super) fn set_machine_grants(&self, name: IdentityName, grants: Grants) -> DecideResult {
         let before = Box::new(self.machine_to_change(&name)?.grants.clone());
-        self.check_regranting(&before, &grants, &machine_principal(&name))?;
+        self.check_grant_update(&before, &grants, &machine_principal(&name))?;
         done(IdentityEvent::MachineGrantsSet { name, before, after: Box::new(grants) })
     }
 
-    pub(super) fn delete_machine(&self, name: IdentityName) -> Decided {
+    pub(super) fn delete_machine(&self, name: IdentityName) -> DecideResult {
         self.machine_to_change(&name)?;
         done(IdentityEvent::MachineDeleted { name })
     }
 
-    pub(super) fn issue_secret_id(&self, wish: SecretIdWish) -> Decided {
-        let SecretIdWish { machine: name, ttl_ms, uses, terms } = wish;
+    pub(super) fn issue_secret_id(&self, spec: SecretIdSpec) -> DecideResult {
+        let SecretIdSpec { machine: name, ttl_ms, uses, terms: options } = spec;
         let machine = self.machine_to_change(&name)?;
-        self.check_secret_id_terms(&terms, machine)?;
-        let hash = terms.hash;
+        self.check_secret_id_options(&options, machine)?;
+        let hash = options.hash;
         // Whoever has a secret id has what the machine may: it is given as a token is.
-        self.check_giving(&machine.grants, &machine_principal(&name))?;
+        self.check_login_grants(&machine.grants, &machine_principal(&name))?;
         let identity = &self.state.identity;
         let now = self.context.stamp;
-        let ended: Vec<&SecretId> = identity.secret_ids_ended_by(now).take(limits::ENDED_SWEPT_MAX).collect();
-        let all = identity.counts()[2] - ended.len();
+        let expired: Vec<&SecretId> = identity.expired_secret_ids(now).take(limits::EXPIRED_SWEPT_MAX).collect();
+        let all = identity.counts()[2] - expired.len();
         let own = identity.secret_ids_of(&name).filter(|secret| secret.expires.is_none_or(|end| now < end)).count();
         if own >= limits::SECRET_IDS_MAX || all >= limits::ALL_SECRET_IDS_MAX {
             return Err(Rejection::Limit(format!(
@@ -118,17 +119,17 @@ impl Desk<'_> {
             )));
         }
         if identity.secret_id(&hash).is_some() {
-            return Err(Rejection::Exists { what: "secret id".into(), name: Accessor::of(&hash).to_string() });
+            return Err(Rejection::Exists { what: "secret id".into(), name: Accessor::from_hash(&hash).to_string() });
         }
-        let ttl_ms = narrower(ttl_ms, machine.secret_ttl_ms);
-        let uses = narrower(u64::from(uses), u64::from(machine.secret_uses));
-        let revoked = ended
+        let ttl_ms = tighter_limit(ttl_ms, machine.secret_ttl_ms);
+        let uses = tighter_limit(u64::from(uses), u64::from(machine.secret_uses));
+        let revoked = expired
             .iter()
             .map(|secret| IdentityEvent::SecretIdRevoked { machine: secret.machine.clone(), accessor: secret.accessor });
         let mut events: Vec<Event> = revoked.map(Event::Identity).collect();
         let secret = SecretId {
             machine: name,
-            accessor: Accessor::of(&hash),
+            accessor: Accessor::from_hash(&hash),
             hash,
             expires: (ttl_ms > 0).then(|| now.plus_ms(ttl_ms)),
             uses_left: u32::try_from(uses).ok().filter(|uses| *uses > 0),
@@ -136,24 +137,24 @@ impl Desk<'_> {
             created_by: self.token.principal.clone(),
         };
         let secret = Box::new(secret);
-        events.push(Event::Identity(match terms.is_empty() {
+        events.push(Event::Identity(match options.is_empty() {
             true => IdentityEvent::SecretIdIssued { secret },
-            false => IdentityEvent::SecretIdIssuedWith { secret, terms },
+            false => IdentityEvent::SecretIdIssuedWith { secret, terms: options },
         }));
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 
     /// They may only narrow what the machine says.
-    fn check_secret_id_terms(&self, terms: &SecretIdTerms, machine: &Machine) -> Result<(), Rejection> {
-        if !terms.is_empty() {
+    fn check_secret_id_options(&self, options: &SecretIdOptions, machine: &Machine) -> Result<(), Rejection> {
+        if !options.is_empty() {
             self.state.check_feature(CUBBYHOLE_LEVEL, "a secret id with its own restrictions")?;
         }
-        if let Some(other) = terms.networks.iter().find(|network| !is_of(network, machine)) {
+        if let Some(other) = options.networks.iter().find(|network| !is_machine_subnet(network, machine)) {
             return Err(Rejection::invalid(format!("{other} is not within the networks of machine {}", machine.name)));
         }
         let is_long = |text: &String| text.len() > limits::CUSTOM_VALUE_BYTES_MAX;
-        let metadata = &terms.metadata;
-        if terms.networks.len() > limits::NETWORKS_MAX
+        let metadata = &options.metadata;
+        if options.networks.len() > limits::NETWORKS_MAX
             || metadata.len() > limits::SECRET_ID_METADATA_MAX
             || metadata.iter().any(|(name, value)| is_long(name) || is_long(value))
         {
@@ -167,13 +168,13 @@ impl Desk<'_> {
         Ok(())
     }
 
-    pub(super) fn list_secret_ids(&self, name: &IdentityName) -> Decided {
+    pub(super) fn list_secret_ids(&self, name: &IdentityName) -> DecideResult {
         self.machine_to_change(name)?;
         let event = Event::Observed { operation: Operation::MachineSecretIds, environment: None, subject: name.to_string() };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
-    pub(super) fn revoke_secret_id(&self, machine: IdentityName, accessor: Accessor) -> Decided {
+    pub(super) fn revoke_secret_id(&self, machine: IdentityName, accessor: Accessor) -> DecideResult {
         self.machine_to_change(&machine)?;
         let found = self.state.identity.secret_id_by_accessor(&machine, accessor);
         found.ok_or_else(|| Rejection::not_found("secret id", accessor))?;
@@ -182,9 +183,9 @@ impl Desk<'_> {
 }
 
 /// What is asked may only narrow what is set; 0 is no bound.
-fn narrower(asked: u64, set: u64) -> u64 {
-    match (asked, set) {
+fn tighter_limit(requested: u64, configured: u64) -> u64 {
+    match (requested, configured) {
         (0, bound) | (bound, 0) => bound,
-        (asked, set) => asked.min(set),
+        (requested, configured) => requested.min(configured),
     }
 }

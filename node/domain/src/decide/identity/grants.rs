@@ -1,9 +1,9 @@
 //! Giving rights to tokens and logins: never more than the token that asks has itself.
 
 use crate::areas::administration::Grantee;
-use crate::command::TokenWish;
+use crate::command::TokenSpec;
 use crate::decide::policies::{DELEGATE, PROPOSE, check_counts};
-use crate::decide::{Context, Desk};
+use crate::decide::{Context, RequestContext};
 use crate::event::Event;
 use crate::identity::{Grants, Issuer};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
@@ -12,7 +12,7 @@ use crate::policy::acl::AclRequest;
 use crate::policy::{PolicyView, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Login, Terms, Token};
+use crate::token::{Login, Token, TokenLimits};
 use ipnet::IpNet;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,9 +20,9 @@ use std::sync::Arc;
 impl State {
     /// Whether the holder of this token could let in people for whom others vouch, and give them this.
     #[must_use]
-    pub fn could_let_in(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
+    pub fn could_grant_by_role(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
         let context = Context { vault, ..Context::at(self.stamp()) };
-        Desk { state: self, context: &context, token }.check_giving_by_role(grants, None).is_ok()
+        RequestContext { state: self, context: &context, token }.check_role_grants(grants, None).is_ok()
     }
 }
 
@@ -36,7 +36,7 @@ impl Grants {
         let renewable = self.ttl_ms_max > self.ttl_ms;
         let longest_ms = self.longest_ms();
         Token {
-            accessor: Accessor::of(&hash),
+            accessor: Accessor::from_hash(&hash),
             hash,
             created_by: principal.clone(),
             principal,
@@ -46,7 +46,7 @@ impl Grants {
             login,
             mfa,
             expires: Some(context.stamp.plus_ms(self.ttl_ms.min(longest_ms))),
-            terms: Terms {
+            terms: TokenLimits {
                 renewal_ms: if renewable { self.ttl_ms } else { 0 },
                 expires_latest: Some(context.stamp.plus_ms(longest_ms)),
                 uses_left: None,
@@ -60,12 +60,12 @@ impl Grants {
 
 /// The records that let a token in: some of those that have ended go, so that the dead never crowd out the living.
 pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Vec<Event>, Rejection> {
-    let mut events = swept(state, context);
+    let mut events = sweep_expired(state, context);
     if state.tokens.len() - events.len() >= limits::TOKENS_MAX {
         return Err(Rejection::Limit(format!("the limit of {} active tokens is reached: revoke some", limits::TOKENS_MAX)));
     }
-    if token.login.is_of_its_own() && state.has_logins(&token.principal, limits::OWN_LOGINS_MAX, context.stamp) {
-        let (who, most) = (&token.principal, limits::OWN_LOGINS_MAX);
+    if token.login.is_auth_method() && state.has_logins(&token.principal, limits::OWN_LOGINS_MAX, context.stamp) {
+        let (who, max) = (&token.principal, limits::OWN_LOGINS_MAX);
         let advice = match who.as_str().strip_prefix("machine/") {
             Some(name) => format!(
                 "`holdfast machine update {name} --policy …` revokes them all; have each run revoke its own with `holdfast token revoke \
@@ -73,7 +73,7 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
             ),
             None => "revoke some, or wait until they expire".to_owned(),
         };
-        return Err(Rejection::Limit(format!("{who} has reached the limit of {most} login tokens: {advice}")));
+        return Err(Rejection::Limit(format!("{who} has reached the limit of {max} login tokens: {advice}")));
     }
     if state.tokens.contains_key(&token.hash) {
         return Err(Rejection::Exists { what: "token".into(), name: token.accessor.to_string() });
@@ -82,35 +82,34 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
     Ok(events)
 }
 
-fn swept(state: &State, context: &Context) -> Vec<Event> {
+fn sweep_expired(state: &State, context: &Context) -> Vec<Event> {
     let mut chosen = BTreeSet::new();
     let mut events = Vec::new();
-    for token in state.tokens_ended_by(context.stamp).take(limits::TOKENS_SWEPT_MAX) {
+    for token in state.expired_tokens(context.stamp).take(limits::TOKENS_SWEPT_MAX) {
         // Where the token that made it has ended too, that one goes, and this one with it.
-        let ended = state.lineage(token).take_while(|token| !token.is_valid_at(context.stamp));
-        let Some(first) = ended.last().filter(|first| chosen.insert(first.accessor)) else { continue };
-        events.push(Event::TokenRevoked { accessor: first.accessor, principal: first.principal.clone() });
+        let expired = state.lineage(token).take_while(|token| !token.is_valid_at(context.stamp));
+        let Some(topmost) = expired.last().filter(|topmost| chosen.insert(topmost.accessor)) else { continue };
+        events.push(Event::TokenRevoked { accessor: topmost.accessor, principal: topmost.principal.clone() });
     }
     events
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Checks that the caller may grant all that this login gets, including the policies of its entity. The refusal does not say which
     /// policies exist.
-    pub(super) fn check_giving(&self, grants: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
-        let policies: Vec<_> = grants.policies.iter().cloned().chain(self.state.areas.entities.given_by_logins_of(who)).collect();
-        self.check_grants_to(Grantee::of_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
-        self.check_login_terms(grants)
+    pub(super) fn check_login_grants(&self, grants: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
+        let policies: Vec<_> = grants.policies.iter().cloned().chain(self.state.areas.entities.login_policies(who)).collect();
+        self.check_grants_to(Grantee::from_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
+        self.check_login_limits(grants)
     }
 
     /// As `check_giving`, for a login that exists. The caller need not hold what it keeps, unless a restriction on that is lifted.
-    pub(super) fn check_regranting(&self, before: &Grants, after: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
+    pub(super) fn check_grant_update(&self, before: &Grants, after: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
         if self.lifts_restriction(before, after) {
-            let advice =
-                Grantee::of_principal(who).map(|from| self.how_to_propose_removal(&from, &before.policies, &after.policies));
-            return self.check_giving(after, who).map_err(|denial| denial.because(&advice.unwrap_or_default()));
+            let advice = Grantee::from_principal(who).map(|from| self.removal_hint(&from, &before.policies, &after.policies));
+            return self.check_login_grants(after, who).map_err(|denial| denial.with_detail(&advice.unwrap_or_default()));
         }
-        let inherited = self.state.areas.entities.given_by_logins_of(who);
+        let inherited = self.state.areas.entities.login_policies(who);
         let all: Vec<_> = after.policies.iter().chain(&inherited).cloned().collect();
         check_counts(&all, &after.roles)?;
         // What the caller holds stays in the lists, because it may have the deny rules that must accompany an addition.
@@ -121,9 +120,9 @@ impl Desk<'_> {
         });
         roles.retain(|name| !before.roles.contains(name) || self.token.roles.contains(name));
         if !(policies.is_empty() && roles.is_empty()) {
-            self.check_grants_to(Grantee::of_principal(who).as_ref(), &policies, &roles, PROPOSE)?;
+            self.check_grants_to(Grantee::from_principal(who).as_ref(), &policies, &roles, PROPOSE)?;
         }
-        self.check_login_terms(after)
+        self.check_login_limits(after)
     }
 
     fn lifts_restriction(&self, before: &Grants, after: &Grants) -> bool {
@@ -137,31 +136,31 @@ impl Desk<'_> {
     }
 
     /// As `check_giving`, for a certificate role or an issuer.
-    pub(super) fn check_giving_by_role(&self, grants: &Grants, role: Option<&Grantee>) -> Result<(), Rejection> {
+    pub(super) fn check_role_grants(&self, grants: &Grants, role: Option<&Grantee>) -> Result<(), Rejection> {
         self.check_grants_to(role, &grants.policies, &grants.roles, DELEGATE)?;
-        self.check_denials_stay(&grants.policies, &grants.roles, &self.held_by_vouched(role)?)?;
-        self.check_login_terms(grants)
+        self.check_denials_kept(&grants.policies, &grants.roles, &self.check_federated_policies(role)?)?;
+        self.check_login_limits(grants)
     }
 
     /// As `check_giving`, but an issuer for browser logins may grant no policy: its users then have only those of their entities and groups.
-    pub(super) fn check_giving_by_issuer(&self, issuer: &Issuer) -> Result<(), Rejection> {
+    pub(super) fn check_issuer_grants(&self, issuer: &Issuer) -> Result<(), Rejection> {
         let (grants, role) = (&issuer.grants, Grantee::Issuer(issuer.name.clone()));
-        if !(issuer.is_of_browser() && grants.policies.is_empty() && grants.roles.is_empty()) {
-            return self.check_giving_by_role(grants, Some(&role));
+        if !(issuer.is_oidc_only() && grants.policies.is_empty() && grants.roles.is_empty()) {
+            return self.check_role_grants(grants, Some(&role));
         }
-        self.check_denials_stay(&[], &[], &self.held_by_vouched(Some(&role))?)?;
-        self.check_login_terms(grants)
+        self.check_denials_kept(&[], &[], &self.check_federated_policies(Some(&role))?)?;
+        self.check_login_limits(grants)
     }
 
     /// The lifetime, networks and environments of a login.
-    fn check_login_terms(&self, grants: &Grants) -> Result<(), Rejection> {
+    fn check_login_limits(&self, grants: &Grants) -> Result<(), Rejection> {
         if grants.ttl_ms == 0 || grants.ttl_ms.max(grants.ttl_ms_max) > limits::LOGIN_TTL_MS_MAX {
             return Err(Rejection::invalid(format!(
                 "the TTL of a login must be 1 to {} ms, renewals included",
                 limits::LOGIN_TTL_MS_MAX
             )));
         }
-        self.check_places(&grants.networks, &grants.environments)?;
+        self.check_bindings(&grants.networks, &grants.environments)?;
         self.check_login_networks(&grants.networks)
     }
 
@@ -176,7 +175,7 @@ impl Desk<'_> {
     }
 
     /// Networks and environments that a token is bound to.
-    fn check_places(&self, networks: &[IpNet], environments: &[EnvironmentName]) -> Result<(), Rejection> {
+    fn check_bindings(&self, networks: &[IpNet], environments: &[EnvironmentName]) -> Result<(), Rejection> {
         if networks.len() > limits::NETWORKS_MAX || environments.len() > limits::ENVIRONMENTS_MAX {
             return Err(Rejection::invalid(format!(
                 "a token is bound to at most {} networks and {} environments",
@@ -188,76 +187,76 @@ impl Desk<'_> {
     }
 
     /// When a token that the caller asks for ends, and its other terms: never more than the caller's own token has.
-    pub(crate) fn terms_of(&self, wish: &TokenWish) -> Result<(Option<Stamp>, Terms), Rejection> {
+    pub(crate) fn new_token_limits(&self, spec: &TokenSpec) -> Result<(Option<Stamp>, TokenLimits), Rejection> {
         let (own, now) = (&self.token.terms, self.context.stamp);
         if own.uses_left.is_some() {
             return Err(Rejection::invalid("a token with a use limit cannot create tokens: use a token without one"));
         }
-        if wish.orphan {
-            self.check_orphans(wish.principal.as_str())?;
+        if spec.orphan {
+            self.check_orphans(spec.principal.as_str())?;
         }
-        self.check_family(wish.orphan)?;
-        self.check_places(&wish.networks, &wish.environments)?;
-        let said = (wish.ttl_ms_max > 0).then_some(wish.ttl_ms_max);
+        self.check_child_limits(spec.orphan)?;
+        self.check_bindings(&spec.networks, &spec.environments)?;
+        let explicit_max = (spec.ttl_ms_max > 0).then_some(spec.ttl_ms_max);
         // What outlives its maker lasts as long as a login at most, unless root makes it.
-        let as_login = (wish.orphan && !self.holds_root()).then_some(limits::LOGIN_TTL_MS_MAX);
+        let orphan_max = (spec.orphan && !self.holds_root()).then_some(limits::LOGIN_TTL_MS_MAX);
         // As in Vault, root may create root tokens without an expiry and periodic tokens, whatever `auth/token` is tuned to.
-        let is_endless_root = wish.ttl_ms == 0 && wish.policies.iter().any(|policy| policy.as_str() == ROOT);
-        let is_exempt = self.holds_root() && said.is_none() && (is_endless_root || wish.renewal_ms > 0);
-        let of_mount = self.state.token_store_limits().max_ms().filter(|_| !is_exempt);
-        let latest = said.into_iter().chain(as_login).chain(of_mount).min().map(|ms| now.plus_ms(ms));
-        let first = if wish.ttl_ms > 0 { wish.ttl_ms } else { wish.renewal_ms };
-        let asked = (first > 0).then(|| now.plus_ms(first));
-        let parents = if wish.orphan { None } else { self.token.expires };
-        let expires = [asked, latest, parents].into_iter().flatten().min();
-        let terms = Terms {
-            renewal_ms: wish.renewal_ms,
+        let is_endless_root = spec.ttl_ms == 0 && spec.policies.iter().any(|policy| policy.as_str() == ROOT);
+        let is_exempt = self.holds_root() && explicit_max.is_none() && (is_endless_root || spec.renewal_ms > 0);
+        let mount_max = self.state.token_store_limits().max_ms().filter(|_| !is_exempt);
+        let latest = explicit_max.into_iter().chain(orphan_max).chain(mount_max).min().map(|ms| now.plus_ms(ms));
+        let initial_ms = if spec.ttl_ms > 0 { spec.ttl_ms } else { spec.renewal_ms };
+        let requested = (initial_ms > 0).then(|| now.plus_ms(initial_ms));
+        let parent_expiry = if spec.orphan { None } else { self.token.expires };
+        let expires = [requested, latest, parent_expiry].into_iter().flatten().min();
+        let token_limits = TokenLimits {
+            renewal_ms: spec.renewal_ms,
             expires_latest: latest,
-            uses_left: (wish.uses_max > 0).then_some(wish.uses_max),
-            networks: self.narrowed_networks(&wish.networks)?,
-            environments: self.narrowed_environments(&wish.environments)?,
-            parent: (!wish.orphan).then_some(self.token.accessor),
+            uses_left: (spec.uses_max > 0).then_some(spec.uses_max),
+            networks: self.narrowed_networks(&spec.networks)?,
+            environments: self.narrowed_environments(&spec.environments)?,
+            parent: (!spec.orphan).then_some(self.token.accessor),
         };
-        Ok((expires, terms))
+        Ok((expires, token_limits))
     }
 
-    fn check_family(&self, orphan: bool) -> Result<(), Rejection> {
+    fn check_child_limits(&self, orphan: bool) -> Result<(), Rejection> {
         if orphan {
             return Ok(());
         }
         if self.state.children_count(&self.token.accessor) >= limits::TOKEN_CHILDREN_MAX {
-            let most = limits::TOKEN_CHILDREN_MAX;
-            return Err(Rejection::Limit(format!("this token has reached the limit of {most} active child tokens: revoke some")));
+            let max = limits::TOKEN_CHILDREN_MAX;
+            return Err(Rejection::Limit(format!("this token has reached the limit of {max} active child tokens: revoke some")));
         }
         if self.state.lineage(self.token).count() >= limits::TOKEN_DEPTH_MAX {
-            let most = limits::TOKEN_DEPTH_MAX;
+            let max = limits::TOKEN_DEPTH_MAX;
             return Err(Rejection::Limit(format!(
-                "child tokens can be nested at most {most} deep: use a token higher up the chain"
+                "child tokens can be nested at most {max} deep: use a token higher up the chain"
             )));
         }
         Ok(())
     }
 
-    fn narrowed_networks(&self, asked: &[IpNet]) -> Result<Vec<IpNet>, Rejection> {
+    fn narrowed_networks(&self, requested: &[IpNet]) -> Result<Vec<IpNet>, Rejection> {
         let own = &self.token.terms.networks;
-        if asked.is_empty() || own.is_empty() {
-            return Ok(if asked.is_empty() { own.clone() } else { asked.to_vec() });
+        if requested.is_empty() || own.is_empty() {
+            return Ok(if requested.is_empty() { own.clone() } else { requested.to_vec() });
         }
-        match asked.iter().find(|network| !own.iter().any(|own| own.contains(*network))) {
+        match requested.iter().find(|network| !own.iter().any(|own| own.contains(*network))) {
             Some(network) => Err(Rejection::invalid(format!("{network} is not within the networks of the calling token"))),
-            None => Ok(asked.to_vec()),
+            None => Ok(requested.to_vec()),
         }
     }
 
     /// The environments of a new token. If the caller's token is bound to some, the new one gets all or some of these.
-    fn narrowed_environments(&self, asked: &[EnvironmentName]) -> Result<Vec<EnvironmentName>, Rejection> {
+    fn narrowed_environments(&self, requested: &[EnvironmentName]) -> Result<Vec<EnvironmentName>, Rejection> {
         let own = &self.token.terms.environments;
-        if asked.is_empty() || own.is_empty() {
-            return Ok(if asked.is_empty() { own.clone() } else { asked.to_vec() });
+        if requested.is_empty() || own.is_empty() {
+            return Ok(if requested.is_empty() { own.clone() } else { requested.to_vec() });
         }
-        match asked.iter().find(|name| !own.contains(name)) {
+        match requested.iter().find(|name| !own.contains(name)) {
             Some(name) => Err(Rejection::invalid(format!("{name} is not among the environments of the calling token"))),
-            None => Ok(asked.to_vec()),
+            None => Ok(requested.to_vec()),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Inviting a user, and accepting the invitation.
 
 use crate::decide::areas::credentials;
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::{
-    Acceptance, Enrolment, INVITATION_OF, IdentityEvent, Invite, Invitee, PasswordChange, Totp, User, UserWish, WrapWish,
+    Acceptance, Enrolment, INVITATION_PREFIX, IdentityEvent, Invite, Invitee, PasswordChange, Totp, User, UserSpec, WrapSpec,
     Wrapped, user_principal,
 };
 use crate::ids::TokenHash;
@@ -15,19 +15,24 @@ use crate::state::State;
 use crate::token::is_within;
 use bytes::Bytes;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// The caller gets the link and could use it, so this is decided and recorded as if they chose the password.
-    pub(super) fn invite(&self, invite: Invite) -> Decided {
+    pub(super) fn invite(&self, invite: Invite) -> DecideResult {
         self.state.check_feature(RECOVERY_LEVEL, "an invitation")?;
         let Invite { name, placeholder: password, ttl_ms, invitee } = invite;
-        let link =
-            WrapWish { hash: password.hash, payload: Bytes::new(), about: format!("{INVITATION_OF}{name}"), ttl_ms, of: None };
+        let link = WrapSpec {
+            hash: password.hash,
+            payload: Bytes::new(),
+            about: format!("{INVITATION_PREFIX}{name}"),
+            ttl_ms,
+            of: None,
+        };
         let mut events = match invitee {
-            Invitee::New { grants, requires_totp } => self.create_user(UserWish { name, password, grants, requires_totp })?.0,
+            Invitee::New { grants, requires_totp } => self.create_user(UserSpec { name, password, grants, requires_totp })?.0,
             Invitee::Existing { reset_totp } => self.reset_user(PasswordChange { name, password, proven: None }, reset_totp)?,
         };
         events.extend(self.wrap(link)?.0);
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 
     fn reset_user(&self, change: PasswordChange, reset_totp: bool) -> Result<Vec<Event>, Rejection> {
@@ -43,28 +48,28 @@ impl Desk<'_> {
         }
         // An expired one is removed with the other expired wrapping tokens.
         let earlier = user.invitation().and_then(|hash| self.state.identity.wrapped(hash));
-        events.extend(earlier.filter(|link| self.context.stamp < link.expires).map(super::wrapping::ended_event));
+        events.extend(earlier.filter(|link| self.context.stamp < link.expires).map(super::wrapping::removal_event));
         Ok(events)
     }
 }
 
 /// Checks an invitation, and uses it up if the request carries the user's new credentials.
-pub(super) fn present(state: &State, context: &Context, hash: &TokenHash, acceptance: Option<&Acceptance>) -> Decided {
+pub(super) fn redeem(state: &State, context: &Context, hash: &TokenHash, acceptance: Option<&Acceptance>) -> DecideResult {
     let (link, user) = state.identity.invitation(hash).ok_or_else(not_valid)?;
     let looked_up = vec![Event::Observed { operation: Operation::WrapLookup, environment: None, subject: link.about.clone() }];
     // Only the node that hashed this password knows its salt. It asks again because the answer was lost.
     if acceptance.is_some_and(|acceptance| user.password.as_ref() == Some(&acceptance.password)) {
-        return Ok((looked_up, Answer::Done));
+        return Ok((looked_up, CommandReply::Done));
     }
     check_valid(state, context, link, user)?;
-    let Some(Acceptance { password, totp }) = acceptance else { return Ok((looked_up, Answer::Done)) };
+    let Some(Acceptance { password, totp }) = acceptance else { return Ok((looked_up, CommandReply::Done)) };
     let mut events = vec![
         IdentityEvent::Unwrapped { accessor: link.accessor, about: link.about.clone() },
         IdentityEvent::UserPasswordSet { name: user.name.clone(), password: Some(password.clone()), digest: password.digest() },
     ];
     events.extend(enrol(context, user, totp.as_ref())?);
     let history = credentials::own_password_chosen(state, &user_principal(&user.name));
-    Ok((events.into_iter().map(Event::Identity).chain([history]).collect(), Answer::Done))
+    Ok((events.into_iter().map(Event::Identity).chain([history]).collect(), CommandReply::Done))
 }
 
 fn not_valid() -> Rejection {
@@ -102,7 +107,7 @@ fn enrol(context: &Context, user: &User, enrolment: Option<&Enrolment>) -> Resul
         return Err(Rejection::invalid("the second factor is too large"));
     }
     let totp = Totp::new(sealed.clone(), recovery.clone());
-    let step = totp.accepted(steps, context.clock);
+    let step = totp.valid_step(steps, context.clock);
     let step = step.ok_or_else(|| Rejection::invalid("the code is wrong or has expired: try the next one"))?;
     Ok(vec![
         IdentityEvent::TotpEnrolled { name: name.clone(), sealed: totp.sealed, digest: totp.digest, recovery: totp.recovery },

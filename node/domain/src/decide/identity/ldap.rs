@@ -1,11 +1,11 @@
 //! Logins of people whom a directory (LDAP) knows. The door asks it whether the password is somebody's and which groups he is in. The state says what
 //! that gives: what all of its people get, and the policies of each role that is about him or about one of his groups.
 
-use super::login::{Failed, NotYet, Passed};
+use super::login::{Authenticated, FailedLogin, LoginError};
 use crate::decide::Context;
-use crate::identity::{DirectoryLogin, FailedBy, GROUPS, Issuer, PERSON, TokenNote};
+use crate::identity::{GROUPS, Issuer, LdapLogin, LoginFailure, PERSON, TokenAttributes};
 use crate::limits;
-use crate::operation::DIRECTORIES_LEVEL;
+use crate::operation::LDAP_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -13,40 +13,40 @@ use crate::token::Token;
 /// The name under which clients of Vault find who has logged in.
 const USERNAME: &str = "username";
 
-pub(super) fn judge(state: &State, context: &Context, login: &DirectoryLogin) -> Result<Passed, NotYet> {
-    state.check_feature(DIRECTORIES_LEVEL, "LDAP login").map_err(NotYet::Moved)?;
-    let (event, mut token) = super::jwt::judge(state, context, &login.person)?;
-    let all = state.identity.issuer(&login.person.issuer).filter(|all| all.is_directory());
-    let all = all.ok_or(NotYet::Failed(Failed { user: None, cause: FailedBy::Keys }))?;
+pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) -> Result<Authenticated, LoginError> {
+    state.check_feature(LDAP_LEVEL, "LDAP login").map_err(LoginError::Rejected)?;
+    let (event, mut token) = super::jwt::authenticate(state, context, &login.person)?;
+    let base = state.identity.issuer(&login.person.issuer).filter(|base| base.is_ldap());
+    let base = base.ok_or(LoginError::Failed(FailedLogin { user: None, cause: LoginFailure::Keys }))?;
     let roles = login.roles.iter().filter_map(|name| state.identity.issuer(name));
-    let mut grants = all.grants.clone();
-    for role in roles.filter(|role| role.keys == all.keys && is_about(role, login)) {
+    let mut grants = base.grants.clone();
+    for role in roles.filter(|role| role.keys == base.keys && role_matches(role, login)) {
         grants.add(&role.grants);
     }
     (token.policies, token.roles) = (grants.policies, grants.roles);
     // None is left out: it may be the one that denies something.
     if token.policies.len() > limits::TOKEN_POLICIES_MAX || token.roles.len() > limits::TOKEN_ROLES_MAX {
-        let most = limits::TOKEN_POLICIES_MAX;
-        return Err(NotYet::Moved(Rejection::Limit(format!("this user's groups have more than {most} policies in total"))));
+        let max = limits::TOKEN_POLICIES_MAX;
+        return Err(LoginError::Rejected(Rejection::Limit(format!("this user's groups have more than {max} policies in total"))));
     }
     Ok((event, token))
 }
 
 /// Whether a role is about this person or one of his groups. One that is about neither gives nothing here.
-fn is_about(role: &Issuer, login: &DirectoryLogin) -> bool {
-    let fits = |(claim, wanted): (&String, &String)| match claim.as_str() {
+fn role_matches(role: &Issuer, login: &LdapLogin) -> bool {
+    let is_match = |(claim, wanted): (&String, &String)| match claim.as_str() {
         PERSON => *wanted == login.person.subject,
         GROUPS => login.groups.contains(wanted),
         _ => false,
     };
-    !role.bound_claims.is_empty() && role.bound_claims.iter().all(fits)
+    !role.bound_claims.is_empty() && role.bound_claims.iter().all(is_match)
 }
 
 /// The token with the settings that only clients of Vault know, and a note of who logged in.
-pub(super) fn settled(login: &DirectoryLogin, mut token: Token) -> (Token, Option<TokenNote>) {
+pub(super) fn apply_settings(login: &LdapLogin, mut token: Token) -> (Token, Option<TokenAttributes>) {
     token.terms.uses_left = (login.uses > 0).then_some(login.uses);
-    let name = limits::cut(login.person.subject.clone(), limits::CERTIFICATE_NAME_BYTES_MAX);
+    let name = limits::truncate(login.person.subject.clone(), limits::CERTIFICATE_NAME_BYTES_MAX);
     let metadata = [(USERNAME.to_owned(), name)].into();
-    let note = TokenNote { is_bare: login.is_bare, metadata, ..TokenNote::new(token.accessor) };
-    (token, Some(note))
+    let attributes = TokenAttributes { is_bare: login.is_bare, metadata, ..TokenAttributes::new(token.accessor) };
+    (token, Some(attributes))
 }

@@ -1,12 +1,12 @@
 //! Logging in: requests that come without a token and lead to one.
 
 use super::providers::apply_statement;
-use super::token_attributes::noted;
-use super::vault_settings::{limited, settled};
+use super::token_attributes::attach_attributes;
+use super::vault_settings::{apply_mount_limits, apply_use_limit};
 use crate::decide::areas::people;
-use crate::decide::{Answer, Context, Decided};
+use crate::decide::{CommandReply, Context, DecideResult};
 use crate::event::Event;
-use crate::identity::{FailedBy, IdentityEvent, LoginCommand, ProviderReport};
+use crate::identity::{IdentityEvent, LoginCommand, LoginFailure, ProviderReport};
 use crate::ids::{IdentityName, Stamp};
 use crate::operation::{Operation, PEOPLE_LEVEL, RECOVERY_LEVEL};
 use crate::rejection::Rejection;
@@ -14,36 +14,36 @@ use crate::state::State;
 use crate::token::Token;
 
 /// What was wrong with a login, and with whose.
-pub(super) struct Failed {
+pub(super) struct FailedLogin {
     pub(super) user: Option<IdentityName>,
-    pub(super) cause: FailedBy,
+    pub(super) cause: LoginFailure,
 }
 
 /// Why a login did not come to a token.
-pub(super) enum NotYet {
+pub(super) enum LoginError {
     /// It is wrong.
-    Failed(Failed),
+    Failed(FailedLogin),
     /// The door verified it against a state that has moved on: it may verify it again.
-    Moved(Rejection),
+    Rejected(Rejection),
 }
 
-impl From<Failed> for NotYet {
-    fn from(failed: Failed) -> NotYet {
-        NotYet::Failed(failed)
+impl From<FailedLogin> for LoginError {
+    fn from(failed: FailedLogin) -> LoginError {
+        LoginError::Failed(failed)
     }
 }
 
 /// What a login that is right leads to: its own record, and the token.
-pub(super) type Passed = (IdentityEvent, Token);
+pub(super) type Authenticated = (IdentityEvent, Token);
 
 /// Judges a login, without the room for its token; `None` for what is no login.
-fn judge(state: &State, context: &Context, command: &LoginCommand) -> Option<Result<Passed, NotYet>> {
+fn authenticate(state: &State, context: &Context, command: &LoginCommand) -> Option<Result<Authenticated, LoginError>> {
     Some(match command {
-        LoginCommand::Password(login) => super::password::judge(state, context, login),
-        LoginCommand::Machine(login) => super::approle::judge(state, context, login).map_err(NotYet::Failed),
-        LoginCommand::Certificate(login) => super::certificates::judge(state, context, login).map_err(NotYet::Failed),
-        LoginCommand::Jwt(login) => super::jwt::judge(state, context, login),
-        LoginCommand::Directory(login) => super::ldap::judge(state, context, login),
+        LoginCommand::Password(login) => super::password::authenticate(state, context, login),
+        LoginCommand::Machine(login) => super::approle::authenticate(state, context, login).map_err(LoginError::Failed),
+        LoginCommand::Certificate(login) => super::certificates::authenticate(state, context, login).map_err(LoginError::Failed),
+        LoginCommand::Jwt(login) => super::jwt::authenticate(state, context, login),
+        LoginCommand::Directory(login) => super::ldap::authenticate(state, context, login),
         LoginCommand::JwtRefused { issuer, version, cause } | LoginCommand::DirectoryRefused { issuer, version, cause, .. } => {
             Err(super::jwt::refuse(state, issuer, *version, *cause))
         }
@@ -58,38 +58,38 @@ fn judge(state: &State, context: &Context, command: &LoginCommand) -> Option<Res
 }
 
 /// Decides a request that comes without a token.
-pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -> Decided {
+pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -> DecideResult {
     if let Some(token) = command.token().and_then(|hash| state.token(hash)) {
         // Only the node that made this token knows its hash. It asks again because it got no answer the first time.
-        let operation = command.describe().0.as_known_at(state.members().level());
+        let operation = command.describe().0.for_level(state.members().level());
         let event = Event::Observed { operation, environment: None, subject: token.accessor.to_string() };
-        return Ok((vec![event], Answer::Done));
+        return Ok((vec![event], CommandReply::Done));
     }
     let (command, report) = command.split();
     match command {
         LoginCommand::Unwrap { hash } => super::wrapping::unwrap_once(state, context, hash),
         LoginCommand::LookupWrapped { hash } => super::wrapping::look_up(state, context, hash),
-        LoginCommand::Invitation { hash, acceptance } => super::invitations::present(state, context, hash, acceptance.as_deref()),
+        LoginCommand::Invitation { hash, acceptance } => super::invitations::redeem(state, context, hash, acceptance.as_deref()),
         LoginCommand::Flawed { rejection, .. } => Err(rejection.clone()),
-        login => match judge(state, context, login) {
+        login => match authenticate(state, context, login) {
             Some(Ok((event, mut token))) => {
-                let of_person = match check_person(state, context, (login, report), &mut token) {
+                let person_records = match check_person(state, context, (login, report), &mut token) {
                     // In the words of every other failure: a disabled user has not shown that they are meant to know it.
                     Err(Rejection::NotLoggedIn(_)) => return Err(refusal(state, login)),
                     checked => checked?,
                 };
-                let noted_token = match login {
-                    LoginCommand::Directory(login) => super::ldap::settled(login, token),
-                    _ => (settled(state, token), None),
+                let with_attributes = match login {
+                    LoginCommand::Directory(login) => super::ldap::apply_settings(login, token),
+                    _ => (apply_use_limit(state, token), None),
                 };
-                let (token, note) = limited(state, context.address, noted_token)?;
+                let (token, attributes) = apply_mount_limits(state, context.address, with_attributes)?;
                 let mut events = vec![login_record(state, login, event)];
-                events.extend(noted(state, super::admit(state, context, token)?, note));
-                events.extend(of_person);
-                Ok((events, Answer::Done))
+                events.extend(attach_attributes(state, super::admit(state, context, token)?, attributes));
+                events.extend(person_records);
+                Ok((events, CommandReply::Done))
             }
-            Some(Err(NotYet::Moved(rejection))) => Err(rejection),
-            Some(Err(NotYet::Failed(_))) | None => Err(refusal(state, login)),
+            Some(Err(LoginError::Rejected(rejection))) => Err(rejection),
+            Some(Err(LoginError::Failed(_))) | None => Err(refusal(state, login)),
         },
     }
 }
@@ -129,7 +129,7 @@ pub(crate) fn machine_of<'a>(state: &'a State, command: &LoginCommand) -> Option
 
 /// The same words whatever was wrong, known or unknown, locked or not.
 fn refusal(state: &State, command: &LoginCommand) -> Rejection {
-    let words = match command {
+    let message = match command {
         LoginCommand::Password(_) => {
             let minutes = state.areas.lockout.period_ms() / 60_000;
             return Rejection::NotLoggedIn(format!(
@@ -152,12 +152,12 @@ fn refusal(state: &State, command: &LoginCommand) -> Rejection {
         | LoginCommand::Flawed { .. }
         | LoginCommand::SshPassword { .. } => "the request is not a login",
     };
-    Rejection::NotLoggedIn(words.to_owned())
+    Rejection::NotLoggedIn(message.to_owned())
 }
 
 /// Whether one more failure of this user is the one that locks.
-pub(crate) fn locks(state: &State, context: &Context, user: &IdentityName, cause: FailedBy) -> bool {
-    let failures = state.identity.user(user).map(|user| user.failures.clone()).filter(|_| cause.counts());
+pub(crate) fn triggers_lockout(state: &State, context: &Context, user: &IdentityName, cause: LoginFailure) -> bool {
+    let failures = state.identity.user(user).map(|user| user.failures.clone()).filter(|_| cause.affects_lockout());
     failures.is_some_and(|mut failures| {
         // It stands behind the record of the refusal.
         let at = Stamp(context.stamp.0 + 1);
@@ -167,15 +167,15 @@ pub(crate) fn locks(state: &State, context: &Context, user: &IdentityName, cause
 }
 
 /// What a refused login changes or raises: the count of failures, the sign of an interception.
-pub(crate) fn refused(state: &State, context: &Context, command: &LoginCommand) -> Vec<Event> {
+pub(crate) fn failure_events(state: &State, context: &Context, command: &LoginCommand) -> Vec<Event> {
     if let LoginCommand::Unwrap { hash } | LoginCommand::LookupWrapped { hash } = command {
-        return super::wrapping::intercepted(state, context, hash).into_iter().collect();
+        return super::wrapping::interception_alert(state, context, hash).into_iter().collect();
     }
     let (login, report) = command.split();
     let report = report.filter(|_| state.members().level() >= PEOPLE_LEVEL);
-    match judge(state, context, login) {
-        Some(Err(NotYet::Failed(Failed { user, cause }))) => {
-            let failed = Event::Identity(IdentityEvent::LoginFailed { login: login.login(), user, cause });
+    match authenticate(state, context, login) {
+        Some(Err(LoginError::Failed(FailedLogin { user, cause }))) => {
+            let failed = Event::Identity(IdentityEvent::LoginFailed { login: login.auth_method(), user, cause });
             let Some(ProviderReport::Refused(why)) = report else { return vec![failed] };
             vec![failed, people::refusal_record(&login.describe().2, why)]
         }
@@ -190,7 +190,7 @@ pub(crate) fn refused(state: &State, context: &Context, command: &LoginCommand) 
 }
 
 /// What a request changes of the token that it was asked with: the count of its uses.
-pub(crate) fn used(token: &Token) -> Option<Event> {
+pub(crate) fn token_use_event(token: &Token) -> Option<Event> {
     let left = token.terms.uses_left?.saturating_sub(1);
     Some(Event::Identity(IdentityEvent::TokenUsed { accessor: token.accessor, principal: token.principal.clone(), left }))
 }

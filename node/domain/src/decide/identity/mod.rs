@@ -18,78 +18,78 @@ mod vault_settings;
 mod wrapping;
 
 pub(super) use grants::admit;
-pub(super) use login::locks;
+pub(super) use login::triggers_lockout;
 
-use super::{Answer, Context, Decided, Desk};
+use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
-use crate::identity::{IdentityCommand, IdentityEvent, IdentityUpkeep, SecretIdTerms, SecretIdWish};
+use crate::identity::{IdentityCommand, IdentityEvent, IdentitySystemCommand, SecretIdOptions, SecretIdSpec};
 use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::state::State;
 use std::collections::BTreeMap;
 
-impl Desk<'_> {
-    pub(crate) fn decide_identity(&self, command: IdentityCommand) -> Decided {
+impl RequestContext<'_> {
+    pub(crate) fn decide_identity(&self, command: IdentityCommand) -> DecideResult {
         use IdentityCommand as C;
         match command {
             C::RenewToken { accessor, increment_ms } => self.renew_token(accessor, increment_ms),
             C::ExtendToken { accessor, increment_ms } => self.extend_token(accessor, increment_ms),
             C::LookupToken { accessor } => self.lookup_token(accessor),
-            C::CreateUser(wish) => self.create_user(wish),
+            C::CreateUser(spec) => self.create_user(spec),
             C::Invite(invite) => self.invite(*invite),
-            C::ListUsers => self.look_at_identities(Operation::UserList),
+            C::ListUsers => self.list_identities(Operation::UserList),
             C::ReadUser { name } => self.read_user(&name),
             C::DisableUser { name } => self.disable_user(name),
             C::EnableUser { name } => self.enable_user(name),
             C::DeleteUser { name } => self.delete_user(name),
             C::UnlockUser { name } => self.unlock_user(name),
             C::SetPassword(change) => self.set_password(change),
-            C::EnrolTotp(wish) => self.enrol_totp(wish),
+            C::EnrolTotp(spec) => self.enrol_totp(spec),
             C::ConfirmTotp { name, digest, steps } => self.confirm_totp(name, digest, &steps),
             C::RemoveTotp { name } => self.remove_totp(name),
             C::RequireTotp { name, required } => self.require_totp(name, required),
             C::CreateMachine { name, role_id, grants, secret_ttl_ms, secret_uses } => {
                 self.create_machine(name, role_id, grants, secret_ttl_ms, secret_uses)
             }
-            C::ListMachines => self.look_at_identities(Operation::MachineList),
+            C::ListMachines => self.list_identities(Operation::MachineList),
             C::DeleteMachine { name } => self.delete_machine(name),
             C::IssueSecretId { machine, hash, ttl_ms, uses } => {
-                let terms = SecretIdTerms { hash, networks: Vec::new(), metadata: BTreeMap::new() };
-                self.issue_secret_id(SecretIdWish { machine, ttl_ms, uses, terms })
+                let options = SecretIdOptions { hash, networks: Vec::new(), metadata: BTreeMap::new() };
+                self.issue_secret_id(SecretIdSpec { machine, ttl_ms, uses, terms: options })
             }
-            C::IssueSecretIdWith(wish) => self.issue_secret_id(*wish),
-            C::Cubbyhole(wish) => self.ask_cubbyhole(wish),
-            C::CreateToken(noted) => self.create_noted_token(*noted),
-            C::RevokeAlone { accessor } => self.revoke_alone(accessor),
+            C::IssueSecretIdWith(spec) => self.issue_secret_id(*spec),
+            C::Cubbyhole(spec) => self.decide_cubbyhole(spec),
+            C::CreateToken(request) => self.create_vault_token(*request),
+            C::RevokeAlone { accessor } => self.revoke_orphan(accessor),
             C::UpdateRole(update) => self.update_role(*update),
             C::RevokeWrapped { accessor } => self.revoke_wrapped(accessor),
             C::ListSecretIds { machine } => self.list_secret_ids(&machine),
             C::RevokeSecretId { machine, accessor } => self.revoke_secret_id(machine, accessor),
-            C::Wrap(wish) | C::WrapGiven(wish) => self.wrap(wish),
+            C::Wrap(spec) | C::WrapGiven(spec) => self.wrap(spec),
             C::PutCertRole { name, names, common_names, grants } => self.put_cert_role(name, names, common_names, grants),
-            C::ListCertRoles => self.look_at_identities(Operation::CertRoleList),
+            C::ListCertRoles => self.list_identities(Operation::CertRoleList),
             C::DeleteCertRole { name } => self.delete_cert_role(name),
             C::PutIssuer(issuer) => self.put_issuer(*issuer),
             C::PutIssuerWithGroups { issuer, groups_claim } => self.put_issuer_with_groups(*issuer, groups_claim),
-            C::ListIssuers => self.look_at_identities(Operation::IssuerList),
+            C::ListIssuers => self.list_identities(Operation::IssuerList),
             C::DeleteIssuer { name } => self.delete_issuer(name),
             C::SetUserGrants { name, grants } => self.set_user_grants(name, grants),
             C::SetMachineGrants { name, grants } => self.set_machine_grants(name, grants),
         }
     }
 
-    fn look_at_identities(&self, operation: Operation) -> Decided {
+    fn list_identities(&self, operation: Operation) -> DecideResult {
         self.permit_system(Capability::Identities, "")?;
-        Ok((vec![Event::Observed { operation, environment: None, subject: String::new() }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: None, subject: String::new() }], CommandReply::Done))
     }
 }
 
 /// A decision that is one event and says no more than that it is done.
-fn done(event: IdentityEvent) -> Decided {
-    Ok((vec![Event::Identity(event)], Answer::Done))
+fn done(event: IdentityEvent) -> DecideResult {
+    Ok((vec![Event::Identity(event)], CommandReply::Done))
 }
 
 /// What the cluster asks of itself.
-pub(crate) fn upkeep(_state: &State, _context: &Context, command: &IdentityUpkeep) -> Decided {
+pub(crate) fn system_command(_state: &State, _context: &Context, command: &IdentitySystemCommand) -> DecideResult {
     match *command {}
 }

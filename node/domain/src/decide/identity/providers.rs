@@ -3,7 +3,7 @@
 use crate::decide::Context;
 use crate::decide::areas::{AuthenticatedUser, people};
 use crate::event::Event;
-use crate::identity::{LoginCommand, Statement};
+use crate::identity::{LoginCommand, ProviderAssertion};
 use crate::operation::PEOPLE_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -16,7 +16,7 @@ use crate::token::Token;
 pub(super) fn apply_statement(
     state: &State,
     context: &Context,
-    (login, statement): (&LoginCommand, &Statement),
+    (login, statement): (&LoginCommand, &ProviderAssertion),
     token: &mut Token,
 ) -> Result<Vec<Event>, Rejection> {
     state.check_feature(PEOPLE_LEVEL, "a login with a provider's statement")?;

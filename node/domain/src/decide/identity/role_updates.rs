@@ -1,7 +1,7 @@
 //! Changes of a login that keep its tokens valid: added policies, and all changes through the Vault API.
 
 use crate::command::Command;
-use crate::decide::{Decided, Desk};
+use crate::decide::{DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::{Grants, IdentityCommand, IdentityEvent, Issuer, LoginSource, RoleUpdate};
 use crate::ids::PolicyName;
@@ -16,7 +16,7 @@ impl Command {
     /// For a command that only adds policies or roles to a login: the same change without revoking its tokens. A token keeps the policies that
     /// it was issued with, so a command that adds a deny rule stays as it is.
     #[must_use]
-    pub fn keeping_tokens(self, state: &State) -> Command {
+    pub fn preserve_tokens(self, state: &State) -> Command {
         let update = match &self {
             Command::Identity(command) if state.members.level() >= ACL_LEVEL => as_update(IdentityCommand::clone(command)),
             _ => None,
@@ -28,19 +28,19 @@ impl Command {
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Decided like the change that revokes tokens, so it needs the same permissions.
-    pub(super) fn update_role(&self, update: RoleUpdate) -> Decided {
+    pub(super) fn update_role(&self, update: RoleUpdate) -> DecideResult {
         self.state.check_feature(ACL_LEVEL, "changing a role without revoking its tokens")?;
-        let (events, answer) = self.decide_identity(update.revoking())?;
+        let (events, reply) = self.decide_identity(update.into_revoking_command())?;
         let events = events.into_iter().map(|event| match event {
-            Event::Identity(event) => Event::Identity(self.keeping_tokens(event)),
+            Event::Identity(event) => Event::Identity(self.preserve_tokens(event)),
             other => other,
         });
-        Ok((events.collect(), answer))
+        Ok((events.collect(), reply))
     }
 
-    pub(in crate::decide) fn keeping_tokens(&self, event: IdentityEvent) -> IdentityEvent {
+    pub(in crate::decide) fn preserve_tokens(&self, event: IdentityEvent) -> IdentityEvent {
         use IdentityEvent as E;
         let identity = &self.state.identity;
         // A token belongs to an entity by the word of its issuer, so it must not outlive the keys that verified it.
@@ -63,7 +63,7 @@ impl Desk<'_> {
             (Login::Certificate, Some(LoginSource::CertRole(role))) => &role.grants,
             _ => return Ok(()),
         };
-        let (granted, held) = (named(&grants.policies), named(&token.policies));
+        let (granted, held) = (policy_names(&grants.policies), policy_names(&token.policies));
         let escapes_denial = grants.policies.iter().any(|name| !token.policies.contains(name) && self.state.has_denials(name));
         if granted == held || (allow_added && granted.is_superset(&held) && !escapes_denial) {
             return Ok(());
@@ -101,6 +101,6 @@ fn adds_no_denial(state: &State, update: &RoleUpdate) -> bool {
 }
 
 /// Without `default`, which a token may lack although its role names it.
-fn named(policies: &[PolicyName]) -> BTreeSet<&str> {
+fn policy_names(policies: &[PolicyName]) -> BTreeSet<&str> {
     policies.iter().map(PolicyName::as_str).filter(|name| *name != "default").collect()
 }

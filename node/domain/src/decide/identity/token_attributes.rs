@@ -1,56 +1,56 @@
 //! Tokens with a note, and tokens that outlive the one that made them.
 
 use super::done;
-use crate::decide::{Decided, Desk};
+use crate::decide::{DecideResult, RequestContext};
 use crate::event::Event;
-use crate::identity::{IdentityEvent, NotedWish, TokenNote};
+use crate::identity::{IdentityEvent, TokenAttributes, VaultTokenSpec};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName};
 use crate::limits;
 use crate::operation::ENTITIES_LEVEL;
 use crate::policy::Capability;
 use crate::policy::acl::Scope;
-use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART};
-use crate::redaction::holds_token;
+use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, VAULT_ENV};
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Token, TokenWish};
+use crate::token::{Token, TokenSpec};
 use std::collections::BTreeSet;
 
 /// The policy that every token has in Vault, unless it is made without it.
 const DEFAULT: &str = "default";
 
-impl Desk<'_> {
-    pub(super) fn create_noted_token(&self, noted: NotedWish) -> Decided {
-        let NotedWish { wish, note } = noted;
+impl RequestContext<'_> {
+    pub(super) fn create_vault_token(&self, request: VaultTokenSpec) -> DecideResult {
+        let VaultTokenSpec { spec, note: attributes } = request;
         self.state.check_feature(ENTITIES_LEVEL, "a token with metadata")?;
-        check_metadata(&note)?;
-        let (mut policies, roles) = (wish.policies.clone(), wish.roles.clone());
-        let holder = note.holder.clone().filter(|_| !self.is_copy_of_login(&wish, &note));
-        if holder.as_ref().is_some_and(|holder| *holder == wish.principal && !holder.as_str().starts_with("token/")) {
+        check_metadata(&attributes)?;
+        let (mut policies, roles) = (spec.policies.clone(), spec.roles.clone());
+        let holder = attributes.holder.clone().filter(|_| !self.is_copy_of_login(&spec, &attributes));
+        if holder.as_ref().is_some_and(|holder| *holder == spec.principal && !holder.as_str().starts_with("token/")) {
             return Err(Rejection::invalid("only a child token with your own name, policies and roles can share your entity"));
         }
-        let created = self.create_token(wish, Some(note))?;
+        let created = self.create_token(spec, Some(attributes))?;
         if let Some(holder) = holder {
             self.check_alias(&holder)?;
             let entities = &self.state.areas.entities;
-            if entities.of_principal(&holder).is_some_and(|(_, entity)| entity.disabled) {
+            if entities.entity_for(&holder).is_some_and(|(_, entity)| entity.disabled) {
                 return Err(Rejection::invalid("entity from given entity alias is disabled"));
             }
             // The token has the policies of the entity, too, so the caller must be allowed to give them.
-            policies.extend(entities.given_by_logins_of(&holder));
+            policies.extend(entities.login_policies(&holder));
             self.check_grants(&policies, &roles)?;
         }
         Ok(created)
     }
 
     /// Whether the token would be a child with exactly the caller's access. It shares their entity, and so follows changes of their groups.
-    pub(in crate::decide) fn is_copy_of_login(&self, wish: &TokenWish, note: &TokenNote) -> bool {
+    pub(in crate::decide) fn is_copy_of_login(&self, spec: &TokenSpec, attributes: &TokenAttributes) -> bool {
         let own = self.token;
-        !wish.orphan
-            && wish.principal == own.principal
-            && BTreeSet::from_iter(&wish.policies) == BTreeSet::from_iter(&own.policies)
-            && BTreeSet::from_iter(&wish.roles) == BTreeSet::from_iter(&own.roles)
-            && note.holder.as_ref() == Some(&own.principal)
+        !spec.orphan
+            && spec.principal == own.principal
+            && BTreeSet::from_iter(&spec.policies) == BTreeSet::from_iter(&own.policies)
+            && BTreeSet::from_iter(&spec.roles) == BTreeSet::from_iter(&own.roles)
+            && attributes.holder.as_ref() == Some(&own.principal)
             && self.state.holder_of(own) == Some(&own.principal)
     }
 
@@ -58,7 +58,7 @@ impl Desk<'_> {
     /// entity of the alias, however little the token may. Whoever belongs to that entity himself needs no right for this.
     fn check_alias(&self, holder: &PrincipalName) -> Result<(), Rejection> {
         let own = self.state.entity_of(self.token).map(|(own, _)| own.id);
-        let wanted = self.state.areas.entities.of_principal(holder).map(|(wanted, _)| wanted.id);
+        let wanted = self.state.areas.entities.entity_for(holder).map(|(wanted, _)| wanted.id);
         if own.is_some() && own == wanted {
             return Ok(());
         }
@@ -68,51 +68,51 @@ impl Desk<'_> {
 
     /// Adds a note to the records of a new token, if there is something to note. For a token without a parent that is who led to it: nothing
     /// else says so.
-    pub(in crate::decide) fn with_note(
+    pub(in crate::decide) fn add_attributes(
         &self,
         events: Vec<Event>,
-        note: Option<TokenNote>,
+        attributes: Option<TokenAttributes>,
         is_orphan: bool,
     ) -> Result<Vec<Event>, Rejection> {
-        let makers = if is_orphan && !self.holds_root() { self.makers_to_note(self.token)? } else { Vec::new() };
-        let note = note.or_else(|| (!makers.is_empty()).then(|| TokenNote::new(self.token.accessor)));
-        Ok(noted(self.state, events, note.map(|note| TokenNote { makers, ..note })))
+        let creators = if is_orphan && !self.holds_root() { self.creators_to_record(self.token)? } else { Vec::new() };
+        let attributes = attributes.or_else(|| (!creators.is_empty()).then(|| TokenAttributes::new(self.token.accessor)));
+        Ok(attach_attributes(self.state, events, attributes.map(|attributes| TokenAttributes { makers: creators, ..attributes })))
     }
 
     /// The note of a new token. A caller with Vault policies but without `default` passes it on only by `sudo` or by a token role.
-    pub(in crate::decide) fn without_default(&self, note: Option<TokenNote>) -> Option<TokenNote> {
-        let is_bare = self.state.identity.token_note(&self.token.accessor).is_some_and(|own| own.is_bare);
+    pub(in crate::decide) fn inherit_no_default(&self, attributes: Option<TokenAttributes>) -> Option<TokenAttributes> {
+        let is_bare = self.state.identity.token_attributes(&self.token.accessor).is_some_and(|own| own.is_bare);
         if !is_bare || !self.state.has_acl(self.token) || self.holds_root() {
-            return note;
+            return attributes;
         }
         let may_grant = self.delegation().is_some_and(|delegation| {
             delegation.has_sudo || matches!(delegation.request.scope, Scope::NewToken { has_role_policies: true, .. })
         });
         if may_grant {
-            return note;
+            return attributes;
         }
-        Some(TokenNote { is_bare: true, ..note.unwrap_or_else(|| TokenNote::new(self.token.accessor)) })
+        Some(TokenAttributes { is_bare: true, ..attributes.unwrap_or_else(|| TokenAttributes::new(self.token.accessor)) })
     }
 
     /// Everybody who leads to the tokens that `token` makes, for a note on one of these.
-    fn makers_to_note(&self, token: &Token) -> Result<Vec<PrincipalName>, Rejection> {
-        let names: BTreeSet<_> = self.state.names_behind(token).into_iter().cloned().collect();
-        if names.len() > limits::TOKEN_MAKERS_MAX {
+    fn creators_to_record(&self, token: &Token) -> Result<Vec<PrincipalName>, Rejection> {
+        let names: BTreeSet<_> = self.state.lineage_principals(token).into_iter().cloned().collect();
+        if names.len() > limits::TOKEN_CREATORS_MAX {
             return Err(Rejection::Limit("the chain of parent tokens is too long: use a token higher up the chain".into()));
         }
         Ok(names.into_iter().collect())
     }
 
     /// Ends a token, but not the tokens that it made. These go on without a parent.
-    pub(super) fn revoke_alone(&self, accessor: Accessor) -> Decided {
+    pub(super) fn revoke_orphan(&self, accessor: Accessor) -> DecideResult {
         self.state.check_feature(ENTITIES_LEVEL, "revoking a token without its child tokens")?;
-        let token = self.token_at(accessor)?;
+        let token = self.find_token(accessor)?;
         let principal = token.principal.clone();
         if self.state.children_count(&accessor) == 0 {
             return self.revoke_token(accessor);
         }
         self.check_orphans(principal.as_str())?;
-        self.makers_to_note(token)?;
+        self.creators_to_record(token)?;
         if self.state.is_disabled(token) {
             let why = "the token's entity is disabled, and orphaning its child tokens would make them valid again: revoke it together \
                  with them";
@@ -132,21 +132,22 @@ impl Desk<'_> {
     }
 
     /// Whether the caller may make tokens that outlive his own.
-    pub(in crate::decide) fn may_make_orphans(&self) -> bool {
+    pub(in crate::decide) fn may_create_orphans(&self) -> bool {
         // Whoever has `identities` can make himself a new login, and so come back after his token has ended anyway.
-        self.holds_root() || [ORPHANS, ORPHANS_APART].iter().any(|path| self.may_as_in_vault(Capability::Identities, path))
+        self.holds_root() || [ORPHANS, ORPHAN_ENDPOINT].iter().any(|path| self.may_use_token_path(Capability::Identities, path))
     }
 
     /// Whether the caller has a right on a path of Vault that makes tokens, such as `token/create`. Rules name these paths in the environment
     /// [`HOME`].
-    pub(in crate::decide) fn may_as_in_vault(&self, capability: Capability, path: &str) -> bool {
-        let may = |home: EnvironmentName| self.state.authorize(&self.asking(), capability, Some(&home), path).is_ok();
-        self.state.members.level() >= ENTITIES_LEVEL && EnvironmentName::parse(HOME).is_ok_and(may)
+    pub(in crate::decide) fn may_use_token_path(&self, capability: Capability, path: &str) -> bool {
+        let may =
+            |environment: EnvironmentName| self.state.authorize(&self.access(), capability, Some(&environment), path).is_ok();
+        self.state.members.level() >= ENTITIES_LEVEL && EnvironmentName::parse(VAULT_ENV).is_ok_and(may)
     }
 
     /// Refuses a caller who may not make tokens that outlive his own.
     pub(in crate::decide) fn check_orphans(&self, subject: &str) -> Result<(), Rejection> {
-        if self.may_make_orphans() {
+        if self.may_create_orphans() {
             return Ok(());
         }
         Err(Rejection::Denied {
@@ -162,21 +163,25 @@ impl Desk<'_> {
 
     /// Refuses a batch token. `what` says in the refusal what batch tokens cannot do.
     pub(in crate::decide) fn check_no_batch(&self, what: &str) -> Result<(), Rejection> {
-        let note = self.state.identity.token_note(&self.token.accessor);
-        if note.is_some_and(|note| note.is_batch) { Err(Rejection::invalid(format!("batch tokens {what}"))) } else { Ok(()) }
+        let attributes = self.state.identity.token_attributes(&self.token.accessor);
+        if attributes.is_some_and(|attributes| attributes.is_batch) {
+            Err(Rejection::invalid(format!("batch tokens {what}")))
+        } else {
+            Ok(())
+        }
     }
 
     /// Refuses a caller who may not look at the token that he shows, nor renew it. Without Vault's policy `default` it takes `tokens` on his
     /// own name, as it does for tokens of others.
     pub(in crate::decide) fn check_own_token(&self) -> Result<(), Rejection> {
         let may = || self.permit_system(Capability::Tokens, self.token.principal.as_str());
-        self.check_not_bare().or_else(|denied| may().map(drop).map_err(|_| denied))
+        self.check_default_policy().or_else(|denied| may().map(drop).map_err(|_| denied))
     }
 
     /// Refuses a token that was made without Vault's policy `default`. Other tokens may look at, renew and end themselves without any policy.
-    pub(in crate::decide) fn check_not_bare(&self) -> Result<(), Rejection> {
-        let note = self.state.identity.token_note(&self.token.accessor);
-        if !note.is_some_and(|note| note.is_bare) || self.delegation().is_some() {
+    pub(in crate::decide) fn check_default_policy(&self) -> Result<(), Rejection> {
+        let attributes = self.state.identity.token_attributes(&self.token.accessor);
+        if !attributes.is_some_and(|attributes| attributes.is_bare) || self.delegation().is_some() {
             return Ok(());
         }
         Err(Rejection::Denied {
@@ -190,29 +195,31 @@ impl Desk<'_> {
 }
 
 /// Adds a note to the records of a new token. The last of them is the one that makes the token.
-pub(super) fn noted(state: &State, mut events: Vec<Event>, note: Option<TokenNote>) -> Vec<Event> {
-    let Some(note) = note else { return events };
+pub(super) fn attach_attributes(state: &State, mut events: Vec<Event>, attributes: Option<TokenAttributes>) -> Vec<Event> {
+    let Some(attributes) = attributes else { return events };
     if let Some(Event::TokenCreated { mut token }) = events.pop_if(|event| matches!(event, Event::TokenCreated { .. })) {
-        if note.is_bare {
+        if attributes.is_bare {
             // A token without any other policy has this one. It is taken away, unless somebody has written it and it denies something.
             token
                 .policies
                 .retain(|name| name.as_str() != DEFAULT || (state.has_denials(name) && state.areas.acl.get(DEFAULT).is_none()));
         }
-        let note = Box::new(TokenNote { token: token.accessor, ..note });
-        events.push(Event::Identity(IdentityEvent::TokenCreatedWith { token, note }));
+        let attributes = Box::new(TokenAttributes { token: token.accessor, ..attributes });
+        events.push(Event::Identity(IdentityEvent::TokenCreatedWith { token, note: attributes }));
     }
     events
 }
 
-fn check_metadata(note: &TokenNote) -> Result<(), Rejection> {
-    let entries = || note.metadata.iter().filter(|(name, value)| *name != TokenNote::PERIODIC || value.parse::<bool>().is_err());
+fn check_metadata(attributes: &TokenAttributes) -> Result<(), Rejection> {
+    let entries = || {
+        attributes.metadata.iter().filter(|(name, value)| *name != TokenAttributes::PERIODIC || value.parse::<bool>().is_err())
+    };
     let texts = || entries().flat_map(|(name, value)| [name, value]);
-    let (most, most_bytes) = (limits::TOKEN_METADATA_MAX, limits::TOKEN_METADATA_BYTES_MAX);
-    if entries().count() > most || texts().map(String::len).sum::<usize>() > most_bytes {
-        return Err(Rejection::Limit(format!("a token has at most {most} entries of metadata, of {most_bytes} bytes in all")));
+    let (max, max_bytes) = (limits::TOKEN_METADATA_MAX, limits::TOKEN_METADATA_BYTES_MAX);
+    if entries().count() > max || texts().map(String::len).sum::<usize>() > max_bytes {
+        return Err(Rejection::Limit(format!("a token has at most {max} entries of metadata, of {max_bytes} bytes in all")));
     }
-    if texts().any(|text| holds_token(text)) {
+    if texts().any(|text| contains_token(text)) {
         return Err(Rejection::invalid("the metadata contains what looks like a token: remove it"));
     }
     Ok(())

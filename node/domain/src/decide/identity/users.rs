@@ -1,9 +1,9 @@
 //! Users: made by whoever may, changed by themselves in what is theirs.
 
 use super::done;
-use crate::decide::{Answer, Decided, Desk, FOUNDER};
+use crate::decide::{CommandReply, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
-use crate::identity::{Failures, Grants, IdentityEvent, PasswordChange, TotpWish, User, UserWish, user_principal};
+use crate::identity::{Failures, Grants, IdentityEvent, PasswordChange, TotpSpec, User, UserSpec, user_principal};
 use crate::ids::IdentityName;
 use crate::limits;
 use crate::operation::{Operation, PEOPLE_LEVEL};
@@ -11,17 +11,17 @@ use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::token::Login;
 
-impl Desk<'_> {
-    pub(super) fn create_user(&self, wish: UserWish) -> Decided {
-        let UserWish { name, password, grants, requires_totp } = wish;
+impl RequestContext<'_> {
+    pub(super) fn create_user(&self, spec: UserSpec) -> DecideResult {
+        let UserSpec { name, password, grants, requires_totp } = spec;
         self.permit_system(Capability::Identities, name.as_str())?;
-        if [FOUNDER, ROOT].contains(&name.as_str()) {
+        if [SYSTEM_PRINCIPAL, ROOT].contains(&name.as_str()) {
             return Err(Rejection::invalid(format!("the name {name} is reserved in the journal: choose another")));
         }
         let (unlinked, state) = self.without_stale_alias(&user_principal(&name)).unzip();
-        let desk = Desk { state: state.as_ref().unwrap_or(self.state), ..*self };
-        desk.check_giving(&grants, &user_principal(&name))?;
-        self.check_room("user", self.state.identity.counts()[0], self.state.identity.user(&name).map(|user| &user.name))?;
+        let ctx = RequestContext { state: state.as_ref().unwrap_or(self.state), ..*self };
+        ctx.check_login_grants(&grants, &user_principal(&name))?;
+        self.check_can_create("user", self.state.identity.counts()[0], self.state.identity.user(&name).map(|user| &user.name))?;
         let user = User {
             name,
             password: Some(password),
@@ -37,12 +37,12 @@ impl Desk<'_> {
             created_by: self.token.principal.clone(),
         };
         let created = Event::Identity(IdentityEvent::UserCreated { user: Box::new(user) });
-        Ok((std::iter::once(created).chain(unlinked).collect(), Answer::Done))
+        Ok((std::iter::once(created).chain(unlinked).collect(), CommandReply::Done))
     }
 
     /// That nothing has the name yet, and that there is room for one more.
-    pub(super) fn check_room(&self, what: &str, count: usize, taken: Option<&IdentityName>) -> Result<(), Rejection> {
-        if let Some(name) = taken {
+    pub(super) fn check_can_create(&self, what: &str, count: usize, existing: Option<&IdentityName>) -> Result<(), Rejection> {
+        if let Some(name) = existing {
             return Err(Rejection::Exists { what: what.into(), name: name.to_string() });
         }
         if count >= limits::IDENTITIES_MAX {
@@ -66,63 +66,63 @@ impl Desk<'_> {
         self.state.identity.user(name).filter(|_| own)
     }
 
-    fn own_user_or_to_change(&self, name: &IdentityName) -> Result<&User, Rejection> {
+    fn own_or_managed_user(&self, name: &IdentityName) -> Result<&User, Rejection> {
         self.own_user(name).map_or_else(|| self.user_to_change(name), Ok)
     }
 
-    pub(super) fn read_user(&self, name: &IdentityName) -> Decided {
-        self.own_user_or_to_change(name)?;
+    pub(super) fn read_user(&self, name: &IdentityName) -> DecideResult {
+        self.own_or_managed_user(name)?;
         let event = Event::Observed { operation: Operation::UserRead, environment: None, subject: name.to_string() };
-        Ok((vec![event], Answer::Done))
+        Ok((vec![event], CommandReply::Done))
     }
 
-    pub(super) fn disable_user(&self, name: IdentityName) -> Decided {
+    pub(super) fn disable_user(&self, name: IdentityName) -> DecideResult {
         self.user_to_change(&name)?;
         done(IdentityEvent::UserDisabled { name })
     }
 
-    pub(super) fn enable_user(&self, name: IdentityName) -> Decided {
+    pub(super) fn enable_user(&self, name: IdentityName) -> DecideResult {
         self.user_to_change(&name)?;
         self.check_not_enabling_self(&user_principal(&name))?;
         done(IdentityEvent::UserEnabled { name })
     }
 
-    pub(super) fn delete_user(&self, name: IdentityName) -> Decided {
+    pub(super) fn delete_user(&self, name: IdentityName) -> DecideResult {
         self.user_to_change(&name)?;
         done(IdentityEvent::UserDeleted { name })
     }
 
-    pub(super) fn unlock_user(&self, name: IdentityName) -> Decided {
+    pub(super) fn unlock_user(&self, name: IdentityName) -> DecideResult {
         self.user_to_change(&name)?;
         done(IdentityEvent::UserUnlocked { name })
     }
 
-    pub(super) fn set_user_grants(&self, name: IdentityName, grants: Grants) -> Decided {
+    pub(super) fn set_user_grants(&self, name: IdentityName, grants: Grants) -> DecideResult {
         let before = Box::new(self.user_to_change(&name)?.grants.clone());
-        self.check_regranting(&before, &grants, &user_principal(&name))?;
+        self.check_grant_update(&before, &grants, &user_principal(&name))?;
         done(IdentityEvent::UserGrantsSet { name, before, after: Box::new(grants) })
     }
 
-    pub(super) fn set_password(&self, change: PasswordChange) -> Decided {
+    pub(super) fn set_password(&self, change: PasswordChange) -> DecideResult {
         let PasswordChange { name, password, proven } = change;
         // Whoever found a terminal left open does not know the old password.
         match self.own_user(&name) {
             Some(user) if proven == Some(user.credential) => {}
             _ => {
                 let user = self.user_to_change(&name)?;
-                self.check_giving(&user.grants, &user_principal(&name))?;
+                self.check_login_grants(&user.grants, &user_principal(&name))?;
             }
         }
         let digest = password.digest();
         done(IdentityEvent::UserPasswordSet { name, password: Some(password), digest })
     }
 
-    pub(super) fn enrol_totp(&self, wish: TotpWish) -> Decided {
-        let TotpWish { name, sealed, recovery } = wish;
-        let user = self.own_user_or_to_change(&name)?;
+    pub(super) fn enrol_totp(&self, spec: TotpSpec) -> DecideResult {
+        let TotpSpec { name, sealed, recovery } = spec;
+        let user = self.own_or_managed_user(&name)?;
         if self.own_user(&name).is_none() {
             // Whoever chooses the second factor of another has half of what logs him in.
-            self.check_giving(&user.grants, &user_principal(&name))?;
+            self.check_login_grants(&user.grants, &user_principal(&name))?;
         } else if user.totp.is_none() && !user.requires_totp {
             self.check_first_factor(user)?;
         }
@@ -151,17 +151,17 @@ impl Desk<'_> {
             (None, None) => return Ok(()),
         };
         // Such an administrator could as well create another user with these grants.
-        let as_administrator = self.user_to_change(name).and_then(|_| self.check_giving(&user.grants, &token.principal));
+        let as_administrator = self.user_to_change(name).and_then(|_| self.check_login_grants(&user.grants, &token.principal));
         as_administrator.map_err(|denial| {
-            denial.because(&format!(
+            denial.with_detail(&format!(
                 "; {unlocked} requires a second factor, so a password alone cannot enrol one. Stay logged in, ask an administrator to \
                  run `holdfast user grant {name} --require-totp`, and enrol again"
             ))
         })
     }
 
-    pub(super) fn confirm_totp(&self, name: IdentityName, digest: [u8; 32], steps: &[u64]) -> Decided {
-        let user = self.own_user_or_to_change(&name)?;
+    pub(super) fn confirm_totp(&self, name: IdentityName, digest: [u8; 32], steps: &[u64]) -> DecideResult {
+        let user = self.own_or_managed_user(&name)?;
         let pending = user.totp_pending.as_ref();
         let pending =
             pending.ok_or_else(|| Rejection::invalid(format!("{name} has no second factor to confirm: enrol it first")))?;
@@ -172,22 +172,22 @@ impl Desk<'_> {
                 expected: "the one that the code was checked against".into(),
             });
         }
-        let step = pending.accepted(steps, self.context.clock);
+        let step = pending.valid_step(steps, self.context.clock);
         let step = step.ok_or_else(|| Rejection::invalid("the code is wrong or has expired: try the next one"))?;
         done(IdentityEvent::TotpConfirmed { name, step })
     }
 
-    pub(super) fn remove_totp(&self, name: IdentityName) -> Decided {
+    pub(super) fn remove_totp(&self, name: IdentityName) -> DecideResult {
         let user = self.user_to_change(&name)?;
-        self.check_giving(&user.grants, &user_principal(&name))?;
+        self.check_login_grants(&user.grants, &user_principal(&name))?;
         done(IdentityEvent::TotpRemoved { name })
     }
 
-    pub(super) fn require_totp(&self, name: IdentityName, required: bool) -> Decided {
+    pub(super) fn require_totp(&self, name: IdentityName, required: bool) -> DecideResult {
         let user = self.user_to_change(&name)?;
         if !required {
             // Like removing a second factor, this can make a known password enough.
-            self.check_giving(&user.grants, &user_principal(&name))?;
+            self.check_login_grants(&user.grants, &user_principal(&name))?;
         }
         self.state.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor")?;
         done(IdentityEvent::TotpRequirementSet { name, required })

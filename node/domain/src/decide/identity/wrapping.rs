@@ -2,10 +2,10 @@
 
 use crate::decide::disclosure::{Gate, Recipient};
 use crate::decide::guard::alerts;
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
-use crate::identity::{IdentityAnswer, IdentityEvent, WrapWish, Wrapped, WrappedOf};
+use crate::identity::{IdentityEvent, IdentityReply, WrapSource, WrapSpec, Wrapped};
 use crate::ids::{Accessor, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
@@ -14,85 +14,85 @@ use crate::rejection::Rejection;
 use crate::secret::VersionState;
 use crate::state::State;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Anybody with a token may wrap: what is in it, he has already.
-    pub(super) fn wrap(&self, wish: WrapWish) -> Decided {
+    pub(super) fn wrap(&self, spec: WrapSpec) -> DecideResult {
         let identity = &self.state.identity;
         let now = self.context.stamp;
-        let ended: Vec<&Wrapped> = identity.wrapped_ended_by(now).take(limits::ENDED_SWEPT_MAX).collect();
+        let expired: Vec<&Wrapped> = identity.expired_wrappings(now).take(limits::EXPIRED_SWEPT_MAX).collect();
         let [_, _, _, count, bytes, ..] = identity.counts();
-        let freed: usize = ended.iter().map(|wrapped| wrapped.payload.len()).sum();
-        if wish.payload.len() > limits::WRAPPED_BYTES_MAX || wish.about.len() > limits::TEXT_BYTES_MAX {
+        let freed: usize = expired.iter().map(|wrapped| wrapped.payload.len()).sum();
+        if spec.payload.len() > limits::WRAPPED_BYTES_MAX || spec.about.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::Limit(format!(
                 "the data to wrap has {} bytes after encryption; the limit is {}",
-                wish.payload.len(),
+                spec.payload.len(),
                 limits::WRAPPED_BYTES_MAX
             )));
         }
         let own = identity.all_wrapped().filter(|wrapped| wrapped.created_by == self.token.principal && now < wrapped.expires);
         let (own_count, own_bytes) = own.fold((0, 0), |(count, bytes), own| (count + 1, bytes + own.payload.len()));
-        if own_count >= limits::OWN_WRAPPED_MAX || own_bytes + wish.payload.len() > limits::OWN_WRAPPED_BYTES_MAX {
+        if own_count >= limits::OWN_WRAPPED_MAX || own_bytes + spec.payload.len() > limits::OWN_WRAPPED_BYTES_MAX {
             let who = &self.token.principal;
             return Err(Rejection::Limit(format!("{who} has too much wrapped data waiting to be unwrapped: unwrap some first")));
         }
-        if count - ended.len() >= limits::WRAPPED_MAX || bytes - freed + wish.payload.len() > limits::ALL_WRAPPED_BYTES_MAX {
+        if count - expired.len() >= limits::WRAPPED_MAX || bytes - freed + spec.payload.len() > limits::ALL_WRAPPED_BYTES_MAX {
             return Err(Rejection::Limit(
                 "the cluster holds too much wrapped data waiting to be unwrapped: unwrap some first".into(),
             ));
         }
-        if wish.ttl_ms == 0 || wish.ttl_ms > limits::WRAP_TTL_MS_MAX {
+        if spec.ttl_ms == 0 || spec.ttl_ms > limits::WRAP_TTL_MS_MAX {
             return Err(Rejection::invalid(format!("the TTL of a wrapping token must be 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
         }
-        if identity.wrapped(&wish.hash).is_some() {
-            return Err(Rejection::Exists { what: "wrapping".into(), name: Accessor::of(&wish.hash).to_string() });
+        if identity.wrapped(&spec.hash).is_some() {
+            return Err(Rejection::Exists { what: "wrapping".into(), name: Accessor::from_hash(&spec.hash).to_string() });
         }
-        let mut events: Vec<Event> = ended.iter().map(|wrapped| ended_event(wrapped)).collect();
+        let mut events: Vec<Event> = expired.iter().map(|wrapped| removal_event(wrapped)).collect();
         let grant_end = self.state.restricting_grant(&self.token.accessor).and_then(|incident| incident.grant.as_ref()?.ends);
-        let created_by = self.rewrapped_from(&wish).unwrap_or(&self.token.principal).clone();
+        let created_by = self.rewrapped_from(&spec).unwrap_or(&self.token.principal).clone();
         let wrapped = Wrapped {
-            hash: wish.hash,
-            accessor: Accessor::of(&wish.hash),
-            digest: *blake3::hash(&wish.payload).as_bytes(),
-            payload: wish.payload,
-            about: wish.about,
+            hash: spec.hash,
+            accessor: Accessor::from_hash(&spec.hash),
+            digest: *blake3::hash(&spec.payload).as_bytes(),
+            payload: spec.payload,
+            about: spec.about,
             unwrapped: None,
-            expires: now.plus_ms(wish.ttl_ms).min(grant_end.unwrap_or(Stamp(u64::MAX))),
+            expires: now.plus_ms(spec.ttl_ms).min(grant_end.unwrap_or(Stamp(u64::MAX))),
             created: now,
             created_by,
         };
         let (hash, wrapped) = (wrapped.hash, Box::new(wrapped));
-        events.push(Event::Identity(match wish.of {
+        events.push(Event::Identity(match spec.of {
             None => IdentityEvent::Wrapped { wrapped },
             Some((environment, secret, version)) => {
-                IdentityEvent::SecretWrapped { wrapped, of: WrappedOf { hash, environment, secret, version } }
+                IdentityEvent::SecretWrapped { wrapped, of: WrapSource { hash, environment, secret, version } }
             }
         }));
-        Ok((events, Answer::Done))
+        Ok((events, CommandReply::Done))
     }
 
     /// Only by rewrapping can a caller wrap a secret that they may not read. It then stays wrapped on the authority of its first creator.
-    fn rewrapped_from(&self, wish: &WrapWish) -> Option<&PrincipalName> {
-        let (environment, secret, _) = wish.of.as_ref()?;
+    fn rewrapped_from(&self, spec: &WrapSpec) -> Option<&PrincipalName> {
+        let (environment, secret, _) = spec.of.as_ref()?;
         let path = self.state.environment(environment).ok()?.secret_by_id(*secret)?.path.as_str();
         let is_rewrap = self.context.vault.as_ref().is_some_and(|request| request.path().ends_with("sys/wrapping/rewrap"));
-        if !is_rewrap && self.state.judge(&self.asking(), Capability::Read, Some(environment), path).is_allowed() {
+        if !is_rewrap && self.state.evaluate(&self.access(), Capability::Read, Some(environment), path).is_allowed() {
             return None;
         }
         let opened =
-            self.state.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_some() && wrapped.about == wish.about);
+            self.state.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_some() && wrapped.about == spec.about);
         opened.max_by_key(|wrapped| wrapped.unwrapped).map(|wrapped| &wrapped.created_by)
     }
 
     /// A wrapping token has no principal of its own, so this takes the permission to revoke any token.
-    pub(super) fn revoke_wrapped(&self, accessor: Accessor) -> Decided {
+    pub(super) fn revoke_wrapped(&self, accessor: Accessor) -> DecideResult {
         self.permit_system(Capability::Tokens, "")?;
         let wrapped = self.state.identity.wrapped_by_accessor(&accessor, self.context.stamp);
         let wrapped = wrapped.ok_or_else(|| Rejection::not_found("token", accessor))?;
-        Ok((vec![ended_event(wrapped)], Answer::Done))
+        Ok((vec![removal_event(wrapped)], CommandReply::Done))
     }
 }
 
-pub(super) fn ended_event(wrapped: &Wrapped) -> Event {
+pub(super) fn removal_event(wrapped: &Wrapped) -> Event {
     Event::Identity(IdentityEvent::WrappedEnded {
         accessor: wrapped.accessor,
         about: wrapped.about.clone(),
@@ -101,7 +101,7 @@ pub(super) fn ended_event(wrapped: &Wrapped) -> Event {
 }
 
 /// What is wrapped and counts still. Whoever comes second is told so, and the record of it is the sign of an interception.
-fn waiting<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<&'a Wrapped, Rejection> {
+fn find_pending<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<&'a Wrapped, Rejection> {
     let wrapped = state.identity.wrapped(hash);
     let wrapped =
         wrapped.filter(|wrapped| context.stamp < wrapped.expires && !state.has_grant_ended(&wrapped.accessor, context.stamp));
@@ -118,45 +118,45 @@ fn waiting<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<
 /// A copy of a value is no way around what was done to the value since: it does not open while its environment is sealed, nor when
 /// the version was deleted or destroyed, or has expired. It waits, as the value does.
 fn check_readable(state: &State, context: &Context, wrapped: &Wrapped) -> Result<(), Rejection> {
-    let Some(of) = state.identity.wrapped_of(&wrapped.hash) else { return Ok(()) };
+    let Some(source) = state.identity.wrap_source(&wrapped.hash) else { return Ok(()) };
     let gate = Gate::new(state, context.stamp, Recipient::Bearer(wrapped));
-    gate.check_unsealed(&of.environment, "")?;
-    if of.secret == WrappedOf::NO_SECRET {
+    gate.check_unsealed(&source.environment, "")?;
+    if source.secret == WrapSource::NO_SECRET {
         return Ok(());
     }
-    let home = state.environment(&of.environment)?;
+    let env = state.environment(&source.environment)?;
     // Wherever it was moved to.
-    let found = home.secret_by_id(of.secret).and_then(|secret| Some((secret, secret.version(of.version)?)));
-    found.map_or(Ok(()), |(secret, _)| gate.admit(&of.environment, &secret.path).map(drop))?;
-    let standing = found.map_or(VersionState::Destroyed, |(_, version)| version.state);
-    let expired = found.is_some_and(|(secret, version)| secret.end_of(version).is_some_and(|end| end <= context.stamp));
-    if standing == VersionState::Live && !expired {
+    let found = env.secret_by_id(source.secret).and_then(|secret| Some((secret, secret.version(source.version)?)));
+    found.map_or(Ok(()), |(secret, _)| gate.admit(&source.environment, &secret.path).map(drop))?;
+    let status = found.map_or(VersionState::Destroyed, |(_, version)| version.state);
+    let expired = found.is_some_and(|(secret, version)| secret.expires_at(version).is_some_and(|end| end <= context.stamp));
+    if status == VersionState::Live && !expired {
         return Ok(());
     }
     let hint = ": wrapped data from it cannot be unwrapped".into();
-    let state = if standing == VersionState::Live { "expired" } else { standing.word() };
-    Err(Rejection::NotReadable { path: wrapped.about.clone(), version: of.version, state: state.into(), hint })
+    let state = if status == VersionState::Live { "expired" } else { status.word() };
+    Err(Rejection::NotReadable { path: wrapped.about.clone(), version: source.version, state: state.into(), hint })
 }
 
-pub(super) fn unwrap_once(state: &State, context: &Context, hash: &TokenHash) -> Decided {
-    let wrapped = waiting(state, context, hash)?;
+pub(super) fn unwrap_once(state: &State, context: &Context, hash: &TokenHash) -> DecideResult {
+    let wrapped = find_pending(state, context, hash)?;
     if wrapped.invitee().is_some() {
         return Err(Rejection::invalid("this token is an invitation: open its link, or run `holdfast user accept`"));
     }
     let event = IdentityEvent::Unwrapped { accessor: wrapped.accessor, about: wrapped.about.clone() };
-    let answer = IdentityAnswer::Unwrapped(Box::new(wrapped.clone()));
-    Ok((vec![Event::Identity(event)], Answer::Identity(Box::new(answer))))
+    let reply = IdentityReply::Unwrapped(Box::new(wrapped.clone()));
+    Ok((vec![Event::Identity(event)], CommandReply::Identity(Box::new(reply))))
 }
 
-pub(super) fn look_up(state: &State, context: &Context, hash: &TokenHash) -> Decided {
-    let wrapped = waiting(state, context, hash)?;
+pub(super) fn look_up(state: &State, context: &Context, hash: &TokenHash) -> DecideResult {
+    let wrapped = find_pending(state, context, hash)?;
     let event = Event::Observed { operation: Operation::WrapLookup, environment: None, subject: wrapped.about.clone() };
-    let about = Wrapped { payload: bytes::Bytes::new(), ..wrapped.clone() };
-    Ok((vec![event], Answer::Identity(Box::new(IdentityAnswer::Unwrapped(Box::new(about))))))
+    let metadata = Wrapped { payload: bytes::Bytes::new(), ..wrapped.clone() };
+    Ok((vec![event], CommandReply::Identity(Box::new(IdentityReply::Unwrapped(Box::new(metadata))))))
 }
 
 /// The alert that goes with the refusal of whoever comes second.
-pub(super) fn intercepted(state: &State, context: &Context, hash: &TokenHash) -> Option<Event> {
+pub(super) fn interception_alert(state: &State, context: &Context, hash: &TokenHash) -> Option<Event> {
     let wrapped =
         state.identity.wrapped(hash).filter(|wrapped| context.stamp < wrapped.expires && wrapped.unwrapped.is_some())?;
     let text = format!(

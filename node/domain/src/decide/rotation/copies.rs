@@ -2,7 +2,7 @@
 
 use crate::areas::stores::{CopyState, StoreCopy};
 use crate::ids::{EnvironmentName, SecretId};
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::secret::{Secret, VersionState};
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,29 +35,34 @@ impl State {
     ///
     /// It costs as much as there are equal values, and store copies in their environments.
     #[must_use]
-    pub fn copies_of<'a>(&'a self, asking: &Asking<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueCopy<'a>)> {
-        let equal = self.equal_values(asking, values);
-        let stored = self.store_copies(asking, values.iter().copied().chain(equal.iter().map(|(_, copy)| *copy)));
+    pub fn copies_of<'a>(&'a self, access: &AccessContext<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueCopy<'a>)> {
+        let equal = self.equal_values(access, values);
+        let stored = self.store_copies(access, values.iter().copied().chain(equal.iter().map(|(_, copy)| *copy)));
         stored.into_iter().chain(equal.into_iter().map(|(value, copy)| (value, ValueCopy::Secret(copy)))).collect()
     }
 
     /// Whether [`copies_of`](State::copies_of) compares all secrets for this caller. It does not depend on any value.
     #[must_use]
-    pub fn compares_all_values(&self, asking: &Asking<'_>) -> bool {
+    pub fn compares_all_values(&self, access: &AccessContext<'_>) -> bool {
         self.environments.keys().all(|name| {
-            let may = |capability| self.authorize_all_under(asking, capability, name, "").is_ok();
-            self.is_unsealed_for(asking, name, "") && may(Capability::Read)
+            let may = |capability| self.authorize_all_under(access, capability, name, "").is_ok();
+            self.is_unsealed_for(access, name, "") && may(Capability::Read)
         })
     }
 
-    pub(in crate::decide) fn is_unsealed_for(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &str) -> bool {
-        self.check_open_at(environment, path).is_ok()
-            && self.check_protective_seal(Some(&asking.token.accessor), environment, asking.now).is_ok()
+    pub(in crate::decide) fn is_unsealed_for(
+        &self,
+        access: &AccessContext<'_>,
+        environment: &EnvironmentName,
+        path: &str,
+    ) -> bool {
+        self.check_unsealed_at(environment, path).is_ok()
+            && self.check_protective_seal(Some(&access.token.accessor), environment, access.now).is_ok()
     }
 
     /// The caller needs `read` on both. Otherwise they could confirm a guess, or learn one value from the other.
-    fn equal_values<'a>(&'a self, asking: &Asking<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueAt<'a>)> {
-        let may_read = |at: &ValueAt<'_>| self.may_compare(asking, at.environment, at.secret.path.as_str());
+    fn equal_values<'a>(&'a self, access: &AccessContext<'_>, values: &[ValueAt<'a>]) -> Vec<(ValueAt<'a>, ValueAt<'a>)> {
+        let may_read = |at: &ValueAt<'_>| self.may_compare(access, at.environment, at.secret.path.as_str());
         let mut named: BTreeSet<_> = values.iter().map(|at| (at.secret.id, at.version)).collect();
         let (mut searched, mut found) = (BTreeSet::new(), Vec::new());
         for value in values.iter().copied().filter(may_read) {
@@ -82,25 +87,25 @@ impl State {
     /// Rows are matched by the secret's id, because a move leaves the copy under the old path.
     fn store_copies<'a>(
         &'a self,
-        asking: &Asking<'_>,
+        access: &AccessContext<'_>,
         values: impl Iterator<Item = ValueAt<'a>>,
     ) -> Vec<(ValueAt<'a>, ValueCopy<'a>)> {
         let mut oldest: BTreeMap<&EnvironmentName, BTreeMap<SecretId, ValueAt<'a>>> = BTreeMap::new();
         for value in values {
-            let known = oldest.entry(value.environment).or_default().entry(value.secret.id).or_insert(value);
-            known.version = known.version.min(value.version);
+            let earliest = oldest.entry(value.environment).or_default().entry(value.secret.id).or_insert(value);
+            earliest.version = earliest.version.min(value.version);
         }
         let mut found = Vec::new();
         for (environment, values) in oldest {
-            let Some(home) = self.environments.get(environment) else { continue };
-            let (stores, sight) = (self.areas.stores.of(environment), self.sight(asking, environment));
+            let Some(env) = self.environments.get(environment) else { continue };
+            let (stores, visibility) = (self.areas.stores.of(environment), self.list_filter(access, environment));
             for row in stores.all_copies() {
-                let at_path = || home.secrets.get(&row.path).map(|secret| &**secret);
+                let at_path = || env.secrets.get(&row.path).map(|secret| &**secret);
                 let confirmed = values.get(&row.secret).filter(|value| row.version == 0 || row.version >= value.version);
                 // A send without a reply may have arrived.
                 let sent = || (row.intent > 0).then(at_path).flatten().and_then(|secret| values.get(&secret.id));
                 let Some(value) = confirmed.or_else(sent) else { continue };
-                let named = sight.shows(row.path.as_str()).then(|| ValueCopy::Store(row, stores.state_of(row, at_path())));
+                let named = visibility.allows(row.path.as_str()).then(|| ValueCopy::Store(row, stores.state_of(row, at_path())));
                 found.push((*value, named.unwrap_or(ValueCopy::UnnamedStore)));
             }
         }

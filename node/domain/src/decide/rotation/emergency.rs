@@ -3,21 +3,21 @@
 
 use super::done;
 use crate::decide::guard::alerts;
-use crate::decide::{Answer, Decided, Desk, quota};
+use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, EnvironmentChange, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, RequestId, SecretPath};
 use crate::limits;
 use crate::operation::EMERGENCIES_LEVEL;
-use crate::policy::{Asking, Capability};
+use crate::policy::{AccessContext, Capability};
 use crate::quantity;
 use crate::rejection::Rejection;
 use crate::rotation::{Emergency, RotationEvent};
 use crate::state::State;
 use std::sync::Arc;
 
-impl Desk<'_> {
-    pub(super) fn set_emergency_approvals(&self, environment: EnvironmentName, approvals: u32) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn set_emergency_approvals(&self, environment: EnvironmentName, approvals: u32) -> DecideResult {
         self.state.check_feature(EMERGENCIES_LEVEL, "approval of emergency rotations")?;
         self.permit_system(Capability::Governance, environment.as_str())?;
         self.state.environment(&environment)?;
@@ -27,75 +27,75 @@ impl Desk<'_> {
                 limits::APPROVALS_MAX
             )));
         }
-        let alone = (approvals == 0 && self.state.rotation.of(&environment).approvals > 0).then(|| {
+        let warning = (approvals == 0 && self.state.rotation.environment(&environment).approvals > 0).then(|| {
             let who = &self.token.principal;
             let text = format!("{who} allowed emergency rotations in {environment} without a second person's approval");
             let subject = format!("emergencies in {environment}");
             alerts::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
         let set = Event::Rotation(RotationEvent::ApprovalsSet { environment, approvals });
-        Ok((std::iter::once(set).chain(alone.flatten()).collect(), Answer::Done))
+        Ok((std::iter::once(set).chain(warning.flatten()).collect(), CommandReply::Done))
     }
 
     /// Both numbers change by one record, or neither does.
-    pub(super) fn set_all_approvals(&self, environment: EnvironmentName, promotions: u32, emergencies: u32) -> Decided {
+    pub(super) fn set_all_approvals(&self, environment: EnvironmentName, promotions: u32, emergencies: u32) -> DecideResult {
         let change = EnvironmentChange { approvals: Some(promotions) };
-        let (of_promotions, _) = self.set_environment(environment.clone(), change)?;
-        let (of_emergencies, _) = self.set_emergency_approvals(environment.clone(), emergencies)?;
+        let (promotion_events, _) = self.set_environment(environment.clone(), change)?;
+        let (emergency_events, _) = self.set_emergency_approvals(environment.clone(), emergencies)?;
         let set = Event::Rotation(RotationEvent::AllApprovalsSet { environment, promotions, emergencies });
         // This record stands for the first of each. What follows them are alerts.
-        let alerts = of_promotions.into_iter().skip(1).chain(of_emergencies.into_iter().skip(1));
-        Ok((std::iter::once(set).chain(alerts).collect(), Answer::Done))
+        let alerts = promotion_events.into_iter().skip(1).chain(emergency_events.into_iter().skip(1));
+        Ok((std::iter::once(set).chain(alerts).collect(), CommandReply::Done))
     }
 
     /// Records an emergency that waits for approval. `versions` has a 0 for each secret that cannot change.
-    pub(super) fn ask_for_approval(
+    pub(super) fn request_approval(
         &self,
         environment: &EnvironmentName,
         reason: &str,
         paths: Vec<SecretPath>,
         (events, versions): (Vec<Event>, Vec<u64>),
-    ) -> Decided {
-        self.check_room_for_emergency(environment)?;
+    ) -> DecideResult {
+        self.check_emergency_quota(environment)?;
         let paths = paths.into_iter().zip(&versions).filter(|(_, version)| **version > 0);
         let emergency = Emergency {
             id: self.seq(0).0,
             paths: paths.map(|(path, _)| path).collect(),
             reason: reason.to_owned(),
             asked_by: self.token.principal.clone(),
-            makers: self.makers(),
+            makers: self.token_creators(),
             request: self.context.request,
             asked: self.context.stamp,
             approved_by: Vec::new(),
         };
-        let Emergency { id, asked_by, .. } = &emergency;
+        let Emergency { id, asked_by: requester, .. } = &emergency;
         let text = format!(
-            "{asked_by} requested an emergency rotation of {} in {environment}; a second person can approve it with \
+            "{requester} requested an emergency rotation of {} in {environment}; a second person can approve it with \
              `holdfast rotate approve {id} -e {environment}`: {reason}",
             quantity::count(emergency.paths.len(), "secret", "secrets")
         );
         let subject = format!("emergency {id} in {environment}");
         let alert = alerts::alert(self.state, AlertKind::Rotation, Severity::Critical, &subject, text);
-        let asked = RotationEvent::EmergencyAsked { environment: environment.clone(), emergency: Box::new(emergency) };
+        let requested = RotationEvent::EmergencyAsked { environment: environment.clone(), emergency: Box::new(emergency) };
         // The last approval records which secrets are to change. Now only refusals are recorded.
         let refused = events.into_iter().filter(|event| matches!(event, Event::Refused { .. }));
-        Ok((std::iter::once(Event::Rotation(asked)).chain(refused).chain(alert).collect(), Answer::Versions(versions)))
+        Ok((std::iter::once(Event::Rotation(requested)).chain(refused).chain(alert).collect(), CommandReply::Versions(versions)))
     }
 
-    fn check_room_for_emergency(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
+    fn check_emergency_quota(&self, environment: &EnvironmentName) -> Result<(), Rejection> {
         let (now, who) = (self.context.stamp, &self.token.principal);
-        let waiting = self.state.rotation.of(environment).emergencies.values().filter(|known| now < known.expires());
+        let waiting = self.state.rotation.environment(environment).emergencies.values().filter(|pending| now < pending.expires());
         let waiting: Vec<_> = waiting.collect();
         let all_names = self.state.areas.entities.all_logins_of(who);
         quota::EMERGENCIES
-            .check(waiting.len(), who, || waiting.iter().filter(|known| all_names.contains(&known.asked_by)).count())
+            .check(waiting.len(), who, || waiting.iter().filter(|pending| all_names.contains(&pending.asked_by)).count())
     }
 
-    pub(super) fn approve_emergency(&self, environment: &EnvironmentName, id: u64) -> Decided {
-        let emergency = self.emergency_to_judge(environment, id)?;
+    pub(super) fn approve_emergency(&self, environment: &EnvironmentName, id: u64) -> DecideResult {
+        let emergency = self.emergency_to_review(environment, id)?;
         let (now, who) = (self.context.stamp, &self.token.principal);
         let request = (&emergency.asked_by, emergency.makers.as_slice(), emergency.asked);
-        let why = self.why_not_another("an emergency", request, &emergency.approved_by);
+        let why = self.why_not_independent("an emergency", request, &emergency.approved_by);
         if let Some(why) = why.or_else(|| self.why_lapsed(environment, emergency)) {
             return Err(Rejection::Denied {
                 principal: who.to_string(),
@@ -105,10 +105,10 @@ impl Desk<'_> {
                 why,
             });
         }
-        let is_same = |other: &PrincipalName| self.state.are_one(who, other, now);
-        let counting = self.state.approvals_of_emergency(environment, emergency, now).counting;
-        let others = counting.into_iter().filter(|other| !is_same(other)).count();
-        let needed = self.state.rotation.of(environment).approvals as usize;
+        let is_same = |other: &PrincipalName| self.state.are_one_person(who, other, now);
+        let valid = self.state.approvals_of_emergency(environment, emergency, now).valid;
+        let others = valid.into_iter().filter(|other| !is_same(other)).count();
+        let needed = self.state.rotation.environment(environment).approvals as usize;
         let is_enough = others + 1 >= needed;
         // A second approval by the same person is accepted if it is the last one needed. That happens if somebody else had approved too, lost
         // the right to do so, and got it back.
@@ -120,41 +120,41 @@ impl Desk<'_> {
         }
         let approved = RotationEvent::EmergencyApproved { environment: environment.clone(), emergency: id, is_enough };
         let what = format!("emergency {id} in {environment}");
-        let asked = (&emergency.asked_by, emergency.makers.as_slice());
-        let one_hand = self.one_hand((AlertKind::Rotation, &what), asked, &emergency.approved_by);
-        let approved = std::iter::once(Event::Rotation(approved)).chain(one_hand);
+        let origin = (&emergency.asked_by, emergency.makers.as_slice());
+        let warning = self.same_person_alert((AlertKind::Rotation, &what), origin, &emergency.approved_by);
+        let approved = std::iter::once(Event::Rotation(approved)).chain(warning);
         if !is_enough {
-            return Ok((approved.collect(), Answer::Done));
+            return Ok((approved.collect(), CommandReply::Done));
         }
-        let Emergency { paths, reason, asked_by, .. } = &**emergency;
-        let reason = limits::cut(format!("requested by {asked_by}: {reason}"), limits::TEXT_BYTES_MAX);
-        let (wanted, versions) = self.wanted(environment, paths, (reason.as_str(), true), Capability::Approve)?;
-        let alert = self.tell_of_emergency(environment, &versions, &reason);
-        Ok((approved.chain(wanted).chain(alert).collect(), Answer::Versions(versions)))
+        let Emergency { paths, reason, asked_by: requester, .. } = &**emergency;
+        let reason = limits::truncate(format!("requested by {requester}: {reason}"), limits::TEXT_BYTES_MAX);
+        let (rotations, versions) = self.request_rotations(environment, paths, (reason.as_str(), true), Capability::Approve)?;
+        let alert = self.emergency_started_alert(environment, &versions, &reason);
+        Ok((approved.chain(rotations).chain(alert).collect(), CommandReply::Versions(versions)))
     }
 
     /// Why nobody can approve an emergency any more. Its secrets change in the name of the one who asked for it, too, so he must still be
     /// allowed to change them.
     fn why_lapsed(&self, environment: &EnvironmentName, emergency: &Emergency) -> Option<String> {
-        let (asked_by, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
-        let could = self.state.could(asked_by, Capability::Update, (environment, &paths), self.context.stamp);
-        (!could).then(|| {
-            let asked_by = self.state.label(asked_by);
-            format!("{asked_by} requested it, but no longer has permission to rotate all of those secrets: request it again")
+        let (requester, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
+        let is_allowed = self.state.could_access(requester, Capability::Update, (environment, &paths), self.context.stamp);
+        (!is_allowed).then(|| {
+            let requester = self.state.label(requester);
+            format!("{requester} requested it, but no longer has permission to rotate all of those secrets: request it again")
         })
     }
 
     /// The alert that secrets change at once.
-    pub(super) fn tell_of_emergency(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
+    pub(super) fn emergency_started_alert(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
         let secrets = quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets");
         let text = format!("{} started an emergency rotation of {secrets} in {environment}: {reason}", self.token.principal);
         alerts::alert(self.state, AlertKind::Rotation, Severity::Critical, &format!("emergency in {environment}"), text)
     }
 
-    pub(super) fn reject_emergency(&self, environment: EnvironmentName, id: u64, reason: String) -> Decided {
-        let known = self.state.rotation.of(&environment).emergencies.get(&id);
-        if !known.is_some_and(|known| is_own(&self.asking(), &environment, known)) {
-            self.emergency_to_judge(&environment, id)?;
+    pub(super) fn reject_emergency(&self, environment: EnvironmentName, id: u64, reason: String) -> DecideResult {
+        let pending = self.state.rotation.environment(&environment).emergencies.get(&id);
+        if !pending.is_some_and(|pending| is_own(&self.access(), &environment, pending)) {
+            self.emergency_to_review(&environment, id)?;
         }
         if reason.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("a reason is at most {} bytes", limits::TEXT_BYTES_MAX)));
@@ -163,32 +163,32 @@ impl Desk<'_> {
     }
 
     /// Refuses a repeated approval if the caller may not see the emergency any more: the answer shows it as it is now.
-    pub(super) fn check_emergency_seen(&self, environment: &EnvironmentName, id: u64) -> Result<(), Rejection> {
-        let known = self.state.rotation.of(environment).emergencies.get(&id);
-        let is_seen = known.is_none_or(|known| self.state.may_see_emergency(&self.asking(), environment, known));
-        if is_seen { Ok(()) } else { Err(Rejection::not_found("emergency", id)) }
+    pub(super) fn check_emergency_visible(&self, environment: &EnvironmentName, id: u64) -> Result<(), Rejection> {
+        let pending = self.state.rotation.environment(environment).emergencies.get(&id);
+        let is_visible = pending.is_none_or(|pending| self.state.may_see_emergency(&self.access(), environment, pending));
+        if is_visible { Ok(()) } else { Err(Rejection::not_found("emergency", id)) }
     }
 
     /// The emergency that the caller wants to approve or reject. If he may not see it, he is told that it does not exist.
-    fn emergency_to_judge(&self, environment: &EnvironmentName, id: u64) -> Result<&Arc<Emergency>, Rejection> {
-        let permit = self.state.authorize_under(&self.asking(), Capability::Approve, environment, String::new());
-        permit.map_err(|rejection| self.sharpened(environment, "", rejection))?;
+    fn emergency_to_review(&self, environment: &EnvironmentName, id: u64) -> Result<&Arc<Emergency>, Rejection> {
+        let permit = self.state.authorize_under(&self.access(), Capability::Approve, environment, String::new());
+        permit.map_err(|rejection| self.classify_denial(environment, "", rejection))?;
         self.state.environment(environment)?;
-        self.state.keys.check_open(environment)?;
-        let known = self.state.rotation.of(environment).emergencies.get(&id);
-        let known = known.filter(|known| self.state.may_see_emergency(&self.asking(), environment, known));
-        known.ok_or_else(|| Rejection::not_found("emergency", id))
+        self.state.keys.check_unsealed(environment)?;
+        let pending = self.state.rotation.environment(environment).emergencies.get(&id);
+        let pending = pending.filter(|pending| self.state.may_see_emergency(&self.access(), environment, pending));
+        pending.ok_or_else(|| Rejection::not_found("emergency", id))
     }
 }
 
 impl State {
     /// Whether this caller may see an emergency that waits: he asked for it, or may approve all of it.
     #[must_use]
-    pub fn may_see_emergency(&self, asking: &Asking<'_>, environment: &EnvironmentName, emergency: &Emergency) -> bool {
+    pub fn may_see_emergency(&self, access: &AccessContext<'_>, environment: &EnvironmentName, emergency: &Emergency) -> bool {
         let may_approve =
-            |path: &SecretPath| self.authorize(asking, Capability::Approve, Some(environment), path.as_str()).is_ok();
-        let is_waiting = asking.now < emergency.expires() && self.keys.check_open(environment).is_ok();
-        is_waiting && (is_own(asking, environment, emergency) || emergency.paths.iter().all(may_approve))
+            |path: &SecretPath| self.authorize(access, Capability::Approve, Some(environment), path.as_str()).is_ok();
+        let is_waiting = access.now < emergency.expires() && self.keys.check_unsealed(environment).is_ok();
+        is_waiting && (is_own(access, environment, emergency) || emergency.paths.iter().all(may_approve))
     }
 
     /// The emergency that `who` asked for by this request, if it still waits. The request id alone is not enough: the journal shows it to others,
@@ -200,11 +200,11 @@ impl State {
         environment: &EnvironmentName,
         request: &RequestId,
     ) -> Option<&Arc<Emergency>> {
-        let mut known = self.rotation.of(environment).emergencies.values();
-        known.find(|known| known.request == *request && known.asked_by == *who)
+        let mut pending = self.rotation.environment(environment).emergencies.values();
+        pending.find(|pending| pending.request == *request && pending.asked_by == *who)
     }
 }
 
-fn is_own(asking: &Asking<'_>, environment: &EnvironmentName, emergency: &Emergency) -> bool {
-    emergency.asked_by == asking.token.principal && !asking.is_bound_elsewhere(Some(environment))
+fn is_own(access: &AccessContext<'_>, environment: &EnvironmentName, emergency: &Emergency) -> bool {
+    emergency.asked_by == access.token.principal && !access.is_out_of_scope(Some(environment))
 }

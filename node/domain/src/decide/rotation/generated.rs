@@ -1,7 +1,7 @@
 //! Values that a client generated. Holdfast knows that nothing outside issued them, so it may replace them on request without a schedule.
 
 use super::done;
-use crate::decide::{Decided, Desk};
+use crate::decide::{DecideResult, RequestContext};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::GENERATORS_LEVEL;
@@ -12,14 +12,14 @@ use crate::rotation::{Generator, GeneratorKind, RotationEvent, Schedule, Strateg
 /// The minimum grace period, as for a schedule that sets none: one hour.
 const GRACE_MS_MIN: u64 = 60 * 60 * 1000;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     pub(super) fn set_generator(
         &self,
         environment: EnvironmentName,
         path: SecretPath,
         version: u64,
         generator: Generator,
-    ) -> Decided {
+    ) -> DecideResult {
         let created = self.permit(Capability::Create, &environment, path.clone());
         created.or_else(|_| self.permit(Capability::Update, &environment, path.clone()))?;
         self.state.check_feature(GENERATORS_LEVEL, "rotating a generated value without a schedule")?;

@@ -1,8 +1,8 @@
 //! What a connection that issues keys allows, and what it refuses because it would have no effect there.
 
-use super::is_at_work_by;
+use super::uses_connection;
 use crate::ids::EnvironmentName;
-use crate::operation::{ISSUING_LEVEL, MAINTENANCE_LEVEL};
+use crate::operation::{ISSUED_KEYS_LEVEL, MAINTENANCE_LEVEL};
 use crate::rejection::Rejection;
 use crate::rotation::{Connection, Generator, Phase, Run, Schedule, Strategy, SystemKind, SystemTls};
 use crate::state::State;
@@ -16,16 +16,20 @@ impl State {
         if matches!(connection.tls, SystemTls::CaOnly { .. }) || !connection.servers().1.is_empty() {
             return self.check_feature(MAINTENANCE_LEVEL, "a connection with read replicas or verify_ca");
         }
-        if connection.kind.issues_keys() { self.check_feature(ISSUING_LEVEL, "a connection that issues keys") } else { Ok(()) }
+        if connection.kind.issues_keys() {
+            self.check_feature(ISSUED_KEYS_LEVEL, "a connection that issues keys")
+        } else {
+            Ok(())
+        }
     }
 
     /// Schedules and rotations were checked for the kind that their connection had.
     pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
         self.check_connection_level(new)?;
-        let home = self.rotation.of(environment);
+        let rotation = self.rotation.environment(environment);
         // A rotation that fails may do so because the target has moved.
-        let holds_keys = |run: &Run| is_at_work_by(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;
-        match home.connections.get(&new.name) {
+        let holds_keys = |run: &Run| uses_connection(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;
+        match rotation.connections.get(&new.name) {
             Some(old) if old.kind != new.kind && (old.kind.issues_keys() || new.kind.issues_keys()) => {
                 Err(Rejection::invalid(format!(
                     "connection {} cannot change from {} to {}: delete it first, or use another name",
@@ -35,7 +39,7 @@ impl State {
                 )))
             }
             Some(old)
-                if old.kind.issues_keys() && old.address != new.address && home.runs.values().any(|run| holds_keys(run)) =>
+                if old.kind.issues_keys() && old.address != new.address && rotation.runs.values().any(|run| holds_keys(run)) =>
             {
                 Err(Rejection::invalid(format!(
                     "connection {} cannot change its address while a rotation has keys to revoke there: wait until that has ended",
@@ -48,7 +52,7 @@ impl State {
 }
 
 pub(super) fn check_schedule(schedule: &Schedule, connection: &Connection) -> Result<(), Rejection> {
-    let has_user = schedule.outside.as_ref().is_some_and(|outside| !outside.user.is_empty());
+    let has_user = schedule.outside.as_ref().is_some_and(|remote| !remote.user.is_empty());
     let why = match connection.kind {
         kind if !kind.issues_keys() => return Ok(()),
         _ if schedule.strategy == Strategy::TwoUsers => "the old key works during the grace period: use the strategy graceful",

@@ -11,40 +11,40 @@ mod system_command;
 mod target_access;
 mod visibility;
 
-pub(super) use system_command::upkeep;
+pub(super) use system_command::system_command;
 
-use super::{Answer, Decided, Desk};
+use super::{CommandReply, DecideResult, RequestContext};
 use crate::decide::quota;
 use crate::event::Event;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::limits;
-use crate::operation::{KEEPING_LEVEL, Operation};
+use crate::operation::{Operation, ROTATION_CANCEL_LEVEL};
 use crate::policy::Capability;
-use crate::redaction::holds_token;
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
-use crate::rotation::{Connection, Outside, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target};
-use crate::secret::{About, Secret};
+use crate::rotation::{Connection, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
+use crate::secret::{Secret, SecretMetadata};
 use crate::state::State;
 use custody::{Custody, Origin};
 use std::sync::Arc;
 
-impl Desk<'_> {
-    pub(super) fn decide_rotation(&self, command: RotationCommand) -> Decided {
+impl RequestContext<'_> {
+    pub(super) fn decide_rotation(&self, command: RotationCommand) -> DecideResult {
         self.state.check_rotation_level()?;
         match command {
             RotationCommand::CheckConnection { environment, name, admin } => self.check_connection(environment, &name, admin),
             RotationCommand::PutConnection { environment, connection } => self.put_connection(environment, *connection),
             RotationCommand::ResumeConnection { environment, name } => {
-                self.known_connection(&environment, &name)?;
+                self.find_connection(&environment, &name)?;
                 done(RotationEvent::ConnectionResumed { environment, name })
             }
             RotationCommand::DeleteConnection { environment, name } => self.delete_connection(environment, name),
             RotationCommand::ListConnections { environment } => self.list_governed(environment, Operation::ConnectionList),
             RotationCommand::PutSchedule { environment, schedule } => self.put_schedule(environment, *schedule),
             RotationCommand::DeleteSchedule { environment, target } => {
-                self.permit_governing(&environment, target.prefix())?;
-                let known = self.state.rotation.of(&environment).schedules.get(&target);
-                known.ok_or_else(|| Rejection::not_found("rotation schedule for", &target))?;
+                self.permit_governance(&environment, target.prefix())?;
+                let existing = self.state.rotation.environment(&environment).schedules.get(&target);
+                existing.ok_or_else(|| Rejection::not_found("rotation schedule for", &target))?;
                 done(RotationEvent::ScheduleDeleted { environment, target })
             }
             RotationCommand::ListSchedules { environment } => self.list_governed(environment, Operation::ScheduleList),
@@ -67,9 +67,9 @@ impl Desk<'_> {
     }
 
     /// Schedules and roles are the business of whoever governs what they are about.
-    pub(in crate::decide) fn permit_governing(&self, environment: &EnvironmentName, subject: &str) -> Result<(), Rejection> {
-        let permit = self.state.authorize(&self.asking(), Capability::Governance, Some(environment), subject);
-        self.governed(environment, subject, permit.map(drop))
+    pub(in crate::decide) fn permit_governance(&self, environment: &EnvironmentName, subject: &str) -> Result<(), Rejection> {
+        let permit = self.state.authorize(&self.access(), Capability::Governance, Some(environment), subject);
+        self.check_governance(environment, subject, permit.map(drop))
     }
 
     /// As `permit_governing`, for a connection.
@@ -78,32 +78,37 @@ impl Desk<'_> {
         environment: &EnvironmentName,
         name: &ConnectionName,
     ) -> Result<(), Rejection> {
-        let permit = self.state.authorize_connection(&self.asking(), environment, name.as_str());
-        self.governed(environment, name.as_str(), permit)
+        let permit = self.state.authorize_connection(&self.access(), environment, name.as_str());
+        self.check_governance(environment, name.as_str(), permit)
     }
 
-    fn governed(&self, environment: &EnvironmentName, subject: &str, permit: Result<(), Rejection>) -> Result<(), Rejection> {
-        permit.map_err(|rejection| self.sharpened(environment, subject, rejection))?;
+    fn check_governance(
+        &self,
+        environment: &EnvironmentName,
+        subject: &str,
+        permit: Result<(), Rejection>,
+    ) -> Result<(), Rejection> {
+        permit.map_err(|rejection| self.classify_denial(environment, subject, rejection))?;
         self.state.environment(environment)?;
-        self.state.check_open_at(environment, subject)
+        self.state.check_unsealed_at(environment, subject)
     }
 
     /// Whoever governs anything there may ask for the list; the door shows him what he governs.
-    fn list_governed(&self, environment: EnvironmentName, operation: Operation) -> Decided {
-        let permit = self.state.authorize_under(&self.asking(), Capability::Governance, &environment, String::new());
-        permit.map_err(|rejection| self.sharpened(&environment, "", rejection))?;
+    fn list_governed(&self, environment: EnvironmentName, operation: Operation) -> DecideResult {
+        let permit = self.state.authorize_under(&self.access(), Capability::Governance, &environment, String::new());
+        permit.map_err(|rejection| self.classify_denial(&environment, "", rejection))?;
         self.state.environment(&environment)?;
-        Ok((vec![Event::Observed { operation, environment: Some(environment), subject: String::new() }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: Some(environment), subject: String::new() }], CommandReply::Done))
     }
 
-    fn known_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<&Arc<Connection>, Rejection> {
+    fn find_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<&Arc<Connection>, Rejection> {
         self.permit_connection(environment, name)?;
-        let known = self.state.rotation.of(environment).connections.get(name);
-        known.ok_or_else(|| Rejection::not_found("connection", name))
+        let existing = self.state.rotation.environment(environment).connections.get(name);
+        existing.ok_or_else(|| Rejection::not_found("connection", name))
     }
 
     /// The node that asks logs in by what it is answered: that is a read of whoever wants it.
-    fn check_connection(&self, environment: EnvironmentName, name: &ConnectionName, admin: Option<SecretPath>) -> Decided {
+    fn check_connection(&self, environment: EnvironmentName, name: &ConnectionName, admin: Option<SecretPath>) -> DecideResult {
         self.permit_connection(&environment, name)?;
         let (mut events, mut readable) = (Vec::new(), Vec::new());
         if let Some(admin) = admin {
@@ -113,15 +118,15 @@ impl Desk<'_> {
         }
         let (operation, subject) = (Operation::ConnectionCheck, name.to_string());
         events.push(Event::Observed { operation, environment: Some(environment), subject });
-        Ok((events, Answer::Readable(readable)))
+        Ok((events, CommandReply::Readable(readable)))
     }
 
     /// `is_paused` says that nobody has logged in there: then a connection that waits for that waits on.
-    fn put_connection(&self, environment: EnvironmentName, connection: Connection) -> Decided {
+    fn put_connection(&self, environment: EnvironmentName, connection: Connection) -> DecideResult {
         self.permit_connection(&environment, &connection.name)?;
         connection.check()?;
         self.state.check_connection_kind(&environment, &connection)?;
-        if [&connection.address, &connection.database].into_iter().any(|text| holds_token(text)) {
+        if [&connection.address, &connection.database].into_iter().any(|text| contains_token(text)) {
             return Err(Rejection::invalid(
                 "the address contains what looks like a token, which would be recorded in the journal: remove it",
             ));
@@ -129,9 +134,9 @@ impl Desk<'_> {
         let read = connection.admin.clone().map(|admin| self.read_one(environment.clone(), admin, None, 0)).transpose()?;
         // The password will go to an address that the caller chose. Where a check has logged in there, that read is on record already.
         let read = read.filter(|_| connection.is_paused).map(|(event, _)| event);
-        let connections = &self.state.rotation.of(&environment).connections;
+        let connections = &self.state.rotation.environment(&environment).connections;
         let old = connections.get(&connection.name);
-        self.permit_leading_elsewhere(&environment, &connection.name)?;
+        self.permit_redirect(&environment, &connection.name)?;
         if old.is_none() {
             self.permit_waiting_roles(&environment, &connection.name)?;
         }
@@ -142,11 +147,11 @@ impl Desk<'_> {
         let is_paused = connection.is_paused && old.is_some_and(|old| old.is_paused);
         let put =
             RotationEvent::ConnectionPut { environment, connection: Box::new(Connection { version, is_paused, ..connection }) };
-        Ok((read.into_iter().chain([Event::Rotation(put)]).collect(), Answer::Done))
+        Ok((read.into_iter().chain([Event::Rotation(put)]).collect(), CommandReply::Done))
     }
 
-    fn delete_connection(&self, environment: EnvironmentName, name: ConnectionName) -> Decided {
-        self.known_connection(&environment, &name)?;
+    fn delete_connection(&self, environment: EnvironmentName, name: ConnectionName) -> DecideResult {
+        self.find_connection(&environment, &name)?;
         if let Some(found) = self.state.user_of_connection(&environment, &name) {
             let path = format!("connection {name}");
             return Err(Rejection::Conflict { path, found: format!("in use by {found}"), expected: "unused".into() });
@@ -154,21 +159,21 @@ impl Desk<'_> {
         done(RotationEvent::ConnectionDeleted { environment, name })
     }
 
-    fn put_schedule(&self, environment: EnvironmentName, schedule: Schedule) -> Decided {
-        self.permit_governing(&environment, schedule.target.prefix())?;
-        let one = if let Target::Secret(path) = &schedule.target { Some(path) } else { None };
-        let known = one.and_then(|path| self.state.environment(&environment).ok()?.secret(path).ok());
-        schedule.check(known.map(|secret| secret.about.kind))?;
-        if let Some(outside) = &schedule.outside {
-            key_issuers::check_schedule(&schedule, self.permit_entry(&environment, &outside.connection)?)?;
+    fn put_schedule(&self, environment: EnvironmentName, schedule: Schedule) -> DecideResult {
+        self.permit_governance(&environment, schedule.target.prefix())?;
+        let single_path = if let Target::Secret(path) = &schedule.target { Some(path) } else { None };
+        let existing = single_path.and_then(|path| self.state.environment(&environment).ok()?.secret(path).ok());
+        schedule.check(existing.map(|secret| secret.about.kind))?;
+        if let Some(remote) = &schedule.outside {
+            key_issuers::check_schedule(&schedule, self.permit_connection_admin(&environment, &remote.connection)?)?;
         }
-        self.permit_changing(&environment, &schedule.target, schedule.outside.is_some())?;
+        self.permit_rotation(&environment, &schedule.target, schedule.outside.is_some())?;
         if let Some(authority) = &schedule.generator.authority {
             // Whoever has certificates signed by it could as well sign them himself.
             self.permit(Capability::Read, &environment, authority.clone())?;
         }
         self.state.check_detachment(&environment, &schedule)?;
-        let schedules = &self.state.rotation.of(&environment).schedules;
+        let schedules = &self.state.rotation.environment(&environment).schedules;
         let old = schedules.get(&schedule.target);
         if old.is_none() {
             quota::SCHEDULES.check_folder(schedules.len(), schedule.target.prefix(), schedules.keys().map(Target::prefix))?;
@@ -179,14 +184,14 @@ impl Desk<'_> {
 
     /// A schedule writes in the name of whoever made it: so may only somebody who could write all of it himself. Where new values are sent
     /// somewhere, he has to read them, too.
-    fn permit_changing(&self, environment: &EnvironmentName, target: &Target, is_sent: bool) -> Result<(), Rejection> {
+    fn permit_rotation(&self, environment: &EnvironmentName, target: &Target, is_sent: bool) -> Result<(), Rejection> {
         for capability in [Some(Capability::Update), is_sent.then_some(Capability::Read)].into_iter().flatten() {
             if let Target::Secret(path) = target {
                 self.permit(capability, environment, path.clone())?;
                 continue;
             }
-            let permit = self.state.authorize_all_under(&self.asking(), capability, environment, target.prefix());
-            permit.map_err(|rejection| self.sharpened(environment, target.prefix(), rejection))?;
+            let permit = self.state.authorize_all_under(&self.access(), capability, environment, target.prefix());
+            permit.map_err(|rejection| self.classify_denial(environment, target.prefix(), rejection))?;
         }
         Ok(())
     }
@@ -196,46 +201,54 @@ impl Desk<'_> {
         &self,
         environment: &EnvironmentName,
         secret: &Secret,
-        after: &About,
+        after: &SecretMetadata,
     ) -> Result<(), Rejection> {
-        let (home, kind) = (self.state.rotation.of(environment), after.kind);
-        let target_of = |kind| home.schedule_of(&secret.path, kind).map(|schedule| &schedule.target);
+        let (rotation, kind) = (self.state.rotation.environment(environment), after.kind);
+        let target_of = |kind| rotation.schedule_for(&secret.path, kind).map(|schedule| &schedule.target);
         let is_rescheduled = target_of(kind).is_some() && target_of(kind) != target_of(secret.about.kind);
         // Without a schedule, the type's date rotates a generated value.
-        let is_redated = kind != secret.about.kind && target_of(kind).is_none() && home.generator_of(secret).is_some();
+        let is_redated = kind != secret.about.kind && target_of(kind).is_none() && rotation.generator_of(secret).is_some();
         let is_repinned = (after.ttl_ms == Some(0)) != (secret.about.ttl_ms == Some(0))
-            && home.schedule(secret).is_some_and(|schedule| !schedule.is_of_one());
+            && rotation.schedule(secret).is_some_and(|schedule| !schedule.is_single_secret());
         let why = match (is_rescheduled, is_redated, is_repinned) {
             (true, ..) => "; a rotation schedule replaces values of that type",
             (_, true, _) => "; the type decides when this generated value is rotated",
             (.., true) => "; a TTL of 0 decides whether a rotation schedule replaces this value",
             _ => return Ok(()),
         };
-        let told = |rejection: Rejection| rejection.because(why);
-        self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(told)
+        let with_hint = |rejection: Rejection| rejection.with_detail(why);
+        self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(with_hint)
     }
 
     /// Whoever changes a connection in use chooses where the values go that it is used for, those of today among them.
-    fn permit_leading_elsewhere(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<(), Rejection> {
-        let home = self.state.rotation.of(environment);
+    fn permit_redirect(&self, environment: &EnvironmentName, name: &ConnectionName) -> Result<(), Rejection> {
+        let rotation = self.state.rotation.environment(environment);
         // Another system in its place would say that users of leases are gone who are still there.
-        if let Some(known) = home.connections.get(name).filter(|_| self.state.areas.leases.user_of(environment, name).is_some()) {
-            self.permit_entry(environment, &known.name)?;
+        if let Some(existing) =
+            rotation.connections.get(name).filter(|_| self.state.areas.leases.dependent_of(environment, name).is_some())
+        {
+            self.permit_connection_admin(environment, &existing.name)?;
         }
-        let is_led = |schedule: &&Arc<Schedule>| schedule.outside.as_ref().is_some_and(|outside| outside.connection == *name);
-        for schedule in home.schedules.values().filter(is_led) {
-            self.permit_changing(environment, &schedule.target, true)?;
+        let is_affected = |schedule: &&Arc<Schedule>| schedule.outside.as_ref().is_some_and(|remote| remote.connection == *name);
+        for schedule in rotation.schedules.values().filter(is_affected) {
+            self.permit_rotation(environment, &schedule.target, true)?;
         }
-        for run in home.runs.values().filter(|run| is_at_work_by(run, name)) {
+        for run in rotation.runs.values().filter(|run| uses_connection(run, name)) {
             if let Some(secret) = self.state.environment(environment)?.secret_by_id(run.secret) {
-                self.permit_changing(environment, &Target::Secret(secret.path.clone()), true)?;
+                self.permit_rotation(environment, &Target::Secret(secret.path.clone()), true)?;
             }
         }
         Ok(())
     }
 
     /// Each secret is answered by itself: with the version that it changes from, or 0 where it does not.
-    fn rotate_now(&self, environment: &EnvironmentName, paths: Vec<SecretPath>, reason: &str, is_emergency: bool) -> Decided {
+    fn rotate_now(
+        &self,
+        environment: &EnvironmentName,
+        paths: Vec<SecretPath>,
+        reason: &str,
+        is_emergency: bool,
+    ) -> DecideResult {
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
             return Err(Rejection::invalid(format!("name 1 to {} secrets to rotate now", limits::ROTATE_NOW_MAX)));
         }
@@ -245,17 +258,17 @@ impl Desk<'_> {
                 limits::TEXT_BYTES_MAX
             )));
         }
-        let (mut events, versions) = self.wanted(environment, &paths, (reason, is_emergency), Capability::Update)?;
-        if is_emergency && self.state.rotation.of(environment).approvals > 0 {
-            return self.ask_for_approval(environment, reason, paths, (events, versions));
+        let (mut events, versions) = self.request_rotations(environment, &paths, (reason, is_emergency), Capability::Update)?;
+        if is_emergency && self.state.rotation.environment(environment).approvals > 0 {
+            return self.request_approval(environment, reason, paths, (events, versions));
         }
-        events.extend(is_emergency.then(|| self.tell_of_emergency(environment, &versions, reason)).flatten());
-        Ok((events, Answer::Versions(versions)))
+        events.extend(is_emergency.then(|| self.emergency_started_alert(environment, &versions, reason)).flatten());
+        Ok((events, CommandReply::Versions(versions)))
     }
 
     /// The records that secrets are to change now, and the version that each of them changes from. A secret that cannot change, or on which the
     /// caller lacks `capability`, has a refusal and a 0 instead.
-    fn wanted(
+    fn request_rotations(
         &self,
         environment: &EnvironmentName,
         paths: &[SecretPath],
@@ -271,27 +284,27 @@ impl Desk<'_> {
                 Ok(secret) => {
                     versions.push(secret.newest);
                     leaked.extend(is_emergency.then_some(&**secret));
-                    events.extend(self.state.overtaken(environment, secret));
+                    events.extend(self.state.abandon_stale_run(environment, secret));
                     let (environment, path, reason) = (environment.clone(), path.clone(), reason.to_owned());
                     let wanted = RotationEvent::Wanted { environment, path, secret: secret.id, reason, is_emergency };
                     events.push(Event::Rotation(wanted));
                 }
                 Err(rejection) => {
-                    let (operation, subject, rejection) = (Operation::RotationNow, path.to_string(), rejection.quotable());
+                    let (operation, subject, rejection) = (Operation::RotationNow, path.to_string(), rejection.sanitize());
                     first_refusal.get_or_insert_with(|| rejection.clone());
                     versions.push(0);
                     events.push(Event::Refused { operation, environment: environment.to_string(), subject, rejection });
                 }
             }
         }
-        events.extend(super::areas::exposures::of_emergency(self.state, environment, &leaked));
+        events.extend(super::areas::exposures::emergency_exposure(self.state, environment, &leaked));
         match first_refusal {
             Some(rejection) if versions.iter().all(|version| *version == 0) => Err(rejection),
             _ => Ok((events, versions)),
         }
     }
 
-    fn resume_run(&self, environment: EnvironmentName, path: SecretPath) -> Decided {
+    fn resume_run(&self, environment: EnvironmentName, path: SecretPath) -> DecideResult {
         let (path, run) = self.run_of(&environment, path)?;
         if !run.allows(&RunStep::Resumed) {
             return Err(Rejection::Conflict {
@@ -304,13 +317,13 @@ impl Desk<'_> {
         done(RotationEvent::RunStepped { environment, path, secret, run, step: RunStep::Resumed })
     }
 
-    fn cancel_run(&self, environment: EnvironmentName, path: SecretPath) -> Decided {
+    fn cancel_run(&self, environment: EnvironmentName, path: SecretPath) -> DecideResult {
         let (path, run) = self.run_of(&environment, path)?;
         let why = format!("{} cancelled it", self.token.principal);
-        let is_known = self.state.members.level() >= KEEPING_LEVEL;
-        let step = if is_known { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } };
+        let is_supported = self.state.members.level() >= ROTATION_CANCEL_LEVEL;
+        let step = if is_supported { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } };
         if !run.allows(&step) {
-            let found = if run.is_finished() { format!("v{} already", run.version) } else { "already finishing".into() };
+            let found = if run.is_published() { format!("v{} already", run.version) } else { "already finishing".into() };
             return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "in progress".into() });
         }
         let (secret, run) = (run.secret, run.id);
@@ -320,29 +333,29 @@ impl Desk<'_> {
     fn run_of(&self, environment: &EnvironmentName, path: SecretPath) -> Result<(SecretPath, &Arc<Run>), Rejection> {
         let path = self.permit(Capability::Update, environment, path)?.subject;
         let secret = self.state.environment(environment)?.secret(&path)?;
-        let run = self.state.rotation.of(environment).runs.get(&secret.id);
+        let run = self.state.rotation.environment(environment).runs.get(&secret.id);
         let run = run.ok_or_else(|| Rejection::not_found("rotation of", &path))?;
         Ok((path, run))
     }
 }
 
 /// Whether a rotation changes something outside by this connection.
-fn is_at_work_by(run: &Run, name: &ConnectionName) -> bool {
+fn uses_connection(run: &Run, name: &ConnectionName) -> bool {
     run.beginning.account.as_ref().is_some_and(|account| account.connection == *name)
 }
 
 impl State {
     /// What keeps a connection from being deleted, in words.
     pub(in crate::decide) fn user_of_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Option<String> {
-        let home = self.rotation.of(environment);
-        let uses = |outside: &Option<Outside>| outside.as_ref().is_some_and(|outside| outside.connection == *name);
-        if let Some(schedule) = home.schedules.values().find(|schedule| uses(&schedule.outside)) {
+        let rotation = self.rotation.environment(environment);
+        let uses = |remote: &Option<TargetBinding>| remote.as_ref().is_some_and(|remote| remote.connection == *name);
+        if let Some(schedule) = rotation.schedules.values().find(|schedule| uses(&schedule.outside)) {
             return Some(format!("the rotation schedule for {}", schedule.target));
         }
-        if home.runs.values().any(|run| is_at_work_by(run, name)) {
+        if rotation.runs.values().any(|run| uses_connection(run, name)) {
             return Some("a rotation".to_owned());
         }
-        self.areas.leases.user_of(environment, name)
+        self.areas.leases.dependent_of(environment, name)
     }
 
     /// Refuses what members of an older release could not read the records of.
@@ -375,13 +388,13 @@ impl State {
     }
 
     /// The end of a rotation whose value somebody has replaced since: what he asks for now is another one.
-    fn overtaken(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
-        let run = self.rotation.of(environment).runs.get(&secret.id)?;
+    fn abandon_stale_run(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
+        let run = self.rotation.environment(environment).runs.get(&secret.id)?;
         let step = RunStep::GivenUp { why: format!("v{} was written during the rotation", secret.newest) };
         // Below that level a wish joins a rotation that is given up, and ends with it. So only one is given up here that goes at once.
-        let may_end = run.phase == Phase::Waiting || self.members.level() >= KEEPING_LEVEL;
-        let is_overtaken = may_end && run.beginning.from != secret.newest && run.allows(&step);
-        is_overtaken.then(|| {
+        let may_end = run.phase == Phase::Waiting || self.members.level() >= ROTATION_CANCEL_LEVEL;
+        let is_stale = may_end && run.beginning.from != secret.newest && run.allows(&step);
+        is_stale.then(|| {
             let (environment, path) = (environment.clone(), secret.path.clone());
             Event::Rotation(RotationEvent::RunStepped { environment, path, secret: secret.id, run: run.id, step })
         })
@@ -401,24 +414,24 @@ impl State {
         let secret = self.environment(environment)?.secret(path)?;
         secret.readable(None)?;
         super::areas::stores::check_not_pulled(self, environment, path)?;
-        let home = self.rotation.of(environment);
-        home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
+        let rotation = self.rotation.environment(environment);
+        rotation.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
         super::areas::changes::check_rotation(self, environment, secret)?;
-        if home.custody(secret) == Custody::IssuedElsewhere(Origin::Disconnected) {
+        if rotation.custody(secret) == Custody::External(Origin::Disconnected) {
             return Err(Rejection::invalid(format!(
                 "{path} was rotated through a connection that it no longer has, and the rotation target would reject a new value: \
                  give its schedule a connection, or write a value with `holdfast put --generate` if the target no longer uses it"
             )));
         }
-        let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;
-        if !is_emergency && (home.is_urgent(secret.id) || home.runs.get(&secret.id).is_some_and(is_hurried)) {
+        let is_active_emergency = |run: &Arc<Run>| run.is_emergency() && !run.is_published() && !run.is_given_up;
+        if !is_emergency && (rotation.is_urgent(secret.id) || rotation.runs.get(&secret.id).is_some_and(is_active_emergency)) {
             return Err(Rejection::Conflict {
                 path: path.to_string(),
                 found: "in an emergency rotation".into(),
                 expected: "done with it first: a normal rotation would keep the old value valid for longer".into(),
             });
         }
-        let run = home.runs.get(&secret.id).filter(|run| run.is_finished() && !is_emergency);
+        let run = rotation.runs.get(&secret.id).filter(|run| run.is_published() && !is_emergency);
         match run {
             None => Ok(secret),
             Some(run) => Err(Rejection::Conflict {
@@ -430,6 +443,6 @@ impl State {
     }
 }
 
-fn done(event: RotationEvent) -> Decided {
-    Ok((vec![Event::Rotation(event)], Answer::Done))
+fn done(event: RotationEvent) -> DecideResult {
+    Ok((vec![Event::Rotation(event)], CommandReply::Done))
 }

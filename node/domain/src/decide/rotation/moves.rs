@@ -1,41 +1,44 @@
 //! Schedules and connections know secrets by their paths. A move must not take a secret from them unnoticed.
 
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::rejection::Rejection;
 use crate::rotation::Schedule;
 use crate::secret::Secret;
 
-fn system(schedule: &Schedule) -> Option<&ConnectionName> {
-    schedule.outside.as_ref().map(|outside| &outside.connection)
+fn connection_of(schedule: &Schedule) -> Option<&ConnectionName> {
+    schedule.outside.as_ref().map(|remote| &remote.connection)
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses to move the administrator of a connection, and a secret that would lose its own schedule or its outside system.
-    pub(in crate::decide) fn check_leaving(
+    pub(in crate::decide) fn check_movable(
         &self,
         environment: &EnvironmentName,
         secret: &Secret,
         to: &SecretPath,
     ) -> Result<(), Rejection> {
-        let home = self.state.rotation.of(environment);
-        let held = |found: &str, remedy: String| {
+        let rotation = self.state.rotation.environment(environment);
+        let in_use = |found: &str, remedy: String| {
             Err(Rejection::Conflict {
                 path: secret.path.to_string(),
                 found: found.to_owned(),
                 expected: format!("unused before it can be moved: {remedy}"),
             })
         };
-        if home.administered_by(&secret.path).next().is_some() {
-            return held("in use by a connection", format!("copy it to {to}, and set that as the connection's admin secret"));
+        if rotation.administered_by(&secret.path).next().is_some() {
+            return in_use("in use by a connection", format!("copy it to {to}, and set that as the connection's admin secret"));
         }
-        let Some(before) = home.schedule(secret).filter(|before| before.is_of_one() || before.outside.is_some()) else {
+        let Some(before) = rotation.schedule(secret).filter(|before| before.is_single_secret() || before.outside.is_some())
+        else {
             return Ok(());
         };
-        let after = home.schedule_of(to, secret.about.kind);
-        if after.is_some_and(|after| system(after) == system(before) && (after.is_of_one() || !before.is_of_one())) {
+        let after = rotation.schedule_for(to, secret.about.kind);
+        if after.is_some_and(|after| {
+            connection_of(after) == connection_of(before) && (after.is_single_secret() || !before.is_single_secret())
+        }) {
             return Ok(());
         }
-        held("in use by a rotation schedule", format!("first give {to} the same schedule, or delete this one"))
+        in_use("in use by a rotation schedule", format!("first give {to} the same schedule, or delete this one"))
     }
 }

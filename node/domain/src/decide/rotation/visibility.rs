@@ -1,8 +1,8 @@
 //! Who may see what about rotations.
 
-use crate::decide::{Desk, FOUNDER};
+use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::policy::{Asking, Capability, ROOT};
+use crate::policy::{AccessContext, Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::rotation::{KeyLedger, RotationCommand};
 use crate::secret::Secret;
@@ -12,14 +12,14 @@ use std::sync::Arc;
 /// Of secrets with one value, so many are looked at: each may need a look at all tokens.
 const SAME_VALUES_MAX: usize = 32;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses a repeated request if the caller may not see any more what it changed: the answer shows how that is now.
-    pub(in crate::decide) fn check_still_seen(&self, command: &RotationCommand) -> Result<(), Rejection> {
+    pub(in crate::decide) fn check_rotation_visible(&self, command: &RotationCommand) -> Result<(), Rejection> {
         use RotationCommand as C;
         match command {
-            C::Approve { environment, emergency } => self.check_emergency_seen(environment, *emergency),
+            C::Approve { environment, emergency } => self.check_emergency_visible(environment, *emergency),
             C::PutConnection { environment, connection } => self.permit_connection(environment, &connection.name),
-            C::PutSchedule { environment, schedule } => self.permit_governing(environment, schedule.target.prefix()),
+            C::PutSchedule { environment, schedule } => self.permit_governance(environment, schedule.target.prefix()),
             C::Resume { environment, path } | C::Cancel { environment, path } => {
                 self.permit(Capability::Update, environment, path.clone()).map(drop)
             }
@@ -33,13 +33,13 @@ impl State {
     /// Whether this caller may see whose password changes in an outside system. If the schedule does not name the user, the name comes from the
     /// value, and only callers who may read the value see it.
     #[must_use]
-    pub fn may_see_user(&self, asking: &Asking<'_>, environment: &EnvironmentName, path: &SecretPath, user: &str) -> bool {
-        let secret = self.environments.get(environment).and_then(|home| home.secrets.get(path));
-        let schedule = secret.and_then(|secret| self.rotation.of(environment).schedule(secret));
-        let outside = schedule.and_then(|schedule| schedule.outside.as_ref());
+    pub fn may_see_user(&self, access: &AccessContext<'_>, environment: &EnvironmentName, path: &SecretPath, user: &str) -> bool {
+        let secret = self.environments.get(environment).and_then(|env| env.secrets.get(path));
+        let schedule = secret.and_then(|secret| self.rotation.environment(environment).schedule(secret));
+        let remote = schedule.and_then(|schedule| schedule.outside.as_ref());
         // While nobody has found out yet whose it is, a schedule that leaves that to the value does not name him.
-        outside.is_some_and(|outside| !user.is_empty() && (outside.user == user || outside.second_user == user))
-            || self.authorize(asking, Capability::Read, Some(environment), path.as_str()).is_ok()
+        remote.is_some_and(|remote| !user.is_empty() && (remote.user == user || remote.second_user == user))
+            || self.authorize(access, Capability::Read, Some(environment), path.as_str()).is_ok()
     }
 
     /// Other secrets of an environment that have the same value as this one, as far as fingerprints tell. A rotation stops because of them and says
@@ -47,13 +47,12 @@ impl State {
     #[must_use]
     pub fn same_values(&self, environment: &EnvironmentName, secret: &Secret) -> Vec<&Arc<Secret>> {
         let value = secret.live().and_then(|newest| newest.reuse.whole());
-        let (Some(home), Some(value)) = (self.environments.get(environment), value) else { return Vec::new() };
+        let (Some(env), Some(value)) = (self.environments.get(environment), value) else { return Vec::new() };
         let others = self.secrets_within(value, environment).filter(|other| *other != secret.id).take(SAME_VALUES_MAX);
         let is_no_guess = |other: &&Arc<Secret>| {
-            self.was_put_by_a_reader_of(&secret.path, environment, other)
-                && self.was_put_by_a_reader_of(&other.path, environment, secret)
+            self.writer_may_read(&secret.path, environment, other) && self.writer_may_read(&other.path, environment, secret)
         };
-        others.filter_map(|other| home.secret_by_id(other)).filter(is_no_guess).collect()
+        others.filter_map(|other| env.secret_by_id(other)).filter(is_no_guess).collect()
     }
 
     /// Other secrets, in any environment, that hold the current key of `ledger`: by their own ledger, or by an equal value as in
@@ -67,19 +66,17 @@ impl State {
     ) -> Vec<(&EnvironmentName, &Arc<Secret>)> {
         let Some(key) = ledger.key_of(secret.newest) else { return Vec::new() };
         let mut holders = Vec::new();
-        for (name, home) in self.rotation.homes() {
-            for (id, known) in home.ledgers.iter().filter(|(_, known)| known.address == ledger.address) {
+        for (name, env) in self.rotation.environments() {
+            for (id, stored) in env.ledgers.iter().filter(|(_, stored)| stored.address == ledger.address) {
                 let other = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(*id));
-                let other = other.filter(|other| other.live().is_some() && known.key_of(other.newest) == Some(key));
+                let other = other.filter(|other| other.live().is_some() && stored.key_of(other.newest) == Some(key));
                 holders.extend(other.map(|other| (name, other)));
             }
         }
         let value = secret.live().and_then(|newest| newest.reuse.whole());
         for (id, name) in value.into_iter().flat_map(|value| self.secrets_with(value)).take(SAME_VALUES_MAX) {
             let Some(other) = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(id)) else { continue };
-            if self.was_put_by_a_reader_of(&secret.path, environment, other)
-                && self.was_put_by_a_reader_of(&other.path, name, secret)
-            {
+            if self.writer_may_read(&secret.path, environment, other) && self.writer_may_read(&other.path, name, secret) {
                 holders.push((name, other));
             }
         }
@@ -88,11 +85,11 @@ impl State {
     }
 
     /// Whether whoever put the newest value of `secret` may read what stands at `path`. Holdfast itself draws values and guesses none.
-    fn was_put_by_a_reader_of(&self, path: &SecretPath, environment: &EnvironmentName, secret: &Secret) -> bool {
+    fn writer_may_read(&self, path: &SecretPath, environment: &EnvironmentName, secret: &Secret) -> bool {
         let writer = secret.live().map(|newest| &newest.created_by);
         writer.is_some_and(|writer| {
-            [FOUNDER, ROOT].contains(&writer.as_str())
-                || self.could(writer, Capability::Read, (environment, &[path.as_str()]), self.stamp())
+            [SYSTEM_PRINCIPAL, ROOT].contains(&writer.as_str())
+                || self.could_access(writer, Capability::Read, (environment, &[path.as_str()]), self.stamp())
         })
     }
 }

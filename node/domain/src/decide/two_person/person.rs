@@ -3,7 +3,7 @@
 //! They are one if they are logins of one entity or likely duplicates, if one created the other's login or token, or if a reset of credentials ties them.
 //! A common creator alone does not make them one: in most teams, one administrator has created every account.
 
-use crate::decide::FOUNDER;
+use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::{PrincipalName, Stamp};
 use crate::policy::ROOT;
 use crate::state::State;
@@ -30,22 +30,22 @@ impl State {
 
     /// Who may have created this user through a login or token that they had created or reset.
     pub(crate) fn created_under(&self, user: &PrincipalName) -> &[PrincipalName] {
-        self.areas.credentials.of(user).map(|history| history.created_under.as_slice()).unwrap_or_default()
+        self.areas.credentials.history(user).map(|history| history.created_under.as_slice()).unwrap_or_default()
     }
 
     /// Whether the token depends on no login, so that a new password does not revoke it.
     pub(crate) fn outlives_resets(&self, token: &Token) -> bool {
-        !self.lineage(token).any(|token| token.login.is_of_its_own())
+        !self.lineage(token).any(|token| token.login.is_auth_method())
     }
 
     fn creators(&self, name: &PrincipalName) -> BTreeSet<PrincipalName> {
-        let mut creators = self.hands_of_login(name);
+        let mut creators = self.login_controllers(name);
         creators.extend(self.created_under(name).iter().flat_map(|by| self.areas.entities.all_logins_of(by)));
         creators
     }
 
     /// Whether two names count as one person, by their logins or their valid tokens.
-    pub(crate) fn are_one(&self, one: &PrincipalName, other: &PrincipalName, now: Stamp) -> bool {
+    pub(crate) fn are_one_person(&self, one: &PrincipalName, other: &PrincipalName, now: Stamp) -> bool {
         self.person(one).with_tokens(now).why_same(&self.person(other).with_tokens(now)).is_some()
     }
 
@@ -53,15 +53,15 @@ impl State {
     ///
     /// `root` is left out. It can change every rule of approval anyway, and its reset is how a team makes a login independent again.
     #[must_use]
-    pub fn reset_by<'a>(&'a self, user: &'a PrincipalName, since: Option<Stamp>) -> Vec<&'a PrincipalName> {
-        let mut names: Vec<_> = match self.areas.credentials.of(user) {
+    pub fn resetters<'a>(&'a self, user: &'a PrincipalName, since: Option<Stamp>) -> Vec<&'a PrincipalName> {
+        let mut names: Vec<_> = match self.areas.credentials.history(user) {
             Some(history) if since.is_some_and(|since| since < history.replaced) => {
                 history.reset_by.iter().chain(&history.formerly).collect()
             }
             Some(history) => history.reset_by.iter().collect(),
             None => self.areas.break_glass.password_setters(user).collect(),
         };
-        names.retain(|name| *name != user && ![ROOT, FOUNDER].contains(&name.as_str()));
+        names.retain(|name| *name != user && ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
         names
     }
 }
@@ -70,13 +70,13 @@ impl<'a> Person<'a> {
     /// Also considers every valid token in this name.
     pub(crate) fn with_tokens(self, now: Stamp) -> Person<'a> {
         let (state, name) = (self.state, self.name);
-        let tokens: Vec<&'a Token> = state.tokens_of(name).filter(|token| state.is_good_at(token, now)).collect();
+        let tokens: Vec<&'a Token> = state.tokens_of(name).filter(|token| state.is_active_at(token, now)).collect();
         let person = if tokens.iter().any(|token| state.outlives_resets(token)) { self.since(Stamp(0)) } else { self };
-        person.through(tokens.into_iter().flat_map(|token| state.names_behind(token)))
+        person.with_ancestors(tokens.into_iter().flat_map(|token| state.lineage_principals(token)))
     }
 
     /// Also considers a token that derives from tokens of these principals.
-    pub(crate) fn through(mut self, names: impl IntoIterator<Item = &'a PrincipalName>) -> Person<'a> {
+    pub(crate) fn with_ancestors(mut self, names: impl IntoIterator<Item = &'a PrincipalName>) -> Person<'a> {
         for name in names {
             if self.logins.insert(name) {
                 self.controllers.extend(self.state.creators(name));
@@ -92,7 +92,7 @@ impl<'a> Person<'a> {
 
     /// Everyone who may be able to act in this name: its creators, and those who reset it.
     pub(crate) fn possible_users(&self) -> BTreeSet<PrincipalName> {
-        let resetters = self.logins.iter().flat_map(|login| self.state.reset_by(login, self.since));
+        let resetters = self.logins.iter().flat_map(|login| self.state.resetters(login, self.since));
         self.controllers.iter().chain(resetters).cloned().collect()
     }
 
@@ -116,7 +116,7 @@ impl<'a> Person<'a> {
     pub(crate) fn why_duplicate_of(&self, other: &Person<'a>) -> Option<String> {
         let state = self.state;
         self.controllers.iter().find_map(|own| {
-            let reason = state.why_duplicates(own, other.name)?;
+            let reason = state.duplicate_reason(own, other.name)?;
             Some(format!(
                 "{} and {} are likely duplicates ({reason}), which `holdfast entity duplicates` helps an administrator to resolve",
                 state.label(own),
@@ -140,12 +140,12 @@ impl<'a> Person<'a> {
     fn why_reset_by(&self, other: &Person<'a>) -> Option<String> {
         let state = self.state;
         // A login behind both is their common creator, whoever has reset it.
-        let theirs: Vec<_> = other.resets_apart_from(self).collect();
+        let other_resets: Vec<_> = other.resets_apart_from(self).collect();
         self.resets_apart_from(other).find_map(|(login, by)| {
             let names = state.areas.entities.all_logins_of(by);
             let more = if names.contains(other.name) {
                 String::new()
-            } else if let Some((second, _)) = theirs.iter().find(|(_, by)| names.contains(*by)) {
+            } else if let Some((second, _)) = other_resets.iter().find(|(_, by)| names.contains(*by)) {
                 format!(" and of {}", state.label(second))
             } else if other.controllers.contains(by) && !state.creators(login).contains(by) {
                 format!(" and created the login or token of {}", state.label(other.name))
@@ -159,6 +159,6 @@ impl<'a> Person<'a> {
     /// Each reset login that only this person has, with who reset it.
     fn resets_apart_from(&self, other: &Person<'a>) -> impl Iterator<Item = (&'a PrincipalName, &'a PrincipalName)> {
         let own = self.logins.iter().copied().filter(move |login| !other.logins.contains(login));
-        own.flat_map(move |login| self.state.reset_by(login, self.since).into_iter().map(move |by| (login, by)))
+        own.flat_map(move |login| self.state.resetters(login, self.since).into_iter().map(move |by| (login, by)))
     }
 }

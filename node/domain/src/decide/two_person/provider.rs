@@ -25,7 +25,7 @@ impl State {
     /// The changes that applied to the login from which a token derives.
     pub(crate) fn provider_changes_behind(&self, token: &Token) -> Vec<&ProviderChange> {
         let applied = |change: &&ProviderChange| self.may_date_from(token, change);
-        let roles: BTreeSet<Grantee> = self.names_behind(token).into_iter().filter_map(Grantee::of_principal).collect();
+        let roles: BTreeSet<Grantee> = self.lineage_principals(token).into_iter().filter_map(Grantee::from_principal).collect();
         roles.iter().filter_map(|role| self.areas.people.provider_change(role)).filter(applied).collect()
     }
 
@@ -42,19 +42,24 @@ impl State {
     }
 
     /// Why a provider ties the holder of `token` to another participant, to whose token `makers` led.
-    pub(super) fn why_tied_by_provider(&self, token: &Token, other: &PrincipalName, makers: &[PrincipalName]) -> Option<String> {
+    pub(super) fn why_tied_by_provider(
+        &self,
+        token: &Token,
+        other: &PrincipalName,
+        creators: &[PrincipalName],
+    ) -> Option<String> {
         let is_author =
             |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
-        let theirs = Grantee::of_principal(other).and_then(|role| self.unconfirmed_change(&role));
+        let other_change = Grantee::from_principal(other).and_then(|role| self.unconfirmed_change(&role));
         // A team that has set up no approvals trusts its unrestricted administrators.
         let is_behind_both = |change: &ProviderChange| {
-            let users = self.person(other).through(makers).possible_users();
-            let mut behind = users.iter().chain(theirs.into_iter().flat_map(|theirs| &theirs.authors));
+            let users = self.person(other).with_ancestors(creators).possible_users();
+            let mut behind = users.iter().chain(other_change.into_iter().flat_map(|other_change| &other_change.authors));
             (!change.is_by_unrestricted || self.requires_approvals()) && behind.any(|name| is_author(change, name))
         };
         let own =
             self.provider_changes_behind(token).into_iter().find(|change| is_author(change, other) || is_behind_both(change));
-        let change = own.or_else(|| theirs.filter(|change| is_author(change, &token.principal)))?;
+        let change = own.or_else(|| other_change.filter(|change| is_author(change, &token.principal)))?;
         Some(format!("you and {} count as one person, because {}", self.label(other), self.explain_provider_change(change)))
     }
 
@@ -92,12 +97,12 @@ impl State {
     pub(crate) fn requires_approvals(&self) -> bool {
         self.areas.changes.has_rules()
             || self.areas.break_glass.profiles().next().is_some()
-            || self.rotation.homes().any(|(_, home)| home.approvals > 0)
-            || self.environments().any(|known| self.guard.settings.of(&known.about.name).approvals > limits::APPROVALS_DEFAULT)
+            || self.rotation.environments().any(|(_, rotation)| rotation.approvals > 0)
+            || self.environments().any(|env| self.guard.settings.get(&env.metadata.name).approvals > limits::APPROVALS_DEFAULT)
     }
 
     /// Whether both are logins of one entity, or likely duplicates.
     pub(crate) fn is_same_person(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
-        self.areas.entities.all_logins_of(one).iter().any(|own| own == other || self.why_duplicates(own, other).is_some())
+        self.areas.entities.all_logins_of(one).iter().any(|own| own == other || self.duplicate_reason(own, other).is_some())
     }
 }

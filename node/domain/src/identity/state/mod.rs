@@ -2,18 +2,18 @@
 
 mod snapshot;
 
-pub use snapshot::IdentityPiece;
+pub use snapshot::IdentityRow;
 
-use super::cubbyhole::{Cubbyholes, Kept};
+use super::cubbyhole::{CubbyholeEntry, Cubbyholes};
 use super::rows::{certificate_principals, jwt_principals};
 use super::table::{Table, row};
 use super::{
-    CertRole, Grants, GroupsClaim, IdentityEvent, Issuer, Machine, SecretId, SecretIdTerms, TokenNote, Totp, User, Wrapped,
-    WrappedOf,
+    CertRole, Grants, GroupsClaim, IdentityEvent, Issuer, Machine, SecretId, SecretIdOptions, TokenAttributes, Totp, User,
+    WrapSource, Wrapped,
 };
 use crate::ids::{Accessor, IdentityName, PrincipalName, SecretPath, Stamp, TokenHash};
 use crate::mount_names::{APPROLE, USERPASS, name_in_mount};
-use crate::record::{At, Digest};
+use crate::record::{Digest, RecordContext};
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
@@ -26,26 +26,26 @@ pub struct IdentityState {
     secret_ids: Table<TokenHash, SecretId>,
     wrapped: Table<TokenHash, Wrapped>,
     /// Invariant: each of `wrapped`.
-    wrapped_of: Table<TokenHash, WrappedOf>,
+    wrap_sources: Table<TokenHash, WrapSource>,
     cert_roles: Table<IdentityName, CertRole>,
     issuers: Table<IdentityName, Issuer>,
     /// Invariant: each of `issuers`.
     groups_claims: Table<IdentityName, GroupsClaim>,
     /// Invariant: each of `secret_ids`.
-    secret_id_terms: Table<TokenHash, SecretIdTerms>,
+    secret_id_options: Table<TokenHash, SecretIdOptions>,
     cubbyholes: Cubbyholes,
     /// Invariant: each is on a token that exists.
-    notes: Table<Accessor, TokenNote>,
+    token_attributes: Table<Accessor, TokenAttributes>,
     /// Invariant: follows from `machines`.
     role_ids: OrdMap<[u8; 16], IdentityName>,
     /// Invariant: follows from `secret_ids`.
-    secret_ids_of: OrdMap<(IdentityName, Accessor), TokenHash>,
+    secret_id_index: OrdMap<(IdentityName, Accessor), TokenHash>,
     /// Invariant: follows from `secret_ids`.
-    secret_id_ends: OrdSet<(Stamp, TokenHash)>,
+    secret_id_expiries: OrdSet<(Stamp, TokenHash)>,
     /// Invariant: follows from `wrapped`.
-    wrapped_by: OrdMap<Accessor, TokenHash>,
+    wrap_accessors: OrdMap<Accessor, TokenHash>,
     /// Invariant: follows from `wrapped`.
-    wrapped_ends: OrdSet<(Stamp, TokenHash)>,
+    wrap_expiries: OrdSet<(Stamp, TokenHash)>,
     /// Invariant: the sum of all payloads in `wrapped`.
     wrapped_bytes: usize,
 }
@@ -57,18 +57,18 @@ impl Default for IdentityState {
             machines: Table::new(row::MACHINE),
             secret_ids: Table::new(row::SECRET_ID),
             wrapped: Table::new(row::WRAPPED),
-            wrapped_of: Table::new(row::WRAPPED_OF),
+            wrap_sources: Table::new(row::WRAP_SOURCE),
             cert_roles: Table::new(row::CERT_ROLE),
             issuers: Table::new(row::ISSUER),
             groups_claims: Table::new(row::GROUPS_CLAIM),
-            secret_id_terms: Table::new(row::SECRET_ID_TERMS),
+            secret_id_options: Table::new(row::SECRET_ID_OPTIONS),
             cubbyholes: Cubbyholes::default(),
-            notes: Table::new(row::NOTE),
+            token_attributes: Table::new(row::TOKEN_ATTRIBUTES),
             role_ids: OrdMap::new(),
-            secret_ids_of: OrdMap::new(),
-            secret_id_ends: OrdSet::new(),
-            wrapped_by: OrdMap::new(),
-            wrapped_ends: OrdSet::new(),
+            secret_id_index: OrdMap::new(),
+            secret_id_expiries: OrdSet::new(),
+            wrap_accessors: OrdMap::new(),
+            wrap_expiries: OrdSet::new(),
             wrapped_bytes: 0,
         }
     }
@@ -111,72 +111,72 @@ impl IdentityState {
 
     /// What the secret id with this hash says beyond its end and its uses, where it says more.
     #[must_use]
-    pub fn secret_id_terms(&self, hash: &TokenHash) -> Option<&SecretIdTerms> {
-        self.secret_id_terms.find(hash).map(|terms| &**terms)
+    pub fn secret_id_options(&self, hash: &TokenHash) -> Option<&SecretIdOptions> {
+        self.secret_id_options.find(hash).map(|options| &**options)
     }
 
     /// What the holder of a token keeps under this path.
     #[must_use]
-    pub fn kept(&self, token: Accessor, path: &SecretPath) -> Option<&Kept> {
+    pub fn cubbyhole_entry(&self, token: Accessor, path: &SecretPath) -> Option<&CubbyholeEntry> {
         self.cubbyholes.find(token, path)
     }
 
     /// What the holder of a token keeps, by path.
-    pub fn all_kept_by(&self, token: Accessor) -> impl Iterator<Item = &Kept> {
-        self.cubbyholes.of(token)
+    pub fn cubbyhole(&self, token: Accessor) -> impl Iterator<Item = &CubbyholeEntry> {
+        self.cubbyholes.list(token)
     }
 
     /// What the holders of all tokens keep.
-    pub(crate) fn all_kept(&self) -> impl Iterator<Item = &Kept> {
-        self.cubbyholes.all().map(|kept| &**kept)
+    pub(crate) fn cubbyhole_entries(&self) -> impl Iterator<Item = &CubbyholeEntry> {
+        self.cubbyholes.all().map(|entry| &**entry)
     }
 
     /// How much that is: values, and their bytes.
     #[must_use]
-    pub fn kept_counts(&self) -> (usize, usize) {
+    pub fn cubbyhole_usage(&self) -> (usize, usize) {
         self.cubbyholes.counts()
     }
 
     /// The note on a token, if it has one.
     #[must_use]
-    pub fn token_note(&self, token: &Accessor) -> Option<&TokenNote> {
-        self.notes.find(token).map(|note| &**note)
+    pub fn token_attributes(&self, token: &Accessor) -> Option<&TokenAttributes> {
+        self.token_attributes.find(token).map(|attributes| &**attributes)
     }
 
-    pub(crate) fn keep_note(&mut self, note: TokenNote, digest: &mut Digest) -> Result<(), &'static str> {
-        self.notes.add(note.token, note, digest)
+    pub(crate) fn add_attributes(&mut self, attributes: TokenAttributes, digest: &mut Digest) -> Result<(), &'static str> {
+        self.token_attributes.add(attributes.token, attributes, digest)
     }
 
     /// Notes who led to a token that has lost its parent.
-    pub(crate) fn note_makers(&mut self, token: Accessor, makers: &BTreeSet<PrincipalName>, digest: &mut Digest) {
-        let mut note = self.token_note(&token).cloned().unwrap_or_else(|| TokenNote::new(token));
-        note.makers = makers.iter().chain(&note.makers).cloned().collect::<BTreeSet<_>>().into_iter().collect();
-        self.notes.put(token, note, digest);
+    pub(crate) fn record_creators(&mut self, token: Accessor, creators: &BTreeSet<PrincipalName>, digest: &mut Digest) {
+        let mut attributes = self.token_attributes(&token).cloned().unwrap_or_else(|| TokenAttributes::new(token));
+        attributes.makers = creators.iter().chain(&attributes.makers).cloned().collect::<BTreeSet<_>>().into_iter().collect();
+        self.token_attributes.put(token, attributes, digest);
     }
 
     /// Removes what ends with a token: its cubbyhole, and the note on it.
-    pub(crate) fn end_with_token(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
-        self.notes.forget(&token, digest);
-        self.cubbyholes.end(token, digest)
+    pub(crate) fn remove_token_data(&mut self, token: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
+        self.token_attributes.remove_if_present(&token, digest);
+        self.cubbyholes.clear(token, digest)
     }
 
     /// The secret ids of a machine, by accessor.
     pub fn secret_ids_of<'a>(&'a self, machine: &'a IdentityName) -> impl Iterator<Item = &'a SecretId> {
         let from = (machine.clone(), Accessor([0; 12]));
-        let theirs = self.secret_ids_of.range(from..).take_while(move |((whose, _), _)| whose == machine);
-        theirs.filter_map(|(_, hash)| self.secret_id(hash))
+        let entries = self.secret_id_index.range(from..).take_while(move |((owner, _), _)| owner == machine);
+        entries.filter_map(|(_, hash)| self.secret_id(hash))
     }
 
     /// The secret id of a machine with this accessor.
     #[must_use]
     pub fn secret_id_by_accessor(&self, machine: &IdentityName, accessor: Accessor) -> Option<&SecretId> {
-        self.secret_id(self.secret_ids_of.get(&(machine.clone(), accessor))?)
+        self.secret_id(self.secret_id_index.get(&(machine.clone(), accessor))?)
     }
 
     /// The wrapping token with this accessor, if it can still be unwrapped at `now`.
     #[must_use]
     pub fn wrapped_by_accessor(&self, accessor: &Accessor, now: Stamp) -> Option<&Wrapped> {
-        self.wrapped(self.wrapped_by.get(accessor)?).filter(|wrapped| wrapped.unwrapped.is_none() && now < wrapped.expires)
+        self.wrapped(self.wrap_accessors.get(accessor)?).filter(|wrapped| wrapped.unwrapped.is_none() && now < wrapped.expires)
     }
 
     /// Everything that is wrapped, what was handed over included.
@@ -186,8 +186,8 @@ impl IdentityState {
 
     /// Which version of a secret the wrapping token with this hash wraps, if it is one.
     #[must_use]
-    pub fn wrapped_of(&self, hash: &TokenHash) -> Option<&WrappedOf> {
-        self.wrapped_of.find(hash).map(|of| &**of)
+    pub fn wrap_source(&self, hash: &TokenHash) -> Option<&WrapSource> {
+        self.wrap_sources.find(hash).map(|source| &**source)
     }
 
     /// What is wrapped by the wrapping token with this hash.
@@ -214,7 +214,7 @@ impl IdentityState {
     }
 
     /// The issuers whose names start with `prefix`, by name.
-    pub fn issuers_from<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Issuer> {
+    pub fn issuers_with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Issuer> {
         let issuers = self.issuers.starting_at(prefix).map(|issuer| &**issuer);
         issuers.take_while(move |issuer| issuer.name.as_str().starts_with(prefix))
     }
@@ -238,7 +238,7 @@ impl IdentityState {
 
     /// Whose tokens, made by logging in, end because what logs them in, or what that gives, becomes another; to be asked before the
     /// event is folded.
-    pub(crate) fn changes_logins_of(&self, event: &IdentityEvent) -> Option<PrincipalName> {
+    pub(crate) fn revoked_prefix(&self, event: &IdentityEvent) -> Option<PrincipalName> {
         match event {
             IdentityEvent::CertRolePut { role } => {
                 let old = self.cert_role(&role.name)?;
@@ -246,9 +246,9 @@ impl IdentityState {
                 certificate_principals(&role.name).filter(|_| !same)
             }
             IdentityEvent::IssuerPut { issuer } => {
-                let about = |issuer: &Issuer| Issuer { version: 0, updated: Stamp(0), ..issuer.clone() };
+                let settings = |issuer: &Issuer| Issuer { version: 0, updated: Stamp(0), ..issuer.clone() };
                 let old = self.issuer(&issuer.name)?;
-                jwt_principals(&issuer.name).filter(|_| about(old) != about(issuer))
+                jwt_principals(&issuer.name).filter(|_| settings(old) != settings(issuer))
             }
             _ => None,
         }
@@ -262,20 +262,20 @@ impl IdentityState {
     }
 
     /// Secret ids that have ended at `now`, those first that ended first.
-    pub(crate) fn secret_ids_ended_by(&self, now: Stamp) -> impl Iterator<Item = &SecretId> {
-        let ended = self.secret_id_ends.iter().take_while(move |(end, _)| *end <= now);
-        ended.filter_map(|(_, hash)| self.secret_id(hash))
+    pub(crate) fn expired_secret_ids(&self, now: Stamp) -> impl Iterator<Item = &SecretId> {
+        let expired = self.secret_id_expiries.iter().take_while(move |(end, _)| *end <= now);
+        expired.filter_map(|(_, hash)| self.secret_id(hash))
     }
 
     /// Wrappings that have ended at `now`, those first that ended first.
-    pub(crate) fn wrapped_ended_by(&self, now: Stamp) -> impl Iterator<Item = &Wrapped> {
-        let ended = self.wrapped_ends.iter().take_while(move |(end, _)| *end <= now);
-        ended.filter_map(|(_, hash)| self.wrapped(hash))
+    pub(crate) fn expired_wrappings(&self, now: Stamp) -> impl Iterator<Item = &Wrapped> {
+        let expired = self.wrap_expiries.iter().take_while(move |(end, _)| *end <= now);
+        expired.filter_map(|(_, hash)| self.wrapped(hash))
     }
 
     /// Whether users or machines exist that would belong to a mount of this type at this path.
     #[must_use]
-    pub fn has_names_of_mount(&self, kind: &str, path: &str) -> bool {
+    pub fn has_identities_in_mount(&self, kind: &str, path: &str) -> bool {
         match kind {
             USERPASS => self.users().any(|user| name_in_mount(path, user.name.as_str()).is_some()),
             APPROLE => self.machines().any(|machine| name_in_mount(path, machine.name.as_str()).is_some()),
@@ -284,37 +284,42 @@ impl IdentityState {
     }
 
     /// Folds an event. Those about tokens are folded where the tokens are.
-    pub(crate) fn fold(&mut self, event: &IdentityEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    pub(crate) fn fold(
+        &mut self,
+        event: &IdentityEvent,
+        ctx: &RecordContext<'_>,
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
         use IdentityEvent as E;
         match event {
             E::TokenRenewed { .. } | E::TokenUsed { .. } | E::TokenCreatedWith { .. } | E::TokenRevokedAlone { .. } => {
                 Err("it is about a token")
             }
             E::MachineCreated { machine } => {
-                let machine = Machine { created: at.stamp, ..Machine::clone(machine) };
+                let machine = Machine { created: ctx.stamp, ..Machine::clone(machine) };
                 self.role_ids.insert(machine.role_id, machine.name.clone());
                 self.machines.add(machine.name.clone(), machine, digest)
             }
             E::MachineDeleted { name } => self.fold_machine_deleted(name, digest),
             E::SecretIdIssued { secret } => {
-                let secret = SecretId { created: at.stamp, ..SecretId::clone(secret) };
+                let secret = SecretId { created: ctx.stamp, ..SecretId::clone(secret) };
                 self.index_secret_id(&secret);
                 self.secret_ids.add(secret.hash, secret, digest)
             }
-            E::SecretIdIssuedWith { secret, terms } => {
-                self.secret_id_terms.add(terms.hash, terms.clone(), digest)?;
-                self.fold(&E::SecretIdIssued { secret: secret.clone() }, at, digest)
+            E::SecretIdIssuedWith { secret, terms: options } => {
+                self.secret_id_options.add(options.hash, options.clone(), digest)?;
+                self.fold(&E::SecretIdIssued { secret: secret.clone() }, ctx, digest)
             }
-            E::CubbyholeWritten { kept } => {
-                self.cubbyholes.write(Kept { written: at.stamp, ..Kept::clone(kept) }, digest);
+            E::CubbyholeWritten { kept: entry } => {
+                self.cubbyholes.write(CubbyholeEntry { written: ctx.stamp, ..CubbyholeEntry::clone(entry) }, digest);
                 Ok(())
             }
             E::CubbyholeDeleted { token, path } => self.cubbyholes.delete(*token, path, digest),
-            E::SecretIdRevoked { machine, accessor } => self.forget_secret_id(machine, *accessor, digest),
+            E::SecretIdRevoked { machine, accessor } => self.remove_secret_id(machine, *accessor, digest),
             E::SecretIdUsed { machine, accessor, left } => match left {
-                Some(0) => self.forget_secret_id(machine, *accessor, digest),
+                Some(0) => self.remove_secret_id(machine, *accessor, digest),
                 left => {
-                    let hash = self.secret_ids_of.get(&(machine.clone(), *accessor)).ok_or("its secret id does not exist")?;
+                    let hash = self.secret_id_index.get(&(machine.clone(), *accessor)).ok_or("its secret id does not exist")?;
                     // Most are good for any number of logins: nothing changes then, and no row is hashed.
                     if self.secret_ids.find(hash).is_some_and(|secret| secret.uses_left == *left) {
                         return Ok(());
@@ -323,28 +328,28 @@ impl IdentityState {
                 }
             },
             E::Wrapped { .. } | E::SecretWrapped { .. } | E::Unwrapped { .. } | E::WrappedEnded { .. } => {
-                self.fold_wrapped(event, at, digest)
+                self.fold_wrapped(event, ctx, digest)
             }
             E::CertRolePut { role } | E::CertRoleUpdated { role } => {
-                self.cert_roles.put(role.name.clone(), CertRole { updated: at.stamp, ..CertRole::clone(role) }, digest);
+                self.cert_roles.put(role.name.clone(), CertRole { updated: ctx.stamp, ..CertRole::clone(role) }, digest);
                 Ok(())
             }
             E::CertRoleDeleted { name } => self.cert_roles.remove(name, digest).map(drop),
             E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => {
-                self.issuers.put(issuer.name.clone(), Issuer { updated: at.stamp, ..Issuer::clone(issuer) }, digest);
-                self.groups_claims.forget(&issuer.name, digest);
+                self.issuers.put(issuer.name.clone(), Issuer { updated: ctx.stamp, ..Issuer::clone(issuer) }, digest);
+                self.groups_claims.remove_if_present(&issuer.name, digest);
                 Ok(())
             }
             E::GroupsClaimSet { claim } => self.groups_claims.add(claim.issuer.clone(), claim.clone(), digest),
             E::IssuerDeleted { name } => {
-                self.groups_claims.forget(name, digest);
+                self.groups_claims.remove_if_present(name, digest);
                 self.issuers.remove(name, digest).map(drop)
             }
             E::CertificateLoggedIn { .. } | E::JwtLoggedIn { .. } => Ok(()),
             E::MachineGrantsSet { name, after, .. } | E::MachineGrantsUpdated { name, after, .. } => {
                 self.machines.change(name, digest, |machine| machine.grants = Grants::clone(after))
             }
-            event => self.fold_user(event, at, digest),
+            event => self.fold_user(event, ctx, digest),
         }
     }
 
@@ -352,17 +357,19 @@ impl IdentityState {
     pub(crate) fn count_failure(
         &mut self,
         name: &IdentityName,
-        at: Stamp,
+        now: Stamp,
         lockout_ms: u64,
         digest: &mut Digest,
     ) -> Result<(), &'static str> {
-        self.users.change(name, digest, |user| user.failures.add(at, lockout_ms))
+        self.users.change(name, digest, |user| user.failures.add(now, lockout_ms))
     }
 
-    fn fold_user(&mut self, event: &IdentityEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold_user(&mut self, event: &IdentityEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use IdentityEvent as E;
         match event {
-            E::UserCreated { user } => self.users.add(user.name.clone(), User { created: at.stamp, ..User::clone(user) }, digest),
+            E::UserCreated { user } => {
+                self.users.add(user.name.clone(), User { created: ctx.stamp, ..User::clone(user) }, digest)
+            }
             E::UserDeleted { name } => self.users.remove(name, digest).map(drop),
             E::UserGrantsSet { name, after, .. } | E::UserGrantsUpdated { name, after, .. } => {
                 self.users.change(name, digest, |user| user.grants = Grants::clone(after))
@@ -379,7 +386,7 @@ impl IdentityState {
                 user.totp_pending = Some(Totp::new(sealed.clone(), recovery.clone()));
             }),
             E::TotpConfirmed { name, step } => self.users.change(name, digest, |user| {
-                user.totp = user.totp_pending.take().map(|totp| Totp { last_step: *step, ..totp });
+                user.totp = user.totp_pending.load_row().map(|totp| Totp { last_step: *step, ..totp });
                 user.credential += 1;
             }),
             E::TotpRemoved { name } => self.users.change(name, digest, |user| {
@@ -399,32 +406,32 @@ impl IdentityState {
         }
     }
 
-    fn fold_wrapped(&mut self, event: &IdentityEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold_wrapped(&mut self, event: &IdentityEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             IdentityEvent::Wrapped { wrapped } => {
-                let wrapped = Wrapped { created: at.stamp, ..Wrapped::clone(wrapped) };
+                let wrapped = Wrapped { created: ctx.stamp, ..Wrapped::clone(wrapped) };
                 self.index_wrapped(&wrapped);
                 self.wrapped.add(wrapped.hash, wrapped, digest)
             }
-            IdentityEvent::SecretWrapped { wrapped, of } => {
-                self.wrapped_of.add(of.hash, of.clone(), digest)?;
-                self.fold_wrapped(&IdentityEvent::Wrapped { wrapped: wrapped.clone() }, at, digest)
+            IdentityEvent::SecretWrapped { wrapped, of: source } => {
+                self.wrap_sources.add(source.hash, source.clone(), digest)?;
+                self.fold_wrapped(&IdentityEvent::Wrapped { wrapped: wrapped.clone() }, ctx, digest)
             }
             IdentityEvent::Unwrapped { accessor, .. } => {
-                let hash = self.wrapped_by.get(accessor).ok_or("its wrapping does not exist")?;
+                let hash = self.wrap_accessors.get(accessor).ok_or("its wrapping does not exist")?;
                 let bytes = &mut self.wrapped_bytes;
                 self.wrapped.change(hash, digest, |wrapped| {
                     *bytes -= wrapped.payload.len();
                     wrapped.payload = Bytes::new();
-                    wrapped.unwrapped = Some(at.stamp);
+                    wrapped.unwrapped = Some(ctx.stamp);
                 })
             }
             IdentityEvent::WrappedEnded { accessor, .. } => {
-                let hash = self.wrapped_by.remove(accessor).ok_or("its wrapping does not exist")?;
-                let gone = self.wrapped.remove(&hash, digest)?;
-                self.wrapped_of.forget(&hash, digest);
-                self.wrapped_bytes -= gone.payload.len();
-                self.wrapped_ends.remove(&(gone.expires, hash));
+                let hash = self.wrap_accessors.remove(accessor).ok_or("its wrapping does not exist")?;
+                let removed = self.wrapped.remove(&hash, digest)?;
+                self.wrap_sources.remove_if_present(&hash, digest);
+                self.wrapped_bytes -= removed.payload.len();
+                self.wrap_expiries.remove(&(removed.expires, hash));
                 Ok(())
             }
             _ => Err("it is not about a wrapping"),
@@ -434,38 +441,38 @@ impl IdentityState {
     fn fold_machine_deleted(&mut self, name: &IdentityName, digest: &mut Digest) -> Result<(), &'static str> {
         let machine = self.machines.remove(name, digest)?;
         self.role_ids.remove(&machine.role_id);
-        let theirs: Vec<_> = self.secret_ids_of(name).map(|secret| secret.accessor).collect();
-        theirs.into_iter().try_for_each(|accessor| self.forget_secret_id(name, accessor, digest))
+        let accessors: Vec<_> = self.secret_ids_of(name).map(|secret| secret.accessor).collect();
+        accessors.into_iter().try_for_each(|accessor| self.remove_secret_id(name, accessor, digest))
     }
 
-    fn forget_secret_id(&mut self, machine: &IdentityName, accessor: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
-        let hash = self.secret_ids_of.remove(&(machine.clone(), accessor)).ok_or("its secret id does not exist")?;
-        let gone = self.secret_ids.remove(&hash, digest)?;
-        self.secret_id_terms.forget(&hash, digest);
-        if let Some(end) = gone.expires {
-            self.secret_id_ends.remove(&(end, hash));
+    fn remove_secret_id(&mut self, machine: &IdentityName, accessor: Accessor, digest: &mut Digest) -> Result<(), &'static str> {
+        let hash = self.secret_id_index.remove(&(machine.clone(), accessor)).ok_or("its secret id does not exist")?;
+        let removed = self.secret_ids.remove(&hash, digest)?;
+        self.secret_id_options.remove_if_present(&hash, digest);
+        if let Some(end) = removed.expires {
+            self.secret_id_expiries.remove(&(end, hash));
         }
         Ok(())
     }
 
     fn index_secret_id(&mut self, secret: &SecretId) {
-        self.secret_ids_of.insert((secret.machine.clone(), secret.accessor), secret.hash);
-        self.secret_id_ends.extend(secret.expires.map(|end| (end, secret.hash)));
+        self.secret_id_index.insert((secret.machine.clone(), secret.accessor), secret.hash);
+        self.secret_id_expiries.extend(secret.expires.map(|end| (end, secret.hash)));
     }
 
     /// Ends all that waits for its hand-over.
-    pub(crate) fn end_wrappings(&mut self, digest: &mut Digest) -> Result<(), &'static str> {
-        for (_, hash) in std::mem::take(&mut self.wrapped_by) {
+    pub(crate) fn clear_wrappings(&mut self, digest: &mut Digest) -> Result<(), &'static str> {
+        for (_, hash) in std::mem::take(&mut self.wrap_accessors) {
             self.wrapped.remove(&hash, digest)?;
-            self.wrapped_of.forget(&hash, digest);
+            self.wrap_sources.remove_if_present(&hash, digest);
         }
-        (self.wrapped_ends, self.wrapped_bytes) = (OrdSet::new(), 0);
+        (self.wrap_expiries, self.wrapped_bytes) = (OrdSet::new(), 0);
         Ok(())
     }
 
     fn index_wrapped(&mut self, wrapped: &Wrapped) {
-        self.wrapped_by.insert(wrapped.accessor, wrapped.hash);
-        self.wrapped_ends.insert((wrapped.expires, wrapped.hash));
+        self.wrap_accessors.insert(wrapped.accessor, wrapped.hash);
+        self.wrap_expiries.insert((wrapped.expires, wrapped.hash));
         self.wrapped_bytes += wrapped.payload.len();
     }
 }

@@ -2,7 +2,7 @@
 
 use super::IdentityState;
 use crate::identity::{
-    CertRole, GroupsClaim, Issuer, Kept, Machine, SecretId, SecretIdTerms, TokenNote, User, Wrapped, WrappedOf,
+    CertRole, CubbyholeEntry, GroupsClaim, Issuer, Machine, SecretId, SecretIdOptions, TokenAttributes, User, WrapSource, Wrapped,
 };
 use crate::record::Digest;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// One piece of it in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
-pub enum IdentityPiece {
+pub enum IdentityRow {
     User(Arc<User>),
     Machine(Arc<Machine>),
     SecretId(Arc<SecretId>),
@@ -19,54 +19,54 @@ pub enum IdentityPiece {
     CertRole(Arc<CertRole>),
     Issuer(Arc<Issuer>),
     /// Comes after what is wrapped.
-    WrappedOf(Arc<WrappedOf>),
+    WrappedOf(Arc<WrapSource>),
     /// Comes after the secret ids.
-    SecretIdTerms(Arc<SecretIdTerms>),
-    Kept(Arc<Kept>),
-    Note(Arc<TokenNote>),
+    SecretIdTerms(Arc<SecretIdOptions>),
+    Kept(Arc<CubbyholeEntry>),
+    Note(Arc<TokenAttributes>),
     GroupsClaim(Arc<GroupsClaim>),
 }
 
 impl IdentityState {
     /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = IdentityPiece> + '_ {
-        let users = self.users.values().cloned().map(IdentityPiece::User);
+    pub(crate) fn rows(&self) -> impl Iterator<Item = IdentityRow> + '_ {
+        let users = self.users.values().cloned().map(IdentityRow::User);
         users
-            .chain(self.machines.values().cloned().map(IdentityPiece::Machine))
-            .chain(self.secret_ids.values().cloned().map(IdentityPiece::SecretId))
-            .chain(self.wrapped.values().cloned().map(IdentityPiece::Wrapped))
-            .chain(self.wrapped_of.values().cloned().map(IdentityPiece::WrappedOf))
-            .chain(self.cert_roles.values().cloned().map(IdentityPiece::CertRole))
-            .chain(self.issuers.values().cloned().map(IdentityPiece::Issuer))
-            .chain(self.secret_id_terms.values().cloned().map(IdentityPiece::SecretIdTerms))
-            .chain(self.cubbyholes.all().cloned().map(IdentityPiece::Kept))
-            .chain(self.notes.values().cloned().map(IdentityPiece::Note))
-            .chain(self.groups_claims.values().cloned().map(IdentityPiece::GroupsClaim))
+            .chain(self.machines.values().cloned().map(IdentityRow::Machine))
+            .chain(self.secret_ids.values().cloned().map(IdentityRow::SecretId))
+            .chain(self.wrapped.values().cloned().map(IdentityRow::Wrapped))
+            .chain(self.wrap_sources.values().cloned().map(IdentityRow::WrappedOf))
+            .chain(self.cert_roles.values().cloned().map(IdentityRow::CertRole))
+            .chain(self.issuers.values().cloned().map(IdentityRow::Issuer))
+            .chain(self.secret_id_options.values().cloned().map(IdentityRow::SecretIdTerms))
+            .chain(self.cubbyholes.all().cloned().map(IdentityRow::Kept))
+            .chain(self.token_attributes.values().cloned().map(IdentityRow::Note))
+            .chain(self.groups_claims.values().cloned().map(IdentityRow::GroupsClaim))
     }
 
     /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: IdentityPiece) {
-        match piece {
-            IdentityPiece::User(user) => self.users.take(user.name.clone(), user),
-            IdentityPiece::Machine(machine) => {
+    pub(crate) fn load_row(&mut self, row: IdentityRow) {
+        match row {
+            IdentityRow::User(user) => self.users.load_row(user.name.clone(), user),
+            IdentityRow::Machine(machine) => {
                 self.role_ids.insert(machine.role_id, machine.name.clone());
-                self.machines.take(machine.name.clone(), machine);
+                self.machines.load_row(machine.name.clone(), machine);
             }
-            IdentityPiece::SecretId(secret) => {
+            IdentityRow::SecretId(secret) => {
                 self.index_secret_id(&secret);
-                self.secret_ids.take(secret.hash, secret);
+                self.secret_ids.load_row(secret.hash, secret);
             }
-            IdentityPiece::Wrapped(wrapped) => {
+            IdentityRow::Wrapped(wrapped) => {
                 self.index_wrapped(&wrapped);
-                self.wrapped.take(wrapped.hash, wrapped);
+                self.wrapped.load_row(wrapped.hash, wrapped);
             }
-            IdentityPiece::WrappedOf(of) => self.wrapped_of.take(of.hash, of),
-            IdentityPiece::CertRole(role) => self.cert_roles.take(role.name.clone(), role),
-            IdentityPiece::Issuer(issuer) => self.issuers.take(issuer.name.clone(), issuer),
-            IdentityPiece::SecretIdTerms(terms) => self.secret_id_terms.take(terms.hash, terms),
-            IdentityPiece::Kept(kept) => self.cubbyholes.take(kept),
-            IdentityPiece::Note(note) => self.notes.take(note.token, note),
-            IdentityPiece::GroupsClaim(row) => self.groups_claims.take(row.issuer.clone(), row),
+            IdentityRow::WrappedOf(source) => self.wrap_sources.load_row(source.hash, source),
+            IdentityRow::CertRole(role) => self.cert_roles.load_row(role.name.clone(), role),
+            IdentityRow::Issuer(issuer) => self.issuers.load_row(issuer.name.clone(), issuer),
+            IdentityRow::SecretIdTerms(options) => self.secret_id_options.load_row(options.hash, options),
+            IdentityRow::Kept(entry) => self.cubbyholes.load_row(entry),
+            IdentityRow::Note(attributes) => self.token_attributes.load_row(attributes.token, attributes),
+            IdentityRow::GroupsClaim(row) => self.groups_claims.load_row(row.issuer.clone(), row),
         }
     }
 
@@ -76,12 +76,12 @@ impl IdentityState {
         self.machines.add_rows(digest);
         self.secret_ids.add_rows(digest);
         self.wrapped.add_rows(digest);
-        self.wrapped_of.add_rows(digest);
+        self.wrap_sources.add_rows(digest);
         self.cert_roles.add_rows(digest);
         self.issuers.add_rows(digest);
-        self.secret_id_terms.add_rows(digest);
+        self.secret_id_options.add_rows(digest);
         self.cubbyholes.add_rows(digest);
-        self.notes.add_rows(digest);
+        self.token_attributes.add_rows(digest);
         self.groups_claims.add_rows(digest);
     }
 }

@@ -1,7 +1,7 @@
 //! What a rule requires of a request's parameters and response wrapping.
 
 use super::rule::AclCapability;
-use crate::token_text::holds_token;
+use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,10 +46,10 @@ impl Constraints {
     /// Whether a request with these parameters and this wrapping TTL satisfies the restrictions.
     #[must_use]
     pub fn permit(&self, operation: AclCapability, parameters: &[(&str, ParameterValue)], wrap_ms: Option<u64>) -> bool {
-        let (least, most) = (self.wrapping_min_ms, self.wrapping_max_ms);
-        let is_wrapped_well = wrap_ms.map_or(least == 0 && most == 0, |ms| ms >= least && (most == 0 || ms <= most));
+        let (min, max) = (self.wrapping_min_ms, self.wrapping_max_ms);
+        let is_wrap_valid = wrap_ms.map_or(min == 0 && max == 0, |ms| ms >= min && (max == 0 || ms <= max));
         let has_no_parameters = operation.is_listing() || operation == AclCapability::Delete;
-        is_wrapped_well && (has_no_parameters || self.permit_parameters(parameters))
+        is_wrap_valid && (has_no_parameters || self.permit_parameters(parameters))
     }
 
     fn permit_parameters(&self, parameters: &[(&str, ParameterValue)]) -> bool {
@@ -76,8 +76,8 @@ impl Constraints {
             for (name, values) in more {
                 match own.get_mut(name) {
                     None => drop(own.insert(name.clone(), values.clone())),
-                    Some(known) if known.is_empty() || values.is_empty() => known.clear(),
-                    Some(known) => known.extend(values.iter().cloned()),
+                    Some(existing) if existing.is_empty() || values.is_empty() => existing.clear(),
+                    Some(existing) => existing.extend(values.iter().cloned()),
                 }
             }
         }
@@ -100,8 +100,8 @@ impl Constraints {
         self.values().any(|value| *value == ParameterValue::Other)
     }
 
-    pub(crate) fn holds_token(&self) -> bool {
-        self.names().any(|name| holds_token(name)) || self.values().any(ParameterValue::holds_token)
+    pub(crate) fn contains_token(&self) -> bool {
+        self.names().any(|name| contains_token(name)) || self.values().any(ParameterValue::contains_token)
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -138,10 +138,10 @@ impl ParameterValue {
         }
     }
 
-    fn holds_token(&self) -> bool {
+    fn contains_token(&self) -> bool {
         match self {
-            ParameterValue::Text(text) => holds_token(text),
-            ParameterValue::List(items) => items.iter().any(ParameterValue::holds_token),
+            ParameterValue::Text(text) => contains_token(text),
+            ParameterValue::List(items) => items.iter().any(ParameterValue::contains_token),
             ParameterValue::Flag(_) | ParameterValue::Other => false,
         }
     }

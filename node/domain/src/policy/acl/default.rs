@@ -49,6 +49,6 @@ pub fn default_text() -> &'static str {
 /// What the built-in policy `default` allows at a path, without its rules for the identity API.
 #[must_use]
 pub fn default_capabilities(path: &str) -> &'static [AclCapability] {
-    let found = RULES.into_iter().find(|(pattern, _)| !pattern.starts_with("identity/") && crate::glob::fits(pattern, path));
+    let found = RULES.into_iter().find(|(pattern, _)| !pattern.starts_with("identity/") && crate::glob::is_match(pattern, path));
     found.map(|(_, capabilities)| capabilities).unwrap_or_default()
 }

@@ -51,7 +51,7 @@ pub(crate) struct IndexedRule {
 impl RuleSet {
     /// The rules of these policies, ordered by origin.
     pub(crate) fn compile(named: &[&Arc<AclPolicy>], defaults: &[&Arc<AclPolicy>]) -> Arc<[RuleSet]> {
-        static OF_BUILT_IN: LazyLock<Arc<RuleIndex>> = LazyLock::new(|| RuleIndex::of(&[(0, &*BUILT_IN)]));
+        static BUILT_IN_INDEX: LazyLock<Arc<RuleIndex>> = LazyLock::new(|| RuleIndex::build(&[(0, &*BUILT_IN)]));
         let mut by_namespace: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (number, policy) in (0_u32..).zip(named) {
             by_namespace.entry(policy.namespace.clone()).or_default().push((number, *policy));
@@ -60,11 +60,11 @@ impl RuleSet {
             origin: Origin::Named,
             namespace,
             is_built_in: false,
-            index: RuleIndex::of(&policies),
+            index: RuleIndex::build(&policies),
         });
         let defaults = defaults.iter().copied().enumerate().map(|(number, policy)| {
             let is_built_in = Arc::ptr_eq(policy, &BUILT_IN);
-            let index = if is_built_in { OF_BUILT_IN.clone() } else { RuleIndex::of(&[(0, policy)]) };
+            let index = if is_built_in { BUILT_IN_INDEX.clone() } else { RuleIndex::build(&[(0, policy)]) };
             RuleSet { origin: Origin::Default(number), namespace: policy.namespace.clone(), is_built_in, index }
         });
         named.chain(defaults).collect()
@@ -72,7 +72,7 @@ impl RuleSet {
 }
 
 impl RuleIndex {
-    fn of(policies: &[(u32, &Arc<AclPolicy>)]) -> Arc<RuleIndex> {
+    fn build(policies: &[(u32, &Arc<AclPolicy>)]) -> Arc<RuleIndex> {
         let mut rules = Vec::with_capacity(policies.iter().map(|(_, policy)| policy.rules.len()).sum());
         let (mut with_plus, mut templates) = (Vec::new(), BTreeMap::new());
         for &(number, policy) in policies {
@@ -159,8 +159,8 @@ fn descend<'a>(
 fn with_byte(rules: &[IndexedRule], depth: usize, wanted: Option<u8>) -> &[IndexedRule] {
     let byte = |rule: &IndexedRule| rule.key().get(depth).copied();
     match rules.first().map(byte).zip(rules.last().map(byte)) {
-        Some((least, most)) if least == wanted && most == wanted => rules,
-        Some((least, most)) if (least..=most).contains(&wanted) => {
+        Some((min, max)) if min == wanted && max == wanted => rules,
+        Some((min, max)) if (min..=max).contains(&wanted) => {
             &rules[rules.partition_point(|rule| byte(rule) < wanted)..rules.partition_point(|rule| byte(rule) <= wanted)]
         }
         _ => &[],
@@ -168,7 +168,7 @@ fn with_byte(rules: &[IndexedRule], depth: usize, wanted: Option<u8>) -> &[Index
 }
 
 /// The pattern with `+` for each segment that has a template. An identity value never contains a slash or a wildcard.
-fn widen(start: &str, parts: &[template::Part<'_>]) -> String {
+fn widen(start: &str, parts: &[template::Placeholder<'_>]) -> String {
     let marked = parts.iter().fold(start.to_owned(), |text, (_, _, after)| text + "{{" + *after);
     let (stem, end) = marked.strip_suffix('*').map_or((marked.as_str(), ""), |stem| (stem, "*"));
     let segments: Vec<&str> = stem.split('/').map(|segment| if segment.contains("{{") { "+" } else { segment }).collect();

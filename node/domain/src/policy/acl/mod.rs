@@ -11,6 +11,6 @@ pub(crate) mod template;
 pub use constraints::{Constraints, ParameterValue};
 pub(crate) use default::BUILT_IN;
 pub use default::{DEFAULT_POLICY, default_capabilities, default_text};
-pub use request::{AclRequest, Scope, Spelling, SpellingKind};
+pub use request::{AclPath, AclPathKind, AclRequest, Scope};
 pub use rule::{AclCapabilities, AclCapability, AclPolicy, AclRule};
 pub use template::is_template;

@@ -15,34 +15,34 @@ pub(crate) fn is_exact(pattern: &str) -> bool {
 }
 
 pub(crate) fn matches(pattern: &str, path: &str) -> bool {
-    let (stem, is_open) = split(pattern);
+    let (stem, is_glob) = split(pattern);
     if !has_plus(stem) {
-        return if is_open { path.starts_with(stem) } else { path == stem };
+        return if is_glob { path.starts_with(stem) } else { path == stem };
     }
     let (mut wanted, mut found) = (stem.split('/').peekable(), path.split('/'));
     while let Some(segment) = wanted.next() {
-        let is_last_open = is_open && wanted.peek().is_none();
-        let fits = |name: &str| segment == "+" || segment == name || (is_last_open && name.starts_with(segment));
-        if !found.next().is_some_and(fits) {
+        let is_last_glob = is_glob && wanted.peek().is_none();
+        let is_match = |name: &str| segment == "+" || segment == name || (is_last_glob && name.starts_with(segment));
+        if !found.next().is_some_and(is_match) {
             return false;
         }
     }
-    is_open || found.next().is_none()
+    is_glob || found.next().is_none()
 }
 
 /// Whether some path that starts with `prefix` matches.
 pub(crate) fn may_match_below(pattern: &str, prefix: &str) -> bool {
-    let (stem, is_open) = split(pattern);
+    let (stem, is_glob) = split(pattern);
     let (mut wanted, mut found) = (stem.split('/').peekable(), prefix.split('/').peekable());
     while let Some(name) = found.next() {
         let Some(segment) = wanted.next() else { return false };
-        let (is_partial, is_last_open) = (found.peek().is_none(), is_open && wanted.peek().is_none());
-        let fits = segment == "+"
+        let (is_partial, is_last_glob) = (found.peek().is_none(), is_glob && wanted.peek().is_none());
+        let is_match = segment == "+"
             || segment == name
             || (is_partial && segment.starts_with(name))
-            || (is_last_open && name.starts_with(segment));
-        if !fits || is_last_open {
-            return fits;
+            || (is_last_glob && name.starts_with(segment));
+        if !is_match || is_last_glob {
+            return is_match;
         }
     }
     true
@@ -51,10 +51,10 @@ pub(crate) fn may_match_below(pattern: &str, prefix: &str) -> bool {
 /// Of two patterns with wildcards that match a path, the one with the greater rank decides: a later first wildcard, then no final `*`, then
 /// fewer `+`, then the longer one, then the one that sorts last.
 pub(crate) fn rank(pattern: &str) -> impl Ord + '_ {
-    let (stem, is_open) = split(pattern);
+    let (stem, is_glob) = split(pattern);
     let first_wildcard = stem.find('+').filter(|_| has_plus(stem)).unwrap_or(stem.len());
     let pluses = stem.split('/').filter(|segment| *segment == "+").count();
-    (first_wildcard, !is_open, Reverse(pluses), stem.len(), stem)
+    (first_wildcard, !is_glob, Reverse(pluses), stem.len(), stem)
 }
 
 /// A pattern for paths that both patterns match, if there are any.
@@ -79,7 +79,7 @@ pub(crate) fn overlap(one: &str, two: &str) -> Option<String> {
 /// A path that the pattern matches and that a more specific pattern is unlikely to match.
 pub(crate) fn sample(pattern: &str) -> String {
     const ANY: &str = "any-name";
-    let (stem, is_open) = split(pattern);
+    let (stem, is_glob) = split(pattern);
     let segments: Vec<&str> = stem.split('/').map(|segment| if segment == "+" { ANY } else { segment }).collect();
-    segments.join("/") + if is_open { ANY } else { "" }
+    segments.join("/") + if is_glob { ANY } else { "" }
 }

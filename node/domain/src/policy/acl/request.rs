@@ -13,7 +13,7 @@ pub struct AclRequest {
     /// Whether the path is root-protected, so that it also needs `sudo`.
     pub needs_sudo: bool,
     /// The request's own path, followed by other paths that lead to the same thing. Each begins with its namespace.
-    pub paths: Vec<Spelling>,
+    pub paths: Vec<AclPath>,
     /// The namespace that the request stays in. `None` if it can affect the whole cluster.
     pub namespace: Option<EnvironmentName>,
     /// What kind of work it is.
@@ -24,16 +24,16 @@ pub struct AclRequest {
 
 /// One path of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Spelling {
+pub struct AclPath {
     /// What follows `/v1/`. The path of a list ends with a slash.
     pub path: String,
     /// How a rule for this path affects the request.
-    pub kind: SpellingKind,
+    pub kind: AclPathKind,
 }
 
 /// How a rule for a path affects a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SpellingKind {
+pub enum AclPathKind {
     /// It can allow or deny the request.
     Granting,
     /// Another mount shows the same data there. Only `deny` applies.
@@ -62,11 +62,11 @@ pub enum Scope {
     Other,
 }
 
-impl Spelling {
+impl AclPath {
     /// A path that can allow or deny the request.
     #[must_use]
-    pub fn granting(path: String) -> Spelling {
-        Spelling { path, kind: SpellingKind::Granting }
+    pub fn granting(path: String) -> AclPath {
+        AclPath { path, kind: AclPathKind::Granting }
     }
 }
 
@@ -74,7 +74,7 @@ impl AclRequest {
     /// A request for one path, without a namespace or parameters.
     #[must_use]
     pub fn new(operation: AclCapability, path: &str, scope: Scope) -> AclRequest {
-        let paths = vec![Spelling::granting(path.to_owned())];
+        let paths = vec![AclPath::granting(path.to_owned())];
         AclRequest { operation, needs_sudo: false, paths, namespace: None, scope, satisfied: Constraints::default() }
     }
 

@@ -5,7 +5,7 @@ use super::template;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
 use crate::rejection::Rejection;
-use crate::token_text::holds_token;
+use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 
 /// A policy that was written through the Vault API.
@@ -105,13 +105,13 @@ impl AclCapabilities {
 
     /// The union, or `deny` if either set is `deny`.
     #[must_use]
-    pub fn with(self, other: AclCapabilities) -> AclCapabilities {
+    pub fn union(self, other: AclCapabilities) -> AclCapabilities {
         let both = AclCapabilities(self.0 | other.0);
         if both.is_deny() { AclCapabilities::DENY } else { both }
     }
 
     /// The capabilities in alphabetical order.
-    pub fn each(self) -> impl Iterator<Item = AclCapability> {
+    pub fn iter(self) -> impl Iterator<Item = AclCapability> {
         AclCapability::ALL.into_iter().map(|(capability, _)| capability).filter(move |capability| self.has(*capability))
     }
 }
@@ -119,7 +119,7 @@ impl AclCapabilities {
 impl FromIterator<AclCapability> for AclCapabilities {
     fn from_iter<I: IntoIterator<Item = AclCapability>>(capabilities: I) -> AclCapabilities {
         let sets = capabilities.into_iter().map(|capability| AclCapabilities(1 << capability as u16));
-        sets.fold(AclCapabilities::default(), AclCapabilities::with)
+        sets.fold(AclCapabilities::default(), AclCapabilities::union)
     }
 }
 
@@ -177,8 +177,8 @@ impl AclPolicy {
             return Err(Rejection::invalid(format!("a policy has at most {} paths", limits::ACL_RULES_MAX)));
         }
         // The journal records the policy.
-        let has_token = |rule: &AclRule| holds_token(&rule.pattern) || rule.constraints.holds_token();
-        if holds_token(&self.text) || self.rules.iter().any(has_token) {
+        let has_token = |rule: &AclRule| contains_token(&rule.pattern) || rule.constraints.contains_token();
+        if contains_token(&self.text) || self.rules.iter().any(has_token) {
             return Err(Rejection::invalid(
                 "the policy contains what looks like a token: remove it, and revoke it if it is real",
             ));

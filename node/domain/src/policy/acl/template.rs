@@ -1,7 +1,7 @@
 //! Templates in patterns, such as `{{identity.entity.name}}`.
 
 /// The alias metadata that follows from the subject of a Kubernetes login, `system:serviceaccount:NAMESPACE:NAME`.
-pub(crate) const OF_SERVICE_ACCOUNT: [&str; 2] = ["service_account_namespace", "service_account_name"];
+pub(crate) const SERVICE_ACCOUNT_KEYS: [&str; 2] = ["service_account_namespace", "service_account_name"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Owner<'a> {
@@ -32,27 +32,27 @@ pub(crate) fn check(pattern: &str) -> Result<(), String> {
 }
 
 pub(crate) fn is_never_filled(pattern: &str) -> bool {
-    let is_unknown = |field: &Field<'_>| matches!(field, Field::LoginMetadata(key) if !OF_SERVICE_ACCOUNT.contains(key));
+    let is_unknown = |field: &Field<'_>| matches!(field, Field::LoginMetadata(key) if !SERVICE_ACCOUNT_KEYS.contains(key));
     parts(pattern).is_ok_and(|(_, parts)| parts.iter().any(|(_, field, _)| is_unknown(field)))
 }
 
 /// A template, with the text up to the next one.
-pub(crate) type Part<'a> = (Owner<'a>, Field<'a>, &'a str);
+pub(crate) type Placeholder<'a> = (Owner<'a>, Field<'a>, &'a str);
 
 /// The text before the first template, and each template.
-pub(crate) fn parts(pattern: &str) -> Result<(&str, Vec<Part<'_>>), String> {
+pub(crate) fn parts(pattern: &str) -> Result<(&str, Vec<Placeholder<'_>>), String> {
     let unbalanced = || "unbalanced templating characters".to_owned();
     let mut pieces = pattern.split("{{");
     let start = pieces.next().filter(|start| !start.contains("}}")).ok_or_else(unbalanced)?;
     let parts = pieces.map(|piece| {
         let (name, after) = piece.split_once("}}").filter(|(_, after)| !after.contains("}}")).ok_or_else(unbalanced)?;
-        let (owner, field) = parameter(name.trim()).ok_or_else(|| format!("unknown template parameter {name:?}"))?;
+        let (owner, field) = parse_parameter(name.trim()).ok_or_else(|| format!("unknown template parameter {name:?}"))?;
         Ok((owner, field, after))
     });
     Ok((start, parts.collect::<Result<_, String>>()?))
 }
 
-fn parameter(name: &str) -> Option<(Owner<'_>, Field<'_>)> {
+fn parse_parameter(name: &str) -> Option<(Owner<'_>, Field<'_>)> {
     let keyed = |start: &str| name.strip_prefix(start)?.split_once('.');
     let (owner, rest) = keyed("identity.entity.aliases.")
         .map(|(mount, rest)| (Owner::Alias(mount), rest))

@@ -3,12 +3,12 @@
 //! Vault lets an administrator of auth methods or policies grant any policy. Here that covers Vault policies only: native policies, and the
 //! logins and tokens that have them, stay with native administrators.
 
-use super::evaluation::Standing;
+use super::evaluation::AclDecision;
 use crate::identity::{LoginSource, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName};
 use crate::policy::acl::{AclCapability, AclRequest, DEFAULT_POLICY, Scope};
-use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, STATIC_ROLES};
-use crate::policy::{Asking, Capability, Grants, ROOT, Verdict};
+use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, STATIC_ROLES, VAULT_ENV};
+use crate::policy::{AccessContext, Capability, Grants, ROOT, Verdict};
 use crate::secret::VersionState;
 use crate::state::State;
 use crate::token::Token;
@@ -41,38 +41,38 @@ pub struct Delegation<'a> {
 impl State {
     /// The caller's request, if it is one to the Vault API that their Vault policies allow.
     #[must_use]
-    pub fn delegation<'a>(&self, asking: &Asking<'a>) -> Option<Delegation<'a>> {
-        let request = asking.vault?;
-        match self.acl(asking.token, request)?.standing(request) {
-            Standing::Delegated { has_sudo, .. } => Some(Delegation { request, has_sudo }),
+    pub fn delegation<'a>(&self, access: &AccessContext<'a>) -> Option<Delegation<'a>> {
+        let request = access.vault?;
+        match self.acl(access.token, request)?.evaluate(request) {
+            AclDecision::Delegated { has_sudo, .. } => Some(Delegation { request, has_sudo }),
             _ => None,
         }
     }
 
     /// The verdict for a token with Vault policies. `by_rules` is that of its native policies.
-    pub(crate) fn judge_with_acl(
+    pub(crate) fn evaluate_with_acl(
         &self,
-        (asking, grants): (&Asking<'_>, &Grants),
+        (access, grants): (&AccessContext<'_>, &Grants),
         target: Target<'_>,
         extent: Extent,
         by_rules: Verdict,
     ) -> Verdict {
-        let is_bound_elsewhere = asking.is_bound_elsewhere(target.1);
-        let standing = asking.vault.and_then(|request| Some((request, self.acl(asking.token, request)?.standing(request))));
+        let is_outside_binding = access.is_out_of_scope(target.1);
+        let decision = access.vault.and_then(|request| Some((request, self.acl(access.token, request)?.evaluate(request))));
         let is_denied = matches!(by_rules, Verdict::Denied(_));
-        match standing {
-            Some((request, Standing::Delegated { ground, has_sudo })) if !is_denied => {
-                let is_inside = !is_bound_elsewhere || (target.1.is_none() && is_in_own_namespace(asking.token, request));
-                if is_inside && self.delegates(asking.token, Delegation { request, has_sudo }, target) {
-                    return Verdict::Allowed(ground);
+        match decision {
+            Some((request, AclDecision::Delegated { rule, has_sudo })) if !is_denied => {
+                let is_inside = !is_outside_binding || (target.1.is_none() && is_in_own_namespace(access.token, request));
+                if is_inside && self.delegates(access.token, Delegation { request, has_sudo }, target) {
+                    return Verdict::Allowed(rule);
                 }
-                if is_bound_elsewhere { Verdict::BoundElsewhere } else { by_rules }
+                if is_outside_binding { Verdict::OutOfScope } else { by_rules }
             }
-            _ if is_bound_elsewhere => Verdict::BoundElsewhere,
+            _ if is_outside_binding => Verdict::OutOfScope,
             _ if is_denied => by_rules,
-            _ => match self.judge_natively((asking.token, grants), target, extent) {
+            _ => match self.evaluate_native((access.token, grants), target, extent) {
                 denied @ Verdict::Denied(_) => denied,
-                allowed @ Verdict::Allowed(_) if matches!(standing, None | Some((_, Standing::Default))) => allowed,
+                allowed @ Verdict::Allowed(_) if matches!(decision, None | Some((_, AclDecision::Default))) => allowed,
                 _ => by_rules,
             },
         }
@@ -82,16 +82,16 @@ impl State {
         let request = delegation.request;
         let Some(environment) = environment else { return self.delegates_in_system(token, delegation, capability, subject) };
         let is_inside =
-            |namespace: &EnvironmentName| environment.as_str() == HOME || self.is_within(namespace, environment.as_str());
+            |namespace: &EnvironmentName| environment.as_str() == VAULT_ENV || self.is_within(namespace, environment.as_str());
         let is_in_scope = match (&request.scope, capability) {
             (Scope::OwnToken, _) | (Scope::Secrets, Capability::Governance) => false,
             // In Vault, a policy for secrets never reaches what the database engine stores.
-            (Scope::Secrets, _) if self.is_of_database(environment, subject) => false,
+            (Scope::Secrets, _) if self.is_database_path(environment, subject) => false,
             // The node that took the request may not have known of the secret yet.
             (Scope::Secrets, Capability::Update) if request.operation == AclCapability::Create => {
                 let update = || AclRequest { operation: AclCapability::Update, ..request.clone() };
                 let may_update = |request: AclRequest| {
-                    self.acl(token, &request).is_some_and(|acl| matches!(acl.standing(&request), Standing::Delegated { .. }))
+                    self.acl(token, &request).is_some_and(|acl| matches!(acl.evaluate(&request), AclDecision::Delegated { .. }))
                 };
                 !self.has_value(environment, subject) || may_update(update())
             }
@@ -105,7 +105,7 @@ impl State {
         match (&request.scope, capability) {
             (Scope::OwnToken, _) => false,
             // The first setting that anybody stores creates this environment.
-            (_, Capability::Environments) if subject == HOME => true,
+            (_, Capability::Environments) if subject == VAULT_ENV => true,
             (Scope::Secrets, _) => false,
             (Scope::NewToken { alias, .. }, Capability::Tokens) => {
                 subject == token.principal.as_str()
@@ -119,46 +119,46 @@ impl State {
         }
     }
 
-    fn is_of_database(&self, environment: &EnvironmentName, path: &str) -> bool {
-        let has_connections = || !self.rotation.of(environment).connections.is_empty();
+    fn is_database_path(&self, environment: &EnvironmentName, path: &str) -> bool {
+        let has_connections = || !self.rotation.environment(environment).connections.is_empty();
         path.starts_with(ADMINISTRATORS) || path.starts_with(CONNECTIONS) || (path.starts_with(STATIC_ROLES) && has_connections())
     }
 
     fn has_value(&self, environment: &EnvironmentName, path: &str) -> bool {
-        let secret = self.environments.get(environment).and_then(|home| home.secrets.get(path));
+        let secret = self.environments.get(environment).and_then(|env| env.secrets.get(path));
         secret.is_some_and(|secret| secret.versions.iter().any(|version| version.state != VersionState::Destroyed))
     }
 
     /// Whether the request may read or change the policy with this name. The empty name stands for the list of policies.
     pub(crate) fn manages_policy(&self, request: &AclRequest, name: &str) -> bool {
-        let known = self.policies.get(name);
+        let existing = self.policies.get(name);
         let is_inside = |namespace: &EnvironmentName| {
-            let is_of_cluster = self.areas.acl.get(name).is_some_and(|policy| policy.namespace.is_none());
-            (self.is_named_in(namespace, name) && !is_of_cluster)
+            let is_cluster_wide = self.areas.acl.get(name).is_some_and(|policy| policy.namespace.is_none());
+            (self.is_named_in(namespace, name) && !is_cluster_wide)
                 || name.is_empty()
-                || (name == DEFAULT_POLICY && known.is_none())
+                || (name == DEFAULT_POLICY && existing.is_none())
         };
         let is_reading = matches!(request.operation, AclCapability::Read | AclCapability::List);
-        let is_native = known
+        let is_native = existing
             .is_some_and(|policy| !policy.rules.is_empty() && self.areas.acl.get(name).is_none() && !self.is_translated(policy));
         request.namespace.as_ref().is_none_or(is_inside) && (is_reading || !is_native)
     }
 
     /// Whether the request may grant a policy that the caller does not hold: a Vault policy, or one that allows nothing yet.
     pub(crate) fn is_grantable(&self, request: &AclRequest, name: &PolicyName) -> bool {
-        let written = self.areas.acl.get(name.as_str());
-        let is_inside = |namespace: &EnvironmentName| match written {
+        let acl_policy = self.areas.acl.get(name.as_str());
+        let is_inside = |namespace: &EnvironmentName| match acl_policy {
             _ if name.as_str() == DEFAULT_POLICY => true,
             Some(policy) => policy.namespace.is_some() && self.is_named_in(namespace, name.as_str()),
             None => self.is_named_in(namespace, name.as_str()),
         };
         let is_empty = self.policies.get(name).is_none_or(|policy| policy.rules.is_empty());
-        (written.is_some() || is_empty) && request.namespace.as_ref().is_none_or(is_inside)
+        (acl_policy.is_some() || is_empty) && request.namespace.as_ref().is_none_or(is_inside)
     }
 
     /// Whether the request could grant all these policies and roles, and so may manage a login or token that has them.
     pub(crate) fn manages(&self, token: &Token, request: &AclRequest, (policies, roles): (&[PolicyName], &[RoleName])) -> bool {
-        policies.iter().all(|name| self.is_grantable(request, name) || self.gives_policy(token, name))
+        policies.iter().all(|name| self.is_grantable(request, name) || self.has_policy(token, name))
             && roles.iter().all(|role| token.roles.contains(role))
     }
 
@@ -185,7 +185,8 @@ impl State {
             identity.issuer(&name).map(|issuer| &issuer.grants),
         ];
         let logins = [user_principal(&name), machine_principal(&name)];
-        let by_entity: Vec<PolicyName> = logins.iter().flat_map(|who| self.areas.entities.given_by_logins_of(who)).collect();
+        let by_entity: Vec<PolicyName> =
+            logins.iter().flat_map(|principal| self.areas.entities.login_policies(principal)).collect();
         self.manages(token, request, (&by_entity, &[]))
             && grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
     }
@@ -220,5 +221,5 @@ impl State {
 fn is_in_own_namespace(token: &Token, request: &AclRequest) -> bool {
     let bound = &token.terms.environments;
     request.namespace.as_ref().is_some_and(|namespace| bound.contains(namespace))
-        && bound.iter().any(|name| name.as_str() == HOME)
+        && bound.iter().any(|name| name.as_str() == VAULT_ENV)
 }

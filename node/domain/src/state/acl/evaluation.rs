@@ -3,10 +3,10 @@
 use super::rules::Rules;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::policy::acl::{
-    AclCapabilities, AclCapability, AclRequest, Constraints, DEFAULT_POLICY, Scope, Spelling, SpellingKind, pattern,
+    AclCapabilities, AclCapability, AclPath, AclPathKind, AclRequest, Constraints, DEFAULT_POLICY, Scope, pattern,
 };
-use crate::policy::vault_settings::HOME;
-use crate::policy::{Capabilities, Capability, Conditions, Grants, Ground, PathPattern, Policy, Rule};
+use crate::policy::vault_settings::VAULT_ENV;
+use crate::policy::{Capabilities, Capability, Conditions, Grants, PathPattern, Policy, Rule, RuleRef};
 use crate::state::State;
 use crate::token::Token;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub struct Acl<'a> {
     pub(crate) rules: Rules<'a>,
     /// A rule whose template would get a wildcard. As in OpenBao, the token is then denied everything: dropping the rule could allow more.
-    poisoned: Option<Matched>,
+    poisoned: Option<MatchedRule>,
     /// Whether the token also has native rules that allow something.
     has_native_rules: bool,
     /// Whether the question is what some request could do, so that constraints count as satisfied.
@@ -25,7 +25,7 @@ pub struct Acl<'a> {
 
 /// All rules with the pattern that decides about a path, merged.
 #[derive(Clone, Debug)]
-pub(crate) struct Matched {
+pub(crate) struct MatchedRule {
     pub(crate) policy: PolicyName,
     pub(crate) pattern: String,
     pub(crate) capabilities: AclCapabilities,
@@ -35,19 +35,19 @@ pub(crate) struct Matched {
 
 /// What the rules say about all paths of a request.
 pub(super) enum Outcome {
-    Allowed(Matched),
-    Denied(Matched),
+    Allowed(MatchedRule),
+    Denied(MatchedRule),
     /// No rule allows it and none says `deny`. This one decides about the request's own path.
-    NotAllowed(Option<Matched>),
+    NotAllowed(Option<MatchedRule>),
 }
 
 /// What a token's Vault policies mean for a request to the Vault API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum AclDecision {
     /// They allow it, and the token has the capabilities that the request needs.
     Delegated {
         /// The rule that allows it.
-        ground: Ground,
+        rule: RuleRef,
         /// Whether that rule has `sudo`.
         has_sudo: bool,
     },
@@ -85,7 +85,12 @@ impl State {
             return None;
         }
         let rules = self.acl_rules(token, grants, namespace, is_relative);
-        Some(Acl { poisoned: rules.poisoned(), rules, has_native_rules: grants.allows_something(), ignores_constraints: false })
+        Some(Acl {
+            poisoned: rules.poisoned_rule(),
+            rules,
+            has_native_rules: grants.allows_something(),
+            ignores_constraints: false,
+        })
     }
 
     /// What the paths of a namespace begin with: `staging/`.
@@ -98,26 +103,26 @@ impl State {
 impl Acl<'_> {
     /// What the policies mean for the request.
     #[must_use]
-    pub fn standing(&self, request: &AclRequest) -> Standing {
-        if let Some(Matched { policy, pattern, .. }) = &self.poisoned {
-            return Standing::Refused(format!("an identity value for {pattern} in policy {policy} contains *, + or /"));
+    pub fn evaluate(&self, request: &AclRequest) -> AclDecision {
+        if let Some(MatchedRule { policy, pattern, .. }) = &self.poisoned {
+            return AclDecision::Refused(format!("an identity value for {pattern} in policy {policy} contains *, + or /"));
         }
-        let has_capability = |rule: &Matched| rule.allows(request.operation, request.needs_sudo);
+        let has_capability = |rule: &MatchedRule| rule.allows(request.operation, request.needs_sudo);
         let passes =
-            |rule: &Matched| has_capability(rule) && (rule.constraints.is_empty() || rule.constraints == request.satisfied);
+            |rule: &MatchedRule| has_capability(rule) && (rule.constraints.is_empty() || rule.constraints == request.satisfied);
         let why = match self.decide(&request.paths, request.operation.is_listing(), passes) {
-            Outcome::Denied(rule) => return Standing::Refused(format!("policy {} denies {}", rule.policy, rule.pattern)),
+            Outcome::Denied(rule) => return AclDecision::Refused(format!("policy {} denies {}", rule.policy, rule.pattern)),
             // As a namespace, it would show the settings and the contents of all mounts.
-            _ if request.namespace.as_ref().is_some_and(|name| name.as_str() == HOME) => {
-                format!("Vault policies do not apply in the namespace {HOME}")
+            _ if request.namespace.as_ref().is_some_and(|name| name.as_str() == VAULT_ENV) => {
+                format!("Vault policies do not apply in the namespace {VAULT_ENV}")
             }
             // Ids of leases can be guessed, so `default` covers only the caller's own leases.
-            Outcome::Allowed(rule) if rule.is_built_in || (request.scope == Scope::Lease && rule.is_of_default()) => {
-                return Standing::Default;
+            Outcome::Allowed(rule) if rule.is_built_in || (request.scope == Scope::Lease && rule.is_from_default()) => {
+                return AclDecision::Default;
             }
             Outcome::Allowed(rule) => {
                 let has_sudo = rule.capabilities.has(AclCapability::Sudo);
-                return Standing::Delegated { ground: rule.ground(Capability::Read), has_sudo };
+                return AclDecision::Delegated { rule: rule.to_rule_ref(Capability::Read), has_sudo };
             }
             Outcome::NotAllowed(None) => crate::rejection::NO_RULE.to_owned(),
             Outcome::NotAllowed(Some(rule)) if has_capability(&rule) => {
@@ -127,18 +132,18 @@ impl Acl<'_> {
                 let missing = if rule.capabilities.has(request.operation) { AclCapability::Sudo } else { request.operation };
                 // A caller who may not write at all does not learn whether the target exists.
                 let writes = [AclCapability::Create, AclCapability::Update];
-                let lacks_both = writes.contains(&missing) && !writes.iter().any(|one| rule.capabilities.has(*one));
+                let lacks_both = writes.contains(&missing) && !writes.iter().any(|write| rule.capabilities.has(*write));
                 let missing = if lacks_both { "create and update" } else { missing.word() };
                 format!("the most specific rule, {} in policy {}, lacks {missing}", rule.pattern, rule.policy)
             }
         };
-        if self.has_native_rules { Standing::NativeRules } else { Standing::Refused(why) }
+        if self.has_native_rules { AclDecision::NativeRules } else { AclDecision::Refused(why) }
     }
 
     /// The constraints of the rule that would allow the request if its parameters satisfy them.
     #[must_use]
     pub fn constraints(&self, request: &AclRequest) -> Option<Constraints> {
-        let passes = |rule: &Matched| rule.allows(request.operation, request.needs_sudo);
+        let passes = |rule: &MatchedRule| rule.allows(request.operation, request.needs_sudo);
         match self.decide(&request.paths, request.operation.is_listing(), passes) {
             Outcome::Allowed(rule) => Some(rule.constraints).filter(|constraints| !constraints.is_empty()),
             _ => None,
@@ -147,7 +152,7 @@ impl Acl<'_> {
 
     /// The answer of `sys/capabilities` for these paths, which ignores constraints. It is `deny` only if a rule says so.
     #[must_use]
-    pub fn capabilities(&self, paths: &[Spelling]) -> AclCapabilities {
+    pub fn capabilities(&self, paths: &[AclPath]) -> AclCapabilities {
         let found = |(capability, _): (AclCapability, &str)| match self.decide(paths, true, |rule| rule.allows(capability, false))
         {
             Outcome::Allowed(_) => Some(capability),
@@ -170,15 +175,15 @@ impl Acl<'_> {
         self.rules.reaches(prefix)
     }
 
-    pub(super) fn decide(&self, paths: &[Spelling], is_listing: bool, passes: impl Fn(&Matched) -> bool) -> Outcome {
+    pub(super) fn decide(&self, paths: &[AclPath], is_listing: bool, passes: impl Fn(&MatchedRule) -> bool) -> Outcome {
         if let Some(rule) = &self.poisoned {
             return Outcome::Denied(rule.clone());
         }
-        let found: Vec<(&Spelling, Matched)> =
-            paths.iter().filter_map(|spelling| Some((spelling, self.rules.lookup(&spelling.path, is_listing)?))).collect();
-        let allowed = found.iter().find(|(spelling, rule)| spelling.kind == SpellingKind::Granting && passes(rule));
-        let is_vetoing = |(spelling, rule): &&(&Spelling, Matched)| match allowed {
-            _ if spelling.kind == SpellingKind::Normalized => rule.capabilities.is_deny() || (allowed.is_some() && !passes(rule)),
+        let found: Vec<(&AclPath, MatchedRule)> =
+            paths.iter().filter_map(|variant| Some((variant, self.rules.lookup(&variant.path, is_listing)?))).collect();
+        let allowed = found.iter().find(|(variant, rule)| variant.kind == AclPathKind::Granting && passes(rule));
+        let is_vetoing = |(variant, rule): &&(&AclPath, MatchedRule)| match allowed {
+            _ if variant.kind == AclPathKind::Normalized => rule.capabilities.is_deny() || (allowed.is_some() && !passes(rule)),
             // A wide deny that was outranked on the allowed path is outranked on the other paths too.
             Some((own, _)) => rule.capabilities.is_deny() && rule.names_mount() && !pattern::matches(&rule.pattern, &own.path),
             None => rule.capabilities.is_deny(),
@@ -188,21 +193,21 @@ impl Acl<'_> {
             (Some((_, rule)), _) => Outcome::NotAllowed(Some(rule.clone())),
             (None, Some((_, rule))) => Outcome::Allowed(rule.clone()),
             (None, None) => {
-                let own = found.iter().find(|(spelling, _)| spelling.kind == SpellingKind::Granting);
+                let own = found.iter().find(|(variant, _)| variant.kind == AclPathKind::Granting);
                 Outcome::NotAllowed(own.map(|(_, rule)| rule.clone()))
             }
         }
     }
 }
 
-impl Matched {
+impl MatchedRule {
     pub(super) fn allows(&self, operation: AclCapability, needs_sudo: bool) -> bool {
         let has = |capability| self.capabilities.has(capability);
         !self.capabilities.is_deny() && has(operation) && (!needs_sudo || has(AclCapability::Sudo))
     }
 
     /// The rule in the form in which verdicts name it.
-    pub(super) fn ground(&self, capability: Capability) -> Ground {
+    pub(super) fn to_rule_ref(&self, capability: Capability) -> RuleRef {
         let rule = Rule {
             environment: None,
             path: PathPattern::verbatim(&self.pattern),
@@ -211,20 +216,20 @@ impl Matched {
             conditions: Conditions::default(),
         };
         let policy = Policy { name: self.policy.clone(), rules: vec![rule], version: 0, updated: crate::ids::Stamp(0) };
-        Ground { policy: Arc::new(policy), at: 0 }
+        RuleRef { policy: Arc::new(policy), index: 0 }
     }
 
-    pub(super) fn merged(mut self, other: Matched) -> Matched {
-        if !self.capabilities.is_deny() && (other.capabilities.is_deny() || self.is_of_default()) {
+    pub(super) fn merge(mut self, other: MatchedRule) -> MatchedRule {
+        if !self.capabilities.is_deny() && (other.capabilities.is_deny() || self.is_from_default()) {
             self.policy = other.policy;
         }
-        self.capabilities = self.capabilities.with(other.capabilities);
+        self.capabilities = self.capabilities.union(other.capabilities);
         self.constraints.merge(&other.constraints);
         self.is_built_in &= other.is_built_in;
         self
     }
 
-    fn is_of_default(&self) -> bool {
+    fn is_from_default(&self) -> bool {
         self.policy.as_str().rsplit('/').next() == Some(DEFAULT_POLICY)
     }
 

@@ -25,6 +25,6 @@ mod upgrade;
 
 pub use delegation::Delegation;
 pub(crate) use delegation::{Extent, Target};
-pub(crate) use evaluation::Matched;
-pub use evaluation::{Acl, Standing};
-pub use upgrade::{Difference, StoredPolicy};
+pub(crate) use evaluation::MatchedRule;
+pub use evaluation::{Acl, AclDecision};
+pub use upgrade::{Difference, TranslatedPolicy};

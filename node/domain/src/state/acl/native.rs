@@ -1,60 +1,60 @@
 //! What Vault policies mean for a request through gRPC or REST: never more than they allow through the Vault API.
 
 use super::delegation::{Extent, Target};
-use super::evaluation::{Acl, Matched, Outcome};
-use super::routes::{Mounted, Route};
+use super::evaluation::{Acl, MatchedRule, Outcome};
+use super::routes::{MountedPath, Route};
 use crate::ids::EnvironmentName;
-use crate::policy::acl::{AclCapabilities, AclCapability, Spelling};
-use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS};
-use crate::policy::{Asking, Capability, Grants, Verdict};
+use crate::policy::acl::{AclCapabilities, AclCapability, AclPath};
+use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, OWN_TOKENS, VAULT_ENV};
+use crate::policy::{AccessContext, Capability, Grants, Verdict};
 use crate::state::State;
 use crate::token::Token;
 
 impl State {
     /// The verdict of the token's Vault policies alone.
-    pub(super) fn judge_natively(&self, (token, grants): (&Token, &Grants), target: Target<'_>, extent: Extent) -> Verdict {
+    pub(super) fn evaluate_native(&self, (token, grants): (&Token, &Grants), target: Target<'_>, extent: Extent) -> Verdict {
         let (capability, Some(environment), subject) = target else { return Verdict::NoRule };
-        let of_tokens = match (environment.as_str(), capability, subject) {
-            (HOME, Capability::Tokens, OWN_TOKENS) => Some("auth/token/create"),
-            (HOME, Capability::Identities, ORPHANS | ORPHANS_APART) => Some("auth/token/create-orphan"),
+        let token_path = match (environment.as_str(), capability, subject) {
+            (VAULT_ENV, Capability::Tokens, OWN_TOKENS) => Some("auth/token/create"),
+            (VAULT_ENV, Capability::Identities, ORPHANS | ORPHAN_ENDPOINT) => Some("auth/token/create-orphan"),
             _ => None,
         };
         let Some(mut acl) = self.acl_with(token, grants, None, false) else { return Verdict::NoRule };
         acl.ignores_constraints = extent == Extent::Possible;
-        if let Some(path) = of_tokens {
-            return acl.judge(capability, &[route(path, AclCapability::Update)]);
+        if let Some(path) = token_path {
+            return acl.evaluate_routes(capability, &[route(path, AclCapability::Update)]);
         }
         let routes = self.routes(capability, environment, subject);
         let listed = || self.mounted_secret(environment, subject).filter(|_| capability == Capability::List && routes.is_empty());
         match (extent, listed()) {
-            (Extent::One | Extent::Possible, Some(found)) => acl.judge_listed(&found),
-            (Extent::One | Extent::Possible, None) => acl.judge(capability, &routes),
-            (Extent::Any, None) if capability == Capability::List => acl.judge(capability, &routes),
+            (Extent::One | Extent::Possible, Some(found)) => acl.evaluate_list(&found),
+            (Extent::One | Extent::Possible, None) => acl.evaluate_routes(capability, &routes),
+            (Extent::Any, None) if capability == Capability::List => acl.evaluate_routes(capability, &routes),
             (extent, found) => {
                 let routes = found.map_or(routes, |found| vec![found.secret("metadata", AclCapability::List)]);
-                acl.judge_below(capability, &routes, extent)
+                acl.evaluate_prefix(capability, &routes, extent)
             }
         }
     }
 
     /// Whether the caller may also make this request to `part` of a secret, such as `undelete`. `capability` covers several such requests.
-    pub(crate) fn may_use_part(
+    pub(crate) fn may_use_endpoint(
         &self,
-        asking: &Asking<'_>,
+        access: &AccessContext<'_>,
         capability: Capability,
         (environment, path): (&EnvironmentName, &str),
-        (operation, part): (AclCapability, &str),
+        (operation, endpoint): (AclCapability, &str),
     ) -> bool {
-        let grants = self.grants_of(asking.token);
+        let grants = self.grants_of(access.token);
         let (Some(acl), Some(found)) =
-            (self.acl_with(asking.token, &grants, None, false), self.mounted_secret(environment, path))
+            (self.acl_with(access.token, &grants, None, false), self.mounted_secret(environment, path))
         else {
             return true;
         };
         // Version 1 has no parts: there, `update` means writing the secret.
         let exists = found.is_versioned || operation != AclCapability::Update;
-        match acl.judge(capability, &[Route { grants: exists, ..found.secret(part, operation) }]) {
-            Verdict::NoRule => grants.judge(capability, Some(environment), path, &asking.circumstances()).is_allowed(),
+        match acl.evaluate_routes(capability, &[Route { grants: exists, ..found.secret(endpoint, operation) }]) {
+            Verdict::NoRule => grants.evaluate(capability, Some(environment), path, &access.condition_context()).is_allowed(),
             verdict => verdict.is_allowed(),
         }
     }
@@ -63,7 +63,7 @@ impl State {
     pub(crate) fn acl_reaches(&self, token: &Token, environment: &EnvironmentName) -> bool {
         self.acl_with(token, &self.grants_of(token), None, false).is_some_and(|acl| {
             let mounts = self.built_in_mounts(environment.as_str(), "secret");
-            mounts.iter().any(|mount| acl.rules.below(mount, AclCapabilities::allows_something).is_some())
+            mounts.iter().any(|mount| acl.rules.find_below(mount, AclCapabilities::allows_something).is_some())
         })
     }
 
@@ -75,23 +75,23 @@ impl State {
 }
 
 fn route(path: &str, operation: AclCapability) -> Route {
-    Route { paths: vec![Spelling::granting(path.to_owned())], operation, grants: true }
+    Route { paths: vec![AclPath::granting(path.to_owned())], operation, grants: true }
 }
 
 impl Acl<'_> {
     /// Constraints cannot be checked for a request of another API, so a rule that has any allows nothing there.
     fn outcome(&self, route: &Route) -> Outcome {
         let passes =
-            |rule: &Matched| rule.allows(route.operation, false) && (self.ignores_constraints || rule.constraints.is_empty());
+            |rule: &MatchedRule| rule.allows(route.operation, false) && (self.ignores_constraints || rule.constraints.is_empty());
         self.decide(&route.paths, route.operation.is_listing(), passes)
     }
 
-    fn judge(&self, capability: Capability, routes: &[Route]) -> Verdict {
+    fn evaluate_routes(&self, capability: Capability, routes: &[Route]) -> Verdict {
         let (mut verdict, mut is_granted) = (Verdict::NoRule, true);
         for route in routes {
             match self.outcome(route) {
-                Outcome::Denied(rule) => return Verdict::Denied(rule.ground(capability)),
-                Outcome::Allowed(rule) if route.grants => verdict = Verdict::Allowed(rule.ground(capability)),
+                Outcome::Denied(rule) => return Verdict::Denied(rule.to_rule_ref(capability)),
+                Outcome::Allowed(rule) if route.grants => verdict = Verdict::Allowed(rule.to_rule_ref(capability)),
                 _ => is_granted = false,
             }
         }
@@ -99,24 +99,26 @@ impl Acl<'_> {
     }
 
     /// `list` shows a secret's name and its metadata, which Vault shows with its value too.
-    fn judge_listed(&self, found: &Mounted) -> Verdict {
+    fn evaluate_list(&self, found: &MountedPath) -> Verdict {
         let names = found.folder();
-        match self.judge(Capability::List, &[names.clone(), found.secret("metadata", AclCapability::Read)]) {
-            Verdict::NoRule => match self.judge(Capability::List, &[names, found.secret("data", AclCapability::Read)]) {
-                Verdict::Denied(_) => Verdict::NoRule,
-                verdict => verdict,
-            },
+        match self.evaluate_routes(Capability::List, &[names.clone(), found.secret("metadata", AclCapability::Read)]) {
+            Verdict::NoRule => {
+                match self.evaluate_routes(Capability::List, &[names, found.secret("data", AclCapability::Read)]) {
+                    Verdict::Denied(_) => Verdict::NoRule,
+                    verdict => verdict,
+                }
+            }
             verdict => verdict,
         }
     }
 
     /// For a prefix. Any rule below it can allow something or deny something, and none can promise everything.
-    fn judge_below(&self, capability: Capability, routes: &[Route], extent: Extent) -> Verdict {
+    fn evaluate_prefix(&self, capability: Capability, routes: &[Route], extent: Extent) -> Verdict {
         let find = |route: &Route| {
             let is_wanted = |has: AclCapabilities| {
                 if extent == Extent::All { has.is_deny() } else { route.grants && has.has(route.operation) }
             };
-            let below = route.paths.iter().find_map(|spelling| self.rules.below(&spelling.path, is_wanted));
+            let below = route.paths.iter().find_map(|spelling| self.rules.find_below(&spelling.path, is_wanted));
             // The exact pattern of a list may lack the final slash.
             below.or_else(|| match self.outcome(route) {
                 Outcome::Allowed(rule) if is_wanted(rule.capabilities) => Some(rule),
@@ -124,8 +126,8 @@ impl Acl<'_> {
             })
         };
         match (routes.iter().find_map(find), extent) {
-            (Some(rule), Extent::All) => Verdict::Denied(rule.ground(capability)),
-            (Some(rule), _) => Verdict::Allowed(rule.ground(capability)),
+            (Some(rule), Extent::All) => Verdict::Denied(rule.to_rule_ref(capability)),
+            (Some(rule), _) => Verdict::Allowed(rule.to_rule_ref(capability)),
             (None, _) => Verdict::NoRule,
         }
     }

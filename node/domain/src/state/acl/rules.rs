@@ -1,7 +1,7 @@
 //! Finds the Vault rules of a token that are about a path. Only these get their namespace and their templates filled in.
 
-use super::evaluation::Matched;
-use super::templates::{self, Unfilled};
+use super::evaluation::MatchedRule;
+use super::templates::{self, FillError};
 use crate::areas::entities::{Entities, EntityId};
 use crate::ids::EnvironmentName;
 use crate::policy::Grants;
@@ -60,7 +60,7 @@ impl State {
     }
 
     fn gets_default(&self, token: &Token) -> bool {
-        self.identity.token_note(&token.accessor).is_none_or(|note| !note.is_bare)
+        self.identity.token_attributes(&token.accessor).is_none_or(|attributes| !attributes.is_bare)
     }
 
     fn named_and_default_policies(&self, grants: &Grants) -> [Vec<&Arc<AclPolicy>>; 2] {
@@ -73,8 +73,8 @@ impl State {
         let mut defaults = Vec::new();
         for namespace in namespaces {
             let name = namespace.map_or_else(|| DEFAULT_POLICY.to_owned(), |name| format!("{name}/{DEFAULT_POLICY}"));
-            let written = self.areas.acl.shared(&name).filter(|policy| policy.namespace.as_ref() == namespace);
-            defaults.push(written.unwrap_or(&BUILT_IN));
+            let custom = self.areas.acl.shared(&name).filter(|policy| policy.namespace.as_ref() == namespace);
+            defaults.push(custom.unwrap_or(&BUILT_IN));
         }
         [named, defaults]
     }
@@ -82,26 +82,27 @@ impl State {
 
 impl Rules<'_> {
     /// An exact pattern decides before one with wildcards. For a list, each kind is tried with the final slash and then without it.
-    pub(crate) fn lookup(&self, path: &str, is_listing: bool) -> Option<Matched> {
+    pub(crate) fn lookup(&self, path: &str, is_listing: bool) -> Option<MatchedRule> {
         let spellings = [Some(path), path.strip_suffix('/').filter(|_| is_listing)];
         let matching = spellings.map(|path| path.map(|path| self.matching(path)).unwrap_or_default());
         let exact = matching.iter().find_map(|all| Some((all, all.iter().find(|entry| pattern::is_exact(&entry.pattern))?)));
         let (all, deciding) = exact.or_else(|| {
             matching.iter().find_map(|all| Some((all, all.iter().max_by_key(|entry| pattern::rank(&entry.pattern))?)))
         })?;
-        all.iter().filter(|entry| entry.pattern == deciding.pattern).map(Entry::matched).reduce(Matched::merged)
+        all.iter().filter(|entry| entry.pattern == deciding.pattern).map(Entry::to_matched_rule).reduce(MatchedRule::merge)
     }
 
     /// The first rule with such capabilities that matches some path that starts with `prefix`.
-    pub(crate) fn below(&self, prefix: &str, is_wanted: impl Fn(AclCapabilities) -> bool) -> Option<Matched> {
-        let fits = |entry: &Entry<'_>| is_wanted(entry.capabilities()) && pattern::may_match_below(&entry.pattern, prefix);
-        self.candidates(prefix, true).filter(fits).min_by_key(Entry::order).map(|entry| entry.matched())
+    pub(crate) fn find_below(&self, prefix: &str, is_wanted: impl Fn(AclCapabilities) -> bool) -> Option<MatchedRule> {
+        let is_match = |entry: &Entry<'_>| is_wanted(entry.capabilities()) && pattern::may_match_below(&entry.pattern, prefix);
+        self.candidates(prefix, true).filter(is_match).min_by_key(Entry::order).map(|entry| entry.to_matched_rule())
     }
 
     pub(super) fn reaches(&self, prefix: &str) -> bool {
-        let is_below = |one: &str| one.starts_with(prefix) || (pattern::has_plus(one) && pattern::may_match_below(one, prefix));
+        let is_below =
+            |glob: &str| glob.starts_with(prefix) || (pattern::has_plus(glob) && pattern::may_match_below(glob, prefix));
         let is_denied =
-            |one: &str| self.candidates(one, false).any(|entry| entry.pattern == one && entry.capabilities().is_deny());
+            |glob: &str| self.candidates(glob, false).any(|entry| entry.pattern == glob && entry.capabilities().is_deny());
         let allows_below =
             |entry: Entry<'_>| entry.capabilities().allows_something() && is_below(&entry.pattern) && !is_denied(&entry.pattern);
         // Where no pattern has a `+`, OpenBao shows a mount for any glob that covers it, even one that denies.
@@ -112,19 +113,19 @@ impl Rules<'_> {
     }
 
     /// The last rule whose template would get a wildcard.
-    pub(crate) fn poisoned(&self) -> Option<Matched> {
-        let written = self.sets().filter(|(set, _)| !set.is_built_in && self.entity.is_some());
-        let unfilled = written.flat_map(|(set, _)| set.index.templates.iter().map(move |indexed| Entry::new(set, indexed)));
+    pub(crate) fn poisoned_rule(&self) -> Option<MatchedRule> {
+        let custom = self.sets().filter(|(set, _)| !set.is_built_in && self.entity.is_some());
+        let unfilled = custom.flat_map(|(set, _)| set.index.templates.iter().map(move |indexed| Entry::new(set, indexed)));
         let poisoned =
-            unfilled.filter(|entry| templates::fill(&entry.pattern, self.entities, self.entity) == Err(Unfilled::Wildcard));
-        poisoned.max_by_key(Entry::order).map(|entry| entry.matched())
+            unfilled.filter(|entry| templates::fill(&entry.pattern, self.entities, self.entity) == Err(FillError::Wildcard));
+        poisoned.max_by_key(Entry::order).map(|entry| entry.to_matched_rule())
     }
 
     /// The rules that the index selects for a path, or for all paths that start with it.
     pub(crate) fn candidates<'a>(&'a self, path: &str, is_prefix: bool) -> impl Iterator<Item = Entry<'a>> {
         self.sets().flat_map(move |(set, namespace)| {
             let found = set.index.candidates(namespace, path, is_prefix).into_iter().flatten();
-            found.filter_map(move |indexed| self.completed(Entry::new(set, indexed), namespace))
+            found.filter_map(move |indexed| self.expand(Entry::new(set, indexed), namespace))
         })
     }
 
@@ -139,7 +140,7 @@ impl Rules<'_> {
     fn has_plus(&self) -> bool {
         self.sets().any(|(set, namespace)| {
             let rules = if pattern::has_plus(namespace) { set.index.all() } else { set.index.with_plus.as_slice() };
-            let mut entries = rules.iter().filter_map(|indexed| self.completed(Entry::new(set, indexed), namespace));
+            let mut entries = rules.iter().filter_map(|indexed| self.expand(Entry::new(set, indexed), namespace));
             entries.any(|entry| pattern::has_plus(&entry.pattern))
         })
     }
@@ -149,7 +150,7 @@ impl Rules<'_> {
     }
 
     /// `None` if a template has no usable value.
-    fn completed<'a>(&self, mut entry: Entry<'a>, namespace: &str) -> Option<Entry<'a>> {
+    fn expand<'a>(&self, mut entry: Entry<'a>, namespace: &str) -> Option<Entry<'a>> {
         if entry.indexed.is_template() {
             entry.pattern = templates::fill(&entry.pattern, self.entities, self.entity).ok()?.into();
         }
@@ -173,8 +174,8 @@ impl<'a> Entry<'a> {
         self.indexed.rule().capabilities
     }
 
-    fn matched(&self) -> Matched {
-        Matched {
+    fn to_matched_rule(&self) -> MatchedRule {
+        MatchedRule {
             policy: self.indexed.policy.name.clone(),
             pattern: self.pattern.to_string(),
             capabilities: self.capabilities(),

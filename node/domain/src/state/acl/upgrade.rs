@@ -2,15 +2,17 @@
 //!
 //! The comparison asks both states about a sample path for each rule and for each overlap of two rules, as each set of policies that somebody holds.
 
-use super::evaluation::Standing;
+use super::evaluation::AclDecision;
 use super::routes::Route;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
 use crate::policy::acl::{AclCapability, AclPolicy, AclRequest, AclRule, Scope, pattern};
-use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, STATIC_ROLES, TEXTS};
-use crate::policy::{Asking, Capability, PathPattern, Policy, PolicyView};
+use crate::policy::vault_settings::{
+    ADMINISTRATORS, CONNECTIONS, ORPHAN_ENDPOINT, ORPHANS, OWN_TOKENS, POLICY_TEXTS, STATIC_ROLES, VAULT_ENV,
+};
+use crate::policy::{AccessContext, Capability, PathPattern, Policy, PolicyView};
 use crate::state::State;
-use crate::token::{Token, holder};
+use crate::token::{Token, synthetic_token};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Paths that stand for the system where a pattern such as `*` or `sys/*` reaches it.
@@ -42,7 +44,7 @@ const OPEN_TO_ALL: [&str; 12] = [
 
 /// A policy that was written through the Vault API and is still enforced as its translation.
 #[derive(Clone, Debug)]
-pub struct StoredPolicy<'a> {
+pub struct TranslatedPolicy<'a> {
     /// The translation.
     pub policy: &'a Policy,
     /// The namespace in which it was written.
@@ -71,23 +73,24 @@ type Change = (bool, bool, String, &'static str);
 
 impl State {
     /// The policies that wait for a confirmation or for being written again, by name.
-    pub fn stored_policies(&self) -> impl Iterator<Item = StoredPolicy<'_>> {
+    pub fn translated_policies(&self) -> impl Iterator<Item = TranslatedPolicy<'_>> {
         self.policies().filter_map(PolicyView::native).filter(|policy| self.is_translated(policy)).map(|policy| {
-            let text_path = format!("{TEXTS}{}", policy.name);
-            let entry = self.environments.get(HOME).and_then(|home| home.secrets.get(text_path.as_str()));
+            let text_path = format!("{POLICY_TEXTS}{}", policy.name);
+            let entry = self.environments.get(VAULT_ENV).and_then(|env| env.secrets.get(text_path.as_str()));
             let namespace = entry.and_then(|entry| EnvironmentName::parse(entry.about.custom.get("namespace")?).ok());
-            StoredPolicy { policy, namespace, text_path }
+            TranslatedPolicy { policy, namespace, text_path }
         })
     }
 
     /// Whether the policy is the translation of a stored text, and was not changed by other means since.
     pub(crate) fn is_translated(&self, policy: &Policy) -> bool {
-        let entry = self.environments.get(HOME).and_then(|home| home.secrets.get(format!("{TEXTS}{}", policy.name).as_str()));
+        let entry =
+            self.environments.get(VAULT_ENV).and_then(|env| env.secrets.get(format!("{POLICY_TEXTS}{}", policy.name).as_str()));
         entry.is_some_and(|entry| {
-            let noted = |name: &str| entry.about.custom.get(name);
+            let field = |name: &str| entry.about.custom.get(name);
             entry.live().is_some_and(|text| text.created > policy.updated)
-                && noted("version") == Some(&policy.version.to_string())
-                && noted("updated").is_none_or(|time| *time == policy.updated.as_ms().to_string())
+                && field("version") == Some(&policy.version.to_string())
+                && field("updated").is_none_or(|time| *time == policy.updated.as_ms().to_string())
         })
     }
 
@@ -97,16 +100,16 @@ impl State {
         if upgraded.is_empty() {
             return (Vec::new(), true);
         }
-        let after = self.supposing_acl(upgraded);
+        let after = self.with_acl_policies(upgraded);
         let alone: BTreeMap<&PolicyName, BTreeSet<Change>> =
             upgraded.iter().map(|policy| (&policy.name, self.changes(&after, std::slice::from_ref(&policy.name)))).collect();
         let mut differences: Vec<Difference> =
-            alone.iter().flat_map(|(name, changes)| grouped(std::slice::from_ref(*name), changes)).collect();
+            alone.iter().flat_map(|(name, changes)| group_changes(std::slice::from_ref(*name), changes)).collect();
         let sets = self.held_sets(|name| alone.contains_key(name));
         for set in sets.iter().take(limits::UPGRADE_SETS_MAX) {
             let mut changes = self.changes(&after, set);
             changes.retain(|change| set.iter().filter_map(|name| alone.get(name)).all(|known| !known.contains(change)));
-            differences.extend(grouped(set, &changes));
+            differences.extend(group_changes(set, &changes));
         }
         let is_complete = sets.len() <= limits::UPGRADE_SETS_MAX && differences.len() <= limits::UPGRADE_DIFFERENCES_MAX;
         differences.truncate(limits::UPGRADE_DIFFERENCES_MAX);
@@ -119,10 +122,10 @@ impl State {
         let logins = identity.users().map(|user| &user.grants).chain(identity.machines().map(|machine| &machine.grants));
         let logins =
             logins.chain(identity.issuers().map(|issuer| &issuer.grants)).chain(identity.cert_roles().map(|role| &role.grants));
-        let of_logins = logins.map(|grants| (grants.policies.clone(), &grants.roles));
-        let of_tokens =
+        let login_sets = logins.map(|grants| (grants.policies.clone(), &grants.roles));
+        let token_sets =
             self.tokens().map(|token| ([token.policies.clone(), self.policies_by_entity(token)].concat(), &token.roles));
-        let sets = of_logins.chain(of_tokens).map(|(policies, roles)| {
+        let sets = login_sets.chain(token_sets).map(|(policies, roles)| {
             let names: BTreeSet<_> = self.policies_of(&policies, roles).map(|policy| policy.name().clone()).collect();
             Vec::from_iter(names)
         });
@@ -130,28 +133,28 @@ impl State {
     }
 
     fn changes(&self, after: &State, policies: &[PolicyName]) -> BTreeSet<Change> {
-        let Ok(token) = holder(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
+        let Ok(token) = synthetic_token(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
         let (mut changes, mut compared) = (BTreeSet::new(), Vec::new());
-        let asking = Asking::at(&token, self.stamp);
+        let access = AccessContext::at(&token, self.stamp);
         let patterns: Vec<String> = after.rules_with_prefix(policies).map(|(prefix, rule)| prefix + &rule.pattern).collect();
         for rule in self.policies_of(policies, &[]).flat_map(PolicyView::native_rules) {
-            let (shown, environment) = (rule.path.to_string(), rule.environment.as_ref());
-            let subject = pattern::sample(&shown);
-            if environment.is_some_and(|home| is_internal(home, &subject)) {
+            let (glob, environment) = (rule.path.to_string(), rule.environment.as_ref());
+            let subject = pattern::sample(&glob);
+            if environment.is_some_and(|env| is_internal(env, &subject)) {
                 continue;
             }
             for capability in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
                 let requests = self.former_requests(capability.0, environment, &subject);
-                let whole = self.changes_at(after, &asking, capability, (environment, &shown));
+                let whole = self.changes_at(after, &access, capability, (environment, &glob));
                 let is_new = |part: &Change| !whole.iter().any(|known| (known.0, known.1, known.3) == (part.0, part.1, part.3));
-                for part in parts(&shown, &requests, &patterns) {
-                    changes.extend(self.changes_at(after, &asking, capability, (environment, &part)).into_iter().filter(is_new));
+                for part in overlapping_parts(&glob, &requests, &patterns) {
+                    changes.extend(self.changes_at(after, &access, capability, (environment, &part)).into_iter().filter(is_new));
                 }
                 changes.extend(whole);
                 compared.extend(requests);
             }
         }
-        changes.extend(self.changes_of_patterns(after, &asking, &compared));
+        changes.extend(self.changes_of_patterns(after, &access, &compared));
         changes
     }
 
@@ -159,22 +162,23 @@ impl State {
     fn changes_at(
         &self,
         after: &State,
-        asking: &Asking<'_>,
+        access: &AccessContext<'_>,
         (capability, word): (Capability, &'static str),
-        (environment, shown): (Option<&EnvironmentName>, &str),
+        (environment, glob): (Option<&EnvironmentName>, &str),
     ) -> Vec<Change> {
-        let subject = pattern::sample(shown);
-        let [was, is] = [self, after].map(|state| state.judge(asking, capability, environment, &subject).is_allowed());
-        let (mut changes, mut is_told) = (Vec::new(), false);
+        let subject = pattern::sample(glob);
+        let [was_allowed, is_allowed] =
+            [self, after].map(|state| state.evaluate(access, capability, environment, &subject).is_allowed());
+        let (mut changes, mut is_reported) = (Vec::new(), false);
         for request in self.former_requests(capability, environment, &subject) {
-            let at_v1 = after.allows_at_v1(asking.token, &request).unwrap_or(is);
-            if at_v1 != was {
-                changes.push((at_v1, false, unsampled(request.path(), shown), request.operation.word()));
-                is_told |= at_v1 == is;
+            let vault_allows = after.vault_api_allows(access.token, &request).unwrap_or(is_allowed);
+            if vault_allows != was_allowed {
+                changes.push((vault_allows, false, restore_wildcards(request.path(), glob), request.operation.word()));
+                is_reported |= vault_allows == is_allowed;
             }
         }
-        if was != is && !is_told {
-            changes.push((is, true, format!("{}:{shown}", environment.map_or("*", EnvironmentName::as_str)), word));
+        if was_allowed != is_allowed && !is_reported {
+            changes.push((is_allowed, true, format!("{}:{glob}", environment.map_or("*", EnvironmentName::as_str)), word));
         }
         changes
     }
@@ -188,15 +192,15 @@ impl State {
     }
 
     /// Changes on system paths, and on paths for which the translation has no rule. `compared` are the requests that its rules stand for.
-    fn changes_of_patterns(&self, after: &State, asking: &Asking<'_>, compared: &[AclRequest]) -> Vec<Change> {
+    fn changes_of_patterns(&self, after: &State, access: &AccessContext<'_>, compared: &[AclRequest]) -> Vec<Change> {
         let mut changes = Vec::new();
-        for (prefix, rule) in after.rules_with_prefix(&asking.token.policies) {
+        for (prefix, rule) in after.rules_with_prefix(&access.token.policies) {
             let is_system = ["auth/", "identity/", "sys/"].iter().any(|start| rule.pattern.starts_with(start));
             let reached =
                 SYSTEM_PATHS.into_iter().filter(|path| !is_system && pattern::matches(&rule.pattern, &pattern::sample(path)));
             for relative in reached.chain(is_system.then_some(rule.pattern.as_str())) {
-                let (shown, sample) = (format!("{prefix}{relative}"), pattern::sample(relative));
-                let was = self.gave_system_path(asking, &sample);
+                let (glob, sample) = (format!("{prefix}{relative}"), pattern::sample(relative));
+                let was_allowed = self.allowed_system_path(access, &sample);
                 for operation in [
                     AclCapability::Create,
                     AclCapability::Delete,
@@ -205,16 +209,17 @@ impl State {
                     AclCapability::Update,
                 ] {
                     let request = AclRequest::new(operation, &format!("{prefix}{sample}"), Scope::Other);
-                    let is = after.allows_at_v1(asking.token, &request).unwrap_or(was);
+                    let is_allowed = after.vault_api_allows(access.token, &request).unwrap_or(was_allowed);
                     // Where one path was allowed, it had only the operation that the rule names.
-                    let is_lost = was && !is && (rule.capabilities.is_deny() || self.gave_system_area(asking, &sample));
-                    if is_lost || (is && !was && rule.capabilities.has(operation)) {
-                        changes.push((is, false, shown.clone(), operation.word()));
+                    let is_lost =
+                        was_allowed && !is_allowed && (rule.capabilities.is_deny() || self.allowed_system_area(access, &sample));
+                    if is_lost || (is_allowed && !was_allowed && rule.capabilities.has(operation)) {
+                        changes.push((is_allowed, false, glob.clone(), operation.word()));
                     }
                 }
             }
             let whole = format!("{prefix}{}", rule.pattern);
-            for operation in rule.capabilities.each().filter(|_| !is_system && rule.capabilities.allows_something()) {
+            for operation in rule.capabilities.iter().filter(|_| !is_system && rule.capabilities.allows_something()) {
                 if !was_granted(&whole, operation, compared) {
                     changes.push((true, false, whole.clone(), operation.word()));
                 }
@@ -225,7 +230,7 @@ impl State {
 
     /// The requests to the Vault API that a capability of the translation allowed.
     fn former_requests(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> Vec<AclRequest> {
-        let routes = environment.map(|home| self.former_routes(capability, home, subject)).unwrap_or_default();
+        let routes = environment.map(|env| self.former_routes(capability, env, subject)).unwrap_or_default();
         let request = |route: Route| AclRequest { paths: route.paths, ..AclRequest::new(route.operation, "", Scope::Other) };
         routes.into_iter().map(request).collect()
     }
@@ -249,54 +254,56 @@ impl State {
     }
 
     /// `None` if the token's native policies decide.
-    fn allows_at_v1(&self, token: &Token, request: &AclRequest) -> Option<bool> {
-        match self.acl(token, request)?.standing(request) {
-            Standing::NativeRules => None,
-            standing => Some(!matches!(standing, Standing::Refused(_))),
+    fn vault_api_allows(&self, token: &Token, request: &AclRequest) -> Option<bool> {
+        match self.acl(token, request)?.evaluate(request) {
+            AclDecision::NativeRules => None,
+            decision => Some(!matches!(decision, AclDecision::Refused(_))),
         }
     }
 
     /// Whether the translated rules allowed requests to a system path.
-    fn gave_system_path(&self, asking: &Asking<'_>, path: &str) -> bool {
-        let in_home = |capability: Capability, subject: &str| {
-            EnvironmentName::parse(HOME).is_ok_and(|home| self.judge(asking, capability, Some(&home), subject).is_allowed())
+    fn allowed_system_path(&self, access: &AccessContext<'_>, path: &str) -> bool {
+        let allows = |capability: Capability, subject: &str| {
+            EnvironmentName::parse(VAULT_ENV).is_ok_and(|env| self.evaluate(access, capability, Some(&env), subject).is_allowed())
         };
         let is_granted = match path.trim_end_matches('/') {
-            "auth/token/create" => in_home(Capability::Tokens, OWN_TOKENS),
-            "auth/token/create-orphan" => [ORPHANS, ORPHANS_APART].iter().any(|path| in_home(Capability::Identities, path)),
-            "sys/policies/acl" => in_home(Capability::List, &format!("{TEXTS}any")),
+            "auth/token/create" => allows(Capability::Tokens, OWN_TOKENS),
+            "auth/token/create-orphan" => [ORPHANS, ORPHAN_ENDPOINT].iter().any(|path| allows(Capability::Identities, path)),
+            "sys/policies/acl" => allows(Capability::List, &format!("{POLICY_TEXTS}any")),
             path => match path.strip_prefix("identity/oidc/token/") {
-                Some(role) => in_home(Capability::Read, &format!("oidc/roles/{role}")),
+                Some(role) => allows(Capability::Read, &format!("oidc/roles/{role}")),
                 None => OPEN_TO_ALL.iter().any(|open| pattern::matches(open, path)),
             },
         };
-        is_granted || self.gave_system_area(asking, path)
+        is_granted || self.allowed_system_area(access, path)
     }
 
     /// Whether they allowed the whole area that a system path is in.
-    fn gave_system_area(&self, asking: &Asking<'_>, path: &str) -> bool {
+    fn allowed_system_area(&self, access: &AccessContext<'_>, path: &str) -> bool {
         let (capability, subject) = match path.split('/').next() {
             Some("auth") => (Capability::Identities, "any"),
             Some("identity") => (Capability::Identities, "entity/any"),
             _ if path.starts_with("sys/polic") => (Capability::Policies, "any"),
             _ => (Capability::Cluster, "any"),
         };
-        self.judge(asking, capability, None, subject).is_allowed()
+        self.evaluate(access, capability, None, subject).is_allowed()
     }
 }
 
 /// The parts of a native pattern about which one of these Vault patterns may decide. `requests` are for its sample path.
-fn parts(shown: &str, requests: &[AclRequest], patterns: &[String]) -> BTreeSet<String> {
+fn overlapping_parts(glob: &str, requests: &[AclRequest], patterns: &[String]) -> BTreeSet<String> {
     let mut parts = BTreeSet::new();
     for spelling in requests.iter().flat_map(|request| &request.paths) {
         // Both spellings end with the name in the mount. Native patterns are ASCII, so the cut is between characters.
-        let whole = unsampled(&spelling.path, shown);
-        let name = shown.bytes().rev().zip(whole.bytes().rev()).take_while(|(one, two)| one == two).count();
-        let Some((folder, mount)) = shown.get(..shown.len() - name).zip(whole.get(..whole.len() - name)) else { continue };
+        let whole = restore_wildcards(&spelling.path, glob);
+        let suffix_len = glob.bytes().rev().zip(whole.bytes().rev()).take_while(|(left, right)| left == right).count();
+        let Some((folder, mount)) = glob.get(..glob.len() - suffix_len).zip(whole.get(..whole.len() - suffix_len)) else {
+            continue;
+        };
         let overlaps = patterns.iter().filter_map(|other| pattern::overlap(&whole, other));
         parts.extend(overlaps.filter_map(|both| Some(format!("{folder}{}", both.strip_prefix(mount)?))));
     }
-    parts.retain(|part| part != shown && PathPattern::parse(part).is_ok());
+    parts.retain(|part| part != glob && PathPattern::parse(part).is_ok());
     parts
 }
 
@@ -319,19 +326,19 @@ fn was_granted(pattern: &str, operation: AclCapability, compared: &[AclRequest])
 
 /// Whether a path is one at which the Vault API stores its own settings. No client asks for these.
 fn is_internal(environment: &EnvironmentName, subject: &str) -> bool {
-    let of_mounts = ["kv/", "transit/", "ssh/", "pki/", "creds/", STATIC_ROLES, ADMINISTRATORS, CONNECTIONS];
-    environment.as_str() == HOME && !of_mounts.iter().any(|folder| subject.starts_with(folder))
+    let mount_folders = ["kv/", "transit/", "ssh/", "pki/", "creds/", STATIC_ROLES, ADMINISTRATORS, CONNECTIONS];
+    environment.as_str() == VAULT_ENV && !mount_folders.iter().any(|folder| subject.starts_with(folder))
 }
 
 /// A sample path with the wildcards of the pattern that it was made from.
-fn unsampled(path: &str, pattern: &str) -> String {
+fn restore_wildcards(path: &str, pattern: &str) -> String {
     let any = pattern::sample("*");
     let path =
         path.strip_suffix(&any).filter(|_| pattern.ends_with('*')).map_or_else(|| path.to_owned(), |stem| format!("{stem}*"));
     path.replace(&any, "+")
 }
 
-fn grouped(policies: &[PolicyName], changes: &BTreeSet<Change>) -> Vec<Difference> {
+fn group_changes(policies: &[PolicyName], changes: &BTreeSet<Change>) -> Vec<Difference> {
     let mut groups: BTreeMap<(bool, bool, &str), BTreeSet<&'static str>> = BTreeMap::new();
     for (is_gain, is_native, path, word) in changes {
         groups.entry((*is_gain, *is_native, path)).or_default().insert(word);

@@ -1,6 +1,6 @@
 //! How records change the exposures. Nothing here fails: after a restore, a record may name versions that do not exist.
 
-use super::view::{Exposed, ExposureView};
+use super::view::{ExposedCredential, ExposureView};
 use crate::areas::break_glass::{BreakGlassEvent, RequestKind, Step};
 use crate::areas::changes::ChangesEvent;
 use crate::areas::credentials::CredentialsEvent;
@@ -13,72 +13,72 @@ use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{PrincipalName, Revision, Stamp};
 use crate::members::MembersEvent;
 use crate::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, MAINTENANCE_LEVEL};
-use crate::record::At;
+use crate::record::RecordContext;
 use crate::rotation::RotationEvent;
 use crate::state::State;
 
 impl State {
     /// It runs before the record itself is folded.
-    pub(in crate::state) fn fold_exposures(&mut self, event: &Event, at: &At<'_>) {
-        if at.level < MAINTENANCE_LEVEL {
+    pub(in crate::state) fn fold_exposures(&mut self, event: &Event, ctx: &RecordContext<'_>) {
+        if ctx.level < MAINTENANCE_LEVEL {
             if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if *level >= MAINTENANCE_LEVEL) {
-                self.adopt_exposures(at);
+                self.adopt_exposures(ctx);
             }
             return;
         }
         match event {
-            Event::SecretVersionAdded { .. } if at.level < CREDENTIALS_LEVEL => self.link_version(event),
-            Event::SecretVersionAdded { .. } => self.follow_origin(event),
+            Event::SecretVersionAdded { .. } if ctx.level < CREDENTIALS_LEVEL => self.link_version(event),
+            Event::SecretVersionAdded { .. } => self.track_origin(event),
             Event::Rotation(RotationEvent::RunStepped { environment, secret, step, .. }) => {
                 self.confirm_revocations(environment, *secret, step);
             }
             // Earlier searches left out stored credentials and pruned versions.
-            Event::Members(MembersEvent::LevelRaised { level }) if (at.level + 1..=*level).contains(&CREDENTIALS_LEVEL) => {
-                self.search_all_leavers(at);
+            Event::Members(MembersEvent::LevelRaised { level }) if (ctx.level + 1..=*level).contains(&CREDENTIALS_LEVEL) => {
+                self.search_all_leavers(ctx);
             }
-            Event::Identity(IdentityEvent::UserDisabled { name }) => self.note_departure(&user_principal(name), at),
+            Event::Identity(IdentityEvent::UserDisabled { name }) => self.record_departure(&user_principal(name), ctx),
             Event::Identity(IdentityEvent::UserDeleted { name }) => {
-                self.note_departure(&user_principal(name), at);
+                self.record_departure(&user_principal(name), ctx);
                 self.areas.exposures.reopen_account(&user_principal(name), None, &mut self.digest);
             }
             Event::Identity(IdentityEvent::UserEnabled { name }) => {
                 let principal = user_principal(name);
                 if self.is_user_disabled(&principal) && !self.areas.entities.is_disabled(&principal) {
-                    self.note_return(&principal);
+                    self.record_return(&principal);
                 }
             }
             Event::Area(AreaEvent::Offboarding(OffboardingEvent::TokensRevoked { principal })) => {
-                self.note_departure(principal, at)
+                self.record_departure(principal, ctx)
             }
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => {
-                changes.iter().for_each(|change| self.follow_entity_status(change, at));
+                changes.iter().for_each(|change| self.follow_entity_status(change, ctx));
             }
-            Event::Area(AreaEvent::Credentials(CredentialsEvent::Changed(history))) if at.actor.is_some() => {
-                self.areas.exposures.reopen_account(&history.user, at.actor, &mut self.digest);
+            Event::Area(AreaEvent::Credentials(CredentialsEvent::Changed(history))) if ctx.actor.is_some() => {
+                self.areas.exposures.reopen_account(&history.user, ctx.actor, &mut self.digest);
             }
-            Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Stepped { id, step, .. })) => self.follow_grant(*id, step, at),
+            Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Stepped { id, step, .. })) => self.follow_grant(*id, step, ctx),
             // The viewer may have left since the request was created, when no search could find this version.
             Event::Area(AreaEvent::Changes(ChangesEvent::Seen { id, viewer, version, .. })) => {
-                self.note_fact(&Fact::Known(*version, viewer.clone(), Access::Read), Some(Revision(*id)), at);
+                self.record_fact(&Fact::Known(*version, viewer.clone(), Access::Read), Some(Revision(*id)), ctx);
             }
-            Event::Area(AreaEvent::Exposures(event)) => self.fold_exposure_event(event, at),
+            Event::Area(AreaEvent::Exposures(event)) => self.fold_exposure_event(event, ctx),
             _ => {}
         }
     }
 
-    fn fold_exposure_event(&mut self, event: &ExposuresEvent, at: &At<'_>) {
+    fn fold_exposure_event(&mut self, event: &ExposuresEvent, ctx: &RecordContext<'_>) {
         match event {
             ExposuresEvent::Opened { cause, versions } => {
-                versions.iter().for_each(|(version, access)| self.expose(*version, cause, *access, cause.reopens(), at));
+                versions.iter().for_each(|(version, access)| self.expose(*version, cause, *access, cause.reopens(), ctx));
             }
             ExposuresEvent::SignedOff { version, causes, reason, .. } => {
-                let Some(by) = at.actor else { return };
-                for key in self.signed_off(*version, causes) {
-                    let sign_off = SignOff { by: by.clone(), reason: reason.clone(), at: at.stamp, record: at.seq };
+                let Some(by) = ctx.actor else { return };
+                for key in self.covered_by_sign_off(*version, causes) {
+                    let sign_off = SignOff { by: by.clone(), reason: reason.clone(), at: ctx.stamp, record: ctx.seq };
                     self.areas.exposures.set_sign_off(key, sign_off, &mut self.digest);
                 }
             }
-            ExposuresEvent::Noted { facts, archived } => facts.iter().for_each(|fact| self.note_fact(fact, *archived, at)),
+            ExposuresEvent::Noted { facts, archived } => facts.iter().for_each(|fact| self.record_fact(fact, *archived, ctx)),
             ExposuresEvent::Pruned { secrets } => {
                 let values = secrets.iter().flat_map(|secret| self.areas.exposures.values(*secret, *secret));
                 let gone: Vec<ValueId> = values.filter(|value| self.is_prunable(*value)).collect();
@@ -92,38 +92,39 @@ impl State {
     }
 
     /// A sign-off covers what is open in its secret. Below feature level 16, it covers the version that it names.
-    fn signed_off(&self, version: VersionId, causes: &[ExposureCause]) -> Vec<(ValueId, ExposureCause)> {
+    fn covered_by_sign_off(&self, version: VersionId, causes: &[ExposureCause]) -> Vec<(ValueId, ExposureCause)> {
         if self.members.level() < CREDENTIALS_LEVEL {
             return causes.iter().filter_map(|cause| Some((self.kept_values(version).pop()?, cause.clone()))).collect();
         }
         let Some((environment, secret)) = self.find_secret(version.secret) else { return Vec::new() };
-        let open = ExposureView::unrestricted(self).of_secret(environment, secret).into_iter().filter(Exposed::is_open);
-        open.map(|exposed| (exposed.place.value, exposed.cause.clone())).filter(|(_, cause)| causes.contains(cause)).collect()
+        let open =
+            ExposureView::unrestricted(self).for_secret(environment, secret).into_iter().filter(ExposedCredential::is_open);
+        open.map(|exposed| (exposed.location.value, exposed.cause.clone())).filter(|(_, cause)| causes.contains(cause)).collect()
     }
 
     fn kept_values(&self, id: VersionId) -> Vec<ValueId> {
         self.kept_version(id).into_iter().flat_map(|version| ValueId::all_in(id.secret, version)).collect()
     }
 
-    fn expose(&mut self, version: VersionId, cause: &ExposureCause, access: Access, reopens: bool, at: &At<'_>) {
+    fn expose(&mut self, version: VersionId, cause: &ExposureCause, access: Access, reopens: bool, ctx: &RecordContext<'_>) {
         // An emergency is about the credential that it rotates.
         let rotated = self.kept_version(version).filter(|_| *cause == ExposureCause::Emergency);
         let count = rotated.map_or(usize::MAX, |kept| kept.reuse.primary().len().max(1));
         for value in self.values_of(version).into_iter().take(count) {
             if reopens || !self.is_exposed_by(value, cause) {
-                self.areas.exposures.open((value, cause.clone()), access, at, &mut self.digest);
+                self.areas.exposures.open((value, cause.clone()), access, ctx, &mut self.digest);
             }
         }
     }
 
-    fn note_fact(&mut self, fact: &Fact, archived: Option<Revision>, at: &At<'_>) {
+    fn record_fact(&mut self, fact: &Fact, archived: Option<Revision>, ctx: &RecordContext<'_>) {
         match fact {
             Fact::Copied { from, to } => {
                 for value in self.kept_values(*to) {
                     self.link_copy(*from, (value, to.number));
                 }
             }
-            Fact::Leaked(version) => self.expose(*version, &ExposureCause::Leak, Access::Read, false, at),
+            Fact::Leaked(version) => self.expose(*version, &ExposureCause::Leak, Access::Read, false, ctx),
             Fact::Known(version, name, access) => {
                 let is_person = self.is_likely_person(name);
                 for value in self.values_of(*version) {
@@ -131,7 +132,7 @@ impl State {
                 }
                 // The search for this leaver could not see these records.
                 if archived.zip(self.areas.exposures.departure(name)).is_some_and(|(first, left)| first <= left.record) {
-                    self.expose(*version, &ExposureCause::Leaver(name.clone()), *access, false, at);
+                    self.expose(*version, &ExposureCause::Leaver(name.clone()), *access, false, ctx);
                 }
             }
             Fact::TokenCreated { creator, name } => {
@@ -149,7 +150,7 @@ impl State {
     fn link_version(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
         let value = ValueId { secret: *secret, fingerprint: sealed.reuse.whole().unwrap_or(sealed.seal.value_id) };
-        let existing = self.environments.get(environment).and_then(|home| home.secrets.get(path));
+        let existing = self.environments.get(environment).and_then(|env| env.secrets.get(path));
         let earlier = existing.and_then(|own| own.versions.iter().find(|old| old.credentials() == [value.fingerprint]));
         if let Some(number) = earlier.map(|old| old.number) {
             self.areas.exposures.link((value, number), (value, *version), &mut self.digest);
@@ -166,22 +167,22 @@ impl State {
         }
     }
 
-    fn note_departure(&mut self, principal: &PrincipalName, at: &At<'_>) {
-        self.areas.changes.cancel_all_of(principal, at, &mut self.digest);
-        if at.level >= APPROVALS_LEVEL {
-            self.guard.promotions.cancel_all_of(principal, at, &mut self.digest);
+    fn record_departure(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
+        self.areas.changes.cancel_all_of(principal, ctx, &mut self.digest);
+        if ctx.level >= APPROVALS_LEVEL {
+            self.guard.promotions.cancel_all_of(principal, ctx, &mut self.digest);
         }
-        self.areas.exposures.set_departure(principal, Some(Departure { record: at.seq, is_searched: false }), &mut self.digest);
+        self.areas.exposures.set_departure(principal, Some(Departure { record: ctx.seq, is_searched: false }), &mut self.digest);
     }
 
     /// Someone who is enabled again has not left. What an earlier user of the same name knows stays exposed.
-    fn note_return(&mut self, principal: &PrincipalName) {
+    fn record_return(&mut self, principal: &PrincipalName) {
         let Some(created) = self.login_exists_since(principal) else { return };
         self.areas.exposures.set_departure(principal, None, &mut self.digest);
         self.areas.exposures.withdraw(&ExposureCause::Leaver(principal.clone()), created, &mut self.digest);
     }
 
-    fn follow_entity_status(&mut self, change: &Change, at: &At<'_>) {
+    fn follow_entity_status(&mut self, change: &Change, ctx: &RecordContext<'_>) {
         let Change::Put(entry) = change else { return };
         let was_disabled = self.areas.entities.entity(entry.id).is_some_and(|(_, entity)| entity.disabled);
         if entry.entity().is_none_or(|entity| entity.disabled == was_disabled) {
@@ -189,18 +190,18 @@ impl State {
         }
         for principal in self.areas.entities.principals_below(vec![entry.id]) {
             if !was_disabled {
-                self.note_departure(&principal, at);
+                self.record_departure(&principal, ctx);
             } else if !self.is_user_disabled(&principal) {
-                self.note_return(&principal);
+                self.record_return(&principal);
             }
         }
     }
 
     /// For a root token, the reviewer decides what has to be replaced.
-    fn follow_grant(&mut self, id: u64, step: &Step, at: &At<'_>) {
+    fn follow_grant(&mut self, id: u64, step: &Step, ctx: &RecordContext<'_>) {
         let is_root = self.areas.break_glass.incident(id).is_some_and(|incident| incident.request.kind == RequestKind::Root);
         match step {
-            Step::Closed(closure) => self.expose_grant(id, closure.at, at),
+            Step::Closed(closure) => self.expose_grant(id, closure.at, ctx),
             Step::Reviewed(_) if is_root => {
                 self.areas.exposures.withdraw(&ExposureCause::BreakGlass(id), Stamp(0), &mut self.digest)
             }
@@ -209,7 +210,7 @@ impl State {
     }
 
     /// What was read under a grant, and what its requester replaced that with before it ended.
-    fn expose_grant(&mut self, id: u64, ended: Stamp, at: &At<'_>) {
+    fn expose_grant(&mut self, id: u64, ended: Stamp, ctx: &RecordContext<'_>) {
         let Some((incident, activity)) = self.areas.break_glass.incident(id).zip(self.areas.break_glass.activity(id)) else {
             return;
         };
@@ -220,41 +221,45 @@ impl State {
         for (key, exposure) in &activity.exposures {
             let version = VersionId { secret: key.secret, number: key.version };
             let read = match exposure.fingerprint {
-                _ if at.level >= CREDENTIALS_LEVEL => self.values_of(version),
+                _ if ctx.level >= CREDENTIALS_LEVEL => self.values_of(version),
                 Some(fingerprint) => vec![ValueId { secret: key.secret, fingerprint }],
                 None => self.kept_values(version),
             };
             values.extend(read.into_iter().map(|value| (value, Access::Read)));
             let versions = self.find_secret(key.secret).into_iter().flat_map(|(_, secret)| &secret.versions);
             let later = versions.filter(|version| version.number > key.version && version.created <= ended);
-            let theirs = later.filter(|version| version.created_by == incident.request.requester);
-            values.extend(theirs.flat_map(|version| ValueId::all_in(key.secret, version)).map(|value| (value, Access::Entered)));
+            let by_requester = later.filter(|version| version.created_by == incident.request.requester);
+            values.extend(
+                by_requester.flat_map(|version| ValueId::all_in(key.secret, version)).map(|value| (value, Access::Entered)),
+            );
         }
         for (value, access) in values {
-            self.areas.exposures.open((value, ExposureCause::BreakGlass(id)), access, at, &mut self.digest);
+            self.areas.exposures.open((value, ExposureCause::BreakGlass(id)), access, ctx, &mut self.digest);
         }
     }
 
     /// Takes over the grants and leavers from before the upgrade. The leader finds the rest in the audit log.
-    fn adopt_exposures(&mut self, at: &At<'_>) {
+    fn adopt_exposures(&mut self, ctx: &RecordContext<'_>) {
         if self.secret_count() == 0 {
             return;
         }
-        self.areas.exposures.set_progress(Progress { through: Revision(0), upgraded: at.seq, since: at.stamp }, &mut self.digest);
+        self.areas
+            .exposures
+            .set_progress(Progress { through: Revision(0), upgraded: ctx.seq, since: ctx.stamp }, &mut self.digest);
         let ended =
             self.areas.break_glass.incidents().filter_map(|incident| Some((incident.id(), incident.closure.as_ref()?.at)));
         for (id, ended) in ended.collect::<Vec<_>>() {
-            self.expose_grant(id, ended, at);
+            self.expose_grant(id, ended, ctx);
         }
-        self.search_all_leavers(at);
+        self.search_all_leavers(ctx);
     }
 
-    fn search_all_leavers(&mut self, at: &At<'_>) {
+    fn search_all_leavers(&mut self, ctx: &RecordContext<'_>) {
         let entities = self.areas.entities.entries().filter(|entry| entry.entity().is_some_and(|entity| entity.disabled));
         let mut leavers = self.areas.entities.principals_below(entities.map(|entry| entry.id).collect());
         leavers.extend(self.identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name)));
         let recorded = self.areas.credentials.rows().map(|history| history.user.clone());
         leavers.extend(recorded.filter(|name| self.identity.login_source(name).is_none()));
-        leavers.iter().for_each(|name| self.note_departure(name, at));
+        leavers.iter().for_each(|name| self.record_departure(name, ctx));
     }
 }

@@ -6,16 +6,16 @@ use crate::areas::exposures::{Revocation, ValueId};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretId};
 use crate::operation::CREDENTIALS_LEVEL;
-use crate::secret::fingerprints::{Fingerprints, Generated};
+use crate::secret::fingerprints::{Fingerprints, GeneratedFor};
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
 
 impl State {
     /// It runs after each change of a secret.
-    pub(in crate::state) fn follow_credentials(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
+    pub(in crate::state) fn track_credentials(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
         let newest = |secret: &Secret| secret.versions.last().map(|version| (version.number, version.state));
-        let is_followed = self.members.level() >= CREDENTIALS_LEVEL && newest(old) != newest(new);
-        let Some(previous) = old.versions.last().filter(|_| is_followed) else { return };
+        let is_tracked = self.members.level() >= CREDENTIALS_LEVEL && newest(old) != newest(new);
+        let Some(previous) = old.versions.last().filter(|_| is_tracked) else { return };
         self.expect_revocations(environment, previous, new);
         self.remember_replaced(new, previous);
         let pruned = (old.versions.len() + usize::from(new.newest != old.newest)).saturating_sub(new.versions.len());
@@ -37,21 +37,21 @@ impl State {
     }
 
     /// It runs before a version is added.
-    pub(super) fn follow_origin(&mut self, event: &Event) {
+    pub(super) fn track_origin(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
         let Some(origin) = sealed.reuse.origin() else { return };
         let (source, number) = origin.source;
-        let Some((home, found)) = self.find_secret(source) else { return };
-        let (home, is_pruned, newest) = (home.clone(), found.version(number).is_none(), found.newest);
-        if origin.generated != Generated::No {
-            self.rotation.inherit_generator((&home, source), (environment, path), (*secret, *version), &mut self.digest);
+        let Some((source_env, found)) = self.find_secret(source) else { return };
+        let (source_env, is_pruned, newest) = (source_env.clone(), found.version(number).is_none(), found.newest);
+        if origin.generated != GeneratedFor::No {
+            self.rotation.inherit_generator((&source_env, source), (environment, path), (*secret, *version), &mut self.digest);
         }
         // A snapshot brings back a forgotten credential. The reader of any pruned version may know it.
         for fingerprint in sealed.reuse.credentials().iter().filter(|_| is_pruned) {
-            let (known, value) = (&mut self.areas.exposures, ValueId { secret: source, fingerprint: *fingerprint });
-            if known.lineage(value).is_none() {
-                known.copy_rows(ValueId::forgotten(source), value, &mut self.digest);
-                [1, newest].into_iter().for_each(|number| known.extend_lineage(value, number, &mut self.digest));
+            let (exposures, value) = (&mut self.areas.exposures, ValueId { secret: source, fingerprint: *fingerprint });
+            if exposures.lineage(value).is_none() {
+                exposures.copy_rows(ValueId::forgotten(source), value, &mut self.digest);
+                [1, newest].into_iter().for_each(|number| exposures.extend_lineage(value, number, &mut self.digest));
             }
         }
     }
@@ -69,7 +69,7 @@ impl State {
         for (whole, credentials) in replaced {
             // Secrets that no longer have a version with it are not parsed themselves.
             let mut copies = self.areas.exposures.linked_copies(whole);
-            copies.retain(|copy| *copy == whole || self.place_of(*copy).is_none_or(|place| place.version().is_none()));
+            copies.retain(|copy| *copy == whole || self.locate(*copy).is_none_or(|location| location.version().is_none()));
             for copy in copies {
                 for fingerprint in credentials.iter().copied() {
                     self.areas.exposures.copy_rows(copy, ValueId { fingerprint, ..copy }, &mut self.digest);
@@ -77,7 +77,7 @@ impl State {
             }
             self.areas.exposures.forget(whole, &mut self.digest);
         }
-        let stored = self.with_secret(&environment, &secret.path, |stored| {
+        let stored = self.update_secret(&environment, &secret.path, |stored| {
             stored.versions.clone_from(&secret.versions);
             Ok(())
         });

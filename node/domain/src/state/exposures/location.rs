@@ -9,13 +9,13 @@ use crate::secret::{Secret, SecretType, Version, VersionState};
 /// A secret that has a credential, or has had it.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]
-pub struct ValuePlace<'a> {
+pub struct ValueLocation<'a> {
     pub environment: &'a EnvironmentName,
     pub secret: &'a Secret,
     pub value: ValueId,
 }
 
-impl<'a> ValuePlace<'a> {
+impl<'a> ValueLocation<'a> {
     /// Whether readers of the secret get this credential.
     #[must_use]
     pub fn is_current(&self) -> bool {
@@ -35,11 +35,11 @@ impl<'a> ValuePlace<'a> {
     }
 
     /// Whether one was copied from the other, or both from a third. Then nobody has guessed it.
-    pub(super) fn has_common_origin(self, other: ValuePlace<'_>) -> bool {
-        let comes_from = |to: ValuePlace<'_>, from: &Secret| {
+    pub(super) fn has_common_origin(self, other: ValueLocation<'_>) -> bool {
+        let comes_from = |to: ValueLocation<'_>, from: &Secret| {
             to.versions().any(|version| version.reuse.origin().is_some_and(|origin| origin.source.0 == from.id))
         };
-        let created = |at: ValuePlace<'_>| at.versions().next_back()?.credential_created(&at.value.fingerprint);
+        let created = |at: ValueLocation<'_>| at.versions().next_back()?.credential_created(&at.value.fingerprint);
         comes_from(self, other.secret)
             || comes_from(other, self.secret)
             || created(self).is_some_and(|at| Some(at) == created(other))

@@ -6,15 +6,15 @@ mod location;
 mod revocations;
 mod view;
 
-pub use location::ValuePlace;
-pub use view::{Exposed, ExposureView, Standing};
+pub use location::ValueLocation;
+pub use view::{CredentialStatus, ExposedCredential, ExposureView};
 
 use super::State;
 use crate::areas::exposures::{ExposureCause, Fact, Revocation, ValueId, VersionId};
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::operation::{CREDENTIALS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
-use crate::policy::vault_settings::{ADMINISTRATORS, DIRECTORIES, is_setting};
+use crate::policy::vault_settings::{ADMINISTRATORS, PROVIDER_SECRETS, is_setting};
 use crate::secret::fingerprints::Fingerprint;
 use crate::secret::{Secret, Version};
 use std::collections::BTreeSet;
@@ -37,16 +37,16 @@ impl State {
     /// Why the recorded exposures may be incomplete.
     #[must_use]
     pub fn exposure_gap(&self) -> Option<&'static str> {
-        let known = &self.areas.exposures;
+        let exposures = &self.areas.exposures;
         if self.members.level() < MAINTENANCE_LEVEL {
             Some("exposures are tracked once every node runs this release")
-        } else if known.unread().next().is_some() {
+        } else if exposures.unread().next().is_some() {
             Some("archived audit records cannot be read; `holdfast audit verify` names the files")
-        } else if known.has_backlog() {
+        } else if exposures.has_backlog() {
             Some("audit records from before the upgrade are still being searched")
         } else {
-            let searching = known.pending().next().map(|_| "the audit log is still being searched for what a leaver knows");
-            searching.or(self.comparison_gap().filter(|_| known.count() > 0))
+            let searching = exposures.pending().next().map(|_| "the audit log is still being searched for what a leaver knows");
+            searching.or(self.comparison_gap().filter(|_| exposures.count() > 0))
         }
     }
 
@@ -56,21 +56,21 @@ impl State {
         if let Some(kept) = self.kept_version(version) {
             // A version that was destroyed before the upgrade cannot be parsed, but its copies were.
             let is_unparsed = self.members.level() >= CREDENTIALS_LEVEL && kept.reuse.kind().is_none() && !kept.is_unparsed();
-            let copied = if is_unparsed { self.areas.exposures.spanning(version) } else { Vec::new() };
+            let copied = if is_unparsed { self.areas.exposures.possible_values(version) } else { Vec::new() };
             return ValueId::all_in(version.secret, kept).chain(copied).collect();
         }
         let forgotten = (self.members.level() >= CREDENTIALS_LEVEL).then(|| ValueId::forgotten(version.secret));
-        self.areas.exposures.spanning(version).into_iter().chain(forgotten).collect()
+        self.areas.exposures.possible_values(version).into_iter().chain(forgotten).collect()
     }
 
     /// A version by which a record can name this credential: if possible, one with nothing in it but what `is_known`.
     pub fn version_naming(&self, value: ValueId, is_known: impl Fn(&ValueId) -> bool) -> Option<VersionId> {
-        let is_excluded = self.find_secret(value.secret).is_some() && self.place_of(value).is_none();
+        let is_excluded = self.find_secret(value.secret).is_some() && self.locate(value).is_none();
         if self.members.level() < CREDENTIALS_LEVEL || is_excluded {
             return self.version_with(value).filter(|_| !is_excluded);
         }
-        let kept = self.place_of(value).into_iter().flat_map(ValuePlace::versions).map(|version| version.number);
-        let pruned = self.areas.exposures.lineage(value).into_iter().flat_map(|had| [had.first, had.last]);
+        let kept = self.locate(value).into_iter().flat_map(ValueLocation::versions).map(|version| version.number);
+        let pruned = self.areas.exposures.lineage(value).into_iter().flat_map(|lineage| [lineage.first, lineage.last]);
         let mut fallback = None;
         for number in kept.chain(pruned).chain([0]) {
             let version = VersionId { secret: value.secret, number };
@@ -86,9 +86,9 @@ impl State {
     /// Whether this credential of this secret is recorded as exposed by this cause.
     #[must_use]
     pub fn is_exposed_by(&self, value: ValueId, cause: &ExposureCause) -> bool {
-        let known = &self.areas.exposures;
-        let values = if self.members.level() < CREDENTIALS_LEVEL { known.linked_copies(value) } else { vec![value] };
-        values.into_iter().any(|value| known.causes_of(value).any(|(other, _)| other == cause))
+        let exposures = &self.areas.exposures;
+        let values = if self.members.level() < CREDENTIALS_LEVEL { exposures.linked_copies(value) } else { vec![value] };
+        values.into_iter().any(|value| exposures.causes_of(value).any(|(other, _)| other == cause))
     }
 
     /// The causes that have exposed a secret which no longer exists, such as one of a deleted environment.
@@ -101,16 +101,16 @@ impl State {
     /// Whether recording this fact would add anything.
     #[must_use]
     pub fn is_new_fact(&self, fact: &Fact) -> bool {
-        let known = &self.areas.exposures;
+        let exposures = &self.areas.exposures;
         match fact {
             Fact::Copied { to, .. } => self.kept_version(*to).is_some(),
             Fact::Leaked(version) => {
                 self.values_of(*version).iter().any(|value| !self.is_exposed_by(*value, &ExposureCause::Leak))
             }
             Fact::Known(version, name, access) => {
-                self.values_of(*version).iter().any(|value| !known.is_held(*value, name, *access))
+                self.values_of(*version).iter().any(|value| !exposures.is_held(*value, name, *access))
             }
-            Fact::TokenCreated { creator, name } => !known.token_names.contains(creator, name),
+            Fact::TokenCreated { creator, name } => !exposures.token_names.contains(creator, name),
         }
     }
 
@@ -119,14 +119,14 @@ impl State {
     pub fn copy_in(&self, event: &Event) -> Option<(VersionId, VersionId)> {
         let Event::SecretVersionAdded { environment, secret, version, cause, .. } = event else { return None };
         let added = VersionId { secret: *secret, number: *version };
-        let (home, path, number) = match cause {
+        let (env, path, number) = match cause {
             Cause::Rollback { to } => return Some((VersionId { number: *to, ..added }, added)),
             Cause::Copy { from, version } => (environment, from, *version),
             Cause::Promotion(from) => (&from.environment, &from.path, from.version),
             _ => return None,
         };
-        let home = self.environments.get(home)?;
-        let source = home.secrets.get(path).map(|source| source.id).or(home.left.get(path).map(|moved| moved.secret))?;
+        let env = self.environments.get(env)?;
+        let source = env.secrets.get(path).map(|source| source.id).or(env.vacated.get(path).map(|moved| moved.secret))?;
         Some((VersionId { secret: source, number }, added))
     }
 
@@ -140,55 +140,54 @@ impl State {
     /// When a secret first had this credential, among the versions that it keeps.
     #[must_use]
     pub fn first_written(&self, value: ValueId) -> Option<Stamp> {
-        Some(self.place_of(value)?.versions().next()?.created)
+        Some(self.locate(value)?.versions().next()?.created)
     }
 
     /// The secrets whose newest version contains this credential, oldest first.
     pub(crate) fn secrets_with_credential(&self, credential: Fingerprint) -> impl Iterator<Item = (&EnvironmentName, &Secret)> {
         self.reuse.candidates(credential).filter_map(move |(id, environment)| {
             let secret = self.environments.get(environment)?.secret_by_id(id)?;
-            secret.indexed()?.credentials().contains(&credential).then_some((environment, &**secret))
+            secret.indexed_fingerprints()?.credentials().contains(&credential).then_some((environment, &**secret))
         })
     }
 
     fn secrets_that_had(&self, credential: Fingerprint) -> impl Iterator<Item = SecretId> {
-        self.secrets_with_credential(credential)
-            .map(|(_, secret)| secret.id)
-            .chain(self.areas.exposures.remembered_in(credential))
+        self.secrets_with_credential(credential).map(|(_, secret)| secret.id).chain(self.areas.exposures.secrets_with(credential))
     }
 
     /// Of the Vault API's settings, only credentials can be exposed.
-    fn place_of(&self, value: ValueId) -> Option<ValuePlace<'_>> {
+    fn locate(&self, value: ValueId) -> Option<ValueLocation<'_>> {
         let (environment, secret) = self.find_secret(value.secret)?;
         let is_credential = self.members.level() >= EVIDENCE_LEVEL
-            && [ADMINISTRATORS, DIRECTORIES].iter().any(|folder| secret.path.as_str().starts_with(folder));
-        (is_credential || !is_setting(environment, &secret.path)).then_some(ValuePlace { environment, secret, value })
+            && [ADMINISTRATORS, PROVIDER_SECRETS].iter().any(|folder| secret.path.as_str().starts_with(folder));
+        (is_credential || !is_setting(environment, &secret.path)).then_some(ValueLocation { environment, secret, value })
     }
 
     /// The secrets that have or had this credential. One may appear more than once.
-    fn places_of(&self, value: ValueId) -> impl Iterator<Item = ValuePlace<'_>> {
+    fn locations_of(&self, value: ValueId) -> impl Iterator<Item = ValueLocation<'_>> {
         let is_compared = self.members.level() >= CREDENTIALS_LEVEL;
         let own = if is_compared { vec![value] } else { self.areas.exposures.linked_copies(value) };
         let equal = self.secrets_that_had(value.fingerprint).take_while(move |_| is_compared);
         let equal = equal.filter(move |secret| *secret != value.secret).map(move |secret| ValueId { secret, ..value });
-        own.into_iter().chain(equal).filter_map(|value| self.place_of(value))
+        own.into_iter().chain(equal).filter_map(|value| self.locate(value))
     }
 
     fn version_with(&self, value: ValueId) -> Option<VersionId> {
-        self.places_of(value).find_map(|place| place.version())
+        self.locations_of(value).find_map(|location| location.version())
     }
 
-    fn first_version_with(&self, place: ValuePlace<'_>) -> Option<u64> {
-        let pruned = self.areas.exposures.lineage(place.value).map(|had| had.first);
-        place.versions().map(|version| version.number).take(1).chain(pruned).min()
+    fn first_version_with(&self, location: ValueLocation<'_>) -> Option<u64> {
+        let pruned = self.areas.exposures.lineage(location.value).map(|lineage| lineage.first);
+        location.versions().map(|version| version.number).take(1).chain(pruned).min()
     }
 
     /// Whether no version has the credential any more, and no exposure of it is open.
     fn is_prunable(&self, value: ValueId) -> bool {
-        let known = &self.areas.exposures;
-        let is_unrevoked = |place: ValuePlace<'_>| known.revocation(place.value).is_some_and(|row| *row != Revocation::Confirmed);
+        let exposures = &self.areas.exposures;
+        let is_unrevoked =
+            |location: ValueLocation<'_>| exposures.revocation(location.value).is_some_and(|row| *row != Revocation::Confirmed);
         self.version_with(value).is_none()
-            && (known.exposures_of_credential(value).is_empty() || !self.places_of(value).any(is_unrevoked))
+            && (exposures.exposures_of_credential(value).is_empty() || !self.locations_of(value).any(is_unrevoked))
     }
 
     fn kept_version(&self, VersionId { secret, number }: VersionId) -> Option<&Version> {
@@ -196,6 +195,6 @@ impl State {
     }
 
     fn find_secret(&self, id: SecretId) -> Option<(&EnvironmentName, &Secret)> {
-        self.environments.iter().find_map(|(name, home)| Some((name, &**home.secret_by_id(id)?)))
+        self.environments.iter().find_map(|(name, env)| Some((name, &**env.secret_by_id(id)?)))
     }
 }

@@ -1,11 +1,11 @@
 //! Which replaced credentials a rotation target may still accept, and which it has revoked.
 
-use super::location::ValuePlace;
+use super::location::ValueLocation;
 use crate::areas::exposures::{Revocation, ValueId};
 use crate::ids::{EnvironmentName, SecretId};
 use crate::operation::CREDENTIALS_LEVEL;
-use crate::policy::FOUNDER;
-use crate::rotation::{Home, KeyLedger, RunStep};
+use crate::policy::SYSTEM_PRINCIPAL;
+use crate::rotation::{EnvironmentRotations, KeyLedger, RunStep};
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
 
@@ -15,36 +15,37 @@ impl State {
     #[must_use]
     pub fn is_predecessor_revoked(&self, secret: &Secret) -> Option<bool> {
         secret.versions.last().filter(|newest| is_rotated(newest))?;
-        let known = &self.areas.exposures;
+        let exposures = &self.areas.exposures;
         let previous = secret.versions.iter().nth_back(1).map_or(0, |version| version.number);
-        let replaced = known.revocations_of(secret.id).filter_map(|(value, row)| Some((known.lineage(value)?.last, row)));
+        let replaced = exposures.revocations_of(secret.id).filter_map(|(value, row)| Some((exposures.lineage(value)?.last, row)));
         let (last, is_pending) = replaced.map(|(last, row)| (last, *row != Revocation::Confirmed)).max()?;
         (last >= previous).then_some(!is_pending)
     }
 
     /// Whether the next rotation of its secret would revoke this replaced credential.
     #[must_use]
-    pub fn is_revoked_by_rotation(&self, place: ValuePlace<'_>) -> bool {
-        let (home, secret) = (self.rotation.of(place.environment), place.secret);
-        let Some((target, live)) = home.target_of(secret).zip(secret.live()) else { return false };
-        match self.areas.exposures.revocation(place.value) {
+    pub fn is_revoked_by_rotation(&self, location: ValueLocation<'_>) -> bool {
+        let (rotations, secret) = (self.rotation.environment(location.environment), location.secret);
+        let Some((target, live)) = rotations.target_of(secret).zip(secret.live()) else { return false };
+        match self.areas.exposures.revocation(location.value) {
             Some(Revocation::Password(connection, account)) => connection == target && *account == live.reuse.account(),
-            Some(key) => {
-                home.ledgers.get(&secret.id).is_some_and(|ledger| ledger.owned.iter().any(|id| of_key(ledger, id) == *key))
-            }
+            Some(key) => rotations
+                .ledgers
+                .get(&secret.id)
+                .is_some_and(|ledger| ledger.owned.iter().any(|id| key_revocation(ledger, id) == *key)),
             None => false,
         }
     }
 
     /// Notes the credentials of `previous` that readers of a connected secret no longer get.
     pub(super) fn expect_revocations(&mut self, environment: &EnvironmentName, previous: &Version, secret: &Secret) {
-        let (home, known) = (self.rotation.of(environment), &mut self.areas.exposures);
+        let (rotations, exposures) = (self.rotation.environment(environment), &mut self.areas.exposures);
         let current = secret.live().map_or(&[][..], Version::credentials);
         // A password can be set again. A key stays revoked.
-        for fingerprint in current.iter().filter(|_| !home.ledgers.contains_key(&secret.id)) {
-            known.set_revocation(ValueId { secret: secret.id, fingerprint: *fingerprint }, None, &mut self.digest);
+        for fingerprint in current.iter().filter(|_| !rotations.ledgers.contains_key(&secret.id)) {
+            exposures.set_revocation(ValueId { secret: secret.id, fingerprint: *fingerprint }, None, &mut self.digest);
         }
-        if previous.state != VersionState::Live || home.target_of(secret).is_none() {
+        if previous.state != VersionState::Live || rotations.target_of(secret).is_none() {
             return;
         }
         // A rotation replaces exactly the credential that its target knows.
@@ -52,33 +53,34 @@ impl State {
         let candidates = if is_rotation { previous.credentials() } else { previous.reuse.primary() };
         for fingerprint in candidates.iter().filter(|fingerprint| !current.contains(fingerprint)) {
             let value = ValueId { secret: secret.id, fingerprint: *fingerprint };
-            let expected = expected(home, secret, previous, value).filter(|_| is_rotation || candidates.len() == 1);
-            let revocation = expected.or_else(|| known.revocation(value).cloned()).unwrap_or(Revocation::Unidentified);
-            known.set_revocation(value, Some(revocation), &mut self.digest);
+            let expected =
+                expected_revocation(rotations, secret, previous, value).filter(|_| is_rotation || candidates.len() == 1);
+            let revocation = expected.or_else(|| exposures.revocation(value).cloned()).unwrap_or(Revocation::Unidentified);
+            exposures.set_revocation(value, Some(revocation), &mut self.digest);
         }
     }
 
     /// It runs before the step is folded.
     pub(super) fn confirm_revocations(&mut self, environment: &EnvironmentName, id: SecretId, step: &RunStep) {
-        let (home, known) = (self.rotation.of(environment), &self.areas.exposures);
-        let (Some(run), Some((_, secret))) = (home.runs.get(&id), self.find_secret(id)) else { return };
+        let (rotations, exposures) = (self.rotation.environment(environment), &self.areas.exposures);
+        let (Some(run), Some((_, secret))) = (rotations.runs.get(&id), self.find_secret(id)) else { return };
         let (proved, current): (Vec<Revocation>, _) = match (step, &run.beginning.account) {
             (RunStep::KeyRevoked { id: key }, _) => {
-                (Vec::from_iter(home.ledgers.get(&id).map(|ledger| of_key(ledger, key))), None)
+                (Vec::from_iter(rotations.ledgers.get(&id).map(|ledger| key_revocation(ledger, key))), None)
             }
             // The target now accepts the newest value, and no other password of the old or the new user.
-            (RunStep::Ended, Some(account)) if home.issuer(&account.connection).is_none() => {
+            (RunStep::Ended, Some(account)) if rotations.issuer(&account.connection).is_none() => {
                 let versions = [run.beginning.from, run.version].into_iter().filter_map(|number| secret.version(number));
                 let kept = versions.map(|version| Revocation::Password(account.connection.clone(), version.reuse.account()));
-                let pruned = known.revocations_of(id).filter(|(value, row)| {
+                let pruned = exposures.revocations_of(id).filter(|(value, row)| {
                     matches!(row, Revocation::Password(..))
-                        && known.lineage(*value).is_some_and(|had| had.last == run.beginning.from)
+                        && exposures.lineage(*value).is_some_and(|lineage| lineage.last == run.beginning.from)
                 });
                 (kept.chain(pruned.map(|(_, row)| row.clone())).collect(), secret.versions.last())
             }
             _ => return,
         };
-        let revoked = known.revocations_of(id).filter(|(_, row)| proved.contains(row)).map(|(value, _)| value);
+        let revoked = exposures.revocations_of(id).filter(|(_, row)| proved.contains(row)).map(|(value, _)| value);
         let revoked = revoked.filter(|value| current.is_none_or(|current| !current.credentials().contains(&value.fingerprint)));
         for value in revoked.collect::<Vec<_>>() {
             self.areas.exposures.set_revocation(value, Some(Revocation::Confirmed), &mut self.digest);
@@ -87,61 +89,67 @@ impl State {
 
     /// What the versions from before the upgrade show. They do not show whether a key that a person had stored was adopted and revoked.
     pub(super) fn adopt_revocations(&mut self, environment: &EnvironmentName, secret: &Secret) {
-        let (home, known) = (self.rotation.of(environment), &mut self.areas.exposures);
-        let (replaced, run) = (home.in_target.get(&secret.id), home.runs.get(&secret.id));
+        let (rotations, exposures) = (self.rotation.environment(environment), &mut self.areas.exposures);
+        let (replaced, run) = (rotations.in_target.get(&secret.id), rotations.runs.get(&secret.id));
         let first_unrevoked = replaced.map(|versions| versions.end).or(run.map(|run| run.beginning.from));
-        let Some(first_unrevoked) = first_unrevoked.filter(|_| home.target_of(secret).is_some()) else { return };
+        let Some(first_unrevoked) = first_unrevoked.filter(|_| rotations.target_of(secret).is_some()) else { return };
         let current = secret.live().map_or(&[][..], Version::credentials);
         for version in secret.versions.iter().rev() {
             let [fingerprint] = version.reuse.primary() else { continue };
             let value = ValueId { secret: secret.id, fingerprint: *fingerprint };
-            if current.contains(fingerprint) || known.revocation(value).is_some() {
+            if current.contains(fingerprint) || exposures.revocation(value).is_some() {
                 continue;
             }
-            let is_identified = is_rotated(version) || !home.ledgers.contains_key(&secret.id);
+            let is_identified = is_rotated(version) || !rotations.ledgers.contains_key(&secret.id);
             let revocation = if version.number >= first_unrevoked {
-                Some(expected(home, secret, version, value).unwrap_or(Revocation::Unidentified))
+                Some(expected_revocation(rotations, secret, version, value).unwrap_or(Revocation::Unidentified))
             } else {
                 replaced.filter(|versions| is_identified && versions.contains(&version.number)).map(|_| Revocation::Confirmed)
             };
-            known.set_revocation(value, revocation, &mut self.digest);
+            exposures.set_revocation(value, revocation, &mut self.digest);
         }
     }
 
     /// While revocations are not recorded yet, a running rotation shows that one is pending.
-    pub(super) fn is_being_revoked(&self, place: ValuePlace<'_>) -> bool {
-        let run = self.rotation.of(place.environment).runs.get(&place.secret.id);
+    pub(super) fn is_being_revoked(&self, location: ValueLocation<'_>) -> bool {
+        let run = self.rotation.environment(location.environment).runs.get(&location.secret.id);
         let run =
             run.filter(|run| self.members.level() < CREDENTIALS_LEVEL && run.beginning.account.is_some() && !run.is_given_up);
         run.is_some_and(|run| {
-            place.secret.version(run.beginning.from).is_none_or(|old| old.credentials().contains(&place.value.fingerprint))
+            location.secret.version(run.beginning.from).is_none_or(|old| old.credentials().contains(&location.value.fingerprint))
         })
     }
 }
 
 /// The record that would prove the revocation of a credential in `version`.
-fn expected(home: &Home, secret: &Secret, version: &Version, value: ValueId) -> Option<Revocation> {
-    let connection = home.target_of(secret)?;
-    if home.issuer(connection).is_none() {
+fn expected_revocation(
+    rotations: &EnvironmentRotations,
+    secret: &Secret,
+    version: &Version,
+    value: ValueId,
+) -> Option<Revocation> {
+    let connection = rotations.target_of(secret)?;
+    if rotations.issuer(connection).is_none() {
         return Some(Revocation::Password(connection.clone(), version.reuse.account()));
     }
-    let ledger = home.ledgers.get(&secret.id)?;
+    let ledger = rotations.ledgers.get(&secret.id)?;
     let (number, key) = ledger.current.as_ref()?;
-    let has_it = |other: &Version| other.credentials().contains(&value.fingerprint);
-    if *number == version.number || secret.version(*number).is_some_and(has_it) {
-        return Some(of_key(ledger, key));
+    let has_credential = |other: &Version| other.credentials().contains(&value.fingerprint);
+    if *number == version.number || secret.version(*number).is_some_and(has_credential) {
+        return Some(key_revocation(ledger, key));
     }
     // In a grace period that began before the upgrade, the ledger has already moved on.
-    let is_in_grace = home.runs.get(&secret.id).is_some_and(|run| run.is_finished() && run.beginning.from == version.number);
+    let is_in_grace =
+        rotations.runs.get(&secret.id).is_some_and(|run| run.is_published() && run.beginning.from == version.number);
     let [old, _] = ledger.owned.as_slice() else { return None };
-    (is_in_grace && (is_rotated(version) || ledger.attempt == 1)).then(|| of_key(ledger, old))
+    (is_in_grace && (is_rotated(version) || ledger.attempt == 1)).then(|| key_revocation(ledger, old))
 }
 
 /// Another target may use the same id, and its ledger has another tag.
-fn of_key(ledger: &KeyLedger, id: &str) -> Revocation {
+fn key_revocation(ledger: &KeyLedger, id: &str) -> Revocation {
     Revocation::Key(format!("{}/{id}", ledger.tag))
 }
 
 fn is_rotated(version: &Version) -> bool {
-    version.created_by.as_str() == FOUNDER
+    version.created_by.as_str() == SYSTEM_PRINCIPAL
 }

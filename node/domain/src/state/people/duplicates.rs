@@ -23,17 +23,17 @@ pub struct Duplicate {
 impl State {
     /// Why the people with these logins are probably one. `None` if nothing suggests it, they are linked, or someone has separated them.
     #[must_use]
-    pub fn why_duplicates(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
+    pub fn duplicate_reason(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
         // Before this level, nobody could separate them.
         if self.members.level() < PEOPLE_LEVEL {
             return None;
         }
-        let (ones, others) = (self.areas.entities.all_logins_of(one), self.areas.entities.all_logins_of(other));
-        let pairs = || ones.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
-        if ones.contains(other) || pairs().any(|(one, other)| self.is_separated(one, other)) {
+        let (own, others) = (self.areas.entities.all_logins_of(one), self.areas.entities.all_logins_of(other));
+        let pairs = || own.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
+        if own.contains(other) || pairs().any(|(one, other)| self.is_separated(one, other)) {
             return None;
         }
-        pairs().find_map(|(one, other)| self.what_is_shared(one, other))
+        pairs().find_map(|(one, other)| self.shared_attribute(one, other))
     }
 
     /// The likely duplicates of the person with these logins, including disabled ones. Each has the person's own login first.
@@ -71,7 +71,7 @@ impl State {
         let logins = (entities.has_disabled() && !email.is_empty()).then(|| self.personal_logins());
         let mut disabled =
             logins.into_iter().flatten().filter(|(login, names)| entities.is_disabled(login) && !names.is_unverified);
-        disabled.find(|(_, names)| shared([names.email, names.account], [email]).is_some()).map(|(login, _)| login)
+        disabled.find(|(_, names)| common_name([names.email, names.account], [email]).is_some()).map(|(login, _)| login)
     }
 
     /// Whether the user or provider of a login still exists, and nothing disables it.
@@ -81,7 +81,7 @@ impl State {
     }
 
     fn duplicate(&self, one: &PrincipalName, other: &PrincipalName) -> Option<Duplicate> {
-        Some(Duplicate { reason: self.why_duplicates(one, other)?, logins: [one.clone(), other.clone()] })
+        Some(Duplicate { reason: self.duplicate_reason(one, other)?, logins: [one.clone(), other.clone()] })
     }
 
     fn one_per_pair_of_people(&self, all: impl Iterator<Item = Duplicate>) -> Vec<Duplicate> {
@@ -96,9 +96,9 @@ impl State {
         self.areas.people.distinct_since(one, other).is_some_and(|decided| existed(one, decided) && existed(other, decided))
     }
 
-    fn what_is_shared(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
+    fn shared_attribute(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
         let (a, b) = (self.login_names(one)?, self.login_names(other)?);
-        if let Some(name) = shared(account_names(a), account_names(b)) {
+        if let Some(name) = common_name(account_names(a), account_names(b)) {
             let is_former = a.former.iter().chain(b.former).any(|former| former.eq_ignore_ascii_case(name));
             let (verb, kind) =
                 (if is_former { "have had" } else { "have" }, if name.contains('@') { "email address" } else { "name" });
@@ -106,12 +106,12 @@ impl State {
         }
         // One provider tells its own users apart, so namesakes there are two people.
         if self.provider_path(one) == self.provider_path(other) {
-            return shared([a.subject], [b.subject])
+            return common_name([a.subject], [b.subject])
                 .filter(|_| a.subject == b.subject)
                 .map(|_| "both have the same subject".to_owned());
         }
-        let by_mailbox = shared(mailboxes(a), account_names(b)).or_else(|| shared(account_names(a), mailboxes(b)));
-        by_mailbox.or_else(|| shared([a.full_name], [b.full_name])).map(|name| format!("both have the name {name}"))
+        let by_mailbox = common_name(mailboxes(a), account_names(b)).or_else(|| common_name(account_names(a), mailboxes(b)));
+        by_mailbox.or_else(|| common_name([a.full_name], [b.full_name])).map(|name| format!("both have the name {name}"))
     }
 }
 
@@ -131,7 +131,7 @@ fn index_keys(names: LoginNames<'_>) -> impl Iterator<Item = String> {
     all.filter(|name| !name.is_empty()).map(str::to_lowercase)
 }
 
-fn shared<'a>(ones: impl IntoIterator<Item = &'a str>, others: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+fn common_name<'a>(names: impl IntoIterator<Item = &'a str>, others: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let others: Vec<String> = others.into_iter().map(str::to_lowercase).collect();
-    ones.into_iter().find(|name| !name.is_empty() && others.contains(&name.to_lowercase()))
+    names.into_iter().find(|name| !name.is_empty() && others.contains(&name.to_lowercase()))
 }

@@ -3,8 +3,8 @@
 use crate::areas::administration::Grantee;
 use crate::identity::{CertRole, Issuer, IssuerKeys};
 use crate::ids::{EnvironmentName, Stamp};
-use crate::policy::vault_settings::HOME;
-use crate::state::alias_mounts::NAMED_BY;
+use crate::policy::vault_settings::VAULT_ENV;
+use crate::state::alias_mounts::USER_CLAIM;
 use crate::state::{AuthMount, State};
 use crate::token::Login;
 use proto_record::codec::{self, Kind};
@@ -37,7 +37,7 @@ impl State {
             };
             Some(settings.get(name).cloned().unwrap_or_default())
         };
-        digest(&(source, &mount.path, setting(&mount.config_entry(), AuthMount::TRUST), setting(&mount.role_entry, NAMED_BY)))
+        digest(&(source, &mount.path, setting(&mount.config_entry(), AuthMount::TRUST), setting(&mount.role_entry, USER_CLAIM)))
     }
 
     /// All that the fingerprint covers, for an approver to read.
@@ -60,33 +60,33 @@ impl State {
             Grantee::CertRole(name) => return self.identity.cert_role(name).map(|role| role.updated),
             _ => return None,
         };
-        let home = EnvironmentName::parse(HOME).ok()?;
-        let written = |entry: String| Some(self.environment(&home).ok()?.secrets.get(entry.as_str())?.updated);
+        let env = EnvironmentName::parse(VAULT_ENV).ok()?;
+        let written = |entry: String| Some(self.environment(&env).ok()?.secrets.get(entry.as_str())?.updated);
         let entries = self.provider_mount(issuer).into_iter().flat_map(|mount| [mount.config_entry(), mount.role_entry]);
         entries.filter_map(written).chain([issuer.updated]).max()
     }
 
     fn issuer_settings(&self, issuer: &Issuer) -> Vec<String> {
         let (url, client) = (&issuer.url, &issuer.audience);
-        let mut shown = vec![match &issuer.keys {
-            _ if issuer.is_directory() => url.clone(),
+        let mut lines = vec![match &issuer.keys {
+            _ if issuer.is_ldap() => url.clone(),
             IssuerKeys::Url(keys) => format!("{url}, client {client}, keys at {keys}"),
             IssuerKeys::Inline(keys) => {
                 format!("{url}, client {client}, uploaded keys with BLAKE3 {}", blake3::hash(keys.as_bytes()))
             }
         }];
         let Some(mount) = self.provider_mount(issuer) else {
-            shown.push(format!("bound claims {:?}", issuer.bound_claims));
-            return shown;
+            lines.push(format!("bound claims {:?}", issuer.bound_claims));
+            return lines;
         };
-        shown.push(format!("mount {}", mount.path));
-        shown.extend(self.user_claim(issuer).map(|claim| format!("user claim {}", if claim.is_empty() { "sub" } else { claim })));
+        lines.push(format!("mount {}", mount.path));
+        lines.extend(self.user_claim(issuer).map(|claim| format!("user claim {}", if claim.is_empty() { "sub" } else { claim })));
         for (name, value) in self.vault_setting(&mount.config_entry()).into_iter().flatten() {
             let label =
                 if name == AuthMount::TRUST { Some("settings digest") } else { name.strip_prefix(AuthMount::TRUST_DETAIL) };
-            shown.extend(label.map(|label| format!("{label} {value}")));
+            lines.extend(label.map(|label| format!("{label} {value}")));
         }
-        shown
+        lines
     }
 
     fn provider_mount(&self, issuer: &Issuer) -> Option<AuthMount> {
@@ -101,5 +101,5 @@ impl CertRole {
 }
 
 fn digest<T: Serialize>(value: &T) -> [u8; 32] {
-    *blake3::hash(&codec::encode(Kind::StatePiece, value)).as_bytes()
+    *blake3::hash(&codec::encode(Kind::StateRow, value)).as_bytes()
 }

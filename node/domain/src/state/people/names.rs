@@ -55,32 +55,32 @@ impl State {
         let issuer = match self.identity.login_source(principal) {
             Some(LoginSource::User(user)) => {
                 // A user of another userpass mount has the mount's path before the name by which people know them.
-                let username = self.areas.entities.login_of(principal).map_or("", |(_, alias)| alias.name.as_str());
+                let username = self.areas.entities.alias_for(principal).map_or("", |(_, alias)| alias.name.as_str());
                 return Some(LoginNames { account: user.name.as_str(), username, ..LoginNames::default() });
             }
             Some(LoginSource::Issuer(issuer)) => Some(issuer),
             None if principal.as_str().starts_with("jwt/") => None,
             _ => return None,
         };
-        let (alias, profile) = (self.areas.entities.login_of(principal), self.areas.people.profile(principal));
+        let (alias, profile) = (self.areas.entities.alias_for(principal), self.areas.people.profile(principal));
         let account = alias.map(|(_, alias)| alias.name.as_str()).filter(|name| !name.starts_with("jwt/")).unwrap_or_default();
         // The state's own copy of the principal outlives the caller's.
         let stored = alias.and_then(|(_, alias)| alias.principals.iter().find(|own| *own == principal));
         let stored = stored.or(profile.map(|profile| &profile.principal))?;
         let subject = stored.as_str().splitn(3, '/').nth(2).unwrap_or_default();
-        let is_directory = issuer.is_some_and(|issuer| issuer.is_directory());
+        let is_directory = issuer.is_some_and(|issuer| issuer.is_ldap());
         let names = LoginNames { account, subject: if is_directory { "" } else { subject }, ..LoginNames::default() };
         let Some(profile) = profile else {
             // They last logged in under an earlier release.
             let is_person = issuer.map_or(account.contains('@'), |issuer| self.identifies_people(issuer));
             return is_person.then_some(LoginNames { username: if is_directory { subject } else { "" }, ..names });
         };
-        let stated = &profile.attributes;
+        let attributes = &profile.attributes;
         Some(LoginNames {
-            email: &stated.email,
-            is_unverified: stated.email_verified == Some(false) && !stated.email.is_empty(),
-            username: &stated.username,
-            full_name: &stated.name,
+            email: &attributes.email,
+            is_unverified: attributes.email_verified == Some(false) && !attributes.email.is_empty(),
+            username: &attributes.username,
+            full_name: &attributes.name,
             former: &profile.former_names,
             ..names
         })

@@ -96,7 +96,7 @@ impl State {
     }
 
     /// Whether a principal may be another person than at `since`: its role has another provider, or its LDAP name was reassigned.
-    pub(crate) fn is_someone_else(&self, principal: &PrincipalName, since: Stamp) -> bool {
+    pub(crate) fn may_be_reassigned(&self, principal: &PrincipalName, since: Stamp) -> bool {
         self.issuer_of(principal).is_some_and(|issuer| self.has_other_provider(issuer, since))
             || self.areas.people.profile(principal).is_some_and(|profile| profile.reassigned > Some(since))
     }
@@ -126,7 +126,7 @@ impl State {
     /// Whether this is an LDAP user whose groups are not recorded: they last logged in under an earlier release, or have too many.
     #[must_use]
     pub fn has_unknown_groups(&self, principal: &PrincipalName) -> bool {
-        self.issuer_of(principal).is_some_and(Issuer::is_directory) && self.last_groups(principal).is_none()
+        self.issuer_of(principal).is_some_and(Issuer::is_ldap) && self.last_groups(principal).is_none()
     }
 
     fn last_groups(&self, principal: &PrincipalName) -> Option<&Vec<String>> {
@@ -138,11 +138,11 @@ impl State {
             LoginSource::User(user) => return Some(user.grants.clone()),
             LoginSource::Machine(machine) => return Some(machine.grants.clone()),
             LoginSource::CertRole(role) => return Some(role.grants.clone()),
-            LoginSource::Issuer(issuer) if !issuer.is_directory() => return Some(issuer.grants.clone()),
+            LoginSource::Issuer(issuer) if !issuer.is_ldap() => return Some(issuer.grants.clone()),
             LoginSource::Issuer(directory) => directory,
         };
         let groups = self.last_groups(principal);
-        let fits = |(claim, wanted): (&String, &String)| match claim.as_str() {
+        let claim_matches = |(claim, wanted): (&String, &String)| match claim.as_str() {
             PERSON => jwt_principal(&directory.name, wanted).is_ok_and(|named| named == *principal),
             GROUPS => in_all_groups || groups.is_some_and(|groups| groups.binary_search(wanted).is_ok()),
             _ => false,
@@ -150,9 +150,9 @@ impl State {
         // The names of a mount's roles differ only after the prefix of the mount.
         let prefix = directory.name.as_str().rsplit_once('.').map_or("", |(prefix, _)| prefix);
         let roles =
-            self.identity.issuers_from(prefix).filter(|role| role.keys == directory.keys && !role.bound_claims.is_empty());
+            self.identity.issuers_with_prefix(prefix).filter(|role| role.keys == directory.keys && !role.bound_claims.is_empty());
         let mut grants = directory.grants.clone();
-        for role in roles.filter(|role| role.bound_claims.iter().all(fits)) {
+        for role in roles.filter(|role| role.bound_claims.iter().all(claim_matches)) {
             grants.add(&role.grants);
         }
         Some(grants)

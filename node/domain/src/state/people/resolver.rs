@@ -48,14 +48,14 @@ impl State {
             return Ok(None);
         }
         let principal = PrincipalName::parse(name).ok();
-        if let Some(found) = principal.as_ref().and_then(|principal| self.by_principal(principal)) {
+        if let Some(found) = principal.as_ref().and_then(|principal| self.find_by_principal(principal)) {
             return Ok(Some(found));
         }
-        let mut found = self.by_other_name(name)?;
+        let mut found = self.find_by_other_name(name)?;
         // Anyone who may create tokens can give them any name, so those never hide a person.
         if let Some(principal) = principal.filter(|principal| self.tokens_named(principal).next().is_some()) {
-            let of_tokens = || FoundPerson { principals: BTreeSet::new(), entity: None, matched: NameMatch::Principal };
-            found.get_or_insert_with(of_tokens).principals.insert(principal);
+            let token_only = || FoundPerson { principals: BTreeSet::new(), entity: None, matched: NameMatch::Principal };
+            found.get_or_insert_with(token_only).principals.insert(principal);
         }
         Ok(found)
     }
@@ -88,23 +88,23 @@ impl State {
     /// # Errors
     /// If the name is ambiguous.
     pub fn find_entity(&self, name: &str) -> Result<Option<FoundPerson>, Rejection> {
-        if let Some(entry) = self.areas.entities.named(false, name) {
-            return Ok(Some(self.of_entity(entry.id, NameMatch::Name)));
+        if let Some(entry) = self.areas.entities.find(false, name) {
+            return Ok(Some(self.person_for_entity(entry.id, NameMatch::Name)));
         }
-        let by_principal = PrincipalName::parse(name).ok().and_then(|principal| self.areas.entities.of_principal(&principal));
+        let by_principal = PrincipalName::parse(name).ok().and_then(|principal| self.areas.entities.entity_for(&principal));
         match by_principal {
-            Some((entry, _)) => Ok(Some(self.of_entity(entry.id, NameMatch::Principal))),
-            None => self.only(name, self.candidates(name).into_iter().filter(|found| found.entity.is_some()).collect()),
+            Some((entry, _)) => Ok(Some(self.person_for_entity(entry.id, NameMatch::Principal))),
+            None => self.at_most_one(name, self.candidates(name).into_iter().filter(|found| found.entity.is_some()).collect()),
         }
     }
 
-    fn by_principal(&self, principal: &PrincipalName) -> Option<FoundPerson> {
+    fn find_by_principal(&self, principal: &PrincipalName) -> Option<FoundPerson> {
         let entities = &self.areas.entities;
-        let entity = entities.of_principal(principal).map(|(entry, _)| entry.id);
+        let entity = entities.entity_for(principal).map(|(entry, _)| entry.id);
         let is_pipeline = |name: &str| self.areas.pipelines.all().any(|pipeline| pipeline.name.as_str() == name);
         let matched = match self.identity.login_source(principal) {
-            Some(LoginSource::User(_)) => return Some(self.of_login(principal, NameMatch::Principal)),
-            _ if !principal.as_str().contains('/') => return entity.map(|id| self.of_entity(id, NameMatch::Principal)),
+            Some(LoginSource::User(_)) => return Some(self.person_for_login(principal, NameMatch::Principal)),
+            _ if !principal.as_str().contains('/') => return entity.map(|id| self.person_for_entity(id, NameMatch::Principal)),
             _ if entity.is_some() || self.areas.people.profile(principal).is_some() => NameMatch::Principal,
             Some(LoginSource::Machine(_)) => NameMatch::Principal,
             Some(_) if self.tokens_named(principal).next().is_some() => NameMatch::Principal,
@@ -115,17 +115,17 @@ impl State {
         Some(FoundPerson { principals: [principal.clone()].into(), entity, matched })
     }
 
-    fn by_other_name(&self, name: &str) -> Result<Option<FoundPerson>, Rejection> {
+    fn find_by_other_name(&self, name: &str) -> Result<Option<FoundPerson>, Rejection> {
         let mut candidates = self.candidates(name);
-        let Some(entry) = self.areas.entities.named(false, name) else { return self.only(name, candidates) };
+        let Some(entry) = self.areas.entities.find(false, name) else { return self.at_most_one(name, candidates) };
         // An entity with this name must not hide another person who has it.
-        let named = self.of_entity(entry.id, NameMatch::Name);
+        let named = self.person_for_entity(entry.id, NameMatch::Name);
         if named.principals.is_empty() {
-            return Ok(self.only(name, candidates)?.or(Some(named)));
+            return Ok(self.at_most_one(name, candidates)?.or(Some(named)));
         }
         candidates.retain(|other| other.entity != named.entity && other.matched == NameMatch::Name);
         candidates.insert(0, named);
-        self.only(name, candidates)
+        self.at_most_one(name, candidates)
     }
 
     /// Everyone who has this name. It looks at all people.
@@ -133,39 +133,40 @@ impl State {
         let wanted = name.trim().to_lowercase();
         let by_login = self.personal_logins().filter_map(|(principal, names)| {
             let matched = self.match_of(&principal, &names, &wanted)?;
-            Some(self.of_login(&principal, matched))
+            Some(self.person_for_login(&principal, matched))
         });
         // An alias can be written before its first login. At an AppRole mount its name is a credential.
         let mounts = self.auth_mounts().into_iter().filter(|mount| crate::state::has_groups(&mount.kind));
-        let aliases = mounts.filter_map(|mount| self.areas.entities.login(false, &mount.accessor(), &wanted));
-        let by_alias = aliases.map(|(_, alias)| self.of_entity(alias.of, NameMatch::Name));
+        let aliases = mounts.filter_map(|mount| self.areas.entities.alias_at(false, &mount.accessor(), &wanted));
+        let by_alias = aliases.map(|(_, alias)| self.person_for_entity(alias.of, NameMatch::Name));
         let mut people: BTreeMap<(Option<EntityId>, Option<PrincipalName>), FoundPerson> = BTreeMap::new();
         for found in by_login.chain(by_alias) {
             let matched = found.matched;
-            let known = people.entry((found.entity, found.principals.first().cloned())).or_insert(found);
-            known.matched = known.matched.min(matched);
+            let existing = people.entry((found.entity, found.principals.first().cloned())).or_insert(found);
+            existing.matched = existing.matched.min(matched);
         }
         people.into_values().collect()
     }
 
     fn match_of(&self, principal: &PrincipalName, names: &LoginNames<'_>, wanted: &str) -> Option<NameMatch> {
-        let is = |name: &str| !name.is_empty() && name.to_lowercase() == wanted;
-        let is_shown_so = || wanted.ends_with(')') && self.display_name(principal.as_str()).is_some_and(|shown| is(&shown));
+        let is_wanted = |name: &str| !name.is_empty() && name.to_lowercase() == wanted;
+        let is_display_name =
+            || wanted.ends_with(')') && self.display_name(principal.as_str()).is_some_and(|display| is_wanted(&display));
         let has_trusted_email = !names.email.is_empty() && !names.is_unverified;
-        let is_of_directory = || self.issuer_of(principal).is_some_and(Issuer::is_directory);
-        if is(names.account) || (has_trusted_email && is(names.email)) {
+        let is_ldap = || self.issuer_of(principal).is_some_and(Issuer::is_ldap);
+        if is_wanted(names.account) || (has_trusted_email && is_wanted(names.email)) {
             Some(NameMatch::Name)
-        } else if is(names.username) {
-            Some(if is_of_directory() { NameMatch::Name } else { NameMatch::SelfAsserted })
-        } else if is_shown_so() {
-            Some(if has_trusted_email || is_of_directory() { NameMatch::Name } else { NameMatch::SelfAsserted })
+        } else if is_wanted(names.username) {
+            Some(if is_ldap() { NameMatch::Name } else { NameMatch::SelfAsserted })
+        } else if is_display_name() {
+            Some(if has_trusted_email || is_ldap() { NameMatch::Name } else { NameMatch::SelfAsserted })
         } else {
-            (is(names.email) || is(names.full_name) || names.former.iter().any(|name| is(name)))
+            (is_wanted(names.email) || is_wanted(names.full_name) || names.former.iter().any(|name| is_wanted(name)))
                 .then_some(NameMatch::SelfAsserted)
         }
     }
 
-    fn only(&self, name: &str, mut candidates: Vec<FoundPerson>) -> Result<Option<FoundPerson>, Rejection> {
+    fn at_most_one(&self, name: &str, mut candidates: Vec<FoundPerson>) -> Result<Option<FoundPerson>, Rejection> {
         if candidates.len() <= 1 {
             return Ok(candidates.pop());
         }
@@ -187,15 +188,15 @@ impl State {
                 .unwrap_or_default();
         };
         self.display_name(principal.as_str())
-            .map_or_else(|| principal.to_string(), |shown| format!("{principal}, who is {shown}"))
+            .map_or_else(|| principal.to_string(), |display| format!("{principal}, who is {display}"))
     }
 
-    fn of_login(&self, principal: &PrincipalName, matched: NameMatch) -> FoundPerson {
-        let entity = self.areas.entities.of_principal(principal).map(|(entry, _)| entry.id);
+    fn person_for_login(&self, principal: &PrincipalName, matched: NameMatch) -> FoundPerson {
+        let entity = self.areas.entities.entity_for(principal).map(|(entry, _)| entry.id);
         FoundPerson { principals: self.areas.entities.all_logins_of(principal), entity, matched }
     }
 
-    fn of_entity(&self, id: EntityId, matched: NameMatch) -> FoundPerson {
+    fn person_for_entity(&self, id: EntityId, matched: NameMatch) -> FoundPerson {
         FoundPerson { principals: self.areas.entities.principals_below(vec![id]), entity: Some(id), matched }
     }
 }
@@ -204,6 +205,6 @@ impl FoundPerson {
     /// The error for a name that nobody has.
     #[must_use]
     pub fn unknown(name: &str) -> Rejection {
-        Rejection::not_found("person", limits::cut(name.trim().to_owned(), limits::ENTITY_NAME_BYTES_MAX))
+        Rejection::not_found("person", limits::truncate(name.trim().to_owned(), limits::ENTITY_NAME_BYTES_MAX))
     }
 }

@@ -39,9 +39,10 @@ impl Journal {
     fn with(rules: &[Rule], rows: Vec<ProtectionRow>) -> Journal {
         let (environment, created_by) = (EnvironmentName::parse("production").unwrap(), PrincipalName::parse("root").unwrap());
         let mut settings = Protection::default();
-        settings
-            .take(ProtectionRow::Canary(Canary { environment, secret: SecretId(CANARY), created_by, created: Stamp(0) }.into()));
-        rows.into_iter().for_each(|row| settings.take(row));
+        settings.load_row(ProtectionRow::Canary(
+            Canary { environment, secret: SecretId(CANARY), created_by, created: Stamp(0) }.into(),
+        ));
+        rows.into_iter().for_each(|row| settings.load_row(row));
         Journal {
             detector: Detector::for_replay(&settings, rules),
             findings: Vec::new(),

@@ -70,7 +70,7 @@ fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
     let sources = names(FOREIGN_NETWORK + 2, |index| {
         let address = [1 + (index / 256) as u8, index as u8, 0, 1].into();
         let user_agents = ["holdfast holdfast-rust/0.2.0", "app.py holdfast-python", "Go-http-client/2.0", "curl/8.5.0", ""];
-        Source::of_client(1, Some(address), user_agents[index % user_agents.len()])
+        Source::for_client(1, Some(address), user_agents[index % user_agents.len()])
     });
     let (mut workload, mut journal, mut incidents) = (Workload::new(seed), Journal::new(rules), Vec::new());
     let mut order: Vec<u64> = (0..10).collect();

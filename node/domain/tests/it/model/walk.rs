@@ -4,13 +4,13 @@ use super::draft::{self, Draft, DraftAsk, DraftChange, DraftValue, PLACES, Ticke
 use super::naive::{Asking, Life, Model, No, Policy, Secret, Token, Told, Version};
 use super::wish::{Allow, Change, Expect, Said, Value, Which, Wish, token_hash};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
-use node_domain::command::{Founding, Upkeep};
+use node_domain::command::{BootstrapSpec, SystemCommand};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
-use node_domain::members::{Build, MembersUpkeep, Seat};
+use node_domain::members::{Build, MembersSystemCommand, Placement};
 use node_domain::policy::Rule;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::secret::VersionState;
-use node_domain::{Answer, Ask, Batch, Command, Decision, Event, Head, Rejection, State};
+use node_domain::{Batch, Command, CommandReply, Decision, Event, Head, Rejection, RequestMeta, State};
 use proto_record::codec::{self, Kind};
 use std::collections::{BTreeMap, HashMap};
 
@@ -60,14 +60,15 @@ impl Walk {
         let name = |name: &str| EnvironmentName::parse(name).unwrap();
         let environments =
             PLACES.iter().enumerate().map(|(at, place)| (name(place), [at as u8; 16], WRAPPED_KEY_MARK.into())).collect();
-        let founding = Command::Found(Box::new(Founding { environments, root_token: token_hash(0), keys: None }));
+        let founding = Command::Found(Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }));
         let asking = Asking { now: walk.now, token: None, request: u64::MAX, content: 0 };
         walk.decide(&asking, founding).expect("a new cluster can be founded");
         // Its only member understands all that there is.
-        let (member, build) = ((1, Seat { zone: String::new(), voter: true }), Build { level: 2, version: String::new() });
-        for upkeep in [MembersUpkeep::See { members: vec![member] }, MembersUpkeep::Announce { node: 1, build }] {
+        let (member, build) = ((1, Placement { zone: String::new(), voter: true }), Build { level: 2, version: String::new() });
+        for upkeep in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
             let asking = Asking { now: walk.now, token: None, request: walk.draw(), content: 0 };
-            walk.decide(&asking, Command::Upkeep(Box::new(Upkeep::Members(upkeep)))).expect("members are taken as they are");
+            walk.decide(&asking, Command::System(Box::new(SystemCommand::Members(upkeep))))
+                .expect("members are taken as they are");
         }
         (walk.model.records, walk.model.stamp) = (walk.replayed.revision().0, walk.replayed.stamp().0);
         walk.people();
@@ -175,8 +176,8 @@ impl Walk {
     }
 
     /// Decides on the head, folds into the replay, and checks every invariant.
-    fn decide(&mut self, asking: &Asking, command: Command) -> Result<Answer, Rejection> {
-        let ask = Ask {
+    fn decide(&mut self, asking: &Asking, command: Command) -> Result<CommandReply, Rejection> {
+        let ask = RequestMeta {
             credential: asking.token.map(token_hash),
             request: u128::from(asking.request).to_be_bytes(),
             fingerprint: asking.content,
@@ -190,10 +191,10 @@ impl Walk {
         assert_eq!(self.head.revision(), self.replayed.revision());
         if let Err(rejection) = &answer {
             assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, noticed @ ..]
-                if recorded == rejection && noticed.iter().all(Event::is_aside)));
+                if recorded == rejection && noticed.iter().all(Event::is_side_effect)));
         }
         // Alerts stand beside what was asked: the model knows nothing of them but their records.
-        let noticed = decision.events.iter().filter(|event| event.is_aside()).count() as u64;
+        let noticed = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
         (self.model.records, self.model.stamp) = (self.model.records + noticed, self.model.stamp + noticed);
         for event in &decision.events {
             *self.seen.entry(sight(event)).or_default() += 1;
@@ -206,12 +207,12 @@ impl Walk {
     fn compare(&self) {
         let (state, model) = (&self.replayed, &self.model);
         assert_eq!((state.revision().0, state.stamp().0), (model.records, model.stamp));
-        let places: Vec<_> = state.environments().map(|environment| environment.about.name.to_string()).collect();
+        let places: Vec<_> = state.environments().map(|environment| environment.metadata.name.to_string()).collect();
         assert_eq!(places, model.places);
         let mut secrets: Vec<Secret> = state
             .environments()
             .flat_map(|environment| {
-                environment.secrets.values().map(|secret| seen_secret(environment.about.name.as_str(), secret))
+                environment.secrets.values().map(|secret| seen_secret(environment.metadata.name.as_str(), secret))
             })
             .collect();
         secrets.sort_by_key(|secret| secret.id);
@@ -375,12 +376,12 @@ fn whole_or_not(sealed: Sealed, quality: DraftValue) -> Value {
 }
 
 /// The domain's answer in the model's words.
-fn told(answer: &Result<Answer, Rejection>) -> Result<Told, No> {
+fn told(answer: &Result<CommandReply, Rejection>) -> Result<Told, No> {
     match answer {
-        Ok(Answer::Done) => Ok(Told::Done),
-        Ok(Answer::Written { version, expires }) => Ok(Told::Wrote(*version, expires.map(|end| end.0))),
-        Ok(Answer::Versions(versions)) => Ok(Told::Versions(versions.clone())),
-        Ok(Answer::Readable(items)) => {
+        Ok(CommandReply::Done) => Ok(Told::Done),
+        Ok(CommandReply::Written { version, expires }) => Ok(Told::Wrote(*version, expires.map(|end| end.0))),
+        Ok(CommandReply::Versions(versions)) => Ok(Told::Versions(versions.clone())),
+        Ok(CommandReply::Readable(items)) => {
             let item = |item: &Result<node_domain::decide::Readable, Rejection>| match item {
                 Ok(found) => Ok((found.secret.0, found.version.number, found.version.seal.digest, found.index.0)),
                 Err(rejection) => Err(no(rejection)),

@@ -2,12 +2,12 @@
 
 use crate::invariants::WRAPPED_KEY_MARK;
 use node_domain::Command;
-use node_domain::command::{Expectation, Founding, Selection, TokenWish, TransactChange, TransactItem};
+use node_domain::command::{BootstrapSpec, Expectation, Selection, TokenSpec, TransactChange, TransactItem};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::Sealed;
-use node_domain::secret::{AboutChange, SecretType};
+use node_domain::secret::{MetadataPatch, SecretType};
 
 /// A value as its digest, and whether it came whole.
 #[derive(Clone, Debug)]
@@ -111,14 +111,14 @@ fn policy(name: &str) -> PolicyName {
     PolicyName::parse(name).unwrap()
 }
 
-fn about(said: &Said) -> AboutChange {
-    AboutChange {
+fn about(said: &Said) -> MetadataPatch {
+    MetadataPatch {
         owner: said.owner.clone(),
         kind: said.kind,
         tags: said.tags.clone(),
         max_versions: said.max_versions,
         ttl_ms: said.ttl_ms,
-        ..AboutChange::default()
+        ..MetadataPatch::default()
     }
 }
 
@@ -233,7 +233,7 @@ impl Wish {
                     wrapped_key: WRAPPED_KEY_MARK.into(),
                 }
             }
-            Wish::CreateToken { number, principal, policies, ttl_ms } => Command::CreateToken(Box::new(TokenWish::plain(
+            Wish::CreateToken { number, principal, policies, ttl_ms } => Command::CreateToken(Box::new(TokenSpec::plain(
                 token_hash(*number),
                 PrincipalName::parse(principal).unwrap(),
                 policies.iter().map(|name| policy(name)).collect(),
@@ -241,7 +241,7 @@ impl Wish {
             ))),
             Wish::LookupSelf => Command::LookupSelf,
             Wish::ListTokens => Command::ListTokens,
-            Wish::Revoke { number } => Command::RevokeToken { accessor: Accessor::of(&token_hash(*number)) },
+            Wish::Revoke { number } => Command::RevokeToken { accessor: Accessor::from_hash(&token_hash(*number)) },
             Wish::PutPolicy { name, rules } => Command::PutPolicy { name: policy(name), rules: rules.iter().map(rule).collect() },
             Wish::ReadPolicy { name } => Command::ReadPolicy { name: policy(name) },
             Wish::ListPolicies => Command::ListPolicies,
@@ -256,7 +256,9 @@ impl Wish {
                 subject: "x//y".into(),
                 rejection: node_domain::Rejection::invalid("it does not parse"),
             },
-            Wish::FoundAgain => Command::Found(Box::new(Founding { environments: Vec::new(), root_token: [99; 32], keys: None })),
+            Wish::FoundAgain => {
+                Command::Found(Box::new(BootstrapSpec { environments: Vec::new(), root_token: [99; 32], keys: None }))
+            }
             _ => Command::ListEnvironments,
         }
     }

@@ -9,8 +9,8 @@ pub(crate) mod dice;
 use book::{Book, CAPABILITIES, PLACES, Question, universe};
 use dice::Dice;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
-use node_domain::policy::{Asking, Capabilities, Capability, Conditions, Grants, Hours, PathPattern, Policy, Rule};
-use node_domain::token::{Terms, Token};
+use node_domain::policy::{AccessContext, Capabilities, Capability, Conditions, Grants, Hours, PathPattern, Policy, Rule};
+use node_domain::token::{Token, TokenLimits};
 use node_domain::{Event, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,9 +80,9 @@ fn token(holder: &book::Holder, at: usize) -> Token {
         login: node_domain::token::Login::Token,
         mfa: false,
         expires: None,
-        terms: Terms {
+        terms: TokenLimits {
             environments: holder.bound_to.iter().map(|name| EnvironmentName::parse(name).unwrap()).collect(),
-            ..Terms::default()
+            ..TokenLimits::default()
         },
     }
 }
@@ -91,7 +91,7 @@ fn token(holder: &book::Holder, at: usize) -> Token {
 fn engine(state: &State, token: &Token, question: &Question) -> bool {
     let token = &Token { mfa: question.mfa, created: Stamp((question.now_s - question.age_s) * 1_000_000), ..token.clone() };
     let address = question.address.as_ref().map(|address| address.text().parse().unwrap());
-    let asking = Asking { address, ..Asking::at(token, Stamp(question.now_s * 1_000_000)) };
+    let asking = AccessContext { address, ..AccessContext::at(token, Stamp(question.now_s * 1_000_000)) };
     let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
     if question.listing {
         let place = place.expect("only an environment is listed");
@@ -102,11 +102,11 @@ fn engine(state: &State, token: &Token, question: &Question) -> bool {
     let explained = state.explain(&asking, capability, place.as_ref(), &question.subject);
     assert_eq!(explained.verdict.is_allowed(), allowed, "an explanation says something else");
     if token.terms.environments.is_empty() {
-        let counting = |deny| explained.considered.iter().any(|rule| rule.unmet.is_none() && rule.ground.rule().deny == deny);
+        let counting = |deny| explained.considered.iter().any(|rule| rule.unmet.is_none() && rule.rule_ref.rule().deny == deny);
         assert_eq!(counting(false) && !counting(true), allowed, "the rules that are listed say something else: {explained:?}");
     }
     if let (Some(place), "list") = (&place, question.word) {
-        assert_eq!(state.sight(&asking, place).shows(&question.subject), allowed, "a listing shows something else");
+        assert_eq!(state.list_filter(&asking, place).allows(&question.subject), allowed, "a listing shows something else");
     }
     allowed
 }
@@ -127,7 +127,7 @@ fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() 
             assert_eq!(said, expected.allowed, "world {world}: {:?}\n{question:?}\n{:#?}", book.holders[at], book);
             if let Some(place) = question.place.as_ref().filter(|_| !question.listing) {
                 let (place, word) = (EnvironmentName::parse(place).unwrap(), Capability::parse(question.word).unwrap());
-                let unbound = Token { terms: Terms::default(), ..tokens[at].clone() };
+                let unbound = Token { terms: TokenLimits::default(), ..tokens[at].clone() };
                 let at_times = state.token_could(&unbound, word, Some(&place), &question.subject);
                 assert_eq!(at_times, book.counts_still(&book.holders[at], &question), "world {world}: {question:?}\n{book:#?}");
             }
@@ -212,12 +212,12 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
         let book = Book::draw(&mut dice);
         let named: BTreeMap<_, _> = book.policies.iter().map(|(name, rules)| (name, rules.iter().map(rule).collect())).collect();
         let policies: Vec<_> = named.into_iter().map(|(name, rules)| policy(name, rules)).collect();
-        let quick = Grants::of(policies.iter().cloned());
-        let slow = Grants::of(policies.into_iter().chain(fillers.iter().cloned()));
+        let quick = Grants::compile(policies.iter().cloned());
+        let slow = Grants::compile(policies.into_iter().chain(fillers.iter().cloned()));
         for _ in 0..20 {
             let question = Question::draw(&mut dice);
             let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
-            let circumstances = node_domain::policy::Circumstances {
+            let circumstances = node_domain::policy::ConditionContext {
                 address: question.address.as_ref().map(|address| address.text().parse().unwrap()),
                 now: Stamp(question.now_s * 1_000_000),
                 clock: ClockTime(question.now_s * 1_000_000),
@@ -225,11 +225,11 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
                 token_created: Stamp((question.now_s - question.age_s) * 1_000_000),
             };
             let judge = |grants: &Grants| match (&place, question.listing) {
-                (Some(place), true) => grants.judge_listing(place, &question.subject, &circumstances).is_allowed(),
+                (Some(place), true) => grants.evaluate_listing(place, &question.subject, &circumstances).is_allowed(),
                 _ => {
                     let capability = Capability::parse(question.word).unwrap();
-                    let verdict = grants.judge(capability, place.as_ref(), &question.subject, &circumstances);
-                    assert!(verdict.ground().is_none_or(|ground| ground.rule().is_about(
+                    let verdict = grants.evaluate(capability, place.as_ref(), &question.subject, &circumstances);
+                    assert!(verdict.deciding_rule().is_none_or(|ground| ground.rule().matches(
                         capability,
                         place.as_ref(),
                         &question.subject
@@ -252,14 +252,14 @@ fn the_rule_that_is_named_is_the_first_by_name_of_policy_and_place_in_it() {
         for _ in 0..100 {
             let at = dice.below(book.holders.len());
             let question = Question { listing: false, ..Question::draw(&mut dice) };
-            let token = Token { terms: Terms::default(), ..token(&book.holders[at], at) };
+            let token = Token { terms: TokenLimits::default(), ..token(&book.holders[at], at) };
             let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
-            let asking = Asking::at(&token, Stamp(question.now_s * 1_000_000));
+            let asking = AccessContext::at(&token, Stamp(question.now_s * 1_000_000));
             let capability = Capability::parse(question.word).unwrap();
             let explained = state.explain(&asking, capability, place.as_ref(), &question.subject);
-            let first = |deny| explained.considered.iter().find(|rule| rule.unmet.is_none() && rule.ground.rule().deny == deny);
-            let expected = first(true).or(first(false)).map(|rule| &rule.ground);
-            assert_eq!(explained.verdict.ground(), expected);
+            let first = |deny| explained.considered.iter().find(|rule| rule.unmet.is_none() && rule.rule_ref.rule().deny == deny);
+            let expected = first(true).or(first(false)).map(|rule| &rule.rule_ref);
+            assert_eq!(explained.verdict.deciding_rule(), expected);
             named += usize::from(expected.is_some());
         }
     }

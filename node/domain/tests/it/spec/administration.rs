@@ -7,12 +7,12 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationUpkeep, GrantRecord, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Term,
+    AdministrationSystemCommand, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
-use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::{IdentityCommand, PasswordChange};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
@@ -60,7 +60,9 @@ fn expire_after(ms: u64) -> Request {
     Box::new(move |world| {
         world.now = world.now.plus_ms(ms);
         let record = Box::new(world.state.areas().administration.grants().next().unwrap().clone());
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Administration(AdministrationUpkeep::Expire(record)))))
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Administration(AdministrationSystemCommand::Expire(
+            record,
+        )))))
     })
 }
 
@@ -78,8 +80,11 @@ fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before()
 
 #[test]
 fn events_rows_and_requests_keep_their_bytes() {
-    let terms =
-        [Term::Temporary { expires: Stamp(1) }, Term::Delegated { expires: Stamp(2), written: Stamp(3) }, Term::Requested];
+    let terms = [
+        GrantTerms::Temporary { expires: Stamp(1) },
+        GrantTerms::Delegated { expires: Stamp(2), written: Stamp(3) },
+        GrantTerms::Requested,
+    ];
     let grantees =
         ["user/a", "machine/a", "entity/a", "group/a", "issuer/a", "cert-role/a"].map(|text| Grantee::parse(text).unwrap());
     let record = |(to, term)| GrantRecord { to, entry: Some(EntityId([1; 16])), policy: policy("p"), by: principal("ana"), term };
@@ -87,7 +92,7 @@ fn events_rows_and_requests_keep_their_bytes() {
     let rows = [AdministrationRow::Grant(records[0].clone()), AdministrationRow::Confirmed(principal("ben"), Stamp(4))];
     let mut loaded = Administration::default();
     for row in &rows {
-        loaded.take(row.clone());
+        loaded.load_row(row.clone());
     }
     assert_eq!(loaded.rows().collect::<Vec<_>>(), rows);
     let events = [

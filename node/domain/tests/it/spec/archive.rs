@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::golden::assert_golden;
-use node_domain::areas::archive::{Archive, ArchiveEvent, ArchiveUpkeep, ArchivedSegment};
-use node_domain::areas::{Area, AreaEvent, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::archive::{Archive, ArchiveEvent, ArchiveSystemCommand, ArchivedSegment};
+use node_domain::areas::{Area, AreaEvent, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::ARCHIVE_LEVEL;
 use node_domain::{Command, Event};
@@ -16,8 +16,8 @@ fn segment(first: u64, last: u64) -> ArchivedSegment {
 }
 
 fn stored(first: u64, last: u64) -> Request {
-    let upkeep = AreaUpkeep::Archive(ArchiveUpkeep::Stored(segment(first, last)));
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Area(upkeep))))
+    let upkeep = AreaSystemCommand::Archive(ArchiveSystemCommand::Stored(segment(first, last)));
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Area(upkeep))))
 }
 
 /// Every member understands the archive, and then these records have come to lie in it.
@@ -33,7 +33,7 @@ fn what_lies_in_the_store_is_on_the_journal_and_the_next_segment_follows_it() {
     let asked = given([added("live", 1)]).when("nobody", archived(1, 3)).by("holdfast");
     let line = "journal.archived - journal/00000000000000000001-abababab.segment done";
     let world = asked.recording([line]).then_is_done();
-    assert_eq!(world.state.areas().archive.holding(Revision(2)), Some(&segment(1, 3)));
+    assert_eq!(world.state.areas().archive.segment_of(Revision(2)), Some(&segment(1, 3)));
     // A segment of another node begins before the end of the one that was stored last.
     let world = world.when("nobody", stored(2, 5)).then_is_done();
     assert_eq!(world.state.areas().archive.newest(), Revision(5));
@@ -71,8 +71,8 @@ fn bytes_of_the_archives_events_never_drift() {
 #[test]
 fn a_record_is_found_where_segments_overlap_and_not_where_a_timeline_left_a_gap() {
     let mut archive = Archive::default();
-    [(1, 10), (8, 20), (41, 50)].into_iter().for_each(|(first, last)| archive.take(segment(first, last)));
-    let first = |record| archive.holding(Revision(record)).map(|segment| segment.first.0);
+    [(1, 10), (8, 20), (41, 50)].into_iter().for_each(|(first, last)| archive.load_row(segment(first, last)));
+    let first = |record| archive.segment_of(Revision(record)).map(|segment| segment.first.0);
     assert_eq!([1, 9, 11, 20, 21, 41, 50, 51].map(first), [Some(1), Some(1), Some(8), Some(8), None, Some(41), Some(41), None]);
     let oldest = |held| archive.oldest_before(Revision(held)).0;
     assert_eq!([0, 1, 15, 21, 30, 45, 51, 60].map(oldest), [0, 1, 1, 1, 30, 41, 41, 60]);
@@ -82,7 +82,7 @@ fn a_record_is_found_where_segments_overlap_and_not_where_a_timeline_left_a_gap(
 fn the_start_of_a_period_is_found_without_reading_a_segment() {
     let mut archive = Archive::default();
     for (first, last) in [(1, 10), (11, 20), (18, 30)] {
-        archive.take(ArchivedSegment { stamp: Stamp(last * 100), ..segment(first, last) });
+        archive.load_row(ArchivedSegment { stamp: Stamp(last * 100), ..segment(first, last) });
     }
     assert_eq!([0, 1_000, 1_001, 3_000, 3_001].map(|us| archive.last_before(Stamp(us)).0), [0, 0, 10, 20, 30]);
     assert_eq!(archive.after(Revision(10)).map(|segment| segment.last.0).collect::<Vec<_>>(), [20, 30]);

@@ -6,14 +6,14 @@ use crate::golden::assert_golden;
 use matrix::samples::Sample;
 use matrix::ways::{Takes, Way};
 use node_domain::areas::audit_streams::{
-    ApplicationEvent, AuditStreamsCommand as C, AuditStreamsEvent, AuditStreamsRow, AuditStreamsUpkeep, Destination, Stream,
-    StreamFailure, StreamKind,
+    ApplicationEvent, AuditStreamsCommand as C, AuditStreamsEvent, AuditStreamsRow, AuditStreamsSystemCommand, Destination,
+    Stream, StreamFailure, StreamKind,
 };
-use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{IdentityName, Revision, SecretPath, Stamp};
 use node_domain::operation::Operation;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -115,7 +115,7 @@ fn the_bytes_of_audit_stream_events_and_rows_never_change() {
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let of_event = |event| hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::AuditStreams(event))));
-    let of_row = |row| hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::AuditStreams(row)))));
+    let of_row = |row| hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::AuditStreams(row)))));
     let events = events.into_iter().map(|(name, event)| (name, of_event(event)));
     assert_golden("audit_streams", &events.chain(rows.map(|(name, row)| (name.to_owned(), of_row(row)))).collect::<Vec<_>>());
 }
@@ -169,20 +169,24 @@ fn with_stream(request: Request) -> Request {
     })
 }
 
-fn report(upkeep: AuditStreamsUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::AuditStreams(upkeep))))
+fn report(upkeep: AuditStreamsSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(upkeep))))
 }
 
 fn caught_up(called: &'static str) -> Request {
     Box::new(move |world| {
         let (version, through) = (stream(world, called).version, world.state.revision());
-        report(AuditStreamsUpkeep::Delivered { name: name(called), version, through })
+        report(AuditStreamsSystemCommand::Delivered { name: name(called), version, through })
     })
 }
 
 fn failed(called: &'static str) -> Request {
     Box::new(move |world| {
-        report(AuditStreamsUpkeep::Failed { name: name(called), version: stream(world, called).version, error: "refused".into() })
+        report(AuditStreamsSystemCommand::Failed {
+            name: name(called),
+            version: stream(world, called).version,
+            error: "refused".into(),
+        })
     })
 }
 

@@ -3,8 +3,8 @@
 use super::*;
 use node_domain::ids::{ClockTime, Stamp};
 use node_domain::limits;
-use node_domain::policy::{Circumstances, Conditions, Hours, Rule, Unmet};
-use node_domain::token::{Terms, Token};
+use node_domain::policy::{ConditionContext, Conditions, Hours, Rule, UnmetCondition};
+use node_domain::token::{Token, TokenLimits};
 
 /// Every minute of the week.
 const ALL_WEEK: &str = "00:00-24:00";
@@ -133,8 +133,8 @@ fn conditions_that_no_door_makes_are_refused() {
 fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
     let world = given([holds_token("ana", &["root"], 0), added("a", 1), added_in("staging", "a", 1)]);
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
-    let bound = Token { terms: Terms { environments: vec![environment("staging")], ..Terms::default() }, ..token };
-    let asking = node_domain::policy::Asking::at(&bound, world.now);
+    let bound = Token { terms: TokenLimits { environments: vec![environment("staging")], ..TokenLimits::default() }, ..token };
+    let asking = node_domain::policy::AccessContext::at(&bound, world.now);
     let ask = |place: Option<&str>| {
         let place = place.map(environment);
         let permit = world.state.authorize(&asking, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());
@@ -145,7 +145,7 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
     assert_eq!(ask(None).unwrap_err(), "ana may not list a in the system: the token is valid in staging only");
     let listing = |place: &str| world.state.authorize_listing(&asking, &environment(place), String::new()).is_ok();
     assert!(listing("staging") && !listing("production"));
-    let shows = |place: &str| world.state.sight(&asking, &environment(place)).shows("a");
+    let shows = |place: &str| world.state.list_filter(&asking, &environment(place)).allows("a");
     assert!(shows("staging") && !shows("production"));
 }
 
@@ -159,23 +159,23 @@ fn at(day: u64, hour: u64, minute: u64) -> ClockTime {
 #[test]
 fn hours_are_days_and_a_window_in_utc() {
     let office = Hours::parse("mon-fri/08:00-18:00").unwrap();
-    assert!(office.hold_at(at(0, 8, 0)) && office.hold_at(at(4, 17, 59)));
-    assert!(!office.hold_at(at(0, 7, 59)) && !office.hold_at(at(0, 18, 0)) && !office.hold_at(at(5, 12, 0)));
+    assert!(office.contains(at(0, 8, 0)) && office.contains(at(4, 17, 59)));
+    assert!(!office.contains(at(0, 7, 59)) && !office.contains(at(0, 18, 0)) && !office.contains(at(5, 12, 0)));
 }
 
 #[test]
 fn a_window_past_midnight_belongs_to_the_day_it_starts() {
     let night = Hours::parse("fri/22:00-06:00").unwrap();
-    assert!(night.hold_at(at(4, 22, 0)) && night.hold_at(at(5, 5, 59)));
-    assert!(!night.hold_at(at(5, 6, 0)) && !night.hold_at(at(5, 22, 0)) && !night.hold_at(at(4, 5, 0)));
+    assert!(night.contains(at(4, 22, 0)) && night.contains(at(5, 5, 59)));
+    assert!(!night.contains(at(5, 6, 0)) && !night.contains(at(5, 22, 0)) && !night.contains(at(4, 5, 0)));
     let sunday = Hours::parse("sun/22:00-06:00").unwrap();
-    assert!(sunday.hold_at(at(7, 5, 0)), "the week goes round");
+    assert!(sunday.contains(at(7, 5, 0)), "the week goes round");
 }
 
 #[test]
 fn a_window_that_ends_where_it_starts_is_a_whole_day() {
     let day = Hours::parse("tue/08:00-08:00").unwrap();
-    assert!(day.hold_at(at(1, 8, 0)) && day.hold_at(at(2, 7, 59)) && !day.hold_at(at(1, 7, 59)) && !day.hold_at(at(2, 8, 0)));
+    assert!(day.contains(at(1, 8, 0)) && day.contains(at(2, 7, 59)) && !day.contains(at(1, 7, 59)) && !day.contains(at(2, 8, 0)));
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn hours_read_back_as_they_are_written() {
 #[test]
 fn an_address_that_is_not_known_never_gives_anything_away() {
     let conditions = Conditions { addresses: vec!["10.0.0.0/8".parse().unwrap()], ..Conditions::default() };
-    let circumstances = |address: Option<&str>| Circumstances {
+    let circumstances = |address: Option<&str>| ConditionContext {
         address: address.map(|text| text.parse().unwrap()),
         now: Stamp(0),
         clock: ClockTime(0),
@@ -214,6 +214,6 @@ fn an_address_that_is_not_known_never_gives_anything_away() {
     assert_eq!(conditions.unmet(false, &circumstances(Some("10.1.2.3"))), None);
     assert!(conditions.unmet(false, &circumstances(Some("11.1.2.3"))).is_some());
     assert!(conditions.unmet(true, &circumstances(Some("11.1.2.3"))).is_some());
-    assert_eq!(conditions.unmet(false, &circumstances(None)), Some(Unmet::AddressUnknown));
+    assert_eq!(conditions.unmet(false, &circumstances(None)), Some(UnmetCondition::AddressUnknown));
     assert_eq!(conditions.unmet(true, &circumstances(None)), None);
 }

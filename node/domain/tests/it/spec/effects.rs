@@ -40,7 +40,7 @@ fn every_record_has_the_stated_effect_and_a_restore_hides_no_change_of_access() 
 fn wrong_effect(event: &Event, before: &State, after: &State) -> Option<&'static str> {
     let secrets = |state: &State| state.environments().flat_map(|home| home.secrets.values().cloned()).collect::<Vec<_>>();
     // `audit totals` counts the records that name a secret.
-    let (effect, names_secret) = (event.operation().effect(), event.about_what().secret > 0);
+    let (effect, names_secret) = (event.operation().effect(), event.audit_target().secret > 0);
     if effect == Effect::Query && (event.is_change() || before.digest() != after.digest()) {
         Some("a query changes the state")
     } else if names_secret && (effect == Effect::SecretChange) != (secrets(before) != secrets(after)) {
@@ -59,7 +59,7 @@ fn wrong_rule(event: &Event, before: &State) -> Option<&'static str> {
         (_, rule) if event.operation() == Operation::ScanLeak => {
             (rule != AfterRestore::Review).then_some("a restore hides a leak")
         }
-        (_, AfterRestore::Ignore) if !event.is_change() || event.is_aside() => None,
+        (_, AfterRestore::Ignore) if !event.is_change() || event.is_side_effect() => None,
         _ if !event.is_change() => Some("a restore lists a record that changes nothing"),
         (Effect::AccessChange | Effect::Destination, AfterRestore::Lost | AfterRestore::Ignore) => {
             Some("a restore neither applies it again nor lists it for review")

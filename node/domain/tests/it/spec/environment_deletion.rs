@@ -7,9 +7,9 @@ use crate::invariants::holds;
 use node_domain::areas::{AreaRow, audit_streams::AuditStreamsRow};
 use node_domain::command::Selection;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
-use node_domain::keys::{KeysCommand, KeysPiece, KeysUpkeep, WrappedRoots};
+use node_domain::keys::{KeysCommand, KeysRow, KeysSystemCommand, WrappedKeys};
 use node_domain::operation::{LIFECYCLE_LEVEL, Operation};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, limits};
 use proto_record::codec::{self, Kind};
 
@@ -49,12 +49,14 @@ fn a_refusal_names_only_what_the_caller_may_list() {
 fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_one() {
     let mut world = given([upgraded()]);
     let sealed = world.seal("late");
-    let environments = world.state.environments().map(|home| (home.about.name.clone(), home.about.keys.clone())).collect();
-    let wrapped = WrappedRoots { environments, system: Vec::new() };
+    let environments = world.state.environments().map(|home| (home.metadata.name.clone(), home.metadata.keys.clone())).collect();
+    let wrapped = WrappedKeys { environments, system: Vec::new() };
     let world = world.and(done(delete_environment(HOME))).when("root", create_environment(HOME)).then_fails_with("try again");
     let world = world.and(done(recreate(2))).when("root", put_sealed("a", |_| sealed)).then_fails_with("does not have");
     let world = world.when("root", keys::rotate(HOME, 2)).then_fails_with("is at v2");
-    world.when("nobody", keys::upkeep(KeysUpkeep::RotateRoot { version: 2, wrapped })).then_fails_with("it will be retried");
+    world
+        .when("nobody", keys::upkeep(KeysSystemCommand::RotateRoot { version: 2, wrapped }))
+        .then_fails_with("it will be retried");
 }
 
 #[test]
@@ -99,22 +101,21 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
         if asked.answer.is_ok() {
             deletions += 1;
             assert_eq!(asked.world.state.check_digest(), Ok(()), "{operation:?}");
-            let named =
-                asked.world.state.pieces().filter(|piece| holds(&codec::encode(Kind::StatePiece, piece), b"\x0aproduction"));
+            let named = asked.world.state.rows().filter(|piece| holds(&codec::encode(Kind::StateRow, piece), b"\x0aproduction"));
             leftovers.extend(named.filter(|piece| !may_remain(piece)).map(|piece| format!("{operation:?}: {piece:?}")));
         }
     }
     assert!(deletions > 100 && leftovers.is_empty(), "after {deletions} deletions: {leftovers:#?}");
 }
 
-fn may_remain(piece: &Piece) -> bool {
+fn may_remain(piece: &StateRow) -> bool {
     use node_domain::areas::changes::ChangesRow;
-    use node_domain::guard::GuardPiece;
+    use node_domain::guard::GuardRow;
     match piece {
-        Piece::Keys(KeysPiece::Deleted(..)) | Piece::Policy(_) | Piece::Token(_) => true,
-        Piece::Guard(GuardPiece::Promotion(plan)) => !plan.is_open(plan.created),
-        Piece::Guard(GuardPiece::Alert(_) | GuardPiece::Rule(_)) => true,
-        Piece::Area(row) => match &**row {
+        StateRow::Keys(KeysRow::Deleted(..)) | StateRow::Policy(_) | StateRow::Token(_) => true,
+        StateRow::Guard(GuardRow::Promotion(plan)) => !plan.is_open(plan.created),
+        StateRow::Guard(GuardRow::Alert(_) | GuardRow::Rule(_)) => true,
+        StateRow::Area(row) => match &**row {
             AreaRow::Changes(ChangesRow::Request(request)) => request.closure.is_some(),
             row => matches!(row, AreaRow::AuditStreams(AuditStreamsRow::Retention(..))),
         },

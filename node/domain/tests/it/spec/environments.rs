@@ -7,10 +7,10 @@ use node_domain::{Command, Event, limits};
 fn an_environment_is_made_with_its_first_key() {
     let asked = given([]).when("root", create_environment("qa")).recording(["environment.create qa - done"]);
     let made = asked.world.state.environment(&environment("qa")).unwrap();
-    assert_eq!(made.about.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
+    assert_eq!(made.metadata.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
     assert!(made.secrets.is_empty());
     let Event::EnvironmentCreated { wrapped_key, key_digest, .. } = &asked.decision.events[0] else { panic!("it was made") };
-    assert_eq!(made.about.keys[0].1, wrapped_key, "the state has the key");
+    assert_eq!(made.metadata.keys[0].1, wrapped_key, "the state has the key");
     assert_eq!(*key_digest, *blake3::hash(wrapped_key).as_bytes(), "the journal has its digest");
     asked.when("root", put_in("qa", "a")).then_writes(1);
 }

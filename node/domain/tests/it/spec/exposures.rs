@@ -5,22 +5,26 @@ use super::*;
 use crate::golden::{assert_golden, hex};
 use matrix::samples::Sample;
 use matrix::ways::Way;
-use node_domain::areas::exposures::{self, Access, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresUpkeep, VersionId};
+use node_domain::areas::exposures::{
+    self, Access, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresSystemCommand, VersionId,
+};
 use node_domain::areas::scan::ScanCommand;
-use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::{ConnectionName, IdentityName, Revision, SecretId, Stamp};
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
 use node_domain::secret::OptionalStamp;
-use node_domain::secret::fingerprints::{Fingerprints, Generated, Origin, ValueKind};
+use node_domain::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, ValueKind};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
 pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     let sample = match operation {
         Operation::ExposureOpen => Sample::Beside(Box::new(given([added("live", 1)])), leak("live")),
-        Operation::ExposureIndex => Sample::Itself(upkeep(ExposuresUpkeep::Advance { through: Revision(1), is_unread: false })),
+        Operation::ExposureIndex => {
+            Sample::Itself(upkeep(ExposuresSystemCommand::Advance { through: Revision(1), is_unread: false }))
+        }
         Operation::ExposureReport => Sample::Asked(report(Vec::new())),
         Operation::ExposureSignOff => Sample::Asked(Box::new(|world| {
             world.establish_all([leak("live")]);
@@ -47,10 +51,10 @@ fn ask(command: AreaCommand) -> Request {
     })
 }
 
-fn upkeep(step: ExposuresUpkeep) -> Request {
+fn upkeep(step: ExposuresSystemCommand) -> Request {
     Box::new(|world| {
         upgraded()(world);
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Exposures(step))))
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Exposures(step))))
     })
 }
 
@@ -77,7 +81,11 @@ fn first_version(world: &World, at: &str) -> VersionId {
 /// The paths of the open exposures.
 fn open(world: &World) -> String {
     let all = node_domain::state::ExposureView::unrestricted(&world.state).list(|_| true);
-    all.iter().filter(|exposed| exposed.is_open()).map(|exposed| exposed.place.secret.path.as_str()).collect::<Vec<_>>().join(" ")
+    all.iter()
+        .filter(|exposed| exposed.is_open())
+        .map(|exposed| exposed.location.secret.path.as_str())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[test]
@@ -132,10 +140,10 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
     let (leaver, left) = world.state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).next().unwrap();
     let facts = vec![exposures::Fact::Known(first_version(&world, "a"), leaver.clone(), Access::Read)];
     for step in [
-        ExposuresUpkeep::Found { leaver, left, versions: Vec::new(), is_last: true },
-        ExposuresUpkeep::Advance { through: left, is_unread: true },
-        ExposuresUpkeep::Note { facts, archived: Some(Revision(1)) },
-        ExposuresUpkeep::Advance { through: left, is_unread: false },
+        ExposuresSystemCommand::Found { leaver, left, versions: Vec::new(), is_last: true },
+        ExposuresSystemCommand::Advance { through: left, is_unread: true },
+        ExposuresSystemCommand::Note { facts, archived: Some(Revision(1)) },
+        ExposuresSystemCommand::Advance { through: left, is_unread: false },
     ] {
         assert!(world.state.exposure_gap().is_some());
         world = world.when("root", upkeep(step)).then_is_done();
@@ -150,10 +158,10 @@ fn a_leaver_is_searched_again_when_the_archive_shows_a_token_with_another_name()
     let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
     world = world.and(done(disable("ana"))).and(upgraded());
     let left = world.state.areas().exposures.pending().next().unwrap().1;
-    let searched = || ExposuresUpkeep::Found { leaver: principal("ana"), left, versions: Vec::new(), is_last: true };
+    let searched = || ExposuresSystemCommand::Found { leaver: principal("ana"), left, versions: Vec::new(), is_last: true };
     let facts = vec![exposures::Fact::TokenCreated { creator: principal("ana"), name: principal("script") }];
-    let noted = ExposuresUpkeep::Note { facts, archived: Some(Revision(1)) };
-    for step in [searched(), noted, ExposuresUpkeep::Advance { through: left, is_unread: false }, searched()] {
+    let noted = ExposuresSystemCommand::Note { facts, archived: Some(Revision(1)) };
+    for step in [searched(), noted, ExposuresSystemCommand::Advance { through: left, is_unread: false }, searched()] {
         assert!(world.state.exposure_gap().is_some());
         world = world.when("root", upkeep(step)).then_is_done();
     }
@@ -167,9 +175,9 @@ fn a_program_with_a_token_name_for_each_job_leaves_room_for_people() {
     let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
     let mut world = given([upgraded()]).uncompared();
     let batches = facts.chunks(exposures::BATCH_SIZE);
-    world.establish_all(batches.map(|batch| upkeep(ExposuresUpkeep::Note { facts: batch.to_vec(), archived: None })));
+    world.establish_all(batches.map(|batch| upkeep(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })));
     let names = &world.state.areas().exposures.token_names;
-    assert_eq!(names.of(&principal("ana")), [principal("script")]);
+    assert_eq!(names.created_by(&principal("ana")), [principal("script")]);
     assert_eq!(["machine/ci", "ana"].map(|name| names.is_incomplete(&principal(name))), [true, false]);
 }
 
@@ -178,8 +186,9 @@ fn many_readers_become_a_group_and_rows_go_with_their_value() {
     let world = given([added("a", 1), done(leak("a"))]);
     let version = first_version(&world, "a");
     let facts = (0..500).map(|job| exposures::Fact::Known(version, principal(&format!("jwt/ci/{job}")), Access::Read)).collect();
-    let prune = || upkeep(ExposuresUpkeep::Prune { secrets: vec![version.secret] });
-    let world = world.when("root", upkeep(ExposuresUpkeep::Note { facts, archived: None })).when("root", prune()).then_is_done();
+    let prune = || upkeep(ExposuresSystemCommand::Prune { secrets: vec![version.secret] });
+    let world =
+        world.when("root", upkeep(ExposuresSystemCommand::Note { facts, archived: None })).when("root", prune()).then_is_done();
     let known = &world.state.areas().exposures;
     assert_eq!(known.value_rows(), 130);
     assert_eq!(["jwt/ci/499", "jwt/people/1", "ana"].map(|name| known.held_by(&[principal(name)].into()).len()), [1, 0, 0]);
@@ -203,8 +212,11 @@ fn a_rollback_after_the_clean_up_of_a_grant_is_exposed_again() {
 }
 
 fn all_fingerprints() -> Vec<Fingerprints> {
-    let kinds =
-        [(ValueKind::Credential, Generated::No), (ValueKind::Text, Generated::Here), (ValueKind::Setting, Generated::Elsewhere)];
+    let kinds = [
+        (ValueKind::Credential, GeneratedFor::No),
+        (ValueKind::Text, GeneratedFor::Here),
+        (ValueKind::Setting, GeneratedFor::Elsewhere),
+    ];
     let all = kinds.into_iter().flat_map(|(kind, generated)| {
         let origin = Origin { source: (SecretId(7), 2), created: vec![Stamp(4)], in_use_since: Stamp(5), generated };
         [None, Some(origin)].map(|origin| Fingerprints::Whole(kind, [3; 16]).with_origin(origin))
@@ -261,7 +273,7 @@ fn events_and_rows_keep_their_bytes() {
         R::Revocation(value, exposures::Revocation::Unidentified),
     ];
     let mut loaded = exposures::Exposures::default();
-    rows.iter().for_each(|row| loaded.take(row.clone()));
+    rows.iter().for_each(|row| loaded.load_row(row.clone()));
     assert_eq!(loaded.rows().collect::<Vec<_>>(), rows);
     let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Exposures(event))));
     let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();
@@ -279,6 +291,6 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
     },
     delete: |world, _| {
         let secrets = vec![world.secret("a").id];
-        world.establish_all([destroy("a"), upkeep(ExposuresUpkeep::Prune { secrets })]);
+        world.establish_all([destroy("a"), upkeep(ExposuresSystemCommand::Prune { secrets })]);
     },
 }];

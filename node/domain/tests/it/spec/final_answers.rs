@@ -3,12 +3,12 @@
 use super::matrix::full_world;
 use super::matrix::samples::{Sample, sample};
 use super::*;
-use node_domain::areas::leases::Which;
+use node_domain::areas::leases::LeaseSelector;
 use node_domain::command::Attempt;
 use node_domain::ids::Stamp;
 use node_domain::members::MembersEvent;
 use node_domain::operation::{FINAL_ANSWERS_LEVEL, Operation};
-use node_domain::state::{FinalAnswer, Piece};
+use node_domain::state::{FinalAnswer, StateRow};
 use node_domain::{Command, Event, Rejection, State, limits};
 
 /// A request id, and the fingerprint of a message.
@@ -28,7 +28,7 @@ fn attempt(attempt: Attempt, request: Request) -> Request {
 }
 
 fn stored(state: &State) -> Vec<FinalAnswer> {
-    state.pieces().filter_map(|piece| if let Piece::FinalAnswer(answer) = piece { Some(*answer) } else { None }).collect()
+    state.rows().filter_map(|piece| if let StateRow::FinalAnswer(answer) = piece { Some(*answer) } else { None }).collect()
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_refusal_holds_after_its_cause_is_gone() {
 
 #[test]
 fn a_success_that_changed_nothing_changes_nothing_later() {
-    let revoke_all = || leases::revoke_those(Which::Of(principal("root")));
+    let revoke_all = || leases::revoke_those(LeaseSelector::Of(principal("root")));
     let world = given([current(), leases::with_role(None)]).when_under(SAME, "root", revoke_all()).then_versions([0]);
     let world = world.when("root", leases::ask(leases::create())).then_is_done();
     world.when_under(SAME, "root", revoke_all()).then_is_done().when("root", revoke_all()).then_versions([1]);
@@ -160,7 +160,7 @@ fn a_refusal_expires_an_hour_after_its_first_attempt() {
 
 #[test]
 fn a_flood_of_refusals_is_bounded_and_evicts_no_receipt() {
-    let receipts = |state: &State| state.pieces().filter(|piece| matches!(piece, Piece::Receipt(_))).count();
+    let receipts = |state: &State| state.rows().filter(|piece| matches!(piece, StateRow::Receipt(_))).count();
     for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 1024)] {
         let refused = given([current(), added("a", 1)])
             .when("root", refused_by_node(Operation::SecretPut, Rejection::invalid("x".repeat(text_bytes))));

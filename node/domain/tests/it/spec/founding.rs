@@ -2,10 +2,10 @@
 
 use super::world::founding_of;
 use super::*;
-use node_domain::command::Founding;
+use node_domain::command::BootstrapSpec;
 use node_domain::{Command, limits};
 
-fn found(founding: Founding) -> Request {
+fn found(founding: BootstrapSpec) -> Request {
     Box::new(|_| Command::Found(Box::new(founding)))
 }
 
@@ -19,7 +19,7 @@ fn a_founding_makes_the_environments_the_policy_root_and_its_token() {
     ]);
     let state = &asked.world.state;
     assert_eq!(
-        state.environments().map(|environment| environment.about.name.as_str()).collect::<Vec<_>>(),
+        state.environments().map(|environment| environment.metadata.name.as_str()).collect::<Vec<_>>(),
         ["production", "staging"]
     );
     assert_eq!(state.policies().map(|policy| policy.name().as_str()).collect::<Vec<_>>(), ["root"]);
@@ -55,7 +55,7 @@ fn a_founding_names_at_most_256_environments() {
     let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|at| format!("e{at}")).collect();
     let environments = names.iter().map(|name| (environment(name), [1; 16], "key".into())).collect();
     newborn()
-        .when("root", found(Founding { environments, root_token: [0; 32], keys: None }))
+        .when("root", found(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
         .then_refuses("a cluster has at most 256 environments");
 }
 

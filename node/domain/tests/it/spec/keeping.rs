@@ -1,8 +1,8 @@
 //! What a write takes besides `update`: whoever may not change what is said of a secret, or destroy, does neither by writing.
 
 use super::*;
-use node_domain::members::SPARING_LEVEL;
-use node_domain::secret::{AboutChange, SecretType};
+use node_domain::members::PRUNE_GRACE_LEVEL;
+use node_domain::secret::{MetadataPatch, SecretType};
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
@@ -13,14 +13,14 @@ fn writes() -> Fact {
 
 /// Every member understands that versions are spared.
 fn spares() -> Fact {
-    members::all_understand(SPARING_LEVEL)
+    members::all_understand(PRUNE_GRACE_LEVEL)
 }
 
 fn numbers(world: &World, at: &str) -> Vec<u64> {
     world.secret(at).versions.iter().map(|version| version.number).collect()
 }
 
-fn putting_about(at: &'static str, about: AboutChange) -> Item {
+fn putting_about(at: &'static str, about: MetadataPatch) -> Item {
     Box::new(move |world| {
         let change = node_domain::command::TransactChange::Put { sealed: Box::new(world.seal("x")), about: Box::new(about) };
         node_domain::command::TransactItem { path: path(at), expect: None, change }
@@ -48,14 +48,14 @@ fn what_is_said_of_a_secret_that_stands_changes_by_metadata_alone() {
 
 #[test]
 fn a_new_secret_is_described_by_who_creates_it_and_saying_the_same_again_changes_nothing() {
-    let about = AboutChange { tags: Some(vec!["db".into(), "app".into()]), ..described("the password") };
+    let about = MetadataPatch { tags: Some(vec!["db".into(), "app".into()]), ..described("the password") };
     let asked = given([writes()]).when("ana", put_about("a", about.clone())).then_writes(1);
     let asked = asked.when("ana", put_about("a", about)).then_writes(2);
     let said = asked.decision.events.iter().find_map(|event| match event {
         node_domain::Event::SecretVersionAdded { about, .. } => Some(about.clone()),
         _ => None,
     });
-    assert_eq!(said, Some(AboutChange::default()), "the record says what changes");
+    assert_eq!(said, Some(MetadataPatch::default()), "the record says what changes");
 }
 
 #[test]
@@ -95,8 +95,8 @@ fn nobody_who_may_not_destroy_has_fewer_versions_kept_than_there_are() {
     assert_eq!(numbers(&world, "a"), [1, 2, 3]);
 }
 
-fn saying(name: &str, text: &str) -> AboutChange {
-    AboutChange { custom: Some([(name.to_owned(), text.to_owned())].into()), ..AboutChange::default() }
+fn saying(name: &str, text: &str) -> MetadataPatch {
+    MetadataPatch { custom: Some([(name.to_owned(), text.to_owned())].into()), ..MetadataPatch::default() }
 }
 
 /// Ana may say anything of `a`, which has so many versions.
@@ -159,7 +159,7 @@ fn nobody_has_a_token_with_fewer_rights_move_a_secret_to_where_he_may_destroy_it
             let hash = world.draw_hash();
             world.hold("ana", hash);
             let policies = names.iter().map(|name| policy(name)).collect();
-            node_domain::Command::CreateToken(Box::new(node_domain::token::TokenWish::plain(hash, principal("ana"), policies, 0)))
+            node_domain::Command::CreateToken(Box::new(node_domain::token::TokenSpec::plain(hash, principal("ana"), policies, 0)))
         })
     };
     let world = given(policies).and(added("app/db", 1)).when("root", holding(&["work", "own"])).then_is_done();
@@ -214,7 +214,7 @@ fn one_person_with_two_logins_pushes_out_nothing_of_somebody_else() {
 
 #[test]
 fn what_was_in_use_long_ago_goes_as_everything_does() {
-    let world = flooded("ana", 10).and(later_ms(node_domain::limits::SPARED_MS + HOUR_MS));
+    let world = flooded("ana", 10).and(later_ms(node_domain::limits::PRUNE_GRACE_MS + HOUR_MS));
     assert_eq!(numbers(&world, "a").first(), Some(&1));
     let world = world.when("ana", put("a")).then_writes(12).world;
     // The newest before it was in use since, and is spared in its turn.

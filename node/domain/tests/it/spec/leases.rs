@@ -4,13 +4,15 @@ mod walk;
 
 use super::*;
 use crate::golden::assert_golden;
-use node_domain::areas::leases::{Beginning, CredsRole, Lease, LeaseRow, LeasesCommand, LeasesEvent, LeasesUpkeep, Phase, Which};
-use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::{TokenWish, Upkeep};
+use node_domain::areas::leases::{
+    CredsRole, Lease, LeaseRow, LeaseSelector, LeaseSpec, LeasesCommand, LeasesEvent, LeasesSystemCommand, Phase,
+};
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::{SystemCommand, TokenSpec};
 use node_domain::guard::AlertKind;
 use node_domain::ids::{Accessor, ConnectionName, CredsRoleName, LeaseName, Stamp};
 use node_domain::operation::{ACL_LEVEL, LEASES_LEVEL};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event, limits};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -73,7 +75,7 @@ pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command +
         world.establish(asked);
         let lease = newest(world).name;
         if is_made {
-            world.establish(upkeep(LeasesUpkeep::Made { environment: environment(HOME), lease: lease.clone() }));
+            world.establish(upkeep(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));
         }
         request(lease)
     })
@@ -82,8 +84,9 @@ pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command +
 /// As `leased`, and it has been revoked.
 pub(crate) fn revoked(request: impl FnOnce(LeaseName) -> Command + 'static) -> Request {
     Box::new(move |world| {
-        let revoke =
-            leased(true, |lease| command(LeasesCommand::Revoke { environment: environment(HOME), which: Which::One(lease) }));
+        let revoke = leased(true, |lease| {
+            command(LeasesCommand::Revoke { environment: environment(HOME), which: LeaseSelector::One(lease) })
+        });
         let revoke = revoke(world);
         world.establish(revoke);
         request(newest(world).name)
@@ -94,29 +97,34 @@ pub(crate) fn command(asked: LeasesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Leases(asked)))
 }
 
-pub(crate) fn upkeep(asked: LeasesUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Leases(asked))))
+pub(crate) fn upkeep(asked: LeasesSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(asked))))
 }
 
 /// The node that leads says this of the newest lease.
-fn says(asked: impl FnOnce(LeaseName) -> LeasesUpkeep + 'static) -> Request {
+fn says(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
     Box::new(|world| upkeep(asked(newest(world).name)))
 }
 
 fn made() -> Request {
-    says(|lease| LeasesUpkeep::Made { environment: environment(HOME), lease })
+    says(|lease| LeasesSystemCommand::Made { environment: environment(HOME), lease })
 }
 
 fn expire() -> Request {
-    says(|lease| LeasesUpkeep::Expire { environment: environment(HOME), lease })
+    says(|lease| LeasesSystemCommand::Expire { environment: environment(HOME), lease })
 }
 
 fn end() -> Request {
-    says(|lease| LeasesUpkeep::End { environment: environment(HOME), lease })
+    says(|lease| LeasesSystemCommand::End { environment: environment(HOME), lease })
 }
 
 fn fail(failures: u32) -> Request {
-    says(move |lease| LeasesUpkeep::Fail { environment: environment(HOME), lease, failures, why: "the database is away".into() })
+    says(move |lease| LeasesSystemCommand::Fail {
+        environment: environment(HOME),
+        lease,
+        failures,
+        why: "the database is away".into(),
+    })
 }
 
 fn renew(increment_ms: u64) -> Request {
@@ -125,18 +133,18 @@ fn renew(increment_ms: u64) -> Request {
     })
 }
 
-pub(crate) fn revoke_those(which: Which) -> Request {
+pub(crate) fn revoke_those(which: LeaseSelector) -> Request {
     Box::new(|_| command(LeasesCommand::Revoke { environment: environment(HOME), which }))
 }
 
-fn forget_those(which: Which) -> Request {
+fn forget_those(which: LeaseSelector) -> Request {
     Box::new(|_| command(LeasesCommand::Forget { environment: environment(HOME), which }))
 }
 
 /// How many users can be removed now.
 fn removable_count(world: &World) -> usize {
     let leases = &world.state.areas().leases;
-    leases.ending_systems().map(|system| leases.ending(system, world.now).count()).sum()
+    leases.systems_with_removals().map(|system| leases.due_removals(system, world.now).count()).sum()
 }
 
 fn newest(world: &World) -> Lease {
@@ -266,9 +274,9 @@ fn a_lease_ends_when_its_time_is_up_or_its_token_ends_and_not_before() {
 #[test]
 fn the_last_use_of_a_token_gives_no_credentials() {
     let mut world = given([with_role(None)]);
-    let wish = TokenWish::plain(world.draw_hash(), principal("ana"), vec![policy("root")], 0);
+    let wish = TokenSpec::plain(world.draw_hash(), principal("ana"), vec![policy("root")], 0);
     let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenWish { uses_max: 1, ..wish })));
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 1, ..wish })));
     world.hold("ana", hash);
     let asked = world.when("ana", ask(create()));
     asked.then_refuses(
@@ -280,13 +288,13 @@ fn the_last_use_of_a_token_gives_no_credentials() {
 #[test]
 fn a_user_that_nobody_says_was_made_is_removed_when_it_is_clear_whether_it_was() {
     let world = given([with_role(None)]).when("root", ask(create())).then_is_done();
-    let made_by = newest(&world).made_by();
-    let revoked = world.clone().when("root", revoke_those(Which::Under("orders/".into()))).then_is_done();
+    let made_by = newest(&world).creation_deadline();
+    let revoked = world.clone().when("root", revoke_those(LeaseSelector::Under("orders/".into()))).then_is_done();
     assert_eq!(newest(&revoked).next_try, made_by);
-    let again = revoked.when("root", revoke_those(Which::One(newest(&world).name))).then_is_done();
+    let again = revoked.when("root", revoke_those(LeaseSelector::One(newest(&world).name))).then_is_done();
     assert_eq!(newest(&again).next_try, made_by, "whoever asks twice does not hurry it");
     let name = newest(&world).name;
-    let asked = world.and(later_ms(limits::LEASE_MAKING_MS)).when("nobody", made());
+    let asked = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", made());
     let world = asked.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
@@ -296,44 +304,46 @@ fn a_user_that_nobody_says_was_made_is_removed_when_it_is_clear_whether_it_was()
 fn the_user_of_a_lease_that_ends_is_removed_from_its_system_when_that_is_due() {
     let world = given([with_role(None)]).when("root", ask(create())).when("nobody", made()).then_is_done();
     assert_eq!(removable_count(&world), 0, "it is in force");
-    let world = world.when("root", revoke_those(Which::Under(String::new()))).then_is_done();
+    let world = world.when("root", revoke_those(LeaseSelector::Under(String::new()))).then_is_done();
     assert_eq!(removable_count(&world), 1);
     let world = world.when("nobody", fail(0)).then_is_done();
     assert_eq!(removable_count(&world), 0, "it has just been tried");
     let world = world.and(later_ms(limits::LEASE_WAIT_MS_MIN));
     assert_eq!(removable_count(&world), 1);
     let world = world.when("nobody", end()).then_is_done();
-    assert_eq!(world.state.areas().leases.ending_systems().count(), 0);
+    assert_eq!(world.state.areas().leases.systems_with_removals().count(), 0);
 }
 
 #[test]
 fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
     let world = given([with_role(None), granted("ana", "read", "creds/*"), granted("bob", "read", "creds/*")]);
-    let ana = || Which::Of(principal("ana"));
+    let ana = || LeaseSelector::Of(principal("ana"));
     let world = ["ana", "ana", "bob"]
         .into_iter()
         .fold(world, |world, who| world.when(who, ask(create())).when("nobody", made()).then_is_done());
     let others = newest(&world).name;
-    let asked = world.when("ana", revoke_those(Which::One(others)));
+    let asked = world.when("ana", revoke_those(LeaseSelector::One(others)));
     let asked = asked.then_denies("ana may not delete creds/orders in production: no rule allows it");
     let asked = asked.when("bob", revoke_those(ana()));
     let asked = asked.then_denies("bob may not delete creds/ in production: no rule allows it");
     let asked = asked.when("ana", revoke_those(ana())).then_versions([2]);
     let asked =
         asked.recording(["lease.revoke production leases of ana done"]).when("ana", revoke_those(ana())).then_versions([0]);
-    let asked =
-        asked.world.and(granted("gil", "delete", "creds/orders")).when("gil", revoke_those(Which::Under("orders/".into())));
+    let asked = asked
+        .world
+        .and(granted("gil", "delete", "creds/orders"))
+        .when("gil", revoke_those(LeaseSelector::Under("orders/".into())));
     let asked = asked.then_versions([1]);
-    let asked = asked.when("gil", forget_those(Which::Under("orders/".into())));
+    let asked = asked.when("gil", forget_those(LeaseSelector::Under("orders/".into())));
     assert!(asked.rejection().is_denial(), "{}", asked.rejection());
-    let asked = asked.when("root", forget_those(Which::Under("orders/".into()))).then_versions([3]);
+    let asked = asked.when("root", forget_those(LeaseSelector::Under("orders/".into()))).then_versions([3]);
     assert_eq!(count(&asked.world), 0);
 }
 
 #[test]
 fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
     let world = given([with_role(None)]).when("root", ask(create())).when("nobody", made()).then_is_done();
-    let mut world = world.when("root", revoke_those(Which::Under(String::new()))).then_is_done();
+    let mut world = world.when("root", revoke_those(LeaseSelector::Under(String::new()))).then_is_done();
     let alerts = |world: &World| world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Lease).count();
     let mut waits = Vec::new();
     for failures in 0..limits::LEASE_TRIES_MAX {
@@ -347,7 +357,7 @@ fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
     let asked = world
         .when("nobody", fail(0))
         .then_refuses(&format!("lease {name} is at in another removal attempt, not in the one that failed"));
-    let world = asked.when("root", revoke_those(Which::One(name))).then_is_done();
+    let world = asked.when("root", revoke_those(LeaseSelector::One(name))).then_is_done();
     assert!(!newest(&world).is_irrevocable() && newest(&world).next_try <= world.state.stamp(), "it is tried again now");
 }
 
@@ -355,12 +365,12 @@ fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
 fn a_request_that_is_asked_again_finds_its_lease() {
     let world = given([with_role(None)]).when_under((9, 7), "root", ask(create())).then_is_done();
     let world = world.when_under((9, 7), "root", ask(create())).then_is_done();
-    let found = world.state.areas().leases.asked_by(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
+    let found = world.state.areas().leases.find_by_request(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
     assert_eq!((count(&world), found), (1, Some(newest(&world).name)));
 }
 
-fn beginning() -> Beginning {
-    Beginning {
+fn beginning() -> LeaseSpec {
+    LeaseSpec {
         connection: ConnectionName::parse("orders-db").unwrap(),
         user: "hf_orders_x".into(),
         rights_of: "reader".into(),
@@ -427,8 +437,8 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     };
     let rows = [("role", LeaseRow::Role(place(), Arc::new(role(1000, 2000)))), ("lease", LeaseRow::Lease(Arc::new(row)))];
     lines.extend(rows.map(|(name, row)| {
-        let piece = Piece::Area(Box::new(AreaRow::Leases(row)));
-        (format!("row {name}"), hex(codec::encode(Kind::StatePiece, &piece)))
+        let piece = StateRow::Area(Box::new(AreaRow::Leases(row)));
+        (format!("row {name}"), hex(codec::encode(Kind::StateRow, &piece)))
     }));
     assert_golden("leases", &lines);
 }
@@ -438,7 +448,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["leases", "all-leases"],
         prepare: |world| with_role(None)(world),
         create: |world, _| world.establish_all([ask(create()), made()]),
-        delete: |world, _| world.establish_all([revoke_those(Which::One(newest(world).name)), end()]),
+        delete: |world, _| world.establish_all([revoke_those(LeaseSelector::One(newest(world).name)), end()]),
     },
     Turnover {
         caps: &["credentials-roles"],

@@ -11,10 +11,10 @@ pub(crate) mod ways;
 
 use super::*;
 use crate::golden::assert_golden;
-use node_domain::command::{Founding, TokenWish, Upkeep};
+use node_domain::command::{BootstrapSpec, SystemCommand, TokenSpec};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
-use node_domain::policy::{Asking, Capability, PathPattern, Whom};
+use node_domain::policy::{AccessContext, Capability, PathPattern, TestedCaller};
 use node_domain::replay;
 use node_domain::{Command, Rejection};
 use samples::{Sample, sample};
@@ -252,7 +252,7 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
         let Sample::Asked(request) = sample(*operation) else { continue };
         let asked = world.clone().when("root", request);
         let recorded = asked.decision.events.iter().find(|event| event.operation() == *operation);
-        let Some(replay::Asked::All(rights)) = recorded.map(replay::Asked::of) else { continue };
+        let Some(replay::Requirement::All(rights)) = recorded.map(replay::Requirement::from_event) else { continue };
         let (right, one) = (&rights[0], format!("{}x", rights[0].subject));
         if PathPattern::parse(&one).is_err() {
             continue;
@@ -262,11 +262,11 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
         let Sample::Asked(request) = sample(*operation) else { continue };
         let asked = world.when("kim", request);
         let was_allowed = !asked.answer.as_ref().is_err_and(Rejection::is_denial);
-        assert_eq!(was_allowed, operation.is_asked_below(), "{}: {:?}", operation.word(), asked.answer);
-        let replay::Asked::All(rights) = replay::Asked::of(&asked.decision.events[0]) else { continue };
+        assert_eq!(was_allowed, operation.has_prefix_subject(), "{}: {:?}", operation.word(), asked.answer);
+        let replay::Requirement::All(rights) = replay::Requirement::from_event(&asked.decision.events[0]) else { continue };
         let state = &asked.world.state;
         let token = state.token(&asked.world.credential("kim")).unwrap();
-        let asking = Asking::at(token, state.stamp());
+        let asking = AccessContext::at(token, state.stamp());
         assert_eq!(rights.iter().all(|right| right.is_held(state, &asking)), was_allowed, "{}: {rights:?}", operation.word());
     }
 }

@@ -4,16 +4,16 @@ use super::guard::{alerts, guard, sink};
 use super::keys::{ask, rotate, seal, unseal};
 use super::world::{ELSEWHERE, HOME, wrapped_key};
 use super::*;
-use node_domain::command::{TokenWish, Upkeep};
+use node_domain::command::{SystemCommand, TokenSpec};
 use node_domain::guard::{Difference, DifferenceKind, GuardCommand, PromotionItem, Severity};
 use node_domain::identity::{
-    Grants, IdentityCommand, IdentityEvent, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, TotpWish, UserWish, WrapWish,
+    Grants, IdentityCommand, IdentityEvent, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, TotpSpec, UserSpec, WrapSpec,
 };
 use node_domain::ids::{Accessor, IdentityName};
-use node_domain::keys::{KeysAnswer, KeysCommand, KeysUpkeep, WrappedRoots};
-use node_domain::policy::Asking;
-use node_domain::replay::Asked;
-use node_domain::{Answer, Command, Event, Rejection, limits};
+use node_domain::keys::{KeysCommand, KeysReply, KeysSystemCommand, WrappedKeys};
+use node_domain::policy::AccessContext;
+use node_domain::replay::Requirement;
+use node_domain::{Command, CommandReply, Event, Rejection, limits};
 
 const SEALED: &str = "environment production is sealed: run holdfast env unseal production";
 
@@ -39,7 +39,7 @@ fn newest_plan(world: &World) -> u64 {
 
 fn apply(id: u64) -> Request {
     Box::new(move |world| {
-        let count = world.state.guard().promotions.plan(id).map_or(0, |plan| plan.writing().count());
+        let count = world.state.guard().promotions.plan(id).map_or(0, |plan| plan.items_to_write().count());
         let sealed = (0..count).map(|at| world.seal(&format!("promoted {at}"))).collect();
         Command::Guard(Box::new(GuardCommand::ApplyPromotion { id, sealed }))
     })
@@ -78,7 +78,7 @@ fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
         let world = world.when("bob", approve(id)).and(done(seal(place)));
         let asking = |world: &World, who: &str| {
             let token = world.state.token_by_accessor(&world.accessor(who)).unwrap().clone();
-            let asking = Asking::at(&token, world.now);
+            let asking = AccessContext::at(&token, world.now);
             let plan = world.state.guard().promotions.plan(id).unwrap();
             world.state.may_see_promotion(&asking, plan)
         };
@@ -126,9 +126,9 @@ fn a_violation_points_to_nothing_in_a_sealed_environment() {
 fn bound_to_staging(who: &'static str) -> Fact {
     Box::new(move |world| {
         let name = policy(format!("of-{who}").leak());
-        let wish = TokenWish::plain(world.draw_hash(), principal(who), vec![name], 0);
+        let wish = TokenSpec::plain(world.draw_hash(), principal(who), vec![name], 0);
         let (hash, environments) = (wish.hash, vec![environment(ELSEWHERE)]);
-        world.establish(Command::CreateToken(Box::new(TokenWish { environments, ..wish })));
+        world.establish(Command::CreateToken(Box::new(TokenSpec { environments, ..wish })));
         world.hold(who, hash);
     })
 }
@@ -146,9 +146,9 @@ fn a_token_bound_to_environments_reaches_no_other_one_whatever_its_policies_say(
         assert!(asked.rejection().is_violation(), "{}", asked.rejection());
     }
     let token = elsewhere.world.state.token_by_accessor(&elsewhere.world.accessor("ana")).unwrap();
-    let asking = Asking::at(token, elsewhere.world.now);
-    assert!(!elsewhere.world.state.sight(&asking, &environment(HOME)).shows("a"));
-    assert!(elsewhere.world.state.sight(&asking, &environment(ELSEWHERE)).shows("a"));
+    let asking = AccessContext::at(token, elsewhere.world.now);
+    assert!(!elsewhere.world.state.list_filter(&asking, &environment(HOME)).allows("a"));
+    assert!(elsewhere.world.state.list_filter(&asking, &environment(ELSEWHERE)).allows("a"));
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn identity(command: IdentityCommand) -> Command {
 fn a_user() -> [Fact; 2] {
     let grants = Grants { policies: vec![policy("shared")], ttl_ms: 60_000, ..Grants::default() };
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
-    let wish = UserWish { name: called("ursula"), password, grants, requires_totp: false };
+    let wish = UserSpec { name: called("ursula"), password, grants, requires_totp: false };
     [done(put_policy("shared", vec![rule("read", "*")])), done(Box::new(|_| identity(IdentityCommand::CreateUser(wish))))]
 }
 
@@ -224,7 +224,7 @@ fn the_failure_that_locks_a_user_raises_an_alert_and_no_other_failure_does() {
 #[test]
 fn a_second_unwrapping_raises_an_alert_and_so_does_a_look_after_the_first() {
     let wish =
-        || WrapWish { hash: [9; 32], payload: wrapped_key("token"), about: "token of ana".into(), ttl_ms: 60_000, of: None };
+        || WrapSpec { hash: [9; 32], payload: wrapped_key("token"), about: "token of ana".into(), ttl_ms: 60_000, of: None };
     let wrap: Request = Box::new(move |_| identity(IdentityCommand::Wrap(wish())));
     let unwrap = || -> Request { Box::new(|_| Command::Login(Box::new(LoginCommand::Unwrap { hash: [9; 32] }))) };
     let look: Request = Box::new(|_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [9; 32] })));
@@ -248,14 +248,14 @@ fn a_second_unwrapping_raises_an_alert_and_so_does_a_look_after_the_first() {
 fn seals_and_rotations_raise_alerts_in_the_name_of_who_asked() {
     let root = |world: &World| {
         let keys = |home: &node_domain::state::Environment| {
-            let rewrapped = home.about.keys.iter().map(|(version, _)| (*version, wrapped_key("again")));
-            (home.about.name.clone(), rewrapped.collect())
+            let rewrapped = home.metadata.keys.iter().map(|(version, _)| (*version, wrapped_key("again")));
+            (home.metadata.name.clone(), rewrapped.collect())
         };
         let system = world.state.keys().system().map(|(version, _)| (version, wrapped_key("again")));
-        WrappedRoots { environments: world.state.environments().map(keys).collect(), system: system.collect() }
+        WrappedKeys { environments: world.state.environments().map(keys).collect(), system: system.collect() }
     };
-    let rotated: fn(u32, WrappedRoots) -> Command =
-        |version, wrapped| Command::Upkeep(Box::new(Upkeep::Keys(KeysUpkeep::RotateRoot { version, wrapped })));
+    let rotated: fn(u32, WrappedKeys) -> Command =
+        |version, wrapped| Command::System(Box::new(SystemCommand::Keys(KeysSystemCommand::RotateRoot { version, wrapped })));
     let asked = given([granted("ana", "keys", "*")])
         .when("ana", rotate(HOME, 2))
         .when("ana", seal(HOME))
@@ -290,9 +290,9 @@ fn a_refused_rotation_or_seal_raises_nothing() {
 /// `ana` shows a token that is good for so many requests and may read.
 fn limited(uses: u32) -> World {
     let mut world = given([added("a", 1), done(put_policy("readers", vec![rule("read", "*")]))]);
-    let wish = TokenWish::plain(world.draw_hash(), principal("ana"), vec![policy("readers")], 0);
+    let wish = TokenSpec::plain(world.draw_hash(), principal("ana"), vec![policy("readers")], 0);
     let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenWish { uses_max: uses, ..wish })));
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: uses, ..wish })));
     world.hold("ana", hash);
     world
 }
@@ -337,23 +337,23 @@ fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same
 #[test]
 fn an_approval_a_sink_and_a_rotation_asked_twice_answer_alike() {
     let (world, id) = planned();
-    let asked = world.when_under((2, 2), "bob", approve(id)).then_answers(Answer::Done);
-    let asked = asked.when_under((2, 2), "bob", approve(id)).then_answers(Answer::Done);
-    let version = |version| Answer::Keys(Box::new(KeysAnswer::Version(version)));
+    let asked = world.when_under((2, 2), "bob", approve(id)).then_answers(CommandReply::Done);
+    let asked = asked.when_under((2, 2), "bob", approve(id)).then_answers(CommandReply::Done);
+    let version = |version| CommandReply::Keys(Box::new(KeysReply::Version(version)));
     asked
         .when_under((3, 3), "root", sink("chat", Severity::Note))
-        .then_answers(Answer::Done)
+        .then_answers(CommandReply::Done)
         .when_under((3, 3), "root", sink("chat", Severity::Note))
-        .then_answers(Answer::Done)
+        .then_answers(CommandReply::Done)
         .when_under((4, 4), "root", rotate(HOME, 2))
         .then_answers(version(2))
         .when("root", rotate(HOME, 3))
         .when_under((4, 4), "root", rotate(HOME, 2))
         .then_answers(version(2))
         .when_under((5, 5), "root", seal(HOME))
-        .then_answers(Answer::Done)
+        .then_answers(CommandReply::Done)
         .when_under((5, 5), "root", seal(HOME))
-        .then_answers(Answer::Done);
+        .then_answers(CommandReply::Done);
 }
 
 #[test]
@@ -361,11 +361,11 @@ fn a_login_never_leaves_a_receipt_and_a_door_that_asks_again_for_the_same_token_
     let asked = given(a_user()).when_under((1, 1), "nobody", logs_in(true, [9; 32]));
     let world = asked.by("ursula").then_is_done();
     let tokens = world.state.tokens().count();
-    let asked = world.when_under((1, 1), "nobody", logs_in(true, [9; 32])).then_answers(Answer::Done);
+    let asked = world.when_under((1, 1), "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
     assert_eq!(asked.world.state.tokens().count(), tokens);
     // The same request id with another token is another login: nothing of the first is answered.
     let asked = asked.when_under((1, 1), "nobody", logs_in(true, [8; 32]));
-    assert_eq!(asked.decision.accessor, Some(Accessor::of(&[8; 32])));
+    assert_eq!(asked.decision.accessor, Some(Accessor::from_hash(&[8; 32])));
     let asked = asked.when_under((1, 1), "nobody", logs_in(false, [7; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
 }
@@ -377,7 +377,7 @@ fn whoever_does_not_hold_what_a_user_is_given_chooses_no_second_factor_for_him()
     let enrol = || -> Request {
         Box::new(|_| {
             let (name, sealed, recovery) = (called("ursula"), wrapped_key("totp"), vec![[3; 32]]);
-            identity(IdentityCommand::EnrolTotp(TotpWish { name, sealed, recovery }))
+            identity(IdentityCommand::EnrolTotp(TotpSpec { name, sealed, recovery }))
         })
     };
     given(a_user())
@@ -394,10 +394,10 @@ fn whoever_does_not_hold_what_a_user_is_given_chooses_no_second_factor_for_him()
 fn a_replay_asks_of_each_record_what_its_request_was_asked() {
     let rights = |asked: world::Asked, expected: &str| {
         let event = &asked.decision.events[0];
-        let told = match Asked::of(event) {
-            Asked::Nothing => "nothing".to_owned(),
-            Asked::Unknown => "unknown".to_owned(),
-            Asked::All(rights) => {
+        let told = match Requirement::from_event(event) {
+            Requirement::Nothing => "nothing".to_owned(),
+            Requirement::Unknown => "unknown".to_owned(),
+            Requirement::All(rights) => {
                 let right = &rights[0];
                 let place = right.environment.as_ref().map_or("the system", |name| name.as_str());
                 format!("{} {} in {place}", right.any_of[0].word(), right.subject)
@@ -415,7 +415,7 @@ fn a_replay_asks_of_each_record_what_its_request_was_asked() {
     let asked = rights(asked.when("root", guard(GuardCommand::CheckRules { environment: None })), "governance  in the system");
     let asked = asked.when("nobody", logs_in(true, [9; 32]));
     let created = asked.decision.events.iter().find(|event| matches!(event, Event::TokenCreated { .. })).unwrap();
-    assert_eq!(Asked::of(created), Asked::Nothing, "a login needs no right");
+    assert_eq!(Requirement::from_event(created), Requirement::Nothing, "a login needs no right");
     let (world, id) = planned();
     rights(world.when("bob", approve(id)).when("ana", guard(GuardCommand::CancelPromotion { id })), "nothing");
     let (world, id) = planned();

@@ -2,27 +2,27 @@
 
 use super::*;
 use crate::golden::assert_golden;
-use node_domain::command::Upkeep;
-use node_domain::members::{Build, MembersEvent, MembersUpkeep, NodeName, READ_NODE_IDS, READ_NODES_LEVEL, Seat};
+use node_domain::command::SystemCommand;
+use node_domain::members::{Build, MembersEvent, MembersSystemCommand, NodeName, Placement, READ_NODE_IDS, READ_NODES_LEVEL};
 use node_domain::operation::{NEWEST_LEVEL, Operation, STANDBY_LEVEL};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
-fn upkeep(upkeep: MembersUpkeep) -> Request {
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Members(upkeep))))
+fn upkeep(upkeep: MembersSystemCommand) -> Request {
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Members(upkeep))))
 }
 
-fn seat(zone: &str, voter: bool) -> Seat {
-    Seat { zone: zone.into(), voter }
+fn seat(zone: &str, voter: bool) -> Placement {
+    Placement { zone: zone.into(), voter }
 }
 
 pub(crate) fn see(members: &[(u64, &str, bool)]) -> Request {
     let members = members.iter().map(|(node, zone, voter)| (*node, seat(zone, *voter))).collect();
-    upkeep(MembersUpkeep::See { members })
+    upkeep(MembersSystemCommand::See { members })
 }
 
 pub(crate) fn announce(node: u64, level: u32) -> Request {
-    upkeep(MembersUpkeep::Announce { node, build: Build { level, version: "1.2.3".into() } })
+    upkeep(MembersSystemCommand::Announce { node, build: Build { level, version: "1.2.3".into() } })
 }
 
 /// Every member understands what this feature level brings.
@@ -38,7 +38,7 @@ pub(crate) fn all_understand(level: u32) -> Fact {
 }
 
 pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
-    upkeep(MembersUpkeep::MarkStandbys { nodes: nodes.to_vec(), is_marked })
+    upkeep(MembersSystemCommand::MarkStandbys { nodes: nodes.to_vec(), is_marked })
 }
 
 /// `request` in a cluster whose node 2 is a standby.
@@ -55,7 +55,7 @@ pub(crate) fn auto_promote_at(level: u32, node: u64) -> Request {
     Box::new(move |world| {
         all_understand(level)(world);
         world.establish_all([see(&[(1, "a", true), (2, "b", false)])]);
-        upkeep(MembersUpkeep::AutoPromote { node })(world)
+        upkeep(MembersSystemCommand::AutoPromote { node })(world)
     })
 }
 
@@ -74,7 +74,7 @@ fn members_are_journalled_as_they_come_change_and_go() {
     let members = world.state.members();
     assert_eq!(members.members().map(|(node, _)| node).collect::<Vec<_>>(), [1, 3]);
     assert!(members.has_left(2) && !members.has_left(3));
-    assert!(members.are(&[(1, seat("a", true)), (3, seat("c", true))]) && !members.are(&[(1, seat("a", true))]));
+    assert!(members.matches(&[(1, seat("a", true)), (3, seat("c", true))]) && !members.matches(&[(1, seat("a", true))]));
     world.when("nobody", see(&[])).then_refuses("a cluster has 1 to 64 members");
 }
 
@@ -96,7 +96,7 @@ fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() 
     let members: Vec<_> = [(1, "a", true)].into_iter().chain((first..first + 32).map(|node| (node, "", false))).collect();
     let world = given([all_understand(READ_NODES_LEVEL)]).when("root", add(first)).then_is_done();
     let world = world.when("nobody", see(&members)).then_is_done();
-    assert_eq!(world.state.members().next_number(), 2);
+    assert_eq!(world.state.members().next_id(), 2);
     assert!(!world.state.members().is_excluded(first));
     let world = world.when("root", add(first + 32)).then_refuses("a cluster can have at most 32 read nodes");
 
@@ -191,13 +191,13 @@ fn name(event: &MembersEvent) -> &'static str {
 #[test]
 fn the_bytes_of_every_event_of_members_never_drift() {
     let examples = [
-        MembersEvent::MemberSeen { node: NodeName::of(3), seat: seat("zone-c", true) },
-        MembersEvent::MemberLeft { node: NodeName::of(3) },
-        MembersEvent::MemberAnnounced { node: NodeName::of(3), build: Build { level: 2, version: "1.2.3".into() } },
+        MembersEvent::MemberSeen { node: NodeName::from_id(3), seat: seat("zone-c", true) },
+        MembersEvent::MemberLeft { node: NodeName::from_id(3) },
+        MembersEvent::MemberAnnounced { node: NodeName::from_id(3), build: Build { level: 2, version: "1.2.3".into() } },
         MembersEvent::LevelRaised { level: 2 },
-        MembersEvent::StandbyMarked { node: NodeName::of(3) },
-        MembersEvent::StandbyUnmarked { node: NodeName::of(3) },
-        MembersEvent::AutoPromotionRequested { node: NodeName::of(3) },
+        MembersEvent::StandbyMarked { node: NodeName::from_id(3) },
+        MembersEvent::StandbyUnmarked { node: NodeName::from_id(3) },
+        MembersEvent::AutoPromotionRequested { node: NodeName::from_id(3) },
     ];
     let line = |event: MembersEvent| {
         let named = name(&event).to_owned();
@@ -222,7 +222,7 @@ fn the_permission_of_read_nodes_only_joins_and_leaves() {
         denied("barred", "cluster", "node-*"),
     ]);
     let may = |who, command: Command| !world.clone().when(who, Box::new(|_| command)).answer.is_err_and(|why| why.is_denial());
-    for operation in (0..1000).filter_map(O::from_number).filter(|operation| operation.is_of_cluster()) {
+    for operation in (0..1000).filter_map(O::from_number).filter(|operation| operation.is_cluster_request()) {
         for node in [7, READ_NODE_IDS.start] {
             let is_needed =
                 operation == O::ClusterStatus || (node != 7 && matches!(operation, O::ClusterAddLearner | O::ClusterRemove));

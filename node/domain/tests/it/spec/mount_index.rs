@@ -4,8 +4,8 @@ use super::vault_settings::VAULT;
 use super::*;
 use node_domain::event::Cause;
 use node_domain::ids::{Revision, SecretId, Stamp};
-use node_domain::mount_names::short_start;
-use node_domain::secret::AboutChange;
+use node_domain::mount_names::short_prefix;
+use node_domain::secret::MetadataPatch;
 use node_domain::token::Login;
 use node_domain::{Event, State};
 
@@ -22,7 +22,7 @@ fn follows(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> boo
         sealed: world.seal(at),
         expires: None,
         oldest_kept: 1,
-        about: AboutChange { custom: Some(custom), ..AboutChange::default() },
+        about: MetadataPatch { custom: Some(custom), ..MetadataPatch::default() },
         cause: Cause::Put,
     };
     let changes = [
@@ -56,7 +56,7 @@ fn a_mount_is_found_by_its_folder_while_it_exists() {
 #[test]
 fn an_auth_mount_is_found_by_the_name_of_a_role_while_it_exists() {
     let mount = "a-long-namespace/approle";
-    for name in ["a-long-namespace.approle.ci".to_owned(), short_start(mount) + "ci"] {
+    for name in ["a-long-namespace.approle.ci".to_owned(), short_prefix(mount) + "ci"] {
         follows(&format!("logins/{mount}"), &[("type", "approle")], |state| {
             state.auth_mount(Login::Machine, &name).unwrap().path == mount
         });

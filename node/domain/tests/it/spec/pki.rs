@@ -5,23 +5,23 @@ use crate::golden::assert_golden;
 use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::pki::{
-    Adding, Authority, CaKey, Certificate, Issuer, Issuing, KeyFamily, NameRules, PkiAsk, PkiCommand, PkiEvent, PkiGone, PkiItem,
-    PkiKeyKind, PkiRole, PkiRow, PkiTarget, PkiTerms, PkiTermsChange, PkiUpkeep, Signing, Subject, SubjectPart, Unwanted, Usages,
-    Wish,
+    Authority, CaKey, CaSource, Certificate, CertificateSpec, Issuance, Issuer, KeyFamily, NameRules, PkiAction, PkiCommand,
+    PkiDeletion, PkiEvent, PkiItem, PkiItemId, PkiKeyKind, PkiRole, PkiRow, PkiSettings, PkiSettingsChange, PkiSystemCommand,
+    PkiTarget, SignMode, Subject, SubjectPart, Usages,
 };
-use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
-use node_domain::limits::{CERTIFICATE_MS_MAX, PKI_KEPT_MS};
+use node_domain::limits::{CERTIFICATE_MS_MAX, PKI_RETENTION_MS};
 use node_domain::operation::{ACL_LEVEL, Operation, PKI_LEVEL};
 use node_domain::sealed::{Payload, Sealed};
-use node_domain::state::Piece;
-use node_domain::{Answer, Command, Event};
+use node_domain::state::StateRow;
+use node_domain::{Command, CommandReply, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 use world::HOME;
 
-type Asking = Box<dyn FnOnce(&mut World) -> PkiAsk>;
+type Asking = Box<dyn FnOnce(&mut World) -> PkiAction>;
 
 const EC: PkiKeyKind = PkiKeyKind { family: KeyFamily::Ec, bits: 256 };
 
@@ -41,16 +41,16 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         Operation::PkiImport => import(),
         Operation::PkiRead => asking(looking("roles/server", false)),
         Operation::PkiList => list(),
-        Operation::PkiConfigure => asking(PkiAsk::Configure(PkiTermsChange::default())),
-        Operation::PkiDelete => asking(PkiAsk::Delete(Unwanted::Everything)),
+        Operation::PkiConfigure => asking(PkiAction::Configure(PkiSettingsChange::default())),
+        Operation::PkiDelete => asking(PkiAction::Delete(PkiDeletion::Everything)),
         Operation::PkiRolePut => put_role(),
         Operation::PkiRoleDelete => asking(delete_role()),
-        Operation::PkiIssue => signing(Signing::Issued),
-        Operation::PkiSign => signing(Signing::Requested),
-        Operation::PkiSignAny => signing(Signing::Verbatim),
+        Operation::PkiIssue => signing(SignMode::Issued),
+        Operation::PkiSign => signing(SignMode::Requested),
+        Operation::PkiSignAny => signing(SignMode::Verbatim),
         Operation::PkiRevoke => asking(revoke("0a")),
-        Operation::PkiTidy => asking(PkiAsk::Tidy { older_than_ms: 0 }),
-        Operation::PkiCrl => asking(PkiAsk::NextCrl),
+        Operation::PkiTidy => asking(PkiAction::Tidy { older_than_ms: 0 }),
+        Operation::PkiCrl => asking(PkiAction::NextCrl),
         _ => return None,
     };
     Some((Sample::Asked(request), Vec::new()))
@@ -73,15 +73,18 @@ fn list() -> Request {
     })
 }
 
-fn just(wanted: PkiAsk) -> Request {
+fn just(wanted: PkiAction) -> Request {
     ask(Box::new(|_| wanted))
 }
 
-fn add(how: Adding, key: &'static str, issuer: Option<&'static str>) -> Request {
+fn add(how: CaSource, key: &'static str, issuer: Option<&'static str>) -> Request {
     ask(Box::new(move |world| {
         let sealed = world.seal("a key");
-        let keys =
-            if how == Adding::Signed { Vec::new() } else { vec![CaKey { id: name(key), name: String::new(), kind: EC, sealed }] };
+        let keys = if how == CaSource::Signed {
+            Vec::new()
+        } else {
+            vec![CaKey { id: name(key), name: String::new(), kind: EC, sealed }]
+        };
         let issuers = issuer.map(|id| Issuer {
             id: name(id),
             name: String::new(),
@@ -93,17 +96,17 @@ fn add(how: Adding, key: &'static str, issuer: Option<&'static str>) -> Request 
             key: name(key),
             revoked: None,
         });
-        PkiAsk::Add { how, keys, issuers: issuers.into_iter().collect() }
+        PkiAction::Add { how, keys, issuers: issuers.into_iter().collect() }
     }))
 }
 
 /// A root that is valid for 30 days.
 fn root() -> Request {
-    add(Adding::Root { is_exported: false }, "key", Some("root"))
+    add(CaSource::Root { is_exported: false }, "key", Some("root"))
 }
 
 fn import() -> Request {
-    add(Adding::Bundle, "other-key", Some("other"))
+    add(CaSource::Bundle, "other-key", Some("other"))
 }
 
 /// The role `server`, for names below `example.org`.
@@ -116,7 +119,7 @@ fn put_role_of(issuer: &str) -> Request {
     let names = NameRules { domains: vec!["example.org".into()], subdomains: true, hosts_only: true, ..NameRules::default() };
     let subject = Subject::from([(SubjectPart::Organization, "Example".to_owned())]);
     let usages = Usages::parse(&["DigitalSignature".into()], &["ServerAuth".into()]).unwrap();
-    just(PkiAsk::PutRole(PkiRole {
+    just(PkiAction::PutRole(PkiRole {
         names,
         subject,
         usages,
@@ -127,11 +130,11 @@ fn put_role_of(issuer: &str) -> Request {
     }))
 }
 
-fn wish(common_name: &str) -> Wish {
-    Wish { subject: [(SubjectPart::CommonName, common_name.to_owned())].into(), ..Wish::of(EC) }
+fn wish(common_name: &str) -> CertificateSpec {
+    CertificateSpec { subject: [(SubjectPart::CommonName, common_name.to_owned())].into(), ..CertificateSpec::new(EC) }
 }
 
-fn issuing(signing: Signing, number: &str, wish: Wish) -> Asking {
+fn issuing(signing: SignMode, number: &str, wish: CertificateSpec) -> Asking {
     let serial = serial(number);
     Box::new(move |world| {
         let role = signing_role(signing).map(|role| {
@@ -139,11 +142,11 @@ fn issuing(signing: Signing, number: &str, wish: Wish) -> Asking {
                 world.state.areas().pki.authority(&environment(HOME), &name("web")).and_then(|web| web.roles.get(&role).cloned());
             (role, known.map_or(1, |role| role.version))
         });
-        PkiAsk::Issue(Issuing {
+        PkiAction::Issue(Issuance {
             signing,
             role,
             issuer: name("root"),
-            wish,
+            spec: wish,
             now: world.state.stamp(),
             serial,
             der: vec![2; 8].into(),
@@ -151,19 +154,19 @@ fn issuing(signing: Signing, number: &str, wish: Wish) -> Asking {
     })
 }
 
-fn signing_role(signing: Signing) -> Option<PkiName> {
-    matches!(signing, Signing::Issued | Signing::Requested).then(|| name("server"))
+fn signing_role(signing: SignMode) -> Option<PkiName> {
+    matches!(signing, SignMode::Issued | SignMode::Requested).then(|| name("server"))
 }
 
 fn issue(number: &str, common_name: &str) -> Request {
-    ask(issuing(Signing::Issued, number, wish(common_name)))
+    ask(issuing(SignMode::Issued, number, wish(common_name)))
 }
 
 /// As `issue`, signed by this certificate of the authority.
 fn issue_by(issuer: &'static str, number: &str) -> Request {
-    let asking = issuing(Signing::Issued, number, wish("a.example.org"));
+    let asking = issuing(SignMode::Issued, number, wish("a.example.org"));
     ask(Box::new(move |world| match asking(world) {
-        PkiAsk::Issue(issuing) => PkiAsk::Issue(Issuing { issuer: name(issuer), ..issuing }),
+        PkiAction::Issue(issuing) => PkiAction::Issue(Issuance { issuer: name(issuer), ..issuing }),
         other => other,
     }))
 }
@@ -176,28 +179,28 @@ fn with_all(request: Request) -> Request {
     })
 }
 
-fn signing(signing: Signing) -> Request {
-    with_all(ask(issuing(signing, "0b", Wish { ttl_ms: DAY_MS, ..wish("b.example.org") })))
+fn signing(signing: SignMode) -> Request {
+    with_all(ask(issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..wish("b.example.org") })))
 }
 
-fn asking(wanted: PkiAsk) -> Request {
+fn asking(wanted: PkiAction) -> Request {
     with_all(just(wanted))
 }
 
-fn looking(path: &str, lists: bool) -> PkiAsk {
-    PkiAsk::Look { path: path.to_owned(), lists }
+fn looking(path: &str, lists: bool) -> PkiAction {
+    PkiAction::Look { path: path.to_owned(), lists }
 }
 
-fn revoke(number: &str) -> PkiAsk {
-    PkiAsk::Revoke { serial: serial(number) }
+fn revoke(number: &str) -> PkiAction {
+    PkiAction::Revoke { serial: serial(number) }
 }
 
-fn delete_role() -> PkiAsk {
-    PkiAsk::Delete(Unwanted::Role(name("server")))
+fn delete_role() -> PkiAction {
+    PkiAction::Delete(PkiDeletion::Role(name("server")))
 }
 
-fn upkeep(upkeep: PkiUpkeep) -> Request {
-    Box::new(|_| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Pki(upkeep)))))
+fn upkeep(upkeep: PkiSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pki(upkeep)))))
 }
 
 fn web(world: &World) -> Arc<Authority> {
@@ -226,12 +229,12 @@ fn a_certificate_is_issued_by_a_role_to_who_may_use_that() {
     ] {
         world.clone().when("shop", issue("0b", common_name)).then_refuses(why);
     }
-    let more = Wish { names: vec!["b.example.org".into(), "evil.com".into()], ..wish("a.example.org") };
-    let asked = world.when("root", ask(issuing(Signing::Issued, "0b", more)));
+    let more = CertificateSpec { names: vec!["b.example.org".into(), "evil.com".into()], ..wish("a.example.org") };
+    let asked = world.when("root", ask(issuing(SignMode::Issued, "0b", more)));
     let asked = asked.then_refuses("subject alternate name evil.com not allowed by this role");
-    let weak = Wish { key: PkiKeyKind { family: KeyFamily::Rsa, bits: 1024 }, ..wish("a.example.org") };
+    let weak = CertificateSpec { key: PkiKeyKind { family: KeyFamily::Rsa, bits: 1024 }, ..wish("a.example.org") };
     asked
-        .when("root", ask(issuing(Signing::Requested, "0b", weak)))
+        .when("root", ask(issuing(SignMode::Requested, "0b", weak)))
         .then_refuses("role server needs a stronger key, not rsa with 1024 bits");
 }
 
@@ -254,13 +257,15 @@ fn whoever_may_have_anything_signed_gets_to_no_other_issuer_by_naming_a_role() {
     let may = [granted("eve", "update", "pki/web/sign-verbatim*"), granted("eve", "update", "pki/web/root/*")];
     let world = may.into_iter().fold(given([done(root()), done(import()), done(put_role_of("other"))]), World::and);
     let by_role = |signing, issuer: &'static str| {
-        let asking = issuing(signing, "0b", Wish { ttl_ms: DAY_MS, ..wish("a.example.org") });
+        let asking = issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..wish("a.example.org") });
         ask(Box::new(move |world| match asking(world) {
-            PkiAsk::Issue(issuing) => PkiAsk::Issue(Issuing { role: Some((name("server"), 1)), issuer: name(issuer), ..issuing }),
+            PkiAction::Issue(issuing) => {
+                PkiAction::Issue(Issuance { role: Some((name("server"), 1)), issuer: name(issuer), ..issuing })
+            }
             other => other,
         }))
     };
-    for (signing, path) in [(Signing::Verbatim, "sign-verbatim/server"), (Signing::Authority, "sign-intermediate")] {
+    for (signing, path) in [(SignMode::Verbatim, "sign-verbatim/server"), (SignMode::Authority, "sign-intermediate")] {
         let told = format!("eve may not update pki/web/issuer/other/{path} in production: no rule allows it");
         world.clone().when("eve", by_role(signing, "other")).then_denies(&told);
         world.clone().when("eve", by_role(signing, "root")).then_is_done();
@@ -280,10 +285,10 @@ fn whoever_makes_a_role_may_have_anything_signed_by_its_issuer() {
 #[test]
 fn whoever_makes_a_second_certificate_for_a_key_may_have_anything_signed_by_the_first() {
     for (how, path) in [
-        (Adding::Root { is_exported: false }, "pki/web/root/*"),
+        (CaSource::Root { is_exported: false }, "pki/web/root/*"),
         // Another authority can sign one for a key that it knows the public half of.
-        (Adding::Signed, "pki/web/intermediate/*"),
-        (Adding::Bundle, "pki/web/config/ca"),
+        (CaSource::Signed, "pki/web/intermediate/*"),
+        (CaSource::Bundle, "pki/web/config/ca"),
     ] {
         let second = || add(how, "key", Some("second"));
         let asked = given([done(root()), granted("eve", "update", path)]).when("eve", second());
@@ -293,8 +298,8 @@ fn whoever_makes_a_second_certificate_for_a_key_may_have_anything_signed_by_the_
     }
 }
 
-fn rename(issuer: &str, name: &str) -> PkiAsk {
-    PkiAsk::ChangeIssuer { issuer: issuer.to_owned(), name: Some(name.to_owned()), revokes: false }
+fn rename(issuer: &str, name: &str) -> PkiAction {
+    PkiAction::ChangeIssuer { issuer: issuer.to_owned(), name: Some(name.to_owned()), revokes: false }
 }
 
 #[test]
@@ -302,25 +307,25 @@ fn who_is_denied_an_issuer_by_its_name_does_not_get_at_it_by_its_id() {
     let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "update destroy", "pki/web/issuer/prod*")];
     let world = given([done(root()), done(import()), done(just(rename("root", "prod")))]);
     let world = may.into_iter().fold(world, World::and);
-    let revoke = PkiAsk::ChangeIssuer { issuer: "default".into(), name: None, revokes: true };
-    let default = PkiAsk::Configure(PkiTermsChange { issuer: Some("root".into()), ..PkiTermsChange::default() });
+    let revoke = PkiAction::ChangeIssuer { issuer: "default".into(), name: None, revokes: true };
+    let default = PkiAction::Configure(PkiSettingsChange { issuer: Some("root".into()), ..PkiSettingsChange::default() });
     for (asked, capability, path) in [
         (rename("root", "x"), "update", "prod"),
         (revoke, "update", "prod/revoke"),
-        (PkiAsk::Delete(Unwanted::Issuer("root".into())), "destroy", "prod"),
+        (PkiAction::Delete(PkiDeletion::Issuer("root".into())), "destroy", "prod"),
         // Nor by having it sign where none is named, by calling another one so, or among all.
         (default, "update", "prod"),
         (rename("other", "prod-2"), "update", "prod-2"),
-        (PkiAsk::Delete(Unwanted::Issuers), "destroy", "prod"),
+        (PkiAction::Delete(PkiDeletion::Issuers), "destroy", "prod"),
         // Nor by its key.
-        (PkiAsk::Delete(Unwanted::Key("key".into())), "destroy", "prod"),
+        (PkiAction::Delete(PkiDeletion::Key("key".into())), "destroy", "prod"),
     ] {
         let why = "policy of-eve denies pki/web/issuer/prod*";
         let told = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");
         world.clone().when("eve", just(asked)).then_denies(&told);
     }
     // Nor by naming none, where it signs then.
-    for asked in [ask(issuing(Signing::Verbatim, "0b", wish("a.example.org"))), put_role()] {
+    for asked in [ask(issuing(SignMode::Verbatim, "0b", wish("a.example.org"))), put_role()] {
         let told =
             "eve may not update pki/web/issuer/prod/sign-verbatim in production: policy of-eve denies pki/web/issuer/prod*";
         world.clone().when("eve", asked).then_denies(told);
@@ -339,22 +344,22 @@ fn a_name_that_roles_wait_for_is_given_by_who_may_have_anything_signed_by_them()
 
 #[test]
 fn each_setting_of_an_authority_takes_its_own_right() {
-    let change = PkiTermsChange { issuer: Some("root".into()), crl_off: Some(true), ..PkiTermsChange::default() };
+    let change = PkiSettingsChange { issuer: Some("root".into()), crl_off: Some(true), ..PkiSettingsChange::default() };
     let world = given([done(root()), granted("eve", "update", "pki/web/config/issuers")]);
-    let asked = world.when("eve", just(PkiAsk::Configure(change)));
+    let asked = world.when("eve", just(PkiAction::Configure(change)));
     asked.then_denies("eve may not update pki/web/config/crl in production: no rule allows it");
 }
 
 #[test]
 fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
     let world = given([done(root()), done(put_role())]);
-    let long = |days: u64| Wish { ttl_ms: days * DAY_MS, ..wish("a.example.org") };
-    let world = world.when("root", ask(issuing(Signing::Issued, "0a", long(400)))).then_is_done();
+    let long = |days: u64| CertificateSpec { ttl_ms: days * DAY_MS, ..wish("a.example.org") };
+    let world = world.when("root", ask(issuing(SignMode::Issued, "0a", long(400)))).then_is_done();
     let ends = signed(&world, "0a").ends;
     assert!(ends <= world.now.plus_ms(7 * DAY_MS) && ends > world.now.plus_ms(6 * DAY_MS), "no longer than the role allows");
-    let asked = world.when("root", ask(issuing(Signing::Verbatim, "0b", long(31))));
+    let asked = world.when("root", ask(issuing(SignMode::Verbatim, "0b", long(31))));
     assert!(asked.rejection().to_string().contains("beyond the expiration of the CA certificate"));
-    let world = asked.when("root", ask(issuing(Signing::Authority, "0b", long(31)))).then_is_done();
+    let world = asked.when("root", ask(issuing(SignMode::Authority, "0b", long(31)))).then_is_done();
     assert!(signed(&world, "0b").ends > web(&world).issuers[&name("root")].ends, "an authority may outlast who signs it");
     let late = world.and(later_ms(DAY_MS)).when("root", issue("0c", "a.example.org"));
     late.then_refuses("issuing the certificate took too long: try again");
@@ -364,23 +369,23 @@ fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
 fn a_request_that_is_repeated_makes_no_other_certificate() {
     let world = given([done(root()), done(put_role())]);
     let asked = world.when_under((1, 5), "root", issue("0a", "a.example.org"));
-    assert!(matches!(asked.answer, Ok(Answer::Versions(_))));
+    assert!(matches!(asked.answer, Ok(CommandReply::Versions(_))));
     let asked = asked.when_under((1, 5), "root", issue("0b", "a.example.org"));
-    assert_eq!(asked.answer, Ok(Answer::Done));
+    assert_eq!(asked.answer, Ok(CommandReply::Done));
     let web = web(&asked.world);
     assert_eq!(web.certificates.keys().map(SerialNumber::as_str).collect::<Vec<_>>(), ["01", "0a"]);
-    assert_eq!(web.made_by(&[1; 16]).unwrap().serial.as_str(), "0a");
+    assert_eq!(web.find_by_request(&[1; 16]).unwrap().serial.as_str(), "0a");
 }
 
 #[test]
 fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
     let mut world = given([done(root()), done(put_role()), done(issue("0a", "a.example.org"))]);
-    let before = web(&world).terms();
+    let before = web(&world).settings();
     world = world.when("root", just(revoke("0a"))).recording(["pki.revoke production pki/web/revoke done"]).then_is_done();
-    let after = web(&world).terms();
+    let after = web(&world).settings();
     assert!(signed(&world, "0a").revoked.is_some() && after.crl_number == before.crl_number + 1);
     world = world.when("root", just(revoke("0a"))).then_is_done();
-    assert_eq!(web(&world).terms(), after, "once is enough");
+    assert_eq!(web(&world).settings(), after, "once is enough");
     let asked = world.when("root", just(revoke("0b"))).then_refuses("certificate with serial 0b does not exist");
     let asked = asked.when("root", just(revoke("01")));
     let world = asked.then_refuses("adding an issuer to its own CRL is not allowed: revoke the issuer instead").world;
@@ -388,21 +393,21 @@ fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
     let place = || (environment(HOME), name("web"));
     let turn = || {
         let (environment, authority) = place();
-        upkeep(PkiUpkeep::NextCrl { environment, authority })
+        upkeep(PkiSystemCommand::NextCrl { environment, authority })
     };
     let asked = world.when("nobody", turn()).then_refuses("the revocation list does not need to be renewed yet");
     let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", turn()).by("holdfast").then_is_done();
-    assert_eq!(web(&world).terms().crl_number, after.crl_number + 1);
-    world = world.and(later_ms(PKI_KEPT_MS));
+    assert_eq!(web(&world).settings().crl_number, after.crl_number + 1);
+    world = world.and(later_ms(PKI_RETENTION_MS));
     let (environment, authority) = place();
-    world = world.when("nobody", upkeep(PkiUpkeep::Tidy { environment, authority })).then_is_done();
+    world = world.when("nobody", upkeep(PkiSystemCommand::Tidy { environment, authority })).then_is_done();
     assert!(!web(&world).certificates.contains_key(&serial("0a")));
-    assert_eq!(web(&world).terms().crl_number, after.crl_number + 2);
+    assert_eq!(web(&world).settings().crl_number, after.crl_number + 2);
 }
 
 #[test]
 fn a_key_is_renamed_unless_that_evades_a_denial() {
-    let rename = |key: &str, name: &str| just(PkiAsk::RenameKey { key: key.to_owned(), name: name.to_owned() });
+    let rename = |key: &str, name: &str| just(PkiAction::RenameKey { key: key.to_owned(), name: name.to_owned() });
     let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
     let mut world = may.into_iter().fold(given([done(root())]), World::and);
     members::all_understand(ACL_LEVEL)(&mut world);
@@ -419,22 +424,22 @@ fn a_key_is_renamed_unless_that_evades_a_denial() {
 #[test]
 fn an_authority_goes_over_to_another_root_and_signs_no_more_by_a_revoked_one() {
     let mut world = given([done(root()), done(put_role()), done(import())]);
-    assert_eq!(web(&world).terms().issuer, "root", "the first one signs until somebody says otherwise");
-    let asked = world.when("root", add(Adding::Signed, "unknown", Some("third")));
+    assert_eq!(web(&world).settings().issuer, "root", "the first one signs until somebody says otherwise");
+    let asked = world.when("root", add(CaSource::Signed, "unknown", Some("third")));
     world = asked.then_refuses("none of this certificate authority's keys matches the certificate").world;
-    let rename = PkiAsk::ChangeIssuer { issuer: "other".into(), name: Some("next".into()), revokes: false };
+    let rename = PkiAction::ChangeIssuer { issuer: "other".into(), name: Some("next".into()), revokes: false };
     world = world.when("root", just(rename)).then_is_done();
-    let change = PkiTermsChange { issuer: Some("next".into()), ..PkiTermsChange::default() };
-    world = world.when("root", just(PkiAsk::Configure(change))).then_is_done();
+    let change = PkiSettingsChange { issuer: Some("next".into()), ..PkiSettingsChange::default() };
+    world = world.when("root", just(PkiAction::Configure(change))).then_is_done();
     assert_eq!(web(&world).issuer("default").unwrap().id, name("other"));
-    let end = PkiAsk::ChangeIssuer { issuer: "root".into(), name: None, revokes: true };
+    let end = PkiAction::ChangeIssuer { issuer: "root".into(), name: None, revokes: true };
     world = world.when("root", just(end)).then_is_done();
     let asked = world
         .when("root", issue("0b", "a.example.org"))
         .then_refuses("the issuer is revoked, or its private key is not stored in Holdfast");
-    world = asked.when("root", just(PkiAsk::Delete(Unwanted::Issuers))).then_is_done();
+    world = asked.when("root", just(PkiAction::Delete(PkiDeletion::Issuers))).then_is_done();
     assert!(web(&world).keys.is_empty() && web(&world).issuer("").is_none() && !web(&world).roles.is_empty());
-    world = world.when("root", just(PkiAsk::Delete(Unwanted::Everything))).then_is_done();
+    world = world.when("root", just(PkiAction::Delete(PkiDeletion::Everything))).then_is_done();
     assert!(world.state.areas().pki.authority(&environment(HOME), &name("web")).is_none());
 }
 
@@ -446,7 +451,8 @@ fn keys_of_authorities_are_brought_under_the_newest_key_of_their_environment() {
     let key = web(&world).keys[&name("key")].clone();
     let (seal, payload) = (&key.sealed.seal, key.sealed.payload.clone().unwrap());
     let anew = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
-    let kept = PkiUpkeep::Keep { environment: environment(HOME), authority: name("web"), keys: vec![(key.id.clone(), anew)] };
+    let kept =
+        PkiSystemCommand::Keep { environment: environment(HOME), authority: name("web"), keys: vec![(key.id.clone(), anew)] };
     let asked = world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
     let world = asked.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
@@ -484,10 +490,10 @@ fn bytes_of_every_event_and_row_never_drift() {
         request: [7; 16],
     });
     let role = PkiItem::Role(Arc::new(PkiRole { key: Some(EC), ttl_ms_max: CERTIFICATE_MS_MAX, ..PkiRole::new(name("server")) }));
-    let terms = PkiItem::Terms(Arc::new(PkiTerms {
+    let terms = PkiItem::Terms(Arc::new(PkiSettings {
         issuer: "root".into(),
         crl_urls: vec!["http://a/crl".into()],
-        ..PkiTerms::default()
+        ..PkiSettings::default()
     }));
     let on = |operation, path: &str| PkiTarget {
         environment: environment(HOME),
@@ -496,10 +502,10 @@ fn bytes_of_every_event_and_row_never_drift() {
         subject: self::path(&format!("pki/web/{path}")),
     };
     let gone = vec![
-        PkiGone::Key(name("key")),
-        PkiGone::Issuer(name("root")),
-        PkiGone::Role(name("server")),
-        PkiGone::Certificate(serial("0a:0b")),
+        PkiItemId::Key(name("key")),
+        PkiItemId::Issuer(name("root")),
+        PkiItemId::Role(name("server")),
+        PkiItemId::Certificate(serial("0a:0b")),
     ];
     let events = [
         ("Changed", PkiEvent::Changed { on: on(Operation::PkiCreate, "root/generate/internal"), put: vec![key.clone()], gone }),
@@ -516,7 +522,7 @@ fn bytes_of_every_event_and_row_never_drift() {
         events.map(|(name, event)| (name.to_owned(), hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Pki(event))))));
     let rows = ["Terms", "Key", "Issuer", "Role", "Certificate"].into_iter().zip(rows).map(|(kind, item)| {
         let row = AreaRow::Pki(PkiRow(environment(HOME), name("web"), item));
-        (format!("Row/{kind}"), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(row)))))
+        (format!("Row/{kind}"), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(row)))))
     });
     assert_golden("pki", &events.into_iter().chain(rows).collect::<Vec<_>>());
 }
@@ -559,22 +565,24 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["pki-authorities"],
         prepare: |_| {},
         create: |world, _| world.establish_all([root()]),
-        delete: |world, _| world.establish_all([just(PkiAsk::Delete(Unwanted::Everything))]),
+        delete: |world, _| world.establish_all([just(PkiAction::Delete(PkiDeletion::Everything))]),
     },
     Turnover {
         caps: &["pki-issuers"],
         prepare: |world| world.establish_all([root()]),
-        create: |world, number| world.establish_all([add(Adding::Root { is_exported: false }, item(number), Some(item(number)))]),
+        create: |world, number| {
+            world.establish_all([add(CaSource::Root { is_exported: false }, item(number), Some(item(number)))])
+        },
         delete: |world, number| {
-            let parts = [Unwanted::Issuer(item(number).into()), Unwanted::Key(item(number).into())];
-            world.establish_all(parts.map(|part| just(PkiAsk::Delete(part))));
+            let parts = [PkiDeletion::Issuer(item(number).into()), PkiDeletion::Key(item(number).into())];
+            world.establish_all(parts.map(|part| just(PkiAction::Delete(part))));
         },
     },
     Turnover {
         caps: &["pki-roles"],
         prepare: |world| world.establish_all([root()]),
-        create: |world, number| world.establish_all([just(PkiAsk::PutRole(PkiRole::new(name(item(number)))))]),
-        delete: |world, number| world.establish_all([just(PkiAsk::Delete(Unwanted::Role(name(item(number)))))]),
+        create: |world, number| world.establish_all([just(PkiAction::PutRole(PkiRole::new(name(item(number)))))]),
+        delete: |world, number| world.establish_all([just(PkiAction::Delete(PkiDeletion::Role(name(item(number)))))]),
     },
     Turnover {
         caps: &["certificates"],
@@ -583,7 +591,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         delete: |world, _| {
             // The root's own certificate is stored too.
             later_ms(31 * DAY_MS)(world);
-            world.establish_all([just(PkiAsk::Tidy { older_than_ms: 0 }), just(PkiAsk::Delete(Unwanted::Issuers))]);
+            world.establish_all([just(PkiAction::Tidy { older_than_ms: 0 }), just(PkiAction::Delete(PkiDeletion::Issuers))]);
         },
     },
 ];

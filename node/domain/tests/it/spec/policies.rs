@@ -2,8 +2,8 @@
 
 use super::*;
 use node_domain::limits;
-use node_domain::policy::{Question, Verdict, Whom};
-use node_domain::replay::{Recorded, Replay};
+use node_domain::policy::{AccessRequest, TestedCaller, Verdict};
+use node_domain::replay::{RecordedRequest, Replay};
 
 #[test]
 fn a_policy_counts_its_changes() {
@@ -145,7 +145,7 @@ fn a_policy_held_through_a_role_is_held() {
 #[test]
 fn anybody_may_ask_what_he_may_himself_and_the_record_says_what_was_asked() {
     given([granted("ana", "read", "db/*")])
-        .when("ana", test_policy(question(Whom::Oneself, "db/password")))
+        .when("ana", test_policy(question(TestedCaller::Oneself, "db/password")))
         .recording(["policy.test production read db/password as oneself done"])
         .by("ana");
 }
@@ -153,10 +153,10 @@ fn anybody_may_ask_what_he_may_himself_and_the_record_says_what_was_asked() {
 #[test]
 fn asking_what_others_may_needs_the_capability_on_all_policies() {
     given([granted("ana", "policies", "team-*"), granted("bob", "policies", "*")])
-        .when("ana", test_policy(question(Whom::Principal(principal("bob")), "a")))
+        .when("ana", test_policy(question(TestedCaller::Principal(principal("bob")), "a")))
         .then_denies("ana may not policies  in the system: no rule allows it")
         .recording(["policy.test production read a denied"])
-        .when("bob", test_policy(question(Whom::Principal(principal("ana")), "a")))
+        .when("bob", test_policy(question(TestedCaller::Principal(principal("ana")), "a")))
         .recording(["policy.test production read a as ana done"]);
 }
 
@@ -169,14 +169,15 @@ fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_
     ]);
     let own = world.state.token_by_accessor(&world.accessor("ana")).unwrap();
     let ask = |address: Option<&str>| {
-        let question = Question { address: address.map(|text| text.parse().unwrap()), ..question(Whom::Oneself, "db/a") };
-        question.answer(&world.state, own).unwrap().remove(0).1
+        let question =
+            AccessRequest { address: address.map(|text| text.parse().unwrap()), ..question(TestedCaller::Oneself, "db/a") };
+        question.evaluate(&world.state, own).unwrap().remove(0).1
     };
     let inside = ask(Some("10.1.1.1"));
-    assert!(matches!(&inside.verdict, Verdict::Denied(ground) if ground.at == 1));
+    assert!(matches!(&inside.verdict, Verdict::Denied(ground) if ground.index == 1));
     assert_eq!(inside.considered.iter().map(|rule| rule.unmet).collect::<Vec<_>>(), [None, None]);
     let outside = ask(Some("192.168.1.1"));
-    assert!(matches!(&outside.verdict, Verdict::Allowed(ground) if ground.at == 0));
+    assert!(matches!(&outside.verdict, Verdict::Allowed(ground) if ground.index == 0));
     let why = outside.considered[1].unmet.unwrap().to_string();
     assert_eq!(why, "the address 192.168.1.1 is not in the rule's networks");
     assert!(matches!(ask(None).verdict, Verdict::Denied(_)), "a denying rule counts in doubt");
@@ -186,10 +187,10 @@ fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_
 fn a_question_about_somebody_who_is_not_there_has_no_answer() {
     let world = given([]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
-    let ask = |whom| question(whom, "a").answer(&world.state, own).unwrap_err().to_string();
-    assert_eq!(ask(Whom::Principal(principal("zoe"))), "active token of zoe does not exist");
-    assert_eq!(ask(Whom::Holder { policies: vec![policy("p")], roles: vec![] }), "policy p does not exist");
-    assert_eq!(ask(Whom::Holder { policies: vec![], roles: vec![role("r")] }), "role r does not exist");
+    let ask = |whom| question(whom, "a").evaluate(&world.state, own).unwrap_err().to_string();
+    assert_eq!(ask(TestedCaller::Principal(principal("zoe"))), "active token of zoe does not exist");
+    assert_eq!(ask(TestedCaller::Holder { policies: vec![policy("p")], roles: vec![] }), "policy p does not exist");
+    assert_eq!(ask(TestedCaller::Holder { policies: vec![], roles: vec![role("r")] }), "role r does not exist");
 }
 
 #[test]
@@ -200,8 +201,8 @@ fn what_was_remembered_of_one_holder_is_never_told_of_another() {
     // Tokens that nobody holds all have the same accessor.
     let may = |policies: &[&str], roles: &[&str]| {
         let policies = policies.iter().map(|name| policy(name)).collect();
-        let whom = Whom::Holder { policies, roles: roles.iter().map(|name| role(name)).collect() };
-        question(whom, "a").answer(&world.state, own).unwrap().remove(0).1.verdict.is_allowed()
+        let whom = TestedCaller::Holder { policies, roles: roles.iter().map(|name| role(name)).collect() };
+        question(whom, "a").evaluate(&world.state, own).unwrap().remove(0).1.verdict.is_allowed()
     };
     assert_eq!((may(&["p"], &[]), may(&["q"], &[]), may(&["q"], &["r"]), may(&["q"], &[])), (true, false, true, false));
 }
@@ -245,7 +246,7 @@ fn a_replay_says_what_a_policy_would_change_and_what_it_cannot_know() {
         let first = last + 1 - decision.events.len() as u64;
         for (seq, event) in (first..).zip(&decision.events) {
             let (actor, stamp) = (decision.actor.as_ref().map_or("-", |actor| actor.as_str()), decision.stamp);
-            replay.replay(&Recorded { seq, stamp, actor, accessor: decision.accessor, address: None, event });
+            replay.replay(&RecordedRequest { seq, stamp, actor, accessor: decision.accessor, address: None, event });
         }
     }
     let changes: Vec<_> = replay

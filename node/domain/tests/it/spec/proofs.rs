@@ -5,15 +5,15 @@ use crate::golden::assert_golden;
 use matrix::samples::Sample;
 use matrix::ways::{Takes, Way};
 use node_domain::areas::proofs::{
-    Cosignature, Destination, NodeSignature, Proofs, ProofsCommand, ProofsEvent, ProofsRow, ProofsUpkeep, ROUND_TIMEOUT_MS,
-    Round, SignedCheckpoint, Voters, WitnessRefusal, WitnessStatus,
+    Cosignature, Destination, NodeSignature, Proofs, ProofsCommand, ProofsEvent, ProofsRow, ProofsSystemCommand,
+    ROUND_TIMEOUT_MS, Round, SignedCheckpoint, Voters, WitnessRefusal, WitnessStatus,
 };
-use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::Stamp;
-use node_domain::members::{Build, MembersUpkeep};
+use node_domain::members::{Build, MembersSystemCommand};
 use node_domain::operation::Operation;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -54,7 +54,9 @@ fn cluster() -> Fact {
         done(members::see(&[(1, "a", true), (2, "b", true), (3, "c", true), (4, "d", false)]))(world);
         for node in 1..=4 {
             let build = Build { level: Operation::CheckpointWitnessed.level(), version: "1".into() };
-            done(Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Members(MembersUpkeep::Announce { node, build })))))(world);
+            done(Box::new(move |_| {
+                Command::System(Box::new(SystemCommand::Members(MembersSystemCommand::Announce { node, build })))
+            }))(world);
         }
     })
 }
@@ -67,15 +69,15 @@ fn after(steps: Vec<Request>, last: Request) -> Request {
     })
 }
 
-fn upkeep(step: impl FnOnce(u64) -> ProofsUpkeep + 'static) -> Request {
+fn upkeep(step: impl FnOnce(u64) -> ProofsSystemCommand + 'static) -> Request {
     Box::new(|world| {
         let round = world.state.areas().proofs.round().map_or(0, |round| round.id);
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Proofs(step(round)))))
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Proofs(step(round)))))
     })
 }
 
 fn request() -> Request {
-    upkeep(|_| ProofsUpkeep::Request { first: 1 })
+    upkeep(|_| ProofsSystemCommand::Request { first: 1 })
 }
 
 fn signature(node: u64, root: u8) -> NodeSignature {
@@ -83,23 +85,28 @@ fn signature(node: u64, root: u8) -> NodeSignature {
 }
 
 fn sign(node: u64, root: u8) -> Request {
-    upkeep(move |round| ProofsUpkeep::Sign { round, signature: signature(node, root), tiles: Vec::new(), tail: Some([root; 32]) })
+    upkeep(move |round| ProofsSystemCommand::Sign {
+        round,
+        signature: signature(node, root),
+        tiles: Vec::new(),
+        tail: Some([root; 32]),
+    })
 }
 
 fn publish() -> Request {
-    upkeep(|round| ProofsUpkeep::Publish { round, destination: Destination::Store })
+    upkeep(|round| ProofsSystemCommand::Publish { round, destination: Destination::Store })
 }
 
 fn cosign() -> Request {
     Box::new(|world| {
         let checkpoint = Arc::new(world.state.areas().proofs.latest().unwrap().clone());
         let cosignature = Cosignature { checkpoint, bytes: vec![3; 76] };
-        upkeep(move |_| ProofsUpkeep::Cosign { witness: "w".into(), cosignature })(world)
+        upkeep(move |_| ProofsSystemCommand::Cosign { witness: "w".into(), cosignature })(world)
     })
 }
 
 fn refuse(refusal: WitnessRefusal) -> Request {
-    upkeep(move |round| ProofsUpkeep::RecordRefusal { witness: "w".into(), round, refusal })
+    upkeep(move |round| ProofsSystemCommand::RecordRefusal { witness: "w".into(), round, refusal })
 }
 
 #[test]
@@ -137,8 +144,12 @@ fn a_checkpoint_needs_a_majority_of_the_voters_on_one_root() {
 fn a_late_signature_makes_its_key_known_and_one_of_an_earlier_round_completes_nothing() {
     let world = given([cluster(), done(request()), done(sign(1, 7)), done(sign(2, 7))]);
     let first = world.state.areas().proofs.latest().unwrap().round;
-    let late =
-        upkeep(move |_| ProofsUpkeep::Sign { round: first, signature: signature(3, 7), tiles: Vec::new(), tail: Some([7; 32]) });
+    let late = upkeep(move |_| ProofsSystemCommand::Sign {
+        round: first,
+        signature: signature(3, 7),
+        tiles: Vec::new(),
+        tail: Some([7; 32]),
+    });
     let world = world.and(done(request())).and(done(sign(1, 7))).when("nobody", late).then_is_done();
     let proofs = &world.state.areas().proofs;
     assert_eq!((proofs.latest().unwrap().round, proofs.keys().count()), (first, 3));
@@ -156,8 +167,12 @@ fn an_open_round_is_replaced_only_after_its_timeout_or_a_change_of_voters() {
 fn signatures_of_other_nodes_and_hashes_that_do_not_fit_are_refused() {
     let world =
         given([cluster(), done(request())]).when("nobody", sign(9, 7)).then_refuses("node 9 is not a member, so it cannot sign");
-    let too_many =
-        upkeep(|round| ProofsUpkeep::Sign { round, signature: signature(1, 7), tiles: vec![[1; 32]], tail: Some([7; 32]) });
+    let too_many = upkeep(|round| ProofsSystemCommand::Sign {
+        round,
+        signature: signature(1, 7),
+        tiles: vec![[1; 32]],
+        tail: Some([7; 32]),
+    });
     world.when("nobody", too_many).then_refuses("the hashes do not cover the records of the checkpoint");
 }
 
@@ -192,11 +207,11 @@ fn the_bytes_of_proof_events_and_rows_never_change() {
         ("Row/Tile", ProofsRow::Tile { first: 3, index: 0, hash: [6; 32] }),
     ];
     let mut restored = Proofs::default();
-    rows.iter().for_each(|(_, row)| restored.take(row.clone()));
+    rows.iter().for_each(|(_, row)| restored.load_row(row.clone()));
     assert!(restored.rows().eq(rows.iter().map(|(_, row)| row.clone())), "a snapshot gives back its rows");
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::Proofs(event)))));
-    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Proofs(row))))));
+    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Proofs(row))))));
     assert_golden(
         "proofs",
         &events.into_iter().chain(rows).map(|(name, bytes)| (name.to_owned(), hex(bytes))).collect::<Vec<_>>(),

@@ -1,7 +1,7 @@
 //! What a record quotes of what somebody typed: not much of it, and no token.
 
 use super::*;
-use node_domain::redaction::{holds_token, without_tokens};
+use node_domain::redaction::{contains_token, mask_tokens};
 use node_domain::{Event, Rejection, limits};
 
 /// As the door makes them: a prefix, and 64 digits.
@@ -66,11 +66,11 @@ fn a_token_is_blanked_wherever_it_stands_and_a_word_is_not() {
     let digits = "0123456789abcdef".repeat(4);
     for prefix in ["hf_", "hfs_", "hfw_"] {
         let text = format!("app/{prefix}{digits}/x, {prefix}{digits}");
-        assert!(holds_token(&text));
-        assert_eq!(without_tokens(text), "app/[a token]/x, [a token]");
+        assert!(contains_token(&text));
+        assert_eq!(mask_tokens(text), "app/[a token]/x, [a token]");
     }
     for word in ["hf_model", "hfs_", "app/hf_cafe", "half", "hf_0000", "h\u{e4}hf_"] {
-        assert_eq!(without_tokens(word.to_owned()), word);
+        assert_eq!(mask_tokens(word.to_owned()), word);
     }
 }
 
@@ -78,7 +78,7 @@ fn a_token_is_blanked_wherever_it_stands_and_a_word_is_not() {
 fn a_refusal_is_told_in_few_words() {
     let long =
         Rejection::Conflict { path: "p".repeat(5000), found: "f".repeat(5000), expected: format!("hf_{}", "0".repeat(64)) };
-    let Rejection::Conflict { path, found, expected } = long.quotable() else { panic!("another refusal") };
+    let Rejection::Conflict { path, found, expected } = long.sanitize() else { panic!("another refusal") };
     assert_eq!((path.len(), found.len()), (limits::REFUSAL_TEXT_BYTES_MAX, limits::REFUSAL_TEXT_BYTES_MAX));
     assert_eq!(expected, "[a token]");
 }

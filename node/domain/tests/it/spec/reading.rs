@@ -4,7 +4,7 @@ use super::*;
 use node_domain::Command;
 use node_domain::folder::Folder;
 use node_domain::limits;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 
 #[test]
 fn a_read_gives_the_newest_version_and_leaves_a_record() {
@@ -188,20 +188,20 @@ fn what_is_shown_of_a_listing_is_what_may_be_listed_by_itself() {
     ]);
     let credential = world.credential("ana");
     let token = world.state.authenticate(Some(&credential), None, world.state.stamp()).unwrap();
-    let asking = Asking::at(token, world.state.stamp());
+    let asking = AccessContext::at(token, world.state.stamp());
     for place in ["production", "staging"] {
         let place = environment(place);
-        let sight = world.state.sight(&asking, &place);
+        let sight = world.state.list_filter(&asking, &place);
         for at in ["db/app", "db/root", "db/root/x", "app/one/key", "app/one", "app/one/two/key", "web/a", "a"] {
             let alone = world.state.authorize(&asking, Capability::List, Some(&place), at);
-            assert_eq!(sight.shows(at), alone.is_ok(), "{at} in {place}");
+            assert_eq!(sight.allows(at), alone.is_ok(), "{at} in {place}");
         }
     }
     let production = environment("production");
-    let sight = world.state.sight(&asking, &production);
-    assert!(sight.shows("db/app") && sight.shows("app/one/key") && !sight.shows("db/root") && !sight.shows("web/a"));
-    assert!(sight.shows_all("db/x/"), "nothing is denied there");
-    assert!(["", "db/", "app/", "web/"].iter().all(|prefix| !sight.shows_all(prefix)));
+    let sight = world.state.list_filter(&asking, &production);
+    assert!(sight.allows("db/app") && sight.allows("app/one/key") && !sight.allows("db/root") && !sight.allows("web/a"));
+    assert!(sight.allows_all("db/x/"), "nothing is denied there");
+    assert!(["", "db/", "app/", "web/"].iter().all(|prefix| !sight.allows_all(prefix)));
 }
 
 #[test]

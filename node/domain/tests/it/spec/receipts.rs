@@ -4,8 +4,8 @@ use super::*;
 use crate::invariants::receipts_are_bounded;
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Revision, Stamp};
-use node_domain::state::{Piece, Receipt, ReceiptVersions, Receipts};
-use node_domain::{Answer, Event, limits, testing};
+use node_domain::state::{Receipt, ReceiptVersions, Receipts, StateRow};
+use node_domain::{CommandReply, Event, limits, testing};
 
 /// Asks under request id 1 with content 1, twice, and compares.
 #[track_caller]
@@ -203,7 +203,7 @@ fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
         let request = u128::from(at).to_be_bytes();
         let (actor, stamp) = (principal("root"), Stamp(start.0 + at));
         state
-            .take(Piece::Receipt(Receipt {
+            .load_row(StateRow::Receipt(Receipt {
                 request,
                 actor,
                 fingerprint: at,
@@ -215,7 +215,7 @@ fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
     }
     receipts_are_bounded(&state);
     let oldest =
-        state.pieces().find_map(|piece| if let Piece::Receipt(receipt) = piece { Some(receipt.fingerprint) } else { None });
+        state.rows().find_map(|piece| if let StateRow::Receipt(receipt) = piece { Some(receipt.fingerprint) } else { None });
     assert_eq!(oldest, Some(4));
 }
 
@@ -232,7 +232,7 @@ fn a_receipt_names_the_last_record_of_what_it_did() {
         subject: "a".into(),
     };
     assert_eq!(again.decision.events, [expected]);
-    assert_eq!(again.answer, Ok(Answer::Versions(vec![1, 1])));
+    assert_eq!(again.answer, Ok(CommandReply::Versions(vec![1, 1])));
     assert_eq!(again.world.state.revision(), Revision(last.0 + 1));
 }
 
@@ -258,7 +258,7 @@ fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
     };
     let mut elsewhere = Receipts::default();
     testing::remember(&mut elsewhere, receipt(1, 1));
-    let mut head = testing::with_places(elsewhere.clone());
+    let mut head = testing::with_index(elsewhere.clone());
     // The first id comes again, before and after it was forgotten.
     for (number, id) in [(2, 2), (3, 1), (4, 3), (5, 4), (6, 2), (7, 1), (8, 5)] {
         testing::remember(&mut elsewhere, receipt(number, id));

@@ -3,15 +3,15 @@
 use super::guard::alerts;
 use super::*;
 use crate::golden::assert_golden;
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::ids::Revision;
-use node_domain::repair::{RepairEvent, RepairPart, RepairStep, RepairUpkeep};
+use node_domain::repair::{RepairEvent, RepairPart, RepairStep, RepairSystemCommand};
 use node_domain::{Command, Event, limits};
 use proto_record::codec::{self, Kind};
 
 fn report(step: RepairStep) -> Request {
-    let upkeep = RepairUpkeep::Report { node: 2, part: RepairPart::Journal, step };
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Repair(upkeep))))
+    let upkeep = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
 }
 
 fn began(found: &str) -> Request {
@@ -46,8 +46,8 @@ fn what_was_found_is_bounded() {
 #[test]
 fn a_check_of_the_state_names_a_record_that_is_there() {
     let check = |revision: u64| -> Request {
-        let upkeep = RepairUpkeep::CheckState { revision: Revision(revision), digest: [7; 32] };
-        Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Repair(upkeep))))
+        let upkeep = RepairSystemCommand::CheckState { revision: Revision(revision), digest: [7; 32] };
+        Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
     };
     let world = given([added("live", 1)]);
     let digest = world.state.digest();

@@ -10,7 +10,7 @@ use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::SecretId;
 use node_domain::operation::Operation;
 use node_domain::policy::Capabilities;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use world::HOME;
@@ -122,8 +122,8 @@ fn the_bytes_of_scan_events_and_rows_never_change() {
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let events =
         events.map(|(name, event)| (name.to_owned(), hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Scan(event))))));
-    let row = Piece::Area(Box::new(AreaRow::Scan(consent("db/key"))));
-    let row = ("Row/Consent".to_owned(), hex(codec::encode(Kind::StatePiece, &row)));
+    let row = StateRow::Area(Box::new(AreaRow::Scan(consent("db/key"))));
+    let row = ("Row/Consent".to_owned(), hex(codec::encode(Kind::StateRow, &row)));
     assert_golden("scan", &events.into_iter().chain([row]).collect::<Vec<_>>());
 }
 

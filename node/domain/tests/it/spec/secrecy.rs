@@ -97,7 +97,7 @@ fn a_user_whose_name_comes_from_a_value_is_told_to_who_may_read_that() {
     };
     let sees_him = |world: &World, who: &str, user: &str| {
         let token = world.state.token_by_accessor(&world.accessor(who)).unwrap();
-        let asking = node_domain::policy::Asking::at(token, world.state.stamp());
+        let asking = node_domain::policy::AccessContext::at(token, world.state.stamp());
         world.state.may_see_user(&asking, &environment("production"), &path("db/a"), user)
     };
     let sees = |world: &World, who: &str| sees_him(world, who, "svc-7f");

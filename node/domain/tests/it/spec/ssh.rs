@@ -3,17 +3,18 @@
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::areas::ssh::{
-    Authority, Certificate, CertificateFor, CertificateTerms, CertificateWish, KeySize, LoginOnce, OptionTerms, Part,
-    PasswordTerms, PasswordWish, Place, SignedKey, SshCommand, SshEvent, SshGives, SshRole, SshRow, SshUpkeep,
+    Authority, Certificate, CertificateSettings, CertificateSpec, CertificateType, KeySize, OneTimePassword, OptionRules,
+    OtpSettings, PasswordSpec, PathKind, SignedKey, SshCommand, SshEvent, SshRole, SshRoleKind, SshRow, SshSystemCommand,
+    SshTarget,
 };
 use node_domain::areas::transit::{KeyKind, KeyVersion};
-use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, Stamp};
 use node_domain::operation::SSH_LEVEL;
 use node_domain::sealed::{Payload, Sealed};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::collections::BTreeMap;
@@ -60,15 +61,21 @@ fn options(list: &[(&str, &str)]) -> BTreeMap<String, String> {
     list.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn signing(terms: CertificateTerms) -> SshRole {
-    let gives = SshGives::Certificates(Box::new(terms));
+fn signing(terms: CertificateSettings) -> SshRole {
+    let gives = SshRoleKind::Certificates(Box::new(terms));
     SshRole { default_user: "deploy".into(), users: texts(&["deploy", "admin"]), gives, version: 0 }
 }
 
-fn for_users() -> CertificateTerms {
+fn for_users() -> CertificateSettings {
     let extensions =
-        OptionTerms { usual: options(&[("permit-pty", "")]), allowed: texts(&["permit-pty", "permit-port-forwarding"]) };
-    CertificateTerms { for_users: true, ttl_ms: HOUR_MS, ttl_ms_max: 2 * HOUR_MS, extensions, ..CertificateTerms::default() }
+        OptionRules { usual: options(&[("permit-pty", "")]), allowed: texts(&["permit-pty", "permit-port-forwarding"]) };
+    CertificateSettings {
+        for_users: true,
+        ttl_ms: HOUR_MS,
+        ttl_ms_max: 2 * HOUR_MS,
+        extensions,
+        ..CertificateSettings::default()
+    }
 }
 
 /// Keys of people are signed by it.
@@ -79,7 +86,7 @@ pub(crate) fn put_web() -> Request {
 /// Its passwords log in to hosts of one network, but for one.
 pub(crate) fn put_door() -> Request {
     let networks = vec!["10.0.0.0/8".parse().unwrap()];
-    let gives = SshGives::Passwords(PasswordTerms {
+    let gives = SshRoleKind::Passwords(OtpSettings {
         networks,
         excluded: vec!["10.1.1.1/32".parse().unwrap()],
         any_address: false,
@@ -88,9 +95,9 @@ pub(crate) fn put_door() -> Request {
     put_role("door", SshRole { default_user: "ubuntu".into(), users: texts(&["admin"]), gives, version: 0 })
 }
 
-fn wish() -> CertificateWish {
-    CertificateWish {
-        whose: CertificateFor::User,
+fn wish() -> CertificateSpec {
+    CertificateSpec {
+        whose: CertificateType::User,
         principals: Vec::new(),
         ttl_ms: 0,
         key_id: String::new(),
@@ -104,12 +111,12 @@ pub(crate) fn sign() -> Request {
     sign_as(1, wish())
 }
 
-fn sign_as(version: u64, wish: CertificateWish) -> Request {
+fn sign_as(version: u64, wish: CertificateSpec) -> Request {
     ask(move |_| SshCommand::Sign {
         environment: environment(HOME),
         role: path("web"),
         version,
-        wish: Box::new(wish),
+        spec: Box::new(wish),
         issued: false,
     })
 }
@@ -120,8 +127,8 @@ pub(crate) fn create_password() -> Request {
 
 fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Request {
     ask(move |_| {
-        let wish = PasswordWish { user: user.into(), address: address.parse().unwrap(), hash, ttl_ms: 0 };
-        SshCommand::CreatePassword { environment: environment(HOME), role: path("door"), wish: Box::new(wish) }
+        let wish = PasswordSpec { user: user.into(), address: address.parse().unwrap(), hash, ttl_ms: 0 };
+        SshCommand::CreatePassword { environment: environment(HOME), role: path("door"), spec: Box::new(wish) }
     })
 }
 
@@ -167,14 +174,14 @@ fn a_key_is_signed_as_its_role_says_for_who_may_use_the_role() {
 
 #[test]
 fn nothing_is_signed_that_a_role_does_not_allow() {
-    let named = |names: &[&str]| CertificateWish { principals: texts(names), ..wish() };
+    let named = |names: &[&str]| CertificateSpec { principals: texts(names), ..wish() };
     let cases = [
-        (CertificateWish { whose: CertificateFor::Host, ..wish() }, "cert_type 'host' is not allowed by role"),
+        (CertificateSpec { whose: CertificateType::Host, ..wish() }, "cert_type 'host' is not allowed by role"),
         (named(&["admin", "root"]), "root is not a valid value for valid_principals"),
-        (CertificateWish { ttl_ms: 3 * HOUR_MS, ..wish() }, "ttl is larger than maximum allowed 7200"),
-        (CertificateWish { key_id: "mine".into(), ..wish() }, "setting key_id is not allowed by role"),
+        (CertificateSpec { ttl_ms: 3 * HOUR_MS, ..wish() }, "ttl is larger than maximum allowed 7200"),
+        (CertificateSpec { key_id: "mine".into(), ..wish() }, "setting key_id is not allowed by role"),
         (
-            CertificateWish { extensions: options(&[("permit-pty", ""), ("permit-x11", "")]), ..wish() },
+            CertificateSpec { extensions: options(&[("permit-pty", ""), ("permit-x11", "")]), ..wish() },
             "extensions [permit-x11] are not on allowed list",
         ),
     ];
@@ -189,9 +196,9 @@ fn nothing_is_signed_that_a_role_does_not_allow() {
 fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
     let (backup, anywhere) = (("force-command", "/bin/backup"), ("source-address", "0.0.0.0/0"));
     let signed = |allowed: &[&str], asked: &[(&str, &str)]| {
-        let critical_options = OptionTerms { usual: options(&[backup]), allowed: texts(allowed) };
-        let role = signing(CertificateTerms { critical_options, ..for_users() });
-        let wish = CertificateWish { critical_options: options(asked), ..wish() };
+        let critical_options = OptionRules { usual: options(&[backup]), allowed: texts(allowed) };
+        let role = signing(CertificateSettings { critical_options, ..for_users() });
+        let wish = CertificateSpec { critical_options: options(asked), ..wish() };
         role.certificate("web", "ana", &wish).map(|signed| signed.critical_options).map_err(|why| why.to_string())
     };
     let lists: [&[&str]; 2] = [&[], &["source-address"]];
@@ -207,16 +214,16 @@ fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
 #[test]
 fn hosts_are_signed_by_their_names_and_keys_by_their_types() {
     let sizes = |kind: &str, bits| vec![KeySize { kind: kind.into(), bits }];
-    let terms = CertificateTerms {
+    let terms = CertificateSettings {
         for_hosts: true,
         domains: texts(&["example.com"]),
         subdomains: true,
         key_sizes: sizes("rsa", 4096),
-        ..CertificateTerms::default()
+        ..CertificateSettings::default()
     };
     let role = signing(terms.clone());
     let key = |algorithm: &str, bits| SignedKey { algorithm: algorithm.into(), bits, digest: [0; 32] };
-    let host = |name: &str, key| CertificateWish { whose: CertificateFor::Host, principals: texts(&[name]), key, ..wish() };
+    let host = |name: &str, key| CertificateSpec { whose: CertificateType::Host, principals: texts(&[name]), key, ..wish() };
     let said = |role: &SshRole, wish| role.certificate("hosts", "ana", &wish).err().map(|why| why.to_string());
     let rsa = || key("ssh-rsa", 4096);
     assert_eq!(said(&role, host("db.example.com", rsa())), None);
@@ -228,7 +235,7 @@ fn hosts_are_signed_by_their_names_and_keys_by_their_types() {
     assert_eq!(said(&role, host("db.example.com", key("ssh-rsa", 2048))).as_deref(), Some(why));
     let why = "public_key failed to meet the key requirements: key of type ssh-ed25519 is not allowed";
     assert_eq!(said(&role, host("db.example.com", key("ssh-ed25519", 256))).as_deref(), Some(why));
-    let bare = signing(CertificateTerms { bare_domains: true, key_sizes: sizes("ed25519", 0), ..terms });
+    let bare = signing(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..terms });
     assert_eq!(said(&bare, host("example.com", key("ssh-ed25519", 256))), None);
 }
 
@@ -237,7 +244,7 @@ fn a_certificate_for_everybody_needs_a_role_that_says_so() {
     let nobody = |terms| SshRole { default_user: String::new(), users: Vec::new(), ..signing(terms) };
     let why = nobody(for_users()).certificate("web", "ana", &wish()).unwrap_err().to_string();
     assert!(why.starts_with("refusing to issue unsafe, globally-valid certificate"), "{why}");
-    let said = CertificateTerms { no_principals: true, ..for_users() };
+    let said = CertificateSettings { no_principals: true, ..for_users() };
     assert!(nobody(said).certificate("web", "ana", &wish()).unwrap().principals.is_empty());
 }
 
@@ -260,7 +267,7 @@ fn whoever_makes_a_role_may_change_the_authority_beside_it() {
     let asked = world.when("eve", anybody());
     let asked = asked.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
     let world = asked.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", anybody()).then_is_done();
-    let door = SshRole { gives: SshGives::Passwords(PasswordTerms::default()), ..signing(for_users()) };
+    let door = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing(for_users()) };
     let world = world.when("eve", put_role("team/door", door.clone())).then_is_done();
     let asked = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", door));
     asked.then_denies("eve may not governance ssh/config/ca in production: no rule allows it");
@@ -312,8 +319,8 @@ fn the_key_of_an_authority_follows_the_keys_of_its_environment() {
     let known = world.state.areas().ssh.authority(&environment(HOME), &path("ca")).unwrap().key.sealed.clone();
     let anew = Sealed::new(2, known.seal.value_id, known.seal.size_bytes, false, known.payload.unwrap());
     let keep = || {
-        let kept = SshUpkeep::Keep { environment: environment(HOME), name: path("ca"), sealed: Box::new(anew.clone()) };
-        let request: Request = Box::new(|_| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Ssh(kept)))));
+        let kept = SshSystemCommand::Keep { environment: environment(HOME), name: path("ca"), sealed: Box::new(anew.clone()) };
+        let request: Request = Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Ssh(kept)))));
         request
     };
     let asked = world.when("nobody", keep()).recording(["key.rewrap production ssh/config/ca done"]);
@@ -322,15 +329,15 @@ fn the_key_of_an_authority_follows_the_keys_of_its_environment() {
     asked.then_refuses("the certificate authority's key changed while it was being re-encrypted");
 }
 
-fn password() -> LoginOnce {
-    LoginOnce {
-        accessor: Accessor::of(&PASSWORD),
+fn password() -> OneTimePassword {
+    OneTimePassword {
+        accessor: Accessor::from_hash(&PASSWORD),
         hash: PASSWORD,
         environment: environment(HOME),
         role: path("door"),
         user: "ubuntu".into(),
         address: "10.2.3.4".parse().unwrap(),
-        token: Accessor::of(&[8; 32]),
+        token: Accessor::from_hash(&[8; 32]),
         created_by: principal("ana"),
         created: Stamp(5),
         expires: Stamp(900),
@@ -344,21 +351,24 @@ fn bytes_of_every_event_and_row_never_drift() {
     let sealed = Sealed::new(3, [0xCC; 16], 64, false, payload);
     let key = KeyVersion { number: 1, created: Stamp(9), public: vec![0xDD; 4].into(), sealed: sealed.clone() };
     let authority = Arc::new(Authority { kind: KeyKind::Ed25519, key: Arc::new(key) });
-    let place = |name, part| Place::new(&environment(HOME), &path(name), part).unwrap();
+    let place = |name, part| SshTarget::new(&environment(HOME), &path(name), part).unwrap();
     let role = Arc::new(SshRole { version: 3, ..signing(for_users()) });
     let certificate =
         Certificate { critical_options: options(&[("force-command", "ls")]), ..role.certificate("web", "ana", &wish()).unwrap() };
-    let (password, accessor) = (Arc::new(password()), Accessor::of(&PASSWORD));
+    let (password, accessor) = (Arc::new(password()), Accessor::from_hash(&PASSWORD));
     let about = "ssh/creds/".to_owned();
     let events = [
-        ("AuthorityPut", SshEvent::AuthorityPut { place: place("ca", Part::Authority), authority: authority.clone() }),
-        ("AuthorityDeleted", SshEvent::AuthorityDeleted { place: place("ca", Part::Authority) }),
-        ("AuthorityKept", SshEvent::AuthorityKept { place: place("ca", Part::Authority), sealed: Box::new(sealed) }),
-        ("RolePut", SshEvent::RolePut { place: place("web", Part::Role), role: role.clone() }),
-        ("RoleDeleted", SshEvent::RoleDeleted { place: place("web", Part::Role) }),
-        ("Signed", SshEvent::Signed { place: place("web", Part::Sign), certificate: Box::new(certificate), expires: Stamp(900) }),
-        ("PasswordCreated", SshEvent::PasswordCreated { place: place("door", Part::Password), password: password.clone() }),
-        ("PasswordUsed", SshEvent::PasswordUsed { place: place("door", Part::Password), accessor }),
+        ("AuthorityPut", SshEvent::AuthorityPut { place: place("ca", PathKind::Authority), authority: authority.clone() }),
+        ("AuthorityDeleted", SshEvent::AuthorityDeleted { place: place("ca", PathKind::Authority) }),
+        ("AuthorityKept", SshEvent::AuthorityKept { place: place("ca", PathKind::Authority), sealed: Box::new(sealed) }),
+        ("RolePut", SshEvent::RolePut { place: place("web", PathKind::Role), role: role.clone() }),
+        ("RoleDeleted", SshEvent::RoleDeleted { place: place("web", PathKind::Role) }),
+        (
+            "Signed",
+            SshEvent::Signed { place: place("web", PathKind::Sign), certificate: Box::new(certificate), expires: Stamp(900) },
+        ),
+        ("PasswordCreated", SshEvent::PasswordCreated { place: place("door", PathKind::Password), password: password.clone() }),
+        ("PasswordUsed", SshEvent::PasswordUsed { place: place("door", PathKind::Password), accessor }),
         ("PasswordsRevoked", SshEvent::PasswordsRevoked { environment: environment(HOME), about, accessors: vec![accessor] }),
     ];
     let rows = [
@@ -370,7 +380,7 @@ fn bytes_of_every_event_and_row_never_drift() {
     let events =
         events.map(|(name, event)| (name.to_owned(), hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Ssh(event))))));
     let rows = rows
-        .map(|(name, row)| (name.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Ssh(row)))))));
+        .map(|(name, row)| (name.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Ssh(row)))))));
     assert_golden("ssh", &[events.to_vec(), rows.to_vec()].concat());
 }
 

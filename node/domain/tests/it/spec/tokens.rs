@@ -1,10 +1,10 @@
 //! Tokens: made by those who may, never for more than they hold themselves, and ended by stamps alone.
 
 use super::*;
-use node_domain::command::TokenWish;
+use node_domain::command::TokenSpec;
 use node_domain::ids::Accessor;
 use node_domain::operation::ENTITIES_LEVEL;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::token::Token;
 use node_domain::{Command, Context, Event, decide, limits};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ fn a_token_is_made_for_a_principal_with_policies_that_are_there() {
 fn a_token_has_at_most_256_policies() {
     let with = |count: usize| -> Request {
         let policies = vec![policy("root"); count];
-        Box::new(move |_| Command::CreateToken(Box::new(TokenWish::plain([5; 32], principal("bob"), policies, 0))))
+        Box::new(move |_| Command::CreateToken(Box::new(TokenSpec::plain([5; 32], principal("bob"), policies, 0))))
     };
     given([])
         .when("root", with(limits::TOKEN_POLICIES_MAX + 1))
@@ -39,9 +39,9 @@ fn a_token_has_at_most_256_policies() {
 #[test]
 fn a_token_is_known_by_its_hash_and_made_once() {
     let make = || -> Request {
-        Box::new(|_| Command::CreateToken(Box::new(TokenWish::plain([5; 32], principal("bob"), vec![policy("root")], 0))))
+        Box::new(|_| Command::CreateToken(Box::new(TokenSpec::plain([5; 32], principal("bob"), vec![policy("root")], 0))))
     };
-    let accessor = Accessor::of(&[5; 32]);
+    let accessor = Accessor::from_hash(&[5; 32]);
     given([]).when("root", make()).when("root", make()).then_refuses(&format!("token {accessor} exists already"));
 }
 
@@ -165,10 +165,14 @@ fn a_token_never_outlives_the_one_that_made_it() {
     let end = world.end_of_token("ana");
     for ttl_ms in [0, 60_001, u64::MAX] {
         let hash = [9; 32];
-        let made = Command::CreateToken(Box::new(TokenWish::plain(hash, principal("bob"), vec![policy("of-x")], ttl_ms)));
+        let made = Command::CreateToken(Box::new(TokenSpec::plain(hash, principal("bob"), vec![policy("of-x")], ttl_ms)));
         let world = given([granted("x", "tokens", "*"), holds_token("ana", &["of-x"], 60_000)]);
         let world = world.when("ana", Box::new(|_| made)).then_is_done();
-        assert_eq!(world.state.token_by_accessor(&Accessor::of(&hash)).unwrap().expires, world.end_of_token("ana"), "{ttl_ms}");
+        assert_eq!(
+            world.state.token_by_accessor(&Accessor::from_hash(&hash)).unwrap().expires,
+            world.end_of_token("ana"),
+            "{ttl_ms}"
+        );
     }
     let mut world = world;
     world.token_for("ana", "bob", vec![policy("of-x")], 1_000);
@@ -284,7 +288,7 @@ fn a_new_token_takes_the_place_of_those_that_have_ended() {
 #[test]
 fn a_new_token_takes_away_sixteen_at_most_and_those_first_that_ended_first() {
     let world = ended(limits::TOKENS_SWEPT_MAX + 3);
-    let ends: Vec<_> = world.state.tokens_ended_by(world.now).map(|token| token.accessor).collect();
+    let ends: Vec<_> = world.state.expired_tokens(world.now).map(|token| token.accessor).collect();
     assert_eq!(ends.len(), limits::TOKENS_SWEPT_MAX + 3);
     let asked = world.when("root", create_token("new", &["of-x"]));
     let gone = asked.decision.events.iter().filter_map(|event| match event {
@@ -295,7 +299,7 @@ fn a_new_token_takes_away_sixteen_at_most_and_those_first_that_ended_first() {
     assert_eq!(gone, ends[..limits::TOKENS_SWEPT_MAX]);
     let asked = asked.when("root", create_token("newer", &["of-x"]));
     assert_eq!(asked.decision.events.len(), 3 + 1);
-    assert_eq!(asked.world.state.tokens_ended_by(asked.world.now).count(), 0);
+    assert_eq!(asked.world.state.expired_tokens(asked.world.now).count(), 0);
 }
 
 #[test]
@@ -316,13 +320,13 @@ fn a_token_for_which_there_is_no_room_is_refused_unless_some_have_ended() {
         let mut accessor = [7; 12];
         accessor[..8].copy_from_slice(&at.to_be_bytes());
         let token = Token { hash, accessor: Accessor(accessor), expires, ..root.clone() };
-        full.take(Piece::Token(Arc::new(token))).unwrap();
+        full.load_row(StateRow::Token(Arc::new(token))).unwrap();
     }
     let make = |after_ms| {
         let stamp = founded.stamp().plus_ms(after_ms);
         let context = Context { credential: Some([0; 32]), request: [1; 16], fingerprint: 1, ..Context::at(stamp) };
         let (hash, principal, policies) = ([9; 32], principal("bob"), vec![policy("root")]);
-        decide(&full, &context, Command::CreateToken(Box::new(TokenWish::plain(hash, principal, policies, 0))))
+        decide(&full, &context, Command::CreateToken(Box::new(TokenSpec::plain(hash, principal, policies, 0))))
             .map(|(events, _)| events.len())
     };
     assert_eq!(make(59_999).unwrap_err().to_string(), "the limit of 1000000 active tokens is reached: revoke some");

@@ -3,15 +3,15 @@
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::areas::transit::{
-    Brought, Deed, KeyKind, KeyVersion, Making, Target, Terms, TermsChange, TransitCommand, TransitEvent, TransitRow,
-    TransitUpkeep,
+    CreationMode, ImportState, KeyKind, KeyOperation, KeySettings, KeySettingsChange, KeyVersion, Target, TransitCommand,
+    TransitEvent, TransitRow, TransitSystemCommand,
 };
-use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::Stamp;
 use node_domain::operation::{ENTITIES_LEVEL, Operation, TRANSIT_LEVEL};
 use node_domain::sealed::{Payload, Sealed};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -28,36 +28,36 @@ pub(crate) fn ask(asked: impl FnOnce(&mut World) -> TransitCommand + 'static) ->
     })
 }
 
-pub(crate) fn aes() -> Terms {
-    Terms { min_decryption: 1, ..Terms::default() }
+pub(crate) fn aes() -> KeySettings {
+    KeySettings { min_decryption: 1, ..KeySettings::default() }
 }
 
 /// As `aes`, and it can be taken out.
-pub(crate) fn open() -> Terms {
-    Terms { exportable: true, plaintext_backup: true, ..aes() }
+pub(crate) fn open() -> KeySettings {
+    KeySettings { exportable: true, plaintext_backup: true, ..aes() }
 }
 
 fn version(world: &mut World, number: u32) -> KeyVersion {
     KeyVersion { number, created: Stamp(0), public: bytes::Bytes::new(), sealed: world.seal("a key") }
 }
 
-pub(crate) fn create_as(key: &'static str, making: Making, terms: Terms) -> Request {
+pub(crate) fn create_as(key: &'static str, making: CreationMode, terms: KeySettings) -> Request {
     create_in(HOME, key, making, terms)
 }
 
-pub(crate) fn create_in(place: &'static str, key: &'static str, making: Making, terms: Terms) -> Request {
+pub(crate) fn create_in(place: &'static str, key: &'static str, making: CreationMode, terms: KeySettings) -> Request {
     ask(move |world| {
         let versions = vec![version(world, 1)];
-        TransitCommand::Create { environment: environment(place), key: path(key), making, terms, versions }
+        TransitCommand::Create { environment: environment(place), key: path(key), creation: making, terms, versions }
     })
 }
 
-pub(crate) fn create(key: &'static str, terms: Terms) -> Request {
-    create_as(key, Making::Asked, terms)
+pub(crate) fn create(key: &'static str, terms: KeySettings) -> Request {
+    create_as(key, CreationMode::Asked, terms)
 }
 
 /// Asks about `cards`, which has these terms.
-pub(crate) fn of_key(terms: Terms, asking: Asking) -> Request {
+pub(crate) fn of_key(terms: KeySettings, asking: Asking) -> Request {
     Box::new(|world| {
         let create = create("cards", terms)(world);
         world.establish(create);
@@ -69,14 +69,14 @@ fn cards(asking: Asking) -> Request {
     ask(asking)
 }
 
-pub(crate) fn uses(deed: Deed) -> Asking {
+pub(crate) fn uses(deed: KeyOperation) -> Asking {
     Box::new(move |_| {
         let (environment, key) = (environment(HOME), path("cards"));
-        TransitCommand::Use { environment, key, deed, version: 0, texts: 1 }
+        TransitCommand::Use { environment, key, operation: deed, version: 0, texts: 1 }
     })
 }
 
-pub(crate) fn configure(change: TermsChange) -> Asking {
+pub(crate) fn configure(change: KeySettingsChange) -> Asking {
     Box::new(|_| TransitCommand::Configure { environment: environment(HOME), key: path("cards"), change })
 }
 
@@ -95,8 +95,8 @@ pub(crate) fn delete() -> Asking {
     Box::new(|_| TransitCommand::Delete { environment: environment(HOME), key: path("cards"), even_so: false })
 }
 
-fn upkeep(upkeep: TransitUpkeep) -> Request {
-    Box::new(|_| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Transit(upkeep)))))
+fn upkeep(upkeep: TransitSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Transit(upkeep)))))
 }
 
 fn numbers(world: &World) -> Vec<u32> {
@@ -112,16 +112,20 @@ fn a_key_is_used_by_who_may_use_it_and_read_by_nobody() {
         granted("bank", "read", "transit/decrypt/cards"),
         granted("eve", "read", "*"),
     ]);
-    let asked =
-        world.when("shop", cards(uses(Deed::Encrypt))).recording(["transit.encrypt production transit/encrypt/cards v1 done"]);
-    let asked = asked.when("shop", cards(uses(Deed::Decrypt)));
+    let asked = world
+        .when("shop", cards(uses(KeyOperation::Encrypt)))
+        .recording(["transit.encrypt production transit/encrypt/cards v1 done"]);
+    let asked = asked.when("shop", cards(uses(KeyOperation::Decrypt)));
     let asked = asked.then_denies("shop may not read transit/decrypt/cards in production: no rule allows it");
-    let asked = asked.when("bank", cards(uses(Deed::Decrypt))).then_versions([1]);
-    let asked = asked.when("eve", cards(uses(Deed::ExportEncryptionKey))).then_refuses("private key material is not exportable");
-    let world = asked.when("root", cards(configure(TermsChange { exportable: true, ..TermsChange::default() }))).then_is_done();
-    let asked = world.when("eve", cards(uses(Deed::ExportEncryptionKey)));
+    let asked = asked.when("bank", cards(uses(KeyOperation::Decrypt))).then_versions([1]);
+    let asked =
+        asked.when("eve", cards(uses(KeyOperation::ExportEncryptionKey))).then_refuses("private key material is not exportable");
+    let world = asked
+        .when("root", cards(configure(KeySettingsChange { exportable: true, ..KeySettingsChange::default() })))
+        .then_is_done();
+    let asked = world.when("eve", cards(uses(KeyOperation::ExportEncryptionKey)));
     let asked = asked.recording(["transit.export production transit/export/encryption-key/cards v1 done"]);
-    asked.when("eve", cards(uses(Deed::Backup))).then_refuses("plaintext backup is disallowed on the policy");
+    asked.when("eve", cards(uses(KeyOperation::Backup))).then_refuses("plaintext backup is disallowed on the policy");
 }
 
 #[test]
@@ -132,10 +136,10 @@ fn versions_are_added_retired_and_trimmed_in_order() {
         world = world.when("root", cards(rotate(number))).then_is_done();
     }
     let change = |min_decryption, min_encryption| {
-        configure(TermsChange {
+        configure(KeySettingsChange {
             min_decryption: Some(min_decryption),
             min_encryption: Some(min_encryption),
-            ..TermsChange::default()
+            ..KeySettingsChange::default()
         })
     };
     let asked = world.when("root", cards(change(5, 0)));
@@ -145,22 +149,25 @@ fn versions_are_added_retired_and_trimmed_in_order() {
     let world = asked.when("root", cards(change(2, 3))).then_is_done().when("root", cards(trim(2))).then_is_done();
     assert_eq!(numbers(&world), [2, 3, 4]);
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
-    assert_eq!((key.to_protect(0, "encryption").unwrap().number, key.to_check(2, "ciphertext").unwrap().number), (4, 2));
-    assert!(key.to_protect(2, "encryption").is_err() && key.to_protect(5, "encryption").is_err());
-    assert!(key.to_check(1, "ciphertext").is_err() && key.to_check(5, "ciphertext").is_err());
+    assert_eq!(
+        (key.encryption_version(0, "encryption").unwrap().number, key.decryption_version(2, "ciphertext").unwrap().number),
+        (4, 2)
+    );
+    assert!(key.encryption_version(2, "encryption").is_err() && key.encryption_version(5, "encryption").is_err());
+    assert!(key.decryption_version(1, "ciphertext").is_err() && key.decryption_version(5, "ciphertext").is_err());
     let asked = world.when("root", cards(delete())).then_refuses("deletion is not allowed for this key");
-    let allowed = TermsChange { deletion_allowed: Some(true), ..TermsChange::default() };
+    let allowed = KeySettingsChange { deletion_allowed: Some(true), ..KeySettingsChange::default() };
     let world = asked.when("root", cards(configure(allowed))).then_is_done().when("root", cards(delete())).then_is_done();
-    world.when("root", cards(uses(Deed::Decrypt))).then_refuses("key cards in production does not exist");
+    world.when("root", cards(uses(KeyOperation::Decrypt))).then_refuses("key cards in production does not exist");
 }
 
 #[test]
 fn a_backup_takes_the_place_of_a_key_only_where_that_is_said() {
     let world = given([done(create("cards", aes()))]);
-    let asked = world.when("root", create_as("cards", Making::Restored, open()));
+    let asked = world.when("root", create_as("cards", CreationMode::Restored, open()));
     let asked = asked.then_refuses("key cards in production exists already");
-    let world = asked.when("root", create_as("cards", Making::Replaced, open())).then_is_done();
-    assert!(world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().terms.exportable);
+    let world = asked.when("root", create_as("cards", CreationMode::Replaced, open())).then_is_done();
+    assert!(world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().settings.exportable);
     world
         .when("root", create("cards/rotate", aes()))
         .then_refuses("a key cannot be named rotate: that word is reserved for a key operation");
@@ -169,29 +176,29 @@ fn a_backup_takes_the_place_of_a_key_only_where_that_is_said() {
 #[test]
 fn whoever_may_create_alone_brings_no_key_that_others_encrypt_by_and_update_alone_trims_none() {
     let world = given([
-        done(create("cards", Terms { min_encryption: 1, ..aes() })),
+        done(create("cards", KeySettings { min_encryption: 1, ..aes() })),
         granted("eve", "create update", "*"),
         granted("bob", "create update read", "*"),
     ]);
     let brought = |key, making| create_as(key, making, open());
-    let asked = world.when("eve", brought("new", Making::Restored));
+    let asked = world.when("eve", brought("new", CreationMode::Restored));
     let asked = asked.then_denies("eve may not read transit/backup/new in production: no rule allows it");
     let asked = asked.when("eve", cards(trim(1)));
     let asked = asked.then_denies("eve may not destroy transit/keys/cards/trim in production: no rule allows it");
-    let asked = asked.when("bob", brought("cards", Making::Replaced));
+    let asked = asked.when("bob", brought("cards", CreationMode::Replaced));
     let asked = asked.then_denies("bob may not destroy transit/keys/cards in production: no rule allows it");
-    let world = asked.when("bob", brought("new", Making::Replaced)).then_is_done();
+    let world = asked.when("bob", brought("new", CreationMode::Replaced)).then_is_done();
     let world = world.and(granted("bob", "destroy", "transit/keys/cards"));
-    world.when("bob", brought("cards", Making::Replaced)).then_is_done();
+    world.when("bob", brought("cards", CreationMode::Replaced)).then_is_done();
 }
 
 #[test]
 fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_environment() {
-    let hourly = Terms { rotate_every_ms: 60 * 60 * 1000, ..aes() };
+    let hourly = KeySettings { rotate_every_ms: 60 * 60 * 1000, ..aes() };
     let mut world = given([done(create("cards", hourly)), done(keys::rotate(HOME, 2))]);
     let turn = |world: &mut World, number| {
         let version = Box::new(version(world, number));
-        upkeep(TransitUpkeep::Rotate { environment: environment(HOME), key: path("cards"), version })
+        upkeep(TransitSystemCommand::Rotate { environment: environment(HOME), key: path("cards"), version })
     };
     let early = turn(&mut world, 2);
     let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
@@ -206,7 +213,7 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
         (version.number, Sealed::new(2, seal.value_id, seal.size_bytes, false, payload))
     };
     let versions: Vec<_> = key.versions.values().map(anew).collect();
-    let kept = TransitUpkeep::Keep { environment: environment(HOME), key: path("cards"), versions };
+    let kept = TransitSystemCommand::Keep { environment: environment(HOME), key: path("cards"), versions };
     world =
         world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production transit/keys/cards done"]).then_is_done();
     assert_eq!(sealed_by_first(&world), None);
@@ -219,9 +226,9 @@ fn a_key_from_elsewhere_gets_versions_from_there_and_the_secret_half_that_it_lac
     let import = ask(move |world| TransitCommand::Import {
         environment: environment(HOME),
         key: path("cards"),
-        terms: Terms { kind: KeyKind::Rsa2048, min_decryption: 1, ..Terms::default() },
+        terms: KeySettings { kind: KeyKind::Rsa2048, min_decryption: 1, ..KeySettings::default() },
         version: of(1, world),
-        brought: Brought { may_rotate: false, public_only: vec![1] },
+        imported: ImportState { may_rotate: false, public_only: vec![1] },
     });
     let next = move |number, is_public| {
         ask(move |world| TransitCommand::ImportVersion {
@@ -244,18 +251,22 @@ fn bytes_of_every_event_and_row_never_drift() {
     let payload = Payload { wrapped_key: vec![0xAA; 4].into(), ciphertext: vec![0xBB; 8].into() };
     let sealed = Sealed::new(3, [0xCC; 16], 64, false, payload);
     let version = Arc::new(KeyVersion { number: 2, created: Stamp(9), public: vec![0xDD; 4].into(), sealed: sealed.clone() });
-    let terms = Terms { kind: KeyKind::Ed25519, min_decryption: 1, min_encryption: 2, rotate_every_ms: 3_600_000, ..open() };
-    let brought = Brought { may_rotate: true, public_only: vec![2] };
+    let terms =
+        KeySettings { kind: KeyKind::Ed25519, min_decryption: 1, min_encryption: 2, rotate_every_ms: 3_600_000, ..open() };
+    let brought = ImportState { may_rotate: true, public_only: vec![2] };
     let on = |deed| Target::new(&environment(HOME), &path("cards"), deed).unwrap();
     let events = [
-        ("Created", TransitEvent::Created { on: on(Deed::Create), terms: terms.clone(), versions: vec![version.clone()] }),
-        ("Configured", TransitEvent::Configured { on: on(Deed::Configure), terms: terms.clone() }),
-        ("Rotated", TransitEvent::Rotated { on: on(Deed::Rotate), version: version.clone() }),
-        ("Trimmed", TransitEvent::Trimmed { on: on(Deed::Trim), oldest: 2 }),
-        ("Deleted", TransitEvent::Deleted { on: on(Deed::Delete) }),
-        ("Used", TransitEvent::Used { on: on(Deed::Decrypt), version: 2, texts: 300 }),
-        ("Kept", TransitEvent::Kept { on: on(Deed::Keep), versions: vec![(2, sealed)] }),
-        ("Imported", TransitEvent::Imported { on: on(Deed::Import), version: version.clone(), brought: brought.clone() }),
+        (
+            "Created",
+            TransitEvent::Created { on: on(KeyOperation::Create), terms: terms.clone(), versions: vec![version.clone()] },
+        ),
+        ("Configured", TransitEvent::Configured { on: on(KeyOperation::Configure), terms: terms.clone() }),
+        ("Rotated", TransitEvent::Rotated { on: on(KeyOperation::Rotate), version: version.clone() }),
+        ("Trimmed", TransitEvent::Trimmed { on: on(KeyOperation::Trim), oldest: 2 }),
+        ("Deleted", TransitEvent::Deleted { on: on(KeyOperation::Delete) }),
+        ("Used", TransitEvent::Used { on: on(KeyOperation::Decrypt), version: 2, texts: 300 }),
+        ("Kept", TransitEvent::Kept { on: on(KeyOperation::Keep), versions: vec![(2, sealed)] }),
+        ("Imported", TransitEvent::Imported { on: on(KeyOperation::Import), version: version.clone(), brought: brought.clone() }),
     ];
     let rows = [
         ("Row/Key", TransitRow::Key(environment(HOME), path("cards"), terms)),
@@ -266,26 +277,26 @@ fn bytes_of_every_event_and_row_never_drift() {
     let events =
         events.map(|(name, event)| (name.to_owned(), hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Transit(event))))));
     let rows = rows.map(|(name, row)| {
-        (name.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Transit(row))))))
+        (name.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Transit(row))))))
     });
     assert_golden("transit", &[events.to_vec(), rows.to_vec()].concat());
 }
 
 #[test]
 fn an_operation_has_the_path_of_what_it_does() {
-    use Deed::{Backup, Configure, Create, Decrypt, Delete, Encrypt, Hmac, Read, Rewrap, Rotate, Sign, Trim, Verify};
+    use KeyOperation::{Backup, Configure, Create, Decrypt, Delete, Encrypt, Hmac, Read, Rewrap, Rotate, Sign, Trim, Verify};
     let cards = path("cards");
     for deed in [Create, Read, Configure, Rotate, Trim, Delete, Encrypt, Decrypt, Rewrap, Sign, Verify, Hmac, Backup] {
-        assert_eq!(Deed::path_by(deed.operation(), "cards"), deed.subject(&cards));
+        assert_eq!(KeyOperation::path_for(deed.operation(), "cards"), deed.subject(&cards));
     }
-    assert_eq!(Deed::path_by(Operation::TransitExport, "no name"), "transit/keys/no name");
+    assert_eq!(KeyOperation::path_for(Operation::TransitExport, "no name"), "transit/keys/no name");
 }
 
 pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     Turnover {
         caps: &["transit-keys"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([create(item(number), Terms { deletion_allowed: true, ..aes() })]),
+        create: |world, number| world.establish_all([create(item(number), KeySettings { deletion_allowed: true, ..aes() })]),
         delete: |world, number| {
             let key = path(item(number));
             world.establish_all([ask(|_| TransitCommand::Delete { environment: environment(HOME), key, even_so: false })]);
@@ -297,7 +308,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         create: |world, number| world.establish_all([cards(rotate(number + 1))]),
         delete: |world, number| {
             let oldest = Some(number + 1);
-            let change = TermsChange { min_decryption: oldest, min_encryption: oldest, ..TermsChange::default() };
+            let change = KeySettingsChange { min_decryption: oldest, min_encryption: oldest, ..KeySettingsChange::default() };
             world.establish_all([cards(configure(change)), cards(trim(number + 1))]);
         },
     },

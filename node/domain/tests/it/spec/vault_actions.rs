@@ -6,7 +6,7 @@ use super::vault_settings::{VAULT, say};
 use super::*;
 use node_domain::Command;
 use node_domain::command::Selection;
-use node_domain::identity::{FailedBy, LoginCommand};
+use node_domain::identity::{LoginCommand, LoginFailure};
 use node_domain::ids::IdentityName;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 
@@ -50,7 +50,7 @@ fn failed_login() -> Request {
         Command::Login(Box::new(LoginCommand::DirectoryRefused {
             issuer,
             version: 0,
-            cause: FailedBy::Secret,
+            cause: LoginFailure::Secret,
             name: "ana".into(),
         }))
     })

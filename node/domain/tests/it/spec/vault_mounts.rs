@@ -4,7 +4,7 @@ use super::vault_settings::{VAULT, say};
 use super::world::founding_of;
 use super::*;
 use node_domain::Command;
-use node_domain::areas::transit::Making;
+use node_domain::areas::transit::CreationMode;
 use node_domain::command::Selection;
 use node_domain::policy::Rule;
 
@@ -95,7 +95,7 @@ fn no_mount_gets_a_folder_in_which_keys_of_another_stand() {
     let archive = say("mounts/archive", [("at", "transit/team/"), ("type", "transit")]);
     let world = given([done(create_environment(VAULT)), added_in(VAULT, "mounts/archive", 1), done(archive)]);
     let of_keys = |world: &World, mount: &str| folder(world, mount, ("type", "transit")).unwrap();
-    let world = world.and(done(transit::create_in(VAULT, "team/cards", Making::Asked, transit::aes())));
+    let world = world.and(done(transit::create_in(VAULT, "team/cards", CreationMode::Asked, transit::aes())));
     let world = world.and(done(disable("mounts/archive")));
     assert_eq!(["team", "teams"].map(|mount| of_keys(&world, mount)), ["transit/team~2/", "transit/teams/"]);
 }
@@ -206,7 +206,7 @@ fn no_environment_is_made_where_a_mount_would_take_what_clients_of_vault_write_t
 fn secret_leads_to_production_or_to_the_only_environment() {
     let found: Request = Box::new(|_| Command::Found(Box::new(founding_of(["live"], [0; 32]))));
     let world = newborn().when("root", found).then_is_done().and(done(create_environment(VAULT)));
-    let usual = |world: &World| world.state.usual_environment().map(|usual| usual.about.name.to_string());
+    let usual = |world: &World| world.state.default_environment().map(|usual| usual.metadata.name.to_string());
     assert_eq!(usual(&world).as_deref(), Some("live"));
     let world = world.and(done(create_environment("test")));
     assert_eq!((usual(&world), world.state.paths_changed().get("secret")), (None, None));

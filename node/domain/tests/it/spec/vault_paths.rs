@@ -5,15 +5,15 @@ use super::*;
 use node_domain::policy::Capability::{
     Delete, Destroy, Environments, Governance, Identities, List, Metadata, Policies, Promote, Read, Update,
 };
-use node_domain::policy::vault_settings::{FOLDER, is_about_mount, pass_on, writers};
+use node_domain::policy::vault_settings::{FOLDER, add_writer, targets_mount, writers};
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
-use node_domain::testing::{besides, besides_below, giving_by, has_own_folder};
+use node_domain::testing::{affected_grant, extra_permission, extra_permissions_below, has_own_folder};
 use std::collections::BTreeMap;
 
 #[test]
 fn whoever_reads_all_secrets_reads_no_administrator_of_a_database() {
     let production = environment("production");
-    let found = |capability, path| besides(capability, &production, path);
+    let found = |capability, path| extra_permission(capability, &production, path);
     for capability in [Read, Update, Destroy, Promote] {
         assert_eq!(found(capability, "~connections/orders-db"), Some((&[Governance][..], "orders-db".to_owned())));
     }
@@ -47,7 +47,7 @@ fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
         let (environment, path) = (Some(environment(VAULT)), PathPattern::parse(path).unwrap());
         let (capabilities, conditions) = (Capabilities::EVERY, Conditions::default());
         let said = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned()));
-        is_about_mount(&Rule { environment, path, capabilities, deny: false, conditions }, &said.into())
+        targets_mount(&Rule { environment, path, capabilities, deny: false, conditions }, &said.into())
     };
     let (secrets, flat) = (("", "kv/team/hr/"), ("", "kv/team~2Fhr/"));
     for path in ["kv/team/hr/*", "kv/team/hr/pay/ceo", "kv/team/*", "kv/team/+/ceo"] {
@@ -72,7 +72,7 @@ fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
 fn whoever_wrote_something_stays_known_when_others_keep_it() {
     let mut said = BTreeMap::new();
     let mut pass = |writer: &str| {
-        pass_on(&mut said, &principal(writer));
+        add_writer(&mut said, &principal(writer));
         writers(&said).map(str::to_owned).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(["root", "eve", "machine/ci", "eve"].map(&mut pass), ["", "eve", "eve machine/ci", "eve machine/ci"]);
@@ -83,7 +83,7 @@ fn whoever_wrote_something_stays_known_when_others_keep_it() {
 #[test]
 fn what_is_kept_takes_the_right_over_what_it_is_about() {
     let home = environment(VAULT);
-    let found = |path: &str| besides(Update, &home, path).map(|(any_of, subject)| (any_of[0], subject));
+    let found = |path: &str| extra_permission(Update, &home, path).map(|(any_of, subject)| (any_of[0], subject));
     for (path, capability, subject) in [
         ("roles-elsewhere/jwt/deploy", Identities, "deploy"),
         ("roles-elsewhere/team/ci/deploy", Identities, "team.ci.deploy"),
@@ -101,13 +101,16 @@ fn what_is_kept_takes_the_right_over_what_it_is_about() {
         assert_eq!(found(path), Some((capability, subject.to_owned())), "{path}");
     }
     assert_eq!((found("kv/policies/app"), found("policiesx"), found("transit/sign/ci")), (None, None, None));
-    assert_eq!(giving_by(Delete, &home, "roles-elsewhere/team/ci/web").as_deref(), Some(r#"Role("team/ci/web")"#));
-    assert_eq!(giving_by(Update, &home, "logins-elsewhere/team/ci").as_deref(), Some(r#"Roles("team/ci")"#));
-    assert_eq!(giving_by(Update, &home, "users/ana").as_deref(), Some(r#"User("ana")"#));
-    assert_eq!((giving_by(Read, &home, "policies/app"), giving_by(Update, &home, "audits/siem")), (None, None));
-    let is_concerned = |prefix: &str| !besides_below(Update, &home, prefix).is_empty();
+    assert_eq!(affected_grant(Delete, &home, "roles-elsewhere/team/ci/web").as_deref(), Some(r#"Role("team/ci/web")"#));
+    assert_eq!(affected_grant(Update, &home, "logins-elsewhere/team/ci").as_deref(), Some(r#"Roles("team/ci")"#));
+    assert_eq!(affected_grant(Update, &home, "users/ana").as_deref(), Some(r#"User("ana")"#));
+    assert_eq!((affected_grant(Read, &home, "policies/app"), affected_grant(Update, &home, "audits/siem")), (None, None));
+    let is_concerned = |prefix: &str| !extra_permissions_below(Update, &home, prefix).is_empty();
     assert!(is_concerned("") && is_concerned("roles-elsewhere/jwt/") && is_concerned("config/") && !is_concerned("kv/team/"));
-    assert_eq!(besides(Read, &home, "policies/app"), None);
-    assert!(besides(Read, &home, "~directories/ldap").is_some() && besides(List, &home, "~directories/ldap").is_none());
-    assert_eq!(besides(Update, &environment("production"), "policies/app"), None);
+    assert_eq!(extra_permission(Read, &home, "policies/app"), None);
+    assert!(
+        extra_permission(Read, &home, "~directories/ldap").is_some()
+            && extra_permission(List, &home, "~directories/ldap").is_none()
+    );
+    assert_eq!(extra_permission(Update, &environment("production"), "policies/app"), None);
 }

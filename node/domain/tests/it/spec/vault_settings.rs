@@ -2,13 +2,13 @@
 
 use super::*;
 use node_domain::Command;
-use node_domain::areas::transit::{Deed, TransitCommand};
+use node_domain::areas::transit::{KeyOperation, TransitCommand};
 use node_domain::command::{Expectation, Selection};
 use node_domain::guard::{Difference, GuardCommand, PromotionItem};
-use node_domain::identity::{Grants, IdentityCommand, PasswordHash, UserWish};
+use node_domain::identity::{Grants, IdentityCommand, PasswordHash, UserSpec};
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
 use node_domain::policy::vault_settings::WRITERS;
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use std::collections::BTreeMap;
 
 pub(super) const VAULT: &str = "vault";
@@ -41,7 +41,7 @@ fn whoever_may_write_secrets_alone_writes_no_role_and_no_policy_for_clients_of_v
 /// Says something of an entry, as clients of Vault do.
 pub(super) fn say<const N: usize>(at: &'static str, said: [(&'static str, &'static str); N]) -> Request {
     let custom = said.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
-    let about = AboutChange { custom: Some(custom), ..AboutChange::default() };
+    let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
     Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
 }
 
@@ -73,7 +73,7 @@ fn giving_payments() -> [Fact; 7] {
     let machine = IdentityCommand::CreateMachine { name, role_id, grants: grants(), secret_ttl_ms: 0, secret_uses: 0 };
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let name = IdentityName::parse("zed").unwrap();
-    let user = IdentityCommand::CreateUser(UserWish { name, password, grants: grants(), requires_totp: false });
+    let user = IdentityCommand::CreateUser(UserSpec { name, password, grants: grants(), requires_totp: false });
     let payments = done(put_policy("payments", vec![rule("read", "payments/*")]));
     let kept = ["roles-elsewhere/cert/web", "roles-elsewhere/jwt/api"].map(|at| added_in(VAULT, at, 1));
     let [of_cert, of_jwt] = kept;
@@ -246,7 +246,7 @@ fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
     let put = |expect: Option<Expectation>, custom| -> Request {
         Box::new(move |world| {
             let (environment, path, sealed) = (environment(VAULT), path("policies/team"), world.seal("a policy"));
-            let about = AboutChange { custom, ..AboutChange::default() };
+            let about = MetadataPatch { custom, ..MetadataPatch::default() };
             Command::Put { environment, path, sealed, expect, about, patch: expect.is_some() }
         })
     };
@@ -283,7 +283,7 @@ fn whoever_wrote_a_text_that_was_copied_stays_known_when_the_copy_is_brought_bac
     });
     let anew: Request = Box::new(|world| {
         let (environment, path, sealed) = (environment(VAULT), path("policies/team"), world.seal("another policy"));
-        let about = AboutChange { custom: Some(BTreeMap::new()), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some(BTreeMap::new()), ..MetadataPatch::default() };
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
     let bring_back: Request = Box::new(|world| {
@@ -346,8 +346,14 @@ fn what_others_wrote_to_give_rights_is_brought_back_or_moved_by_root_alone() {
     world.when("root", undelete("roles-elsewhere/jwt/deploy")).then_is_done();
 }
 
-fn uses_key(key: &'static str, deed: Deed) -> Request {
-    transit::ask(move |_| TransitCommand::Use { environment: environment(VAULT), key: path(key), deed, version: 0, texts: 1 })
+fn uses_key(key: &'static str, deed: KeyOperation) -> Request {
+    transit::ask(move |_| TransitCommand::Use {
+        environment: environment(VAULT),
+        key: path(key),
+        operation: deed,
+        version: 0,
+        texts: 1,
+    })
 }
 
 #[test]
@@ -358,7 +364,7 @@ fn whoever_may_write_secrets_alone_signs_no_identity_token() {
         granted_in(VAULT, "ana", "read update", "*"),
         granted("ana", "identities", "entity/*"),
     ]);
-    for deed in [Deed::Sign, Deed::Backup, Deed::ExportSigningKey] {
+    for deed in [KeyOperation::Sign, KeyOperation::Backup, KeyOperation::ExportSigningKey] {
         let asked = world.when("dev", uses_key("identity/default/RS256", deed));
         let words = asked.rejection().to_string();
         assert!(words.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{words}");

@@ -1,13 +1,13 @@
 //! The vocabulary of the specifications: facts that build a world, and requests that are asked in it.
 
 use super::world::{HOME, World, wrapped_key};
-use node_domain::command::{Expectation, Selection, TokenWish, TransactChange, TransactItem};
+use node_domain::command::{Expectation, Selection, TokenSpec, TransactChange, TransactItem};
 use node_domain::ids::{EnvironmentName, PolicyName, PrincipalName, RoleName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::policy::{Capabilities, Capability, Conditions, Hours, PathPattern, Question, Rule, Whom};
+use node_domain::policy::{AccessRequest, Capabilities, Capability, Conditions, Hours, PathPattern, Rule, TestedCaller};
 use node_domain::sealed::Sealed;
-use node_domain::secret::{AboutChange, SecretType};
-use node_domain::{Answer, Command};
+use node_domain::secret::{MetadataPatch, SecretType};
+use node_domain::{Command, CommandReply};
 
 /// Something that is true of a world before anybody asks.
 pub(crate) type Fact = Box<dyn FnOnce(&mut World)>;
@@ -67,8 +67,8 @@ pub(crate) fn added(at: &'static str, number: u64) -> Fact {
 pub(crate) fn added_in(place: &'static str, at: &'static str, number: u64) -> Fact {
     Box::new(move |world| {
         let sealed = world.seal(&format!("{at} v{number}"));
-        let answer = world.establish(put_command(place, at, sealed, None, AboutChange::default()));
-        assert!(matches!(answer, Answer::Written { version, .. } if version == number), "{answer:?} is not v{number}");
+        let answer = world.establish(put_command(place, at, sealed, None, MetadataPatch::default()));
+        assert!(matches!(answer, CommandReply::Written { version, .. } if version == number), "{answer:?} is not v{number}");
     })
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn holds_token(who: &'static str, policies: &'static [&'static str], 
 
 // Requests.
 
-fn put_command(place: &str, at: &str, sealed: Sealed, expect: Option<Expectation>, about: AboutChange) -> Command {
+fn put_command(place: &str, at: &str, sealed: Sealed, expect: Option<Expectation>, about: MetadataPatch) -> Command {
     Command::Put { environment: environment(place), path: path(at), sealed, expect, about, patch: false }
 }
 
@@ -121,17 +121,17 @@ pub(crate) fn put_if_absent(at: &'static str) -> Request {
 }
 
 fn put_expecting(place: &'static str, at: &'static str, expect: Option<Expectation>) -> Request {
-    Box::new(move |world| put_command(place, at, world.seal("new value"), expect, AboutChange::default()))
+    Box::new(move |world| put_command(place, at, world.seal("new value"), expect, MetadataPatch::default()))
 }
 
 /// Puts a value and says something about the secret.
-pub(crate) fn put_about(at: &'static str, about: AboutChange) -> Request {
+pub(crate) fn put_about(at: &'static str, about: MetadataPatch) -> Request {
     Box::new(move |world| put_command(HOME, at, world.seal("new value"), None, about))
 }
 
 /// Puts what the specification sealed by itself.
 pub(crate) fn put_sealed(at: &'static str, seal: impl FnOnce(&mut World) -> Sealed + 'static) -> Request {
-    Box::new(move |world| put_command(HOME, at, seal(world), None, AboutChange::default()))
+    Box::new(move |world| put_command(HOME, at, seal(world), None, MetadataPatch::default()))
 }
 
 /// Patches the newest version, into which the door merged just now.
@@ -149,7 +149,7 @@ pub(crate) fn patch_if(at: &'static str, version: u64) -> Request {
 pub(crate) fn patch_expecting(at: &'static str, expect: Option<Expectation>) -> Request {
     Box::new(move |world| {
         let (environment, path, sealed) = (environment(HOME), path(at), world.seal("patched value"));
-        Command::Put { environment, path, sealed, expect, about: AboutChange::default(), patch: true }
+        Command::Put { environment, path, sealed, expect, about: MetadataPatch::default(), patch: true }
     })
 }
 
@@ -170,7 +170,7 @@ pub(crate) fn read_many(items: Vec<(&'static str, Option<u64>)>) -> Request {
     Box::new(move |_| Command::ReadMany { environment: environment(HOME), items })
 }
 
-pub(crate) fn set_metadata(at: &'static str, about: AboutChange) -> Request {
+pub(crate) fn set_metadata(at: &'static str, about: MetadataPatch) -> Request {
     Box::new(move |_| Command::SetMetadata { environment: environment(HOME), path: path(at), about, held: None })
 }
 
@@ -298,7 +298,7 @@ pub(crate) fn create_token(who: &'static str, policies: &'static [&'static str])
 pub(crate) fn create_token_for_ms(who: &'static str, policies: &'static [&'static str], ttl_ms: u64) -> Request {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
-        Command::CreateToken(Box::new(TokenWish::plain(world.draw_hash(), principal(who), policies, ttl_ms)))
+        Command::CreateToken(Box::new(TokenSpec::plain(world.draw_hash(), principal(who), policies, ttl_ms)))
     })
 }
 
@@ -361,24 +361,24 @@ pub(crate) fn malformed(subject: &'static str, why: &'static str) -> Request {
 
 // What is said about a secret.
 
-pub(crate) fn of_type(kind: SecretType) -> AboutChange {
-    AboutChange { kind: Some(kind), ..AboutChange::default() }
+pub(crate) fn of_type(kind: SecretType) -> MetadataPatch {
+    MetadataPatch { kind: Some(kind), ..MetadataPatch::default() }
 }
 
-pub(crate) fn valid_for_ms(ttl_ms: u64) -> AboutChange {
-    AboutChange { ttl_ms: Some(ttl_ms), ..AboutChange::default() }
+pub(crate) fn valid_for_ms(ttl_ms: u64) -> MetadataPatch {
+    MetadataPatch { ttl_ms: Some(ttl_ms), ..MetadataPatch::default() }
 }
 
-pub(crate) fn keeping(max_versions: u32) -> AboutChange {
-    AboutChange { max_versions: Some(max_versions), ..AboutChange::default() }
+pub(crate) fn keeping(max_versions: u32) -> MetadataPatch {
+    MetadataPatch { max_versions: Some(max_versions), ..MetadataPatch::default() }
 }
 
-pub(crate) fn described(description: &str) -> AboutChange {
-    AboutChange { description: Some(description.into()), ..AboutChange::default() }
+pub(crate) fn described(description: &str) -> MetadataPatch {
+    MetadataPatch { description: Some(description.into()), ..MetadataPatch::default() }
 }
 
-pub(crate) fn tagged(tags: &[&str]) -> AboutChange {
-    AboutChange { tags: Some(tags.iter().map(|tag| (*tag).to_owned()).collect()), ..AboutChange::default() }
+pub(crate) fn tagged(tags: &[&str]) -> MetadataPatch {
+    MetadataPatch { tags: Some(tags.iter().map(|tag| (*tag).to_owned()).collect()), ..MetadataPatch::default() }
 }
 
 // Conditions and roles.
@@ -426,8 +426,8 @@ pub(crate) fn holds_roles(who: &'static str, policies: &'static [&'static str], 
 pub(crate) fn create_token_with(who: &'static str, policies: &'static [&'static str], names: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
-        let wish = TokenWish::plain(world.draw_hash(), principal(who), policies, 0);
-        Command::CreateToken(Box::new(TokenWish { roles: roles(names), ..wish }))
+        let wish = TokenSpec::plain(world.draw_hash(), principal(who), policies, 0);
+        Command::CreateToken(Box::new(TokenSpec { roles: roles(names), ..wish }))
     })
 }
 
@@ -452,8 +452,8 @@ pub(crate) fn delete_role(name: &'static str) -> Request {
 }
 
 /// Whether somebody may read something in production.
-pub(crate) fn question(whom: Whom, at: &str) -> Question {
-    Question {
+pub(crate) fn question(whom: TestedCaller, at: &str) -> AccessRequest {
+    AccessRequest {
         whom,
         capability: Capability::Read,
         environment: Some(environment(HOME)),
@@ -465,7 +465,7 @@ pub(crate) fn question(whom: Whom, at: &str) -> Question {
     }
 }
 
-pub(crate) fn test_policy(question: Question) -> Request {
+pub(crate) fn test_policy(question: AccessRequest) -> Request {
     Box::new(move |_| Command::TestPolicy(Box::new(question)))
 }
 

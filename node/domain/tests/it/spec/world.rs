@@ -3,13 +3,13 @@
 use super::words::{Fact, Request};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
 use crate::rebase::ComparedHead;
-use node_domain::command::{Founding, TokenWish};
+use node_domain::command::{BootstrapSpec, TokenSpec};
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp, TokenHash};
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, SealRef, Sealed};
 use node_domain::secret::Secret;
-use node_domain::{Answer, Ask, Command, Decision, Event, Rejection, State};
+use node_domain::{Command, CommandReply, Decision, Event, Rejection, RequestMeta, State};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -55,12 +55,12 @@ pub(crate) fn newborn() -> World {
 }
 
 /// What a cluster with these environments is founded from.
-pub(crate) fn founding_of<const N: usize>(environments: [&str; N], root_token: TokenHash) -> Founding {
+pub(crate) fn founding_of<const N: usize>(environments: [&str; N], root_token: TokenHash) -> BootstrapSpec {
     let environments = environments
         .into_iter()
         .enumerate()
         .map(|(at, name)| (EnvironmentName::parse(name).unwrap(), [at as u8 + 1; 16], wrapped_key(name)));
-    Founding { environments: environments.collect(), root_token, keys: None }
+    BootstrapSpec { environments: environments.collect(), root_token, keys: None }
 }
 
 /// The key of an environment, as the root key wraps it.
@@ -72,7 +72,7 @@ pub(crate) fn wrapped_key(environment: &str) -> bytes::Bytes {
 pub(crate) struct Asked {
     pub(crate) world: World,
     pub(crate) decision: Decision,
-    pub(crate) answer: Result<Answer, Rejection>,
+    pub(crate) answer: Result<CommandReply, Rejection>,
 }
 
 impl World {
@@ -108,11 +108,11 @@ impl World {
         self.decide(ask, command)
     }
 
-    fn next_ask(&mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64) -> Ask {
+    fn next_ask(&mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64) -> RequestMeta {
         let credential = self.tokens.get(who).copied();
         self.now = Stamp(self.now.0 + 1000);
         let address = address.map(|text| text.parse().unwrap()).or(self.address);
-        Ask { credential, request, fingerprint, source: "1/127.0.0.1".into(), address }
+        RequestMeta { credential, request, fingerprint, source: "1/127.0.0.1".into(), address }
     }
 
     /// The same world, whose state is no longer compared after each request. For requests that were compared in the same state already.
@@ -130,7 +130,7 @@ impl World {
     }
 
     /// Keeps no copy of the earlier state, so `apply` need not copy what it changes.
-    fn succeed_in_place(&mut self, who: &str, request: Request) -> Answer {
+    fn succeed_in_place(&mut self, who: &str, request: Request) -> CommandReply {
         let drawn = self.draw();
         let ask = self.next_ask(None, who, u128::from(drawn).to_be_bytes(), drawn);
         let command = request(self);
@@ -158,7 +158,7 @@ impl World {
     }
 
     /// Decides, follows, and checks what must always be so.
-    pub(crate) fn decide(mut self, ask: Ask, command: Command) -> Asked {
+    pub(crate) fn decide(mut self, ask: RequestMeta, command: Command) -> Asked {
         let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
         let before = self.state.clone();
         self.state.apply(&decision).expect("what is decided fits");
@@ -177,7 +177,7 @@ impl World {
             };
             // Where a rule has looked into a value, its refusal is a read.
             let is_look = |event: &Event| matches!((event, rejection), (Event::SecretRead { .. }, Rejection::AgainstRule { .. }));
-            let aside = |event: &Event| event.is_aside() || counts(event) || is_look(event);
+            let aside = |event: &Event| event.is_side_effect() || counts(event) || is_look(event);
             assert!(noticed.iter().all(aside), "a refusal led to more than counts and alerts: {noticed:?}");
             let changed = before.digest() != self.state.digest();
             assert_eq!(changed, noticed.iter().any(Event::is_change), "a refusal changed the state");
@@ -192,7 +192,7 @@ impl World {
     }
 
     /// Asks in the name of root for what must succeed, to build the world.
-    pub(crate) fn establish(&mut self, command: Command) -> Answer {
+    pub(crate) fn establish(&mut self, command: Command) -> CommandReply {
         self.establish_as("root", command)
     }
 
@@ -204,7 +204,7 @@ impl World {
         }
     }
 
-    pub(crate) fn establish_as(&mut self, who: &str, command: Command) -> Answer {
+    pub(crate) fn establish_as(&mut self, who: &str, command: Command) -> CommandReply {
         if !self.is_compared {
             return self.succeed_in_place(who, Box::new(|_| command));
         }
@@ -306,7 +306,7 @@ impl World {
     ) {
         let hash = self.draw_hash();
         let principal = PrincipalName::parse(who).unwrap();
-        let wish = TokenWish { roles, ..TokenWish::plain(hash, principal, policies, ttl_ms) };
+        let wish = TokenSpec { roles, ..TokenSpec::plain(hash, principal, policies, ttl_ms) };
         self.establish_as(maker, Command::CreateToken(Box::new(wish)));
         self.hold(who, hash);
     }
@@ -327,7 +327,7 @@ impl World {
     }
 
     pub(crate) fn accessor(&self, who: &str) -> Accessor {
-        Accessor::of(&self.tokens[who])
+        Accessor::from_hash(&self.tokens[who])
     }
 
     /// When the token that `who` shows ends.
@@ -383,7 +383,7 @@ impl Asked {
     }
 
     #[track_caller]
-    pub(crate) fn then_answers(self, answer: Answer) -> Asked {
+    pub(crate) fn then_answers(self, answer: CommandReply) -> Asked {
         assert_eq!(self.answer.as_ref().expect("it should be answered"), &answer);
         self
     }
@@ -392,7 +392,7 @@ impl Asked {
     #[track_caller]
     pub(crate) fn then_writes(self, number: u64) -> Asked {
         let answer = self.answer.as_ref().expect("it should be written");
-        assert!(matches!(answer, Answer::Written { version, .. } if *version == number), "{answer:?}");
+        assert!(matches!(answer, CommandReply::Written { version, .. } if *version == number), "{answer:?}");
         self
     }
 
@@ -400,20 +400,20 @@ impl Asked {
     #[track_caller]
     pub(crate) fn that_expires_in(self, ms: Option<u64>) -> Asked {
         let expected = ms.map(|ms| self.decision.stamp.plus_ms(ms));
-        let Ok(Answer::Written { expires, .. }) = &self.answer else { panic!("nothing was written: {:?}", self.answer) };
+        let Ok(CommandReply::Written { expires, .. }) = &self.answer else { panic!("nothing was written: {:?}", self.answer) };
         assert_eq!(*expires, expected);
         self
     }
 
     #[track_caller]
     pub(crate) fn then_versions<const N: usize>(self, versions: [u64; N]) -> Asked {
-        self.then_answers(Answer::Versions(versions.to_vec()))
+        self.then_answers(CommandReply::Versions(versions.to_vec()))
     }
 
     /// These values may be opened, item by item; a refused item is its refusal's words.
     #[track_caller]
     pub(crate) fn then_reads<const N: usize>(self, expected: [&str; N]) -> Asked {
-        let Ok(Answer::Readable(items)) = &self.answer else { panic!("nothing can be read: {:?}", self.answer) };
+        let Ok(CommandReply::Readable(items)) = &self.answer else { panic!("nothing can be read: {:?}", self.answer) };
         let seen = items.iter().map(|item| match item {
             Ok(readable) => self.world.opened(&readable.version.seal).to_owned(),
             Err(rejection) => rejection.to_string(),

@@ -4,7 +4,7 @@ use super::*;
 use node_domain::Rejection;
 use node_domain::command::Expectation;
 use node_domain::limits;
-use node_domain::secret::{AboutChange, SecretType};
+use node_domain::secret::{MetadataPatch, SecretType};
 use std::collections::BTreeMap;
 
 #[test]
@@ -101,7 +101,7 @@ fn what_is_hidden_or_gone_is_not_patched() {
 
 #[test]
 fn a_put_keeps_what_was_said_about_a_secret_unless_it_says_otherwise() {
-    let about = AboutChange { owner: Some("team-db".into()), ..described("the password") };
+    let about = MetadataPatch { owner: Some("team-db".into()), ..described("the password") };
     let world = given([]).when("root", put_about("a", about)).when("root", put_about("a", described("rotated"))).then_is_done();
     let about = world.secret("a").about;
     assert_eq!((about.description.as_str(), about.owner.as_str()), ("rotated", "team-db"));
@@ -130,7 +130,7 @@ fn the_type_of_a_secret_decides_how_long_a_new_version_is_valid() {
 
 #[test]
 fn a_validity_of_its_own_counts_more_than_the_type_and_zero_is_for_ever() {
-    let both = |ttl_ms| AboutChange { ttl_ms: Some(ttl_ms), ..of_type(SecretType::Password) };
+    let both = |ttl_ms| MetadataPatch { ttl_ms: Some(ttl_ms), ..of_type(SecretType::Password) };
     given([]).when("root", put_about("a", both(5_000))).then_writes(1).that_expires_in(Some(5_000));
     given([])
         .when("root", put_about("a", both(0)))
@@ -173,7 +173,7 @@ fn a_type_says_when_a_rotation_is_due_and_never_makes_a_value_unreadable() {
         let world = given([done(put_about("a", of_type(kind)))]);
         let secret = world.secret("a");
         let version = &secret.versions[0];
-        assert_eq!((secret.end_of(version), secret.due_of(version)), (None, version.expires.get()));
+        assert_eq!((secret.expires_at(version), secret.due_at(version)), (None, version.expires.get()));
         let world = world.and(later_ms(366 * DAY_MS)).when("root", read("a")).then_reads(["new value"]).world;
         world.when("root", copy("a", "b")).then_writes(1).when("root", read("b")).then_reads(["new value"]);
     }
@@ -210,7 +210,7 @@ fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
 #[test]
 fn an_end_that_was_chosen_stays_one_when_another_is_chosen_later() {
     for days in [1, 30, 90, 365] {
-        let chosen = AboutChange { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
+        let chosen = MetadataPatch { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
         let world = given([done(put_about("a", chosen)), done(put_about("a", valid_for_ms(0)))]);
         let asked = world.and(later_ms((days + 1) * DAY_MS)).when("root", read("a")).then_reads(["new value"]);
         assert!(matches!(asked.when("root", read_version("a", 1)).answer, Err(Rejection::NotReadable { .. })), "{days} days");
@@ -325,7 +325,7 @@ fn metadata_is_set_where_a_secret_stands_and_something_changes() {
     given([added("a", 1)])
         .when("root", set_metadata("b", described("x")))
         .then_refuses("secret b does not exist")
-        .when("root", set_metadata("a", AboutChange::default()))
+        .when("root", set_metadata("a", MetadataPatch::default()))
         .then_refuses("name at least one thing to change");
 }
 
@@ -337,22 +337,22 @@ fn what_is_said_about_a_secret_is_bounded() {
         Some((0..entries).map(entry).collect::<BTreeMap<_, _>>())
     };
     let tags = |bytes: usize, count: usize| Some((0..count).map(|at| format!("{at:0>bytes$}")).collect::<Vec<_>>());
-    let about = AboutChange::default;
+    let about = MetadataPatch::default;
     let fits = [
-        AboutChange { description: text(1024), owner: text(1024), ..about() },
-        AboutChange { tags: tags(128, 64), ..about() },
-        AboutChange { custom: custom(128, 512, 64), ..about() },
+        MetadataPatch { description: text(1024), owner: text(1024), ..about() },
+        MetadataPatch { tags: tags(128, 64), ..about() },
+        MetadataPatch { custom: custom(128, 512, 64), ..about() },
     ];
     let exceeds = [
-        (AboutChange { description: text(1025), ..about() }, "description is longer than 1024 bytes"),
-        (AboutChange { owner: text(1025), ..about() }, "owner is longer than 1024 bytes"),
-        (AboutChange { tags: tags(129, 1), ..about() }, "at most 64 tags of 1 to 128 bytes"),
-        (AboutChange { tags: tags(3, 65), ..about() }, "at most 64 tags of 1 to 128 bytes"),
+        (MetadataPatch { description: text(1025), ..about() }, "description is longer than 1024 bytes"),
+        (MetadataPatch { owner: text(1025), ..about() }, "owner is longer than 1024 bytes"),
+        (MetadataPatch { tags: tags(129, 1), ..about() }, "at most 64 tags of 1 to 128 bytes"),
+        (MetadataPatch { tags: tags(3, 65), ..about() }, "at most 64 tags of 1 to 128 bytes"),
         (tagged(&[""]), "at most 64 tags of 1 to 128 bytes"),
-        (AboutChange { custom: custom(129, 1, 1), ..about() }, CUSTOM),
-        (AboutChange { custom: custom(1, 513, 1), ..about() }, CUSTOM),
-        (AboutChange { custom: custom(2, 1, 65), ..about() }, CUSTOM),
-        (AboutChange { custom: Some(BTreeMap::from([(String::new(), String::new())])), ..about() }, CUSTOM),
+        (MetadataPatch { custom: custom(129, 1, 1), ..about() }, CUSTOM),
+        (MetadataPatch { custom: custom(1, 513, 1), ..about() }, CUSTOM),
+        (MetadataPatch { custom: custom(2, 1, 65), ..about() }, CUSTOM),
+        (MetadataPatch { custom: Some(BTreeMap::from([(String::new(), String::new())])), ..about() }, CUSTOM),
     ];
     for about in fits {
         given([added("a", 1)]).when("root", set_metadata("a", about)).then_is_done();
@@ -408,14 +408,16 @@ fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
 
 #[test]
 fn metadata_is_encoded_alike_however_it_is_kept_in_memory() {
-    use node_domain::secret::{About, StoredAbout};
+    use node_domain::secret::{SecretMetadata, StoredMetadata};
     use proto_record::codec::{Kind, decode, encode};
-    assert_eq!(StoredAbout::from(About::default()), StoredAbout::default());
-    for about in [About::default(), About { owner: "team-db".into(), ttl_ms: Some(0), ..About::default() }] {
-        let (bytes, stored) = (encode(Kind::Row, &about), StoredAbout::from(about.clone()));
+    assert_eq!(StoredMetadata::from(SecretMetadata::default()), StoredMetadata::default());
+    for about in
+        [SecretMetadata::default(), SecretMetadata { owner: "team-db".into(), ttl_ms: Some(0), ..SecretMetadata::default() }]
+    {
+        let (bytes, stored) = (encode(Kind::Row, &about), StoredMetadata::from(about.clone()));
         assert_eq!(*stored, about);
         assert_eq!(encode(Kind::Row, &stored), bytes);
-        assert_eq!(decode::<StoredAbout>(Kind::Row, &bytes).unwrap(), stored);
+        assert_eq!(decode::<StoredMetadata>(Kind::Row, &bytes).unwrap(), stored);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Calls of the node's own services with messages that are known by their description alone.
 
-use crate::in_process::Asker;
+use crate::in_process::Requester;
 use axum::body::Bytes;
 use axum::http::HeaderMap;
 use axum::http::uri::PathAndQuery;
@@ -17,23 +17,23 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status, Streaming};
 
 /// What stands before a message: whether it is compressed, and how many bytes it has.
-const HEAD_BYTES: usize = 5;
+const HEADER_BYTES: usize = 5;
 /// The method that [`Asker::read`] stands for.
 const READ: &str = "holdfast.v1.Secrets.Get";
 
 /// A call of the contract, and where the services find it.
-pub(crate) struct Call {
+pub(crate) struct Rpc {
     pub(crate) method: MethodDescriptor,
     path: PathAndQuery,
 }
 
 /// A response, and the warnings in its metadata.
-pub(crate) type Answered = (DynamicMessage, Vec<String>);
+pub(crate) type RpcResponse = (DynamicMessage, Vec<String>);
 
-impl Call {
-    pub(crate) fn new(method: MethodDescriptor) -> Call {
+impl Rpc {
+    pub(crate) fn new(method: MethodDescriptor) -> Rpc {
         let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-        Call { path: path.try_into().expect("names of the contract make a path"), method }
+        Rpc { path: path.try_into().expect("names of the contract make a path"), method }
     }
 
     pub(crate) fn path(&self) -> &str {
@@ -41,84 +41,93 @@ impl Call {
     }
 
     /// Calls a method with one answer. It has no use for the streams that a client makes of both: they cost more than the rest of this way.
-    pub(crate) async fn ask(&self, mut asker: Asker, message: DynamicMessage) -> Result<Answered, Status> {
+    pub(crate) async fn unary(&self, mut requester: Requester, message: DynamicMessage) -> Result<RpcResponse, Status> {
         if self.method.full_name() == READ {
-            return Ok((self.read(asker, &message).await?, Vec::new()));
+            return Ok((self.read(requester, &message).await?, Vec::new()));
         }
-        let body = Body::new(Full::new(framed(&message)?));
+        let body = Body::new(Full::new(encode_frame(&message)?));
         let request = http::Request::post(self.path.clone()).header(http::header::CONTENT_TYPE, "application/grpc").body(body);
-        let Ok(answer) = asker.call(request.map_err(|error| Status::internal(error.to_string()))?).await;
-        let (head, body) = answer.into_parts();
-        check(&head.headers)?;
-        let whole = body.collect().await?;
-        whole.trailers().map_or(Ok(()), check)?;
-        Ok((unframed(self.method.output(), whole.to_bytes())?, proto::warnings_in(&MetadataMap::from_headers(head.headers))))
+        let Ok(response) = requester.call(request.map_err(|error| Status::internal(error.to_string()))?).await;
+        let (head, body) = response.into_parts();
+        check_status(&head.headers)?;
+        let collected = body.collect().await?;
+        collected.trailers().map_or(Ok(()), check_status)?;
+        Ok((
+            decode_frame(self.method.output(), collected.to_bytes())?,
+            proto::warnings_in(&MetadataMap::from_headers(head.headers)),
+        ))
     }
 
-    async fn read(&self, asker: Asker, message: &DynamicMessage) -> Result<DynamicMessage, Status> {
-        let unfit = |error: prost::DecodeError| Status::internal(error.to_string());
-        let answer = asker.read(message.transcode_to().map_err(unfit)?).await?;
-        DynamicMessage::decode(self.method.output(), Bytes::from(answer.encode_to_vec())).map_err(unfit)
+    async fn read(&self, requester: Requester, message: &DynamicMessage) -> Result<DynamicMessage, Status> {
+        let internal = |error: prost::DecodeError| Status::internal(error.to_string());
+        let response = requester.read(message.transcode_to().map_err(internal)?).await?;
+        DynamicMessage::decode(self.method.output(), Bytes::from(response.encode_to_vec())).map_err(internal)
     }
 
     /// Calls a method with many.
-    pub(super) async fn open(&self, asker: Asker, message: DynamicMessage) -> Result<Streaming<DynamicMessage>, Status> {
-        let mut services = services(asker).await;
-        let answers = services.server_streaming(Request::new(message), self.path.clone(), Messages(self.method.output())).await?;
-        Ok(answers.into_inner())
+    pub(super) async fn stream(
+        &self,
+        requester: Requester,
+        message: DynamicMessage,
+    ) -> Result<Streaming<DynamicMessage>, Status> {
+        let mut client = grpc_client(requester).await;
+        let responses =
+            client.server_streaming(Request::new(message), self.path.clone(), DynamicCodec(self.method.output())).await?;
+        Ok(responses.into_inner())
     }
 }
 
 /// The refusal that headers or trailers tell of.
-fn check(headers: &HeaderMap) -> Result<(), Status> {
+fn check_status(headers: &HeaderMap) -> Result<(), Status> {
     match Status::from_header_map(headers) {
         Some(status) if status.code() != Code::Ok => Err(status),
         _ => Ok(()),
     }
 }
 
-fn framed(message: &DynamicMessage) -> Result<Bytes, Status> {
-    let mut frame = BytesMut::zeroed(HEAD_BYTES);
+fn encode_frame(message: &DynamicMessage) -> Result<Bytes, Status> {
+    let mut frame = BytesMut::zeroed(HEADER_BYTES);
     message.encode(&mut frame).map_err(|error| Status::internal(error.to_string()))?;
-    let length = u32::try_from(frame.len() - HEAD_BYTES).map_err(|_| Status::out_of_range("the request is too large"))?;
-    frame[1..HEAD_BYTES].copy_from_slice(&length.to_be_bytes());
+    let length = u32::try_from(frame.len() - HEADER_BYTES).map_err(|_| Status::out_of_range("the request is too large"))?;
+    frame[1..HEADER_BYTES].copy_from_slice(&length.to_be_bytes());
     Ok(frame.freeze())
 }
 
-fn unframed(kind: MessageDescriptor, mut frame: Bytes) -> Result<DynamicMessage, Status> {
+fn decode_frame(descriptor: MessageDescriptor, mut frame: Bytes) -> Result<DynamicMessage, Status> {
     // Nothing is compressed inside the process.
-    let is_whole = frame.len() >= HEAD_BYTES && frame.split_to(HEAD_BYTES)[0] == 0;
-    let message = if is_whole { DynamicMessage::decode(kind, frame) } else { return Err(Status::internal("no answer came")) };
+    let is_valid = frame.len() >= HEADER_BYTES && frame.split_to(HEADER_BYTES)[0] == 0;
+    let message =
+        if is_valid { DynamicMessage::decode(descriptor, frame) } else { return Err(Status::internal("no answer came")) };
     message.map_err(|error| Status::internal(error.to_string()))
 }
 
-async fn services(asker: Asker) -> Grpc<Asker> {
+async fn grpc_client(requester: Requester) -> Grpc<Requester> {
     // The service bounds what it answers.
-    let mut services = Grpc::new(asker).max_decoding_message_size(usize::MAX);
-    let Ok(()) = services.ready().await;
-    services
+    let mut client = Grpc::new(requester).max_decoding_message_size(usize::MAX);
+    let Ok(()) = client.ready().await;
+    client
 }
 
 /// Messages of this kind.
 #[derive(Clone)]
-struct Messages(MessageDescriptor);
+struct DynamicCodec(MessageDescriptor);
 
-impl Codec for Messages {
+impl Codec for DynamicCodec {
     type Encode = DynamicMessage;
     type Decode = DynamicMessage;
-    type Encoder = Messages;
-    type Decoder = Messages;
+    type Encoder = DynamicCodec;
+    type Decoder = DynamicCodec;
 
-    fn encoder(&mut self) -> Messages {
+    fn encoder(&mut self) -> DynamicCodec {
         self.clone()
     }
 
-    fn decoder(&mut self) -> Messages {
+    fn decoder(&mut self) -> DynamicCodec {
         self.clone()
     }
 }
 
-impl Encoder for Messages {
+impl Encoder for DynamicCodec {
     type Item = DynamicMessage;
     type Error = Status;
 
@@ -127,7 +136,7 @@ impl Encoder for Messages {
     }
 }
 
-impl Decoder for Messages {
+impl Decoder for DynamicCodec {
     type Item = DynamicMessage;
     type Error = Status;
 

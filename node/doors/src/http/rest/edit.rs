@@ -2,9 +2,9 @@
 //!
 //! They are not headers, because a node of an older release would ignore those and apply a dry run.
 
-use super::call::{Answered, Call};
-use super::{Refused, descriptors, to_json};
-use crate::in_process::Asker;
+use super::call::{Rpc, RpcResponse};
+use super::{HttpError, descriptors, to_json};
+use crate::in_process::Requester;
 use prost::Message;
 use prost_reflect::{DynamicMessage, Value};
 use proto::edits::ObjectMethods;
@@ -25,17 +25,17 @@ pub(super) fn is_parameter(method: &str, name: &str) -> bool {
 }
 
 /// For the OpenAPI description.
-pub(super) fn described(method: &str) -> impl Iterator<Item = serde_json::Value> {
-    let taken = PARAMETERS.into_iter().filter(|(name, ..)| is_parameter(method, name));
-    taken.map(|(name, kind, what)| json!({ "name": name, "in": "query", "description": what, "schema": { "type": kind } }))
+pub(super) fn openapi_parameters(method: &str) -> impl Iterator<Item = serde_json::Value> {
+    let accepted = PARAMETERS.into_iter().filter(|(name, ..)| is_parameter(method, name));
+    accepted.map(|(name, kind, description)| json!({ "name": name, "in": "query", "description": description, "schema": { "type": kind } }))
 }
 
 /// `None` if no report is wanted.
-pub(super) fn options(method: &str, query: &str) -> Result<Option<v1::EditOptions>, Refused> {
+pub(super) fn parse_options(method: &str, query: &str) -> Result<Option<v1::EditOptions>, HttpError> {
     let mut options = None::<v1::EditOptions>;
     for (name, text) in url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| is_parameter(method, name)) {
         if name != "confirmation"
-            && !text.parse::<bool>().map_err(|_| Refused::invalid(format!("{name}: expected true or false")))?
+            && !text.parse::<bool>().map_err(|_| HttpError::invalid(format!("{name}: expected true or false")))?
         {
             continue;
         }
@@ -50,29 +50,31 @@ pub(super) fn options(method: &str, query: &str) -> Result<Option<v1::EditOption
 }
 
 /// A method's response, and the report as JSON.
-pub(super) type Reported = (Answered, Option<Vec<u8>>);
+pub(super) type EditResponse = (RpcResponse, Option<Vec<u8>>);
 
 /// Calls a method: directly, or with these options through `Edits.Apply`.
-pub(super) async fn ask(
-    call: &Call,
-    asker: Asker,
+pub(super) async fn send(
+    call: &Rpc,
+    requester: Requester,
     message: DynamicMessage,
     options: Option<v1::EditOptions>,
-) -> Result<Reported, Status> {
+) -> Result<EditResponse, Status> {
     if options.is_none() {
-        return Ok((call.ask(asker, message).await?, None));
+        return Ok((call.unary(requester, message).await?, None));
     }
-    let unfit = |error: prost::DecodeError| Status::internal(error.to_string());
-    let apply = Call::new(descriptors::method("Edits.Apply").expect("the contract has this method"));
+    let internal = |error: prost::DecodeError| Status::internal(error.to_string());
+    let apply = Rpc::new(descriptors::method("Edits.Apply").expect("the contract has this method"));
     let method = format!("{}.{}", call.method.parent_service().name(), call.method.name());
     let mut request = DynamicMessage::new(apply.method.input());
-    request.transcode_from(&v1::ApplyEditRequest { method, payload: message.encode_to_vec().into(), options }).map_err(unfit)?;
-    let (response, warnings) = apply.ask(asker, request).await?;
+    request
+        .transcode_from(&v1::ApplyEditRequest { method, payload: message.encode_to_vec().into(), options })
+        .map_err(internal)?;
+    let (response, warnings) = apply.unary(requester, request).await?;
     let payload = response.get_field_by_name("payload").as_deref().and_then(Value::as_bytes).cloned().unwrap_or_default();
     let report = response.get_field_by_name("report").as_deref().and_then(Value::as_message).map(|report| {
         let mut json = Vec::new();
-        to_json::message(report, &mut json);
+        to_json::write_message(report, &mut json);
         json
     });
-    Ok(((DynamicMessage::decode(call.method.output(), payload).map_err(unfit)?, warnings), report))
+    Ok(((DynamicMessage::decode(call.method.output(), payload).map_err(internal)?, warnings), report))
 }

@@ -10,7 +10,7 @@ pub(super) struct Operation {
     pub(super) method: Method,
     pub(super) path: &'static str,
     /// `Service.Method` of `holdfast.v1`.
-    pub(super) call: &'static str,
+    pub(super) rpc: &'static str,
     pub(super) body: Body,
 }
 
@@ -27,45 +27,45 @@ pub(super) enum Body {
 
 impl Operation {
     /// The names in its address.
-    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+    pub(super) fn path_parameters(&self) -> impl Iterator<Item = &'static str> {
         let names = self.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         names.map(|name| name.trim_start_matches('*'))
     }
 
     /// Whether its address says what this field of the message is.
-    pub(super) fn settles(&self, field: &str) -> bool {
-        self.names().any(|settled| settled == field) || field == "accessor" && self.path.starts_with(OWN_TOKEN)
+    pub(super) fn is_set_by_path(&self, field: &str) -> bool {
+        self.path_parameters().any(|name| name == field) || field == "accessor" && self.path.starts_with(OWN_TOKEN)
     }
 }
 
 /// Calls that REST has no address for, each with what does the same.
 #[cfg(test)]
-const WITHOUT_ADDRESS: [(&str, &str); 2] =
+const WITHOUT_ENDPOINT: [(&str, &str); 2] =
     [("Edits.Apply", "query parameters of each edit"), ("Secrets.GetStream", "many requests over one connection of HTTP/2")];
 
-const fn get(path: &'static str, call: &'static str) -> Operation {
-    Operation { method: Method::GET, path, call, body: Body::None }
+const fn get(path: &'static str, rpc: &'static str) -> Operation {
+    Operation { method: Method::GET, path, rpc, body: Body::None }
 }
 
-const fn delete(path: &'static str, call: &'static str) -> Operation {
-    Operation { method: Method::DELETE, path, call, body: Body::None }
+const fn delete(path: &'static str, rpc: &'static str) -> Operation {
+    Operation { method: Method::DELETE, path, rpc, body: Body::None }
 }
 
-const fn post(path: &'static str, call: &'static str) -> Operation {
-    Operation { method: Method::POST, path, call, body: Body::Message }
+const fn post(path: &'static str, rpc: &'static str) -> Operation {
+    Operation { method: Method::POST, path, rpc, body: Body::Message }
 }
 
-const fn patch(path: &'static str, call: &'static str) -> Operation {
-    Operation { method: Method::PATCH, path, call, body: Body::Message }
+const fn patch(path: &'static str, rpc: &'static str) -> Operation {
+    Operation { method: Method::PATCH, path, rpc, body: Body::Message }
 }
 
-const fn put(path: &'static str, call: &'static str) -> Operation {
-    Operation { method: Method::PUT, path, call, body: Body::Message }
+const fn put(path: &'static str, rpc: &'static str) -> Operation {
+    Operation { method: Method::PUT, path, rpc, body: Body::Message }
 }
 
 /// As `put`, where the body is one field of the message.
-const fn put_field(path: &'static str, call: &'static str, field: &'static str) -> Operation {
-    Operation { method: Method::PUT, path, call, body: Body::Field(field) }
+const fn put_field(path: &'static str, rpc: &'static str, field: &'static str) -> Operation {
+    Operation { method: Method::PUT, path, rpc, body: Body::Field(field) }
 }
 
 /// Below `/api/v1`.
@@ -428,8 +428,8 @@ mod tests {
         let methods = descriptors::services().flat_map(|service| service.methods().collect::<Vec<_>>());
         let offered: BTreeSet<String> =
             methods.map(|method| format!("{}.{}", method.parent_service().name(), method.name())).collect();
-        let known: BTreeSet<String> = OPERATIONS.iter().map(|operation| operation.call.to_owned()).collect();
-        let excused: BTreeSet<String> = WITHOUT_ADDRESS.iter().map(|(call, _)| (*call).to_owned()).collect();
+        let known: BTreeSet<String> = OPERATIONS.iter().map(|operation| operation.rpc.to_owned()).collect();
+        let excused: BTreeSet<String> = WITHOUT_ENDPOINT.iter().map(|(call, _)| (*call).to_owned()).collect();
         assert_eq!(offered, &known | &excused, "add a line to the table for each new call");
         assert!(known.is_disjoint(&excused));
     }

@@ -17,8 +17,8 @@ pub fn read_request(message_type: usize, text: &str) -> [bool; 3] {
     let Some(mut message) = descriptors::messages().nth(message_type).map(DynamicMessage::new) else { return [false; 3] };
     let (name, value) = text.split_once('=').unwrap_or((text, ""));
     [
-        from_json::document(text, &mut message).is_ok(),
-        from_json::parameter(&mut message, name, value).is_ok(),
+        from_json::parse_document(text, &mut message).is_ok(),
+        from_json::set_parameter(&mut message, name, value).is_ok(),
         IfMatch::parse(text).is_ok(),
     ]
 }

@@ -2,13 +2,13 @@
 //!
 //! A change can only expect one version. So the node picks the version that it knows, if the header allows it, and the leader compares as usual.
 
-use super::call::Call;
-use super::edit::{self, Reported};
+use super::call::Rpc;
+use super::edit::{self, EditResponse};
 use super::warnings::subject;
-use crate::http::body::Refused;
-use crate::in_process::Asker;
+use crate::http::body::HttpError;
+use crate::in_process::Requester;
 use node_core::status::REASON;
-use node_services::request::TRIES;
+use node_services::request::ATTEMPTS_MAX;
 use prost_reflect::{DynamicMessage, Value};
 use tonic::Status;
 
@@ -27,7 +27,7 @@ pub(super) enum IfMatch {
 impl IfMatch {
     /// # Errors
     /// When an item is neither an entity tag nor a number.
-    pub(super) fn parse(header: &str) -> Result<IfMatch, Refused> {
+    pub(super) fn parse(header: &str) -> Result<IfMatch, HttpError> {
         if header == "*" {
             return Ok(IfMatch::Any);
         }
@@ -35,7 +35,7 @@ impl IfMatch {
         let version = |tag: &&str| tag.trim_matches('"').parse::<u64>().ok();
         let is_quoted = |tag: &str| tag.len() >= 2 && tag.starts_with('"') && tag.ends_with('"');
         if tags.is_empty() || !tags.iter().all(|tag| version(tag).is_some() || is_quoted(tag.trim_start_matches("W/"))) {
-            return Err(Refused::invalid(r#"If-Match must be * or a list of versions in quotes, such as "3""#));
+            return Err(HttpError::invalid(r#"If-Match must be * or a list of versions in quotes, such as "3""#));
         }
         Ok(IfMatch::OneOf(tags.iter().filter_map(version).collect()))
     }
@@ -55,31 +55,31 @@ impl IfMatch {
     /// The refusal of the change.
     pub(super) async fn send(
         &self,
-        call: &'static Call,
-        asker: Asker,
+        call: &'static Rpc,
+        requester: Requester,
         mut message: DynamicMessage,
         options: Option<proto::v1::EditOptions>,
         has_key: bool,
-    ) -> Result<Reported, Status> {
+    ) -> Result<EditResponse, Status> {
         let environment =
             message.get_field_by_name("environment").and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default();
         let path = subject(message.get_field_by_name("policy").as_deref().and_then(Value::as_message).unwrap_or(&message));
         // Two attempts may expect different versions, and still be one request.
         let condition = format!("{} {self:?} {options:?}", call.method.full_name());
-        let asker = asker.identified_by(&[condition.as_bytes(), &canonical(&message)]);
+        let requester = requester.with_request_hash(&[condition.as_bytes(), &canonical(&message)]);
         let current = || match call.method.parent_service().name() {
-            "Policies" => asker.policy_version(&path),
-            "Roles" => asker.role_version(&path),
-            _ => asker.live_version(&environment, &path),
+            "Policies" => requester.policy_version(&path),
+            "Roles" => requester.role_version(&path),
+            _ => requester.live_version(&environment, &path),
         };
         let matching = || current().filter(|version| self.allows(*version));
-        for attempt in 0..TRIES {
+        for attempt in 0..ATTEMPTS_MAX {
             let version = matching();
             let is_mismatch = version.is_none() && attempt > 0;
             if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
                 expectation.set_field_by_name("version", Value::U64(version.unwrap_or(NO_VERSION)));
             }
-            match edit::ask(call, asker.clone().retrying_conflicts(!is_mismatch), message.clone(), options.clone()).await {
+            match edit::send(call, requester.clone().with_conflict_retry(!is_mismatch), message.clone(), options.clone()).await {
                 Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == "conflict") => {
                     // This node has applied the record of the refusal, so it is up to date now.
                     let is_final = status.metadata().contains_key(proto::FINAL_METADATA);
@@ -105,7 +105,7 @@ impl IfMatch {
 /// The same bytes for equal messages, whatever the order of their maps.
 fn canonical(message: &DynamicMessage) -> Vec<u8> {
     let mut text = Vec::new();
-    super::to_json::message(message, &mut text);
+    super::to_json::write_message(message, &mut text);
     let Ok(mut document) = serde_json::from_slice::<serde_json::Value>(&text) else { return text };
     document.sort_all_objects();
     document.to_string().into_bytes()

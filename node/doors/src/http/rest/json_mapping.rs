@@ -7,13 +7,13 @@ pub(super) const VALUE: &str = "holdfast.v1.Value";
 pub(super) const FIELDS: &str = "holdfast.v1.Fields";
 pub(super) const REFUSAL: &str = "holdfast.v1.Refusal";
 /// Each has one field, which stands in its place.
-pub(super) const BOXES: [&str; 2] = ["holdfast.v1.Tags", "holdfast.v1.Custom"];
+pub(super) const WRAPPERS: [&str; 2] = ["holdfast.v1.Tags", "holdfast.v1.Custom"];
 /// Bytes that are not text stand below this name.
-pub(super) const BYTES: &str = "$base64";
+pub(super) const BASE64_KEY: &str = "$base64";
 
 /// The form of one field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum Format {
     /// As JSON has it: text, numbers, true and false, other messages.
     Plain,
     /// RFC 3339; in the contract a count of so many since 1970 in each second, and 0 where there is none.
@@ -30,34 +30,34 @@ pub(super) enum Form {
     Base64,
 }
 
-pub(super) fn form(field: &FieldDescriptor) -> Form {
+pub(super) fn format(field: &FieldDescriptor) -> Format {
     match (field.kind(), field.name()) {
-        (Kind::Uint64, name) => time(name).map_or(Form::Plain, |(_, per_second)| Form::Time { per_second }),
-        (Kind::Bytes, "request_id") => Form::Uuid,
-        (Kind::Bytes, "cluster_id" | "chain" | "state_digest" | "leaf" | "report") => Form::Hex,
-        (Kind::Bytes, "contents" | "given") => Form::Text,
-        (Kind::Bytes, "entries") => Form::Document,
-        (Kind::Bytes, _) => Form::Base64,
-        _ => Form::Plain,
+        (Kind::Uint64, name) => timestamp_field(name).map_or(Format::Plain, |(_, per_second)| Format::Time { per_second }),
+        (Kind::Bytes, "request_id") => Format::Uuid,
+        (Kind::Bytes, "cluster_id" | "chain" | "state_digest" | "leaf" | "report") => Format::Hex,
+        (Kind::Bytes, "contents" | "given") => Format::Text,
+        (Kind::Bytes, "entries") => Format::Document,
+        (Kind::Bytes, _) => Format::Base64,
+        _ => Format::Plain,
     }
 }
 
 /// The name of a field. That of a time is without its unit.
 pub(super) fn name(field: &FieldDescriptor) -> &str {
     match field.kind() {
-        Kind::Uint64 => time(field.name()).map_or(field.name(), |(name, _)| name),
+        Kind::Uint64 => timestamp_field(field.name()).map_or(field.name(), |(name, _)| name),
         _ => field.name(),
     }
 }
 
 /// The name without its unit, where it is that of a point in time and not of a duration.
-fn time(name: &str) -> Option<(&str, i64)> {
-    let is_moment = |name: &str| {
+fn timestamp_field(name: &str) -> Option<(&str, i64)> {
+    let is_timestamp = |name: &str| {
         name == "at"
             || name.ends_with("_at")
             || matches!(name, "stamp" | "from" | "counted_from" | "to" | "locked_until" | "expires_latest")
     };
-    let in_ms = name.strip_suffix("_ms").filter(|name| is_moment(name)).map(|name| (name, 1000));
+    let in_ms = name.strip_suffix("_ms").filter(|name| is_timestamp(name)).map(|name| (name, 1000));
     in_ms.or_else(|| name.strip_suffix("_us").filter(|name| matches!(*name, "stamp" | "at_time")).map(|name| (name, 1_000_000)))
 }
 
@@ -68,7 +68,7 @@ pub(super) fn enum_prefix(kind: &EnumDescriptor) -> String {
 }
 
 /// `VERSION_STATE_LIVE` as `live`.
-pub(super) fn enum_word(prefix: &str, name: &str) -> String {
+pub(super) fn enum_name(prefix: &str, name: &str) -> String {
     name.strip_prefix(prefix).unwrap_or(name).to_lowercase().replace('_', "-")
 }
 
@@ -98,7 +98,7 @@ mod tests {
             let mut names = std::collections::BTreeSet::new();
             for field in message.fields() {
                 let has_unit = field.name().contains("_ms") || field.name().ends_with("_us");
-                let is_time = matches!(form(&field), Form::Time { .. });
+                let is_time = matches!(format(&field), Format::Time { .. });
                 assert!(!has_unit || is_time != durations.contains(&field.name()), "{}: time or duration?", field.full_name());
                 assert!(names.insert(name(&field).to_owned()), "{}: two fields have this name in JSON", field.full_name());
             }

@@ -14,8 +14,8 @@ mod stream;
 mod to_json;
 pub(crate) mod warnings;
 
-use super::body::{self, ANSWER_BYTES_USUAL, Refused};
-use crate::in_process::{Asker, Inside, id_as_header};
+use super::body::{self, HttpError, RESPONSE_CAPACITY};
+use crate::in_process::{InProcess, Requester, id_as_header};
 use crate::{descriptors, limits};
 use axum::Router;
 use axum::extract::{FromRequestParts, RawPathParams, Request};
@@ -24,12 +24,12 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
-use call::Call;
+use call::Rpc;
 use endpoints::{Body, OPERATIONS, Operation};
 use node_core::status::OUTCOME;
 use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
-use proto_text::{decode, has_mark};
+use proto_text::{decode, has_bom};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use stream::Framing;
@@ -41,108 +41,109 @@ const BASE: &str = "/api/v1";
 /// What names a request. `x-request-id` does not, as proxies send the same with all requests that one leads to.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// Bytes of a body that are read on a thread that serves others.
-const READ_AT_ONCE_MAX: usize = 64 << 10;
+const INLINE_PARSE_MAX: usize = 64 << 10;
 /// What an answer says it was.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// The operations, each with its call.
-static CALLS: LazyLock<Vec<(&'static Operation, Call)>> = LazyLock::new(|| {
+static CALLS: LazyLock<Vec<(&'static Operation, Rpc)>> = LazyLock::new(|| {
     let call = |operation: &'static Operation| {
-        let method = descriptors::method(operation.call).expect("a test holds the table against the contract");
-        (operation, Call::new(method))
+        let method = descriptors::method(operation.rpc).expect("a test holds the table against the contract");
+        (operation, Rpc::new(method))
     };
     OPERATIONS.iter().map(call).collect()
 });
 
 /// All of it.
-pub(super) fn running(inside: Inside) -> Router {
-    routes(inside, |_| true)
+pub(super) fn all_routes(in_process: InProcess) -> Router {
+    routes(in_process, |_| true)
 }
 
 /// What a node answers in every phase of its seal.
-pub(super) fn sealed(inside: Inside) -> Router {
-    routes(inside, |operation| operation.path.starts_with(endpoints::SEAL))
+pub(super) fn seal_routes(in_process: InProcess) -> Router {
+    routes(in_process, |operation| operation.path.starts_with(endpoints::SEAL))
 }
 
-fn routes(inside: Inside, is_served: impl Fn(&Operation) -> bool) -> Router {
+fn routes(in_process: InProcess, is_served: impl Fn(&Operation) -> bool) -> Router {
     let description = get(async || ([(CONTENT_TYPE, "application/json")], openapi::text()));
     let mut router = Router::new().route("/api/openapi.json", description);
     for (operation, call) in CALLS.iter().filter(|(operation, _)| is_served(operation)) {
         let method = MethodFilter::try_from(operation.method.clone()).expect("the table has methods that are routed");
-        let respond = move |asker: Asker, request: Request| respond(operation, call, asker, request);
+        let respond = move |requester: Requester, request: Request| respond(operation, call, requester, request);
         router = router.route(&format!("{BASE}{}", operation.path), on(method, respond));
     }
-    router.with_state(inside)
+    router.with_state(in_process)
 }
 
 /// Answers, whatever comes of it, with the id of the request: who has no answer asks again by it.
-async fn respond(operation: &'static Operation, call: &'static Call, asker: Asker, request: Request) -> Response {
+async fn respond(operation: &'static Operation, call: &'static Rpc, requester: Requester, request: Request) -> Response {
     // A variable that is not set makes an empty header, which names no request.
-    let key = request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty()).map(|key| asker.id_of(key.as_bytes()));
+    let key =
+        request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty()).map(|key| requester.idempotent_id(key.as_bytes()));
     let id = key.unwrap_or_else(Uuid::new_v4);
-    let answered = answer(operation, call, asker.with_request_id(id), request).await;
-    let mut answer = answered.unwrap_or_else(|refused| {
-        let may_be_done = refused.status.metadata().contains_key(OUTCOME);
-        let mut answer = refused.into_response();
-        if key.is_none() && may_be_done {
+    let result = dispatch(operation, call, requester.with_request_id(id), request).await;
+    let mut response = result.unwrap_or_else(|error| {
+        let may_be_applied = error.status.metadata().contains_key(OUTCOME);
+        let mut response = error.into_response();
+        if key.is_none() && may_be_applied {
             // Programs that take this for an invitation would have it done twice.
-            answer.headers_mut().remove(RETRY_AFTER);
+            response.headers_mut().remove(RETRY_AFTER);
         }
-        answer
+        response
     });
-    answer.headers_mut().insert(REQUEST_ID, id_as_header(id));
-    answer
+    response.headers_mut().insert(REQUEST_ID, id_as_header(id));
+    response
 }
 
-async fn answer(
+async fn dispatch(
     operation: &'static Operation,
-    call: &'static Call,
-    mut asker: Asker,
+    call: &'static Rpc,
+    mut requester: Requester,
     request: Request,
-) -> Result<Response, Refused> {
+) -> Result<Response, HttpError> {
     let (mut parts, body) = request.into_parts();
     let mut message = DynamicMessage::new(call.method.input());
     if operation.body == Body::None {
         if !body::read(body).await?.is_empty() {
-            return Err(Refused::invalid("this request takes no body: pass its parameters in the query string"));
+            return Err(HttpError::invalid("this request takes no body: pass its parameters in the query string"));
         }
     } else {
-        let text = document(&parts.headers, body).await?;
-        let most = body_limits(operation);
-        message = if let Err(excess) = most.check(text.as_bytes()) {
+        let text = read_json_text(&parts.headers, body).await?;
+        let json_limits = body_limits(operation);
+        message = if let Err(excess) = json_limits.check(text.as_bytes()) {
             // The service gets the names in the address, for the record.
-            asker = asker.oversized(limits::refusal(most, excess));
+            requester = requester.with_rejection(limits::refusal(json_limits, excess));
             Ok(message)
-        } else if text.len() > READ_AT_ONCE_MAX {
-            let reading = tokio::task::spawn_blocking(move || read_body(operation, &text, message));
-            reading.await.map_err(|error| Status::internal(error.to_string()))?
+        } else if text.len() > INLINE_PARSE_MAX {
+            let parse_task = tokio::task::spawn_blocking(move || parse_body(operation, &text, message));
+            parse_task.await.map_err(|error| Status::internal(error.to_string()))?
         } else {
-            read_body(operation, &text, message)
+            parse_body(operation, &text, message)
         }
-        .map_err(Refused::invalid)?;
+        .map_err(HttpError::invalid)?;
     }
     read_parameters(operation, &mut parts, &mut message).await?;
-    let condition = preconditions::expect(&operation.method, &parts.headers, &mut message)?;
-    stream::go_on(&parts.headers, &mut message)?;
+    let condition = preconditions::parse(&operation.method, &parts.headers, &mut message)?;
+    stream::apply_last_event_id(&parts.headers, &mut message)?;
     if call.method.is_server_streaming() {
-        return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
+        return Ok(stream::into_response(call.stream(requester, message).await?, Framing::negotiate(&parts.headers)));
     }
-    let written = (operation.method != Method::GET).then(|| warnings::subject(&message));
-    let options = edit::options(operation.call, parts.uri.query().unwrap_or_default())?;
-    let answer = match &condition {
-        preconditions::Condition::OfChangeAmong(wanted) => {
-            wanted.send(call, asker, message, options, parts.headers.contains_key(IDEMPOTENCY_KEY)).await
+    let write_subject = (operation.method != Method::GET).then(|| warnings::subject(&message));
+    let options = edit::parse_options(operation.rpc, parts.uri.query().unwrap_or_default())?;
+    let reply = match &condition {
+        preconditions::Precondition::WriteIfMatch(if_match) => {
+            if_match.send(call, requester, message, options, parts.headers.contains_key(IDEMPOTENCY_KEY)).await
         }
-        _ => edit::ask(call, asker, message, options).await,
+        _ => edit::send(call, requester, message, options).await,
     };
-    let ((mut answer, in_metadata), report) = answer.map_err(|status| condition.refused(status))?;
-    let all = written.map(|subject| [in_metadata, warnings::in_fields(&answer, &subject)].concat());
-    let response = json(&mut answer, all.unwrap_or_default(), report);
-    Ok(condition.answer(&answer, response))
+    let ((mut reply, in_metadata), report) = reply.map_err(|status| condition.to_http_error(status))?;
+    let all_warnings = write_subject.map(|subject| [in_metadata, warnings::in_fields(&reply, &subject)].concat());
+    let response = json_response(&mut reply, all_warnings.unwrap_or_default(), report);
+    Ok(condition.add_etag(&reply, response))
 }
 
 fn body_limits(operation: &Operation) -> &'static JsonLimits {
-    match operation.call {
+    match operation.rpc {
         "Secrets.Put" | "Secrets.Patch" => &limits::VALUE,
         "Secrets.Transact" | "Changes.Propose" => &limits::TRANSACTION,
         "Secrets.TransactMany" => &limits::TRANSACTIONS,
@@ -151,82 +152,81 @@ fn body_limits(operation: &Operation) -> &'static JsonLimits {
     }
 }
 
-fn json(message: &mut DynamicMessage, warnings: Vec<String>, report: Option<Vec<u8>>) -> Response {
-    let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
+fn json_response(message: &mut DynamicMessage, warnings: Vec<String>, report: Option<Vec<u8>>) -> Response {
+    let mut text = Vec::with_capacity(RESPONSE_CAPACITY);
     warnings::write(message, warnings, &mut text);
     if let Some(report) = report {
         to_json::add_member("edit", &report, &mut text);
     }
     text.push(b'\n');
-    let mut answer = Response::new(text.into());
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    answer
+    let mut response = Response::new(text.into());
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
 }
 
 /// The text of a body, which is JSON or nothing.
-async fn document(headers: &HeaderMap, body: axum::body::Body) -> Result<String, Refused> {
+async fn read_json_text(headers: &HeaderMap, body: axum::body::Body) -> Result<String, HttpError> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let is_json = kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json"));
     let has_body = headers.contains_key(TRANSFER_ENCODING) || headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
     if !is_json && (has_body || !kind.is_empty()) {
         let status = Status::invalid_argument("the body has to be JSON: send the header content-type: application/json");
-        return Err(Refused { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
+        return Err(HttpError { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
     }
     let bytes: Vec<u8> = body::read(body).await?.into();
     // PowerShell and Notepad put a mark before what they save.
-    let text = if has_mark(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
-    text.ok_or_else(|| Refused::invalid("the body is not valid JSON: it is not UTF-8"))
+    let text = if has_bom(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
+    text.ok_or_else(|| HttpError::invalid("the body is not valid JSON: it is not UTF-8"))
 }
 
 /// The message that a body is about: that of the call, or one in it.
-fn of_body<'a>(operation: &Operation, message: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
+fn body_message<'a>(operation: &Operation, message: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
     let Body::Field(name) = operation.body else { return message };
     let field = message.get_field_by_name_mut(name).and_then(Value::as_message_mut);
     field.expect("a test holds the table against the contract")
 }
 
-fn read_body(operation: &Operation, text: &str, mut message: DynamicMessage) -> Result<DynamicMessage, String> {
+fn parse_body(operation: &Operation, text: &str, mut message: DynamicMessage) -> Result<DynamicMessage, String> {
     let text = if text.trim().is_empty() { "{}" } else { text };
-    from_json::document(text, of_body(operation, &mut message))?;
+    from_json::parse_document(text, body_message(operation, &mut message))?;
     Ok(message)
 }
 
 /// Sets what stands in the address: names in its path, and what follows `?`.
-async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut DynamicMessage) -> Result<(), Refused> {
+async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut DynamicMessage) -> Result<(), HttpError> {
     let path = RawPathParams::from_request_parts(parts, &()).await;
-    for (name, text) in &path.map_err(|error| Refused::invalid(error.body_text()))? {
-        let is_outside = message.get_field_by_name(name).is_some();
-        let of = if is_outside { &mut *message } else { of_body(operation, message) };
-        read_name(of, name, text).map_err(Refused::invalid)?;
+    for (name, text) in &path.map_err(|error| HttpError::invalid(error.body_text()))? {
+        let is_top_level = message.get_field_by_name(name).is_some();
+        let target = if is_top_level { &mut *message } else { body_message(operation, message) };
+        set_path_parameter(target, name, text).map_err(HttpError::invalid)?;
     }
     if operation.path.starts_with(endpoints::OWN_TOKEN) && message.has_field_by_name("accessor") {
-        return Err(Refused::invalid("accessor: the URL path already identifies the token"));
+        return Err(HttpError::invalid("accessor: the URL path already identifies the token"));
     }
     let mut seen = BTreeSet::new();
     let query = parts.uri.query().unwrap_or_default();
     if query.split('&').nth(limits::ITEMS_MAX).is_some() {
-        return Err(Refused::invalid(format!("the request is too large: it has more than {} parameters", limits::ITEMS_MAX)));
+        return Err(HttpError::invalid(format!("the request is too large: it has more than {} parameters", limits::ITEMS_MAX)));
     }
-    for (name, text) in
-        url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| !edit::is_parameter(operation.call, name))
+    for (name, text) in url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| !edit::is_parameter(operation.rpc, name))
     {
         let is_single = message.descriptor().fields().any(|field| json_mapping::name(&field) == name && !field.is_list());
         if operation.body != Body::None {
-            return Err(Refused::invalid(format!("{name:?} must be sent in the request body")));
+            return Err(HttpError::invalid(format!("{name:?} must be sent in the request body")));
         }
-        if operation.settles(&name) || is_single && !seen.insert(name.to_string()) {
-            return Err(Refused::invalid(format!("{name}: it is already given in the URL path")));
+        if operation.is_set_by_path(&name) || is_single && !seen.insert(name.to_string()) {
+            return Err(HttpError::invalid(format!("{name}: it is already given in the URL path")));
         }
-        from_json::parameter(message, &name, &text).map_err(Refused::invalid)?;
+        from_json::set_parameter(message, &name, &text).map_err(HttpError::invalid)?;
     }
     Ok(())
 }
 
 /// A name of the address. A body that was read somewhere and comes back has it, too: then it is the same.
-fn read_name(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(), String> {
-    let of_body = message.take_field_by_name(name);
-    from_json::parameter(message, name, text)?;
-    match of_body {
+fn set_path_parameter(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(), String> {
+    let from_body = message.take_field_by_name(name);
+    from_json::set_parameter(message, name, text)?;
+    match from_body {
         Some(other) if message.get_field_by_name(name).as_deref() != Some(&other) => {
             Err(format!("{name} is {text:?} in the URL, but has a different value in the body"))
         }
@@ -239,16 +239,16 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn operation(call: &str) -> &'static (&'static Operation, Call) {
-        CALLS.iter().find(|(operation, _)| operation.call == call).unwrap()
+    fn operation(call: &str) -> &'static (&'static Operation, Rpc) {
+        CALLS.iter().find(|(operation, _)| operation.rpc == call).unwrap()
     }
 
     /// What a call is asked, and how that would be answered.
     fn read(call: &str, body: &str) -> Result<serde_json::Value, String> {
         let (operation, call) = operation(call);
-        let message = read_body(operation, body, DynamicMessage::new(call.method.input()))?;
+        let message = parse_body(operation, body, DynamicMessage::new(call.method.input()))?;
         let mut text = Vec::new();
-        to_json::message(&message, &mut text);
+        to_json::write_message(&message, &mut text);
         Ok(serde_json::from_slice(&text).unwrap())
     }
 
@@ -256,10 +256,10 @@ mod tests {
     fn every_name_of_an_address_is_one_of_its_message() {
         for (operation, call) in CALLS.iter() {
             let mut message = DynamicMessage::new(call.method.input());
-            for name in operation.names() {
+            for name in operation.path_parameters() {
                 let is_outside = message.get_field_by_name(name).is_some();
-                let of = if is_outside { &mut message } else { of_body(operation, &mut message) };
-                assert!(read_name(of, name, "1").is_ok(), "{} {name}", operation.path);
+                let of = if is_outside { &mut message } else { body_message(operation, &mut message) };
+                assert!(set_path_parameter(of, name, "1").is_ok(), "{} {name}", operation.path);
             }
         }
     }
@@ -301,33 +301,35 @@ mod tests {
         let (_, call) = operation("Secrets.Search");
         let mut message = DynamicMessage::new(call.method.input());
         for (name, text) in [("tags", "a"), ("tags", "b"), ("custom[team]", "payments"), ("limit", "10")] {
-            from_json::parameter(&mut message, name, text).unwrap();
+            from_json::set_parameter(&mut message, name, text).unwrap();
         }
         let mut text = Vec::new();
-        to_json::message(&message, &mut text);
+        to_json::write_message(&message, &mut text);
         let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
         assert_eq!(
             (&read["tags"], &read["custom"], &read["limit"]),
             (&json!(["a", "b"]), &json!({ "team": "payments" }), &json!(10))
         );
-        assert!(from_json::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: expected a whole number"));
+        assert!(
+            from_json::set_parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: expected a whole number")
+        );
     }
 
     #[test]
     fn times_are_told_as_people_read_them() {
         let (_, call) = operation("Audit.Query");
         let mut message = DynamicMessage::new(call.method.input());
-        from_json::parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
+        from_json::set_parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
         assert_eq!(message.get_field_by_name("from_ms").unwrap().as_u64(), Some(1_797_717_600_000));
         let mut text = Vec::new();
-        to_json::message(&message, &mut text);
+        to_json::write_message(&message, &mut text);
         let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
         assert_eq!((&read["from"], read.get("to")), (&json!("2026-12-19T22:00:00Z"), None));
     }
 
     /// The status of a request, and what it is refused for. 501 is what a node without services says to a request that is right.
     async fn asked(request: axum::http::request::Builder, body: &'static str) -> (u16, String) {
-        let mut router = running(Inside::new(tonic::service::Routes::default(), None));
+        let mut router = all_routes(InProcess::new(tonic::service::Routes::default(), None));
         let request = request.header(CONTENT_TYPE, "application/json").body(axum::body::Body::from(body)).unwrap();
         let answer = tonic::codegen::Service::call(&mut router, request).await.unwrap();
         assert!(answer.headers().contains_key(REQUEST_ID));
@@ -367,9 +369,9 @@ mod tests {
     #[test]
     fn any_key_is_an_id_and_always_the_same() {
         let (parts, ()) = axum::http::Request::new(()).into_parts();
-        let (asker, id) = (Inside::new(tonic::service::Routes::default(), None).asked_by(&parts), Uuid::new_v4());
-        assert_eq!(asker.id_of(format!("\"{id}\"").as_bytes()), id);
-        assert_eq!(asker.id_of(b"order 17"), asker.id_of(b"order 17"));
-        assert_ne!(asker.id_of(b"order 17"), asker.id_of(b"order 18"));
+        let (asker, id) = (InProcess::new(tonic::service::Routes::default(), None).requester(&parts), Uuid::new_v4());
+        assert_eq!(asker.idempotent_id(format!("\"{id}\"").as_bytes()), id);
+        assert_eq!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 17"));
+        assert_ne!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 18"));
     }
 }

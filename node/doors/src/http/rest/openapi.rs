@@ -1,7 +1,7 @@
 //! The description of the API for programs: OpenAPI 3.1, from the table and the contract with its comments.
 
 use super::endpoints::{Body, OWN_TOKEN, Operation};
-use super::json_mapping::{self, BOXES, BYTES, FIELDS, Form, REFUSAL, VALUE};
+use super::json_mapping::{self, BASE64_KEY, FIELDS, Format, REFUSAL, VALUE, WRAPPERS};
 use super::{BASE, CALLS, descriptors, stream, warnings};
 use axum::body::Bytes;
 use axum::http::Method;
@@ -9,22 +9,22 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor};
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
 
-static TEXT: LazyLock<Bytes> = LazyLock::new(|| description().to_string().into());
+static TEXT: LazyLock<Bytes> = LazyLock::new(|| build_document().to_string().into());
 
 /// The document.
 pub(super) fn text() -> Bytes {
     TEXT.clone()
 }
 
-fn description() -> Value {
+fn build_document() -> Value {
     let mut paths = Map::new();
     for (operation, call) in CALLS.iter() {
         let path = format!("{BASE}{}", operation.path.replace("{*", "{"));
         let entry = paths.entry(path).or_insert_with(|| json!({}));
-        entry[operation.method.as_str().to_lowercase()] = described(operation, &call.method);
+        entry[operation.method.as_str().to_lowercase()] = describe_operation(operation, &call.method);
     }
-    let messages = descriptors::messages().map(|message| (message.name().to_owned(), schema(&message)));
-    let schemas = messages.chain(CALLS.iter().filter_map(|(operation, call)| body(operation, &call.method)));
+    let messages = descriptors::messages().map(|message| (message.name().to_owned(), message_schema(&message)));
+    let schemas = messages.chain(CALLS.iter().filter_map(|(operation, call)| body_schema(operation, &call.method)));
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -36,13 +36,13 @@ fn description() -> Value {
         "paths": paths,
         "components": {
             "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
-            "schemas": schemas.chain([("Problem".to_owned(), problem())]).collect::<Map<_, _>>(),
+            "schemas": schemas.chain([("Problem".to_owned(), problem_schema())]).collect::<Map<_, _>>(),
         },
     })
 }
 
 /// Services and calls that need no token.
-const OPEN: [&str; 9] = [
+const UNAUTHENTICATED: [&str; 9] = [
     "Login",
     "Seal",
     "Failover",
@@ -55,77 +55,78 @@ const OPEN: [&str; 9] = [
 ];
 
 /// What programs call an operation. One that is about the caller's own token says so.
-fn id(operation: &Operation, method: &MethodDescriptor) -> String {
+fn operation_id(operation: &Operation, method: &MethodDescriptor) -> String {
     let id = format!("{}{}", method.parent_service().name(), method.name());
     let is_own = operation.path.starts_with(OWN_TOKEN) && !id.ends_with("Self");
     if is_own { id + "Self" } else { id }
 }
 
-fn described(operation: &Operation, method: &MethodDescriptor) -> Value {
+fn describe_operation(operation: &Operation, method: &MethodDescriptor) -> Value {
     let service = method.parent_service().name().to_owned();
     let file = method.parent_file();
-    let said = descriptors::comment(file.name(), method.path()).unwrap_or_default();
-    let mut described = json!({
-        "operationId": id(operation, method),
+    let comment = descriptors::comment(file.name(), method.path()).unwrap_or_default();
+    let mut object = json!({
+        "operationId": operation_id(operation, method),
         "tags": [service],
-        "description": said,
+        "description": comment,
         "parameters": parameters(operation, &method.input()),
         "responses": {
-            "200": { "description": "The request succeeded.", "content": content(method) },
+            "200": { "description": "The request succeeded.", "content": response_content(method) },
             "default": {
                 "description": "The request failed, or its outcome is unknown.",
                 "content": { "application/problem+json": { "schema": reference("Problem") } },
             },
         },
     });
-    if OPEN.contains(&operation.call) || OPEN.contains(&method.parent_service().name()) {
-        described["security"] = json!([]);
+    if UNAUTHENTICATED.contains(&operation.rpc) || UNAUTHENTICATED.contains(&method.parent_service().name()) {
+        object["security"] = json!([]);
     }
-    if let Some((name, _)) = body(operation, method) {
-        described["requestBody"] = json!({ "content": { "application/json": { "schema": reference(&name) } } });
+    if let Some((name, _)) = body_schema(operation, method) {
+        object["requestBody"] = json!({ "content": { "application/json": { "schema": reference(&name) } } });
     }
-    described
+    object
 }
 
 /// What a body holds, and what that is called: its message, without what the address says.
-fn body(operation: &Operation, method: &MethodDescriptor) -> Option<(String, Value)> {
+fn body_schema(operation: &Operation, method: &MethodDescriptor) -> Option<(String, Value)> {
     let message = match operation.body {
         Body::None => return None,
         Body::Message => method.input(),
         Body::Field(name) => method.input().get_field_by_name(name)?.kind().as_message()?.clone(),
     };
-    let mut schema = schema(&message);
+    let mut schema = message_schema(&message);
     let members = schema.get_mut("properties")?.as_object_mut()?;
-    let all = members.len();
-    members.retain(|name, _| !operation.settles(name));
-    let name = match members.len() == all {
+    let field_count = members.len();
+    members.retain(|name, _| !operation.is_set_by_path(name));
+    let name = match members.len() == field_count {
         true => message.name().to_owned(),
-        false => format!("{}Body", id(operation, method)),
+        false => format!("{}Body", operation_id(operation, method)),
     };
     Some((name, schema))
 }
 
-fn content(method: &MethodDescriptor) -> Value {
+fn response_content(method: &MethodDescriptor) -> Value {
     let output = method.output();
     if !method.is_server_streaming() {
         return json!({ "application/json": { "schema": reference(output.name()) } });
     }
-    let many = |one: &str| json!({ "schema": { "type": "string", "description": format!("Each {one} is one {}, as JSON.", output.name()) } });
-    json!({ "application/x-ndjson": many("line"), "text/event-stream": many("event") })
+    let stream_of = |item: &str| json!({ "schema": { "type": "string", "description": format!("Each {item} is one {}, as JSON.", output.name()) } });
+    json!({ "application/x-ndjson": stream_of("line"), "text/event-stream": stream_of("event") })
 }
 
 fn parameters(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
-    let of_path = operation.names().map(|name| {
+    let in_path = operation.path_parameters().map(|name| {
         let field = input.get_field_by_name(name);
-        let schema = field.map_or_else(|| json!({ "type": "string" }), |field| one(&field.kind(), json_mapping::form(&field)));
+        let schema =
+            field.map_or_else(|| json!({ "type": "string" }), |field| value_schema(&field.kind(), json_mapping::format(&field)));
         json!({ "name": name, "in": "path", "required": true, "schema": schema })
     });
-    let behind = input.fields().filter(|field| operation.body == Body::None && !operation.settles(field.name()));
-    let behind = behind.map(|field| {
+    let in_query = input.fields().filter(|field| operation.body == Body::None && !operation.is_set_by_path(field.name()));
+    let in_query = in_query.map(|field| {
         let style = if field.is_map() { "deepObject" } else { "form" };
-        json!({ "name": json_mapping::name(&field), "in": "query", "style": style, "explode": true, "schema": of(&field) })
+        json!({ "name": json_mapping::name(&field), "in": "query", "style": style, "explode": true, "schema": field_schema(&field) })
     });
-    of_path.chain(behind).chain(super::edit::described(operation.call)).chain(headers(operation, input)).collect()
+    in_path.chain(in_query).chain(super::edit::openapi_parameters(operation.rpc)).chain(headers(operation, input)).collect()
 }
 
 /// The pattern of `If-Match`: `*`, or a list of versions and entity tags.
@@ -144,10 +145,10 @@ fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
         ),
         (has_condition, "If-Match", IF_MATCH, "Apply the change only if the current version is listed; `*` matches any."),
         (has_condition, "If-None-Match", r"^\*$", "With `*`, apply the change only if the resource does not exist yet."),
-        (has(stream::AFTER), "Last-Event-ID", "^[0-9]*$", "Resume the stream after the event with this id."),
+        (has(stream::RESUME_FIELD), "Last-Event-ID", "^[0-9]*$", "Resume the stream after the event with this id."),
     ];
-    let described = |(_, name, pattern, what)| json!({ "name": name, "in": "header", "description": what, "schema": { "type": "string", "pattern": pattern } });
-    all.into_iter().filter(|(is_taken, ..)| *is_taken).map(described).collect()
+    let describe = |(_, name, pattern, description)| json!({ "name": name, "in": "header", "description": description, "schema": { "type": "string", "pattern": pattern } });
+    all.into_iter().filter(|(is_accepted, ..)| *is_accepted).map(describe).collect()
 }
 
 fn reference(name: &str) -> Value {
@@ -159,10 +160,10 @@ fn string_or_object() -> Value {
     json!([{ "type": "string" }, { "type": "object", "additionalProperties": true }])
 }
 
-fn schema(message: &MessageDescriptor) -> Value {
+fn message_schema(message: &MessageDescriptor) -> Value {
     match message.full_name() {
         VALUE => json!({
-            "description": format!("A string, an object of fields, or {{\"{BYTES}\": …}} for binary data."),
+            "description": format!("A string, an object of fields, or {{\"{BASE64_KEY}\": …}} for binary data."),
             "oneOf": string_or_object(),
         }),
         FIELDS => json!({ "type": "object", "additionalProperties": true }),
@@ -170,21 +171,21 @@ fn schema(message: &MessageDescriptor) -> Value {
             "type": "object",
             "properties": { "status": { "type": "integer" }, "detail": { "type": "string" } },
         }),
-        name if BOXES.contains(&name) => message.fields().next().map_or_else(|| json!({}), |only| of(&only)),
+        name if WRAPPERS.contains(&name) => message.fields().next().map_or_else(|| json!({}), |only| field_schema(&only)),
         _ => {
             let mut properties: Map<String, Value> =
-                message.fields().map(|field| (json_mapping::name(&field).to_owned(), of(&field))).collect();
+                message.fields().map(|field| (json_mapping::name(&field).to_owned(), field_schema(&field))).collect();
             if warnings::is_added_to(message) {
-                let said = "In the response to a write: what it may not do as intended. Absent if there are no warnings.";
+                let comment = "In the response to a write: what it may not do as intended. Absent if there are no warnings.";
                 properties.insert(
                     warnings::MEMBER.to_owned(),
-                    json!({ "type": "array", "items": { "type": "string" }, "description": said }),
+                    json!({ "type": "array", "items": { "type": "string" }, "description": comment }),
                 );
             }
             let file = message.parent_file();
-            let said = descriptors::comment(file.name(), message.path()).unwrap_or_default();
+            let comment = descriptors::comment(file.name(), message.path()).unwrap_or_default();
             let mut schema =
-                json!({ "type": "object", "description": said, "properties": properties, "additionalProperties": false });
+                json!({ "type": "object", "description": comment, "properties": properties, "additionalProperties": false });
             let excluded = exclusions(message);
             if !excluded.is_empty() {
                 schema["not"] = json!({ "anyOf": excluded });
@@ -197,56 +198,56 @@ fn schema(message: &MessageDescriptor) -> Value {
 /// Members that are never there together, two by two.
 fn exclusions(message: &MessageDescriptor) -> Vec<Value> {
     let mut pairs = Vec::new();
-    for choice in message.oneofs() {
-        let names: Vec<String> = choice.fields().map(|field| json_mapping::name(&field).to_owned()).collect();
-        for (at, one) in names.iter().enumerate() {
-            pairs.extend(names[at + 1..].iter().map(|other| json!({ "required": [one, other] })));
+    for oneof in message.oneofs() {
+        let names: Vec<String> = oneof.fields().map(|field| json_mapping::name(&field).to_owned()).collect();
+        for (at, first) in names.iter().enumerate() {
+            pairs.extend(names[at + 1..].iter().map(|other| json!({ "required": [first, other] })));
         }
     }
     pairs
 }
 
 /// A field, with what is said of it.
-fn of(field: &FieldDescriptor) -> Value {
-    let single = one(&field.kind(), json_mapping::form(field));
+fn field_schema(field: &FieldDescriptor) -> Value {
+    let single = value_schema(&field.kind(), json_mapping::format(field));
     let mut schema = match field.kind() {
         Kind::Message(entry) if field.is_map() => {
-            json!({ "type": "object", "additionalProperties": one(&entry.map_entry_value_field().kind(), json_mapping::form(field)) })
+            json!({ "type": "object", "additionalProperties": value_schema(&entry.map_entry_value_field().kind(), json_mapping::format(field)) })
         }
         _ if field.is_list() => json!({ "type": "array", "items": single }),
         _ => single,
     };
     let file = field.parent_file();
-    if let Some(said) = descriptors::comment(file.name(), field.path()) {
-        schema["description"] = said.into();
+    if let Some(comment) = descriptors::comment(file.name(), field.path()) {
+        schema["description"] = comment.into();
     }
     schema
 }
 
-fn one(kind: &Kind, form: Form) -> Value {
-    match (kind, form) {
-        (_, Form::Time { .. }) => json!({ "type": "string", "format": "date-time" }),
-        (_, Form::Uuid) => json!({ "type": "string", "format": "uuid" }),
-        (_, Form::Hex) => json!({ "type": "string", "pattern": "^([0-9a-f]{2})*$" }),
-        (_, Form::Document) => json!({}),
-        (_, Form::Text) => json!({ "oneOf": string_or_object() }),
-        (_, Form::Base64) => json!({ "type": "string", "contentEncoding": "base64" }),
+fn value_schema(kind: &Kind, format: Format) -> Value {
+    match (kind, format) {
+        (_, Format::Time { .. }) => json!({ "type": "string", "format": "date-time" }),
+        (_, Format::Uuid) => json!({ "type": "string", "format": "uuid" }),
+        (_, Format::Hex) => json!({ "type": "string", "pattern": "^([0-9a-f]{2})*$" }),
+        (_, Format::Document) => json!({}),
+        (_, Format::Text) => json!({ "oneOf": string_or_object() }),
+        (_, Format::Base64) => json!({ "type": "string", "contentEncoding": "base64" }),
         (Kind::Message(message), _) => reference(message.name()),
         (Kind::Bool, _) => json!({ "type": "boolean" }),
         (Kind::Uint32, _) => json!({ "type": "integer", "minimum": 0, "maximum": u32::MAX }),
         (Kind::Uint64, _) => json!({ "type": "integer", "minimum": 0, "maximum": u64::MAX }),
         (Kind::Int32, _) => json!({ "type": "integer", "format": "int32" }),
         (Kind::Double, _) => json!({ "type": "number" }),
-        (Kind::Enum(of), _) => {
-            let prefix = json_mapping::enum_prefix(of);
-            let words: Vec<String> = of.values().map(|value| json_mapping::enum_word(&prefix, value.name())).collect();
-            json!({ "type": "string", "enum": words })
+        (Kind::Enum(descriptor), _) => {
+            let prefix = json_mapping::enum_prefix(descriptor);
+            let names: Vec<String> = descriptor.values().map(|value| json_mapping::enum_name(&prefix, value.name())).collect();
+            json!({ "type": "string", "enum": names })
         }
         _ => json!({ "type": "string" }),
     }
 }
 
-fn problem() -> Value {
+fn problem_schema() -> Value {
     json!({
         "type": "object",
         "description": "An error response, as defined by RFC 9457.",
@@ -270,12 +271,12 @@ mod tests {
 
     #[test]
     fn no_schema_has_a_list_of_types() {
-        assert!(!description().to_string().contains(r#""type":["#));
+        assert!(!build_document().to_string().contains(r#""type":["#));
     }
 
     #[test]
     fn a_body_says_nothing_that_the_address_says_and_no_two_things_that_exclude_each_other() {
-        let described = description();
+        let described = build_document();
         let schemas = &described["components"]["schemas"];
         let put = &described["paths"]["/api/v1/environments/{environment}/secrets/{path}"]["put"];
         let body = &put["requestBody"]["content"]["application/json"]["schema"]["$ref"];
@@ -285,7 +286,7 @@ mod tests {
         let headers = put["parameters"].as_array().unwrap().iter().filter(|parameter| parameter["in"] == "header");
         assert_eq!(headers.map(|header| &header["name"]).collect::<Vec<_>>(), ["Idempotency-Key", "If-Match", "If-None-Match"]);
         assert_eq!(schemas["Expectation"]["not"], json!({ "anyOf": [{ "required": ["absent", "version"] }] }));
-        let operations = CALLS.iter().map(|(operation, call)| id(operation, &call.method));
+        let operations = CALLS.iter().map(|(operation, call)| operation_id(operation, &call.method));
         let ids: std::collections::BTreeSet<String> = operations.collect();
         assert_eq!(ids.len(), CALLS.len(), "each operation has an id of its own");
         assert!(schemas["Policy"].get("not").is_none(), "what may be absent is no choice");

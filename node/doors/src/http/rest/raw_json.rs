@@ -4,32 +4,32 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 
 /// The members of an object; `None` where the text is none.
 pub(super) fn members(text: &str) -> Option<Vec<(String, &str)>> {
-    parts(text, ['{', '}'], |text| {
-        let (name, rest) = first::<String>(text)?;
-        let (value, rest) = whole(rest.trim_start().strip_prefix(':')?)?;
+    split_items(text, ['{', '}'], |text| {
+        let (name, rest) = parse_first::<String>(text)?;
+        let (value, rest) = split_value(rest.trim_start().strip_prefix(':')?)?;
         Some(((name, value), rest))
     })
 }
 
 /// The elements of a list; `None` where the text is none.
 pub(super) fn elements(text: &str) -> Option<Vec<&str>> {
-    parts(text, ['[', ']'], whole)
+    split_items(text, ['[', ']'], split_value)
 }
 
 /// The same JSON without blanks between its parts.
 pub(super) fn compact(text: &str) -> String {
     let (mut is_quoted, mut is_escaped) = (false, false);
-    let keep = |letter: &char| {
+    let keep = |character: &char| {
         let was_quoted = is_quoted;
-        is_quoted ^= *letter == '"' && !is_escaped;
-        is_escaped = was_quoted && *letter == '\\' && !is_escaped;
-        was_quoted || !letter.is_ascii_whitespace()
+        is_quoted ^= *character == '"' && !is_escaped;
+        is_escaped = was_quoted && *character == '\\' && !is_escaped;
+        was_quoted || !character.is_ascii_whitespace()
     };
     text.chars().filter(keep).collect()
 }
 
 /// Whether text in valid JSON names half of a character (`\\ud800` alone): no text can hold that.
-pub(super) fn has_half_character(json: &str) -> bool {
+pub(super) fn has_lone_surrogate(json: &str) -> bool {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let mut rest = json;
     while let Some(at) = rest.find('\\') {
@@ -45,25 +45,29 @@ pub(super) fn has_half_character(json: &str) -> bool {
     false
 }
 
-fn parts<'a, T>(text: &'a str, [open, close]: [char; 2], part: impl Fn(&'a str) -> Option<(T, &'a str)>) -> Option<Vec<T>> {
+fn split_items<'a, T>(
+    text: &'a str,
+    [open, close]: [char; 2],
+    parse_item: impl Fn(&'a str) -> Option<(T, &'a str)>,
+) -> Option<Vec<T>> {
     let mut rest = text.trim_start().strip_prefix(open)?.trim_start();
-    let mut found = Vec::new();
+    let mut items = Vec::new();
     while !rest.starts_with(close) {
-        let (one, after) = part(rest)?;
-        found.push(one);
+        let (item, after) = parse_item(rest)?;
+        items.push(item);
         let after = after.trim_start();
         rest = after.strip_prefix(',').unwrap_or(after).trim_start();
     }
-    Some(found)
+    Some(items)
 }
 
 /// The text of the value that stands first, and what comes after it.
-fn whole(text: &str) -> Option<(&str, &str)> {
-    let (_, rest) = first::<IgnoredAny>(text)?;
+fn split_value(text: &str) -> Option<(&str, &str)> {
+    let (_, rest) = parse_first::<IgnoredAny>(text)?;
     Some((text[..text.len() - rest.len()].trim(), rest))
 }
 
-fn first<T: DeserializeOwned>(text: &str) -> Option<(T, &str)> {
+fn parse_first<T: DeserializeOwned>(text: &str) -> Option<(T, &str)> {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<T>();
     let value = values.next()?.ok()?;
     Some((value, &text[values.byte_offset()..]))
@@ -86,7 +90,7 @@ mod tests {
         for (text, is_half) in
             [(r#""\ud83d\ude00""#, false), (r#""\udcff""#, true), (r#""\ud800x""#, true), (r#""\\ud800 \n""#, false)]
         {
-            assert_eq!(has_half_character(text), is_half, "{text}");
+            assert_eq!(has_lone_surrogate(text), is_half, "{text}");
         }
         assert_eq!((super::members("[]"), super::members("{}"), elements("1")), (None, Some(vec![]), None));
     }

@@ -1,7 +1,7 @@
 //! Messages as JSON. Every field without presence is there, so that answers always look the same; a time is left out where there is none.
 
 use super::descriptors;
-use super::json_mapping::{self, BOXES, BYTES, FIELDS, Form, REFUSAL, VALUE};
+use super::json_mapping::{self, BASE64_KEY, FIELDS, Format, REFUSAL, VALUE, WRAPPERS};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 
 /// The members of each message of the contract, by its name.
 static MEMBERS: LazyLock<BTreeMap<String, Vec<Member>>> = LazyLock::new(|| {
-    descriptors::messages().map(|message| (message.full_name().to_owned(), message.fields().map(Member::of).collect())).collect()
+    descriptors::messages().map(|message| (message.full_name().to_owned(), message.fields().map(Member::new).collect())).collect()
 });
 
 /// How a field is written. To find that out takes longer than to write it.
@@ -23,29 +23,29 @@ struct Member {
     field: FieldDescriptor,
     /// Its name as JSON, with the colon.
     label: Vec<u8>,
-    form: Form,
+    format: Format,
     may_be_absent: bool,
     /// Of an enumeration: `live` for the number of `VERSION_STATE_LIVE`.
-    words: BTreeMap<i32, String>,
+    enum_names: BTreeMap<i32, String>,
 }
 
 impl Member {
-    fn of(field: FieldDescriptor) -> Member {
+    fn new(field: FieldDescriptor) -> Member {
         let mut label = Vec::new();
-        json(json_mapping::name(&field), &mut label);
+        write_json(json_mapping::name(&field), &mut label);
         label.push(b':');
-        let words = field.kind().as_enum().map_or_else(BTreeMap::new, |kind| {
+        let enum_names = field.kind().as_enum().map_or_else(BTreeMap::new, |kind| {
             let prefix = json_mapping::enum_prefix(kind);
-            kind.values().map(|value| (value.number(), json_mapping::enum_word(&prefix, value.name()))).collect()
+            kind.values().map(|value| (value.number(), json_mapping::enum_name(&prefix, value.name()))).collect()
         });
-        Member { label, form: json_mapping::form(&field), may_be_absent: field.supports_presence(), words, field }
+        Member { label, format: json_mapping::format(&field), may_be_absent: field.supports_presence(), enum_names, field }
     }
 
-    fn is_told(&self, message: &DynamicMessage) -> bool {
-        match self.form {
+    fn is_present(&self, message: &DynamicMessage) -> bool {
+        match self.format {
             // One that is farther away than years have four digits is none either.
-            Form::Time { per_second } => {
-                message.get_field(&self.field).as_u64().is_some_and(|count| count > 0 && moment(count, per_second).is_some())
+            Format::Time { per_second } => {
+                message.get_field(&self.field).as_u64().is_some_and(|count| count > 0 && timestamp(count, per_second).is_some())
             }
             _ => !self.may_be_absent || message.has_field(&self.field),
         }
@@ -53,18 +53,18 @@ impl Member {
 }
 
 /// Writes a message.
-pub(super) fn message(message: &DynamicMessage, out: &mut Vec<u8>) {
+pub(super) fn write_message(message: &DynamicMessage, out: &mut Vec<u8>) {
     let descriptor = message.descriptor();
-    let all =
+    let members =
         || MEMBERS.get(descriptor.full_name()).expect("a test holds that answers are made of the contract's messages").iter();
     match descriptor.full_name() {
-        VALUE => value(message, out),
-        FIELDS => fields(message, out),
-        REFUSAL => refusal(message, out),
-        name if BOXES.contains(&name) => all().for_each(|only| field(&message.get_field(&only.field), only, out)),
-        _ => members(all().filter(|member| member.is_told(message)), out, |member, out| {
+        VALUE => write_secret_value(message, out),
+        FIELDS => write_structured(message, out),
+        REFUSAL => write_refusal(message, out),
+        name if WRAPPERS.contains(&name) => members().for_each(|inner| write_field(&message.get_field(&inner.field), inner, out)),
+        _ => write_object(members().filter(|member| member.is_present(message)), out, |member, out| {
             out.extend_from_slice(&member.label);
-            field(&message.get_field(&member.field), member, out);
+            write_field(&message.get_field(&member.field), member, out);
         }),
     }
 }
@@ -78,17 +78,17 @@ pub(super) fn add_member(name: &str, json: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Writes anything that JSON has a form for.
-fn json(value: impl Serialize, out: &mut Vec<u8>) {
+fn write_json(value: impl Serialize, out: &mut Vec<u8>) {
     serde_json::to_writer(out, &value).expect("text and numbers are JSON, and a vector takes every byte");
 }
 
-fn members<T>(items: impl Iterator<Item = T>, out: &mut Vec<u8>, write: impl Fn(T, &mut Vec<u8>)) {
+fn write_object<T>(items: impl Iterator<Item = T>, out: &mut Vec<u8>, write: impl Fn(T, &mut Vec<u8>)) {
     out.push(b'{');
-    separated(items, out, write);
+    write_separated(items, out, write);
     out.push(b'}');
 }
 
-fn separated<T>(items: impl Iterator<Item = T>, out: &mut Vec<u8>, write: impl Fn(T, &mut Vec<u8>)) {
+fn write_separated<T>(items: impl Iterator<Item = T>, out: &mut Vec<u8>, write: impl Fn(T, &mut Vec<u8>)) {
     for (at, item) in items.enumerate() {
         if at > 0 {
             out.push(b',');
@@ -97,22 +97,22 @@ fn separated<T>(items: impl Iterator<Item = T>, out: &mut Vec<u8>, write: impl F
     }
 }
 
-fn field(value: &Value, member: &Member, out: &mut Vec<u8>) {
+fn write_field(value: &Value, member: &Member, out: &mut Vec<u8>) {
     match value {
         Value::List(items) => {
             out.push(b'[');
-            separated(items.iter(), out, |item, out| scalar(item, member, out));
+            write_separated(items.iter(), out, |item, out| write_single(item, member, out));
             out.push(b']');
         }
         Value::Map(entries) => {
             let entries: BTreeMap<&str, &Value> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
-            members(entries.into_iter(), out, |(key, value), out| {
-                json(key, out);
+            write_object(entries.into_iter(), out, |(key, value), out| {
+                write_json(key, out);
                 out.push(b':');
-                scalar(value, member, out);
+                write_single(value, member, out);
             });
         }
-        single => scalar(single, member, out),
+        single => write_single(single, member, out),
     }
 }
 
@@ -121,80 +121,82 @@ fn key_text(key: &MapKey) -> &str {
     key.as_str().unwrap_or_default()
 }
 
-fn scalar(value: &Value, member: &Member, out: &mut Vec<u8>) {
-    match (value, member.form) {
-        (Value::Message(inner), _) => message(inner, out),
-        (Value::U64(count), Form::Time { per_second }) => json(moment(*count, per_second).map(|moment| moment.to_string()), out),
-        (Value::Bytes(bytes), Form::Uuid) => json(uuid::Uuid::from_slice(bytes).unwrap_or_default(), out),
-        (Value::Bytes(bytes), Form::Hex) => json(storage_crypto::hex::encode(bytes), out),
-        (Value::Bytes(bytes), Form::Document) => document(bytes, out),
-        (Value::Bytes(bytes), Form::Text) => text_or_bytes(bytes, out),
-        (Value::Bytes(bytes), _) => json(STANDARD.encode(bytes), out),
-        (Value::EnumNumber(number), _) => match member.words.get(number) {
-            Some(word) => json(word, out),
-            None => json(number.to_string(), out),
+fn write_single(value: &Value, member: &Member, out: &mut Vec<u8>) {
+    match (value, member.format) {
+        (Value::Message(inner), _) => write_message(inner, out),
+        (Value::U64(count), Format::Time { per_second }) => {
+            write_json(timestamp(*count, per_second).map(|time| time.to_string()), out)
+        }
+        (Value::Bytes(bytes), Format::Uuid) => write_json(uuid::Uuid::from_slice(bytes).unwrap_or_default(), out),
+        (Value::Bytes(bytes), Format::Hex) => write_json(storage_crypto::hex::encode(bytes), out),
+        (Value::Bytes(bytes), Format::Document) => write_raw_json(bytes, out),
+        (Value::Bytes(bytes), Format::Text) => write_text_or_bytes(bytes, out),
+        (Value::Bytes(bytes), _) => write_json(STANDARD.encode(bytes), out),
+        (Value::EnumNumber(number), _) => match member.enum_names.get(number) {
+            Some(word) => write_json(word, out),
+            None => write_json(number.to_string(), out),
         },
-        (Value::String(text), _) => json(text, out),
-        (Value::Bool(flag), _) => json(flag, out),
-        (Value::U32(number), _) => json(number, out),
-        (Value::U64(number), _) => json(number, out),
-        (Value::I32(number), _) => json(number, out),
-        (Value::I64(number), _) => json(number, out),
-        (Value::F32(number), _) => json(number, out),
-        (Value::F64(number), _) => json(number, out),
-        (Value::List(_) | Value::Map(_), _) => json((), out),
+        (Value::String(text), _) => write_json(text, out),
+        (Value::Bool(flag), _) => write_json(flag, out),
+        (Value::U32(number), _) => write_json(number, out),
+        (Value::U64(number), _) => write_json(number, out),
+        (Value::I32(number), _) => write_json(number, out),
+        (Value::I64(number), _) => write_json(number, out),
+        (Value::F32(number), _) => write_json(number, out),
+        (Value::F64(number), _) => write_json(number, out),
+        (Value::List(_) | Value::Map(_), _) => write_json((), out),
     }
 }
 
-fn moment(count: u64, per_second: i64) -> Option<Timestamp> {
+fn timestamp(count: u64, per_second: i64) -> Option<Timestamp> {
     let us = i64::try_from(count).ok()?.checked_mul(1_000_000 / per_second)?;
     Timestamp::from_microsecond(us).ok()
 }
 
 /// Text that is JSON, as it is.
-fn document(bytes: &[u8], out: &mut Vec<u8>) {
+fn write_raw_json(bytes: &[u8], out: &mut Vec<u8>) {
     match serde_json::from_slice::<IgnoredAny>(bytes) {
         Ok(_) => out.extend_from_slice(bytes),
-        Err(_) => text_or_bytes(bytes, out),
+        Err(_) => write_text_or_bytes(bytes, out),
     }
 }
 
-fn text_or_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+fn write_text_or_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     match std::str::from_utf8(bytes) {
-        Ok(text) => json(text, out),
-        Err(_) => json(BTreeMap::from([(BYTES, STANDARD.encode(bytes))]), out),
+        Ok(text) => write_json(text, out),
+        Err(_) => write_json(BTreeMap::from([(BASE64_KEY, STANDARD.encode(bytes))]), out),
     }
 }
 
 /// The value of a secret, as people write it: text, or an object of its fields.
-fn value(message: &DynamicMessage, out: &mut Vec<u8>) {
+fn write_secret_value(message: &DynamicMessage, out: &mut Vec<u8>) {
     let kind = message.fields().next();
     match kind.as_ref().map(|(_, kind)| kind) {
-        Some(Value::Message(inner)) => fields(inner, out),
-        Some(Value::Bytes(bytes)) => text_or_bytes(bytes, out),
-        _ => json("", out),
+        Some(Value::Message(inner)) => write_structured(inner, out),
+        Some(Value::Bytes(bytes)) => write_text_or_bytes(bytes, out),
+        _ => write_json("", out),
     }
 }
 
 /// Each field holds JSON text, which keeps every digit.
-fn fields(message: &DynamicMessage, out: &mut Vec<u8>) {
-    let held = message.get_field_by_name("json");
-    let held = held.as_deref().and_then(Value::as_map);
+fn write_structured(message: &DynamicMessage, out: &mut Vec<u8>) {
+    let entries = message.get_field_by_name("json");
+    let entries = entries.as_deref().and_then(Value::as_map);
     let sorted: BTreeMap<&str, &str> =
-        held.into_iter().flatten().map(|(key, text)| (key_text(key), text.as_str().unwrap_or_default())).collect();
-    members(sorted.into_iter(), out, |(name, text), out| {
-        json(name, out);
+        entries.into_iter().flatten().map(|(key, text)| (key_text(key), text.as_str().unwrap_or_default())).collect();
+    write_object(sorted.into_iter(), out, |(name, text), out| {
+        write_json(name, out);
         out.push(b':');
-        document(text.as_bytes(), out);
+        write_raw_json(text.as_bytes(), out);
     });
 }
 
 /// A refusal among answers says what that of a whole request does.
-fn refusal(message: &DynamicMessage, out: &mut Vec<u8>) {
+fn write_refusal(message: &DynamicMessage, out: &mut Vec<u8>) {
     let code = message.get_field_by_name("code").and_then(|code| code.as_i32()).unwrap_or_default();
     let text = message.get_field_by_name("message");
     let status = http_status(&Status::new(Code::from_i32(code), ""));
-    json(serde_json::json!({ "status": status.as_u16(), "detail": text.as_deref().and_then(Value::as_str) }), out);
+    write_json(serde_json::json!({ "status": status.as_u16(), "detail": text.as_deref().and_then(Value::as_str) }), out);
 }
 
 #[cfg(test)]

@@ -55,7 +55,7 @@ pub(super) fn write(response: &mut DynamicMessage, mut warnings: Vec<String>, ou
     {
         own.extend(warnings.drain(..).map(Value::String));
     }
-    to_json::message(response, out);
+    to_json::write_message(response, out);
     if !warnings.is_empty() {
         to_json::add_member(MEMBER, serde_json::Value::from(warnings).to_string().as_bytes(), out);
     }

@@ -1,17 +1,17 @@
 //! Whom logins belong to. A mount knows everybody by one name: a user by his own, a machine by its role id, others by what their token or
 //! certificate says. Under that name there is an entity from the first login on.
 
-use super::{Mount, is_of_login, policies};
+use super::{Mount, is_from_login, token_policies};
 use crate::vault::Vault;
 use crate::vault::mounts::accessor;
 use crate::vault::reply::Refusal;
 use node_core::status::Refused;
 use node_domain::Command;
 use node_domain::Rejection;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::entities::{EntitiesUpkeep, EntityId, Meeting};
-use node_domain::command::Upkeep;
-use node_domain::identity::{TokenNote, certificate_principal};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::entities::{AliasLogin, EntitiesSystemCommand, EntityId};
+use node_domain::command::SystemCommand;
+use node_domain::identity::{TokenAttributes, certificate_principal};
 use node_domain::ids::{Accessor, IdentityName, PrincipalName};
 use node_domain::operation::ENTITIES_LEVEL;
 use proto::v1;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 /// How long the cluster may take to remember a name.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Mount<'_> {
     /// The text by which aliases name the mount.
@@ -31,16 +31,21 @@ impl Mount<'_> {
 
 /// Makes sure that somebody who has just logged in belongs to the entity with his alias: `name` at `mount`. This is the mount of
 /// his user, machine or role, which need not be the one in the path of the request.
-pub(super) async fn meet(vault: &Vault, mount: &Mount<'_>, token: &v1::Token, name: &str) -> Result<(), Refusal> {
+pub(super) async fn link_entity(vault: &Vault, mount: &Mount<'_>, token: &v1::Token, name: &str) -> Result<(), Refusal> {
     match PrincipalName::parse(&token.principal) {
-        Ok(principal) => meet_as(vault, mount, principal, name).await,
+        Ok(principal) => link_principal(vault, mount, principal, name).await,
         Err(_) => Ok(()),
     }
 }
 
 /// As `meet`, for somebody by his name in the journal.
-pub(super) async fn meet_as(vault: &Vault, mount: &Mount<'_>, principal: PrincipalName, name: &str) -> Result<(), Refusal> {
-    let view = vault.door.view();
+pub(super) async fn link_principal(
+    vault: &Vault,
+    mount: &Mount<'_>,
+    principal: PrincipalName,
+    name: &str,
+) -> Result<(), Refusal> {
+    let view = vault.services.view();
     // A login with a profile was tied to its entity by its own decision.
     if name.is_empty() || view.state.members().level() < ENTITIES_LEVEL || view.state.areas().people.profile(&principal).is_some()
     {
@@ -48,20 +53,20 @@ pub(super) async fn meet_as(vault: &Vault, mount: &Mount<'_>, principal: Princip
     }
     let entities = &view.state.areas().entities;
     let mount = mount.accessor();
-    let (own, wanted) = (entities.login_of(&principal), entities.login(false, &mount, name));
-    if let Some((entry, alias)) = own {
+    let (current, wanted) = (entities.alias_for(&principal), entities.alias_at(false, &mount, name));
+    if let Some((entry, alias)) = current {
         let is_same = wanted.is_some_and(|(wanted, _)| wanted.id == entry.id);
         // While the settings of a mount change, its issuers lack its keys for a moment, and give nobody a name there. Whoever has one keeps it.
         let is_nameless = wanted.is_none() && name == principal.as_str() && name.starts_with("jwt/");
-        if is_same || (alias.mount == mount && (is_nameless || is_spelt(&principal, &alias.name))) {
+        if is_same || (alias.mount == mount && (is_nameless || is_cert_principal(&principal, &alias.name))) {
             return Ok(());
         }
     }
     let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
-    let meeting = EntitiesUpkeep::Meet(Meeting { principal, mount, name: name.to_owned(), ids });
-    let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(meeting))));
-    let met = vault.door.submit_own("login", command, PATIENCE).await.map_err(Refused::from)?;
-    match met.0.answer {
+    let link = EntitiesSystemCommand::Meet(AliasLogin { principal, mount, name: name.to_owned(), ids });
+    let command = Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(link))));
+    let outcome = vault.services.submit_system("login", command, TIMEOUT).await.map_err(Refused::from)?;
+    match outcome.0.answer {
         // Another node was faster; or there is no room for one more, or none for such a name: he goes without.
         Ok(_) | Err(Rejection::Exists { .. } | Rejection::Limit(_) | Rejection::Invalid(_)) => Ok(()),
         Err(rejection) => Err(Refused::from(rejection).into()),
@@ -70,61 +75,61 @@ pub(super) async fn meet_as(vault: &Vault, mount: &Mount<'_>, principal: Princip
 
 /// Whether `principal` is the journal's name for a certificate with the name `shown`. The journal changes names that are too long
 /// or have signs that it does not allow.
-fn is_spelt(principal: &PrincipalName, shown: &str) -> bool {
+fn is_cert_principal(principal: &PrincipalName, name: &str) -> bool {
     let role = principal.as_str().strip_prefix("cert/").and_then(|rest| rest.split('/').next());
     let role = role.and_then(|role| IdentityName::parse(role).ok());
-    role.and_then(|role| certificate_principal(&role, shown).ok()).is_some_and(|spelt| spelt == *principal)
+    role.and_then(|role| certificate_principal(&role, name).ok()).is_some_and(|derived| derived == *principal)
 }
 
 /// What Vault shows of a token and [`v1::Token`] does not have: the entity of its holder, the policies of that entity, and the
 /// note of its maker.
-pub(super) struct Holder {
+pub(super) struct TokenDetails {
     pub(super) entity: String,
     pub(super) policies: Vec<String>,
-    pub(super) note: Option<TokenNote>,
+    pub(super) attrs: Option<TokenAttributes>,
     pub(super) is_periodic: bool,
     /// Whether Vault would extend the token, but Holdfast does not.
     pub(super) needs_new_login: bool,
 }
 
-impl Holder {
-    pub(super) fn of(vault: &Vault, token: &v1::Token) -> Holder {
-        let view = vault.door.view();
+impl TokenDetails {
+    pub(super) fn load(vault: &Vault, token: &v1::Token) -> TokenDetails {
+        let view = vault.services.view();
         let entities = &view.state.areas().entities;
         let accessor = Accessor::parse(&token.accessor).ok();
-        let mut note = accessor.and_then(|accessor| view.state.identity().token_note(&accessor).cloned());
-        if let Some(note) = &mut note {
-            note.metadata.remove(TokenNote::PERIODIC);
+        let mut attrs = accessor.and_then(|accessor| view.state.identity().token_attributes(&accessor).cloned());
+        if let Some(attrs) = &mut attrs {
+            attrs.metadata.remove(TokenAttributes::PERIODIC);
         }
         let stored = accessor.and_then(|accessor| view.state.token_by_accessor(&accessor));
         let is_periodic = stored.is_some_and(|token| view.state.is_periodic(token));
         let needs_new_login = stored.is_some_and(|token| view.state.needs_new_login(token));
-        let principal = PrincipalName::parse(&token.principal).ok().filter(|_| is_of_login(token));
-        let principal = principal.or_else(|| note.as_ref()?.holder.clone());
-        let Some((entry, _)) = principal.and_then(|principal| entities.of_principal(&principal)) else {
-            return Holder { entity: String::new(), policies: Vec::new(), note, is_periodic, needs_new_login };
+        let principal = PrincipalName::parse(&token.principal).ok().filter(|_| is_from_login(token));
+        let principal = principal.or_else(|| attrs.as_ref()?.holder.clone());
+        let Some((entry, _)) = principal.and_then(|principal| entities.entity_for(&principal)) else {
+            return TokenDetails { entity: String::new(), policies: Vec::new(), attrs, is_periodic, needs_new_login };
         };
         let policies = entities.policies_of(entry.id).iter().map(ToString::to_string).collect();
-        Holder { entity: Uuid::from_bytes(entry.id.0).to_string(), policies, note, is_periodic, needs_new_login }
+        TokenDetails { entity: Uuid::from_bytes(entry.id.0).to_string(), policies, attrs, is_periodic, needs_new_login }
     }
 
     /// Adds what counts for a token to what it names itself.
-    pub(super) fn show_in(self, shown: &mut Value, token: &v1::Token) {
-        shown["entity_id"] = self.entity.into();
+    pub(super) fn add_to(self, data: &mut Value, token: &v1::Token) {
+        data["entity_id"] = self.entity.into();
         if self.needs_new_login {
-            shown["renewable"] = false.into();
+            data["renewable"] = false.into();
         }
-        if let Some(note) = &self.note {
-            show_note(shown, note);
+        if let Some(attrs) = &self.attrs {
+            add_attributes(data, attrs);
         }
         if !self.policies.is_empty() {
-            let mut all = policies(token, self.note.as_ref());
+            let mut all = token_policies(token, self.attrs.as_ref());
             all.extend(self.policies.iter().cloned());
             all.sort();
             all.dedup();
-            shown["identity_policies"] = json!(self.policies);
-            if shown.get("token_policies").is_some() {
-                shown["policies"] = all.into();
+            data["identity_policies"] = json!(self.policies);
+            if data.get("token_policies").is_some() {
+                data["policies"] = all.into();
             }
         }
     }
@@ -132,21 +137,21 @@ impl Holder {
 
 /// Adds the note of a token to what clients are shown of it. The fields have other names in the answer to a login than in a
 /// lookup.
-fn show_note(shown: &mut Value, note: &TokenNote) {
-    let has = |shown: &Value, name: &str| shown.get(name).is_some();
+fn add_attributes(data: &mut Value, attrs: &TokenAttributes) {
+    let has = |data: &Value, name: &str| data.get(name).is_some();
     for name in ["meta", "metadata"] {
-        if has(shown, name) && !note.metadata.is_empty() {
-            shown[name] = json!(note.metadata);
+        if has(data, name) && !attrs.metadata.is_empty() {
+            data[name] = json!(attrs.metadata);
         }
     }
     for name in ["type", "token_type"] {
-        if has(shown, name) && note.is_batch {
-            shown[name] = "batch".into();
+        if has(data, name) && attrs.is_batch {
+            data[name] = "batch".into();
         }
     }
-    if note.is_batch {
-        shown["accessor"] = "".into();
-        shown["renewable"] = false.into();
+    if attrs.is_batch {
+        data["accessor"] = "".into();
+        data["renewable"] = false.into();
     }
 }
 
@@ -158,7 +163,7 @@ mod tests {
     fn the_alias_of_a_certificate_has_the_name_that_it_shows() {
         let role = IdentityName::parse("people").unwrap();
         let ana = certificate_principal(&role, "Ana Maria").unwrap();
-        assert!(is_spelt(&ana, "Ana Maria") && !is_spelt(&ana, "Ana-Maria"), "{ana}");
-        assert!(!is_spelt(&PrincipalName::parse("ana").unwrap(), "ana"));
+        assert!(is_cert_principal(&ana, "Ana Maria") && !is_cert_principal(&ana, "Ana-Maria"), "{ana}");
+        assert!(!is_cert_principal(&PrincipalName::parse("ana").unwrap(), "ana"));
     }
 }

@@ -3,7 +3,7 @@
 use super::ROOT;
 use super::lifetimes::Lifetimes;
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use node_domain::identity::Grants;
 use node_services::api::identity;
 use proto::v1;
@@ -11,33 +11,33 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The policies and networks of a login, as a client says them. What the client leaves out stays as it was `before`.
-pub(super) fn grants(call: &Call, before: Option<&Grants>) -> Result<v1::Grants, Refusal> {
-    let before = before.map(identity::show_grants).unwrap_or_default();
+pub(super) fn parse_grants(call: &Call, before: Option<&Grants>) -> Result<v1::Grants, Refusal> {
+    let before = before.map(identity::grants_to_proto).unwrap_or_default();
     Ok(v1::Grants {
-        policies: named_policies(call, &["token_policies", "policies"])?.unwrap_or(before.policies),
-        networks: named_networks(call)?.unwrap_or(before.networks),
+        policies: parse_policies(call, &["token_policies", "policies"])?.unwrap_or(before.policies),
+        networks: parse_networks(call)?.unwrap_or(before.networks),
         ..before
     })
 }
 
 /// What a login gives by a role that has all its settings in `role`.
-pub(super) fn grants_of_role(role: &Call) -> Result<v1::Grants, Refusal> {
-    let mut grants = grants(role, None)?;
-    Lifetimes::default().updated(role)?.apply(&mut grants, period_ms(role)?.unwrap_or(0));
+pub(super) fn role_grants(role: &Call) -> Result<v1::Grants, Refusal> {
+    let mut grants = parse_grants(role, None)?;
+    Lifetimes::default().merge(role)?.apply(&mut grants, period_ms(role)?.unwrap_or(0));
     Ok(grants)
 }
 
 /// The token settings of such a role, as they were written.
-pub(super) fn show_role(role: &Call) -> Result<Value, Refusal> {
-    let mut shown = show_grants(&grants(role, None)?);
-    Lifetimes::default().updated(role)?.show(&mut shown);
-    shown["token_period"] = (period_ms(role)?.unwrap_or(0) / 1000).into();
-    shown["token_num_uses"] = role.number("token_num_uses")?.unwrap_or(0).into();
-    Ok(shown)
+pub(super) fn token_fields(role: &Call) -> Result<Value, Refusal> {
+    let mut data = grants_to_json(&parse_grants(role, None)?);
+    Lifetimes::default().merge(role)?.add_to(&mut data);
+    data["token_period"] = (period_ms(role)?.unwrap_or(0) / 1000).into();
+    data["token_num_uses"] = role.number("token_num_uses")?.unwrap_or(0).into();
+    Ok(data)
 }
 
 /// The policies that a client names.
-pub(super) fn named_policies(call: &Call, names: &[&str]) -> Result<Option<Vec<String>>, Refusal> {
+pub(super) fn parse_policies(call: &Call, names: &[&str]) -> Result<Option<Vec<String>>, Refusal> {
     for name in names {
         if let Some(mut policies) = call.texts(name)? {
             if policies.iter().any(|policy| policy == ROOT) {
@@ -51,41 +51,41 @@ pub(super) fn named_policies(call: &Call, names: &[&str]) -> Result<Option<Vec<S
 
 /// The networks that a client names for a role or user, where it does. None at all are meant where those of tokens are empty: an empty list for
 /// secret ids says nothing of tokens.
-pub(super) fn named_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal> {
+pub(super) fn parse_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal> {
     // The second of each are what older clients call them.
-    let said = |names: [&str; 2]| Ok::<_, Refusal>(call.texts(names[0])?.or(call.texts(names[1])?));
-    let of_tokens = said(["token_bound_cidrs", "bound_cidrs"])?;
-    let of_secret_ids = said(["secret_id_bound_cidrs", "bound_cidr_list"])?.filter(|networks| !networks.is_empty());
-    match (of_tokens, of_secret_ids) {
-        (Some(one), Some(other)) if !one.is_empty() && one != other => {
-            Err(Refusal::bad("token_bound_cidrs and secret_id_bound_cidrs are the same in Holdfast: name them once"))
+    let parameter = |names: [&str; 2]| Ok::<_, Refusal>(call.texts(names[0])?.or(call.texts(names[1])?));
+    let token_cidrs = parameter(["token_bound_cidrs", "bound_cidrs"])?;
+    let secret_id_cidrs = parameter(["secret_id_bound_cidrs", "bound_cidr_list"])?.filter(|networks| !networks.is_empty());
+    match (token_cidrs, secret_id_cidrs) {
+        (Some(first), Some(second)) if !first.is_empty() && first != second => {
+            Err(Refusal::invalid("token_bound_cidrs and secret_id_bound_cidrs are the same in Holdfast: name them once"))
         }
-        (of_tokens, of_secret_ids) => Ok(of_secret_ids.or(of_tokens)),
+        (token_cidrs, secret_id_cidrs) => Ok(secret_id_cidrs.or(token_cidrs)),
     }
 }
 
 /// The period in which tokens of a login have to be renewed, where the request has one. 0 stands for no period.
 pub(super) fn period_ms(call: &Call) -> Result<Option<u64>, Refusal> {
-    Ok(call.span_ms("token_period")?.or(call.span_ms("period")?))
+    Ok(call.duration_ms("token_period")?.or(call.duration_ms("period")?))
 }
 
 /// The answer to whoever has written a role or user.
-pub(super) fn written(call: &Call) -> Result<Answer, Refusal> {
+pub(super) fn write_reply(call: &Call) -> Result<Reply, Refusal> {
     let has_period = period_ms(call)?.is_some_and(|ms| ms > 0);
     let warning = has_period.then(|| "periodic tokens also expire after 32 days: the client must then log in again".to_owned());
-    Ok(Answer::done(warning.into_iter().collect()))
+    Ok(Reply::done(warning.into_iter().collect()))
 }
 
 /// Whether a login gives exactly this already.
-pub(super) fn is_given(known: &Grants, wanted: &v1::Grants) -> bool {
-    let Ok(wanted) = identity::grants(Some(wanted)) else { return false };
+pub(super) fn is_unchanged(existing: &Grants, wanted: &v1::Grants) -> bool {
+    let Ok(wanted) = identity::parse_grants(Some(wanted)) else { return false };
     // The order of networks makes no difference.
     let networks = |grants: &Grants| grants.networks.iter().copied().collect::<BTreeSet<_>>();
-    networks(known) == networks(&wanted) && *known == Grants { networks: known.networks.clone(), ..wanted }
+    networks(existing) == networks(&wanted) && *existing == Grants { networks: existing.networks.clone(), ..wanted }
 }
 
 /// What a login gives, as Vault shows it, without its [`Lifetimes`].
-pub(super) fn show_grants(grants: &v1::Grants) -> Value {
+pub(super) fn grants_to_json(grants: &v1::Grants) -> Value {
     json!({
         "token_bound_cidrs": grants.networks.iter().map(|network| plain_address(network)).collect::<Vec<_>>(),
         "token_explicit_max_ttl": 0,
@@ -104,11 +104,11 @@ fn plain_address(network: &str) -> &str {
 }
 
 /// Adds settings under older names. `names` has pairs of an older name and the current one.
-pub(super) fn show_as_older(shown: &mut Value, names: impl IntoIterator<Item = (&'static str, &'static str)>) {
+pub(super) fn add_old_names(data: &mut Value, names: impl IntoIterator<Item = (&'static str, &'static str)>) {
     for (old, name) in names {
-        let value = shown[name].clone();
+        let value = data[name].clone();
         if value != 0 && value != json!([]) {
-            shown[old] = value;
+            data[old] = value;
         }
     }
 }
@@ -134,8 +134,8 @@ mod tests {
         };
         let (policies, networks) = (texts(["other", "app"]), texts(["192.0.2.1", "10.0.0.0/8"]));
         let wanted = v1::Grants { policies, networks, ..Default::default() };
-        assert!(is_given(&known, &wanted));
-        assert!(!is_given(&known, &v1::Grants { networks: Vec::new(), ..wanted.clone() }));
-        assert!(!is_given(&known, &v1::Grants { ttl_ms: 1, ..wanted }));
+        assert!(is_unchanged(&known, &wanted));
+        assert!(!is_unchanged(&known, &v1::Grants { networks: Vec::new(), ..wanted.clone() }));
+        assert!(!is_unchanged(&known, &v1::Grants { ttl_ms: 1, ..wanted }));
     }
 }

@@ -6,20 +6,20 @@
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::reply::Refusal;
-use crate::vault::settings_store::{Entry, put};
+use crate::vault::settings_store::{Entry, set_field};
 use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::Value;
 
 /// Setting of a user or role: both values as they apply, then both as written, in milliseconds. It is ignored once the grants were changed
 /// through another API.
-pub(super) const WRITTEN: &str = "written_lifetimes";
+pub(super) const WRITTEN_LIFETIMES: &str = "written_lifetimes";
 
 /// Setting of a user: the period in seconds. Earlier releases stored the written lifetimes beside it, under Vault's names.
 pub(super) const USER_PERIOD: &str = "token_period";
-const LEGACY: [&str; 2] = ["token_ttl", "token_max_ttl"];
+const LEGACY_KEYS: [&str; 2] = ["token_ttl", "token_max_ttl"];
 
-const LONGEST_MS: u64 = LEASE_SECONDS * 1000;
+const TTL_MS_MAX: u64 = LEASE_SECONDS * 1000;
 
 /// 0 means that a value is not set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,52 +29,58 @@ pub(super) struct Lifetimes {
 }
 
 impl Lifetimes {
-    pub(super) fn of(grants: &v1::Grants, settings: &Entry) -> Lifetimes {
-        let stored = settings.get(WRITTEN).and_then(|text| text.strip_prefix(&applied(grants))?.split_once(' '));
+    pub(super) fn load(grants: &v1::Grants, settings: &Entry) -> Lifetimes {
+        let stored =
+            settings.get(WRITTEN_LIFETIMES).and_then(|text| text.strip_prefix(&effective_prefix(grants))?.split_once(' '));
         if let Some((Ok(ttl_ms), Ok(max_ms))) = stored.map(|(ttl, max)| (ttl.parse(), max.parse())) {
             return Lifetimes { ttl_ms, max_ms };
         }
         if settings.contains_key(USER_PERIOD) {
-            let [ttl_ms, max_ms] = LEGACY.map(|name| crate::vault::settings_store::number(settings, name).saturating_mul(1000));
+            let [ttl_ms, max_ms] =
+                LEGACY_KEYS.map(|name| crate::vault::settings_store::number(settings, name).saturating_mul(1000));
             return Lifetimes { ttl_ms, max_ms };
         }
-        let if_set = |ms: u64| if ms == LONGEST_MS { 0 } else { ms };
+        let if_set = |ms: u64| if ms == TTL_MS_MAX { 0 } else { ms };
         let has_ttl = ![AuthMount::NO_TTL, AuthMount::PERIOD_MS].iter().any(|name| settings.contains_key(*name));
         Lifetimes { ttl_ms: if has_ttl { if_set(grants.ttl_ms) } else { 0 }, max_ms: if_set(grants.ttl_ms_max) }
     }
 
     /// With the changes of a request.
-    pub(super) fn updated(self, call: &Call) -> Result<Lifetimes, Refusal> {
-        let said = |name: &str, older: &str| Ok::<_, Refusal>(call.span_ms(name)?.or(call.span_ms(older)?));
+    pub(super) fn merge(self, call: &Call) -> Result<Lifetimes, Refusal> {
+        let parameter = |name: &str, older: &str| Ok::<_, Refusal>(call.duration_ms(name)?.or(call.duration_ms(older)?));
         Ok(Lifetimes {
-            ttl_ms: said("token_ttl", "ttl")?.unwrap_or(self.ttl_ms),
-            max_ms: said("token_max_ttl", "max_ttl")?.unwrap_or(self.max_ms),
+            ttl_ms: parameter("token_ttl", "ttl")?.unwrap_or(self.ttl_ms),
+            max_ms: parameter("token_max_ttl", "max_ttl")?.unwrap_or(self.max_ms),
         })
     }
 
     /// Sets the values that apply. Tokens with a period last for the longest time, if they are renewed in each period.
     pub(super) fn apply(self, grants: &mut v1::Grants, period_ms: u64) {
-        let capped = |ms: u64| if ms == 0 { LONGEST_MS } else { ms.min(LONGEST_MS) };
+        let capped = |ms: u64| if ms == 0 { TTL_MS_MAX } else { ms.min(TTL_MS_MAX) };
         (grants.ttl_ms, grants.ttl_ms_max) = match period_ms {
             0 => (capped(self.ttl_ms).min(capped(self.max_ms)), capped(self.max_ms)),
-            period_ms => (capped(period_ms), LONGEST_MS),
+            period_ms => (capped(period_ms), TTL_MS_MAX),
         };
     }
 
     /// Stores the written values, unless they follow from `grants` and the other settings.
     pub(super) fn store(self, grants: &v1::Grants, settings: &mut Entry) {
-        settings.retain(|name, _| name != WRITTEN && !LEGACY.contains(&name.as_str()));
-        let differs = Lifetimes::of(grants, settings) != self;
-        put(settings, WRITTEN, differs.then(|| format!("{}{} {}", applied(grants), self.ttl_ms, self.max_ms)));
+        settings.retain(|name, _| name != WRITTEN_LIFETIMES && !LEGACY_KEYS.contains(&name.as_str()));
+        let differs = Lifetimes::load(grants, settings) != self;
+        set_field(
+            settings,
+            WRITTEN_LIFETIMES,
+            differs.then(|| format!("{}{} {}", effective_prefix(grants), self.ttl_ms, self.max_ms)),
+        );
     }
 
-    pub(super) fn show(self, shown: &mut Value) {
-        shown["token_ttl"] = (self.ttl_ms / 1000).into();
-        shown["token_max_ttl"] = (self.max_ms / 1000).into();
+    pub(super) fn add_to(self, data: &mut Value) {
+        data["token_ttl"] = (self.ttl_ms / 1000).into();
+        data["token_max_ttl"] = (self.max_ms / 1000).into();
     }
 }
 
-fn applied(grants: &v1::Grants) -> String {
+fn effective_prefix(grants: &v1::Grants) -> String {
     format!("{} {} ", grants.ttl_ms, grants.ttl_ms_max)
 }
 
@@ -84,16 +90,16 @@ mod tests {
 
     #[test]
     fn written_lifetimes_are_read_back_until_another_api_changes_them() {
-        let values = [0, 60_000, 3_600_000, LONGEST_MS, 2 * LONGEST_MS];
+        let values = [0, 60_000, 3_600_000, TTL_MS_MAX, 2 * TTL_MS_MAX];
         for written in values.into_iter().flat_map(|ttl_ms| values.map(|max_ms| Lifetimes { ttl_ms, max_ms })) {
             for period_ms in [0, 120_000] {
                 let (mut grants, mut settings) = (v1::Grants::default(), Entry::new());
                 written.apply(&mut grants, period_ms);
-                assert!(0 < grants.ttl_ms && grants.ttl_ms <= grants.ttl_ms_max && grants.ttl_ms_max <= LONGEST_MS);
+                assert!(0 < grants.ttl_ms && grants.ttl_ms <= grants.ttl_ms_max && grants.ttl_ms_max <= TTL_MS_MAX);
                 written.store(&grants, &mut settings);
-                assert_eq!(Lifetimes::of(&grants, &settings), written, "period {period_ms}");
+                assert_eq!(Lifetimes::load(&grants, &settings), written, "period {period_ms}");
                 (grants.ttl_ms, grants.ttl_ms_max) = (1000, 2000);
-                assert_eq!(Lifetimes::of(&grants, &settings), Lifetimes { ttl_ms: 1000, max_ms: 2000 });
+                assert_eq!(Lifetimes::load(&grants, &settings), Lifetimes { ttl_ms: 1000, max_ms: 2000 });
             }
         }
     }

@@ -13,27 +13,27 @@ mod token_settings;
 mod tokens;
 mod userpass;
 
-pub(super) use token_roles::SHELF as TOKEN_ROLES;
-pub(super) use tokens::{find, path_of, revoke};
+pub(super) use token_roles::KIND as TOKEN_ROLES;
+pub(super) use tokens::{find, revoke, token_path};
 
 use super::Vault;
 use super::call::Call;
-use super::paths::name_at;
-use super::reply::{Answer, Envelope, Refusal};
+use super::paths::to_vault_strict;
+use super::reply::{Envelope, Refusal, Reply};
 use super::settings_store::{Entry, entry};
 use super::times::seconds_between;
-use entities::Holder;
-use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
+use entities::TokenDetails;
+use node_domain::identity::{TokenAttributes, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
-use node_domain::mount_names::{BUILT_IN, hashed_name, identity_in_mount, is_hashed, name_in_mount, short_start, start_of_names};
+use node_domain::mount_names::{BUILT_IN, hashed_name, identity_in_mount, is_hashed, name_in_mount, name_prefix, short_prefix};
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
 
 /// The kind under which ways to log in are kept.
-pub(super) const SHELF: &str = "logins";
+pub(super) const AUTH_MOUNTS: &str = "logins";
 
 /// Another name for `jwt`, under which nothing is mounted from the start.
 const OIDC: &str = "oidc";
@@ -57,94 +57,96 @@ const NAME: &str = "name";
 const NAME_BYTES_MAX: usize = 256;
 
 /// Whether there is a way to log in of this type.
-pub(super) fn is_kind(kind: &str) -> bool {
+pub(super) fn is_supported_type(kind: &str) -> bool {
     BUILT_IN.contains(&kind) || [AWS, LDAP, OIDC].contains(&kind)
 }
 
 /// Whether a request to this path logs somebody in. It needs no token.
 pub(super) fn is_login(vault: &Vault, path: &str) -> bool {
     let Some(rest) = path.strip_prefix("auth/") else { return false };
-    let logins = vault.logins_above(rest);
-    mount_of(&logins, rest).is_some_and(|(mount, rest)| {
-        let is_of_browser = ["oidc/auth_url", "oidc/callback"].contains(&rest) && has_browsers(mount.kind);
-        is_of_browser || rest == "login" || rest.starts_with("login/")
+    let mounts = vault.auth_mounts_above(rest);
+    find_mount(&mounts, rest).is_some_and(|(mount, rest)| {
+        let is_oidc = ["oidc/auth_url", "oidc/callback"].contains(&rest) && supports_oidc(mount.kind);
+        is_oidc || rest == "login" || rest.starts_with("login/")
     })
 }
 
 /// Whether people can log in in a browser at ways to log in of this type.
-fn has_browsers(kind: &str) -> bool {
+fn supports_oidc(kind: &str) -> bool {
     ["jwt", OIDC].contains(&kind)
 }
 
 /// Whether there is a way to log in at a path below `auth/`.
 pub(super) fn is_mounted(vault: &Vault, rest: &str) -> bool {
-    mount_of(&vault.logins_above(rest), rest).is_some()
+    find_mount(&vault.auth_mounts_above(rest), rest).is_some()
 }
 
 /// Whether a path below `auth/` leads to a way to log in that this namespace has of its own.
-pub(super) fn is_of_namespace(vault: &Vault, namespace: &str, rest: &str) -> bool {
-    let (start, whole) = (format!("{namespace}/"), format!("{namespace}/{rest}"));
-    mount_of(&vault.logins_above(&whole), &whole).is_some_and(|(mount, _)| mount.path.starts_with(&start))
+pub(super) fn is_in_namespace(vault: &Vault, namespace: &str, rest: &str) -> bool {
+    let (prefix, full_path) = (format!("{namespace}/"), format!("{namespace}/{rest}"));
+    find_mount(&vault.auth_mounts_above(&full_path), &full_path).is_some_and(|(mount, _)| mount.path.starts_with(&prefix))
 }
 
 /// The mount and the role of a request that logs in.
-pub(super) fn login_of(vault: &Vault, call: &Call) -> Option<(String, String)> {
+pub(super) fn login_mount_and_role(vault: &Vault, call: &Call) -> Option<(String, String)> {
     let path = call.path.strip_prefix("auth/")?;
-    let logins = vault.logins_above(path);
-    let (mount, rest) = mount_of(&logins, path)?;
-    let of_path = rest.strip_prefix("login")?.trim_matches('/');
-    let named = |field: &str| call.text(field).ok().flatten();
+    let mounts = vault.auth_mounts_above(path);
+    let (mount, rest) = find_mount(&mounts, path)?;
+    let name_in_path = rest.strip_prefix("login")?.trim_matches('/');
+    let parameter = |field: &str| call.text(field).ok().flatten();
     let role = match mount.kind {
         "approle" => {
-            let machine = approle::machine_of(vault, &named("role_id")?)?;
-            mount.written_name(vault, &mount.name_of(vault, machine.name.as_str())?)
+            let machine = approle::find_machine(vault, &parameter("role_id")?)?;
+            mount.client_name(vault, &mount.stored_name_of(vault, machine.name.as_str())?)
         }
-        "userpass" | LDAP => of_path.to_owned(),
-        "cert" => named("name")?,
-        _ => named("role")?,
+        "userpass" | LDAP => name_in_path.to_owned(),
+        "cert" => parameter("name")?,
+        _ => parameter("role")?,
     };
     Some((format!("auth/{}/", mount.path), role))
 }
 
 /// The mount that a path below `auth/` belongs to, and the rest of the path.
-fn mount_of<'a>(logins: &'a BTreeMap<String, Entry>, rest: &'a str) -> Option<(Mount<'a>, &'a str)> {
+fn find_mount<'a>(mounts: &'a BTreeMap<String, Entry>, rest: &'a str) -> Option<(Mount<'a>, &'a str)> {
     let slashed = format!("{rest}/");
-    let found = logins.iter().filter(|(path, _)| slashed.starts_with(&format!("{path}/"))).max_by_key(|(path, _)| path.len());
-    let (path, about) = found?;
-    Some((Mount::new(path, about), rest.get(path.len() + 1..).unwrap_or_default()))
+    let found = mounts.iter().filter(|(path, _)| slashed.starts_with(&format!("{path}/"))).max_by_key(|(path, _)| path.len());
+    let (path, settings) = found?;
+    Some((Mount::new(path, settings), rest.get(path.len() + 1..).unwrap_or_default()))
 }
 
 impl Vault {
     /// Ways to log in, by the path of their mount. Other APIs can write an entry with an unknown type. It is left out, because the type says
     /// which names a mount has, and who vouches for its people.
-    pub(super) fn logins(&self) -> BTreeMap<String, Entry> {
-        enabled_logins(self.shelf(SHELF), |_| true)
+    pub(super) fn auth_mounts(&self) -> BTreeMap<String, Entry> {
+        enabled_mounts(self.entries(AUTH_MOUNTS), |_| true)
     }
 
     /// Those of [`Vault::logins`] that contain a path below `auth/`.
-    pub(super) fn logins_above(&self, path: &str) -> BTreeMap<String, Entry> {
-        enabled_logins(self.shelf_above(SHELF, path), |kind| path.split('/').next() == Some(kind))
+    pub(super) fn auth_mounts_above(&self, path: &str) -> BTreeMap<String, Entry> {
+        enabled_mounts(self.entries_above(AUTH_MOUNTS, path), |kind| path.split('/').next() == Some(kind))
     }
 
     /// Those of [`Vault::logins`] that a user, machine or role with this name can belong to.
-    fn logins_naming(&self, identity: &str) -> BTreeMap<String, Entry> {
-        let view = self.door.view();
-        let paths = view.state.auth_mounts_naming(identity).chain(BUILT_IN).filter_map(name_at);
-        enabled_logins(paths.filter_map(|path| self.shelved(SHELF, &path).map(|about| (path, about))).collect(), |_| true)
+    fn auth_mounts_for(&self, identity: &str) -> BTreeMap<String, Entry> {
+        let view = self.services.view();
+        let paths = view.state.auth_mounts_naming(identity).chain(BUILT_IN).filter_map(to_vault_strict);
+        enabled_mounts(paths.filter_map(|path| self.entry(AUTH_MOUNTS, &path).map(|settings| (path, settings))).collect(), |_| {
+            true
+        })
     }
 
     /// Those of [`Vault::logins`] that a token can come from.
-    pub(super) fn logins_of(&self, token: &v1::Token) -> BTreeMap<String, Entry> {
-        tokens::identity_of(token).map(|identity| self.logins_naming(identity)).unwrap_or_default()
+    pub(super) fn token_auth_mounts(&self, token: &v1::Token) -> BTreeMap<String, Entry> {
+        tokens::login_identity(token).map(|identity| self.auth_mounts_for(identity)).unwrap_or_default()
     }
 }
 
 /// The enabled ones among the wanted built-in mounts and the stored mounts, which replace them.
-fn enabled_logins(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Entry> {
-    let of_kind = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
-    let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().filter(|kind| is_wanted(kind)).map(of_kind).collect();
+fn enabled_mounts(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Entry> {
+    let built_in = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
+    let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().filter(|kind| is_wanted(kind)).map(built_in).collect();
     all.extend(stored);
-    all.retain(|_, about| !about.contains_key("off") && about.get("type").is_some_and(|kind| is_kind(kind)));
+    all.retain(|_, settings| !settings.contains_key("off") && settings.get("type").is_some_and(|kind| is_supported_type(kind)));
     all
 }
 
@@ -156,12 +158,12 @@ struct Mount<'a> {
 
 impl<'a> Mount<'a> {
     /// The mount at `path`. `about` is its entry in [`Vault::logins`].
-    fn new(path: &'a str, about: &'a Entry) -> Mount<'a> {
-        Mount { kind: about.get("type").map_or("", String::as_str), path }
+    fn new(path: &'a str, settings: &'a Entry) -> Mount<'a> {
+        Mount { kind: settings.get("type").map_or("", String::as_str), path }
     }
 
     /// Whether it is there from the start, under the name of its kind.
-    fn is_first(&self) -> bool {
+    fn is_built_in(&self) -> bool {
         self.path == self.kind && BUILT_IN.contains(&self.kind)
     }
 
@@ -175,15 +177,15 @@ impl<'a> Mount<'a> {
     }
 
     fn hashed(&self, name: &str) -> String {
-        hashed_name(self.path, name, if self.is_first() { 0 } else { short_start(self.path).len() })
+        hashed_name(self.path, name, if self.is_built_in() { 0 } else { short_prefix(self.path).len() })
     }
 
     /// The opposite of [`Mount::stored_name`].
-    fn written_name(&self, vault: &Vault, stored: &str) -> String {
+    fn client_name(&self, vault: &Vault, stored: &str) -> String {
         let entry = || match self.kind {
-            "approle" => vault.shelved(approle::ROLES, &self.identity(stored)),
-            "userpass" => vault.shelved(userpass::KEPT, &self.identity(stored)),
-            _ => vault.shelved(external::ROLES, &format!("{}/{stored}", self.path)),
+            "approle" => vault.entry(approle::ROLES, &self.identity(stored)),
+            "userpass" => vault.entry(userpass::USERS, &self.identity(stored)),
+            _ => vault.entry(external::ROLES, &format!("{}/{stored}", self.path)),
         };
         let written = is_hashed(stored).then(entry).flatten().and_then(|mut entry| entry.remove(NAME));
         written.filter(|name| self.hashed(name) == stored).unwrap_or_else(|| stored.to_owned())
@@ -192,62 +194,64 @@ impl<'a> Mount<'a> {
     /// The name in Holdfast of a user, machine or role with this stored name. It begins with the path of the mount, unless that is there
     /// from the start.
     fn identity(&self, stored: &str) -> String {
-        if self.is_first() { stored.to_owned() } else { identity_in_mount(self.path, stored) }
+        if self.is_built_in() { stored.to_owned() } else { identity_in_mount(self.path, stored) }
     }
 
     /// The stored name of a user or machine with the name `identity` in Holdfast. `None` if it belongs to another mount.
-    fn name_of(&self, vault: &Vault, identity: &str) -> Option<String> {
-        if !self.is_first() {
+    fn stored_name_of(&self, vault: &Vault, identity: &str) -> Option<String> {
+        if !self.is_built_in() {
             return name_in_mount(self.path, identity).map(str::to_owned);
         }
-        let is_elsewhere = |path: &String| path != self.kind && name_in_mount(path, identity).is_some();
-        (!vault.logins_naming(identity).keys().any(is_elsewhere)).then(|| identity.to_owned())
+        let is_other_mount = |path: &String| path != self.kind && name_in_mount(path, identity).is_some();
+        (!vault.auth_mounts_for(identity).keys().any(is_other_mount)).then(|| identity.to_owned())
     }
 
     /// Refuses a name by which a built-in mount would reach a user or role of another mount. Policies name the path of that one.
-    fn check_own(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
-        let logins = vault.logins_naming(identity);
-        let (owner, _) = tokens::place_of(&logins, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
-        if !self.is_first() || owner.is_first() {
+    fn check_ownership(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
+        let mounts = vault.auth_mounts_for(identity);
+        let (owner, _) = tokens::owner_mount(&mounts, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
+        if !self.is_built_in() || owner.is_built_in() {
             return Ok(());
         }
-        let (start, path) = (start_of_names(owner.path), owner.path);
-        Err(Refusal::bad(format!("names that begin with {start:?} belong to auth/{path}: use that path, or choose another name")))
+        let (prefix, path) = (name_prefix(owner.path), owner.path);
+        Err(Refusal::invalid(format!(
+            "names that begin with {prefix:?} belong to auth/{path}: use that path, or choose another name"
+        )))
     }
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
-    let mut logins = vault.logins_above(rest);
+pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Reply, Refusal> {
+    let mut mounts = vault.auth_mounts_above(rest);
     // Behind a load balancer, the mount may have been created a moment ago through another node.
-    if mount_of(&logins, rest).is_none() && !vault.is_stranger(call) {
+    if find_mount(&mounts, rest).is_none() && !vault.is_unauthenticated(call) {
         vault.catch_up(call).await;
-        logins = vault.logins_above(rest);
+        mounts = vault.auth_mounts_above(rest);
     }
     let unknown = || Refusal::no_handler(&format!("auth/{rest}"));
-    let (mount, rest) = mount_of(&logins, rest).ok_or_else(unknown)?;
-    let answer = match mount.kind {
-        "token" => return tokens::answer(vault, call, rest).await,
-        "approle" => approle::answer(vault, call, &mount, rest).await,
-        "userpass" => userpass::answer(vault, call, &mount, rest).await,
-        _ => external::answer(vault, call, &mount, rest).await,
+    let (mount, rest) = find_mount(&mounts, rest).ok_or_else(unknown)?;
+    let reply = match mount.kind {
+        "token" => return tokens::route(vault, call, rest).await,
+        "approle" => approle::route(vault, call, &mount, rest).await,
+        "userpass" => userpass::route(vault, call, &mount, rest).await,
+        _ => external::route(vault, call, &mount, rest).await,
     }?;
     // The `ttl` of a secret id is not that of a token.
-    if let Some(about) = logins.get(mount.path).filter(|_| !rest.ends_with("secret-id")) {
-        token_settings::warn_of_durations(call, about);
+    if let Some(settings) = mounts.get(mount.path).filter(|_| !rest.ends_with("secret-id")) {
+        token_settings::warn_about_ttls(call, settings);
     }
-    Ok(answer)
+    Ok(reply)
 }
 
 /// Whether a write to this path below `auth/` creates a role or a user. Vault checks this only for these paths.
-pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
-    let (logins, view) = (vault.logins_above(rest), vault.door.view());
-    let Some((mount, rest)) = mount_of(&logins, rest) else { return false };
+pub(super) fn would_create(vault: &Vault, call: &Call, rest: &str) -> bool {
+    let (mounts, view) = (vault.auth_mounts_above(rest), vault.services.view());
+    let Some((mount, rest)) = find_mount(&mounts, rest) else { return false };
     let Some((folder, name)) = rest.trim_end_matches('/').split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return false;
     };
     let identity = || IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok();
     match (mount.kind, folder) {
-        ("token", "roles") => token_roles::Role::own(vault, call, name).is_none(),
+        ("token", "roles") => token_roles::Role::find_in_namespace(vault, call, name).is_none(),
         ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
         ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
         ("jwt" | "kubernetes" | AWS | OIDC, "role") => !external::has_role(vault, &mount, name),
@@ -256,19 +260,19 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
 }
 
 /// Whether the token role says which policies its tokens may have.
-pub(super) fn role_names_policies(vault: &Vault, call: &Call, role: &str) -> bool {
-    token_roles::Role::of(vault, call, role).is_some_and(|role| role.limits_policies(call))
+pub(super) fn role_limits_policies(vault: &Vault, call: &Call, role: &str) -> bool {
+    token_roles::Role::find(vault, call, role).is_some_and(|role| role.limits_policies(call))
 }
 
 /// Who logs in under a name of a mount, as the journal calls him, where that can be known before he does.
-pub(super) fn principals_of(vault: &Vault, kind: &str, path: &str, name: &str) -> Vec<PrincipalName> {
+pub(super) fn alias_principals(vault: &Vault, kind: &str, path: &str, name: &str) -> Vec<PrincipalName> {
     let mount = Mount { kind, path };
     match kind {
-        "userpass" => user_of(vault, &mount, name).iter().map(user_principal).collect(),
+        "userpass" => user_for_alias(vault, &mount, name).iter().map(user_principal).collect(),
         "token" => token_principal(&name.to_lowercase()).into_iter().collect(),
-        "approle" => approle::machine_called(vault, name).iter().map(|machine| machine_principal(&machine.name)).collect(),
-        LDAP => external::principal_of(vault, &mount, name).into_iter().collect(),
-        _ => external::principals_of(vault, &mount, name).into_iter().take(limits::ALIAS_PRINCIPALS_MAX).collect(),
+        "approle" => approle::machine_for_alias(vault, name).iter().map(|machine| machine_principal(&machine.name)).collect(),
+        LDAP => external::ldap_principal(vault, &mount, name).into_iter().collect(),
+        _ => external::alias_principals(vault, &mount, name).into_iter().take(limits::ALIAS_PRINCIPALS_MAX).collect(),
     }
 }
 
@@ -278,22 +282,23 @@ pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option
 }
 
 /// The user whom an alias with this name is about. Case makes no difference there, unless two users differ in nothing else.
-fn user_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<IdentityName> {
+fn user_for_alias(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<IdentityName> {
     let name = IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok()?;
-    let view = vault.door.view();
+    let view = vault.services.view();
     let identity = view.state.identity();
-    let is_meant =
-        |user: &&IdentityName| user.as_str().eq_ignore_ascii_case(name.as_str()) && mount.name_of(vault, user.as_str()).is_some();
-    let other = || identity.users().map(|user| &user.name).find(is_meant);
+    let is_match = |user: &&IdentityName| {
+        user.as_str().eq_ignore_ascii_case(name.as_str()) && mount.stored_name_of(vault, user.as_str()).is_some()
+    };
+    let other = || identity.users().map(|user| &user.name).find(is_match);
     Some(identity.user(&name).map(|user| &user.name).or_else(other).unwrap_or(&name).clone())
 }
 
 /// Takes away what belongs to a mount. Where it has the name of its kind, users, and machines that were made by other means, have other uses,
 /// and stay.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result<(), Refusal> {
-    let logins = vault.logins();
-    let Some(about) = logins.get(path) else { return Ok(()) };
-    let mount = Mount::new(path, about);
+    let mounts = vault.auth_mounts();
+    let Some(settings) = mounts.get(path) else { return Ok(()) };
+    let mount = Mount::new(path, settings);
     match mount.kind {
         "token" => Ok(()),
         "userpass" if path == "userpass" => Ok(()),
@@ -304,11 +309,11 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, path: &str) -> Result
 }
 
 /// The answer to a login, or to whoever made or renewed a token.
-pub(super) fn granted(vault: &Vault, text: &str, token: &v1::Token, metadata: Value, now: Stamp) -> Answer {
-    let holder = Holder::of(vault, token);
-    let policies = policies(token, holder.note.as_ref());
+pub(super) fn auth_reply(vault: &Vault, client_token: &str, token: &v1::Token, metadata: Value, now: Stamp) -> Reply {
+    let details = TokenDetails::load(vault, token);
+    let policies = token_policies(token, details.attrs.as_ref());
     let mut auth = json!({
-        "client_token": text,
+        "client_token": client_token,
         "accessor": token.accessor,
         "policies": policies,
         "token_policies": policies,
@@ -320,14 +325,14 @@ pub(super) fn granted(vault: &Vault, text: &str, token: &v1::Token, metadata: Va
         "mfa_requirement": null,
         "num_uses": token.uses_left.unwrap_or(0),
     });
-    holder.show_in(&mut auth, token);
+    details.add_to(&mut auth, token);
     Envelope { auth, ..Envelope::default() }.into()
 }
 
 /// The policies of a token, as Vault names them.
-fn policies(token: &v1::Token, note: Option<&TokenNote>) -> Vec<String> {
+fn token_policies(token: &v1::Token, attributes: Option<&TokenAttributes>) -> Vec<String> {
     let mut policies = token.policies.clone();
-    if note.is_some_and(|note| note.is_bare) {
+    if attributes.is_some_and(|attributes| attributes.is_bare) {
         policies.retain(|policy| policy != DEFAULT);
     } else if !policies.iter().any(|policy| policy == ROOT) {
         policies.push(DEFAULT.to_owned());
@@ -344,26 +349,26 @@ fn seconds_left(token: &v1::Token, now: Stamp) -> u64 {
 }
 
 /// Whether a token comes from a login. Others are made with a token, or when the cluster is founded.
-fn is_of_login(token: &v1::Token) -> bool {
+fn is_from_login(token: &v1::Token) -> bool {
     !["token", "founding"].contains(&token.login.as_str())
 }
 
 /// Whether clients may renew it. In Vault that is every login, also one that lasts as long as it ever can: it ends no later then.
 pub(super) fn is_renewable(token: &v1::Token) -> bool {
-    token.renewal_ms > 0 || (is_of_login(token) && token.expires_at_ms > 0)
+    token.renewal_ms > 0 || (is_from_login(token) && token.expires_at_ms > 0)
 }
 
 /// Makes sure that there are the policies that somebody is to have, as far as the caller may. A token has at least one in Holdfast: one
 /// without others has that which everybody has in Vault.
-async fn await_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>) -> Result<(), Refusal> {
+async fn ensure_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>) -> Result<(), Refusal> {
     if policies.is_empty() {
         policies.push(DEFAULT.to_owned());
     }
     for name in &*policies {
-        vault.await_policy(call, name).await?;
+        vault.ensure_policy(call, name).await?;
     }
     // Everybody has it in Vault, whether it is named or not.
-    let is_missing = || PolicyName::parse(DEFAULT).is_ok_and(|name| vault.door.view().state.policy(&name).is_none());
+    let is_missing = || PolicyName::parse(DEFAULT).is_ok_and(|name| vault.services.view().state.policy(&name).is_none());
     if policies.len() > 1 && policies.iter().any(|policy| policy == DEFAULT) && is_missing() {
         policies.retain(|policy| policy != DEFAULT);
     }
@@ -372,28 +377,28 @@ async fn await_policies(vault: &Vault, call: &Call, policies: &mut Vec<String>) 
 
 /// Puts the names of policies in a request as Holdfast has them. Otherwise an empty one might take the place of one that denies
 /// something.
-pub(super) fn spell_policies(vault: &Vault, call: &mut Call) {
+pub(super) fn normalize_policy_names(vault: &Vault, call: &mut Call) {
     for field in ["allowed_policies", "disallowed_policies", "policies", "token_policies"] {
         // What is no list is refused where it is used.
-        if let Ok(Some(named)) = call.texts(field) {
-            let spelt: Vec<_> = named.iter().map(|name| vault.spelt(name)).collect();
-            if spelt != named {
-                call.body.insert(field.to_owned(), spelt.into());
+        if let Ok(Some(names)) = call.texts(field) {
+            let resolved: Vec<_> = names.iter().map(|name| vault.resolve_policy_name(name)).collect();
+            if resolved != names {
+                call.body.insert(field.to_owned(), resolved.into());
             }
         }
     }
 }
 
 /// Roles and users of the whole cluster have no namespace: a change in one would reach into all others.
-fn only_without_namespace(call: &Call) -> Result<(), Refusal> {
-    let inside = "this auth method belongs to the whole cluster: change it without a namespace, or enable one in the namespace";
-    if call.namespace.is_some() { Err(Refusal::bad(inside)) } else { Ok(()) }
+fn require_root_namespace(call: &Call) -> Result<(), Refusal> {
+    let message = "this auth method belongs to the whole cluster: change it without a namespace, or enable one in the namespace";
+    if call.namespace.is_some() { Err(Refusal::invalid(message)) } else { Ok(()) }
 }
 
 /// A login that failed, in the words that clients of Vault know.
-fn not_logged_in(status: Status, words: &str) -> Refusal {
+fn login_error(status: Status, message: &str) -> Refusal {
     match status.code() {
-        Code::Unauthenticated | Code::InvalidArgument | Code::NotFound => Refusal::bad(words).recorded(),
+        Code::Unauthenticated | Code::InvalidArgument | Code::NotFound => Refusal::invalid(message).recorded(),
         _ => status.into(),
     }
 }

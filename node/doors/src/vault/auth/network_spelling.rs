@@ -8,7 +8,7 @@ use node_services::api::convert;
 use serde_json::Value;
 
 /// The networks that Holdfast spells differently, separated by commas. Empty if there are none, or too many to store.
-pub(super) fn of(written: &[String]) -> String {
+pub(super) fn encode(written: &[String]) -> String {
     let differs = |text: &&str| text.contains('/') && canonical(text).is_some_and(|stored| stored != *text);
     let spellings = written.iter().map(String::as_str).filter(differs).collect::<Vec<_>>().join(",");
     if spellings.len() <= CUSTOM_VALUE_BYTES_MAX { spellings } else { String::new() }
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn a_spelling_is_shown_only_while_its_network_is_enforced() {
-        let spellings = of(&["10.1.2.3/16", "192.0.2.1", "192.0.2.0/24", "172.16.0.1/12"].map(str::to_owned));
+        let spellings = encode(&["10.1.2.3/16", "192.0.2.1", "192.0.2.0/24", "172.16.0.1/12"].map(str::to_owned));
         assert_eq!(spellings, "10.1.2.3/16,172.16.0.1/12");
         let mut networks = json!(["192.0.2.1", "10.1.0.0/16", "172.16.0.0/16"]);
         restore(&mut networks, Some(&spellings));

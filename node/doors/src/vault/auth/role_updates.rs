@@ -15,11 +15,11 @@ pub(super) async fn submit(
     (operation, identity): (Operation, &str),
     update: Result<RoleUpdate, Rejection>,
 ) -> Result<(), Refusal> {
-    let keeps_tokens = vault.door.view().state.members().level() >= ACL_LEVEL;
-    let command =
-        update.map(|update| if keeps_tokens { IdentityCommand::UpdateRole(Box::new(update)) } else { update.revoking() });
-    let asked = vault.asked_by(call, &call.token, v1::IssuerRequest { name: identity.to_owned() });
-    let (caller, asked) = vault.door.receive_change(asked, operation);
-    vault.door.submit(&caller, &asked, command.map(|command| Command::Identity(Box::new(command)))).await?;
+    let keeps_tokens = vault.services.view().state.members().level() >= ACL_LEVEL;
+    let command = update
+        .map(|update| if keeps_tokens { IdentityCommand::UpdateRole(Box::new(update)) } else { update.into_revoking_command() });
+    let request = vault.direct_call(call, &call.token, v1::IssuerRequest { name: identity.to_owned() });
+    let (caller, request) = vault.services.receive_change(request, operation);
+    vault.services.submit(&caller, &request, command.map(|command| Command::Identity(Box::new(command)))).await?;
     Ok(())
 }

@@ -3,14 +3,14 @@
 use super::DEFAULT;
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::settings_store::{Entry, count, entry, number, put};
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::settings_store::{Entry, encode_number, entry, number, set_field};
 use node_domain::glob;
 use node_domain::operation::ACL_LEVEL;
 use serde_json::{Value, json};
 
 /// The kind of entries for these roles.
-pub(in crate::vault) const SHELF: &str = "token-roles";
+pub(in crate::vault) const KIND: &str = "token-roles";
 
 /// Setting of a role: its namespace. It is stored as `NAMESPACE/NAME`, and the policies that it names are those of the namespace.
 const NAMESPACE: &str = "namespace";
@@ -29,7 +29,7 @@ const LISTS: [&str; 6] = [
 const TYPES: [&str; 5] = ["", "service", "batch", "default-service", "default-batch"];
 
 /// Settings that are durations: the older name, under which they are kept, and the current one.
-const TIMES: [(&str, &str); 2] = [("period", "token_period"), ("explicit_max_ttl", "token_explicit_max_ttl")];
+const DURATIONS: [(&str, &str); 2] = [("period", "token_period"), ("explicit_max_ttl", "token_explicit_max_ttl")];
 
 /// One role. An empty one stands for no role: the maker of a token chooses everything.
 #[derive(Clone, Default)]
@@ -37,12 +37,12 @@ pub(super) struct Role(Entry);
 
 impl Role {
     /// The role of the request's namespace, or else that of the cluster.
-    pub(super) fn of(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
-        Role::own(vault, call, name).or_else(|| Role::own(vault, &call.within(None), name))
+    pub(super) fn find(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
+        Role::find_in_namespace(vault, call, name).or_else(|| Role::find_in_namespace(vault, &call.with_namespace(None), name))
     }
 
-    pub(super) fn own(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
-        vault.shelved(SHELF, &call.whole(name)).filter(|role| role.get(NAMESPACE) == call.namespace.as_ref()).map(Role)
+    pub(super) fn find_in_namespace(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
+        vault.entry(KIND, &call.qualify(name)).filter(|role| role.get(NAMESPACE) == call.namespace.as_ref()).map(Role)
     }
 
     pub(super) fn is_none(&self) -> bool {
@@ -72,115 +72,125 @@ impl Role {
     }
 
     /// A list in lower case.
-    fn folded(&self, name: &str) -> Vec<String> {
+    fn lowercase_list(&self, name: &str) -> Vec<String> {
         self.list(name).iter().map(|text| text.to_lowercase()).collect()
     }
 
     /// Whether a new token is a batch token. `named` is the type that its maker chose, which counts unless the role fixes one.
-    pub(super) fn is_batch(&self, named: Option<String>) -> Result<bool, Refusal> {
-        let named = named.filter(|kind| !kind.is_empty());
-        let of_role = self.0.get("token_type").map_or("", String::as_str);
-        match (of_role, named.as_deref()) {
+    pub(super) fn is_batch(&self, requested: Option<String>) -> Result<bool, Refusal> {
+        let requested = requested.filter(|kind| !kind.is_empty());
+        let role_type = self.0.get("token_type").map_or("", String::as_str);
+        match (role_type, requested.as_deref()) {
             ("service", _) => Ok(false),
             ("batch", _) | ("default-batch", None) => Ok(true),
             (_, None | Some("service")) => Ok(false),
             (_, Some("batch")) => Ok(true),
-            _ => Err(Refusal::bad("invalid 'token_type' value").recorded()),
+            _ => Err(Refusal::invalid("invalid 'token_type' value").recorded()),
         }
     }
 
     /// Whether a token may belong to the entity with this alias. `alias` is in lower case, and the case of the role's patterns
     /// makes no difference.
     pub(super) fn allows_alias(&self, alias: &str) -> bool {
-        fit(&self.folded("allowed_entity_aliases"), alias)
+        matches_any(&self.lowercase_list("allowed_entity_aliases"), alias)
     }
 
     /// The policies of a new token: those that its maker names, if the role allows them. Where he names none, the token gets
     /// those of the role, or else his own.
-    pub(super) fn choose(&self, named: Option<Vec<String>>, own: impl FnOnce() -> Vec<String>) -> Result<Vec<String>, Refusal> {
-        let Some(namespace) = self.0.get(NAMESPACE) else { return self.choose_as_written(named, own) };
-        let start = format!("{namespace}/");
-        let short = |names: &[String]| -> Vec<String> {
-            names.iter().map(|name| name.strip_prefix(&start).unwrap_or(name).to_owned()).collect()
+    pub(super) fn choose_policies(
+        &self,
+        requested: Option<Vec<String>>,
+        parent: impl FnOnce() -> Vec<String>,
+    ) -> Result<Vec<String>, Refusal> {
+        let Some(namespace) = self.0.get(NAMESPACE) else { return self.choose_unqualified(requested, parent) };
+        let prefix = format!("{namespace}/");
+        let unqualify = |names: &[String]| -> Vec<String> {
+            names.iter().map(|name| name.strip_prefix(&prefix).unwrap_or(name).to_owned()).collect()
         };
         let mut inherited: Option<Vec<String>> = None;
-        let chosen = self.choose_as_written(named.as_deref().map(short), || short(inherited.insert(own()).as_slice()))?;
-        let whole = |name: String| if name == DEFAULT { name } else { format!("{start}{name}") };
-        Ok(inherited.unwrap_or_else(|| chosen.into_iter().map(whole).collect()))
+        let chosen =
+            self.choose_unqualified(requested.as_deref().map(unqualify), || unqualify(inherited.insert(parent()).as_slice()))?;
+        let qualify = |name: String| if name == DEFAULT { name } else { format!("{prefix}{name}") };
+        Ok(inherited.unwrap_or_else(|| chosen.into_iter().map(qualify).collect()))
     }
 
-    fn choose_as_written(&self, named: Option<Vec<String>>, own: impl FnOnce() -> Vec<String>) -> Result<Vec<String>, Refusal> {
+    fn choose_unqualified(
+        &self,
+        requested: Option<Vec<String>>,
+        parent: impl FnOnce() -> Vec<String>,
+    ) -> Result<Vec<String>, Refusal> {
         let (allowed, globs) = (self.list("allowed_policies"), self.list("allowed_policies_glob"));
-        let is_free = allowed.is_empty() && globs.is_empty();
-        let fits = |name: &str| fit(&globs, name) || fit(&self.folded("allowed_policies_glob"), name);
-        let may_have = |name: &String| is_free || name == DEFAULT || allowed.contains(name) || fits(name);
-        let chosen = match named.filter(|named| !named.is_empty() || self.is_none()) {
-            Some(named) => match named.iter().find(|name| !may_have(name)) {
+        let allows_all = allowed.is_empty() && globs.is_empty();
+        let matches_glob =
+            |name: &str| matches_any(&globs, name) || matches_any(&self.lowercase_list("allowed_policies_glob"), name);
+        let may_have = |name: &String| allows_all || name == DEFAULT || allowed.contains(name) || matches_glob(name);
+        let chosen = match requested.filter(|requested| !requested.is_empty() || self.is_none()) {
+            Some(requested) => match requested.iter().find(|name| !may_have(name)) {
                 Some(other) => {
                     let why = format!("token policies ({other}) must be subset of the role's allowed policies");
-                    return Err(Refusal::bad(why).recorded());
+                    return Err(Refusal::invalid(why).recorded());
                 }
-                None => named,
+                None => requested,
             },
-            None if is_free => own(),
+            None if allows_all => parent(),
             None => allowed,
         };
-        let (refused, globs) = (self.folded("disallowed_policies"), self.folded("disallowed_policies_glob"));
-        let is_refused = |name: &String| refused.contains(name) || fit(&globs, name);
+        let (refused, globs) = (self.lowercase_list("disallowed_policies"), self.lowercase_list("disallowed_policies_glob"));
+        let is_refused = |name: &String| refused.contains(name) || matches_any(&globs, name);
         match chosen.iter().find(|name| is_refused(&name.to_lowercase())) {
-            Some(name) => Err(Refusal::bad(format!("token policy {name:?} is disallowed by this role")).recorded()),
+            Some(name) => Err(Refusal::invalid(format!("token policy {name:?} is disallowed by this role")).recorded()),
             None => Ok(chosen),
         }
     }
 
     /// The role as it is after a request: what that does not name stays.
-    fn written(self, call: &Call) -> Result<Entry, Refusal> {
+    fn update(self, call: &Call) -> Result<Entry, Refusal> {
         call.refuse_any(&["token_strictly_bind_ip"], "Set token_bound_cidrs on a token role")?;
         let mut role = self.0;
-        let mut put = |name: &str, said: Option<String>| put(&mut role, name, said);
-        let flag = |is_so: bool| if is_so { "true".to_owned() } else { String::new() };
+        let mut put = |name: &str, value: Option<String>| set_field(&mut role, name, value);
+        let flag = |is_set: bool| if is_set { "true".to_owned() } else { String::new() };
         for name in LISTS {
             let older = if name == "token_bound_cidrs" { call.texts("bound_cidrs")? } else { None };
             put(name, call.texts(name)?.or(older).map(|texts| texts.join(",")));
         }
-        for (name, now) in TIMES {
-            let said = call.span_ms(now)?.or(call.span_ms(name)?);
-            put(name, said.map(count));
+        for (name, current) in DURATIONS {
+            let value = call.duration_ms(current)?.or(call.duration_ms(name)?);
+            put(name, value.map(encode_number));
         }
-        put("num_uses", call.number("token_num_uses")?.map(count));
+        put("num_uses", call.number("token_num_uses")?.map(encode_number));
         put("orphan", call.flag("orphan")?.map(flag));
-        put("not_renewable", call.flag("renewable")?.map(|is_so| flag(!is_so)));
+        put("not_renewable", call.flag("renewable")?.map(|is_set| flag(!is_set)));
         put("path_suffix", call.text("path_suffix")?);
         let kind = call.text("token_type")?.map(|kind| if kind == "default" { String::new() } else { kind });
         if let Some(other) = kind.as_ref().filter(|kind| !TYPES.contains(&kind.as_str())) {
-            return Err(Refusal::bad(format!("invalid 'token_type' value {other:?}")));
+            return Err(Refusal::invalid(format!("invalid 'token_type' value {other:?}")));
         }
         put("token_type", kind);
         put("no_default_policy", call.flag("token_no_default_policy")?.map(flag));
-        Role(role).of_one_kind()
+        Role(role).validate_batch()
     }
 
     /// Refuses a role for batch tokens with settings that these cannot have.
-    fn of_one_kind(self) -> Result<Entry, Refusal> {
+    fn validate_batch(self) -> Result<Entry, Refusal> {
         let is_batch = self.0.get("token_type").is_some_and(|kind| kind == "batch");
-        let other = [
+        let conflicts = [
             (!self.has("orphan"), "non-orphan tokens"),
             (self.has("period"), "periodic tokens"),
             (!self.has("not_renewable"), "renewable tokens"),
             (self.has("explicit_max_ttl"), "tokens with an explicit max TTL"),
         ];
-        match other.into_iter().find(|(is_so, _)| is_batch && *is_so) {
+        match conflicts.into_iter().find(|(is_set, _)| is_batch && *is_set) {
             Some((_, what)) => {
-                Err(Refusal::bad(format!("'token_type' cannot be 'batch' when role is set to generate {what}")).recorded())
+                Err(Refusal::invalid(format!("'token_type' cannot be 'batch' when role is set to generate {what}")).recorded())
             }
             None => Ok(self.0),
         }
     }
 
-    fn shown(&self, name: &str) -> Value {
+    fn to_json(&self, name: &str) -> Value {
         let text = |name: &str| self.0.get(name).cloned().unwrap_or_default();
         let kind = text("token_type");
-        let mut shown = json!({
+        let mut data = json!({
             "name": name,
             "orphan": self.has("orphan"),
             "renewable": !self.has("not_renewable"),
@@ -189,52 +199,52 @@ impl Role {
             "token_type": if kind.is_empty() { "default-service" } else { kind.as_str() },
         });
         for list in LISTS.into_iter().filter(|list| *list != "token_bound_cidrs" || self.has(list)) {
-            shown[list] = self.list(list).into();
+            data[list] = self.list(list).into();
         }
         // Under their older names, too: some clients read no others.
-        for (name, now) in TIMES {
+        for (name, current) in DURATIONS {
             let seconds = self.number(name).unwrap_or(0) / 1000;
-            (shown[name], shown[now]) = (seconds.into(), seconds.into());
+            (data[name], data[current]) = (seconds.into(), seconds.into());
         }
         if let Some(uses) = self.number("num_uses") {
-            shown["token_num_uses"] = uses.into();
+            data["token_num_uses"] = uses.into();
         }
-        shown
+        data
     }
 }
 
 /// Whether one of these patterns is about a name.
-fn fit(globs: &[String], name: &str) -> bool {
-    globs.iter().any(|pattern| glob::fits(pattern, name))
+fn matches_any(globs: &[String], name: &str) -> bool {
+    globs.iter().any(|pattern| glob::is_match(pattern, name))
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
-    let whole = call.whole(name);
+pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
+    let full_name = call.qualify(name);
     let is_own = |role: &Entry| role.get(NAMESPACE) == call.namespace.as_ref();
-    if matches!(call.verb, Verb::Write | Verb::Delete) && vault.shelved(SHELF, &whole).is_some_and(|role| !is_own(&role)) {
-        return Err(Refusal::bad(format!("the token role {whole:?} belongs to another namespace: change it there")));
+    if matches!(call.verb, Verb::Write | Verb::Delete) && vault.entry(KIND, &full_name).is_some_and(|role| !is_own(&role)) {
+        return Err(Refusal::invalid(format!("the token role {full_name:?} belongs to another namespace: change it there")));
     }
     match (call.verb, name) {
         (Verb::List, "") => {
-            vault.check_may(call, "tokens", "", "").await?;
-            let (own, start) = (vault.shelf(SHELF).into_iter().filter(|(_, role)| is_own(role)), call.whole(""));
-            Answer::keys(own.filter_map(|(name, _)| name.strip_prefix(&start).map(str::to_owned)).collect())
+            vault.authorize(call, "tokens", "", "").await?;
+            let (roles, prefix) = (vault.entries(KIND).into_iter().filter(|(_, role)| is_own(role)), call.qualify(""));
+            Reply::keys(roles.filter_map(|(name, _)| name.strip_prefix(&prefix).map(str::to_owned)).collect())
         }
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Read, name) => {
-            vault.check_may(call, "tokens", "", &whole).await?;
-            Role::of(vault, call, name).map(|role| Answer::data(role.shown(name))).ok_or_else(Refusal::missing)
+            vault.authorize(call, "tokens", "", &full_name).await?;
+            Role::find(vault, call, name).map(|role| Reply::data(role.to_json(name))).ok_or_else(Refusal::not_found)
         }
-        (Verb::Delete, _) => vault.unshelve(call, SHELF, &whole).await.map(|()| Answer::Nothing),
+        (Verb::Delete, _) => vault.delete_entry(call, KIND, &full_name).await.map(|()| Reply::NoContent),
         (Verb::Write, name) => {
             if call.namespace.is_some() {
                 // An earlier release would take its policies for those of the cluster.
                 vault.check_level(ACL_LEVEL, "namespaces can have their own token roles")?;
             }
-            let mut role = Role::own(vault, call, name).unwrap_or_default().written(call)?;
+            let mut role = Role::find_in_namespace(vault, call, name).unwrap_or_default().update(call)?;
             // An empty entry would stand for no role.
             role.extend(entry([("name", name.to_owned()), (NAMESPACE, call.namespace.clone().unwrap_or_default())]));
-            vault.shelve(call, SHELF, &whole, role, "").await.map(|()| Answer::Nothing)
+            vault.put_entry(call, KIND, &full_name, role, "").await.map(|()| Reply::NoContent)
         }
         _ => Err(Refusal::unsupported_path()),
     }
@@ -245,7 +255,7 @@ mod tests {
     use super::*;
 
     async fn role(body: Value) -> Role {
-        Role(Role::default().written(&Call::writing(body).await).unwrap())
+        Role(Role::default().update(&Call::test_write(body).await).unwrap())
     }
 
     #[tokio::test]
@@ -254,7 +264,8 @@ mod tests {
             "allowed_policies": ["app"], "allowed_policies_glob": "Team-*", "disallowed_policies_glob": ["*-Admin"],
         }));
         let role = role.await;
-        let choose = |named: &[&str]| role.choose(Some(named.iter().map(|name| (*name).to_owned()).collect()), Vec::new).ok();
+        let choose =
+            |named: &[&str]| role.choose_policies(Some(named.iter().map(|name| (*name).to_owned()).collect()), Vec::new).ok();
         assert_eq!(choose(&[]), Some(vec!["app".to_owned()]));
         for (name, may) in [
             ("app", true),
@@ -267,22 +278,22 @@ mod tests {
         ] {
             assert_eq!(choose(&[name]).is_some(), may, "{name}");
         }
-        let aliases = Role(Role::default().written(&Call::writing(json!({ "allowed_entity_aliases": "CI-*" })).await).unwrap());
+        let aliases = Role(Role::default().update(&Call::test_write(json!({ "allowed_entity_aliases": "CI-*" })).await).unwrap());
         assert!(aliases.allows_alias("ci-1") && !aliases.allows_alias("other"));
         let own = || vec!["own".to_owned()];
-        assert_eq!(Role::default().choose(None, own).ok(), Some(own()));
-        assert_eq!(Role::default().choose(Some(Vec::new()), own).ok(), Some(Vec::new()), "none at all were named");
+        assert_eq!(Role::default().choose_policies(None, own).ok(), Some(own()));
+        assert_eq!(Role::default().choose_policies(Some(Vec::new()), own).ok(), Some(Vec::new()), "none at all were named");
     }
 
     #[tokio::test]
     async fn what_a_request_does_not_name_stays() {
         let before = role(json!({ "orphan": true, "token_period": "1h", "path_suffix": "a", "renewable": false })).await;
-        let call = Call::writing(json!({ "orphan": false, "token_num_uses": 3 })).await;
-        let shown = Role(before.written(&call).unwrap()).shown("ci");
+        let call = Call::test_write(json!({ "orphan": false, "token_num_uses": 3 })).await;
+        let shown = Role(before.update(&call).unwrap()).to_json("ci");
         let told = ["orphan", "period", "path_suffix", "renewable", "token_num_uses"].map(|name| shown[name].clone());
         assert_eq!(told, [json!(false), json!(3600), json!("a"), json!(false), json!(3)]);
         let batch = json!({ "token_type": "batch", "orphan": true, "renewable": false });
-        assert!(Role::default().written(&Call::writing(json!({ "token_type": "batch" })).await).is_err());
+        assert!(Role::default().update(&Call::test_write(json!({ "token_type": "batch" })).await).is_err());
         assert!(role(batch).await.is_batch(None).unwrap() && !Role::default().is_batch(None).unwrap());
     }
 }

@@ -2,21 +2,21 @@
 //! for each machine or user. The domain reads it at each login: see `node_domain::policy::vault_settings`.
 
 use super::grants::period_ms;
-use super::lifetimes::{USER_PERIOD, WRITTEN};
+use super::lifetimes::{USER_PERIOD, WRITTEN_LIFETIMES};
 use super::{NAME, network_spelling};
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::reply::Refusal;
-use crate::vault::settings_store::{Entry, count, entry, mark, number, put};
+use crate::vault::settings_store::{Entry, encode_flag, encode_number, entry, number, set_field};
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
-use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
+use node_domain::policy::vault_settings::{NO_DEFAULT_POLICY, TOKEN_USES};
 use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::{Value, json};
 
 /// Set where the client has named no policies. A login needs at least one in Holdfast and has `default`, which clients are not
 /// shown then.
-const UNNAMED: &str = "no_policies";
+const NO_POLICIES: &str = "no_policies";
 
 /// `token_policies` in the order in which they were written, which grants do not keep. Clients compare the lists.
 const POLICY_ORDER: &str = "policy_order";
@@ -27,45 +27,47 @@ const NETWORK_SPELLING: &str = "network_spelling";
 /// Changes the settings as the request says. `wanted` has the policies that the request names, or else those from before.
 pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> Result<(), Refusal> {
     update_limits(call, settings)?;
-    let is_unnamed = wanted.policies.is_empty();
-    let is_said = ["token_policies", "policies"].iter().any(|name| call.field(name).is_some());
-    put(settings, UNNAMED, (is_said || is_unnamed).then(|| mark(is_unnamed)));
+    let is_empty = wanted.policies.is_empty();
+    let sets_policies = ["token_policies", "policies"].iter().any(|name| call.field(name).is_some());
+    set_field(settings, NO_POLICIES, (sets_policies || is_empty).then(|| encode_flag(is_empty)));
     let order = wanted.policies.join(",");
     let has_order =
         call.field("token_policies").is_some() && !wanted.policies.is_sorted() && order.len() <= CUSTOM_VALUE_BYTES_MAX;
-    put(settings, POLICY_ORDER, is_said.then(|| if has_order { order } else { String::new() }));
-    put(settings, NETWORK_SPELLING, call.texts("token_bound_cidrs")?.map(|written| network_spelling::of(&written)));
+    set_field(settings, POLICY_ORDER, sets_policies.then(|| if has_order { order } else { String::new() }));
+    set_field(settings, NETWORK_SPELLING, call.texts("token_bound_cidrs")?.map(|written| network_spelling::encode(&written)));
     Ok(())
 }
 
 /// Changes the settings that the roles of every auth method have.
 pub(super) fn update_limits(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
-    put(settings, TOKEN_USES, call.number("token_num_uses")?.map(|uses| count(uses.min(u32::MAX.into()))));
-    put(settings, BARE, call.flag("token_no_default_policy")?.map(mark));
-    put(settings, AuthMount::BIND_IP, call.flag("token_strictly_bind_ip")?.map(mark));
-    put(settings, AuthMount::EXPLICIT_MAX_MS, call.span_ms("token_explicit_max_ttl")?.map(count));
+    set_field(settings, TOKEN_USES, call.number("token_num_uses")?.map(|uses| encode_number(uses.min(u32::MAX.into()))));
+    set_field(settings, NO_DEFAULT_POLICY, call.flag("token_no_default_policy")?.map(encode_flag));
+    set_field(settings, AuthMount::BIND_IP, call.flag("token_strictly_bind_ip")?.map(encode_flag));
+    set_field(settings, AuthMount::EXPLICIT_MAX_MS, call.duration_ms("token_explicit_max_ttl")?.map(encode_number));
     let token_type = match call.text("token_type")?.as_deref() {
         None => None,
         Some("" | "default" | "default-service") => Some(String::new()),
         Some(known @ ("service" | "batch")) => Some(known.to_owned()),
-        Some(_) => return Err(Refusal::bad("invalid token_type. Use default, service or batch")),
+        Some(_) => return Err(Refusal::invalid("invalid token_type. Use default, service or batch")),
     };
-    put(settings, AuthMount::TOKEN_TYPE, token_type);
+    set_field(settings, AuthMount::TOKEN_TYPE, token_type);
     Ok(())
 }
 
 /// The entry of a role whose settings are all in `role`: one of a JWT, Kubernetes, certificate or LDAP mount.
-pub(super) fn of_role(role: &Call) -> Result<Entry, Refusal> {
-    let ttl_ms = role.span_ms("token_ttl")?.or(role.span_ms("ttl")?).unwrap_or(0);
-    let mut settings =
-        entry([(AuthMount::NO_TTL, mark(ttl_ms == 0)), (AuthMount::PERIOD_MS, count(period_ms(role)?.unwrap_or(0)))]);
+pub(super) fn role_entry(role: &Call) -> Result<Entry, Refusal> {
+    let ttl_ms = role.duration_ms("token_ttl")?.or(role.duration_ms("ttl")?).unwrap_or(0);
+    let mut settings = entry([
+        (AuthMount::NO_TTL, encode_flag(ttl_ms == 0)),
+        (AuthMount::PERIOD_MS, encode_number(period_ms(role)?.unwrap_or(0))),
+    ]);
     update_limits(role, &mut settings)?;
     Ok(settings)
 }
 
 /// Warns about durations of a role that its tokens will not get.
-pub(super) fn warn_of_durations(call: &Call, mount: &Entry) {
-    let written = |name: &str| call.was_read(name).then(|| call.span_ms(name).ok()?)?.filter(|ms| *ms > 0);
+pub(super) fn warn_about_ttls(call: &Call, mount: &Entry) {
+    let written = |name: &str| call.was_read(name).then(|| call.duration_ms(name).ok()?)?.filter(|ms| *ms > 0);
     let max_seconds =
         Some(number(mount, "max_lease_ttl")).filter(|seconds| (1..LEASE_SECONDS).contains(seconds)).unwrap_or(LEASE_SECONDS);
     for name in ["token_ttl", "ttl", "token_max_ttl", "max_ttl", "token_period", "period"] {
@@ -80,41 +82,41 @@ pub(super) fn warn_of_durations(call: &Call, mount: &Entry) {
 }
 
 /// Whether an entry has any of these settings.
-pub(super) fn says_something(settings: &Entry) -> bool {
-    limits(settings)
-        || [UNNAMED, POLICY_ORDER, NETWORK_SPELLING, NAME, WRITTEN, USER_PERIOD, AuthMount::NO_TTL]
+pub(super) fn has_settings(settings: &Entry) -> bool {
+    has_limits(settings)
+        || [NO_POLICIES, POLICY_ORDER, NETWORK_SPELLING, NAME, WRITTEN_LIFETIMES, USER_PERIOD, AuthMount::NO_TTL]
             .iter()
             .any(|name| settings.contains_key(*name))
 }
 
 /// Whether an entry has a setting that restricts tokens.
-pub(super) fn limits(settings: &Entry) -> bool {
-    [TOKEN_USES, BARE, AuthMount::BIND_IP, AuthMount::EXPLICIT_MAX_MS, AuthMount::TOKEN_TYPE]
+pub(super) fn has_limits(settings: &Entry) -> bool {
+    [TOKEN_USES, NO_DEFAULT_POLICY, AuthMount::BIND_IP, AuthMount::EXPLICIT_MAX_MS, AuthMount::TOKEN_TYPE]
         .iter()
         .any(|name| settings.contains_key(*name))
 }
 
 /// Adds the settings to what clients are shown of a machine or user.
-pub(super) fn show(shown: &mut Value, settings: &Entry) {
-    shown["token_num_uses"] = number(settings, TOKEN_USES).into();
-    show_limits(shown, settings);
-    if let Some(networks) = shown.get_mut("token_bound_cidrs") {
+pub(super) fn add_to(data: &mut Value, settings: &Entry) {
+    data["token_num_uses"] = number(settings, TOKEN_USES).into();
+    add_limits(data, settings);
+    if let Some(networks) = data.get_mut("token_bound_cidrs") {
         network_spelling::restore(networks, settings.get(NETWORK_SPELLING));
     }
-    if settings.contains_key(UNNAMED) {
-        shown["token_policies"] = json!([]);
+    if settings.contains_key(NO_POLICIES) {
+        data["token_policies"] = json!([]);
     }
-    if let (Some(order), Some(policies)) = (settings.get(POLICY_ORDER), shown["token_policies"].as_array_mut()) {
+    if let (Some(order), Some(policies)) = (settings.get(POLICY_ORDER), data["token_policies"].as_array_mut()) {
         policies.sort_by_key(|policy| order.split(',').position(|name| policy == name));
     }
 }
 
 /// Adds the settings of [`update_limits`], as they are enforced.
-pub(super) fn show_limits(shown: &mut Value, settings: &Entry) {
-    shown["token_no_default_policy"] = settings.contains_key(BARE).into();
-    shown["token_strictly_bind_ip"] = settings.contains_key(AuthMount::BIND_IP).into();
-    shown["token_explicit_max_ttl"] = (number(settings, AuthMount::EXPLICIT_MAX_MS) / 1000).into();
-    shown["token_type"] = settings.get(AuthMount::TOKEN_TYPE).map_or("default", String::as_str).into();
+pub(super) fn add_limits(data: &mut Value, settings: &Entry) {
+    data["token_no_default_policy"] = settings.contains_key(NO_DEFAULT_POLICY).into();
+    data["token_strictly_bind_ip"] = settings.contains_key(AuthMount::BIND_IP).into();
+    data["token_explicit_max_ttl"] = (number(settings, AuthMount::EXPLICIT_MAX_MS) / 1000).into();
+    data["token_type"] = settings.get(AuthMount::TOKEN_TYPE).map_or("default", String::as_str).into();
 }
 
 #[cfg(test)]
@@ -133,9 +135,9 @@ mod tests {
             (json!({ "token_no_default_policy": true }), &["default"]),
             (json!({ "token_policies": "default", "token_num_uses": 0 }), &["default"]),
         ] {
-            update(&Call::writing(body).await, &grants(policies), &mut settings).unwrap();
+            update(&Call::test_write(body).await, &grants(policies), &mut settings).unwrap();
             let mut shown = json!({ "token_policies": ["default"] });
-            show(&mut shown, &settings);
+            add_to(&mut shown, &settings);
             told.push((
                 shown["token_policies"].clone(),
                 shown["token_num_uses"].clone(),

@@ -1,14 +1,14 @@
 //! `auth/token/`.
 
-use super::entities::Holder;
+use super::entities::TokenDetails;
 use super::token_creation::create;
-use super::{AWS, LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, token_roles};
+use super::{AWS, LDAP, Mount, OIDC, ROOT, auth_reply, is_renewable, seconds_left, token_policies, token_roles};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::reply::{Answer, Refusal, done_or};
+use crate::vault::reply::{Refusal, Reply, ignore_code};
 use crate::vault::settings_store::Entry;
 use crate::vault::sys::wrapping::creation_path;
-use crate::vault::times::{moment_ms, seconds_between};
+use crate::vault::times::{rfc3339_ms, seconds_between};
 use crate::vault::{Vault, client};
 use node_domain::Command;
 use node_domain::identity::IdentityCommand;
@@ -21,93 +21,95 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
 
-pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Reply, Refusal> {
     let (operation, name) = rest.split_once('/').unwrap_or((rest, ""));
     let is_write = call.verb == Verb::Write;
     match (operation, name) {
         ("create", role) if is_write => create(vault, call, (!role.is_empty()).then_some(role), false).await,
         ("create-orphan", "") if is_write => create(vault, call, None, true).await,
-        ("lookup-self", "") => Ok(Answer::data(described(vault, call, &vault.look_at_self(call).await?, &call.token))),
+        ("lookup-self", "") => Ok(Reply::data(token_to_json(vault, call, &vault.lookup_self(call).await?, &call.token))),
         ("lookup", "") => lookup(vault, call).await,
         ("lookup-accessor", "") if is_write => {
-            let accessor = named(call)?;
+            let accessor = required_accessor(call)?;
             match find(call, &accessor).await {
-                Ok(found) => Ok(Answer::data(described(vault, call, &found, ""))),
-                Err(status) => wrapping_token(vault, call, &accessor, &status).ok_or_else(|| unknown(status, "invalid accessor")),
+                Ok(found) => Ok(Reply::data(token_to_json(vault, call, &found, ""))),
+                Err(status) => {
+                    wrapping_token(vault, call, &accessor, &status).ok_or_else(|| lookup_error(status, "invalid accessor"))
+                }
             }
         }
         ("renew-self" | "renew" | "renew-accessor", "") if is_write => renew(vault, call, operation).await,
         ("revoke-self", "") if is_write => revoke(call, String::new()).await,
-        ("revoke", "") if is_write => revoke(call, accessor(vault, &call.text("token")?.unwrap_or_default())).await,
-        ("revoke-accessor", "") if is_write => revoke_named(vault, call).await,
-        ("revoke-orphan", "") if is_write => revoke_alone(vault, call).await,
+        ("revoke", "") if is_write => revoke(call, token_accessor(vault, &call.text("token")?.unwrap_or_default())).await,
+        ("revoke-accessor", "") if is_write => revoke_accessor(vault, call).await,
+        ("revoke-orphan", "") if is_write => revoke_orphan(vault, call).await,
         ("accessors", "") if call.verb == Verb::List => {
-            let all = client!(call.asker(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
-            Answer::keys(all.tokens.into_iter().map(|token| token.accessor).collect())
+            let all = client!(call.requester(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
+            Reply::keys(all.tokens.into_iter().map(|token| token.accessor).collect())
         }
-        ("tidy", "") if is_write => vault.recognize(call).await.map(|_| Answer::tidied()),
-        ("roles", name) => token_roles::answer(vault, call, name).await,
+        ("tidy", "") if is_write => vault.authenticate(call).await.map(|_| Reply::tidy()),
+        ("roles", name) => token_roles::route(vault, call, name).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
 /// The accessor that the client names. An empty one would mean the caller's own token.
-fn named(call: &Call) -> Result<String, Refusal> {
-    call.nonempty_text("accessor")?.ok_or_else(|| Refusal::bad("missing accessor"))
+fn required_accessor(call: &Call) -> Result<String, Refusal> {
+    call.nonempty_text("accessor")?.ok_or_else(|| Refusal::invalid("missing accessor"))
 }
 
 /// The accessor of the token with this text.
-fn accessor(vault: &Vault, text: &str) -> String {
-    Accessor::of(&vault.door.sealing.token_hash(text.trim())).to_string()
+fn token_accessor(vault: &Vault, text: &str) -> String {
+    Accessor::from_hash(&vault.services.barrier.token_hash(text.trim())).to_string()
 }
 
 /// As Vault shows a token.
-fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
-    let lasts = |end_ms: u64| seconds_between(token.created_at_ms, end_ms);
-    let is_chosen = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
-    let explicit = Some(lasts(token.expires_latest_at_ms)).filter(is_chosen).unwrap_or(0);
-    let holder = Holder::of(vault, token);
-    let mut shown = json!({
+fn token_to_json(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
+    let lifetime = |end_ms: u64| seconds_between(token.created_at_ms, end_ms);
+    let is_explicit = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
+    let explicit = Some(lifetime(token.expires_latest_at_ms)).filter(is_explicit).unwrap_or(0);
+    let details = TokenDetails::load(vault, token);
+    let mut data = json!({
         "accessor": token.accessor,
         "creation_time": token.created_at_ms / 1000,
-        "creation_ttl": if token.renewal_ms > 0 { token.renewal_ms / 1000 } else { lasts(token.expires_at_ms) },
+        "creation_ttl": if token.renewal_ms > 0 { token.renewal_ms / 1000 } else { lifetime(token.expires_at_ms) },
         "display_name": token.principal,
-        "expire_time": if token.expires_at_ms == 0 { Value::Null } else { moment_ms(token.expires_at_ms).into() },
+        "expire_time": if token.expires_at_ms == 0 { Value::Null } else { rfc3339_ms(token.expires_at_ms).into() },
         "explicit_max_ttl": explicit,
         "id": text,
-        "issue_time": moment_ms(token.created_at_ms),
+        "issue_time": rfc3339_ms(token.created_at_ms),
         "meta": metadata(vault, token),
         "num_uses": token.uses_left.unwrap_or(0),
         "orphan": token.parent.is_empty(),
-        "path": path_of(&vault.logins_of(token), token),
-        "policies": policies(token, holder.note.as_ref()),
+        "path": token_path(&vault.token_auth_mounts(token), token),
+        "policies": token_policies(token, details.attrs.as_ref()),
         "renewable": is_renewable(token),
         "ttl": seconds_left(token, call.now),
         "type": "service",
     });
-    if holder.is_periodic {
-        shown["period"] = (token.renewal_ms / 1000).into();
+    if details.is_periodic {
+        data["period"] = (token.renewal_ms / 1000).into();
     }
-    holder.show_in(&mut shown, token);
-    shown
+    details.add_to(&mut data, token);
+    data
 }
 
 /// The wrapping token with this accessor, for a caller whose lookup of other tokens was allowed and has `failed`.
-fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -> Option<Answer> {
-    let (view, accessor) = (vault.door.view(), Accessor::parse(accessor).ok()?);
+fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -> Option<Reply> {
+    let (view, accessor) = (vault.services.view(), Accessor::parse(accessor).ok()?);
     let wrapped = view.state.identity().wrapped_by_accessor(&accessor, call.now).filter(|_| failed.code() == Code::NotFound)?;
     let (created_ms, expires_ms) = (wrapped.created.as_ms(), wrapped.expires.as_ms());
     let seconds_from = |ms: u64| seconds_between(ms, expires_ms);
-    Some(Answer::data(json!({
+    Some(Reply::data(json!({
         "accessor": accessor.to_string(),
         "creation_time": created_ms / 1000,
         "creation_ttl": seconds_from(created_ms),
         "display_name": "",
         "entity_id": "",
-        "expire_time": moment_ms(expires_ms),
+        "expire_time": rfc3339_ms(expires_ms),
         "explicit_max_ttl": seconds_from(created_ms),
         "id": "",
-        "issue_time": moment_ms(created_ms),
+        "issue_time": rfc3339_ms(created_ms),
         "meta": null,
         "num_uses": 1,
         "orphan": true,
@@ -121,24 +123,24 @@ fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -
 
 /// What Vault says of a login besides its token.
 fn metadata(vault: &Vault, token: &v1::Token) -> Value {
-    let logins = vault.logins_of(token);
-    let written = |(mount, stored): (Mount<'_>, &str)| mount.written_name(vault, stored);
+    let mounts = vault.token_auth_mounts(token);
+    let client_name = |(mount, stored): (Mount<'_>, &str)| mount.client_name(vault, stored);
     match (token.login.as_str(), token.principal.strip_prefix("machine/")) {
-        ("machine", Some(name)) => json!({ "role_name": written(place_of(&logins, "approle", name)) }),
-        ("password", _) => json!({ "username": written(place_of(&logins, "userpass", &token.principal)) }),
+        ("machine", Some(name)) => json!({ "role_name": client_name(owner_mount(&mounts, "approle", name)) }),
+        ("password", _) => json!({ "username": client_name(owner_mount(&mounts, "userpass", &token.principal)) }),
         ("jwt" | "certificate", _) => {
-            let (mount, stored) = role_of(&logins, token);
+            let (mount, stored) = login_role(&mounts, token);
             // Only its entry tells a role of `kubernetes/` from one of `jwt/`.
-            let name = written((mount, stored));
-            let of_kubernetes = || written((Mount { kind: "kubernetes", path: "kubernetes" }, stored));
-            json!({ "role": if name == stored { of_kubernetes() } else { name } })
+            let name = client_name((mount, stored));
+            let kubernetes_name = || client_name((Mount { kind: "kubernetes", path: "kubernetes" }, stored));
+            json!({ "role": if name == stored { kubernetes_name() } else { name } })
         }
         _ => Value::Null,
     }
 }
 
 /// The name of the user, machine or role that a token has logged in with.
-pub(super) fn identity_of(token: &v1::Token) -> Option<&str> {
+pub(super) fn login_identity(token: &v1::Token) -> Option<&str> {
     let principal = token.principal.as_str();
     match token.login.as_str() {
         "password" => Some(principal),
@@ -149,12 +151,12 @@ pub(super) fn identity_of(token: &v1::Token) -> Option<&str> {
 }
 
 /// Where a token was asked for.
-pub(in crate::vault) fn path_of(logins: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
+pub(in crate::vault) fn token_path(mounts: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
     let principal = token.principal.as_str();
     let (Mount { kind, path }, name) = match token.login.as_str() {
-        "password" => place_of(logins, "userpass", principal),
-        "machine" => place_of(logins, "approle", identity_of(token).unwrap_or_default()),
-        "certificate" | "jwt" => role_of(logins, token),
+        "password" => owner_mount(mounts, "userpass", principal),
+        "machine" => owner_mount(mounts, "approle", login_identity(token).unwrap_or_default()),
+        "certificate" | "jwt" => login_role(mounts, token),
         // The first token has no parent, either.
         _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {
             return "auth/token/create-orphan".to_owned();
@@ -169,150 +171,155 @@ pub(in crate::vault) fn path_of(logins: &BTreeMap<String, Entry>, token: &v1::To
 }
 
 /// The mount and the name there of the role by which somebody has logged in with a certificate or a signed token.
-pub(super) fn role_of<'a>(logins: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
+pub(super) fn login_role<'a>(mounts: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
     let kind = if token.login == "certificate" { "cert" } else { "jwt" };
-    place_of(logins, kind, token.principal.split('/').nth(1).unwrap_or_default())
+    owner_mount(mounts, kind, token.principal.split('/').nth(1).unwrap_or_default())
 }
 
 /// The mount that a user, a machine or a role belongs to, and its name there. `name` is its name in Holdfast, which begins with
 /// the path of the mount, unless that mount is there from the start. The path of a login makes no difference.
-pub(super) fn place_of<'a>(logins: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
-    let own = logins.iter().find_map(|(path, about)| {
-        let mount = Mount::new(path, about);
-        let is_of_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", AWS, LDAP, OIDC].contains(&mount.kind));
-        if !is_of_kind || mount.is_first() {
+pub(super) fn owner_mount<'a>(mounts: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
+    let owner = mounts.iter().find_map(|(path, settings)| {
+        let mount = Mount::new(path, settings);
+        let is_same_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", AWS, LDAP, OIDC].contains(&mount.kind));
+        if !is_same_kind || mount.is_built_in() {
             return None;
         }
         Some((mount, name_in_mount(path, name)?))
     });
-    own.unwrap_or((Mount { kind, path: kind }, name))
+    owner.unwrap_or((Mount { kind, path: kind }, name))
 }
 
 pub(in crate::vault) async fn find(call: &Call, accessor: &str) -> Result<v1::Token, Status> {
-    let asked = v1::LookupTokenRequest { accessor: accessor.to_owned() };
-    let found = client!(call.asker(), tokens_client::TokensClient).lookup(asked).await?.into_inner();
-    let has_ended = found.expires_at_ms > 0 && found.expires_at_ms <= call.now.as_ms();
-    if has_ended { Err(Status::not_found("the token has expired or was revoked")) } else { Ok(found) }
+    let request = v1::LookupTokenRequest { accessor: accessor.to_owned() };
+    let found = client!(call.requester(), tokens_client::TokensClient).lookup(request).await?.into_inner();
+    let has_expired = found.expires_at_ms > 0 && found.expires_at_ms <= call.now.as_ms();
+    if has_expired { Err(Status::not_found("the token has expired or was revoked")) } else { Ok(found) }
 }
 
-fn unknown(status: Status, words: &str) -> Refusal {
+fn lookup_error(status: Status, message: &str) -> Refusal {
     match status.code() {
-        Code::NotFound | Code::InvalidArgument => Refusal::bad(words).recorded(),
+        Code::NotFound | Code::InvalidArgument => Refusal::invalid(message).recorded(),
         _ => status.into(),
     }
 }
 
-async fn lookup(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+async fn lookup(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let text = call.nonempty_text("token")?.unwrap_or_else(|| call.token.to_string());
     if text == *call.token {
-        return Ok(Answer::data(described(vault, call, &vault.look_at_self(call).await?, &text)));
+        return Ok(Reply::data(token_to_json(vault, call, &vault.lookup_self(call).await?, &text)));
     }
-    let found = find(call, &accessor(vault, &text)).await;
-    let bad = |status: Status| match status.code() {
+    let found = find(call, &token_accessor(vault, &text)).await;
+    let bad_token = |status: Status| match status.code() {
         Code::NotFound => Refusal::new(axum::http::StatusCode::FORBIDDEN, vec!["bad token".into()]).recorded(),
         _ => status.into(),
     };
-    Ok(Answer::data(described(vault, call, &found.map_err(bad)?, &text)))
+    Ok(Reply::data(token_to_json(vault, call, &found.map_err(bad_token)?, &text)))
 }
 
-async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Answer, Refusal> {
+async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Refusal> {
     let (text, accessor) = match operation {
         "renew-self" => (call.token.to_string(), String::new()),
         "renew" => {
             let text = call.text("token")?.unwrap_or_default();
-            (text.clone(), accessor(vault, &text))
+            (text.clone(), token_accessor(vault, &text))
         }
-        _ => (String::new(), named(call)?),
+        _ => (String::new(), required_accessor(call)?),
     };
-    let increment_ms = call.span_ms("increment")?.unwrap_or(0);
-    let asked = v1::RenewTokenRequest { accessor: accessor.clone(), increment_ms };
-    let command: fn(Option<Accessor>, u64) -> IdentityCommand = if vault.door.view().state.members().level() >= CONTROLS_LEVEL {
+    let increment_ms = call.duration_ms("increment")?.unwrap_or(0);
+    let request = v1::RenewTokenRequest { accessor: accessor.clone(), increment_ms };
+    let command: fn(Option<Accessor>, u64) -> IdentityCommand = if vault.services.view().state.members().level() >= CONTROLS_LEVEL
+    {
         |accessor, increment_ms| IdentityCommand::ExtendToken { accessor, increment_ms }
     } else {
         |accessor, increment_ms| IdentityCommand::RenewToken { accessor, increment_ms }
     };
-    let renewed = match renew_token(&vault.door, vault.asked_by(call, &call.token, asked), command).await.map_err(Status::from) {
-        Err(status) if status.code() == Code::InvalidArgument && is_fixed(vault, call, &accessor) => {
-            let missing = |status| unknown(status, "token not found");
-            let own = accessor.is_empty();
-            let found = if own { vault.look_at_self(call).await? } else { find(call, &accessor).await.map_err(missing)? };
-            Some(found).filter(is_renewable).ok_or_else(|| Refusal::bad("lease is not renewable").recorded())?
-        }
-        Err(status) if status.code() == Code::NotFound => return Err(Refusal::bad("token not found").recorded()),
-        renewed => renewed?,
-    };
-    let holder = Holder::of(vault, &renewed);
-    if holder.needs_new_login {
+    let renewed =
+        match renew_token(&vault.services, vault.direct_call(call, &call.token, request), command).await.map_err(Status::from) {
+            Err(status) if status.code() == Code::InvalidArgument && is_nonrenewable(vault, call, &accessor) => {
+                let missing = |status| lookup_error(status, "token not found");
+                let is_self = accessor.is_empty();
+                let found =
+                    if is_self { vault.lookup_self(call).await? } else { find(call, &accessor).await.map_err(missing)? };
+                Some(found).filter(is_renewable).ok_or_else(|| Refusal::invalid("lease is not renewable").recorded())?
+            }
+            Err(status) if status.code() == Code::NotFound => return Err(Refusal::invalid("token not found").recorded()),
+            renewed => renewed?,
+        };
+    let details = TokenDetails::load(vault, &renewed);
+    if details.needs_new_login {
         call.warn(
             "the token was not extended: log in again before it expires. A JWT or Kubernetes role issues renewable tokens \
              once it is written again",
         );
     }
-    let renewed_at = call.handled_at(vault.door.view().state.stamp());
-    let mut answer = granted(vault, &text, &renewed, metadata(vault, &renewed), renewed_at);
+    let renewed_at = call.handled_at(vault.services.view().state.stamp());
+    let mut reply = auth_reply(vault, &text, &renewed, metadata(vault, &renewed), renewed_at);
     // No token ends earlier by a renewal: those that it has made would outlive it. Whoever asks for less time is told that time, which he has
     // in any case. In Vault a token with a period gets all of that.
-    if let Answer::Enveloped(envelope) = &mut answer
+    if let Reply::Enveloped(envelope) = &mut reply
         && increment_ms > 0
-        && !holder.is_periodic
+        && !details.is_periodic
     {
         let left = envelope.auth["lease_duration"].as_u64().unwrap_or(0);
         envelope.auth["lease_duration"] = left.min(increment_ms.div_ceil(1000)).into();
     }
-    Ok(answer)
+    Ok(reply)
 }
 
 /// Whether Holdfast renews this token for nobody. An empty accessor means the caller's own token.
-fn is_fixed(vault: &Vault, call: &Call, accessor: &str) -> bool {
-    let own = || call.introduction().0.as_ref().map(Accessor::of);
+fn is_nonrenewable(vault: &Vault, call: &Call, accessor: &str) -> bool {
+    let own = || call.token_and_ip().0.as_ref().map(Accessor::from_hash);
     let accessor = if accessor.is_empty() { own() } else { Accessor::parse(accessor).ok() };
-    let view = vault.door.view();
+    let view = vault.services.view();
     accessor.and_then(|accessor| view.state.token_by_accessor(&accessor)).is_some_and(|token| token.terms.renewal_ms == 0)
 }
 
 /// Ends a token, where it has not ended already.
-pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Answer, Refusal> {
-    let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(v1::RevokeTokenRequest { accessor }).await;
+pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Reply, Refusal> {
+    let revoked = client!(call.requester(), tokens_client::TokensClient).revoke(v1::RevokeTokenRequest { accessor }).await;
     call.warn_all(revoked.as_ref().ok().and_then(|revoked| revoked.get_ref().warning_text()));
-    done_or(revoked, Code::NotFound)?;
-    Ok(Answer::Nothing)
+    ignore_code(revoked, Code::NotFound)?;
+    Ok(Reply::NoContent)
 }
 
 /// Ends the token whose accessor the client names. That there is none is no failure.
-async fn revoke_named(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    let asked = v1::RevokeTokenRequest { accessor: named(call)? };
-    let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(asked.clone()).await;
-    let is_wrapping = |accessor: &Accessor| vault.door.view().state.identity().wrapped_by_accessor(accessor, call.now).is_some();
-    if let Some(accessor) = Accessor::parse(&asked.accessor).ok().filter(is_wrapping) {
+async fn revoke_accessor(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    let request = v1::RevokeTokenRequest { accessor: required_accessor(call)? };
+    let revoked = client!(call.requester(), tokens_client::TokensClient).revoke(request.clone()).await;
+    let is_wrapping =
+        |accessor: &Accessor| vault.services.view().state.identity().wrapped_by_accessor(accessor, call.now).is_some();
+    if let Some(accessor) = Accessor::parse(&request.accessor).ok().filter(is_wrapping) {
         vault.check_level(ACL_LEVEL, "a wrapping token can be revoked")?;
-        let (caller, asked) = vault.door.receive_change(vault.asked_by(call, &call.token, asked), Operation::TokenRevoke);
+        let (caller, request) =
+            vault.services.receive_change(vault.direct_call(call, &call.token, request), Operation::TokenRevoke);
         let command = Command::Identity(Box::new(IdentityCommand::RevokeWrapped { accessor }));
-        vault.door.submit(&caller, &asked, Ok(command)).await?;
-        return Ok(Answer::Nothing);
+        vault.services.submit(&caller, &request, Ok(command)).await?;
+        return Ok(Reply::NoContent);
     }
     match revoked {
         Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
-            Ok(Answer::done(vec!["No token found with this accessor".to_owned()]))
+            Ok(Reply::done(vec!["No token found with this accessor".to_owned()]))
         }
-        revoked => Ok(Answer::done(revoked?.into_inner().warning_text().into_iter().collect())),
+        revoked => Ok(Reply::done(revoked?.into_inner().warning_text().into_iter().collect())),
     }
 }
 
 /// Revokes a token, but none of the tokens that were made with it.
-async fn revoke_alone(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    let text = call.nonempty_text("token")?.ok_or_else(|| Refusal::bad("missing token ID"))?;
-    let accessor = Accessor::of(&vault.door.sealing.token_hash(text.trim()));
+async fn revoke_orphan(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    let text = call.nonempty_text("token")?.ok_or_else(|| Refusal::invalid("missing token ID"))?;
+    let accessor = Accessor::from_hash(&vault.services.barrier.token_hash(text.trim()));
     // Whoever may not look at the token is not told whether it has made others.
-    let found = find(call, &accessor.to_string()).await.map_err(|status| unknown(status, "token to revoke not found"))?;
-    if vault.door.view().state.children_count(&accessor) == 0 {
+    let found = find(call, &accessor.to_string()).await.map_err(|status| lookup_error(status, "token to revoke not found"))?;
+    if vault.services.view().state.children_count(&accessor) == 0 {
         return revoke(call, found.accessor).await;
     }
-    vault.check_entities("a token can be revoked without its children")?;
-    let asked = vault.asked_by(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
-    let (caller, asked) = vault.door.receive_change(asked, Operation::TokenRevoke);
+    vault.check_entities_level("a token can be revoked without its children")?;
+    let request = vault.direct_call(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
+    let (caller, request) = vault.services.receive_change(request, Operation::TokenRevoke);
     let command = Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor }));
-    vault.door.submit(&caller, &asked, Ok(command)).await?;
-    Ok(Answer::Nothing)
+    vault.services.submit(&caller, &request, Ok(command)).await?;
+    Ok(Reply::NoContent)
 }
 
 #[cfg(test)]
@@ -338,9 +345,9 @@ mod tests {
         ] {
             let (login, principal, parent) = (login.to_owned(), principal.to_owned(), "0a".to_owned());
             let token = v1::Token { login, principal, parent, ..Default::default() };
-            assert_eq!(path_of(&logins, &token), path);
+            assert_eq!(token_path(&logins, &token), path);
         }
         let orphan = v1::Token { login: "token".to_owned(), ..Default::default() };
-        assert_eq!(path_of(&logins, &orphan), "auth/token/create-orphan");
+        assert_eq!(token_path(&logins, &orphan), "auth/token/create-orphan");
     }
 }

@@ -1,14 +1,14 @@
 //! `auth/userpass/`: users, who log in with a password.
 
-use super::entities::meet;
-use super::grants::{grants, is_given, period_ms, show_grants, written};
+use super::entities::link_entity;
+use super::grants::{grants_to_json, is_unchanged, parse_grants, period_ms, write_reply};
 use super::lifetimes::{Lifetimes, USER_PERIOD};
-use super::tokens::place_of;
-use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
+use super::tokens::owner_mount;
+use super::{Mount, NAME, auth_reply, ensure_policies, login_error, require_root_namespace, role_updates, token_settings};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::reply::{Answer, Refusal, done_or, found};
-use crate::vault::settings_store::{Entry, count, mark, number, put};
+use crate::vault::reply::{Refusal, Reply, ignore_code, or_not_found};
+use crate::vault::settings_store::{Entry, encode_flag, encode_number, number, set_field};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_core::status::Refused;
@@ -25,26 +25,27 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 /// The kind of entries for settings that users do not have themselves (`vault_settings::USERS` in the domain).
-pub(super) const KEPT: &str = "users";
+pub(super) const USERS: &str = "users";
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
     let mut segments = rest.splitn(3, '/');
     let mut next = || segments.next().unwrap_or_default();
-    let (area, name, part) = (next(), next(), next());
+    let (resource, name, part) = (next(), next(), next());
     let user = mount.identity(&mount.stored_name(name));
-    if area == "users" {
-        mount.check_own(vault, &user)?;
+    if resource == "users" {
+        mount.check_ownership(vault, &user)?;
     }
-    match (area, part, call.verb) {
+    match (resource, part, call.verb) {
         ("login", "", Verb::Write) => login(vault, call, mount, name).await,
         ("users", "", Verb::List) if name.is_empty() => {
-            let stored = users(call).await?.into_iter().filter_map(|user| mount.name_of(vault, &user.name));
-            Answer::keys(stored.map(|name| mount.written_name(vault, &name)).collect())
+            let stored = list_users(call).await?.into_iter().filter_map(|user| mount.stored_name_of(vault, &user.name));
+            Reply::keys(stored.map(|name| mount.client_name(vault, &name)).collect())
         }
         ("users", "", Verb::Read) => {
-            let asked = v1::UserRequest { name: user.clone() };
-            let grants = found(client!(call.asker(), users_client::UsersClient).get(asked).await)?.grants.unwrap_or_default();
-            Ok(Answer::data(shown(&grants, &vault.shelved(KEPT, &user).unwrap_or_default())))
+            let request = v1::UserRequest { name: user.clone() };
+            let grants =
+                or_not_found(client!(call.requester(), users_client::UsersClient).get(request).await)?.grants.unwrap_or_default();
+            Ok(Reply::data(user_to_json(&grants, &vault.entry(USERS, &user).unwrap_or_default())))
         }
         ("users", "" | "password" | "policies", Verb::Write) => {
             let limited = match part {
@@ -59,142 +60,145 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     }
 }
 
-async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Result<Answer, Refusal> {
-    let asked = v1::LoginPasswordRequest {
+async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Result<Reply, Refusal> {
+    let request = v1::LoginPasswordRequest {
         user: mount.identity(&mount.stored_name(name)),
-        password: call.text("password")?.ok_or_else(|| Refusal::bad("missing password"))?,
+        password: call.text("password")?.ok_or_else(|| Refusal::invalid("missing password"))?,
         // A second factor, where the user has one.
         code: call.text("passcode")?.unwrap_or_default(),
     };
-    let made = client!(call.asker(), login_client::LoginClient).password(asked).await;
-    let made = made.map_err(|status| not_logged_in(status, "invalid username or password"))?.into_inner();
-    let token = made.details.unwrap_or_default();
-    let logins = vault.logins_naming(&token.principal);
-    let (own, known_as) = place_of(&logins, mount.kind, &token.principal);
-    meet(vault, &own, &token, &own.written_name(vault, known_as)).await?;
-    Ok(granted(vault, &made.token, &token, json!({ "username": name }), call.now))
+    let response = client!(call.requester(), login_client::LoginClient).password(request).await;
+    let response = response.map_err(|status| login_error(status, "invalid username or password"))?.into_inner();
+    let token = response.details.unwrap_or_default();
+    let mounts = vault.auth_mounts_for(&token.principal);
+    let (owner, stored) = owner_mount(&mounts, mount.kind, &token.principal);
+    link_entity(vault, &owner, &token, &owner.client_name(vault, stored)).await?;
+    Ok(auth_reply(vault, &response.token, &token, json!({ "username": name }), call.now))
 }
 
 /// A user as Vault shows him.
-fn shown(grants: &v1::Grants, kept: &Entry) -> Value {
-    let mut shown = show_grants(grants);
-    token_settings::show(&mut shown, kept);
-    Lifetimes::of(grants, kept).show(&mut shown);
-    shown["token_period"] = number(kept, USER_PERIOD).into();
-    shown["policies"] = shown["token_policies"].clone();
-    shown
+fn user_to_json(grants: &v1::Grants, settings: &Entry) -> Value {
+    let mut data = grants_to_json(grants);
+    token_settings::add_to(&mut data, settings);
+    Lifetimes::load(grants, settings).add_to(&mut data);
+    data["token_period"] = number(settings, USER_PERIOD).into();
+    data["policies"] = data["token_policies"].clone();
+    data
 }
 
 /// The grants and the entry of a user after this request. The entry is empty where the grants say everything.
-fn updated(call: &Call, before: Option<&Grants>, mut kept: Entry) -> Result<(v1::Grants, Entry), Refusal> {
+fn apply_request(call: &Call, before: Option<&Grants>, mut settings: Entry) -> Result<(v1::Grants, Entry), Refusal> {
     let lifetimes =
-        before.map(|grants| Lifetimes::of(&identity::show_grants(grants), &kept)).unwrap_or_default().updated(call)?;
-    let mut wanted = grants(call, before)?;
-    token_settings::update(call, &wanted, &mut kept)?;
-    put(&mut kept, USER_PERIOD, period_ms(call)?.map(|ms| count(ms.div_ceil(1000))));
-    lifetimes.apply(&mut wanted, number(&kept, USER_PERIOD).saturating_mul(1000));
+        before.map(|grants| Lifetimes::load(&identity::grants_to_proto(grants), &settings)).unwrap_or_default().merge(call)?;
+    let mut wanted = parse_grants(call, before)?;
+    token_settings::update(call, &wanted, &mut settings)?;
+    set_field(&mut settings, USER_PERIOD, period_ms(call)?.map(|ms| encode_number(ms.div_ceil(1000))));
+    lifetimes.apply(&mut wanted, number(&settings, USER_PERIOD).saturating_mul(1000));
     // Without a TTL a user gets the maximum as one. The entry says so, because the default of the mount then applies.
-    put(&mut kept, AuthMount::NO_TTL, Some(mark(lifetimes.ttl_ms == 0 && wanted.ttl_ms < LEASE_SECONDS * 1000)));
-    lifetimes.store(&wanted, &mut kept);
-    Ok((wanted, if token_settings::says_something(&kept) { kept } else { Entry::new() }))
+    set_field(&mut settings, AuthMount::NO_TTL, Some(encode_flag(lifetimes.ttl_ms == 0 && wanted.ttl_ms < LEASE_SECONDS * 1000)));
+    lifetimes.store(&wanted, &mut settings);
+    Ok((wanted, if token_settings::has_settings(&settings) { settings } else { Entry::new() }))
 }
 
 /// Writes the entry of a user. A caller who may not write it can still change the user, unless the entry restricts tokens.
-async fn keep(vault: &Vault, call: &Call, user: &str, kept: Entry) -> Result<(), Refusal> {
-    let before = vault.shelved(KEPT, user).unwrap_or_default();
-    if kept == before {
+async fn save_settings(vault: &Vault, call: &Call, user: &str, settings: Entry) -> Result<(), Refusal> {
+    let before = vault.entry(USERS, user).unwrap_or_default();
+    if settings == before {
         return Ok(());
     }
-    let is_limit = [&kept, &before].into_iter().any(token_settings::limits);
-    let done =
-        if kept.is_empty() { vault.unshelve(call, KEPT, user).await } else { vault.shelve(call, KEPT, user, kept, "").await };
-    match done {
-        Err(refusal) if refusal.code == StatusCode::FORBIDDEN && !is_limit => Ok(()),
-        done => done,
+    let restricts_tokens = [&settings, &before].into_iter().any(token_settings::has_limits);
+    let result = if settings.is_empty() {
+        vault.delete_entry(call, USERS, user).await
+    } else {
+        vault.put_entry(call, USERS, user, settings, "").await
+    };
+    match result {
+        Err(refusal) if refusal.code == StatusCode::FORBIDDEN && !restricts_tokens => Ok(()),
+        result => result,
     }
 }
 
-async fn users(call: &Call) -> Result<Vec<v1::User>, Refusal> {
-    let listed = client!(call.asker(), users_client::UsersClient).list(v1::ListUsersRequest {}).await?;
+async fn list_users(call: &Call) -> Result<Vec<v1::User>, Refusal> {
+    let listed = client!(call.requester(), users_client::UsersClient).list(v1::ListUsersRequest {}).await?;
     Ok(listed.into_inner().users)
 }
 
 /// Makes a user, or changes one: all of it, or `part`, for which it has to be there.
-async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &str) -> Result<Answer, Refusal> {
-    only_without_namespace(call)?;
+async fn write(vault: &Vault, call: &Call, (user, name): (String, &str), part: &str) -> Result<Reply, Refusal> {
+    require_root_namespace(call)?;
     // Before anything is said that differs for a user who is there.
-    vault.check_may(call, "identities", "", &user).await?;
+    vault.authorize(call, "identities", "", &user).await?;
     call.refuse_any(&["password_hash"], "Send the password itself").map_err(Refusal::recorded)?;
     let password = call.text("password")?;
-    let view = vault.door.view();
-    let known = IdentityName::parse(&user).ok().and_then(|name| view.state.identity().user(&name).cloned());
-    if known.is_none() && !part.is_empty() {
-        return Err(Refusal::bad("username does not exist").recorded());
+    let view = vault.services.view();
+    let existing = IdentityName::parse(&user).ok().and_then(|name| view.state.identity().user(&name).cloned());
+    if existing.is_none() && !part.is_empty() {
+        return Err(Refusal::invalid("username does not exist").recorded());
     }
     // A new user gets no settings of a deleted one with the same name.
-    let mut before = known.as_ref().and_then(|_| vault.shelved(KEPT, &user)).unwrap_or_default();
-    put(&mut before, NAME, is_hashed(&user).then(|| name.to_owned()));
-    let (mut wanted, kept) = updated(call, known.as_ref().map(|user| &user.grants), before)?;
-    await_policies(vault, call, &mut wanted.policies).await?;
-    let Some(known) = known else {
-        let password = password.ok_or_else(|| Refusal::bad("missing password"))?;
+    let mut before = existing.as_ref().and_then(|_| vault.entry(USERS, &user)).unwrap_or_default();
+    set_field(&mut before, NAME, is_hashed(&user).then(|| name.to_owned()));
+    let (mut wanted, settings) = apply_request(call, existing.as_ref().map(|user| &user.grants), before)?;
+    ensure_policies(vault, call, &mut wanted.policies).await?;
+    let Some(existing) = existing else {
+        let password = password.ok_or_else(|| Refusal::invalid("missing password"))?;
         // First, so that a user never exists without his limits.
-        keep(vault, call, &user, kept).await?;
-        let asked = v1::CreateUserRequest { name: user.clone(), password, grants: Some(wanted), requires_totp: false };
-        let created = client!(call.asker(), users_client::UsersClient).create(asked).await;
+        save_settings(vault, call, &user, settings).await?;
+        let request = v1::CreateUserRequest { name: user.clone(), password, grants: Some(wanted), requires_totp: false };
+        let created = client!(call.requester(), users_client::UsersClient).create(request).await;
         if created.as_ref().is_err_and(|status| matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument)) {
-            drop(keep(vault, call, &user, Entry::new()).await);
+            drop(save_settings(vault, call, &user, Entry::new()).await);
         }
         call.warn_all(created?.into_inner().warnings);
-        return written(call);
+        return write_reply(call);
     };
-    let grants = identity::grants(Some(&wanted)).map_err(|why| Refusal::bad(why.to_string()))?;
-    let update = RoleUpdate::User { name: known.name.clone(), grants };
-    let is_changed = !is_given(&known.grants, &wanted);
+    let grants = identity::parse_grants(Some(&wanted)).map_err(|why| Refusal::invalid(why.to_string()))?;
+    let update = RoleUpdate::User { name: existing.name.clone(), grants };
+    let is_changed = !is_unchanged(&existing.grants, &wanted);
     if is_changed || password.is_some() {
         // Otherwise the settings and the password would be changed by a request that is refused.
-        vault.check_command(call, &Command::Identity(Box::new(update.clone().revoking()))).await?;
+        vault.check_command(call, &Command::Identity(Box::new(update.clone().into_revoking_command()))).await?;
     }
-    keep(vault, call, &user, kept).await?;
+    save_settings(vault, call, &user, settings).await?;
     let new_password = match password {
-        Some(password) if is_new_password(vault, call, &known, &password).await? => Some(password),
+        Some(password) if should_set_password(vault, call, &existing, &password).await? => Some(password),
         _ => None,
     };
     if let Some(password) = new_password {
-        let asked = v1::SetPasswordRequest { name: user.clone(), password, current: String::new() };
-        client!(call.asker(), users_client::UsersClient).set_password(asked).await?;
+        let request = v1::SetPasswordRequest { name: user.clone(), password, current: String::new() };
+        client!(call.requester(), users_client::UsersClient).set_password(request).await?;
     } else if !is_changed {
         // Nothing changes. Whether the caller may ask for it is for the service to say.
-        client!(call.asker(), users_client::UsersClient).get(v1::UserRequest { name: user.clone() }).await?;
+        client!(call.requester(), users_client::UsersClient).get(v1::UserRequest { name: user.clone() }).await?;
     }
     if is_changed {
         role_updates::submit(vault, call, (Operation::UserGrant, &user), Ok(update)).await?;
     }
-    written(call)
+    write_reply(call)
 }
 
 /// Setting a password revokes the user's tokens, and Terraform sends the same one with every change. So the same one is set again only
 /// to end a lockout.
-async fn is_new_password(vault: &Vault, call: &Call, user: &User, password: &str) -> Result<bool, Refusal> {
-    let waiter = Waiter::new(call.introduction().1, LOGIN_DEADLINE);
-    let is_same = vault.door.authn.passwords.fits(password, user.password.as_ref(), waiter).await.map_err(Refused::from)?;
+async fn should_set_password(vault: &Vault, call: &Call, user: &User, password: &str) -> Result<bool, Refusal> {
+    let waiter = Waiter::new(call.token_and_ip().1, LOGIN_DEADLINE);
+    let is_same = vault.services.authn.passwords.verify(password, user.password.as_ref(), waiter).await.map_err(Refused::from)?;
     Ok(!is_same || user.failures.is_locked_at(call.now))
 }
 
-async fn delete(vault: &Vault, call: &Call, user: String) -> Result<Answer, Refusal> {
-    only_without_namespace(call)?;
-    let asked = v1::UserRequest { name: user.clone() };
-    let deleted = client!(call.asker(), users_client::UsersClient).delete(asked).await;
+async fn delete(vault: &Vault, call: &Call, user: String) -> Result<Reply, Refusal> {
+    require_root_namespace(call)?;
+    let request = v1::UserRequest { name: user.clone() };
+    let deleted = client!(call.requester(), users_client::UsersClient).delete(request).await;
     // A Vault policy does not say which of the items its holder may know, so they are only counted.
     let leaver = PrincipalName::parse(&user).ok().filter(|_| deleted.is_ok());
-    call.warn_all(leaver.and_then(|name| leavers::remaining(&vault.door.view().state, &name, |_| false)));
-    done_or(deleted, Code::NotFound)?;
-    keep(vault, call, &user, Entry::new()).await.map(|()| Answer::Nothing)
+    call.warn_all(leaver.and_then(|name| leavers::leftover_warning(&vault.services.view().state, &name, |_| false)));
+    ignore_code(deleted, Code::NotFound)?;
+    save_settings(vault, call, &user, Entry::new()).await.map(|()| Reply::NoContent)
 }
 
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    for user in users(call).await? {
-        if mount.name_of(vault, &user.name).is_some() {
+    for user in list_users(call).await? {
+        if mount.stored_name_of(vault, &user.name).is_some() {
             delete(vault, call, user.name).await?;
         }
     }

@@ -8,14 +8,14 @@ mod rotation;
 mod static_roles;
 mod url;
 
-pub(super) use mounts::{answer as answer_mount, check_path, of_leases, remove_all};
+pub(super) use mounts::{check_path, remove_all, route as route_mount, route_leases};
 
 use super::call::{Call, Verb};
-use super::legacy_policies::{Lines, names_databases};
+use super::legacy_policies::{AclPaths, mentions_databases};
 use super::mounts::Mount;
-use super::reply::{Answer, Envelope, Refusal};
+use super::reply::{Envelope, Refusal, Reply};
 use super::times::seconds_between;
-use super::verbatim_settings::{self, Setting, Written};
+use super::verbatim_settings::{self, Setting, VerbatimSettings};
 use super::{Vault, client};
 use proto::v1;
 use serde_json::json;
@@ -25,13 +25,13 @@ use std::collections::BTreeMap;
 pub(super) const CREDENTIALS: &str = "database/creds/";
 
 /// Answers a request to the built-in mount.
-pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    answer_in(vault, call, vault.built_in_databases(call).as_ref(), path).await
+pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
+    route_in(vault, call, vault.built_in_databases(call).as_ref(), path).await
 }
 
-async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str) -> Result<Answer, Refusal> {
+async fn route_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str) -> Result<Reply, Refusal> {
     let environment = vault.environment_of(call);
-    let environment = environment.ok_or_else(|| Refusal::bad("name the environment as the namespace of the request"))?;
+    let environment = environment.ok_or_else(|| Refusal::invalid("name the environment as the namespace of the request"))?;
     let (operation, name) = path.split_once('/').unwrap_or((path, ""));
     if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@:/".contains(&byte)) {
         // There is nothing of such a name, in Vault either.
@@ -45,14 +45,14 @@ async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str
         ("config", name, Verb::Read) => config::read(vault, call, &environment, name).await,
         ("config", name, Verb::Delete) => config::delete(vault, call, &environment, name).await,
         // Each call opens a connection of its own.
-        ("reset", _, Verb::Write) => vault.recognize(call).await.map(|_| Answer::Nothing),
+        ("reset", _, Verb::Write) => vault.authenticate(call).await.map(|_| Reply::NoContent),
         ("rotate-root", name, Verb::Write) => config::rotate(vault, call, &environment, name).await,
         ("roles", name, Verb::Write) => roles::write(vault, call, &environment, name).await,
         ("roles", name, Verb::Read) => roles::read(vault, call, &environment, name).await,
         ("roles", name, Verb::Delete) => roles::delete(vault, call, &environment, name).await,
         ("creds", name, Verb::Read) => {
             let ttl_ms = roles::ttl_ms_from_mount(vault, call, (&environment, name), mount).await?;
-            create(call, environment, name, ttl_ms).await
+            create_credentials(call, environment, name, ttl_ms).await
         }
         ("static-roles", "", Verb::List) => static_roles::list(vault, call, &environment).await,
         ("static-roles" | "static-creds" | "rotate-role", "", _) => Err(Refusal::unsupported_path()),
@@ -66,28 +66,28 @@ async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str
 }
 
 /// Whether a write to this path of a mount creates a connection or a role.
-pub(super) fn is_missing(vault: &Vault, mount: &Mount, rest: &str) -> bool {
-    let (Some((kind, name)), Ok(home)) =
-        (rest.split_once('/'), node_domain::ids::EnvironmentName::parse(&mount.place.environment))
+pub(super) fn would_create(vault: &Vault, mount: &Mount, rest: &str) -> bool {
+    let (Some((kind, name)), Ok(env)) =
+        (rest.split_once('/'), node_domain::ids::EnvironmentName::parse(&mount.location.environment))
     else {
         return false;
     };
-    let (view, name) = (vault.door.view(), format!("{}{name}", mount.names_begin()));
-    let rotation = view.state.rotation().of(&home);
+    let (view, name) = (vault.services.view(), format!("{}{name}", mount.name_prefix()));
+    let rotation = view.state.rotation().environment(&env);
     match kind {
-        "config" => !rotation.connections.keys().any(|known| known.as_str() == name),
-        "roles" => !view.state.areas().leases.roles(&home).any(|role| role.name.as_str() == name),
+        "config" => !rotation.connections.keys().any(|existing| existing.as_str() == name),
+        "roles" => !view.state.areas().leases.roles(&env).any(|role| role.name.as_str() == name),
         "static-roles" => !rotation.schedules.keys().any(|target| target.prefix().strip_prefix("static-creds/") == Some(&name)),
         _ => false,
     }
 }
 
-async fn create(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Result<Answer, Refusal> {
-    let asked = v1::CreateCredentialsRequest { environment, role: role.to_owned(), ttl_ms };
-    let made = client!(call.asker(), credentials_client::CredentialsClient).create(asked).await?.into_inner();
-    let lease = made.lease.unwrap_or_default();
+async fn create_credentials(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Result<Reply, Refusal> {
+    let request = v1::CreateCredentialsRequest { environment, role: role.to_owned(), ttl_ms };
+    let created = client!(call.requester(), credentials_client::CredentialsClient).create(request).await?.into_inner();
+    let lease = created.lease.unwrap_or_default();
     let envelope = Envelope {
-        data: json!({ "username": made.username, "password": made.password }),
+        data: json!({ "username": created.username, "password": created.password }),
         lease_id: format!("{CREDENTIALS}{}", lease.name),
         lease_seconds: seconds_between(lease.created_at_ms, lease.expires_at_ms),
         ..Envelope::default()
@@ -96,25 +96,25 @@ async fn create(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Re
 }
 
 /// What clients wrote for a connection or role. `kind` is the first segment of its path.
-async fn written<'a>(
+async fn load_settings<'a>(
     vault: &'a Vault,
     call: &'a Call,
     (environment, kind, name): (&str, &str, &str),
     settings: &'static [Setting],
-) -> Result<Written<'a>, Refusal> {
-    Written::load(vault, call, (environment, &format!("databases/{kind}/{name}")), settings).await
+) -> Result<VerbatimSettings<'a>, Refusal> {
+    VerbatimSettings::load(vault, call, (environment, &format!("databases/{kind}/{name}")), settings).await
 }
 
-async fn forget(vault: &Vault, call: &Call, (environment, kind, name): (&str, &str, &str)) -> Result<(), Refusal> {
-    verbatim_settings::forget(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
+async fn delete_settings(vault: &Vault, call: &Call, (environment, kind, name): (&str, &str, &str)) -> Result<(), Refusal> {
+    verbatim_settings::remove_all(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
 }
 
 /// The mounts that a policy may be about. Where it speaks of databases, those of the environment are among them.
-pub(super) fn with_databases(vault: &Vault, call: &Call, lines: &Lines) -> BTreeMap<String, Mount> {
+pub(super) fn mounts_for_policy(vault: &Vault, call: &Call, lines: &AclPaths) -> BTreeMap<String, Mount> {
     let mut mounts = vault.mounts(call);
-    if let Some(environment) = vault.environment_of(call).filter(|_| names_databases(lines)) {
+    if let Some(environment) = vault.environment_of(call).filter(|_| mentions_databases(lines)) {
         // Somebody may have secrets under that name.
-        mounts.entry("database/".to_owned()).or_insert_with(|| Mount::of_databases(&environment));
+        mounts.entry("database/".to_owned()).or_insert_with(|| Mount::for_databases(&environment));
     }
     mounts
 }

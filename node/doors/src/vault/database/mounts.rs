@@ -1,12 +1,12 @@
 //! Mounts of databases besides `database/`. Their connections and roles are in the environment `vault`, under names that begin
 //! with the name of the mount. Clients neither see nor send this prefix.
 
-use super::{CREDENTIALS, answer_in, leases};
+use super::{CREDENTIALS, leases, route_in};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, Mount};
 use crate::vault::paths::to_holdfast;
-use crate::vault::reply::{Answer, Refusal, done_or};
-use crate::vault::settings_store::HOME;
+use crate::vault::reply::{Refusal, Reply, ignore_code};
+use crate::vault::settings_store::VAULT_ENV;
 use crate::vault::{Vault, client};
 use node_domain::ids::{EnvironmentName, IdentityName};
 use proto::v1;
@@ -15,88 +15,90 @@ use std::collections::{BTreeMap, BTreeSet};
 use tonic::Code;
 
 /// Refuses a path whose prefix is no valid name, or could begin names of another mount.
-pub(in crate::vault) fn check_path(path: &str, known: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
-    let own = format!("{}.", to_holdfast(path).replace('/', "."));
-    if IdentityName::parse(&own).is_err() {
-        return Err(Refusal::bad("the path of a database mount can have at most 39 ASCII letters, digits and -_.@/"));
+pub(in crate::vault) fn check_path(path: &str, mounts: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
+    let prefix = format!("{}.", to_holdfast(path).replace('/', "."));
+    if IdentityName::parse(&prefix).is_err() {
+        return Err(Refusal::invalid("the path of a database mount can have at most 39 ASCII letters, digits and -_.@/"));
     }
-    let meets = |other: &&Mount| {
-        let other = other.names_begin();
-        other.starts_with(&own) || own.starts_with(&other)
+    let overlaps = |other: &&Mount| {
+        let other = other.name_prefix();
+        other.starts_with(&prefix) || prefix.starts_with(&other)
     };
-    match known.values().filter(|mount| mount.is_made() && mount.engine() == Some(DATABASE)).find(meets) {
-        Some(other) => {
-            Err(Refusal::bad(format!("names in {} would collide with the names in this mount: choose another path", other.path)))
-        }
+    match mounts.values().filter(|mount| mount.is_user_created() && mount.engine() == Some(DATABASE)).find(overlaps) {
+        Some(other) => Err(Refusal::invalid(format!(
+            "names in {} would collide with the names in this mount: choose another path",
+            other.path
+        ))),
         None => Ok(()),
     }
 }
 
 /// The same request, about the environment of the mount and with the prefix before names.
-fn inside(call: &Call, mount: &Mount, start: &str) -> Call {
+fn add_prefix(call: &Call, mount: &Mount, prefix: &str) -> Call {
     let mut body = call.body.clone();
     if let Some(Value::String(name)) = body.get_mut("db_name") {
-        name.insert_str(0, start);
+        name.insert_str(0, prefix);
     }
-    let mut inside = call.rewritten(body);
-    inside.namespace = Some(mount.place.environment.clone());
-    inside
+    let mut rewritten = call.rewritten(body);
+    rewritten.namespace = Some(mount.location.environment.clone());
+    rewritten
 }
 
-pub(in crate::vault) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
-    let start = mount.names_begin();
+pub(in crate::vault) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Reply, Refusal> {
+    let prefix = mount.name_prefix();
     let path = match rest.trim_end_matches('/').split_once('/') {
-        Some((operation, name)) => format!("{operation}/{start}{name}"),
+        Some((operation, name)) => format!("{operation}/{prefix}{name}"),
         None => rest.to_owned(),
     };
-    let answer = answer_in(vault, &inside(call, mount, &start), Some(mount), &path).await?;
-    outside(answer, mount, &start)
+    let reply = route_in(vault, &add_prefix(call, mount, &prefix), Some(mount), &path).await?;
+    remove_prefix(reply, mount, &prefix)
 }
 
 /// The answer, without the prefix before names.
-fn outside(answer: Answer, mount: &Mount, start: &str) -> Result<Answer, Refusal> {
-    let Answer::Enveloped(mut envelope) = answer else { return Ok(answer) };
-    let own = |name: &Value| name.as_str().and_then(|name| name.strip_prefix(start)).map(str::to_owned);
-    if let Some(name) = envelope.data.get("db_name").and_then(own) {
+fn remove_prefix(reply: Reply, mount: &Mount, prefix: &str) -> Result<Reply, Refusal> {
+    let Reply::Enveloped(mut envelope) = reply else { return Ok(reply) };
+    let strip = |name: &Value| name.as_str().and_then(|name| name.strip_prefix(prefix)).map(str::to_owned);
+    if let Some(name) = envelope.data.get("db_name").and_then(strip) {
         envelope.data["db_name"] = name.into();
     }
     if let Some(Value::Array(names)) = envelope.data.get("keys") {
-        return Answer::keys(names.iter().filter_map(own).collect());
+        return Reply::keys(names.iter().filter_map(strip).collect());
     }
-    envelope.lease_id = lease_outside(&envelope.lease_id, mount, start);
-    Ok(Answer::Enveloped(envelope))
+    envelope.lease_id = client_lease_id(&envelope.lease_id, mount, prefix);
+    Ok(Reply::Enveloped(envelope))
 }
 
-fn lease_outside(lease: &str, mount: &Mount, start: &str) -> String {
-    match lease.strip_prefix(CREDENTIALS).and_then(|name| name.strip_prefix(start)) {
+fn client_lease_id(lease: &str, mount: &Mount, prefix: &str) -> String {
+    match lease.strip_prefix(CREDENTIALS).and_then(|name| name.strip_prefix(prefix)) {
         Some(name) => format!("{}creds/{name}", mount.path),
         None => lease.to_owned(),
     }
 }
 
 /// Answers requests to `sys/leases/` about the leases of a mount.
-pub(in crate::vault) async fn of_leases(
+pub(in crate::vault) async fn route_leases(
     vault: &Vault,
     call: &Call,
     mount: &Mount,
-    (operation, named): (&str, &str),
-) -> Result<Answer, Refusal> {
-    let start = mount.names_begin();
-    let rest = named.strip_prefix(&mount.path).unwrap_or_default();
+    (operation, lease_id): (&str, &str),
+) -> Result<Reply, Refusal> {
+    let prefix = mount.name_prefix();
+    let rest = lease_id.strip_prefix(&mount.path).unwrap_or_default();
     let Some(name) = rest.strip_prefix("creds/").filter(|name| !name.is_empty()) else {
         // Only leases of one role can be named together: the prefix of a mount is no folder.
         return match call.verb {
-            Verb::List => Err(Refusal::missing()),
-            _ => Err(Refusal::bad("name the role of the leases: MOUNT/creds/ROLE")),
+            Verb::List => Err(Refusal::not_found()),
+            _ => Err(Refusal::invalid("name the role of the leases: MOUNT/creds/ROLE")),
         };
     };
-    let answer = leases::answer(vault, &inside(call, mount, &start), operation, &format!("{CREDENTIALS}{start}{name}")).await?;
-    let Answer::Enveloped(mut envelope) = answer else { return Ok(answer) };
-    if let Some(id) = envelope.data.get("id").and_then(Value::as_str).map(|id| lease_outside(id, mount, &start)) {
+    let reply =
+        leases::route(vault, &add_prefix(call, mount, &prefix), operation, &format!("{CREDENTIALS}{prefix}{name}")).await?;
+    let Reply::Enveloped(mut envelope) = reply else { return Ok(reply) };
+    if let Some(id) = envelope.data.get("id").and_then(Value::as_str).map(|id| client_lease_id(id, mount, &prefix)) {
         envelope.data["id"] = id.into();
     }
-    envelope.lease_id = lease_outside(&envelope.lease_id, mount, &start);
-    Ok(Answer::Enveloped(envelope))
+    envelope.lease_id = client_lease_id(&envelope.lease_id, mount, &prefix);
+    Ok(Reply::Enveloped(envelope))
 }
 
 /// Deletes the roles and connections of a mount, the database users of its leases, and all passwords that it has. Users of static
@@ -104,81 +106,82 @@ pub(in crate::vault) async fn of_leases(
 pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<Vec<String>, Refusal> {
     remove(vault, call, mount, "static-roles").await?;
     remove(vault, call, mount, "roles").await?;
-    let start = mount.names_begin();
-    let home = mount.place.environment.as_str();
-    for role in lending(vault, home, &start) {
-        let named = format!("{CREDENTIALS}{role}");
-        leases::answer(vault, &inside(&asking(call, Verb::Write), mount, &start), "revoke-prefix", &named).await?;
+    let prefix = mount.name_prefix();
+    let env = mount.location.environment.as_str();
+    for role in roles_with_leases(vault, env, &prefix) {
+        let lease_id = format!("{CREDENTIALS}{role}");
+        leases::route(vault, &add_prefix(&empty_call(call, Verb::Write), mount, &prefix), "revoke-prefix", &lease_id).await?;
     }
     // The node needs the connections to delete these users.
-    leases::wait_until(|| lending(vault, home, &start).is_empty()).await;
+    leases::wait_until(|| roles_with_leases(vault, env, &prefix).is_empty()).await;
     remove(vault, call, mount, "config").await?;
-    destroy_passwords(vault, call, &start).await
+    destroy_passwords(vault, call, &prefix).await
 }
 
 /// Destroys the passwords of administrators and of static roles whose names begin so: the next mount at this path has the same names. Whoever may
 /// not destroy one is told where it stands.
-async fn destroy_passwords(vault: &Vault, call: &Call, start: &str) -> Result<Vec<String>, Refusal> {
-    let kept = vault.door.view().state.passwords_of_databases(start);
+async fn destroy_passwords(vault: &Vault, call: &Call, prefix: &str) -> Result<Vec<String>, Refusal> {
+    let paths = vault.services.view().state.database_passwords(prefix);
     let mut warnings = Vec::new();
-    for path in kept {
+    for path in paths {
         let path = path.to_string();
-        let asked = v1::VersionsRequest { environment: HOME.to_owned(), path: path.clone(), versions: Vec::new(), all: true };
-        match client!(call.asker(), secrets_client::SecretsClient).destroy(asked).await {
+        let request =
+            v1::VersionsRequest { environment: VAULT_ENV.to_owned(), path: path.clone(), versions: Vec::new(), all: true };
+        match client!(call.requester(), secrets_client::SecretsClient).destroy(request).await {
             Err(status) if matches!(status.code(), Code::PermissionDenied | Code::FailedPrecondition) => {
-                warnings.push(format!("a password of this mount is still kept: destroy all versions of {HOME}:{path}"));
+                warnings.push(format!("a password of this mount is still kept: destroy all versions of {VAULT_ENV}:{path}"));
             }
-            destroyed => done_or(destroyed, Code::NotFound)?,
+            destroyed => ignore_code(destroyed, Code::NotFound)?,
         }
     }
     Ok(warnings)
 }
 
-fn asking(call: &Call, verb: Verb) -> Call {
-    let mut asked = call.with_body(Map::new());
-    asked.verb = verb;
-    asked
+fn empty_call(call: &Call, verb: Verb) -> Call {
+    let mut request = call.with_body(Map::new());
+    request.verb = verb;
+    request
 }
 
 async fn remove(vault: &Vault, call: &Call, mount: &Mount, kind: &str) -> Result<(), Refusal> {
-    let names = match answer(vault, &asking(call, Verb::List), mount, kind).await {
-        Ok(Answer::Enveloped(envelope)) => envelope.data["keys"].as_array().cloned().unwrap_or_default(),
+    let names = match route(vault, &empty_call(call, Verb::List), mount, kind).await {
+        Ok(Reply::Enveloped(envelope)) => envelope.data["keys"].as_array().cloned().unwrap_or_default(),
         Err(refusal) if refusal.code != axum::http::StatusCode::NOT_FOUND => return Err(refusal),
         _ => Vec::new(),
     };
     for name in names.iter().filter_map(Value::as_str) {
-        answer(vault, &asking(call, Verb::Delete), mount, &format!("{kind}/{name}")).await?;
+        route(vault, &empty_call(call, Verb::Delete), mount, &format!("{kind}/{name}")).await?;
     }
     Ok(())
 }
 
 /// Roles with this prefix that have leases.
-fn lending(vault: &Vault, environment: &str, start: &str) -> BTreeSet<String> {
-    let Ok(home) = EnvironmentName::parse(environment) else { return BTreeSet::new() };
-    vault.door.view().state.areas().leases.under(&home, start, "").map(|lease| lease.name.role().to_owned()).collect()
+fn roles_with_leases(vault: &Vault, environment: &str, prefix: &str) -> BTreeSet<String> {
+    let Ok(env) = EnvironmentName::parse(environment) else { return BTreeSet::new() };
+    vault.services.view().state.areas().leases.with_prefix(&env, prefix, "").map(|lease| lease.name.role().to_owned()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vault::mounts::Place;
+    use crate::vault::mounts::Location;
     use crate::vault::reply::Envelope;
     use crate::vault::settings_store::entry;
     use serde_json::json;
 
     #[tokio::test]
     async fn clients_know_the_names_of_a_mount_without_their_beginning() {
-        let place = Place { environment: HOME.to_owned(), folder: "database/team/db/".to_owned() };
+        let place = Location { environment: VAULT_ENV.to_owned(), folder: "database/team/db/".to_owned() };
         let about = entry([("type", DATABASE.to_owned())]);
-        let mount = Mount { path: "moved/".to_owned(), place, is_versioned: false, about };
-        let start = mount.names_begin();
+        let mount = Mount { path: "moved/".to_owned(), location: place, is_versioned: false, entry: about };
+        let start = mount.name_prefix();
         assert_eq!(start, "team.db.");
-        let call = Call::writing(json!({ "db_name": "orders" })).await;
-        assert_eq!(inside(&call, &mount, &start).body["db_name"], "team.db.orders");
+        let call = Call::test_write(json!({ "db_name": "orders" })).await;
+        assert_eq!(add_prefix(&call, &mount, &start).body["db_name"], "team.db.orders");
         let lease_id = format!("{CREDENTIALS}team.db.readers/184");
         let told = |data: Value| {
-            let told = outside(Envelope { data, lease_id: lease_id.clone(), ..Envelope::default() }.into(), &mount, &start);
-            if let Ok(Answer::Enveloped(envelope)) = told { (envelope.data, envelope.lease_id) } else { Default::default() }
+            let told = remove_prefix(Envelope { data, lease_id: lease_id.clone(), ..Envelope::default() }.into(), &mount, &start);
+            if let Ok(Reply::Enveloped(envelope)) = told { (envelope.data, envelope.lease_id) } else { Default::default() }
         };
         assert_eq!(
             told(json!({ "db_name": "team.db.orders" })),

@@ -1,12 +1,12 @@
 //! `database/roles/`: which credentials can be asked for. Statements of SQL are read for the one thing that Holdfast does by itself: giving
 //! the rights of a role.
 
-use super::{forget, verbatim_settings};
+use super::{delete_settings, verbatim_settings};
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;
-use crate::vault::reply::{Answer, Refusal, done_or};
-use crate::vault::verbatim_settings::{Form, Setting};
+use crate::vault::reply::{Refusal, Reply, ignore_code};
+use crate::vault::verbatim_settings::{JsonType, Setting};
 use crate::vault::{Vault, client};
 use node_domain::areas::leases::sets_default;
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName};
@@ -17,33 +17,33 @@ use serde_json::{Value, json};
 const KIND: &str = "roles";
 
 const SETTINGS: &[Setting] = &[
-    Setting::spelled("creation_statements", Form::Statements),
-    Setting::spelled("default_ttl", Form::Seconds),
-    Setting::spelled("max_ttl", Form::Seconds),
-    Setting::unused("renew_statements", Form::Statements, OWN_STATEMENTS),
-    Setting::unused("revocation_statements", Form::Statements, OWN_STATEMENTS),
-    Setting::unused("rollback_statements", Form::Statements, OWN_STATEMENTS),
-    Setting::unused("credential_config", Form::Object, OWN_PASSWORDS),
+    Setting::enforced("creation_statements", JsonType::Statements),
+    Setting::enforced("default_ttl", JsonType::Seconds),
+    Setting::enforced("max_ttl", JsonType::Seconds),
+    Setting::unused("renew_statements", JsonType::Statements, STATEMENTS_IGNORED),
+    Setting::unused("revocation_statements", JsonType::Statements, STATEMENTS_IGNORED),
+    Setting::unused("rollback_statements", JsonType::Statements, STATEMENTS_IGNORED),
+    Setting::unused("credential_config", JsonType::Object, PASSWORD_RULES_IGNORED),
 ];
-pub(super) const OWN_STATEMENTS: &str = "Holdfast manages users with its own statements";
-pub(super) const OWN_PASSWORDS: &str = "Holdfast generates passwords by its own rules";
+pub(super) const STATEMENTS_IGNORED: &str = "Holdfast manages users with its own statements";
+pub(super) const PASSWORD_RULES_IGNORED: &str = "Holdfast generates passwords by its own rules";
 
-pub(super) async fn list(call: &Call, environment: &str) -> Result<Answer, Refusal> {
-    Answer::keys(all(call, environment).await?.into_iter().map(|role| role.name).collect())
+pub(super) async fn list(call: &Call, environment: &str) -> Result<Reply, Refusal> {
+    Reply::keys(fetch_all(call, environment).await?.into_iter().map(|role| role.name).collect())
 }
 
-async fn all(call: &Call, environment: &str) -> Result<Vec<v1::CredentialRole>, Refusal> {
-    let asked = v1::ListCredentialRolesRequest { environment: environment.to_owned() };
-    Ok(client!(call.asker(), credentials_client::CredentialsClient).list_roles(asked).await?.into_inner().roles)
+async fn fetch_all(call: &Call, environment: &str) -> Result<Vec<v1::CredentialRole>, Refusal> {
+    let request = v1::ListCredentialRolesRequest { environment: environment.to_owned() };
+    Ok(client!(call.requester(), credentials_client::CredentialsClient).list_roles(request).await?.into_inner().roles)
 }
 
 async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::CredentialRole>, Refusal> {
-    Ok(all(call, environment).await?.into_iter().find(|role| role.name == name))
+    Ok(fetch_all(call, environment).await?.into_iter().find(|role| role.name == name))
 }
 
-pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
-    let role = find(call, environment, name).await?.ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported(&role))))
+pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
+    let role = find(call, environment, name).await?.ok_or_else(Refusal::not_found)?;
+    Ok(Reply::data(load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective_settings(&role))))
 }
 
 /// The TTL of new credentials if the role leaves it to its mount, and that has one. Otherwise 0.
@@ -54,22 +54,23 @@ pub(super) async fn ttl_ms_from_mount(
     mount: Option<&Mount>,
 ) -> Result<u64, Refusal> {
     let ms = |setting: &str| mount.map(|mount| mount.lease_seconds(setting).saturating_mul(1000)).filter(|ms| *ms > 0);
-    let known = || {
+    let find_role = || {
         let (environment, name) = (EnvironmentName::parse(environment).ok()?, CredsRoleName::parse(name).ok()?);
-        let view = vault.door.view();
+        let view = vault.services.view();
         let role = view.state.areas().leases.role(&environment, &name)?;
-        let (rights_of, ttl_ms, ttl_ms_max) = (role.rights_of.clone(), role.ttl_ms, role.ttl_ms_max);
-        Some(v1::CredentialRole { rights_of, ttl_ms, ttl_ms_max, ..Default::default() })
+        let (privileges, ttl_ms, ttl_ms_max) = (role.rights_of.clone(), role.ttl_ms, role.ttl_ms_max);
+        Some(v1::CredentialRole { rights_of: privileges, ttl_ms, ttl_ms_max, ..Default::default() })
     };
-    let Some((default_ms, role)) = ms("default_lease_ttl").and_then(|ms| Some((ms, known()?))) else { return Ok(0) };
-    let has_none = written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported(&role))["default_ttl"] == 0;
+    let Some((default_ms, role)) = ms("default_lease_ttl").and_then(|ms| Some((ms, find_role()?))) else { return Ok(0) };
+    let has_none = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?.overlay(effective_settings(&role))["default_ttl"]
+        == 0;
     Ok(if has_none { default_ms.min(role.ttl_ms_max).min(ms("max_lease_ttl").unwrap_or(u64::MAX)) } else { 0 })
 }
 
-fn reported(role: &v1::CredentialRole) -> Value {
+fn effective_settings(role: &v1::CredentialRole) -> Value {
     json!({
         "db_name": role.connection,
-        "creation_statements": [shown(&role.rights_of)],
+        "creation_statements": [format_statements(&role.rights_of)],
         "revocation_statements": [],
         "rollback_statements": [],
         "renew_statements": [],
@@ -80,22 +81,24 @@ fn reported(role: &v1::CredentialRole) -> Value {
     })
 }
 
-pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
-    let known = find(call, environment, name).await?;
-    let written = written(vault, call, (environment, KIND, name), SETTINGS).await?;
-    let request = known.as_ref().map_or_else(|| without_ttls(call), |known| written.completed(&reported(known)));
-    let (call, known) = (&request, known.unwrap_or_default());
+pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
+    let existing = find(call, environment, name).await?;
+    let verbatim = load_settings(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let request = existing
+        .as_ref()
+        .map_or_else(|| with_default_ttls(call), |existing| verbatim.complete_request(&effective_settings(existing)));
+    let (call, existing) = (&request, existing.unwrap_or_default());
     call.refuse_any(&["credential_type"], "Database users always get a password").map_err(Refusal::recorded)?;
     let statements = statements(call)?.replace("{{username}}", "{{name}}");
-    let rights_of = if statements.is_empty() {
-        known.rights_of
+    let privileges = if statements.is_empty() {
+        existing.rights_of
     } else {
         let why = "creation_statements: Holdfast creates the user itself, so only CREATE USER or CREATE ROLE with a password and an \
              expiry, and GRANT … TO \"{{name}}\" are allowed. With a GRANT, so are ALTER DEFAULT PRIVILEGES and ALTER ROLE … SET. \
              For other attributes, grant a database role that has them";
-        rights_of(&statements).or_else(|| granted(&statements)).ok_or_else(|| Refusal::bad(why).recorded())?
+        granted_role(&statements).or_else(|| parse_grants(&statements)).ok_or_else(|| Refusal::invalid(why).recorded())?
     };
-    let db_name = call.text("db_name")?.unwrap_or(known.connection);
+    let db_name = call.text("db_name")?.unwrap_or(existing.connection);
     // In Vault a role may wait for a connection, even one whose name none can have.
     let is_name = ConnectionName::parse(&db_name).is_ok();
     let connection = if is_name { db_name.clone() } else { to_holdfast(&db_name).replace('~', ":") };
@@ -103,27 +106,27 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         environment: environment.to_owned(),
         name: name.to_owned(),
         connection: connection.clone(),
-        rights_of,
-        ttl_ms: ttl_ms(call, "default_ttl")?.unwrap_or(known.ttl_ms),
-        ttl_ms_max: ttl_ms(call, "max_ttl")?.unwrap_or(known.ttl_ms_max),
+        rights_of: privileges,
+        ttl_ms: ttl_ms(call, "default_ttl")?.unwrap_or(existing.ttl_ms),
+        ttl_ms_max: ttl_ms(call, "max_ttl")?.unwrap_or(existing.ttl_ms_max),
         ..Default::default()
     };
-    let role = client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?.into_inner();
+    let role = client!(call.requester(), credentials_client::CredentialsClient).put_role(role).await?.into_inner();
     let mut request = call.rewritten(call.body.clone());
     if statements.is_empty() {
         // The role keeps its privileges.
         request.body.remove("creation_statements");
     }
-    written.store(&request, reported(&role)).await?;
-    let (view, home) = (vault.door.view(), EnvironmentName::parse(environment));
-    let is_there = home.is_ok_and(|home| view.state.rotation().of(&home).connections.contains_key(connection.as_str()));
-    let awaited = (!is_there).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
-    Ok(Answer::done(awaited.into_iter().collect()))
+    verbatim.store(&request, effective_settings(&role)).await?;
+    let (view, env) = (vault.services.view(), EnvironmentName::parse(environment));
+    let exists = env.is_ok_and(|env| view.state.rotation().environment(&env).connections.contains_key(connection.as_str()));
+    let warning = (!exists).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
+    Ok(Reply::done(warning.into_iter().collect()))
 }
 
 /// A TTL of the request. As in Vault, it may be longer than a lease can be.
 fn ttl_ms(call: &Call, name: &str) -> Result<Option<u64>, Refusal> {
-    let ms = call.span_ms(name)?;
+    let ms = call.duration_ms(name)?;
     if ms > Some(LEASE_MS_MAX) {
         call.warn(format!("{name} is longer than 32 days, which is the longest that a lease lasts"));
     }
@@ -131,18 +134,18 @@ fn ttl_ms(call: &Call, name: &str) -> Result<Option<u64>, Refusal> {
 }
 
 /// The request for a new role, with 0 for each TTL that it lacks.
-fn without_ttls(call: &Call) -> Call {
-    let unset = ["default_ttl", "max_ttl"].into_iter().filter(|name| call.sent(name).is_none());
+fn with_default_ttls(call: &Call) -> Call {
+    let unset = ["default_ttl", "max_ttl"].into_iter().filter(|name| call.peek(name).is_none());
     call.rewritten(call.body.clone().into_iter().chain(unset.map(|name| (name.to_owned(), 0.into()))).collect())
 }
 
-pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
-    let asked = v1::DeleteCredentialRoleRequest { environment: environment.to_owned(), name: name.to_owned() };
-    let deleted = client!(call.asker(), credentials_client::CredentialsClient).delete_role(asked).await;
+pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Reply, Refusal> {
+    let request = v1::DeleteCredentialRoleRequest { environment: environment.to_owned(), name: name.to_owned() };
+    let deleted = client!(call.requester(), credentials_client::CredentialsClient).delete_role(request).await;
     call.warn_all(deleted.as_ref().ok().and_then(|deleted| deleted.get_ref().warning_text(name)));
-    done_or(deleted, tonic::Code::NotFound)?;
-    forget(vault, call, (environment, KIND, name)).await?;
-    Ok(Answer::Nothing)
+    ignore_code(deleted, tonic::Code::NotFound)?;
+    delete_settings(vault, call, (environment, KIND, name)).await?;
+    Ok(Reply::NoContent)
 }
 
 /// One text, or a list. What is in it may have commas.
@@ -162,38 +165,38 @@ fn without_comments(sql: &str) -> String {
 }
 
 /// Words that may stand in the statement that makes the user: Holdfast does the same by itself.
-const PLAIN: &str = "WITH LOGIN INHERIT ENCRYPTED PASSWORD {{PASSWORD}} VALID UNTIL {{EXPIRATION}} IDENTIFIED BY \
+const CREATE_KEYWORDS: &str = "WITH LOGIN INHERIT ENCRYPTED PASSWORD {{PASSWORD}} VALID UNTIL {{EXPIRATION}} IDENTIFIED BY \
                      NOBYPASSRLS NOCREATEDB NOCREATEROLE NOREPLICATION NOSUPERUSER";
 
 /// The creation statements that clients are shown for the rights of a role.
-fn shown(rights_of: &str) -> String {
-    match rights_of.strip_prefix("GRANT") {
+fn format_statements(privileges: &str) -> String {
+    match privileges.strip_prefix("GRANT") {
         Some("") => "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}';".to_owned(),
-        Some(rest) if rest.starts_with(' ') => rights_of.to_owned(),
-        _ => format!("GRANT \"{rights_of}\" TO \"{{{{name}}}}\";"),
+        Some(rest) if rest.starts_with(' ') => privileges.to_owned(),
+        _ => format!("GRANT \"{privileges}\" TO \"{{{{name}}}}\";"),
     }
 }
 
 /// The statements that grant privileges, followed by those that set defaults. All others must only create the user. The result is the word
 /// `GRANT` where there are none.
-fn granted(statements: &str) -> Option<String> {
+fn parse_grants(statements: &str) -> Option<String> {
     let (mut grants, mut defaults) = (Vec::new(), Vec::new());
     for statement in statements.split(';') {
         let words: Vec<&str> = statement.split_whitespace().collect();
         let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
         // The statements are joined to one line, where a comment would hide all that follows.
-        let is_kept = statement.contains("{{name}}") && !["{{password}}", "--"].iter().any(|other| statement.contains(*other));
+        let is_allowed = statement.contains("{{name}}") && !["{{password}}", "--"].iter().any(|other| statement.contains(*other));
         match upper.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
             // MySQL needs no flush after CREATE USER or GRANT.
             [] | ["FLUSH", "PRIVILEGES"] => {}
-            ["GRANT", ..] if is_kept => grants.push(format!("GRANT {}", words[1..].join(" "))),
-            ["ALTER", ..] if is_kept && sets_default(statement) => {
+            ["GRANT", ..] if is_allowed => grants.push(format!("GRANT {}", words[1..].join(" "))),
+            ["ALTER", ..] if is_allowed && sets_default(statement) => {
                 defaults.push(statement.trim().replace(['\n', '\r', '\t'], " "))
             }
-            ["CREATE", .., "IN", "ROLE", _] if rights_of(statement).is_some() => {
+            ["CREATE", .., "IN", "ROLE", _] if granted_role(statement).is_some() => {
                 grants.push(format!("GRANT {} TO \"{{{{name}}}}\"", words.last()?));
             }
-            ["CREATE", ..] if rights_of(&format!("{statement}; GRANT x TO \"{{{{name}}}}\"")).is_some() => {}
+            ["CREATE", ..] if granted_role(&format!("{statement}; GRANT x TO \"{{{{name}}}}\"")).is_some() => {}
             _ => return None,
         }
     }
@@ -204,21 +207,21 @@ fn granted(statements: &str) -> Option<String> {
 }
 
 /// The role whose rights these statements give. Making the user itself may be among them, and nothing else.
-fn rights_of(statements: &str) -> Option<String> {
+fn granted_role(statements: &str) -> Option<String> {
     let mut roles = Vec::new();
     for statement in statements.split(';').filter(|statement| !statement.trim().is_empty()) {
         // MySQL writes 'name'@'%'.
-        let plain = |word: &str| word.split('@').next().unwrap_or_default().trim_matches(['"', '\'', '`']).to_owned();
-        let words: Vec<String> = statement.split_whitespace().map(plain).collect();
+        let unquote = |word: &str| word.split('@').next().unwrap_or_default().trim_matches(['"', '\'', '`']).to_owned();
+        let words: Vec<String> = statement.split_whitespace().map(unquote).collect();
         let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
         let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
-        let are_plain = |options: &[&str]| options.iter().all(|option| PLAIN.split(' ').any(|word| word == *option));
+        let are_allowed = |options: &[&str]| options.iter().all(|option| CREATE_KEYWORDS.split(' ').any(|word| word == *option));
         match upper.as_slice() {
             ["GRANT", _, "TO", "{{NAME}}"] => roles.push(words[1].clone()),
-            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ .., "IN", "ROLE", _] if are_plain(options) => {
+            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ .., "IN", "ROLE", _] if are_allowed(options) => {
                 roles.extend(words.last().cloned())
             }
-            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ ..] if are_plain(options) => {}
+            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ ..] if are_allowed(options) => {}
             _ => return None,
         }
     }
@@ -233,19 +236,19 @@ mod tests {
     fn rights_are_taken_as_they_are_granted_and_nothing_besides() {
         let made = "CREATE USER \"{{name}}\" WITH PASSWORD '{{password}}'; ";
         let all = "GRANT ALL PRIVILEGES ON DATABASE \"postgres\" to \"{{name}}\"";
-        assert_eq!(granted(&format!("{made}{all};")), Some(all.to_owned()));
+        assert_eq!(parse_grants(&format!("{made}{all};")), Some(all.to_owned()));
         assert_eq!(
-            (granted(made), granted("DROP TABLE a"), granted(&format!("{made}{all}; DROP TABLE a"))),
+            (parse_grants(made), parse_grants("DROP TABLE a"), parse_grants(&format!("{made}{all}; DROP TABLE a"))),
             (Some("GRANT".into()), None, None)
         );
-        assert_eq!(granted("GRANT a -- only\n TO \"{{name}}\""), None);
-        assert_eq!(shown(all), all);
+        assert_eq!(parse_grants("GRANT a -- only\n TO \"{{name}}\""), None);
+        assert_eq!(format_statements(all), all);
     }
 
     #[test]
     fn lines_of_comments_are_skipped() {
         let sql = "-- read only; no writes\n  -- GRANT writers TO \"{{name}}\";\nGRANT readers TO \"{{name}}\";";
-        assert_eq!(rights_of(&without_comments(sql)), Some("readers".into()));
+        assert_eq!(granted_role(&without_comments(sql)), Some("readers".into()));
     }
 
     #[test]
@@ -253,21 +256,21 @@ mod tests {
         let path = "ALTER ROLE \"{{name}}\" SET search_path = shop";
         let future = "alter default privileges in schema shop grant select on tables to \"{{name}}\"";
         let statements = format!("CREATE ROLE \"{{{{name}}}}\" LOGIN IN ROLE \"Shop\"; {path}; {future}; FLUSH PRIVILEGES;");
-        assert_eq!(granted(&statements), Some(format!("GRANT \"Shop\" TO \"{{{{name}}}}\"; {path}; {future}")));
+        assert_eq!(parse_grants(&statements), Some(format!("GRANT \"Shop\" TO \"{{{{name}}}}\"; {path}; {future}")));
         for other in [
             "ALTER ROLE \"{{name}}\" RENAME TO kept",
             "ALTER ROLE \"{{name}}\" SUPERUSER",
             "ALTER ROLE postgres SET role = \"{{name}}\"",
             "ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO public, other",
         ] {
-            assert_eq!(granted(&format!("GRANT a TO \"{{{{name}}}}\"; {other}")), None, "{other}");
+            assert_eq!(parse_grants(&format!("GRANT a TO \"{{{{name}}}}\"; {other}")), None, "{other}");
         }
     }
 
     #[test]
     fn the_rights_of_one_role_are_understood_and_nothing_else_is_left_out() {
         let made = "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'";
-        let read = |text: &str| rights_of(text);
+        let read = |text: &str| granted_role(text);
         assert_eq!(read("GRANT readers TO \"{{name}}\";"), Some("readers".into()));
         assert_eq!(read(&format!("{made}; GRANT \"readers\" TO \"{{{{name}}}}\"")), Some("readers".into()));
         assert_eq!(read(&format!("{made} NOSUPERUSER NOCREATEDB IN ROLE readers;")), Some("readers".into()));

@@ -1,12 +1,12 @@
 //! Passwords in databases that somebody wants changed now.
 
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_domain::ids::EnvironmentName;
 use node_domain::rotation::Run;
-use node_services::rotation::PATIENCE;
+use node_services::rotation::WAIT_TIMEOUT;
 use proto::v1;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,76 +14,76 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 /// How the old password ends when clients of Vault change one: at once, and another change can follow.
-pub(super) const AT_ONCE: &str = "immediate";
+pub(super) const NO_GRACE: &str = "immediate";
 /// How often it is looked whether a change is done.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The schedules by which secrets of an environment change, as far as the caller may see them.
 pub(super) async fn schedules(call: &Call, environment: &str) -> Result<Vec<v1::Schedule>, Refusal> {
-    let asked = v1::ListSchedulesRequest { environment: environment.to_owned() };
-    Ok(client!(call.asker(), schedules_client::SchedulesClient).list(asked).await?.into_inner().schedules)
+    let request = v1::ListSchedulesRequest { environment: environment.to_owned() };
+    Ok(client!(call.requester(), schedules_client::SchedulesClient).list(request).await?.into_inner().schedules)
 }
 
 /// A secret whose password is changed.
-struct Changing<'a> {
+struct Rotation<'a> {
     vault: &'a Vault,
     call: &'a Call,
     environment: &'a str,
     path: &'a str,
-    until: Instant,
+    deadline: Instant,
 }
 
 /// Changes the password that stands at a path, and answers when readers have the new one.
-pub(super) async fn change(vault: &Vault, call: &Call, environment: &str, path: &str) -> Result<Answer, Refusal> {
-    let changing = Changing { vault, call, environment, path, until: Instant::now() + PATIENCE };
-    let before = changing.newest();
-    let mut asked = changing.ask().await;
-    let is_early = asked.as_ref().is_err_and(|status| status.code() == Code::FailedPrecondition);
-    if is_early && changing.is_free().await {
-        asked = changing.ask().await;
+pub(super) async fn rotate_now(vault: &Vault, call: &Call, environment: &str, path: &str) -> Result<Reply, Refusal> {
+    let rotation = Rotation { vault, call, environment, path, deadline: Instant::now() + WAIT_TIMEOUT };
+    let before = rotation.newest_version();
+    let mut started = rotation.start().await;
+    let is_busy = started.as_ref().is_err_and(|status| status.code() == Code::FailedPrecondition);
+    if is_busy && rotation.wait_until_idle().await {
+        started = rotation.start().await;
     }
-    asked?;
-    let failures = changing.failures();
-    while changing.newest() <= before {
-        if changing.failures() > failures || Instant::now() > changing.until {
+    started?;
+    let failures = rotation.failures();
+    while rotation.newest_version() <= before {
+        if rotation.failures() > failures || Instant::now() > rotation.deadline {
             let why = format!("{environment}:{path} has no new password yet: `holdfast rotate status` says why");
             return Err(Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, vec![why]).recorded());
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
-impl Changing<'_> {
-    async fn ask(&self) -> Result<(), Status> {
+impl Rotation<'_> {
+    async fn start(&self) -> Result<(), Status> {
         let (environment, paths) = (self.environment.to_owned(), vec![self.path.to_owned()]);
-        let asked = v1::RotateNowRequest { environment, paths, ..Default::default() };
-        client!(self.call.asker(), rotations_client::RotationsClient).now(asked).await.map(drop)
+        let request = v1::RotateNowRequest { environment, paths, ..Default::default() };
+        client!(self.call.requester(), rotations_client::RotationsClient).now(request).await.map(drop)
     }
 
     /// The number of the newest version.
-    fn newest(&self) -> Option<u64> {
+    fn newest_version(&self) -> Option<u64> {
         Some(self.vault.environment(self.environment)?.secrets.get(self.path)?.newest)
     }
 
     /// The change that is under way, or ends.
-    fn run(&self) -> Option<Arc<Run>> {
-        let (view, home) = (self.vault.door.view(), EnvironmentName::parse(self.environment).ok()?);
-        let secret = view.state.environment(&home).ok()?.secrets.get(self.path)?;
-        view.state.rotation().of(&home).runs.get(&secret.id).cloned()
+    fn current_run(&self) -> Option<Arc<Run>> {
+        let (view, env) = (self.vault.services.view(), EnvironmentName::parse(self.environment).ok()?);
+        let secret = view.state.environment(&env).ok()?.secrets.get(self.path)?;
+        view.state.rotation().environment(&env).runs.get(&secret.id).cloned()
     }
 
     fn failures(&self) -> u32 {
-        self.run().map_or(0, |run| run.failures)
+        self.current_run().map_or(0, |run| run.failures)
     }
 
     /// Whether no change is in the way, after a moment for the end of one whose old password ends at once.
-    async fn is_free(&self) -> bool {
-        while let Some(run) = self.run() {
-            if run.beginning.grace_ms.1 > 0 || Instant::now() > self.until {
+    async fn wait_until_idle(&self) -> bool {
+        while let Some(run) = self.current_run() {
+            if run.beginning.grace_ms.1 > 0 || Instant::now() > self.deadline {
                 return false;
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         true
     }

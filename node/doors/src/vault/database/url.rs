@@ -9,7 +9,7 @@ pub(super) struct Address {
     /// `host:port`.
     pub(super) server: String,
     pub(super) database: String,
-    pub(super) is_plain: bool,
+    pub(super) tls_off: bool,
 }
 
 impl Address {
@@ -20,8 +20,8 @@ impl Address {
     pub(super) fn parse(url: &str, port: u16) -> Result<Address, String> {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
         let rest = rest.rsplit_once('@').map_or(rest, |(_, rest)| rest);
-        let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
-        let (server, database) = place.split_once('/').unwrap_or((place, ""));
+        let (location, options) = rest.split_once('?').unwrap_or((rest, ""));
+        let (server, database) = location.split_once('/').unwrap_or((location, ""));
         let server = server.strip_prefix("tcp(").and_then(|server| server.strip_suffix(')')).unwrap_or(server);
         if server.is_empty() || server.contains(['(', '{', ' ', ',']) {
             return Err(
@@ -30,25 +30,25 @@ impl Address {
         }
         let has_port = server.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let server = if has_port { server.to_owned() } else { format!("{server}:{port}") };
-        let is_plain = options.split('&').any(|option| ["sslmode=disable", "tls=false"].contains(&option));
-        Ok(Address { server, database: database.to_owned(), is_plain })
+        let tls_off = options.split('&').any(|option| ["sslmode=disable", "tls=false"].contains(&option));
+        Ok(Address { server, database: database.to_owned(), tls_off })
     }
 
     /// As clients of Vault are shown it.
-    pub(super) fn show(&self, kind: &str) -> String {
-        let Address { server, database, is_plain } = self;
-        let (start, place, plain) = match kind {
+    pub(super) fn to_url(&self, kind: &str) -> String {
+        let Address { server, database, tls_off } = self;
+        let (scheme, location, no_tls) = match kind {
             "mysql" => ("", format!("tcp({server})"), "?tls=false"),
             "redis" => ("redis://", server.clone(), "?tls=false"),
             _ => ("postgresql://", server.clone(), "?sslmode=disable"),
         };
-        let options = if *is_plain { plain } else { "" };
-        format!("{start}{{{{username}}}}:{{{{password}}}}@{place}/{database}{options}")
+        let options = if *tls_off { no_tls } else { "" };
+        format!("{scheme}{{{{username}}}}:{{{{password}}}}@{location}/{database}{options}")
     }
 }
 
 /// PostgreSQL's `host=db user={{username}} dbname=orders` as a URL. Anything else is returned unchanged, also if it has quoted values.
-pub(super) fn normalized(text: String) -> String {
+pub(super) fn normalize(text: String) -> String {
     let is_key = |key: &str| key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
     let pairs = text
         .split_whitespace()
@@ -63,9 +63,9 @@ pub(super) fn normalized(text: String) -> String {
         return text;
     }
     let [user, password] = [user, password].map(|value| value.replace('%', "%25").replace(':', "%3A"));
-    let after = |mark: char, value: &str| if value.is_empty() { String::new() } else { format!("{mark}{value}") };
+    let prefixed = |separator: char, value: &str| if value.is_empty() { String::new() } else { format!("{separator}{value}") };
     let options = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join("&");
-    format!("postgresql://{user}{}@{host}{}/{database}{}", after(':', &password), after(':', port), after('?', &options))
+    format!("postgresql://{user}{}@{host}{}/{database}{}", prefixed(':', &password), prefixed(':', port), prefixed('?', &options))
 }
 
 /// The names of the options in a connection URL that Holdfast does not use. `has_ca`: the connection has a CA certificate.
@@ -95,12 +95,12 @@ pub(super) fn unused_options(url: &str, has_ca: bool) -> Result<Vec<&str>, Strin
 }
 
 /// User and password of the administrator, where they stand in an address themselves, and not as `{{username}}` and `{{password}}`.
-pub(super) fn login_of(url: &str) -> Option<[String; 2]> {
+pub(super) fn parse_credentials(url: &str) -> Option<[String; 2]> {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let (user, password) = rest.rsplit_once('@')?.0.split_once(':')?;
     let decode = |text: &str| percent_decode_str(text).decode_utf8().ok().map(|text| text.into_owned());
-    let is_said = !user.is_empty() && !password.is_empty() && ![user, password].iter().any(|text| text.contains("{{"));
-    if is_said { Some([decode(user)?, decode(password)?]) } else { None }
+    let is_literal = !user.is_empty() && !password.is_empty() && ![user, password].iter().any(|text| text.contains("{{"));
+    if is_literal { Some([decode(user)?, decode(password)?]) } else { None }
 }
 
 /// Whether a URL may contain a password, rather than the placeholder for one. Such a URL is never shown again.
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn an_administrator_may_stand_in_the_address() {
-        let read = |url: &str| login_of(url).map(|login| login.join(" "));
+        let read = |url: &str| parse_credentials(url).map(|login| login.join(" "));
         assert_eq!(read("postgres://ana:p%40ss@db/orders?sslmode=disable"), Some("ana p@ss".to_owned()));
         assert_eq!(read("ana:pass@tcp(db:3306)/"), Some("ana pass".to_owned()));
         for none in ["postgresql://{{username}}:{{password}}@db/orders", "postgresql://db:5432/orders", "postgres://ana@db/"] {
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn an_address_is_read_without_its_administrator() {
-        let read = |url: &str| Address::parse(url, 5432).map(|address| (address.server, address.database, address.is_plain));
+        let read = |url: &str| Address::parse(url, 5432).map(|address| (address.server, address.database, address.tls_off));
         let found = |server: &str, database: &str, is_plain| Ok((server.to_owned(), database.to_owned(), is_plain));
         assert_eq!(
             read("postgresql://{{username}}:{{password}}@db:6000/orders?sslmode=disable"),
@@ -150,14 +150,14 @@ mod tests {
 
     #[test]
     fn keywords_and_values_mean_the_same_as_a_url() {
-        let url = |text: &str| normalized(text.to_owned());
+        let url = |text: &str| normalize(text.to_owned());
         assert_eq!(
             url("host=db port=6000 user={{username}} password={{password}} dbname=orders sslmode=disable"),
             "postgresql://{{username}}:{{password}}@db:6000/orders?sslmode=disable"
         );
         let with_login = url("user=ana password=p@s:s%40 host=db"); // holdfast:allow
         assert!(may_hold_password(&with_login));
-        assert_eq!(login_of(&with_login), Some(["ana".to_owned(), "p@s:s%40".to_owned()]));
+        assert_eq!(parse_credentials(&with_login), Some(["ana".to_owned(), "p@s:s%40".to_owned()]));
         for other in
             ["postgres://db/?host=x", "host=db password='a b'", "host=/run/postgresql", "host=db application_name=a@b", ""]
         {
@@ -169,8 +169,8 @@ mod tests {
     fn what_is_shown_reads_back() {
         for (kind, start) in [("postgres", "postgresql://{{"), ("mysql", "{{"), ("redis", "redis://{{")] {
             for is_plain in [true, false] {
-                let address = Address { server: "db:5432".into(), database: "orders".into(), is_plain };
-                let shown = address.show(kind);
+                let address = Address { server: "db:5432".into(), database: "orders".into(), tls_off: is_plain };
+                let shown = address.to_url(kind);
                 assert!(shown.starts_with(start), "{shown}");
                 assert_eq!(Address::parse(&shown, 1), Ok(address));
             }

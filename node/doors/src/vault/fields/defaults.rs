@@ -45,7 +45,7 @@ const DEFAULTS: [(&str, &[&str]); 21] = [
 ];
 
 /// Whether a field is empty, or has the value that it has by default.
-pub(super) fn asks_for_nothing(name: &str, value: &Value) -> bool {
+pub(super) fn is_default(name: &str, value: &Value) -> bool {
     let printed;
     let text = match value {
         Value::Null => return true,

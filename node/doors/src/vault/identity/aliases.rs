@@ -1,13 +1,13 @@
 //! `identity/entity-alias/` and `identity/group-alias/`: the names by which ways to log in know entities and groups.
 
-use super::context::{Book, Planned, new_id, shown};
+use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
 use super::scope::Scope;
-use crate::vault::auth::{principals_of, warning_for_alias};
+use crate::vault::auth::{alias_principals, warning_for_alias};
 use crate::vault::call::Verb;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use node_domain::areas::entities::{
-    About, Alias, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry, GROUPS_FOLDER, Group, Owned,
+    Alias, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry, EntryAndBody, EntryBody, GROUPS_FOLDER, Group,
 };
 use node_domain::ids::PrincipalName;
 use node_domain::limits::ALIAS_PRINCIPALS_MAX;
@@ -16,206 +16,212 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) async fn answer(book: &Book<'_>, rest: &[&str], is_of_group: bool) -> Result<Answer, Refusal> {
-    match (rest, book.call.verb) {
-        ([], Verb::Write) => write(book, &book.call.text("id")?.unwrap_or_default(), is_of_group).await,
-        (["id", id], Verb::Write) => write(book, id, is_of_group).await,
+pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str], is_group: bool) -> Result<Reply, Refusal> {
+    match (rest, ctx.call.verb) {
+        ([], Verb::Write) => write(ctx, &ctx.call.text("id")?.unwrap_or_default(), is_group).await,
+        (["id", id], Verb::Write) => write(ctx, id, is_group).await,
         (["id"], Verb::List) => {
-            let is_meant = |entry: &Entry| entry.alias().is_some_and(|alias| alias.is_of_group == is_of_group);
-            response::list(book, reading(is_of_group), &book.all(is_of_group), is_meant, false).await
+            let include = |entry: &Entry| entry.alias().is_some_and(|alias| alias.is_of_group == is_group);
+            response::list(ctx, read_operation(is_group), &ctx.folder(is_group), include, false).await
         }
         (["id", id], Verb::Read) => {
-            let whose = |known: &Entities| find(known, &book.scope, id, is_of_group).map(|(_, alias)| alias.of);
-            let view = book.look(reading(is_of_group), &book.all(is_of_group), whose).await?;
-            let found = find(&view.state.areas().entities, &book.scope, id, is_of_group);
-            let (entry, alias) = found.ok_or_else(Refusal::missing)?;
-            Ok(Answer::data(response::by_itself(response::alias(&Mounts::of(book), entry, alias))))
+            let find_owner = |entities: &Entities| find(entities, &ctx.scope, id, is_group).map(|(_, alias)| alias.of);
+            let view = ctx.authorize_read(read_operation(is_group), &ctx.folder(is_group), find_owner).await?;
+            let found = find(&view.state.areas().entities, &ctx.scope, id, is_group);
+            let (entry, alias) = found.ok_or_else(Refusal::not_found)?;
+            Ok(Reply::data(response::with_namespace(response::alias(&Mounts::new(ctx), entry, alias))))
         }
-        (["id", id], Verb::Delete) => delete(book, id, is_of_group).await,
+        (["id", id], Verb::Delete) => delete(ctx, id, is_group).await,
         (["id", ..] | [], _) => Err(Refusal::unsupported_operation()),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-fn reading(is_of_group: bool) -> Operation {
-    if is_of_group { Operation::GroupRead } else { Operation::EntityRead }
+fn read_operation(is_group: bool) -> Operation {
+    if is_group { Operation::GroupRead } else { Operation::EntityRead }
 }
 
-fn writing(is_of_group: bool) -> Operation {
-    if is_of_group { Operation::GroupPut } else { Operation::EntityPut }
+fn write_operation(is_group: bool) -> Operation {
+    if is_group { Operation::GroupPut } else { Operation::EntityPut }
 }
 
 /// How rules name the entity or group that has an alias.
-fn subject(known: &Entities, is_of_group: bool, owner: EntityId) -> Option<String> {
-    Some(format!("{}{}", if is_of_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, known.entry(owner)?.name()))
+fn subject(entities: &Entities, is_group: bool, owner: EntityId) -> Option<String> {
+    Some(format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, entities.entry(owner)?.name()))
 }
 
-fn find<'a>(known: &'a Entities, scope: &Scope, id: &str, is_of_group: bool) -> Option<Owned<'a, Alias>> {
-    known.alias(scope.entry(known, id)?.id).filter(|(_, alias)| alias.is_of_group == is_of_group)
+fn find<'a>(entities: &'a Entities, scope: &Scope, id: &str, is_group: bool) -> Option<EntryAndBody<'a, Alias>> {
+    entities.alias(scope.entry(entities, id)?.id).filter(|(_, alias)| alias.is_of_group == is_group)
 }
 
-async fn delete(book: &Book<'_>, id: &str, is_of_group: bool) -> Result<Answer, Refusal> {
-    let plan = |known: &Entities| {
-        let Some((entry, alias)) = find(known, &book.scope, id, is_of_group) else { return Ok(Planned::nothing()) };
-        let subject = subject(known, is_of_group, alias.of).unwrap_or_default();
-        Ok(Planned { subject, changes: vec![Change::Drop(entry.id)], answer: Answer::Nothing })
+async fn delete(ctx: &IdentityContext<'_>, id: &str, is_group: bool) -> Result<Reply, Refusal> {
+    let plan = |entities: &Entities| {
+        let Some((entry, alias)) = find(entities, &ctx.scope, id, is_group) else { return Ok(Plan::empty()) };
+        let subject = subject(entities, is_group, alias.of).unwrap_or_default();
+        Ok(Plan { subject, changes: vec![Change::Drop(entry.id)], reply: Reply::NoContent })
     };
-    book.change(writing(is_of_group), &book.all(is_of_group), plan).await
+    ctx.change(write_operation(is_group), &ctx.folder(is_group), plan).await
 }
 
 /// What a client says of an alias.
-struct Wish {
+struct AliasSpec {
     id: String,
-    is_of_group: bool,
+    is_group: bool,
     /// How rules name an owner that is yet to be created.
-    all: String,
+    default_subject: String,
     /// The id of the entity or group that gets it.
     owner: Option<String>,
     mount: Option<String>,
     name: Option<String>,
     metadata: Option<BTreeMap<String, String>>,
     /// Ids for a new alias, and for a new entity or group if the client names none.
-    new: [EntityId; 2],
+    new_ids: [EntityId; 2],
 }
 
-async fn write(book: &Book<'_>, id: &str, is_of_group: bool) -> Result<Answer, Refusal> {
-    let text = |name: &str| book.call.nonempty_text(name);
-    let wish = Wish {
+async fn write(ctx: &IdentityContext<'_>, id: &str, is_group: bool) -> Result<Reply, Refusal> {
+    let text = |name: &str| ctx.call.nonempty_text(name);
+    let spec = AliasSpec {
         id: id.to_owned(),
-        is_of_group,
-        all: book.all(is_of_group),
+        is_group,
+        default_subject: ctx.folder(is_group),
         owner: text("canonical_id")?.or(text("entity_id")?),
         mount: text("mount_accessor")?,
         name: text("name")?,
-        metadata: book.pairs("custom_metadata")?,
-        new: [new_id(), new_id()],
+        metadata: ctx.string_map("custom_metadata")?,
+        new_ids: [new_id(), new_id()],
     };
-    let mounts = Mounts::of(book);
+    let mounts = Mounts::new(ctx);
     let principals = |mount: &str, name: &str| match mounts.find(mount) {
-        Some((kind, path)) if !is_of_group => principals_of(book.vault, kind, path, name),
+        Some((kind, path)) if !is_group => alias_principals(ctx.vault, kind, path, name),
         _ => Vec::new(),
     };
-    let plan = |known: &Entities| written(known, &wish, &mounts, &principals);
-    let mut answer = book.change(writing(is_of_group), &book.all(is_of_group), plan).await?;
-    let mount = wish.mount.as_deref().filter(|_| !is_of_group).and_then(|mount| mounts.find(mount));
-    if let (Answer::Enveloped(envelope), Some((kind, path))) = (&mut answer, mount) {
-        envelope.warnings.extend(warning_for_alias(book.vault, kind, path));
+    let plan = |entities: &Entities| plan_write(entities, &spec, &mounts, &principals);
+    let mut reply = ctx.change(write_operation(is_group), &ctx.folder(is_group), plan).await?;
+    let mount = spec.mount.as_deref().filter(|_| !is_group).and_then(|mount| mounts.find(mount));
+    if let (Reply::Enveloped(envelope), Some((kind, path))) = (&mut reply, mount) {
+        envelope.warnings.extend(warning_for_alias(ctx.vault, kind, path));
     }
-    Ok(answer)
+    Ok(reply)
 }
 
-fn written(
-    known: &Entities,
-    wish: &Wish,
+fn plan_write(
+    entities: &Entities,
+    spec: &AliasSpec,
     mounts: &Mounts,
     principals: &dyn Fn(&str, &str) -> Vec<PrincipalName>,
-) -> Result<Planned, Refusal> {
-    let before = match wish.id.as_str() {
+) -> Result<Plan, Refusal> {
+    let before = match spec.id.as_str() {
         "" => None,
-        id => Some(find(known, &mounts.scope, id, wish.is_of_group).ok_or_else(|| Refusal::bad("invalid alias ID provided"))?),
+        id => {
+            Some(find(entities, &mounts.scope, id, spec.is_group).ok_or_else(|| Refusal::invalid("invalid alias ID provided"))?)
+        }
     };
-    let mount = wish.mount.clone().or(before.map(|(_, alias)| alias.mount.clone()));
-    let name = wish.name.clone().or(before.map(|(_, alias)| alias.name.clone()));
+    let mount = spec.mount.clone().or(before.map(|(_, alias)| alias.mount.clone()));
+    let name = spec.name.clone().or(before.map(|(_, alias)| alias.name.clone()));
     let (Some(mount), Some(name)) = (mount, name) else {
-        return Err(Refusal::bad("'id' or 'mount_accessor' and 'name' must be provided"));
+        return Err(Refusal::invalid("'id' or 'mount_accessor' and 'name' must be provided"));
     };
     if !mounts.has(&mount) {
-        return Err(Refusal::bad(format!("invalid mount accessor {mount:?}")));
+        return Err(Refusal::invalid(format!("invalid mount accessor {mount:?}")));
     }
-    let same = known.login(wish.is_of_group, &mount, &name);
-    if let (Some((entry, _)), Some((same, _))) = (before, same)
-        && entry.id != same.id
+    let by_name = entities.alias_at(spec.is_group, &mount, &name);
+    if let (Some((entry, _)), Some((by_name, _))) = (before, by_name)
+        && entry.id != by_name.id
     {
-        return Err(Refusal::bad("alias with combination of mount accessor and name already exists"));
+        return Err(Refusal::invalid("alias with combination of mount accessor and name already exists"));
     }
     // An alias at a mount of the namespace may be one that the cluster's administrator gave to an entity or group outside it.
-    if same.is_some_and(|(entry, _)| !mounts.scope.has(known, entry)) {
-        return Err(Refusal::bad("alias with combination of mount accessor and name already exists outside this namespace"));
+    if by_name.is_some_and(|(entry, _)| !mounts.scope.contains(entities, entry)) {
+        return Err(Refusal::invalid("alias with combination of mount accessor and name already exists outside this namespace"));
     }
-    let before = before.or(same);
+    let before = before.or(by_name);
     let mut changes = Vec::new();
-    let of = owner(known, &mounts.scope, wish, before, &mut changes)?;
+    let owner_id = resolve_owner(entities, &mounts.scope, spec, before, &mut changes)?;
     let after = Alias {
-        of,
-        is_of_group: wish.is_of_group,
-        metadata: wish.metadata.clone().or(before.map(|(_, alias)| alias.metadata.clone())).unwrap_or_default(),
+        of: owner_id,
+        is_of_group: spec.is_group,
+        metadata: spec.metadata.clone().or(before.map(|(_, alias)| alias.metadata.clone())).unwrap_or_default(),
         merged_from: before.map(|(_, alias)| alias.merged_from.clone()).unwrap_or_default(),
-        principals: holders(known, before, (of, &mount, &name), principals(&mount, &name)),
+        principals: bind_principals(entities, before, (owner_id, &mount, &name), principals(&mount, &name)),
         mount,
         name,
     };
     if before.is_some_and(|(_, alias)| *alias == after) {
-        return Ok(Planned::nothing());
+        return Ok(Plan::empty());
     }
-    let others = known.aliases_of(of).filter(|(entry, _)| before.is_none_or(|(before, _)| before.id != entry.id));
+    let others = entities.aliases_of(owner_id).filter(|(entry, _)| before.is_none_or(|(before, _)| before.id != entry.id));
     for (entry, other) in others {
-        if wish.is_of_group {
+        if spec.is_group {
             // A group has one, and this is it from now on.
             changes.push(Change::Drop(entry.id));
         } else if other.mount == after.mount {
-            return Err(Refusal::bad("Alias already exists for requested entity and mount accessor"));
+            return Err(Refusal::invalid("Alias already exists for requested entity and mount accessor"));
         }
     }
-    let id = before.map_or(wish.new[0], |(entry, _)| entry.id);
-    let subject = subject(known, wish.is_of_group, of).unwrap_or_else(|| wish.all.clone());
-    let entry =
-        before.map_or_else(|| Entry::new(id, About::Alias(after.clone())), |(entry, _)| entry.next(About::Alias(after.clone())));
+    let id = before.map_or(spec.new_ids[0], |(entry, _)| entry.id);
+    let subject = subject(entities, spec.is_group, owner_id).unwrap_or_else(|| spec.default_subject.clone());
+    let entry = before.map_or_else(
+        || Entry::new(id, EntryBody::Alias(after.clone())),
+        |(entry, _)| entry.next_version(EntryBody::Alias(after.clone())),
+    );
     changes.push(Change::Put(Arc::new(entry)));
-    Ok(Planned { subject, changes, answer: Answer::data(json!({ "id": shown(id), "canonical_id": shown(of) })) })
+    Ok(Plan { subject, changes, reply: Reply::data(json!({ "id": format_id(id), "canonical_id": format_id(owner_id) })) })
 }
 
 /// Whose the alias is: whom the client names, whose it was, or somebody new.
-fn owner(
-    known: &Entities,
+fn resolve_owner(
+    entities: &Entities,
     scope: &Scope,
-    wish: &Wish,
-    before: Option<Owned<'_, Alias>>,
+    spec: &AliasSpec,
+    before: Option<EntryAndBody<'_, Alias>>,
     changes: &mut Vec<Change>,
 ) -> Result<EntityId, Refusal> {
-    if let Some(owner) = &wish.owner {
-        let id = scope.entry(known, owner).map(|entry| entry.id);
-        if !wish.is_of_group {
-            return id.filter(|id| known.entity(*id).is_some()).ok_or_else(|| Refusal::bad("invalid canonical ID"));
+    if let Some(owner) = &spec.owner {
+        let id = scope.entry(entities, owner).map(|entry| entry.id);
+        if !spec.is_group {
+            return id.filter(|id| entities.entity(*id).is_some()).ok_or_else(|| Refusal::invalid("invalid canonical ID"));
         }
         let (entry, group) =
-            id.and_then(|id| known.group(id)).ok_or_else(|| Refusal::bad("invalid group ID given in 'canonical_id'"))?;
-        return if group.is_external { Ok(entry.id) } else { Err(Refusal::bad("alias can't be set on an internal group")) };
+            id.and_then(|id| entities.group(id)).ok_or_else(|| Refusal::invalid("invalid group ID given in 'canonical_id'"))?;
+        return if group.is_external { Ok(entry.id) } else { Err(Refusal::invalid("alias can't be set on an internal group")) };
     }
     if let Some((_, alias)) = before {
         return Ok(alias.of);
     }
-    let id = wish.new[1];
-    let digits = shown(id);
-    let about = match wish.is_of_group {
-        true => About::Group(Group { name: scope.stored(&format!("group_{digits}")), is_external: true, ..Group::default() }),
-        false => About::Entity(Entity { name: scope.stored(&format!("entity_{digits}")), ..Entity::default() }),
+    let id = spec.new_ids[1];
+    let uuid = format_id(id);
+    let body = match spec.is_group {
+        true => {
+            EntryBody::Group(Group { name: scope.stored_name(&format!("group_{uuid}")), is_external: true, ..Group::default() })
+        }
+        false => EntryBody::Entity(Entity { name: scope.stored_name(&format!("entity_{uuid}")), ..Entity::default() }),
     };
-    changes.push(Change::Put(Arc::new(Entry::new(id, about))));
+    changes.push(Change::Put(Arc::new(Entry::new(id, body))));
     Ok(id)
 }
 
 /// Who logs in under this name: those who did already, and all others that can be known and have no other alias.
-fn holders(
-    known: &Entities,
-    before: Option<Owned<'_, Alias>>,
-    (of, mount, name): (EntityId, &str, &str),
+fn bind_principals(
+    entities: &Entities,
+    before: Option<EntryAndBody<'_, Alias>>,
+    (owner_id, mount, name): (EntityId, &str, &str),
     principals: Vec<PrincipalName>,
 ) -> Vec<PrincipalName> {
-    let same = before.filter(|(_, alias)| (alias.mount.as_str(), alias.name.as_str()) == (mount, name));
-    let mut holders = same.map(|(_, alias)| alias.principals.clone()).unwrap_or_default();
-    if mount.starts_with("cert_") && !holders.is_empty() && same.is_some_and(|(_, alias)| alias.of == of) {
+    let unchanged = before.filter(|(_, alias)| (alias.mount.as_str(), alias.name.as_str()) == (mount, name));
+    let mut bound = unchanged.map(|(_, alias)| alias.principals.clone()).unwrap_or_default();
+    if mount.starts_with("cert_") && !bound.is_empty() && unchanged.is_some_and(|(_, alias)| alias.of == owner_id) {
         // Another role may be about another authority, whose people have the same names. A change of metadata gives them nothing.
-        return holders;
+        return bound;
     }
-    let own = before.map(|(entry, _)| entry.id);
-    let is_free = |principal: &PrincipalName| known.login_of(principal).is_none_or(|(entry, _)| Some(entry.id) == own);
+    let alias_id = before.map(|(entry, _)| entry.id);
+    let is_free = |principal: &PrincipalName| entities.alias_for(principal).is_none_or(|(entry, _)| Some(entry.id) == alias_id);
     for principal in principals.into_iter().filter(is_free) {
-        if !holders.contains(&principal) {
-            holders.push(principal);
+        if !bound.contains(&principal) {
+            bound.push(principal);
         }
     }
-    holders.truncate(ALIAS_PRINCIPALS_MAX);
-    holders
+    bound.truncate(ALIAS_PRINCIPALS_MAX);
+    bound
 }
 
 #[cfg(test)]
@@ -237,8 +243,8 @@ mod tests {
                 merged_from: Vec::new(),
                 principals: found[..1].to_vec(),
             };
-            let entry = Arc::new(Entry::new(EntityId([3; 16]), About::Alias(alias.clone())));
-            holders(&Entities::default(), Some((&entry, &alias)), (of, mount, "ana"), found.clone())
+            let entry = Arc::new(Entry::new(EntityId([3; 16]), EntryBody::Alias(alias.clone())));
+            bind_principals(&Entities::default(), Some((&entry, &alias)), (of, mount, "ana"), found.clone())
         };
         assert_eq!(after("cert_1", ana), found[..1]);
         assert_eq!(after("cert_1", bob), found, "whose it is now has all of that name");

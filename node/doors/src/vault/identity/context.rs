@@ -4,7 +4,7 @@
 use super::scope::Scope;
 use crate::vault::Vault;
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use axum::http::StatusCode;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -20,36 +20,36 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// How often a change is planned before the client has to ask again.
-const TRIES: usize = 4;
+const ATTEMPTS_MAX: usize = 4;
 
 /// One request about entries.
-pub(super) struct Book<'a> {
+pub(super) struct IdentityContext<'a> {
     pub(super) vault: &'a Vault,
     pub(super) call: &'a Call,
     pub(super) scope: Scope,
 }
 
 /// What a request is to change, and what it is answered with then.
-pub(super) struct Planned {
+pub(super) struct Plan {
     /// How rules and records name it: `entity/ana`.
     pub(super) subject: String,
     pub(super) changes: Vec<Change>,
-    pub(super) answer: Answer,
+    pub(super) reply: Reply,
 }
 
-impl Planned {
+impl Plan {
     /// Everything is as it should be.
-    pub(super) fn nothing() -> Planned {
-        Planned { subject: String::new(), changes: Vec::new(), answer: Answer::Nothing }
+    pub(super) fn empty() -> Plan {
+        Plan { subject: String::new(), changes: Vec::new(), reply: Reply::NoContent }
     }
 }
 
 /// The id that a client names.
-pub(super) fn id_of(text: &str) -> Option<EntityId> {
+pub(super) fn parse_id(text: &str) -> Option<EntityId> {
     Uuid::try_parse(text).ok().map(|id| EntityId(id.into_bytes()))
 }
 
-pub(super) fn shown(id: EntityId) -> String {
+pub(super) fn format_id(id: EntityId) -> String {
     Uuid::from_bytes(id.0).to_string()
 }
 
@@ -57,66 +57,73 @@ pub(super) fn new_id() -> EntityId {
     EntityId(Uuid::new_v4().into_bytes())
 }
 
-impl Book<'_> {
+impl IdentityContext<'_> {
     /// How rules name all entities or groups of the namespace, and one whose name is not known.
-    pub(super) fn all(&self, is_group: bool) -> String {
+    pub(super) fn folder(&self, is_group: bool) -> String {
         self.subject(is_group, "")
     }
 
     /// How rules name the entity or group that has this name in the namespace.
     pub(super) fn subject(&self, is_group: bool, name: &str) -> String {
-        format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, self.scope.stored(name))
+        format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, self.scope.stored_name(name))
     }
 
     /// Has a change decided that `plan` makes of the entries as they are. `about` is the name that the client says, where he says one.
     pub(super) async fn change(
         &self,
         operation: Operation,
-        about: &str,
-        plan: impl Fn(&Entities) -> Result<Planned, Refusal>,
-    ) -> Result<Answer, Refusal> {
+        path: &str,
+        plan: impl Fn(&Entities) -> Result<Plan, Refusal>,
+    ) -> Result<Reply, Refusal> {
         // Whoever may change nothing here is not told what there is.
-        self.vault.check_may(self.call, "identities", "", about).await.map_err(quiet)?;
-        let asked = v1::GetPolicyRequest { name: about.to_owned() };
+        self.vault.authorize(self.call, "identities", "", path).await.map_err(redact_denial)?;
+        let request = v1::GetPolicyRequest { name: path.to_owned() };
         // With a fingerprint, the leader recognizes the change when this node sends it again after an election.
-        let (caller, asked) = self.vault.door.receive_change(self.vault.asked_by(self.call, &self.call.token, asked), operation);
-        let mut view = self.vault.door.view();
-        for left in (0..TRIES).rev() {
+        let (caller, request) =
+            self.vault.services.receive_change(self.vault.direct_call(self.call, &self.call.token, request), operation);
+        let mut view = self.vault.services.view();
+        for retries in (0..ATTEMPTS_MAX).rev() {
             // What cannot be done on old news may well be possible.
-            let is_news = left + 1 < TRIES;
+            let is_caught_up = retries + 1 < ATTEMPTS_MAX;
             match plan(&view.state.areas().entities) {
-                Err(refusal) if is_news => return Err(refusal.recorded()),
+                Err(refusal) if is_caught_up => return Err(refusal.recorded()),
                 Err(_) => {}
-                Ok(Planned { changes, answer, .. }) if changes.is_empty() => return Ok(answer),
-                Ok(Planned { subject, changes, answer }) => {
+                Ok(Plan { changes, reply, .. }) if changes.is_empty() => return Ok(reply),
+                Ok(Plan { subject, changes, reply }) => {
                     let command = EntitiesCommand::Change { operation, subject, changes };
-                    match self.vault.door.decided(&caller.retrying_conflicts(left > 0), &asked, Ok(entities(command))).await? {
-                        Err(Rejection::Conflict { .. }) if left > 0 => {}
+                    match self
+                        .vault
+                        .services
+                        .try_submit(&caller.retrying_conflicts(retries > 0), &request, Ok(to_command(command)))
+                        .await?
+                    {
+                        Err(Rejection::Conflict { .. }) if retries > 0 => {}
                         Err(rejection) => return Err(Refused::from(rejection).into()),
-                        Ok(_) => return Ok(answer),
+                        Ok(_) => return Ok(reply),
                     }
                 }
             }
-            view = self.vault.door.catch_up(&caller).await;
+            view = self.vault.services.catch_up(&caller).await;
         }
         Err(busy())
     }
 
     /// The state, once it is on record that the caller may see the entry that `find` returns, or all entries where it returns
     /// none. `about` is the name in the request, where it has one.
-    pub(super) async fn look(
+    pub(super) async fn authorize_read(
         &self,
         operation: Operation,
-        about: &str,
+        path: &str,
         find: impl Fn(&Entities) -> Option<EntityId>,
     ) -> Result<Arc<View>, Refusal> {
-        let mut entry = find(&self.vault.door.view().state.areas().entities);
-        for _ in 0..TRIES {
-            let asked = v1::GetPolicyRequest { name: about.to_owned() };
-            let (caller, asked) = self.vault.door.receive(self.vault.asked_by(self.call, &self.call.token, asked), operation);
-            let command = EntitiesCommand::Look { operation, subject: about.to_owned(), entry };
-            let done = self.vault.door.submit(&caller, &asked, Ok(entities(command))).await;
-            let view = done.map_err(|status| quiet(status.into()))?.view;
+        let mut entry = find(&self.vault.services.view().state.areas().entities);
+        for _ in 0..ATTEMPTS_MAX {
+            let request = v1::GetPolicyRequest { name: path.to_owned() };
+            let (caller, request) =
+                self.vault.services.receive(self.vault.direct_call(self.call, &self.call.token, request), operation);
+            let command = EntitiesCommand::Look { operation, subject: path.to_owned(), entry };
+            let result = self.vault.services.submit(&caller, &request, Ok(to_command(command))).await;
+            let view = result.map_err(|status| redact_denial(status.into()))?.view;
             let found = find(&view.state.areas().entities);
             if found == entry {
                 return Ok(view);
@@ -129,13 +136,13 @@ impl Book<'_> {
 
     /// The policies that the client names, in force or not yet.
     pub(super) async fn policies(&self) -> Result<Option<Vec<PolicyName>>, Refusal> {
-        let Some(named) = self.call.texts("policies")? else { return Ok(None) };
+        let Some(names) = self.call.texts("policies")? else { return Ok(None) };
         let mut policies = Vec::new();
-        for name in named {
-            let name = PolicyName::parse(&self.vault.spelt(&self.scope.stored_policy(&name)))
-                .map_err(|bad| Refusal::bad(bad.to_string()).recorded())?;
+        for name in names {
+            let name = PolicyName::parse(&self.vault.resolve_policy_name(&self.scope.stored_policy(&name)))
+                .map_err(|error| Refusal::invalid(error.to_string()).recorded())?;
             if !policies.contains(&name) {
-                self.vault.await_policy(self.call, name.as_str()).await?;
+                self.vault.ensure_policy(self.call, name.as_str()).await?;
                 policies.push(name);
             }
         }
@@ -143,33 +150,33 @@ impl Book<'_> {
     }
 
     /// Named texts: an object, or `name=text` once or more, as the command line sends them.
-    pub(super) fn pairs(&self, field: &str) -> Result<Option<BTreeMap<String, String>>, Refusal> {
-        let wrong = || Refusal::bad(format!("failed to parse {field}: expected an object of strings"));
+    pub(super) fn string_map(&self, field: &str) -> Result<Option<BTreeMap<String, String>>, Refusal> {
+        let invalid = || Refusal::invalid(format!("failed to parse {field}: expected an object of strings"));
         let text = |value: &Value| match value {
             Value::String(text) => Ok(text.clone()),
-            Value::Null | Value::Array(_) | Value::Object(_) => Err(wrong()),
+            Value::Null | Value::Array(_) | Value::Object(_) => Err(invalid()),
             other => Ok(other.to_string()),
         };
         match self.call.field(field) {
             None => Ok(None),
-            Some(Value::Object(named)) => {
-                let pairs = named.iter().map(|(name, value)| Ok((name.clone(), text(value)?)));
+            Some(Value::Object(object)) => {
+                let pairs = object.iter().map(|(name, value)| Ok((name.clone(), text(value)?)));
                 pairs.collect::<Result<_, _>>().map(Some)
             }
             Some(_) => {
                 let lines = self.call.texts(field)?.unwrap_or_default();
-                let pairs = lines.iter().map(|line| line.split_once('=').ok_or_else(wrong));
+                let pairs = lines.iter().map(|line| line.split_once('=').ok_or_else(invalid));
                 pairs.map(|pair| pair.map(|(name, text)| (name.to_owned(), text.to_owned()))).collect::<Result<_, _>>().map(Some)
             }
         }
     }
 
     /// Ids that the client names, each once.
-    pub(super) fn ids(&self, field: &str, what: &str) -> Result<Option<Vec<EntityId>>, Refusal> {
+    pub(super) fn ids(&self, field: &str, error_prefix: &str) -> Result<Option<Vec<EntityId>>, Refusal> {
         let Some(texts) = self.call.texts(field)? else { return Ok(None) };
         let (mut ids, mut seen) = (Vec::with_capacity(texts.len()), BTreeSet::new());
         for text in texts {
-            let id = id_of(&text).ok_or_else(|| Refusal::bad(format!("{what} {text:?}")))?;
+            let id = parse_id(&text).ok_or_else(|| Refusal::invalid(format!("{error_prefix} {text:?}")))?;
             if seen.insert(id) {
                 ids.push(id);
             }
@@ -178,7 +185,7 @@ impl Book<'_> {
     }
 }
 
-fn entities(command: EntitiesCommand) -> Command {
+fn to_command(command: EntitiesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Entities(command)))
 }
 
@@ -187,7 +194,7 @@ fn busy() -> Refusal {
 }
 
 /// A denial that does not say what it is about: the client may have named an id alone.
-fn quiet(mut refusal: Refusal) -> Refusal {
+fn redact_denial(mut refusal: Refusal) -> Refusal {
     if refusal.code == StatusCode::FORBIDDEN {
         refusal.errors = vec!["permission denied".into()];
     }

@@ -1,11 +1,11 @@
 //! `identity/entity/`.
 
-use super::context::{Book, Planned, new_id, shown};
+use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
 use super::scope::Scope;
 use crate::vault::call::Verb;
-use crate::vault::reply::{Answer, Refusal};
-use node_domain::areas::entities::{About, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry};
+use crate::vault::reply::{Refusal, Reply};
+use node_domain::areas::entities::{Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry, EntryBody};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use node_services::api::leavers;
@@ -19,50 +19,50 @@ pub(super) fn subject(name: &str) -> String {
 }
 
 /// Which entity a client names.
-enum Named<'a> {
+enum Selector<'a> {
     Id(&'a str),
     Name(&'a str),
 }
 
-impl Named<'_> {
-    fn find<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<&'a Arc<Entry>> {
+impl Selector<'_> {
+    fn find<'a>(&self, entities: &'a Entities, scope: &Scope) -> Option<&'a Arc<Entry>> {
         match self {
-            Named::Id(text) => scope.by_id(known, false, text),
-            Named::Name(name) => scope.by_name(known, false, name),
+            Selector::Id(text) => scope.by_id(entities, false, text),
+            Selector::Name(name) => scope.by_name(entities, false, name),
         }
     }
 }
 
-pub(super) async fn answer(book: &Book<'_>, rest: &[&str]) -> Result<Answer, Refusal> {
-    match (rest, book.call.verb) {
+pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str]) -> Result<Reply, Refusal> {
+    match (rest, ctx.call.verb) {
         ([], Verb::Write) => {
-            let (id, name) = (book.call.text("id")?.unwrap_or_default(), book.call.text("name")?);
-            write(book, &id, name).await
+            let (id, name) = (ctx.call.text("id")?.unwrap_or_default(), ctx.call.text("name")?);
+            write(ctx, &id, name).await
         }
-        (["id", id], Verb::Write) => write(book, id, book.call.text("name")?).await,
-        (["name", name], Verb::Write) => write(book, "", Some((*name).to_owned())).await,
+        (["id", id], Verb::Write) => write(ctx, id, ctx.call.text("name")?).await,
+        (["name", name], Verb::Write) => write(ctx, "", Some((*name).to_owned())).await,
         ([by @ ("id" | "name")], Verb::List) => {
-            response::list(book, Operation::EntityRead, &book.all(false), |entry| entry.entity().is_some(), *by == "name").await
+            response::list(ctx, Operation::EntityRead, &ctx.folder(false), |entry| entry.entity().is_some(), *by == "name").await
         }
-        (["id", id], Verb::Read) => read(book, &Named::Id(id)).await,
-        (["name", name], Verb::Read) => read(book, &Named::Name(name)).await,
-        (["id", id], Verb::Delete) => delete(book, &[Named::Id(id)]).await,
-        (["name", name], Verb::Delete) => delete(book, &[Named::Name(name)]).await,
+        (["id", id], Verb::Read) => read(ctx, &Selector::Id(id)).await,
+        (["name", name], Verb::Read) => read(ctx, &Selector::Name(name)).await,
+        (["id", id], Verb::Delete) => delete(ctx, &[Selector::Id(id)]).await,
+        (["name", name], Verb::Delete) => delete(ctx, &[Selector::Name(name)]).await,
         (["id" | "name", ..] | [], _) => Err(Refusal::unsupported_operation()),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
 /// What a client says of an entity; what it leaves out stays.
-struct Wish {
+struct EntitySpec {
     name: Option<String>,
     policies: Option<Vec<PolicyName>>,
     disabled: Option<bool>,
     metadata: Option<BTreeMap<String, String>>,
 }
 
-impl Wish {
-    fn over(&self, before: Entity) -> Entity {
+impl EntitySpec {
+    fn apply_to(&self, before: Entity) -> Entity {
         Entity {
             name: self.name.clone().unwrap_or(before.name),
             policies: self.policies.clone().unwrap_or(before.policies),
@@ -73,104 +73,109 @@ impl Wish {
     }
 }
 
-async fn write(book: &Book<'_>, id: &str, name: Option<String>) -> Result<Answer, Refusal> {
+async fn write(ctx: &IdentityContext<'_>, id: &str, name: Option<String>) -> Result<Reply, Refusal> {
     let name = name.filter(|name| !name.is_empty());
-    let (disabled, metadata) = (book.call.flag("disabled")?, book.pairs("metadata")?);
-    let about = book.subject(false, name.as_deref().unwrap_or_default());
-    let name = name.map(|name| book.scope.stored(&name));
-    let wish = Wish { name, policies: book.policies().await?, disabled, metadata };
-    let new = new_id();
-    let answer = book.change(Operation::EntityPut, &about, |known| written(known, &book.scope, id, &wish, new)).await?;
+    let (disabled, metadata) = (ctx.call.flag("disabled")?, ctx.string_map("metadata")?);
+    let path = ctx.subject(false, name.as_deref().unwrap_or_default());
+    let name = name.map(|name| ctx.scope.stored_name(&name));
+    let spec = EntitySpec { name, policies: ctx.policies().await?, disabled, metadata };
+    let fresh_id = new_id();
+    let reply = ctx.change(Operation::EntityPut, &path, |entities| plan_write(entities, &ctx.scope, id, &spec, fresh_id)).await?;
     if disabled == Some(true) {
-        let view = book.vault.door.view();
-        let by_id = book.scope.by_id(&view.state.areas().entities, false, id).map(|entry| entry.name());
+        let view = ctx.vault.services.view();
+        let by_id = ctx.scope.by_id(&view.state.areas().entities, false, id).map(|entry| entry.name());
         // A Vault policy does not say which of the items its holder may know, so they are only counted.
-        book.call
-            .warn_all(by_id.or(wish.name.as_deref()).and_then(|name| leavers::remaining_of_entity(&view.state, name, |_| false)));
+        ctx.call.warn_all(by_id.or(spec.name.as_deref()).and_then(|name| leavers::entity_warning(&view.state, name, |_| false)));
     }
-    Ok(answer)
+    Ok(reply)
 }
 
-fn written(known: &Entities, scope: &Scope, id: &str, wish: &Wish, new: EntityId) -> Result<Planned, Refusal> {
+fn plan_write(entities: &Entities, scope: &Scope, id: &str, spec: &EntitySpec, fresh_id: EntityId) -> Result<Plan, Refusal> {
     let by_id = match id {
         "" => None,
-        id => Some(scope.by_id(known, false, id).ok_or_else(|| Refusal::bad("entity not found from id"))?),
+        id => Some(scope.by_id(entities, false, id).ok_or_else(|| Refusal::invalid("entity not found from id"))?),
     };
-    let by_name = wish.name.as_deref().and_then(|name| known.named(false, name));
+    let by_name = spec.name.as_deref().and_then(|name| entities.find(false, name));
     let entry = match (by_id, by_name) {
-        (Some(one), Some(other)) if one.id != other.id => return Err(Refusal::bad("entity name is already in use")),
-        (None, Some(other)) if !scope.has(known, other) => return Err(Refusal::bad("entity name is already in use")),
-        (one, other) => one.or(other),
+        (Some(id_match), Some(name_match)) if id_match.id != name_match.id => {
+            return Err(Refusal::invalid("entity name is already in use"));
+        }
+        (None, Some(name_match)) if !scope.contains(entities, name_match) => {
+            return Err(Refusal::invalid("entity name is already in use"));
+        }
+        (id_match, name_match) => id_match.or(name_match),
     };
     if let Some(entry) = entry {
-        let after = wish.over(entry.entity().cloned().unwrap_or_default());
+        let after = spec.apply_to(entry.entity().cloned().unwrap_or_default());
         let subject = subject(&after.name);
-        let changes = vec![Change::Put(Arc::new(entry.next(About::Entity(after))))];
-        return Ok(Planned { subject, changes, answer: Answer::Nothing });
+        let changes = vec![Change::Put(Arc::new(entry.next_version(EntryBody::Entity(after))))];
+        return Ok(Plan { subject, changes, reply: Reply::NoContent });
     }
-    let mut entity = wish.over(Entity::default());
+    let mut entity = spec.apply_to(Entity::default());
     if entity.name.is_empty() {
-        entity.name = scope.stored(&format!("entity_{}", shown(new)));
+        entity.name = scope.stored_name(&format!("entity_{}", format_id(fresh_id)));
     }
-    let answer = Answer::data(json!({ "id": shown(new), "name": scope.local(&entity.name), "aliases": null }));
+    let reply = Reply::data(json!({ "id": format_id(fresh_id), "name": scope.local_name(&entity.name), "aliases": null }));
     let subject = subject(&entity.name);
-    Ok(Planned { subject, changes: vec![Change::Put(Arc::new(Entry::new(new, About::Entity(entity))))], answer })
+    Ok(Plan { subject, changes: vec![Change::Put(Arc::new(Entry::new(fresh_id, EntryBody::Entity(entity))))], reply })
 }
 
-async fn read(book: &Book<'_>, named: &Named<'_>) -> Result<Answer, Refusal> {
-    let about = match named {
-        Named::Name(name) => book.subject(false, name),
-        Named::Id(_) => book.all(false),
+async fn read(ctx: &IdentityContext<'_>, selector: &Selector<'_>) -> Result<Reply, Refusal> {
+    let path = match selector {
+        Selector::Name(name) => ctx.subject(false, name),
+        Selector::Id(_) => ctx.folder(false),
     };
-    let view = book.look(Operation::EntityRead, &about, |known| named.find(known, &book.scope).map(|entry| entry.id)).await?;
-    let known = &view.state.areas().entities;
-    let entry = named.find(known, &book.scope).ok_or_else(Refusal::missing)?;
-    let entity = entry.entity().ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(response::entity(known, &Mounts::of(book), entry, entity)))
+    let view = ctx
+        .authorize_read(Operation::EntityRead, &path, |entities| selector.find(entities, &ctx.scope).map(|entry| entry.id))
+        .await?;
+    let entities = &view.state.areas().entities;
+    let entry = selector.find(entities, &ctx.scope).ok_or_else(Refusal::not_found)?;
+    let entity = entry.entity().ok_or_else(Refusal::not_found)?;
+    Ok(Reply::data(response::entity(entities, &Mounts::new(ctx), entry, entity)))
 }
 
-async fn delete(book: &Book<'_>, named: &[Named<'_>]) -> Result<Answer, Refusal> {
-    let about = match named {
-        [Named::Name(name)] => book.subject(false, name),
-        _ => book.all(false),
+async fn delete(ctx: &IdentityContext<'_>, selector: &[Selector<'_>]) -> Result<Reply, Refusal> {
+    let path = match selector {
+        [Selector::Name(name)] => ctx.subject(false, name),
+        _ => ctx.folder(false),
     };
-    let plan = |known: &Entities| {
-        let gone: Vec<&Arc<Entry>> = named.iter().filter_map(|named| named.find(known, &book.scope)).collect();
-        let Some(first) = gone.first() else { return Ok(Planned::nothing()) };
-        let subject = if gone.len() == 1 { subject(first.name()) } else { book.all(false) };
-        let ids: Vec<EntityId> = gone.iter().map(|entry| entry.id).collect();
-        Ok(Planned { subject, changes: known.plan_entity_deletion(&ids), answer: Answer::Nothing })
+    let plan = |entities: &Entities| {
+        let targets: Vec<&Arc<Entry>> = selector.iter().filter_map(|selector| selector.find(entities, &ctx.scope)).collect();
+        let Some(first) = targets.first() else { return Ok(Plan::empty()) };
+        let subject = if targets.len() == 1 { subject(first.name()) } else { ctx.folder(false) };
+        let ids: Vec<EntityId> = targets.iter().map(|entry| entry.id).collect();
+        Ok(Plan { subject, changes: entities.plan_entity_deletion(&ids), reply: Reply::NoContent })
     };
-    book.change(Operation::EntityDelete, &about, plan).await
+    ctx.change(Operation::EntityDelete, &path, plan).await
 }
 
-pub(super) async fn delete_all(book: &Book<'_>) -> Result<Answer, Refusal> {
-    let ids = book.call.texts("entity_ids")?.filter(|ids| !ids.is_empty());
-    let mut ids = ids.ok_or_else(|| Refusal::bad("missing entity ids to delete"))?;
+pub(super) async fn batch_delete(ctx: &IdentityContext<'_>) -> Result<Reply, Refusal> {
+    let ids = ctx.call.texts("entity_ids")?.filter(|ids| !ids.is_empty());
+    let mut ids = ids.ok_or_else(|| Refusal::invalid("missing entity ids to delete"))?;
     ids.sort();
     ids.dedup();
-    delete(book, &ids.iter().map(|id| Named::Id(id)).collect::<Vec<_>>()).await
+    delete(ctx, &ids.iter().map(|id| Selector::Id(id)).collect::<Vec<_>>()).await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn named(name: &str) -> Wish {
-        Wish { name: Some(name.to_owned()), policies: None, disabled: None, metadata: None }
+    fn named(name: &str) -> EntitySpec {
+        EntitySpec { name: Some(name.to_owned()), policies: None, disabled: None, metadata: None }
     }
 
     #[test]
     fn a_name_that_is_known_changes_that_entity_and_an_unknown_id_none() {
         let known = Entities::default();
         let id = new_id();
-        let made = written(&known, &Scope::default(), "", &named("ana"), id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
+        let made = plan_write(&known, &Scope::default(), "", &named("ana"), id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
         let Change::Put(entry) = &made.changes[0] else { panic!("it is put") };
         assert_eq!((made.subject.as_str(), entry.id, entry.version), ("entity/ana", id, 1));
-        let refused = written(&known, &Scope::default(), &shown(id), &named("ana"), new_id()).err().unwrap();
+        let refused = plan_write(&known, &Scope::default(), &format_id(id), &named("ana"), new_id()).err().unwrap();
         assert_eq!(refused.errors, ["entity not found from id"]);
-        let nameless = Wish { name: None, ..named("") };
-        let made = written(&known, &Scope::default(), "", &nameless, id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
+        let nameless = EntitySpec { name: None, ..named("") };
+        let made = plan_write(&known, &Scope::default(), "", &nameless, id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
         assert!(made.subject.starts_with("entity/entity_"), "{}", made.subject);
     }
 }

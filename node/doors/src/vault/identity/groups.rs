@@ -1,11 +1,11 @@
 //! `identity/group/`.
 
-use super::context::{Book, Planned, new_id, shown};
+use super::context::{IdentityContext, Plan, format_id, new_id};
 use super::response::{self, Mounts};
 use super::scope::Scope;
 use crate::vault::call::Verb;
-use crate::vault::reply::{Answer, Refusal};
-use node_domain::areas::entities::{About, Change, Entities, EntityId, Entry, GROUPS_FOLDER, Group};
+use crate::vault::reply::{Refusal, Reply};
+use node_domain::areas::entities::{Change, Entities, EntityId, Entry, EntryBody, GROUPS_FOLDER, Group};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use serde_json::json;
@@ -17,58 +17,60 @@ fn subject(name: &str) -> String {
     format!("{GROUPS_FOLDER}{name}")
 }
 
-pub(super) async fn answer(book: &Book<'_>, rest: &[&str]) -> Result<Answer, Refusal> {
-    match (rest, book.call.verb) {
+pub(super) async fn route(ctx: &IdentityContext<'_>, rest: &[&str]) -> Result<Reply, Refusal> {
+    match (rest, ctx.call.verb) {
         ([], Verb::Write) => {
-            let (id, name) = (book.call.text("id")?.unwrap_or_default(), book.call.text("name")?);
-            write(book, &id, name).await
+            let (id, name) = (ctx.call.text("id")?.unwrap_or_default(), ctx.call.text("name")?);
+            write(ctx, &id, name).await
         }
-        (["id", id], Verb::Write) => write(book, id, book.call.text("name")?).await,
-        (["name", name], Verb::Write) => write(book, "", Some((*name).to_owned())).await,
+        (["id", id], Verb::Write) => write(ctx, id, ctx.call.text("name")?).await,
+        (["name", name], Verb::Write) => write(ctx, "", Some((*name).to_owned())).await,
         ([by @ ("id" | "name")], Verb::List) => {
-            response::list(book, Operation::GroupRead, &book.all(true), |entry| entry.group().is_some(), *by == "name").await
+            response::list(ctx, Operation::GroupRead, &ctx.folder(true), |entry| entry.group().is_some(), *by == "name").await
         }
-        ([by @ ("id" | "name"), named], Verb::Read) => read(book, by, named).await,
-        ([by @ ("id" | "name"), named], Verb::Delete) => delete(book, by, named).await,
+        ([by @ ("id" | "name"), key], Verb::Read) => read(ctx, by, key).await,
+        ([by @ ("id" | "name"), key], Verb::Delete) => delete(ctx, by, key).await,
         (["id" | "name", ..] | [], _) => Err(Refusal::unsupported_operation()),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-fn find<'a>(known: &'a Entities, scope: &Scope, by: &str, named: &str) -> Option<&'a Arc<Entry>> {
-    if by == "name" { scope.by_name(known, true, named) } else { scope.by_id(known, true, named) }
+fn find<'a>(entities: &'a Entities, scope: &Scope, by: &str, key: &str) -> Option<&'a Arc<Entry>> {
+    if by == "name" { scope.by_name(entities, true, key) } else { scope.by_id(entities, true, key) }
 }
 
 /// How rules name the group that a client names.
-fn about(book: &Book<'_>, by: &str, named: &str) -> String {
+fn resolve_subject(ctx: &IdentityContext<'_>, by: &str, key: &str) -> String {
     if by == "name" {
-        return book.subject(true, named);
+        return ctx.subject(true, key);
     }
-    find(&book.vault.door.view().state.areas().entities, &book.scope, by, named)
-        .map_or_else(|| book.all(true), |entry| subject(entry.name()))
+    find(&ctx.vault.services.view().state.areas().entities, &ctx.scope, by, key)
+        .map_or_else(|| ctx.folder(true), |entry| subject(entry.name()))
 }
 
-async fn read(book: &Book<'_>, by: &str, named: &str) -> Result<Answer, Refusal> {
-    let view = book
-        .look(Operation::GroupRead, &about(book, by, named), |known| find(known, &book.scope, by, named).map(|entry| entry.id))
+async fn read(ctx: &IdentityContext<'_>, by: &str, key: &str) -> Result<Reply, Refusal> {
+    let view = ctx
+        .authorize_read(Operation::GroupRead, &resolve_subject(ctx, by, key), |entities| {
+            find(entities, &ctx.scope, by, key).map(|entry| entry.id)
+        })
         .await?;
-    let known = &view.state.areas().entities;
-    let entry = find(known, &book.scope, by, named).ok_or_else(Refusal::missing)?;
-    let group = entry.group().ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(response::group(known, &Mounts::of(book), entry, group)))
+    let entities = &view.state.areas().entities;
+    let entry = find(entities, &ctx.scope, by, key).ok_or_else(Refusal::not_found)?;
+    let group = entry.group().ok_or_else(Refusal::not_found)?;
+    Ok(Reply::data(response::group(entities, &Mounts::new(ctx), entry, group)))
 }
 
-async fn delete(book: &Book<'_>, by: &str, named: &str) -> Result<Answer, Refusal> {
-    let plan = |known: &Entities| {
-        let Some(entry) = find(known, &book.scope, by, named) else { return Ok(Planned::nothing()) };
-        let changes = known.plan_group_deletion(entry.id);
-        Ok(Planned { subject: subject(entry.name()), changes, answer: Answer::Nothing })
+async fn delete(ctx: &IdentityContext<'_>, by: &str, key: &str) -> Result<Reply, Refusal> {
+    let plan = |entities: &Entities| {
+        let Some(entry) = find(entities, &ctx.scope, by, key) else { return Ok(Plan::empty()) };
+        let changes = entities.plan_group_deletion(entry.id);
+        Ok(Plan { subject: subject(entry.name()), changes, reply: Reply::NoContent })
     };
-    book.change(Operation::GroupDelete, &about(book, by, named), plan).await
+    ctx.change(Operation::GroupDelete, &resolve_subject(ctx, by, key), plan).await
 }
 
 /// What a client says of a group; what it leaves out stays.
-struct Wish {
+struct GroupSpec {
     name: Option<String>,
     kind: Option<String>,
     policies: Option<Vec<PolicyName>>,
@@ -77,82 +79,88 @@ struct Wish {
     groups: Option<Vec<EntityId>>,
 }
 
-async fn write(book: &Book<'_>, id: &str, name: Option<String>) -> Result<Answer, Refusal> {
-    let about = book.subject(true, name.as_deref().unwrap_or_default());
-    let name = name.filter(|name| !name.is_empty()).map(|name| book.scope.stored(&name));
-    let wish = Wish {
-        kind: book.call.nonempty_text("type")?,
-        metadata: book.pairs("metadata")?,
-        entities: book.ids("member_entity_ids", "invalid entity ID")?,
-        groups: book.ids("member_group_ids", "invalid member group ID")?,
-        policies: book.policies().await?,
+async fn write(ctx: &IdentityContext<'_>, id: &str, name: Option<String>) -> Result<Reply, Refusal> {
+    let path = ctx.subject(true, name.as_deref().unwrap_or_default());
+    let name = name.filter(|name| !name.is_empty()).map(|name| ctx.scope.stored_name(&name));
+    let spec = GroupSpec {
+        kind: ctx.call.nonempty_text("type")?,
+        metadata: ctx.string_map("metadata")?,
+        entities: ctx.ids("member_entity_ids", "invalid entity ID")?,
+        groups: ctx.ids("member_group_ids", "invalid member group ID")?,
+        policies: ctx.policies().await?,
         name,
     };
-    let new = new_id();
-    book.change(Operation::GroupPut, &about, |known| written(known, &book.scope, id, &wish, new)).await
+    let fresh_id = new_id();
+    ctx.change(Operation::GroupPut, &path, |entities| plan_write(entities, &ctx.scope, id, &spec, fresh_id)).await
 }
 
-fn written(known: &Entities, scope: &Scope, id: &str, wish: &Wish, new: EntityId) -> Result<Planned, Refusal> {
+fn plan_write(entities: &Entities, scope: &Scope, id: &str, spec: &GroupSpec, fresh_id: EntityId) -> Result<Plan, Refusal> {
     let by_id = match id {
         "" => None,
-        id => Some(scope.by_id(known, true, id).ok_or_else(|| Refusal::bad("invalid group ID"))?),
+        id => Some(scope.by_id(entities, true, id).ok_or_else(|| Refusal::invalid("invalid group ID"))?),
     };
-    let by_name = wish.name.as_deref().and_then(|name| known.named(true, name));
+    let by_name = spec.name.as_deref().and_then(|name| entities.find(true, name));
     let entry = match (by_id, by_name) {
-        (Some(one), Some(other)) if one.id != other.id => return Err(Refusal::bad("group name is already in use")),
-        (None, Some(other)) if !scope.has(known, other) => return Err(Refusal::bad("group name is already in use")),
-        (one, other) => one.or(other),
+        (Some(id_match), Some(name_match)) if id_match.id != name_match.id => {
+            return Err(Refusal::invalid("group name is already in use"));
+        }
+        (None, Some(name_match)) if !scope.contains(entities, name_match) => {
+            return Err(Refusal::invalid("group name is already in use"));
+        }
+        (id_match, name_match) => id_match.or(name_match),
     };
     let before = entry.and_then(|entry| entry.group()).cloned();
-    let is_external = is_external(wish, before.as_ref())?;
-    check_members(known, scope, wish, is_external)?;
-    let before = before.unwrap_or_else(|| Group { name: scope.stored(&format!("group_{}", shown(new))), ..Group::default() });
+    let is_external = is_external(spec, before.as_ref())?;
+    check_members(entities, scope, spec, is_external)?;
+    let before = before
+        .unwrap_or_else(|| Group { name: scope.stored_name(&format!("group_{}", format_id(fresh_id))), ..Group::default() });
     let after = Group {
-        name: wish.name.clone().unwrap_or(before.name),
+        name: spec.name.clone().unwrap_or(before.name),
         is_external,
-        policies: wish.policies.clone().unwrap_or(before.policies),
-        metadata: wish.metadata.clone().unwrap_or(before.metadata),
-        entities: wish.entities.clone().unwrap_or(before.entities),
-        groups: wish.groups.clone().unwrap_or(before.groups),
+        policies: spec.policies.clone().unwrap_or(before.policies),
+        metadata: spec.metadata.clone().unwrap_or(before.metadata),
+        entities: spec.entities.clone().unwrap_or(before.entities),
+        groups: spec.groups.clone().unwrap_or(before.groups),
     };
-    let (subject, name) = (subject(&after.name), scope.local(&after.name).to_owned());
-    let (entry, answer) = match entry {
-        Some(entry) => (entry.next(About::Group(after)), Answer::Nothing),
-        None => (Entry::new(new, About::Group(after)), Answer::data(json!({ "id": shown(new), "name": name }))),
+    let (subject, name) = (subject(&after.name), scope.local_name(&after.name).to_owned());
+    let (entry, reply) = match entry {
+        Some(entry) => (entry.next_version(EntryBody::Group(after)), Reply::NoContent),
+        None => (Entry::new(fresh_id, EntryBody::Group(after)), Reply::data(json!({ "id": format_id(fresh_id), "name": name }))),
     };
-    Ok(Planned { subject, changes: vec![Change::Put(Arc::new(entry))], answer })
+    Ok(Plan { subject, changes: vec![Change::Put(Arc::new(entry))], reply })
 }
 
 /// Whether another service says who is in the group. A group that exists keeps its type.
-fn is_external(wish: &Wish, before: Option<&Group>) -> Result<bool, Refusal> {
-    let wanted = match wish.kind.as_deref() {
+fn is_external(spec: &GroupSpec, before: Option<&Group>) -> Result<bool, Refusal> {
+    let wanted = match spec.kind.as_deref() {
         None => return Ok(before.is_some_and(|before| before.is_external)),
         Some("internal") => false,
         Some("external") => true,
-        Some(other) => return Err(Refusal::bad(format!("invalid group type {other:?}"))),
+        Some(other) => return Err(Refusal::invalid(format!("invalid group type {other:?}"))),
     };
     if before.is_some_and(|before| before.is_external != wanted) {
-        return Err(Refusal::bad("group type cannot be changed"));
+        return Err(Refusal::invalid("group type cannot be changed"));
     }
     Ok(wanted)
 }
 
 /// Refuses members that do not exist, and all members of an external group.
-fn check_members(known: &Entities, scope: &Scope, wish: &Wish, is_external: bool) -> Result<(), Refusal> {
-    if is_external && wish.entities.is_some() {
-        return Err(Refusal::bad("member entities can't be set manually for external groups"));
+fn check_members(entities: &Entities, scope: &Scope, spec: &GroupSpec, is_external: bool) -> Result<(), Refusal> {
+    if is_external && spec.entities.is_some() {
+        return Err(Refusal::invalid("member entities can't be set manually for external groups"));
     }
-    if is_external && wish.groups.is_some() {
-        return Err(Refusal::bad("member groups can't be set for external groups"));
+    if is_external && spec.groups.is_some() {
+        return Err(Refusal::invalid("member groups can't be set for external groups"));
     }
     if let Some(id) =
-        wish.entities.iter().flatten().find(|id| known.entity(**id).is_none_or(|(entry, _)| !scope.has(known, entry)))
+        spec.entities.iter().flatten().find(|id| entities.entity(**id).is_none_or(|(entry, _)| !scope.contains(entities, entry)))
     {
-        return Err(Refusal::bad(format!("invalid entity ID {:?}", shown(*id))));
+        return Err(Refusal::invalid(format!("invalid entity ID {:?}", format_id(*id))));
     }
-    if let Some(id) = wish.groups.iter().flatten().find(|id| known.group(**id).is_none_or(|(entry, _)| !scope.has(known, entry)))
+    if let Some(id) =
+        spec.groups.iter().flatten().find(|id| entities.group(**id).is_none_or(|(entry, _)| !scope.contains(entities, entry)))
     {
-        return Err(Refusal::bad(format!("invalid member group ID {:?}", shown(*id))));
+        return Err(Refusal::invalid(format!("invalid member group ID {:?}", format_id(*id))));
     }
     Ok(())
 }

@@ -1,71 +1,76 @@
 //! `identity/lookup/`: entities and groups by whatever is known of them.
 
-use super::context::{Book, id_of};
+use super::context::{IdentityContext, parse_id};
 use super::response::{self, Mounts};
 use super::scope::Scope;
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Refusal};
-use node_domain::areas::entities::{Entities, Entity, EntityId, Group, Owned};
+use crate::vault::reply::{Refusal, Reply};
+use node_domain::areas::entities::{Entities, Entity, EntityId, EntryAndBody, Group};
 use node_domain::operation::Operation;
 
 /// By what something is looked up.
-enum By {
+enum Query {
     Id(String),
     Name(String),
-    Alias(String),
-    Login { mount: String, name: String },
+    AliasId(String),
+    AliasName { mount: String, name: String },
 }
 
-impl By {
-    fn read(call: &Call) -> Result<By, Refusal> {
+impl Query {
+    fn parse(call: &Call) -> Result<Query, Refusal> {
         let text = |name: &str| call.text(name);
-        let said = (text("id")?, text("name")?, text("alias_id")?, text("alias_name")?, text("alias_mount_accessor")?);
-        match said {
-            (None, None, None, None, None) => Err(Refusal::bad("query parameter not supplied")),
-            (Some(id), None, None, None, None) => Ok(By::Id(id)),
-            (None, Some(name), None, None, None) => Ok(By::Name(name)),
-            (None, None, Some(alias), None, None) => Ok(By::Alias(alias)),
-            (None, None, None, Some(name), Some(mount)) => Ok(By::Login { mount, name }),
-            (None, None, None, ..) => Err(Refusal::bad("both 'alias_name' and 'alias_mount_accessor' needs to be set")),
-            _ => Err(Refusal::bad("query parameter conflict; please supply distinct set of query parameters")),
+        let params = (text("id")?, text("name")?, text("alias_id")?, text("alias_name")?, text("alias_mount_accessor")?);
+        match params {
+            (None, None, None, None, None) => Err(Refusal::invalid("query parameter not supplied")),
+            (Some(id), None, None, None, None) => Ok(Query::Id(id)),
+            (None, Some(name), None, None, None) => Ok(Query::Name(name)),
+            (None, None, Some(alias), None, None) => Ok(Query::AliasId(alias)),
+            (None, None, None, Some(name), Some(mount)) => Ok(Query::AliasName { mount, name }),
+            (None, None, None, ..) => Err(Refusal::invalid("both 'alias_name' and 'alias_mount_accessor' needs to be set")),
+            _ => Err(Refusal::invalid("query parameter conflict; please supply distinct set of query parameters")),
         }
     }
 
-    fn entity<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<Owned<'a, Entity>> {
-        known.entity(self.id(known, scope, false)?)
+    fn entity<'a>(&self, entities: &'a Entities, scope: &Scope) -> Option<EntryAndBody<'a, Entity>> {
+        entities.entity(self.id(entities, scope, false)?)
     }
 
-    fn group<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<Owned<'a, Group>> {
-        known.group(self.id(known, scope, true)?)
+    fn group<'a>(&self, entities: &'a Entities, scope: &Scope) -> Option<EntryAndBody<'a, Group>> {
+        entities.group(self.id(entities, scope, true)?)
     }
 
     /// The id of what is looked up. One that the client names may belong to an entry of another kind, or to none.
-    fn id(&self, known: &Entities, scope: &Scope, is_group: bool) -> Option<EntityId> {
+    fn id(&self, entities: &Entities, scope: &Scope, is_group: bool) -> Option<EntityId> {
         let id = match self {
-            By::Id(id) => id_of(id),
-            By::Name(name) => scope.by_name(known, is_group, name).map(|entry| entry.id),
-            By::Alias(id) => known.alias(id_of(id)?).map(|(_, alias)| alias.of),
-            By::Login { mount, name } => known.login(is_group, mount, name).map(|(_, alias)| alias.of),
+            Query::Id(id) => parse_id(id),
+            Query::Name(name) => scope.by_name(entities, is_group, name).map(|entry| entry.id),
+            Query::AliasId(id) => entities.alias(parse_id(id)?).map(|(_, alias)| alias.of),
+            Query::AliasName { mount, name } => entities.alias_at(is_group, mount, name).map(|(_, alias)| alias.of),
         };
-        id.filter(|id| known.entry(*id).is_some_and(|entry| scope.has(known, entry)))
+        id.filter(|id| entities.entry(*id).is_some_and(|entry| scope.contains(entities, entry)))
     }
 }
 
-pub(super) async fn entity(book: &Book<'_>) -> Result<Answer, Refusal> {
-    let by = By::read(book.call)?;
-    let view = book
-        .look(Operation::EntityRead, &book.all(false), |known| by.entity(known, &book.scope).map(|(entry, _)| entry.id))
+pub(super) async fn entity(ctx: &IdentityContext<'_>) -> Result<Reply, Refusal> {
+    let query = Query::parse(ctx.call)?;
+    let view = ctx
+        .authorize_read(Operation::EntityRead, &ctx.folder(false), |entities| {
+            query.entity(entities, &ctx.scope).map(|(entry, _)| entry.id)
+        })
         .await?;
-    let known = &view.state.areas().entities;
-    let Some((entry, entity)) = by.entity(known, &book.scope) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(response::entity(known, &Mounts::of(book), entry, entity)))
+    let entities = &view.state.areas().entities;
+    let Some((entry, entity)) = query.entity(entities, &ctx.scope) else { return Ok(Reply::NoContent) };
+    Ok(Reply::data(response::entity(entities, &Mounts::new(ctx), entry, entity)))
 }
 
-pub(super) async fn group(book: &Book<'_>) -> Result<Answer, Refusal> {
-    let by = By::read(book.call)?;
-    let view =
-        book.look(Operation::GroupRead, &book.all(true), |known| by.group(known, &book.scope).map(|(entry, _)| entry.id)).await?;
-    let known = &view.state.areas().entities;
-    let Some((entry, group)) = by.group(known, &book.scope) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(response::group(known, &Mounts::of(book), entry, group)))
+pub(super) async fn group(ctx: &IdentityContext<'_>) -> Result<Reply, Refusal> {
+    let query = Query::parse(ctx.call)?;
+    let view = ctx
+        .authorize_read(Operation::GroupRead, &ctx.folder(true), |entities| {
+            query.group(entities, &ctx.scope).map(|(entry, _)| entry.id)
+        })
+        .await?;
+    let entities = &view.state.areas().entities;
+    let Some((entry, group)) = query.group(entities, &ctx.scope) else { return Ok(Reply::NoContent) };
+    Ok(Reply::data(response::group(entities, &Mounts::new(ctx), entry, group)))
 }

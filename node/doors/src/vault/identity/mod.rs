@@ -15,39 +15,41 @@ mod scope;
 
 pub use oidc::template::check as check_identity_template;
 
-pub(super) use oidc::{are_own, is_open, key_set, own_keys};
+pub(super) use oidc::{is_own_jwks_url, is_public, key_set, own_jwks_url};
 
 use super::Vault;
 use super::call::{Call, Verb};
-use super::reply::{Answer, Refusal};
-use context::Book;
+use super::reply::{Refusal, Reply};
+use context::IdentityContext;
 use scope::Scope;
 
 /// Parts of Vault's `identity/` that have no equal, and what there is instead.
-const WITHOUT_EQUAL: [(&str, &str); 3] = [
+const UNSUPPORTED: [(&str, &str); 3] = [
     ("mfa", "two-factor login is configured per user: run `holdfast user totp`"),
     ("persona", "use identity/entity-alias"),
     ("alias", "use identity/entity-alias"),
 ];
 
-pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
-    if call.namespace.is_some() && rest.split('/').next() == Some("oidc") && !is_open(rest) {
-        return Err(Refusal::bad("identity tokens have one issuer for the whole cluster: send the request without a namespace"));
+pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Reply, Refusal> {
+    if call.namespace.is_some() && rest.split('/').next() == Some("oidc") && !is_public(rest) {
+        return Err(Refusal::invalid(
+            "identity tokens have one issuer for the whole cluster: send the request without a namespace",
+        ));
     }
-    let book = Book { vault, call, scope: Scope::of(call.namespace.as_deref()) };
+    let ctx = IdentityContext { vault, call, scope: Scope::new(call.namespace.as_deref()) };
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match (parts.as_slice(), call.verb) {
-        (["oidc", rest @ ..], _) => oidc::answer(vault, call, rest).await,
-        (["lookup", "entity"], Verb::Write) => lookup::entity(&book).await,
-        (["lookup", "group"], Verb::Write) => lookup::group(&book).await,
-        (["entity", "merge"], Verb::Write) => merge::merge(&book).await,
-        (["entity", "batch-delete"], Verb::Write) => entities::delete_all(&book).await,
-        (["entity", rest @ ..], _) => entities::answer(&book, rest).await,
-        (["group", rest @ ..], _) => groups::answer(&book, rest).await,
-        (["entity-alias", rest @ ..], _) => aliases::answer(&book, rest, false).await,
-        (["group-alias", rest @ ..], _) => aliases::answer(&book, rest, true).await,
-        ([area, ..], _) => match WITHOUT_EQUAL.iter().find(|(name, _)| name == area) {
-            Some((name, instead)) => Err(Refusal::bad(format!("identity/{name} is not supported by Holdfast: {instead}"))),
+        (["oidc", rest @ ..], _) => oidc::route(vault, call, rest).await,
+        (["lookup", "entity"], Verb::Write) => lookup::entity(&ctx).await,
+        (["lookup", "group"], Verb::Write) => lookup::group(&ctx).await,
+        (["entity", "merge"], Verb::Write) => merge::merge(&ctx).await,
+        (["entity", "batch-delete"], Verb::Write) => entities::batch_delete(&ctx).await,
+        (["entity", rest @ ..], _) => entities::route(&ctx, rest).await,
+        (["group", rest @ ..], _) => groups::route(&ctx, rest).await,
+        (["entity-alias", rest @ ..], _) => aliases::route(&ctx, rest, false).await,
+        (["group-alias", rest @ ..], _) => aliases::route(&ctx, rest, true).await,
+        ([area, ..], _) => match UNSUPPORTED.iter().find(|(name, _)| name == area) {
+            Some((name, instead)) => Err(Refusal::invalid(format!("identity/{name} is not supported by Holdfast: {instead}"))),
             None => Err(Refusal::unsupported_path()),
         },
         _ => Err(Refusal::unsupported_path()),

@@ -9,23 +9,23 @@ mod versions;
 
 pub(super) use metadata::remove_all;
 use settings::Settings;
-pub(super) use values::plain;
+pub(super) use values::to_kv_response;
 
 use super::call::{Call, Verb};
-use super::mounts::{Mount, Place};
+use super::mounts::{Location, Mount};
 use super::paths::to_holdfast;
-use super::reply::{Answer, Refusal};
+use super::reply::{Refusal, Reply};
 use super::{Vault, client};
 use axum::http::StatusCode;
 use proto::v1;
-use secret::Known;
+use secret::KvSecret;
 
 /// How often a request is made again because the secret was changed meanwhile.
-const TRIES: usize = 4;
+const ATTEMPTS_MAX: usize = 4;
 
-const UNVERSIONED: &str = "Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints to use. \
+const INVALID_PATH_HINT: &str = "Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints to use. \
                            If using the CLI, use 'kv get' for this operation.";
-const AT_ROOT: &str = "Non-listing operations on the root of a K/V v2 mount are not supported.";
+const MOUNT_ROOT_HINT: &str = "Non-listing operations on the root of a K/V v2 mount are not supported.";
 
 /// The secret that a request is about.
 pub(super) struct Target<'a> {
@@ -37,13 +37,13 @@ pub(super) struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    fn new(vault: &'a Vault, call: &'a Call, place: &Place, path: &str) -> Target<'a> {
+    fn new(vault: &'a Vault, call: &'a Call, location: &Location, path: &str) -> Target<'a> {
         Target {
             vault,
             call,
-            environment: place.environment.clone(),
-            path: format!("{}{}", place.folder, to_holdfast(path)),
-            settings: vault.settings(place),
+            environment: location.environment.clone(),
+            path: format!("{}{}", location.folder, to_holdfast(path)),
+            settings: vault.kv_settings(location),
         }
     }
 
@@ -53,28 +53,28 @@ impl<'a> Target<'a> {
     }
 
     /// What this node knows of it. After a service has answered that is at least as new as its answer.
-    fn known(&self) -> Option<Known> {
-        let home = self.vault.environment(&self.environment)?;
-        home.secrets.get(self.path.as_str()).cloned().map(Known::new)
+    fn stored(&self) -> Option<KvSecret> {
+        let env = self.vault.environment(&self.environment)?;
+        env.secrets.get(self.path.as_str()).cloned().map(KvSecret::new)
     }
 
     /// How many versions stood there before it was removed with its metadata: clients of Vault count from 1 again.
-    fn after(&self) -> u64 {
-        self.known().map_or(0, |known| known.marks.after)
+    fn version_offset(&self) -> u64 {
+        self.stored().map_or(0, |stored| stored.attrs.version_offset)
     }
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Reply, Refusal> {
     if !mount.is_versioned {
-        return unversioned::answer(vault, call, mount, rest).await;
+        return unversioned::route(vault, call, mount, rest).await;
     }
-    match versioned(vault, call, mount, rest).await {
+    match route_v2(vault, call, mount, rest).await {
         // This refusal says what is wrong with the path. Only callers who may list something in the mount are told.
-        Err(refusal) if refusal.is_own && refusal.code == StatusCode::NOT_FOUND => {
-            check_may_list(call, &mount.place).await?;
+        Err(refusal) if refusal.needs_record && refusal.code == StatusCode::NOT_FOUND => {
+            check_may_list(call, &mount.location).await?;
             Err(refusal.recorded())
         }
-        answer => answer,
+        result => result,
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
 pub(super) fn is_missing(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> bool {
     let path =
         if mount.is_versioned { rest.strip_prefix("data/").or_else(|| rest.strip_prefix("metadata/")) } else { Some(rest) };
-    path.is_some_and(|path| !Target::new(vault, call, &mount.place, path).known().is_some_and(|known| known.is_there()))
+    path.is_some_and(|path| !Target::new(vault, call, &mount.location, path).stored().is_some_and(|stored| stored.exists()))
 }
 
 /// Refuses a scan of anything but key-value secrets. Other parts would take it for a list.
@@ -105,27 +105,29 @@ pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
 }
 
 /// Refuses callers who may list nothing in this place. Either way their request is on the journal.
-async fn check_may_list(call: &Call, place: &Place) -> Result<(), Refusal> {
-    let (environment, prefix) = (place.environment.clone(), place.folder.clone());
-    let asked = v1::ListRequest { environment, prefix, limit: 1, ..Default::default() };
-    client!(call.asker(), secrets_client::SecretsClient).list(asked).await?;
+async fn check_may_list(call: &Call, location: &Location) -> Result<(), Refusal> {
+    let (environment, prefix) = (location.environment.clone(), location.folder.clone());
+    let request = v1::ListRequest { environment, prefix, limit: 1, ..Default::default() };
+    client!(call.requester(), secrets_client::SecretsClient).list(request).await?;
     Ok(())
 }
 
-async fn versioned(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
+async fn route_v2(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Reply, Refusal> {
     let (operation, path) = rest.split_once('/').unwrap_or((rest, ""));
     let is_change = matches!(call.verb, Verb::Write | Verb::Patch);
     if is_change && operation != "config" && (rest.is_empty() || rest.ends_with('/')) {
-        return Err(Refusal::bad("cannot write to a path ending in '/'"));
+        return Err(Refusal::invalid("cannot write to a path ending in '/'"));
     }
-    let target = Target::new(vault, call, &mount.place, path);
+    let target = Target::new(vault, call, &mount.location, path);
     match (operation, call.verb) {
-        ("config", Verb::Read) if path.is_empty() => settings::read(vault, call, &mount.place).await,
-        ("config", Verb::Write | Verb::Patch) if path.is_empty() => settings::write(vault, call, &mount.place).await,
-        ("metadata", Verb::List) => metadata::list(vault, call, &mount.place, path).await,
-        ("detailed-metadata", Verb::List) => metadata::list_in_detail(vault, call, &mount.place, path).await,
-        ("data" | "metadata" | "delete" | "undelete" | "destroy", _) if path.is_empty() => Err(Refusal::mistaken(AT_ROOT)),
-        (_, _) if path.is_empty() => Err(Refusal::mistaken(UNVERSIONED)),
+        ("config", Verb::Read) if path.is_empty() => settings::read(vault, call, &mount.location).await,
+        ("config", Verb::Write | Verb::Patch) if path.is_empty() => settings::write(vault, call, &mount.location).await,
+        ("metadata", Verb::List) => metadata::list(vault, call, &mount.location, path).await,
+        ("detailed-metadata", Verb::List) => metadata::list_in_detail(vault, call, &mount.location, path).await,
+        ("data" | "metadata" | "delete" | "undelete" | "destroy", _) if path.is_empty() => {
+            Err(Refusal::unsupported_with_hint(MOUNT_ROOT_HINT))
+        }
+        (_, _) if path.is_empty() => Err(Refusal::unsupported_with_hint(INVALID_PATH_HINT)),
         ("data", Verb::Read) => values::read(&target).await,
         ("data", Verb::Write) => values::write(&target).await,
         ("data", Verb::Patch) => values::patch(&target).await,
@@ -138,6 +140,6 @@ async fn versioned(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Res
         ("undelete", Verb::Write) => versions::change(&target, versions::Change::Undelete).await,
         ("destroy", Verb::Write) => versions::change(&target, versions::Change::Destroy).await,
         ("data" | "subkeys" | "delete" | "undelete" | "destroy", _) => Err(Refusal::unsupported_operation()),
-        _ => Err(Refusal::mistaken(UNVERSIONED)),
+        _ => Err(Refusal::unsupported_with_hint(INVALID_PATH_HINT)),
     }
 }

@@ -1,9 +1,9 @@
 //! Values of versioned secrets.
 
-use super::secret::{Known, Marks};
-use super::{TRIES, Target, client};
-use crate::vault::reply::{Answer, Refusal, Source};
-use crate::vault::times::moment_ms;
+use super::secret::{KvAttributes, KvSecret};
+use super::{ATTEMPTS_MAX, Target, client};
+use crate::vault::reply::{Refusal, Reply, Source};
+use crate::vault::times::rfc3339_ms;
 use axum::http::StatusCode;
 use base64::Engine as _;
 use node_core::status::http_status;
@@ -20,12 +20,12 @@ const NO_VERSION: u64 = u64::MAX;
 const DEPTH_MAX: usize = 32;
 
 /// Whether a service refused because of what stands there, rather than of who asks or how.
-pub(super) fn is_of_state(status: &Status) -> bool {
+pub(super) fn is_state_error(status: &Status) -> bool {
     matches!(http_status(status), StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE)
 }
 
 /// A value as clients of Vault read it. What has no fields is one field, `value`.
-fn shown(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
+fn to_data(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
     match value.and_then(|value| value.kind) {
         Some(v1::value::Kind::Fields(fields)) => {
             let fields = fields.json.into_iter().map(|(name, json)| Ok((name, serde_json::from_str(&json)?)));
@@ -44,18 +44,18 @@ fn shown(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
 }
 
 /// A secret as it was wrapped by a client of Holdfast.
-pub(in crate::vault) fn plain(read: v1::GetResponse) -> Result<Value, Refusal> {
+pub(in crate::vault) fn to_kv_response(read: v1::GetResponse) -> Result<Value, Refusal> {
     let version = read.version.unwrap_or_default();
-    let metadata = json!({ "version": version.version, "created_time": moment_ms(version.created_at_ms) });
-    Ok(json!({ "data": shown(read.value)?, "metadata": metadata }))
+    let metadata = json!({ "version": version.version, "created_time": rfc3339_ms(version.created_at_ms) });
+    Ok(json!({ "data": to_data(read.value)?, "metadata": metadata }))
 }
 
 /// A value that was read.
-pub(super) struct Found {
+pub(super) struct ReadResult {
     pub(super) data: Map<String, Value>,
     /// What is told with it.
-    pub(super) beside: Value,
-    pub(super) of: Option<Source>,
+    pub(super) metadata: Value,
+    pub(super) source: Option<Source>,
 }
 
 fn fields<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> v1::Fields {
@@ -64,49 +64,48 @@ fn fields<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> v1::Fi
 
 impl Target<'_> {
     /// Reads a version, by the number that clients of Vault know; 0 is the newest.
-    pub(super) fn get(&self, number: u64) -> impl Future<Output = Result<Found, Refusal>> + Send {
+    pub(super) fn get(&self, number: u64) -> impl Future<Output = Result<ReadResult, Refusal>> + Send {
         async move {
-            let mut tries = TRIES;
+            let mut tries = ATTEMPTS_MAX;
             loop {
                 tries -= 1;
-                let after = self.after();
-                let version = if number == 0 { 0 } else { number.saturating_add(after) };
-                let asked = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
-                let got = self.call.asker().read(asked).await;
-                let known = self.known();
+                let offset = self.version_offset();
+                let version = if number == 0 { 0 } else { number.saturating_add(offset) };
+                let request = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
+                let response = self.call.requester().read(request).await;
+                let stored = self.stored();
                 // It was removed and written anew while it was asked for.
-                if number > 0 && known.as_ref().map_or(0, |known| known.marks.after) != after && tries > 0 {
+                if number > 0 && stored.as_ref().map_or(0, |stored| stored.attrs.version_offset) != offset && tries > 0 {
                     continue;
                 }
-                let got =
-                    got.map_err(|status| if is_of_state(&status) { unread(known.as_ref(), number) } else { status.into() })?;
-                let found = got.version.as_ref().map_or(0, |version| version.version);
-                let known = known.ok_or_else(Refusal::missing)?;
+                let response = response.map_err(|status| {
+                    if is_state_error(&status) { read_error(stored.as_ref(), number) } else { status.into() }
+                })?;
+                let found = response.version.as_ref().map_or(0, |version| version.version);
+                let stored = stored.ok_or_else(Refusal::not_found)?;
                 // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
-                if found <= known.marks.after {
-                    return Err(Refusal::missing());
+                if found <= stored.attrs.version_offset {
+                    return Err(Refusal::not_found());
                 }
-                let beside = known.version(found.saturating_sub(known.marks.after)).map(|version| known.beside_value(version));
-                let of = EnvironmentName::parse(&self.environment).ok().map(|home| (home, known.secret.id, found));
-                return Ok(Found { data: shown(got.value)?, beside: beside.unwrap_or_default(), of });
+                let metadata = stored
+                    .version(found.saturating_sub(stored.attrs.version_offset))
+                    .map(|version| stored.version_metadata(version));
+                let source = EnvironmentName::parse(&self.environment).ok().map(|env| (env, stored.secret.id, found));
+                return Ok(ReadResult { data: to_data(response.value)?, metadata: metadata.unwrap_or_default(), source });
             }
         }
     }
 
-    pub(super) fn put(
-        &self,
-        data: &Map<String, Value>,
-        cas: Option<u64>,
-    ) -> impl Future<Output = Result<Answer, Refusal>> + Send {
+    pub(super) fn put(&self, data: &Map<String, Value>, cas: Option<u64>) -> impl Future<Output = Result<Reply, Refusal>> + Send {
         async move {
-            let (mut tries, mut is_described) = (TRIES, true);
+            let (mut tries, mut with_metadata) = (ATTEMPTS_MAX, true);
             loop {
                 tries -= 1;
-                let known = self.known();
-                let after = known.as_ref().map_or(0, |known| known.marks.after);
+                let stored = self.stored();
+                let offset = stored.as_ref().map_or(0, |stored| stored.attrs.version_offset);
                 let expect =
-                    cas.map(|cas| v1::Expectation { kind: Some(v1::expectation::Kind::Version(cas.saturating_add(after))) });
-                let metadata = self.of_mount(known.as_ref()).filter(|_| is_described);
+                    cas.map(|cas| v1::Expectation { kind: Some(v1::expectation::Kind::Version(cas.saturating_add(offset))) });
+                let metadata = self.inherited_metadata(stored.as_ref()).filter(|_| with_metadata);
                 let has_metadata = metadata.is_some();
                 let put = v1::PutRequest {
                     environment: self.environment.clone(),
@@ -115,37 +114,39 @@ impl Target<'_> {
                     expect,
                     metadata,
                 };
-                match client!(self.call.asker(), secrets_client::SecretsClient).put(put).await {
-                    Ok(put) => return self.stored(put.into_inner()),
+                match client!(self.call.requester(), secrets_client::SecretsClient).put(put).await {
+                    Ok(put) => return self.write_response(put.into_inner()),
                     // The value alone takes fewer rights.
                     Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
                         if self.settings.ttl_ms > 0 {
                             self.call.warn("delete_version_after of the mount was not applied: the token may not change this secret's metadata");
                         }
-                        (tries, is_described) = (tries + 1, false);
+                        (tries, with_metadata) = (tries + 1, false);
                     }
-                    Err(status) if cas.is_some() && is_of_state(&status) && self.after() != after && tries > 0 => {}
-                    Err(status) => return Err(mismatch(status, cas)),
+                    Err(status) if cas.is_some() && is_state_error(&status) && self.version_offset() != offset && tries > 0 => {}
+                    Err(status) => return Err(write_error(status, cas)),
                 }
             }
         }
     }
 
     /// What the mount says of all its secrets, where this one does not know it yet.
-    fn of_mount(&self, known: Option<&Known>) -> Option<v1::Metadata> {
-        let about =
-            known.map(|known| (known.secret.about.max_versions, known.secret.about.ttl_ms.unwrap_or(0))).unwrap_or_default();
-        let own = known.map(Known::own).unwrap_or_default();
-        let wanted = self.settings.with(own);
-        (wanted != about).then(|| {
-            let marks =
-                Marks { own: (wanted != own).then_some(own), ..known.map(|known| known.marks.clone()).unwrap_or_default() };
+    fn inherited_metadata(&self, stored: Option<&KvSecret>) -> Option<v1::Metadata> {
+        let current =
+            stored.map(|stored| (stored.secret.about.max_versions, stored.secret.about.ttl_ms.unwrap_or(0))).unwrap_or_default();
+        let own = stored.map(KvSecret::own_retention).unwrap_or_default();
+        let effective = self.settings.combine(own);
+        (effective != current).then(|| {
+            let attrs = KvAttributes {
+                own_retention: (effective != own).then_some(own),
+                ..stored.map(|stored| stored.attrs.clone()).unwrap_or_default()
+            };
             // A secret that is not there yet has no versions to count, and its id does not matter.
-            let id = known.map_or(SecretId(0), |known| known.secret.id);
-            let entries = marks.within(id, known.map(Known::custom).unwrap_or_default()).into_iter().collect();
+            let id = stored.map_or(SecretId(0), |stored| stored.secret.id);
+            let entries = attrs.embed(id, stored.map(KvSecret::custom).unwrap_or_default()).into_iter().collect();
             v1::Metadata {
-                max_versions: Some(wanted.0),
-                ttl_ms: Some(wanted.1),
+                max_versions: Some(effective.0),
+                ttl_ms: Some(effective.1),
                 custom: Some(v1::Custom { entries }),
                 ..Default::default()
             }
@@ -153,28 +154,28 @@ impl Target<'_> {
     }
 
     /// The response to a write, with the service's warning about it.
-    fn stored(&self, put: v1::PutResponse) -> Result<Answer, Refusal> {
+    fn write_response(&self, put: v1::PutResponse) -> Result<Reply, Refusal> {
         self.call.warn_all(put.warning_text(&self.path));
-        self.written(put.version)
+        self.version_response(put.version)
     }
 
-    fn written(&self, version: u64) -> Result<Answer, Refusal> {
-        let known = self.known().ok_or_else(Refusal::missing)?;
-        let number = version.saturating_sub(known.marks.after);
+    fn version_response(&self, version: u64) -> Result<Reply, Refusal> {
+        let stored = self.stored().ok_or_else(Refusal::not_found)?;
+        let number = version.saturating_sub(stored.attrs.version_offset);
         // It has gone again where other writers were quick.
-        let told = known.version(number).filter(|_| number > 0).map(|version| known.beside_value(version));
-        Ok(Answer::data(told.unwrap_or_else(|| json!({ "version": number, "destroyed": false, "deletion_time": "" }))))
+        let body = stored.version(number).filter(|_| number > 0).map(|version| stored.version_metadata(version));
+        Ok(Reply::data(body.unwrap_or_else(|| json!({ "version": number, "destroyed": false, "deletion_time": "" }))))
     }
 
     /// The version that the client expects.
     fn cas(&self) -> Result<Option<u64>, Refusal> {
-        let wrong = || Refusal::bad("error parsing check-and-set parameter");
-        self.call.uses_within("options", &["cas"]);
+        let invalid = || Refusal::invalid("error parsing check-and-set parameter");
+        self.call.mark_nested_read("options", &["cas"]);
         let cas = match self.call.object("options")?.and_then(|options| options.get("cas")) {
             None | Some(Value::Null) => None,
-            Some(Value::Number(number)) => Some(number.as_i64().ok_or_else(wrong)?),
-            Some(Value::String(text)) => Some(text.parse().map_err(|_| wrong())?),
-            Some(_) => return Err(wrong()),
+            Some(Value::Number(number)) => Some(number.as_i64().ok_or_else(invalid)?),
+            Some(Value::String(text)) => Some(text.parse().map_err(|_| invalid())?),
+            Some(_) => return Err(invalid()),
         };
         // No secret has ever less than no version.
         Ok(cas.map(|cas| u64::try_from(cas).unwrap_or(NO_VERSION)))
@@ -184,140 +185,140 @@ impl Target<'_> {
     /// whoever may not write there is refused for that, and not told that a secret is there.
     fn required_cas(&self) -> Result<(Option<u64>, bool), Refusal> {
         let cas = self.cas()?;
-        let is_required = self.settings.cas_required || self.known().is_some_and(|known| known.marks.cas_required);
+        let is_required = self.settings.cas_required || self.stored().is_some_and(|stored| stored.attrs.cas_required);
         let is_missing = cas.is_none() && is_required;
         Ok((if is_missing { Some(NO_VERSION) } else { cas }, is_missing))
     }
 
-    fn sent(&self) -> Result<Map<String, Value>, Refusal> {
+    fn request_data(&self) -> Result<Map<String, Value>, Refusal> {
         match self.call.raw("data") {
-            None => Err(Refusal::bad("no data provided")),
+            None => Err(Refusal::invalid("no data provided")),
             Some(Value::Null) => Ok(Map::new()),
             Some(Value::Object(data)) => Ok(data.clone()),
-            Some(_) => Err(Refusal::bad("error converting input for field \"data\": expected a map")),
+            Some(_) => Err(Refusal::invalid("error converting input for field \"data\": expected a map")),
         }
     }
 }
 
-fn unread(known: Option<&Known>, number: u64) -> Refusal {
-    let version = known.and_then(|known| Some((known, known.version(number)?)));
-    version.map_or_else(Refusal::missing, |(known, version)| {
-        Refusal::gone(json!({ "data": null, "metadata": known.beside_value(version) }))
+fn read_error(stored: Option<&KvSecret>, number: u64) -> Refusal {
+    let version = stored.and_then(|stored| Some((stored, stored.version(number)?)));
+    version.map_or_else(Refusal::not_found, |(stored, version)| {
+        Refusal::gone(json!({ "data": null, "metadata": stored.version_metadata(version) }))
     })
 }
 
 /// What is told of a patch of nothing: another version than expected, one that cannot be read, or that there is none.
-fn unpatched(known: Option<&Known>, cas: Option<u64>) -> Option<Refusal> {
-    let Some(known) = known.filter(|known| known.is_there()) else { return Some(Refusal::missing()) };
-    if cas.is_some_and(|cas| cas != known.newest()) {
-        return Some(Refusal::mismatched());
+fn patch_error(stored: Option<&KvSecret>, cas: Option<u64>) -> Option<Refusal> {
+    let Some(stored) = stored.filter(|stored| stored.exists()) else { return Some(Refusal::not_found()) };
+    if cas.is_some_and(|cas| cas != stored.newest()) {
+        return Some(Refusal::cas_mismatch());
     }
-    match known.version(0) {
-        None => Some(Refusal::missing()),
+    match stored.version(0) {
+        None => Some(Refusal::not_found()),
         Some((_, version)) if version.state == VersionState::Live => None,
-        Some(version) => Some(Refusal::gone(known.beside_value(version))),
+        Some(version) => Some(Refusal::gone(stored.version_metadata(version))),
     }
 }
 
 /// The same refusal, or that a version is missing where it was refused for that.
-fn without_cas(refusal: Refusal) -> Refusal {
-    if refusal.is_mismatch { Refusal::bad("check-and-set parameter required for this call").recorded() } else { refusal }
+fn missing_cas_error(refusal: Refusal) -> Refusal {
+    if refusal.is_cas_mismatch { Refusal::invalid("check-and-set parameter required for this call").recorded() } else { refusal }
 }
 
 /// The refusal of a write that expected a version. Both another version and changed rules for values are conflicts in HTTP. Their codes in gRPC
 /// differ: only another version is a failed precondition.
-fn mismatch(status: Status, cas: Option<u64>) -> Refusal {
+fn write_error(status: Status, cas: Option<u64>) -> Refusal {
     if cas.is_some() && status.code() == Code::FailedPrecondition && http_status(&status) == StatusCode::CONFLICT {
-        return Refusal::mismatched();
+        return Refusal::cas_mismatch();
     }
     status.into()
 }
 
-pub(super) async fn read(target: &Target<'_>) -> Result<Answer, Refusal> {
-    let Found { data, beside, of } = target.get(target.call.number("version")?.unwrap_or(0)).await?;
+pub(super) async fn read(target: &Target<'_>) -> Result<Reply, Refusal> {
+    let ReadResult { data, metadata, source } = target.get(target.call.number("version")?.unwrap_or(0)).await?;
     // `json!` would copy both.
-    let told = Map::from_iter([("data".to_owned(), data.into()), ("metadata".to_owned(), beside)]);
-    Ok(Answer::value(told.into(), of))
+    let body = Map::from_iter([("data".to_owned(), data.into()), ("metadata".to_owned(), metadata)]);
+    Ok(Reply::secret(body.into(), source))
 }
 
-pub(super) async fn write(target: &Target<'_>) -> Result<Answer, Refusal> {
-    let (data, (cas, is_missing)) = (target.sent()?, target.required_cas()?);
+pub(super) async fn write(target: &Target<'_>) -> Result<Reply, Refusal> {
+    let (data, (cas, is_missing)) = (target.request_data()?, target.required_cas()?);
     let put = target.put(&data, cas).await;
-    if is_missing { put.map_err(without_cas) } else { put }
+    if is_missing { put.map_err(missing_cas_error) } else { put }
 }
 
 /// A change of some fields (RFC 7396).
-pub(super) async fn patch(target: &Target<'_>) -> Result<Answer, Refusal> {
+pub(super) async fn patch(target: &Target<'_>) -> Result<Reply, Refusal> {
     if !target.call.is_merge_patch {
         let why = "PATCH requires Content-Type of application/merge-patch+json".into();
         return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, vec![why]));
     }
-    let (change, (cas, is_missing)) = (target.sent()?, target.required_cas()?);
-    let patched = patched(target, &change, cas).await;
-    if is_missing { patched.map_err(without_cas) } else { patched }
+    let (change, (cas, is_missing)) = (target.request_data()?, target.required_cas()?);
+    let patched = apply_patch(target, &change, cas).await;
+    if is_missing { patched.map_err(missing_cas_error) } else { patched }
 }
 
 /// Changes the secret, and tries again if somebody else changes it meanwhile. A client that expects a certain version is refused then.
-async fn patched(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Answer, Refusal> {
-    let mut tries = TRIES;
+async fn apply_patch(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Reply, Refusal> {
+    let mut tries = ATTEMPTS_MAX;
     loop {
         tries -= 1;
         let patched = if change.values().any(Value::is_object) {
-            let (merged, at) = merged_with_newest(target, change, cas).await?;
-            target.put(&merged, Some(at)).await
+            let (merged, version) = merge_into_newest(target, change, cas).await?;
+            target.put(&merged, Some(version)).await
         } else {
             patch_whole_fields(target, change, cas).await
         };
         match patched {
             // Somebody else was quicker.
-            Err(refusal) if cas.is_none() && tries > 0 && refusal.is_mismatch => {}
+            Err(refusal) if cas.is_none() && tries > 0 && refusal.is_cas_mismatch => {}
             patched => return patched,
         }
     }
 }
 
 /// What the newest version becomes with a change to parts of its fields, and the number of that version.
-async fn merged_with_newest(
+async fn merge_into_newest(
     target: &Target<'_>,
     change: &Map<String, Value>,
     cas: Option<u64>,
 ) -> Result<(Map<String, Value>, u64), Refusal> {
-    let Found { data, beside, .. } = match target.get(0).await {
+    let ReadResult { data, metadata, .. } = match target.get(0).await {
         Err(refusal) if refusal.code == StatusCode::NOT_FOUND => {
-            return Err(unpatched(target.known().as_ref(), cas).unwrap_or(refusal));
+            return Err(patch_error(target.stored().as_ref(), cas).unwrap_or(refusal));
         }
         read => read?,
     };
-    let at = beside["version"].as_u64().unwrap_or(0);
-    if cas.is_some_and(|cas| cas != at) {
-        return Err(Refusal::mismatched());
+    let version = metadata["version"].as_u64().unwrap_or(0);
+    if cas.is_some_and(|cas| cas != version) {
+        return Err(Refusal::cas_mismatch());
     }
-    Ok((merge_fields(data, change, DEPTH_MAX)?, at))
+    Ok((merge_fields(data, change, DEPTH_MAX)?, version))
 }
 
 /// Sets and removes whole fields. The others need not be read for this.
-async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Answer, Refusal> {
-    let (gone, set): (Vec<_>, Vec<_>) = change.iter().partition(|(_, value)| value.is_null());
-    let known = target.known();
-    let after = known.as_ref().map_or(0, |known| known.marks.after);
+async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Reply, Refusal> {
+    let (removed, set): (Vec<_>, Vec<_>) = change.iter().partition(|(_, value)| value.is_null());
+    let stored = target.stored();
+    let offset = stored.as_ref().map_or(0, |stored| stored.attrs.version_offset);
     // Where clients of Vault know no version, there is none to patch: the number is one that no version has.
-    let is_hidden = known.is_some_and(|known| known.newest() == 0);
-    let start = match cas {
+    let is_hidden = stored.is_some_and(|stored| stored.newest() == 0);
+    let expected = match cas {
         Some(0) => Some(NO_VERSION),
         None if is_hidden => Some(NO_VERSION),
-        cas => cas.map(|cas| cas.saturating_add(after)),
+        cas => cas.map(|cas| cas.saturating_add(offset)),
     };
     let patch = v1::PatchRequest {
         environment: target.environment.clone(),
         path: target.path.clone(),
         set: Some(fields(set)),
-        remove: gone.into_iter().map(|(name, _)| name.clone()).collect(),
-        expect: start.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
+        remove: removed.into_iter().map(|(name, _)| name.clone()).collect(),
+        expect: expected.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
     };
-    match client!(target.call.asker(), secrets_client::SecretsClient).patch(patch).await {
-        Ok(patched) => target.stored(patched.into_inner()),
-        Err(status) if is_of_state(&status) => {
-            Err(unpatched(target.known().as_ref(), cas).unwrap_or_else(|| mismatch(status, start)))
+    match client!(target.call.requester(), secrets_client::SecretsClient).patch(patch).await {
+        Ok(patched) => target.write_response(patched.into_inner()),
+        Err(status) if is_state_error(&status) => {
+            Err(patch_error(target.stored().as_ref(), cas).unwrap_or_else(|| write_error(status, expected)))
         }
         Err(status) => Err(status.into()),
     }
@@ -340,7 +341,7 @@ fn merge_fields(
     depth: usize,
 ) -> Result<Map<String, Value>, Refusal> {
     if depth == 0 {
-        return Err(Refusal::bad(format!("a patch can be nested at most {DEPTH_MAX} levels deep")));
+        return Err(Refusal::invalid(format!("a patch can be nested at most {DEPTH_MAX} levels deep")));
     }
     for (name, value) in change {
         let before = fields.remove(name).unwrap_or_default();
@@ -352,12 +353,12 @@ fn merge_fields(
 }
 
 /// The names of all fields, without what is in them.
-pub(super) async fn subkeys(target: &Target<'_>) -> Result<Answer, Refusal> {
+pub(super) async fn subkeys(target: &Target<'_>) -> Result<Reply, Refusal> {
     let depth = target.call.number("depth")?.filter(|depth| *depth > 0).and_then(|depth| usize::try_from(depth).ok());
     let read = target.get(target.call.number("version")?.unwrap_or(0)).await;
-    let Found { data, beside, .. } = read.map_err(|refusal| refusal.with_data_as("subkeys"))?;
+    let ReadResult { data, metadata, .. } = read.map_err(|refusal| refusal.with_data_as("subkeys"))?;
     let names = if data.is_empty() { json!({}) } else { names(&Value::Object(data), depth.unwrap_or(usize::MAX)) };
-    Ok(Answer::data(json!({ "subkeys": names, "metadata": beside })))
+    Ok(Reply::data(json!({ "subkeys": names, "metadata": metadata })))
 }
 
 fn names(value: &Value, depth: usize) -> Value {
@@ -379,7 +380,8 @@ mod tests {
     #[test]
     fn a_refusal_that_names_a_secret_is_no_conflict_of_versions_whatever_that_is_called() {
         let path = SecretPath::parse("check-and-set/db").unwrap();
-        let refused = |rejection: Rejection| without_cas(mismatch(Refused::from(rejection).into(), Some(NO_VERSION))).errors;
+        let refused =
+            |rejection: Rejection| missing_cas_error(write_error(Refused::from(rejection).into(), Some(NO_VERSION))).errors;
         assert_eq!(refused(Rejection::conflict(&path, 2, 1)), ["check-and-set parameter required for this call"]);
         let (environment, rule, why) = ("production".to_owned(), "long".to_owned(), "it is too short".to_owned());
         let weak = Rejection::AgainstRule { path: path.to_string(), environment, rule, why };
@@ -416,7 +418,7 @@ mod tests {
     #[test]
     fn a_value_without_fields_is_one_field() {
         let bytes = |bytes: &'static [u8]| Some(v1::Value { kind: Some(v1::value::Kind::Bytes(bytes.into())) });
-        assert_eq!(shown(bytes(b"hunter2")).unwrap()["value"], "hunter2");
-        assert_eq!(shown(bytes(&[0xff])).unwrap()["value_base64"], "/w==");
+        assert_eq!(to_data(bytes(b"hunter2")).unwrap()["value"], "hunter2");
+        assert_eq!(to_data(bytes(&[0xff])).unwrap()["value_base64"], "/w==");
     }
 }

@@ -4,34 +4,34 @@ use node_domain::policy::acl::{AclRule, is_template};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What each pattern allows; `deny` is alone.
-pub(in crate::vault) type Lines = BTreeMap<String, BTreeSet<String>>;
+pub(in crate::vault) type AclPaths = BTreeMap<String, BTreeSet<String>>;
 
-pub(in crate::vault) fn parse(text: &str) -> Result<Lines, String> {
+pub(in crate::vault) fn parse(text: &str) -> Result<AclPaths, String> {
     let rules = node_services::vault_policy::parse(text)?;
     for rule in &rules {
         check(rule).map_err(|why| format!("path {:?}: {why}", rule.pattern))?;
     }
-    Ok(lines(&rules))
+    Ok(from_rules(&rules))
 }
 
 /// The rules without their constraints. A segment with a template becomes a wildcard in a deny rule and a placeholder in any other, so that
 /// a summary that is written back as native rules does not open everybody's folder.
-pub(in crate::vault) fn lines(rules: &[AclRule]) -> Lines {
-    let mut lines = Lines::new();
+pub(in crate::vault) fn from_rules(rules: &[AclRule]) -> AclPaths {
+    let mut policy = AclPaths::new();
     for rule in rules {
-        let wild = |segment| match segment {
+        let replace_template = |segment| match segment {
             segment if !is_template(segment) => segment,
             _ if !rule.capabilities.is_deny() => "~template",
             segment if segment.ends_with('*') => "*",
             _ => "+",
         };
-        let known = lines.entry(rule.pattern.split('/').map(wild).collect::<Vec<&str>>().join("/")).or_default();
-        known.extend(rule.capabilities.each().map(|capability| capability.word().to_owned()));
-        if known.contains("deny") {
-            known.retain(|word| word == "deny");
+        let caps = policy.entry(rule.pattern.split('/').map(replace_template).collect::<Vec<&str>>().join("/")).or_default();
+        caps.extend(rule.capabilities.iter().map(|capability| capability.word().to_owned()));
+        if caps.contains("deny") {
+            caps.retain(|cap| cap == "deny");
         }
     }
-    lines
+    policy
 }
 
 fn check(rule: &AclRule) -> Result<(), &'static str> {
@@ -42,7 +42,7 @@ fn check(rule: &AclRule) -> Result<(), &'static str> {
     if pattern.trim_end_matches('*').contains('*') || pattern.ends_with("**") {
         return Err("* is allowed only at the end");
     }
-    if !says_how_names_begin(pattern) {
+    if !is_encodable_prefix(pattern) {
         return Err("Holdfast cannot match this partial name: write a longer prefix, or the whole folder");
     }
     Ok(())
@@ -50,10 +50,10 @@ fn check(rule: &AclRule) -> Result<(), &'static str> {
 
 /// Whether a pattern for the beginning of names also fits them as Holdfast writes them. Some signs are encoded only if nothing or
 /// something certain follows: `.` becomes `~2E` and `.env` stays, `a~20` becomes `a~7E20` and `a~2` stays.
-fn says_how_names_begin(pattern: &str) -> bool {
-    let Some(begun) = pattern.strip_suffix('*').map(|stem| stem.rsplit('/').next().unwrap_or_default()) else { return true };
-    let is_half_a_code = begun.strip_suffix(|last: char| last.is_ascii_digit() || ('A'..='F').contains(&last));
-    !matches!(begun, "." | ".." | "~") && !is_half_a_code.is_some_and(|rest| rest.ends_with('~'))
+fn is_encodable_prefix(pattern: &str) -> bool {
+    let Some(prefix) = pattern.strip_suffix('*').map(|stem| stem.rsplit('/').next().unwrap_or_default()) else { return true };
+    let before_hex_digit = prefix.strip_suffix(|last: char| last.is_ascii_digit() || ('A'..='F').contains(&last));
+    !matches!(prefix, "." | ".." | "~") && !before_hex_digit.is_some_and(|rest| rest.ends_with('~'))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use super::*;
 use node_domain::areas::{pki, ssh, transit};
 use node_domain::ids::{EnvironmentName, PkiName, PolicyName, SecretPath, Stamp};
 use node_domain::operation::Operation;
-use node_domain::policy::{Capability, Circumstances, Grants, Policy, Verdict};
+use node_domain::policy::{Capability, ConditionContext, Grants, Policy, Verdict};
 use node_services::api::policy_rules;
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -162,9 +162,9 @@ fn rows<'a>(mounts: impl Iterator<Item = &'a Mount>) -> Vec<Row> {
 }
 
 fn made(path: &str, kind: &str, is_versioned: bool) -> Mount {
-    let place = Place { environment: HOME.to_owned(), folder: format!("{kind}/{path}") };
+    let place = Location { environment: VAULT_ENV.to_owned(), folder: format!("{kind}/{path}") };
     let about = if kind == "kv" { BTreeMap::new() } else { [("type".to_owned(), kind.to_owned())].into() };
-    Mount { path: path.to_owned(), place, is_versioned, about }
+    Mount { path: path.to_owned(), location: place, is_versioned, entry: about }
 }
 
 fn draw_mounts(dice: &mut Dice, is_of_cluster: bool) -> BTreeMap<String, Mount> {
@@ -175,9 +175,9 @@ fn draw_mounts(dice: &mut Dice, is_of_cluster: bool) -> BTreeMap<String, Mount> 
                 .map(|(path, kind)| made(path, kind, false)),
         );
         let environments = [("secret/", "production"), ("production/", "production"), ("staging/", "staging")];
-        all.extend(environments.map(|(path, environment)| Mount::of_environment(path, environment)));
+        all.extend(environments.map(|(path, environment)| Mount::for_environment(path, environment)));
     } else {
-        let inside = Mount::of_namespace("staging").into_iter();
+        let inside = Mount::for_namespace("staging").into_iter();
         all.extend(inside.map(|mount| Mount { path: mount.path["staging/".len()..].to_owned(), ..mount }));
     }
     let kept = all.into_iter().filter(|mount| mount.path == "team/app/" || dice.below(3) > 0);
@@ -186,11 +186,11 @@ fn draw_mounts(dice: &mut Dice, is_of_cluster: bool) -> BTreeMap<String, Mount> 
 
 /// Mounts by all their names. `later` is an environment that is not there yet.
 fn by_all_names(mounts: &BTreeMap<String, Mount>, is_of_cluster: bool, later: Option<&str>) -> Vec<Mount> {
-    let environments = mounts.values().filter(|mount| !mount.is_made()).map(|mount| mount.place.environment.as_str());
+    let environments = mounts.values().filter(|mount| !mount.is_user_created()).map(|mount| mount.location.environment.as_str());
     let environments: BTreeSet<&str> = environments.chain(later).filter(|_| is_of_cluster).collect();
-    let whole = environments.iter().map(|name| Mount::of_environment(&format!("{name}/"), name));
+    let whole = environments.iter().map(|name| Mount::for_environment(&format!("{name}/"), name));
     let whole = whole.filter(|mount| !mounts.contains_key(&mount.path));
-    whole.chain(environments.iter().flat_map(|name| Mount::of_namespace(name))).chain(mounts.values().cloned()).collect()
+    whole.chain(environments.iter().flat_map(|name| Mount::for_namespace(name))).chain(mounts.values().cloned()).collect()
 }
 
 /// A policy that is not refused, and what it became.
@@ -203,8 +203,8 @@ struct Trial {
     told: OnceCell<Vec<String>>,
 }
 
-const CIRCUMSTANCES: Circumstances =
-    Circumstances { address: None, now: Stamp(1), clock: node_domain::ids::ClockTime(1), mfa: false, token_created: Stamp(1) };
+const CIRCUMSTANCES: ConditionContext =
+    ConditionContext { address: None, now: Stamp(1), clock: node_domain::ids::ClockTime(1), mfa: false, token_created: Stamp(1) };
 
 impl Trial {
     fn draw(dice: &mut Dice) -> Option<Trial> {
@@ -212,8 +212,8 @@ impl Trial {
         let mut mounts = draw_mounts(dice, is_of_cluster);
         let text = Text::draw(dice, &rows(by_all_names(&mounts, is_of_cluster, Some("later")).iter()));
         let lines = parse(&text.written).ok()?;
-        if is_of_cluster && names_databases(&lines) {
-            let databases = Mount::of_databases("production");
+        if is_of_cluster && mentions_databases(&lines) {
+            let databases = Mount::for_databases("production");
             mounts.entry(databases.path.clone()).or_insert(databases);
         }
         let rules = translate(&lines, &mounts, is_of_cluster).ok()?;
@@ -223,7 +223,7 @@ impl Trial {
             version: 1,
             updated: Stamp(1),
         };
-        let (own, grants) = (rows(mounts.values()), Grants::of([Arc::new(policy)]));
+        let (own, grants) = (rows(mounts.values()), Grants::compile([Arc::new(policy)]));
         Some(Trial { text, mounts, is_of_cluster, own, grants, told: OnceCell::new() })
     }
 
@@ -239,22 +239,22 @@ impl Trial {
     }
 
     fn verdict(&self, row: &Row, right: &str, subject: &str) -> Verdict {
-        let environment = EnvironmentName::parse(&row.mount.place.environment).unwrap();
-        self.grants.judge(Capability::parse(right).unwrap(), Some(&environment), subject, &CIRCUMSTANCES)
+        let environment = EnvironmentName::parse(&row.mount.location.environment).unwrap();
+        self.grants.evaluate(Capability::parse(right).unwrap(), Some(&environment), subject, &CIRCUMSTANCES)
     }
 
     /// Whether a line denies what the row is about. One about a whole environment denies secrets by the name of its mount alone.
     fn is_denied(&self, row: &Row, line: Option<Line<'_>>) -> bool {
-        let whole = format!("{}/", row.mount.place.environment);
+        let whole = format!("{}/", row.mount.location.environment);
         let is_inside = row.start.strip_prefix(&whole).is_some_and(|rest| rest.starts_with("secret/"));
-        let is_about = |pattern: &str| !is_inside || below(pattern, &whole).as_deref() != Some("*");
+        let is_about = |pattern: &str| !is_inside || relative_to(pattern, &whole).as_deref() != Some("*");
         line.is_some_and(|(pattern, words)| words.contains("deny") && is_about(pattern))
     }
 
     /// Holds a request against the text. Says whether it is allowed, and whether it is denied.
     fn check(&self, row: &Row, name: &str) -> [bool; 2] {
         let (path, written) = (format!("{}{name}", row.start), &self.text.written);
-        let subject = format!("{}{}", row.mount.place.folder, to_holdfast(name));
+        let subject = format!("{}{}", row.mount.location.folder, to_holdfast(name));
         let verdicts: Vec<(&str, Verdict)> =
             row.needs.split(',').map(|right| (right, self.verdict(row, right, &subject))).collect();
         if self.is_denied(row, self.text.says(&path)) {
@@ -265,13 +265,13 @@ impl Trial {
         if row.word == "list" || !verdicts.iter().all(|(_, verdict)| verdict.is_allowed()) {
             return [false, false];
         }
-        let same: Vec<&Row> = self.own.iter().filter(|own| own.mount.place == row.mount.place).collect();
+        let same: Vec<&Row> = self.own.iter().filter(|own| own.mount.location == row.mount.location).collect();
         let is_said =
             |own: &Row| self.text.says(&format!("{}{name}", own.start)).is_some_and(|(_, words)| words.contains(own.word));
         for right in row.needs.split(',').filter(|right| *right != "list") {
             let by_text = same.iter().any(|own| own.needs.split(',').any(|one| one == right) && is_said(own));
             // Keys and logins stand among the secrets of an environment. Whoever writes a policy that reads those is told.
-            let is_reached = row.mount.engine().is_some() && !row.mount.is_made();
+            let is_reached = row.mount.engine().is_some() && !row.mount.is_user_created();
             let is_told = || right != "read" || self.told().iter().any(|told| told.contains("also reaches"));
             assert!(by_text || (is_reached && is_told()), "{right} is allowed at {path}:\n{written}");
         }
@@ -284,7 +284,7 @@ impl Trial {
 
     /// Whether the answer to the write tells that this comes along with something else.
     fn is_told(&self, row: &Row, name: &str, same: &[&Row]) -> bool {
-        let (start, what) = capability_map::comes_along(row.operation, row.word);
+        let (start, what) = capability_map::implied_warning(row.operation, row.word);
         let end = format!("\": {what}");
         let mut told = self.told().iter().filter_map(|told| told.strip_prefix('"')?.strip_suffix(end.as_str()));
         told.any(|pattern| same.iter().any(|own| fits(pattern, &format!("{}{start}{name}", own.mount.path))))
@@ -296,13 +296,13 @@ impl Trial {
         if !self.is_denied(row, self.text.says_of_list(listed.trim_end_matches('/'))) {
             return;
         }
-        let place = &row.mount.place;
+        let place = &row.mount.location;
         let prefix = if folder.is_empty() { place.folder.clone() } else { format!("{}{}/", place.folder, to_holdfast(folder)) };
         let is_denied = |subject: &str| matches!(self.verdict(row, "list", subject), Verdict::Denied(_));
         let environment = EnvironmentName::parse(&place.environment).unwrap();
         let is_refused = (!folder.is_empty() && is_denied(prefix.trim_end_matches('/')))
             || is_denied(&prefix)
-            || !self.grants.judge_listing(&environment, &prefix, &CIRCUMSTANCES).is_allowed();
+            || !self.grants.evaluate_listing(&environment, &prefix, &CIRCUMSTANCES).is_allowed();
         assert!(is_refused, "the list of {listed}:\n{}", self.text.written);
     }
 }
@@ -318,7 +318,8 @@ fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
             for row in &rows {
                 let Some(name) = path.strip_prefix(row.start.as_str()) else { continue };
                 // Where names begin alike, they have no folders.
-                let is_name = row.mount.place.folder.is_empty() || row.mount.place.folder.ends_with('/') || !name.contains('/');
+                let is_name =
+                    row.mount.location.folder.is_empty() || row.mount.location.folder.ends_with('/') || !name.contains('/');
                 if name.is_empty() || name.ends_with('/') || !is_name {
                     continue;
                 }
@@ -335,10 +336,10 @@ fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
 
 #[test]
 fn a_path_of_an_engine_takes_what_its_service_asks() {
-    use transit::Deed as D;
+    use transit::KeyOperation as D;
     let asks = |kind: &str, (path, word): (&str, &str), operation: Operation, subject: &str| {
         let needed = operation.capability().unwrap().word();
-        let rights = rights(&made("pay/", kind, false), path).into_iter();
+        let rights = permissions(&made("pay/", kind, false), path).into_iter();
         let mut fitting =
             rights.filter(|(of, needs, at)| *of == word && at == subject && needs.split(',').any(|one| one == needed));
         assert!(fitting.next().is_some(), "{word} on {kind}/{path} takes {needed} on {subject}");
@@ -367,19 +368,19 @@ fn a_path_of_an_engine_takes_what_its_service_asks() {
         asks("transit", (path, word), deed.operation(), &deed.subject(&key));
     }
     for (path, word, operation, part) in [
-        ("config/a", "update", Operation::SshAuthorityPut, ssh::Part::Authority),
-        ("roles/a", "update", Operation::SshRolePut, ssh::Part::Role),
-        ("roles/a", "delete", Operation::SshRoleDelete, ssh::Part::Role),
-        ("sign/a", "update", Operation::SshSign, ssh::Part::Sign),
-        ("issue/a", "update", Operation::SshSign, ssh::Part::Issue),
-        ("creds/a", "update", Operation::SshPasswordCreate, ssh::Part::Password),
+        ("config/a", "update", Operation::SshAuthorityPut, ssh::PathKind::Authority),
+        ("roles/a", "update", Operation::SshRolePut, ssh::PathKind::Role),
+        ("roles/a", "delete", Operation::SshRoleDelete, ssh::PathKind::Role),
+        ("sign/a", "update", Operation::SshSign, ssh::PathKind::Sign),
+        ("issue/a", "update", Operation::SshSign, ssh::PathKind::Issue),
+        ("creds/a", "update", Operation::SshPasswordCreate, ssh::PathKind::Password),
     ] {
         asks("ssh", (path, word), operation, &format!("{}pay/a", part.folder()));
     }
     let role = PkiName::parse("a").unwrap();
-    let signing = [pki::Signing::Issued, pki::Signing::Requested, pki::Signing::Verbatim, pki::Signing::Authority];
-    let adding = [pki::Adding::Root { is_exported: false }, pki::Adding::Bundle, pki::Adding::Signed];
-    for (operation, path) in signing.map(|one| one.place(Some(&role))).into_iter().chain(adding.map(pki::Adding::place)) {
+    let signing = [pki::SignMode::Issued, pki::SignMode::Requested, pki::SignMode::Verbatim, pki::SignMode::Authority];
+    let adding = [pki::CaSource::Root { is_exported: false }, pki::CaSource::Bundle, pki::CaSource::Signed];
+    for (operation, path) in signing.map(|one| one.endpoint(Some(&role))).into_iter().chain(adding.map(pki::CaSource::endpoint)) {
         asks("pki", (path.as_str(), "update"), operation, &format!("{}pay/{path}", pki::FOLDER));
     }
 }

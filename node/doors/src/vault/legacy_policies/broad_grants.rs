@@ -18,30 +18,32 @@ const FOLDERS: [(&str, &str, &[&str]); 7] = [
 
 /// What to tell whoever writes a policy: one text for each pattern about `secrets` that reaches more. `named` is what the policy says of those
 /// other things itself.
-pub(super) fn warnings(secrets: &[v1::Rule], named: &[v1::Rule]) -> Vec<String> {
-    let allowing = secrets.iter().filter(|rule| !rule.deny);
-    let told = allowing.filter_map(|rule| {
-        let reached = FOLDERS.into_iter().filter(|(folder, _, giving)| is_reached((secrets, named), rule, (folder, giving)));
-        let reached: Vec<String> = reached.map(|(folder, what, _)| format!("{what} ({folder})")).collect();
+pub(super) fn warnings(secrets: &[v1::Rule], explicit: &[v1::Rule]) -> Vec<String> {
+    let grants = secrets.iter().filter(|rule| !rule.deny);
+    let messages = grants.filter_map(|rule| {
+        let reached =
+            FOLDERS.into_iter().filter(|(folder, _, granted_by)| is_reached((secrets, explicit), rule, (folder, granted_by)));
+        let reached: Vec<String> = reached.map(|(folder, description, _)| format!("{description} ({folder})")).collect();
         let (path, environment) = (&rule.path, &rule.environment);
         let remedy = "use folders that contain only secrets, such as \"secret/data/app/*\"";
         (!reached.is_empty()).then(|| format!("{path:?} in {environment} also reaches {}: {remedy}", reached.join(", ")))
     });
     // One environment can have several mounts.
-    told.collect::<BTreeSet<_>>().into_iter().collect()
+    messages.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Whether the rule gives something in the folder that the policy neither gives nor denies there in so many words.
-fn is_reached((secrets, named): (&[v1::Rule], &[v1::Rule]), rule: &v1::Rule, (folder, giving): (&str, &[&str])) -> bool {
-    let whole = format!("{folder}*");
+fn is_reached((secrets, explicit): (&[v1::Rule], &[v1::Rule]), rule: &v1::Rule, (folder, granted_by): (&str, &[&str])) -> bool {
+    let folder_glob = format!("{folder}*");
     let parse = |path: &str| PathPattern::parse(path).ok();
-    if !parse(&rule.path).zip(parse(&whole)).is_some_and(|(one, two)| one.meets(&two)) {
+    if !parse(&rule.path).zip(parse(&folder_glob)).is_some_and(|(left, right)| left.overlaps(&right)) {
         return false;
     }
-    let is_about = |other: &&v1::Rule| other.environment == rule.environment && (other.path == whole || other.path == rule.path);
-    let said = secrets.iter().filter(|other| other.deny).chain(named).filter(is_about);
-    let said: BTreeSet<&str> = said.flat_map(|other| &other.capabilities).map(String::as_str).collect();
-    rule.capabilities.iter().any(|word| giving.contains(&word.as_str()) && !said.contains(word.as_str()))
+    let is_relevant =
+        |other: &&v1::Rule| other.environment == rule.environment && (other.path == folder_glob || other.path == rule.path);
+    let covered = secrets.iter().filter(|other| other.deny).chain(explicit).filter(is_relevant);
+    let covered: BTreeSet<&str> = covered.flat_map(|other| &other.capabilities).map(String::as_str).collect();
+    rule.capabilities.iter().any(|cap| granted_by.contains(&cap.as_str()) && !covered.contains(cap.as_str()))
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 //! Where a mount holds no secrets, each thing that is done with a key or a role has a path of its own, in Vault as in Holdfast. So it becomes
 //! several mounts, each with one table.
 
-use super::acl_paths::Lines;
-use super::patterns::decided;
+use super::acl_paths::AclPaths;
+use super::patterns::best_match;
 use super::system::system_rule;
-use crate::vault::mounts::{DATABASE, Mount, PKI, Place, SSH, TRANSIT};
+use crate::vault::mounts::{DATABASE, Location, Mount, PKI, SSH, TRANSIT};
 use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use proto::v1;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub(super) type Table = &'static [(&'static str, &'static [(&'static str, &'static str)])];
 
 /// Whoever decrypts reads; whoever makes a key needs no more in Vault than whoever changes one.
-static OF_TRANSIT: [(&str, Table); 15] = [
+static TRANSIT_PARTS: [(&str, Table); 15] = [
     (
         "keys/",
         &[
@@ -42,13 +42,13 @@ static OF_TRANSIT: [(&str, Table); 15] = [
 ];
 
 /// Whoever changes an authority or a role decides who logs in to hosts: in rules of Holdfast that takes `governance`.
-static OF_SSH: [(&str, Table); 5] =
+static SSH_PARTS: [(&str, Table); 5] =
     [("config/", CHANGE), ("roles/", CHANGE), ("sign/", UPDATE), ("issue/", UPDATE), ("creds/", UPDATE)];
 
 const CHANGE: Table =
     &[("read", &[("", "read")]), ("governance", &[("", "update")]), ("list", &[("", "list")]), ("destroy", &[("", "delete")])];
 /// Paths below an authority are those of Vault.
-static OF_PKI: [(&str, Table); 1] = [(
+static PKI_PARTS: [(&str, Table); 1] = [(
     "",
     &[("read", &[("", "read")]), ("update", &[("", "update")]), ("list", &[("", "list")]), ("delete,destroy", &[("", "delete")])],
 )];
@@ -59,7 +59,7 @@ pub(super) const UNDELETE: &str = "undelete/";
 
 /// Capabilities of Holdfast for secrets, with all that each of them allows in Vault: operation (`data/`), capability. A policy that allows any of
 /// it gives the capability. One that is included in another by its nature is left out: the names of fields in the value, a patch in an update.
-pub(super) const VERSIONED: Table = &[
+pub(super) const KV_V2: Table = &[
     ("read", &[("data/", "read")]),
     ("create", &[("data/", "create")]),
     ("update", &[("data/", "update")]),
@@ -72,8 +72,8 @@ pub(super) const VERSIONED: Table = &[
 ];
 
 /// What to tell whoever gives this operation together with others of the same right: the operation whose path names it, and the sentence.
-pub(super) fn comes_along(operation: &str, word: &str) -> (&'static str, &'static str) {
-    match (operation, word) {
+pub(super) fn implied_warning(operation: &str, cap: &str) -> (&'static str, &'static str) {
+    match (operation, cap) {
         ("metadata/", "read") => ("metadata/", "list permission also reveals when versions were written"),
         ("metadata/", "list") => ("metadata/", "read permission on this path also allows listing names"),
         ("metadata/", "delete") => {
@@ -87,7 +87,7 @@ pub(super) fn comes_along(operation: &str, word: &str) -> (&'static str, &'stati
 }
 
 /// As `VERSIONED`, for secrets without versions.
-pub(super) const PLAIN: Table = &[
+pub(super) const KV_V1: Table = &[
     ("read", &[("", "read")]),
     ("create", &[("", "create")]),
     ("update", &[("", "update")]),
@@ -97,9 +97,9 @@ pub(super) const PLAIN: Table = &[
 
 /// Each part of a mount of databases, with the folder of the environment that rules about it name. Whoever leads a connection elsewhere in Vault is
 /// sent the password of its administrator, so here he may read it.
-static OF_DATABASE: [(&str, &str, Table); 8] = [
-    ("creds/", "creds/", PLAIN),
-    ("static-creds/", "static-creds/", PLAIN),
+static DATABASE_PARTS: [(&str, &str, Table); 8] = [
+    ("creds/", "creds/", KV_V1),
+    ("static-creds/", "static-creds/", KV_V1),
     (
         "config/",
         CONNECTIONS,
@@ -136,65 +136,66 @@ const READ: Table = &[("read", &[("", "read")])];
 pub(super) fn parts(mount: &Mount) -> impl Iterator<Item = (Mount, Table)> + '_ {
     let kind = mount.engine().unwrap_or(TRANSIT);
     let parts: &'static [(&'static str, Table)] = match kind {
-        PKI => &OF_PKI,
+        PKI => &PKI_PARTS,
         DATABASE => &[],
-        SSH => &OF_SSH,
-        _ => &OF_TRANSIT,
+        SSH => &SSH_PARTS,
+        _ => &TRANSIT_PARTS,
     };
-    let of_database: &'static [(&'static str, &'static str, Table)] = if kind == DATABASE { &OF_DATABASE } else { &[] };
+    let database_parts: &'static [(&'static str, &'static str, Table)] = if kind == DATABASE { &DATABASE_PARTS } else { &[] };
     let parts = parts.iter().map(move |(part, table)| (part, format!("{kind}/{part}{}", mount.engine_folder()), table));
-    let of_database =
-        of_database.iter().map(move |(part, folder, table)| (part, format!("{folder}{}", mount.names_begin()), table));
-    parts.chain(of_database).map(move |(part, folder, table)| {
-        let place = Place { environment: mount.place.environment.clone(), folder };
-        (Mount { path: format!("{}{part}", mount.path), place, is_versioned: false, about: mount.about.clone() }, *table)
+    let database_parts =
+        database_parts.iter().map(move |(part, folder, table)| (part, format!("{folder}{}", mount.name_prefix()), table));
+    parts.chain(database_parts).map(move |(part, folder, table)| {
+        let location = Location { environment: mount.location.environment.clone(), folder };
+        (Mount { path: format!("{}{part}", mount.path), location, is_versioned: false, entry: mount.entry.clone() }, *table)
     })
 }
 
 /// Splits a policy in two: its lines without those for lists of keys, roles or connections, and the rules that stand for these.
-pub(super) fn without_listing(lines: &Lines, mount: &Mount) -> (Lines, Vec<v1::Rule>) {
+pub(super) fn split_list_rules(policy: &AclPaths, mount: &Mount) -> (AclPaths, Vec<v1::Rule>) {
     if mount.engine() == Some(PKI) {
         // A list is asked for with a slash behind it, or without: both mean the same, and what either denies is denied.
-        let mut all = Lines::new();
-        for (pattern, words) in lines {
+        let mut all = AclPaths::new();
+        for (pattern, caps) in policy {
             let path = pattern.strip_suffix('/').filter(|_| pattern.starts_with(&mount.path) && *pattern != mount.path);
-            let of_lists = |word: &&String| path.is_none() || ["list", "deny"].contains(&word.as_str());
-            let words: BTreeSet<String> = words.iter().filter(of_lists).cloned().collect();
-            if path.is_none() || !words.is_empty() {
-                all.entry(path.unwrap_or(pattern).to_owned()).or_default().extend(words);
+            let applies = |cap: &&String| path.is_none() || ["list", "deny"].contains(&cap.as_str());
+            let caps: BTreeSet<String> = caps.iter().filter(applies).cloned().collect();
+            if path.is_none() || !caps.is_empty() {
+                all.entry(path.unwrap_or(pattern).to_owned()).or_default().extend(caps);
             }
         }
         return (all, Vec::new());
     }
-    let (folder, start) = (mount.engine_folder(), mount.names_begin());
-    let named = match mount.engine() {
+    let (folder, prefix) = (mount.engine_folder(), mount.name_prefix());
+    let collections = match mount.engine() {
         Some(DATABASE) => vec![
-            ("config", format!("{CONNECTIONS}{start}*")),
-            ("roles", format!("creds/{start}*")),
-            ("static-roles", format!("static-creds/{start}*")),
+            ("config", format!("{CONNECTIONS}{prefix}*")),
+            ("roles", format!("creds/{prefix}*")),
+            ("static-roles", format!("static-creds/{prefix}*")),
         ],
         Some(SSH) => vec![("roles", format!("{SSH}/roles/{folder}*"))],
         _ => vec![("keys", format!("{TRANSIT}/keys/{folder}*"))],
     };
-    let (mut rest, mut rules) = (lines.clone(), Vec::new());
-    for (names, all) in named {
-        let path = format!("{}{names}", mount.path);
-        let is_said = [path.clone(), format!("{path}/")].iter().any(|path| lines.contains_key(path));
+    let (mut rest, mut rules) = (policy.clone(), Vec::new());
+    for (collection, all) in collections {
+        let path = format!("{}{collection}", mount.path);
+        let is_explicit = [path.clone(), format!("{path}/")].iter().any(|path| policy.contains_key(path));
         let (mut lists, mut deny) = (false, false);
-        let mut take = |path: &str, word: &str| {
-            let words = rest.remove(&format!("{}{path}", mount.path)).unwrap_or_default();
-            lists |= words.contains(word);
-            deny |= words.contains("deny");
+        let mut take = |path: &str, cap: &str| {
+            let caps = rest.remove(&format!("{}{path}", mount.path)).unwrap_or_default();
+            lists |= caps.contains(cap);
+            deny |= caps.contains("deny");
         };
-        take(names, "list");
-        take(&format!("{names}/"), "list");
+        take(collection, "list");
+        take(&format!("{collection}/"), "list");
         if mount.engine() == Some(SSH) {
             // Which roles there are for an address.
             take("lookup", "update");
         }
         // A line for the exact path of a list decides alone. Where it does not allow the list, a wider pattern must not.
-        deny |= is_said && !lists && decided(lines, &format!("{path}/"), "*").is_some_and(|(_, words)| words.contains("list"));
-        let rule = v1::Rule { deny, ..system_rule(&mount.place.environment, &all, "list") };
+        deny |=
+            is_explicit && !lists && best_match(policy, &format!("{path}/"), "*").is_some_and(|(_, caps)| caps.contains("list"));
+        let rule = v1::Rule { deny, ..system_rule(&mount.location.environment, &all, "list") };
         rules.extend((lists || deny).then_some(rule));
     }
     (rest, rules)

@@ -1,21 +1,21 @@
 //! Patterns of paths, as Vault and Holdfast have them alike: `+` is one segment, `*` at the end is any rest.
 
-use super::acl_paths::Lines;
+use super::acl_paths::AclPaths;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 fn split(pattern: &str) -> (Vec<&str>, bool) {
-    let (stem, is_open) = pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true));
-    (stem.split('/').collect(), is_open)
+    let (stem, is_glob) = pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true));
+    (stem.split('/').collect(), is_glob)
 }
 
 /// What a pattern says of paths below `start` (`secret/data/`), as a pattern of what follows it.
-pub(super) fn below(pattern: &str, start: &str) -> Option<String> {
-    let (segments, is_open) = split(pattern);
-    let wanted: Vec<&str> = start.split_terminator('/').collect();
+pub(super) fn relative_to(pattern: &str, prefix: &str) -> Option<String> {
+    let (segments, is_glob) = split(pattern);
+    let wanted: Vec<&str> = prefix.split_terminator('/').collect();
     for (at, want) in wanted.iter().enumerate() {
         let segment = segments.get(at)?;
-        if is_open && at + 1 == segments.len() {
+        if is_glob && at + 1 == segments.len() {
             return want.starts_with(segment).then(|| "*".to_owned());
         }
         if *segment != "+" && segment != want {
@@ -23,19 +23,19 @@ pub(super) fn below(pattern: &str, start: &str) -> Option<String> {
         }
     }
     let rest = segments.get(wanted.len()..).filter(|rest| !rest.is_empty())?;
-    Some(format!("{}{}", rest.join("/"), if is_open { "*" } else { "" }))
+    Some(format!("{}{}", rest.join("/"), if is_glob { "*" } else { "" }))
 }
 
 /// Whether every path that fits `inner` fits `outer`.
 pub(super) fn covers(outer: &str, inner: &str) -> bool {
-    let ((outer, outer_open), (inner, inner_open)) = (split(outer), split(inner));
+    let ((outer, outer_glob), (inner, inner_glob)) = (split(outer), split(inner));
     for (at, wanted) in outer.iter().enumerate() {
         let Some(found) = inner.get(at) else { return false };
-        if outer_open && at + 1 == outer.len() {
+        if outer_glob && at + 1 == outer.len() {
             return found.starts_with(wanted);
         }
-        let goes_on = inner_open && at + 1 == inner.len();
-        if goes_on || (*wanted != "+" && (wanted != found || *found == "+")) {
+        let is_at_glob = inner_glob && at + 1 == inner.len();
+        if is_at_glob || (*wanted != "+" && (wanted != found || *found == "+")) {
             return false;
         }
     }
@@ -55,9 +55,9 @@ fn precedence(pattern: &str) -> impl Ord + use<> {
 }
 
 /// The line of a policy that decides about everything that fits `region` below `start`: its pattern and capabilities.
-pub(super) fn decided<'a>(lines: &'a Lines, start: &str, region: &str) -> Option<(&'a String, &'a BTreeSet<String>)> {
-    let about = lines.iter().filter(|(pattern, _)| below(pattern, start).is_some_and(|rest| covers(&rest, region)));
-    about.max_by_key(|(pattern, _)| precedence(pattern))
+pub(super) fn best_match<'a>(policy: &'a AclPaths, prefix: &str, region: &str) -> Option<(&'a String, &'a BTreeSet<String>)> {
+    let matching = policy.iter().filter(|(pattern, _)| relative_to(pattern, prefix).is_some_and(|rest| covers(&rest, region)));
+    matching.max_by_key(|(pattern, _)| precedence(pattern))
 }
 
 #[cfg(test)]
@@ -79,9 +79,9 @@ mod tests {
             ("secret/metadata/*", None),
             ("secret", None),
         ] {
-            assert_eq!(below(pattern, "secret/data/").as_deref(), rest, "{pattern}");
+            assert_eq!(relative_to(pattern, "secret/data/").as_deref(), rest, "{pattern}");
         }
-        assert_eq!(below("kv/a", "kv/").as_deref(), Some("a"));
+        assert_eq!(relative_to("kv/a", "kv/").as_deref(), Some("a"));
     }
 
     #[test]

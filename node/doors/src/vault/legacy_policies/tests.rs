@@ -4,10 +4,10 @@ use super::*;
 
 fn mounts() -> BTreeMap<String, Mount> {
     let mount = |path: &str, environment: &str, folder: &str, is_versioned| {
-        let place = Place { environment: environment.to_owned(), folder: folder.to_owned() };
-        (path.to_owned(), Mount { path: path.to_owned(), place, is_versioned, about: Default::default() })
+        let place = Location { environment: environment.to_owned(), folder: folder.to_owned() };
+        (path.to_owned(), Mount { path: path.to_owned(), location: place, is_versioned, entry: Default::default() })
     };
-    [mount("secret/", "production", "", true), mount("old/", HOME, "kv/old/", false)].into()
+    [mount("secret/", "production", "", true), mount("old/", VAULT_ENV, "kv/old/", false)].into()
 }
 
 fn translated(text: &str) -> Result<Vec<String>, String> {
@@ -127,7 +127,7 @@ fn a_denial_is_looked_at_again_when_something_changes_at_its_path() {
         ("o*", &[ANYWHERE]),
         ("auth/token/create", &[]),
     ] {
-        let denied = |word: &str| denied(&parse(&path(pattern, word)).unwrap());
+        let denied = |word: &str| denied_roots(&parse(&path(pattern, word)).unwrap());
         assert!(denied("deny").iter().eq(places) && denied("read").is_empty(), "{pattern}");
     }
 }
@@ -171,14 +171,14 @@ fn a_denial_counts_by_whichever_name_its_path_has() {
 #[test]
 fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
     let mut known = mounts();
-    let place = Place { environment: "staging".to_owned(), folder: String::new() };
-    let staging = Mount { path: "staging/".to_owned(), place, is_versioned: true, about: Default::default() };
-    known.extend([staging, Mount::of_databases("production")].map(|mount| (mount.path.clone(), mount)));
+    let place = Location { environment: "staging".to_owned(), folder: String::new() };
+    let staging = Mount { path: "staging/".to_owned(), location: place, is_versioned: true, entry: Default::default() };
+    known.extend([staging, Mount::for_databases("production")].map(|mount| (mount.path.clone(), mount)));
     let rules = |text: &str, deny: bool| {
         let rules = translate(&parse(text).unwrap(), &known, true)
             .unwrap()
             .into_iter()
-            .filter(|rule| rule.deny == deny && rule.environment != HOME);
+            .filter(|rule| rule.deny == deny && rule.environment != VAULT_ENV);
         let shown = rules.map(|rule| format!("{}:{}:{}", rule.environment, rule.path, rule.capabilities.join(",")));
         shown.collect::<Vec<_>>().join(" ")
     };
@@ -214,7 +214,7 @@ fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
     assert!(!told.contains("(transit/)"), "{told}");
     let denied = rules(&(secrets + &path("staging/transit/encrypt/*", "update")), true);
     assert!(denied.contains("transit/decrypt/*:read") && !denied.contains("transit/encrypt/"), "{denied}");
-    let names = |pattern: &str, word: &str| names_databases(&parse(&path(pattern, word)).unwrap());
+    let names = |pattern: &str, word: &str| mentions_databases(&parse(&path(pattern, word)).unwrap());
     assert!(names("data*", "deny") && !names("*", "read"));
 }
 
@@ -240,8 +240,8 @@ fn a_policy_of_a_namespace_gives_nothing_in_the_system() {
 /// A mount `pay/` of this engine, and what becomes of a policy about it.
 fn of_engine(kind: &str, text: &str) -> (Mount, Vec<String>) {
     let about = [("type".to_owned(), kind.to_owned())].into();
-    let place = Place { environment: HOME.to_owned(), folder: format!("{kind}/pay/") };
-    let mount = Mount { path: "pay/".to_owned(), place, is_versioned: false, about };
+    let place = Location { environment: VAULT_ENV.to_owned(), folder: format!("{kind}/pay/") };
+    let mount = Mount { path: "pay/".to_owned(), location: place, is_versioned: false, entry: about };
     let rules = translate(&parse(text).unwrap(), &[("pay/".to_owned(), mount.clone())].into(), true).unwrap();
     let shown = rules.iter().map(|rule| format!("{} {}", rule.path, rule.capabilities.join(","))).collect();
     (mount, shown)
@@ -260,7 +260,7 @@ fn each_use_of_a_key_is_allowed_by_itself() {
     let text = path("pay/encrypt/cards", "update") + &path("pay/decrypt/cards", "update") + &path("pay/keys", "list");
     let (mount, rules) = of_engine("transit", &text);
     assert_eq!(rules, ["transit/decrypt/pay/cards read", "transit/encrypt/pay/cards update", "transit/keys/pay/* list"]);
-    assert_eq!(rights(&mount, "decrypt/cards"), [("update", "read", "transit/decrypt/pay/cards".to_owned())]);
+    assert_eq!(permissions(&mount, "decrypt/cards"), [("update", "read", "transit/decrypt/pay/cards".to_owned())]);
     let (_, rules) = of_engine("transit", &(path("pay/k*", "list") + &path("pay/keys", "read")));
     assert_eq!(rules, ["transit/keys/pay/* list"; 2], "allowed by one, and denied by the other");
 }
@@ -296,7 +296,7 @@ fn whoever_has_keys_signed_changes_no_role() {
     let text = path("pay/sign/web", "update") + &path("pay/roles", "list") + &path("pay/roles/mail", "update");
     let (mount, rules) = of_engine("ssh", &text);
     assert_eq!(rules, ["ssh/roles/pay/* list", "ssh/roles/pay/mail governance", "ssh/sign/pay/web update"]);
-    assert_eq!(rights(&mount, "sign/web"), [("update", "update", "ssh/sign/pay/web".to_owned())]);
+    assert_eq!(permissions(&mount, "sign/web"), [("update", "update", "ssh/sign/pay/web".to_owned())]);
 }
 
 #[test]

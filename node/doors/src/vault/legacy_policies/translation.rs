@@ -3,8 +3,8 @@
 use crate::vault::call::Call;
 use crate::vault::mounts::Mount;
 use crate::vault::reply::Refusal;
-use crate::vault::settings_store::{Entry, entry, mark};
-use crate::vault::sys::policies::{NAMESPACE, SHELF, keep_again};
+use crate::vault::settings_store::{Entry, encode_flag, entry};
+use crate::vault::sys::policies::{NAMESPACE, POLICY_KIND, touch_entry};
 use crate::vault::{Vault, client, database};
 use axum::http::StatusCode;
 use node_domain::ids::Stamp;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 /// How often a policy is put in force again because another node has it in hand, and the longest pause before that.
-pub(super) const TRIES: usize = 8;
+pub(super) const ATTEMPTS_MAX: usize = 8;
 const PAUSE_MS_MAX: u64 = 200;
 
 /// Says of a policy that it can be about a mount that was not there when it was written.
@@ -27,65 +27,66 @@ pub(super) const DENIAL: &str = "denial";
 pub(super) const DENIES: &str = "denies";
 /// The stamp of the newest record that was known when the text of a policy was translated. What was mounted after it may be missing in the
 /// rules, also if these were put in force later. Earlier releases do not say it.
-pub(super) const KNOWN: &str = "known";
+pub(super) const AS_OF: &str = "known";
 
 /// Refuses a policy that gives something in a mount which holds the same as another: it would give that of both.
 pub(super) fn check_mounts(
     vault: &Vault,
     call: &Call,
-    lines: &super::Lines,
+    paths: &super::AclPaths,
     mounts: &BTreeMap<String, Mount>,
 ) -> Result<(), Refusal> {
-    let everywhere = vault.mounts(&call.within(None));
-    for mount in super::given(lines, mounts, call.namespace.is_none()) {
-        let same: Vec<&str> = everywhere.values().filter(|other| other.meets(mount)).map(|other| other.path.as_str()).collect();
-        if same.len() > 1 {
-            let why = format!("{} contain the same data: disable all but one of them", same.join(" and "));
-            return Err(Refusal::bad(why).recorded());
+    let all_mounts = vault.mounts(&call.with_namespace(None));
+    for mount in super::granted_mounts(paths, mounts, call.namespace.is_none()) {
+        let overlapping: Vec<&str> =
+            all_mounts.values().filter(|other| other.overlaps(mount)).map(|other| other.path.as_str()).collect();
+        if overlapping.len() > 1 {
+            let why = format!("{} contain the same data: disable all but one of them", overlapping.join(" and "));
+            return Err(Refusal::invalid(why).recorded());
         }
     }
     Ok(())
 }
 
 /// What the text of a policy means with the mounts of today.
-pub(super) struct Translated {
+pub(super) struct Translation {
     /// Up to when the mounts are known.
-    pub(super) known: Stamp,
-    pub(super) lines: super::Lines,
+    pub(super) as_of: Stamp,
+    pub(super) paths: super::AclPaths,
     /// The mounts that the lines may be about.
     pub(super) mounts: BTreeMap<String, Mount>,
     /// The rules that mean the same as the lines.
     pub(super) rules: Vec<v1::Rule>,
 }
 
-pub(super) fn translated(vault: &Vault, call: &Call, text: &str) -> Result<Translated, Refusal> {
-    let refused = |why: String| Refusal::bad(format!("failed to parse policy: {why}")).recorded();
-    let lines = super::parse(text).map_err(refused)?;
-    let known = vault.door.view().state.stamp();
-    let mounts = database::with_databases(vault, call, &lines);
-    let rules = super::translate(&lines, &mounts, call.namespace.is_none()).map_err(refused)?;
-    Ok(Translated { known, lines, mounts, rules })
+pub(super) fn translate_text(vault: &Vault, call: &Call, text: &str) -> Result<Translation, Refusal> {
+    let refused = |why: String| Refusal::invalid(format!("failed to parse policy: {why}")).recorded();
+    let paths = super::parse(text).map_err(refused)?;
+    let as_of = vault.services.view().state.stamp();
+    let mounts = database::mounts_for_policy(vault, call, &paths);
+    let rules = super::translate(&paths, &mounts, call.namespace.is_none()).map_err(refused)?;
+    Ok(Translation { as_of, paths, mounts, rules })
 }
 
 /// What is said of a text for the day on which mounts or environments change. `awaits`: it can be about others than were `known`.
-pub(super) fn about(call: &Call, (known, awaits): (Stamp, bool), lines: &super::Lines) -> Entry {
-    let mut places = super::denied(lines);
-    let awaits = if awaits && !places.is_empty() { DENIAL.to_owned() } else { mark(awaits) };
-    if let Some(namespace) = call.namespace.as_ref().filter(|_| !places.is_empty()) {
+pub(super) fn build_metadata(call: &Call, (as_of, awaits): (Stamp, bool), paths: &super::AclPaths) -> Entry {
+    let mut roots = super::denied_roots(paths);
+    let awaits = if awaits && !roots.is_empty() { DENIAL.to_owned() } else { encode_flag(awaits) };
+    if let Some(namespace) = call.namespace.as_ref().filter(|_| !roots.is_empty()) {
         // Its mounts are kept below its name.
-        places = [namespace.clone()].into();
+        roots = [namespace.clone()].into();
     }
-    let denies = format!("/{}", places.into_iter().collect::<Vec<_>>().join("/"));
+    let denies = format!("/{}", roots.into_iter().collect::<Vec<_>>().join("/"));
     let denies = if denies.len() > CUSTOM_VALUE_BYTES_MAX { format!("/{}", super::ANYWHERE) } else { denies };
-    entry([(KNOWN, known.0.to_string()), (AWAITS_MOUNT, awaits), (DENIES, denies)])
+    entry([(AS_OF, as_of.0.to_string()), (AWAITS_MOUNT, awaits), (DENIES, denies)])
 }
 
 /// Puts a policy in force, and returns warnings for its writer.
 pub(in crate::vault) async fn put(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
-    for _ in 0..TRIES {
+    for _ in 0..ATTEMPTS_MAX {
         match put_once(vault, call, name, text).await {
-            Err(refusal) if refusal.is_mismatch => pause().await,
-            done => return done,
+            Err(refusal) if refusal.is_cas_mismatch => back_off().await,
+            result => return result,
         }
     }
     let why = "too many concurrent changes to this policy: try again".to_owned();
@@ -93,18 +94,18 @@ pub(in crate::vault) async fn put(vault: &Vault, call: &Call, name: &str, text: 
 }
 
 /// Lets another node finish that has the same policy in hand.
-pub(super) async fn pause() {
+pub(super) async fn back_off() {
     let (random, _) = Uuid::new_v4().as_u64_pair();
     tokio::time::sleep(Duration::from_millis(random % PAUSE_MS_MAX)).await;
 }
 
 async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
-    let newest = vault.newest(SHELF, name);
-    let Translated { known, lines, mounts, rules } = translated(vault, call, text)?;
-    check_mounts(vault, call, &lines, &mounts)?;
-    let about = about(call, (known, super::awaits_mount(&lines, &mounts)), &lines);
-    enforce(vault, call, (name, newest), rules, about, text).await?;
-    Ok(super::warnings(&lines, &mounts, call.namespace.is_none()))
+    let newest = vault.entry_version(POLICY_KIND, name);
+    let Translation { as_of, paths, mounts, rules } = translate_text(vault, call, text)?;
+    check_mounts(vault, call, &paths, &mounts)?;
+    let metadata = build_metadata(call, (as_of, super::awaits_mount(&paths, &mounts)), &paths);
+    enforce(vault, call, (name, newest), rules, metadata, text).await?;
+    Ok(super::warnings(&paths, &mounts, call.namespace.is_none()))
 }
 
 /// Puts rules in force, and keeps the text that they are from. `about` is said of that.
@@ -117,25 +118,25 @@ pub(super) async fn enforce(
     call: &Call,
     (name, newest): (&str, u64),
     rules: Vec<v1::Rule>,
-    mut about: Entry,
+    mut metadata: Entry,
     text: &str,
 ) -> Result<(), Refusal> {
-    let is_kept = vault.shelved(SHELF, name).is_some();
-    let begun = keep_again(vault, call, name, Some(newest)).await?;
+    let existed = vault.entry(POLICY_KIND, name).is_some();
+    let claimed = touch_entry(vault, call, name, Some(newest)).await?;
     let policy = v1::Policy { name: name.to_owned(), rules, ..Default::default() };
     // A policy without rules is one that allows nothing.
-    let asked = v1::PutPolicyRequest { policy: Some(policy), expect: None };
-    let put = match client!(call.asker(), policies_client::PoliciesClient).put(asked).await {
-        Err(status) if !is_kept => {
-            vault.unshelve(call, SHELF, name).await?;
+    let request = v1::PutPolicyRequest { policy: Some(policy), expect: None };
+    let put = match client!(call.requester(), policies_client::PoliciesClient).put(request).await {
+        Err(status) if !existed => {
+            vault.delete_entry(call, POLICY_KIND, name).await?;
             return Err(status.into());
         }
         put => put?.into_inner(),
     };
-    about.extend(entry([
+    metadata.extend(entry([
         ("version", put.version.to_string()),
         ("updated", put.updated_at_ms.to_string()),
         (NAMESPACE, call.namespace.clone().unwrap_or_default()),
     ]));
-    vault.shelve_after(call, (SHELF, name), about, text, Some(begun)).await.map(drop)
+    vault.put_entry_if(call, (POLICY_KIND, name), metadata, text, Some(claimed)).await.map(drop)
 }

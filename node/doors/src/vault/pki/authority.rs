@@ -1,39 +1,39 @@
 //! Keys and certificates of an authority: made, imported, deleted.
 
-use super::Desk;
-use super::encoding::{Format, add_key, wish};
+use super::PkiContext;
+use super::encoding::{Format, add_key, parse_spec};
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Envelope, Refusal};
-use crate::vault::times::of_go;
+use crate::vault::reply::{Envelope, Refusal, Reply};
+use crate::vault::times::go_duration;
 use proto::v1;
 use serde_json::{Map, Value, json};
 
 /// A root, or a request that another authority signs. `kind` is `internal` or `exported`.
-pub(super) async fn generate(desk: &Desk<'_>, kind: &str, intermediate: bool) -> Result<Answer, Refusal> {
-    let (call, format) = (desk.call, Format::of(desk.call)?);
+pub(super) async fn generate(ctx: &PkiContext<'_>, kind: &str, intermediate: bool) -> Result<Reply, Refusal> {
+    let (call, format) = (ctx.call, Format::parse(ctx.call)?);
     let (exported, key) = match kind {
         "exported" => (true, String::new()),
         "internal" => (false, String::new()),
         "existing" => (false, call.nonempty_text("key_ref")?.unwrap_or_else(|| "default".to_owned())),
-        "kms" => return Err(Refusal::bad("externally managed keys are not supported")),
+        "kms" => return Err(Refusal::invalid("externally managed keys are not supported")),
         _ => {
-            return Err(Refusal::bad(
+            return Err(Refusal::invalid(
                 "the \"exported\" path parameter must be \"internal\", \"existing\", exported\" or \"kms\"",
             ));
         }
     };
-    let mut wish = wish(desk, true)?;
+    let mut spec = parse_spec(ctx, true)?;
     let mut warnings = Vec::new();
-    let ttl_ms = if wish.ttl_ms == 0 { desk.ttl_ms } else { wish.ttl_ms };
-    if ttl_ms > desk.ttl_ms_max && !intermediate {
-        let (asked, most) = (of_go(ttl_ms), of_go(desk.ttl_ms_max));
-        warnings.push(format!("TTL \"{asked}\" is longer than permitted maxTTL \"{most}\", so maxTTL is being used"));
+    let ttl_ms = if spec.ttl_ms == 0 { ctx.ttl_ms } else { spec.ttl_ms };
+    if ttl_ms > ctx.ttl_ms_max && !intermediate {
+        let (request, max) = (go_duration(ttl_ms), go_duration(ctx.ttl_ms_max));
+        warnings.push(format!("TTL \"{request}\" is longer than permitted maxTTL \"{max}\", so maxTTL is being used"));
     }
-    wish.ttl_ms = ttl_ms;
-    let asked = v1::CreatePkiRequest {
-        environment: desk.environment.clone(),
-        authority: desk.authority.clone(),
-        wish: Some(wish),
+    spec.ttl_ms = ttl_ms;
+    let request = v1::CreatePkiRequest {
+        environment: ctx.environment.clone(),
+        authority: ctx.authority.clone(),
+        wish: Some(spec),
         r#type: call.text("key_type")?.unwrap_or_default(),
         bits: call.number_u32("key_bits")?.unwrap_or(0),
         intermediate,
@@ -46,32 +46,32 @@ pub(super) async fn generate(desk: &Desk<'_>, kind: &str, intermediate: bool) ->
         key_only: false,
         renews: String::new(),
     };
-    let made = desk.service().create(asked).await?.into_inner();
-    let key = made.key.clone().unwrap_or_default();
-    if let Some(issuer) = &made.issuer {
-        warnings.extend(desk.follow(&issuer.id).await);
+    let created = ctx.service().create(request).await?.into_inner();
+    let key = created.key.clone().unwrap_or_default();
+    if let Some(issuer) = &created.issuer {
+        warnings.extend(ctx.follow_latest(&issuer.id).await);
     }
-    let mut data = if intermediate { requested(&made, format) } else { rooted(&made, format) };
+    let mut data = if intermediate { csr_response(&created, format) } else { root_response(&created, format) };
     data.insert("key_id".into(), key.id.into());
     if exported {
-        add_key(&mut data, call, format, &made.private_key, (&key.r#type, key.bits))?;
+        add_key(&mut data, call, format, &created.private_key, (&key.r#type, key.bits))?;
     }
     Ok(Envelope { data: data.into(), warnings, ..Envelope::default() }.into())
 }
 
 /// How many authorities there may be below; -1 is any number.
 pub(super) fn path_length(call: &Call) -> Result<Option<u32>, Refusal> {
-    let said = call.nonempty_text("max_path_length")?.filter(|text| text != "-1");
-    said.map(|text| text.parse().map_err(|_| Refusal::bad("max_path_length must be a number"))).transpose()
+    let value = call.nonempty_text("max_path_length")?.filter(|text| text != "-1");
+    value.map(|text| text.parse().map_err(|_| Refusal::invalid("max_path_length must be a number"))).transpose()
 }
 
-fn requested(made: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
-    Map::from_iter([("csr".to_owned(), format.write(&made.request).into())])
+fn csr_response(created: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
+    Map::from_iter([("csr".to_owned(), format.encode(&created.request).into())])
 }
 
-fn rooted(made: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
-    let (issuer, key) = (made.issuer.clone().unwrap_or_default(), made.key.clone().unwrap_or_default());
-    let certificate = format.write(&issuer.certificate);
+fn root_response(created: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
+    let (issuer, key) = (created.issuer.clone().unwrap_or_default(), created.key.clone().unwrap_or_default());
+    let certificate = format.encode(&issuer.certificate);
     let data = json!({
         "expiration": issuer.ends_at_ms / 1000,
         "serial_number": issuer.serial,
@@ -85,57 +85,56 @@ fn rooted(made: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
 }
 
 /// Certificates with their keys, or for keys that are here.
-pub(super) async fn import(desk: &Desk<'_>, signed: bool) -> Result<Answer, Refusal> {
-    let call = desk.call;
+pub(super) async fn import(ctx: &PkiContext<'_>, signed: bool) -> Result<Reply, Refusal> {
+    let call = ctx.call;
     let bundle = match (call.nonempty_text("pem_bundle")?, call.nonempty_text("certificate")?) {
-        (Some(_), Some(_)) => return Err(Refusal::bad("'pem_bundle' and 'certificate' parameters were both provided")),
-        (None, None) => return Err(Refusal::bad("'pem_bundle' and 'certificate' parameters were empty")),
+        (Some(_), Some(_)) => return Err(Refusal::invalid("'pem_bundle' and 'certificate' parameters were both provided")),
+        (None, None) => return Err(Refusal::invalid("'pem_bundle' and 'certificate' parameters were empty")),
         (Some(text), None) | (None, Some(text)) => text,
     };
-    let (environment, authority) = (desk.environment.clone(), desk.authority.clone());
-    let asked = v1::ImportPkiRequest { environment, authority, bundle, signed, ..v1::ImportPkiRequest::default() };
-    let taken = desk.service().import(asked).await?.into_inner();
-    let known = desk.known().unwrap_or_default();
-    let mut signing =
-        taken.issuers.iter().filter(|id| known.issuer(id).is_some_and(|issuer| known.keys.contains_key(&issuer.key)));
+    let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+    let request = v1::ImportPkiRequest { environment, authority, bundle, signed, ..v1::ImportPkiRequest::default() };
+    let imported = ctx.service().import(request).await?.into_inner();
+    let ca = ctx.local_ca().unwrap_or_default();
+    let mut with_key = imported.issuers.iter().filter(|id| ca.issuer(id).is_some_and(|issuer| ca.keys.contains_key(&issuer.key)));
     // Of several new issuers, the client has not said which is to be the default.
-    let warnings = match (signing.next(), signing.next()) {
-        (Some(issuer), None) => desk.follow(issuer).await.into_iter().collect(),
+    let warnings = match (with_key.next(), with_key.next()) {
+        (Some(issuer), None) => ctx.follow_latest(issuer).await.into_iter().collect(),
         _ => Vec::new(),
     };
-    let mapping = taken.issuers.iter().chain(&taken.known_issuers).map(|id| {
-        let key = known.issuer(id).filter(|issuer| known.keys.contains_key(&issuer.key));
+    let mapping = imported.issuers.iter().chain(&imported.known_issuers).map(|id| {
+        let key = ca.issuer(id).filter(|issuer| ca.keys.contains_key(&issuer.key));
         (id.clone(), Value::from(key.map(|issuer| issuer.key.to_string()).unwrap_or_default()))
     });
-    let told = |ids: &Vec<String>| if ids.is_empty() { Value::Null } else { json!(ids) };
+    let or_null = |ids: &Vec<String>| if ids.is_empty() { Value::Null } else { json!(ids) };
     let data = json!({
         "mapping": mapping.collect::<Map<_, _>>(),
-        "imported_keys": told(&taken.keys),
-        "imported_issuers": told(&taken.issuers),
-        "existing_keys": told(&taken.known_keys),
-        "existing_issuers": told(&taken.known_issuers),
+        "imported_keys": or_null(&imported.keys),
+        "imported_issuers": or_null(&imported.issuers),
+        "existing_keys": or_null(&imported.known_keys),
+        "existing_issuers": or_null(&imported.known_issuers),
     });
     Ok(Envelope { data, warnings, ..Envelope::default() }.into())
 }
 
 /// Adds a key without a certificate. `kind` is `internal` or `exported` for a new key, and `None` for an import.
-pub(super) async fn add_key_alone(desk: &Desk<'_>, kind: Option<&str>) -> Result<Answer, Refusal> {
-    let call = desk.call;
+pub(super) async fn add_standalone_key(ctx: &PkiContext<'_>, kind: Option<&str>) -> Result<Reply, Refusal> {
+    let call = ctx.call;
     let text = |name: &str| Ok::<_, Refusal>(call.text(name)?.unwrap_or_default());
-    let (environment, authority, key_name) = (desk.environment.clone(), desk.authority.clone(), text("key_name")?);
+    let (environment, authority, key_name) = (ctx.environment.clone(), ctx.authority.clone(), text("key_name")?);
     let Some(kind) = kind else {
         let bundle = text("pem_bundle")?;
-        let asked = v1::ImportPkiRequest { environment, authority, bundle, key_only: true, key_name, ..Default::default() };
-        let taken = desk.service().import(asked).await?.into_inner();
-        let id = taken.keys.into_iter().chain(taken.known_keys).next().unwrap_or_default();
-        let key = desk.known().unwrap_or_default().key(&id).cloned().ok_or_else(Refusal::missing)?;
+        let request = v1::ImportPkiRequest { environment, authority, bundle, key_only: true, key_name, ..Default::default() };
+        let imported = ctx.service().import(request).await?.into_inner();
+        let id = imported.keys.into_iter().chain(imported.known_keys).next().unwrap_or_default();
+        let key = ctx.local_ca().unwrap_or_default().key(&id).cloned().ok_or_else(Refusal::not_found)?;
         let family = key.kind.family.word();
-        return Ok(Answer::data(json!({ "key_id": key.id.as_str(), "key_name": key.name, "key_type": family })));
+        return Ok(Reply::data(json!({ "key_id": key.id.as_str(), "key_name": key.name, "key_type": family })));
     };
     if !["internal", "exported"].contains(&kind) {
-        return Err(Refusal::bad("to create a key, use keys/generate/internal or keys/generate/exported"));
+        return Err(Refusal::invalid("to create a key, use keys/generate/internal or keys/generate/exported"));
     }
-    let asked = v1::CreatePkiRequest {
+    let request = v1::CreatePkiRequest {
         environment,
         authority,
         r#type: text("key_type")?,
@@ -145,24 +144,24 @@ pub(super) async fn add_key_alone(desk: &Desk<'_>, kind: Option<&str>) -> Result
         key_name,
         ..Default::default()
     };
-    let made = desk.service().create(asked).await?.into_inner();
-    let key = made.key.unwrap_or_default();
+    let created = ctx.service().create(request).await?.into_inner();
+    let key = created.key.unwrap_or_default();
     let mut data = json!({ "key_id": key.id, "key_name": key.name, "key_type": key.r#type });
     if kind == "exported" {
-        data["private_key"] = made.private_key.trim_end().into();
+        data["private_key"] = created.private_key.trim_end().into();
     }
-    Ok(Answer::data(data))
+    Ok(Reply::data(data))
 }
 
-pub(super) async fn delete_all(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let asked = v1::DeletePkiRequest {
-        environment: desk.environment.clone(),
-        authority: desk.authority.clone(),
+pub(super) async fn delete_all(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let request = v1::DeletePkiRequest {
+        environment: ctx.environment.clone(),
+        authority: ctx.authority.clone(),
         issuers: true,
         ..v1::DeletePkiRequest::default()
     };
-    desk.service().delete(asked).await?;
-    desk.forget("issuer").await?;
+    ctx.service().delete(request).await?;
+    ctx.delete_verbatim("issuer").await?;
     let warning = "DELETE /root deletes all keys and issuers; DELETE /key/:key_ref and DELETE /issuer/:issuer_ref delete one";
-    Ok(Answer::done(vec![warning.to_owned()]))
+    Ok(Reply::done(vec![warning.to_owned()]))
 }

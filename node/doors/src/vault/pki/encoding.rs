@@ -1,10 +1,10 @@
 //! Certificates and keys in the forms that clients of Vault ask for.
 
-use super::Desk;
+use super::PkiContext;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
 use node_domain::areas::transit::KeyKind;
-use node_services::transit::usual;
+use node_services::transit::traditional_pem;
 use proto::v1;
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject;
@@ -21,25 +21,25 @@ pub(super) enum Format {
 }
 
 impl Format {
-    pub(super) fn of(call: &Call) -> Result<Format, Refusal> {
+    pub(super) fn parse(call: &Call) -> Result<Format, Refusal> {
         match call.text("format")?.unwrap_or_default().as_str() {
             "" | "pem" => Ok(Format::Pem),
             "der" => Ok(Format::Der),
             "pem_bundle" => Ok(Format::Bundle),
-            _ => Err(Refusal::bad("the \"format\" path parameter must be \"pem\", \"der\", or \"pem_bundle\"")),
+            _ => Err(Refusal::invalid("the \"format\" path parameter must be \"pem\", \"der\", or \"pem_bundle\"")),
         }
     }
 
     /// PEM as it is, or what is in it as base64.
-    pub(super) fn write(self, pem: &str) -> String {
+    pub(super) fn encode(self, pem: &str) -> String {
         match self {
             Format::Der => pem.lines().filter(|line| !line.starts_with("-----")).collect(),
             Format::Pem | Format::Bundle => pem.trim().to_owned(),
         }
     }
 
-    pub(super) fn write_all(self, pems: &[String]) -> Value {
-        pems.iter().map(|pem| self.write(pem)).collect::<Vec<_>>().into()
+    pub(super) fn encode_all(self, pems: &[String]) -> Value {
+        pems.iter().map(|pem| self.encode(pem)).collect::<Vec<_>>().into()
     }
 }
 
@@ -54,11 +54,11 @@ pub(super) fn private_key(call: &Call, format: Format, pkcs8: &str, kind: (&str,
         _ => KeyKind::Ed25519,
     };
     if wants_pkcs8 || kind == KeyKind::Ed25519 {
-        return Ok(Zeroizing::new(format.write(pkcs8)));
+        return Ok(Zeroizing::new(format.encode(pkcs8)));
     }
-    let der = PrivatePkcs8KeyDer::from_pem_slice(pkcs8.as_bytes()).map_err(|_| Refusal::bad("the key is damaged"))?;
-    let text = usual(kind, der.secret_pkcs8_der()).map_err(Refusal::bad)?;
-    Ok(Zeroizing::new(format.write(&text)))
+    let der = PrivatePkcs8KeyDer::from_pem_slice(pkcs8.as_bytes()).map_err(|_| Refusal::invalid("the key is damaged"))?;
+    let text = traditional_pem(kind, der.secret_pkcs8_der()).map_err(Refusal::invalid)?;
+    Ok(Zeroizing::new(format.encode(&text)))
 }
 
 /// Puts a private key into an answer, and before the certificate in a bundle.
@@ -82,21 +82,21 @@ pub(super) fn add_key(
 }
 
 /// Parts of a subject that Vault takes a list for; there is one of each here.
-const LISTS: [&str; 7] = ["country", "organization", "ou", "locality", "province", "street_address", "postal_code"];
+const SUBJECT_FIELDS: [&str; 7] = ["country", "organization", "ou", "locality", "province", "street_address", "postal_code"];
 
 /// Whom a certificate is about, as far as the client says it besides the common name.
-pub(super) fn subject(call: &Call) -> Result<std::collections::BTreeMap<String, String>, Refusal> {
+pub(super) fn parse_subject(call: &Call) -> Result<std::collections::BTreeMap<String, String>, Refusal> {
     let mut subject = std::collections::BTreeMap::new();
-    for part in LISTS {
-        let mut texts = call.texts(part)?.unwrap_or_default();
-        if let Some(Value::String(whole)) = call.sent(part).filter(|_| texts.len() > 1) {
+    for part in SUBJECT_FIELDS {
+        let mut values = call.texts(part)?.unwrap_or_default();
+        if let Some(Value::String(whole)) = call.peek(part).filter(|_| values.len() > 1) {
             call.warn(format!("{part} is used as one value, with its commas"));
-            texts = vec![whole];
+            values = vec![whole];
         }
-        if texts.len() > 1 {
-            return Err(Refusal::bad(format!("{part}: a certificate can have only one value, not {}", texts.len())));
+        if values.len() > 1 {
+            return Err(Refusal::invalid(format!("{part}: a certificate can have only one value, not {}", values.len())));
         }
-        subject.extend(texts.into_iter().map(|text| (part.to_owned(), text)));
+        subject.extend(values.into_iter().map(|text| (part.to_owned(), text)));
     }
     Ok(subject)
 }
@@ -112,24 +112,24 @@ const NAME_CONSTRAINTS: [&str; 7] = [
 ];
 
 /// What the client wants in a certificate. `is_own`: no role says whom it is about.
-pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish, Refusal> {
-    let call = desk.call;
+pub(super) fn parse_spec(ctx: &PkiContext<'_>, is_ca: bool) -> Result<v1::CertificateWish, Refusal> {
+    let call = ctx.call;
     if let Some(id) = call.texts("user_ids")?.unwrap_or_default().first() {
         // Clients look for these words.
-        return Err(Refusal::bad(format!(
+        return Err(Refusal::invalid(format!(
             "user_id {id} is not allowed by this role: Holdfast does not support user ids in certificates"
         )));
     }
-    for unknown in ["other_sans", "skid", "policy_identifiers", "ext_key_usage_oids", "not_before"] {
-        if call.texts(unknown)?.is_some_and(|texts| !texts.is_empty()) {
-            return Err(Refusal::bad(format!("{unknown} is not supported")));
+    for param in ["other_sans", "skid", "policy_identifiers", "ext_key_usage_oids", "not_before"] {
+        if call.texts(param)?.is_some_and(|texts| !texts.is_empty()) {
+            return Err(Refusal::invalid(format!("{param} is not supported")));
         }
     }
     call.refuse_any(&NAME_CONSTRAINTS, "The only name constraint is permitted_dns_domains")?;
-    if is_own {
+    if is_ca {
         call.refuse_any(&["ext_key_usage"], "The certificate of an authority has no extended key usage")?;
     }
-    let mut subject = if is_own { subject(call)? } else { Default::default() };
+    let mut subject = if is_ca { parse_subject(call)? } else { Default::default() };
     for part in ["common_name", "serial_number"] {
         subject.extend(call.nonempty_text(part)?.map(|text| (part.to_owned(), text)));
     }
@@ -137,7 +137,7 @@ pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish,
         None => 0,
         Some(text) => {
             let time = text.parse::<jiff::Timestamp>().ok().and_then(|time| u64::try_from(time.as_millisecond()).ok());
-            time.ok_or_else(|| Refusal::bad("not_after is not a valid time: write it like 2027-01-31T12:00:00Z"))?
+            time.ok_or_else(|| Refusal::invalid("not_after is not a valid time: write it like 2027-01-31T12:00:00Z"))?
         }
     };
     Ok(v1::CertificateWish {
@@ -146,8 +146,8 @@ pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish,
         ips: call.texts("ip_sans")?.unwrap_or_default(),
         uris: call.texts("uri_sans")?.unwrap_or_default(),
         excludes_common_name: call.is_on("exclude_cn_from_sans")?,
-        ttl_ms: call.span_ms("ttl")?.unwrap_or(0),
-        ttl_ms_max: desk.ttl_ms_max,
+        ttl_ms: call.duration_ms("ttl")?.unwrap_or(0),
+        ttl_ms_max: ctx.ttl_ms_max,
         ends_at_ms,
         key_usages: Vec::new(),
         purposes: Vec::new(),

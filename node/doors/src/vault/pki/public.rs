@@ -2,104 +2,104 @@
 //!
 //! It leaves no record. Where there is no authority, whoever asks has to be known before he is told so.
 
-use super::Desk;
-use super::issue::plain;
-use super::issuers::unknown;
+use super::PkiContext;
+use super::issue::normalize_serial;
+use super::issuers::unknown_issuer;
 use crate::vault::call::Verb;
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::times::moment;
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::times::rfc3339;
 use axum::body::Bytes;
 use node_core::status::Refused;
 use node_domain::ids::{EnvironmentName, PkiName};
-use node_services::api::pki::Everybody;
+use node_services::api::pki::PublicCa;
 use node_services::pki::certificate_pem;
 use node_services::transit::pem;
 use serde_json::{Map, Value, json};
 
 /// What is asked for, by this certificate of the authority where one is named.
-pub(super) enum Wanted<'a> {
-    Certificate(&'a str, Form),
-    Chain(Form),
-    Crl(&'a str, Form),
-    Signed(&'a str, Form),
+pub(super) enum Resource<'a> {
+    Certificate(&'a str, Format),
+    Chain(Format),
+    Crl(&'a str, Format),
+    Issued(&'a str, Format),
     Issuers,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum Format {
     Der,
     Pem,
     Json,
 }
 
 /// Whether a request is about something that everybody may read.
-pub(super) fn wanted<'a>(parts: &'a [&'a str], verb: Verb) -> Option<Wanted<'a>> {
-    use Form::{Der, Json, Pem};
+pub(super) fn parse_resource<'a>(parts: &'a [&'a str], verb: Verb) -> Option<Resource<'a>> {
+    use Format::{Der, Json, Pem};
     if verb == Verb::List {
-        return (parts == ["issuers"]).then_some(Wanted::Issuers);
+        return (parts == ["issuers"]).then_some(Resource::Issuers);
     }
     if verb != Verb::Read {
         return None;
     }
     Some(match parts {
-        ["ca"] | ["cert", "ca", "raw"] => Wanted::Certificate("", Der),
-        ["ca", "pem"] | ["cert", "ca", "raw", "pem"] => Wanted::Certificate("", Pem),
-        ["cert", "ca"] => Wanted::Certificate("", Json),
-        ["ca_chain"] => Wanted::Chain(Pem),
-        ["cert", "ca_chain"] => Wanted::Chain(Json),
-        ["crl"] | ["cert", "crl", "raw"] => Wanted::Crl("", Der),
-        ["crl", "pem"] | ["cert", "crl", "raw", "pem"] => Wanted::Crl("", Pem),
-        ["cert", "crl"] => Wanted::Crl("", Json),
-        ["cert", serial] => Wanted::Signed(serial, Json),
-        ["cert", serial, "raw"] => Wanted::Signed(serial, Der),
-        ["cert", serial, "raw", "pem"] => Wanted::Signed(serial, Pem),
-        ["issuer", issuer, "der"] => Wanted::Certificate(issuer, Der),
-        ["issuer", issuer, "pem"] => Wanted::Certificate(issuer, Pem),
-        ["issuer", issuer, "json"] => Wanted::Certificate(issuer, Json),
-        ["issuer", issuer, "crl"] => Wanted::Crl(issuer, Json),
-        ["issuer", issuer, "crl", "der"] => Wanted::Crl(issuer, Der),
-        ["issuer", issuer, "crl", "pem"] => Wanted::Crl(issuer, Pem),
+        ["ca"] | ["cert", "ca", "raw"] => Resource::Certificate("", Der),
+        ["ca", "pem"] | ["cert", "ca", "raw", "pem"] => Resource::Certificate("", Pem),
+        ["cert", "ca"] => Resource::Certificate("", Json),
+        ["ca_chain"] => Resource::Chain(Pem),
+        ["cert", "ca_chain"] => Resource::Chain(Json),
+        ["crl"] | ["cert", "crl", "raw"] => Resource::Crl("", Der),
+        ["crl", "pem"] | ["cert", "crl", "raw", "pem"] => Resource::Crl("", Pem),
+        ["cert", "crl"] => Resource::Crl("", Json),
+        ["cert", serial] => Resource::Issued(serial, Json),
+        ["cert", serial, "raw"] => Resource::Issued(serial, Der),
+        ["cert", serial, "raw", "pem"] => Resource::Issued(serial, Pem),
+        ["issuer", issuer, "der"] => Resource::Certificate(issuer, Der),
+        ["issuer", issuer, "pem"] => Resource::Certificate(issuer, Pem),
+        ["issuer", issuer, "json"] => Resource::Certificate(issuer, Json),
+        ["issuer", issuer, "crl"] => Resource::Crl(issuer, Json),
+        ["issuer", issuer, "crl", "der"] => Resource::Crl(issuer, Der),
+        ["issuer", issuer, "crl", "pem"] => Resource::Crl(issuer, Pem),
         _ => return None,
     })
 }
 
-pub(super) async fn answer(desk: &Desk<'_>, wanted: Wanted<'_>) -> Result<Answer, Refusal> {
-    let reference = match wanted {
-        Wanted::Certificate(issuer, _) | Wanted::Crl(issuer, _) => issuer,
+pub(super) async fn respond(ctx: &PkiContext<'_>, resource: Resource<'_>) -> Result<Reply, Refusal> {
+    let reference = match resource {
+        Resource::Certificate(issuer, _) | Resource::Crl(issuer, _) => issuer,
         _ => "",
     };
-    let parse = || Some((EnvironmentName::parse(&desk.environment).ok()?, PkiName::parse(&desk.authority).ok()?));
-    let place = parse().ok_or_else(Refusal::missing)?;
-    let Some(found) = Everybody::find(&desk.vault.door, &place, reference) else {
-        desk.vault.recognize(desk.call).await?;
-        let is_one = matches!(wanted, Wanted::Issuers | Wanted::Signed(..));
-        return if is_one { Err(Refusal::missing()) } else { Ok(Answer::Nothing) };
+    let parse = || Some((EnvironmentName::parse(&ctx.environment).ok()?, PkiName::parse(&ctx.authority).ok()?));
+    let ca_id = parse().ok_or_else(Refusal::not_found)?;
+    let Some(ca) = PublicCa::find(&ctx.vault.services, &ca_id, reference) else {
+        ctx.vault.authenticate(ctx.call).await?;
+        let is_lookup = matches!(resource, Resource::Issuers | Resource::Issued(..));
+        return if is_lookup { Err(Refusal::not_found()) } else { Ok(Reply::NoContent) };
     };
-    match wanted {
+    match resource {
         // From this error, Terraform learns that it has to create a root again.
-        Wanted::Certificate(..) if !["", "default"].contains(&reference) && found.certificate().is_none() => {
-            Err(unknown(reference))
+        Resource::Certificate(..) if !["", "default"].contains(&reference) && ca.certificate().is_none() => {
+            Err(unknown_issuer(reference))
         }
-        Wanted::Certificate(_, Form::Json) if !reference.is_empty() => Ok(Answer::data(about(&found, reference))),
-        Wanted::Certificate(_, form) => Ok(written(form, found.certificate().as_slice())),
-        Wanted::Chain(form) => Ok(written(form, &found.chain())),
-        Wanted::Crl(_, form) => {
-            let der = found.crl().await.map_err(|rejection| Refusal::from(Refused::from(rejection)))?;
-            Ok(crl(form, reference, der))
+        Resource::Certificate(_, Format::Json) if !reference.is_empty() => Ok(Reply::data(issuer_json(&ca, reference))),
+        Resource::Certificate(_, format) => Ok(chain_response(format, ca.certificate().as_slice())),
+        Resource::Chain(format) => Ok(chain_response(format, &ca.chain())),
+        Resource::Crl(_, format) => {
+            let der = ca.crl().await.map_err(|rejection| Refusal::from(Refused::from(rejection)))?;
+            Ok(crl_response(format, reference, der))
         }
-        Wanted::Signed(serial, form) => signed(&found, &plain(serial), form),
-        Wanted::Issuers => issuers(&found),
+        Resource::Issued(serial, format) => read_issued(&ca, &normalize_serial(serial), format),
+        Resource::Issuers => list_issuers(&ca),
     }
 }
 
-fn text(label: &str, all: &[Bytes]) -> String {
-    all.iter().map(|der| pem(label, der).trim_end().to_owned()).collect::<Vec<_>>().join("\n")
+fn join_pem(label: &str, ders: &[Bytes]) -> String {
+    ders.iter().map(|der| pem(label, der).trim_end().to_owned()).collect::<Vec<_>>().join("\n")
 }
 
 /// One issuer: its certificate, with those above it, and what it is called.
-fn about(found: &Everybody, reference: &str) -> Value {
-    let issuer = found.authority.issuer(reference);
-    let chain: Vec<String> = found.chain().iter().map(|der| certificate_pem(der)).collect();
+fn issuer_json(ca: &PublicCa, reference: &str) -> Value {
+    let issuer = ca.authority.issuer(reference);
+    let chain: Vec<String> = ca.chain().iter().map(|der| certificate_pem(der)).collect();
     json!({
         "certificate": chain.first().cloned().unwrap_or_default(),
         "ca_chain": chain,
@@ -109,59 +109,59 @@ fn about(found: &Everybody, reference: &str) -> Value {
 }
 
 /// Certificates, one after the other.
-fn written(form: Form, all: &[Bytes]) -> Answer {
-    let text = text("CERTIFICATE", all);
-    match form {
-        Form::Der => Answer::Plain("application/pkix-cert", all.concat().into()),
-        Form::Pem => Answer::Plain("application/pem-certificate-chain", text.into()),
-        Form::Json => Answer::data(json!({
+fn chain_response(format: Format, ders: &[Bytes]) -> Reply {
+    let text = join_pem("CERTIFICATE", ders);
+    match format {
+        Format::Der => Reply::Raw("application/pkix-cert", ders.concat().into()),
+        Format::Pem => Reply::Raw("application/pem-certificate-chain", text.into()),
+        Format::Json => Reply::data(json!({
             "certificate": text, "ca_chain": text, "revocation_time": 0, "revocation_time_rfc3339": "",
         })),
     }
 }
 
-fn crl(form: Form, reference: &str, der: Bytes) -> Answer {
-    let text = if der.is_empty() { String::new() } else { text("X509 CRL", std::slice::from_ref(&der)) };
-    match form {
-        Form::Der => Answer::Plain("application/pkix-crl", der),
-        Form::Pem => Answer::Plain("application/x-pem-file", text.into()),
-        Form::Json if reference.is_empty() => {
-            Answer::data(json!({ "certificate": text, "revocation_time": 0, "revocation_time_rfc3339": "" }))
+fn crl_response(format: Format, reference: &str, der: Bytes) -> Reply {
+    let text = if der.is_empty() { String::new() } else { join_pem("X509 CRL", std::slice::from_ref(&der)) };
+    match format {
+        Format::Der => Reply::Raw("application/pkix-crl", der),
+        Format::Pem => Reply::Raw("application/x-pem-file", text.into()),
+        Format::Json if reference.is_empty() => {
+            Reply::data(json!({ "certificate": text, "revocation_time": 0, "revocation_time_rfc3339": "" }))
         }
-        Form::Json => Answer::data(json!({ "crl": text })),
+        Format::Json => Reply::data(json!({ "crl": text })),
     }
 }
 
-fn signed(found: &Everybody, serial: &str, form: Form) -> Result<Answer, Refusal> {
-    let signed = found.authority.certificates.get(serial).ok_or_else(Refusal::missing)?;
-    if form != Form::Json {
-        return Ok(written(form, std::slice::from_ref(&signed.der)));
+fn read_issued(ca: &PublicCa, serial: &str, format: Format) -> Result<Reply, Refusal> {
+    let issued = ca.authority.certificates.get(serial).ok_or_else(Refusal::not_found)?;
+    if format != Format::Json {
+        return Ok(chain_response(format, std::slice::from_ref(&issued.der)));
     }
     let mut data = json!({
-        "certificate": certificate_pem(&signed.der).trim_end(),
-        "revocation_time": signed.revoked.map_or(0, |revoked| revoked.as_ms() / 1000),
-        "revocation_time_rfc3339": moment(signed.revoked),
+        "certificate": certificate_pem(&issued.der).trim_end(),
+        "revocation_time": issued.revoked.map_or(0, |revoked| revoked.as_ms() / 1000),
+        "revocation_time_rfc3339": rfc3339(issued.revoked),
     });
-    if signed.revoked.is_some() {
-        data["issuer_id"] = signed.issuer.as_str().into();
+    if issued.revoked.is_some() {
+        data["issuer_id"] = issued.issuer.as_str().into();
     }
-    Ok(Answer::data(data))
+    Ok(Reply::data(data))
 }
 
-fn issuers(found: &Everybody) -> Result<Answer, Refusal> {
-    let (known, terms) = (&found.authority, found.authority.terms());
-    if known.issuers.is_empty() {
-        return Err(Refusal::missing());
+fn list_issuers(ca: &PublicCa) -> Result<Reply, Refusal> {
+    let (authority, settings) = (&ca.authority, ca.authority.settings());
+    if authority.issuers.is_empty() {
+        return Err(Refusal::not_found());
     }
-    let about = known.issuers.values().map(|issuer| {
-        let about = json!({
+    let key_info = authority.issuers.values().map(|issuer| {
+        let key_info = json!({
             "issuer_name": issuer.name,
-            "is_default": terms.issuer == issuer.id.as_str(),
+            "is_default": settings.issuer == issuer.id.as_str(),
             "serial_number": issuer.serial.as_str(),
-            "key_id": if known.keys.contains_key(&issuer.key) { issuer.key.as_str() } else { "" },
+            "key_id": if authority.keys.contains_key(&issuer.key) { issuer.key.as_str() } else { "" },
         });
-        (issuer.id.to_string(), about)
+        (issuer.id.to_string(), key_info)
     });
-    let about: Map<String, Value> = about.collect();
-    Ok(Answer::data(json!({ "keys": about.keys().collect::<Vec<_>>(), "key_info": about })))
+    let key_info: Map<String, Value> = key_info.collect();
+    Ok(Reply::data(json!({ "keys": key_info.keys().collect::<Vec<_>>(), "key_info": key_info })))
 }

@@ -1,12 +1,12 @@
 //! `roles/`: which certificates can be asked for, in Vault's words.
 
-use super::Desk;
-use super::encoding::subject;
+use super::PkiContext;
+use super::encoding::parse_subject;
 use super::mount_settings::USER_IDS;
 use crate::vault::call::Call;
 use crate::vault::fields::has_template;
-use crate::vault::reply::{Answer, Refusal, done_or, found, missing_is};
-use crate::vault::verbatim_settings::{Form, Setting};
+use crate::vault::reply::{Refusal, Reply, ignore_code, invalid_if_missing, or_not_found};
+use crate::vault::verbatim_settings::{JsonType, Setting};
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ const FLAGS: [(&str, &str); 4] = [
 ];
 
 /// What a role can have in Vault and not here. It is refused where it would mean something.
-const UNKNOWN: [&str; 9] = [
+const UNSUPPORTED: [&str; 9] = [
     "allow_globs_in_identity_templates",
     "allow_token_displayname",
     "allowed_ip_sans_cidr",
@@ -38,53 +38,53 @@ const TEMPLATES: [(&str, &str); 2] =
     [("allowed_domains_template", "allowed_domains"), ("allowed_uri_sans_template", "allowed_uri_sans")];
 
 const SETTINGS: &[Setting] = &[
-    Setting::spelled("key_bits", Form::Number),
-    Setting::spelled("key_usage", Form::List),
-    Setting::spelled("ext_key_usage", Form::List),
-    Setting::spelled("server_flag", Form::Flag),
-    Setting::spelled("client_flag", Form::Flag),
-    Setting::spelled("code_signing_flag", Form::Flag),
-    Setting::spelled("email_protection_flag", Form::Flag),
-    Setting::spelled("cn_validations", Form::List),
-    Setting::spelled("not_before_duration", Form::Seconds),
+    Setting::enforced("key_bits", JsonType::Number),
+    Setting::enforced("key_usage", JsonType::List),
+    Setting::enforced("ext_key_usage", JsonType::List),
+    Setting::enforced("server_flag", JsonType::Flag),
+    Setting::enforced("client_flag", JsonType::Flag),
+    Setting::enforced("code_signing_flag", JsonType::Flag),
+    Setting::enforced("email_protection_flag", JsonType::Flag),
+    Setting::enforced("cn_validations", JsonType::List),
+    Setting::enforced("not_before_duration", JsonType::Seconds),
     // They are accepted only if there is no template to fill in.
-    Setting::spelled("allowed_domains_template", Form::Flag),
-    Setting::spelled("allowed_uri_sans_template", Form::Flag),
-    Setting::unused("allowed_other_sans", Form::List, "requests with other_sans are refused"),
-    Setting::unused("allowed_serial_numbers", Form::List, "requests with serial_number are refused"),
-    Setting::unused("basic_constraints_valid_for_non_ca", Form::Flag, "every certificate has basic constraints"),
-    Setting::unused("signature_bits", Form::Number, "the issuer's key determines the hash"),
+    Setting::enforced("allowed_domains_template", JsonType::Flag),
+    Setting::enforced("allowed_uri_sans_template", JsonType::Flag),
+    Setting::unused("allowed_other_sans", JsonType::List, "requests with other_sans are refused"),
+    Setting::unused("allowed_serial_numbers", JsonType::List, "requests with serial_number are refused"),
+    Setting::unused("basic_constraints_valid_for_non_ca", JsonType::Flag, "every certificate has basic constraints"),
+    Setting::unused("signature_bits", JsonType::Number, "the issuer's key determines the hash"),
 ];
 
-impl Desk<'_> {
-    fn role(&self, name: &str) -> v1::PkiRoleRequest {
+impl PkiContext<'_> {
+    fn role_request(&self, name: &str) -> v1::PkiRoleRequest {
         v1::PkiRoleRequest { environment: self.environment.clone(), authority: self.authority.clone(), name: name.to_owned() }
     }
 }
 
-pub(super) async fn list(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let roles = desk.service().list_roles(desk.asked()).await?.into_inner().roles;
-    Answer::keys(roles.into_iter().map(|role| role.name).collect())
+pub(super) async fn list(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let roles = ctx.service().list_roles(ctx.ca_request()).await?.into_inner().roles;
+    Reply::keys(roles.into_iter().map(|role| role.name).collect())
 }
 
-pub(super) async fn read(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
-    let role = found(desk.service().get_role(desk.role(name)).await)?;
-    let written = desk.written(&format!("roles/{name}"), SETTINGS).await?;
-    Ok(Answer::data(written.shown(shown(&role, desk.user_ids(name)))))
+pub(super) async fn read(ctx: &PkiContext<'_>, name: &str) -> Result<Reply, Refusal> {
+    let role = or_not_found(ctx.service().get_role(ctx.role_request(name)).await)?;
+    let verbatim = ctx.load_verbatim(&format!("roles/{name}"), SETTINGS).await?;
+    Ok(Reply::data(verbatim.overlay(to_response(&role, ctx.user_ids(name)))))
 }
 
-pub(super) async fn delete(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
-    done_or(desk.service().delete_role(desk.role(name)).await, Code::NotFound)?;
-    desk.set_user_ids(name, &[]).await?;
-    desk.forget(&format!("roles/{name}")).await?;
-    Ok(Answer::Nothing)
+pub(super) async fn delete(ctx: &PkiContext<'_>, name: &str) -> Result<Reply, Refusal> {
+    ignore_code(ctx.service().delete_role(ctx.role_request(name)).await, Code::NotFound)?;
+    ctx.set_user_ids(name, &[]).await?;
+    ctx.delete_verbatim(&format!("roles/{name}")).await?;
+    Ok(Reply::NoContent)
 }
 
 /// A role as Vault makes it where nothing is said.
-fn usual(desk: &Desk<'_>, name: &str) -> v1::PkiRole {
+fn default_role(ctx: &PkiContext<'_>, name: &str) -> v1::PkiRole {
     v1::PkiRole {
-        environment: desk.environment.clone(),
-        authority: desk.authority.clone(),
+        environment: ctx.environment.clone(),
+        authority: ctx.authority.clone(),
         name: name.to_owned(),
         localhost: true,
         wildcards: true,
@@ -98,48 +98,48 @@ fn usual(desk: &Desk<'_>, name: &str) -> v1::PkiRole {
 }
 
 /// Writes a role whole, or changes what the client names.
-pub(super) async fn write(desk: &Desk<'_>, name: &str, changes: bool) -> Result<Answer, Refusal> {
-    let old = if changes {
-        let read = desk.service().get_role(desk.role(name)).await;
-        read.map_err(missing_is(format!("unable to fetch role entry to patch: {name}")))?.into_inner()
+pub(super) async fn write(ctx: &PkiContext<'_>, name: &str, is_patch: bool) -> Result<Reply, Refusal> {
+    let old = if is_patch {
+        let read = ctx.service().get_role(ctx.role_request(name)).await;
+        read.map_err(invalid_if_missing(format!("unable to fetch role entry to patch: {name}")))?.into_inner()
     } else {
-        usual(desk, name)
+        default_role(ctx, name)
     };
-    let written = desk.written(&format!("roles/{name}"), SETTINGS).await?;
-    let completed = changes.then(|| written.completed(&shown(&old, Vec::new())));
-    let request = completed.as_ref().unwrap_or(desk.call);
-    let role = merged(request, old)?;
-    let ids = desk.call.texts(USER_IDS)?.unwrap_or_else(|| if changes { desk.user_ids(name) } else { Vec::new() });
-    let before = desk.user_ids(name);
-    desk.set_user_ids(name, &ids).await?;
-    let put = desk.service().put_role(role).await;
+    let verbatim = ctx.load_verbatim(&format!("roles/{name}"), SETTINGS).await?;
+    let completed = is_patch.then(|| verbatim.complete_request(&to_response(&old, Vec::new())));
+    let request = completed.as_ref().unwrap_or(ctx.call);
+    let role = apply_request(request, old)?;
+    let ids = ctx.call.texts(USER_IDS)?.unwrap_or_else(|| if is_patch { ctx.user_ids(name) } else { Vec::new() });
+    let before = ctx.user_ids(name);
+    ctx.set_user_ids(name, &ids).await?;
+    let put = ctx.service().put_role(role).await;
     if put.is_err() {
         // What is refused changes nothing.
-        desk.set_user_ids(name, &before).await?;
+        ctx.set_user_ids(name, &before).await?;
     }
-    Ok(Answer::data(written.store(request, shown(&put?.into_inner(), desk.user_ids(name))).await?))
+    Ok(Reply::data(verbatim.store(request, to_response(&put?.into_inner(), ctx.user_ids(name))).await?))
 }
 
 fn check_supported(call: &Call) -> Result<(), Refusal> {
-    for unknown in UNKNOWN {
-        let means_nothing = |value: &Value| match value {
+    for param in UNSUPPORTED {
+        let is_unset = |value: &Value| match value {
             Value::Bool(flag) => !flag,
             Value::String(text) => ["", "false", "0"].contains(&text.as_str()),
             Value::Array(items) => items.is_empty(),
             Value::Number(number) => number.as_f64() == Some(0.0),
             _ => false,
         };
-        if call.field(unknown).is_some_and(|value| !means_nothing(&value)) {
-            return Err(Refusal::bad(format!("{unknown} is not supported")));
+        if call.field(param).is_some_and(|value| !is_unset(&value)) {
+            return Err(Refusal::invalid(format!("{param} is not supported")));
         }
     }
     for (flag, field) in TEMPLATES {
-        if call.is_on(flag)? && call.sent(field).as_ref().is_some_and(has_template) {
-            return Err(Refusal::bad(format!("{flag} is not supported by Holdfast: create a separate role for each user")));
+        if call.is_on(flag)? && call.peek(field).as_ref().is_some_and(has_template) {
+            return Err(Refusal::invalid(format!("{flag} is not supported by Holdfast: create a separate role for each user")));
         }
     }
     if call.text("not_after_bound")?.is_some_and(|bound| !["", "permit"].contains(&bound.as_str())) {
-        return Err(Refusal::bad("not_after_bound is not supported: max_ttl limits the expiry of every certificate"));
+        return Err(Refusal::invalid("not_after_bound is not supported: max_ttl limits the expiry of every certificate"));
     }
     let validations = call.texts("cn_validations")?.unwrap_or_default();
     match validations.iter().map(String::as_str).collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>()[..] {
@@ -147,23 +147,23 @@ fn check_supported(call: &Call) -> Result<(), Refusal> {
         ["disabled"] => {
             call.warn("cn_validations is stored but has no effect: the common name is validated like every other name")
         }
-        _ => return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains")),
+        _ => return Err(Refusal::invalid("cn_validations cannot be narrowed. Restrict common names with allowed_domains")),
     }
     Ok(())
 }
 
-fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
+fn apply_request(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
     check_supported(call)?;
     let flag = |name: &str, old: bool| Ok::<_, Refusal>(call.flag(name)?.unwrap_or(old));
-    let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.span_ms(name)?.unwrap_or(old));
+    let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.duration_ms(name)?.unwrap_or(old));
     let kind = call.nonempty_text("key_type")?;
     let bits = call.number_u32("key_bits")?;
     // Other types have other sizes.
     let bits = bits.unwrap_or(if kind.is_some() { 0 } else { old.bits });
     let kind = kind.map_or(old.r#type, |kind| if kind == "any" { String::new() } else { kind });
     let issuer = call.text("issuer_ref")?.unwrap_or(old.issuer);
-    let mut about = old.subject;
-    about.extend(subject(call)?);
+    let mut subject_fields = old.subject;
+    subject_fields.extend(parse_subject(call)?);
     Ok(v1::PkiRole {
         domains: call.texts("allowed_domains")?.unwrap_or(old.domains),
         bare_domains: flag("allow_bare_domains", old.bare_domains)?,
@@ -179,8 +179,8 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
         r#type: kind,
         bits,
         key_usages: call.texts("key_usage")?.unwrap_or(old.key_usages),
-        purposes: purposes(call, &old.purposes)?,
-        subject: about,
+        purposes: ext_key_usages(call, &old.purposes)?,
+        subject: subject_fields,
         ttl_ms: ms("ttl", old.ttl_ms)?,
         ttl_ms_max: ms("max_ttl", old.ttl_ms_max)?,
         backdated_ms: ms("not_before_duration", old.backdated_ms)?,
@@ -198,25 +198,25 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
     })
 }
 
-fn purposes(call: &Call, old: &[String]) -> Result<Vec<String>, Refusal> {
-    let has = |word: &str| old.iter().any(|known| known == word);
+fn ext_key_usages(call: &Call, old: &[String]) -> Result<Vec<String>, Refusal> {
+    let has = |usage: &str| old.iter().any(|other| other == usage);
     let mut purposes = match call.texts("ext_key_usage")? {
-        Some(words) => words,
-        None => old.iter().filter(|word| FLAGS.iter().all(|(_, flagged)| flagged != word)).cloned().collect(),
+        Some(usages) => usages,
+        None => old.iter().filter(|usage| FLAGS.iter().all(|(_, flagged)| flagged != usage)).cloned().collect(),
     };
-    for (flag, word) in FLAGS {
-        if call.flag(flag)?.unwrap_or_else(|| has(word)) {
-            purposes.push(word.to_owned());
+    for (flag, usage) in FLAGS {
+        if call.flag(flag)?.unwrap_or_else(|| has(usage)) {
+            purposes.push(usage.to_owned());
         }
     }
     Ok(purposes)
 }
 
-fn shown(role: &v1::PkiRole, user_ids: Vec<String>) -> Value {
+fn to_response(role: &v1::PkiRole, user_ids: Vec<String>) -> Value {
     let list = |part: &str| role.subject.get(part).into_iter().collect::<Vec<_>>();
-    let has = |word: &str| role.purposes.iter().any(|known| known == word);
-    let others: Vec<_> = role.purposes.iter().filter(|word| FLAGS.iter().all(|(_, flagged)| flagged != word)).collect();
-    let mut shown = json!({
+    let has = |usage: &str| role.purposes.iter().any(|other| other == usage);
+    let others: Vec<_> = role.purposes.iter().filter(|usage| FLAGS.iter().all(|(_, flagged)| flagged != usage)).collect();
+    let mut data = json!({
         "ttl": role.ttl_ms / 1000,
         "max_ttl": role.ttl_ms_max / 1000,
         "allow_localhost": role.localhost,
@@ -245,26 +245,26 @@ fn shown(role: &v1::PkiRole, user_ids: Vec<String>) -> Value {
         "basic_constraints_valid_for_non_ca": true,
     });
     for list in ["allowed_other_sans", "allowed_serial_numbers"] {
-        shown[list] = json!([]);
+        data[list] = json!([]);
     }
     for (flag, _) in TEMPLATES {
-        shown[flag] = false.into();
+        data[flag] = false.into();
     }
-    shown[USER_IDS] = user_ids.into();
-    shown["not_after_bound"] = "permit".into();
-    shown["not_before_bound"] = "forbid".into();
+    data[USER_IDS] = user_ids.into();
+    data["not_after_bound"] = "permit".into();
+    data["not_before_bound"] = "forbid".into();
     for part in ["country", "organization", "ou", "locality", "province", "street_address", "postal_code"] {
-        shown[part] = json!(list(part));
+        data[part] = json!(list(part));
     }
-    for (flag, word) in FLAGS {
-        shown[flag] = has(word).into();
+    for (flag, usage) in FLAGS {
+        data[flag] = has(usage).into();
     }
-    for unknown in UNKNOWN.into_iter().filter(|name| *name != "max_path_length") {
-        shown[unknown] = match unknown {
+    for param in UNSUPPORTED.into_iter().filter(|name| *name != "max_path_length") {
+        data[param] = match param {
             "not_after" | "not_before" => "".into(),
             "allowed_ip_sans_cidr" | "ext_key_usage_oids" | "policy_identifiers" => json!([]),
             _ => false.into(),
         };
     }
-    shown
+    data
 }

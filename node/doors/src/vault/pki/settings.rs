@@ -1,86 +1,86 @@
 //! `config/`, and what is done with the list of revoked certificates.
 
-use super::Desk;
-use crate::vault::reply::{Answer, Envelope, Refusal};
-use crate::vault::times::of_go;
-use crate::vault::verbatim_settings::{Form, Setting};
+use super::PkiContext;
+use crate::vault::reply::{Envelope, Refusal, Reply};
+use crate::vault::times::go_duration;
+use crate::vault::verbatim_settings::{JsonType, Setting};
 use axum::http::StatusCode;
-use node_domain::areas::pki::PkiTerms;
-use node_domain::limits::PKI_KEPT_MS;
+use node_domain::areas::pki::PkiSettings;
+use node_domain::limits::PKI_RETENTION_MS;
 use proto::v1;
 use serde_json::{Value, json};
 
 const CRL_SETTINGS: &[Setting] = &[
-    Setting::spelled("expiry", Form::Text),
-    Setting::unused("auto_rebuild", Form::Flag, REBUILT),
-    Setting::unused("auto_rebuild_grace_period", Form::Text, REBUILT),
-    Setting::unused("enable_delta", Form::Flag, NO_DELTA),
-    Setting::unused("delta_rebuild_interval", Form::Text, NO_DELTA),
-    Setting::unused("ocsp_disable", Form::Flag, NO_OCSP),
-    Setting::unused("ocsp_expiry", Form::Text, NO_OCSP),
+    Setting::enforced("expiry", JsonType::Text),
+    Setting::unused("auto_rebuild", JsonType::Flag, ALWAYS_REBUILT),
+    Setting::unused("auto_rebuild_grace_period", JsonType::Text, ALWAYS_REBUILT),
+    Setting::unused("enable_delta", JsonType::Flag, NO_DELTA),
+    Setting::unused("delta_rebuild_interval", JsonType::Text, NO_DELTA),
+    Setting::unused("ocsp_disable", JsonType::Flag, NO_OCSP),
+    Setting::unused("ocsp_expiry", JsonType::Text, NO_OCSP),
 ];
-const REBUILT: &str = "the CRL is always rebuilt after a revocation, and when half of its lifetime has passed";
+const ALWAYS_REBUILT: &str = "the CRL is always rebuilt after a revocation, and when half of its lifetime has passed";
 const NO_DELTA: &str = "there are no delta CRLs, and the complete CRL lists each revocation at once";
 const NO_OCSP: &str = "there is no OCSP responder";
 
 const TIDY_SETTINGS: &[Setting] = &[
-    Setting::unused("enabled", Form::Flag, TIDIED),
-    Setting::unused("interval_duration", Form::Seconds, TIDIED),
-    Setting::unused("pause_duration", Form::Text, TIDIED),
-    Setting::unused("safety_buffer", Form::Seconds, TIDIED),
-    Setting::unused("tidy_cert_store", Form::Flag, TIDIED),
-    Setting::unused("tidy_revoked_certs", Form::Flag, TIDIED),
-    Setting::unused("issuer_safety_buffer", Form::Seconds, ISSUERS_STAY),
-    Setting::unused("tidy_expired_issuers", Form::Flag, ISSUERS_STAY),
-    Setting::unused("tidy_revoked_cert_issuer_associations", Form::Flag, ISSUERS_STAY),
+    Setting::unused("enabled", JsonType::Flag, ALWAYS_TIDIED),
+    Setting::unused("interval_duration", JsonType::Seconds, ALWAYS_TIDIED),
+    Setting::unused("pause_duration", JsonType::Text, ALWAYS_TIDIED),
+    Setting::unused("safety_buffer", JsonType::Seconds, ALWAYS_TIDIED),
+    Setting::unused("tidy_cert_store", JsonType::Flag, ALWAYS_TIDIED),
+    Setting::unused("tidy_revoked_certs", JsonType::Flag, ALWAYS_TIDIED),
+    Setting::unused("issuer_safety_buffer", JsonType::Seconds, ISSUERS_STAY),
+    Setting::unused("tidy_expired_issuers", JsonType::Flag, ISSUERS_STAY),
+    Setting::unused("tidy_revoked_cert_issuer_associations", JsonType::Flag, ISSUERS_STAY),
 ];
-const TIDIED: &str = "certificates are always removed a week after they expire";
+const ALWAYS_TIDIED: &str = "certificates are always removed a week after they expire";
 const ISSUERS_STAY: &str = "issuers stay until they are deleted";
 
-pub(super) async fn read_urls(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let known = desk.seen("config/urls").await?;
-    Ok(Answer::data(urls(desk, &known.terms())))
+pub(super) async fn read_urls(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let ca = ctx.read_ca("config/urls").await?;
+    Ok(Reply::data(urls_config(ctx, &ca.settings())))
 }
 
-fn urls(desk: &Desk<'_>, terms: &PkiTerms) -> Value {
-    let [issuing, crl, ocsp] = desk.written_urls(terms);
+fn urls_config(ctx: &PkiContext<'_>, settings: &PkiSettings) -> Value {
+    let [issuing, crl, ocsp] = ctx.configured_urls(settings);
     json!({
         "issuing_certificates": issuing,
         "crl_distribution_points": crl,
         "delta_crl_distribution_points": [],
         "ocsp_servers": ocsp,
-        "enable_templating": desk.has_templates(),
+        "enable_templating": ctx.has_templates(),
     })
 }
 
-pub(super) async fn write_urls(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let call = desk.call;
+pub(super) async fn write_urls(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let call = ctx.call;
     if call.texts("delta_crl_distribution_points")?.is_some_and(|urls| !urls.is_empty()) {
-        return Err(Refusal::bad("delta CRLs are not supported"));
+        return Err(Refusal::invalid("delta CRLs are not supported"));
     }
-    let are_templates = call.flag("enable_templating")?.unwrap_or_else(|| desk.has_templates());
-    let [issuing, crl, ocsp] = desk.written_urls(&desk.terms());
+    let are_templates = call.flag("enable_templating")?.unwrap_or_else(|| ctx.has_templates());
+    let [issuing, crl, ocsp] = ctx.configured_urls(&ctx.ca_settings());
     let wanted = [
         call.texts("issuing_certificates")?.unwrap_or(issuing),
         call.texts("crl_distribution_points")?.unwrap_or(crl),
         call.texts("ocsp_servers")?.unwrap_or(ocsp),
     ];
-    desk.set_urls(wanted, are_templates).await?;
-    Ok(Answer::data(urls(desk, &desk.terms())))
+    ctx.set_urls(wanted, are_templates).await?;
+    Ok(Reply::data(urls_config(ctx, &ctx.ca_settings())))
 }
 
-pub(super) async fn read_crl(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let reported = crl(&desk.seen("config/crl").await?.terms());
-    Ok(Answer::data(desk.written("config/crl", CRL_SETTINGS).await?.shown(reported)))
+pub(super) async fn read_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let effective = crl_config(&ctx.read_ca("config/crl").await?.settings());
+    Ok(Reply::data(ctx.load_verbatim("config/crl", CRL_SETTINGS).await?.overlay(effective)))
 }
 
 /// The cluster begins a list anew by itself, so half of this is as it is.
-fn crl(terms: &PkiTerms) -> Value {
-    let hours = terms.crl_ttl_ms / 3_600_000;
-    let expiry = if hours * 3_600_000 == terms.crl_ttl_ms { format!("{hours}h") } else { of_go(terms.crl_ttl_ms) };
+fn crl_config(settings: &PkiSettings) -> Value {
+    let hours = settings.crl_ttl_ms / 3_600_000;
+    let expiry = if hours * 3_600_000 == settings.crl_ttl_ms { format!("{hours}h") } else { go_duration(settings.crl_ttl_ms) };
     json!({
         "expiry": expiry,
-        "disable": terms.crl_off,
+        "disable": settings.crl_off,
         "ocsp_disable": true,
         "ocsp_expiry": "12h",
         "auto_rebuild": false,
@@ -91,39 +91,39 @@ fn crl(terms: &PkiTerms) -> Value {
     })
 }
 
-pub(super) async fn write_crl(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let call = desk.call;
-    let written = desk.written("config/crl", CRL_SETTINGS).await?;
-    let mut request = written.completed(&crl(&desk.terms()));
+pub(super) async fn write_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let call = ctx.call;
+    let verbatim = ctx.load_verbatim("config/crl", CRL_SETTINGS).await?;
+    let mut request = verbatim.complete_request(&crl_config(&ctx.ca_settings()));
     request.body.retain(|_, value| *value != "");
-    let (crl_ttl_ms, crl_off) = (call.span_ms("expiry")?, call.flag("disable")?);
+    let (crl_ttl_ms, crl_off) = (call.duration_ms("expiry")?, call.flag("disable")?);
     if crl_ttl_ms.is_some() || crl_off.is_some() {
-        desk.service().configure(v1::ConfigurePkiRequest { crl_ttl_ms, crl_off, ..desk.change() }).await?;
+        ctx.service().configure(v1::ConfigurePkiRequest { crl_ttl_ms, crl_off, ..ctx.configure_request() }).await?;
     } else {
-        let path = format!("{}config/crl", desk.mount.place.folder);
-        desk.vault.check_may(call, "update", &desk.environment, &path).await?;
+        let path = format!("{}config/crl", ctx.mount.location.folder);
+        ctx.vault.authorize(call, "update", &ctx.environment, &path).await?;
     }
-    Ok(Answer::data(written.store(&request, crl(&desk.terms())).await?))
+    Ok(Reply::data(verbatim.store(&request, crl_config(&ctx.ca_settings())).await?))
 }
 
-pub(super) async fn read_auto_tidy(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    desk.seen("config/auto-tidy").await?;
-    Ok(Answer::data(desk.written("config/auto-tidy", TIDY_SETTINGS).await?.shown(auto_tidy())))
+pub(super) async fn read_auto_tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    ctx.read_ca("config/auto-tidy").await?;
+    Ok(Reply::data(ctx.load_verbatim("config/auto-tidy", TIDY_SETTINGS).await?.overlay(auto_tidy())))
 }
 
-pub(super) async fn write_auto_tidy(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let path = format!("{}config/auto-tidy", desk.mount.place.folder);
-    desk.vault.check_may(desk.call, "update", &desk.environment, &path).await?;
-    let written = desk.written("config/auto-tidy", TIDY_SETTINGS).await?;
-    let request = written.completed(&auto_tidy());
-    Ok(Answer::data(written.store(&request, auto_tidy()).await?))
+pub(super) async fn write_auto_tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let path = format!("{}config/auto-tidy", ctx.mount.location.folder);
+    ctx.vault.authorize(ctx.call, "update", &ctx.environment, &path).await?;
+    let verbatim = ctx.load_verbatim("config/auto-tidy", TIDY_SETTINGS).await?;
+    let request = verbatim.complete_request(&auto_tidy());
+    Ok(Reply::data(verbatim.store(&request, auto_tidy()).await?))
 }
 
 /// What the cluster does for every CA, in Vault's terms.
 fn auto_tidy() -> Value {
     json!({
         "enabled": true,
-        "safety_buffer": PKI_KEPT_MS / 1000,
+        "safety_buffer": PKI_RETENTION_MS / 1000,
         "tidy_cert_store": true,
         "tidy_expired_issuers": false,
         "tidy_revoked_cert_issuer_associations": false,
@@ -131,49 +131,50 @@ fn auto_tidy() -> Value {
     })
 }
 
-pub(super) async fn read_issuers(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let known = desk.seen("config/issuers").await?;
-    Ok(Answer::data(issuers(desk, &known.terms())))
+pub(super) async fn read_issuers(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let ca = ctx.read_ca("config/issuers").await?;
+    Ok(Reply::data(issuers_config(ctx, &ca.settings())))
 }
 
-fn issuers(desk: &Desk<'_>, terms: &PkiTerms) -> Value {
-    json!({ "default": terms.issuer, "default_follows_latest_issuer": desk.follows_latest() })
+fn issuers_config(ctx: &PkiContext<'_>, settings: &PkiSettings) -> Value {
+    json!({ "default": settings.issuer, "default_follows_latest_issuer": ctx.follows_latest() })
 }
 
-pub(super) async fn write_issuers(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let issuer = desk.call.nonempty_text("default")?;
-    let issuer = issuer.ok_or_else(|| Refusal::bad("Invalid issuer specification; must be non-empty and can't be 'default'."))?;
-    let follows_latest = desk.call.flag("default_follows_latest_issuer")?;
-    desk.service().configure(v1::ConfigurePkiRequest { issuer: Some(issuer), ..desk.change() }).await?;
-    if let Some(is_so) = follows_latest {
-        desk.set_following(is_so).await?;
+pub(super) async fn write_issuers(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let issuer = ctx.call.nonempty_text("default")?;
+    let issuer =
+        issuer.ok_or_else(|| Refusal::invalid("Invalid issuer specification; must be non-empty and can't be 'default'."))?;
+    let follows_latest = ctx.call.flag("default_follows_latest_issuer")?;
+    ctx.service().configure(v1::ConfigurePkiRequest { issuer: Some(issuer), ..ctx.configure_request() }).await?;
+    if let Some(enabled) = follows_latest {
+        ctx.set_follows_latest(enabled).await?;
     }
-    Ok(Answer::data(issuers(desk, &desk.terms())))
+    Ok(Reply::data(issuers_config(ctx, &ctx.ca_settings())))
 }
 
-pub(super) async fn next_crl(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    desk.service().next_crl(desk.asked()).await?;
-    Ok(Answer::data(json!({ "success": true })))
+pub(super) async fn rotate_crl(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    ctx.service().next_crl(ctx.ca_request()).await?;
+    Ok(Reply::data(json!({ "success": true })))
 }
 
 /// Vault keeps certificates for three days after their end where nobody says it.
-const KEPT_MS: u64 = 3 * 24 * 60 * 60 * 1000;
+const SAFETY_BUFFER_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 
-pub(super) async fn tidy(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    let call = desk.call;
+pub(super) async fn tidy(ctx: &PkiContext<'_>) -> Result<Reply, Refusal> {
+    let call = ctx.call;
     let is_wanted = call.is_on("tidy_cert_store")? || call.is_on("tidy_revoked_certs")?;
-    let older_than_ms = call.span_ms("safety_buffer")?.unwrap_or(KEPT_MS);
+    let older_than_ms = call.duration_ms("safety_buffer")?.unwrap_or(SAFETY_BUFFER_MS);
     if older_than_ms == 0 {
-        return Err(Refusal::bad("safety_buffer must be greater than zero"));
+        return Err(Refusal::invalid("safety_buffer must be greater than zero"));
     }
     let warning = if is_wanted {
-        let (environment, authority) = (desk.environment.clone(), desk.authority.clone());
-        desk.service().tidy(v1::TidyCertificatesRequest { environment, authority, older_than_ms }).await?;
+        let (environment, authority) = (ctx.environment.clone(), ctx.authority.clone());
+        ctx.service().tidy(v1::TidyCertificatesRequest { environment, authority, older_than_ms }).await?;
         "Tidy operation done."
     } else {
-        desk.vault.recognize(call).await?;
+        ctx.vault.authenticate(call).await?;
         "Manual tidy requested but no tidy operations were set: name tidy_cert_store or tidy_revoked_certs."
     };
     let envelope = Envelope { warnings: vec![warning.to_owned()], ..Envelope::default() };
-    Ok(Answer::Bare(StatusCode::ACCEPTED, envelope.into_json()))
+    Ok(Reply::Json(StatusCode::ACCEPTED, envelope.into_json()))
 }

@@ -8,10 +8,10 @@ mod roles;
 mod sign;
 
 use super::call::{Call, Verb};
-use super::mounts::{Mount, SHELF, SSH};
+use super::mounts::{MOUNT_KIND, Mount, SSH};
 use super::paths::{to_holdfast, to_vault};
-use super::reply::{Answer, Refusal, done_or};
-use super::verbatim_settings::{self, Setting, Written};
+use super::reply::{Refusal, Reply, ignore_code};
+use super::verbatim_settings::{self, Setting, VerbatimSettings};
 use super::{Vault, client};
 use node_domain::areas::ssh::{Authority, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -25,7 +25,7 @@ use tonic::Code;
 const AUTHORITY: &str = "ca";
 
 /// A request to one mount.
-struct Desk<'a> {
+struct SshContext<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount,
@@ -34,51 +34,64 @@ struct Desk<'a> {
     folder: String,
 }
 
-type SshClient = v1::ssh_client::SshClient<crate::in_process::Asker>;
+type SshClient = v1::ssh_client::SshClient<crate::in_process::Requester>;
 
-impl<'a> Desk<'a> {
-    fn new(vault: &'a Vault, call: &'a Call, mount: &'a Mount) -> Desk<'a> {
+impl<'a> SshContext<'a> {
+    fn new(vault: &'a Vault, call: &'a Call, mount: &'a Mount) -> SshContext<'a> {
         let folder = mount.engine_folder().to_owned();
-        Desk { vault, call, mount, environment: mount.place.environment.clone(), folder }
+        SshContext { vault, call, mount, environment: mount.location.environment.clone(), folder }
     }
 
     fn service(&self) -> SshClient {
-        client!(self.call.asker(), ssh_client::SshClient)
+        client!(self.call.requester(), ssh_client::SshClient)
     }
 
     /// The role, or the authority, as Holdfast names it.
-    fn at(&self, name: &str) -> String {
+    fn native_name(&self, name: &str) -> String {
         format!("{}{}", self.folder, to_holdfast(name))
     }
 
     /// The role as clients of Vault name it.
-    fn name_of(&self, at: &str) -> String {
-        to_vault(at.strip_prefix(&self.folder).unwrap_or(at))
+    fn vault_name(&self, path: &str) -> String {
+        to_vault(path.strip_prefix(&self.folder).unwrap_or(path))
     }
 
-    fn role(&self, name: &str) -> v1::SshRoleRequest {
-        v1::SshRoleRequest { environment: self.environment.clone(), name: self.at(name) }
+    fn role_request(&self, name: &str) -> v1::SshRoleRequest {
+        v1::SshRoleRequest { environment: self.environment.clone(), name: self.native_name(name) }
     }
 
     /// The role as this node knows it. After a service has answered that is at least as new as its answer.
-    fn known_role(&self, name: &str) -> Option<Arc<SshRole>> {
-        let (environment, at) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.at(name)).ok()?);
-        self.vault.door.view().state.areas().ssh.role(&environment, &at).cloned()
+    fn local_role(&self, name: &str) -> Option<Arc<SshRole>> {
+        let (environment, path) =
+            (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(name)).ok()?);
+        self.vault.services.view().state.areas().ssh.role(&environment, &path).cloned()
     }
 
     /// The authority as this node knows it.
-    fn known_authority(&self) -> Option<Arc<Authority>> {
-        let (environment, at) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.at(AUTHORITY)).ok()?);
-        self.vault.door.view().state.areas().ssh.authority(&environment, &at).cloned()
+    fn local_authority(&self) -> Option<Arc<Authority>> {
+        let (environment, path) =
+            (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.native_name(AUTHORITY)).ok()?);
+        self.vault.services.view().state.areas().ssh.authority(&environment, &path).cloned()
     }
 
     /// What clients wrote at this path of the mount.
-    async fn written(&self, path: &str, settings: &'static [Setting]) -> Result<Written<'a>, Refusal> {
-        Written::load(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder)), settings).await
+    async fn load_verbatim(&self, path: &str, settings: &'static [Setting]) -> Result<VerbatimSettings<'a>, Refusal> {
+        VerbatimSettings::load(
+            self.vault,
+            self.call,
+            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
+            settings,
+        )
+        .await
     }
 
-    async fn forget(&self, path: &str) -> Result<(), Refusal> {
-        verbatim_settings::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
+    async fn delete_verbatim(&self, path: &str) -> Result<(), Refusal> {
+        verbatim_settings::remove_all(
+            self.vault,
+            self.call,
+            (&self.environment, &format!("{}{path}", self.mount.location.folder)),
+        )
+        .await
     }
 
     /// Texts by name, from an object. Numbers and flags are taken for texts, as Vault does.
@@ -90,37 +103,37 @@ impl<'a> Desk<'a> {
 }
 
 /// Whether a path is asked without a token: hosts do, for the key that they trust and for whom a password counts.
-pub(super) fn is_open(vault: &Vault, path: &str) -> bool {
+pub(super) fn is_public(vault: &Vault, path: &str) -> bool {
     let mount = path.strip_suffix("/verify").or(path.strip_suffix("/public_key"));
     mount.is_some_and(|mount| {
-        mount == SSH || vault.shelved(SHELF, mount).is_some_and(|about| about.get("type").is_some_and(|kind| kind == SSH))
+        mount == SSH || vault.entry(MOUNT_KIND, mount).is_some_and(|entry| entry.get("type").is_some_and(|kind| kind == SSH))
     })
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
-    let desk = Desk::new(vault, call, mount);
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Reply, Refusal> {
+    let ctx = SshContext::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     if parts == ["config", "zeroaddress"] {
         // The service is asked only about roles, and does not see a denial of this path.
         vault.check_path(call, mount, rest).await?;
     }
     match (parts.as_slice(), call.verb) {
-        (["config", "ca"], Verb::Read) => authority::read(&desk).await,
-        (["config", "ca"], Verb::Write) => authority::write(&desk).await,
-        (["config", "ca"], Verb::Delete) => authority::delete(&desk).await,
-        (["public_key"], Verb::Read) => authority::public_key(&desk),
-        (["config", "zeroaddress"], Verb::Read) => roles::open_ones(&desk).await,
-        (["config", "zeroaddress"], Verb::Write) => roles::open(&desk).await,
-        (["config", "zeroaddress"], Verb::Delete) => roles::open_these(&desk, &[]).await,
-        (["roles"], Verb::List) => roles::list(&desk).await,
-        (["roles", name], Verb::Read) => roles::read(&desk, name).await,
-        (["roles", name], Verb::Write) => roles::write(&desk, name).await,
-        (["roles", name], Verb::Delete) => roles::delete(&desk, name).await,
-        (["lookup"], Verb::Write) => roles::of_address(&desk).await,
-        (["sign", role], Verb::Write) => sign::sign(&desk, role).await,
-        (["issue", role], Verb::Write) => sign::issue(&desk, role).await,
-        (["creds", role], Verb::Write) => otp::create(&desk, role).await,
-        (["verify"], Verb::Write) => otp::verify(&desk).await,
+        (["config", "ca"], Verb::Read) => authority::read(&ctx).await,
+        (["config", "ca"], Verb::Write) => authority::write(&ctx).await,
+        (["config", "ca"], Verb::Delete) => authority::delete(&ctx).await,
+        (["public_key"], Verb::Read) => authority::public_key(&ctx),
+        (["config", "zeroaddress"], Verb::Read) => roles::read_zero_address(&ctx).await,
+        (["config", "zeroaddress"], Verb::Write) => roles::write_zero_address(&ctx).await,
+        (["config", "zeroaddress"], Verb::Delete) => roles::set_zero_address(&ctx, &[]).await,
+        (["roles"], Verb::List) => roles::list(&ctx).await,
+        (["roles", name], Verb::Read) => roles::read(&ctx, name).await,
+        (["roles", name], Verb::Write) => roles::write(&ctx, name).await,
+        (["roles", name], Verb::Delete) => roles::delete(&ctx, name).await,
+        (["lookup"], Verb::Write) => roles::lookup(&ctx).await,
+        (["sign", role], Verb::Write) => sign::sign(&ctx, role).await,
+        (["issue", role], Verb::Write) => sign::issue(&ctx, role).await,
+        (["creds", role], Verb::Write) => otp::create(&ctx, role).await,
+        (["verify"], Verb::Write) => otp::verify(&ctx).await,
         (["config" | "roles" | "sign" | "issue" | "creds" | "lookup" | "verify" | "public_key", ..], _) => {
             Err(Refusal::unsupported_operation())
         }
@@ -130,20 +143,20 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
 
 /// Removes everything in a mount that is taken away. Certificates that were signed there stay valid.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
-    let desk = Desk::new(vault, call, mount);
+    let ctx = SshContext::new(vault, call, mount);
     let passwords = v1::RevokeSshPasswordsRequest {
-        environment: desk.environment.clone(),
-        roles: desk.folder.clone(),
+        environment: ctx.environment.clone(),
+        roles: ctx.folder.clone(),
         accessor: String::new(),
     };
-    done_or(desk.service().revoke_passwords(passwords).await, Code::NotFound)?;
-    for role in roles::all(&desk).await? {
+    ignore_code(ctx.service().revoke_passwords(passwords).await, Code::NotFound)?;
+    for role in roles::fetch_all(&ctx).await? {
         let role = v1::SshRoleRequest { environment: role.environment, name: role.name };
-        done_or(desk.service().delete_role(role).await, Code::NotFound)?;
+        ignore_code(ctx.service().delete_role(role).await, Code::NotFound)?;
     }
-    roles::take_off_list(&desk, |_| true).await?;
-    if desk.known_authority().is_some() {
-        done_or(desk.service().delete_authority(authority::named(&desk)).await, Code::NotFound)?;
+    roles::prune_zero_address(&ctx, |_| true).await?;
+    if ctx.local_authority().is_some() {
+        ignore_code(ctx.service().delete_authority(authority::ca_request(&ctx)).await, Code::NotFound)?;
     }
     Ok(())
 }

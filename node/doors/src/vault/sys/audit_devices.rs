@@ -1,13 +1,13 @@
 //! `sys/audit`: audit devices. Every request is in the journal anyway. A `file` device is an audit stream, and a `journal` device is a
 //! bookmark that says from which record somebody reads it.
 
-use super::mounts::only_at_root;
+use super::mounts::require_root_namespace;
 use crate::in_process::client;
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::settings_store::{Entry, HOME, entry};
-use crate::vault::verbatim_settings::{self, Form, Setting, Written};
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::settings_store::{Entry, VAULT_ENV, entry};
+use crate::vault::verbatim_settings::{self, JsonType, Setting, VerbatimSettings};
 use node_core::engine::barrier::TOKEN_PREFIX;
 use node_domain::areas::audit_streams::{Stream, StreamKind};
 use node_domain::ids::Accessor;
@@ -15,7 +15,7 @@ use proto::v1;
 use serde_json::{Map, Value, json};
 
 /// The kind under which they are kept.
-const SHELF: &str = "audits";
+const KIND: &str = "audits";
 
 /// The journal itself, and what Vault would call the type of such a device.
 const JOURNAL: &str = "journal";
@@ -23,47 +23,47 @@ const JOURNAL: &str = "journal";
 const FILE: &str = "file";
 
 /// Vault's other devices. Their protocols and options differ from those of audit streams.
-const ELSEWHERE: [&str; 3] = ["http", "socket", "syslog"];
+const UNSUPPORTED: [&str; 3] = ["http", "socket", "syslog"];
 
 const SETTINGS: &[Setting] = &[
-    Setting::spelled("options", Form::Object),
-    Setting::unused("local", Form::Flag, "the audit log is replicated to every node"),
+    Setting::enforced("options", JsonType::Object),
+    Setting::unused("local", JsonType::Flag, "the audit log is replicated to every node"),
 ];
 
-pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let path = path.trim_matches('/');
     match (call.verb, path) {
         (Verb::Read, "") => {
-            vault.check_may(call, "audit", "", "").await?;
-            let first = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
-            let all = std::iter::once((JOURNAL.to_owned(), first)).chain(vault.shelf(SHELF));
-            let all = all.map(|(path, about)| (format!("{path}/"), shown(&path, &about)));
-            let (mut all, view) = (all.collect::<Map<_, _>>(), vault.door.view());
+            vault.authorize(call, "audit", "", "").await?;
+            let built_in = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
+            let all = std::iter::once((JOURNAL.to_owned(), built_in)).chain(vault.entries(KIND));
+            let all = all.map(|(path, stored)| (format!("{path}/"), describe_journal(&path, &stored)));
+            let (mut all, view) = (all.collect::<Map<_, _>>(), vault.services.view());
             let files = view.state.areas().audit_streams.all().filter(|stream| is_file(stream));
-            for (name, reported) in files.map(|stream| (stream.name.to_string(), shown_file(stream))).collect::<Vec<_>>() {
-                let written = Written::load(vault, call, (HOME, &device(&name)), SETTINGS).await?;
-                all.insert(format!("{name}/"), written.shown(reported));
+            for (name, effective) in files.map(|stream| (stream.name.to_string(), describe_file(stream))).collect::<Vec<_>>() {
+                let verbatim = VerbatimSettings::load(vault, call, (VAULT_ENV, &settings_path(&name)), SETTINGS).await?;
+                all.insert(format!("{name}/"), verbatim.overlay(effective));
             }
-            Ok(Answer::open(all.into()))
+            Ok(Reply::flattened(all.into()))
         }
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Write, path) => enable(vault, call, path).await,
-        (Verb::Delete, JOURNAL) => Err(Refusal::bad("the journal is always on")),
+        (Verb::Delete, JOURNAL) => Err(Refusal::invalid("the journal is always on")),
         (Verb::Delete, path) if has_file(vault, path) => {
-            only_at_root(call, "audit devices")?;
+            require_root_namespace(call, "audit devices")?;
             let request = v1::DeleteAuditStreamRequest { name: path.to_owned() };
-            client!(call.asker(), audit_streams_client::AuditStreamsClient).delete(request).await?;
-            verbatim_settings::forget(vault, call, (HOME, &device(path))).await?;
-            Ok(Answer::Nothing)
+            client!(call.requester(), audit_streams_client::AuditStreamsClient).delete(request).await?;
+            verbatim_settings::remove_all(vault, call, (VAULT_ENV, &settings_path(path))).await?;
+            Ok(Reply::NoContent)
         }
-        (Verb::Delete, path) if vault.shelved(SHELF, path).is_none() => vault.recognize(call).await.map(|_| Answer::Nothing),
-        (Verb::Delete, path) => vault.unshelve(call, SHELF, path).await.map(|()| Answer::Nothing),
+        (Verb::Delete, path) if vault.entry(KIND, path).is_none() => vault.authenticate(call).await.map(|_| Reply::NoContent),
+        (Verb::Delete, path) => vault.delete_entry(call, KIND, path).await.map(|()| Reply::NoContent),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-fn shown(path: &str, about: &Entry) -> Value {
-    let text = |name: &str| about.get(name).cloned().unwrap_or_default();
+fn describe_journal(path: &str, stored: &Entry) -> Value {
+    let text = |name: &str| stored.get(name).cloned().unwrap_or_default();
     json!({
         "description": text("description"),
         "local": false,
@@ -73,48 +73,48 @@ fn shown(path: &str, about: &Entry) -> Value {
     })
 }
 
-async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    only_at_root(call, "audit devices")?;
-    vault.check_may(call, "audit", "", path).await?;
+async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
+    require_root_namespace(call, "audit devices")?;
+    vault.authorize(call, "audit", "", path).await?;
     let kind = call.text("type")?.unwrap_or_default();
-    if ELSEWHERE.contains(&kind.as_str()) {
-        return Err(Refusal::bad(format!(
+    if UNSUPPORTED.contains(&kind.as_str()) {
+        return Err(Refusal::invalid(format!(
             "unknown backend type: {kind:?}: enable a device of type {FILE:?}, or send the audit log to syslog or an HTTP collector \
              with `holdfast audit stream put`"
         )));
     }
     if kind != JOURNAL && kind != FILE {
-        return Err(Refusal::bad(format!("unknown backend type: {kind:?}")));
+        return Err(Refusal::invalid(format!("unknown backend type: {kind:?}")));
     }
-    let is_stream = vault.door.view().state.areas().audit_streams.get(path).is_some();
-    if path == JOURNAL || vault.shelved(SHELF, path).is_some() || is_stream {
-        return Err(Refusal::bad("path already in use"));
+    let is_stream = vault.services.view().state.areas().audit_streams.get(path).is_some();
+    if path == JOURNAL || vault.entry(KIND, path).is_some() || is_stream {
+        return Err(Refusal::invalid("path already in use"));
     }
     if kind == FILE {
         return enable_file(vault, call, path).await;
     }
-    call.uses_within("options", &["from"]);
+    call.mark_nested_read("options", &["from"]);
     let from = call.object("options")?.and_then(|options| options.get("from")).map(|from| {
         let from = from.as_u64().or(from.as_str().and_then(|text| text.parse().ok()));
-        from.ok_or_else(|| Refusal::bad("options.from must be a record number"))
+        from.ok_or_else(|| Refusal::invalid("options.from must be a record number"))
     });
-    let next = vault.door.view().state.revision().0 + 1;
-    let about = entry([
+    let next = vault.services.view().state.revision().0 + 1;
+    let stored = entry([
         ("description", call.text("description")?.unwrap_or_default()),
         ("from", from.transpose()?.unwrap_or(next).to_string()),
     ]);
-    vault.shelve(call, SHELF, path, about, "").await?;
-    Ok(Answer::Nothing)
+    vault.put_entry(call, KIND, path, stored, "").await?;
+    Ok(Reply::NoContent)
 }
 
-async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    call.uses_within("options", &["file_path", "path", "format"]);
+async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
+    call.mark_nested_read("options", &["file_path", "path", "format"]);
     let options = call.object("options")?;
     let option = |name: &str| options.and_then(|options| options.get(name)).and_then(Value::as_str);
     if option("format").is_some_and(|format| format != "json") {
-        return Err(Refusal::bad("options.format must be json"));
+        return Err(Refusal::invalid("options.format must be json"));
     }
-    let address = option("file_path").or(option("path")).ok_or_else(|| Refusal::bad("file_path is required"))?;
+    let address = option("file_path").or(option("path")).ok_or_else(|| Refusal::invalid("file_path is required"))?;
     let request = v1::PutAuditStreamRequest {
         name: path.to_owned(),
         kind: StreamKind::File.word().to_owned(),
@@ -122,15 +122,15 @@ async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Answer, R
         description: call.text("description")?.unwrap_or_default(),
         ..Default::default()
     };
-    client!(call.asker(), audit_streams_client::AuditStreamsClient).put(request).await?;
-    let reported = vault.door.view().state.areas().audit_streams.get(path).map(shown_file);
-    if let Some(reported) = reported {
-        Written::load(vault, call, (HOME, &device(path)), SETTINGS).await?.store(call, reported).await?;
+    client!(call.requester(), audit_streams_client::AuditStreamsClient).put(request).await?;
+    let effective = vault.services.view().state.areas().audit_streams.get(path).map(describe_file);
+    if let Some(effective) = effective {
+        VerbatimSettings::load(vault, call, (VAULT_ENV, &settings_path(path)), SETTINGS).await?.store(call, effective).await?;
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
-fn device(path: &str) -> String {
+fn settings_path(path: &str) -> String {
     format!("audit/{path}")
 }
 
@@ -139,10 +139,10 @@ fn is_file(stream: &Stream) -> bool {
 }
 
 fn has_file(vault: &Vault, path: &str) -> bool {
-    vault.door.view().state.areas().audit_streams.get(path).is_some_and(is_file)
+    vault.services.view().state.areas().audit_streams.get(path).is_some_and(is_file)
 }
 
-fn shown_file(stream: &Stream) -> Value {
+fn describe_file(stream: &Stream) -> Value {
     json!({
         "description": stream.description,
         "local": false,
@@ -153,19 +153,19 @@ fn shown_file(stream: &Stream) -> Value {
 }
 
 /// What stands in the records for something secret. They name tokens by their accessors, and hold nothing else of that kind.
-pub(super) async fn hash(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+pub(super) async fn hash(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let path = path.trim_matches('/');
-    if path != JOURNAL && vault.shelved(SHELF, path).is_none() && !has_file(vault, path) {
-        return Err(Refusal::bad(format!("unknown audit backend {path:?}")));
+    if path != JOURNAL && vault.entry(KIND, path).is_none() && !has_file(vault, path) {
+        return Err(Refusal::invalid(format!("unknown audit backend {path:?}")));
     }
-    vault.check_may(call, "audit", "", JOURNAL).await?;
+    vault.authorize(call, "audit", "", JOURNAL).await?;
     let input = call.nonempty_text("input")?;
-    let input = input.ok_or_else(|| Refusal::bad("the \"input\" parameter is empty").recorded())?;
+    let input = input.ok_or_else(|| Refusal::invalid("the \"input\" parameter is empty").recorded())?;
     if !input.starts_with(TOKEN_PREFIX) {
         let why = "the journal contains no secret values or hashes of them: only tokens can be hashed, to their accessors, and the \
              input is not a token";
-        return Err(Refusal::bad(why).recorded());
+        return Err(Refusal::invalid(why).recorded());
     }
-    let accessor = Accessor::of(&vault.door.sealing.token_hash(&input));
-    Ok(Answer::open(json!({ "hash": accessor.to_string() })))
+    let accessor = Accessor::from_hash(&vault.services.barrier.token_hash(&input));
+    Ok(Reply::flattened(json!({ "hash": accessor.to_string() })))
 }

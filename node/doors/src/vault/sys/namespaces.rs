@@ -4,10 +4,10 @@ mod deletion;
 
 use super::policies;
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::OF_SECRETS;
-use crate::vault::namespaces::{DELETED, ENTRIES};
-use crate::vault::reply::{Answer, Envelope, Refusal, done_or};
-use crate::vault::settings_store::{Entry, HOME, mark};
+use crate::vault::mounts::KV_ENDPOINTS;
+use crate::vault::namespaces::{DELETED, NAMESPACE_KIND};
+use crate::vault::reply::{Envelope, Refusal, Reply, ignore_code};
+use crate::vault::settings_store::{Entry, VAULT_ENV, encode_flag};
 use crate::vault::{Vault, client};
 use node_domain::operation::ACL_LEVEL;
 use node_domain::state::namespaces::{description, environment_name};
@@ -16,9 +16,9 @@ use serde_json::{Map, Value, json};
 use tonic::Code;
 
 /// What the keys of `custom_metadata` begin with in the entry of a namespace.
-const METADATA: &str = "m.";
+const METADATA_PREFIX: &str = "m.";
 /// Setting of a namespace: secrets were written to its environment while it was deleted, so they are not the namespace's to destroy.
-const NATIVE: &str = "native";
+const HAS_NATIVE_DATA: &str = "native";
 
 /// First segments of paths that every namespace has.
 const RESERVED: [&str; 8] = ["audit", "auth", "cubbyhole", "database", "identity", "root", "secret", "sys"];
@@ -32,50 +32,50 @@ struct Namespace<'a> {
     environment: String,
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
     let parent = call.namespace.as_ref().map(|parent| format!("{}/", vault.namespace_path(parent))).unwrap_or_default();
     let path = format!("{parent}{name}");
     let namespace = Namespace { vault, environment: environment_name(&path), path };
     if call.verb != Verb::Write {
         // This node then knows every namespace that was created before the request.
-        client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+        client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
     }
     match (call.verb, name) {
         (Verb::List | Verb::Read, "") => list(vault, call, &parent).await,
         (_, "") => Err(Refusal::unsupported_operation()),
         (Verb::Write, _) => namespace.write(call, name).await,
-        (Verb::Delete, _) if !namespace.exists() => Ok(Answer::Nothing),
+        (Verb::Delete, _) if !namespace.exists() => Ok(Reply::NoContent),
         (Verb::Delete, _) => deletion::delete(&namespace, call).await,
-        _ if !visible(vault, call).await?.contains(&namespace.path) => Err(Refusal::missing()),
+        _ if !visible(vault, call).await?.contains(&namespace.path) => Err(Refusal::not_found()),
         (Verb::Patch, _) => {
             namespace.store(call, with_metadata(call, namespace.entry())?).await?;
-            Ok(Answer::data(namespace.shown()))
+            Ok(Reply::data(namespace.to_json()))
         }
-        (Verb::Read | Verb::List, _) => Ok(Answer::data(namespace.shown())),
+        (Verb::Read | Verb::List, _) => Ok(Reply::data(namespace.to_json())),
     }
 }
 
 /// The paths of the namespaces that the caller may see.
 async fn visible(vault: &Vault, call: &Call) -> Result<Vec<String>, Refusal> {
-    let listed = client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+    let listed = client!(call.requester(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
     let mut names: Vec<String> = listed.into_inner().environments.into_iter().map(|environment| environment.name).collect();
     if call.namespace.is_some() && vault.acl_sudo(call).is_some() {
         // A token that is bound to a namespace sees its children if a policy says so. Callers show nothing but these.
-        names = vault.door.view().state.environments().map(|environment| environment.about.name.to_string()).collect();
+        names = vault.services.view().state.environments().map(|environment| environment.metadata.name.to_string()).collect();
     }
     Ok(names.into_iter().filter(|name| vault.has_namespace(name)).map(|name| vault.namespace_path(&name)).collect())
 }
 
-async fn list(vault: &Vault, call: &Call, parent: &str) -> Result<Answer, Refusal> {
+async fn list(vault: &Vault, call: &Call, parent: &str) -> Result<Reply, Refusal> {
     let children = visible(vault, call).await?.into_iter().filter_map(|path| {
         let key = format!("{}/", path.strip_prefix(parent).filter(|name| !name.contains('/'))?);
-        Some((key, Namespace { vault, environment: environment_name(&path), path }.shown()))
+        Some((key, Namespace { vault, environment: environment_name(&path), path }.to_json()))
     });
     let info: Map<String, Value> = children.collect();
     if info.is_empty() {
-        return Err(Refusal::missing());
+        return Err(Refusal::not_found());
     }
-    Ok(Answer::data(json!({ "keys": info.keys().collect::<Vec<_>>(), "key_info": info })))
+    Ok(Reply::data(json!({ "keys": info.keys().collect::<Vec<_>>(), "key_info": info })))
 }
 
 impl Namespace<'_> {
@@ -84,12 +84,12 @@ impl Namespace<'_> {
     }
 
     fn entry(&self) -> Entry {
-        self.vault.shelved(ENTRIES, &self.environment).unwrap_or_default()
+        self.vault.entry(NAMESPACE_KIND, &self.environment).unwrap_or_default()
     }
 
-    fn shown(&self) -> Value {
+    fn to_json(&self) -> Value {
         let metadata =
-            self.entry().into_iter().filter_map(|(key, text)| Some((key.strip_prefix(METADATA)?.to_owned(), text.into())));
+            self.entry().into_iter().filter_map(|(key, text)| Some((key.strip_prefix(METADATA_PREFIX)?.to_owned(), text.into())));
         let metadata: Map<String, Value> = metadata.collect();
         json!({ "id": self.environment, "path": format!("{}/", self.path), "custom_metadata": metadata, "locked": false, "tainted": false })
     }
@@ -98,14 +98,14 @@ impl Namespace<'_> {
         if entry == self.entry() {
             return Ok(());
         }
-        self.vault.check_may(call, "environments", "", &self.environment).await?;
-        self.vault.shelve(call, ENTRIES, &self.environment, entry, "").await
+        self.vault.authorize(call, "environments", "", &self.environment).await?;
+        self.vault.put_entry(call, NAMESPACE_KIND, &self.environment, entry, "").await
     }
 
     /// Creates the namespace, or replaces the metadata of one that exists.
-    async fn write(&self, call: &Call, name: &str) -> Result<Answer, Refusal> {
+    async fn write(&self, call: &Call, name: &str) -> Result<Reply, Refusal> {
         let vault = self.vault;
-        vault.check_may(call, "environments", "", &self.environment).await?;
+        vault.authorize(call, "environments", "", &self.environment).await?;
         if !self.exists() {
             self.check_new(call, name)?;
         }
@@ -116,43 +116,51 @@ impl Namespace<'_> {
                 "the namespace shows what was written to the environment {} through another API",
                 self.environment
             ));
-            entry.insert(NATIVE.to_owned(), mark(true));
+            entry.insert(HAS_NATIVE_DATA.to_owned(), encode_flag(true));
         }
-        if call.sent("custom_metadata").is_some() {
-            entry.retain(|key, _| !key.starts_with(METADATA));
+        if call.peek("custom_metadata").is_some() {
+            entry.retain(|key, _| !key.starts_with(METADATA_PREFIX));
         }
         let entry = with_metadata(call, entry)?;
         // The environment of the API's own settings is no namespace of a client's.
-        let description = if self.environment == HOME { String::new() } else { description(&self.path) };
-        let asked = v1::CreateEnvironmentRequest { name: self.environment.clone(), description };
-        done_or(client!(call.asker(), environments_client::EnvironmentsClient).create(asked).await, Code::AlreadyExists)?;
+        let description = if self.environment == VAULT_ENV { String::new() } else { description(&self.path) };
+        let request = v1::CreateEnvironmentRequest { name: self.environment.clone(), description };
+        ignore_code(
+            client!(call.requester(), environments_client::EnvironmentsClient).create(request).await,
+            Code::AlreadyExists,
+        )?;
         if vault.namespace_path(&self.environment) != self.path {
             let why = format!("the namespace needs the environment {}, which is in use: choose another name", self.environment);
-            return Err(Refusal::bad(why).recorded());
+            return Err(Refusal::invalid(why).recorded());
         }
         self.store(call, entry).await?;
         if self.is_default() {
             call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
         }
-        let warnings = policies::put_again(vault, call, policies::outdated(vault)).await;
-        Ok(Envelope { data: self.shown(), warnings, ..Envelope::default() }.into())
+        let warnings = policies::retranslate_all(vault, call, policies::outdated_policies(vault)).await;
+        Ok(Envelope { data: self.to_json(), warnings, ..Envelope::default() }.into())
     }
 
     /// Whether `secret/` without a namespace shows this environment.
     fn is_default(&self) -> bool {
-        self.vault.door.view().state.usual_environment().is_some_and(|usual| usual.about.name.as_str() == self.environment)
+        self.vault
+            .services
+            .view()
+            .state
+            .default_environment()
+            .is_some_and(|default_env| default_env.metadata.name.as_str() == self.environment)
     }
 
     fn check_new(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         if name.contains('/') {
-            return Err(Refusal::bad("a namespace's name must not contain /: send the request in the parent namespace"));
+            return Err(Refusal::invalid("a namespace's name must not contain /: send the request in the parent namespace"));
         }
         let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         if !name.bytes().all(is_legal) || name.starts_with('.') || self.path.len() > PATH_BYTES_MAX {
             let why = format!(
                 "a namespace's name must consist of ASCII letters, digits and -_., and its path of at most {PATH_BYTES_MAX} bytes"
             );
-            return Err(Refusal::bad(why));
+            return Err(Refusal::invalid(why));
         }
         let is_plain = self.environment == self.path;
         if is_plain && !self.vault.has_environment(&self.environment) {
@@ -160,12 +168,13 @@ impl Namespace<'_> {
             return Ok(());
         }
         self.vault.check_level(ACL_LEVEL, "namespaces can be nested or have such names")?;
-        if !is_plain && (RESERVED.contains(&name) || OF_SECRETS.contains(&name) || call.namespace.as_deref() == Some(HOME)) {
-            return Err(Refusal::bad(format!("the name {name:?} is reserved here: choose another name")));
+        if !is_plain && (RESERVED.contains(&name) || KV_ENDPOINTS.contains(&name) || call.namespace.as_deref() == Some(VAULT_ENV))
+        {
+            return Err(Refusal::invalid(format!("the name {name:?} is reserved here: choose another name")));
         }
-        let start = format!("{name}/");
-        match self.vault.mounts(call).into_keys().find(|mount| mount.starts_with(&start)) {
-            Some(mount) => Err(Refusal::bad(format!("path is already in use at {mount}"))),
+        let prefix = format!("{name}/");
+        match self.vault.mounts(call).into_keys().find(|mount| mount.starts_with(&prefix)) {
+            Some(mount) => Err(Refusal::invalid(format!("path is already in use at {mount}"))),
             None => Ok(()),
         }
     }
@@ -174,11 +183,11 @@ impl Namespace<'_> {
 /// The entry with the request's `custom_metadata` merged in. `null` removes a key.
 fn with_metadata(call: &Call, mut entry: Entry) -> Result<Entry, Refusal> {
     for (key, value) in call.object("custom_metadata")?.into_iter().flatten() {
-        let key = format!("{METADATA}{key}");
+        let key = format!("{METADATA_PREFIX}{key}");
         match value {
             Value::Null => entry.remove(&key),
             Value::String(text) => entry.insert(key, text.clone()),
-            _ => return Err(Refusal::bad("the values of custom_metadata must be strings")),
+            _ => return Err(Refusal::invalid("the values of custom_metadata must be strings")),
         };
     }
     Ok(entry)

@@ -1,10 +1,10 @@
 //! `sys/policies/acl` and `sys/policy`. A policy is stored with its text, and comes back as it was written.
 
-pub(super) use crate::vault::legacy_policies::retranslation::{awaiting, outdated, put_again};
+pub(super) use crate::vault::legacy_policies::retranslation::{outdated_policies, pending_policies, retranslate_all};
 
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal, done_or, found};
-use crate::vault::settings_store::{Entry, HOME, names_below};
+use crate::vault::reply::{Refusal, Reply, ignore_code, or_not_found};
+use crate::vault::settings_store::{Entry, VAULT_ENV, names_below};
 use crate::vault::{Vault, client, database, legacy_policies};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,145 +14,158 @@ use node_domain::areas::acl::AclCommand;
 use node_domain::ids::{EnvironmentName, PolicyName};
 use node_domain::operation::{ACL_LEVEL, Operation};
 use node_domain::policy::acl::{AclPolicy, AclRule, DEFAULT_POLICY, default_text};
-use node_domain::policy::vault_settings::pass_on;
+use node_domain::policy::vault_settings::add_writer;
 use node_services::vault_policy;
 use proto::v1;
 use serde_json::json;
 use std::sync::Arc;
 use tonic::Code;
 
-pub(in crate::vault) const SHELF: &str = "policies";
+pub(in crate::vault) const POLICY_KIND: &str = "policies";
 
 /// In which namespace it was written: its paths are those that the namespace has.
 pub(in crate::vault) const NAMESPACE: &str = "namespace";
 
 /// `is_new`: `sys/policies/acl`; otherwise `sys/policy`, which names things otherwise.
-pub(super) async fn answer(vault: &Vault, call: &Call, name: &str, is_new: bool) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, name: &str, is_acl_path: bool) -> Result<Reply, Refusal> {
     let name = name.trim_end_matches('/').to_lowercase();
     match (call.verb, name.as_str()) {
-        (Verb::List, "") => list(vault, call, is_new).await,
-        (Verb::Read, "") if !is_new => list(vault, call, is_new).await,
+        (Verb::List, "") => list(vault, call, is_acl_path).await,
+        (Verb::Read, "") if !is_acl_path => list(vault, call, is_acl_path).await,
         (_, "") => Err(Refusal::unsupported_path()),
-        (Verb::Read, _) => read(vault, call, &name, is_new).await,
-        (Verb::Write, "root") => Err(Refusal::bad("cannot update \"root\" policy")),
-        (Verb::Write, _) => write(vault, call, &call.whole(&name)).await,
-        (Verb::Delete, "root" | "default") => Err(Refusal::bad(format!("cannot delete {name:?} policy"))),
-        (Verb::Delete, _) => delete(vault, call, &call.whole(&name)).await,
+        (Verb::Read, _) => read(vault, call, &name, is_acl_path).await,
+        (Verb::Write, "root") => Err(Refusal::invalid("cannot update \"root\" policy")),
+        (Verb::Write, _) => write(vault, call, &call.qualify(&name)).await,
+        (Verb::Delete, "root" | "default") => Err(Refusal::invalid(format!("cannot delete {name:?} policy"))),
+        (Verb::Delete, _) => delete(vault, call, &call.qualify(&name)).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-async fn list(vault: &Vault, call: &Call, is_new: bool) -> Result<Answer, Refusal> {
+async fn list(vault: &Vault, call: &Call, is_acl_path: bool) -> Result<Reply, Refusal> {
     // Callers who may only list names see those of policies that clients of Vault have written.
-    let may_read = vault.check_may(call, "policies", "", "").await.is_ok();
-    let mut names =
-        if may_read { written_names(vault, call).await? } else { names_below(call, HOME, &format!("{SHELF}/")).await? };
-    if !may_read && vault.check_may(call, "list", HOME, &format!("{SHELF}/any")).await.is_ok() {
-        names.extend(vault.door.view().state.areas().acl.all().map(|policy| policy.name.to_string()));
+    let may_read = vault.authorize(call, "policies", "", "").await.is_ok();
+    let mut names = if may_read {
+        written_names(vault, call).await?
+    } else {
+        names_below(call, VAULT_ENV, &format!("{POLICY_KIND}/")).await?
+    };
+    if !may_read && vault.authorize(call, "list", VAULT_ENV, &format!("{POLICY_KIND}/any")).await.is_ok() {
+        names.extend(vault.services.view().state.areas().acl.all().map(|policy| policy.name.to_string()));
     }
-    let start = call.whole("");
+    let prefix = call.qualify("");
     let is_confined = vault.acl_sudo(call).is_some();
-    let shown = |name: String| name.strip_prefix(&start).map(str::to_owned).or((!is_confined).then_some(name));
-    let mut names: Vec<String> = names.into_iter().filter_map(shown).collect();
+    let local_name = |name: String| name.strip_prefix(&prefix).map(str::to_owned).or((!is_confined).then_some(name));
+    let mut names: Vec<String> = names.into_iter().filter_map(local_name).collect();
     names.extend(["default".to_owned(), "root".to_owned()]);
     names.sort();
     names.dedup();
-    Ok(if is_new { Answer::data(json!({ "keys": names })) } else { Answer::open(json!({ "keys": names, "policies": names })) })
+    Ok(if is_acl_path {
+        Reply::data(json!({ "keys": names }))
+    } else {
+        Reply::flattened(json!({ "keys": names, "policies": names }))
+    })
 }
 
 async fn written_names(vault: &Vault, call: &Call) -> Result<Vec<String>, Refusal> {
-    let listed = client!(call.asker(), policies_client::PoliciesClient).list(v1::ListPoliciesRequest {}).await?;
+    let listed = client!(call.requester(), policies_client::PoliciesClient).list(v1::ListPoliciesRequest {}).await?;
     let written = listed
         .into_inner()
         .policies
         .into_iter()
-        .filter(|policy| !is_awaited(vault, &policy.name, policy.rules.len(), policy.version));
+        .filter(|policy| !is_placeholder(vault, &policy.name, policy.rules.len(), policy.version));
     Ok(written.map(|policy| policy.name).collect())
 }
 
-async fn read(vault: &Vault, call: &Call, name: &str, is_new: bool) -> Result<Answer, Refusal> {
+async fn read(vault: &Vault, call: &Call, name: &str, is_acl_path: bool) -> Result<Reply, Refusal> {
     let text = match name {
         "root" | "default" => {
-            vault.recognize(call).await?;
-            let written = vault.door.view().state.areas().acl.get(&call.whole(name)).map(|policy| policy.text.clone());
+            vault.authenticate(call).await?;
+            let written = vault.services.view().state.areas().acl.get(&call.qualify(name)).map(|policy| policy.text.clone());
             written.unwrap_or_else(|| if name == DEFAULT_POLICY { default_text().to_owned() } else { String::new() })
         }
         _ => {
             // A policy of a namespace does not let its holder read those of the cluster.
-            let whole = if vault.acl_sudo(call).is_some() { call.whole(name) } else { meant(vault, call.whole(name), name) };
-            let asked = v1::GetPolicyRequest { name: whole };
-            let found = found(client!(call.asker(), policies_client::PoliciesClient).get(asked).await)?;
-            if is_awaited(vault, &found.name, found.rules.len(), found.version) {
-                return Err(Refusal::missing());
+            let qualified =
+                if vault.acl_sudo(call).is_some() { call.qualify(name) } else { resolve_policy(vault, call.qualify(name), name) };
+            let request = v1::GetPolicyRequest { name: qualified };
+            let found = or_not_found(client!(call.requester(), policies_client::PoliciesClient).get(request).await)?;
+            if is_placeholder(vault, &found.name, found.rules.len(), found.version) {
+                return Err(Refusal::not_found());
             }
-            text_of(vault, call, &found).await?
+            policy_text(vault, call, &found).await?
         }
     };
-    if is_new {
-        return Ok(Answer::data(json!({ "name": name, "policy": text })));
+    if is_acl_path {
+        return Ok(Reply::data(json!({ "name": name, "policy": text })));
     }
-    Ok(Answer::open(json!({ "name": name, "rules": text })))
+    Ok(Reply::flattened(json!({ "name": name, "rules": text })))
 }
 
 /// Whether a policy was only named until now, and stands there for that alone.
-fn is_awaited(vault: &Vault, name: &str, rules: usize, version: u64) -> bool {
-    rules == 0 && version == 1 && vault.shelved(SHELF, name).is_none() && vault.door.view().state.areas().acl.get(name).is_none()
+fn is_placeholder(vault: &Vault, name: &str, rules: usize, version: u64) -> bool {
+    rules == 0
+        && version == 1
+        && vault.entry(POLICY_KIND, name).is_none()
+        && vault.services.view().state.areas().acl.get(name).is_none()
 }
 
 /// Whether there is a policy of this name that was not only named until now.
 pub(in crate::vault) fn is_written(vault: &Vault, name: &str) -> bool {
-    let view = vault.door.view();
-    let known = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
-    known.is_some_and(|policy| policy.native().is_none_or(|policy| !is_awaited(vault, name, policy.rules.len(), policy.version)))
+    let view = vault.services.view();
+    let existing = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
+    existing.is_some_and(|policy| {
+        policy.native().is_none_or(|policy| !is_placeholder(vault, name, policy.rules.len(), policy.version))
+    })
 }
 
 /// The policy that is meant by a name in a namespace: its own, which is `whole`, or else that of the cluster. One of its own
 /// that nobody has written yet does not hide that of the cluster.
-pub(in crate::vault) fn meant(vault: &Vault, whole: String, name: &str) -> String {
-    let view = vault.door.view();
-    let is_there = |name: &str| PolicyName::parse(name).is_ok_and(|name| view.state.policy(&name).is_some());
-    let is_own = is_written(vault, &whole) || (is_there(&whole) && !is_there(name));
-    if is_own { whole } else { name.to_owned() }
+pub(in crate::vault) fn resolve_policy(vault: &Vault, qualified: String, name: &str) -> String {
+    let view = vault.services.view();
+    let exists = |name: &str| PolicyName::parse(name).is_ok_and(|name| view.state.policy(&name).is_some());
+    let is_own = is_written(vault, &qualified) || (exists(&qualified) && !exists(name));
+    if is_own { qualified } else { name.to_owned() }
 }
 
 /// Whether a text is that of the policy as it stands: of this version, made at this time. One that was deleted and made anew counts its versions
 /// from 1 again.
-fn is_text_of(kept: &Entry, version: u64, updated_ms: u64) -> bool {
-    let is_same_time = kept.get("updated").is_none_or(|time| *time == updated_ms.to_string());
-    kept.get("version") == Some(&version.to_string()) && is_same_time
+fn matches_version(stored: &Entry, version: u64, updated_ms: u64) -> bool {
+    let is_same_time = stored.get("updated").is_none_or(|time| *time == updated_ms.to_string());
+    stored.get("version") == Some(&version.to_string()) && is_same_time
 }
 
 /// Whether this text is that of the policy in force. A text that is older than the policy does not count: its writer may hold the policy by now, and
 /// could not change it any more.
-pub(in crate::vault) fn is_in_force(vault: &Vault, name: &str, kept: &Entry) -> bool {
-    let view = vault.door.view();
+pub(in crate::vault) fn is_text_current(vault: &Vault, name: &str, stored: &Entry) -> bool {
+    let view = vault.services.view();
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
     policy.is_some_and(|policy| {
-        let is_newer = vault.writer_of(SHELF, name).is_some_and(|(_, written)| written > policy.updated());
-        is_newer && is_text_of(kept, policy.version(), policy.updated().as_ms())
+        let is_newer = vault.last_write(POLICY_KIND, name).is_some_and(|(_, written)| written > policy.updated());
+        is_newer && matches_version(stored, policy.version(), policy.updated().as_ms())
     })
 }
 
 /// Whether a policy gives nothing outside this namespace: it was written there, and not changed by other means since. One that gives nothing may be
 /// written later, and then its name says where.
-pub(in crate::vault) fn is_inside(vault: &Vault, namespace: &str, name: &str) -> bool {
-    let (view, kept) = (vault.door.view(), vault.shelved(SHELF, name).unwrap_or_default());
+pub(in crate::vault) fn is_confined_to(vault: &Vault, namespace: &str, name: &str) -> bool {
+    let (view, stored) = (vault.services.view(), vault.entry(POLICY_KIND, name).unwrap_or_default());
     if let Some(policy) = view.state.areas().acl.get(name) {
         return policy.namespace.as_ref().is_some_and(|own| own.as_str() == namespace) || name == DEFAULT_POLICY;
     }
-    let is_own = kept.get(NAMESPACE).is_some_and(|own| own == namespace) && is_in_force(vault, name, &kept);
+    let is_own = stored.get(NAMESPACE).is_some_and(|own| own == namespace) && is_text_current(vault, name, &stored);
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
-    let gives_nothing = policy.is_none_or(|policy| policy.native_rules().iter().all(|rule| rule.deny));
-    is_own || (gives_nothing && (name == "default" || name.starts_with(&format!("{namespace}/"))))
+    let grants_nothing = policy.is_none_or(|policy| policy.native_rules().iter().all(|rule| rule.deny));
+    is_own || (grants_nothing && (name == "default" || name.starts_with(&format!("{namespace}/"))))
 }
 
 /// The text that the policy was written as; where it was changed since by other means, its rules as a comment.
-async fn text_of(vault: &Vault, call: &Call, policy: &v1::Policy) -> Result<String, Refusal> {
+async fn policy_text(vault: &Vault, call: &Call, policy: &v1::Policy) -> Result<String, Refusal> {
     if !policy.vault_text.is_empty() {
         return Ok(policy.vault_text.clone());
     }
-    if vault.shelved(SHELF, &policy.name).is_some_and(|kept| is_in_force(vault, &policy.name, &kept)) {
-        return kept_text(vault, call, &policy.name).await;
+    if vault.entry(POLICY_KIND, &policy.name).is_some_and(|stored| is_text_current(vault, &policy.name, &stored)) {
+        return stored_text(vault, call, &policy.name).await;
     }
     let rules = policy.rules.iter().map(|rule| {
         let verdict = if rule.deny { "deny" } else { "allow" };
@@ -161,42 +174,42 @@ async fn text_of(vault: &Vault, call: &Call, policy: &v1::Policy) -> Result<Stri
     Ok(format!("# Written in Holdfast's own rules (holdfast policy get {}):\n{}", policy.name, rules.collect::<String>()))
 }
 
-async fn kept_text(vault: &Vault, call: &Call, name: &str) -> Result<String, Refusal> {
-    Ok(vault.shelved_text(call, SHELF, name).await?.unwrap_or_default())
+async fn stored_text(vault: &Vault, call: &Call, name: &str) -> Result<String, Refusal> {
+    Ok(vault.entry_text(call, POLICY_KIND, name).await?.unwrap_or_default())
 }
 
 /// What is said of a text that somebody keeps again, with who wrote it.
-pub(in crate::vault) fn passed_on(vault: &Vault, name: &str) -> Entry {
-    let mut kept = vault.shelved(SHELF, name).unwrap_or_default();
-    if let Some((writer, _)) = vault.writer_of(SHELF, name) {
-        pass_on(&mut kept, &writer);
+pub(in crate::vault) fn entry_with_authors(vault: &Vault, name: &str) -> Entry {
+    let mut stored = vault.entry(POLICY_KIND, name).unwrap_or_default();
+    if let Some((writer, _)) = vault.last_write(POLICY_KIND, name) {
+        add_writer(&mut stored, &writer);
     }
-    kept
+    stored
 }
 
 /// Keeps the text that is kept already, and answers with the number of its version. Whoever may not is refused here, before anything is changed.
-pub(in crate::vault) async fn keep_again(vault: &Vault, call: &Call, name: &str, newest: Option<u64>) -> Result<u64, Refusal> {
-    let text = if vault.shelved(SHELF, name).is_some() { kept_text(vault, call, name).await? } else { String::new() };
-    vault.shelve_after(call, (SHELF, name), passed_on(vault, name), &text, newest).await
+pub(in crate::vault) async fn touch_entry(vault: &Vault, call: &Call, name: &str, expected: Option<u64>) -> Result<u64, Refusal> {
+    let text = if vault.entry(POLICY_KIND, name).is_some() { stored_text(vault, call, name).await? } else { String::new() };
+    vault.put_entry_if(call, (POLICY_KIND, name), entry_with_authors(vault, name), &text, expected).await
 }
 
-async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
-    PolicyName::parse(name).map_err(|bad| Refusal::bad(bad.to_string()))?;
+async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
+    PolicyName::parse(name).map_err(|error| Refusal::invalid(error.to_string()))?;
     call.refuse_any(&["cas_required"], "Policies are written without check-and-set")?;
-    for named in ["ttl", "expiration", "cas"] {
-        if call.nonempty_text(named)?.is_some() {
-            return Err(Refusal::bad(format!("{named} of a policy is not supported by Holdfast")));
+    for param in ["ttl", "expiration", "cas"] {
+        if call.nonempty_text(param)?.is_some() {
+            return Err(Refusal::invalid(format!("{param} of a policy is not supported by Holdfast")));
         }
     }
     let sent = call.text("policy")?.or(call.text("rules")?).filter(|text| !text.is_empty());
-    let sent = sent.ok_or_else(|| Refusal::bad("'policy' parameter not supplied or empty"))?;
+    let sent = sent.ok_or_else(|| Refusal::invalid("'policy' parameter not supplied or empty"))?;
     // Older clients encode it.
     let decoded = STANDARD.decode(&sent).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = decoded.filter(|text| text.contains("path")).unwrap_or(sent);
     // Parsing is work, which is done for those alone who may change policies.
-    vault.check_may(call, "policies", "", name).await?;
-    let call = &in_its_namespace(vault, call, name)?;
-    if vault.door.view().state.members().level() >= ACL_LEVEL {
+    vault.authorize(call, "policies", "", name).await?;
+    let call = &in_policy_namespace(vault, call, name)?;
+    if vault.services.view().state.members().level() >= ACL_LEVEL {
         return store(vault, call, name, text).await;
     }
     if name.rsplit('/').next() == Some(DEFAULT_POLICY) {
@@ -204,44 +217,50 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     }
     if call.namespace.is_some() {
         // A node of an earlier release would take its paths for those of the cluster.
-        vault.check_entities("namespaces can have their own policies")?;
+        vault.check_entities_level("namespaces can have their own policies")?;
     }
     // What is denied everywhere counts before this text gives something. That goes for the text before it, too: this one may be refused.
-    put_again(vault, call, outdated(vault)).await;
-    let own = {
-        let _alone = vault.policies.lock().await;
+    retranslate_all(vault, call, outdated_policies(vault)).await;
+    let own_warnings = {
+        let _guard = vault.policy_lock.lock().await;
         legacy_policies::translation::put(vault, call, name, &text).await?
     };
     // Others may have waited for this one.
-    let mut warnings = put_again(vault, call, outdated(vault)).await;
-    warnings.extend(own);
-    Ok(Answer::done(warnings))
+    let mut warnings = retranslate_all(vault, call, outdated_policies(vault)).await;
+    warnings.extend(own_warnings);
+    Ok(Reply::done(warnings))
 }
 
 /// Stores a policy that is evaluated by its text.
-async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Answer, Refusal> {
-    let refused = |why: String| Refusal::bad(format!("failed to parse policy: {why}")).recorded();
+async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Reply, Refusal> {
+    let refused = |why: String| Refusal::invalid(format!("failed to parse policy: {why}")).recorded();
     let rules = vault_policy::parse(&text).map_err(refused)?;
-    let (lines, mut warnings): (_, Vec<String>) = (legacy_policies::lines(&rules), rules.iter().filter_map(warning).collect());
-    let summary = legacy_policies::summary(&lines, &database::with_databases(vault, call, &lines), call.namespace.is_none());
+    let (paths, mut warnings): (_, Vec<String>) =
+        (legacy_policies::from_rules(&rules), rules.iter().filter_map(warning).collect());
+    let summary = legacy_policies::summary(&paths, &database::mounts_for_policy(vault, call, &paths), call.namespace.is_none());
     let policy = AclPolicy {
-        name: PolicyName::parse(name).map_err(|bad| refused(bad.to_string()))?,
-        namespace: call.namespace.as_deref().map(EnvironmentName::parse).transpose().map_err(|bad| refused(bad.to_string()))?,
+        name: PolicyName::parse(name).map_err(|error| refused(error.to_string()))?,
+        namespace: call
+            .namespace
+            .as_deref()
+            .map(EnvironmentName::parse)
+            .transpose()
+            .map_err(|error| refused(error.to_string()))?,
         rules,
         text,
     };
-    let asked = vault.asked_by(call, &call.token, v1::GetPolicyRequest { name: name.to_owned() });
-    let (caller, asked) = vault.door.receive_change(asked, Operation::PolicyPut);
+    let request = vault.direct_call(call, &call.token, v1::GetPolicyRequest { name: name.to_owned() });
+    let (caller, request) = vault.services.receive_change(request, Operation::PolicyPut);
     let put = AreaCommand::Acl(AclCommand::Put { policy: Arc::new(policy), summary });
-    vault.door.submit(&caller, &asked, Ok(Command::Area(Box::new(put)))).await?;
+    vault.services.submit(&caller, &request, Ok(Command::Area(Box::new(put)))).await?;
     // Translations that a change of mounts or environments has outdated are updated by the next policy write.
-    warnings.extend(put_again(vault, call, outdated(vault)).await);
-    Ok(Answer::done(warnings))
+    warnings.extend(retranslate_all(vault, call, outdated_policies(vault)).await);
+    Ok(Reply::done(warnings))
 }
 
 /// What a rule does not do although its author may expect it.
 fn warning(rule: &AclRule) -> Option<String> {
-    let what = if rule.has_unknown_template() {
+    let detail = if rule.has_unknown_template() {
         "grants nothing: Holdfast does not store this alias metadata"
     } else if rule.constraints.has_unmatchable_value() {
         "lists a number or an object as the value of a parameter, which matches no request"
@@ -250,46 +269,46 @@ fn warning(rule: &AclRule) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("path {:?} {what}", rule.pattern))
+    Some(format!("path {:?} {detail}", rule.pattern))
 }
 
 /// The request in the namespace that a known policy was written in, because the paths of its text begin there. A policy of the whole cluster stays
 /// one, even if its name begins like that of a namespace.
-fn in_its_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refusal> {
-    let view = vault.door.view();
-    let known = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
-    let written = view.state.areas().acl.get(name);
-    let own = match written {
+fn in_policy_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refusal> {
+    let view = vault.services.view();
+    let existing = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
+    let acl_policy = view.state.areas().acl.get(name);
+    let origin = match acl_policy {
         Some(policy) => policy.namespace.as_ref().map(ToString::to_string),
-        None => known.and_then(|_| vault.shelved(SHELF, name)?.remove(NAMESPACE)),
+        None => existing.and_then(|_| vault.entry(POLICY_KIND, name)?.remove(NAMESPACE)),
     };
-    let is_of_cluster = own.is_none() && (written.is_some() || known.is_some_and(|policy| !policy.is_empty()));
+    let is_cluster_wide = origin.is_none() && (acl_policy.is_some() || existing.is_some_and(|policy| !policy.is_empty()));
     match &call.namespace {
-        Some(namespace) if is_of_cluster || namespace == HOME => {
+        Some(namespace) if is_cluster_wide || namespace == VAULT_ENV => {
             let why = format!("policy {name:?} is cluster-wide: write it without a namespace, or choose another name");
-            Err(Refusal::bad(why).recorded())
+            Err(Refusal::invalid(why).recorded())
         }
-        namespace => Ok(call.within(own.or(namespace.clone()))),
+        namespace => Ok(call.with_namespace(origin.or(namespace.clone()))),
     }
 }
 
-async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
+async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
     // There is none of a name that none can have.
     if PolicyName::parse(name).is_err() {
-        return vault.recognize(call).await.map(|_| Answer::Nothing);
+        return vault.authenticate(call).await.map(|_| Reply::NoContent);
     }
-    vault.check_may(call, "policies", "", name).await?;
-    let _alone = vault.policies.lock().await;
-    let is_kept = vault.shelved(SHELF, name).is_some();
-    if is_kept {
-        keep_again(vault, call, name, None).await?;
+    vault.authorize(call, "policies", "", name).await?;
+    let _guard = vault.policy_lock.lock().await;
+    let has_entry = vault.entry(POLICY_KIND, name).is_some();
+    if has_entry {
+        touch_entry(vault, call, name, None).await?;
     }
-    let asked = v1::DeletePolicyRequest { name: name.to_owned() };
-    done_or(client!(call.asker(), policies_client::PoliciesClient).delete(asked).await, Code::NotFound)?;
-    if is_kept {
-        vault.unshelve(call, SHELF, name).await?;
+    let request = v1::DeletePolicyRequest { name: name.to_owned() };
+    ignore_code(client!(call.requester(), policies_client::PoliciesClient).delete(request).await, Code::NotFound)?;
+    if has_entry {
+        vault.delete_entry(call, POLICY_KIND, name).await?;
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
 #[cfg(test)]
@@ -300,8 +319,8 @@ mod tests {
     #[test]
     fn a_text_belongs_to_one_version_made_at_one_time() {
         let kept = entry([("version", "1".into()), ("updated", "17".into())]);
-        assert!(is_text_of(&kept, 1, 17) && !is_text_of(&kept, 2, 17));
-        assert!(!is_text_of(&kept, 1, 18), "it was deleted and made anew");
-        assert!(is_text_of(&entry([("version", "1".into())]), 1, 18), "kept by an earlier release");
+        assert!(matches_version(&kept, 1, 17) && !matches_version(&kept, 2, 17));
+        assert!(!matches_version(&kept, 1, 18), "it was deleted and made anew");
+        assert!(matches_version(&entry([("version", "1".into())]), 1, 18), "kept by an earlier release");
     }
 }

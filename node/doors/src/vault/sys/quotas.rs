@@ -1,25 +1,25 @@
 //! `sys/quotas`: how many requests an address may send.
 
-use super::mounts::only_at_root;
+use super::mounts::require_root_namespace;
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
-use crate::vault::quotas::{Quota, SETTINGS, SHELF};
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::settings_store::{HOME, entry, mark};
+use crate::vault::quotas::{QUOTA_KIND, Quota, SETTINGS};
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry};
 use serde_json::{Map, Value, json};
 
 /// The only type of quotas that there is.
 const KIND: &str = "rate-limit";
 
-pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> {
     let (kind, name) = path.split_once('/').unwrap_or((path, ""));
     match (kind, name, call.verb) {
         ("config", "", Verb::Read) => {
             check_may_see(vault, call, name).await?;
             let quotas = vault.quotas();
             let settings = &quotas.settings;
-            Ok(Answer::data(json!({
+            Ok(Reply::data(json!({
                 "enable_rate_limit_audit_logging": settings.is_recorded,
                 "enable_rate_limit_response_headers": false,
                 "rate_limit_exempt_paths": settings.exempt,
@@ -28,27 +28,27 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         ("config", "", Verb::Write) => configure(vault, call).await,
         (KIND, "", Verb::List) => {
             check_may_see(vault, call, name).await?;
-            Answer::keys(vault.quotas().all.iter().map(|(name, _)| name.clone()).collect())
+            Reply::keys(vault.quotas().all.iter().map(|(name, _)| name.clone()).collect())
         }
         (KIND, "", _) => Err(Refusal::unsupported_path()),
         (KIND, name, Verb::Read) => {
             check_may_see(vault, call, name).await?;
             let quotas = vault.quotas();
-            let found = quotas.all.iter().find(|(known, _)| known == name);
-            found.map(|(name, quota)| Answer::data(shown(vault, name, quota))).ok_or_else(Refusal::missing)
+            let found = quotas.all.iter().find(|(existing, _)| existing == name);
+            found.map(|(name, quota)| Reply::data(to_response(vault, name, quota))).ok_or_else(Refusal::not_found)
         }
         (KIND, name, Verb::Write) => put(vault, call, name).await,
-        (KIND, name, Verb::Delete) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
+        (KIND, name, Verb::Delete) => vault.delete_entry(call, QUOTA_KIND, name).await.map(|()| Reply::NoContent),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
 /// Quotas name the mounts and roles of all namespaces. They are shown to callers who may list the entries that store them.
 async fn check_may_see(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> {
-    vault.check_may(call, "list", HOME, &format!("{SHELF}/{}", to_holdfast(name))).await
+    vault.authorize(call, "list", VAULT_ENV, &format!("{QUOTA_KIND}/{}", to_holdfast(name))).await
 }
 
-fn shown(vault: &Vault, name: &str, quota: &Quota) -> Value {
+fn to_response(vault: &Vault, name: &str, quota: &Quota) -> Value {
     let path = quota.path.split_once('/').map(|(first, rest)| format!("{}/{rest}", vault.namespace_path(first)));
     json!({
         "type": KIND,
@@ -62,43 +62,44 @@ fn shown(vault: &Vault, name: &str, quota: &Quota) -> Value {
     })
 }
 
-async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    only_at_root(call, "quotas")?;
+async fn configure(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    require_root_namespace(call, "quotas")?;
     if call.is_on("enable_rate_limit_response_headers")? {
-        return Err(Refusal::bad("rate limit headers are not supported: a throttled response has a Retry-After header"));
+        return Err(Refusal::invalid("rate limit headers are not supported: a throttled response has a Retry-After header"));
     }
     let before = vault.quotas();
     let is_recorded = call.flag("enable_rate_limit_audit_logging")?.unwrap_or(before.settings.is_recorded);
     let exempt = call.texts("rate_limit_exempt_paths")?.unwrap_or_else(|| before.settings.exempt.clone());
-    let kept = entry([("recorded", mark(is_recorded)), ("exempt", Value::from(exempt).to_string())]);
-    vault.shelve(call, SETTINGS.0, SETTINGS.1, kept, "").await?;
-    Ok(Answer::Nothing)
+    let stored = entry([("recorded", encode_flag(is_recorded)), ("exempt", Value::from(exempt).to_string())]);
+    vault.put_entry(call, SETTINGS.0, SETTINGS.1, stored, "").await?;
+    Ok(Reply::NoContent)
 }
 
-async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
-    only_at_root(call, "quotas")?;
+async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
+    require_root_namespace(call, "quotas")?;
     let rate = call.text("rate")?.and_then(|text| text.parse::<f64>().ok()).filter(|rate| rate.is_finite() && *rate > 0.0);
     let path = with_environment(vault, call.text("path")?.unwrap_or_default().trim_start_matches('/'));
-    let path = place(vault, call, &path)?;
+    let path = normalize_path(vault, call, &path)?;
     let role = call.text("role")?.unwrap_or_default();
-    let is_login = path.starts_with("auth/") && path.ends_with('/') && path != "auth/token/";
-    if !(role.is_empty() || is_login) {
-        return Err(Refusal::bad(format!("a quota for a role needs the path of an auth method, and {path:?} is not one")));
+    let is_auth = path.starts_with("auth/") && path.ends_with('/') && path != "auth/token/";
+    if !(role.is_empty() || is_auth) {
+        return Err(Refusal::invalid(format!("a quota for a role needs the path of an auth method, and {path:?} is not one")));
     }
     let quota = Quota {
-        rate: rate.ok_or_else(|| Refusal::bad("'rate' is invalid"))?,
-        interval_ms: call.span_ms("interval")?.filter(|ms| *ms > 0).unwrap_or(1000),
-        block_ms: call.span_ms("block_interval")?.unwrap_or(0),
+        rate: rate.ok_or_else(|| Refusal::invalid("'rate' is invalid"))?,
+        interval_ms: call.duration_ms("interval")?.filter(|ms| *ms > 0).unwrap_or(1000),
+        block_ms: call.duration_ms("block_interval")?.unwrap_or(0),
         is_inherited: call.flag("inheritable")?.unwrap_or(path.is_empty()),
         path,
         role,
     };
-    let is_same = |(known, other): &&(String, Quota)| known != name && (&other.path, &other.role) == (&quota.path, &quota.role);
+    let is_same =
+        |(existing, other): &&(String, Quota)| existing != name && (&other.path, &other.role) == (&quota.path, &quota.role);
     if let Some((other, _)) = vault.quotas().all.iter().find(is_same) {
-        return Err(Refusal::bad(format!("quota rule with similar properties exists under the name {other:?}")));
+        return Err(Refusal::invalid(format!("quota rule with similar properties exists under the name {other:?}")));
     }
-    vault.shelve(call, SHELF, name, quota.kept(), "").await?;
-    Ok(Answer::Nothing)
+    vault.put_entry(call, QUOTA_KIND, name, quota.to_entry(), "").await?;
+    Ok(Reply::NoContent)
 }
 
 /// A path that begins with a namespace, with the name of its environment instead. Requests are counted under that name.
@@ -109,26 +110,26 @@ fn with_environment(vault: &Vault, path: &str) -> String {
 }
 
 /// A path as quotas name it: that of a whole mount ends in `/`.
-fn place(vault: &Vault, call: &Call, path: &str) -> Result<String, Refusal> {
+fn normalize_path(vault: &Vault, call: &Call, path: &str) -> Result<String, Refusal> {
     if path.is_empty() {
         return Ok(String::new());
     }
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     if !rest.is_empty() && call.namespace.is_none() && vault.has_environment(first) {
-        let mut inside = call.with_body(Map::new());
-        inside.namespace = Some(first.to_owned());
-        if let Ok(place) = place(vault, &inside, rest) {
-            return Ok(format!("{first}/{place}"));
+        let mut namespaced = call.with_body(Map::new());
+        namespaced.namespace = Some(first.to_owned());
+        if let Ok(normalized) = normalize_path(vault, &namespaced, rest) {
+            return Ok(format!("{first}/{normalized}"));
         }
     }
-    let own = ["cubbyhole/", "database/", "identity/", "sys/"].map(str::to_owned);
-    let logins = vault.logins().into_keys().map(|path| format!("auth/{path}/"));
-    let mounts: Vec<String> = vault.mounts(call).into_keys().chain(own).chain(logins).collect();
+    let built_in = ["cubbyhole/", "database/", "identity/", "sys/"].map(str::to_owned);
+    let auth_paths = vault.auth_mounts().into_keys().map(|path| format!("auth/{path}/"));
+    let mounts: Vec<String> = vault.mounts(call).into_keys().chain(built_in).chain(auth_paths).collect();
     let path = path.trim_end_matches('/');
     let slashed = format!("{path}/");
     if mounts.contains(&slashed) {
         return Ok(slashed);
     }
     let is_inside = mounts.iter().any(|mount| path.starts_with(mount.as_str()));
-    if is_inside { Ok(path.to_owned()) } else { Err(Refusal::bad(format!("invalid mount path {slashed:?}"))) }
+    if is_inside { Ok(path.to_owned()) } else { Err(Refusal::invalid(format!("invalid mount path {slashed:?}"))) }
 }

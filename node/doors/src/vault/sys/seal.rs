@@ -1,8 +1,8 @@
 //! Whether a node is there, sealed, or the leader; its seal. Most of it anybody may ask, as in Vault.
 
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::{FOUNDING, Vault, client};
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::{BOOTSTRAP_TIMEOUT, Vault, client};
 use axum::http::StatusCode;
 use proto::v1;
 use serde_json::{Value, json};
@@ -13,27 +13,27 @@ use tokio::time::Instant;
 const VERSION: &str = "1.15.0+holdfast";
 
 /// How long a change of the seal is waited for, and how often it is looked at.
-const SETTLING: Duration = Duration::from_secs(20);
-const LOOK: Duration = Duration::from_millis(25);
+const TRANSITION_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// What a node that is not unsealed answers.
-pub(in crate::vault) async fn of_sealed(call: &Call) -> Result<Answer, Refusal> {
+pub(in crate::vault) async fn route_sealed(call: &Call) -> Result<Reply, Refusal> {
     match call.path.strip_prefix("sys/") {
-        Some("health") => health(call, &standing(call).await?, None),
-        Some(area @ ("seal-status" | "init" | "unseal")) => of_running(call, area).await,
+        Some("health") => health(call, &seal_status(call).await?, None),
+        Some(area @ ("seal-status" | "init" | "unseal")) => route(call, area).await,
         Some("leader") => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
         // Sealing what is sealed.
-        Some("seal") if call.verb == Verb::Write => Ok(Answer::Nothing),
+        Some("seal") if call.verb == Verb::Write => Ok(Reply::NoContent),
         _ => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
     }
 }
 
-pub(in crate::vault) async fn of_running(call: &Call, area: &str) -> Result<Answer, Refusal> {
+pub(in crate::vault) async fn route(call: &Call, area: &str) -> Result<Reply, Refusal> {
     match (area, call.verb) {
-        ("seal-status", Verb::Read) => Ok(Answer::Bare(StatusCode::OK, shown(&standing(call).await?))),
+        ("seal-status", Verb::Read) => Ok(Reply::Json(StatusCode::OK, to_response(&seal_status(call).await?))),
         ("init", Verb::Read) => {
-            let is_initialized = standing(call).await?.phase != "uninitialized";
-            Ok(Answer::Bare(StatusCode::OK, json!({ "initialized": is_initialized })))
+            let is_initialized = seal_status(call).await?.phase != "uninitialized";
+            Ok(Reply::Json(StatusCode::OK, json!({ "initialized": is_initialized })))
         }
         ("init", Verb::Write) => init(call).await,
         ("unseal", Verb::Write) => unseal(call).await,
@@ -43,36 +43,36 @@ pub(in crate::vault) async fn of_running(call: &Call, area: &str) -> Result<Answ
 }
 
 /// Seals this node. Clients go on as soon as they are told: what they ask next is for a sealed node to answer, on a new connection.
-pub(super) async fn seal(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    client!(call.asker(), seal_client::SealClient).seal(v1::SealRequest {}).await?;
+pub(super) async fn seal(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    client!(call.requester(), seal_client::SealClient).seal(v1::SealRequest {}).await?;
     // Where it takes longer, the next answer does.
-    let _ = tokio::time::timeout(SETTLING, vault.door.gate.clone().closed()).await;
-    Ok(Answer::Nothing)
+    let _ = tokio::time::timeout(TRANSITION_TIMEOUT, vault.services.gate.clone().closed()).await;
+    Ok(Reply::NoContent)
 }
 
-async fn standing(call: &Call) -> Result<v1::SealStatusResponse, Refusal> {
-    let status = client!(call.asker(), seal_client::SealClient).status(v1::SealStatusRequest {}).await;
+async fn seal_status(call: &Call) -> Result<v1::SealStatusResponse, Refusal> {
+    let status = client!(call.requester(), seal_client::SealClient).status(v1::SealStatusRequest {}).await;
     Ok(status?.into_inner())
 }
 
 /// How the node is once it is no longer `passing`, or after a while.
-async fn settled(call: &Call, passing: &str) -> Result<v1::SealStatusResponse, Refusal> {
-    let until = Instant::now() + SETTLING;
+async fn wait_while(call: &Call, phase: &str) -> Result<v1::SealStatusResponse, Refusal> {
+    let deadline = Instant::now() + TRANSITION_TIMEOUT;
     loop {
-        let status = standing(call).await?;
-        if status.phase != passing || Instant::now() > until {
+        let status = seal_status(call).await?;
+        if status.phase != phase || Instant::now() > deadline {
             return Ok(status);
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn shown(status: &v1::SealStatusResponse) -> Value {
+fn to_response(status: &v1::SealStatusResponse) -> Value {
     let is_sealed = status.phase != "unsealed";
     // A passphrase or a key file opens the seal by itself, as a single share does in Vault.
-    let is_whole = ["passphrase", "key-file"].contains(&status.kind.as_str());
-    let (threshold, shares) = if is_whole { (1, 1) } else { (status.threshold, status.shares) };
-    let mut shown = json!({
+    let is_single_key = ["passphrase", "key-file"].contains(&status.kind.as_str());
+    let (threshold, shares) = if is_single_key { (1, 1) } else { (status.threshold, status.shares) };
+    let mut body = json!({
         "type": if status.kind.is_empty() { "shamir" } else { &status.kind },
         "initialized": status.phase != "uninitialized",
         "sealed": is_sealed,
@@ -87,38 +87,38 @@ fn shown(status: &v1::SealStatusResponse) -> Value {
         "storage_type": "raft",
     });
     if !is_sealed {
-        shown["cluster_id"] = storage_crypto::hex::encode(&status.cluster_id).into();
-        shown["cluster_name"] = "holdfast".into();
+        body["cluster_id"] = storage_crypto::hex::encode(&status.cluster_id).into();
+        body["cluster_name"] = "holdfast".into();
     }
-    shown
+    body
 }
 
 /// Clients ask as soon as they are told that a node is unsealed. It is ready a moment later, and says so then.
-pub(super) async fn health_of_running(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+pub(super) async fn unsealed_health(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     loop {
-        let health = client!(call.asker(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
-        if health.ready || vault.since.elapsed() > FOUNDING {
-            return self::health(call, &standing(call).await?, Some(health.ready));
+        let health = client!(call.requester(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
+        if health.ready || vault.unsealed_at.elapsed() > BOOTSTRAP_TIMEOUT {
+            return self::health(call, &seal_status(call).await?, Some(health.ready));
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The status says how the node is, as load balancers ask; each of them can be chosen. Every node answers every request, so each that is ready
 /// is what Vault calls active. Vault's standbys serve requests too, so a check that accepts them must still fail for any other node.
-fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Answer, Refusal> {
-    let keeps_standbys =
+fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Reply, Refusal> {
+    let accepts_standbys =
         call.is_on("standbyok")? || call.is_on("perfstandbyok")? || call.number("standbycode")?.is_some_and(|code| code < 400);
     let (name, default) = match (seal.phase.as_str(), is_ready) {
         ("uninitialized", _) => ("uninitcode", 501),
         ("unsealed", Some(true)) => ("activecode", 200),
-        ("unsealed", _) if !keeps_standbys => ("standbycode", 429),
+        ("unsealed", _) if !accepts_standbys => ("standbycode", 429),
         _ => ("sealedcode", 503),
     };
     let code = call.number(name)?.and_then(|code| u16::try_from(code).ok()).unwrap_or(default);
-    let code =
-        StatusCode::from_u16(code).map_err(|_| Refusal::bad(format!("bad request: {name} is not a valid HTTP status code")))?;
-    let mut told = shown(seal);
+    let code = StatusCode::from_u16(code)
+        .map_err(|_| Refusal::invalid(format!("bad request: {name} is not a valid HTTP status code")))?;
+    let mut body = to_response(seal);
     for (name, value) in [
         ("standby", json!(is_ready != Some(true))),
         ("performance_standby", json!(false)),
@@ -126,16 +126,16 @@ fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) ->
         ("replication_performance_mode", json!("disabled")),
         ("replication_dr_mode", json!("disabled")),
     ] {
-        told[name] = value;
+        body[name] = value;
     }
-    Ok(Answer::Bare(code, told))
+    Ok(Reply::Json(code, body))
 }
 
 /// Where the leader is, for those who show a token; that there is one, for all.
-async fn leader(call: &Call) -> Result<Answer, Refusal> {
-    let mut cluster = client!(call.asker(), cluster_client::ClusterClient);
+async fn leader(call: &Call) -> Result<Reply, Refusal> {
+    let mut cluster = client!(call.requester(), cluster_client::ClusterClient);
     let is_self = cluster.health(v1::HealthRequest {}).await?.into_inner().role == "leader";
-    let mut told = json!({
+    let mut body = json!({
         "ha_enabled": true,
         "is_self": is_self,
         "leader_address": "",
@@ -148,53 +148,56 @@ async fn leader(call: &Call) -> Result<Answer, Refusal> {
     {
         let status = status.into_inner();
         let leader = status.members.iter().find(|member| member.leader);
-        told["leader_address"] = leader.map(|leader| format!("https://{}", leader.client_address)).into();
-        told["leader_cluster_address"] = leader.map(|leader| format!("https://{}", leader.peer_address)).into();
-        told["raft_committed_index"] = status.committed_index.into();
-        told["raft_applied_index"] = status.applied_index.into();
+        body["leader_address"] = leader.map(|leader| format!("https://{}", leader.client_address)).into();
+        body["leader_cluster_address"] = leader.map(|leader| format!("https://{}", leader.peer_address)).into();
+        body["raft_committed_index"] = status.committed_index.into();
+        body["raft_applied_index"] = status.applied_index.into();
     }
-    Ok(Answer::Bare(StatusCode::OK, told))
+    Ok(Reply::Json(StatusCode::OK, body))
 }
 
-async fn init(call: &Call) -> Result<Answer, Refusal> {
-    if standing(call).await?.phase != "uninitialized" {
-        return Err(Refusal::bad("Vault is already initialized").recorded());
+async fn init(call: &Call) -> Result<Reply, Refusal> {
+    if seal_status(call).await?.phase != "uninitialized" {
+        return Err(Refusal::invalid("Vault is already initialized").recorded());
     }
     let advice = "Shares and the root token are returned unencrypted: initialize without PGP keys";
     call.refuse_any(&["pgp_keys", "recovery_pgp_keys", "root_token_pgp_key"], advice)?;
-    let asked = v1::InitRequest {
+    let request = v1::InitRequest {
         shares: call.number_u32("secret_shares")?.unwrap_or(0),
         threshold: call.number_u32("secret_threshold")?.unwrap_or(0),
         setup_code: call.text("setup_code")?.unwrap_or_default(),
         ..Default::default()
     };
-    let made = client!(call.asker(), seal_client::SealClient).init(asked).await?.into_inner();
-    Ok(Answer::Bare(StatusCode::OK, json!({ "keys": made.shares, "keys_base64": made.shares, "root_token": made.root_token })))
+    let created = client!(call.requester(), seal_client::SealClient).init(request).await?.into_inner();
+    Ok(Reply::Json(
+        StatusCode::OK,
+        json!({ "keys": created.shares, "keys_base64": created.shares, "root_token": created.root_token }),
+    ))
 }
 
-async fn unseal(call: &Call) -> Result<Answer, Refusal> {
+async fn unseal(call: &Call) -> Result<Reply, Refusal> {
     let (key, reset) = (call.text("key")?.unwrap_or_default(), call.is_on("reset")?);
     if key.is_empty() && !reset {
-        return Err(Refusal::bad("'key' must be specified in request body as JSON, or 'reset' set to true"));
+        return Err(Refusal::invalid("'key' must be specified in request body as JSON, or 'reset' set to true"));
     }
-    let status = settled(call, "sealing").await?;
+    let status = wait_while(call, "sealing").await?;
     if status.phase == "unsealed" {
-        return Ok(Answer::Bare(StatusCode::OK, shown(&status)));
+        return Ok(Reply::Json(StatusCode::OK, to_response(&status)));
     }
-    let mut asked = v1::UnsealRequest { reset, ..Default::default() };
+    let mut request = v1::UnsealRequest { reset, ..Default::default() };
     match status.kind.as_str() {
-        "passphrase" => asked.passphrase = key,
-        "key-file" => asked.key_file = key,
-        _ => asked.share = key,
+        "passphrase" => request.passphrase = key,
+        "key-file" => request.key_file = key,
+        _ => request.share = key,
     }
-    match client!(call.asker(), seal_client::SealClient).unseal(asked).await {
+    match client!(call.requester(), seal_client::SealClient).unseal(request).await {
         // Vault accepts a repeated share without an error. It costs an attempt all the same.
         Err(refusal) if !node_core::status::is_case(&refusal, node_core::status::REPEATED_SHARE) => return Err(refusal.into()),
         _ => {}
     }
     // Clients go on as soon as they are told that it is unsealed: it has to be then.
-    let status = settled(call, "unsealing").await?;
-    Ok(Answer::Bare(StatusCode::OK, shown(&status)))
+    let status = wait_while(call, "unsealing").await?;
+    Ok(Reply::Json(StatusCode::OK, to_response(&status)))
 }
 
 #[cfg(test)]
@@ -205,7 +208,7 @@ mod tests {
     fn a_seal_that_one_key_opens_is_one_share_to_clients() {
         for (kind, shares, told) in [("key-file", 0, 1), ("passphrase", 0, 1), ("shamir", 5, 5), ("aws-kms", 0, 0)] {
             let status = v1::SealStatusResponse { kind: kind.into(), shares, ..Default::default() };
-            assert_eq!(shown(&status)["n"], told, "{kind}");
+            assert_eq!(to_response(&status)["n"], told, "{kind}");
         }
     }
 }

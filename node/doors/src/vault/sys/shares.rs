@@ -7,7 +7,7 @@ mod rekey;
 mod root;
 
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 /// How long an attempt waits to come to its end.
-const PATIENCE: Duration = Duration::from_secs(15 * 60);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// What is under way on this node.
 #[derive(Default)]
@@ -29,61 +29,61 @@ pub(in crate::vault) struct Attempts {
 }
 
 /// Shares that were given so far.
-struct Gathered {
+struct ShareCollector {
     nonce: String,
-    needed: usize,
-    given: Vec<Zeroizing<String>>,
-    since: Instant,
+    threshold: usize,
+    shares: Vec<Zeroizing<String>>,
+    started: Instant,
 }
 
-impl Gathered {
-    fn new(needed: usize) -> Gathered {
-        Gathered { nonce: Uuid::new_v4().to_string(), needed, given: Vec::new(), since: Instant::now() }
+impl ShareCollector {
+    fn new(threshold: usize) -> ShareCollector {
+        ShareCollector { nonce: Uuid::new_v4().to_string(), threshold, shares: Vec::new(), started: Instant::now() }
     }
 
-    fn is_over(&self) -> bool {
-        self.since.elapsed() > PATIENCE
+    fn is_expired(&self) -> bool {
+        self.started.elapsed() > ATTEMPT_TIMEOUT
     }
 
     /// Takes one more share; all of them once there are enough. Then it begins anew, in case they are not the right ones.
     fn add(&mut self, key: Zeroizing<String>, nonce: &str) -> Result<Option<Vec<String>>, Refusal> {
         if nonce != self.nonce {
             return Err(
-                Refusal::bad(format!("incorrect nonce supplied; nonce for this operation is {:?}", self.nonce)).recorded()
+                Refusal::invalid(format!("incorrect nonce supplied; nonce for this operation is {:?}", self.nonce)).recorded()
             );
         }
         // What opens a seal alone may be a passphrase, and is tried at once.
-        if self.needed > 1 {
-            Share::parse(&key).map_err(|error| Refusal::bad(error.to_string()).recorded())?;
+        if self.threshold > 1 {
+            Share::parse(&key).map_err(|error| Refusal::invalid(error.to_string()).recorded())?;
         }
-        if self.given.contains(&key) {
-            return Err(Refusal::bad("given key has already been provided during this operation").recorded());
+        if self.shares.contains(&key) {
+            return Err(Refusal::invalid("given key has already been provided during this operation").recorded());
         }
-        self.given.push(key);
-        let is_enough = self.given.len() >= self.needed;
-        Ok(is_enough.then(|| std::mem::take(&mut self.given).iter().map(|text| String::clone(text)).collect()))
+        self.shares.push(key);
+        let is_enough = self.shares.len() >= self.threshold;
+        Ok(is_enough.then(|| std::mem::take(&mut self.shares).iter().map(|text| String::clone(text)).collect()))
     }
 }
 
 /// The share in a request, and the attempt that it is for.
-fn shown(call: &Call) -> Result<(Zeroizing<String>, String), Refusal> {
+fn parse_share(call: &Call) -> Result<(Zeroizing<String>, String), Refusal> {
     let key = call.nonempty_text("key")?;
-    let key = key.ok_or_else(|| Refusal::bad("'key' must be specified in request body as JSON").recorded())?;
+    let key = key.ok_or_else(|| Refusal::invalid("'key' must be specified in request body as JSON").recorded())?;
     Ok((Zeroizing::new(key), call.text("nonce")?.unwrap_or_default()))
 }
 
 /// How many shares open the seal.
-async fn needed(call: &Call) -> Result<usize, Refusal> {
-    let status = client!(call.asker(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?;
+async fn seal_threshold(call: &Call) -> Result<usize, Refusal> {
+    let status = client!(call.requester(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?;
     // A passphrase, or the text of a key file, is one.
     Ok(usize::try_from(status.into_inner().threshold).unwrap_or(usize::MAX).max(1))
 }
 
 /// Whether the caller has shown a valid token. Whoever has not goes on only where a setting lets him.
-async fn is_known(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
-    match vault.recognize(call).await {
+async fn is_authenticated(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
+    match vault.authenticate(call).await {
         Ok(_) => Ok(true),
-        Err(refusal) if refusal.code == StatusCode::FORBIDDEN && vault.takes_strangers_shares => Ok(false),
+        Err(refusal) if refusal.code == StatusCode::FORBIDDEN && vault.allows_unauthenticated_rekey => Ok(false),
         Err(refusal) if refusal.code == StatusCode::FORBIDDEN => {
             let why = "permission denied: provide a token, or allow unauthenticated clients (setting vault.unauthenticated_shares); \
                  otherwise, generate a root token with `holdfast operator root`";
@@ -94,9 +94,9 @@ async fn is_known(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
 }
 
 /// `operation` is what follows the name of the area: `attempt`, `init`, `update`, `verify`, `backup`.
-pub(super) async fn answer(vault: &Vault, call: &Call, is_rekey: bool, operation: &str) -> Result<Answer, Refusal> {
-    let is_known = is_known(vault, call).await?;
-    if is_rekey { rekey::answer(vault, call, operation, is_known).await } else { root::answer(vault, call, operation).await }
+pub(super) async fn route(vault: &Vault, call: &Call, is_rekey: bool, operation: &str) -> Result<Reply, Refusal> {
+    let has_token = is_authenticated(vault, call).await?;
+    if is_rekey { rekey::route(vault, call, operation, has_token).await } else { root::route(vault, call, operation).await }
 }
 
 #[cfg(test)]
@@ -108,13 +108,13 @@ mod tests {
     fn shares_are_given_once_each_and_for_one_attempt() {
         let (_, shares) = shamir::split(&Key::from_bytes([7; 32]), 2, 3, &SeededEntropy::new(1)).unwrap();
         let share = |at: usize| shares[at].text();
-        let mut gathered = Gathered::new(2);
+        let mut gathered = ShareCollector::new(2);
         let nonce = gathered.nonce.clone();
         assert!(gathered.add(share(0), "other").is_err());
         assert!(gathered.add(Zeroizing::new("no share".to_owned()), &nonce).is_err());
         assert_eq!(gathered.add(share(0), &nonce).unwrap(), None);
         assert!(gathered.add(share(0), &nonce).unwrap_err().errors[0].contains("already been provided"));
         assert_eq!(gathered.add(share(1), &nonce).unwrap().unwrap(), [share(0).as_str(), share(1).as_str()]);
-        assert!(gathered.given.is_empty());
+        assert!(gathered.shares.is_empty());
     }
 }

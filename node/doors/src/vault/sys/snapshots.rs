@@ -2,7 +2,7 @@
 
 use crate::vault::call::Call;
 use crate::vault::client;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use axum::body::{Body, Bytes};
 use crc32fast::Hasher;
 use futures::{StreamExt, stream};
@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use std::io;
 use tonic::{Status, Streaming};
 
-const BLOCK: usize = 512;
+const TAR_BLOCK: usize = 512;
 
 /// An archive as it is written: files in the format of tar, one after the other, in blocks of gzip that are not compressed. What is in it is
 /// encrypted and would not get smaller.
@@ -24,14 +24,14 @@ struct Archive {
     sums: String,
     digest: Sha256,
     file: String,
-    left: u64,
-    is_over: bool,
+    remaining: u64,
+    is_finished: bool,
 }
 
 /// The header of a file.
-fn header(name: &str, bytes: u64) -> [u8; BLOCK] {
-    let mut header = [0; BLOCK];
-    let mut put = |at: usize, text: &str| header[at..at + text.len()].copy_from_slice(text.as_bytes());
+fn tar_header(name: &str, bytes: u64) -> [u8; TAR_BLOCK] {
+    let mut header = [0; TAR_BLOCK];
+    let mut put = |offset: usize, text: &str| header[offset..offset + text.len()].copy_from_slice(text.as_bytes());
     put(0, &name[..name.len().min(99)]);
     put(100, "0000600\0");
     put(108, "0000000\0");
@@ -47,13 +47,13 @@ fn header(name: &str, bytes: u64) -> [u8; BLOCK] {
 }
 
 fn padding(bytes: u64) -> usize {
-    let over = usize::try_from(bytes % BLOCK as u64).unwrap_or(0);
-    if over == 0 { 0 } else { BLOCK - over }
+    let remainder = usize::try_from(bytes % TAR_BLOCK as u64).unwrap_or(0);
+    if remainder == 0 { 0 } else { TAR_BLOCK - remainder }
 }
 
-fn file(name: &str, contents: &[u8]) -> Vec<u8> {
+fn tar_entry(name: &str, contents: &[u8]) -> Vec<u8> {
     let bytes = contents.len() as u64;
-    [&header(name, bytes)[..], contents, &vec![0; padding(bytes)]].concat()
+    [&tar_header(name, bytes)[..], contents, &vec![0; padding(bytes)]].concat()
 }
 
 impl Archive {
@@ -72,21 +72,21 @@ impl Archive {
         packed
     }
 
-    fn add(&mut self, name: &str, contents: &[u8]) -> Vec<u8> {
+    fn add_file(&mut self, name: &str, contents: &[u8]) -> Vec<u8> {
         self.sums += &format!("{}  {name}\n", storage_crypto::hex::encode(&Sha256::digest(contents)));
-        self.pack(&file(name, contents))
+        self.pack(&tar_entry(name, contents))
     }
 
-    fn take(&mut self, part: Part) -> Result<Vec<u8>, io::Error> {
+    fn add_part(&mut self, part: Part) -> Result<Vec<u8>, io::Error> {
         match part {
             Part::Start(start) => {
-                (self.file, self.left) = (start.file.rsplit('/').next().unwrap_or_default().to_owned(), start.bytes);
-                let header = header(&self.file, start.bytes);
+                (self.file, self.remaining) = (start.file.rsplit('/').next().unwrap_or_default().to_owned(), start.bytes);
+                let header = tar_header(&self.file, start.bytes);
                 Ok(self.pack(&header))
             }
             Part::Chunk(bytes) => {
-                self.left = self
-                    .left
+                self.remaining = self
+                    .remaining
                     .checked_sub(bytes.len() as u64)
                     .ok_or_else(|| io::Error::other("the snapshot is larger than announced"))?;
                 self.digest.update(&bytes);
@@ -98,47 +98,47 @@ impl Archive {
                 self.sums += &format!("{}  {name}\n", storage_crypto::hex::encode(&digest));
                 let mut packed = self.pack(&vec![0; padding(bytes)]);
                 let name = format!("{name}.entry");
-                packed.extend(self.add(&name, &entry));
+                packed.extend(self.add_file(&name, &entry));
                 Ok(packed)
             }
         }
     }
 
-    fn end(&mut self) -> Result<Vec<u8>, io::Error> {
-        if self.left > 0 || self.sums.is_empty() {
+    fn finish(&mut self) -> Result<Vec<u8>, io::Error> {
+        if self.remaining > 0 || self.sums.is_empty() {
             return Err(io::Error::other("the snapshot transfer was interrupted"));
         }
         let sums = std::mem::take(&mut self.sums).into_bytes();
         // Clients look for this file to know that the archive is whole. What seals it here is the signed entry.
-        let last = [file("SHA256SUMS", &sums), file("SHA256SUMS.sealed", &sums), vec![0; 2 * BLOCK]].concat();
-        let mut packed = self.pack(&last);
+        let trailer = [tar_entry("SHA256SUMS", &sums), tar_entry("SHA256SUMS.sealed", &sums), vec![0; 2 * TAR_BLOCK]].concat();
+        let mut packed = self.pack(&trailer);
         packed.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
         packed.extend_from_slice(&self.crc.clone().finalize().to_le_bytes());
         packed.extend_from_slice(&self.bytes.to_le_bytes()[..4]);
         Ok(packed)
     }
 
-    async fn next(&mut self) -> Option<Result<Bytes, io::Error>> {
-        if self.is_over {
+    async fn next_chunk(&mut self) -> Option<Result<Bytes, io::Error>> {
+        if self.is_finished {
             return None;
         }
-        let other = |status: Status| io::Error::other(status.message().to_owned());
-        let next = match self.parts.message().await.map_err(other) {
-            Ok(Some(v1::SnapshotPart { part: Some(part) })) => self.take(part),
+        let to_io_error = |status: Status| io::Error::other(status.message().to_owned());
+        let next = match self.parts.message().await.map_err(to_io_error) {
+            Ok(Some(v1::SnapshotPart { part: Some(part) })) => self.add_part(part),
             Ok(Some(_)) => Ok(Vec::new()),
             Ok(None) => {
-                self.is_over = true;
-                self.end()
+                self.is_finished = true;
+                self.finish()
             }
             Err(error) => Err(error),
         };
-        self.is_over |= next.is_err();
+        self.is_finished |= next.is_err();
         Some(next.map(Bytes::from))
     }
 }
 
-pub(super) async fn save(call: &Call) -> Result<Answer, Refusal> {
-    let parts = client!(call.asker(), snapshots_client::SnapshotsClient).save(v1::SaveSnapshotRequest::default()).await?;
+pub(super) async fn save(call: &Call) -> Result<Reply, Refusal> {
+    let parts = client!(call.requester(), snapshots_client::SnapshotsClient).save(v1::SaveSnapshotRequest::default()).await?;
     let archive = Archive {
         parts: parts.into_inner(),
         crc: Hasher::new(),
@@ -146,10 +146,10 @@ pub(super) async fn save(call: &Call) -> Result<Answer, Refusal> {
         sums: String::new(),
         digest: Sha256::new(),
         file: String::new(),
-        left: 0,
-        is_over: false,
+        remaining: 0,
+        is_finished: false,
     };
     let start = stream::iter([Ok(Bytes::from_static(&[0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff]))]);
-    let rest = stream::unfold(archive, |mut archive| async { archive.next().await.map(|next| (next, archive)) });
-    Ok(Answer::File(Body::from_stream(start.chain(rest))))
+    let rest = stream::unfold(archive, |mut archive| async { archive.next_chunk().await.map(|next| (next, archive)) });
+    Ok(Reply::File(Body::from_stream(start.chain(rest))))
 }

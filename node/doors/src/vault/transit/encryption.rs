@@ -1,9 +1,9 @@
 //! Encrypting, decrypting and rewrapping, one text or many.
 
-use super::Desk;
-use super::keys::{create_needed, unread};
+use super::TransitContext;
+use super::keys::{create_on_demand, invalid_batch};
 use crate::vault::call::Call;
-use crate::vault::reply::{Answer, Envelope, Refusal, missing_is};
+use crate::vault::reply::{Envelope, Refusal, Reply, invalid_if_missing};
 use axum::http::StatusCode;
 use node_services::transit::{from_base64, to_base64};
 use proto::v1;
@@ -21,28 +21,28 @@ pub(super) struct Batch {
 impl Batch {
     /// # Errors
     /// When `batch_input` is no list of objects.
-    pub(super) fn read(call: &Call) -> Result<Batch, Refusal> {
+    pub(super) fn parse(call: &Call) -> Result<Batch, Refusal> {
         match call.body.get("batch_input") {
             None | Some(Value::Null) => Ok(Batch { items: vec![call.body.clone()], is_batch: false }),
-            Some(Value::Array(items)) if items.is_empty() => Err(Refusal::bad("missing batch input to process")),
+            Some(Value::Array(items)) if items.is_empty() => Err(Refusal::invalid("missing batch input to process")),
             Some(Value::Array(items)) => {
-                let read = |(at, item): (usize, &Value)| {
+                let parse_item = |(index, item): (usize, &Value)| {
                     let found = item.as_object().cloned();
-                    found.ok_or_else(|| unread(&format!("[{at}] expected a map")))
+                    found.ok_or_else(|| invalid_batch(&format!("[{index}] expected a map")))
                 };
-                Ok(Batch { items: items.iter().enumerate().map(read).collect::<Result<_, _>>()?, is_batch: true })
+                Ok(Batch { items: items.iter().enumerate().map(parse_item).collect::<Result<_, _>>()?, is_batch: true })
             }
-            Some(_) => Err(unread("source data must be an array or slice")),
+            Some(_) => Err(invalid_batch("source data must be an array or slice")),
         }
     }
 
     /// A field of each item, where it is a text.
-    pub(super) fn texts<'a>(&'a self, name: &str) -> Result<Vec<Option<&'a str>>, Refusal> {
-        let text = |(at, item): (usize, &'a Map<String, Value>)| match item.get(name) {
+    pub(super) fn strings<'a>(&'a self, name: &str) -> Result<Vec<Option<&'a str>>, Refusal> {
+        let text = |(index, item): (usize, &'a Map<String, Value>)| match item.get(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::String(text)) => Ok(Some(text.as_str())),
-            Some(_) if self.is_batch => Err(unread(&format!("'[{at}].{name}' expected type 'string'"))),
-            Some(_) => Err(Refusal::bad(format!("{name} must be a string"))),
+            Some(_) if self.is_batch => Err(invalid_batch(&format!("'[{index}].{name}' expected type 'string'"))),
+            Some(_) => Err(Refusal::invalid(format!("{name} must be a string"))),
         };
         self.items.iter().enumerate().map(text).collect()
     }
@@ -52,11 +52,11 @@ impl Batch {
         if !self.is_batch {
             return Ok(vec![call.number_u32("key_version")?.unwrap_or(0)]);
         }
-        let version = |(at, item): (usize, &Map<String, Value>)| match item.get("key_version") {
+        let version = |(index, item): (usize, &Map<String, Value>)| match item.get("key_version") {
             None | Some(Value::Null) => Ok(0),
             Some(value) => {
                 let number = value.as_u64().and_then(|number| u32::try_from(number).ok());
-                number.ok_or_else(|| unread(&format!("'[{at}].key_version' expected type 'int'")))
+                number.ok_or_else(|| invalid_batch(&format!("'[{index}].key_version' expected type 'int'")))
             }
         };
         self.items.iter().enumerate().map(version).collect()
@@ -64,180 +64,181 @@ impl Batch {
 
     /// Whether the items name contexts: all do, or none.
     fn has_contexts(contexts: &[Option<&str>]) -> Result<bool, Refusal> {
-        let named = |context: &Option<&str>| context.is_some_and(|context| !context.is_empty());
-        let first = contexts.first().is_some_and(named);
-        if contexts.iter().all(|context| named(context) == first) {
+        let is_set = |context: &Option<&str>| context.is_some_and(|context| !context.is_empty());
+        let first = contexts.first().is_some_and(is_set);
+        if contexts.iter().all(|context| is_set(context) == first) {
             return Ok(first);
         }
-        Err(Refusal::bad("context should be set either in all the request blocks or in none"))
+        Err(Refusal::invalid("context should be set either in all the request blocks or in none"))
     }
 
     /// What each item led to, beside the name that its sender gave it; `blank` is what Vault says of one that failed.
-    pub(super) fn answer(&self, results: Vec<Result<Value, String>>, blank: &Value) -> Result<Answer, Refusal> {
-        Ok(match self.told(results, blank)? {
-            Told::One(answer) => answer,
-            Told::Many { envelope, .. } => envelope.into(),
+    pub(super) fn respond(&self, results: Vec<Result<Value, String>>, defaults: &Value) -> Result<Reply, Refusal> {
+        Ok(match self.collect_results(results, defaults)? {
+            Results::One(reply) => reply,
+            Results::Many { envelope, .. } => envelope.into(),
         })
     }
 
     /// As `answer`, where a batch fails as a whole when one item does.
-    pub(super) fn strict_answer(
+    pub(super) fn respond_strict(
         &self,
         call: &Call,
         results: Vec<Result<Value, String>>,
-        blank: &Value,
-    ) -> Result<Answer, Refusal> {
-        let (envelope, some_done) = match self.told(results, blank)? {
-            Told::One(answer) => return Ok(answer),
-            Told::Many { envelope, some_failed: false, .. } => return Ok(envelope.into()),
-            Told::Many { envelope, some_done, .. } => (envelope, some_done),
+        defaults: &Value,
+    ) -> Result<Reply, Refusal> {
+        let (envelope, some_succeeded) = match self.collect_results(results, defaults)? {
+            Results::One(reply) => return Ok(reply),
+            Results::Many { envelope, some_failed: false, .. } => return Ok(envelope.into()),
+            Results::Many { envelope, some_succeeded, .. } => (envelope, some_succeeded),
         };
-        let asked = call.number("partial_failure_response_code")?.filter(|_| some_done);
-        let code = asked.and_then(|code| StatusCode::from_u16(u16::try_from(code).ok()?).ok()).unwrap_or(StatusCode::BAD_REQUEST);
+        let requested = call.number("partial_failure_response_code")?.filter(|_| some_succeeded);
+        let code =
+            requested.and_then(|code| StatusCode::from_u16(u16::try_from(code).ok()?).ok()).unwrap_or(StatusCode::BAD_REQUEST);
         // Results of items that succeeded go into an envelope, which is wrapped if the client wants that.
-        Ok(if some_done { Envelope { code, ..envelope }.into() } else { Answer::Bare(code, envelope.into_json()) })
+        Ok(if some_succeeded { Envelope { code, ..envelope }.into() } else { Reply::Json(code, envelope.into_json()) })
     }
 
-    fn told(&self, results: Vec<Result<Value, String>>, blank: &Value) -> Result<Told, Refusal> {
+    fn collect_results(&self, results: Vec<Result<Value, String>>, defaults: &Value) -> Result<Results, Refusal> {
         if !self.is_batch {
             return match results.into_iter().next() {
-                Some(Ok(data)) => Ok(Told::One(Answer::data(data))),
-                Some(Err(why)) => Err(Refusal::bad(why).of_service()),
-                None => Err(Refusal::bad("missing batch input to process").recorded()),
+                Some(Ok(data)) => Ok(Results::One(Reply::data(data))),
+                Some(Err(why)) => Err(Refusal::invalid(why).recorded_by_service()),
+                None => Err(Refusal::invalid("missing batch input to process").recorded()),
             };
         }
-        let (some_failed, some_done) = (results.iter().any(Result::is_err), results.iter().any(Result::is_ok));
-        let told = results.into_iter().zip(&self.items).map(|(result, item)| {
-            let mut told = result.unwrap_or_else(|why| {
-                let mut failed = blank.clone();
+        let (some_failed, some_succeeded) = (results.iter().any(Result::is_err), results.iter().any(Result::is_ok));
+        let data = results.into_iter().zip(&self.items).map(|(result, item)| {
+            let mut data = result.unwrap_or_else(|why| {
+                let mut failed = defaults.clone();
                 failed["error"] = why.into();
                 failed
             });
-            told["reference"] = item.get("reference").and_then(Value::as_str).unwrap_or_default().into();
-            told
+            data["reference"] = item.get("reference").and_then(Value::as_str).unwrap_or_default().into();
+            data
         });
-        let envelope = Envelope { data: json!({ "batch_results": told.collect::<Vec<_>>() }), ..Envelope::default() };
-        Ok(Told::Many { envelope, some_failed, some_done })
+        let envelope = Envelope { data: json!({ "batch_results": data.collect::<Vec<_>>() }), ..Envelope::default() };
+        Ok(Results::Many { envelope, some_failed, some_succeeded })
     }
 }
 
 /// What a request is answered with.
-enum Told {
-    One(Answer),
-    Many { envelope: Envelope, some_failed: bool, some_done: bool },
+enum Results {
+    One(Reply),
+    Many { envelope: Envelope, some_failed: bool, some_succeeded: bool },
 }
 
 /// Puts what the service says of the items that it was given among those that never came to it.
-pub(super) fn merged<T, R>(
-    read: Vec<Result<T, String>>,
-    answered: Vec<R>,
-    tell: impl Fn(R) -> Result<Value, String>,
+pub(super) fn merge_results<T, R>(
+    parsed: Vec<Result<T, String>>,
+    results: Vec<R>,
+    to_json: impl Fn(R) -> Result<Value, String>,
 ) -> Vec<Result<Value, String>> {
-    let mut answered = answered.into_iter();
-    let one = |item: Result<T, String>| item.and_then(|_| answered.next().map_or_else(|| Err("no answer".to_owned()), &tell));
-    read.into_iter().map(one).collect()
+    let mut results = results.into_iter();
+    let merge = |item: Result<T, String>| item.and_then(|_| results.next().map_or_else(|| Err("no answer".to_owned()), &to_json));
+    parsed.into_iter().map(merge).collect()
 }
 
-fn decoded(text: Option<&str>) -> Result<Vec<u8>, String> {
+fn decode(text: Option<&str>) -> Result<Vec<u8>, String> {
     from_base64(text.unwrap_or_default())
 }
 
 /// The result of an item: its error, if it has one.
-pub(super) fn result(error: String, told: Value) -> Result<Value, String> {
-    if error.is_empty() { Ok(told) } else { Err(error) }
+pub(super) fn item_result(error: String, data: Value) -> Result<Value, String> {
+    if error.is_empty() { Ok(data) } else { Err(error) }
 }
 
-fn encrypted(item: v1::CipherText) -> Result<Value, String> {
-    result(item.error, json!({ "ciphertext": item.ciphertext, "key_version": item.key_version }))
+fn ciphertext_result(item: v1::CipherText) -> Result<Value, String> {
+    item_result(item.error, json!({ "ciphertext": item.ciphertext, "key_version": item.key_version }))
 }
 
-pub(super) async fn encrypt(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
-    let batch = Batch::read(desk.call)?;
-    let (texts, contexts) = (batch.texts("plaintext")?, batch.texts("context")?);
-    let (bound, versions) = (batch.texts("associated_data")?, batch.versions(desk.call)?);
-    if let Some(at) = texts.iter().position(Option::is_none) {
+pub(super) async fn encrypt(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
+    let batch = Batch::parse(ctx.call)?;
+    let (texts, contexts) = (batch.strings("plaintext")?, batch.strings("context")?);
+    let (associated, versions) = (batch.strings("associated_data")?, batch.versions(ctx.call)?);
+    if let Some(index) = texts.iter().position(Option::is_none) {
         return Err(match batch.is_batch {
-            true => unread(&format!("'[{at}].plaintext' missing plaintext to encrypt")),
-            false => Refusal::bad("missing plaintext to encrypt"),
+            true => invalid_batch(&format!("'[{index}].plaintext' missing plaintext to encrypt")),
+            false => Refusal::invalid("missing plaintext to encrypt"),
         });
     }
     let has_contexts = Batch::has_contexts(&contexts)?;
-    let read = (0..texts.len()).map(|at| {
+    let parsed = (0..texts.len()).map(|index| {
         Ok(v1::PlainText {
-            text: decoded(texts[at])?.into(),
-            context: decoded(contexts[at])?.into(),
-            associated_data: decoded(bound[at])?.into(),
-            key_version: versions[at],
+            text: decode(texts[index])?.into(),
+            context: decode(contexts[index])?.into(),
+            associated_data: decode(associated[index])?.into(),
+            key_version: versions[index],
         })
     });
-    let read: Vec<Result<v1::PlainText, String>> = read.collect();
-    let items = read.iter().flatten().cloned().collect();
-    let asked = v1::EncryptRequest { environment: desk.environment.clone(), name: desk.at(name), items };
-    let answered = match desk.service().encrypt(asked.clone()).await {
+    let parsed: Vec<Result<v1::PlainText, String>> = parsed.collect();
+    let items = parsed.iter().flatten().cloned().collect();
+    let request = v1::EncryptRequest { environment: ctx.environment.clone(), name: ctx.key_path(name), items };
+    let response = match ctx.service().encrypt(request.clone()).await {
         Err(status) if status.code() == Code::NotFound => {
-            create_needed(desk, name, has_contexts).await?;
-            desk.service().encrypt(asked).await.map_err(missing_is(NO_KEY))?
+            create_on_demand(ctx, name, has_contexts).await?;
+            ctx.service().encrypt(request).await.map_err(invalid_if_missing(NO_KEY))?
         }
-        answered => answered?,
+        response => response?,
     };
-    batch.strict_answer(desk.call, merged(read, answered.into_inner().items, encrypted), &json!({}))
+    batch.respond_strict(ctx.call, merge_results(parsed, response.into_inner().items, ciphertext_result), &json!({}))
 }
 
 /// Ciphertexts as the service takes them.
-fn sealed(desk: &Desk<'_>, batch: &Batch) -> Result<Vec<Result<v1::SealedText, String>>, Refusal> {
-    let (texts, contexts) = (batch.texts("ciphertext")?, batch.texts("context")?);
-    let (bound, versions) = (batch.texts("associated_data")?, batch.versions(desk.call)?);
+fn parse_ciphertexts(ctx: &TransitContext<'_>, batch: &Batch) -> Result<Vec<Result<v1::SealedText, String>>, Refusal> {
+    let (texts, contexts) = (batch.strings("ciphertext")?, batch.strings("context")?);
+    let (associated, versions) = (batch.strings("associated_data")?, batch.versions(ctx.call)?);
     if !batch.is_batch && texts[0].is_none_or(str::is_empty) {
-        return Err(Refusal::bad("missing ciphertext to decrypt"));
+        return Err(Refusal::invalid("missing ciphertext to decrypt"));
     }
     Batch::has_contexts(&contexts)?;
-    let read = (0..texts.len()).map(|at| {
-        let ciphertext = texts[at].filter(|text| !text.is_empty()).ok_or("missing ciphertext to decrypt")?;
+    let parsed = (0..texts.len()).map(|index| {
+        let ciphertext = texts[index].filter(|text| !text.is_empty()).ok_or("missing ciphertext to decrypt")?;
         Ok(v1::SealedText {
             ciphertext: ciphertext.to_owned(),
-            context: decoded(contexts[at])?.into(),
-            associated_data: decoded(bound[at])?.into(),
-            key_version: versions[at],
+            context: decode(contexts[index])?.into(),
+            associated_data: decode(associated[index])?.into(),
+            key_version: versions[index],
         })
     });
-    Ok(read.collect())
+    Ok(parsed.collect())
 }
 
-fn asked(desk: &Desk<'_>, name: &str, read: &[Result<v1::SealedText, String>]) -> v1::DecryptRequest {
-    let items = read.iter().flatten().cloned().collect();
-    v1::DecryptRequest { environment: desk.environment.clone(), name: desk.at(name), items }
+fn decrypt_request(ctx: &TransitContext<'_>, name: &str, parsed: &[Result<v1::SealedText, String>]) -> v1::DecryptRequest {
+    let items = parsed.iter().flatten().cloned().collect();
+    v1::DecryptRequest { environment: ctx.environment.clone(), name: ctx.key_path(name), items }
 }
 
-pub(super) async fn decrypt(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
-    let batch = Batch::read(desk.call)?;
-    if let Some(at) = batch.items.iter().position(|item| batch.is_batch && !item.contains_key("ciphertext")) {
-        return Err(unread(&format!("'[{at}].ciphertext' missing ciphertext to decrypt")));
+pub(super) async fn decrypt(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
+    let batch = Batch::parse(ctx.call)?;
+    if let Some(index) = batch.items.iter().position(|item| batch.is_batch && !item.contains_key("ciphertext")) {
+        return Err(invalid_batch(&format!("'[{index}].ciphertext' missing ciphertext to decrypt")));
     }
-    let read = sealed(desk, &batch)?;
-    let answered = desk.service().decrypt(asked(desk, name, &read)).await.map_err(missing_is(NO_KEY))?;
-    let tell = |item: v1::OpenedText| result(item.error, json!({ "plaintext": to_base64(&item.text) }));
-    batch.strict_answer(desk.call, merged(read, answered.into_inner().items, tell), &json!({ "plaintext": "" }))
+    let parsed = parse_ciphertexts(ctx, &batch)?;
+    let response = ctx.service().decrypt(decrypt_request(ctx, name, &parsed)).await.map_err(invalid_if_missing(NO_KEY))?;
+    let to_json = |item: v1::OpenedText| item_result(item.error, json!({ "plaintext": to_base64(&item.text) }));
+    batch.respond_strict(ctx.call, merge_results(parsed, response.into_inner().items, to_json), &json!({ "plaintext": "" }))
 }
 
-pub(super) async fn rewrap(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
-    let batch = Batch::read(desk.call)?;
-    let read = sealed(desk, &batch)?;
-    let answered = desk.service().rewrap(asked(desk, name, &read)).await.map_err(missing_is(NO_KEY))?;
-    batch.answer(merged(read, answered.into_inner().items, encrypted), &json!({}))
+pub(super) async fn rewrap(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
+    let batch = Batch::parse(ctx.call)?;
+    let parsed = parse_ciphertexts(ctx, &batch)?;
+    let response = ctx.service().rewrap(decrypt_request(ctx, name, &parsed)).await.map_err(invalid_if_missing(NO_KEY))?;
+    batch.respond(merge_results(parsed, response.into_inner().items, ciphertext_result), &json!({}))
 }
 
-pub(super) async fn data_key(desk: &Desk<'_>, form: &str, name: &str) -> Result<Answer, Refusal> {
-    let call = desk.call;
+pub(super) async fn data_key(ctx: &TransitContext<'_>, form: &str, name: &str) -> Result<Reply, Refusal> {
+    let call = ctx.call;
     if !["plaintext", "wrapped"].contains(&form) {
-        return Err(Refusal::bad("Invalid path, must be 'plaintext' or 'wrapped'"));
+        return Err(Refusal::invalid("Invalid path, must be 'plaintext' or 'wrapped'"));
     }
     let bytes = |name: &str, why: &'static str| {
         let text = call.text(name)?;
-        decoded(text.as_deref()).map_err(|_| Refusal::bad(why))
+        decode(text.as_deref()).map_err(|_| Refusal::invalid(why))
     };
-    let asked = v1::DataKeyRequest {
-        environment: desk.environment.clone(),
-        name: desk.at(name),
+    let request = v1::DataKeyRequest {
+        environment: ctx.environment.clone(),
+        name: ctx.key_path(name),
         // Vault refuses 0. To the service 0 means the usual length, so it is asked for 1, which it refuses.
         bits: call.number_u32("bits")?.map_or(256, |bits| if bits == 0 { 1 } else { bits }),
         context: bytes("context", "failed to base64-decode context")?.into(),
@@ -245,10 +246,10 @@ pub(super) async fn data_key(desk: &Desk<'_>, form: &str, name: &str) -> Result<
         key_version: call.number_u32("key_version")?.unwrap_or(0),
         wrapped: form == "wrapped",
     };
-    let drawn = desk.service().data_key(asked).await.map_err(missing_is(NO_KEY))?.into_inner();
-    let mut data = json!({ "ciphertext": drawn.ciphertext, "key_version": drawn.key_version });
+    let generated = ctx.service().data_key(request).await.map_err(invalid_if_missing(NO_KEY))?.into_inner();
+    let mut data = json!({ "ciphertext": generated.ciphertext, "key_version": generated.key_version });
     if form == "plaintext" {
-        data["plaintext"] = to_base64(&drawn.text).into();
+        data["plaintext"] = to_base64(&generated.text).into();
     }
-    Ok(Answer::data(data))
+    Ok(Reply::data(data))
 }

@@ -12,7 +12,7 @@ pub(super) use keys::remove_all;
 use super::call::{Call, Verb};
 use super::mounts::Mount;
 use super::paths::{to_holdfast, to_vault};
-use super::reply::{Answer, Refusal};
+use super::reply::{Refusal, Reply};
 use super::settings_store::{Entry, number};
 use super::{Vault, client};
 use node_domain::areas::transit::TransitKey;
@@ -22,10 +22,10 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// The setting of a mount that says how many of its keys are held in memory.
-const CACHE: &str = "cache_size";
+const CACHE_SIZE: &str = "cache_size";
 
 /// A request to one mount of keys.
-struct Desk<'a> {
+struct TransitContext<'a> {
     vault: &'a Vault,
     call: &'a Call,
     environment: String,
@@ -33,70 +33,70 @@ struct Desk<'a> {
     folder: String,
 }
 
-type TransitClient = v1::transit_client::TransitClient<crate::in_process::Asker>;
+type TransitClient = v1::transit_client::TransitClient<crate::in_process::Requester>;
 
-impl<'a> Desk<'a> {
-    fn new(vault: &'a Vault, call: &'a Call, mount: &Mount) -> Desk<'a> {
-        Desk { vault, call, environment: mount.place.environment.clone(), folder: mount.engine_folder().to_owned() }
+impl<'a> TransitContext<'a> {
+    fn new(vault: &'a Vault, call: &'a Call, mount: &Mount) -> TransitContext<'a> {
+        TransitContext { vault, call, environment: mount.location.environment.clone(), folder: mount.engine_folder().to_owned() }
     }
 
     fn service(&self) -> TransitClient {
-        client!(self.call.asker(), transit_client::TransitClient)
+        client!(self.call.requester(), transit_client::TransitClient)
     }
 
     /// The key as Holdfast names it.
-    fn at(&self, name: &str) -> String {
+    fn key_path(&self, name: &str) -> String {
         format!("{}{}", self.folder, to_holdfast(name))
     }
 
     /// The key as clients of Vault name it.
-    fn name_of(&self, at: &str) -> String {
-        to_vault(at.strip_prefix(&self.folder).unwrap_or(at))
+    fn key_name(&self, path: &str) -> String {
+        to_vault(path.strip_prefix(&self.folder).unwrap_or(path))
     }
 
     /// The key at this place as this node knows it. After a service has answered that is at least as new as its answer.
-    fn known(&self, at: &str) -> Option<Arc<TransitKey>> {
-        let (environment, at) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(at).ok()?);
-        self.vault.door.view().state.areas().transit.key(&environment, &at).cloned()
+    fn local_key(&self, path: &str) -> Option<Arc<TransitKey>> {
+        let (environment, path) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(path).ok()?);
+        self.vault.services.view().state.areas().transit.key(&environment, &path).cloned()
     }
 
-    fn key(&self, name: &str) -> v1::TransitKeyRequest {
-        v1::TransitKeyRequest { environment: self.environment.clone(), name: self.at(name) }
+    fn key_request(&self, name: &str) -> v1::TransitKeyRequest {
+        v1::TransitKeyRequest { environment: self.environment.clone(), name: self.key_path(name) }
     }
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
-    let desk = Desk::new(vault, call, mount);
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Reply, Refusal> {
+    let ctx = TransitContext::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     declare_item_fields(call, parts[0]);
     match (parts.as_slice(), call.verb) {
-        (["keys"], Verb::List) => keys::list(&desk).await,
-        (["keys", name], Verb::Read) => keys::read(&desk, name).await,
-        (["keys", name], Verb::Write) => keys::create(&desk, name).await,
-        (["keys", name], Verb::Delete) => keys::delete(&desk, name).await,
-        (["keys", name, "config"], Verb::Write) => keys::configure(&desk, name).await,
-        (["keys", name, "rotate"], Verb::Write) => keys::rotate(&desk, name).await,
-        (["keys", name, "trim"], Verb::Write) => keys::trim(&desk, name).await,
-        (["keys", name, "import"], Verb::Write) => import::import(&desk, name).await,
-        (["keys", name, "import_version"], Verb::Write) => import::import_version(&desk, name).await,
-        (["wrapping_key"], Verb::Read) => import::wrapping_key(&desk).await,
-        (["encrypt", name], Verb::Write) => encryption::encrypt(&desk, name).await,
-        (["decrypt", name], Verb::Write) => encryption::decrypt(&desk, name).await,
-        (["rewrap", name], Verb::Write) => encryption::rewrap(&desk, name).await,
-        (["datakey", form, name], Verb::Write) => encryption::data_key(&desk, form, name).await,
-        (["sign", name], Verb::Write) => signing::sign(&desk, name, "").await,
-        (["sign", name, hash], Verb::Write) => signing::sign(&desk, name, hash).await,
-        (["hmac", name], Verb::Write) => signing::hmac(&desk, name, "").await,
-        (["hmac", name, hash], Verb::Write) => signing::hmac(&desk, name, hash).await,
-        (["verify", name], Verb::Write) => signing::verify(&desk, name, "").await,
-        (["verify", name, hash], Verb::Write) => signing::verify(&desk, name, hash).await,
-        (["export", part, name], Verb::Read) => export::export(&desk, part, name, "").await,
-        (["export", part, name, version], Verb::Read) => export::export(&desk, part, name, version).await,
-        (["backup", name], Verb::Read) => export::backup(&desk, name).await,
-        (["restore"], Verb::Write) => export::restore(&desk, "").await,
-        (["restore", name], Verb::Write) => export::restore(&desk, name).await,
+        (["keys"], Verb::List) => keys::list(&ctx).await,
+        (["keys", name], Verb::Read) => keys::read(&ctx, name).await,
+        (["keys", name], Verb::Write) => keys::create(&ctx, name).await,
+        (["keys", name], Verb::Delete) => keys::delete(&ctx, name).await,
+        (["keys", name, "config"], Verb::Write) => keys::configure(&ctx, name).await,
+        (["keys", name, "rotate"], Verb::Write) => keys::rotate(&ctx, name).await,
+        (["keys", name, "trim"], Verb::Write) => keys::trim(&ctx, name).await,
+        (["keys", name, "import"], Verb::Write) => import::import(&ctx, name).await,
+        (["keys", name, "import_version"], Verb::Write) => import::import_version(&ctx, name).await,
+        (["wrapping_key"], Verb::Read) => import::wrapping_key(&ctx).await,
+        (["encrypt", name], Verb::Write) => encryption::encrypt(&ctx, name).await,
+        (["decrypt", name], Verb::Write) => encryption::decrypt(&ctx, name).await,
+        (["rewrap", name], Verb::Write) => encryption::rewrap(&ctx, name).await,
+        (["datakey", form, name], Verb::Write) => encryption::data_key(&ctx, form, name).await,
+        (["sign", name], Verb::Write) => signing::sign(&ctx, name, "").await,
+        (["sign", name, hash], Verb::Write) => signing::sign(&ctx, name, hash).await,
+        (["hmac", name], Verb::Write) => signing::hmac(&ctx, name, "").await,
+        (["hmac", name, hash], Verb::Write) => signing::hmac(&ctx, name, hash).await,
+        (["verify", name], Verb::Write) => signing::verify(&ctx, name, "").await,
+        (["verify", name, hash], Verb::Write) => signing::verify(&ctx, name, hash).await,
+        (["export", part, name], Verb::Read) => export::export(&ctx, part, name, "").await,
+        (["export", part, name, version], Verb::Read) => export::export(&ctx, part, name, version).await,
+        (["backup", name], Verb::Read) => export::backup(&ctx, name).await,
+        (["restore"], Verb::Write) => export::restore(&ctx, "").await,
+        (["restore", name], Verb::Write) => export::restore(&ctx, name).await,
         (["hash" | "random", ..], Verb::Write) => tools(vault, call, rest).await,
-        (["cache-config"], Verb::Read | Verb::Write) => cache(vault, call, mount).await,
+        (["cache-config"], Verb::Read | Verb::Write) => cache_config(vault, call, mount).await,
         (["keys" | "encrypt" | "decrypt" | "rewrap" | "sign" | "verify" | "hmac" | "export" | "backup", ..], _) => {
             Err(Refusal::unsupported_operation())
         }
@@ -105,28 +105,28 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
 }
 
 /// How many keys a client wants held in memory. Holdfast holds all of them, so this setting is kept and changes nothing.
-async fn cache(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refusal> {
+async fn cache_config(vault: &Vault, call: &Call, mount: &Mount) -> Result<Reply, Refusal> {
     if call.verb == Verb::Read {
-        vault.recognize(call).await?;
-        return Ok(Answer::data(json!({ "size": number(&mount.about, CACHE) })));
+        vault.authenticate(call).await?;
+        return Ok(Reply::data(json!({ "size": number(&mount.entry, CACHE_SIZE) })));
     }
     let size = call.number("size")?.unwrap_or(0);
     if (1..10).contains(&size) {
-        return Err(Refusal::bad("size must be 0 or a value greater or equal to 10"));
+        return Err(Refusal::invalid("size must be 0 or a value greater or equal to 10"));
     }
-    let change = |mut about: Entry| {
-        about.insert(CACHE.to_owned(), size.to_string());
-        Ok(about)
+    let change = |mut settings: Entry| {
+        settings.insert(CACHE_SIZE.to_owned(), size.to_string());
+        Ok(settings)
     };
     vault.change_settings(call, mount, change).await?;
     if size > 0 {
         call.warn("size is stored but has no effect: all keys are held in memory");
     }
-    Ok(Answer::data(json!({ "size": size })))
+    Ok(Reply::data(json!({ "size": size })))
 }
 
 /// What needs no key. It is below `sys/tools/`, too.
-pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Reply, Refusal> {
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match parts.as_slice() {
         ["hash", rest @ ..] => tools::hash(vault, call, rest.first().copied()).await,
@@ -145,7 +145,7 @@ fn declare_item_fields(call: &Call, operation: &str) {
         _ => return,
     };
     if call.body.get("batch_input").is_some_and(|batch| !batch.is_null()) {
-        call.uses_within("batch_input", used);
+        call.mark_nested_read("batch_input", used);
         // It is read only if an item fails.
         call.mark_read("partial_failure_response_code");
     } else {

@@ -10,7 +10,7 @@ use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
 
-convert::asked! { v1::RecordEventRequest: path }
+convert::audited_in_env! { v1::RecordEventRequest: path }
 
 impl AuditService {
     pub(super) async fn record_event(&self, call: Call<v1::RecordEventRequest>) -> Reply<v1::RecordEventResponse> {

@@ -1,13 +1,13 @@
 //! Who has read what, and how often.
 
-use super::coverage::{self, Reach};
+use super::coverage::{self, SearchDepth};
 use super::moves::{self, Scope};
-use super::{AuditService, offloaded};
-use crate::api::watch::{READ_RECORDS, unread};
+use super::{AuditService, offload_read};
+use crate::api::watch::{READ_RECORDS, journal_error};
 use crate::api::{convert, people};
 use crate::request::{Call, Reply, ServiceContext};
 use node_core::engine::Engine;
-use node_core::journal_index::{self, Unanswered};
+use node_core::journal_index::{self, QueryError};
 use node_core::status::Refused;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, Revision, Stamp};
@@ -16,52 +16,52 @@ use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
 use proto_record::leaf::Outcome;
-use storage::journal_index::{Search, Subject, Wanted};
+use storage::journal_index::{RecordFilter, Search, Subject};
 
 impl AuditService {
     pub(super) async fn readers(&self, call: Call<v1::ReadersRequest>) -> Reply<v1::ReadersResponse> {
-        let (door, operation) = (&self.0, self.known(Operation::AuditReaders));
-        let (caller, message) = door.receive(call, operation);
-        let place = convert::environment(&message.environment);
-        let place = place.and_then(|environment| Ok((environment, convert::path(&message.path)?)));
-        let command = place.clone().map(|(environment, path)| match operation {
+        let (services, operation) = (&self.0, self.supported_operation(Operation::AuditReaders));
+        let (caller, message) = services.receive(call, operation);
+        let target = convert::environment(&message.environment);
+        let target = target.and_then(|environment| Ok((environment, convert::path(&message.path)?)));
+        let command = target.clone().map(|(environment, path)| match operation {
             Operation::AuditReaders => Command::AskReaders { environment, path },
             older => Self::command(older, path.as_str()),
         });
-        let done = door.submit(&caller, &message, command).await?;
-        let (environment, path) = place?;
-        let home = done.view.state.environment(&environment)?;
-        let secret = home.secret(&path)?;
-        let (environment, path, from_ms, last) = (&environment, &path, message.from_ms, done.index);
+        let committed = services.submit(&caller, &message, command).await?;
+        let (environment, path) = target?;
+        let env_state = committed.view.state.environment(&environment)?;
+        let secret = env_state.secret(&path)?;
+        let (environment, path, from_ms, last) = (&environment, &path, message.from_ms, committed.index);
         let count = |since| async move {
-            let mut covered = coverage::of_count(door, from_ms, last).await?;
+            let mut covered = coverage::for_count(services, from_ms, last).await?;
             let scope = Scope {
                 environment: Some(environment.to_string()),
-                subject: Subject::Is(path.to_string()),
+                subject: Subject::Exact(path.to_string()),
                 followed: Some(secret.id.0),
             };
-            moves::add(door, &mut covered, scope, Reach::Disk).await?;
-            if was_deleted(door, environment, since, last).await? {
+            moves::add_gaps(services, &mut covered, scope, SearchDepth::Disk).await?;
+            if was_deleted(services, environment, since, last).await? {
                 let text = format!(
                     "an earlier environment {environment} was deleted, and the reads of its secrets are not included; \
                  `holdfast audit query --subject {environment}:{path}` finds them"
                 );
-                coverage::add_gap(&mut covered, coverage::gap("deleted", (0, home.about.created.as_ms()), 0, text));
+                coverage::add_gap(&mut covered, coverage::gap("deleted", (0, env_state.metadata.created.as_ms()), 0, text));
             }
-            let readers = journal_index::readers(door, secret.id, since, Revision(last)).await.map_err(unanswered)?;
-            let refused = journal_index::refused_at(door, (environment, path), since).await.map_err(unanswered)?;
+            let readers = journal_index::readers(services, secret.id, since, Revision(last)).await.map_err(index_error)?;
+            let refused = journal_index::refusals_at(services, (environment, path), since).await.map_err(index_error)?;
             Ok((covered, readers, refused))
         };
-        let ((covered, readers, refused), counted_from_ms) = count_from(door, from_ms, count).await?;
+        let ((covered, readers, refused), counted_from_ms) = count_from(services, from_ms, count).await?;
         let reader = |reader: journal_index::Reader| v1::SecretReader {
             principal: reader.principal.to_string(),
-            display_name: people::display_name(&done.view.state, reader.principal.as_str()),
+            display_name: people::display_name(&committed.view.state, reader.principal.as_str()),
             version: reader.version,
             count: reader.count,
             last_at_ms: reader.last.as_ms(),
         };
         let refused = refused.into_iter().map(|(principal, times)| v1::RefusedReader {
-            display_name: people::display_name(&done.view.state, &principal),
+            display_name: people::display_name(&committed.view.state, &principal),
             principal,
             count: times.count,
             last_at_ms: Stamp(times.last_us).as_ms(),
@@ -72,28 +72,29 @@ impl AuditService {
             secret_id: secret.id.0,
             newest_version: secret.newest,
             counted_from_ms,
-            last_seq: done.index,
+            last_seq: committed.index,
             coverage: Some(covered),
         })
     }
 
     pub(super) async fn seen(&self, call: Call<v1::SeenRequest>) -> Reply<v1::SeenResponse> {
-        let operation = self.known(Operation::AuditSeen);
+        let operation = self.supported_operation(Operation::AuditSeen);
         let (caller, message) = self.0.receive(call, operation);
-        let done = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
-        let state = &done.view.state;
-        let logins = people::logins(&self.0, &caller, state, &message.principal, Reach::Archive).await?;
+        let committed = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
+        let state = &committed.view.state;
+        let logins = people::resolve_logins(&self.0, &caller, state, &message.principal, SearchDepth::Archive).await?;
         let (logins, from_ms) = (&logins, message.from_ms);
         let count = |since| async move {
-            let mut covered = coverage::of_period(&self.0, from_ms, 0, Reach::Disk).await?;
+            let mut covered = coverage::for_period(&self.0, from_ms, 0, SearchDepth::Disk).await?;
             people::duplicate_gaps(state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let mut secrets = Vec::new();
             for login in logins {
-                for seen in journal_index::seen_by(&self.0, login, since).await.map_err(unanswered)? {
-                    let now = state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
+                for seen in journal_index::read_by(&self.0, login, since).await.map_err(index_error)? {
+                    let current =
+                        state.environment(&seen.environment).ok().and_then(|env_state| env_state.secret_by_id(seen.secret));
                     secrets.push(v1::SeenSecret {
                         environment: seen.environment.to_string(),
-                        path: now.map_or(&seen.path, |now| &now.path).to_string(),
+                        path: current.map_or(&seen.path, |current| &current.path).to_string(),
                         secret_id: seen.secret.0,
                         version: seen.version,
                         count: seen.count,
@@ -111,24 +112,24 @@ impl AuditService {
     }
 
     pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {
-        let operation = self.known(Operation::AuditTotals);
+        let operation = self.supported_operation(Operation::AuditTotals);
         let (caller, message) = self.0.receive(call, operation);
         let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, Folder::parse(&message.prefix)?));
-        let place = parse();
-        let about = format!("{}:{}", message.environment, message.prefix);
-        let command = place.clone().map(|_| Self::command(caller.operation, &about));
+        let target = parse();
+        let subject = format!("{}:{}", message.environment, message.prefix);
+        let command = target.clone().map(|_| Self::command(caller.operation, &subject));
         self.0.submit(&caller, &message, command).await?;
-        let (environment, folder) = place?;
+        let (environment, folder) = target?;
         let (environment, folder, from_ms) = (&environment, &folder, message.from_ms);
         let count = |since| async move {
-            let mut covered = coverage::of_period(&self.0, from_ms, 0, Reach::Disk).await?;
+            let mut covered = coverage::for_period(&self.0, from_ms, 0, SearchDepth::Disk).await?;
             let scope = Scope {
                 environment: Some(environment.to_string()),
-                subject: Subject::Begins(folder.as_str().to_owned()),
+                subject: Subject::Prefix(folder.as_str().to_owned()),
                 followed: None,
             };
-            moves::add(&self.0, &mut covered, scope, Reach::Disk).await?;
-            Ok((covered, journal_index::totals(&self.0, environment, folder.as_str(), since).await.map_err(unanswered)?))
+            moves::add_gaps(&self.0, &mut covered, scope, SearchDepth::Disk).await?;
+            Ok((covered, journal_index::totals(&self.0, environment, folder.as_str(), since).await.map_err(index_error)?))
         };
         let ((covered, totals), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
         let secrets = totals.into_iter().map(|(path, total)| v1::SecretTotals {
@@ -141,23 +142,23 @@ impl AuditService {
     }
 
     /// Under which word a question is recorded. While a member runs that does not know it, it is a search of the journal as any other.
-    fn known(&self, operation: Operation) -> Operation {
+    fn supported_operation(&self, operation: Operation) -> Operation {
         if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
     }
 }
 
 /// Whether an environment of this name was deleted between `from` and the record `last`.
 async fn was_deleted(services: &ServiceContext, environment: &EnvironmentName, from: Stamp, last: u64) -> Reply<bool> {
-    let wanted = Wanted {
+    let filter = RecordFilter {
         environment: Some(environment.to_string()),
         operation: Some(Operation::EnvironmentDelete as u16),
         outcome: Some(Outcome::Done),
-        ..Wanted::default()
+        ..RecordFilter::default()
     };
     let index = services.index.clone();
-    offloaded(move || {
+    offload_read(move || {
         let start = index.first_since(from.0)?;
-        let mut search = Search::new(index, wanted, start..last + 1, false);
+        let mut search = Search::new(index, filter, start..last + 1, false);
         while let Some(records) = search.next(READ_RECORDS)? {
             if !records.is_empty() {
                 return Ok(true);
@@ -174,19 +175,19 @@ async fn count_from<T, F: Future<Output = Reply<T>>>(
     from_ms: u64,
     count: impl Fn(Stamp) -> F,
 ) -> Reply<(T, u64)> {
-    let asked = Stamp(from_ms.saturating_mul(1000));
+    let requested = Stamp(from_ms.saturating_mul(1000));
     let with_start = |start: Stamp| {
-        let counted = count(start);
-        async move { Ok((counted.await?, if start > asked { start.as_ms() } else { 0 })) }
+        let future = count(start);
+        async move { Ok((future.await?, if start > requested { start.as_ms() } else { 0 })) }
     };
-    journal_index::count_since(engine, asked, with_start).await
+    journal_index::count_since(engine, requested, with_start).await
 }
 
-fn unanswered(why: Unanswered) -> Refused {
+fn index_error(why: QueryError) -> Refused {
     match why {
-        Unanswered::Missing(_) => Refused::unavailable(why.to_string()),
-        Unanswered::Archived(_) => Refused::out_of_range(why.to_string()),
-        Unanswered::Journal(error) => unread(&error),
-        Unanswered::Name(_) | Unanswered::GivenUp(_) => Refused::fault("query the journal", &why),
+        QueryError::Missing(_) => Refused::unavailable(why.to_string()),
+        QueryError::Archived(_) => Refused::out_of_range(why.to_string()),
+        QueryError::Journal(error) => journal_error(&error),
+        QueryError::Name(_) | QueryError::Cancelled(_) => Refused::fault("query the journal", &why),
     }
 }

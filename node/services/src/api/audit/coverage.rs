@@ -10,7 +10,7 @@ use proto_record::leaf::Leaf;
 
 /// Which records an answer was computed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum SearchDepth {
     /// Those on this node's disk, which have an index.
     Disk,
     /// Also those that are archived in the backup store.
@@ -21,20 +21,23 @@ pub enum Reach {
 ///
 /// # Errors
 /// When the journal cannot be read.
-pub async fn of_period(services: &ServiceContext, from_ms: u64, to_ms: u64, reach: Reach) -> Reply<v1::Coverage> {
-    let (view, held, first) = (services.view(), services.journal.first_seq(), services.archive.first_seq());
+pub async fn for_period(services: &ServiceContext, from_ms: u64, to_ms: u64, depth: SearchDepth) -> Reply<v1::Coverage> {
+    let (view, first_local, first) = (services.view(), services.journal.first_seq(), services.archive.first_seq());
     let now_ms = view.state.stamp().as_ms();
     let mut gaps = Vec::new();
     if first > 1 {
         let text = format!("this node has no records before record {first}; another node or an export may have them");
-        gaps.push(gap("missing", (0, time_of(services, first).await?.latest_ms), first, text));
+        gaps.push(gap("missing", (0, record_time(services, first).await?.latest_ms), first, text));
     }
-    if reach == Reach::Disk && held > first {
-        let until_ms = time_of(services, held - 1).await?.latest_ms;
-        let text =
-            format!("records until {} are archived and were not counted; `holdfast audit query` searches them", utc(until_ms));
+    if depth == SearchDepth::Disk && first_local > first {
+        let until_ms = record_time(services, first_local - 1).await?.latest_ms;
+        let text = format!(
+            "records until {} are archived and were not counted; `holdfast audit query` searches them",
+            format_utc(until_ms)
+        );
         // A count starts after a whole archived segment, and this node's segments may end elsewhere.
-        let counted_from = view.state.areas().archive.holding(Revision(held - 1)).map_or(held, |segment| segment.last.0 + 1);
+        let counted_from =
+            view.state.areas().archive.segment_of(Revision(first_local - 1)).map_or(first_local, |segment| segment.last.0 + 1);
         gaps.push(gap("archived", (0, until_ms), counted_from, text));
     }
     let timelines = view.state.recovery().timelines();
@@ -43,15 +46,16 @@ pub async fn of_period(services: &ServiceContext, from_ms: u64, to_ms: u64, reac
         gaps.push(gap("restore", (0, oldest.since.as_ms()), oldest.after.0 + 1, text));
     }
     for timeline in timelines {
-        let from_ms = time_of(services, timeline.after.0).await?.earliest_ms;
+        let from_ms = record_time(services, timeline.after.0).await?.earliest_ms;
         gaps.push(match view.state.recovery().failback_into(timeline.epoch) {
-            Some(failback) => of_promotion(timeline, failback, from_ms),
-            None => of_restore(timeline, from_ms),
+            Some(failback) => failover_gap(timeline, failback, from_ms),
+            None => restore_gap(timeline, from_ms),
         });
     }
     if let Some(copied) = timelines.last().filter(|_| view.state.recovery().is_test_copy()) {
         let since_ms = copied.since.as_ms();
-        let text = format!("this is a test copy, made at {}; ask the live cluster about its requests since then", utc(since_ms));
+        let text =
+            format!("this is a test copy, made at {}; ask the live cluster about its requests since then", format_utc(since_ms));
         gaps.push(gap("restore", (since_ms, 0), view.state.revision().0 + 1, text));
     }
     let to_ms = if to_ms == 0 { now_ms } else { to_ms.min(now_ms) };
@@ -66,48 +70,48 @@ pub fn add_gap(coverage: &mut v1::Coverage, gap: v1::CoverageGap) {
 }
 
 /// As [`of_period`], for a count on this node's disk that ends with the record `last`.
-pub(super) async fn of_count(services: &ServiceContext, from_ms: u64, last: u64) -> Reply<v1::Coverage> {
-    of_period(services, from_ms, time_of(services, last).await?.latest_ms, Reach::Disk).await
+pub(super) async fn for_count(services: &ServiceContext, from_ms: u64, last: u64) -> Reply<v1::Coverage> {
+    for_period(services, from_ms, record_time(services, last).await?.latest_ms, SearchDepth::Disk).await
 }
 
 /// The coverage of a search up to the record `head`, which may be bounded by record numbers as well as by times.
-pub(super) async fn of_query(services: &ServiceContext, asked: &v1::QueryRequest, head: u64) -> Reply<v1::Coverage> {
-    if asked.unrestored {
+pub(super) async fn for_query(services: &ServiceContext, request: &v1::QueryRequest, head: u64) -> Reply<v1::Coverage> {
+    if request.unrestored {
         let text = "only records that reached the audit backup were searched; the last ones before the loss may be missing";
         let view = services.view();
         let (recovery, timelines) = (view.state.recovery(), view.state.recovery().timelines());
         let has_branch = |timeline: &Timeline| recovery.failback_into(timeline.epoch).is_some_and(Failback::is_complete);
         let complete = (1..TIMELINES_MAX).contains(&timelines.len()) && timelines.iter().all(has_branch);
         let gaps = if complete { Vec::new() } else { vec![gap("missing", (0, 0), 0, text.to_owned())] };
-        let to_ms = if asked.to_ms == 0 { services.view().state.stamp().as_ms() } else { asked.to_ms };
+        let to_ms = if request.to_ms == 0 { services.view().state.stamp().as_ms() } else { request.to_ms };
         let notes = complete
             .then(|| "only the branches of old primaries were searched, not the journal".to_owned())
             .into_iter()
             .collect();
-        return Ok(v1::Coverage { complete, from_ms: asked.from_ms, to_ms, gaps, notes });
+        return Ok(v1::Coverage { complete, from_ms: request.from_ms, to_ms, gaps, notes });
     }
-    let from_ms = asked.from_ms.max(time_of(services, asked.from_seq).await?.earliest_ms);
-    let last = if asked.to_seq == 0 { head } else { asked.to_seq.min(head) };
-    let ends = [asked.to_ms, time_of(services, last).await?.latest_ms];
+    let from_ms = request.from_ms.max(record_time(services, request.from_seq).await?.earliest_ms);
+    let last = if request.to_seq == 0 { head } else { request.to_seq.min(head) };
+    let ends = [request.to_ms, record_time(services, last).await?.latest_ms];
     let to_ms = ends.into_iter().filter(|end| *end > 0).min().unwrap_or(0);
-    Ok(starting_at(asked.from_seq, of_period(services, from_ms, to_ms, Reach::Archive).await?))
+    Ok(drop_gaps_before(request.from_seq, for_period(services, from_ms, to_ms, SearchDepth::Archive).await?))
 }
 
 /// The coverage of an answer that has read the records `first` to `last`, as far as they are on this node's disk.
-pub(crate) async fn of_records(services: &ServiceContext, first: u64, last: u64) -> Reply<v1::Coverage> {
-    let from_ms = time_of(services, first).await?.earliest_ms;
-    Ok(starting_at(first, of_count(services, from_ms, last).await?))
+pub(crate) async fn for_records(services: &ServiceContext, first: u64, last: u64) -> Reply<v1::Coverage> {
+    let from_ms = record_time(services, first).await?.earliest_ms;
+    Ok(drop_gaps_before(first, for_count(services, from_ms, last).await?))
 }
 
 /// Drops the gaps before the record `first`.
-fn starting_at(first: u64, mut coverage: v1::Coverage) -> v1::Coverage {
+fn drop_gaps_before(first: u64, mut coverage: v1::Coverage) -> v1::Coverage {
     coverage.gaps.retain(|gap| first < gap.seq);
     coverage.complete = coverage.gaps.is_empty();
     coverage
 }
 
 /// The gap of a search that stopped before the matching record `next`.
-pub(super) fn of_limit(limit: usize, next: &v1::AuditRecord, oldest_first: bool) -> v1::CoverageGap {
+pub(super) fn limit_gap(limit: usize, next: &v1::AuditRecord, oldest_first: bool) -> v1::CoverageGap {
     let (which, times) = if oldest_first { ("newer", (next.stamp_ms, 0)) } else { ("older", (0, next.stamp_ms)) };
     let text = format!(
         "the search stopped at its limit of {limit}, and {which} records match too, starting with record {}; raise the limit or \
@@ -117,19 +121,19 @@ pub(super) fn of_limit(limit: usize, next: &v1::AuditRecord, oldest_first: bool)
     gap("limit", times, next.seq, text)
 }
 
-fn of_restore(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
+fn restore_gap(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
     let (how, last, to_ms) = (if timeline.anew { "restored" } else { "recovered" }, timeline.after.0, timeline.since.as_ms());
     let text = format!(
         "the cluster was {how} to record {last} at {}, and requests between that record and then are not included; \
          `holdfast audit query --unrestored` searches those that were backed up",
-        utc(to_ms)
+        format_utc(to_ms)
     );
     gap("restore", (from_ms, to_ms), last + 1, text)
 }
 
 /// The old primary may have served beside the new one, so this gap stays open until it is known to have stopped.
-fn of_promotion(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::CoverageGap {
-    let (last, to_ms) = (timeline.after.0, failback.ended().map_or(0, |ended| ended.max(timeline.since).as_ms()));
+fn failover_gap(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::CoverageGap {
+    let (last, to_ms) = (timeline.after.0, failback.stopped_at().map_or(0, |ended| ended.max(timeline.since).as_ms()));
     let which = match to_ms {
         _ if failback.is_complete() => "all of them",
         0 => "those that were backed up, and all after `holdfast cluster standby failback`",
@@ -138,7 +142,7 @@ fn of_promotion(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::C
     let text = format!(
         "the standbys were promoted at {}, and the old primary's requests after record {last} are not included; \
          `holdfast audit query --unrestored` searches {which}",
-        utc(timeline.since.as_ms())
+        format_utc(timeline.since.as_ms())
     );
     gap("restore", (from_ms, to_ms), last + 1, text)
 }
@@ -147,7 +151,7 @@ pub(super) fn gap(kind: &str, (from_ms, to_ms): (u64, u64), seq: u64, text: Stri
     v1::CoverageGap { kind: kind.to_owned(), from_ms, to_ms, seq, text }
 }
 
-pub(super) fn utc(stamp_ms: u64) -> String {
+pub(super) fn format_utc(stamp_ms: u64) -> String {
     let time = i64::try_from(stamp_ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     time.map(|time| format!("{time:.0}")).unwrap_or_default()
 }
@@ -160,7 +164,7 @@ struct TimeBounds {
 }
 
 /// Exact for a record on this node's disk. An archived one is bounded by its segment, so that the backup store is not needed.
-async fn time_of(services: &ServiceContext, seq: u64) -> Reply<TimeBounds> {
+async fn record_time(services: &ServiceContext, seq: u64) -> Reply<TimeBounds> {
     if seq == 0 || seq > services.view().state.revision().0 {
         return Ok(TimeBounds::default());
     }
@@ -176,7 +180,7 @@ async fn time_of(services: &ServiceContext, seq: u64) -> Reply<TimeBounds> {
     }
     let view = services.view();
     let archive = &view.state.areas().archive;
-    let Some(segment) = archive.holding(Revision(seq)) else { return Ok(TimeBounds::default()) };
-    let before = archive.holding(Revision(segment.first.0.saturating_sub(1)));
+    let Some(segment) = archive.segment_of(Revision(seq)) else { return Ok(TimeBounds::default()) };
+    let before = archive.segment_of(Revision(segment.first.0.saturating_sub(1)));
     Ok(TimeBounds { earliest_ms: before.map_or(0, |before| before.stamp.as_ms()), latest_ms: segment.stamp.as_ms() })
 }

@@ -2,7 +2,7 @@
 //!
 //! It is derived from the event, so new kinds of events have one without code here. Hashes, keys and ciphertext are left out.
 
-use crate::api::policy_rules::show_rule;
+use crate::api::policy_rules::rule_to_proto;
 use node_domain::areas::AreaEvent;
 use node_domain::areas::administration::{AdminChange, AdminRequest, PolicyEdit};
 use node_domain::areas::changes::{Change, ChangesEvent};
@@ -27,7 +27,7 @@ const TIMES: [&str; 7] = ["begins", "created", "ends", "expires", "expires_lates
 const ID_BYTES: [usize; 2] = [12, 16];
 
 /// Empty for a read or a refusal, and for an event that this release cannot decode.
-pub(super) fn of(leaf: &Leaf<'_>) -> String {
+pub(super) fn to_json(leaf: &Leaf<'_>) -> String {
     if leaf.outcome != Outcome::Done || leaf.operation == Operation::SecretRead as u16 {
         return String::new();
     }
@@ -40,9 +40,9 @@ pub(super) fn of(leaf: &Leaf<'_>) -> String {
             json!({ "rules": rules.iter().map(rule).collect::<Vec<_>>(), "version": version })
         }
         Event::Area(AreaEvent::Pki(PkiEvent::Issued { certificate, .. })) => {
-            let mut shown = serde_json::to_value(certificate).unwrap_or_else(|_| json!({}));
-            shown["alternative_names"] = alternative_names(&certificate.der).into();
-            shown
+            let mut rendered = serde_json::to_value(certificate).unwrap_or_else(|_| json!({}));
+            rendered["alternative_names"] = alternative_names(&certificate.der).into();
+            rendered
         }
         _ => without_variant_names(serde_json::to_value(&event).unwrap_or_default()),
     };
@@ -57,14 +57,14 @@ pub(super) fn of(leaf: &Leaf<'_>) -> String {
             fields.insert("summary".to_owned(), proposal.change.summary().into());
         }
     }
-    let text = cleaned("", detail).filter(Value::is_object).map(|detail| detail.to_string()).unwrap_or_default();
+    let text = format_field("", detail).filter(Value::is_object).map(|detail| detail.to_string()).unwrap_or_default();
     if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
 }
 
 /// What an administrative request asks for. Its stored form is in a field `request`, which is omitted.
 fn admin_change(change: &AdminChange) -> Value {
     let request = &change.request;
-    let mut shown = json!({
+    let mut rendered = json!({
         "kind": change.kind(),
         "summary": change.summary(),
         "grantee": request.target().map(|target| target.to_string()),
@@ -72,27 +72,27 @@ fn admin_change(change: &AdminChange) -> Value {
         "ttl_ms": request.grant().map(|grant| grant.ttl_ms),
     });
     if let AdminRequest::Edit(PolicyEdit { rules: Some(rules), .. }) = request {
-        shown["rules"] = rules.iter().map(rule).collect();
+        rendered["rules"] = rules.iter().map(rule).collect();
     }
-    shown
+    rendered
 }
 
 fn rule(rule: &Rule) -> Value {
-    let shown = show_rule(rule);
+    let rendered = rule_to_proto(rule);
     let mut rule = json!({
-        "environment": shown.environment,
-        "path": shown.path,
-        "capabilities": shown.capabilities,
+        "environment": rendered.environment,
+        "path": rendered.path,
+        "capabilities": rendered.capabilities,
         "conditions": serde_json::to_value(&rule.conditions).unwrap_or_default(),
     });
-    rule["effect"] = if shown.deny { "deny" } else { "allow" }.into();
+    rule["effect"] = if rendered.deny { "deny" } else { "allow" }.into();
     rule
 }
 
 fn alternative_names(der: &[u8]) -> Vec<String> {
     let Ok((_, certificate)) = x509_parser::parse_x509_certificate(der) else { return Vec::new() };
     let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
-    let shown = |name: &GeneralName<'_>| match name {
+    let render = |name: &GeneralName<'_>| match name {
         GeneralName::DNSName(text) | GeneralName::RFC822Name(text) | GeneralName::URI(text) => (*text).to_owned(),
         GeneralName::IPAddress(bytes) => {
             let v4 = <[u8; 4]>::try_from(*bytes).map(std::net::IpAddr::from);
@@ -101,7 +101,7 @@ fn alternative_names(der: &[u8]) -> Vec<String> {
         }
         other => other.to_string(),
     };
-    names.value.general_names.iter().map(shown).collect()
+    names.value.general_names.iter().map(render).collect()
 }
 
 /// The fields of an event, without the enum variants around them. The operation of the record says the same.
@@ -116,7 +116,7 @@ fn without_variant_names(mut value: Value) -> Value {
 }
 
 /// The field `name` as an auditor reads it. `None` if it is empty or not shown.
-fn cleaned(name: &str, value: Value) -> Option<Value> {
+fn format_field(name: &str, value: Value) -> Option<Value> {
     match value {
         Value::Null => None,
         Value::String(text) if text.is_empty() => None,
@@ -126,7 +126,7 @@ fn cleaned(name: &str, value: Value) -> Option<Value> {
         }
         Value::Array(items) => match as_bytes(&items).filter(|_| name != "versions") {
             Some(bytes) => ID_BYTES.contains(&bytes.len()).then(|| hex::encode(&bytes).into()),
-            None => Some(items.into_iter().filter_map(|item| cleaned("", item)).collect::<Vec<_>>())
+            None => Some(items.into_iter().filter_map(|item| format_field("", item)).collect::<Vec<_>>())
                 .filter(|items| !items.is_empty())
                 .map(Value::from),
         },
@@ -135,9 +135,9 @@ fn cleaned(name: &str, value: Value) -> Option<Value> {
             (!fields.is_empty()).then(|| fields.into())
         }
         Value::Object(fields) => {
-            let shown = fields.into_iter().filter(|(name, value)| !is_omitted(name, value));
-            let shown = shown.filter_map(|(name, value)| cleaned(&name, value).map(|value| (name, value)));
-            Some(shown.collect::<Map<_, _>>()).filter(|fields| !fields.is_empty()).map(Value::from)
+            let visible = fields.into_iter().filter(|(name, value)| !is_omitted(name, value));
+            let visible = visible.filter_map(|(name, value)| format_field(&name, value).map(|value| (name, value)));
+            Some(visible.collect::<Map<_, _>>()).filter(|fields| !fields.is_empty()).map(Value::from)
         }
         other => Some(other),
     }

@@ -1,7 +1,7 @@
 //! The journal as audit streams send it: one JSON object for each record.
 
-use super::reader::Reading;
-use super::shown;
+use super::reader::RecordReader;
+use super::to_proto;
 use crate::request::ServiceContext;
 use node_core::status::Refused;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// Reads records in order, from this node's disk or from the archive.
 pub struct Feed {
-    reading: Reading,
+    reader: RecordReader,
 }
 
 /// One record.
@@ -40,27 +40,27 @@ impl FeedRecord {
 
 impl Feed {
     pub fn new(services: Arc<ServiceContext>) -> Feed {
-        Feed { reading: Reading::new(services) }
+        Feed { reader: RecordReader::new(services) }
     }
 
     /// One batch that starts with record `from`. It is empty at the end of the journal.
     pub async fn read(&mut self, from: u64, cluster: [u8; 16]) -> Result<Vec<FeedRecord>, Refused> {
-        let records = self.reading.read(from, BATCH_RECORDS).await?;
+        let records = self.reader.read(from, BATCH_RECORDS).await?;
         let convert = move || {
             let (cluster, mut bytes) = (hex::encode(&cluster), 0);
-            let has_room = |record: &&StoredRecord| {
+            let is_under_limit = |record: &&StoredRecord| {
                 let before = bytes;
                 bytes += record.leaf.len();
                 before < BATCH_BYTES
             };
-            records.iter().take(BATCH_RECORDS).take_while(has_room).map(|record| converted(record, &cluster)).collect()
+            records.iter().take(BATCH_RECORDS).take_while(is_under_limit).map(|record| to_feed_record(record, &cluster)).collect()
         };
         raft::offload(convert).await.map_err(|error| Refused::fault("read the journal", &error))?
     }
 }
 
-fn converted(stored: &StoredRecord, cluster: &str) -> Result<FeedRecord, Refused> {
-    let record = shown(&stored.leaf)?;
+fn to_feed_record(stored: &StoredRecord, cluster: &str) -> Result<FeedRecord, Refused> {
+    let record = to_proto(&stored.leaf)?;
     let time = i64::try_from(record.stamp_ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     let mut document = json!({
         "cluster": cluster,

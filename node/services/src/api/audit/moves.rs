@@ -1,19 +1,19 @@
 //! Finds the moves that hide records from a question about a path. A record names the path that its secret had at the time.
 
-use super::coverage::{Reach, add_gap, gap, utc};
-use super::offloaded;
-use super::reader::unreached;
+use super::coverage::{SearchDepth, add_gap, format_utc, gap};
+use super::offload_read;
+use super::reader::archive_error;
 use crate::api::watch::READ_RECORDS;
 use crate::request::{Reply, ServiceContext};
 use bytes::Bytes;
-use node_core::archive::PastSearch;
+use node_core::archive::ArchiveSearch;
 use node_core::status::Refused;
 use node_domain::Event;
 use node_domain::operation::Operation;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
-use storage::journal_index::{Page, Search, Subject, Wanted};
+use storage::journal_index::{Page, RecordFilter, Search, Subject};
 
 /// Most moves that one answer names.
 const LISTED_MAX: usize = 10;
@@ -27,22 +27,27 @@ pub(super) struct Scope {
 }
 
 /// Adds the moves into and out of the scope to the coverage.
-pub(super) async fn add(services: &ServiceContext, coverage: &mut v1::Coverage, scope: Scope, reach: Reach) -> Reply<()> {
-    let wanted = Wanted {
+pub(super) async fn add_gaps(
+    services: &ServiceContext,
+    coverage: &mut v1::Coverage,
+    scope: Scope,
+    depth: SearchDepth,
+) -> Reply<()> {
+    let filter = RecordFilter {
         environment: scope.environment.clone(),
         operation: Some(Operation::SecretMove as u16),
         outcome: Some(Outcome::Done),
-        ..Wanted::default()
+        ..RecordFilter::default()
     };
     let stamps_us = coverage.from_ms.saturating_mul(1000)..(coverage.to_ms + 1) * 1000;
-    let (index, view, on_disk, from_us) = (services.index.clone(), services.view(), wanted.clone(), stamps_us.start);
+    let (index, view, on_disk, from_us) = (services.index.clone(), services.view(), filter.clone(), stamps_us.start);
     // A move after the period matters too: during the period, the secret still had its former path.
     let end = view.state.revision().0 + 1;
     let mut search =
-        offloaded(move || index.first_since(from_us).map(|start| Search::new(index, on_disk, start..end, false))).await?;
+        offload_read(move || index.first_since(from_us).map(|start| Search::new(index, on_disk, start..end, false))).await?;
     loop {
         let page;
-        (search, page) = offloaded(move || search.next_page(READ_RECORDS).map(|page| (search, page))).await?;
+        (search, page) = offload_read(move || search.next_page(READ_RECORDS).map(|page| (search, page))).await?;
         let Some(page) = page else { break };
         if let Page::Found(records) = page
             && !scope.add_all(coverage, &records)?
@@ -50,17 +55,17 @@ pub(super) async fn add(services: &ServiceContext, coverage: &mut v1::Coverage, 
             return Ok(());
         }
     }
-    let (view, archived) = (services.view(), services.archive.first_seq()..search.held_from());
-    if reach == Reach::Disk || archived.is_empty() {
+    let (view, archived) = (services.view(), services.archive.first_seq()..search.retained_from());
+    if depth == SearchDepth::Disk || archived.is_empty() {
         return Ok(());
     }
     // The archive has no index, so a question about one day must not read all later years.
     let archive = &view.state.areas().archive;
-    if archive.holding(archive.newest()).is_some_and(|segment| segment.stamp.0 >= stamps_us.end) {
+    if archive.segment_of(archive.newest()).is_some_and(|segment| segment.stamp.0 >= stamps_us.end) {
         coverage.notes.push("archived records after the period were not searched for moves to this path".to_owned());
     }
-    let mut search = PastSearch::new(services.archive.clone(), vec![wanted], (archived, stamps_us), false);
-    while let Some(records) = search.next(READ_RECORDS).await.map_err(|why| unreached(&why))? {
+    let mut search = ArchiveSearch::new(services.archive.clone(), vec![filter], (archived, stamps_us), false);
+    while let Some(records) = search.next(READ_RECORDS).await.map_err(|why| archive_error(&why))? {
         if !scope.add_all(coverage, &records)? {
             break;
         }
@@ -76,25 +81,25 @@ impl Scope {
             let event: Event =
                 codec::decode(Kind::Event, leaf.detail).map_err(|error| Refused::fault("read the journal", &error))?;
             let (Event::SecretMoved { from, to, .. } | Event::SecretRenamed { from, to, .. }) = event else { continue };
-            let (has_arrived, at_ms, id) = (self.contains(to.as_str()), leaf.stamp_us / 1000, leaf.secret);
-            if has_arrived == self.contains(from.as_str()) {
+            let (is_moved_in, at_ms, id) = (self.contains(to.as_str()), leaf.stamp_us / 1000, leaf.secret);
+            if is_moved_in == self.contains(from.as_str()) {
                 continue;
             }
-            let (at, search) = (utc(at_ms), format!("`holdfast audit query --secret-id {id}` finds them"));
+            let (at, search) = (format_utc(at_ms), format!("`holdfast audit query --secret-id {id}` finds them"));
             let (times, text) = match self.followed {
                 Some(followed) if followed == id => {
-                    if has_arrived && coverage.notes.is_empty() {
+                    if is_moved_in && coverage.notes.is_empty() {
                         let note =
                             format!("the secret was moved here at {at}: reads at its former path are included, refusals are not");
                         coverage.notes.push(note);
                     }
                     continue;
                 }
-                Some(_) if !has_arrived => (
+                Some(_) if !is_moved_in => (
                     (0, at_ms),
                     format!("another secret had this path until it was moved at {at}, and its reads are not included; {search}"),
                 ),
-                None if has_arrived => (
+                None if is_moved_in => (
                     (0, at_ms),
                     format!("{to} was moved from {from} at {at}, and its earlier records are not included; {search}"),
                 ),
@@ -116,8 +121,8 @@ impl Scope {
 
     fn contains(&self, path: &str) -> bool {
         match &self.subject {
-            Subject::Is(subject) => path == subject,
-            Subject::Begins(start) => path.starts_with(start.as_str()),
+            Subject::Exact(subject) => path == subject,
+            Subject::Prefix(start) => path.starts_with(start.as_str()),
         }
     }
 }

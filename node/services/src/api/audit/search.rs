@@ -1,16 +1,16 @@
 //! `Audit.Query` and `Audit.Search`: the records that match, from this node's disk and from the backup store.
 
-use super::coverage::{self, Reach};
-use super::filter::{Filter, subject};
+use super::coverage::{self, SearchDepth};
+use super::filter::{Filter, parse_subject};
 use super::moves::{self, Scope};
-use super::reader::unreached;
-use super::{AuditService, Records, check_answer_allowed, offloaded, shown_with_name, stream};
+use super::reader::archive_error;
+use super::{AuditService, Records, check_response_allowed, offload_read, spawn_stream, to_proto_with_name};
 use crate::api::people;
 use crate::api::watch::READ_RECORDS;
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext};
 use bytes::Bytes;
-use node_core::archive::{PastSearch, UnrestoredSearch};
+use node_core::archive::{ArchiveSearch, UnrestoredSearch};
 use node_domain::Rejection;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -26,38 +26,38 @@ const UNKNOWN_ACTOR: &str = "unknown-actor";
 impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
         let (request, _, filter) = self.admit_search(call).await?;
-        Ok(stream(|sender| async move {
-            let (left, wrap) = (filter.limit, std::convert::identity);
-            Answer { request, left, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
+        Ok(spawn_stream(|sender| async move {
+            let (remaining, wrap) = (filter.limit, std::convert::identity);
+            ResultSender { request, remaining, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
         }))
     }
 
     pub(super) async fn search(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditSearchEvent>> {
-        let (mut request, asked, filter) = self.admit_search(call).await?;
+        let (mut request, query, filter) = self.admit_search(call).await?;
         let actor_gaps = std::mem::take(&mut request.actor_gaps);
-        Ok(stream(|sender| async move {
+        Ok(spawn_stream(|sender| async move {
             let (services, limit) = (request.services.clone(), filter.limit);
             // First, because records that are fetched during the search may not be in its answer.
-            let mut covered = coverage::of_query(&services, &asked, request.head).await?;
-            actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+            let mut coverage = coverage::for_query(&services, &query, request.head).await?;
+            actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut coverage, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
-            let mut answer = Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
-            answer.send_all(filter).await?;
-            if let Some(next) = &answer.omitted {
-                coverage::add_gap(&mut covered, coverage::of_limit(limit, next, asked.oldest_first));
+            let mut output = ResultSender { request, remaining: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
+            output.send_all(filter).await?;
+            if let Some(next) = &output.omitted {
+                coverage::add_gap(&mut coverage, coverage::limit_gap(limit, next, query.oldest_first));
             }
-            if let Some(subject) = subject(&asked.subject).filter(|_| !asked.unrestored && !answer.sender.is_closed()) {
-                let environment = Some(asked.environment).filter(|name| !name.is_empty());
+            if let Some(subject) = parse_subject(&query.subject).filter(|_| !query.unrestored && !output.sender.is_closed()) {
+                let environment = Some(query.environment).filter(|name| !name.is_empty());
                 // A search that stopped early may not have needed the backup store.
-                let reach = if answer.omitted.is_some() { Reach::Disk } else { Reach::Archive };
-                moves::add(&services, &mut covered, Scope { environment, subject, followed: None }, reach).await?;
+                let depth = if output.omitted.is_some() { SearchDepth::Disk } else { SearchDepth::Archive };
+                moves::add_gaps(&services, &mut coverage, Scope { environment, subject, followed: None }, depth).await?;
             }
-            let _ = answer.sender.send(Ok(v1::AuditSearchEvent { record: None, coverage: Some(covered) })).await;
+            let _ = output.sender.send(Ok(v1::AuditSearchEvent { record: None, coverage: Some(coverage) })).await;
             Ok(())
         }))
     }
 
-    async fn admit_search(&self, call: Call<v1::QueryRequest>) -> Reply<(Request, v1::QueryRequest, Filter)> {
+    async fn admit_search(&self, call: Call<v1::QueryRequest>) -> Reply<(AuthorizedSearch, v1::QueryRequest, Filter)> {
         let (caller, message) = self.0.receive(call, Operation::AuditQuery);
         let open = self.0.streams.open(&self.0.view(), &caller);
         let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
@@ -65,7 +65,7 @@ impl AuditService {
         let (mut filter, mut actor_gaps) = (Filter::parse(message.clone())?, Vec::new());
         if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
             let state = &done.view.state;
-            match people::logins(&self.0, &caller, state, &message.actor, Reach::Archive).await {
+            match people::resolve_logins(&self.0, &caller, state, &message.actor, SearchDepth::Archive).await {
                 // The restored cluster knows nothing of those who came after its restore point.
                 Err(Rejection::NotFound { .. }) if message.unrestored => {}
                 // Released programs search for actors that may have no record, and expect an empty list.
@@ -83,12 +83,12 @@ impl AuditService {
                 }
             }
         }
-        Ok((Request { services: self.0.clone(), caller, head: done.index, actor_gaps, _open: open? }, message, filter))
+        Ok((AuthorizedSearch { services: self.0.clone(), caller, head: done.index, actor_gaps, _open: open? }, message, filter))
     }
 }
 
 /// A search that is allowed and recorded.
-struct Request {
+struct AuthorizedSearch {
     services: Arc<ServiceContext>,
     caller: Caller,
     /// Its own record, the last one that it searches.
@@ -99,10 +99,10 @@ struct Request {
 }
 
 /// The answer to a search on its way out.
-struct Answer<T> {
-    request: Request,
+struct ResultSender<T> {
+    request: AuthorizedSearch,
     /// How many more records it may have.
-    left: usize,
+    remaining: usize,
     /// Whether to look for one more record than is sent.
     looks_ahead: bool,
     /// That record.
@@ -111,51 +111,51 @@ struct Answer<T> {
     wrap: fn(v1::AuditRecord) -> T,
 }
 
-impl<T> Answer<T> {
+impl<T> ResultSender<T> {
     async fn send_all(&mut self, filter: Filter) -> Reply<()> {
         let (index, archive) = (self.request.services.index.clone(), self.request.services.archive.clone());
         let (head, is_oldest_first) = (self.request.head, filter.is_oldest_first());
-        if filter.is_of_unrestored() {
+        if filter.is_unrestored() {
             let search = UnrestoredSearch::new(archive, Box::new(move |leaf| filter.matches(leaf)), is_oldest_first).await;
-            return self.send_unrestored(search.map_err(|why| unreached(&why))?).await;
+            return self.send_unrestored(search.map_err(|why| archive_error(&why))?).await;
         }
-        let (mut search, mut past) = offloaded(move || filter.search(index, archive, head)).await?;
+        let (mut search, mut archived) = offload_read(move || filter.search(index, archive, head)).await?;
         loop {
             if is_oldest_first {
-                self.send_archived(&mut past).await?;
+                self.send_archived(&mut archived).await?;
             }
-            let Some(most) = self.wanted()? else { return Ok(()) };
+            let Some(limit) = self.next_page_size()? else { return Ok(()) };
             let page;
-            (search, page) = offloaded(move || search.next_page(most).map(|page| (search, page))).await?;
+            (search, page) = offload_read(move || search.next_page(limit).map(|page| (search, page))).await?;
             match page {
                 Some(Page::Found(records)) => self.send(&records, false).await?,
-                Some(Page::Removed(records)) => past.extend(records),
-                None => return self.send_archived(&mut past).await,
+                Some(Page::Removed(records)) => archived.extend(records),
+                None => return self.send_archived(&mut archived).await,
             }
         }
     }
 
     /// How many records are wanted next. `None` if the answer is full, or the caller has gone.
-    fn wanted(&self) -> Reply<Option<usize>> {
-        let wanted = self.left + usize::from(self.looks_ahead && self.omitted.is_none());
+    fn next_page_size(&self) -> Reply<Option<usize>> {
+        let wanted = self.remaining + usize::from(self.looks_ahead && self.omitted.is_none());
         if wanted == 0 || self.sender.is_closed() {
             return Ok(None);
         }
-        check_answer_allowed(&self.request.services, &self.request.caller)?;
+        check_response_allowed(&self.request.services, &self.request.caller)?;
         Ok(Some(wanted.min(READ_RECORDS)))
     }
 
-    async fn send_archived(&mut self, search: &mut PastSearch) -> Reply<()> {
-        while let Some(most) = self.wanted()? {
-            let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
+    async fn send_archived(&mut self, search: &mut ArchiveSearch) -> Reply<()> {
+        while let Some(limit) = self.next_page_size()? {
+            let Some(records) = search.next(limit).await.map_err(|why| archive_error(&why))? else { break };
             self.send(&records, true).await?;
         }
         Ok(())
     }
 
     async fn send_unrestored(&mut self, mut search: UnrestoredSearch) -> Reply<()> {
-        while let Some(most) = self.wanted()? {
-            let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
+        while let Some(limit) = self.next_page_size()? {
+            let Some(records) = search.next(limit).await.map_err(|why| archive_error(&why))? else { break };
             self.send(&records, false).await?;
         }
         Ok(())
@@ -163,12 +163,12 @@ impl<T> Answer<T> {
 
     async fn send(&mut self, records: &[(u64, Bytes)], archived: bool) -> Reply<()> {
         for (_, leaf) in records {
-            let record = v1::AuditRecord { archived, ..shown_with_name(&self.request.services, leaf)? };
-            if self.left == 0 {
+            let record = v1::AuditRecord { archived, ..to_proto_with_name(&self.request.services, leaf)? };
+            if self.remaining == 0 {
                 self.omitted = Some(record);
                 break;
             }
-            self.left -= 1;
+            self.remaining -= 1;
             if self.sender.send(Ok((self.wrap)(record))).await.is_err() {
                 break;
             }

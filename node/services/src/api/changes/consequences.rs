@@ -3,17 +3,17 @@
 use super::rules;
 use node_domain::areas::changes::{Change, ChangeItem, ChangeRule, Exception, Step};
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use node_domain::{State, quantity};
 use std::collections::BTreeMap;
 
-pub(super) fn of(state: &State, asking: Option<&Asking<'_>>, change: &Change) -> Vec<String> {
+pub(super) fn describe(state: &State, access: Option<&AccessContext<'_>>, change: &Change) -> Vec<String> {
     match change {
-        Change::Secrets { environment, items } => of_secrets(environment, items),
-        Change::Admin(change) => state.admin_consequences_for(asking, change),
+        Change::Secrets { environment, items } => describe_secrets(environment, items),
+        Change::Admin(change) => state.admin_consequences_for(access, change),
         Change::Rule { before, after } => {
-            let mut sentences = of_rule(state, before, after.as_ref());
-            if let Some(covered) = asking.and_then(|asking| rules::coverage(state, asking, before)) {
+            let mut sentences = describe_rule(state, before, after.as_ref());
+            if let Some(covered) = access.and_then(|access| rules::coverage(state, access, before)) {
                 let bound = if covered.truncated { "at least " } else { "" };
                 let secrets = quantity::count(covered.secrets as usize, "secret", "secrets");
                 sentences.push(format!("The rule covers {bound}{secrets} that you can see."));
@@ -24,7 +24,7 @@ pub(super) fn of(state: &State, asking: Option<&Asking<'_>>, change: &Change) ->
 }
 
 /// One sentence for each kind of step.
-fn of_secrets(environment: &EnvironmentName, items: &[ChangeItem]) -> Vec<String> {
+fn describe_secrets(environment: &EnvironmentName, items: &[ChangeItem]) -> Vec<String> {
     let mut by_effect: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for item in items {
         let effect = match item.step {
@@ -46,10 +46,10 @@ fn of_secrets(environment: &EnvironmentName, items: &[ChangeItem]) -> Vec<String
     by_effect.into_iter().map(sentence).collect()
 }
 
-fn of_rule(state: &State, before: &ChangeRule, after: Option<&ChangeRule>) -> Vec<String> {
-    let place = before.place();
+fn describe_rule(state: &State, before: &ChangeRule, after: Option<&ChangeRule>) -> Vec<String> {
+    let scope = before.location();
     let Some(after) = after else {
-        return vec![format!("Changes in {place} no longer need approval, unless another rule covers them.")];
+        return vec![format!("Changes in {scope} no longer need approval, unless another rule covers them.")];
     };
     let name = |exception: &Exception| match exception {
         Exception::Principal(principal) => state.label(principal),
@@ -58,13 +58,13 @@ fn of_rule(state: &State, before: &ChangeRule, after: Option<&ChangeRule>) -> Ve
     let mut sentences = Vec::new();
     if after.approvals != before.approvals {
         let approvals = quantity::count(after.approvals as usize, "approval", "approvals");
-        sentences.push(format!("Changes in {place} need {approvals} instead of {}.", before.approvals));
+        sentences.push(format!("Changes in {scope} need {approvals} instead of {}.", before.approvals));
     }
     for added in after.exceptions.difference(&before.exceptions) {
-        sentences.push(format!("{} is permanently exempt from the approval rule of {place}.", name(added)));
+        sentences.push(format!("{} is permanently exempt from the approval rule of {scope}.", name(added)));
     }
     for removed in before.exceptions.difference(&after.exceptions) {
-        sentences.push(format!("{} is no longer exempt from the approval rule of {place}.", name(removed)));
+        sentences.push(format!("{} is no longer exempt from the approval rule of {scope}.", name(removed)));
     }
     sentences
 }

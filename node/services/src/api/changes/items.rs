@@ -2,10 +2,10 @@
 
 use crate::api::convert;
 use crate::api::promotions::compare::difference;
-use crate::api::write::{Holding, kind_of, sealing};
+use crate::api::write::{WriteTarget, crypto_rejection, secret_type};
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::View;
-use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, Prepared, Reviewed, Step};
+use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, PreparedItem, ReviewedState, Step};
 use node_domain::command::Expectation;
 use node_domain::decide::Purpose;
 use node_domain::guard::{Difference, DifferenceKind};
@@ -22,7 +22,7 @@ pub(super) async fn parse(
     services: &ServiceContext,
     caller: &Caller,
     message: &v1::ProposeChangeRequest,
-) -> Result<(Change, Vec<Prepared>), Rejection> {
+) -> Result<(Change, Vec<PreparedItem>), Rejection> {
     convert::check_count("items", message.items.len(), limits::TRANSACTION_ITEMS_MAX)?;
     let (environment, _) = services.environment(caller, &message.environment).await?;
     // It is taken before any value is read: if a secret changes meanwhile, the leader finds the proposal stale.
@@ -30,7 +30,7 @@ pub(super) async fn parse(
     let preparer = Preparer { services, caller, view: &view, environment: &environment };
     let (mut items, mut all, mut bytes) = (Vec::new(), Vec::new(), 0);
     for proposed in &message.items {
-        let (item, prepared) = preparer.proposed(proposed).await?;
+        let (item, prepared) = preparer.prepare_item(proposed).await?;
         bytes += prepared.sealed.as_ref().map_or(0, Sealed::payload_bytes);
         convert::check_count("bytes of values", bytes, limits::TRANSACTION_BYTES_MAX)?;
         items.push(item);
@@ -41,17 +41,17 @@ pub(super) async fn parse(
 
 /// Nothing is decrypted for a request that the caller cannot apply. The leader says why.
 pub(super) async fn apply_command(services: &ServiceContext, caller: &Caller, id: u64) -> Result<Command, Rejection> {
-    services.check_known(caller).await?;
+    services.check_authenticated(caller).await?;
     let view = services.catch_up(caller).await;
-    let (changes, asking) = (&view.state.areas().changes, caller.asking(&view, caller.token(&view)?));
-    let ready = changes.request(id).filter(|request| view.state.may_apply_change(&asking, request));
+    let (changes, access) = (&view.state.areas().changes, caller.access(&view, caller.token(&view)?));
+    let ready = changes.request(id).filter(|request| view.state.may_apply_change(&access, request));
     let mut prepared = Vec::new();
     if let Some(Change::Secrets { environment, items }) = ready.map(|request| &request.change) {
         let preparer = Preparer { services, caller, view: &view, environment };
-        for (at, item) in (0_u32..).zip(items) {
-            prepared.push(match changes.value(id, at) {
-                Some(pending) => preparer.checked_again(item, pending)?,
-                None => preparer.stored(&item.path, &item.step).await?,
+        for (index, item) in (0_u32..).zip(items) {
+            prepared.push(match changes.value(id, index) {
+                Some(pending) => preparer.revalidate(item, pending)?,
+                None => preparer.prepare_stored(&item.path, &item.step).await?,
             });
         }
     }
@@ -66,10 +66,10 @@ struct Preparer<'a> {
 }
 
 impl Preparer<'_> {
-    async fn proposed(&self, item: &v1::ProposedItem) -> Result<(ChangeItem, Prepared), Rejection> {
+    async fn prepare_item(&self, item: &v1::ProposedItem) -> Result<(ChangeItem, PreparedItem), Rejection> {
         let path = convert::path(&item.path)?;
         let change = item.change.as_ref().ok_or_else(|| Rejection::invalid(format!("the item for {path} names no change")))?;
-        let (step, environment) = (step(change)?, self.environment.to_string());
+        let (step, environment) = (parse_step(change)?, self.environment.to_string());
         let mut prepared = match change.clone() {
             Proposed::Put(v1::TransactPut { value, metadata }) => {
                 let put = v1::PutRequest { environment, path: item.path.clone(), value, metadata, expect: None };
@@ -79,7 +79,7 @@ impl Preparer<'_> {
                 let patch = v1::PatchRequest { environment, path: item.path.clone(), set, remove, expect: None };
                 prepared_from(self.services.parse_patch(self.caller, &patch).await?)
             }
-            _ => self.stored(&path, &step).await?,
+            _ => self.prepare_stored(&path, &step).await?,
         };
         let default = matches!(step, Step::Copy { .. }).then_some(Expectation::Absent);
         prepared.expect = convert::expectation(item.expect.as_ref())?.or(default);
@@ -88,13 +88,13 @@ impl Preparer<'_> {
             None => None,
         };
         let secrets = &self.view.state.environment(self.environment)?.secrets;
-        let current = |path: &SecretPath| secrets.get(path).map(|secret| Reviewed::of(secret));
+        let current = |path: &SecretPath| secrets.get(path).map(|secret| ReviewedState::from_secret(secret));
         let (reviewed, other_reviewed) = (current(&path), step.other_path().and_then(current));
         Ok((ChangeItem { path, step, reviewed, other_reviewed, difference }, prepared))
     }
 
     /// What a step needs from the versions that exist.
-    async fn stored(&self, path: &SecretPath, step: &Step) -> Result<Prepared, Rejection> {
+    async fn prepare_stored(&self, path: &SecretPath, step: &Step) -> Result<PreparedItem, Rejection> {
         let (services, caller, environment, path) = (self.services, self.caller, self.environment.to_string(), path.to_string());
         Ok(prepared_from(match step {
             Step::Rollback { to } => {
@@ -110,23 +110,25 @@ impl Preparer<'_> {
                     .parse_move(caller, &v1::CopyRequest { environment, from: path, to: to.to_string(), expect: None })
                     .await?
             }
-            Step::Metadata(about) => {
-                let metadata = Some(v1::Metadata { r#type: about.kind.map(|kind| kind.word().to_owned()), ..Default::default() });
+            Step::Metadata(patch) => {
+                let metadata = Some(v1::Metadata { r#type: patch.kind.map(|kind| kind.word().to_owned()), ..Default::default() });
                 services.parse_set_metadata(caller, &v1::SetMetadataRequest { environment, path, metadata }).await?
             }
-            Step::Put(_) | Step::Patch | Step::Delete(_) | Step::Undelete(_) | Step::Destroy(_) => return Ok(Prepared::default()),
+            Step::Put(_) | Step::Patch | Step::Delete(_) | Step::Undelete(_) | Step::Destroy(_) => {
+                return Ok(PreparedItem::default());
+            }
         }))
     }
 
     /// Value rules may have changed since the proposal. The leader has the ciphertext itself.
-    fn checked_again(&self, item: &ChangeItem, pending: &Sealed) -> Result<Prepared, Rejection> {
+    fn revalidate(&self, item: &ChangeItem, pending: &Sealed) -> Result<PreparedItem, Rejection> {
         let (environment, path) = (self.environment, &item.path);
-        let new_kind = if let Step::Put(about) = &item.step { about.kind } else { None };
-        let kind = new_kind.unwrap_or_else(|| kind_of(self.view, environment, path));
-        let holding = Holding { environment, path, kind, structured: pending.seal.structured };
-        let checked = self.services.held(self.view, &holding, self.decrypt(pending)?.expose());
+        let new_kind = if let Step::Put(patch) = &item.step { patch.kind } else { None };
+        let kind = new_kind.unwrap_or_else(|| secret_type(self.view, environment, path));
+        let target = WriteTarget { environment, path, kind, structured: pending.seal.structured };
+        let checked = self.services.check_rules(self.view, &target, self.decrypt(pending)?.expose());
         let sealed = Sealed { seal: pending.seal.clone(), payload: None, reuse: Default::default(), checked };
-        Ok(Prepared { sealed: Some(sealed), ..Prepared::default() })
+        Ok(PreparedItem { sealed: Some(sealed), ..PreparedItem::default() })
     }
 
     /// The masked diff. The current value is decrypted only for a caller who may read it.
@@ -136,11 +138,12 @@ impl Preparer<'_> {
         let Some((id, old)) = secret.and_then(|secret| Some((secret.id, secret.live()?))) else {
             return Ok(Difference { from_bytes: new.seal.size_bytes, ..Difference::default() });
         };
-        let asking = self.caller.asking(view, self.caller.token(view)?);
-        if view.state.authorize(&asking, Capability::Read, Some(environment), path.as_str()).is_err() {
+        let access = self.caller.access(view, self.caller.token(view)?);
+        if view.state.authorize(&access, Capability::Read, Some(environment), path.as_str()).is_err() {
             return Ok(Difference { kind: DifferenceKind::Changed, ..Difference::default() });
         }
-        let (_, old_value) = self.services.opened(view, environment, id, old, Purpose::Comparison.clearance(&old.seal)).await?;
+        let (_, old_value) =
+            self.services.decrypt_version(view, environment, id, old, Purpose::Comparison.clearance(&old.seal)).await?;
         Ok(difference((&new.seal, &self.decrypt(new)?), (&old.seal, &old_value)))
     }
 
@@ -148,36 +151,41 @@ impl Preparer<'_> {
         let payload = sealed.payload.as_ref().ok_or_else(|| Rejection::NodeFault("a pending value is missing".into()))?;
         // A value that was encrypted just now can have a newer key than the view.
         let newest = self.services.view();
-        let own = &self.view.state.environment(self.environment)?.about;
-        let about =
-            if sealed.seal.key_version > own.newest_key() { &newest.state.environment(self.environment)?.about } else { own };
-        self.services.sealing.open(about, Purpose::Comparison.clearance(&sealed.seal), payload).map_err(sealing)
+        let viewed = &self.view.state.environment(self.environment)?.metadata;
+        let env = if sealed.seal.key_version > viewed.newest_key() {
+            &newest.state.environment(self.environment)?.metadata
+        } else {
+            viewed
+        };
+        self.services.barrier.open(env, Purpose::Comparison.clearance(&sealed.seal), payload).map_err(crypto_rejection)
     }
 }
 
-fn step(change: &Proposed) -> Result<Step, Rejection> {
+fn parse_step(change: &Proposed) -> Result<Step, Rejection> {
     let selection = |chosen: &v1::ProposedVersions| {
         convert::selection(&v1::VersionsRequest { versions: chosen.versions.clone(), all: chosen.all, ..Default::default() })
     };
     Ok(match change {
-        Proposed::Put(put) => Step::Put(convert::about_change(put.metadata.as_ref())?),
+        Proposed::Put(put) => Step::Put(convert::metadata_patch(put.metadata.as_ref())?),
         Proposed::Patch(_) => Step::Patch,
         Proposed::RollbackTo(to) => Step::Rollback { to: *to },
         Proposed::CopyFrom(from) => Step::Copy { from: convert::path(from)? },
         Proposed::Delete(chosen) => Step::Delete(selection(chosen)?),
         Proposed::Undelete(chosen) => Step::Undelete(selection(chosen)?),
         Proposed::Destroy(chosen) => Step::Destroy(selection(chosen)?),
-        Proposed::Metadata(metadata) => Step::Metadata(convert::about_change(Some(metadata))?),
+        Proposed::Metadata(metadata) => Step::Metadata(convert::metadata_patch(Some(metadata))?),
         Proposed::MoveTo(to) => Step::Move { to: convert::path(to)? },
     })
 }
 
-fn prepared_from(command: Command) -> Prepared {
+fn prepared_from(command: Command) -> PreparedItem {
     match command {
         Command::Put { sealed, .. } | Command::Rollback { sealed, .. } | Command::Copy { sealed, .. } => {
-            Prepared { sealed: Some(sealed), ..Prepared::default() }
+            PreparedItem { sealed: Some(sealed), ..PreparedItem::default() }
         }
-        Command::Move { held, .. } | Command::SetMetadata { held, .. } => Prepared { held, ..Prepared::default() },
-        _ => Prepared::default(),
+        Command::Move { held: checks, .. } | Command::SetMetadata { held: checks, .. } => {
+            PreparedItem { held: checks, ..PreparedItem::default() }
+        }
+        _ => PreparedItem::default(),
     }
 }

@@ -13,7 +13,7 @@ pub(super) async fn parse(
     caller: &Caller,
     message: &v1::ProposeChangeRequest,
 ) -> Result<ChangesCommand, Rejection> {
-    services.check_known(caller).await?;
+    services.check_authenticated(caller).await?;
     let kinds = [!message.items.is_empty(), message.rule.is_some(), message.admin.is_some()];
     if kinds.into_iter().filter(|is_set| *is_set).count() != 1 {
         return Err(Rejection::invalid("a request must contain exactly one kind of change, such as items or a rule"));
@@ -28,13 +28,18 @@ pub(super) async fn parse(
             let own = caller.token(&view).ok().and_then(|token| view.state.own_grantee(token));
             (Change::Admin(admin_requests::parse(&admin, own.as_ref())?.into()), Vec::new())
         }
-        (Some(proposed), None) => (rule_change(&services.view().state, &message.environment, proposed)?, Vec::new()),
+        (Some(proposed), None) => (parse_rule_change(&services.view().state, &message.environment, proposed)?, Vec::new()),
         (None, None) => items::parse(services, caller, message).await?,
     };
     Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
 }
 
-pub(super) fn rule(environment: &str, folder: &str, approvals: u32, exceptions: &[String]) -> Result<ChangeRule, Rejection> {
+pub(super) fn parse_rule(
+    environment: &str,
+    folder: &str,
+    approvals: u32,
+    exceptions: &[String],
+) -> Result<ChangeRule, Rejection> {
     Ok(ChangeRule {
         environment: convert::environment(environment)?,
         folder: Folder::parse(folder)?.into(),
@@ -43,10 +48,10 @@ pub(super) fn rule(environment: &str, folder: &str, approvals: u32, exceptions: 
     })
 }
 
-fn rule_change(state: &State, environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
+fn parse_rule_change(state: &State, environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
     if proposed.remove && (proposed.approvals > 0 || !proposed.exceptions.is_empty()) {
         return Err(Rejection::invalid("to remove a rule, omit its approvals and exceptions"));
     }
-    let named = rule(environment, &proposed.folder, proposed.approvals, &proposed.exceptions)?;
-    Ok(Change::Rule { after: (!proposed.remove).then(|| rules::with_logins(state, named.clone())), before: named })
+    let parsed = parse_rule(environment, &proposed.folder, proposed.approvals, &proposed.exceptions)?;
+    Ok(Change::Rule { after: (!proposed.remove).then(|| rules::resolve_logins(state, parsed.clone())), before: parsed })
 }

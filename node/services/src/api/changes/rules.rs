@@ -3,27 +3,27 @@
 use crate::api::people;
 use node_domain::areas::changes::{ChangeRule, Exception};
 use node_domain::folder::Folder;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::{State, limits};
 use proto::v1;
 
 /// Secrets that are examined for one rule. A list can have a thousand rules.
-const SECRETS_COUNTED: usize = 1000;
+const SECRETS_SCANNED_MAX: usize = 1000;
 const PATHS_SHOWN: usize = 5;
 
 /// The secrets in the folder whose names the caller may see. `None` if they may list nothing there.
-pub(super) fn coverage(state: &State, asking: &Asking<'_>, rule: &ChangeRule) -> Option<v1::RuleCoverage> {
-    let sees_all = is_auditor(state, asking);
-    let may_list = sees_all || state.judge_listing(asking, &rule.environment, &rule.folder).is_allowed();
-    if !may_list || state.keys().check_open(&rule.environment).is_err() {
+pub(super) fn coverage(state: &State, access: &AccessContext<'_>, rule: &ChangeRule) -> Option<v1::RuleCoverage> {
+    let sees_all = is_auditor(state, access);
+    let may_list = sees_all || state.evaluate_listing(access, &rule.environment, &rule.folder).is_allowed();
+    if !may_list || state.keys().check_unsealed(&rule.environment).is_err() {
         return None;
     }
-    let (sight, folder) = (state.sight(asking, &rule.environment), Folder::parse(&rule.folder).ok()?);
+    let (filter, folder) = (state.list_filter(access, &rule.environment), Folder::parse(&rule.folder).ok()?);
     let mut secrets = state.environment(&rule.environment).ok()?.under(&folder, "");
     let mut covered = v1::RuleCoverage::default();
-    for secret in secrets.by_ref().take(SECRETS_COUNTED) {
+    for secret in secrets.by_ref().take(SECRETS_SCANNED_MAX) {
         let is_protected = !state.areas().changes.covering(&rule.environment, &secret.path).is_empty();
-        if is_protected && (sees_all || sight.shows(secret.path.as_str())) {
+        if is_protected && (sees_all || filter.allows(secret.path.as_str())) {
             covered.secrets += 1;
             if covered.paths.len() < PATHS_SHOWN {
                 covered.paths.push(secret.path.to_string());
@@ -35,12 +35,12 @@ pub(super) fn coverage(state: &State, asking: &Asking<'_>, rule: &ChangeRule) ->
 }
 
 /// A warning if the folder has the name of a secret that no rule protects: its author probably meant that secret.
-pub(super) fn missed_secret(state: &State, asking: &Asking<'_>, rule: &ChangeRule) -> Option<String> {
+pub(super) fn missed_secret_warning(state: &State, access: &AccessContext<'_>, rule: &ChangeRule) -> Option<String> {
     let (environment, path) = (&rule.environment, rule.folder.strip_suffix('/')?);
     let secret = state.environment(environment).ok()?.secrets.get(path)?;
-    let is_shown = is_auditor(state, asking) || state.sight(asking, environment).shows(path);
+    let is_visible = is_auditor(state, access) || state.list_filter(access, environment).allows(path);
     let parent = path.rfind('/').map_or("", |at| &path[..=at]);
-    (is_shown && state.areas().changes.covering(environment, &secret.path).is_empty()).then(|| {
+    (is_visible && state.areas().changes.covering(environment, &secret.path).is_empty()).then(|| {
         format!(
             "the secret {path} is not protected, because this rule covers only what is below {path}/: run \
              `holdfast change require {environment}:{parent}`"
@@ -49,7 +49,7 @@ pub(super) fn missed_secret(state: &State, asking: &Asking<'_>, rule: &ChangeRul
 }
 
 /// Replaces new email addresses with the logins that they mean. Stored exceptions keep their meaning.
-pub(super) fn with_logins(state: &State, mut rule: ChangeRule) -> ChangeRule {
+pub(super) fn resolve_logins(state: &State, mut rule: ChangeRule) -> ChangeRule {
     let stored = state.areas().changes.rule(&rule.environment, &rule.folder);
     let new = rule.exceptions.iter().filter(|exception| stored.is_none_or(|stored| !stored.exceptions.contains(*exception)));
     let resolve = |exception: &Exception| Some((exception.clone(), people::one_login(state, email_address(exception)?).ok()?));
@@ -78,6 +78,6 @@ fn email_address(exception: &Exception) -> Option<&str> {
 }
 
 /// The audit log names every secret.
-fn is_auditor(state: &State, asking: &Asking<'_>) -> bool {
-    state.authorize(asking, Capability::Audit, None, "").is_ok()
+fn is_auditor(state: &State, access: &AccessContext<'_>) -> bool {
+    state.authorize(access, Capability::Audit, None, "").is_ok()
 }

@@ -3,14 +3,14 @@
 //! A lookup stores nothing. It returns a new TOTP secret twice: for the authenticator, and encrypted for the request that accepts the
 //! invitation. So someone who opened the link earlier does not know the secret that is enrolled.
 
-use super::{grants, identity, users, without_token};
+use super::{identity, login_command, parse_grants, users};
 use crate::api::{leavers, warnings};
 use crate::authn::totp;
-use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext, served};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use node_core::engine::barrier::{WRAP_PREFIX, new_text};
+use node_core::engine::barrier::{WRAP_PREFIX, new_credential};
 use node_core::status::Refused;
 use node_domain::identity::{
     Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal,
@@ -40,8 +40,8 @@ impl InvitationsService {
     async fn create(&self, call: Call<v1::CreateInvitationRequest>) -> Reply<v1::Invitation> {
         let is_new = call.message.grants.is_some();
         let (caller, message) = self.0.receive_change(call, if is_new { Operation::UserCreate } else { Operation::UserPassword });
-        let token = new_text(WRAP_PREFIX, self.0.sealing.entropy());
-        let hash = self.0.sealing.token_hash(&token);
+        let token = new_credential(WRAP_PREFIX, self.0.barrier.entropy());
+        let hash = self.0.barrier.token_hash(&token);
         let command = self.0.check_feature(RECOVERY_LEVEL, FEATURE).and_then(|()| self.parse(&caller, &message, hash));
         let before = self.0.view();
         let done = self.0.submit(&caller, &message, command).await?;
@@ -53,13 +53,13 @@ impl InvitationsService {
         if is_new {
             warnings::check_grants(&caller, message.grants.as_ref());
             let name = PrincipalName::parse(&message.name).map_err(Rejection::from)?;
-            let was_linked = before.state.areas().entities.login_of(&name).is_some();
+            let was_linked = before.state.areas().entities.alias_for(&name).is_some();
             for warning in
-                leavers::inherited(was_linked, &done.view.state, &name, |item| leavers::visible_to(&caller, &done, item))
+                leavers::reuse_warnings(was_linked, &done.view.state, &name, |item| leavers::is_visible_to(&caller, &done, item))
             {
                 caller.warn(warning);
             }
-            users::check_duplicates(&caller, &done, &name);
+            users::warn_of_duplicates(&caller, &done, &name);
         }
         let invited = done.view.state.identity().invitation(&hash).map(|(_, user)| user);
         if let Some(User { name, .. }) = invited.filter(|user| message.reset_totp && !user.requires_totp) {
@@ -81,8 +81,8 @@ impl InvitationsService {
 
     async fn lookup(&self, call: Call<v1::LookupInvitationRequest>) -> Reply<v1::LookupInvitationResponse> {
         let (caller, message) = self.0.receive_login(call, Operation::WrapLookup);
-        let (link, user) = self.verified(&caller, &message, &message.token).await?;
-        let factor = user.totp.is_none().then(|| totp::draw(&self.0.sealing, &user.name)).transpose();
+        let (link, user) = self.verify(&caller, &message, &message.token).await?;
+        let factor = user.totp.is_none().then(|| totp::generate(&self.0.barrier, &user.name)).transpose();
         let factor = factor.map_err(|cause| Rejection::NodeFault(format!("cannot generate a second factor: {cause}")))?;
         let (totp_uri, enrolment) =
             factor.map(|new| (new.uri.to_string(), URL_SAFE_NO_PAD.encode(&new.sealed))).unwrap_or_default();
@@ -100,13 +100,13 @@ impl InvitationsService {
     async fn accept(&self, call: Call<v1::AcceptInvitationRequest>) -> Reply<v1::AcceptInvitationResponse> {
         let (caller, message) = self.0.receive_login(call, Operation::Unwrap);
         // Hashing a password is expensive, so the link is checked first.
-        let (link, user) = self.verified(&caller, &message, &message.token).await?;
-        let recovery = if message.enrolment.is_empty() { Vec::new() } else { totp::recovery_codes(&self.0.sealing) };
-        let command = match self.acceptance(&caller, &user.name, &message, &recovery).await {
+        let (link, user) = self.verify(&caller, &message, &message.token).await?;
+        let recovery = if message.enrolment.is_empty() { Vec::new() } else { totp::recovery_codes(&self.0.barrier) };
+        let command = match self.build_acceptance(&caller, &user.name, &message, &recovery).await {
             Ok(acceptance) => LoginCommand::Invitation { hash: link.hash, acceptance: Some(Box::new(acceptance)) },
             Err(rejection) => LoginCommand::Flawed { operation: caller.operation, subject: link.about, rejection },
         };
-        self.0.submit(&caller, &message, Ok(without_token(command))).await?;
+        self.0.submit(&caller, &message, Ok(login_command(command))).await?;
         let recovery_codes = recovery.iter().map(|code| code.to_string()).collect();
         Ok(v1::AcceptInvitationResponse { user: user.name.to_string(), recovery_codes })
     }
@@ -118,48 +118,48 @@ impl InvitationsService {
             None if message.requires_totp => return Err(Rejection::invalid("requires_totp is for a new user: add grants")),
             // If the response were lost, they would have no token, no password and no link.
             None if is_own => return Err(Rejection::invalid("you cannot reset yourself: change your password instead")),
-            Some(given) => Invitee::New { grants: grants(Some(given))?, requires_totp: message.requires_totp },
+            Some(given) => Invitee::New { grants: parse_grants(Some(given))?, requires_totp: message.requires_totp },
             None => Invitee::Existing { reset_totp: message.reset_totp },
         };
         let ttl_ms = if message.ttl_ms == 0 { TTL_MS_DEFAULT } else { message.ttl_ms };
         if ttl_ms > limits::WRAP_TTL_MS_MAX {
-            let most = proto_time::duration::exact(limits::WRAP_TTL_MS_MAX);
-            return Err(Rejection::invalid(format!("an invitation can be valid for at most {most}")));
+            let max = proto_time::duration::exact(limits::WRAP_TTL_MS_MAX);
+            return Err(Rejection::invalid(format!("an invitation can be valid for at most {max}")));
         }
         let (name, placeholder) = (IdentityName::parse(&message.name)?, self.0.authn.passwords.placeholder(hash));
         Ok(identity(IdentityCommand::Invite(Box::new(Invite { name, placeholder, ttl_ms, invitee }))))
     }
 
     /// The invitation and its user, after the leader has confirmed that it is valid.
-    async fn verified(&self, caller: &Caller, asked: &(dyn Asked + Sync), token: &str) -> Reply<(Wrapped, User)> {
-        let hash = self.0.sealing.token_hash(token.trim());
+    async fn verify(&self, caller: &Caller, request: &(dyn RequestScope + Sync), token: &str) -> Reply<(Wrapped, User)> {
+        let hash = self.0.barrier.token_hash(token.trim());
         let command = match self.0.check_feature(RECOVERY_LEVEL, FEATURE) {
             Ok(()) => LoginCommand::Invitation { hash, acceptance: None },
             Err(rejection) => LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection },
         };
-        let done = self.0.submit(caller, asked, Ok(without_token(command))).await?;
+        let done = self.0.submit(caller, request, Ok(login_command(command))).await?;
         let found = done.view.state.identity().invitation(&hash).map(|(link, user)| (link.clone(), user.clone()));
         found.ok_or_else(|| Refused::not_found("the invitation was revoked meanwhile"))
     }
 
-    async fn acceptance(
+    async fn build_acceptance(
         &self,
         caller: &Caller,
         name: &IdentityName,
         message: &v1::AcceptInvitationRequest,
         recovery: &[Zeroizing<String>],
     ) -> Result<Acceptance, Rejection> {
-        let sealing = &self.0.sealing;
+        let barrier = &self.0.barrier;
         let totp = if message.enrolment.is_empty() && message.code.is_empty() {
             None
         } else {
             let invalid = || Rejection::invalid("enrolment must be the value that a lookup returned for this user");
             let sealed = Bytes::from(URL_SAFE_NO_PAD.decode(&message.enrolment).map_err(|_| invalid())?);
             let steps =
-                totp::fitting_steps(sealing, name, &sealed, &message.code, self.0.authn.clock.now()).map_err(|_| invalid())?;
-            Some(Enrolment { sealed, recovery: recovery.iter().map(|code| totp::recovery_hash(sealing, code)).collect(), steps })
+                totp::matching_steps(barrier, name, &sealed, &message.code, self.0.authn.clock.now()).map_err(|_| invalid())?;
+            Some(Enrolment { sealed, recovery: recovery.iter().map(|code| totp::recovery_hash(barrier, code)).collect(), steps })
         };
-        let password = self.0.authn.passwords.hash(name.as_str(), &message.password, sealing.entropy(), caller.waiter()).await?;
+        let password = self.0.authn.passwords.hash(name.as_str(), &message.password, barrier.entropy(), caller.waiter()).await?;
         Ok(Acceptance { password, totp })
     }
 }
@@ -168,7 +168,7 @@ impl InvitationsService {
 fn warn_of_reset(caller: &Caller, state: &State, user: &User) {
     let name = user_principal(&user.name);
     let takes_part = state.is_approver(user) || state.areas().break_glass.profiles().next().is_some();
-    if takes_part && !state.reset_by(&name, None).is_empty() {
+    if takes_part && !state.resetters(&name, None).is_empty() {
         caller.warn(format!(
             "for approvals and break-glass, {name} now counts as one person with you and with others whom you have reset. To undo that, \
              {name} accepts the invitation and runs `holdfast user confirm {name} --propose`"

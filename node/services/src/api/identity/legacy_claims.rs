@@ -9,7 +9,7 @@ use node_core::engine::View;
 use node_domain::decide::Purpose;
 use node_domain::identity::Issuer;
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::HOME;
+use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::secret::Secret;
 use prost::Message as _;
 use proto::v1;
@@ -25,30 +25,31 @@ impl ServiceContext {
     ///
     /// # Errors
     /// When nobody can say which they are.
-    pub(super) async fn as_written(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Issuer, String> {
-        let mut written = issuer.clone();
-        for role in kept_of(view, issuer) {
+    pub(super) async fn with_legacy_claims(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Issuer, String> {
+        let mut merged = issuer.clone();
+        for role in stored_roles(view, issuer) {
             let Some(version) = role.live() else { continue };
-            let opened = self.opened(view, &home()?, role.id, version, Purpose::Setting.clearance(&version.seal)).await;
-            let (_, opened) = opened.map_err(|why| format!("the bound claims of {} cannot be read: {why}", role.path))?;
-            let fields = v1::Fields::decode(opened.expose()).map_err(|_| format!("{} does not contain a role", role.path))?;
-            for (claim, wanted) in named_in(&fields)? {
-                let before = written.bound_claims.insert(claim, wanted.clone());
+            let plaintext =
+                self.decrypt_version(view, &settings_env()?, role.id, version, Purpose::Setting.clearance(&version.seal)).await;
+            let (_, plaintext) = plaintext.map_err(|why| format!("the bound claims of {} cannot be read: {why}", role.path))?;
+            let fields = v1::Fields::decode(plaintext.expose()).map_err(|_| format!("{} does not contain a role", role.path))?;
+            for (claim, wanted) in parse_string_claims(&fields)? {
+                let before = merged.bound_claims.insert(claim, wanted.clone());
                 if before.is_some_and(|before| before != wanted) {
                     return Err(format!("{} is bound to two subjects", role.path));
                 }
             }
         }
-        Ok(written)
+        Ok(merged)
     }
 }
 
-fn home() -> Result<EnvironmentName, String> {
-    EnvironmentName::parse(HOME).map_err(|bad| bad.to_string())
+fn settings_env() -> Result<EnvironmentName, String> {
+    EnvironmentName::parse(VAULT_ENV).map_err(|error| error.to_string())
 }
 
 /// What is kept of the role that is this issuer, where there may be claims in it that the issuer lacks.
-fn kept_of<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
+fn stored_roles<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
     if issuer.bound_claims.keys().any(|claim| claim != SUBJECT) {
         return Vec::new();
     }
@@ -56,14 +57,14 @@ fn kept_of<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
 }
 
 /// The claims of a role that came as a text. All others were understood when the role was written.
-fn named_in(kept: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
-    let text: Option<String> = kept.json.get("text").and_then(|json| serde_json::from_str(json).ok());
-    let said: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
-    let said = said.ok_or("the stored settings of the role cannot be parsed")?;
-    match said.get("bound_claims") {
+fn parse_string_claims(stored: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
+    let text: Option<String> = stored.json.get("text").and_then(|json| serde_json::from_str(json).ok());
+    let settings: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
+    let settings = settings.ok_or("the stored settings of the role cannot be parsed")?;
+    match settings.get("bound_claims") {
         // Releases that did not understand the text refused patterns.
-        _ if said.get("bound_claims_type").is_some_and(|kind| kind == "glob") => Ok(BTreeMap::new()),
-        Some(text @ Value::String(_)) => claims::bound(text),
+        _ if settings.get("bound_claims_type").is_some_and(|kind| kind == "glob") => Ok(BTreeMap::new()),
+        Some(text @ Value::String(_)) => claims::parse_bound(text),
         _ => Ok(BTreeMap::new()),
     }
 }
@@ -77,12 +78,12 @@ mod tests {
     fn a_role_that_was_kept_with_a_text_binds_what_it_says() {
         let kept = |claims: Value| {
             let text = json!({ "role_type": "jwt", "bound_claims": claims }).to_string();
-            named_in(&v1::Fields { json: [("text".to_owned(), Value::from(text).to_string())].into() })
+            parse_string_claims(&v1::Fields { json: [("text".to_owned(), Value::from(text).to_string())].into() })
         };
         assert_eq!(kept(json!(r#"{"project": "shop"}"#)), Ok([("project".to_owned(), "shop".to_owned())].into()));
         assert!(kept(json!("project=shop")).is_err(), "nobody is let in by what is not understood");
         assert_eq!(kept(json!({ "project": "shop" })), Ok(BTreeMap::new()), "its issuer has them, or somebody took them away");
         assert_eq!(kept(json!(null)), Ok(BTreeMap::new()));
-        assert!(named_in(&v1::Fields::default()).is_err(), "somebody has written over it");
+        assert!(parse_string_claims(&v1::Fields::default()).is_err(), "somebody has written over it");
     }
 }

@@ -11,7 +11,7 @@ mod users;
 mod wrapping;
 
 pub(crate) use invitations::InvitationsService;
-pub use login::{AwsIamLogin, LoginService, ShownCode, ShownToDirectory};
+pub use login::{AwsIamLogin, LdapRequest, LoginService, OidcLogin};
 pub(crate) use machines::MachinesService;
 pub use roles::parse_issuer;
 pub(crate) use roles::{CertRolesService, IssuersService};
@@ -19,23 +19,23 @@ pub(crate) use users::UsersService;
 pub(crate) use wrapping::{WrappingService, check_ttl};
 
 use crate::api::convert;
-use crate::request::{Asked, ServiceContext};
-use node_core::journal_index::{Whose, last_uses};
+use crate::request::{RequestScope, ServiceContext};
+use node_core::journal_index::{UsageKey, last_uses};
 use node_domain::identity::{Grants, IdentityCommand, LoginCommand};
 use node_domain::ids::Stamp;
 use node_domain::{Command, Rejection};
 use proto::v1;
 
-macro_rules! asked {
+macro_rules! audited {
     ($($message:ty $(: $subject:ident)?),* $(,)?) => {
-        $(impl Asked for $message {
+        $(impl RequestScope for $message {
             $(fn subject(&self) -> &str { &self.$subject })?
         })*
     };
 }
 
 // A login that does not parse is not quoted: people type passwords where their names belong.
-asked! {
+audited! {
     v1::LoginPasswordRequest, v1::LoginMachineRequest, v1::LoginCertificateRequest, v1::LoginJwtRequest, v1::UnwrapRequest,
     v1::CreateUserRequest: name, v1::ListUsersRequest, v1::UserRequest: name, v1::SetPasswordRequest: name,
     v1::ConfirmTotpRequest: name, v1::SetGrantsRequest: name, v1::CreateMachineRequest: name, v1::ListMachinesRequest, v1::MachineRequest: name,
@@ -44,7 +44,7 @@ asked! {
     v1::CreateInvitationRequest: name, v1::LookupInvitationRequest, v1::AcceptInvitationRequest,
 }
 
-impl Asked for v1::WrapSecretRequest {
+impl RequestScope for v1::WrapSecretRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -59,18 +59,18 @@ fn identity(command: IdentityCommand) -> Command {
 }
 
 /// When a token in each of these names was used last, in milliseconds; 0 where none was.
-pub async fn last_uses_of(door: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
+pub async fn last_used_ms(services: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
     let since = Stamp(created_ms.unwrap_or_default().saturating_mul(1000));
-    let uses = last_uses(door, principals.into_iter().map(Whose::Principal).collect(), since).await;
-    uses.into_iter().map(convert::show_end).collect()
+    let uses = last_uses(services, principals.into_iter().map(UsageKey::Principal).collect(), since).await;
+    uses.into_iter().map(convert::ms_or_zero).collect()
 }
 
-fn without_token(command: LoginCommand) -> Command {
+fn login_command(command: LoginCommand) -> Command {
     Command::Login(Box::new(command))
 }
 
 /// What a login gives, read from a request.
-pub fn grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
+pub fn parse_grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
     let grants = grants.ok_or_else(|| Rejection::invalid("grants are missing: specify the policies and the TTL of a login"))?;
     Ok(Grants {
         policies: convert::policies(&grants.policies)?,
@@ -83,7 +83,7 @@ pub fn grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
 }
 
 /// What a login gives, as requests and answers have it.
-pub fn show_grants(grants: &Grants) -> v1::Grants {
+pub fn grants_to_proto(grants: &Grants) -> v1::Grants {
     v1::Grants {
         policies: grants.policies.iter().map(ToString::to_string).collect(),
         roles: grants.roles.iter().map(ToString::to_string).collect(),

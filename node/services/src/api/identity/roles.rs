@@ -1,6 +1,6 @@
 //! The services of certificate roles and issuers: who from elsewhere may log in.
 
-use super::{grants, identity, show_grants};
+use super::{grants_to_proto, identity, parse_grants};
 use crate::api::{convert, warnings};
 use crate::authn::key_sets;
 use crate::request::{Call, Reply, ServiceContext, served};
@@ -21,18 +21,18 @@ pub(crate) struct CertRolesService(pub(crate) Arc<ServiceContext>);
 /// The service of issuers, behind the door.
 pub(crate) struct IssuersService(pub(crate) Arc<ServiceContext>);
 
-pub(crate) fn show_role(role: &CertRole) -> v1::CertRole {
+pub(crate) fn role_to_proto(role: &CertRole) -> v1::CertRole {
     v1::CertRole {
         name: role.name.to_string(),
         san_globs: role.names().map(ToString::to_string).collect(),
         common_names: role.common_names.clone(),
-        grants: Some(show_grants(&role.grants)),
+        grants: Some(grants_to_proto(&role.grants)),
         updated_at_ms: role.updated.as_ms(),
         warnings: role.warnings(),
     }
 }
 
-pub(crate) fn show_issuer(issuer: &Issuer, identity: &IdentityState) -> v1::Issuer {
+pub(crate) fn issuer_to_proto(issuer: &Issuer, identity: &IdentityState) -> v1::Issuer {
     let keys = match &issuer.keys {
         IssuerKeys::Inline(json) => v1::issuer::Keys::Jwks(json.clone()),
         IssuerKeys::Url(url) => v1::issuer::Keys::JwksUrl(url.clone()),
@@ -43,9 +43,9 @@ pub(crate) fn show_issuer(issuer: &Issuer, identity: &IdentityState) -> v1::Issu
         audience: issuer.audience.clone(),
         keys: Some(keys),
         bound_claims: issuer.bound_claims.clone(),
-        grants: Some(show_grants(&issuer.grants)),
+        grants: Some(grants_to_proto(&issuer.grants)),
         updated_at_ms: issuer.updated.as_ms(),
-        any_subject: issuer.lets_everybody_in(),
+        any_subject: issuer.admits_anyone(),
         warnings: issuer.warnings(),
         groups_claim: identity.groups_claim(&issuer.name).unwrap_or_default().to_owned(),
     }
@@ -77,12 +77,12 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
         audience: message.audience.clone(),
         keys,
         bound_claims: message.bound_claims.clone(),
-        grants: grants(message.grants.as_ref())?,
+        grants: parse_grants(message.grants.as_ref())?,
         version: 0,
         updated: Stamp(0),
     };
     // Here and not where it is decided: nodes of the first release hand on what they have let through.
-    if issuer.lets_everybody_in() && !message.any_subject {
+    if issuer.admits_anyone() && !message.any_subject {
         return Err(Rejection::invalid(
             "no bound claim restricts who may log in, so anyone with a token from the issuer could: bind a claim (--bound-claim \
              repository=org/app, or sub=…), or allow everyone explicitly (--any-subject)",
@@ -106,9 +106,9 @@ impl ServiceContext {
 }
 
 /// Before anything is made of it.
-fn check_size(keys: &str, most: usize) -> Result<(), Rejection> {
-    if keys.len() > most {
-        return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {most} bytes")));
+fn check_size(keys: &str, max: usize) -> Result<(), Rejection> {
+    if keys.len() > max {
+        return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {max} bytes")));
     }
     Ok(())
 }
@@ -131,13 +131,13 @@ impl CertRolesService {
                 name: IdentityName::parse(&message.name)?,
                 names: NameGlob::parse_all(&message.san_globs)?,
                 common_names: message.common_names.clone(),
-                grants: grants(message.grants.as_ref())?,
+                grants: parse_grants(message.grants.as_ref())?,
             }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
         warnings::check_grants(&caller, message.grants.as_ref());
         let name = IdentityName::parse(&message.name).ok();
-        let role = name.and_then(|name| done.view.state.identity().cert_role(&name).map(show_role));
+        let role = name.and_then(|name| done.view.state.identity().cert_role(&name).map(role_to_proto));
         role.ok_or_else(|| Refused::not_found("the certificate role was deleted meanwhile"))
     }
 
@@ -145,7 +145,7 @@ impl CertRolesService {
         let (caller, message) = self.0.receive(call, Operation::CertRoleList);
         let command = Ok(identity(IdentityCommand::ListCertRoles));
         let done = self.0.submit(&caller, &message, command).await?;
-        Ok(v1::ListCertRolesResponse { roles: done.view.state.identity().cert_roles().map(show_role).collect() })
+        Ok(v1::ListCertRolesResponse { roles: done.view.state.identity().cert_roles().map(role_to_proto).collect() })
     }
 
     async fn delete(&self, call: Call<v1::CertRoleRequest>) -> Reply<v1::CertRoleResponse> {
@@ -167,7 +167,7 @@ served! {
 impl IssuersService {
     async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {
         let (caller, message) = self.0.receive_change(call, Operation::IssuerPut);
-        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).map(RoleUpdate::revoking);
+        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).map(RoleUpdate::into_revoking_command);
         let done = self.0.submit(&caller, &message, parsed.map(identity)).await?;
         for (name, _) in message.bound_claims.iter().filter(|(_, value)| value.contains('*') && !value.starts_with("glob:[")) {
             caller.warn(format!(
@@ -175,9 +175,9 @@ impl IssuersService {
             ));
         }
         warnings::check_grants(&caller, message.grants.as_ref());
-        let known = done.view.state.identity();
+        let identities = done.view.state.identity();
         let name = IdentityName::parse(&message.name).ok();
-        let issuer = name.and_then(|name| known.issuer(&name).map(|issuer| show_issuer(issuer, known)));
+        let issuer = name.and_then(|name| identities.issuer(&name).map(|issuer| issuer_to_proto(issuer, identities)));
         issuer.ok_or_else(|| Refused::not_found("the issuer was deleted meanwhile"))
     }
 
@@ -185,8 +185,8 @@ impl IssuersService {
         let (caller, message) = self.0.receive(call, Operation::IssuerList);
         let command = Ok(identity(IdentityCommand::ListIssuers));
         let done = self.0.submit(&caller, &message, command).await?;
-        let known = done.view.state.identity();
-        Ok(v1::ListIssuersResponse { issuers: known.issuers().map(|issuer| show_issuer(issuer, known)).collect() })
+        let identities = done.view.state.identity();
+        Ok(v1::ListIssuersResponse { issuers: identities.issuers().map(|issuer| issuer_to_proto(issuer, identities)).collect() })
     }
 
     async fn delete(&self, call: Call<v1::IssuerRequest>) -> Reply<v1::IssuerResponse> {
@@ -220,8 +220,8 @@ mod tests {
         for nobody in [&[][..], &["aud"]] {
             let refused = asked(false, nobody).unwrap_err().to_string();
             assert!(refused.contains("--bound-claim") && refused.contains("--any-subject"), "{refused}");
-            assert!(show_issuer(&asked(true, nobody).unwrap(), &IdentityState::default()).any_subject);
+            assert!(issuer_to_proto(&asked(true, nobody).unwrap(), &IdentityState::default()).any_subject);
         }
-        assert!(!show_issuer(&asked(false, &["repository"]).unwrap(), &IdentityState::default()).any_subject);
+        assert!(!issuer_to_proto(&asked(false, &["repository"]).unwrap(), &IdentityState::default()).any_subject);
     }
 }

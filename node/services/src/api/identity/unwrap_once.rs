@@ -3,46 +3,50 @@
 //! The journal then says whether that leader has opened it for this very call. The contents come from the state that this node had before,
 //! because the newer one has them no more.
 
-use super::without_token;
-use super::wrapping::handed_over;
-use crate::api::audit::offloaded;
+use super::login_command;
+use super::wrapping::extract_wrapped;
+use crate::api::audit::offload_read;
 use crate::request::{Caller, Reply, ServiceContext};
-use node_core::engine::Lost;
+use node_core::engine::SubmitError;
 use node_core::status::Refused;
 use node_domain::identity::{IdentityEvent, LoginCommand, Wrapped};
 use node_domain::ids::{Accessor, TokenHash};
-use node_domain::{Ask, Command, Event};
+use node_domain::{Command, Event, RequestMeta};
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use std::ops::Range;
-use storage::journal_index::{Search, Wanted};
+use storage::journal_index::{RecordFilter, Search};
 use tokio::time::Instant;
 
 /// How often an opening is brought to a leader, when leaders are lost one after the other.
-const TRIES: u32 = 3;
+const ATTEMPTS_MAX: u32 = 3;
 /// Records of one request that are read at a time.
-const SEARCHED_AT_ONCE: usize = 16;
+const PAGE_SIZE: usize = 16;
 
 impl ServiceContext {
     /// Has the cluster hand over what is wrapped.
-    pub(super) async fn open_once(&self, caller: &Caller, asked: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
-        let turn = tokio::time::timeout_at(caller.deadline, self.unwrap_locks.lock(hash)).await;
-        let _turn = turn.map_err(|_| Refused::unavailable("another request is unwrapping this token: try again"))?;
+    pub(super) async fn unwrap_once(&self, caller: &Caller, message: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
+        let lock = tokio::time::timeout_at(caller.deadline, self.unwrap_locks.lock(hash)).await;
+        let _guard = lock.map_err(|_| Refused::unavailable("another request is unwrapping this token: try again"))?;
         let mut tries = 1;
         loop {
             let before = self.view();
-            let doubt = match self.submit(caller, asked, Ok(without_token(LoginCommand::Unwrap { hash }))).await {
-                Err(doubt @ Refused::Lost(Lost::Unknown(_))) if tries < TRIES && Instant::now() < caller.deadline => doubt,
-                done => return handed_over(done?.answer),
+            let unknown = match self.submit(caller, message, Ok(login_command(LoginCommand::Unwrap { hash }))).await {
+                Err(unknown @ Refused::Submit(SubmitError::Unknown(_)))
+                    if tries < ATTEMPTS_MAX && Instant::now() < caller.deadline =>
+                {
+                    unknown
+                }
+                done => return extract_wrapped(done?.reply),
             };
             // Whatever the lost leader has committed stands before the next record.
-            let ask = Ask { request: uuid::Uuid::new_v4().into_bytes(), ..caller.ask.clone() };
-            let next = self.conduit.submit_for_caller(ask, Command::CatchUp, (caller.deadline, caller.patience)).await;
-            let Ok((_, after)) = next else { return Err(doubt) };
-            let meanwhile = before.state.revision().0 + 1..after.state.revision().0 + 1;
-            if let Some(opened) = after.state.identity().wrapped(&hash).filter(|wrapped| wrapped.unwrapped.is_some())
-                && self.has_opened(caller, opened.accessor, meanwhile).await?
+            let meta = RequestMeta { request: uuid::Uuid::new_v4().into_bytes(), ..caller.meta.clone() };
+            let next = self.forwarder.submit_for_caller(meta, Command::CatchUp, (caller.deadline, caller.leader_timeout)).await;
+            let Ok((_, after)) = next else { return Err(unknown) };
+            let new_records = before.state.revision().0 + 1..after.state.revision().0 + 1;
+            if let Some(unwrapped) = after.state.identity().wrapped(&hash).filter(|wrapped| wrapped.unwrapped.is_some())
+                && self.has_unwrapped(caller, unwrapped.accessor, new_records).await?
             {
                 // A node that lagged behind has never had the contents.
                 let lost =
@@ -54,13 +58,13 @@ impl ServiceContext {
     }
 
     /// Whether one of these records says that this request, at this node, has opened this wrapping.
-    async fn has_opened(&self, caller: &Caller, wrapping: Accessor, records: Range<u64>) -> Reply<bool> {
-        let (source, index) = (caller.ask.source.clone(), self.index.clone());
-        let wanted = Wanted { request: Some(caller.ask.request), ..Wanted::default() };
-        offloaded(move || {
-            let mut search = Search::new(index, wanted, records, true);
-            while let Some(found) = search.next(SEARCHED_AT_ONCE)? {
-                if found.iter().any(|(_, record)| opened_by(record, &source) == Some(wrapping)) {
+    async fn has_unwrapped(&self, caller: &Caller, accessor: Accessor, records: Range<u64>) -> Reply<bool> {
+        let (source, index) = (caller.meta.source.clone(), self.index.clone());
+        let filter = RecordFilter { request: Some(caller.meta.request), ..RecordFilter::default() };
+        offload_read(move || {
+            let mut search = Search::new(index, filter, records, true);
+            while let Some(found) = search.next(PAGE_SIZE)? {
+                if found.iter().any(|(_, record)| unwrapped_accessor(record, &source) == Some(accessor)) {
                     return Ok(true);
                 }
             }
@@ -71,7 +75,7 @@ impl ServiceContext {
 }
 
 /// The wrapping that a record says was opened, if the request came from this source.
-fn opened_by(record: &[u8], source: &str) -> Option<Accessor> {
+fn unwrapped_accessor(record: &[u8], source: &str) -> Option<Accessor> {
     let leaf = Leaf::decode(record).ok().filter(|leaf| leaf.source == source)?;
     match codec::decode(Kind::Event, leaf.detail).ok()? {
         Event::Identity(IdentityEvent::Unwrapped { accessor, .. }) => Some(accessor),

@@ -1,13 +1,13 @@
 //! Wrapping: sealed here, handed over once by the log, opened here.
 
-use super::{identity, without_token};
+use super::{identity, login_command};
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
-use node_core::engine::barrier::{WRAP_PREFIX, new_text};
+use node_core::engine::barrier::{WRAP_PREFIX, new_credential};
 use node_core::status::Refused;
-use node_domain::identity::{IdentityAnswer, IdentityCommand, LoginCommand, WrapWish, Wrapped};
+use node_domain::identity::{IdentityCommand, IdentityReply, LoginCommand, WrapSpec, Wrapped};
 use node_domain::ids::{EnvironmentName, SecretId, TokenHash};
 use node_domain::operation::Operation;
-use node_domain::{Answer, Rejection, limits};
+use node_domain::{CommandReply, Rejection, limits};
 use prost::Message as _;
 use proto::v1;
 use proto::v1::unwrap_response::Contents;
@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 const PURPOSE: &str = "wrapping";
 /// How the words begin that stand for what somebody brought.
-const GIVEN: &str = "bytes";
+const SUPPLIED_PREFIX: &str = "bytes";
 
 /// The service of wrapping, behind the door.
 pub(crate) struct WrappingService(pub(crate) Arc<ServiceContext>);
@@ -27,39 +27,39 @@ impl ServiceContext {
     pub async fn wrap(
         &self,
         caller: &Caller,
-        about: String,
+        description: String,
         contents: Contents,
-        (ttl_ms, of): (u64, Option<(EnvironmentName, SecretId, u64)>),
+        (ttl_ms, source): (u64, Option<(EnvironmentName, SecretId, u64)>),
     ) -> Reply<v1::WrapToken> {
         self.await_system_key(caller).await?;
-        let text = new_text(WRAP_PREFIX, self.sealing.entropy());
-        let hash = self.sealing.token_hash(&text);
-        let is_given = matches!(contents, Contents::Given(_));
+        let text = new_credential(WRAP_PREFIX, self.barrier.entropy());
+        let hash = self.barrier.token_hash(&text);
+        let is_supplied = matches!(contents, Contents::Given(_));
         let message = v1::UnwrapResponse { contents: Some(contents), ..Default::default() };
         let mut plaintext = Zeroizing::new(Vec::with_capacity(message.encoded_len()));
         message.encode(&mut *plaintext).map_err(|error| Refused::fault("wrap an answer", &error))?;
-        let payload = self.sealing.seal_system(&place_of(&hash), &plaintext);
+        let payload = self.barrier.seal_system(&encryption_context(&hash), &plaintext);
         let payload = payload.map_err(|error| Refused::fault("wrap an answer", &error))?.into();
-        let wish = WrapWish { hash, payload, about: limits::cut(about, limits::TEXT_BYTES_MAX), ttl_ms, of };
-        let asked = v1::UnwrapRequest::default();
-        let command = if is_given { IdentityCommand::WrapGiven(wish) } else { IdentityCommand::Wrap(wish) };
-        let done = self.submit(caller, &asked, Ok(identity(command))).await?;
+        let spec = WrapSpec { hash, payload, about: limits::truncate(description, limits::TEXT_BYTES_MAX), ttl_ms, of: source };
+        let request = v1::UnwrapRequest::default();
+        let command = if is_supplied { IdentityCommand::WrapGiven(spec) } else { IdentityCommand::Wrap(spec) };
+        let done = self.submit(caller, &request, Ok(identity(command))).await?;
         let wrapped = done.view.state.identity().wrapped(&hash);
         let wrapped = wrapped.ok_or_else(|| {
             let why =
                 "the wrapping token has expired, or only the first response to this request contained it: wrap the data again";
             Refused::failed_precondition(why)
         })?;
-        Ok(v1::WrapToken { token: text.to_string(), ..show(wrapped) })
+        Ok(v1::WrapToken { token: text.to_string(), ..to_proto(wrapped) })
     }
 
-    fn unwrapped(&self, hash: &TokenHash, wrapped: &Wrapped) -> Reply<v1::UnwrapResponse> {
-        let plaintext = self.sealing.open_system(&place_of(hash), &wrapped.payload);
+    fn decrypt_wrapped(&self, hash: &TokenHash, wrapped: &Wrapped) -> Reply<v1::UnwrapResponse> {
+        let plaintext = self.barrier.open_system(&encryption_context(hash), &wrapped.payload);
         let plaintext = plaintext.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
         let message = v1::UnwrapResponse::decode(plaintext.expose());
         let message = message.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
-        let (about, created_by) = (wrapped.about.clone(), wrapped.created_by.to_string());
-        Ok(v1::UnwrapResponse { about, created_by, created_at_ms: wrapped.created.as_ms(), ..message })
+        let (description, created_by) = (wrapped.about.clone(), wrapped.created_by.to_string());
+        Ok(v1::UnwrapResponse { about: description, created_by, created_at_ms: wrapped.created.as_ms(), ..message })
     }
 }
 
@@ -72,16 +72,16 @@ pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), Rejection> {
 }
 
 /// What somebody brings to be wrapped has an end and is not too large.
-fn check_given(asked: &v1::WrapRequest) -> Result<(), Rejection> {
-    check_ttl(asked.ttl_ms)?;
-    let (found, most) = (asked.contents.len(), limits::WRAPPED_GIVEN_BYTES_MAX);
-    if found == 0 {
+fn check_supplied(request: &v1::WrapRequest) -> Result<(), Rejection> {
+    check_ttl(request.ttl_ms)?;
+    let (size, max) = (request.contents.len(), limits::WRAP_INPUT_BYTES_MAX);
+    if size == 0 {
         return Err(Rejection::invalid("there is nothing to wrap"));
     }
-    if found > most {
-        return Err(Rejection::Limit(format!("the data to wrap has {found} bytes; the limit is {most}")));
+    if size > max {
+        return Err(Rejection::Limit(format!("the data to wrap has {size} bytes; the limit is {max}")));
     }
-    if given_about(&asked.about).len() > limits::TEXT_BYTES_MAX {
+    if describe_supplied(&request.about).len() > limits::TEXT_BYTES_MAX {
         return Err(Rejection::invalid(format!(
             "the description of the wrapped data is longer than {} bytes",
             limits::TEXT_BYTES_MAX
@@ -91,16 +91,16 @@ fn check_given(asked: &v1::WrapRequest) -> Result<(), Rejection> {
 }
 
 /// Nobody takes what somebody brought for a secret or a token of this cluster, whatever is said about it.
-fn given_about(about: &str) -> String {
-    if about.is_empty() { GIVEN.to_owned() } else { format!("{GIVEN}: {about}") }
+fn describe_supplied(description: &str) -> String {
+    if description.is_empty() { SUPPLIED_PREFIX.to_owned() } else { format!("{SUPPLIED_PREFIX}: {description}") }
 }
 
 /// What is wrapped opens with its own token alone.
-fn place_of(hash: &TokenHash) -> String {
+fn encryption_context(hash: &TokenHash) -> String {
     format!("{PURPOSE}/{}", storage_crypto::hex::encode(hash))
 }
 
-fn show(wrapped: &Wrapped) -> v1::WrapToken {
+fn to_proto(wrapped: &Wrapped) -> v1::WrapToken {
     v1::WrapToken {
         token: String::new(),
         accessor: wrapped.accessor.to_string(),
@@ -111,10 +111,10 @@ fn show(wrapped: &Wrapped) -> v1::WrapToken {
     }
 }
 
-pub(super) fn handed_over(answer: Answer) -> Result<Wrapped, Refused> {
-    match answer {
-        Answer::Identity(answer) => match *answer {
-            IdentityAnswer::Unwrapped(wrapped) => Ok(*wrapped),
+pub(super) fn extract_wrapped(reply: CommandReply) -> Result<Wrapped, Refused> {
+    match reply {
+        CommandReply::Identity(reply) => match *reply {
+            IdentityReply::Unwrapped(wrapped) => Ok(*wrapped),
         },
         _ => Err(Refused::internal("the unwrap response contains no data")),
     }
@@ -132,37 +132,44 @@ served! {
 impl WrappingService {
     async fn wrap(&self, call: Call<v1::WrapRequest>) -> Reply<v1::WrapToken> {
         let (caller, message) = self.0.receive_change(call, Operation::Wrap);
-        if let Err(rejection) = self.0.check_known(&caller).await.and_then(|()| check_given(&message)) {
+        if let Err(rejection) = self.0.check_authenticated(&caller).await.and_then(|()| check_supplied(&message)) {
             self.0.submit(&caller, &message, Err(rejection)).await?;
         }
-        let v1::WrapRequest { about, contents, ttl_ms } = message;
-        self.0.wrap(&caller, given_about(&about), Contents::Given(contents), (ttl_ms, None)).await
+        let v1::WrapRequest { about: description, contents, ttl_ms } = message;
+        self.0.wrap(&caller, describe_supplied(&description), Contents::Given(contents), (ttl_ms, None)).await
     }
 
     async fn wrap_secret(&self, call: Call<v1::WrapSecretRequest>) -> Reply<v1::WrapToken> {
         let (caller, message) = self.0.receive(call, Operation::SecretRead);
         let v1::WrapSecretRequest { environment, path, version, ttl_ms } = message;
-        let about = format!("secret {environment}:{path}");
-        let asked = v1::GetRequest { environment, path, version };
+        let description = format!("secret {environment}:{path}");
+        let request = v1::GetRequest { environment, path, version };
         if let Err(rejection) = check_ttl(ttl_ms) {
-            self.0.submit(&caller.clone().doing(Operation::Wrap), &asked, Err(rejection)).await?;
+            self.0.submit(&caller.clone().with_operation(Operation::Wrap), &request, Err(rejection)).await?;
         }
-        let (read, of) = self.0.read_from(&caller, &asked).await?;
-        self.0.wrap(&caller.again().doing(Operation::Wrap), about, Contents::Secret(read), (ttl_ms, Some(of))).await
+        let (read, source) = self.0.read_with_source(&caller, &request).await?;
+        self.0
+            .wrap(
+                &caller.follow_up().with_operation(Operation::Wrap),
+                description,
+                Contents::Secret(read),
+                (ttl_ms, Some(source)),
+            )
+            .await
     }
 
     async fn unwrap(&self, call: Call<v1::UnwrapRequest>) -> Reply<v1::UnwrapResponse> {
         let (caller, message) = self.0.receive_login(call, Operation::Unwrap);
-        let hash = self.0.sealing.token_hash(message.token.trim());
-        self.0.unwrapped(&hash, &self.0.open_once(&caller, &message, hash).await?)
+        let hash = self.0.barrier.token_hash(message.token.trim());
+        self.0.decrypt_wrapped(&hash, &self.0.unwrap_once(&caller, &message, hash).await?)
     }
 
     async fn lookup(&self, call: Call<v1::UnwrapRequest>) -> Reply<v1::WrapToken> {
         let (caller, message) = self.0.receive_login(call, Operation::WrapLookup);
-        let hash = self.0.sealing.token_hash(message.token.trim());
-        let command = Ok(without_token(LoginCommand::LookupWrapped { hash }));
+        let hash = self.0.barrier.token_hash(message.token.trim());
+        let command = Ok(login_command(LoginCommand::LookupWrapped { hash }));
         let done = self.0.submit(&caller, &message, command).await?;
-        Ok(show(&handed_over(done.answer)?))
+        Ok(to_proto(&extract_wrapped(done.reply)?))
     }
 }
 
@@ -174,11 +181,11 @@ mod tests {
     fn what_is_brought_to_be_wrapped_is_bounded() {
         let asked = |bytes: usize, about: usize, ttl_ms| {
             let (about, contents) = ("x".repeat(about), vec![0; bytes].into());
-            check_given(&v1::WrapRequest { about, contents, ttl_ms }).map_err(|rejection| rejection.to_string())
+            check_supplied(&v1::WrapRequest { about, contents, ttl_ms }).map_err(|rejection| rejection.to_string())
         };
-        assert_eq!(asked(limits::WRAPPED_GIVEN_BYTES_MAX, 1000, 1), Ok(()));
+        assert_eq!(asked(limits::WRAP_INPUT_BYTES_MAX, 1000, 1), Ok(()));
         let large = "the data to wrap has 61441 bytes; the limit is 61440";
-        assert_eq!(asked(limits::WRAPPED_GIVEN_BYTES_MAX + 1, 0, 1), Err(large.into()));
+        assert_eq!(asked(limits::WRAP_INPUT_BYTES_MAX + 1, 0, 1), Err(large.into()));
         assert!(asked(0, 0, 1).is_err() && asked(1, limits::TEXT_BYTES_MAX, 1).is_err());
         assert!(asked(1, 0, 0).is_err() && asked(1, 0, limits::WRAP_TTL_MS_MAX + 1).is_err());
     }

@@ -1,23 +1,23 @@
 //! What a node signs by: an authority as it was at one moment of the log.
 
-use super::Place;
-use crate::api::write::sealing;
-use crate::pki::{Key, terms_for_issuer};
+use super::CaId;
+use crate::api::write::crypto_rejection;
+use crate::pki::{Key, settings_for_issuer};
 use crate::request::{Caller, ServiceContext};
 use node_domain::Rejection;
-use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole, PkiTerms, Wish};
+use node_domain::areas::pki::{Authority, CaKey, CertificateSpec, FOLDER, Issuer, PkiRole, PkiSettings};
 use node_domain::decide::Purpose;
 use node_domain::ids::{PkiName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::PKI;
-use node_domain::state::{EnvironmentAbout, MountTtls};
+use node_domain::state::{EnvironmentMetadata, MountTtls};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Clone)]
-pub(super) struct Bench {
-    pub(super) door: Arc<ServiceContext>,
-    home: Arc<EnvironmentAbout>,
+pub(super) struct CaContext {
+    pub(super) services: Arc<ServiceContext>,
+    env: Arc<EnvironmentMetadata>,
     pub(super) authority: Arc<Authority>,
     /// The date of what is signed: clock time, but not later than the log, which the leader would refuse.
     pub(super) now: Stamp,
@@ -25,44 +25,44 @@ pub(super) struct Bench {
     mount_settings: BTreeMap<String, String>,
 }
 
-impl Bench {
+impl CaContext {
     /// For a caller who may do this there: keys take time to make.
     pub(super) async fn new(
-        door: &Arc<ServiceContext>,
+        services: &Arc<ServiceContext>,
         caller: &Caller,
-        (environment, authority): &Place,
+        (environment, authority): &CaId,
         (operation, path): (Operation, String),
-    ) -> Result<Bench, Rejection> {
+    ) -> Result<CaContext, Rejection> {
         if let Some(capability) = operation.capability() {
-            door.check_may_in(caller, capability, environment, &format!("{FOLDER}{authority}/{path}")).await?;
+            services.authorize_in(caller, capability, environment, &format!("{FOLDER}{authority}/{path}")).await?;
         }
-        let view = door.catch_up(caller).await;
-        let home = view.state.environment(environment)?.about.clone();
+        let view = services.catch_up(caller).await;
+        let env = view.state.environment(environment)?.metadata.clone();
         let mount = view.state.mount_ttls(environment, PKI, &format!("{authority}/"));
         let mount_settings = view.state.mount_settings(environment, PKI, &format!("{authority}/")).cloned().unwrap_or_default();
         let authority = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
-        let now = door.authn.clock.now().as_stamp().min(view.state.stamp());
-        Ok(Bench { door: door.clone(), home, authority, now, mount, mount_settings })
+        let now = services.authn.clock.now().as_stamp().min(view.state.stamp());
+        Ok(CaContext { services: services.clone(), env, authority, now, mount, mount_settings })
     }
 
     /// The settings for certificates that this issuer signs.
-    pub(super) fn terms_for(&self, issuer: &Issuer) -> PkiTerms {
-        terms_for_issuer(self.authority.terms(), &self.mount_settings, issuer.id.as_str())
+    pub(super) fn settings_for(&self, issuer: &Issuer) -> PkiSettings {
+        settings_for_issuer(self.authority.settings(), &self.mount_settings, issuer.id.as_str())
     }
 
     /// The request within the TTLs of the CA's mount. `role_ttl_ms` is the role's own default; 0: none.
-    pub(super) fn within_mount(&self, mut wish: Wish, role_ttl_ms: u64) -> Wish {
-        if wish.ttl_ms == 0 && role_ttl_ms == 0 {
-            wish.ttl_ms = self.mount.default_ms.unwrap_or(0);
+    pub(super) fn apply_mount_ttls(&self, mut spec: CertificateSpec, role_ttl_ms: u64) -> CertificateSpec {
+        if spec.ttl_ms == 0 && role_ttl_ms == 0 {
+            spec.ttl_ms = self.mount.default_ms.unwrap_or(0);
         }
-        wish.ttl_ms_max = if wish.ttl_ms_max == 0 { self.mount.max_ms.unwrap_or(0) } else { self.mount.capped(wish.ttl_ms_max) };
-        wish
+        spec.ttl_ms_max = if spec.ttl_ms_max == 0 { self.mount.max_ms.unwrap_or(0) } else { self.mount.capped(spec.ttl_ms_max) };
+        spec
     }
 
     /// Does the work off the threads that serve.
-    pub(super) async fn work<T: Send + 'static>(
+    pub(super) async fn offload<T: Send + 'static>(
         self,
-        work: impl FnOnce(&Bench) -> Result<T, Rejection> + Send + 'static,
+        work: impl FnOnce(&CaContext) -> Result<T, Rejection> + Send + 'static,
     ) -> Result<T, Rejection> {
         raft::offload(move || work(&self)).await.map_err(|error| Rejection::NodeFault(error.to_string()))?
     }
@@ -73,30 +73,31 @@ impl Bench {
 
     /// The certificate of the authority that somebody means, with its key.
     pub(super) fn signer(&self, reference: &str) -> Result<(&Arc<Issuer>, Key), Rejection> {
-        let called = if reference.is_empty() { "default" } else { reference };
-        let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", called))?;
+        let name = if reference.is_empty() { "default" } else { reference };
+        let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", name))?;
         let key = self.authority.keys.get(&issuer.key);
         let key =
             key.ok_or_else(|| Rejection::invalid("the issuer cannot sign, because its private key is not stored in Holdfast"))?;
-        Ok((issuer, self.open(key)?))
+        Ok((issuer, self.decrypt_key(key)?))
     }
 
-    pub(super) fn open(&self, key: &CaKey) -> Result<Key, Rejection> {
-        open(&self.door, &self.home, key)
+    pub(super) fn decrypt_key(&self, key: &CaKey) -> Result<Key, Rejection> {
+        decrypt_key(&self.services, &self.env, key)
     }
 
     /// A key as the state keeps it.
-    pub(super) fn kept(&self, key: &Key, name: &str) -> Result<CaKey, Rejection> {
-        let mut sealed = self.door.sealing.seal(&self.home, key.der(), false).map_err(sealing)?;
+    pub(super) fn encrypt_key(&self, key: &Key, name: &str) -> Result<CaKey, Rejection> {
+        let mut sealed = self.services.barrier.seal(&self.env, key.der(), false).map_err(crypto_rejection)?;
         // It is no value: nobody looks for it in other environments.
         sealed.reuse = Default::default();
         Ok(CaKey { id: key.id(), name: name.to_owned(), kind: key.kind().map_err(Rejection::Invalid)?, sealed })
     }
 }
 
-pub(super) fn open(door: &ServiceContext, home: &EnvironmentAbout, key: &CaKey) -> Result<Key, Rejection> {
+pub(super) fn decrypt_key(services: &ServiceContext, env: &EnvironmentMetadata, key: &CaKey) -> Result<Key, Rejection> {
     let payload =
         key.sealed.payload.as_ref().ok_or_else(|| Rejection::NodeFault("the encrypted key material is missing".into()))?;
-    let secret = door.sealing.open(home, Purpose::KeyMaterial.clearance(&key.sealed.seal), payload).map_err(sealing)?;
-    Key::open(secret.expose()).map_err(Rejection::NodeFault)
+    let secret =
+        services.barrier.open(env, Purpose::KeyMaterial.clearance(&key.sealed.seal), payload).map_err(crypto_rejection)?;
+    Key::from_der(secret.expose()).map_err(Rejection::NodeFault)
 }

@@ -1,169 +1,175 @@
 //! A certificate is signed by the node that takes the request, and shown once its record has committed.
 
-use super::context::Bench;
-use super::{PkiService, Place, command, specs, to_proto};
-use crate::pki::{Key, Requested, certificate_pem, chain, requested, self_issued, serial, sign, sign_request};
-use crate::request::{Asked, Caller, Done, TRIES};
+use super::context::CaContext;
+use super::{CaId, PkiService, command, specs, to_proto};
+use crate::pki::{Key, ParsedRequest, certificate_pem, chain, parse_csr, parse_self_issued, random_serial, sign, sign_request};
+use crate::request::{ATTEMPTS_MAX, Caller, Committed, RequestScope};
 use node_core::status::Refused;
-use node_domain::areas::pki::{Authority, Certificate, Issuer, Issuing, PkiAsk, PkiKeyKind, PkiRole, Signing, Wish};
+use node_domain::areas::pki::{
+    Authority, Certificate, CertificateSpec, Issuance, Issuer, PkiAction, PkiKeyKind, PkiRole, SignMode,
+};
 use node_domain::ids::PkiName;
 use node_domain::operation::Operation;
-use node_domain::{Answer, Rejection};
+use node_domain::{CommandReply, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
 /// What is to be signed.
 #[derive(Clone)]
-struct Order {
-    signing: Signing,
+struct SignJob {
+    mode: SignMode,
     role: Option<PkiName>,
     /// Who signs; empty: as the role says.
     issuer: String,
-    about: About,
+    key_source: KeySource,
 }
 
 /// For whose key.
 #[derive(Clone)]
-enum About {
+enum KeySource {
     /// One that the node makes, of this kind where the role allows any.
-    New(Box<v1::IssueCertificateRequest>),
+    Generated(Box<v1::IssueCertificateRequest>),
     /// The caller's.
-    Known(Box<v1::SignCertificateRequest>),
+    Supplied(Box<v1::SignCertificateRequest>),
 }
 
 /// A certificate that nobody has seen yet.
-struct Made {
-    issuing: Issuing,
+struct PendingCertificate {
+    issuance: Issuance,
     certificate: Certificate,
     key: Option<Key>,
     issuer: Arc<Issuer>,
 }
 
 impl PkiService {
-    pub(super) async fn issued(
+    pub(super) async fn issue_certificate(
         &self,
         caller: &Caller,
         message: &v1::IssueCertificateRequest,
     ) -> Result<v1::IssuedCertificate, Refused> {
-        let order = PkiName::parse(&message.role).map(|role| Order {
-            signing: Signing::Issued,
+        let job = PkiName::parse(&message.role).map(|role| SignJob {
+            mode: SignMode::Issued,
             role: Some(role),
             issuer: message.issuer.clone(),
-            about: About::New(Box::new(message.clone())),
+            key_source: KeySource::Generated(Box::new(message.clone())),
         });
         let now_ms = self.0.authn.clock.now().as_ms();
-        let issued = self.made(caller, message, order.map_err(Rejection::from)).await?;
+        let issued = self.sign_and_record(caller, message, job.map_err(Rejection::from)).await?;
         Ok(crate::api::warnings::with_certificate(message.wish.as_ref(), now_ms, issued))
     }
 
-    pub(super) async fn signed(
+    pub(super) async fn sign_certificate(
         &self,
         caller: &Caller,
         message: &v1::SignCertificateRequest,
     ) -> Result<v1::IssuedCertificate, Refused> {
-        let signing = match message.kind() {
-            v1::SigningKind::Unspecified => Signing::Requested,
-            v1::SigningKind::Verbatim => Signing::Verbatim,
-            v1::SigningKind::Authority => Signing::Authority,
-            v1::SigningKind::SelfIssued => Signing::SelfIssued,
+        let mode = match message.kind() {
+            v1::SigningKind::Unspecified => SignMode::Requested,
+            v1::SigningKind::Verbatim => SignMode::Verbatim,
+            v1::SigningKind::Authority => SignMode::Authority,
+            v1::SigningKind::SelfIssued => SignMode::SelfIssued,
         };
         let role = if message.role.is_empty() { Ok(None) } else { PkiName::parse(&message.role).map(Some) };
-        let order = role.map(|role| Order {
-            signing,
+        let job = role.map(|role| SignJob {
+            mode,
             role,
             issuer: message.issuer.clone(),
-            about: About::Known(Box::new(message.clone())),
+            key_source: KeySource::Supplied(Box::new(message.clone())),
         });
         let now_ms = self.0.authn.clock.now().as_ms();
-        let issued = self.made(caller, message, order.map_err(Rejection::from)).await?;
+        let issued = self.sign_and_record(caller, message, job.map_err(Rejection::from)).await?;
         Ok(crate::api::warnings::with_certificate(message.wish.as_ref(), now_ms, issued))
     }
 
     /// Signs, has it recorded, and shows it. Where the role has changed meanwhile, it is signed anew.
-    async fn made<T: super::OfAuthority>(
+    async fn sign_and_record<T: super::CaRequest>(
         &self,
         caller: &Caller,
         message: &T,
-        order: Result<Order, Rejection>,
+        job: Result<SignJob, Rejection>,
     ) -> Result<v1::IssuedCertificate, Refused> {
-        let mut tries = TRIES;
+        let mut tries = ATTEMPTS_MAX;
         loop {
             tries -= 1;
-            let (ask, made) = match self.prepared(caller, message, &order).await {
-                Ok((place, made)) => (Ok(command(place, PkiAsk::Issue(made.issuing.clone()))), Some(made)),
+            let (proposal, pending) = match self.prepare(caller, message, &job).await {
+                Ok((ca_id, pending)) => (Ok(command(ca_id, PkiAction::Issue(pending.issuance.clone()))), Some(pending)),
                 Err(rejection) => (Err(rejection), None),
             };
-            let done = match self.0.decided(&caller.retrying_conflicts(tries > 0), message as &(dyn Asked + Sync), ask).await? {
+            let done = match self
+                .0
+                .try_submit(&caller.retrying_conflicts(tries > 0), message as &(dyn RequestScope + Sync), proposal)
+                .await?
+            {
                 Err(Rejection::Conflict { .. }) if tries > 0 => continue,
                 decided => decided.map_err(|rejection| self.0.refusal(caller, rejection))?,
             };
             // Only a request that is asked for the first time is answered with its record.
-            let known = self.known(message, &done)?;
-            return match (made, &done.answer) {
-                (Some(made), Answer::Versions(_)) => Ok(shown(&known, made, done.index)),
-                _ => shown_again(caller, &known, done.index),
+            let ca = self.find_ca(message, &done)?;
+            return match (pending, &done.reply) {
+                (Some(pending), CommandReply::Versions(_)) => Ok(build_response(&ca, pending, done.index)),
+                _ => retry_response(caller, &ca, done.index),
             };
         }
     }
 
-    async fn prepared<T: super::OfAuthority>(
+    async fn prepare<T: super::CaRequest>(
         &self,
         caller: &Caller,
         message: &T,
-        order: &Result<Order, Rejection>,
-    ) -> Result<(Place, Made), Rejection> {
-        let (order, place) = (order.clone()?, message.place()?);
-        let bench = Bench::new(&self.0, caller, &place, self.path(caller, &place, &order).await?).await?;
-        Ok((place, bench.work(move |bench| order.make(bench)).await?))
+        job: &Result<SignJob, Rejection>,
+    ) -> Result<(CaId, PendingCertificate), Rejection> {
+        let (job, ca_id) = (job.clone()?, message.ca_id()?);
+        let ctx = CaContext::new(&self.0, caller, &ca_id, self.policy_path(caller, &ca_id, &job).await?).await?;
+        Ok((ca_id, ctx.offload(move |ctx| job.run(ctx)).await?))
     }
 
     /// What is done, and the path of that below the authority.
-    async fn path(
+    async fn policy_path(
         &self,
         caller: &Caller,
-        (environment, authority): &Place,
-        order: &Order,
+        (environment, authority): &CaId,
+        job: &SignJob,
     ) -> Result<(Operation, String), Rejection> {
-        let role = order.role.as_ref();
-        if order.issuer.is_empty() && (role.is_none() || order.signing.is_by_role()) {
-            return Ok(order.signing.place(role));
+        let role = job.role.as_ref();
+        if job.issuer.is_empty() && (role.is_none() || job.mode.is_role_bound()) {
+            return Ok(job.mode.endpoint(role));
         }
-        if !order.issuer.is_empty() {
-            PkiName::parse(&order.issuer)?;
+        if !job.issuer.is_empty() {
+            PkiName::parse(&job.issuer)?;
         }
         // An old state may not know yet which issuer the role names.
-        self.0.check_known(caller).await?;
+        self.0.check_authenticated(caller).await?;
         let view = self.0.catch_up(caller).await;
-        let known = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
-        Ok(order.signing.place_by(&known, role, &order.issuer))
+        let ca = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
+        Ok(job.mode.endpoint_in(&ca, role, &job.issuer))
     }
 
-    fn known<T: super::OfAuthority>(&self, message: &T, done: &Done) -> Result<Arc<Authority>, Refused> {
-        let (environment, authority) = message.place()?;
+    fn find_ca<T: super::CaRequest>(&self, message: &T, done: &Committed) -> Result<Arc<Authority>, Refused> {
+        let (environment, authority) = message.ca_id()?;
         Ok(done.view.state.areas().pki.authority(&environment, &authority).cloned().unwrap_or_default())
     }
 }
 
 /// What the same request led to before. Its key was told then, and is nowhere any more.
-fn shown_again(caller: &Caller, known: &Authority, index: u64) -> Result<v1::IssuedCertificate, Refused> {
+fn retry_response(caller: &Caller, ca: &Authority, index: u64) -> Result<v1::IssuedCertificate, Refused> {
     let lost =
         || Refused::aborted("this request was already answered, and its certificate was not stored: retry with a new request id");
-    let signed = known.made_by(&caller.ask.request).ok_or_else(lost)?;
-    let above = known.issuers.get(&signed.issuer).map(|issuer| chain(known, issuer)).unwrap_or_default();
+    let signed = ca.find_by_request(&caller.meta.request).ok_or_else(lost)?;
+    let ca_chain = ca.issuers.get(&signed.issuer).map(|issuer| chain(ca, issuer)).unwrap_or_default();
     Ok(v1::IssuedCertificate {
         certificate: Some(to_proto::certificate(signed, index)),
-        chain: above.iter().map(|der| certificate_pem(der)).collect(),
+        chain: ca_chain.iter().map(|der| certificate_pem(der)).collect(),
         index,
         ..v1::IssuedCertificate::default()
     })
 }
 
-fn shown(known: &Authority, made: Made, index: u64) -> v1::IssuedCertificate {
-    let kind = made.issuing.wish.key;
+fn build_response(ca: &Authority, pending: PendingCertificate, index: u64) -> v1::IssuedCertificate {
+    let kind = pending.issuance.spec.key;
     v1::IssuedCertificate {
-        certificate: Some(to_proto::certificate(&made.certificate, index)),
-        chain: chain(known, &made.issuer).iter().map(|der| certificate_pem(der)).collect(),
-        private_key: made.key.map(|key| std::mem::take(&mut *key.pem())).unwrap_or_default(),
+        certificate: Some(to_proto::certificate(&pending.certificate, index)),
+        chain: chain(ca, &pending.issuer).iter().map(|der| certificate_pem(der)).collect(),
+        private_key: pending.key.map(|key| std::mem::take(&mut *key.pem())).unwrap_or_default(),
         r#type: kind.family.word().to_owned(),
         bits: kind.bits,
         index,
@@ -171,44 +177,45 @@ fn shown(known: &Authority, made: Made, index: u64) -> v1::IssuedCertificate {
     }
 }
 
-impl Order {
-    fn make(self, bench: &Bench) -> Result<Made, Rejection> {
-        let role = self.role.as_ref().map(|name| bench.role(name)).transpose()?;
+impl SignJob {
+    fn run(self, ctx: &CaContext) -> Result<PendingCertificate, Rejection> {
+        let role = self.role.as_ref().map(|name| ctx.role(name)).transpose()?;
         let limits = match role {
-            Some(role) if self.signing.is_by_role() => PkiRole::clone(role),
-            None if self.signing.is_by_role() => return Err(Rejection::invalid("name a role")),
-            role => PkiRole::boundless(role.map(|role| &**role)),
+            Some(role) if self.mode.is_role_bound() => PkiRole::clone(role),
+            None if self.mode.is_role_bound() => return Err(Rejection::invalid("name a role")),
+            role => PkiRole::unrestricted(role.map(|role| &**role)),
         };
         let reference = if self.issuer.is_empty() { role.map_or("", |role| role.issuer.as_str()) } else { &self.issuer };
-        let (issuer, ca_key) = bench.signer(reference)?;
-        let latest = (!self.signing.may_outlast()).then_some(issuer.ends);
-        let (terms, number) = (bench.terms_for(issuer), serial(bench.door.sealing.entropy()));
+        let (issuer, ca_key) = ctx.signer(reference)?;
+        let not_after_max = (!self.mode.may_outlive_issuer()).then_some(issuer.ends);
+        let (settings, serial) = (ctx.settings_for(issuer), random_serial(ctx.services.barrier.entropy()));
         let version = role.map(|role| (role.name.clone(), role.version));
-        let (wish, draft, der, key) = match &self.about {
-            About::New(message) => {
-                let wish = bench.within_mount(specs::parse(message.wish.as_ref(), kind(&limits, message)?)?, limits.ttl_ms);
-                let draft = limits.draft(&wish, bench.now, latest)?;
-                let key = Key::draw(wish.key).map_err(Rejection::NodeFault)?;
-                let der = sign(&draft, key.pair(), (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
-                (wish, draft, der, Some(key))
+        let (spec, draft, der, key) = match &self.key_source {
+            KeySource::Generated(message) => {
+                let spec = ctx.apply_mount_ttls(specs::parse(message.wish.as_ref(), key_kind(&limits, message)?)?, limits.ttl_ms);
+                let draft = limits.draft(&spec, ctx.now, not_after_max)?;
+                let key = Key::generate(spec.key).map_err(Rejection::NodeFault)?;
+                let der = sign(&draft, key.pair(), (issuer, &ca_key), &settings, &serial).map_err(Rejection::Invalid)?;
+                (spec, draft, der, Some(key))
             }
-            About::Known(message) => {
-                let request = read(message, self.signing)?;
-                let wish = bench.within_mount(wanted(message, &request, self.signing, role.map(|role| &**role))?, limits.ttl_ms);
-                let draft = limits.draft(&wish, bench.now, latest)?;
-                let der = sign_request(&draft, &request, (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
-                (wish, draft, der, None)
+            KeySource::Supplied(message) => {
+                let request = read_csr(message, self.mode)?;
+                let spec =
+                    ctx.apply_mount_ttls(build_spec(message, &request, self.mode, role.map(|role| &**role))?, limits.ttl_ms);
+                let draft = limits.draft(&spec, ctx.now, not_after_max)?;
+                let der = sign_request(&draft, &request, (issuer, &ca_key), &settings, &serial).map_err(Rejection::Invalid)?;
+                (spec, draft, der, None)
             }
         };
-        let (signing, issuer, now) = (self.signing, issuer.clone(), bench.now);
-        let issuing = Issuing { signing, role: version, issuer: issuer.id.clone(), wish, now, serial: number, der: der.into() };
-        let certificate = issuing.certificate(&draft, &issuer.id, [0; 16]);
-        Ok(Made { issuing, certificate, key, issuer })
+        let (mode, issuer, now) = (self.mode, issuer.clone(), ctx.now);
+        let issuance = Issuance { signing: mode, role: version, issuer: issuer.id.clone(), spec, now, serial, der: der.into() };
+        let certificate = issuance.certificate(&draft, &issuer.id, [0; 16]);
+        Ok(PendingCertificate { issuance, certificate, key, issuer })
     }
 }
 
 /// The kind of a key that the node makes.
-fn kind(role: &PkiRole, message: &v1::IssueCertificateRequest) -> Result<PkiKeyKind, Rejection> {
+fn key_kind(role: &PkiRole, message: &v1::IssueCertificateRequest) -> Result<PkiKeyKind, Rejection> {
     match role.key {
         Some(kind) => Ok(kind),
         None if message.r#type.is_empty() => Err(Rejection::invalid(
@@ -218,20 +225,20 @@ fn kind(role: &PkiRole, message: &v1::IssueCertificateRequest) -> Result<PkiKeyK
     }
 }
 
-fn read(message: &v1::SignCertificateRequest, signing: Signing) -> Result<Requested, Rejection> {
-    let read = if signing == Signing::SelfIssued { self_issued(&message.request) } else { requested(&message.request) };
+fn read_csr(message: &v1::SignCertificateRequest, mode: SignMode) -> Result<ParsedRequest, Rejection> {
+    let read = if mode == SignMode::SelfIssued { parse_self_issued(&message.request) } else { parse_csr(&message.request) };
     read.map_err(Rejection::Invalid)
 }
 
-fn wanted(
+fn build_spec(
     message: &v1::SignCertificateRequest,
-    request: &Requested,
-    signing: Signing,
+    request: &ParsedRequest,
+    mode: SignMode,
     role: Option<&PkiRole>,
-) -> Result<Wish, Rejection> {
-    let mut said = specs::parse(message.wish.as_ref(), request.wish.key)?;
-    if signing == Signing::Authority {
-        said.rank = specs::rank(message.path_length, &message.domains)?;
+) -> Result<CertificateSpec, Rejection> {
+    let mut params = specs::parse(message.wish.as_ref(), request.spec.key)?;
+    if mode == SignMode::Authority {
+        params.rank = specs::ca_constraints(message.path_length, &message.domains)?;
     }
-    specs::merged(said, request, signing, (role.filter(|_| signing == Signing::Requested), message.as_requested))
+    specs::merge_csr(params, request, mode, (role.filter(|_| mode == SignMode::Requested), message.as_requested))
 }

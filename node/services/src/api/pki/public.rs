@@ -2,37 +2,37 @@
 //!
 //! Programs that check certificates have no token, and ask often. So this leaves no record, and each list is signed once.
 
-use super::Place;
-use super::context::open;
-use crate::pki::{certificate_pem, chain, crl};
+use super::CaId;
+use super::context::decrypt_key;
+use crate::pki::{certificate_pem, chain, sign_crl};
 use crate::request::{Call, Reply, ServiceContext};
 use crate::transit::pem;
 use bytes::Bytes;
 use node_domain::Rejection;
 use node_domain::areas::pki::{Authority, Issuer};
 use node_domain::ids::{EnvironmentName, PkiName};
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
 
 /// An authority for whoever asks, and the certificate of its own that is meant.
 #[derive(Clone)]
-pub struct Everybody {
-    door: Arc<ServiceContext>,
-    home: Arc<EnvironmentAbout>,
+pub struct PublicCa {
+    services: Arc<ServiceContext>,
+    env: Arc<EnvironmentMetadata>,
     name: PkiName,
     pub authority: Arc<Authority>,
     issuer: Option<Arc<Issuer>>,
 }
 
-impl Everybody {
+impl PublicCa {
     /// The authority as this node knows it.
-    pub fn find(door: &Arc<ServiceContext>, (environment, name): &Place, reference: &str) -> Option<Everybody> {
-        let view = door.view();
+    pub fn find(services: &Arc<ServiceContext>, (environment, name): &CaId, reference: &str) -> Option<PublicCa> {
+        let view = services.view();
         let authority = view.state.areas().pki.authority(environment, name)?.clone();
-        let home = view.state.environment(environment).ok()?.about.clone();
+        let env = view.state.environment(environment).ok()?.metadata.clone();
         let issuer = authority.issuer(reference).cloned();
-        Some(Everybody { door: door.clone(), home, name: name.clone(), authority, issuer })
+        Some(PublicCa { services: services.clone(), env, name: name.clone(), authority, issuer })
     }
 
     /// The certificate, as DER.
@@ -51,31 +51,31 @@ impl Everybody {
     /// When it cannot be signed now: the environment is sealed, say.
     pub async fn crl(&self) -> Result<Bytes, Rejection> {
         let found = self.clone();
-        raft::offload(move || found.signed()).await.map_err(|error| Rejection::NodeFault(error.to_string()))?
+        raft::offload(move || found.sign_crl()).await.map_err(|error| Rejection::NodeFault(error.to_string()))?
     }
 
-    fn signed(&self) -> Result<Bytes, Rejection> {
+    fn sign_crl(&self) -> Result<Bytes, Rejection> {
         let Some(issuer) = &self.issuer else { return Ok(Bytes::new()) };
         let Some(key) = self.authority.keys.get(&issuer.key) else { return Ok(Bytes::new()) };
-        let terms = self.authority.terms();
-        let which = (self.home.name.clone(), self.name.clone(), issuer.id.clone(), terms.crl_number, terms.crl_begins);
+        let settings = self.authority.settings();
+        let cache_key = (self.env.name.clone(), self.name.clone(), issuer.id.clone(), settings.crl_number, settings.crl_begins);
         let sign = || {
-            let key = open(&self.door, &self.home, key).map_err(|rejection| rejection.to_string())?;
-            crl(&self.authority, issuer, &key)
+            let key = decrypt_key(&self.services, &self.env, key).map_err(|rejection| rejection.to_string())?;
+            sign_crl(&self.authority, issuer, &key)
         };
-        self.door.lists.signed(which, sign).map_err(|why| Rejection::NodeFault(why.to_string()))
+        self.services.crls.cached_or_sign(cache_key, sign).map_err(|why| Rejection::NodeFault(why.to_string()))
     }
 }
 
-pub(super) async fn answer(door: &Arc<ServiceContext>, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
+pub(super) async fn respond(services: &Arc<ServiceContext>, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
     let message = call.message.clone();
     let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, PkiName::parse(&message.authority)?));
-    let found = Everybody::find(door, &parse()?, &message.issuer);
-    let chain: Vec<String> = found.iter().flat_map(Everybody::chain).map(|der| certificate_pem(&der)).collect();
+    let found = PublicCa::find(services, &parse()?, &message.issuer);
+    let chain: Vec<String> = found.iter().flat_map(PublicCa::chain).map(|der| certificate_pem(&der)).collect();
     let (Some(found), Some(certificate)) = (found, chain.first().cloned()) else {
         // Strangers do not learn what there is.
         let missing = Rejection::not_found("certificate authority", &message.authority);
-        let why = if door.is_known(&call) { missing } else { Rejection::NotAuthenticated };
+        let why = if services.is_authenticated(&call) { missing } else { Rejection::NotAuthenticated };
         return Err(why.into());
     };
     let crl = found.crl().await?;

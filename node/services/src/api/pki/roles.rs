@@ -1,20 +1,20 @@
 //! Roles for certificates, between the contract and the domain.
 
-use super::{Place, specs};
+use super::{CaId, specs};
 use node_domain::Rejection;
 use node_domain::areas::pki::{NameRules, PkiKeyKind, PkiRole, SubjectPart, Usages};
 use node_domain::ids::PkiName;
 use proto::v1;
 
 pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
-    let subject = specs::subject(&message.subject)?;
+    let subject = specs::parse_subject(&message.subject)?;
     if subject.contains_key(&SubjectPart::CommonName) || subject.contains_key(&SubjectPart::SerialNumber) {
         return Err(Rejection::invalid(
             "a role cannot set the common name or serial number: they are given in each certificate request",
         ));
     }
     let key = if message.r#type.is_empty() { None } else { Some(PkiKeyKind::parse(&message.r#type, message.bits)?) };
-    let usual = PkiRole::new(PkiName::parse(&message.name)?);
+    let defaults = PkiRole::new(PkiName::parse(&message.name)?);
     Ok(PkiRole {
         names: NameRules {
             domains: message.domains.clone(),
@@ -34,18 +34,18 @@ pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
         subject,
         ttl_ms: message.ttl_ms,
         ttl_ms_max: message.ttl_ms_max,
-        backdated_ms: if message.backdated_ms == 0 { usual.backdated_ms } else { message.backdated_ms },
+        backdated_ms: if message.backdated_ms == 0 { defaults.backdated_ms } else { message.backdated_ms },
         issuer: message.issuer.clone(),
         takes_common_name: !message.ignores_requested_common_name,
         takes_names: !message.ignores_requested_names,
         keeps_none: message.keeps_none,
         leased: message.leased,
-        ..usual
+        ..defaults
     })
 }
 
-pub(crate) fn show((environment, authority): &Place, role: &PkiRole, index: u64) -> v1::PkiRole {
-    let ((key_usages, purposes), names) = (role.usages.words(), role.names.clone());
+pub(crate) fn to_proto((environment, authority): &CaId, role: &PkiRole, index: u64) -> v1::PkiRole {
+    let ((key_usages, purposes), names) = (role.usages.names(), role.names.clone());
     v1::PkiRole {
         environment: environment.to_string(),
         authority: authority.to_string(),

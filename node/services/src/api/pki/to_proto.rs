@@ -1,53 +1,53 @@
 //! Authorities and certificates as the contract has them.
 
-use super::Place;
-use crate::api::convert::show_end;
+use super::CaId;
+use crate::api::convert::ms_or_zero;
 use crate::pki::{certificate_pem, chain};
 use node_domain::State;
 use node_domain::areas::pki::{Authority, CaKey, Certificate, FOLDER, Issuer};
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use proto::v1;
 
 /// Names of authorities, as far as the caller may list them.
-pub(super) fn names(state: &State, asking: &Asking<'_>, environment: &EnvironmentName) -> Vec<String> {
-    let sight = state.sight(asking, environment);
+pub(super) fn names(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName) -> Vec<String> {
+    let filter = state.list_filter(access, environment);
     let names = state.areas().pki.authorities(environment).map(|(name, _)| name.as_str());
-    names.filter(|name| sight.shows(&format!("{FOLDER}{name}"))).map(str::to_owned).collect()
+    names.filter(|name| filter.allows(&format!("{FOLDER}{name}"))).map(str::to_owned).collect()
 }
 
-pub(super) fn authority((environment, name): &Place, known: &Authority, index: u64) -> v1::PkiAuthority {
-    let terms = known.terms();
+pub(super) fn authority((environment, name): &CaId, ca: &Authority, index: u64) -> v1::PkiAuthority {
+    let settings = ca.settings();
     v1::PkiAuthority {
         environment: environment.to_string(),
         authority: name.to_string(),
-        issuer: terms.issuer,
-        issuing_urls: terms.issuing_urls,
-        crl_urls: terms.crl_urls,
-        ocsp_urls: terms.ocsp_urls,
-        crl_ttl_ms: terms.crl_ttl_ms,
-        crl_off: terms.crl_off,
-        crl_number: terms.crl_number,
-        crl_begins_at_ms: terms.crl_begins.as_ms(),
-        issuers: known.issuers.values().map(|own| issuer(known, own)).collect(),
-        keys: known.keys.values().map(|own| key(own)).collect(),
+        issuer: settings.issuer,
+        issuing_urls: settings.issuing_urls,
+        crl_urls: settings.crl_urls,
+        ocsp_urls: settings.ocsp_urls,
+        crl_ttl_ms: settings.crl_ttl_ms,
+        crl_off: settings.crl_off,
+        crl_number: settings.crl_number,
+        crl_begins_at_ms: settings.crl_begins.as_ms(),
+        issuers: ca.issuers.values().map(|stored| issuer(ca, stored)).collect(),
+        keys: ca.keys.values().map(|stored| key(stored)).collect(),
         index,
     }
 }
 
-pub(super) fn issuer(known: &Authority, issuer: &Issuer) -> v1::PkiIssuer {
+pub(super) fn issuer(ca: &Authority, issuer: &Issuer) -> v1::PkiIssuer {
     v1::PkiIssuer {
         is_root: crate::pki::is_root(&issuer.certificate),
         id: issuer.id.to_string(),
         name: issuer.name.clone(),
         subject: issuer.subject.clone(),
         certificate: certificate_pem(&issuer.certificate),
-        chain: chain(known, issuer).iter().map(|der| certificate_pem(der)).collect(),
+        chain: chain(ca, issuer).iter().map(|der| certificate_pem(der)).collect(),
         serial: issuer.serial.to_string(),
         begins_at_ms: issuer.begins.as_ms(),
         ends_at_ms: issuer.ends.as_ms(),
-        key: if known.keys.contains_key(&issuer.key) { issuer.key.to_string() } else { String::new() },
-        revoked_at_ms: show_end(issuer.revoked),
+        key: if ca.keys.contains_key(&issuer.key) { issuer.key.to_string() } else { String::new() },
+        revoked_at_ms: ms_or_zero(issuer.revoked),
     }
 }
 
@@ -55,16 +55,16 @@ pub(super) fn key(key: &CaKey) -> v1::PkiKey {
     v1::PkiKey { id: key.id.to_string(), name: key.name.clone(), r#type: key.kind.family.word().to_owned(), bits: key.kind.bits }
 }
 
-pub(super) fn certificate(signed: &Certificate, index: u64) -> v1::Certificate {
+pub(super) fn certificate(cert: &Certificate, index: u64) -> v1::Certificate {
     v1::Certificate {
-        serial: signed.serial.to_string(),
-        certificate: certificate_pem(&signed.der),
-        common_name: signed.name.clone(),
-        issuer: signed.issuer.to_string(),
-        role: signed.role.as_ref().map(ToString::to_string).unwrap_or_default(),
-        begins_at_ms: signed.begins.as_ms(),
-        ends_at_ms: signed.ends.as_ms(),
-        revoked_at_ms: show_end(signed.revoked),
+        serial: cert.serial.to_string(),
+        certificate: certificate_pem(&cert.der),
+        common_name: cert.name.clone(),
+        issuer: cert.issuer.to_string(),
+        role: cert.role.as_ref().map(ToString::to_string).unwrap_or_default(),
+        begins_at_ms: cert.begins.as_ms(),
+        ends_at_ms: cert.ends.as_ms(),
+        revoked_at_ms: ms_or_zero(cert.revoked),
         index,
     }
 }

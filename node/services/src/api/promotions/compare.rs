@@ -14,29 +14,29 @@ pub(crate) fn difference((from, new): (&SealRef, &SecretBytes), (to, old): (&Sea
     let same = from.structured == to.structured && new.expose() == old.expose();
     difference.kind = if same { DifferenceKind::Same } else { DifferenceKind::Changed };
     if from.structured && to.structured {
-        by_field(&mut difference, new, old);
+        compare_fields(&mut difference, new, old);
     }
     difference
 }
 
-fn by_field(difference: &mut Difference, new: &SecretBytes, old: &SecretBytes) {
+fn compare_fields(difference: &mut Difference, new: &SecretBytes, old: &SecretBytes) {
     let decode = |bytes: &SecretBytes| v1::Fields::decode(bytes.expose());
     let (Ok(mut new), Ok(mut old)) = (decode(new), decode(old)) else { return };
     for (name, value) in &new.json {
         match old.json.get(name) {
-            None => keep(&mut difference.added, name),
-            Some(standing) if standing != value => keep(&mut difference.changed, name),
+            None => push_name(&mut difference.added, name),
+            Some(existing) if existing != value => push_name(&mut difference.changed, name),
             Some(_) => {}
         }
     }
-    old.json.keys().filter(|name| !new.json.contains_key(*name)).for_each(|name| keep(&mut difference.removed, name));
+    old.json.keys().filter(|name| !new.json.contains_key(*name)).for_each(|name| push_name(&mut difference.removed, name));
     [&mut new, &mut old].into_iter().for_each(|fields| fields.json.values_mut().for_each(Zeroize::zeroize));
 }
 
 /// Names are bounded; that there are more shows in the sizes.
-fn keep(names: &mut Vec<String>, name: &str) {
+fn push_name(names: &mut Vec<String>, name: &str) {
     if names.len() < limits::DIFFERENCE_FIELDS_MAX {
-        names.push(limits::cut(name.to_owned(), limits::TAG_BYTES_MAX));
+        names.push(limits::truncate(name.to_owned(), limits::TAG_BYTES_MAX));
     }
 }
 

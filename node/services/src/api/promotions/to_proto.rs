@@ -5,11 +5,11 @@ use crate::api::rotation::warnings;
 use node_domain::State;
 use node_domain::guard::{Difference, Promotion, PromotionItem, PromotionState};
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use proto::v1;
 
 /// A plan as far as whoever asks may see it.
-pub(super) fn promotion((state, asking): (&State, Option<&Asking<'_>>), plan: &Promotion, index: u64) -> v1::Promotion {
+pub(super) fn promotion((state, access): (&State, Option<&AccessContext<'_>>), plan: &Promotion, index: u64) -> v1::Promotion {
     let needed = state.approvals_needed(plan);
     let (reason, written): (String, &[u64]) = match &plan.state {
         PromotionState::Rejected { by, reason } => (format!("{by}: {reason}"), &[]),
@@ -24,7 +24,7 @@ pub(super) fn promotion((state, asking): (&State, Option<&Asking<'_>>), plan: &P
         id: plan.id,
         from: plan.from.to_string(),
         to: plan.to.to_string(),
-        items: plan.items.iter().enumerate().map(|(at, each)| item((state, asking), plan, each, new_version(at))).collect(),
+        items: plan.items.iter().enumerate().map(|(at, each)| item((state, access), plan, each, new_version(at))).collect(),
         requested_by,
         created_at_ms: plan.created.as_ms(),
         expires_at_ms: plan.expires().as_ms(),
@@ -38,13 +38,13 @@ pub(super) fn promotion((state, asking): (&State, Option<&Asking<'_>>), plan: &P
 }
 
 fn item(
-    (state, asking): (&State, Option<&Asking<'_>>),
+    (state, access): (&State, Option<&AccessContext<'_>>),
     plan: &Promotion,
     item: &PromotionItem,
     new_version: u64,
 ) -> v1::PromotionDifference {
-    let is_told = asking.is_some_and(|asking| state.may_see_difference(asking, plan, item));
-    let difference = if is_told {
+    let is_visible = access.is_some_and(|access| state.may_see_difference(access, plan, item));
+    let difference = if is_visible {
         item.difference.clone()
     } else {
         Difference { kind: item.difference.kind.masked(), ..Difference::default() }
@@ -60,15 +60,15 @@ fn item(
         fields_added: difference.added,
         fields_removed: difference.removed,
         fields_changed: difference.changed,
-        from_created_at_ms: created(state, &plan.from, &item.from, item.from_version),
-        to_created_at_ms: created(state, &plan.to, &item.to, item.to_version),
+        from_created_at_ms: created_at_ms(state, &plan.from, &item.from, item.from_version),
+        to_created_at_ms: created_at_ms(state, &plan.to, &item.to, item.to_version),
         new_version,
-        warning: warnings::of_write(state, &plan.to, item.to.as_str()).filter(|_| is_told && item.to_version > 0),
+        warning: warnings::for_write(state, &plan.to, item.to.as_str()).filter(|_| is_visible && item.to_version > 0),
     }
 }
 
-fn created(state: &State, environment: &EnvironmentName, path: &SecretPath, version: u64) -> u64 {
-    let home = state.environment(environment).ok();
-    let secret = home.and_then(|home| home.secrets.get(path));
+fn created_at_ms(state: &State, environment: &EnvironmentName, path: &SecretPath, version: u64) -> u64 {
+    let env = state.environment(environment).ok();
+    let secret = env.and_then(|env| env.secrets.get(path));
     secret.and_then(|secret| secret.version(version)).map_or(0, |version| version.created.as_ms())
 }

@@ -1,10 +1,10 @@
 //! Finds the values of a snapshot that were destroyed afterwards.
 
 use super::in_place::Change;
-use crate::api::audit::offloaded;
+use crate::api::audit::offload_read;
 use crate::request::ServiceContext;
 use bytes::Bytes;
-use node_core::archive::PastSearch;
+use node_core::archive::ArchiveSearch;
 use node_core::engine::values::ValueKey;
 use node_core::status::Refused;
 use node_domain::ids::EnvironmentName;
@@ -14,22 +14,22 @@ use node_domain::{Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use std::collections::HashMap;
-use storage::journal_index::{Page, Search, Wanted};
+use storage::journal_index::{Page, RecordFilter, Search};
 
-const RECORDS_AT_ONCE: usize = 256;
+const PAGE_SIZE: usize = 256;
 
 /// Sets `is_destroyed`. The state knows it of the versions that it still keeps, and the journal of those that were pruned since.
 pub(super) async fn mark(
-    door: &ServiceContext,
+    services: &ServiceContext,
     environment: &EnvironmentName,
-    then: &State,
+    old_state: &State,
     changes: &mut [Change],
 ) -> Result<(), Refused> {
-    let view = door.view();
-    let (home, mut pruned) = (view.state.environment(environment)?, HashMap::new());
+    let view = services.view();
+    let (env, mut pruned) = (view.state.environment(environment)?, HashMap::new());
     for change in changes {
         let Some((secret, number)) = change.value() else { continue };
-        match home.secret_by_id(secret).and_then(|secret| secret.version(number)) {
+        match env.secret_by_id(secret).and_then(|secret| secret.version(number)) {
             Some(version) => change.is_destroyed = version.state == VersionState::Destroyed,
             None => {
                 pruned.insert((secret, number), change);
@@ -40,21 +40,21 @@ pub(super) async fn mark(
         return Ok(());
     }
     let (operation, environment) = (Some(Operation::SecretDestroy as u16), Some(environment.to_string()));
-    let wanted = Wanted { operation, environment, ..Wanted::default() };
-    let (first, end) = (then.revision().min(view.state.revision()).0 + 1, view.state.revision().0 + 1);
-    let mut search = Search::new(door.index.clone(), wanted.clone(), first..end, true);
-    let archived = first.max(door.archive.first_seq())..search.held_from().min(end);
-    let mut past = PastSearch::new(door.archive.clone(), vec![wanted], (archived, 0..u64::MAX), true);
+    let filter = RecordFilter { operation, environment, ..RecordFilter::default() };
+    let (first, end) = (old_state.revision().min(view.state.revision()).0 + 1, view.state.revision().0 + 1);
+    let mut search = Search::new(services.index.clone(), filter.clone(), first..end, true);
+    let archived = first.max(services.archive.first_seq())..search.retained_from().min(end);
+    let mut archive_search = ArchiveSearch::new(services.archive.clone(), vec![filter], (archived, 0..u64::MAX), true);
     loop {
         let page;
-        (search, page) = offloaded(move || search.next_page(RECORDS_AT_ONCE).map(|page| (search, page))).await?;
+        (search, page) = offload_read(move || search.next_page(PAGE_SIZE).map(|page| (search, page))).await?;
         match page {
             Some(Page::Found(records)) => mark_recorded(&records, &mut pruned)?,
-            Some(Page::Removed(records)) => past.extend(records),
+            Some(Page::Removed(records)) => archive_search.extend(records),
             None => break,
         }
     }
-    while let Some(records) = past.next(RECORDS_AT_ONCE).await.map_err(|why| Refused::unavailable(why.to_string()))? {
+    while let Some(records) = archive_search.next(PAGE_SIZE).await.map_err(|why| Refused::unavailable(why.to_string()))? {
         mark_recorded(&records, &mut pruned)?;
     }
     Ok(())

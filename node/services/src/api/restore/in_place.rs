@@ -4,10 +4,10 @@
 //! so a restore that was cut short goes on when it is asked for again.
 
 use crate::api::rotation::warnings;
-use crate::api::write::Holding;
+use crate::api::write::WriteTarget;
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::values::ValueKey;
-use node_core::restore::Folded;
+use node_core::restore::FoldedState;
 use node_core::status::Refused;
 use node_domain::command::{Expectation, TransactChange, TransactItem};
 use node_domain::decide::Purpose;
@@ -15,9 +15,9 @@ use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::policy::vault_settings::{is_mount, is_signed, pass_on};
+use node_domain::policy::vault_settings::{add_writer, is_author_bound, is_mount};
 use node_domain::sealed::Payload;
-use node_domain::secret::{About, AboutChange, Secret, Version};
+use node_domain::secret::{MetadataPatch, Secret, SecretMetadata, Version};
 use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::collections::HashMap;
@@ -29,7 +29,7 @@ const QUEUE_MAX: usize = 64;
 
 /// What is to come back.
 #[derive(Clone, Debug)]
-pub(crate) struct InPlace {
+pub(crate) struct RestoreSpec {
     pub(crate) environment: EnvironmentName,
     /// One secret, or all below a folder.
     pub(crate) scope: Scope,
@@ -42,16 +42,16 @@ pub(crate) struct InPlace {
 /// Which secrets of an environment.
 #[derive(Clone, Debug)]
 pub(crate) enum Scope {
-    One(SecretPath),
-    Below(Folder),
+    Secret(SecretPath),
+    Folder(Folder),
 }
 
 impl Scope {
     /// As records name it.
     pub(crate) fn as_str(&self) -> &str {
         match self {
-            Scope::One(path) => path.as_str(),
-            Scope::Below(folder) => folder.as_str(),
+            Scope::Secret(path) => path.as_str(),
+            Scope::Folder(folder) => folder.as_str(),
         }
     }
 }
@@ -62,10 +62,10 @@ pub(crate) struct Change {
     pub(crate) path: SecretPath,
     pub(crate) kind: ChangeKind,
     /// Newest version now, 0 where there was never one.
-    now: u64,
+    current_version: u64,
     /// The version that comes back, and which secret's it was; none where something newer is looked at.
-    then: Option<(ValueKey, Version, About)>,
-    now_bytes: u32,
+    past: Option<(ValueKey, Version, SecretMetadata)>,
+    current_bytes: u32,
     /// Whether the value of the point was destroyed afterwards.
     pub(crate) is_destroyed: bool,
 }
@@ -74,9 +74,9 @@ pub(crate) struct Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChangeKind {
     /// It is gone, and comes back.
-    ComesBack,
+    Missing,
     /// It has another value, and changes back.
-    ChangesBack,
+    Modified,
     /// It was not there then.
     Newer,
 }
@@ -84,29 +84,29 @@ pub(crate) enum ChangeKind {
 impl Change {
     /// The value that it had at the point.
     pub(crate) fn value(&self) -> Option<ValueKey> {
-        self.then.as_ref().map(|(key, ..)| *key)
+        self.past.as_ref().map(|(key, ..)| *key)
     }
 
     /// As the caller is shown it: nothing of a value.
-    pub(crate) fn show(&self, now: &State, wish: &InPlace) -> v1::RestoreDifference {
+    pub(crate) fn to_proto(&self, current: &State, spec: &RestoreSpec) -> v1::RestoreDifference {
         let (then_version, then_bytes) =
-            self.then.as_ref().map_or((0, 0), |((_, version), then, _)| (*version, then.seal.size_bytes));
+            self.past.as_ref().map_or((0, 0), |((_, version), past, _)| (*version, past.seal.size_bytes));
         let kind = match self.kind {
-            ChangeKind::ComesBack => v1::RestoreDifferenceKind::ComesBack,
-            ChangeKind::ChangesBack => v1::RestoreDifferenceKind::ChangesBack,
+            ChangeKind::Missing => v1::RestoreDifferenceKind::ComesBack,
+            ChangeKind::Modified => v1::RestoreDifferenceKind::ChangesBack,
             ChangeKind::Newer => v1::RestoreDifferenceKind::Newer,
         };
-        let warn = if self.kind == ChangeKind::Newer { warnings::of_removal } else { warnings::of_write };
+        let warn = if self.kind == ChangeKind::Newer { warnings::for_removal } else { warnings::for_write };
         v1::RestoreDifference {
             path: self.path.to_string(),
             kind: kind.into(),
-            now_version: self.now,
+            now_version: self.current_version,
             then_version,
-            now_bytes: self.now_bytes,
+            now_bytes: self.current_bytes,
             then_bytes,
             destroyed: self.is_destroyed,
-            warning: if wish.acts_on(self) {
-                warn(now, &wish.environment, self.path.as_str())
+            warning: if spec.includes(self) {
+                warn(current, &spec.environment, self.path.as_str())
             } else {
                 self.is_destroyed.then(|| {
                     format!("{} v{then_version} was destroyed, and is restored only with --include-destroyed", self.path)
@@ -121,60 +121,67 @@ impl Change {
 ///
 /// # Errors
 /// When the environment was not there then.
-pub(crate) fn changes(
-    then: &State,
-    now: &State,
-    wish: &InPlace,
+pub(crate) fn diff(
+    past: &State,
+    current: &State,
+    spec: &RestoreSpec,
     may_read: impl Fn(&SecretPath) -> bool,
 ) -> Result<Vec<Change>, Rejection> {
-    let (then, now) = (then.environment(&wish.environment)?, now.environment(&wish.environment)?);
-    if then.about.id != now.about.id {
-        return Err(Rejection::not_found("environment", format!("{} at that time", wish.environment)));
+    let (past, current) = (past.environment(&spec.environment)?, current.environment(&spec.environment)?);
+    if past.metadata.id != current.metadata.id {
+        return Err(Rejection::not_found("environment", format!("{} at that time", spec.environment)));
     }
     let mut found = Vec::new();
-    for old in then.secrets.values().filter(|old| wish.covers(&old.path)) {
+    for old in past.secrets.values().filter(|old| spec.covers(&old.path)) {
         let Ok(version) = old.readable(None) else { continue };
-        found.extend(change(old, version, now.secrets.get(&old.path).map(|now| &**now), may_read(&old.path)));
+        found.extend(diff_secret(old, version, current.secrets.get(&old.path).map(|current| &**current), may_read(&old.path)));
     }
-    for fresh in now.secrets.values().filter(|fresh| wish.covers(&fresh.path)) {
-        let was_there = then.secrets.get(&fresh.path).is_some_and(|old| old.readable(None).is_ok());
-        let Some(live) = fresh.readable(None).ok().filter(|_| !was_there) else { continue };
-        let (path, kind) = (fresh.path.clone(), ChangeKind::Newer);
-        found.push(Change { path, kind, now: fresh.newest, then: None, now_bytes: live.seal.size_bytes, is_destroyed: false });
+    for new in current.secrets.values().filter(|new| spec.covers(&new.path)) {
+        let existed = past.secrets.get(&new.path).is_some_and(|old| old.readable(None).is_ok());
+        let Some(live) = new.readable(None).ok().filter(|_| !existed) else { continue };
+        let (path, kind) = (new.path.clone(), ChangeKind::Newer);
+        found.push(Change {
+            path,
+            kind,
+            current_version: new.newest,
+            past: None,
+            current_bytes: live.seal.size_bytes,
+            is_destroyed: false,
+        });
     }
     found.sort_by(|one, other| one.path.cmp(&other.path));
     Ok(found)
 }
 
-fn change(old: &Secret, version: &Version, now: Option<&Secret>, may_read: bool) -> Option<Change> {
-    let live = now.and_then(|now| now.readable(None).ok());
+fn diff_secret(old: &Secret, version: &Version, current: Option<&Secret>, may_read: bool) -> Option<Change> {
+    let live = current.and_then(|current| current.readable(None).ok());
     let same_value =
         |live: &Version| live.seal.value_id == version.seal.value_id || (may_read && live.reuse.is_same_value(&version.reuse));
     let kind = match live {
-        None => ChangeKind::ComesBack,
+        None => ChangeKind::Missing,
         Some(live) if same_value(live) => return None,
-        Some(_) => ChangeKind::ChangesBack,
+        Some(_) => ChangeKind::Modified,
     };
     Some(Change {
         path: old.path.clone(),
         kind,
-        now: now.map_or(0, |now| now.newest),
-        then: Some(((old.id, version.number), version.clone(), About::clone(&old.about))),
-        now_bytes: live.map_or(0, |live| live.seal.size_bytes),
+        current_version: current.map_or(0, |current| current.newest),
+        past: Some(((old.id, version.number), version.clone(), SecretMetadata::clone(&old.about))),
+        current_bytes: live.map_or(0, |live| live.seal.size_bytes),
         is_destroyed: false,
     })
 }
 
-impl InPlace {
+impl RestoreSpec {
     fn covers(&self, path: &SecretPath) -> bool {
         match &self.scope {
-            Scope::One(one) => one == path,
-            Scope::Below(folder) => folder.holds(path.as_str()),
+            Scope::Secret(exact) => exact == path,
+            Scope::Folder(folder) => folder.contains(path.as_str()),
         }
     }
 
     /// Those of the differences that are acted on.
-    pub(crate) fn acts_on(&self, change: &Change) -> bool {
+    pub(crate) fn includes(&self, change: &Change) -> bool {
         (change.kind != ChangeKind::Newer || self.delete_newer) && (!change.is_destroyed || self.include_destroyed)
     }
 }
@@ -183,30 +190,30 @@ impl InPlace {
 ///
 /// # Errors
 /// When the caller may not write something, or it changed since it was compared: what was written before stays.
-pub(crate) async fn bring_back(
-    door: &Arc<ServiceContext>,
+pub(crate) async fn apply(
+    services: &Arc<ServiceContext>,
     caller: &Caller,
-    wish: &InPlace,
-    folded: Folded,
+    spec: &RestoreSpec,
+    snapshot: FoldedState,
     changes: Vec<Change>,
-    wrote: mpsc::Sender<u64>,
+    progress: mpsc::Sender<u64>,
 ) -> Result<u64, Refused> {
-    let then = folded.standing.state.clone();
+    let past = snapshot.applied.state.clone();
     let wanted: HashMap<ValueKey, Change> = changes
         .iter()
-        .filter(|change| wish.acts_on(change))
-        .filter_map(|change| change.then.as_ref().map(|(key, ..)| (*key, change.clone())))
+        .filter(|change| spec.includes(change))
+        .filter_map(|change| change.past.as_ref().map(|(key, ..)| (*key, change.clone())))
         .collect();
-    check_moved(door, caller, wish, &changes).await?;
-    let mut batch = Batch::new(door, caller, wish);
-    for change in changes.iter().filter(|change| change.kind == ChangeKind::Newer && wish.acts_on(change)) {
-        let expect = Some(Expectation::Version(change.now));
-        batch.add(TransactItem { path: change.path.clone(), expect, change: TransactChange::Delete }, &wrote).await?;
+    check_moved(services, caller, spec, &changes).await?;
+    let mut batch = Batch::new(services, caller, spec);
+    for change in changes.iter().filter(|change| change.kind == ChangeKind::Newer && spec.includes(change)) {
+        let expect = Some(Expectation::Version(change.current_version));
+        batch.add(TransactItem { path: change.path.clone(), expect, change: TransactChange::Delete }, &progress).await?;
     }
     let (sender, mut values) = mpsc::channel(QUEUE_MAX);
     let keys: std::collections::HashSet<ValueKey> = wanted.keys().copied().collect();
-    let reading = tokio::task::spawn_blocking(move || {
-        folded.each_value(
+    let reader = tokio::task::spawn_blocking(move || {
+        snapshot.each_value(
             |key| keys.contains(key),
             |key, payload| {
                 // The writer task has ended, so stop reading.
@@ -216,28 +223,33 @@ pub(crate) async fn bring_back(
     });
     while let Some((key, payload)) = values.recv().await {
         let Some(change) = wanted.get(&key) else { continue };
-        match item(door, caller, wish, &then, change, &payload) {
-            Ok(item) => batch.add(item, &wrote).await?,
-            Err(rejection) => return Err(batch.refused(change, rejection).await),
+        match build_item(services, caller, spec, &past, change, &payload) {
+            Ok(item) => batch.add(item, &progress).await?,
+            Err(rejection) => return Err(batch.record_rejection(change, rejection).await),
         }
     }
-    let read = reading.await.map_err(|error| Refused::fault("read a snapshot", &error))?;
+    let read = reader.await.map_err(|error| Refused::fault("read a snapshot", &error))?;
     read.map_err(|error| Refused::fault("read a snapshot", &error))?;
-    batch.flush(&wrote).await?;
+    batch.flush(&progress).await?;
     Ok(batch.done)
 }
 
 /// What was moved is guarded where it stands now: whoever brings it back at its old path reads it there.
-async fn check_moved(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace, changes: &[Change]) -> Result<(), Refused> {
-    let view = door.view();
-    let now = view.state.environment(&wish.environment)?;
-    let moved = changes.iter().filter(|change| wish.acts_on(change)).filter_map(|change| {
-        let ((id, _), ..) = change.then.as_ref()?;
-        let stands = now.secret_by_id(*id).filter(|secret| secret.path != change.path)?;
-        Some(stands.path.clone())
+async fn check_moved(
+    services: &Arc<ServiceContext>,
+    caller: &Caller,
+    spec: &RestoreSpec,
+    changes: &[Change],
+) -> Result<(), Refused> {
+    let view = services.view();
+    let current = view.state.environment(&spec.environment)?;
+    let moved = changes.iter().filter(|change| spec.includes(change)).filter_map(|change| {
+        let ((id, _), ..) = change.past.as_ref()?;
+        let relocated = current.secret_by_id(*id).filter(|secret| secret.path != change.path)?;
+        Some(relocated.path.clone())
     });
     let moved: Vec<_> = moved.collect();
-    let Err(refused) = door.account_for(caller, &wish.environment, &moved).await? else { return Ok(()) };
+    let Err(refused) = services.record_reads(caller, &spec.environment, &moved).await? else { return Ok(()) };
     tracing::debug!(%refused, "a restore was refused because it would have read secrets that were moved");
     // Where it stands now is not said: he may not know.
     Err(Refused::permission_denied(
@@ -246,52 +258,62 @@ async fn check_moved(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace
 }
 
 /// One value, opened with the keys of its time and sealed with those of now.
-fn item(
-    door: &ServiceContext,
+fn build_item(
+    services: &ServiceContext,
     caller: &Caller,
-    wish: &InPlace,
-    then: &State,
+    spec: &RestoreSpec,
+    past: &State,
     change: &Change,
     payload: &Payload,
 ) -> Result<TransactItem, Rejection> {
-    let Some((_, version, about)) = &change.then else {
+    let Some((_, version, metadata)) = &change.past else {
         return Err(Rejection::invalid("a secret that was created after the restore point cannot be restored"));
     };
-    let view = door.view();
+    let view = services.view();
     // A rule that looks into a value tells of it: so may only somebody who may read it.
-    let mut rules = view.state.guard().rules.about(&wish.environment, &change.path, about.kind);
-    if rules.any(|rule| rule.looks_into_values()) {
-        let asking = caller.asking(&view, caller.token(&view)?);
-        view.state.authorize(&asking, Capability::Read, Some(&wish.environment), change.path.clone())?;
+    let mut rules = view.state.guard().rules.rules_for(&spec.environment, &change.path, metadata.kind);
+    if rules.any(|rule| rule.checks_content()) {
+        let access = caller.access(&view, caller.token(&view)?);
+        view.state.authorize(&access, Capability::Read, Some(&spec.environment), change.path.clone())?;
     }
-    let home = then.environment(&wish.environment)?;
-    let opened = door.sealing.open_once(&home.about, Purpose::Rewrite.clearance(&version.seal), payload);
-    let opened = opened.map_err(|error| Rejection::NodeFault(format!("{}: {error}", change.path)))?;
-    let about_now = view.state.environment(&wish.environment)?.about.clone();
-    let holding =
-        Holding { environment: &wish.environment, path: &change.path, kind: about.kind, structured: version.seal.structured };
-    let mut sealed = door.seal_checked(&view, &about_now, &holding, opened.expose())?;
-    let origin = then.origin_from((&wish.environment, home.secret(&change.path)?, version), &sealed.reuse);
+    let past_env = past.environment(&spec.environment)?;
+    let plaintext = services.barrier.open_uncached(&past_env.metadata, Purpose::Rewrite.clearance(&version.seal), payload);
+    let plaintext = plaintext.map_err(|error| Rejection::NodeFault(format!("{}: {error}", change.path)))?;
+    let current_env = view.state.environment(&spec.environment)?.metadata.clone();
+    let target = WriteTarget {
+        environment: &spec.environment,
+        path: &change.path,
+        kind: metadata.kind,
+        structured: version.seal.structured,
+    };
+    let mut sealed = services.seal_checked(&view, &current_env, &target, plaintext.expose())?;
+    let origin = past.origin_from((&spec.environment, past_env.secret(&change.path)?, version), &sealed.reuse);
     sealed.reuse = sealed.reuse.with_origin(Some(origin));
-    let expect = Some(if change.kind == ChangeKind::ComesBack { Expectation::Absent } else { Expectation::Version(change.now) });
-    let said = said_again(&wish.environment, &change.path, &version.created_by, about);
-    let put = TransactChange::Put { sealed: Box::new(sealed), about: Box::new(said) };
+    let expect =
+        Some(if change.kind == ChangeKind::Missing { Expectation::Absent } else { Expectation::Version(change.current_version) });
+    let patch = restored_metadata(&spec.environment, &change.path, &version.created_by, metadata);
+    let put = TransactChange::Put { sealed: Box::new(sealed), about: Box::new(patch) };
     Ok(TransactItem { path: change.path.clone(), expect, change: put })
 }
 
 /// The metadata of a secret that comes back, which the caller now writes in his own name. Some secrets count in the name of their writer
 /// ([`is_signed`]). These keep a note of who wrote them before.
-fn said_again(environment: &EnvironmentName, path: &SecretPath, writer: &PrincipalName, about: &About) -> AboutChange {
-    let mut said = AboutChange::all_of(about);
-    if let Some(custom) = said.custom.as_mut().filter(|_| is_signed(environment, path.as_str())) {
-        pass_on(custom, writer);
+fn restored_metadata(
+    environment: &EnvironmentName,
+    path: &SecretPath,
+    writer: &PrincipalName,
+    metadata: &SecretMetadata,
+) -> MetadataPatch {
+    let mut patch = MetadataPatch::from_metadata(metadata);
+    if let Some(custom) = patch.custom.as_mut().filter(|_| is_author_bound(environment, path.as_str())) {
+        add_writer(custom, writer);
     }
-    said
+    patch
 }
 
 /// Items that go together.
 struct Batch {
-    door: Arc<ServiceContext>,
+    services: Arc<ServiceContext>,
     caller: Caller,
     environment: EnvironmentName,
     items: Vec<TransactItem>,
@@ -300,15 +322,15 @@ struct Batch {
 }
 
 impl Batch {
-    fn new(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace) -> Batch {
-        let (door, caller, environment) = (door.clone(), caller.clone(), wish.environment.clone());
-        Batch { door, caller, environment, items: Vec::new(), bytes: 0, done: 0 }
+    fn new(services: &Arc<ServiceContext>, caller: &Caller, spec: &RestoreSpec) -> Batch {
+        let (services, caller, environment) = (services.clone(), caller.clone(), spec.environment.clone());
+        Batch { services, caller, environment, items: Vec::new(), bytes: 0, done: 0 }
     }
 
-    async fn add(&mut self, item: TransactItem, wrote: &mpsc::Sender<u64>) -> Result<(), Refused> {
+    async fn add(&mut self, item: TransactItem, progress: &mpsc::Sender<u64>) -> Result<(), Refused> {
         let full = self.items.len() >= limits::TRANSACTION_ITEMS_MAX;
         if full || is_mount(&self.environment, item.path.as_str()) || self.bytes + item.bytes() > limits::TRANSACTION_BYTES_MAX {
-            self.flush(wrote).await?;
+            self.flush(progress).await?;
         }
         self.bytes += item.bytes();
         self.items.push(item);
@@ -316,27 +338,30 @@ impl Batch {
     }
 
     /// Has what cannot be written recorded.
-    async fn refused(&self, change: &Change, rejection: Rejection) -> Refused {
+    async fn record_rejection(&self, change: &Change, rejection: Rejection) -> Refused {
         let environment = self.environment.to_string();
         let item = v1::TransactItem { path: change.path.to_string(), ..v1::TransactItem::default() };
-        let asked = v1::TransactRequest { environment, items: vec![item] };
-        let told = rejection.clone();
-        let recorded = self.door.submit(&self.caller.again().doing(Operation::SecretTransact), &asked, Err(rejection)).await;
-        recorded.err().unwrap_or_else(|| told.into())
+        let request = v1::TransactRequest { environment, items: vec![item] };
+        let fallback = rejection.clone();
+        let recorded = self
+            .services
+            .submit(&self.caller.follow_up().with_operation(Operation::SecretTransact), &request, Err(rejection))
+            .await;
+        recorded.err().unwrap_or_else(|| fallback.into())
     }
 
-    async fn flush(&mut self, wrote: &mpsc::Sender<u64>) -> Result<(), Refused> {
+    async fn flush(&mut self, progress: &mpsc::Sender<u64>) -> Result<(), Refused> {
         if self.items.is_empty() {
             return Ok(());
         }
         let items = std::mem::take(&mut self.items);
         (self.bytes, self.done) = (0, self.done + items.len() as u64);
         let environment = self.environment.clone();
-        let asked = v1::TransactRequest { environment: environment.to_string(), ..v1::TransactRequest::default() };
+        let request = v1::TransactRequest { environment: environment.to_string(), ..v1::TransactRequest::default() };
         let command = Command::Transact { environment, items };
-        self.door.submit(&self.caller.again().doing(Operation::SecretTransact), &asked, Ok(command)).await?;
+        self.services.submit(&self.caller.follow_up().with_operation(Operation::SecretTransact), &request, Ok(command)).await?;
         // Whoever watches may have gone.
-        let _ = wrote.send(self.done).await;
+        let _ = progress.send(self.done).await;
         Ok(())
     }
 }
@@ -351,7 +376,7 @@ mod tests {
         let eve = PrincipalName::parse("eve").unwrap();
         let writers = |environment: &str, path: &str| {
             let (environment, path) = (EnvironmentName::parse(environment).unwrap(), SecretPath::parse(path).unwrap());
-            said_again(&environment, &path, &eve, &About::default()).custom.unwrap().remove(WRITERS)
+            restored_metadata(&environment, &path, &eve, &SecretMetadata::default()).custom.unwrap().remove(WRITERS)
         };
         assert_eq!(writers("vault", "roles-elsewhere/jwt/ci").as_deref(), Some("eve"));
         assert_eq!((writers("vault", "kv/ci"), writers("production", "policies/ci")), (None, None));

@@ -20,12 +20,12 @@ use node_domain::areas::{
     stores::StoresRow,
     transit::TransitRow,
 };
-use node_domain::guard::GuardPiece;
-use node_domain::identity::IdentityPiece;
+use node_domain::guard::GuardRow;
+use node_domain::identity::IdentityRow;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability::{self, Alerts, Audit, Governance, Identities, Policies};
-use node_domain::rotation::RotationPiece;
-use node_domain::state::Piece;
+use node_domain::rotation::RotationRow;
+use node_domain::state::StateRow;
 use serde::Serialize;
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hasher};
@@ -49,58 +49,58 @@ pub(super) enum Location {
 }
 
 /// The object of a row, and the row's fingerprint. `None`: it is not reported.
-type Reported = Option<(ObjectId, u64)>;
+type RowFingerprint = Option<(ObjectId, u64)>;
 
-pub(super) fn object_of(piece: &Piece) -> Reported {
-    match piece {
+pub(super) fn classify(row: &StateRow) -> RowFingerprint {
+    match row {
         // Restored.
-        Piece::Secret(..) => None,
+        StateRow::Secret(..) => None,
         // The cluster's own bookkeeping and keys. Tokens come back with no kind of restore.
-        Piece::Head { .. }
-        | Piece::Environment(_)
-        | Piece::Left(..)
-        | Piece::Reserved(..)
-        | Piece::Receipt(_)
-        | Piece::FinalAnswer(_)
-        | Piece::Keys(_)
-        | Piece::Recovery(_)
-        | Piece::Members(_)
-        | Piece::Token(_) => None,
-        Piece::Policy(policy) => in_cluster("policies", Policies, &policy.name, &policy.rules),
-        Piece::Role(role) => in_cluster("roles", Policies, &role.name, (&role.description, &role.policies)),
-        Piece::Identity(piece) => of_identity(piece),
-        Piece::Guard(piece) => of_guard(piece),
-        Piece::Rotation(piece) => of_rotation(piece),
-        Piece::Area(row) => of_area(row),
+        StateRow::Head { .. }
+        | StateRow::Environment(_)
+        | StateRow::Left(..)
+        | StateRow::Reserved(..)
+        | StateRow::Receipt(_)
+        | StateRow::FinalAnswer(_)
+        | StateRow::Keys(_)
+        | StateRow::Recovery(_)
+        | StateRow::Members(_)
+        | StateRow::Token(_) => None,
+        StateRow::Policy(policy) => cluster_object("policies", Policies, &policy.name, &policy.rules),
+        StateRow::Role(role) => cluster_object("roles", Policies, &role.name, (&role.description, &role.policies)),
+        StateRow::Identity(row) => classify_identity(row),
+        StateRow::Guard(row) => classify_guard(row),
+        StateRow::Rotation(row) => classify_rotation(row),
+        StateRow::Area(row) => classify_area(row),
     }
 }
 
-fn of_area(row: &AreaRow) -> Reported {
+fn classify_area(row: &AreaRow) -> RowFingerprint {
     match row {
-        AreaRow::Transit(row) => of_transit(row),
-        AreaRow::Pki(row) => of_pki(row),
-        AreaRow::Ssh(SshRow::Authority(home, name, authority)) => {
-            at_path("SSH authorities", home, format!("ssh/config/{name}"), &authority.key.public)
+        AreaRow::Transit(row) => classify_transit(row),
+        AreaRow::Pki(row) => classify_pki(row),
+        AreaRow::Ssh(SshRow::Authority(env, name, authority)) => {
+            path_object("SSH authorities", env, format!("ssh/config/{name}"), &authority.key.public)
         }
-        AreaRow::Ssh(SshRow::Role(home, name, role)) => at_path("SSH roles", home, format!("ssh/roles/{name}"), role),
-        AreaRow::Leases(LeaseRow::Role(home, role)) => at_path("database roles", home, format!("creds/{}", role.name), role),
-        AreaRow::Stores(StoresRow::Store(home, store)) => in_environment("stores", home, &store.name, store.version),
-        AreaRow::Stores(StoresRow::Route(home, route)) => in_environment("routes", home, &route.name, route.version),
-        AreaRow::Pipelines(PipelinesRow::Pipeline(pipeline)) => in_cluster("pipelines", Identities, &pipeline.name, pipeline),
-        AreaRow::Acl(policy) => in_cluster("policies", Policies, &policy.name, &policy.text),
+        AreaRow::Ssh(SshRow::Role(env, name, role)) => path_object("SSH roles", env, format!("ssh/roles/{name}"), role),
+        AreaRow::Leases(LeaseRow::Role(env, role)) => path_object("database roles", env, format!("creds/{}", role.name), role),
+        AreaRow::Stores(StoresRow::Store(env, store)) => env_object("stores", env, &store.name, store.version),
+        AreaRow::Stores(StoresRow::Route(env, route)) => env_object("routes", env, &route.name, route.version),
+        AreaRow::Pipelines(PipelinesRow::Pipeline(pipeline)) => cluster_object("pipelines", Identities, &pipeline.name, pipeline),
+        AreaRow::Acl(policy) => cluster_object("policies", Policies, &policy.name, &policy.text),
         AreaRow::Entities(entry) => {
-            in_cluster("entities, groups and aliases", Identities, &uuid::Uuid::from_bytes(entry.id.0), &entry.about)
+            cluster_object("entities, groups and aliases", Identities, &uuid::Uuid::from_bytes(entry.id.0), &entry.about)
         }
         AreaRow::BreakGlass(BreakGlassRow::Profile(profile)) => {
-            in_cluster("break-glass profiles", Governance, &profile.name, profile)
+            cluster_object("break-glass profiles", Governance, &profile.name, profile)
         }
         AreaRow::AuditStreams(AuditStreamsRow::Stream(stream)) => {
-            in_cluster("audit streams", Audit, &stream.name, stream.version)
+            cluster_object("audit streams", Audit, &stream.name, stream.version)
         }
-        AreaRow::AuditStreams(AuditStreamsRow::Retention(home, keep_ms)) => setting(home, "audit retention", keep_ms),
-        AreaRow::Changes(ChangesRow::Rule(rule)) => in_environment("protected folders", &rule.environment, &rule.place(), rule),
-        AreaRow::Scan(consent) => setting(&consent.environment, "scanning", consent),
-        AreaRow::Protection(ProtectionRow::Canary(canary)) => setting(&canary.environment, "canaries", canary.secret),
+        AreaRow::AuditStreams(AuditStreamsRow::Retention(env, keep_ms)) => env_setting(env, "audit retention", keep_ms),
+        AreaRow::Changes(ChangesRow::Rule(rule)) => env_object("protected folders", &rule.environment, &rule.location(), rule),
+        AreaRow::Scan(consent) => env_setting(&consent.environment, "scanning", consent),
+        AreaRow::Protection(ProtectionRow::Canary(canary)) => env_setting(&canary.environment, "canaries", canary.secret),
         AreaRow::Protection(ProtectionRow::Rule(rule)) => cluster_setting("protection rules", rule),
         AreaRow::Posture(PostureRow::Expiry(settings)) => cluster_setting("expiry", settings),
         AreaRow::Posture(PostureRow::Pdca(settings)) => cluster_setting("PDCA", settings),
@@ -132,107 +132,107 @@ fn of_area(row: &AreaRow) -> Reported {
     }
 }
 
-fn of_transit(row: &TransitRow) -> Reported {
-    let (home, name, contents) = match row {
-        TransitRow::Key(home, name, terms) => (home, name, fingerprint(terms)),
-        TransitRow::Version(home, name, version) => (home, name, fingerprint((version.number, version.created))),
-        TransitRow::Brought(home, name, imported) => (home, name, fingerprint(imported)),
+fn classify_transit(row: &TransitRow) -> RowFingerprint {
+    let (env, name, contents) = match row {
+        TransitRow::Key(env, name, settings) => (env, name, fingerprint(settings)),
+        TransitRow::Version(env, name, version) => (env, name, fingerprint((version.number, version.created))),
+        TransitRow::Brought(env, name, imported) => (env, name, fingerprint(imported)),
         // Version numbers.
         TransitRow::Reserved(..) => return None,
     };
-    at_path("transit keys", home, format!("transit/keys/{name}"), contents)
+    path_object("transit keys", env, format!("transit/keys/{name}"), contents)
 }
 
-fn of_pki(PkiRow(home, authority, item): &PkiRow) -> Reported {
+fn classify_pki(PkiRow(env, authority, item): &PkiRow) -> RowFingerprint {
     let path = format!("pki/{authority}");
     match item {
-        PkiItem::Terms(terms) => {
-            let urls = (&terms.issuing_urls, &terms.crl_urls, &terms.ocsp_urls);
-            at_path("PKI authorities", home, path, (&terms.issuer, urls, terms.crl_ttl_ms, terms.crl_off))
+        PkiItem::Terms(settings) => {
+            let urls = (&settings.issuing_urls, &settings.crl_urls, &settings.ocsp_urls);
+            path_object("PKI authorities", env, path, (&settings.issuer, urls, settings.crl_ttl_ms, settings.crl_off))
         }
-        PkiItem::Key(key) => at_path("PKI authorities", home, path, (&key.id, &key.name)),
-        PkiItem::Issuer(issuer) => at_path("PKI authorities", home, path, issuer),
-        PkiItem::Role(role) => at_path("PKI roles", home, format!("{path}/roles/{}", role.name), role),
+        PkiItem::Key(key) => path_object("PKI authorities", env, path, (&key.id, &key.name)),
+        PkiItem::Issuer(issuer) => path_object("PKI authorities", env, path, issuer),
+        PkiItem::Role(role) => path_object("PKI roles", env, format!("{path}/roles/{}", role.name), role),
         PkiItem::Certificate(issued) => {
-            at_path("PKI certificates", home, format!("{path}/cert/{}", issued.serial), issued.revoked)
+            path_object("PKI certificates", env, format!("{path}/cert/{}", issued.serial), issued.revoked)
         }
     }
 }
 
-fn of_identity(piece: &IdentityPiece) -> Reported {
-    match piece {
-        IdentityPiece::User(user) => {
-            in_cluster("users", Identities, &user.name, (user.credential, &user.grants, user.requires_totp, user.disabled))
+fn classify_identity(row: &IdentityRow) -> RowFingerprint {
+    match row {
+        IdentityRow::User(user) => {
+            cluster_object("users", Identities, &user.name, (user.credential, &user.grants, user.requires_totp, user.disabled))
         }
-        IdentityPiece::Machine(machine) => in_cluster("machines", Identities, &machine.name, machine),
-        IdentityPiece::CertRole(role) => in_cluster("certificate logins", Identities, &role.name, role),
-        IdentityPiece::Issuer(issuer) => in_cluster("issuers", Identities, &issuer.name, issuer),
-        IdentityPiece::GroupsClaim(claim) => in_cluster("issuers", Identities, &claim.issuer, claim),
+        IdentityRow::Machine(machine) => cluster_object("machines", Identities, &machine.name, machine),
+        IdentityRow::CertRole(role) => cluster_object("certificate logins", Identities, &role.name, role),
+        IdentityRow::Issuer(issuer) => cluster_object("issuers", Identities, &issuer.name, issuer),
+        IdentityRow::GroupsClaim(claim) => cluster_object("issuers", Identities, &claim.issuer, claim),
         // Credentials that are used up or expire, and what belongs to tokens.
-        IdentityPiece::SecretId(_)
-        | IdentityPiece::SecretIdTerms(_)
-        | IdentityPiece::Wrapped(_)
-        | IdentityPiece::WrappedOf(_)
-        | IdentityPiece::Kept(_)
-        | IdentityPiece::Note(_) => None,
+        IdentityRow::SecretId(_)
+        | IdentityRow::SecretIdTerms(_)
+        | IdentityRow::Wrapped(_)
+        | IdentityRow::WrappedOf(_)
+        | IdentityRow::Kept(_)
+        | IdentityRow::Note(_) => None,
     }
 }
 
-fn of_guard(piece: &GuardPiece) -> Reported {
-    match piece {
-        GuardPiece::Sink(sink) => in_cluster("alert sinks", Alerts, &sink.name, (&sink.kind, &sink.place, sink.least)),
-        GuardPiece::SinkRoute(name, kinds) => in_cluster("alert sinks", Alerts, name, kinds),
-        GuardPiece::Rule(rule) => in_cluster("value rules", Governance, &rule.name, rule),
-        GuardPiece::Settings(home, settings) => setting(home, "promotion approvals", settings),
+fn classify_guard(row: &GuardRow) -> RowFingerprint {
+    match row {
+        GuardRow::Sink(sink) => cluster_object("alert sinks", Alerts, &sink.name, (&sink.kind, &sink.place, sink.least)),
+        GuardRow::SinkRoute(name, kinds) => cluster_object("alert sinks", Alerts, name, kinds),
+        GuardRow::Rule(rule) => cluster_object("value rules", Governance, &rule.name, rule),
+        GuardRow::Settings(env, settings) => env_setting(env, "promotion approvals", settings),
         // History.
-        GuardPiece::Alert(_)
-        | GuardPiece::Counts(_)
-        | GuardPiece::AlertsDroppedUntil(_)
-        | GuardPiece::Known(_)
-        | GuardPiece::Promotion(_)
-        | GuardPiece::PromotionMakers(..)
-        | GuardPiece::RulesChanged(_) => None,
+        GuardRow::Alert(_)
+        | GuardRow::Counts(_)
+        | GuardRow::AlertsDroppedUntil(_)
+        | GuardRow::Known(_)
+        | GuardRow::Promotion(_)
+        | GuardRow::PromotionMakers(..)
+        | GuardRow::RulesChanged(_) => None,
     }
 }
 
-fn of_rotation(piece: &RotationPiece) -> Reported {
-    match piece {
-        RotationPiece::Connection(home, connection) => in_environment("connections", home, &connection.name, connection),
-        RotationPiece::Schedule(home, schedule) => at_path("rotation schedules", home, schedule.target.to_string(), schedule),
-        RotationPiece::Approvals(home, approvals) => setting(home, "emergency approvals", approvals),
+fn classify_rotation(row: &RotationRow) -> RowFingerprint {
+    match row {
+        RotationRow::Connection(env, connection) => env_object("connections", env, &connection.name, connection),
+        RotationRow::Schedule(env, schedule) => path_object("rotation schedules", env, schedule.target.to_string(), schedule),
+        RotationRow::Approvals(env, approvals) => env_setting(env, "emergency approvals", approvals),
         // History and progress.
-        RotationPiece::Wish(..)
-        | RotationPiece::Run(..)
-        | RotationPiece::Read(..)
-        | RotationPiece::Emergency(..)
-        | RotationPiece::Kept(..)
-        | RotationPiece::Generated(..)
-        | RotationPiece::Ledger(..)
-        | RotationPiece::InTarget(..) => None,
+        RotationRow::Wish(..)
+        | RotationRow::Run(..)
+        | RotationRow::Read(..)
+        | RotationRow::Emergency(..)
+        | RotationRow::Kept(..)
+        | RotationRow::Generated(..)
+        | RotationRow::Ledger(..)
+        | RotationRow::InTarget(..) => None,
     }
 }
 
-fn in_cluster(kind: &'static str, capability: Capability, name: &dyn Display, contents: impl Serialize) -> Reported {
+fn cluster_object(kind: &'static str, capability: Capability, name: &dyn Display, contents: impl Serialize) -> RowFingerprint {
     Some((ObjectId { kind, location: Location::Cluster(capability), name: name.to_string() }, fingerprint(contents)))
 }
 
-fn in_environment(kind: &'static str, home: &EnvironmentName, name: &dyn Display, contents: impl Serialize) -> Reported {
+fn env_object(kind: &'static str, env: &EnvironmentName, name: &dyn Display, contents: impl Serialize) -> RowFingerprint {
     Some((
-        ObjectId { kind, location: Location::Environment(home.clone(), Governance), name: name.to_string() },
+        ObjectId { kind, location: Location::Environment(env.clone(), Governance), name: name.to_string() },
         fingerprint(contents),
     ))
 }
 
-fn at_path(kind: &'static str, home: &EnvironmentName, name: String, contents: impl Serialize) -> Reported {
-    Some((ObjectId { kind, location: Location::Path(home.clone()), name }, fingerprint(contents)))
+fn path_object(kind: &'static str, env: &EnvironmentName, name: String, contents: impl Serialize) -> RowFingerprint {
+    Some((ObjectId { kind, location: Location::Path(env.clone()), name }, fingerprint(contents)))
 }
 
-fn setting(home: &EnvironmentName, name: &str, contents: impl Serialize) -> Reported {
-    in_environment("environment settings", home, &name, contents)
+fn env_setting(env: &EnvironmentName, name: &str, contents: impl Serialize) -> RowFingerprint {
+    env_object("environment settings", env, &name, contents)
 }
 
-fn cluster_setting(name: &str, contents: impl Serialize) -> Reported {
-    in_cluster("cluster settings", Governance, &name, contents)
+fn cluster_setting(name: &str, contents: impl Serialize) -> RowFingerprint {
+    cluster_object("cluster settings", Governance, &name, contents)
 }
 
 fn fingerprint(contents: impl Serialize) -> u64 {

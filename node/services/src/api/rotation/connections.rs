@@ -2,15 +2,17 @@
 
 use super::{rotation, value_check, warnings};
 use crate::api::convert;
-use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext, served};
 use crate::rotation::key_issuer::connect_issuer;
-use crate::rotation::target::{administrator, connect, reach};
-use node_adapters::{Fault, KeyIssuer, Outside};
+use crate::rotation::target::{admin_login, connect, open_target};
+use node_adapters::{KeyIssuer, RotationTarget, TargetError};
 use node_core::status::Refused;
 use node_domain::areas::offboarding::{ItemId, ItemKind};
 use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::rotation::{Connection, Home, RotationCommand, Schedule, Strategy, SystemKind, SystemTls, Target};
+use node_domain::rotation::{
+    Connection, EnvironmentRotations, RotationCommand, Schedule, Strategy, SystemKind, SystemTls, Target,
+};
 use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use std::sync::Arc;
 pub struct ConnectionsService(pub Arc<ServiceContext>);
 
 /// Who stands in a connection before the cluster has put the name of its caller there.
-const NOBODY: &str = "nobody";
+const PLACEHOLDER_PRINCIPAL: &str = "nobody";
 
 /// What a login as the administrator has found, each with the command that fixes it.
 #[derive(Default)]
@@ -33,32 +35,36 @@ struct Findings {
 }
 
 impl Findings {
-    async fn of(
-        outside: &dyn Outside,
+    async fn check_target(
+        target: &dyn RotationTarget,
         state: &State,
         environment: &EnvironmentName,
         connection: &Connection,
-    ) -> Result<Findings, Fault> {
-        let home = state.rotation().of(environment);
-        let users = users(home, &connection.name);
-        let mut missing = outside.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
-        let mut privileges = outside.missing_privileges().await?;
+    ) -> Result<Findings, TargetError> {
+        let env = state.rotation().environment(environment);
+        let users = scheduled_users(env, &connection.name);
+        let mut missing = target.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        let mut privileges = target.missing_privileges().await?;
         privileges.retain(|privilege| !missing.contains(privilege));
-        let own = connection.admin.clone().map(Target::Secret);
-        let is_through_it =
-            |schedule: &&Arc<Schedule>| schedule.outside.as_ref().is_some_and(|outside| outside.connection == connection.name);
-        let mut schedules = home.schedules.values().filter(is_through_it);
+        let admin = connection.admin.clone().map(Target::Secret);
+        let uses_connection =
+            |schedule: &&Arc<Schedule>| schedule.outside.as_ref().is_some_and(|target| target.connection == connection.name);
+        let mut schedules = env.schedules.values().filter(uses_connection);
         let manages_others = schedules
-            .any(|schedule| Some(&schedule.target) != own.as_ref() || schedule.strategy == Strategy::TwoUsers)
-            || state.areas().leases.user_of(environment, &connection.name).is_some();
+            .any(|schedule| Some(&schedule.target) != admin.as_ref() || schedule.strategy == Strategy::TwoUsers)
+            || state.areas().leases.dependent_of(environment, &connection.name).is_some();
         if manages_others {
             missing.append(&mut privileges);
         }
-        Ok(Findings { missing, unneeded: privileges, replicas: outside.replica_problems().await? })
+        Ok(Findings { missing, unneeded: privileges, replicas: target.replica_problems().await? })
     }
 
-    async fn of_issuer(issuer: &dyn KeyIssuer, home: &Home, name: &ConnectionName) -> Result<Findings, Fault> {
-        let users = users(home, name);
+    async fn check_issuer(
+        issuer: &dyn KeyIssuer,
+        env: &EnvironmentRotations,
+        name: &ConnectionName,
+    ) -> Result<Findings, TargetError> {
+        let users = scheduled_users(env, name);
         let missing = issuer.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
         Ok(Findings { missing, ..Findings::default() })
     }
@@ -72,55 +78,60 @@ impl Findings {
 
 impl ConnectionsService {
     /// Logs in as the administrator, once the journal says who has it done: what is missing there, or why nobody can say.
-    async fn missing(
+    async fn probe(
         &self,
         caller: &Caller,
-        asked: &(dyn Asked + Sync),
+        request: &(dyn RequestScope + Sync),
         (environment, connection): (&EnvironmentName, &Connection),
     ) -> Result<Result<Findings, Rejection>, Refused> {
         let (name, admin) = (connection.name.clone(), connection.admin.clone());
         let command = RotationCommand::CheckConnection { environment: environment.clone(), name, admin };
-        let done = self.0.submit(&caller.again().doing(Operation::ConnectionCheck), asked, Ok(rotation(command))).await?;
-        let readable = done.answer.into_readable();
+        let done =
+            self.0.submit(&caller.follow_up().with_operation(Operation::ConnectionCheck), request, Ok(rotation(command))).await?;
+        let readable = done.reply.into_readable();
         let value = match &readable {
-            Some(found) => match self.0.opened(&done.view, environment, found.secret, &found.version, found.clearance()).await {
-                Ok((_, opened)) => Some((opened, found.version.seal.structured)),
-                Err(rejection) => return Ok(Err(rejection)),
-            },
+            Some(found) => {
+                match self.0.decrypt_version(&done.view, environment, found.secret, &found.version, found.clearance()).await {
+                    Ok((_, plaintext)) => Some((plaintext, found.version.seal.structured)),
+                    Err(rejection) => return Ok(Err(rejection)),
+                }
+            }
             None => None,
         };
         let name = &connection.name;
-        let home = done.view.state.rotation().of(environment);
+        let env = done.view.state.rotation().environment(environment);
         let unusable = |why: String| Rejection::invalid(format!("connection {name}: {why}"));
-        let failed = |fault: Fault| match fault {
-            Fault::Refused(why) => Rejection::invalid(format!("{name} refuses all logins: {why}")),
-            Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
+        let failed = |error: TargetError| match error {
+            TargetError::Refused(why) => Rejection::invalid(format!("{name} refuses all logins: {why}")),
+            TargetError::Unavailable(why) => {
+                Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id))
+            }
         };
         if connection.kind.issues_keys() {
             return Ok(match connect_issuer(connection, value, &self.0.outgoing, &self.0.authn.clock) {
-                Ok(issuer) => Findings::of_issuer(&*issuer, home, name).await.map_err(failed),
+                Ok(issuer) => Findings::check_issuer(&*issuer, env, name).await.map_err(failed),
                 Err(why) => Err(unusable(why)),
             });
         }
         // While the administrator's password is rotated, as after a restore to that moment, only the new one may work. It is sent only to
         // the stored connection.
-        let is_stored = home.connections.get(name).is_some_and(|stored| **stored == *connection);
-        let run = readable.as_ref().and_then(|found| home.runs.get(&found.secret));
-        let outside = if is_stored && run.is_some_and(|run| run.beginning.candidate.is_some()) {
-            reach(&self.0.engine, &done.view, (environment, connection), &self.0.outgoing, &self.0.authn.clock).await
+        let is_stored = env.connections.get(name).is_some_and(|stored| **stored == *connection);
+        let run = readable.as_ref().and_then(|found| env.runs.get(&found.secret));
+        let target = if is_stored && run.is_some_and(|run| run.beginning.candidate.is_some()) {
+            open_target(&self.0.engine, &done.view, (environment, connection), &self.0.outgoing, &self.0.authn.clock).await
         } else {
-            administrator(value).and_then(|login| connect(connection, login, &self.0.outgoing, &self.0.authn.clock))
+            admin_login(value).and_then(|login| connect(connection, login, &self.0.outgoing, &self.0.authn.clock))
         };
-        let outside = match outside {
-            Ok(outside) => outside,
+        let target = match target {
+            Ok(target) => target,
             Err(why) => return Ok(Err(unusable(why))),
         };
-        Ok(Findings::of(&*outside, &done.view.state, environment, connection).await.map_err(failed))
+        Ok(Findings::check_target(&*target, &done.view.state, environment, connection).await.map_err(failed))
     }
 
     /// The command that keeps the connection, and the rights that its administrator lacks for rotations. Where the message wants no check,
     /// nobody logs in, and none are found.
-    async fn checked(
+    async fn prepare_put(
         &self,
         caller: &Caller,
         message: &v1::Connection,
@@ -133,45 +144,46 @@ impl ConnectionsService {
         if let Err(rejection) = self.0.view().state.check_connection_level(&connection) {
             return Ok(Err(rejection));
         }
-        let mut lacking = Findings::default();
+        let mut findings = Findings::default();
         if !message.unchecked {
-            match self.missing(caller, message, (&environment, &connection)).await? {
-                Ok(missing) => lacking = missing,
+            match self.probe(caller, message, (&environment, &connection)).await? {
+                Ok(found) => findings = found,
                 Err(rejection) => return Ok(Err(rejection)),
             }
         }
         // A paused connection is used again only when its administrator has all rights.
-        connection.is_paused |= !lacking.missing.is_empty();
+        connection.is_paused |= !findings.missing.is_empty();
         let command = RotationCommand::PutConnection { environment, connection: Box::new(connection) };
-        Ok(Ok((rotation(command), lacking)))
+        Ok(Ok((rotation(command), findings)))
     }
 
     /// Keeps a connection as `put` does, and also takes an administrator who can log in and lacks rights. Returns warnings, which name
     /// those rights and the commands that grant them.
-    pub async fn put_lacking(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
+    pub async fn put_lenient(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
-        let (command, Findings { missing: lacking, replicas, .. }) = match self.checked(&caller, &message).await? {
+        let (command, Findings { missing: lacking, replicas, .. }) = match self.prepare_put(&caller, &message).await? {
             Ok((command, findings)) => (Ok(command), findings),
             Err(rejection) => (Err(rejection), Findings::default()),
         };
         let before = self.0.view();
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, new) = parse(&message)?;
-        let old = before.state.rotation().of(&environment).connections.get(&new.name);
-        let moved = old.and_then(|old| warnings::of_moved_connection(&done.view.state, &environment, old, &new));
+        let old = before.state.rotation().environment(&environment).connections.get(&new.name);
+        let moved = old.and_then(|old| warnings::for_moved_connection(&done.view.state, &environment, old, &new));
         let lacking = (!lacking.is_empty()).then(|| format!("the admin user lacks privileges: {}", lacking.join("; ")));
         Ok(lacking.into_iter().chain(moved).chain(replicas).collect())
     }
 
-    async fn known(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
+    async fn find(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
         let (environment, _) = self.0.environment(caller, &message.environment).await?;
         let name = ConnectionName::parse(&message.name)?;
         // Before anything is said that differs for a connection that is there.
-        self.0.check_governs(caller, &environment, &name).await?;
-        let of = |view: &node_core::engine::View| view.state.rotation().of(&environment).connections.get(&name).cloned();
-        let found = match of(&self.0.view()) {
+        self.0.authorize_connection(caller, &environment, &name).await?;
+        let lookup =
+            |view: &node_core::engine::View| view.state.rotation().environment(&environment).connections.get(&name).cloned();
+        let found = match lookup(&self.0.view()) {
             Some(found) => Some(found),
-            None => of(&*self.0.catch_up(caller).await),
+            None => lookup(&*self.0.catch_up(caller).await),
         };
         let found = found.ok_or_else(|| Rejection::not_found("connection", &name))?;
         Ok((environment, Connection::clone(&found)))
@@ -190,7 +202,7 @@ served! {
 impl ConnectionsService {
     async fn put(&self, call: Call<v1::Connection>) -> Reply<v1::Connection> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
-        let checked = self.checked(&caller, &message).await?;
+        let checked = self.prepare_put(&caller, &message).await?;
         let mut warnings = checked.as_ref().map(|(_, findings)| findings.warnings()).unwrap_or_default();
         let before = self.0.view();
         let command = checked.and_then(|(command, findings)| match findings.missing.as_slice() {
@@ -199,18 +211,18 @@ impl ConnectionsService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, put) = parse(&message)?;
-        let found = done.view.state.rotation().of(&environment).connections.get(&put.name);
+        let found = done.view.state.rotation().environment(&environment).connections.get(&put.name);
         let found = found.ok_or_else(|| Refused::not_found(format!("connection {} was deleted meanwhile", put.name)))?;
-        let old = before.state.rotation().of(&environment).connections.get(&put.name);
-        warnings.extend(old.and_then(|old| warnings::of_moved_connection(&done.view.state, &environment, old, found)));
-        Ok(v1::Connection { warnings, ..show(&done.view.state, &environment, found) })
+        let old = before.state.rotation().environment(&environment).connections.get(&put.name);
+        warnings.extend(old.and_then(|old| warnings::for_moved_connection(&done.view.state, &environment, old, found)));
+        Ok(v1::Connection { warnings, ..to_proto(&done.view.state, &environment, found) })
     }
 
     async fn check(&self, call: Call<v1::ConnectionRequest>) -> Reply<v1::CheckConnectionResponse> {
         let (caller, message) = self.0.receive(call, Operation::ConnectionCheck);
-        let checked = match self.known(&caller, &message).await {
+        let checked = match self.find(&caller, &message).await {
             Ok((environment, connection)) => {
-                let missing = self.missing(&caller, &message, (&environment, &connection)).await?;
+                let missing = self.probe(&caller, &message, (&environment, &connection)).await?;
                 missing.map(|missing| (environment, connection, missing))
             }
             Err(rejection) => Err(rejection),
@@ -227,7 +239,7 @@ impl ConnectionsService {
         if connection.is_paused && findings.missing.is_empty() {
             warnings.extend(users_to_drop(&self.0.view().state, &environment, &connection.name));
             let command = RotationCommand::ResumeConnection { environment: environment.clone(), name: connection.name.clone() };
-            index = self.0.submit(&caller.again(), &message, Ok(rotation(command))).await?.index;
+            index = self.0.submit(&caller.follow_up(), &message, Ok(rotation(command))).await?.index;
         }
         if connection.kind == SystemKind::AwsIam {
             warnings.push("iam:CreateAccessKey was not tested, because that would create a key".to_owned());
@@ -242,12 +254,15 @@ impl ConnectionsService {
         let command = environment.clone().map(|environment| rotation(RotationCommand::ListConnections { environment }));
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
-        let token = caller.token_of_answer(&done.view)?;
-        let asking = caller.asking(&done.view, token);
-        let governs = |name: &ConnectionName| done.view.state.judge_connection(&asking, &environment, name.as_str()).is_allowed();
-        let known = done.view.state.rotation().of(&environment).connections.values();
-        let connections =
-            known.filter(|known| governs(&known.name)).map(|known| show(&done.view.state, &environment, known)).collect();
+        let token = caller.token_for_reply(&done.view)?;
+        let access = caller.access(&done.view, token);
+        let may_manage =
+            |name: &ConnectionName| done.view.state.evaluate_connection(&access, &environment, name.as_str()).is_allowed();
+        let stored = done.view.state.rotation().environment(&environment).connections.values();
+        let connections = stored
+            .filter(|stored| may_manage(&stored.name))
+            .map(|stored| to_proto(&done.view.state, &environment, stored))
+            .collect();
         Ok(v1::ListConnectionsResponse { connections, index: done.index })
     }
 
@@ -263,9 +278,9 @@ impl ConnectionsService {
 }
 
 /// Users whose passwords change there, as far as schedules name them.
-fn users(home: &Home, name: &ConnectionName) -> Vec<String> {
-    let outsides = home.schedules.values().filter_map(|schedule| schedule.outside.as_ref());
-    let named = outsides.filter(|outside| outside.connection == *name).map(|outside| outside.user.clone());
+fn scheduled_users(env: &EnvironmentRotations, name: &ConnectionName) -> Vec<String> {
+    let targets = env.schedules.values().filter_map(|schedule| schedule.outside.as_ref());
+    let named = targets.filter(|target| target.connection == *name).map(|target| target.user.clone());
     named.filter(|user| !user.is_empty()).collect()
 }
 
@@ -293,7 +308,7 @@ fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Reje
         admin: convert::optional(&message.admin, convert::path)?,
         version: 0,
         updated: Stamp(0),
-        updated_by: PrincipalName::parse(NOBODY)?,
+        updated_by: PrincipalName::parse(PLACEHOLDER_PRINCIPAL)?,
         // Whoever has not looked leaves it as it is.
         is_paused: message.unchecked,
     };
@@ -301,7 +316,7 @@ fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Reje
     Ok((EnvironmentName::parse(&message.environment)?, connection))
 }
 
-pub(crate) fn show(state: &State, environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
+pub(crate) fn to_proto(state: &State, environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
     let (owner, owner_state) = state.owner_of(&ItemId::within(ItemKind::Connection, environment, &connection.name));
     v1::Connection {
         environment: environment.to_string(),
@@ -324,10 +339,10 @@ pub(crate) fn show(state: &State, environment: &EnvironmentName, connection: &Co
     }
 }
 
-impl Asked for v1::ListConnectionsRequest {
+impl RequestScope for v1::ListConnectionsRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 }
 
-convert::asked! { v1::Connection: name, v1::ConnectionRequest: name }
+convert::audited_in_env! { v1::Connection: name, v1::ConnectionRequest: name }

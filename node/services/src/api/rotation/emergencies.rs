@@ -1,11 +1,11 @@
 //! Emergency rotations that wait for approvals.
 
-use super::{RotationsService, answered, rotation};
+use super::{RotationsService, build_response, rotation};
 use crate::api::{convert, people};
-use crate::request::{Asked, Call, Caller, Done, Reply};
+use crate::request::{Call, Caller, Committed, Reply, RequestScope};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::rotation::{Emergency, RotationCommand};
 use proto::v1;
 
@@ -15,20 +15,21 @@ impl RotationsService {
         let environment = convert::environment(&message.environment);
         // The last approval removes the emergency from the state, so its paths are read before.
         let view = self.0.catch_up(&caller).await;
-        let waiting = |environment: &EnvironmentName| view.state.rotation().of(environment).emergencies.get(&message.id).cloned();
-        let known = environment.as_ref().ok().and_then(waiting);
+        let waiting =
+            |environment: &EnvironmentName| view.state.rotation().environment(environment).emergencies.get(&message.id).cloned();
+        let before = environment.as_ref().ok().and_then(waiting);
         let command = environment.clone().map(|environment| {
             let emergency = message.id;
             rotation(RotationCommand::Approve { environment, emergency })
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
-        if let Some(waiting) = done.view.state.rotation().of(&environment).emergencies.get(&message.id) {
-            let emergency = Some(show(&done, &environment, waiting));
+        if let Some(waiting) = done.view.state.rotation().environment(&environment).emergencies.get(&message.id) {
+            let emergency = Some(to_proto(&done, &environment, waiting));
             return Ok(v1::RotateNowResponse { emergency, index: done.index, ..Default::default() });
         }
-        let paths = known.map(|known| known.paths.clone()).unwrap_or_default();
-        Ok(answered(&caller, &done, (&environment, Capability::Approve, true), paths, None))
+        let paths = before.map(|before| before.paths.clone()).unwrap_or_default();
+        Ok(build_response(&caller, &done, (&environment, Capability::Approve, true), paths, None))
     }
 
     pub(super) async fn reject(&self, call: Call<v1::EmergencyRequest>) -> Reply<v1::RejectEmergencyResponse> {
@@ -44,30 +45,32 @@ impl RotationsService {
 
 /// The answer to a request for an emergency rotation. Where that needs approvals nothing rotates yet, and the answer has the
 /// waiting emergency instead of paths.
-pub(super) fn waiting(
+pub(super) fn with_pending(
     caller: &Caller,
-    done: &Done,
+    done: &Committed,
     environment: &EnvironmentName,
-    answer: v1::RotateNowResponse,
+    response: v1::RotateNowResponse,
 ) -> v1::RotateNowResponse {
-    let token = caller.token_of_answer(&done.view).ok();
-    match token.and_then(|token| done.view.state.emergency_of(&token.principal, environment, &caller.ask.request)) {
-        Some(found) => v1::RotateNowResponse { paths: Vec::new(), emergency: Some(show(done, environment, found)), ..answer },
-        None => answer,
+    let token = caller.token_for_reply(&done.view).ok();
+    match token.and_then(|token| done.view.state.emergency_of(&token.principal, environment, &caller.meta.request)) {
+        Some(found) => {
+            v1::RotateNowResponse { paths: Vec::new(), emergency: Some(to_proto(done, environment, found)), ..response }
+        }
+        None => response,
     }
 }
 
 /// Waiting emergencies that the caller has asked for or may approve.
-pub(super) fn seen(done: &Done, asking: &Asking<'_>, environment: &EnvironmentName) -> Vec<v1::Emergency> {
+pub(super) fn list_visible(done: &Committed, access: &AccessContext<'_>, environment: &EnvironmentName) -> Vec<v1::Emergency> {
     let state = &done.view.state;
-    let emergencies = state.rotation().of(environment).emergencies.values();
-    let seen = emergencies.filter(|emergency| state.may_see_emergency(asking, environment, emergency));
-    seen.map(|emergency| show(done, environment, emergency)).collect()
+    let emergencies = state.rotation().environment(environment).emergencies.values();
+    let visible = emergencies.filter(|emergency| state.may_see_emergency(access, environment, emergency));
+    visible.map(|emergency| to_proto(done, environment, emergency)).collect()
 }
 
-fn show(done: &Done, environment: &EnvironmentName, emergency: &Emergency) -> v1::Emergency {
+fn to_proto(done: &Committed, environment: &EnvironmentName, emergency: &Emergency) -> v1::Emergency {
     let state = &done.view.state;
-    let approved_by = state.approvals_of_emergency(environment, emergency, state.stamp()).counting;
+    let approved_by = state.approvals_of_emergency(environment, emergency, state.stamp()).valid;
     let (asked_by, approved_by) =
         (emergency.asked_by.to_string(), Vec::from_iter(approved_by.into_iter().map(ToString::to_string)));
     v1::Emergency {
@@ -80,11 +83,11 @@ fn show(done: &Done, environment: &EnvironmentName, emergency: &Emergency) -> v1
         asked_at_ms: emergency.asked.as_ms(),
         expires_at_ms: emergency.expires().as_ms(),
         approved_by,
-        approvals: state.rotation().of(environment).approvals,
+        approvals: state.rotation().environment(environment).approvals,
     }
 }
 
-impl Asked for v1::EmergencyRequest {
+impl RequestScope for v1::EmergencyRequest {
     fn environment(&self) -> &str {
         &self.environment
     }

@@ -13,19 +13,19 @@ pub use connections::ConnectionsService;
 pub(crate) use schedules::SchedulesService;
 
 use crate::api::convert;
-use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
-use crate::rotation::waits_for;
-use copies::Reads;
+use crate::request::{Call, Caller, Committed, Reply, ServiceContext, served};
+use crate::rotation::pending_readers;
+use copies::SeenValues;
 use node_core::status::Refused;
 use node_domain::decide::{Trigger, ValueAt};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::{AccessContext, Capability};
 use node_domain::rotation::{Phase, RotationCommand};
 use node_domain::secret::SecretType;
-use node_domain::{Answer, Command, Rejection, State, limits};
+use node_domain::{Command, CommandReply, Rejection, State, limits};
 use proto::v1;
-use status::{Wanted, page, show};
+use status::{StatusQuery, page, secret_status};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ use std::sync::Arc;
 pub(crate) struct RotationsService(pub(crate) Arc<ServiceContext>);
 
 /// Rotations of one page whose readers are looked up: each is a question to the journal.
-const READERS_TOLD_MAX: usize = 16;
+const READER_LOOKUPS_MAX: usize = 16;
 
 fn rotation(command: RotationCommand) -> Command {
     Command::Rotation(Box::new(command))
@@ -41,13 +41,13 @@ fn rotation(command: RotationCommand) -> Command {
 
 impl RotationsService {
     /// Which secrets somebody wants changed, as far as this node knows them, and the reads that selected them.
-    async fn wanted(
+    async fn build_command(
         &self,
         caller: &Caller,
         message: &v1::RotateNowRequest,
-    ) -> Result<(Result<Command, Rejection>, Option<Reads>), Refused> {
+    ) -> Result<(Result<Command, Rejection>, Option<SeenValues>), Refused> {
         let parse = async || {
-            self.0.check_known(caller).await?;
+            self.0.check_authenticated(caller).await?;
             let (environment, _) = self.0.environment(caller, &message.environment).await?;
             if message.offboarding && (message.seen_by.is_empty() || message.emergency) {
                 return Err(Rejection::invalid("offboarding needs seen_by, and cannot be an emergency"));
@@ -62,7 +62,7 @@ impl RotationsService {
             Err(rejection) => return Ok((Err(rejection), None)),
         };
         if !message.folder.is_empty() || kind.is_some() {
-            match self.below(caller, &environment, &message.folder, kind) {
+            match self.select_in_folder(caller, &environment, &message.folder, kind) {
                 Ok(found) => paths.extend(found),
                 Err(rejection) => return Ok((Err(rejection), None)),
             }
@@ -72,8 +72,8 @@ impl RotationsService {
             paths.extend(seen_by::paths(reads, &environment, message)?);
         }
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
-            let (found, most) = (paths.len(), limits::ROTATE_NOW_MAX);
-            let why = format!("{found} secrets were named, but a request can rotate only 1 to {most}");
+            let (found, max) = (paths.len(), limits::ROTATE_NOW_MAX);
+            let why = format!("{found} secrets were named, but a request can rotate only 1 to {max}");
             let why = reads.iter().flat_map(|reads| &reads.gaps).fold(why, |why, gap| format!("{why}. {gap}"));
             return Ok((Err(Rejection::invalid(why)), reads));
         }
@@ -82,7 +82,7 @@ impl RotationsService {
     }
 
     /// What stands below a folder and is of a type, as far as the caller may change it.
-    fn below(
+    fn select_in_folder(
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
@@ -90,17 +90,18 @@ impl RotationsService {
         kind: Option<SecretType>,
     ) -> Result<Vec<SecretPath>, Rejection> {
         let (view, folder) = (self.0.view(), node_domain::folder::Folder::parse(folder)?);
-        let asking = caller.asking(&view, caller.token(&view)?);
+        let access = caller.access(&view, caller.token(&view)?);
         let secrets = view.state.environment(environment)?.under(&folder, "");
-        let fitting = secrets.filter(|secret| secret.live().is_some() && kind.is_none_or(|kind| kind == secret.about.kind));
-        let may = |path: &SecretPath| view.state.authorize(&asking, Capability::Update, Some(environment), path.as_str()).is_ok();
+        let matching = secrets.filter(|secret| secret.live().is_some() && kind.is_none_or(|kind| kind == secret.about.kind));
+        let may_update =
+            |path: &SecretPath| view.state.authorize(&access, Capability::Update, Some(environment), path.as_str()).is_ok();
         // One more than can be asked for says enough.
-        let paths = fitting.map(|secret| secret.path.clone()).filter(may).take(limits::ROTATE_NOW_MAX + 1);
+        let paths = matching.map(|secret| secret.path.clone()).filter(may_update).take(limits::ROTATE_NOW_MAX + 1);
         Ok(paths.collect())
     }
 
     /// The rotation of one secret after somebody did something about it.
-    async fn changed(
+    async fn update(
         &self,
         call: Call<v1::RotationRequest>,
         operation: Operation,
@@ -109,15 +110,15 @@ impl RotationsService {
         let (caller, message) = self.0.receive_change(call, operation);
         let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?));
         let parsed = parse();
-        let asked = parsed.clone().map(|(environment, path)| rotation(command(environment, path)));
-        let done = self.0.submit(&caller, &message, asked).await?;
+        let proposal = parsed.clone().map(|(environment, path)| rotation(command(environment, path)));
+        let done = self.0.submit(&caller, &message, proposal).await?;
         let (environment, path) = parsed?;
-        let home = done.view.state.environment(&environment)?;
-        let secret = home.secret(&path)?;
-        let mut shown = show(&done.view, home, secret, &mut Default::default());
-        let token = caller.token_of_answer(&done.view)?;
-        hide_user(&done.view.state, &caller.asking(&done.view, token), &environment, &mut shown);
-        Ok(v1::Rotation { index: done.index, ..shown })
+        let env = done.view.state.environment(&environment)?;
+        let secret = env.secret(&path)?;
+        let mut status = secret_status(&done.view, env, secret, &mut Default::default());
+        let token = caller.token_for_reply(&done.view)?;
+        redact_if_hidden(&done.view.state, &caller.access(&done.view, token), &environment, &mut status);
+        Ok(v1::Rotation { index: done.index, ..status })
     }
 }
 
@@ -136,8 +137,8 @@ served! {
 impl RotationsService {
     async fn now(&self, call: Call<v1::RotateNowRequest>) -> Reply<v1::RotateNowResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::RotationNow);
-        let (mut command, reads) = self.wanted(&caller, &message).await?;
-        let pinned = leave_out_pinned(&self.0.view().state, &message, &mut command);
+        let (mut command, reads) = self.build_command(&caller, &message).await?;
+        let pinned = exclude_pinned(&self.0.view().state, &message, &mut command);
         let paths = match &command {
             Ok(Command::Rotation(command)) => match &**command {
                 RotationCommand::Now { paths, .. } => paths.clone(),
@@ -150,38 +151,40 @@ impl RotationsService {
             None => refused,
         })?;
         let environment = convert::environment(&message.environment)?;
-        let mut answer = answered(&caller, &done, (&environment, Capability::Update, message.emergency), paths, reads.as_ref());
-        answer.refused.extend(pinned);
-        Ok(emergencies::waiting(&caller, &done, &environment, answer))
+        let mut response =
+            build_response(&caller, &done, (&environment, Capability::Update, message.emergency), paths, reads.as_ref());
+        response.refused.extend(pinned);
+        Ok(emergencies::with_pending(&caller, &done, &environment, response))
     }
 
     async fn status(&self, call: Call<v1::RotationStatusRequest>) -> Reply<v1::RotationStatusResponse> {
         let (caller, message) = self.0.receive(call, Operation::RotationStatus);
         let parse = || {
             let environment = EnvironmentName::parse(&message.environment)?;
-            Ok::<_, Rejection>((environment, Wanted::parse(&message)?))
+            Ok::<_, Rejection>((environment, StatusQuery::parse(&message)?))
         };
         let parsed = parse();
-        let command = parsed.as_ref().map_err(Clone::clone).map(|(environment, wanted)| {
-            let (environment, prefix) = (environment.clone(), wanted.folder.as_str().to_owned());
+        let command = parsed.as_ref().map_err(Clone::clone).map(|(environment, query)| {
+            let (environment, prefix) = (environment.clone(), query.folder.as_str().to_owned());
             rotation(RotationCommand::Status { environment, prefix })
         });
         let done = self.0.submit(&caller, &message, command).await?;
-        let (environment, wanted) = parsed?;
-        let home = done.view.state.environment(&environment)?;
-        let token = caller.token_of_answer(&done.view)?;
-        let asking = caller.asking(&done.view, token);
-        let sight = done.view.state.sight(&asking, &environment);
-        let look = || page(&done.view, home, &wanted, &sight);
+        let (environment, query) = parsed?;
+        let env = done.view.state.environment(&environment)?;
+        let token = caller.token_for_reply(&done.view)?;
+        let access = caller.access(&done.view, token);
+        let filter = done.view.state.list_filter(&access, &environment);
+        let scan = || page(&done.view, env, &query, &filter);
         // It may look at everything that stands there: other calls go on beside it, where there are other threads.
         let (mut rotations, next_cursor) =
-            if storage::workers::are_simulated() { look() } else { tokio::task::block_in_place(look) };
-        rotations.iter_mut().for_each(|shown| hide_user(&done.view.state, &asking, &environment, shown));
+            if storage::workers::are_simulated() { scan() } else { tokio::task::block_in_place(scan) };
+        rotations.iter_mut().for_each(|status| redact_if_hidden(&done.view.state, &access, &environment, status));
         // Who reads a secret is the journal's to say.
-        if done.view.state.authorize(&asking, Capability::Audit, None, "").is_ok() {
-            self.tell_readers(&done, &environment, &mut rotations).await;
+        if done.view.state.authorize(&access, Capability::Audit, None, "").is_ok() {
+            self.add_readers(&done, &environment, &mut rotations).await;
         }
-        let emergencies = if message.cursor.is_empty() { emergencies::seen(&done, &asking, &environment) } else { Vec::new() };
+        let emergencies =
+            if message.cursor.is_empty() { emergencies::list_visible(&done, &access, &environment) } else { Vec::new() };
         Ok(v1::RotationStatusResponse { rotations, next_cursor, emergencies, index: done.index })
     }
 
@@ -189,7 +192,7 @@ impl RotationsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretSetMetadata);
         let parse = || {
             let (environment, path) = (EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?);
-            let generator = Box::new(schedules::generator(message.generator.as_ref())?);
+            let generator = Box::new(schedules::parse_generator(message.generator.as_ref())?);
             Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
@@ -200,34 +203,34 @@ impl RotationsService {
 
     async fn resume(&self, call: Call<v1::RotationRequest>) -> Reply<v1::Rotation> {
         let command = |environment, path| RotationCommand::Resume { environment, path };
-        self.changed(call, Operation::RotationResume, command).await
+        self.update(call, Operation::RotationResume, command).await
     }
 
     async fn cancel(&self, call: Call<v1::RotationRequest>) -> Reply<v1::Rotation> {
         let command = |environment, path| RotationCommand::Cancel { environment, path };
-        self.changed(call, Operation::RotationCancel, command).await
+        self.update(call, Operation::RotationCancel, command).await
     }
 }
 
 impl RotationsService {
-    async fn tell_readers(&self, done: &Done, environment: &EnvironmentName, rotations: &mut [v1::Rotation]) {
-        let runs = &done.view.state.rotation().of(environment).runs;
-        let home = done.view.state.environment(environment).ok();
-        let run = |shown: &v1::Rotation| {
-            let path = convert::path(&shown.path).ok()?;
-            runs.get(&home?.secrets.get(&path)?.id).filter(|run| run.phase == Phase::Grace)
+    async fn add_readers(&self, done: &Committed, environment: &EnvironmentName, rotations: &mut [v1::Rotation]) {
+        let runs = &done.view.state.rotation().environment(environment).runs;
+        let env = done.view.state.environment(environment).ok();
+        let run = |status: &v1::Rotation| {
+            let path = convert::path(&status.path).ok()?;
+            runs.get(&env?.secrets.get(&path)?.id).filter(|run| run.phase == Phase::Grace)
         };
-        let waiting = rotations.iter_mut().filter_map(|shown| run(shown).map(|run| (shown, run)));
-        for (shown, run) in waiting.take(READERS_TOLD_MAX) {
+        let waiting = rotations.iter_mut().filter_map(|status| run(status).map(|run| (status, run)));
+        for (status, run) in waiting.take(READER_LOOKUPS_MAX) {
             let readers =
-                waits_for(&self.0.engine, &done.view, environment, run, done.view.state.stamp()).await.unwrap_or_default();
-            shown.waits_for = readers.iter().map(ToString::to_string).collect();
+                pending_readers(&self.0.engine, &done.view, environment, run, done.view.state.stamp()).await.unwrap_or_default();
+            status.waits_for = readers.iter().map(ToString::to_string).collect();
         }
     }
 }
 
 /// Takes the pinned secrets out of a request that has selected them without naming them, and returns their refusals.
-fn leave_out_pinned(
+fn exclude_pinned(
     state: &State,
     message: &v1::RotateNowRequest,
     command: &mut Result<Command, Rejection>,
@@ -242,7 +245,7 @@ fn leave_out_pinned(
     let environment: &EnvironmentName = environment;
     let named: BTreeSet<SecretPath> = message.paths.iter().filter_map(|path| convert::path(path).ok()).collect();
     let (pinned, others): (Vec<SecretPath>, Vec<SecretPath>) = std::mem::take(paths).into_iter().partition(|path| {
-        let secret = state.environment(environment).and_then(|home| home.secret(path));
+        let secret = state.environment(environment).and_then(|env| env.secret(path));
         !named.contains(path)
             && secret.is_ok_and(|secret| {
                 state.is_rotated_only_by_name(environment, secret, !message.seen_by.is_empty())
@@ -258,40 +261,40 @@ fn leave_out_pinned(
 }
 
 /// Leaves out the user of an outside system where the caller is not told who that is. What that system said may name him, too.
-fn hide_user(state: &State, asking: &Asking<'_>, environment: &EnvironmentName, shown: &mut v1::Rotation) {
-    if !convert::path(&shown.path).is_ok_and(|path| state.may_see_user(asking, environment, &path, &shown.user)) {
-        forget_user(shown);
+fn redact_if_hidden(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName, status: &mut v1::Rotation) {
+    if !convert::path(&status.path).is_ok_and(|path| state.may_see_user(access, environment, &path, &status.user)) {
+        redact_user(status);
     }
 }
 
-fn forget_user(shown: &mut v1::Rotation) {
-    shown.user.clear();
-    if !shown.last_failure.is_empty() && !shown.connection.is_empty() {
-        shown.last_failure =
-            format!("the rotation failed in {}: the reason is shown only to callers who may read the secret", shown.connection);
+fn redact_user(status: &mut v1::Rotation) {
+    status.user.clear();
+    if !status.last_failure.is_empty() && !status.connection.is_empty() {
+        status.last_failure =
+            format!("the rotation failed in {}: the reason is shown only to callers who may read the secret", status.connection);
     }
 }
 
 /// Which secrets will rotate, and why the others will not. `capability` is what the caller needed on each of them.
-fn answered(
+fn build_response(
     caller: &Caller,
-    done: &Done,
+    done: &Committed,
     (environment, capability, is_emergency): (&EnvironmentName, Capability, bool),
     paths: Vec<SecretPath>,
-    reads: Option<&Reads>,
+    reads: Option<&SeenValues>,
 ) -> v1::RotateNowResponse {
-    let mut answer = v1::RotateNowResponse { index: done.index, ..Default::default() };
-    let known = if let Answer::Versions(versions) = &done.answer { versions.as_slice() } else { &[] };
+    let mut response = v1::RotateNowResponse { index: done.index, ..Default::default() };
+    let results = if let CommandReply::Versions(versions) = &done.reply { versions.as_slice() } else { &[] };
     let state = &done.view.state;
     let why = |path: &SecretPath| {
-        let token = caller.token_of_answer(&done.view)?;
-        let asking = caller.asking(&done.view, token);
-        state.authorize(&asking, capability, Some(environment), path.as_str())?;
+        let token = caller.token_for_reply(&done.view)?;
+        let access = caller.access(&done.view, token);
+        state.authorize(&access, capability, Some(environment), path.as_str())?;
         state.may_rotate_now(environment, path, is_emergency).map(drop)
     };
     let mut rotated = Vec::new();
     for (at, path) in paths.into_iter().enumerate() {
-        let refusal = match known.get(at) {
+        let refusal = match results.get(at) {
             Some(version) if *version > 0 => None,
             Some(_) => {
                 Some(why(&path).err().map_or_else(|| "the request was refused: try again".to_owned(), |why| why.to_string()))
@@ -299,25 +302,25 @@ fn answered(
             // The same was asked before, and has been done.
             None => why(&path).err().map(|why| why.to_string()),
         };
-        if let (None, Ok(secret)) = (&refusal, state.environment(environment).and_then(|home| home.secret(&path))) {
-            rotated.push(ValueAt { environment, secret, version: known.get(at).copied().unwrap_or(secret.newest) });
+        if let (None, Ok(secret)) = (&refusal, state.environment(environment).and_then(|env| env.secret(&path))) {
+            rotated.push(ValueAt { environment, secret, version: results.get(at).copied().unwrap_or(secret.newest) });
         }
         match refusal {
-            None => answer.paths.push(path.to_string()),
-            Some(why) => answer.refused.push(v1::RotationRefusal { path: path.to_string(), why }),
+            None => response.paths.push(path.to_string()),
+            Some(why) => response.refused.push(v1::RotationRefusal { path: path.to_string(), why }),
         }
     }
     if is_emergency || reads.is_some() {
-        answer.warnings.extend(rotated.iter().filter_map(|value| warnings::of_exposed(state, value)));
-        answer.warnings.extend(copies::of_exposed(caller, done, &rotated, reads));
-        answer.warnings.extend(reads.iter().flat_map(|reads| reads.gaps.iter().cloned()));
+        response.warnings.extend(rotated.iter().filter_map(|value| warnings::for_exposed(state, value)));
+        response.warnings.extend(copies::for_exposed(caller, done, &rotated, reads));
+        response.warnings.extend(reads.iter().flat_map(|reads| reads.gaps.iter().cloned()));
     } else {
-        answer.warnings.extend(copies::of_revoked(caller, done, &rotated));
+        response.warnings.extend(copies::for_revoked(caller, done, &rotated));
     }
-    answer
+    response
 }
 
-impl crate::request::Asked for v1::RotateNowRequest {
+impl crate::request::RequestScope for v1::RotateNowRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -331,7 +334,7 @@ impl crate::request::Asked for v1::RotateNowRequest {
     }
 }
 
-convert::asked! { v1::RotationRequest: path, v1::SetGeneratorRequest: path, v1::RotationStatusRequest: folder }
+convert::audited_in_env! { v1::RotationRequest: path, v1::SetGeneratorRequest: path, v1::RotationStatusRequest: folder }
 
 #[cfg(test)]
 mod tests {
@@ -342,7 +345,7 @@ mod tests {
         let last_failure = "there is no user svc-7f at db:5432".into();
         let (user, connection) = ("svc-7f".into(), "orders-db".into());
         let mut shown = v1::Rotation { user, connection, last_failure, ..Default::default() };
-        forget_user(&mut shown);
+        redact_user(&mut shown);
         assert!(!format!("{shown:?}").contains("svc-7f") && shown.last_failure.contains("orders-db"), "{shown:?}");
     }
 }

@@ -2,22 +2,22 @@
 
 use super::{rotation, warnings};
 use crate::api::convert;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use crate::rotation::calendar::Calendar;
 use node_core::status::Refused;
 use node_domain::areas::offboarding::ItemId;
 use node_domain::folder::Folder;
-use node_domain::guard::Classes;
+use node_domain::guard::CharacterClasses;
 use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::rotation::{
-    Alphabet, Generator, GeneratorKind, Outside, RotationCommand, Schedule, Strategy, Target, When, Window,
+    Alphabet, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding, When, Window,
 };
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, State, limits};
 use proto::v1;
-use proto::v1::schedule::When as Said;
+use proto::v1::schedule::When as ProtoWhen;
 use std::sync::Arc;
 
 /// The service, behind the door.
@@ -25,9 +25,9 @@ pub(crate) struct SchedulesService(pub(crate) Arc<ServiceContext>);
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 /// How long an old value goes on at least where nobody says it: several programs that share a token count as one reader.
-const GRACE_MS_MIN: u64 = HOUR_MS;
+const DEFAULT_MIN_GRACE_MS: u64 = HOUR_MS;
 /// Words for common times.
-const EVERY: [(&str, When); 5] = [
+const INTERVALS: [(&str, When); 5] = [
     ("never", When::Never),
     ("hourly", When::Every(HOUR_MS)),
     ("daily", When::Every(24 * HOUR_MS)),
@@ -53,11 +53,11 @@ impl SchedulesService {
             .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, put) = parsed?;
-        let found = done.view.state.rotation().of(&environment).schedules.get(&put.target);
+        let found = done.view.state.rotation().environment(&environment).schedules.get(&put.target);
         let found = found.ok_or_else(|| Refused::not_found(format!("the schedule for {} was deleted meanwhile", put.target)))?;
-        check_secret_exists(&caller, &done, &environment, &message.path);
+        warn_if_missing(&caller, &done, &environment, &message.path);
         Ok(v1::Schedule {
-            warning: warnings::of_schedule(&done.view.state, &environment, found),
+            warning: warnings::for_schedule(&done.view.state, &environment, found),
             ..with_owner(&done.view.state, &environment, found)
         })
     }
@@ -68,21 +68,23 @@ impl SchedulesService {
         let command = environment.clone().map(|environment| rotation(RotationCommand::ListSchedules { environment }));
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = environment?;
-        let token = caller.token_of_answer(&done.view)?;
-        let asking = caller.asking(&done.view, token);
-        let governs = |target: &Target| {
-            done.view.state.authorize(&asking, Capability::Governance, Some(&environment), target.prefix()).is_ok()
+        let token = caller.token_for_reply(&done.view)?;
+        let access = caller.access(&done.view, token);
+        let may_manage = |target: &Target| {
+            done.view.state.authorize(&access, Capability::Governance, Some(&environment), target.prefix()).is_ok()
         };
-        let known = done.view.state.rotation().of(&environment).schedules.values();
-        let schedules =
-            known.filter(|known| governs(&known.target)).map(|known| with_owner(&done.view.state, &environment, known)).collect();
+        let stored = done.view.state.rotation().environment(&environment).schedules.values();
+        let schedules = stored
+            .filter(|stored| may_manage(&stored.target))
+            .map(|stored| with_owner(&done.view.state, &environment, stored))
+            .collect();
         Ok(v1::ListSchedulesResponse { schedules, index: done.index })
     }
 
     async fn delete(&self, call: Call<v1::DeleteScheduleRequest>) -> Reply<v1::DeleteScheduleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::ScheduleDelete);
         let parse = || {
-            let target = target(&message.path, &message.folder, &message.r#type)?;
+            let target = parse_target(&message.path, &message.folder, &message.r#type)?;
             let environment = EnvironmentName::parse(&message.environment)?;
             Ok::<_, Rejection>(rotation(RotationCommand::DeleteSchedule { environment, target }))
         };
@@ -91,7 +93,7 @@ impl SchedulesService {
     }
 }
 
-pub(crate) fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
+pub(crate) fn parse_target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
     match (path, folder, kind) {
         (path, "", "") if !path.is_empty() => Ok(Target::Secret(convert::path(path)?)),
         ("", folder, "") if !folder.is_empty() => Target::folder(Folder::parse(folder)?),
@@ -101,19 +103,19 @@ pub(crate) fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rej
 }
 
 /// A folder without its slash names a secret that may never exist. Only a caller who may list the path is told.
-fn check_secret_exists(caller: &Caller, done: &Done, environment: &EnvironmentName, path: &str) {
+fn warn_if_missing(caller: &Caller, done: &Committed, environment: &EnvironmentName, path: &str) {
     let state = &done.view.state;
-    let Ok(token) = caller.token_of_answer(&done.view) else { return };
-    let is_missing = !path.is_empty() && state.environment(environment).is_ok_and(|home| !home.secrets.contains_key(path));
-    if is_missing && state.authorize(&caller.asking(&done.view, token), Capability::List, Some(environment), path).is_ok() {
+    let Ok(token) = caller.token_for_reply(&done.view) else { return };
+    let is_missing = !path.is_empty() && state.environment(environment).is_ok_and(|env| !env.secrets.contains_key(path));
+    if is_missing && state.authorize(&caller.access(&done.view, token), Capability::List, Some(environment), path).is_ok() {
         caller.warn(format!("there is no secret {path} yet; to schedule everything below a folder, write {path}/"));
     }
 }
 
 fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejection> {
     let strategy = if message.strategy.is_empty() { Strategy::Graceful } else { Strategy::parse(&message.strategy)? };
-    let (grace_ms_min, grace_ms_max) = grace(strategy, message.grace_ms_min, message.grace_ms_max);
-    let outside = if message.connection.is_empty() {
+    let (grace_ms_min, grace_ms_max) = grace_bounds(strategy, message.grace_ms_min, message.grace_ms_max);
+    let account = if message.connection.is_empty() {
         if !message.user.is_empty() || !message.second_user.is_empty() {
             return Err(Rejection::invalid("a user needs a rotation target: name its connection"));
         }
@@ -125,65 +127,67 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
             ));
         }
         let (user, second_user) = (message.user.clone(), message.second_user.clone());
-        Some(Outside { connection: ConnectionName::parse(&message.connection)?, user, second_user })
+        Some(TargetBinding { connection: ConnectionName::parse(&message.connection)?, user, second_user })
     };
     let schedule = Schedule {
-        target: target(&message.path, &message.folder, &message.r#type)?,
-        when: when(message.when.as_ref())?,
+        target: parse_target(&message.path, &message.folder, &message.r#type)?,
+        when: parse_when(message.when.as_ref())?,
         time_zone: message.time_zone.clone(),
-        window: message.window.as_ref().map(window).transpose()?,
+        window: message.window.as_ref().map(parse_window).transpose()?,
         strategy,
         grace_ms_min,
         grace_ms_max,
-        outside,
-        generator: generator(message.generator.as_ref())?,
+        outside: account,
+        generator: parse_generator(message.generator.as_ref())?,
         version: 0,
         updated: Stamp(0),
         updated_by: PrincipalName::parse("nobody")?,
     };
-    Calendar::of(&schedule)?.check_occurs()?;
+    Calendar::new(&schedule)?.check_occurs()?;
     // The usual alphabet, too, is refused where somebody names it and none is used.
     let names_alphabet = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty());
-    if let Some(kind) = schedule.draws().filter(|kind| names_alphabet && *kind != GeneratorKind::Token) {
-        return Err(kind.has_no("alphabet", &[GeneratorKind::Token]));
+    if let Some(kind) = schedule.generator_kind().filter(|kind| names_alphabet && *kind != GeneratorKind::Token) {
+        return Err(kind.unsupported_option("alphabet", &[GeneratorKind::Token]));
     }
     Ok((EnvironmentName::parse(&message.environment)?, schedule))
 }
 
-fn grace(strategy: Strategy, least: u64, most: u64) -> (u64, u64) {
+fn grace_bounds(strategy: Strategy, min: u64, max: u64) -> (u64, u64) {
     if strategy == Strategy::Immediate {
         // There is none; one that was asked for is refused.
-        return (least, most.max(least));
+        return (min, max.max(min));
     }
-    let most = if most == 0 { limits::GRACE_MS_DEFAULT.max(least) } else { most };
-    (if least == 0 { GRACE_MS_MIN.min(most) } else { least }, most)
+    let max = if max == 0 { limits::GRACE_MS_DEFAULT.max(min) } else { max };
+    (if min == 0 { DEFAULT_MIN_GRACE_MS.min(max) } else { min }, max)
 }
 
-fn when(said: Option<&Said>) -> Result<When, Rejection> {
-    match said {
-        Some(Said::Every(word)) => EVERY.into_iter().find(|(known, _)| known == word).map(|(_, when)| when).ok_or_else(|| {
-            let words = EVERY.map(|(known, _)| known).join(", ");
-            Rejection::invalid(format!("every must be one of {words}; use every_ms for any other interval"))
-        }),
-        Some(Said::EveryMs(ms)) => Ok(When::Every(*ms)),
-        Some(Said::Cron(text)) => Ok(When::Cron(text.clone())),
-        Some(Said::BeforeExpiryDays(days)) => Ok(When::BeforeExpiry(*days)),
-        Some(Said::AfterReadMs(ms)) => Ok(When::AfterRead(*ms)),
+fn parse_when(message: Option<&ProtoWhen>) -> Result<When, Rejection> {
+    match message {
+        Some(ProtoWhen::Every(word)) => {
+            INTERVALS.into_iter().find(|(name, _)| name == word).map(|(_, when)| when).ok_or_else(|| {
+                let words = INTERVALS.map(|(name, _)| name).join(", ");
+                Rejection::invalid(format!("every must be one of {words}; use every_ms for any other interval"))
+            })
+        }
+        Some(ProtoWhen::EveryMs(ms)) => Ok(When::Every(*ms)),
+        Some(ProtoWhen::Cron(text)) => Ok(When::Cron(text.clone())),
+        Some(ProtoWhen::BeforeExpiryDays(days)) => Ok(When::BeforeExpiry(*days)),
+        Some(ProtoWhen::AfterReadMs(ms)) => Ok(When::AfterRead(*ms)),
         None => Err(Rejection::invalid("specify when to rotate: every, every_ms, cron, before_expiry_days or after_read_ms")),
     }
 }
 
-fn window(message: &v1::MaintenanceWindow) -> Result<Window, Rejection> {
+fn parse_window(message: &v1::MaintenanceWindow) -> Result<Window, Rejection> {
     let mut days = if message.days.is_empty() { 0x7F } else { 0 };
     for word in &message.days {
         let day = DAYS.iter().position(|day| day == word);
         days |= 1 << day.ok_or_else(|| Rejection::invalid(format!("the valid days are {}", DAYS.join(", "))))?;
     }
-    Ok(Window { days, from: minute(&message.from)?, to: minute(&message.to)? })
+    Ok(Window { days, from: parse_minute(&message.from)?, to: parse_minute(&message.to)? })
 }
 
 /// `22:00` as a minute of the day; nothing is midnight.
-fn minute(text: &str) -> Result<u16, Rejection> {
+fn parse_minute(text: &str) -> Result<u16, Rejection> {
     if text.is_empty() || text == "24:00" {
         return Ok(0);
     }
@@ -194,13 +198,13 @@ fn minute(text: &str) -> Result<u16, Rejection> {
     }
 }
 
-pub(super) fn generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
+pub(super) fn parse_generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
     let Some(message) = message else { return Ok(Generator::default()) };
-    convert::check_count("names", message.names.len(), limits::DRAWN_NAMES_MAX)?;
+    convert::check_count("names", message.names.len(), limits::GENERATED_NAMES_MAX)?;
     Ok(Generator {
         kind: convert::optional(&message.kind, GeneratorKind::parse)?,
         length: message.length,
-        classes: Classes::parse(message.classes.iter().map(String::as_str))?,
+        classes: CharacterClasses::parse(message.classes.iter().map(String::as_str))?,
         prefix: message.prefix.clone(),
         alphabet: convert::optional(&message.alphabet, Alphabet::parse)?.unwrap_or(Alphabet::Letters),
         authority: convert::optional(&message.ca, convert::path)?,
@@ -211,24 +215,24 @@ pub(super) fn generator(message: Option<&v1::ValueGenerator>) -> Result<Generato
 
 fn with_owner(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
     let (owner, owner_state) = state.owner_of(&ItemId::schedule(environment, &schedule.target));
-    v1::Schedule { owner, owner_state: owner_state.word().to_owned(), ..show(environment, schedule) }
+    v1::Schedule { owner, owner_state: owner_state.word().to_owned(), ..to_proto(environment, schedule) }
 }
 
-pub(crate) fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
+pub(crate) fn to_proto(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
     let (path, folder, kind) = match &schedule.target {
         Target::Secret(path) => (path.to_string(), String::new(), String::new()),
         Target::Folder(folder) => (String::new(), folder.clone(), String::new()),
         Target::Kind(kind) => (String::new(), String::new(), kind.word().to_owned()),
     };
-    let word = EVERY.into_iter().find(|(_, when)| *when == schedule.when).map(|(word, _)| Said::Every(word.to_owned()));
+    let word = INTERVALS.into_iter().find(|(_, when)| *when == schedule.when).map(|(word, _)| ProtoWhen::Every(word.to_owned()));
     let when = word.unwrap_or_else(|| match &schedule.when {
-        When::Every(ms) => Said::EveryMs(*ms),
-        When::Cron(text) => Said::Cron(text.clone()),
-        When::BeforeExpiry(days) => Said::BeforeExpiryDays(*days),
-        When::AfterRead(ms) => Said::AfterReadMs(*ms),
-        When::Never | When::Monthly => Said::Every(String::new()),
+        When::Every(ms) => ProtoWhen::EveryMs(*ms),
+        When::Cron(text) => ProtoWhen::Cron(text.clone()),
+        When::BeforeExpiry(days) => ProtoWhen::BeforeExpiryDays(*days),
+        When::AfterRead(ms) => ProtoWhen::AfterReadMs(*ms),
+        When::Never | When::Monthly => ProtoWhen::Every(String::new()),
     });
-    let outside = schedule.outside.as_ref();
+    let account = schedule.outside.as_ref();
     v1::Schedule {
         environment: environment.to_string(),
         path,
@@ -236,14 +240,14 @@ pub(crate) fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Sc
         r#type: kind,
         when: Some(when),
         time_zone: schedule.time_zone.clone(),
-        window: schedule.window.map(show_window),
+        window: schedule.window.map(window_to_proto),
         strategy: schedule.strategy.word().to_owned(),
         grace_ms_min: schedule.grace_ms_min,
         grace_ms_max: schedule.grace_ms_max,
-        connection: outside.map(|outside| outside.connection.to_string()).unwrap_or_default(),
-        user: outside.map(|outside| outside.user.clone()).unwrap_or_default(),
-        second_user: outside.map(|outside| outside.second_user.clone()).unwrap_or_default(),
-        generator: Some(show_generator(schedule)),
+        connection: account.map(|account| account.connection.to_string()).unwrap_or_default(),
+        user: account.map(|account| account.user.clone()).unwrap_or_default(),
+        second_user: account.map(|account| account.second_user.clone()).unwrap_or_default(),
+        generator: Some(generator_to_proto(schedule)),
         version: schedule.version,
         updated_at_ms: schedule.updated.as_ms(),
         updated_by: schedule.updated_by.to_string(),
@@ -253,15 +257,15 @@ pub(crate) fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Sc
     }
 }
 
-fn show_window(window: Window) -> v1::MaintenanceWindow {
+fn window_to_proto(window: Window) -> v1::MaintenanceWindow {
     let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
     let days = DAYS.iter().enumerate().filter(|(at, _)| window.days & (1 << at) != 0).map(|(_, day)| (*day).to_owned());
     v1::MaintenanceWindow { days: days.collect(), from: time(window.from), to: time(window.to) }
 }
 
-fn show_generator(schedule: &Schedule) -> v1::ValueGenerator {
+fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
     let generator = &schedule.generator;
-    let has_alphabet = schedule.draws().is_none_or(|kind| kind == GeneratorKind::Token);
+    let has_alphabet = schedule.generator_kind().is_none_or(|kind| kind == GeneratorKind::Token);
     v1::ValueGenerator {
         kind: generator.kind.map(|kind| kind.word().to_owned()).unwrap_or_default(),
         length: generator.length,
@@ -275,31 +279,31 @@ fn show_generator(schedule: &Schedule) -> v1::ValueGenerator {
 }
 
 /// What a schedule is about, as somebody typed it.
-fn said<'a>(path: &'a str, folder: &'a str, kind: &'a str) -> &'a str {
+fn raw_target<'a>(path: &'a str, folder: &'a str, kind: &'a str) -> &'a str {
     [path, folder, kind].into_iter().find(|text| !text.is_empty()).unwrap_or_default()
 }
 
-impl Asked for v1::Schedule {
+impl RequestScope for v1::Schedule {
     fn environment(&self) -> &str {
         &self.environment
     }
 
     fn subject(&self) -> &str {
-        said(&self.path, &self.folder, &self.r#type)
+        raw_target(&self.path, &self.folder, &self.r#type)
     }
 }
 
-impl Asked for v1::DeleteScheduleRequest {
+impl RequestScope for v1::DeleteScheduleRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
 
     fn subject(&self) -> &str {
-        said(&self.path, &self.folder, &self.r#type)
+        raw_target(&self.path, &self.folder, &self.r#type)
     }
 }
 
-impl Asked for v1::ListSchedulesRequest {
+impl RequestScope for v1::ListSchedulesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
@@ -309,7 +313,7 @@ impl Asked for v1::ListSchedulesRequest {
 mod tests {
     use super::*;
 
-    fn asked(every: Said) -> v1::Schedule {
+    fn asked(every: ProtoWhen) -> v1::Schedule {
         v1::Schedule { environment: "production".into(), folder: "db".into(), when: Some(every), ..Default::default() }
     }
 
@@ -317,31 +321,31 @@ mod tests {
     fn a_schedule_is_shown_as_it_can_be_put_again() {
         let window = v1::MaintenanceWindow { days: vec!["sat".into(), "sun".into()], from: "22:00".into(), to: "04:30".into() };
         let whens = [
-            Said::Every("daily".into()),
-            Said::Every("monthly".into()),
-            Said::EveryMs(90_000),
-            Said::Cron("0 3 * * 1".into()),
-            Said::BeforeExpiryDays(30),
-            Said::AfterReadMs(0),
+            ProtoWhen::Every("daily".into()),
+            ProtoWhen::Every("monthly".into()),
+            ProtoWhen::EveryMs(90_000),
+            ProtoWhen::Cron("0 3 * * 1".into()),
+            ProtoWhen::BeforeExpiryDays(30),
+            ProtoWhen::AfterReadMs(0),
         ];
         for said in whens {
             let message = v1::Schedule { window: Some(window.clone()), time_zone: "UTC".into(), ..asked(said.clone()) };
             let (environment, schedule) = parse(&message).unwrap();
-            let shown = show(&environment, &schedule);
+            let shown = to_proto(&environment, &schedule);
             assert_eq!((shown.when.as_ref(), shown.window.as_ref(), shown.folder.as_str()), (Some(&said), Some(&window), "db/"));
             assert_eq!(parse(&shown).unwrap().1, schedule);
         }
         for kind in ["password", "token", "ssh-key"] {
             let generator = v1::ValueGenerator { kind: kind.into(), ..Default::default() };
             let (environment, schedule) =
-                parse(&v1::Schedule { generator: Some(generator), ..asked(Said::Every("daily".into())) }).unwrap();
-            assert_eq!(parse(&show(&environment, &schedule)).unwrap().1, schedule);
+                parse(&v1::Schedule { generator: Some(generator), ..asked(ProtoWhen::Every("daily".into())) }).unwrap();
+            assert_eq!(parse(&to_proto(&environment, &schedule)).unwrap().1, schedule);
         }
     }
 
     #[test]
     fn what_would_have_no_effect_reaches_the_rules_that_refuse_it() {
-        let daily = || asked(Said::Every("daily".into()));
+        let daily = || asked(ProtoWhen::Every("daily".into()));
         for (grace_ms_min, grace_ms_max) in [(HOUR_MS, 0), (0, HOUR_MS)] {
             let (_, schedule) =
                 parse(&v1::Schedule { strategy: "immediate".into(), grace_ms_min, grace_ms_max, ..daily() }).unwrap();
@@ -354,20 +358,20 @@ mod tests {
 
     #[test]
     fn an_old_value_goes_on_for_an_hour_at_least_and_a_day_at_most_where_nobody_says_it() {
-        assert_eq!(grace(Strategy::Graceful, 0, 0), (HOUR_MS, 24 * HOUR_MS));
-        assert_eq!(grace(Strategy::Graceful, 0, 60_000), (60_000, 60_000));
-        assert_eq!(grace(Strategy::TwoUsers, 48 * HOUR_MS, 0), (48 * HOUR_MS, 48 * HOUR_MS));
-        assert_eq!(grace(Strategy::Immediate, 0, 0), (0, 0));
+        assert_eq!(grace_bounds(Strategy::Graceful, 0, 0), (HOUR_MS, 24 * HOUR_MS));
+        assert_eq!(grace_bounds(Strategy::Graceful, 0, 60_000), (60_000, 60_000));
+        assert_eq!(grace_bounds(Strategy::TwoUsers, 48 * HOUR_MS, 0), (48 * HOUR_MS, 48 * HOUR_MS));
+        assert_eq!(grace_bounds(Strategy::Immediate, 0, 0), (0, 0));
     }
 
     #[test]
     fn what_is_about_nothing_or_about_two_things_is_refused() {
-        let daily = || Said::Every("daily".into());
+        let daily = || ProtoWhen::Every("daily".into());
         assert!(parse(&v1::Schedule { folder: String::new(), ..asked(daily()) }).is_err());
         assert!(parse(&v1::Schedule { path: "db/a".into(), ..asked(daily()) }).is_err());
         assert!(parse(&v1::Schedule { when: None, ..asked(daily()) }).is_err());
-        assert!(parse(&asked(Said::Every("yearly".into()))).unwrap_err().to_string().contains("hourly"));
-        assert!(parse(&asked(Said::Cron("every monday".into()))).is_err());
-        assert!(minute("22:60").is_err() && minute("7").is_err());
+        assert!(parse(&asked(ProtoWhen::Every("yearly".into()))).unwrap_err().to_string().contains("hourly"));
+        assert!(parse(&asked(ProtoWhen::Cron("every monday".into()))).is_err());
+        assert!(parse_minute("22:60").is_err() && parse_minute("7").is_err());
     }
 }

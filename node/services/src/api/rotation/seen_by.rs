@@ -1,7 +1,7 @@
 //! Selects the secrets of `rotate now --seen-by` and of an offboarding, and records their values as exposed.
 
-use super::copies::Reads;
-use crate::api::audit::coverage::Reach;
+use super::copies::SeenValues;
+use crate::api::audit::coverage::SearchDepth;
 use crate::api::known_values::{self, KnownValues};
 use crate::api::people;
 use crate::request::{Caller, Reply, ServiceContext};
@@ -12,60 +12,60 @@ use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposureCause, Exposures
 use node_domain::decide::Trigger;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
-use node_domain::state::{Exposed, ExposureView, ValuePlace};
+use node_domain::state::{ExposedCredential, ExposureView, ValueLocation};
 use node_domain::{Command, State, limits};
 use proto::v1;
 use std::collections::BTreeSet;
 
 /// A version of a secret.
-pub(super) type Selected = (EnvironmentName, SecretId, u64);
+pub(super) type SelectedVersion = (EnvironmentName, SecretId, u64);
 
 /// What a person knows. That is a query of the audit log, and is recorded as one.
-pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: &v1::RotateNowRequest) -> Reply<Reads> {
+pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: &v1::RotateNowRequest) -> Reply<SeenValues> {
     let reader: String = message.seen_by.chars().take(limits::QUOTE_BYTES_MAX).collect();
-    let caller = caller.again().doing(Operation::AuditQuery);
+    let caller = caller.follow_up().with_operation(Operation::AuditQuery);
     let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
-    let asked = services.submit(&caller, message, Ok(command)).await?;
-    let (state, since) = (&asked.view.state, Stamp(message.from_ms.saturating_mul(1000)));
-    let logins = people::logins(services, &caller, state, &message.seen_by, Reach::Archive).await?;
-    let asking = caller.asking(&asked.view, caller.token_of_answer(&asked.view)?);
-    let (exposures, mut seen) = (ExposureView::of(state, &asking), BTreeSet::new());
+    let query = services.submit(&caller, message, Ok(command)).await?;
+    let (state, since) = (&query.view.state, Stamp(message.from_ms.saturating_mul(1000)));
+    let logins = people::resolve_logins(services, &caller, state, &message.seen_by, SearchDepth::Archive).await?;
+    let access = caller.access(&query.view, caller.token_for_reply(&query.view)?);
+    let (exposures, mut seen) = (ExposureView::for_caller(state, &access), BTreeSet::new());
     for login in &logins {
-        let known = known_values::of(services, login, since).await?;
+        let known = known_values::for_principal(services, login, since).await?;
         if message.offboarding {
-            seen.extend(still_open(state, &exposures, login, &known));
+            seen.extend(select_open(state, &exposures, login, &known));
         } else {
-            let reads = journal_index::count_since(services, since, |start| journal_index::seen_by(services, login, start)).await;
+            let reads = journal_index::count_since(services, since, |start| journal_index::read_by(services, login, start)).await;
             let reads = reads.map_err(|why| Refused::unavailable(why.to_string()))?;
             seen.extend(reads.into_iter().map(|read| (read.environment, read.secret, read.version)));
-            seen.extend(still_current(&exposures, &known));
+            seen.extend(select_current(&exposures, &known));
             // An offboarding recommends this command to skip the grace period.
             let open = exposures
                 .list(|cause| message.emergency && message.from_ms == 0 && *cause == ExposureCause::Leaver(login.clone()));
-            let open = open.into_iter().filter(Exposed::is_open).map(|exposed| exposed.place);
-            seen.extend(open.filter(|at| state.may_replace(Trigger::Schedule, at.environment, at.secret)).map(selected));
+            let open = open.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
+            seen.extend(open.filter(|at| state.may_replace(Trigger::Schedule, at.environment, at.secret)).map(to_selected));
         }
         // The rotation matters more than the list.
-        if let Err(why) = report(services, &caller, message, login, &known).await {
+        if let Err(why) = record_exposures(services, &caller, message, login, &known).await {
             caller.warn(format!("what {login} knows was not recorded as exposed: {why}"));
         }
     }
-    if message.from_ms > 0 && journal_index::countable(services, since) > since {
+    if message.from_ms > 0 && journal_index::countable_since(services, since) > since {
         caller.warn("that time is in the archived part of the audit log, so earlier reads are included too");
     }
-    let covered = known_values::covered(services, &logins, message.from_ms).await?;
-    let gaps = covered.gaps.iter().map(|gap| format!("{reader} may have read more: {}", gap.text)).collect();
-    Ok(Reads { asked, seen, gaps })
+    let coverage = known_values::coverage_for(services, &logins, message.from_ms).await?;
+    let gaps = coverage.gaps.iter().map(|gap| format!("{reader} may have read more: {}", gap.text)).collect();
+    Ok(SeenValues { query, seen, gaps })
 }
 
 /// The selected paths in one environment. An offboarding gets as many as fit into a request, first those that it can start to rotate.
-pub(super) fn paths(reads: &Reads, environment: &EnvironmentName, message: &v1::RotateNowRequest) -> Reply<Vec<SecretPath>> {
-    let state = &reads.asked.view.state;
-    let (home, rotation) = (state.environment(environment)?, state.rotation().of(environment));
-    let mut secrets: Vec<_> = reads.seen.iter().filter_map(|(_, secret, _)| home.secret_by_id(*secret)).collect();
+pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: &v1::RotateNowRequest) -> Reply<Vec<SecretPath>> {
+    let state = &reads.query.view.state;
+    let (env, rotation) = (state.environment(environment)?, state.rotation().environment(environment));
+    let mut secrets: Vec<_> = reads.seen.iter().filter_map(|(_, secret, _)| env.secret_by_id(*secret)).collect();
     if message.offboarding {
         secrets.sort_by_cached_key(|secret| {
-            rotation.wishes.contains_key(&secret.id) || !state.may_replace(Trigger::Schedule, environment, secret)
+            rotation.queued.contains_key(&secret.id) || !state.may_replace(Trigger::Schedule, environment, secret)
         });
         secrets.truncate(limits::ROTATE_NOW_MAX);
     }
@@ -73,30 +73,34 @@ pub(super) fn paths(reads: &Reads, environment: &EnvironmentName, message: &v1::
 }
 
 /// The secrets that use a value which the leaver knows, and which nobody has signed off.
-fn still_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalName, known: &KnownValues) -> Vec<Selected> {
+fn select_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalName, known: &KnownValues) -> Vec<SelectedVersion> {
     let cause = ExposureCause::Leaver(leaver.clone());
     let recorded = exposures.list(|other| other.principal() == Some(leaver));
-    let open = recorded.into_iter().filter(Exposed::is_open).map(|exposed| exposed.place);
+    let open = recorded.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
     let new = known.keys().filter(|value| !state.is_exposed_by(**value, &cause)).flat_map(|value| exposures.uses_of(*value));
-    let is_idle = |place: &ValuePlace<'_>| !state.rotation().of(place.environment).runs.contains_key(&place.secret.id);
+    let is_idle =
+        |location: &ValueLocation<'_>| !state.rotation().environment(location.environment).runs.contains_key(&location.secret.id);
     open.chain(new)
-        .filter(|place| place.is_current() || (is_idle(place) && state.is_revoked_by_rotation(*place)))
-        .map(selected)
+        .filter(|location| location.is_current() || (is_idle(location) && state.is_revoked_by_rotation(*location)))
+        .map(to_selected)
         .collect()
 }
 
 /// The secrets that were read and have not changed since. Their records may be archived.
-fn still_current(exposures: &ExposureView<'_>, known: &KnownValues) -> Vec<Selected> {
-    let places = known.keys().flat_map(|value| exposures.uses_of(*value));
-    places.filter(|place| place.is_current() && known.get(&place.value) == Some(&Access::Read)).map(selected).collect()
+fn select_current(exposures: &ExposureView<'_>, known: &KnownValues) -> Vec<SelectedVersion> {
+    let locations = known.keys().flat_map(|value| exposures.uses_of(*value));
+    locations
+        .filter(|location| location.is_current() && known.get(&location.value) == Some(&Access::Read))
+        .map(to_selected)
+        .collect()
 }
 
-fn selected(place: ValuePlace<'_>) -> Selected {
-    (place.environment.clone(), place.secret.id, place.secret.newest)
+fn to_selected(location: ValueLocation<'_>) -> SelectedVersion {
+    (location.environment.clone(), location.secret.id, location.secret.newest)
 }
 
 /// Keeps listed what an emergency or an offboarding cannot rotate.
-async fn report(
+async fn record_exposures(
     services: &ServiceContext,
     caller: &Caller,
     message: &v1::RotateNowRequest,
@@ -108,10 +112,12 @@ async fn report(
         (false, true) => ExposureCause::Leaver(login.clone()),
         _ => return Ok(()),
     };
-    let versions = known_values::to_record(&services.view().state, known, &cause);
+    let versions = known_values::versions_to_record(&services.view().state, known, &cause);
     for batch in versions.chunks(BATCH_SIZE) {
         let command = AreaCommand::Exposures(ExposuresCommand::Report { cause: cause.clone(), versions: batch.to_vec() });
-        services.submit(&caller.again().doing(Operation::ExposureReport), message, Ok(Command::Area(Box::new(command)))).await?;
+        services
+            .submit(&caller.follow_up().with_operation(Operation::ExposureReport), message, Ok(Command::Area(Box::new(command))))
+            .await?;
     }
     Ok(())
 }

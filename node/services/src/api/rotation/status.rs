@@ -9,9 +9,9 @@ use node_domain::areas::posture::ExpirySettings;
 use node_domain::decide::Trigger;
 use node_domain::folder::Folder;
 use node_domain::ids::Stamp;
-use node_domain::rotation::{Home, Phase, Run, Schedule, Target, When};
+use node_domain::rotation::{EnvironmentRotations, Phase, Run, Schedule, Target, When};
 use node_domain::secret::Secret;
-use node_domain::state::{Environment, ExposureView, Sight};
+use node_domain::state::{Environment, ExposureView, ListFilter};
 use node_domain::{Rejection, limits};
 use proto::v1;
 use std::collections::HashMap;
@@ -24,7 +24,7 @@ const STATES: [&str; 8] = ["waiting", "due", "running", "failed", "undoing", "gr
 pub(super) type Calendars = HashMap<Target, Option<Arc<Calendar>>>;
 
 /// What somebody wants to see.
-pub(super) struct Wanted {
+pub(super) struct StatusQuery {
     pub(super) folder: Folder,
     states: Vec<String>,
     within_ms: u64,
@@ -32,12 +32,12 @@ pub(super) struct Wanted {
     cursor: String,
 }
 
-impl Wanted {
-    pub(super) fn parse(message: &v1::RotationStatusRequest) -> Result<Wanted, Rejection> {
+impl StatusQuery {
+    pub(super) fn parse(message: &v1::RotationStatusRequest) -> Result<StatusQuery, Rejection> {
         if message.states.iter().any(|state| !STATES.contains(&state.as_str())) {
             return Err(Rejection::invalid(format!("the valid states are {}", STATES.join(", "))));
         }
-        Ok(Wanted {
+        Ok(StatusQuery {
             folder: Folder::parse(&message.folder)?,
             states: message.states.clone(),
             within_ms: message.within_ms,
@@ -46,77 +46,79 @@ impl Wanted {
         })
     }
 
-    fn wants(&self, shown: &v1::Rotation, now: Stamp) -> bool {
-        let is_soon = shown.due_at_ms > 0 && shown.due_at_ms <= now.plus_ms(self.within_ms).as_ms();
-        (self.states.is_empty() || self.states.contains(&shown.state)) && (self.within_ms == 0 || is_soon)
+    fn matches(&self, status: &v1::Rotation, now: Stamp) -> bool {
+        let is_soon = status.due_at_ms > 0 && status.due_at_ms <= now.plus_ms(self.within_ms).as_ms();
+        (self.states.is_empty() || self.states.contains(&status.state)) && (self.within_ms == 0 || is_soon)
     }
 }
 
 /// One page, and the cursor of the next one.
-pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sight<'_>) -> (Vec<v1::Rotation>, String) {
-    let rotation = view.state.rotation().of(&home.about.name);
+pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: &ListFilter<'_>) -> (Vec<v1::Rotation>, String) {
+    let rotation = view.state.rotation().environment(&env.metadata.name);
     if rotation.is_idle() && rotation.generated.is_empty() {
         return (Vec::new(), String::new());
     }
     let (mut calendars, now) = (Calendars::new(), view.state.stamp());
-    let mut below = home.under(&wanted.folder, &wanted.cursor).peekable();
+    let mut below = env.under(&query.folder, &query.cursor).peekable();
     // If no secret lies below the name, the caller may mean the one secret of that name.
-    let is_no_folder = wanted.cursor.is_empty() && below.peek().is_none();
-    let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
-    let below = below.chain(path.and_then(|path| home.secrets.get(&path)));
-    let known = below.filter(|secret| {
+    let is_empty = query.cursor.is_empty() && below.peek().is_none();
+    let path = convert::path(query.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_empty);
+    let below = below.chain(path.and_then(|path| env.secrets.get(&path)));
+    let rotated = below.filter(|secret| {
         rotation.runs.contains_key(&secret.id)
-            || rotation.wishes.contains_key(&secret.id)
-            || schedule(view, home, secret).is_some()
-            || view.state.expiry_rotation(&home.about.name, secret).is_some()
+            || rotation.queued.contains_key(&secret.id)
+            || schedule(view, env, secret).is_some()
+            || view.state.expiry_rotation(&env.metadata.name, secret).is_some()
     });
-    let visible = known.filter(|secret| sight.shows(secret.path.as_str()));
-    let mut fitting =
-        visible.map(|secret| show(view, home, secret, &mut calendars)).filter(|shown| wanted.wants(shown, now)).peekable();
-    let rotations: Vec<v1::Rotation> = fitting.by_ref().take(wanted.size).collect();
-    let is_last = fitting.peek().is_none();
+    let visible = rotated.filter(|secret| filter.allows(secret.path.as_str()));
+    let mut matching = visible
+        .map(|secret| secret_status(view, env, secret, &mut calendars))
+        .filter(|status| query.matches(status, now))
+        .peekable();
+    let rotations: Vec<v1::Rotation> = matching.by_ref().take(query.size).collect();
+    let is_last = matching.peek().is_none();
     let next = rotations.last().filter(|_| !is_last).map(|last| last.path.clone()).unwrap_or_default();
     (rotations, cursor::encode(&view.state, next))
 }
 
 /// No schedule applies to a pulled secret: its store is the only writer.
-fn schedule<'a>(view: &'a View, home: &Environment, secret: &Secret) -> Option<&'a Arc<Schedule>> {
-    let is_pulled = view.state.areas().stores.of(&home.about.name).pulled(&secret.path).is_some();
-    view.state.rotation().of(&home.about.name).schedule(secret).filter(|_| !is_pulled)
+fn schedule<'a>(view: &'a View, env: &Environment, secret: &Secret) -> Option<&'a Arc<Schedule>> {
+    let is_pulled = view.state.areas().stores.of(&env.metadata.name).pulled(&secret.path).is_some();
+    view.state.rotation().environment(&env.metadata.name).schedule(secret).filter(|_| !is_pulled)
 }
 
 /// Where one secret stands.
-pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
-    let (environment, now) = (&home.about.name, view.state.stamp());
-    let rotation = view.state.rotation().of(environment);
-    let schedule = schedule(view, home, secret);
+pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
+    let (environment, now) = (&env.metadata.name, view.state.stamp());
+    let rotation = view.state.rotation().environment(environment);
+    let schedule = schedule(view, env, secret);
     let run = rotation.runs.get(&secret.id);
     let newest = secret.versions.last();
     let timed = schedule.filter(|schedule| schedule.when != When::Never);
     let skipped = timed.and_then(|_| view.state.custody(environment, secret).objection(Trigger::Schedule));
-    let due = match (run.filter(|run| !run.is_finished()), timed.filter(|_| skipped.is_none())) {
+    let due = match (run.filter(|run| !run.is_published()), timed.filter(|_| skipped.is_none())) {
         (Some(run), _) => Some(run.beginning.due),
-        (None, Some(schedule)) => due((rotation, view.state.areas().posture.expiry()), schedule, secret, calendars),
+        (None, Some(schedule)) => next_due((rotation, view.state.areas().posture.expiry()), schedule, secret, calendars),
         (None, None) => view.state.expiry_rotation(environment, secret),
     };
-    let wish = rotation.wishes.get(&secret.id);
+    let pending = rotation.queued.get(&secret.id);
     // A requested rotation is due since it was requested, whatever the schedule says.
-    let due = due.into_iter().chain(wish.map(|wish| wish.since)).min();
-    let asked = run.and_then(|run| run.beginning.asked.as_ref()).or_else(|| wish.map(|wish| &wish.asked));
+    let due = due.into_iter().chain(pending.map(|pending| pending.since)).min();
+    let cause = run.and_then(|run| run.beginning.asked.as_ref()).or_else(|| pending.map(|pending| &pending.asked));
     let account = run.and_then(|run| run.beginning.account.as_ref());
-    let outside = schedule.and_then(|schedule| schedule.outside.as_ref());
-    let connection = account.map(|account| &account.connection).or_else(|| outside.map(|outside| &outside.connection));
+    let target = schedule.and_then(|schedule| schedule.outside.as_ref());
+    let connection = account.map(|account| &account.connection).or_else(|| target.map(|target| &target.connection));
     let is_paused = view.state.keys().sealed(environment).is_some()
         || connection.is_some_and(|name| rotation.connections.get(name).is_none_or(|connection| connection.is_paused));
-    let is_due = wish.is_some() || due.is_some_and(|due| due <= now);
+    let is_due = pending.is_some() || due.is_some_and(|due| due <= now);
     let late_from = |due: Stamp| {
-        let calendar = timed.and_then(|schedule| Calendar::of(schedule).ok());
+        let calendar = timed.and_then(|schedule| Calendar::new(schedule).ok());
         calendar.map_or(due.plus_ms(limits::LATE_MS), |calendar| calendar.late_from(due))
     };
-    let mut shown = v1::Rotation {
+    let mut status = v1::Rotation {
         environment: environment.to_string(),
         path: secret.path.to_string(),
-        state: if is_paused { "paused" } else { word(run, is_due) }.to_owned(),
+        state: if is_paused { "paused" } else { state_name(run, is_due) }.to_owned(),
         is_late: due.is_some_and(|due| now >= due && now >= late_from(due)),
         schedule: schedule.map(|schedule| schedule.target.to_string()).unwrap_or_default(),
         skipped: skipped.unwrap_or_default().to_owned(),
@@ -125,9 +127,9 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
         version_at_ms: newest.map_or(0, |newest| newest.created.as_ms()),
         connection: connection.map(ToString::to_string).unwrap_or_default(),
         user: account.map(|account| account.user.clone()).unwrap_or_default(),
-        asked_by: asked.map(|asked| asked.by.to_string()).unwrap_or_default(),
-        reason: asked.map(|asked| asked.reason.clone()).unwrap_or_default(),
-        is_emergency: asked.is_some_and(|asked| asked.is_emergency) || rotation.is_urgent(secret.id),
+        asked_by: cause.map(|cause| cause.by.to_string()).unwrap_or_default(),
+        reason: cause.map(|cause| cause.reason.clone()).unwrap_or_default(),
+        is_emergency: cause.is_some_and(|cause| cause.is_emergency) || rotation.is_urgent(secret.id),
         old_value_revoked: view
             .state
             .is_predecessor_revoked(secret)
@@ -135,17 +137,17 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
         ..Default::default()
     };
     if let Some(run) = run {
-        shown.begun_at_ms = run.begun.as_ms();
-        shown.failures = run.failures;
-        shown.last_failure.clone_from(&run.last_failure);
-        shown.next_try_at_ms = if run.failures > 0 { run.tried_from().as_ms() } else { 0 };
-        shown.old_version = if run.is_finished() { run.beginning.from } else { 0 };
-        shown.grace_ends_at_ms = if run.phase == Phase::Grace { run.grace_ends().as_ms() } else { 0 };
+        status.begun_at_ms = run.begun.as_ms();
+        status.failures = run.failures;
+        status.last_failure.clone_from(&run.last_failure);
+        status.next_try_at_ms = if run.failures > 0 { run.retry_at().as_ms() } else { 0 };
+        status.old_version = if run.is_published() { run.beginning.from } else { 0 };
+        status.grace_ends_at_ms = if run.phase == Phase::Grace { run.grace_ends().as_ms() } else { 0 };
     }
-    shown
+    status
 }
 
-fn word(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
+fn state_name(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
     match run {
         None if is_due => "due",
         None => "waiting",
@@ -159,13 +161,13 @@ fn word(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
     }
 }
 
-fn due(
-    (rotation, expiry): (&Home, &ExpirySettings),
+fn next_due(
+    (rotation, expiry): (&EnvironmentRotations, &ExpirySettings),
     schedule: &Schedule,
     secret: &Secret,
     calendars: &mut Calendars,
 ) -> Option<Stamp> {
-    let make = || Calendar::of(schedule).ok().map(Arc::new);
-    let calendar = calendars.entry(schedule.target.clone()).or_insert_with(make).clone()?;
-    Some(calendar.opening(calendar.due_of(rotation, expiry, secret)?))
+    let build = || Calendar::new(schedule).ok().map(Arc::new);
+    let calendar = calendars.entry(schedule.target.clone()).or_insert_with(build).clone()?;
+    Some(calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?))
 }

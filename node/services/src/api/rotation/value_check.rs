@@ -22,7 +22,7 @@ pub(super) async fn warnings(
 ) -> Reply<Vec<String>> {
     let view = services.engine.view();
     let (scanned, target) = (view.clone(), (environment.clone(), name.clone()));
-    let Ok(mut values) = raft::offload(move || values_of(&scanned, &target.0, &target.1)).await else {
+    let Ok(mut values) = raft::offload(move || stored_values(&scanned, &target.0, &target.1)).await else {
         return Ok(vec!["the stored values were not tested".to_owned()]);
     };
     let (count, mut warnings) = (values.len(), Vec::new());
@@ -33,10 +33,10 @@ pub(super) async fn warnings(
     let (deadline, mut untested) = (Instant::now() + TIMEOUT, values.len());
     for value in values.iter().take(TESTED_MAX) {
         let test = value.is_accepted(&services.engine, &view, environment, &services.outgoing, &services.authn.clock);
-        let Ok(answer) = timeout_at(deadline, test).await else { break };
+        let Ok(accepted) = timeout_at(deadline, test).await else { break };
         untested -= 1;
         let path = &value.secret.path;
-        match answer {
+        match accepted {
             Ok(true) => {}
             Ok(false) => {
                 warnings.push(format!("{name} rejects the value of {path}: run `holdfast rotate now {path} -e {environment}`"))
@@ -52,10 +52,10 @@ pub(super) async fn warnings(
 }
 
 /// The newest first. A connection that is still paused is sent none.
-fn values_of(view: &View, environment: &EnvironmentName, name: &ConnectionName) -> Vec<StoredValue> {
-    let Ok(home) = view.state.environment(environment) else { return Vec::new() };
-    let rotation = view.state.rotation().of(environment);
-    let all = home.secrets.values().filter_map(|secret| StoredValue::of(rotation, secret));
+fn stored_values(view: &View, environment: &EnvironmentName, name: &ConnectionName) -> Vec<StoredValue> {
+    let Ok(env) = view.state.environment(environment) else { return Vec::new() };
+    let rotation = view.state.rotation().environment(environment);
+    let all = env.secrets.values().filter_map(|secret| StoredValue::new(rotation, secret));
     let mut values: Vec<_> = all.filter(|value| value.connection.name == *name && !value.connection.is_paused).collect();
     values.sort_by_key(|value| Reverse(value.created));
     values
@@ -63,8 +63,8 @@ fn values_of(view: &View, environment: &EnvironmentName, name: &ConnectionName) 
 
 /// A test sends the value to an address that the caller governs, so it requires permission to read.
 fn retain_readable(caller: &Caller, view: &Arc<View>, environment: &EnvironmentName, values: &mut Vec<StoredValue>) -> Reply<()> {
-    let token = caller.token_of_answer(view)?;
-    let asking = caller.asking(view, token);
-    values.retain(|value| view.state.authorize(&asking, Capability::Read, Some(environment), value.secret.path.as_str()).is_ok());
+    let token = caller.token_for_reply(view)?;
+    let access = caller.access(view, token);
+    values.retain(|value| view.state.authorize(&access, Capability::Read, Some(environment), value.secret.path.as_str()).is_ok());
     Ok(())
 }

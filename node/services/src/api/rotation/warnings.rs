@@ -5,7 +5,7 @@
 use crate::rotation::calendar::Calendar;
 use node_domain::State;
 use node_domain::areas::leases;
-use node_domain::decide::{FOUNDER, Trigger, ValueAt};
+use node_domain::decide::{SYSTEM_PRINCIPAL, Trigger, ValueAt};
 use node_domain::folder::Folder;
 use node_domain::ids::{CredsRoleName, EnvironmentName, PrincipalName};
 use node_domain::rotation::{Connection, Phase, Schedule, Target, When};
@@ -16,77 +16,77 @@ use proto::v1::WriteWarning;
 const EXAMINED_MAX: usize = 5_000;
 
 /// The warning for a new version of a secret that has an earlier one.
-pub(crate) fn of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
-    kind_of_write(state, environment, path).map(|warning| warning.text(path))
+pub(crate) fn for_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
+    classify_write(state, environment, path).map(|warning| warning.text(path))
 }
 
-fn kind_of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<WriteWarning> {
-    let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
-    let outside = home.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
-    if outside.is_some_and(|outside| home.issuer(&outside.connection).is_some()) {
+fn classify_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<WriteWarning> {
+    let (secret, rotation) = (connected_secret(state, environment, path)?, state.rotation().environment(environment));
+    let target = rotation.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
+    if target.is_some_and(|target| rotation.issuer(&target.connection).is_some()) {
         return Some(WriteWarning::IssuedByConnection);
     }
-    if home.runs.get(&secret.id).is_some_and(|run| run.beginning.account.is_some() && run.phase != Phase::Waiting) {
+    if rotation.runs.get(&secret.id).is_some_and(|run| run.beginning.account.is_some() && run.phase != Phase::Waiting) {
         return Some(WriteWarning::RotationInProgress);
     }
-    if home.administered_by(&secret.path).next().is_some() {
+    if rotation.administered_by(&secret.path).next().is_some() {
         return Some(WriteWarning::UsedByConnection);
     }
-    outside.map(|_| WriteWarning::RotatedByConnection)
+    target.map(|_| WriteWarning::RotatedByConnection)
 }
 
 /// The warning for the version that has just been added to a secret, in the state after it.
-pub(crate) fn of_new_version(state: &State, environment: &str, path: &str) -> Option<WriteWarning> {
+pub(crate) fn for_new_version(state: &State, environment: &str, path: &str) -> Option<WriteWarning> {
     let environment = EnvironmentName::parse(environment).ok()?;
-    connected(state, &environment, path)?.live().filter(|newest| newest.number > 1)?;
-    kind_of_write(state, &environment, path)
+    connected_secret(state, &environment, path)?.live().filter(|newest| newest.number > 1)?;
+    classify_write(state, &environment, path)
 }
 
 /// The warning for a secret whose newest version is deleted or destroyed.
-pub(crate) fn of_removal(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
-    let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
-    if home.administered_by(&secret.path).next().is_some() {
+pub(crate) fn for_removal(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
+    let (secret, rotation) = (connected_secret(state, environment, path)?, state.rotation().environment(environment));
+    if rotation.administered_by(&secret.path).next().is_some() {
         return Some(format!(
             "a connection logs in with {path}. While its newest version is destroyed, no rotation runs and no lease ends there"
         ));
     }
-    let is_issued = home.issuer(&home.schedule(secret)?.outside.as_ref()?.connection).is_some();
+    let is_issued = rotation.issuer(&rotation.schedule(secret)?.outside.as_ref()?.connection).is_some();
     let left = if is_issued { "key stays valid at its issuer" } else { "password stays valid in the database" };
     Some(format!("{path} is not rotated while it has no value, and its last {left}"))
 }
 
 /// The warning for what has just been done to a secret, in the state after it.
-pub(crate) fn of_change(state: &State, environment: &str, path: &str) -> Option<String> {
+pub(crate) fn for_change(state: &State, environment: &str, path: &str) -> Option<String> {
     let environment = EnvironmentName::parse(environment).ok()?;
-    match connected(state, &environment, path)?.live() {
-        None => of_removal(state, &environment, path),
-        Some(newest) if newest.number > 1 => of_write(state, &environment, path),
+    match connected_secret(state, &environment, path)?.live() {
+        None => for_removal(state, &environment, path),
+        Some(newest) if newest.number > 1 => for_write(state, &environment, path),
         Some(_) => None,
     }
 }
 
 /// The warning for a schedule that has just been stored.
-pub(super) fn of_schedule(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
+pub(super) fn for_schedule(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
     let warnings = [
-        of_due(state, environment, schedule),
-        of_skipped(state, environment, schedule),
-        of_undated(state, environment, schedule),
+        for_due(state, environment, schedule),
+        for_skipped(state, environment, schedule),
+        for_no_expiry(state, environment, schedule),
     ];
     warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
 }
 
 /// A schedule that counts back from the expiry never rotates a value without one. It is accepted, because a later version may have one.
-fn of_undated(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
+fn for_no_expiry(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
     let secrets = state.environment(environment).ok().filter(|_| matches!(schedule.when, When::BeforeExpiry(_)))?;
-    let is_undated = |secret: &Secret| {
+    let lacks_expiry = |secret: &Secret| {
         state.active_schedule(environment, secret).is_some_and(|applied| applied.target == schedule.target)
             && secret.live().is_some_and(|newest| state.areas().posture.expiry().schedule_date_of(secret, newest).is_none())
     };
     let subject = if let Target::Secret(path) = &schedule.target {
-        is_undated(secrets.secrets.get(path)?).then(|| path.to_string())?
+        lacks_expiry(secrets.secrets.get(path)?).then(|| path.to_string())?
     } else {
         let folder = Folder::parse(schedule.target.prefix()).ok()?;
-        let count = secrets.under(&folder, "").take(EXAMINED_MAX).filter(|secret| is_undated(secret)).count();
+        let count = secrets.under(&folder, "").take(EXAMINED_MAX).filter(|secret| lacks_expiry(secret)).count();
         (count > 0).then(|| format!("at least {count} of its secrets"))?
     };
     Some(format!(
@@ -94,19 +94,19 @@ fn of_undated(state: &State, environment: &EnvironmentName, schedule: &Schedule)
     ))
 }
 
-fn of_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
+fn for_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
     let secrets = state.environment(environment).ok().filter(|_| schedule.when != When::Never)?;
-    let objection = |secret: &Secret| {
+    let skip_reason = |secret: &Secret| {
         secret.live()?;
-        state.rotation().of(environment).schedule(secret).filter(|applied| applied.target == schedule.target)?;
+        state.rotation().environment(environment).schedule(secret).filter(|applied| applied.target == schedule.target)?;
         state.custody(environment, secret).objection(Trigger::Schedule)
     };
     if let Target::Secret(path) = &schedule.target {
-        return objection(secrets.secrets.get(path)?).map(|why| format!("the schedule skips {path}: {why}"));
+        return skip_reason(secrets.secrets.get(path)?).map(|why| format!("the schedule skips {path}: {why}"));
     }
     let folder = Folder::parse(schedule.target.prefix()).ok()?;
     let mut below = secrets.under(&folder, "");
-    let count = below.by_ref().take(EXAMINED_MAX).filter(|secret| objection(secret).is_some()).count();
+    let count = below.by_ref().take(EXAMINED_MAX).filter(|secret| skip_reason(secret).is_some()).count();
     let skips = match (count, below.next()) {
         (0, None) => return None,
         (_, None) => format!("skips {count}"),
@@ -119,14 +119,14 @@ fn of_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule)
 }
 
 /// A schedule counts from each secret's newest version, so an old one is rotated as soon as the schedule exists.
-fn of_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
-    let (secrets, home) = (state.environment(environment).ok()?, state.rotation().of(environment));
-    let (calendar, now) = (Calendar::of(schedule).ok()?, state.stamp());
+fn for_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
+    let (secrets, rotation) = (state.environment(environment).ok()?, state.rotation().environment(environment));
+    let (calendar, now) = (Calendar::new(schedule).ok()?, state.stamp());
     let is_due = |secret: &Secret| {
         state.active_schedule(environment, secret).is_some_and(|applied| applied.target == schedule.target)
-            && calendar.due_of(home, state.areas().posture.expiry(), secret).is_some_and(|due| due <= now)
+            && calendar.next_due(rotation, state.areas().posture.expiry(), secret).is_some_and(|due| due <= now)
     };
-    let when = if calendar.opening(now) <= now { "now" } else { "when the window opens" };
+    let when = if calendar.earliest_start(now) <= now { "now" } else { "when the window opens" };
     if let Target::Secret(path) = &schedule.target {
         return is_due(secrets.secrets.get(path)?)
             .then(|| format!("{path} is already due, counted from its newest version, and is rotated {when}"));
@@ -144,17 +144,17 @@ fn of_due(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> 
 }
 
 /// The warning for an exposed value that a client wrote, and that is replaced without a connection.
-pub(super) fn of_exposed(state: &State, value: &ValueAt<'_>) -> Option<String> {
-    let (home, secret) = (state.rotation().of(value.environment), value.secret);
+pub(super) fn for_exposed(state: &State, value: &ValueAt<'_>) -> Option<String> {
+    let (rotation, secret) = (state.rotation().environment(value.environment), value.secret);
     // The rotation may have added its version already.
-    let is_generated = home.generated.get(&secret.id).is_some_and(|(version, _)| *version >= value.version)
-        || secret.version(value.version)?.created_by.as_str() == FOUNDER;
-    (!is_generated && home.schedule(secret)?.outside.is_none())
+    let is_generated = rotation.generated.get(&secret.id).is_some_and(|(version, _)| *version >= value.version)
+        || secret.version(value.version)?.created_by.as_str() == SYSTEM_PRINCIPAL;
+    (!is_generated && rotation.schedule(secret)?.outside.is_none())
         .then(|| format!("{} is replaced only in Holdfast: if another system issued its value, revoke it there", secret.path))
 }
 
 /// Leases know a connection by its name, and follow it to another server.
-pub(super) fn of_moved_connection(
+pub(super) fn for_moved_connection(
     state: &State,
     environment: &EnvironmentName,
     old: &Connection,
@@ -163,7 +163,7 @@ pub(super) fn of_moved_connection(
     if (old.kind, old.servers().0) == (new.kind, new.servers().0) {
         return None;
     }
-    let mut existing = state.areas().leases.under(environment, "", "");
+    let mut existing = state.areas().leases.with_prefix(environment, "", "");
     existing.any(|lease| lease.beginning.connection == new.name).then(|| {
         format!(
             "leases were created at {}, and are now ended at {}. Unless that is the same database, remove their users by hand",
@@ -173,21 +173,22 @@ pub(super) fn of_moved_connection(
 }
 
 /// The number of a role's leases that are still valid.
-pub(crate) fn leases_of_role(state: &State, environment: &EnvironmentName, role: &CredsRoleName) -> u64 {
+pub(crate) fn count_role_leases(state: &State, environment: &EnvironmentName, role: &CredsRoleName) -> u64 {
     let prefix = format!("{role}/");
-    state.areas().leases.under(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count() as u64
+    state.areas().leases.with_prefix(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count() as u64
 }
 
 /// The number of a principal's leases that end because a token was revoked between the two states.
-pub(crate) fn leases_ended(before: &State, after: &State, principal: &PrincipalName) -> u64 {
+pub(crate) fn count_revoked_leases(before: &State, after: &State, principal: &PrincipalName) -> u64 {
     let now = after.stamp();
     let held = before.areas().leases.owned_by(principal);
-    held.filter(|lease| before.is_over(lease, now).is_none() && after.is_over(lease, now).is_some()).count() as u64
+    held.filter(|lease| before.revocation_reason(lease, now).is_none() && after.revocation_reason(lease, now).is_some()).count()
+        as u64
 }
 
 /// The secret at a path, in an environment that has connections.
-fn connected<'a>(state: &'a State, environment: &EnvironmentName, path: &str) -> Option<&'a Secret> {
-    if state.rotation().of(environment).connections.is_empty() {
+fn connected_secret<'a>(state: &'a State, environment: &EnvironmentName, path: &str) -> Option<&'a Secret> {
+    if state.rotation().environment(environment).connections.is_empty() {
         return None;
     }
     state.environment(environment).ok()?.secrets.get(path).map(|secret| &**secret)

@@ -4,7 +4,7 @@ use super::plan::Plan;
 use crate::request::Caller;
 use node_domain::areas::stores::{route_path, store_path};
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::policy::{Asking, Capability, Policy, Rule};
+use node_domain::policy::{AccessContext, Capability, Policy, Rule};
 use node_domain::rotation::When;
 use node_domain::secret::Secret;
 use node_domain::{Rejection, State};
@@ -17,7 +17,7 @@ const COMPARISONS_MAX: usize = 20_000_000;
 const LINES_MAX: usize = 100;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum ControlKind {
     Deny,
     Pin,
     Schedule,
@@ -31,27 +31,27 @@ enum Kind {
     Versions,
 }
 
-impl Kind {
+impl ControlKind {
     /// Its field in the report, and its label for a caller who may not see it.
-    fn words(self) -> (&'static str, &'static str) {
+    fn labels(self) -> (&'static str, &'static str) {
         match self {
-            Kind::Deny => ("policies", "a deny rule"),
-            Kind::ConditionalAllow | Kind::Allow => ("policies", "an allow rule"),
-            Kind::Pin => ("schedules", "a rotation pin (--never)"),
-            Kind::Schedule => ("schedules", "a rotation schedule"),
-            Kind::Route => ("routes", "a route to a store"),
-            Kind::StoreLogin => ("stores", "the credential setting of a store"),
-            Kind::Protection(_) => ("protection", "the protection of a folder"),
-            Kind::ValueRule => ("value_rules", "a value rule"),
-            Kind::Versions => ("versions", "a reference that pins a version"),
+            ControlKind::Deny => ("policies", "a deny rule"),
+            ControlKind::ConditionalAllow | ControlKind::Allow => ("policies", "an allow rule"),
+            ControlKind::Pin => ("schedules", "a rotation pin (--never)"),
+            ControlKind::Schedule => ("schedules", "a rotation schedule"),
+            ControlKind::Route => ("routes", "a route to a store"),
+            ControlKind::StoreLogin => ("stores", "the credential setting of a store"),
+            ControlKind::Protection(_) => ("protection", "the protection of a folder"),
+            ControlKind::ValueRule => ("value_rules", "a value rule"),
+            ControlKind::Versions => ("versions", "a reference that pins a version"),
         }
     }
 
     /// Whether nothing is lost if this takes the place of `other`.
-    fn replaces(self, other: Kind) -> bool {
+    fn replaces(self, other: ControlKind) -> bool {
         match (self, other) {
-            (Kind::Protection(new), Kind::Protection(old)) => new >= old,
-            _ => self == other && matches!(self, Kind::Pin | Kind::Schedule),
+            (ControlKind::Protection(new), ControlKind::Protection(old)) => new >= old,
+            _ => self == other && matches!(self, ControlKind::Pin | ControlKind::Schedule),
         }
     }
 }
@@ -59,7 +59,7 @@ impl Kind {
 /// Something that applies to a secret because of its path.
 #[derive(PartialEq, Eq)]
 struct Control {
-    kind: Kind,
+    kind: ControlKind,
     name: String,
     is_visible: bool,
 }
@@ -74,7 +74,7 @@ enum Change {
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Effect {
-    kind: Kind,
+    kind: ControlKind,
     label: String,
     change: Change,
     is_risk: bool,
@@ -83,7 +83,7 @@ struct Effect {
 struct Comparison<'a> {
     message: &'a v1::TransferRequest,
     plan: &'a Plan,
-    asking: Asking<'a>,
+    access: AccessContext<'a>,
     /// For each effect, a bit set of the affected items. Hidden controls share a label, and must not count a secret twice.
     effects: BTreeMap<Effect, BTreeMap<usize, u64>>,
 }
@@ -94,13 +94,13 @@ pub(super) fn report(
     plan: &Plan,
     after: &State,
 ) -> Result<v1::EditReport, Rejection> {
-    let asking = caller.asking(&plan.view, caller.token(&plan.view)?);
-    let mut comparison = Comparison { message, plan, asking, effects: BTreeMap::new() };
-    for (at, item) in plan.items.iter().enumerate() {
+    let access = caller.access(&plan.view, caller.token(&plan.view)?);
+    let mut comparison = Comparison { message, plan, access, effects: BTreeMap::new() };
+    for (index, item) in plan.items.iter().enumerate() {
         if let (Some(old), Some(new)) = (plan.source(item), after.environment(&plan.to)?.secrets.get(&item.to)) {
-            comparison.compare_controls(at, old, new, after);
+            comparison.compare_controls(index, old, new, after);
             if message.is_move {
-                comparison.add_leftovers(at, old, new)?;
+                comparison.add_move_risks(index, old, new)?;
             }
         }
     }
@@ -112,12 +112,12 @@ pub(super) fn report(
         ..Default::default()
     };
     for (effect, items) in &comparison.effects {
-        let text = comparison.sentence(effect, items);
+        let text = comparison.describe(effect, items);
         let label_if = |change: Change| Vec::from_iter((effect.change == change).then(|| effect.label.clone()));
         if effect.is_risk {
             report.risks.push(text);
         } else {
-            let field = effect.kind.words().0.to_owned();
+            let field = effect.kind.labels().0.to_owned();
             report.changes.push(v1::FieldChange {
                 field,
                 removed: label_if(Change::Stops),
@@ -138,37 +138,43 @@ pub(super) fn report(
 }
 
 impl Comparison<'_> {
-    fn compare_controls(&mut self, at: usize, old: &Secret, new: &Secret, after: &State) {
+    fn compare_controls(&mut self, index: usize, old: &Secret, new: &Secret, after: &State) {
         let (plan, is_move) = (self.plan, self.message.is_move);
         let (was, now) = (self.controls(&plan.view.state, &plan.from, old), self.controls(after, &plan.to, new));
         let is_shared = |control: &Control| was.contains(control) && now.contains(control);
-        let has = |controls: &[Control], kind: Kind| controls.iter().any(|control| control.kind.replaces(kind));
+        let has = |controls: &[Control], kind: ControlKind| controls.iter().any(|control| control.kind.replaces(kind));
         // The source of a copy keeps its controls. A lost pin still matters if the copy will be rotated.
         for control in was.iter().filter(|control| !is_shared(control)) {
-            if is_move || (control.kind == Kind::Pin && has(&now, Kind::Schedule)) {
-                self.add(control, Change::Stops, !has(&now, control.kind), &[at]);
+            if is_move || (control.kind == ControlKind::Pin && has(&now, ControlKind::Schedule)) {
+                self.add(control, Change::Stops, !has(&now, control.kind), &[index]);
             }
         }
         for control in now.iter().filter(|control| plan.from != plan.to || !is_shared(control)) {
-            let is_risk = is_move && matches!(control.kind, Kind::Schedule | Kind::Route) && !has(&was, control.kind);
-            self.add(control, Change::Starts, is_risk, &[at]);
+            let is_risk =
+                is_move && matches!(control.kind, ControlKind::Schedule | ControlKind::Route) && !has(&was, control.kind);
+            self.add(control, Change::Starts, is_risk, &[index]);
         }
     }
 
     /// What a move means for those who use a copy in a store, or the secret that had the new path before.
-    fn add_leftovers(&mut self, at: usize, old: &Secret, new: &Secret) -> Result<(), Rejection> {
+    fn add_move_risks(&mut self, index: usize, old: &Secret, new: &Secret) -> Result<(), Rejection> {
         let plan = self.plan;
-        let home = plan.view.state.areas().stores.of(&plan.from);
-        for route in home.stores.keys().filter_map(|store| home.push_route(store, old)) {
+        let stores = plan.view.state.areas().stores.of(&plan.from);
+        for route in stores.stores.keys().filter_map(|store| stores.push_route(store, old)) {
             let verb = if route.removes_copy_of(None) { "deletes the old copies of" } else { "stops updating the old copies of" };
             let control = self.route(&plan.from, route.name.as_str());
-            self.add(&control, Change::Other(verb), true, &[at]);
+            self.add(&control, Change::Other(verb), true, &[index]);
         }
         let oldest = new.versions.first().map_or(0, |version| version.number);
-        if plan.view.state.environment(&plan.to)?.earlier_at(&new.path).any(|left| left.secret != new.id && left.newest >= oldest)
+        if plan
+            .view
+            .state
+            .environment(&plan.to)?
+            .tombstones_at(&new.path)
+            .any(|earlier| earlier.secret != new.id && earlier.newest >= oldest)
         {
-            let control = Control { kind: Kind::Versions, name: String::new(), is_visible: false };
-            self.add(&control, Change::Other("of an earlier secret at the new path gets another value from"), true, &[at]);
+            let control = Control { kind: ControlKind::Versions, name: String::new(), is_visible: false };
+            self.add(&control, Change::Other("of an earlier secret at the new path gets another value from"), true, &[index]);
         }
         Ok(())
     }
@@ -176,37 +182,50 @@ impl Comparison<'_> {
     fn controls(&self, state: &State, environment: &EnvironmentName, secret: &Secret) -> Vec<Control> {
         let governs = |subject: &str| self.may(Capability::Governance, Some(environment), subject);
         let mut controls = Vec::new();
-        if let Some(schedule) = state.rotation().of(environment).schedule(secret) {
+        if let Some(schedule) = state.rotation().environment(environment).schedule(secret) {
             let (target, is_visible) = (&schedule.target, governs(schedule.target.prefix()));
             if schedule.when == When::Never {
-                controls.push(Control { kind: Kind::Pin, name: format!("the rotation pin of {target} (--never)"), is_visible });
+                controls.push(Control {
+                    kind: ControlKind::Pin,
+                    name: format!("the rotation pin of {target} (--never)"),
+                    is_visible,
+                });
             } else if state.active_schedule(environment, secret).is_some() {
-                controls.push(Control { kind: Kind::Schedule, name: format!("the rotation schedule of {target}"), is_visible });
+                controls.push(Control {
+                    kind: ControlKind::Schedule,
+                    name: format!("the rotation schedule of {target}"),
+                    is_visible,
+                });
             }
         }
-        let home = state.areas().stores.of(environment);
-        for store in home.stores.values() {
-            controls.extend(home.push_route(&store.name, secret).map(|route| self.route(environment, route.name.as_str())));
+        let stores = state.areas().stores.of(environment);
+        for store in stores.stores.values() {
+            controls.extend(stores.push_route(&store.name, secret).map(|route| self.route(environment, route.name.as_str())));
             if store.credential.as_ref() == Some(&secret.path) {
                 let name = format!("the credential setting of the store {}", store.name);
-                controls.push(Control { kind: Kind::StoreLogin, name, is_visible: governs(&store_path(store.name.as_str())) });
+                controls.push(Control {
+                    kind: ControlKind::StoreLogin,
+                    name,
+                    is_visible: governs(&store_path(store.name.as_str())),
+                });
             }
         }
         for rule in state.areas().changes.covering(environment, &secret.path) {
             let (name, is_visible) =
-                (format!("the protection of {}", rule.place()), state.may_see_change_rule(&self.asking, rule));
-            controls.push(Control { kind: Kind::Protection(rule.approvals), name, is_visible });
+                (format!("the protection of {}", rule.location()), state.may_see_change_rule(&self.access, rule));
+            controls.push(Control { kind: ControlKind::Protection(rule.approvals), name, is_visible });
         }
-        for rule in state.guard().rules.about(environment, &secret.path, secret.about.kind).filter(|rule| rule.path.is_some()) {
+        for rule in state.guard().rules.rules_for(environment, &secret.path, secret.about.kind).filter(|rule| rule.path.is_some())
+        {
             let is_visible = self.may(Capability::Governance, None, "");
-            controls.push(Control { kind: Kind::ValueRule, name: format!("the value rule {}", rule.name), is_visible });
+            controls.push(Control { kind: ControlKind::ValueRule, name: format!("the value rule {}", rule.name), is_visible });
         }
         controls
     }
 
     fn route(&self, environment: &EnvironmentName, name: &str) -> Control {
         let is_visible = self.may(Capability::Governance, Some(environment), &route_path(name));
-        Control { kind: Kind::Route, name: format!("the route {name}"), is_visible }
+        Control { kind: ControlKind::Route, name: format!("the route {name}"), is_visible }
     }
 
     /// Returns `false` if there are too many rules. Deny rules come first.
@@ -246,20 +265,20 @@ impl Comparison<'_> {
             })
         };
         let (mut stopped, mut started) = (Vec::new(), Vec::new());
-        for (at, item) in plan.items.iter().enumerate() {
-            stopped.extend((applies(rule, &plan.from, &item.from) && !is_covered(&plan.to, &item.to)).then_some(at));
-            started.extend((applies(rule, &plan.to, &item.to) && !is_covered(&plan.from, &item.from)).then_some(at));
+        for (index, item) in plan.items.iter().enumerate() {
+            stopped.extend((applies(rule, &plan.from, &item.from) && !is_covered(&plan.to, &item.to)).then_some(index));
+            started.extend((applies(rule, &plan.to, &item.to) && !is_covered(&plan.from, &item.from)).then_some(index));
         }
         let kind = match (rule.deny, rule.conditions.is_empty()) {
-            (true, _) => Kind::Deny,
-            (false, true) => Kind::Allow,
-            (false, false) => Kind::ConditionalAllow,
+            (true, _) => ControlKind::Deny,
+            (false, true) => ControlKind::Allow,
+            (false, false) => ControlKind::ConditionalAllow,
         };
         let name = format!("the {} rule for {} of the policy {}", rule.effect(), rule.path, policy.name);
         let is_visible = self.may(Capability::Policies, None, policy.name.as_str()) || self.may(Capability::Audit, None, "");
         let control = Control { kind, name, is_visible };
         if is_move || (rule.deny && rule.capabilities.has(Capability::Read)) {
-            self.add(&control, Change::Stops, kind != Kind::Allow, &stopped);
+            self.add(&control, Change::Stops, kind != ControlKind::Allow, &stopped);
         }
         self.add(&control, Change::Starts, false, &started);
     }
@@ -268,14 +287,14 @@ impl Comparison<'_> {
         if items.is_empty() {
             return;
         }
-        let label = if control.is_visible { control.name.clone() } else { control.kind.words().1.to_owned() };
+        let label = if control.is_visible { control.name.clone() } else { control.kind.labels().1.to_owned() };
         let bits = self.effects.entry(Effect { kind: control.kind, label, change, is_risk }).or_default();
-        for at in items {
-            *bits.entry(at / 64).or_default() |= 1_u64 << (at % 64);
+        for index in items {
+            *bits.entry(index / 64).or_default() |= 1_u64 << (index % 64);
         }
     }
 
-    fn sentence(&self, effect: &Effect, items: &BTreeMap<usize, u64>) -> String {
+    fn describe(&self, effect: &Effect, items: &BTreeMap<usize, u64>) -> String {
         let verb = match effect.change {
             Change::Stops if self.message.is_move => "stops applying to",
             Change::Stops => "does not apply to",
@@ -289,7 +308,7 @@ impl Comparison<'_> {
     }
 
     fn may(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
-        self.plan.view.state.judge(&self.asking, capability, environment, subject).is_allowed()
+        self.plan.view.state.evaluate(&self.access, capability, environment, subject).is_allowed()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Selects the secrets of a transfer. What the caller learns from that is recorded as listings and reads.
 
-use super::{Stop, Transfer};
+use super::{Transfer, TransferError};
 use crate::api::convert;
 use node_core::engine::View;
 use node_domain::decide::Readable;
@@ -9,7 +9,7 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
-use node_domain::{Answer, Command, Rejection, limits};
+use node_domain::{Command, CommandReply, Rejection, limits};
 use prost::Message;
 use proto::v1;
 use proto_record::codec;
@@ -45,15 +45,17 @@ impl Plan {
 
     pub(super) fn needs_approval(&self) -> bool {
         let state = &self.view.state;
-        let of_folders = || state.areas().changes.approvals_for(&self.to, self.items.iter().map(|item| &item.to));
-        self.from != self.to && !self.items.is_empty() && state.guard().settings.of(&self.to).approvals.max(of_folders()) > 0
+        let folder_approvals = || state.areas().changes.approvals_for(&self.to, self.items.iter().map(|item| &item.to));
+        self.from != self.to
+            && !self.items.is_empty()
+            && state.guard().settings.get(&self.to).approvals.max(folder_approvals()) > 0
     }
 
     pub(super) fn response(&self) -> v1::TransferResponse {
-        let show =
+        let to_proto =
             |item: &Item| v1::TransferItem { from: item.from.to_string(), to: item.to.to_string(), to_version: item.to_version };
         v1::TransferResponse {
-            items: self.items.iter().map(show).collect(),
+            items: self.items.iter().map(to_proto).collect(),
             unchanged: self.unchanged as u64,
             needs_approval: self.needs_approval(),
             ..Default::default()
@@ -62,45 +64,46 @@ impl Plan {
 }
 
 impl Transfer<'_> {
-    pub(super) async fn plan(&self) -> Result<Plan, Stop> {
+    pub(super) async fn plan(&self) -> Result<Plan, TransferError> {
         let Transfer { services, caller, message } = *self;
-        services.check_known(caller).await?;
-        check_shape(message)?;
+        services.check_authenticated(caller).await?;
+        check_options(message)?;
         let from = convert::environment(&message.environment)?;
         let to = if message.is_promotion() { convert::environment(&message.to_environment)? } else { from.clone() };
         if message.is_direct() {
             let item = Item { from: convert::path(&message.from)?, to: convert::path(&message.to)?, to_version: 0, bytes: 0 };
-            let view = if services.conduit.leader_is_current().await { services.view() } else { services.catch_up(caller).await };
+            let view =
+                if services.forwarder.leader_is_current().await { services.view() } else { services.catch_up(caller).await };
             return Ok(Plan { view, from, to, items: vec![item], unchanged: 0 });
         }
         self.record_listing(&from, &message.from).await?;
         self.record_listing(&to, &message.to).await?;
         let mut plan = Plan { view: services.view(), from, to, items: Vec::new(), unchanged: 0 };
-        let mut taken = self.select(&mut plan)?;
-        plan.unchanged = taken.len();
+        let mut conflicts = self.select(&mut plan)?;
+        plan.unchanged = conflicts.len();
         if message.skip_existing {
             return Ok(plan);
         }
         if !message.is_move {
-            taken = self.without_equal(&plan, taken).await?;
+            conflicts = self.drop_equal(&plan, conflicts).await?;
         }
-        if let Some(first) = taken.first().filter(|_| !message.overwrite) {
-            let others = if taken.len() > 1 { format!(" (and {} more)", taken.len() - 1) } else { String::new() };
+        if let Some(first) = conflicts.first().filter(|_| !message.overwrite) {
+            let others = if conflicts.len() > 1 { format!(" (and {} more)", conflicts.len() - 1) } else { String::new() };
             return Err(Rejection::Exists { what: "secret".into(), name: format!("{}{others}", first.to) }.into());
         }
-        plan.unchanged -= taken.len();
-        plan.items.extend(taken);
+        plan.unchanged -= conflicts.len();
+        plan.items.extend(conflicts);
         plan.items.sort_by(|one, other| one.to.cmp(&other.to));
         Ok(plan)
     }
 
     /// Whether a value rule accepts a value says something about it, even if nothing is changed.
-    pub(super) async fn record_inspections(&self, plan: &Plan) -> Result<(), Stop> {
+    pub(super) async fn record_inspections(&self, plan: &Plan) -> Result<(), TransferError> {
         let (rules, mut inspected) = (&plan.view.state.guard().rules, Vec::new());
         for item in &plan.items {
             let Some(source) = plan.source(item) else { continue };
             let target = plan.view.state.environment(&plan.to)?.secrets.get(&item.to).unwrap_or(source);
-            let is_inspected = |kind| rules.about(&plan.to, &item.to, kind).any(|rule| rule.looks_into_values());
+            let is_inspected = |kind| rules.rules_for(&plan.to, &item.to, kind).any(|rule| rule.checks_content());
             if is_inspected(source.about.kind) || is_inspected(target.about.kind) {
                 inspected.push((item.from.clone(), Some(source.newest)));
             }
@@ -108,7 +111,7 @@ impl Transfer<'_> {
         self.record_reads(plan, &plan.from, inspected).await.map(drop)
     }
 
-    async fn record_listing(&self, environment: &EnvironmentName, path: &str) -> Result<(), Stop> {
+    async fn record_listing(&self, environment: &EnvironmentName, path: &str) -> Result<(), TransferError> {
         let environment = environment.clone();
         let (operation, command) = if self.message.is_of_folder() {
             let prefix = Folder::parse(path).map_err(Rejection::from)?.into();
@@ -116,31 +119,35 @@ impl Transfer<'_> {
         } else {
             (Operation::SecretHistory, Command::History { environment, path: convert::path(path)? })
         };
-        let mut caller = self.caller.again().doing(operation);
+        let mut caller = self.caller.follow_up().with_operation(operation);
         // A denial ends the request, so it is recorded under the id that the caller's error shows.
-        if matches!(self.services.foresee(&caller, &command), Some(Rejection::Denied { .. } | Rejection::Violation { .. })) {
-            caller = self.with_new_deadline().doing(operation);
+        if matches!(
+            self.services.predict_rejection(&caller, &command),
+            Some(Rejection::Denied { .. } | Rejection::Violation { .. })
+        ) {
+            caller = self.with_new_deadline().with_operation(operation);
         }
-        match self.services.decided(&caller, self.message, Ok(command)).await? {
+        match self.services.try_submit(&caller, self.message, Ok(command)).await? {
             Ok(_) | Err(Rejection::NotFound { .. }) => Ok(()),
-            Err(rejection) => Err(Stop::Recorded(rejection.into())),
+            Err(rejection) => Err(TransferError::Recorded(rejection.into())),
         }
     }
 
     /// Adds the items whose targets are free, and returns the others. A move includes deleted secrets, so that they can be restored.
     fn select(&self, plan: &mut Plan) -> Result<Vec<Item>, Rejection> {
         let (message, view) = (self.message, plan.view.clone());
-        let asking = self.caller.asking(&view, self.caller.token(&view)?);
-        let (home, there) = (view.state.environment(&plan.from)?, view.state.environment(&plan.to)?);
-        let (sight, target_sight) = (view.state.sight(&asking, &plan.from), view.state.sight(&asking, &plan.to));
+        let access = self.caller.access(&view, self.caller.token(&view)?);
+        let (source_env, target_env) = (view.state.environment(&plan.from)?, view.state.environment(&plan.to)?);
+        let (source_filter, target_filter) =
+            (view.state.list_filter(&access, &plan.from), view.state.list_filter(&access, &plan.to));
         let folder = Folder::parse(&message.from)?;
         let mut sources: Vec<&Arc<Secret>> = if message.is_of_folder() {
-            home.under(&folder, "").collect()
+            source_env.under(&folder, "").collect()
         } else {
-            home.secrets.get(message.from.as_str()).into_iter().collect()
+            source_env.secrets.get(message.from.as_str()).into_iter().collect()
         };
         let is_included = |secret: &Secret| message.is_move || secret.live().is_some();
-        sources.retain(|secret| is_included(secret) && sight.shows(secret.path.as_str()));
+        sources.retain(|secret| is_included(secret) && source_filter.allows(secret.path.as_str()));
         if sources.is_empty() {
             return Err(Rejection::not_found(
                 "secret",
@@ -148,25 +155,25 @@ impl Transfer<'_> {
             ));
         }
         convert::check_count("secrets", sources.len(), limits::TRANSFER_ITEMS_MAX)?;
-        let mut taken = Vec::new();
+        let mut conflicts = Vec::new();
         for source in sources {
             let (from, to) = (source.path.clone(), new_path(message, &source.path)?);
-            let target = there.secrets.get(&to).filter(|_| target_sight.shows(to.as_str()));
+            let target = target_env.secrets.get(&to).filter(|_| target_filter.allows(to.as_str()));
             let copied = source.live().filter(|_| !message.is_move);
             let content = copied.map_or(0, |version| version.seal.size_bytes as usize + codec::encoded_bytes(&source.about));
             let bytes = RECORD_BYTES + 3 * from.as_str().len() + 2 * to.as_str().len() + content;
             let item = Item { from, to, to_version: target.map_or(0, |target| target.newest), bytes };
             if target.is_some_and(|target| is_included(target)) {
-                taken.push(item);
+                conflicts.push(item);
             } else {
                 plan.items.push(item);
             }
         }
-        Ok(taken)
+        Ok(conflicts)
     }
 
     /// A value that the caller cannot read counts as different, so that they cannot test a guess of it.
-    async fn without_equal(&self, plan: &Plan, items: Vec<Item>) -> Result<Vec<Item>, Stop> {
+    async fn drop_equal(&self, plan: &Plan, items: Vec<Item>) -> Result<Vec<Item>, TransferError> {
         let targets = items.iter().map(|item| (item.to.clone(), Some(item.to_version))).collect();
         let targets = self.record_reads(plan, &plan.to, targets).await?;
         let sources = items.iter().filter(|item| targets.contains_key(&item.to)).map(|item| (item.from.clone(), None)).collect();
@@ -174,11 +181,13 @@ impl Transfer<'_> {
         let (view, mut different) = (self.services.view(), Vec::new());
         for item in items {
             if let (Some(new), Some(old)) = (sources.get(&item.from), targets.get(&item.to)) {
-                let (_, one) = self.services.opened(&view, &plan.from, new.secret, &new.version, new.clearance()).await?;
-                let (_, other) = self.services.opened(&view, &plan.to, old.secret, &old.version, old.clearance()).await?;
+                let (_, source) =
+                    self.services.decrypt_version(&view, &plan.from, new.secret, &new.version, new.clearance()).await?;
+                let (_, target) =
+                    self.services.decrypt_version(&view, &plan.to, old.secret, &old.version, old.clearance()).await?;
                 let is_equal = match (new.version.seal.structured, old.version.seal.structured) {
-                    (true, true) => has_equal_fields(one.expose(), other.expose()),
-                    (false, false) => one.expose() == other.expose(),
+                    (true, true) => has_equal_fields(source.expose(), target.expose()),
+                    (false, false) => source.expose() == target.expose(),
                     _ => false,
                 };
                 if is_equal {
@@ -196,25 +205,30 @@ impl Transfer<'_> {
         plan: &Plan,
         environment: &EnvironmentName,
         mut items: Vec<(SecretPath, Option<u64>)>,
-    ) -> Result<BTreeMap<SecretPath, Readable>, Stop> {
-        let asking = self.caller.asking(&plan.view, self.caller.token(&plan.view)?);
-        items.retain(|(path, _)| plan.view.state.judge(&asking, Capability::Read, Some(environment), path.as_str()).is_allowed());
+    ) -> Result<BTreeMap<SecretPath, Readable>, TransferError> {
+        let access = self.caller.access(&plan.view, self.caller.token(&plan.view)?);
+        items.retain(|(path, _)| {
+            plan.view.state.evaluate(&access, Capability::Read, Some(environment), path.as_str()).is_allowed()
+        });
         let mut readable = BTreeMap::new();
         for batch in items.chunks(limits::READ_MANY_MAX) {
             let command = Command::ReadMany { environment: environment.clone(), items: batch.to_vec() };
-            let done = self.services.submit(&self.caller.again().doing(Operation::SecretRead), self.message, Ok(command)).await?;
-            if let Answer::Readable(answers) = done.answer {
-                readable.extend(batch.iter().zip(answers).filter_map(|((path, _), answer)| Some((path.clone(), answer.ok()?))));
+            let done = self
+                .services
+                .submit(&self.caller.follow_up().with_operation(Operation::SecretRead), self.message, Ok(command))
+                .await?;
+            if let CommandReply::Readable(results) = done.reply {
+                readable.extend(batch.iter().zip(results).filter_map(|((path, _), result)| Some((path.clone(), result.ok()?))));
             }
         }
         Ok(readable)
     }
 }
 
-fn check_shape(message: &v1::TransferRequest) -> Result<(), Rejection> {
+fn check_options(message: &v1::TransferRequest) -> Result<(), Rejection> {
     let is_dry_run = message.options.as_ref().is_some_and(|options| options.dry_run);
     let is_to_folder = message.to.is_empty() || message.to.ends_with('/');
-    let faults = [
+    let checks = [
         (message.is_of_folder() != is_to_folder, "from and to must be two secrets or two folders"),
         (message.is_move && message.is_promotion(), "a secret cannot be moved to another environment"),
         (message.is_move && (message.overwrite || message.skip_existing), "overwrite and skip_existing apply only to a copy"),
@@ -225,7 +239,7 @@ fn check_shape(message: &v1::TransferRequest) -> Result<(), Rejection> {
         ),
         (message.assume_approved && !is_dry_run, "assume_approved applies only to a dry run"),
     ];
-    faults.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, why)| Err(Rejection::invalid(why)))
+    checks.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, why)| Err(Rejection::invalid(why)))
 }
 
 fn new_path(message: &v1::TransferRequest, source: &SecretPath) -> Result<SecretPath, Rejection> {
@@ -234,7 +248,7 @@ fn new_path(message: &v1::TransferRequest, source: &SecretPath) -> Result<Secret
     if message.is_of_folder() && !message.is_promotion() && path.starts_with(&message.from) {
         return Err(Rejection::invalid("the new paths are inside the source folder: choose a target outside it"));
     }
-    SecretPath::parse(&path).map_err(|bad| Rejection::invalid(format!("the new path of {source} is invalid: {}", bad.why)))
+    SecretPath::parse(&path).map_err(|error| Rejection::invalid(format!("the new path of {source} is invalid: {}", error.why)))
 }
 
 /// Clients differ in the white space of their JSON.

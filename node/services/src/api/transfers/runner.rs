@@ -1,9 +1,9 @@
 //! Issues the commands of a plan. The simulation and the real run share this code, so that they cannot disagree.
 
 use super::plan::{Item, Plan};
-use super::{Stop, Transfer};
-use crate::api::promotions::may_promote;
-use crate::request::Done;
+use super::{Transfer, TransferError};
+use crate::api::promotions::authorize_promotion;
+use crate::request::Committed;
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::guard::{GuardCommand, Promotion, PromotionItem};
@@ -19,7 +19,7 @@ pub(super) struct Runner<'a> {
     /// The state after the commands so far.
     pub(super) view: Arc<View>,
     /// The outcome of the last committed move or copy.
-    pub(super) last: Option<Done>,
+    pub(super) last: Option<Committed>,
     finished_items: usize,
 }
 
@@ -33,15 +33,15 @@ impl<'a> Runner<'a> {
     }
 
     /// Returns the promotions that still need approval. If there are any, nothing was copied.
-    pub(super) async fn run(&mut self) -> Result<Vec<u64>, Stop> {
+    pub(super) async fn run(&mut self) -> Result<Vec<u64>, TransferError> {
         let is_promotion = self.transfer.message.is_promotion();
         let outcome = if is_promotion { self.promote().await } else { self.copy_or_move().await.map(|()| Vec::new()) };
         let (transfer, is_partial) = (self.transfer, !self.is_simulated && self.finished_items > 0);
         let refused = match outcome {
-            Err(Stop::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if is_partial => refused,
-            Err(Stop::Unrecorded(rejection)) if is_partial => {
+            Err(TransferError::Recorded(refused @ (Refused::Rejected(_) | Refused::Final { .. }))) if is_partial => refused,
+            Err(TransferError::Unrecorded(rejection)) if is_partial => {
                 let (caller, rejection) = (transfer.with_new_deadline(), *rejection);
-                let recorded = transfer.services.decided(&caller, transfer.message, Err(rejection.clone())).await?;
+                let recorded = transfer.services.try_submit(&caller, transfer.message, Err(rejection.clone())).await?;
                 Refused::from(recorded.err().unwrap_or(rejection))
             }
             outcome => return outcome,
@@ -51,7 +51,7 @@ impl<'a> Runner<'a> {
         Err(Refused::Plain(refused.code(), format!("{refused}. {progress}: repeat the request for the rest")).into())
     }
 
-    async fn copy_or_move(&mut self) -> Result<(), Stop> {
+    async fn copy_or_move(&mut self) -> Result<(), TransferError> {
         let (transfer, plan) = (self.transfer, self.plan);
         for batch in batches(&plan.items, if self.has_folders_level() { limits::TRANSFER_BATCH_MAX } else { 1 }) {
             if self.is_simulated {
@@ -61,7 +61,7 @@ impl<'a> Runner<'a> {
             }
             // Only the last batch leaves a receipt for the request, so a retry continues with the rest.
             let is_last = self.finished_items + batch.len() == plan.items.len();
-            let caller = if is_last { transfer.with_new_deadline() } else { transfer.caller.again() };
+            let caller = if is_last { transfer.with_new_deadline() } else { transfer.caller.follow_up() };
             let done = transfer.services.submit_checked(&caller, transfer.message, || transfer.command(batch)).await?;
             self.view = done.view.clone();
             self.last = Some(done);
@@ -70,17 +70,17 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    async fn promote(&mut self) -> Result<Vec<u64>, Stop> {
+    async fn promote(&mut self) -> Result<Vec<u64>, TransferError> {
         let plan = self.plan;
         // A large copy leaves half of the caller's quota of open promotions for other work.
-        let most = if self.has_folders_level() { limits::LARGE_PROMOTION_ITEMS_MAX } else { limits::PROMOTION_ITEMS_MAX };
-        let size = plan.items.len().div_ceil(limits::OWN_PROMOTIONS_MAX / 2).clamp(limits::PROMOTION_ITEMS_MAX, most);
+        let max = if self.has_folders_level() { limits::LARGE_PROMOTION_ITEMS_MAX } else { limits::PROMOTION_ITEMS_MAX };
+        let size = plan.items.len().div_ceil(limits::OWN_PROMOTIONS_MAX / 2).clamp(limits::PROMOTION_ITEMS_MAX, max);
         let mut waiting = Vec::new();
         if plan.needs_approval() {
             for batch in batches(&plan.items, size) {
                 let promotion = self.request_promotion(batch).await?;
                 let state = &self.view.state;
-                if state.approvals(&promotion, state.stamp()).counting.len() < state.approvals_needed(&promotion) as usize {
+                if state.approvals(&promotion, state.stamp()).valid.len() < state.approvals_needed(&promotion) as usize {
                     waiting.push(promotion.id);
                 }
             }
@@ -97,12 +97,12 @@ impl<'a> Runner<'a> {
     }
 
     /// Finds the promotion that an earlier call has left open, or creates it.
-    async fn request_promotion(&mut self, batch: &[Item]) -> Result<Arc<Promotion>, Stop> {
+    async fn request_promotion(&mut self, batch: &[Item]) -> Result<Arc<Promotion>, TransferError> {
         let (Transfer { services, caller, .. }, plan) = (self.transfer, self.plan);
         for item in batch {
-            may_promote(&plan.view, caller, (&plan.from, &item.from), (&plan.to, &item.to))?;
+            authorize_promotion(&plan.view, caller, (&plan.from, &item.from), (&plan.to, &item.to))?;
         }
-        if let Some(open) = self.open_promotion(batch) {
+        if let Some(open) = self.find_open_promotion(batch) {
             return Ok(open);
         }
         let mut items = Vec::with_capacity(batch.len());
@@ -113,10 +113,11 @@ impl<'a> Runner<'a> {
         }
         let command = GuardCommand::PlanPromotion { from: plan.from.clone(), to: plan.to.clone(), items };
         self.issue(Operation::PromotionPlan, command).await?;
-        self.open_promotion(batch).ok_or_else(|| Refused::failed_precondition("another request has closed the promotion").into())
+        self.find_open_promotion(batch)
+            .ok_or_else(|| Refused::failed_precondition("another request has closed the promotion").into())
     }
 
-    fn open_promotion(&self, batch: &[Item]) -> Option<Arc<Promotion>> {
+    fn find_open_promotion(&self, batch: &[Item]) -> Option<Arc<Promotion>> {
         let (state, plan) = (&self.view.state, self.plan);
         let is_same = |(planned, item): (&PromotionItem, &Item)| {
             (&planned.from, &planned.to, planned.to_version) == (&item.from, &item.to, item.to_version)
@@ -130,19 +131,19 @@ impl<'a> Runner<'a> {
         found.cloned()
     }
 
-    async fn issue(&mut self, operation: Operation, command: GuardCommand) -> Result<(), Stop> {
+    async fn issue(&mut self, operation: Operation, command: GuardCommand) -> Result<(), TransferError> {
         let (Transfer { services, caller, message }, command) = (self.transfer, Command::Guard(Box::new(command)));
         if self.is_simulated {
             return self.simulate(command).await;
         }
-        self.view = services.submit(&caller.again().doing(operation), message, Ok(command)).await?.view;
+        self.view = services.submit(&caller.follow_up().with_operation(operation), message, Ok(command)).await?.view;
         Ok(())
     }
 
-    async fn simulate(&mut self, command: Command) -> Result<(), Stop> {
+    async fn simulate(&mut self, command: Command) -> Result<(), TransferError> {
         let (Transfer { services, caller, message }, view) = (self.transfer, self.view.clone());
         let assumes_approval = message.assume_approved || message.is_promotion();
-        let context = Context { assumes_approval, ..caller.again().ask.at(services.authn.clock.times(&view.state)) };
+        let context = Context { assumes_approval, ..caller.follow_up().meta.context_at(services.authn.clock.times(&view.state)) };
         let simulate = move || view.state.simulate(&context, command).map(|state| Arc::new(View { state, chain: view.chain }));
         let after = tokio::task::spawn_blocking(simulate).await;
         self.view = after.map_err(|error| Refused::fault("simulating a transfer", &error))??;

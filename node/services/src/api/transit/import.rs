@@ -1,48 +1,48 @@
 //! Import of keys, which their owners wrap with a key of the cluster.
 
-use super::keys::terms;
-use super::{OfKey, TransitService, opened};
+use super::keys::parse_settings;
+use super::{KeyRequest, TransitService, decrypt_version};
 use crate::api::convert;
-use crate::api::write::sealing;
+use crate::api::write::crypto_rejection;
 use crate::request::{Call, Caller, Reply, ServiceContext};
-use crate::transit::{Material, Opened, halves, sealed};
+use crate::transit::{DecryptedKey, KeyMaterial, import_material, seal_version};
 use node_domain::Rejection;
-use node_domain::areas::transit::{Brought, Deed, KeyKind, KeyVersion, Terms, TransitCommand, TransitKey};
+use node_domain::areas::transit::{ImportState, KeyKind, KeyOperation, KeySettings, KeyVersion, TransitCommand, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
 
 /// A key to import, with what its owner says of it.
-pub struct Bringing {
+pub struct KeyImport {
     /// The name of the cluster's key that it is wrapped with.
-    pub wrapping: String,
-    pub material: Material,
+    pub wrapping_key: String,
+    pub material: KeyMaterial,
     /// Whether the cluster may rotate the key, which adds versions that were not imported.
     pub may_rotate: bool,
 }
 
 /// Which version is imported: its environment, the terms of its key, and its number.
-struct Place<'a> {
+struct ImportTarget<'a> {
     environment: &'a EnvironmentName,
-    home: &'a Arc<EnvironmentAbout>,
-    terms: &'a Terms,
+    env: &'a Arc<EnvironmentMetadata>,
+    settings: &'a KeySettings,
     number: u32,
     /// The newest version, where it lacks its secret half and nobody has said which version is meant.
-    half: Option<&'a KeyVersion>,
+    incomplete: Option<&'a KeyVersion>,
 }
 
 /// The number of a version with this public half: that of the `half` to which it belongs, or else the `next` one.
-fn number_of(public: &[u8], half: Option<&KeyVersion>, next: u32) -> u32 {
-    half.filter(|half| half.public == public).map_or(next, |half| half.number)
+fn version_number(public: &[u8], incomplete: Option<&KeyVersion>, next: u32) -> u32 {
+    incomplete.filter(|incomplete| incomplete.public == public).map_or(next, |incomplete| incomplete.number)
 }
 
 impl TransitService {
-    pub async fn import(&self, call: Call<v1::CreateTransitKeyRequest>, bringing: Bringing) -> Reply<v1::TransitKey> {
+    pub async fn import(&self, call: Call<v1::CreateTransitKeyRequest>, import: KeyImport) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitRestore);
-        let command = self.whole(&caller, &message, bringing).await;
-        self.changed(&caller, &message, command).await
+        let command = self.import_command(&caller, &message, import).await;
+        self.submit(&caller, &message, command).await
     }
 
     /// Adds a version to an imported key, or the secret half of a version that was imported with its public half only. `number`
@@ -50,83 +50,83 @@ impl TransitService {
     pub async fn import_version(
         &self,
         call: Call<v1::TransitKeyRequest>,
-        bringing: Bringing,
+        import: KeyImport,
         number: u32,
     ) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitRestore);
-        let command = self.one_version(&caller, &message, bringing, number).await;
-        self.changed(&caller, &message, command).await
+        let command = self.import_version_command(&caller, &message, import, number).await;
+        self.submit(&caller, &message, command).await
     }
 
-    async fn whole(
+    async fn import_command(
         &self,
         caller: &Caller,
         message: &v1::CreateTransitKeyRequest,
-        bringing: Bringing,
+        import: KeyImport,
     ) -> Result<TransitCommand, Rejection> {
-        let (environment, key) = message.named()?;
-        let home = self.may(caller, &environment, &key, Deed::Import).await?;
-        let public_only = if is_public(&bringing) { vec![1] } else { Vec::new() };
-        let (brought, mut terms) = (Brought { may_rotate: bringing.may_rotate, public_only }, terms(message)?);
-        let place = Place { environment: &environment, home: &home, terms: &terms, number: 1, half: None };
-        let (version, size_bytes) = self.version(place, bringing).await?;
-        terms.size_bytes = if terms.kind == KeyKind::Hmac { size_bytes } else { 0 };
-        Ok(TransitCommand::Import { environment, key, terms, version: Box::new(version), brought })
+        let (environment, key) = message.parse_key()?;
+        let env = self.authorize(caller, &environment, &key, KeyOperation::Import).await?;
+        let public_only = if is_public(&import) { vec![1] } else { Vec::new() };
+        let (imported, mut settings) = (ImportState { may_rotate: import.may_rotate, public_only }, parse_settings(message)?);
+        let target = ImportTarget { environment: &environment, env: &env, settings: &settings, number: 1, incomplete: None };
+        let (version, size_bytes) = self.build_version(target, import).await?;
+        settings.size_bytes = if settings.kind == KeyKind::Hmac { size_bytes } else { 0 };
+        Ok(TransitCommand::Import { environment, key, terms: settings, version: Box::new(version), imported })
     }
 
-    async fn one_version(
+    async fn import_version_command(
         &self,
         caller: &Caller,
         message: &v1::TransitKeyRequest,
-        bringing: Bringing,
+        import: KeyImport,
         number: u32,
     ) -> Result<TransitCommand, Rejection> {
-        let (environment, key) = message.named()?;
-        let home = self.may(caller, &environment, &key, Deed::ImportVersion).await?;
+        let (environment, key) = message.parse_key()?;
+        let env = self.authorize(caller, &environment, &key, KeyOperation::ImportVersion).await?;
         let view = self.0.catch_up(caller).await;
-        let known = view.state.areas().transit.key(&environment, &key);
-        let known = known.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
-        let is_public = is_public(&bringing);
-        let lacks_secret = known.brought.as_ref().is_some_and(|brought| brought.public_only.contains(&known.newest()));
-        let newest = known.versions.get(&known.newest()).map(Arc::as_ref);
-        let half = newest.filter(|_| number == 0 && lacks_secret && !is_public);
-        let number = if number == 0 { known.next_version() } else { number };
-        let place = Place { environment: &environment, home: &home, terms: &known.terms, number, half };
-        let (version, _) = self.version(place, bringing).await?;
+        let existing = view.state.areas().transit.key(&environment, &key);
+        let existing = existing.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
+        let is_public = is_public(&import);
+        let lacks_private = existing.import.as_ref().is_some_and(|imported| imported.public_only.contains(&existing.newest()));
+        let newest = existing.versions.get(&existing.newest()).map(Arc::as_ref);
+        let incomplete = newest.filter(|_| number == 0 && lacks_private && !is_public);
+        let number = if number == 0 { existing.next_version() } else { number };
+        let target = ImportTarget { environment: &environment, env: &env, settings: &existing.settings, number, incomplete };
+        let (version, _) = self.build_version(target, import).await?;
         Ok(TransitCommand::ImportVersion { environment, key, version: Box::new(version), is_public })
     }
 
     /// The imported version as the state keeps it, and the length of its secret key in bytes.
-    async fn version(&self, place: Place<'_>, bringing: Bringing) -> Result<(KeyVersion, u32), Rejection> {
-        let Place { environment, home, terms, number, half } = place;
-        let wrapping = self.wrapping(environment, &convert::path(&bringing.wrapping)?);
-        let (door, about, of, material) = (self.0.clone(), home.clone(), terms.clone(), bringing.material);
+    async fn build_version(&self, target: ImportTarget<'_>, import: KeyImport) -> Result<(KeyVersion, u32), Rejection> {
+        let ImportTarget { environment, env, settings, number, incomplete } = target;
+        let wrapping = self.find_wrapping_key(environment, &convert::path(&import.wrapping_key)?);
+        let (services, owned_env, owned_settings, material) = (self.0.clone(), env.clone(), settings.clone(), import.material);
         let work = move || {
-            let wrapping = wrapping.map(|key| newest(&door, &about, &key)).transpose()?;
-            halves(wrapping.as_ref(), &material, &of, door.sealing.entropy()).map_err(Rejection::Invalid)
+            let wrapping = wrapping.map(|key| decrypt_newest(&services, &owned_env, &key)).transpose()?;
+            import_material(wrapping.as_ref(), &material, &owned_settings, services.barrier.entropy()).map_err(Rejection::Invalid)
         };
-        let worked = raft::offload(work).await.map_err(|error| Rejection::NodeFault(error.to_string()))?;
-        let (secret, public) = worked?;
-        let size = u32::try_from(crate::transit::single_bytes(&secret)).unwrap_or(u32::MAX);
-        let number = number_of(&public, half, number);
-        let version = sealed(&self.0.sealing, home, number, secret.expose(), public).map_err(sealing)?;
+        let result = raft::offload(work).await.map_err(|error| Rejection::NodeFault(error.to_string()))?;
+        let (secret, public) = result?;
+        let size = u32::try_from(crate::transit::key_len(&secret)).unwrap_or(u32::MAX);
+        let number = version_number(&public, incomplete, number);
+        let version = seal_version(&self.0.barrier, env, number, secret.expose(), public).map_err(crypto_rejection)?;
         Ok((version, size))
     }
 
-    fn wrapping(&self, environment: &EnvironmentName, name: &SecretPath) -> Option<Arc<TransitKey>> {
+    fn find_wrapping_key(&self, environment: &EnvironmentName, name: &SecretPath) -> Option<Arc<TransitKey>> {
         self.0.view().state.areas().transit.key(environment, name).cloned()
     }
 }
 
-fn is_public(bringing: &Bringing) -> bool {
-    matches!(bringing.material, Material::Public(_))
+fn is_public(import: &KeyImport) -> bool {
+    matches!(import.material, KeyMaterial::Public(_))
 }
 
 /// The newest version of a key, with its secret half.
-fn newest(door: &ServiceContext, home: &EnvironmentAbout, key: &TransitKey) -> Result<Opened, Rejection> {
+fn decrypt_newest(services: &ServiceContext, env: &EnvironmentMetadata, key: &TransitKey) -> Result<DecryptedKey, Rejection> {
     let newest = key.versions.get_max().map(|(_, version)| version.clone());
     let version = newest.ok_or_else(|| Rejection::NodeFault("a key has no version".to_owned()))?;
-    opened(&door.sealing, home, key.terms.clone(), version)
+    decrypt_version(&services.barrier, env, key.settings.clone(), version)
 }
 
 #[cfg(test)]
@@ -140,7 +140,7 @@ mod tests {
         let payload = Payload { wrapped_key: vec![1].into(), ciphertext: vec![2].into() };
         let sealed = Sealed::new(1, [0; 16], 1, false, payload);
         let half = KeyVersion { number: 2, created: Stamp(0), public: vec![7].into(), sealed };
-        assert_eq!(number_of(&[7], Some(&half), 3), 2);
-        assert_eq!((number_of(&[8], Some(&half), 3), number_of(&[7], None, 3)), (3, 3));
+        assert_eq!(version_number(&[7], Some(&half), 3), 2);
+        assert_eq!((version_number(&[8], Some(&half), 3), version_number(&[7], None, 3)), (3, 3));
     }
 }

@@ -1,83 +1,83 @@
 //! The versions of a key that one request needs, each opened once.
 
-use crate::api::write::sealing;
+use crate::api::write::crypto_rejection;
 use crate::request::ServiceContext;
-use crate::transit::Opened;
-use node_core::engine::Sealing;
+use crate::transit::DecryptedKey;
+use node_core::engine::Barrier;
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::areas::transit::{KeyVersion, Terms, TransitKey};
+use node_domain::areas::transit::{KeySettings, KeyVersion, TransitKey};
 use node_domain::decide::Purpose;
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 /// A key whose use is on record.
-pub(super) struct Keyring {
-    door: Arc<ServiceContext>,
-    home: Arc<EnvironmentAbout>,
+pub(super) struct KeyHandle {
+    services: Arc<ServiceContext>,
+    env: Arc<EnvironmentMetadata>,
     pub(super) key: Arc<TransitKey>,
     /// The version that was asked for, and the one that the record names.
-    named: (u32, u32),
+    version_numbers: (u32, u32),
     pub(super) index: u64,
-    opened: BTreeMap<u32, Opened>,
+    decrypted: BTreeMap<u32, DecryptedKey>,
 }
 
 /// What became of one text: the outer error ends the whole request.
-pub(super) type Item<T> = Result<Result<T, String>, Refused>;
+pub(super) type ItemOutcome<T> = Result<Result<T, String>, Refused>;
 
-impl Keyring {
+impl KeyHandle {
     pub(super) fn new(
-        door: Arc<ServiceContext>,
-        home: Arc<EnvironmentAbout>,
+        services: Arc<ServiceContext>,
+        env: Arc<EnvironmentMetadata>,
         key: Arc<TransitKey>,
-        named: (u32, u32),
+        version_numbers: (u32, u32),
         index: u64,
-    ) -> Keyring {
-        Keyring { door, home, key, named, index, opened: BTreeMap::new() }
+    ) -> KeyHandle {
+        KeyHandle { services, env, key, version_numbers, index, decrypted: BTreeMap::new() }
     }
 
     /// It has what nonces and keys are drawn from.
-    pub(super) fn sealing(&self) -> Arc<Sealing> {
-        self.door.sealing.clone()
+    pub(super) fn barrier(&self) -> Arc<Barrier> {
+        self.services.barrier.clone()
     }
 
     /// Does the work off the threads that serve: RSA takes milliseconds, and texts may be long.
-    pub(super) async fn work<T: Send + 'static>(
+    pub(super) async fn offload<T: Send + 'static>(
         mut self,
-        work: impl FnOnce(&mut Keyring) -> Result<T, Refused> + Send + 'static,
+        work: impl FnOnce(&mut KeyHandle) -> Result<T, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
-        let worked = raft::offload(move || work(&mut self)).await;
-        worked.map_err(|error| Refused::fault("use a key", &error))?
+        let result = raft::offload(move || work(&mut self)).await;
+        result.map_err(|error| Refused::fault("use a key", &error))?
     }
 
     /// The version to encrypt or sign by.
-    pub(super) fn protecting(&mut self, asked: u32, purpose: &str) -> Item<&Opened> {
+    pub(super) fn for_encrypt_or_sign(&mut self, requested: u32, purpose: &str) -> ItemOutcome<&DecryptedKey> {
         // The record names the newest version of its moment.
-        let asked = if asked == 0 && self.named.0 == 0 { self.named.1 } else { asked };
-        let found = self.key.to_protect(asked, purpose).cloned();
-        self.open(found)
+        let requested = if requested == 0 && self.version_numbers.0 == 0 { self.version_numbers.1 } else { requested };
+        let found = self.key.encryption_version(requested, purpose).cloned();
+        self.load(found)
     }
 
     /// The version to decrypt or verify by.
-    pub(super) fn checking(&mut self, version: u32, what: &str) -> Item<&Opened> {
-        let found = self.key.to_check(version, what).cloned();
-        self.open(found)
+    pub(super) fn for_decrypt_or_verify(&mut self, version: u32, what: &str) -> ItemOutcome<&DecryptedKey> {
+        let found = self.key.decryption_version(version, what).cloned();
+        self.load(found)
     }
 
     /// A version, or why there is none.
-    pub(super) fn open(&mut self, found: Result<Arc<KeyVersion>, Rejection>) -> Item<&Opened> {
+    pub(super) fn load(&mut self, found: Result<Arc<KeyVersion>, Rejection>) -> ItemOutcome<&DecryptedKey> {
         let version = match found {
             Ok(version) => version,
             Err(rejection) => return Ok(Err(rejection.to_string())),
         };
-        let entry = match self.opened.entry(version.number) {
-            Entry::Occupied(known) => return Ok(Ok(known.into_mut())),
+        let entry = match self.decrypted.entry(version.number) {
+            Entry::Occupied(cached) => return Ok(Ok(cached.into_mut())),
             Entry::Vacant(entry) => entry,
         };
-        let opened = opened(&self.door.sealing, &self.home, self.key.terms.clone(), version)?;
-        Ok(Ok(entry.insert(opened)))
+        let decrypted = decrypt_version(&self.services.barrier, &self.env, self.key.settings.clone(), version)?;
+        Ok(Ok(entry.insert(decrypted)))
     }
 }
 
@@ -85,7 +85,12 @@ impl Keyring {
 ///
 /// # Errors
 /// When its environment is sealed, or the key is damaged here.
-pub fn opened(keys: &Sealing, home: &EnvironmentAbout, terms: Terms, version: Arc<KeyVersion>) -> Result<Opened, Rejection> {
+pub fn decrypt_version(
+    barrier: &Barrier,
+    env: &EnvironmentMetadata,
+    settings: KeySettings,
+    version: Arc<KeyVersion>,
+) -> Result<DecryptedKey, Rejection> {
     let fault = |why: String| {
         // Its operators find it in the log.
         drop(Refused::fault("decrypt a key", &why));
@@ -93,28 +98,28 @@ pub fn opened(keys: &Sealing, home: &EnvironmentAbout, terms: Terms, version: Ar
     };
     let payload = version.sealed.payload.as_ref();
     let payload = payload.ok_or_else(|| fault("the encrypted key material is missing".to_owned()))?;
-    let secret = keys.open(home, Purpose::KeyMaterial.clearance(&version.sealed.seal), payload).map_err(sealing)?;
-    Opened::new(terms, version, secret).map_err(fault)
+    let secret = barrier.open(env, Purpose::KeyMaterial.clearance(&version.sealed.seal), payload).map_err(crypto_rejection)?;
+    DecryptedKey::new(settings, version, secret).map_err(fault)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transit::{draw, sealed};
+    use crate::transit::{generate_key, seal_version};
     use node_domain::ids::{EnvironmentName, Stamp};
-    use storage_crypto::{Entropy, Ring, SeededEntropy};
+    use storage_crypto::{Entropy, Keyring, SeededEntropy};
 
     #[test]
     fn a_key_opens_as_it_was_sealed_and_one_without_its_bytes_is_a_fault_of_the_node() {
         let entropy: Arc<dyn Entropy> = Arc::new(SeededEntropy::new(5));
-        let keys = Sealing::new([7; 16], Ring::generate(&*entropy), entropy.clone());
+        let keys = Barrier::new([7; 16], Keyring::generate(&*entropy), entropy.clone());
         let (id, wrapped_key) = keys.new_environment();
         let name = EnvironmentName::parse("production").unwrap();
-        let home = EnvironmentAbout { name, id, description: String::new(), created: Stamp(1), keys: vec![(1, wrapped_key)] };
-        let (secret, public) = draw(&Terms::default(), &*entropy).unwrap();
-        let mut version = sealed(&keys, &home, 1, secret.expose(), public).unwrap();
-        let open = |version: &KeyVersion| opened(&keys, &home, Terms::default(), Arc::new(version.clone()));
-        assert_eq!(open(&version).unwrap().whole(), secret.expose());
+        let home = EnvironmentMetadata { name, id, description: String::new(), created: Stamp(1), keys: vec![(1, wrapped_key)] };
+        let (secret, public) = generate_key(&KeySettings::default(), &*entropy).unwrap();
+        let mut version = seal_version(&keys, &home, 1, secret.expose(), public).unwrap();
+        let open = |version: &KeyVersion| decrypt_version(&keys, &home, KeySettings::default(), Arc::new(version.clone()));
+        assert_eq!(open(&version).unwrap().material(), secret.expose());
         version.sealed.payload = None;
         assert!(matches!(open(&version), Err(Rejection::NodeFault(why)) if why.contains("missing")));
     }

@@ -1,62 +1,64 @@
 //! Making keys and their versions.
 
-use super::{OfKey, TransitService, transit};
+use super::{KeyRequest, TransitService, transit};
 use crate::api::convert;
-use crate::api::write::sealing;
-use crate::request::{Caller, Done};
-use crate::transit::{Backup, draw, from_base64, sealed};
+use crate::api::write::crypto_rejection;
+use crate::request::{Caller, Committed};
+use crate::transit::{Backup, from_base64, generate_key, seal_version};
 use bytes::Bytes;
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::areas::transit::{Deed, KeyKind, KeyVersion, Making, Terms, TermsChange, TransitCommand};
+use node_domain::areas::transit::{
+    CreationMode, KeyKind, KeyOperation, KeySettings, KeySettingsChange, KeyVersion, TransitCommand,
+};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::limits;
-use node_domain::state::EnvironmentAbout;
+use node_domain::state::EnvironmentMetadata;
 use proto::v1;
 use std::sync::Arc;
 
 impl TransitService {
-    pub(super) async fn new_key(
+    pub(super) async fn create_command(
         &self,
         caller: &Caller,
         message: &v1::CreateTransitKeyRequest,
     ) -> Result<TransitCommand, Rejection> {
-        let (environment, key) = message.named()?;
-        let making = if message.needed { Making::Needed } else { Making::Asked };
-        let deed = if message.needed { Deed::CreateByNeed } else { Deed::Create };
-        let home = self.may(caller, &environment, &key, deed).await?;
-        let terms = terms(message)?;
-        let versions = vec![self.drawn(home, &terms, 1).await?];
-        Ok(TransitCommand::Create { environment, key, making, terms, versions })
+        let (environment, key) = message.parse_key()?;
+        let origin = if message.needed { CreationMode::Needed } else { CreationMode::Asked };
+        let operation = if message.needed { KeyOperation::CreateByNeed } else { KeyOperation::Create };
+        let env = self.authorize(caller, &environment, &key, operation).await?;
+        let settings = parse_settings(message)?;
+        let versions = vec![self.generate_version(env, &settings, 1).await?];
+        Ok(TransitCommand::Create { environment, key, creation: origin, terms: settings, versions })
     }
 
     /// Adds a version. Where another one came first, that is the one before it.
-    pub(super) async fn rotated(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<Done, Refused> {
-        let build = || async { self.next_version(caller, message).await.map(transit) };
+    pub(super) async fn rotate_key(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<Committed, Refused> {
+        let build = || async { self.rotate_command(caller, message).await.map(transit) };
         self.0.submit_rebuilding(caller, message, true, build).await
     }
 
-    async fn next_version(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<TransitCommand, Rejection> {
-        let (environment, key) = message.named()?;
-        let home = self.may(caller, &environment, &key, Deed::Rotate).await?;
+    async fn rotate_command(&self, caller: &Caller, message: &v1::TransitKeyRequest) -> Result<TransitCommand, Rejection> {
+        let (environment, key) = message.parse_key()?;
+        let env = self.authorize(caller, &environment, &key, KeyOperation::Rotate).await?;
         let mut view = self.0.view();
         if view.state.areas().transit.key(&environment, &key).is_none() {
             // It may have come through another node a moment ago.
             view = self.0.catch_up(caller).await;
         }
-        let known = view.state.areas().transit.key(&environment, &key);
-        let known = known.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
-        let version = Box::new(self.drawn(home, &known.terms, known.next_version()).await?);
+        let existing = view.state.areas().transit.key(&environment, &key);
+        let existing = existing.ok_or_else(|| Rejection::not_found("key", format!("{key} in {environment}")))?;
+        let version = Box::new(self.generate_version(env, &existing.settings, existing.next_version()).await?);
         Ok(TransitCommand::Rotate { environment, key, version })
     }
 
-    pub(super) async fn brought_back(
+    pub(super) async fn restore_command(
         &self,
         caller: &Caller,
         message: &v1::RestoreTransitKeyRequest,
     ) -> Result<TransitCommand, Rejection> {
-        let (environment, key) = message.named()?;
-        let home = self.may(caller, &environment, &key, Deed::Restore).await?;
+        let (environment, key) = message.parse_key()?;
+        let env = self.authorize(caller, &environment, &key, KeyOperation::Restore).await?;
         let backup = Backup::parse(&message.backup).map_err(Rejection::Invalid)?;
         convert::check_count("versions", backup.versions.len(), limits::TRANSIT_VERSIONS_MAX)?;
         let mut versions = Vec::with_capacity(backup.versions.len());
@@ -65,44 +67,49 @@ impl TransitService {
             let public = Bytes::from(from_base64(&version.public).map_err(Rejection::Invalid)?);
             versions.push(KeyVersion {
                 created: Stamp(version.created_us),
-                ..sealed(&self.0.sealing, &home, version.number, &secret, public).map_err(sealing)?
+                ..seal_version(&self.0.barrier, &env, version.number, &secret, public).map_err(crypto_rejection)?
             });
         }
-        let making = if message.force { Making::Replaced } else { Making::Restored };
-        Ok(TransitCommand::Create { environment, key, making, terms: backup.terms, versions })
+        let origin = if message.force { CreationMode::Replaced } else { CreationMode::Restored };
+        Ok(TransitCommand::Create { environment, key, creation: origin, terms: backup.terms, versions })
     }
 
     /// A key takes time to make: it is done for nobody who may not have it.
-    pub(super) async fn may(
+    pub(super) async fn authorize(
         &self,
         caller: &Caller,
         environment: &EnvironmentName,
         key: &SecretPath,
-        deed: Deed,
-    ) -> Result<Arc<EnvironmentAbout>, Rejection> {
-        if let Some(capability) = deed.operation().capability() {
-            self.0.check_may_in(caller, capability, environment, &deed.subject(key)).await?;
+        operation: KeyOperation,
+    ) -> Result<Arc<EnvironmentMetadata>, Rejection> {
+        if let Some(capability) = operation.operation().capability() {
+            self.0.authorize_in(caller, capability, environment, &operation.subject(key)).await?;
         }
         Ok(self.0.environment(caller, environment.as_str()).await?.1)
     }
 
-    async fn drawn(&self, home: Arc<EnvironmentAbout>, terms: &Terms, number: u32) -> Result<KeyVersion, Rejection> {
-        let (door, terms) = (self.0.clone(), terms.clone());
-        let drawn = raft::offload(move || draw(&terms, door.sealing.entropy())).await;
-        let drawn = drawn.map_err(|error| Rejection::NodeFault(error.to_string()))?;
-        let (secret, public) = drawn.map_err(Rejection::NodeFault)?;
-        sealed(&self.0.sealing, &home, number, secret.expose(), public).map_err(sealing)
+    async fn generate_version(
+        &self,
+        env: Arc<EnvironmentMetadata>,
+        settings: &KeySettings,
+        number: u32,
+    ) -> Result<KeyVersion, Rejection> {
+        let (services, settings) = (self.0.clone(), settings.clone());
+        let generated = raft::offload(move || generate_key(&settings, services.barrier.entropy())).await;
+        let generated = generated.map_err(|error| Rejection::NodeFault(error.to_string()))?;
+        let (secret, public) = generated.map_err(Rejection::NodeFault)?;
+        seal_version(&self.0.barrier, &env, number, secret.expose(), public).map_err(crypto_rejection)
     }
 }
 
 /// The terms of a new key.
-pub(super) fn terms(message: &v1::CreateTransitKeyRequest) -> Result<Terms, Rejection> {
+pub(super) fn parse_settings(message: &v1::CreateTransitKeyRequest) -> Result<KeySettings, Rejection> {
     let kind = convert::optional(&message.r#type, KeyKind::parse)?.unwrap_or_default();
     let size_bytes = match (kind, message.key_size) {
         (KeyKind::Hmac, 0) => limits::HMAC_KEY_BYTES_MIN,
         (_, size) => size.min(limits::HMAC_KEY_BYTES_MAX + 1),
     };
-    Ok(Terms {
+    Ok(KeySettings {
         kind,
         derived: message.derived,
         convergent: message.convergent,
@@ -111,13 +118,13 @@ pub(super) fn terms(message: &v1::CreateTransitKeyRequest) -> Result<Terms, Reje
         min_decryption: 1,
         rotate_every_ms: message.rotate_every_ms,
         size_bytes,
-        ..Terms::default()
+        ..KeySettings::default()
     })
 }
 
-pub(super) fn configuration(message: &v1::ConfigureTransitKeyRequest) -> Result<TransitCommand, Rejection> {
-    let (environment, key) = message.named()?;
-    let change = TermsChange {
+pub(super) fn configure_command(message: &v1::ConfigureTransitKeyRequest) -> Result<TransitCommand, Rejection> {
+    let (environment, key) = message.parse_key()?;
+    let change = KeySettingsChange {
         min_decryption: message.min_decryption_version,
         min_encryption: message.min_encryption_version,
         deletion_allowed: message.deletion_allowed,

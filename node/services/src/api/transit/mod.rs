@@ -11,17 +11,17 @@ pub(crate) mod to_proto;
 mod usage;
 
 use crate::api::convert;
-use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
-pub use import::Bringing;
-use key_handle::Keyring;
-pub use key_handle::opened;
+use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
+pub use import::KeyImport;
+use key_handle::KeyHandle;
+pub use key_handle::decrypt_version;
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
-use node_domain::areas::transit::{Deed, KEYS, TransitCommand, TransitKey};
+use node_domain::areas::transit::{KEYS, KeyOperation, TransitCommand, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::redaction::prefix_or_placeholder;
-use node_domain::{Answer, Command, Rejection, limits};
+use node_domain::{Command, CommandReply, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -33,86 +33,86 @@ fn transit(command: TransitCommand) -> Command {
 }
 
 /// A request about one key.
-trait OfKey: Asked + Sync {
-    fn named(&self) -> Result<(EnvironmentName, SecretPath), Rejection> {
+trait KeyRequest: RequestScope + Sync {
+    fn parse_key(&self) -> Result<(EnvironmentName, SecretPath), Rejection> {
         Ok((EnvironmentName::parse(self.environment())?, convert::path(self.subject())?))
     }
 }
 
-macro_rules! of_key {
+macro_rules! key_requests {
     ($($message:ty $(, $items:ident)?;)*) => {
         $(
-            impl Asked for $message {
+            impl RequestScope for $message {
                 fn environment(&self) -> &str { &self.environment }
                 fn subject(&self) -> &str { &self.name }
-                fn recorded_subject(&self, operation: Operation) -> String { Deed::path_by(operation, &self.name) }
+                fn recorded_subject(&self, operation: Operation) -> String { KeyOperation::path_for(operation, &self.name) }
                 $(fn weight(&self) -> usize { self.$items.len().max(1) })?
             }
-            impl OfKey for $message {}
+            impl KeyRequest for $message {}
         )*
     };
 }
 
-of_key! {
+key_requests! {
     v1::TransitKeyRequest; v1::CreateTransitKeyRequest; v1::ConfigureTransitKeyRequest; v1::TrimTransitKeyRequest;
     v1::EncryptRequest, items; v1::DecryptRequest, items; v1::SignRequest, items; v1::DataKeyRequest; v1::ExportTransitKeyRequest;
     v1::RestoreTransitKeyRequest; v1::DeleteTransitKeyRequest;
 }
 
-convert::asked! { v1::ListTransitKeysRequest: prefix in KEYS }
+convert::audited_in_env! { v1::ListTransitKeysRequest: prefix in KEYS }
 
 impl TransitService {
     /// Has a command decided that is about a key, and the key as it is then.
-    async fn changed<T: OfKey>(
+    async fn submit<T: KeyRequest>(
         &self,
         caller: &Caller,
         message: &T,
         command: Result<TransitCommand, Rejection>,
     ) -> Reply<v1::TransitKey> {
         let done = self.0.submit(caller, message, command.map(transit)).await?;
-        self.shown(message, &done)
+        self.key_response(message, &done)
     }
 
-    fn shown<T: OfKey>(&self, message: &T, done: &Done) -> Reply<v1::TransitKey> {
-        let (environment, name, key) = known(message, done)?;
+    fn key_response<T: KeyRequest>(&self, message: &T, done: &Committed) -> Reply<v1::TransitKey> {
+        let (environment, name, key) = find_key(message, done)?;
         Ok(to_proto::key(&environment, &name, &key, done.index))
     }
 
     /// Records a use of a key, by this version or the newest for 0, and hands over what it takes.
-    async fn used<T: OfKey>(
+    async fn record_use<T: KeyRequest>(
         &self,
         caller: &Caller,
         message: &T,
-        deed: Deed,
+        operation: KeyOperation,
         version: u32,
-        texts: usize,
-    ) -> Result<Keyring, Refused> {
+        items: usize,
+    ) -> Result<KeyHandle, Refused> {
         let parse = || {
-            convert::check_count("texts", texts, limits::TRANSIT_TEXTS_MAX)?;
-            let (environment, key) = message.named()?;
-            let texts = u32::try_from(texts).unwrap_or(u32::MAX);
-            Ok::<_, Rejection>(transit(TransitCommand::Use { environment, key, deed, version, texts }))
+            convert::check_count("texts", items, limits::TRANSIT_BATCH_MAX)?;
+            let (environment, key) = message.parse_key()?;
+            let items = u32::try_from(items).unwrap_or(u32::MAX);
+            Ok::<_, Rejection>(transit(TransitCommand::Use { environment, key, operation, version, texts: items }))
         };
         let done = self.0.submit(caller, message, parse()).await?;
-        let (environment, _, key) = known(message, &done)?;
-        let Answer::Versions(versions) = &done.answer else {
+        let (environment, _, key) = find_key(message, &done)?;
+        let CommandReply::Versions(versions) = &done.reply else {
             return Err(Refused::failed_precondition("this request id was used for another request"));
         };
         let newest = versions.first().and_then(|version| u32::try_from(*version).ok()).unwrap_or(0);
-        let home = done.view.state.environment(&environment)?;
+        let env = done.view.state.environment(&environment)?;
         // The version may have been generated a moment ago, by the schedule or for another caller.
         if let Some(created) =
             key.versions.get(&key.newest()).map(|version| version.created).filter(|created| *created <= done.view.state.stamp())
         {
             self.0.backup.save_through(created).await;
         }
-        Ok(Keyring::new(self.0.clone(), home.about.clone(), key, (version, newest), done.index))
+        Ok(KeyHandle::new(self.0.clone(), env.metadata.clone(), key, (version, newest), done.index))
     }
 }
 
 /// The key that a message is about, when its record has committed.
-fn known<T: OfKey>(message: &T, done: &Done) -> Result<(EnvironmentName, SecretPath, Arc<TransitKey>), Refused> {
-    let (environment, name) = message.named()?;
+fn find_key<T: KeyRequest>(message: &T, done: &Committed) -> Result<(EnvironmentName, SecretPath, Arc<TransitKey>), Refused> {
+    let (environment, name) = message.parse_key()?;
     let found = done.view.state.areas().transit.key(&environment, &name).cloned();
     let key = found.ok_or_else(|| Refused::not_found(format!("key {name} in {environment} was deleted meanwhile")))?;
     Ok((environment, name, key))
@@ -143,20 +143,20 @@ served! {
 impl TransitService {
     async fn create(&self, call: Call<v1::CreateTransitKeyRequest>) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitCreate);
-        let command = self.new_key(&caller, &message).await;
-        self.changed(&caller, &message, command).await
+        let command = self.create_command(&caller, &message).await;
+        self.submit(&caller, &message, command).await
     }
 
     async fn get(&self, call: Call<v1::TransitKeyRequest>) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive(call, Operation::TransitRead);
-        let command = message.named().map(|(environment, key)| TransitCommand::Use {
+        let command = message.parse_key().map(|(environment, key)| TransitCommand::Use {
             environment,
             key,
-            deed: Deed::Read,
+            operation: KeyOperation::Read,
             version: 0,
             texts: 0,
         });
-        self.changed(&caller, &message, command).await
+        self.submit(&caller, &message, command).await
     }
 
     async fn list(&self, call: Call<v1::ListTransitKeysRequest>) -> Reply<v1::ListTransitKeysResponse> {
@@ -167,41 +167,42 @@ impl TransitService {
         };
         let done = self.0.submit(&caller, &message, environment.clone().and_then(list)).await?;
         let environment = environment?;
-        let token = caller.token_of_answer(&done.view)?;
-        let names = to_proto::names(&done.view.state, &caller.asking(&done.view, token), &environment, &message.prefix);
+        let token = caller.token_for_reply(&done.view)?;
+        let names = to_proto::names(&done.view.state, &caller.access(&done.view, token), &environment, &message.prefix);
         Ok(v1::ListTransitKeysResponse { names, index: done.index })
     }
 
     async fn configure(&self, call: Call<v1::ConfigureTransitKeyRequest>) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitConfigure);
-        let command = keys::configuration(&message);
-        self.changed(&caller, &message, command).await
+        let command = keys::configure_command(&message);
+        self.submit(&caller, &message, command).await
     }
 
     async fn rotate(&self, call: Call<v1::TransitKeyRequest>) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitRotate);
-        let done = self.rotated(&caller, &message).await?;
-        self.shown(&message, &done)
+        let done = self.rotate_key(&caller, &message).await?;
+        self.key_response(&message, &done)
     }
 
     async fn trim(&self, call: Call<v1::TrimTransitKeyRequest>) -> Reply<v1::TransitKey> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitTrim);
         let oldest = message.min_available_version;
-        let command = message.named().map(|(environment, key)| TransitCommand::Trim { environment, key, oldest });
-        self.changed(&caller, &message, command).await
+        let command = message.parse_key().map(|(environment, key)| TransitCommand::Trim { environment, key, oldest });
+        self.submit(&caller, &message, command).await
     }
 
     async fn delete(&self, call: Call<v1::DeleteTransitKeyRequest>) -> Reply<v1::DeleteTransitKeyResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::TransitDelete);
-        let even_so = message.even_so;
-        let command = message.named().map(|(environment, key)| transit(TransitCommand::Delete { environment, key, even_so }));
+        let force = message.even_so;
+        let command =
+            message.parse_key().map(|(environment, key)| transit(TransitCommand::Delete { environment, key, even_so: force }));
         let done = self.0.submit(&caller, &message, command).await?;
         Ok(v1::DeleteTransitKeyResponse { index: done.index })
     }
 
     async fn restore(&self, call: Call<v1::RestoreTransitKeyRequest>) -> Reply<v1::TransitKey> {
-        let (caller, message) = self.0.receive_secretive(call, Operation::TransitRestore, |message| message.backup.clear());
-        let command = self.brought_back(&caller, &message).await;
-        self.changed(&caller, &message, command).await
+        let (caller, message) = self.0.receive_sensitive(call, Operation::TransitRestore, |message| message.backup.clear());
+        let command = self.restore_command(&caller, &message).await;
+        self.submit(&caller, &message, command).await
     }
 }

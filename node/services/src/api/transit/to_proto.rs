@@ -1,33 +1,33 @@
 //! Keys as the contract has them.
 
-use crate::transit::public_text;
+use crate::transit::public_key_text;
 use node_domain::State;
 use node_domain::areas::transit::{KEYS, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use proto::v1;
 
 pub(crate) fn key(environment: &EnvironmentName, name: &SecretPath, key: &TransitKey, index: u64) -> v1::TransitKey {
-    let terms = &key.terms;
-    let versions = key.in_use().map(|version| v1::TransitKeyVersion {
+    let settings = &key.settings;
+    let versions = key.active_versions().map(|version| v1::TransitKeyVersion {
         version: version.number,
         created_at_ms: version.created.as_ms(),
-        public_key: public_text(terms.kind, version),
+        public_key: public_key_text(settings.kind, version),
     });
     v1::TransitKey {
         environment: environment.to_string(),
         name: name.to_string(),
-        r#type: terms.kind.word().to_owned(),
-        derived: terms.derived,
-        convergent: terms.convergent,
-        exportable: terms.exportable,
-        plaintext_backup: terms.plaintext_backup,
-        deletion_allowed: terms.deletion_allowed,
-        min_decryption_version: terms.min_decryption,
-        min_encryption_version: terms.min_encryption,
-        min_available_version: terms.min_available,
-        rotate_every_ms: terms.rotate_every_ms,
-        key_size: terms.size_bytes,
+        r#type: settings.kind.word().to_owned(),
+        derived: settings.derived,
+        convergent: settings.convergent,
+        exportable: settings.exportable,
+        plaintext_backup: settings.plaintext_backup,
+        deletion_allowed: settings.deletion_allowed,
+        min_decryption_version: settings.min_decryption,
+        min_encryption_version: settings.min_encryption,
+        min_available_version: settings.min_available,
+        rotate_every_ms: settings.rotate_every_ms,
+        key_size: settings.size_bytes,
         newest_version: key.newest(),
         versions: versions.collect(),
         index,
@@ -35,9 +35,9 @@ pub(crate) fn key(environment: &EnvironmentName, name: &SecretPath, key: &Transi
 }
 
 /// Names that begin so, as far as the caller may list them.
-pub(super) fn names(state: &State, asking: &Asking<'_>, environment: &EnvironmentName, prefix: &str) -> Vec<String> {
-    let sight = state.sight(asking, environment);
+pub(super) fn names(state: &State, access: &AccessContext<'_>, environment: &EnvironmentName, prefix: &str) -> Vec<String> {
+    let filter = state.list_filter(access, environment);
     let names = state.areas().transit.keys(environment).map(|(name, _)| name.as_str());
-    let wanted = names.filter(|name| name.starts_with(prefix) && sight.shows(&format!("{KEYS}{name}")));
+    let wanted = names.filter(|name| name.starts_with(prefix) && filter.allows(&format!("{KEYS}{name}")));
     wanted.map(str::to_owned).collect()
 }

@@ -3,12 +3,12 @@
 //! Whether a ciphertext decrypts is known only after the work. So a caller who is allowed by this node's state has the work done first,
 //! and the record follows: `done`, or `refused` if nothing succeeded. No result is returned before the record has committed.
 
-use super::key_handle::Keyring;
-use super::{OfKey, TransitService, transit};
+use super::key_handle::KeyHandle;
+use super::{KeyRequest, TransitService, transit};
 use crate::request::{Caller, Reply};
 use node_core::engine::View;
 use node_core::status::Refused;
-use node_domain::areas::transit::{Deed, TransitCommand, TransitKey};
+use node_domain::areas::transit::{KeyOperation, TransitCommand, TransitKey};
 use node_domain::{Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// What is done with which version of a key (0: the newest), and for how many items.
 #[derive(Clone, Copy)]
 pub(super) struct Usage {
-    pub(super) deed: Deed,
+    pub(super) operation: KeyOperation,
     pub(super) version: u32,
     pub(super) items: usize,
 }
@@ -44,11 +44,11 @@ impl ItemResult for v1::DataKeyResponse {
 }
 
 /// The work for all items of a message.
-type Work<M, T> = fn(&mut Keyring, &M) -> Reply<Vec<T>>;
+type Work<M, T> = fn(&mut KeyHandle, &M) -> Reply<Vec<T>>;
 
 impl TransitService {
     /// The results of `work`, and the number of the record.
-    pub(super) async fn perform<M: OfKey + Send + 'static, T: ItemResult>(
+    pub(super) async fn perform<M: KeyRequest + Send + 'static, T: ItemResult>(
         &self,
         caller: &Caller,
         message: M,
@@ -56,53 +56,53 @@ impl TransitService {
         work: Work<M, T>,
     ) -> Reply<(Vec<T>, u64)> {
         let message = Arc::new(message);
-        let run = |ring: Keyring| {
+        let run = |handle: KeyHandle| {
             let message = message.clone();
-            ring.work(move |ring| work(ring, &message))
+            handle.offload(move |handle| work(handle, &message))
         };
-        let mut early = None;
-        if let Some(ring) = self.permitted_ring(caller, &*message, usage, &self.0.view()) {
-            let (key, results) = (ring.key.clone(), run(ring).await);
+        let mut speculative = None;
+        if let Some(handle) = self.authorized_handle(caller, &*message, usage, &self.0.view()) {
+            let (key, results) = (handle.key.clone(), run(handle).await);
             // This node may have failed because it does not know the newest version of the key yet.
             if let Some(failure) = failure(&results).filter(|_| has_no_success(&results))
                 && self.is_current(caller, &*message, usage, &key).await
             {
-                return match self.0.decided(caller, &*message, Err(failure)).await? {
+                return match self.0.try_submit(caller, &*message, Err(failure)).await? {
                     Ok(_) | Err(Rejection::Invalid(_)) => Ok((results?, self.0.view().state.revision().0)),
                     Err(other) => Err(other.into()),
                 };
             }
-            early = Some((key, results));
+            speculative = Some((key, results));
         }
-        let ring = self.used(caller, &*message, usage.deed, usage.version, usage.items).await?;
-        let index = ring.index;
-        let results = match early {
-            Some((key, results)) if Arc::ptr_eq(&key, &ring.key) => results,
-            _ => run(ring).await,
+        let handle = self.record_use(caller, &*message, usage.operation, usage.version, usage.items).await?;
+        let index = handle.index;
+        let results = match speculative {
+            Some((key, results)) if Arc::ptr_eq(&key, &handle.key) => results,
+            _ => run(handle).await,
         };
         if let Some(failure) = failure(&results) {
             // The use is recorded already, and the items that succeeded are returned even if this second record is lost.
-            drop(self.0.decided(&caller.again(), &*message, Err(failure)).await);
+            drop(self.0.try_submit(&caller.follow_up(), &*message, Err(failure)).await);
         }
         Ok((results?, index))
     }
 
     /// The key, if the leader would allow the request in the state of `view`.
-    fn permitted_ring(&self, caller: &Caller, message: &impl OfKey, usage: Usage, view: &View) -> Option<Keyring> {
-        caller.admitted().ok()?;
-        let (environment, name) = message.named().ok()?;
+    fn authorized_handle(&self, caller: &Caller, message: &impl KeyRequest, usage: Usage, view: &View) -> Option<KeyHandle> {
+        caller.check_admitted().ok()?;
+        let (environment, name) = message.parse_key().ok()?;
         let key = view.state.areas().transit.key(&environment, &name)?.clone();
-        let home = view.state.environment(&environment).ok()?.about.clone();
-        let Usage { deed, version, items } = usage;
-        let texts = u32::try_from(items).ok().filter(|_| items <= limits::TRANSIT_TEXTS_MAX)?;
-        let command = transit(TransitCommand::Use { environment, key: name, deed, version, texts });
-        self.0.foresee(caller, &command).is_none().then(|| Keyring::new(self.0.clone(), home, key, (version, 0), 0))
+        let env = view.state.environment(&environment).ok()?.metadata.clone();
+        let Usage { operation, version, items } = usage;
+        let count = u32::try_from(items).ok().filter(|_| items <= limits::TRANSIT_BATCH_MAX)?;
+        let command = transit(TransitCommand::Use { environment, key: name, operation, version, texts: count });
+        self.0.predict_rejection(caller, &command).is_none().then(|| KeyHandle::new(self.0.clone(), env, key, (version, 0), 0))
     }
 
     /// Whether the request is still allowed and the key unchanged after this node has caught up with the leader.
-    async fn is_current(&self, caller: &Caller, message: &impl OfKey, usage: Usage, key: &Arc<TransitKey>) -> bool {
+    async fn is_current(&self, caller: &Caller, message: &impl KeyRequest, usage: Usage, key: &Arc<TransitKey>) -> bool {
         let view = self.0.catch_up(caller).await;
-        self.permitted_ring(caller, message, usage, &view).is_some_and(|ring| Arc::ptr_eq(&ring.key, key))
+        self.authorized_handle(caller, message, usage, &view).is_some_and(|handle| Arc::ptr_eq(&handle.key, key))
     }
 }
 

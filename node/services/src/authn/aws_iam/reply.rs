@@ -22,7 +22,7 @@ pub(super) fn parse(status: u16, xml: &str) -> Result<CallerIdentity, Failure> {
     if status != 200 {
         // The message may quote the session token, so only the code is kept.
         let code = root(xml, "ErrorResponse").and_then(|response| child(child(response, "Error")?, "Code"));
-        return Err(match code.filter(|code| code.len() <= CODE_BYTES_MAX && is_word(code)) {
+        return Err(match code.filter(|code| code.len() <= CODE_BYTES_MAX && is_alphanumeric(code)) {
             Some(code) if matches!(status, 400 | 401 | 403) && !code.starts_with("Throttling") => {
                 Failure::Rejected(code.to_owned())
             }
@@ -62,11 +62,11 @@ fn child<'a>(mut parent: &'a str, name: &str) -> Option<&'a str> {
 /// Its name, its content, and what follows it.
 fn first_element(xml: &str) -> Option<(&str, &str, &str)> {
     let (tag, rest) = xml.trim_start().strip_prefix('<')?.split_once('>')?;
-    let name = tag.split_whitespace().next().filter(|name| is_word(name))?;
+    let name = tag.split_whitespace().next().filter(|name| is_alphanumeric(name))?;
     let (content, rest) = rest.split_once(format!("</{name}>").as_str())?;
     Some((name, content.trim(), rest.trim()))
 }
 
-fn is_word(text: &str) -> bool {
+fn is_alphanumeric(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }

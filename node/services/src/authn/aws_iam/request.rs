@@ -12,10 +12,10 @@ use zeroize::Zeroizing;
 
 /// The longest field, in base64. Session tokens have a few KiB.
 const FIELD_BYTES_MAX: usize = 32 << 10;
-const FORMS: [&str; 2] = ["Action=GetCallerIdentity&Version=2011-06-15", "Version=2011-06-15&Action=GetCallerIdentity"];
+const ALLOWED_BODIES: [&str; 2] = ["Action=GetCallerIdentity&Version=2011-06-15", "Version=2011-06-15&Action=GetCallerIdentity"];
 const SERVER_ID_HEADER: &str = "x-vault-aws-iam-server-id";
 /// What AWS SDKs sign. Others, such as `Accept` and `X-Amz-Target`, could change what STS does or answers.
-const FORWARDED: [&str; 11] = [
+const FORWARDED_HEADERS: [&str; 11] = [
     "amz-sdk-invocation-id",
     "amz-sdk-request",
     "authorization",
@@ -42,16 +42,16 @@ pub struct SignedRequest {
 }
 
 /// What may be sent to STS.
-pub(super) struct Validated {
+pub(super) struct ValidatedRequest {
     pub(super) region: String,
     pub(super) headers: HeaderMap,
     pub(super) form: String,
 }
 
 impl SignedRequest {
-    pub(super) fn validate(&self, sts: &Sts) -> Result<Validated, Failure> {
+    pub(super) fn validate(&self, sts: &Sts) -> Result<ValidatedRequest, Failure> {
         require(self.method == "POST", "iam_http_request_method must be POST")?;
-        let form = decode(&self.body).filter(|form| FORMS.contains(&form.as_str()));
+        let form = decode(&self.body).filter(|form| ALLOWED_BODIES.contains(&form.as_str()));
         let form = form.ok_or(Invalid("iam_request_body must be Action=GetCallerIdentity&Version=2011-06-15, in base64"))?;
         let url = decode(&self.url).and_then(|url| Url::parse(&url).ok()).filter(|url| url.query().is_none());
         let url = url.ok_or(Invalid("iam_request_url must be a URL without a query, in base64"))?;
@@ -66,7 +66,7 @@ impl SignedRequest {
             "the header X-Vault-AWS-IAM-Server-ID must be signed, and equal the mount's iam_server_id_header_value: set header_value",
         )?;
         // The HTTP client sets the length.
-        let is_known = signed.iter().all(|name| FORWARDED.contains(name) || *name == "content-length");
+        let is_known = signed.iter().all(|name| FORWARDED_HEADERS.contains(name) || *name == "content-length");
         require(is_known, "the signature covers a header that GetCallerIdentity does not need")?;
         require(header("content-type").starts_with("application/x-www-form-urlencoded"), "the Content-Type must be a form")?;
         let is_endpoint = Url::parse(&sts.url(region)).is_ok_and(|own| own.authority() == header("host"));
@@ -75,9 +75,9 @@ impl SignedRequest {
             "the request must be signed for a host of STS in its region",
         )?;
 
-        let forwarded = given.iter().filter(|(name, _)| FORWARDED.contains(&name.as_str()));
+        let forwarded = given.iter().filter(|(name, _)| FORWARDED_HEADERS.contains(&name.as_str()));
         let headers = forwarded.map(|(name, value)| (name.clone(), value.clone())).collect();
-        Ok(Validated { region: region.to_owned(), headers, form })
+        Ok(ValidatedRequest { region: region.to_owned(), headers, form })
     }
 }
 

@@ -1,11 +1,11 @@
 //! Exchanges an authorization code for tokens, and asks the provider's userinfo for the claims that they lack.
 
-use super::{Hash, METHOD, METHODS, PLACES, verifier, written_form};
+use super::{AUTH_METHOD_KEY, AUTH_METHODS, ENDPOINTS, KeyedHash, encode_form, verifier};
 use crate::authn::jwt::claim;
 use crate::authn::key_sets::{KeySets, check_address};
-use crate::authn::providers::{NoAnswer, TIMEOUT};
-use crate::authn::queue::{Busy, Unchecked, Waiter};
-use crate::authn::rate_limit::{Tries, Turn};
+use crate::authn::providers::{RequestError, TIMEOUT};
+use crate::authn::queue::{AttemptError, Busy, Waiter};
+use crate::authn::rate_limit::{AttemptPermit, LoginLimiter};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 use tokio::time::Instant;
@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 /// As whom the issuer knows this cluster.
 pub struct Client {
     /// What is kept of the issuer ([`places`]).
-    pub(crate) places: Map<String, Value>,
+    pub(crate) endpoints: Map<String, Value>,
     /// The only CAs that are trusted for those places. Empty: those of the node.
     pub(crate) ca_pem: String,
     pub id: String,
@@ -23,38 +23,38 @@ pub struct Client {
 }
 
 impl Client {
-    fn place(&self, name: &str) -> &str {
-        self.places.get(name).and_then(Value::as_str).unwrap_or_default()
+    fn discovered(&self, name: &str) -> &str {
+        self.endpoints.get(name).and_then(Value::as_str).unwrap_or_default()
     }
 }
 
 /// A code, and what shows that this login has asked for it.
-pub struct Code {
+pub struct AuthorizationCode {
     text: Zeroizing<String>,
     verifier: Zeroizing<String>,
     redirect: String,
 }
 
-impl Code {
+impl AuthorizationCode {
     /// The code with which somebody comes back to this address, for the login of this state.
-    pub fn new(text: String, redirect: String, state: &str, hash: Hash<'_>) -> Code {
-        Code { text: Zeroizing::new(text), verifier: verifier(state, hash), redirect }
+    pub fn new(text: String, redirect: String, state: &str, hash: KeyedHash<'_>) -> AuthorizationCode {
+        AuthorizationCode { text: Zeroizing::new(text), verifier: verifier(state, hash), redirect }
     }
 }
 
 /// What an issuer gives for a code.
-pub(crate) struct Traded {
+pub(crate) struct ProviderTokens {
     /// The signed token that says who somebody is.
     pub(crate) jwt: Zeroizing<String>,
     /// By which the issuer tells more of him.
-    access: Zeroizing<String>,
+    access_token: Zeroizing<String>,
     /// Held until the login has returned its try, or concurrent valid logins would use all tries up.
-    _turn: Option<Box<Turn>>,
+    _attempt: Option<Box<AttemptPermit>>,
 }
 
 /// A provider's answer to an authorization code.
 pub(crate) enum Exchange {
-    Tokens(Traded),
+    Tokens(ProviderTokens),
     /// Why it gave none, in words for the user.
     Refused(String),
     /// As `Refused`, because of Holdfast's own credential.
@@ -62,45 +62,52 @@ pub(crate) enum Exchange {
 }
 
 /// How many codes may be tried.
-pub(crate) struct Browsers(Tries);
+pub(crate) struct OidcAuth(LoginLimiter);
 
-impl Browsers {
-    pub(crate) fn new() -> Browsers {
-        Browsers(Tries::new("too many OIDC logins have failed"))
+impl OidcAuth {
+    pub(crate) fn new() -> OidcAuth {
+        OidcAuth(LoginLimiter::new("too many OIDC logins have failed"))
     }
 
     /// What the issuer gives for a code.
     ///
     /// # Errors
     /// When too many are tried. Inside: when the issuer does not answer.
-    pub(crate) async fn trade(
+    pub(crate) async fn exchange(
         &self,
         sets: &KeySets,
         client: &Client,
-        code: &Code,
+        code: &AuthorizationCode,
         waiter: Waiter,
-    ) -> Result<Result<Exchange, String>, Unchecked> {
-        let turn = self.0.take(client.place(PLACES[1]), waiter, None).await?;
-        match traded(sets, client, code, waiter.finish_by).await {
-            Ok(Exchange::Tokens(tokens)) => Ok(Ok(Exchange::Tokens(Traded { _turn: Some(Box::new(turn)), ..tokens }))),
+    ) -> Result<Result<Exchange, String>, AttemptError> {
+        let attempt = self.0.acquire(client.discovered(ENDPOINTS[1]), waiter, None).await?;
+        match request_tokens(sets, client, code, waiter.finish_by).await {
+            Ok(Exchange::Tokens(tokens)) => {
+                Ok(Ok(Exchange::Tokens(ProviderTokens { _attempt: Some(Box::new(attempt)), ..tokens })))
+            }
             Ok(refusal) => Ok(Ok(refusal)),
-            Err(NoAnswer::Failed(cause)) => Ok(Err(cause)),
+            Err(RequestError::Failed(cause)) => Ok(Err(cause)),
             Err(overload) => {
-                self.0.refund(&turn);
-                Err(Busy::report(client.place(PLACES[1]), &overload.to_string()).into())
+                self.0.refund(&attempt);
+                Err(Busy::report(client.discovered(ENDPOINTS[1]), &overload.to_string()).into())
             }
         }
     }
 
     /// Somebody from there has come in by a code, so it does not count. An issuer may know people whom no role lets in.
-    pub(crate) fn let_in(&self, from: Option<IpAddr>) {
-        self.0.give_back(from);
+    pub(crate) fn record_success(&self, from: Option<IpAddr>) {
+        self.0.record_success_from(from);
     }
 }
 
-async fn traded(sets: &KeySets, client: &Client, code: &Code, deadline: Instant) -> Result<Exchange, NoAnswer> {
-    let (place, is_posted) = (client.place(PLACES[1]), client.place(METHOD) == METHODS[1]);
-    check_address(place).map_err(NoAnswer::Failed)?;
+async fn request_tokens(
+    sets: &KeySets,
+    client: &Client,
+    code: &AuthorizationCode,
+    deadline: Instant,
+) -> Result<Exchange, RequestError> {
+    let (url, is_posted) = (client.discovered(ENDPOINTS[1]), client.discovered(AUTH_METHOD_KEY) == AUTH_METHODS[1]);
+    check_address(url).map_err(RequestError::Failed)?;
     let mut form = vec![
         ("grant_type", "authorization_code"),
         ("code", code.text.as_str()),
@@ -110,20 +117,20 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code, deadline: Instant)
     if is_posted {
         form.extend([("client_id", client.id.as_str()), ("client_secret", client.secret.as_str())]);
     }
-    let form = written_form(&form);
+    let form = encode_form(&form);
     // In this header, too, both are written as in a form (RFC 6749).
-    let written = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-    let answer = sets.providers.send((place, client.ca_pem.as_str()), deadline, |http| {
-        let asked =
-            http.post(place).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
-        let asked = asked.body(form.clone());
-        if is_posted { asked } else { asked.basic_auth(written(&client.id), Some(written(&client.secret))) }
+    let encode = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    let response = sets.providers.send((url, client.ca_pem.as_str()), deadline, |http| {
+        let request =
+            http.post(url).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
+        let request = request.body(form.clone());
+        if is_posted { request } else { request.basic_auth(encode(&client.id), Some(encode(&client.secret))) }
     });
-    let answer = answer.await?;
-    let is_refused = answer.status.is_client_error();
-    let bytes = if is_refused { answer.body.as_slice() } else { answer.success()? };
-    let told: Map<String, Value> = serde_json::from_slice(bytes).unwrap_or_default();
-    let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
+    let response = response.await?;
+    let is_refused = response.status.is_client_error();
+    let bytes = if is_refused { response.body.as_slice() } else { response.success()? };
+    let body: Map<String, Value> = serde_json::from_slice(bytes).unwrap_or_default();
+    let text = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
     if is_refused {
         let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
         return Ok(match why.as_str() {
@@ -138,31 +145,31 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code, deadline: Instant)
     if jwt.is_empty() {
         return Ok(Exchange::Refused("the identity provider returned no id_token".to_owned()));
     }
-    Ok(Exchange::Tokens(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()), _turn: None }))
+    Ok(Exchange::Tokens(ProviderTokens { jwt, access_token: Zeroizing::new(text("access_token").to_owned()), _attempt: None }))
 }
 
 /// Adds to the claims what the issuer tells of somebody besides, if some of these are missing. What it has signed stays as it is.
 /// Returns `false` if its userinfo was needed and could not be used.
-pub(crate) async fn complete(
+pub(crate) async fn merge_userinfo(
     sets: &KeySets,
     client: &Client,
-    traded: &Traded,
+    tokens: &ProviderTokens,
     claims: &mut Map<String, Value>,
     wanted: &[&str],
 ) -> bool {
-    let place = client.place(PLACES[2]);
-    if place.is_empty() || traded.access.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
+    let url = client.discovered(ENDPOINTS[2]);
+    if url.is_empty() || tokens.access_token.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
         return true;
     }
-    match told_besides(sets, (place, &client.ca_pem), &traded.access).await {
+    match fetch_userinfo(sets, (url, &client.ca_pem), &tokens.access_token).await {
         // It may be about somebody else, whose token was put in place of this one.
-        Ok(mut more) if more.get("sub") == claims.get("sub") => {
-            let emails = [&more, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
+        Ok(mut userinfo) if userinfo.get("sub") == claims.get("sub") => {
+            let emails = [&userinfo, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
             if matches!(&emails, [Some(fetched), Some(signed)] if fetched != signed) {
                 // It is about another address.
-                more.remove("email_verified");
+                userinfo.remove("email_verified");
             }
-            for (name, value) in more {
+            for (name, value) in userinfo {
                 claims.entry(name).or_insert(value);
             }
             return true;
@@ -173,13 +180,17 @@ pub(crate) async fn complete(
     false
 }
 
-async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, NoAnswer> {
-    check_address(place).map_err(NoAnswer::Failed)?;
-    let answer = sets
+async fn fetch_userinfo(
+    sets: &KeySets,
+    (url, ca_pem): (&str, &str),
+    access_token: &str,
+) -> Result<Map<String, Value>, RequestError> {
+    check_address(url).map_err(RequestError::Failed)?;
+    let response = sets
         .providers
-        .send_idempotent((place, ca_pem), Instant::now() + TIMEOUT, |http| http.get(place).bearer_auth(access))
+        .send_idempotent((url, ca_pem), Instant::now() + TIMEOUT, |http| http.get(url).bearer_auth(access_token))
         .await?;
-    serde_json::from_slice(answer.success()?).map_err(|_| NoAnswer::Failed("its response is not valid JSON".to_owned()))
+    serde_json::from_slice(response.success()?).map_err(|_| RequestError::Failed("its response is not valid JSON".to_owned()))
 }
 
 #[cfg(test)]
@@ -230,27 +241,28 @@ mod tests {
             (200, json!({ "sub": "ana", "email": "Ana@example.org", "email_verified": false })),
         ];
         let (url, asked) = issuer(answers).await;
-        let places = PLACES.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
-        let client = Client { places, ca_pem: String::new(), id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
+        let places = ENDPOINTS.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
+        let client =
+            Client { endpoints: places, ca_pem: String::new(), id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
         let text = |text: &str| Zeroizing::new(text.to_owned());
-        let code = Code { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
-        let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());
-        assert!(matches!(browsers.trade(&sets, &client, &code, waiter_at(None)).await, Err(Unchecked::Busy)));
-        let trade = async || browsers.trade(&sets, &client, &code, waiter_at(None)).await.unwrap().unwrap();
+        let code = AuthorizationCode { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
+        let (sets, browsers) = (KeySets::new(Outgoing::default()), OidcAuth::new());
+        assert!(matches!(browsers.exchange(&sets, &client, &code, waiter_at(None)).await, Err(AttemptError::Busy)));
+        let trade = async || browsers.exchange(&sets, &client, &code, waiter_at(None)).await.unwrap().unwrap();
         assert!(matches!(trade().await, Exchange::Refused(why) if why.contains("authorization code")), "it was traded before");
         assert!(matches!(trade().await, Exchange::ClientRejected(why) if why.contains("invalid_client")));
         let Exchange::Tokens(traded) = trade().await else { panic!("the fourth answer has tokens") };
         assert_eq!(*traded.jwt, "x.y.z");
 
         let mut claims = json!({ "sub": "ana", "name": "Ana" }).as_object().unwrap().clone();
-        complete(&sets, &client, &traded, &mut claims, &["sub", "name"]).await;
+        merge_userinfo(&sets, &client, &traded, &mut claims, &["sub", "name"]).await;
         assert_eq!(claims.len(), 2, "nothing is missing, so nobody is asked");
-        complete(&sets, &client, &traded, &mut claims, &["email"]).await;
+        merge_userinfo(&sets, &client, &traded, &mut claims, &["email"]).await;
         assert_eq!(Value::Object(claims.clone()), json!({ "sub": "ana", "name": "Ana", "email": "ana@example.org" }));
-        assert!(!complete(&sets, &client, &traded, &mut claims, &["groups"]).await);
+        assert!(!merge_userinfo(&sets, &client, &traded, &mut claims, &["groups"]).await);
         assert!(!claims.contains_key("groups"), "they are those of somebody else");
         for verified in [None, Some(false)] {
-            complete(&sets, &client, &traded, &mut claims, &["email_verified"]).await;
+            merge_userinfo(&sets, &client, &traded, &mut claims, &["email_verified"]).await;
             assert_eq!(claims.get("email_verified").and_then(Value::as_bool), verified);
         }
         let asked = asked.await.unwrap();

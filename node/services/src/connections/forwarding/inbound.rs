@@ -1,8 +1,8 @@
 //! Checks a request that another member has forwarded.
 
 use super::routes::Route;
-use super::{CLIENT, Node, PROOF, PROOF_LABEL};
-use crate::connections::Visitor;
+use super::{CLIENT_HEADER, Node, PROOF_HEADER, PROOF_LABEL};
+use crate::connections::ClientState;
 use node_core::certificates::FORWARDING_PROTOCOL;
 use node_core::status::Refused;
 use raft::transport::grpc::{CHALLENGE_BYTES, Challenge, Proof, peer_name};
@@ -17,7 +17,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request};
 
 /// What a sealed member may forward. It has only its certificate, which could be stolen, so none of these returns a secret.
-const WITHOUT_PROOF: [&str; 15] = [
+const NO_PROOF_PATHS: [&str; 15] = [
     "/holdfast.v1.Cluster/Health",
     "/holdfast.v1.Seal/Members",
     "/holdfast.v1.Seal/Seal",
@@ -36,42 +36,42 @@ const WITHOUT_PROOF: [&str; 15] = [
 ];
 
 /// The node at the other end of a connection. TLS has checked that the cluster's CA issued its certificate.
-pub(crate) struct Forwarder {
+pub(crate) struct ForwardingPeer {
     certificate: Option<CertificateDer<'static>>,
     challenge: Option<Challenge>,
-    visitor: Arc<Visitor>,
+    client: Arc<ClientState>,
 }
 
-impl Forwarder {
+impl ForwardingPeer {
     /// `None` for the connection of a client.
-    pub(crate) fn of(connection: &ServerConnection, visitor: &Arc<Visitor>) -> Option<Arc<Forwarder>> {
+    pub(crate) fn from_connection(connection: &ServerConnection, client: &Arc<ClientState>) -> Option<Arc<ForwardingPeer>> {
         (connection.alpn_protocol() == Some(FORWARDING_PROTOCOL)).then(|| {
-            Arc::new(Forwarder {
+            Arc::new(ForwardingPeer {
                 certificate: connection.peer_certificates().and_then(|chain| chain.first()).cloned(),
                 challenge: connection.export_keying_material([0; CHALLENGE_BYTES], PROOF_LABEL, None).ok(),
-                visitor: visitor.clone(),
+                client: client.clone(),
             })
         })
     }
 
     pub(super) fn check(&self, node: &Node, request: &Request<Body>) -> Result<(), Refused> {
         let (own, members) = (node.members.own_id, node.members.all());
-        let refuse = |why: &str| Err(Refused::Elsewhere(format!("node {own} refused a forwarded request: {why}")));
+        let refuse = |why: &str| Err(Refused::TryOtherNode(format!("node {own} refused a forwarded request: {why}")));
         // Read nodes share one certificate, and one may have taken over the address of another.
-        if Route::of(request) != Route::Named(own) {
+        if Route::for_request(request) != Route::Named(own) {
             return refuse("it is meant for another node");
         }
         if !members.is_empty() && !members.keys().any(|id| self.is_node(*id)) {
             return refuse("the node that sent it is not a member");
         }
         if let Some(keyring) = &node.keyring
-            && !WITHOUT_PROOF.contains(&request.uri().path())
+            && !NO_PROOF_PATHS.contains(&request.uri().path())
             && !self.has_proof(&**keyring, request.headers())
         {
             return refuse("the node that sent it is sealed");
         }
         // The member has applied the limit on handshakes to the caller's own network.
-        self.visitor.is_known_now();
+        self.client.mark_authenticated();
         Ok(())
     }
 
@@ -82,14 +82,14 @@ impl Forwarder {
     }
 
     fn has_proof(&self, keyring: &dyn Proof, headers: &HeaderMap) -> bool {
-        let proof = headers.get(PROOF).and_then(|proof| hex::decode(proof.to_str().ok()?).ok());
-        self.challenge.zip(proof).is_some_and(|(challenge, proof)| keyring.check(&challenge, &proof).is_ok())
+        let proof = headers.get(PROOF_HEADER).and_then(|proof| hex::decode(proof.to_str().ok()?).ok());
+        self.challenge.zip(proof).is_some_and(|(challenge, proof)| keyring.verify(&challenge, &proof).is_ok())
     }
 }
 
 /// The address of the caller of a request that was forwarded from `member`. A caller on that member's machine is not local here.
 pub(crate) fn client_address(member: IpAddr, headers: &HeaderMap) -> IpAddr {
-    let client = headers.get(CLIENT).and_then(|client| client.to_str().ok()?.parse::<IpAddr>().ok());
+    let client = headers.get(CLIENT_HEADER).and_then(|client| client.to_str().ok()?.parse::<IpAddr>().ok());
     client.filter(|client| !client.to_canonical().is_loopback() || member.to_canonical().is_loopback()).unwrap_or(member)
 }
 
@@ -101,7 +101,7 @@ mod tests {
     fn a_caller_on_another_members_machine_is_not_local() {
         for (client, expected) in [("192.0.2.7", "192.0.2.7"), ("127.0.0.1", "10.0.0.1"), ("::ffff:127.0.0.1", "10.0.0.1")] {
             let mut headers = HeaderMap::new();
-            headers.insert(CLIENT, client.parse().unwrap());
+            headers.insert(CLIENT_HEADER, client.parse().unwrap());
             assert_eq!(client_address(IpAddr::from([10, 0, 0, 1]), &headers).to_string(), expected);
         }
     }

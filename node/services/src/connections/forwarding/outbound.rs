@@ -3,10 +3,10 @@
 //! Each has its own connection: these requests are rare, a node's listener restarts whenever it is sealed or unsealed, and one caller
 //! cannot get a connection closed that others use.
 
-use super::{CLIENT, NODE, Node, PROOF, PROOF_LABEL};
+use super::{CLIENT_HEADER, NODE_HEADER, Node, PROOF_HEADER, PROOF_LABEL};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use node_core::engine::Lost;
+use node_core::engine::SubmitError;
 use node_core::status::Refused;
 use raft::transport::grpc::{CHALLENGE_BYTES, Proof, connect_tcp};
 use rustls::AlertDescription;
@@ -58,19 +58,19 @@ impl Link {
             head.uri = uri.map_err(|_| Refused::invalid_argument("the Host header is invalid"))?;
         }
         head.extensions.clear();
-        head.headers.insert(NODE, target.into());
-        head.headers.insert(CLIENT, client);
-        head.headers.insert(PROOF, proof);
+        head.headers.insert(NODE_HEADER, target.into());
+        head.headers.insert(CLIENT_HEADER, client);
+        head.headers.insert(PROOF_HEADER, proof);
         let response = sender.send_request(Request::from_parts(head, body)).await;
         let mut response =
-            response.map_err(|error| Refused::Lost(Lost::Unknown(format!("node {target} did not answer: {error}"))))?;
+            response.map_err(|error| Refused::Submit(SubmitError::Unknown(format!("node {target} did not answer: {error}"))))?;
         *response.version_mut() = version;
         Ok(response.map(Body::new))
     }
 }
 
 /// Unauthenticated clients see this too, so it contains no address or certificate name.
-pub(super) fn not_connected(own: u64, target: u64, error: &io::Error) -> Status {
+pub(super) fn connect_error(own: u64, target: u64, error: &io::Error) -> Status {
     tracing::debug!(node = target, %error, "could not forward a request");
     let why = match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
         Some(rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
@@ -82,5 +82,5 @@ pub(super) fn not_connected(own: u64, target: u64, error: &io::Error) -> Status 
         None if error.kind() == io::ErrorKind::ConnectionRefused => "nothing listens there".to_owned(),
         None => error.to_string(),
     };
-    Refused::Elsewhere(format!("node {own} cannot reach the client port of node {target}: {why}")).into()
+    Refused::TryOtherNode(format!("node {own} cannot reach the client port of node {target}: {why}")).into()
 }

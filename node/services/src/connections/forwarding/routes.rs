@@ -1,6 +1,6 @@
 //! Which node must handle a request.
 
-use super::NODE;
+use super::NODE_HEADER;
 use http_body_util::Full;
 use prost::Message;
 use proto::v1;
@@ -31,14 +31,14 @@ pub(super) enum Route {
 }
 
 impl Route {
-    pub(super) fn of(request: &Request<Body>) -> Route {
-        if let Some(value) = request.headers().get(NODE) {
+    pub(super) fn for_request(request: &Request<Body>) -> Route {
+        if let Some(value) = request.headers().get(NODE_HEADER) {
             return value.to_str().ok().and_then(|id| id.parse().ok()).map_or(Route::Invalid, Route::Named);
         }
         let path = request.uri().path();
-        let route = path.strip_prefix("/holdfast.v1.").map(of_grpc);
-        let route = route.or_else(|| path.strip_prefix("/api/v1/").map(of_rest));
-        route.or_else(|| path.strip_prefix("/v1/sys/").map(of_vault)).unwrap_or(Route::Any)
+        let route = path.strip_prefix("/holdfast.v1.").map(grpc_route);
+        let route = route.or_else(|| path.strip_prefix("/api/v1/").map(rest_route));
+        route.or_else(|| path.strip_prefix("/v1/sys/").map(vault_route)).unwrap_or(Route::Any)
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) fn is_forwarded_when_drained(request: &Request<Body>) -> bool {
     !is_about_node && certificates.is_none()
 }
 
-fn of_grpc(method: &str) -> Route {
+fn grpc_route(method: &str) -> Route {
     match method.split_once('/') {
         Some(("Cluster", "Status" | "Health" | "TriggerSnapshot")) => Route::Any,
         Some(("Cluster", "Drain" | "Resume")) => Route::InMessage,
@@ -62,7 +62,7 @@ fn of_grpc(method: &str) -> Route {
     }
 }
 
-fn of_rest(path: &str) -> Route {
+fn rest_route(path: &str) -> Route {
     match segments(path) {
         ["cluster", "members", id, "drain" | "resume"] => id.parse().map_or(Route::Any, Route::InPath),
         ["cluster", "members" | "leader" | "settings" | "switch", ..] | ["keys", "root" | "rekey", ..] => Route::Leader,
@@ -71,7 +71,7 @@ fn of_rest(path: &str) -> Route {
 }
 
 /// Any node could generate a root token, but all shares must arrive at the same one.
-fn of_vault(path: &str) -> Route {
+fn vault_route(path: &str) -> Route {
     match segments(path) {
         ["generate-root" | "generate-root-token" | "rekey" | "rotate" | "step-down", ..]
         | ["storage", "raft", "remove-peer", _] => Route::Leader,

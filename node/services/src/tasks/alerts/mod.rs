@@ -17,12 +17,12 @@ use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;
 use node_core::config::HttpConfig;
 use node_core::engine::Engine;
-use node_domain::command::Upkeep;
-use node_domain::guard::{Alert, GuardUpkeep, Severity, Sink};
+use node_domain::command::SystemCommand;
+use node_domain::guard::{Alert, GuardSystemCommand, Severity, Sink};
 use node_domain::ids::SinkName;
 use node_domain::{Command, State};
 use raft::Replica;
-use sender::{Courier, Letter};
+use sender::{AlertSender, Notification};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,20 +30,20 @@ pub use target::Target;
 use tokio_util::sync::CancellationToken;
 
 /// What happens within this time is delivered in one go.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// How often the manager looks for sinks that may be tried again.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the mark of a delivery may take to commit.
-const MARK: Duration = Duration::from_secs(10);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Alerts from so long before an election are logged again, in milliseconds.
-const UNLOGGED_MS: u64 = 60 * 1000;
+const RELOG_MS: u64 = 60 * 1000;
 
 /// The manager of one node; it works while the node leads.
 pub(super) struct AlertManager {
     engine: Arc<Engine>,
     replica: Replica,
     clock: Arc<dyn Clock>,
-    courier: Courier,
+    sender: AlertSender,
     http: HttpConfig,
 }
 
@@ -55,20 +55,20 @@ impl AlertManager {
         replica: Replica,
         clock: Arc<dyn Clock>,
     ) -> AlertManager {
-        AlertManager { courier: Courier::new(outgoing), engine, replica, clock, http }
+        AlertManager { sender: AlertSender::new(outgoing), engine, replica, clock, http }
     }
 
     /// Works until `stop`.
     pub(super) async fn run(self, stop: CancellationToken) {
         let work = async {
             let mut role = self.replica.watch_role();
-            let mut revisions = self.engine.conduit.published().follow_control();
-            let (mut under_way, mut busy) = (FuturesUnordered::new(), HashSet::new());
+            let mut revisions = self.engine.forwarder.published().follow_control();
+            let (mut in_flight, mut busy) = (FuturesUnordered::new(), HashSet::new());
             let mut newest = None;
             loop {
-                if !role.borrow_and_update().leads() {
+                if !role.borrow_and_update().is_leader() {
                     // The next leader delivers what this one has not.
-                    (under_way, busy) = Default::default();
+                    (in_flight, busy) = Default::default();
                     newest = None;
                     if role.changed().await.is_err() {
                         return;
@@ -77,19 +77,19 @@ impl AlertManager {
                 }
                 // One alert to each sink that has one due. A sink that takes long holds up no other.
                 let view = self.engine.view();
-                newest = Some(log_unwanted(&view.state, newest));
+                newest = Some(log_unrouted(&view.state, newest));
                 for (sink, alert) in view.state.guard().outbox.due(self.clock.log_time(&view.state)) {
                     if busy.insert(sink.name.clone()) {
-                        under_way.push(self.deliver(sink.clone(), alert.clone()));
+                        in_flight.push(self.deliver(sink.clone(), alert.clone()));
                     }
                 }
                 drop(view);
                 tokio::select! {
-                    Some(sink) = under_way.next() => drop(busy.remove(&sink)),
+                    Some(sink) = in_flight.next() => drop(busy.remove(&sink)),
                     // A sink that failed is due again by the clock, without any record.
-                    _ = tokio::time::timeout(LOOK, revisions.changed()) => {}
+                    _ = tokio::time::timeout(POLL_INTERVAL, revisions.changed()) => {}
                 }
-                tokio::time::sleep(GATHER).await;
+                tokio::time::sleep(BATCH_DELAY).await;
             }
         };
         tokio::select! {
@@ -101,40 +101,44 @@ impl AlertManager {
     /// Which sink is free again.
     async fn deliver(&self, sink: Arc<Sink>, alert: Arc<Alert>) -> SinkName {
         let live = self.engine.check_live().map_err(|why| why.to_string());
-        let outcome = match live.and_then(|()| Target::open(&self.engine.sealing, &sink)) {
+        let outcome = match live.and_then(|()| Target::open(&self.engine.barrier, &sink)) {
             Ok(target) => {
                 let url = self.http.link(&link::page_of(&alert));
-                let letter =
-                    Letter::of(self.engine.view().state.cluster(), &alert, url, self.clock.times(&self.engine.view().state));
-                self.courier.deliver(&target, &letter).await
+                let notification = Notification::new(
+                    self.engine.view().state.cluster(),
+                    &alert,
+                    url,
+                    self.clock.times(&self.engine.view().state),
+                );
+                self.sender.deliver(&target, &notification).await
             }
             Err(error) => Err(error),
         };
         let (alert, name) = (alert.id, sink.name.clone());
-        let outcome_word = if outcome.is_ok() { "delivered" } else { "failed" };
-        metrics::counter!("holdfast_alert_deliveries_total", "outcome" => outcome_word).increment(1);
-        let upkeep = match outcome {
-            Ok(()) => GuardUpkeep::Delivered { alert, sink: name },
+        let label = if outcome.is_ok() { "delivered" } else { "failed" };
+        metrics::counter!("holdfast_alert_deliveries_total", "outcome" => label).increment(1);
+        let result = match outcome {
+            Ok(()) => GuardSystemCommand::Delivered { alert, sink: name },
             Err(error) => {
                 tracing::warn!(alert, sink = %name, %error, "an alert was not delivered; it will be retried");
-                GuardUpkeep::Attempted { alert, sink: name, error }
+                GuardSystemCommand::Attempted { alert, sink: name, error }
             }
         };
-        self.mark(upkeep).await;
+        self.record_delivery(result).await;
         sink.name.clone()
     }
 
-    async fn mark(&self, upkeep: GuardUpkeep) {
-        let command = Command::Upkeep(Box::new(Upkeep::Guard(upkeep)));
-        if let Err(lost) = self.engine.submit_own("alerts", command, MARK).await {
+    async fn record_delivery(&self, result: GuardSystemCommand) {
+        let command = Command::System(Box::new(SystemCommand::Guard(result)));
+        if let Err(lost) = self.engine.submit_system("alerts", command, COMMIT_TIMEOUT).await {
             tracing::warn!(%lost, "the delivery of an alert could not be recorded: it will be delivered again");
         }
     }
 }
 
 /// Logs the alerts that go to no sink: somebody may read the log. Returns the id of the newest alert.
-fn log_unwanted(state: &State, after: Option<u64>) -> u64 {
-    for alert in unwanted(state, after) {
+fn log_unrouted(state: &State, after: Option<u64>) -> u64 {
+    for alert in unrouted_alerts(state, after) {
         let Alert { id, severity, subject, text, .. } = &**alert;
         let severity = severity.word();
         tracing::warn!(
@@ -150,14 +154,14 @@ fn log_unwanted(state: &State, after: Option<u64>) -> u64 {
 
 /// The alerts newer than `after` that go to no sink, oldest first. A node that has just been elected knows no `after`. It takes those of the
 /// last minute: the leader before may have died before it logged them.
-fn unwanted(state: &State, after: Option<u64>) -> Vec<&Arc<Alert>> {
+fn unrouted_alerts(state: &State, after: Option<u64>) -> Vec<&Arc<Alert>> {
     let outbox = &state.guard().outbox;
     let is_new = |alert: &&Arc<Alert>| match after {
         Some(after) => alert.id > after,
-        None => alert.first.plus_ms(UNLOGGED_MS) > state.stamp(),
+        None => alert.first.plus_ms(RELOG_MS) > state.stamp(),
     };
-    let is_unwanted = |alert: &&Arc<Alert>| alert.severity > Severity::Note && !outbox.is_wanted(alert.kind, alert.severity);
-    let mut found: Vec<_> = outbox.alerts().rev().take_while(is_new).filter(is_unwanted).collect();
+    let is_unrouted = |alert: &&Arc<Alert>| alert.severity > Severity::Note && !outbox.has_sink_for(alert.kind, alert.severity);
+    let mut found: Vec<_> = outbox.alerts().rev().take_while(is_new).filter(is_unrouted).collect();
     found.reverse();
     found
 }
@@ -165,7 +169,7 @@ fn unwanted(state: &State, after: Option<u64>) -> Vec<&Arc<Alert>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_core::testing::unasked;
+    use node_core::testing::system_decision;
     use node_domain::decide::alert;
     use node_domain::guard::AlertKind;
     use node_domain::ids::Stamp;
@@ -181,11 +185,11 @@ mod tests {
         ];
         for (second, subject, severity) in raised {
             let event = alert(&state, AlertKind::Node, severity, subject, "text").unwrap();
-            state.apply(&unasked(Stamp(1 + second * 1_000_000), event)).unwrap();
+            state.apply(&system_decision(Stamp(1 + second * 1_000_000), event)).unwrap();
         }
-        let logged = |after| unwanted(&state, after).into_iter().map(|alert| alert.subject.as_str()).collect::<Vec<_>>();
+        let logged = |after| unrouted_alerts(&state, after).into_iter().map(|alert| alert.subject.as_str()).collect::<Vec<_>>();
         assert_eq!(logged(None), ["just before", "last"]);
-        assert_eq!(logged(Some(log_unwanted(&state, None))), [""; 0], "each is logged once by a leader");
+        assert_eq!(logged(Some(log_unrouted(&state, None))), [""; 0], "each is logged once by a leader");
         assert_eq!(logged(Some(0)).len(), 3);
     }
 }

@@ -1,7 +1,7 @@
 //! Access tokens for mail servers that take no passwords, by the client credentials grant (RFC 6749, 4.4).
 
-use crate::authn::providers::body;
-use crate::outgoing::chain;
+use crate::authn::providers::read_body;
+use crate::outgoing::error_chain;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::form_urlencoded;
@@ -43,12 +43,12 @@ impl OauthClient {
         ];
         let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         let request = http.post(&self.token_url).header("content-type", "application/x-www-form-urlencoded").body(form);
-        let response = request.send().await.map_err(|error| TokenError::Unreachable(chain(&error.without_url())))?;
+        let response = request.send().await.map_err(|error| TokenError::Unreachable(error_chain(&error.without_url())))?;
         let status = response.status();
-        let bytes = Zeroizing::new(body(response).await.map_err(TokenError::Unreachable)?);
-        let answer: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-        let code = ERROR_CODES.into_iter().find(|code| answer["error"] == *code).unwrap_or("no token");
-        let token = answer["access_token"].as_str().filter(|token| status.is_success() && !token.is_empty());
+        let bytes = Zeroizing::new(read_body(response).await.map_err(TokenError::Unreachable)?);
+        let body: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        let code = ERROR_CODES.into_iter().find(|code| body["error"] == *code).unwrap_or("no token");
+        let token = body["access_token"].as_str().filter(|token| status.is_success() && !token.is_empty());
         token.map(|token| Zeroizing::new(token.to_owned())).ok_or(TokenError::Refused(status, code))
     }
 }

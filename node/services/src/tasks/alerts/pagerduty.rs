@@ -50,7 +50,7 @@ pub(super) fn event(routing_key: &str, delivery_id: &str, alert: &Value) -> Valu
 }
 
 /// Only 202 means that the event was queued. Another success comes from something that is not the Events API.
-pub(super) fn outcome(status: StatusCode) -> Result<(), String> {
+pub(super) fn check_status(status: StatusCode) -> Result<(), String> {
     let advice = match status.as_u16() {
         202 => return Ok(()),
         400 => ": check the integration key and its service region",

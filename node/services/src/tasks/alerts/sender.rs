@@ -2,7 +2,7 @@
 
 use super::target::{Smtp, SmtpTls, Target};
 use super::{pagerduty, slack, teams};
-use crate::outgoing::{Outgoing, chain};
+use crate::outgoing::{Outgoing, error_chain};
 use hmac::{Hmac, KeyInit, Mac};
 use jiff::Timestamp;
 use lettre::Message;
@@ -11,7 +11,7 @@ use lettre::transport::smtp::Error as SmtpError;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
-use node_core::network::machine_name;
+use node_core::network::host_name;
 use node_domain::guard::{Alert, AlertKind};
 use node_domain::ids::{ClusterId, Stamp, Times};
 use parking_lot::Mutex;
@@ -22,36 +22,36 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 /// How long one delivery may take.
-const DELIVERY: Duration = Duration::from_secs(10);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a mail server may take to greet, to encrypt the connection and to log in, for each of these; to take a mail; and for a mail to
 /// everybody. RFC 5321 wants minutes: a server that greets late, or looks into a mail before it takes it, would get it again and again.
-const MAIL_GREETING: Duration = Duration::from_secs(5 * 60);
-const MAIL_TAKEN: Duration = Duration::from_secs(10 * 60);
-const MAIL: Duration = Duration::from_secs(15 * 60);
+const SMTP_STEP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+const SMTP_SEND_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const SMTP_TOTAL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// A machine that is there takes a connection in this time; otherwise the next address of its name is tried.
-const MAIL_CONNECT: Duration = Duration::from_secs(30);
+const SMTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long after an alert a deferred recipient is still tried once another has the mail. Greylisting ends sooner, and a mailbox that stays
 /// full must not slow the sink down for ever.
-const MAIL_DEFERRED: Duration = Duration::from_secs(3600);
+const DEFERRAL_MAX: Duration = Duration::from_secs(3600);
 /// Maximum number of remembered deliveries to single recipients. Forgetting one causes a duplicate mail.
 const ACCEPTED_MAX: usize = 4096;
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// When the body was signed, in milliseconds since 1970.
-const TIMESTAMP: &str = "x-holdfast-timestamp";
+const TIMESTAMP_HEADER: &str = "x-holdfast-timestamp";
 /// `v1=` and the hexadecimal HMAC-SHA256 of `timestamp "." body`.
-const SIGNATURE: &str = "x-holdfast-signature";
+const SIGNATURE_HEADER: &str = "x-holdfast-signature";
 /// The same for every try to deliver the same alert, so that a receiver can tell a second delivery from a second alert.
-const DELIVERY_ID: &str = "x-holdfast-delivery";
+const DELIVERY_HEADER: &str = "x-holdfast-delivery";
 
 /// One alert as sinks are told it.
-pub(super) struct Letter {
+pub(super) struct Notification {
     id: String,
     sent_ms: u64,
     /// Time since the alert was raised.
     age: Duration,
-    line: String,
+    title: String,
     /// For people.
-    words: String,
+    details: String,
     /// For programs.
     body: Value,
 }
@@ -71,16 +71,16 @@ fn manual_of(kind: AlertKind, text: &str) -> &str {
     }
 }
 
-fn time_of(stamp: Stamp) -> String {
+fn format_time(stamp: Stamp) -> String {
     let time = i64::try_from(stamp.as_ms()).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     time.map(|time| time.to_string()).unwrap_or_default()
 }
 
-impl Letter {
-    pub(super) fn of(cluster: &ClusterId, alert: &Alert, url: Option<String>, times: Times) -> Letter {
+impl Notification {
+    pub(super) fn new(cluster: &ClusterId, alert: &Alert, url: Option<String>, times: Times) -> Notification {
         let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(alert.kind, &alert.text));
-        let again =
-            if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
+        let repeats =
+            if alert.count > 1 { format!(", {} times until {}", alert.count, format_time(alert.last)) } else { String::new() };
         let open = url.as_ref().map(|url| format!("open     {url}\n")).unwrap_or_default();
         let next = match alert.kind {
             AlertKind::Approval | AlertKind::ApprovalOutcome => {
@@ -88,10 +88,10 @@ impl Letter {
             }
             _ => format!("Run holdfast alert ack {} to let others know that you are handling it.", alert.id),
         };
-        let words = format!(
-            "{}\n\n{open}since    {}{again}\nmanual   {manual}\ncluster  {cluster}\n\n{next}",
+        let details = format!(
+            "{}\n\n{open}since    {}{repeats}\nmanual   {manual}\ncluster  {cluster}\n\n{next}",
             alert.text,
-            time_of(alert.first)
+            format_time(alert.first)
         );
         let mut body = json!({
             "schema": "holdfast/v1/alert",
@@ -109,65 +109,65 @@ impl Letter {
         if let Some(url) = url {
             body["url"] = url.into();
         }
-        Letter {
+        Notification {
             id: format!("{cluster}-{}", alert.id),
             sent_ms: times.clock.as_ms(),
             age: Duration::from_millis(times.log.as_ms().saturating_sub(alert.first.as_ms())),
-            line: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
-            words,
+            title: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
+            details,
             body,
         }
     }
 }
 
 /// Letter, mail server and recipient of each mail that was accepted while its alert is still owed to another recipient.
-type Accepted = Mutex<HashSet<(String, String, String)>>;
+type AcceptedMails = Mutex<HashSet<(String, String, String)>>;
 
 /// Keeps what deliveries share.
-pub(super) struct Courier {
+pub(super) struct AlertSender {
     outgoing: Outgoing,
     http: OnceLock<reqwest::Client>,
-    accepted: Accepted,
+    accepted: AcceptedMails,
 }
 
-impl Courier {
-    pub(super) fn new(outgoing: Outgoing) -> Courier {
-        Courier { outgoing, http: OnceLock::new(), accepted: Accepted::default() }
+impl AlertSender {
+    pub(super) fn new(outgoing: Outgoing) -> AlertSender {
+        AlertSender { outgoing, http: OnceLock::new(), accepted: AcceptedMails::default() }
     }
 
     /// Delivers, or says why not, without anything secret in it.
-    pub(super) async fn deliver(&self, target: &Target, letter: &Letter) -> Result<(), String> {
+    pub(super) async fn deliver(&self, target: &Target, notification: &Notification) -> Result<(), String> {
         let delivery = async {
             match target {
-                Target::Webhook { url, secret } => self.post(url, secret, letter).await,
+                Target::Webhook { url, secret } => self.post(url, secret, notification).await,
                 Target::Smtp(smtp) => {
-                    let private = if smtp.tls == SmtpTls::None { None } else { self.outgoing.private_cas()? };
+                    let private_cas = if smtp.tls == SmtpTls::None { None } else { self.outgoing.private_cas()? };
                     let mut smtp = smtp.clone();
                     if let Some(oauth) = &smtp.oauth {
                         smtp.password = oauth.token(self.http()?, &smtp.password).await.map_err(|error| error.to_string())?;
                     }
-                    mail(&smtp, &private.unwrap_or_default().0, letter, &self.accepted).await
+                    mail_all(&smtp, &private_cas.unwrap_or_default().0, notification, &self.accepted).await
                 }
                 Target::Slack { url } => {
-                    let message = slack::message(&letter.line, &letter.words, letter.body["url"].as_str());
-                    slack::outcome(self.post_json(url, &message).await?).await
+                    let message = slack::message(&notification.title, &notification.details, notification.body["url"].as_str());
+                    slack::check_response(self.post_json(url, &message).await?).await
                 }
                 Target::Teams { url } => {
-                    let message = teams::message(&letter.line, &letter.words, letter.body["url"].as_str());
-                    teams::outcome(self.post_json(url, &message).await?.status())
+                    let message = teams::message(&notification.title, &notification.details, notification.body["url"].as_str());
+                    teams::check_status(self.post_json(url, &message).await?.status())
                 }
                 Target::PagerDuty { url, routing_key } => {
-                    let event = pagerduty::event(routing_key, &letter.id, &letter.body);
-                    pagerduty::outcome(self.post_json(url, &event).await?.status())
+                    let event = pagerduty::event(routing_key, &notification.id, &notification.body);
+                    pagerduty::check_status(self.post_json(url, &event).await?.status())
                 }
                 Target::Log => {
-                    tracing::warn!(alert = %letter.body, "{}", letter.line);
+                    tracing::warn!(alert = %notification.body, "{}", notification.title);
                     Ok(())
                 }
             }
         };
-        let patience = if matches!(target, Target::Smtp(_)) { MAIL } else { DELIVERY };
-        tokio::time::timeout(patience, delivery).await.unwrap_or_else(|_| Err(format!("no answer within {patience:?}")))
+        let timeout = if matches!(target, Target::Smtp(_)) { SMTP_TOTAL_TIMEOUT } else { DELIVERY_TIMEOUT };
+        tokio::time::timeout(timeout, delivery).await.unwrap_or_else(|_| Err(format!("no answer within {timeout:?}")))
     }
 
     fn http(&self) -> Result<&reqwest::Client, String> {
@@ -175,30 +175,32 @@ impl Courier {
             return Ok(http);
         }
         let agent = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
-        let client = self.outgoing.client(|builder| builder.timeout(DELIVERY).connect_timeout(CONNECT).user_agent(agent))?;
+        let client = self
+            .outgoing
+            .client(|builder| builder.timeout(DELIVERY_TIMEOUT).connect_timeout(CONNECT_TIMEOUT).user_agent(agent))?;
         Ok(self.http.get_or_init(|| client))
     }
 
     /// The URL can be a secret, so errors omit it.
     async fn post_json(&self, url: &str, body: &Value) -> Result<reqwest::Response, String> {
         let request = self.http()?.post(url).header("content-type", "application/json").body(body.to_string());
-        request.send().await.map_err(|error| chain(&error.without_url()))
+        request.send().await.map_err(|error| error_chain(&error.without_url()))
     }
 
-    async fn post(&self, url: &str, secret: &str, letter: &Letter) -> Result<(), String> {
-        let body = letter.body.to_string();
+    async fn post(&self, url: &str, secret: &str, notification: &Notification) -> Result<(), String> {
+        let body = notification.body.to_string();
         let mut request = self
             .http()?
             .post(url)
             .header("content-type", "application/json")
-            .header(DELIVERY_ID, &letter.id)
-            .header(TIMESTAMP, letter.sent_ms);
+            .header(DELIVERY_HEADER, &notification.id)
+            .header(TIMESTAMP_HEADER, notification.sent_ms);
         if !secret.is_empty() {
-            request = request.header(SIGNATURE, signature(secret, letter.sent_ms, &body));
+            request = request.header(SIGNATURE_HEADER, signature(secret, notification.sent_ms, &body));
         }
         // The address is secret: errors are told without it. The answer's body is not read.
-        let answer = request.body(body).send().await.map_err(|error| chain(&error.without_url()))?;
-        let status = answer.status();
+        let response = request.body(body).send().await.map_err(|error| error_chain(&error.without_url()))?;
+        let status = response.status();
         if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
     }
 }
@@ -212,21 +214,22 @@ fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
 /// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told.
 ///
 /// A temporary failure for any recipient fails the delivery, so that it is tried again (RFC 5321, 4.2.1). Recipients in `accepted` are skipped then.
-async fn mail(smtp: &Smtp, ca_pem: &[u8], letter: &Letter, accepted: &Accepted) -> Result<(), String> {
+async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accepted: &AcceptedMails) -> Result<(), String> {
     let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is not a valid email address"));
     let message = Message::builder()
         .from(address(&smtp.from)?)
-        .subject(format!("Holdfast {}", letter.line))
-        .message_id(Some(format!("<{}@holdfast>", letter.id)))
+        .subject(format!("Holdfast {}", notification.title))
+        .message_id(Some(format!("<{}@holdfast>", notification.id)))
         .header(ContentType::TEXT_PLAIN);
-    let key = |recipient: &String| (letter.id.clone(), format!("{}:{}", smtp.host, smtp.port), recipient.clone());
+    let key = |recipient: &String| (notification.id.clone(), format!("{}:{}", smtp.host, smtp.port), recipient.clone());
     let pending: Vec<&String> = smtp.to.iter().filter(|recipient| !accepted.lock().contains(&key(recipient))).collect();
-    let (mut failure, mut deferred, mut is_told) = (None, None, pending.len() < smtp.to.len());
+    let (mut failure, mut deferred, mut any_delivered) = (None, None, pending.len() < smtp.to.len());
     for recipient in pending {
         let message = message.clone().to(address(recipient)?);
-        let message = message.body(format!("{}\n\n{}\n", letter.words, letter.body)).map_err(|error| error.to_string())?;
-        let Err(hindrance) = hand_over(smtp, ca_pem, &message).await else {
-            is_told = true;
+        let message =
+            message.body(format!("{}\n\n{}\n", notification.details, notification.body)).map_err(|error| error.to_string())?;
+        let Err(cause) = send_mail(smtp, ca_pem, &message).await else {
+            any_delivered = true;
             let mut accepted = accepted.lock();
             if accepted.len() >= ACCEPTED_MAX {
                 accepted.clear();
@@ -234,13 +237,13 @@ async fn mail(smtp: &Smtp, ca_pem: &[u8], letter: &Letter, accepted: &Accepted) 
             accepted.insert(key(recipient));
             continue;
         };
-        let is_permanent = matches!(&hindrance, Hindrance::Server(error) if error.is_permanent());
-        let (is_refused, error) = match hindrance {
-            Hindrance::Server(error) => (error.is_permanent() || error.is_transient(), chain(&error)),
-            Hindrance::Silence(patience) => (false, format!("the mail server did not respond within {patience:?}")),
+        let is_permanent = matches!(&cause, MailError::Server(error) if error.is_permanent());
+        let (is_refused, error) = match cause {
+            MailError::Server(error) => (error.is_permanent() || error.is_transient(), error_chain(&error)),
+            MailError::Timeout(timeout) => (false, format!("the mail server did not respond within {timeout:?}")),
         };
         tracing::warn!(recipient, error, "the mail server rejected one of the recipients of an alert");
-        if !is_permanent && letter.age < MAIL_DEFERRED {
+        if !is_permanent && notification.age < DEFERRAL_MAX {
             deferred.get_or_insert_with(|| format!("not delivered to {recipient} yet: {error}"));
         }
         failure.get_or_insert(error);
@@ -248,7 +251,7 @@ async fn mail(smtp: &Smtp, ca_pem: &[u8], letter: &Letter, accepted: &Accepted) 
             break;
         }
     }
-    if let Some(error) = if is_told { deferred } else { failure } {
+    if let Some(error) = if any_delivered { deferred } else { failure } {
         return Err(error);
     }
     smtp.to.iter().for_each(|recipient| drop(accepted.lock().take(&key(recipient))));
@@ -256,43 +259,43 @@ async fn mail(smtp: &Smtp, ca_pem: &[u8], letter: &Letter, accepted: &Accepted) 
 }
 
 /// Why a mail was not taken.
-enum Hindrance {
+enum MailError {
     Server(SmtpError),
-    Silence(Duration),
+    Timeout(Duration),
 }
 
-async fn within<T>(patience: Duration, step: impl Future<Output = Result<T, SmtpError>>) -> Result<T, Hindrance> {
-    let done = tokio::time::timeout(patience, step).await.map_err(|_| Hindrance::Silence(patience))?;
-    done.map_err(Hindrance::Server)
+async fn with_timeout<T>(timeout: Duration, step: impl Future<Output = Result<T, SmtpError>>) -> Result<T, MailError> {
+    let done = tokio::time::timeout(timeout, step).await.map_err(|_| MailError::Timeout(timeout))?;
+    done.map_err(MailError::Server)
 }
 
 /// One mail on a connection of its own.
-async fn hand_over(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), Hindrance> {
-    let hello = full_name(&machine_name(), &smtp.from).map_or_else(ClientId::default, ClientId::Domain);
+async fn send_mail(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), MailError> {
+    let hello = ehlo_name(&host_name(), &smtp.from).map_or_else(ClientId::default, ClientId::Domain);
     let tls = || {
-        let private = Certificate::from_pem(ca_pem).map_err(Hindrance::Server)?;
-        TlsParameters::builder(smtp.host.clone()).add_root_certificate(private).build().map_err(Hindrance::Server)
+        let private_cas = Certificate::from_pem(ca_pem).map_err(MailError::Server)?;
+        TlsParameters::builder(smtp.host.clone()).add_root_certificate(private_cas).build().map_err(MailError::Server)
     };
-    let wrapped = if smtp.tls == SmtpTls::Tls { Some(tls()?) } else { None };
+    let implicit_tls = if smtp.tls == SmtpTls::Tls { Some(tls()?) } else { None };
     let server = (smtp.host.as_str(), smtp.port);
-    let connecting = AsyncSmtpConnection::connect_tokio1(server, Some(MAIL_CONNECT), &hello, wrapped, None);
-    let mut connection = within(MAIL_GREETING, connecting).await?;
+    let connecting = AsyncSmtpConnection::connect_tokio1(server, Some(SMTP_CONNECT_TIMEOUT), &hello, implicit_tls, None);
+    let mut connection = with_timeout(SMTP_STEP_TIMEOUT, connecting).await?;
     if smtp.tls == SmtpTls::StartTls {
-        within(MAIL_GREETING, connection.starttls(tls()?, &hello)).await?;
+        with_timeout(SMTP_STEP_TIMEOUT, connection.starttls(tls()?, &hello)).await?;
     }
     if !smtp.user.is_empty() {
         let credentials = Credentials::new(smtp.user.clone(), smtp.password.to_string());
         let mechanisms: &[Mechanism] = if smtp.oauth.is_some() { &[Mechanism::Xoauth2] } else { DEFAULT_MECHANISMS };
-        within(MAIL_GREETING, connection.auth(mechanisms, &credentials)).await?;
+        with_timeout(SMTP_STEP_TIMEOUT, connection.auth(mechanisms, &credentials)).await?;
     }
-    within(MAIL_TAKEN, connection.send(message.envelope(), &message.formatted())).await?;
+    with_timeout(SMTP_SEND_TIMEOUT, connection.send(message.envelope(), &message.formatted())).await?;
     // It has the mail, whether it says goodbye or not.
-    let _ = within(DELIVERY, connection.quit()).await;
+    let _ = with_timeout(DELIVERY_TIMEOUT, connection.quit()).await;
     Ok(())
 }
 
 /// What a machine calls itself to a mail server: many refuse who gives only an address. A short name is one of the sender's domain.
-fn full_name(host: &str, from: &str) -> Option<String> {
+fn ehlo_name(host: &str, from: &str) -> Option<String> {
     let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     let domain = from.rsplit_once('@').map(|(_, domain)| domain.trim_end_matches('>'));
     let name = if host.contains('.') { host.to_owned() } else { format!("{host}.{}", domain?) };
@@ -326,7 +329,7 @@ mod tests {
 
     /// A sink at this listener, and an alert for it. Paused time leaps to the next moment that somebody waits for: with small steps, what is
     /// on its way arrives first.
-    fn sink(listener: &TcpListener) -> (Target, Letter) {
+    fn sink(listener: &TcpListener) -> (Target, Notification) {
         tokio::spawn(async {
             for _ in 0..u32::MAX {
                 tokio::time::sleep(Duration::from_millis(10)).await;
@@ -342,12 +345,12 @@ mod tests {
             password: String::new().into(),
             oauth: None,
         };
-        let letter = Letter {
+        let letter = Notification {
             id: "1".into(),
             sent_ms: 1,
             age: Duration::ZERO,
-            line: "planted".into(),
-            words: "in words".into(),
+            title: "planted".into(),
+            details: "in words".into(),
             body: json!({}),
         };
         (Target::Smtp(smtp), letter)
@@ -357,8 +360,8 @@ mod tests {
     async fn a_mail_server_has_more_time_than_a_webhook() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (target, letter) = sink(&listener);
-        let serving = tokio::spawn(greet_late(listener, 3 * DELIVERY));
-        assert_eq!(Courier::new(Outgoing::default()).deliver(&target, &letter).await, Ok(()));
+        let serving = tokio::spawn(greet_late(listener, 3 * DELIVERY_TIMEOUT));
+        assert_eq!(AlertSender::new(Outgoing::default()).deliver(&target, &letter).await, Ok(()));
         assert!(serving.await.unwrap().unwrap().contains("Subject: Holdfast planted"));
     }
 
@@ -366,11 +369,11 @@ mod tests {
     async fn a_mail_server_that_never_greets_does_not_hold_up_later_alerts_for_long() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (target, letter) = sink(&listener);
-        let serving = tokio::spawn(greet_late(listener, 2 * MAIL));
+        let serving = tokio::spawn(greet_late(listener, 2 * SMTP_TOTAL_TIMEOUT));
         let begun = Instant::now();
-        let refused = Courier::new(Outgoing::default()).deliver(&target, &letter).await.unwrap_err();
+        let refused = AlertSender::new(Outgoing::default()).deliver(&target, &letter).await.unwrap_err();
         assert!(refused.contains("did not respond within 300s"), "{refused}");
-        assert!(begun.elapsed() < MAIL_GREETING + DELIVERY, "{:?}", begun.elapsed());
+        assert!(begun.elapsed() < SMTP_STEP_TIMEOUT + DELIVERY_TIMEOUT, "{:?}", begun.elapsed());
         serving.abort();
     }
 
@@ -407,12 +410,12 @@ mod tests {
         let (Target::Smtp(mut smtp), mut letter) = sink(&listener) else { panic!("a sink for mail") };
         smtp.to = vec!["a@example.com".into(), "b@example.com".into()];
         let serving = tokio::spawn(answer_recipients(listener, &[250, 451, 250, 250, 550, 250, 452]));
-        let accepted = Accepted::default();
-        assert!(mail(&smtp, &[], &letter, &accepted).await.unwrap_err().starts_with("not delivered to b@example.com yet"));
-        assert_eq!(mail(&smtp, &[], &letter, &accepted).await, Ok(()));
-        assert_eq!(mail(&smtp, &[], &letter, &accepted).await, Ok(()), "a permanent refusal is not tried again");
-        letter.age = MAIL_DEFERRED;
-        assert_eq!(mail(&smtp, &[], &letter, &accepted).await, Ok(()), "a mailbox that stays full is given up");
+        let accepted = AcceptedMails::default();
+        assert!(mail_all(&smtp, &[], &letter, &accepted).await.unwrap_err().starts_with("not delivered to b@example.com yet"));
+        assert_eq!(mail_all(&smtp, &[], &letter, &accepted).await, Ok(()));
+        assert_eq!(mail_all(&smtp, &[], &letter, &accepted).await, Ok(()), "a permanent refusal is not tried again");
+        letter.age = DEFERRAL_MAX;
+        assert_eq!(mail_all(&smtp, &[], &letter, &accepted).await, Ok(()), "a mailbox that stays full is given up");
         assert_eq!(serving.await.unwrap().unwrap(), ["a", "b", "a", "a"].map(|name| format!("<{name}@example.com>")));
         assert!(accepted.lock().is_empty());
     }
@@ -424,14 +427,17 @@ mod tests {
         assert_eq!(manual_of("typed (manual: https://example.com)"), "operate/emergency.md#what-alerts-mean");
         assert_eq!(manual_of("no room (manual: operate/alerts.md#a-disk-fills-up)"), "operate/alerts.md#a-disk-fills-up");
         assert_eq!(manual_of("ana (a user) is locked"), "operate/emergency.md#what-alerts-mean");
-        assert_eq!((time_of(Stamp(1_000_000)).as_str(), time_of(Stamp(u64::MAX)).is_empty()), ("1970-01-01T00:00:01Z", true));
+        assert_eq!(
+            (format_time(Stamp(1_000_000)).as_str(), format_time(Stamp(u64::MAX)).is_empty()),
+            ("1970-01-01T00:00:01Z", true)
+        );
     }
 
     #[test]
     fn a_machine_has_a_full_name_for_mail_servers() {
-        assert_eq!(full_name("node1.example.org", "ops@example.com").as_deref(), Some("node1.example.org"));
-        assert_eq!(full_name("node1", "Holdfast <ops@example.com>").as_deref(), Some("node1.example.com"));
-        assert_eq!(full_name("node 1", "ops@example.com"), None);
+        assert_eq!(ehlo_name("node1.example.org", "ops@example.com").as_deref(), Some("node1.example.org"));
+        assert_eq!(ehlo_name("node1", "Holdfast <ops@example.com>").as_deref(), Some("node1.example.com"));
+        assert_eq!(ehlo_name("node 1", "ops@example.com"), None);
     }
 
     #[test]

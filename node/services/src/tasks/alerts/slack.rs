@@ -12,7 +12,7 @@ const SECTION_CHARS_MAX: usize = 3000;
 const CODE_BYTES_MAX: usize = 64;
 
 pub(super) fn message(title: &str, details: &str, url: Option<&str>) -> Value {
-    let plain = |text: &str, limit| json!({ "type": "plain_text", "text": truncated(text, limit), "emoji": false });
+    let plain = |text: &str, limit| json!({ "type": "plain_text", "text": truncate(text, limit), "emoji": false });
     let title = format!("Holdfast {title}");
     let summary = format!("{title}: {}", details.lines().next().unwrap_or_default());
     let mut blocks = vec![
@@ -31,12 +31,12 @@ pub(super) fn message(title: &str, details: &str, url: Option<&str>) -> Value {
     })
 }
 
-fn truncated(text: &str, chars_max: usize) -> String {
+fn truncate(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max { text.to_owned() } else { text.chars().take(chars_max - 1).chain(['…']).collect() }
 }
 
 /// Slack names the cause of a failure in the body, such as `channel_is_archived`. Any other body could repeat the URL and is not quoted.
-pub(super) async fn outcome(mut response: reqwest::Response) -> Result<(), String> {
+pub(super) async fn check_response(mut response: reqwest::Response) -> Result<(), String> {
     let status = response.status();
     if status.is_success() {
         return Ok(());

@@ -2,8 +2,8 @@
 
 use super::oauth::OauthClient;
 use super::pagerduty;
-use node_core::engine::Sealing;
-use node_core::engine::barrier::SealingError;
+use node_core::engine::Barrier;
+use node_core::engine::barrier::BarrierError;
 use node_domain::Rejection;
 use node_domain::guard::{Sink, SinkKind};
 use node_domain::ids::SinkName;
@@ -56,31 +56,31 @@ impl Target {
             Rejection::invalid("an alert sink must be a webhook, a mail server, Slack, Teams, PagerDuty or the log")
         })? {
             v1::put_sink_request::To::Webhook(webhook) => {
-                let place = webhook_place(&webhook.url)?;
+                let location = webhook_origin(&webhook.url)?;
                 let target = Target::Webhook { url: webhook.url.clone(), secret: webhook.secret.clone().into() };
-                Ok((target, SinkKind::Webhook, place))
+                Ok((target, SinkKind::Webhook, location))
             }
             v1::put_sink_request::To::Smtp(smtp) => {
                 let smtp = Smtp::parse(smtp)?;
-                let place = format!("smtp://{}:{} to {}", smtp.host, smtp.port, smtp.to.join(", "));
-                Ok((Target::Smtp(smtp), SinkKind::Smtp, place))
+                let location = format!("smtp://{}:{} to {}", smtp.host, smtp.port, smtp.to.join(", "));
+                Ok((Target::Smtp(smtp), SinkKind::Smtp, location))
             }
             v1::put_sink_request::To::Log(_) => Ok((Target::Log, SinkKind::Log, "the log of the leader".to_owned())),
             v1::put_sink_request::To::Slack(slack) => {
                 let url = slack.url.trim();
-                let place = encrypted_place("the Slack webhook URL", url)?;
-                Ok((Target::Slack { url: url.to_owned().into() }, SinkKind::Slack, place))
+                let location = https_origin("the Slack webhook URL", url)?;
+                Ok((Target::Slack { url: url.to_owned().into() }, SinkKind::Slack, location))
             }
             v1::put_sink_request::To::Teams(teams) => {
                 let url = teams.url.trim();
-                let place = encrypted_place("the Teams workflow URL", url)?;
-                Ok((Target::Teams { url: url.to_owned().into() }, SinkKind::Teams, place))
+                let location = https_origin("the Teams workflow URL", url)?;
+                Ok((Target::Teams { url: url.to_owned().into() }, SinkKind::Teams, location))
             }
-            v1::put_sink_request::To::Pagerduty(asked) => {
-                let url = if asked.url.is_empty() { pagerduty::EVENTS_URL } else { asked.url.trim() };
-                let place = encrypted_place("the PagerDuty URL", url)?;
-                let routing_key = pagerduty::routing_key(&asked.routing_key)?;
-                Ok((Target::PagerDuty { url: url.to_owned(), routing_key }, SinkKind::PagerDuty, place))
+            v1::put_sink_request::To::Pagerduty(request) => {
+                let url = if request.url.is_empty() { pagerduty::EVENTS_URL } else { request.url.trim() };
+                let location = https_origin("the PagerDuty URL", url)?;
+                let routing_key = pagerduty::routing_key(&request.routing_key)?;
+                Ok((Target::PagerDuty { url: url.to_owned(), routing_key }, SinkKind::PagerDuty, location))
             }
         }
     }
@@ -125,98 +125,98 @@ impl Target {
         matches!(self, Target::Smtp(Smtp { oauth: Some(_), .. }))
     }
 
-    pub fn seal(&self, sealing: &Sealing, name: &SinkName) -> Result<Vec<u8>, SealingError> {
+    pub fn seal(&self, barrier: &Barrier, name: &SinkName) -> Result<Vec<u8>, BarrierError> {
         let bytes = Zeroizing::new(serde_json::to_vec(self).expect("a target is texts and numbers"));
-        sealing.seal_system(&place_of(name), &bytes)
+        barrier.seal_system(&encryption_context(name), &bytes)
     }
 
-    pub fn open(sealing: &Sealing, sink: &Sink) -> Result<Target, String> {
-        let bytes = sealing
-            .open_system(&place_of(&sink.name), &sink.sealed)
+    pub fn open(barrier: &Barrier, sink: &Sink) -> Result<Target, String> {
+        let bytes = barrier
+            .open_system(&encryption_context(&sink.name), &sink.sealed)
             .map_err(|error| format!("the address of the sink cannot be decrypted: {error}"))?;
         // What does not parse is not quoted: it is secret.
         serde_json::from_slice(bytes.expose()).map_err(|_| "the address of the sink was written by another release".to_owned())
     }
 }
 
-fn place_of(name: &SinkName) -> String {
+fn encryption_context(name: &SinkName) -> String {
     format!("alert-sink/{name}")
 }
 
 /// The part of a webhook's address that is not secret; the path and the query often are.
-fn webhook_place(text: &str) -> Result<String, Rejection> {
-    let wrong = |why: &str| Rejection::invalid(format!("the webhook URL {why}"));
-    let url = Url::parse(text).map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+fn webhook_origin(text: &str) -> Result<String, Rejection> {
+    let invalid = |why: &str| Rejection::invalid(format!("the webhook URL {why}"));
+    let url = Url::parse(text).map_err(|error| invalid(&format!("cannot be read: {error}")))?;
     if !matches!(url.scheme(), "http" | "https") {
-        return Err(wrong("must start with https:// or http://"));
+        return Err(invalid("must start with https:// or http://"));
     }
-    let host = url.host_str().ok_or_else(|| wrong("must include a host"))?;
+    let host = url.host_str().ok_or_else(|| invalid("must include a host"))?;
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     Ok(format!("{}://{host}{port}", url.scheme()))
 }
 
 /// Like [`webhook_place`], for a service whose requests contain a credential: plain HTTP is allowed only on the loopback interface.
-fn encrypted_place(what: &str, text: &str) -> Result<String, Rejection> {
-    let wrong = |why: &str| Rejection::invalid(format!("{what} {why}"));
-    let url = Url::parse(text).map_err(|_| wrong("is not a URL; it starts with https://"))?;
+fn https_origin(what: &str, text: &str) -> Result<String, Rejection> {
+    let invalid = |why: &str| Rejection::invalid(format!("{what} {why}"));
+    let url = Url::parse(text).map_err(|_| invalid("is not a URL; it starts with https://"))?;
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     if url.scheme() != "https" && !(url.scheme() == "http" && is_loopback) {
-        return Err(wrong("must start with https://, because its requests contain a credential"));
+        return Err(invalid("must start with https://, because its requests contain a credential"));
     }
     if url.path() == "/" {
-        return Err(wrong("has no path; give the complete URL"));
+        return Err(invalid("has no path; give the complete URL"));
     }
-    webhook_place(text)
+    webhook_origin(text)
 }
 
 impl Smtp {
-    fn parse(asked: &v1::SmtpSink) -> Result<Smtp, Rejection> {
-        let wrong = |why: String| Rejection::invalid(format!("a mail server {why}"));
-        if asked.host.is_empty() || asked.host.len() > 253 {
-            return Err(wrong("needs a host of 1 to 253 bytes".into()));
+    fn parse(request: &v1::SmtpSink) -> Result<Smtp, Rejection> {
+        let invalid = |why: String| Rejection::invalid(format!("a mail server {why}"));
+        if request.host.is_empty() || request.host.len() > 253 {
+            return Err(invalid("needs a host of 1 to 253 bytes".into()));
         }
-        let port = u16::try_from(asked.port)
+        let port = u16::try_from(request.port)
             .ok()
             .filter(|port| *port > 0)
-            .ok_or_else(|| wrong("needs a port from 1 to 65535".into()))?;
-        let tls = match asked.tls.as_str() {
+            .ok_or_else(|| invalid("needs a port from 1 to 65535".into()))?;
+        let tls = match request.tls.as_str() {
             "none" => SmtpTls::None,
             "" | "starttls" => SmtpTls::StartTls,
             "tls" => SmtpTls::Tls,
-            _ => return Err(wrong("needs the security mode tls, starttls or none".into())),
+            _ => return Err(invalid("needs the security mode tls, starttls or none".into())),
         };
-        if asked.to.is_empty() || asked.to.len() > RECIPIENTS_MAX {
-            return Err(wrong(format!("needs 1 to {RECIPIENTS_MAX} recipients")));
+        if request.to.is_empty() || request.to.len() > RECIPIENTS_MAX {
+            return Err(invalid(format!("needs 1 to {RECIPIENTS_MAX} recipients")));
         }
-        for address in asked.to.iter().chain([&asked.from]) {
+        for address in request.to.iter().chain([&request.from]) {
             address
                 .parse::<lettre::message::Mailbox>()
-                .map_err(|_| wrong(format!("cannot use the invalid email address {address:?}")))?;
+                .map_err(|_| invalid(format!("cannot use the invalid email address {address:?}")))?;
         }
-        if tls == SmtpTls::None && !asked.password.is_empty() {
-            return Err(wrong("cannot use a password without TLS, which would send it unencrypted".into()));
+        if tls == SmtpTls::None && !request.password.is_empty() {
+            return Err(invalid("cannot use a password without TLS, which would send it unencrypted".into()));
         }
         let oauth = OauthClient {
-            token_url: asked.oauth_token_url.trim().to_owned(),
-            client_id: asked.oauth_client_id.trim().to_owned(),
-            scope: asked.oauth_scope.trim().to_owned(),
+            token_url: request.oauth_token_url.trim().to_owned(),
+            client_id: request.oauth_client_id.trim().to_owned(),
+            scope: request.oauth_scope.trim().to_owned(),
         };
         let oauth = (oauth != OauthClient::default()).then_some(oauth);
         if let Some(oauth) = &oauth {
-            encrypted_place("the OAuth token URL", &oauth.token_url)?;
-            if oauth.client_id.is_empty() || asked.user.is_empty() || asked.password.is_empty() {
-                return Err(wrong("with OAuth needs a user, a client id, and the client secret as its password".into()));
+            https_origin("the OAuth token URL", &oauth.token_url)?;
+            if oauth.client_id.is_empty() || request.user.is_empty() || request.password.is_empty() {
+                return Err(invalid("with OAuth needs a user, a client id, and the client secret as its password".into()));
             }
         }
         Ok(Smtp {
-            host: asked.host.clone(),
+            host: request.host.clone(),
             port,
-            from: asked.from.clone(),
-            to: asked.to.clone(),
+            from: request.from.clone(),
+            to: request.to.clone(),
             tls,
-            user: asked.user.clone(),
-            password: asked.password.clone().into(),
+            user: request.user.clone(),
+            password: request.password.clone().into(),
             oauth,
         })
     }
@@ -228,16 +228,16 @@ mod tests {
 
     #[test]
     fn only_scheme_and_host_of_a_webhook_are_shown() {
-        assert_eq!(webhook_place("https://ana:pw@hooks.example.com/T0/secret?x=y").unwrap(), "https://hooks.example.com");
-        assert_eq!(webhook_place("http://127.0.0.1:8080/a").unwrap(), "http://127.0.0.1:8080");
+        assert_eq!(webhook_origin("https://ana:pw@hooks.example.com/T0/secret?x=y").unwrap(), "https://hooks.example.com");
+        assert_eq!(webhook_origin("http://127.0.0.1:8080/a").unwrap(), "http://127.0.0.1:8080");
         for bad in ["", "ftp://a", "hooks.example.com", "file:///etc/passwd", "https://"] {
-            assert!(webhook_place(bad).is_err(), "{bad}");
+            assert!(webhook_origin(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn slack_and_pagerduty_need_tls_except_on_loopback() {
-        let place = |url: &str| encrypted_place("the URL", url).map_err(|error| error.to_string());
+        let place = |url: &str| https_origin("the URL", url).map_err(|error| error.to_string());
         assert_eq!(place("https://chat.example.com/services/planted").unwrap(), "https://chat.example.com");
         assert_eq!(place("http://[::1]:8080/planted").unwrap(), "http://[::1]:8080");
         for bad in ["", "planted", "http://chat.example.com/planted", "ftp://localhost/planted", "https://chat.example.com"] {

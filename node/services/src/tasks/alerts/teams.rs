@@ -21,7 +21,7 @@ pub(super) fn message(title: &str, details: &str, url: Option<&str>) -> Value {
 }
 
 /// The body of a response could repeat the URL, and is not quoted.
-pub(super) fn outcome(status: StatusCode) -> Result<(), String> {
+pub(super) fn check_status(status: StatusCode) -> Result<(), String> {
     match status.as_u16() {
         200..300 => Ok(()),
         400..=404 => {

@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     settings::Session,
@@ -23,7 +23,7 @@ A webhook gets a POST with x-holdfast-signature: v1=HMAC-SHA256(key, timestamp \
 the timestamp is in x-holdfast-timestamp. Redirects are not followed. Alerts are delivered at least once.";
 
 /// The destinations other than `--webhook`.
-const OTHERS: [&str; 5] = ["smtp", "log", "slack", "teams", "pagerduty"];
+const OTHER_SINKS: [&str; 5] = ["smtp", "log", "slack", "teams", "pagerduty"];
 
 /// Manage alert sinks, the destinations of alerts.
 #[derive(Subcommand)]
@@ -45,7 +45,7 @@ pub(crate) struct Put {
     /// The name.
     name: String,
     /// Post alerts to this webhook URL.
-    #[arg(long, value_name = "URL", conflicts_with_all = OTHERS, required_unless_present_any = OTHERS)]
+    #[arg(long, value_name = "URL", conflicts_with_all = OTHER_SINKS, required_unless_present_any = OTHER_SINKS)]
     webhook: Option<String>,
     /// Read the webhook signing key, the SMTP password or client secret, the Slack or Teams URL, or the PagerDuty key from standard input.
     #[arg(long)]
@@ -110,7 +110,7 @@ impl Command {
 impl Put {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let secret = match self.secret_stdin {
-            true => input::text("-")?.trim_end_matches(['\r', '\n']).to_owned(),
+            true => input::read_text("-")?.trim_end_matches(['\r', '\n']).to_owned(),
             false => String::new(),
         };
         let to = match (self.webhook, self.smtp) {
@@ -148,7 +148,7 @@ impl Put {
         let kinds: Vec<String> = self.kinds.iter().map(|kind| kind.trim().to_owned()).collect();
         let request = v1::PutSinkRequest { name: self.name.clone(), least: self.least, to: Some(to), kinds };
         let sink = session.client().await?.alerts().put_sink(request).await;
-        let sink = sink.doing(|| format!("send alerts to {}", self.name))?;
+        let sink = sink.context(|| format!("send alerts to {}", self.name))?;
         if sink.kinds.is_empty() && !self.kinds.is_empty() {
             return Err(Failure::usage(
                 "cannot route alerts by kind",
@@ -156,23 +156,23 @@ impl Put {
                 "upgrade every node, and run this command again",
             ));
         }
-        let which = if sink.kinds.is_empty() { "alerts".to_owned() } else { format!("{} alerts", sink.kinds.join(", ")) };
-        let sentence = format!("{which} of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place);
-        session.out.done(&document(&sink), &sentence)
+        let subject = if sink.kinds.is_empty() { "alerts".to_owned() } else { format!("{} alerts", sink.kinds.join(", ")) };
+        let message = format!("{subject} of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place);
+        session.out.done(&to_json(&sink), &message)
     }
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
-    let answer = session.client().await?.alerts().delete_sink(v1::DeleteSinkRequest { name: name.clone() }).await;
-    let answer = answer.doing(|| format!("delete the sink {name}"))?;
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the alert sink {name}"))
+    let response = session.client().await?.alerts().delete_sink(v1::DeleteSinkRequest { name: name.clone() }).await;
+    let response = response.context(|| format!("delete the sink {name}"))?;
+    session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the alert sink {name}"))
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.alerts().list_sinks(v1::ListSinksRequest {}).await;
-    let answer = answer.doing(|| "list the alert sinks".to_owned())?;
-    let sinks: Vec<_> = answer.sinks.iter().map(document).collect();
-    session.out.show(&json!({ "sinks": sinks, "index": answer.index }), |out| {
+    let response = session.client().await?.alerts().list_sinks(v1::ListSinksRequest {}).await;
+    let response = response.context(|| "list the alert sinks".to_owned())?;
+    let sinks: Vec<_> = response.sinks.iter().map(to_json).collect();
+    session.out.show(&json!({ "sinks": sinks, "index": response.index }), |out| {
         let row = |sink: &v1::AlertSink| {
             let waiting = match sink.waiting {
                 0 => "-".to_owned(),
@@ -185,12 +185,12 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
         table::rows(
             out,
             &["NAME", "DESTINATION", "MIN SEVERITY", "KINDS", "DELIVERED", "WAITING", "LAST ERROR"],
-            answer.sinks.iter().map(row),
+            response.sinks.iter().map(row),
         )
     })
 }
 
-fn document(sink: &v1::AlertSink) -> Value {
+fn to_json(sink: &v1::AlertSink) -> Value {
     json!({
         "name": sink.name,
         "kind": sink.kind,

@@ -50,7 +50,7 @@ fn archive(values: &[Option<Plain>], text: &str, age_ms: u64) -> Archive {
 }
 
 fn sample() -> Zeroizing<String> {
-    archive(&[Some(Plain::bytes("hunter2")), Some(Plain::bytes([0xff]))], "Köln", 0).text()
+    archive(&[Some(Plain::bytes("hunter2")), Some(Plain::bytes([0xff]))], "Köln", 0).to_json()
 }
 
 proptest! {
@@ -59,8 +59,8 @@ proptest! {
     #[test]
     fn an_archive_reads_back_exactly(values in vec(option::of(values()), 0..5), label in TEXT, age_ms in 0..100_000_000_u64) {
         let written = archive(&values, &label, age_ms);
-        let read = Archive::parse(&text::decode(written.text().as_bytes()).unwrap()).unwrap();
-        prop_assert_eq!(read.text(), written.text());
+        let read = Archive::parse(&text::decode(written.to_json().as_bytes()).unwrap()).unwrap();
+        prop_assert_eq!(read.to_json(), written.to_json());
         prop_assert!(read.policies == written.policies);
         let versions = &read.environments[0].secrets[0].versions;
         prop_assert_eq!(Vec::from_iter(versions.iter().map(|version| version.value.clone())), values);
@@ -69,8 +69,8 @@ proptest! {
 
 #[test]
 fn an_archive_is_the_same_however_it_was_saved() {
-    for bytes in proto_text::samples::rewritten(&sample()) {
-        assert_eq!(Archive::parse(&text::decode(&bytes).unwrap()).unwrap().text(), sample());
+    for bytes in proto_text::samples::variants(&sample()) {
+        assert_eq!(Archive::parse(&text::decode(&bytes).unwrap()).unwrap().to_json(), sample());
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::location;
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{coverage, display_names, table, time},
     settings::Session,
 };
@@ -19,13 +19,13 @@ use crate::{
 #[derive(Args)]
 struct Filter {
     /// Answer for this past time: 90d (ago), 2026-03-15, or RFC 3339 [default: now].
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment, conflicts_with_all = ["since", "until"])]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time, conflicts_with_all = ["since", "until"])]
     at: Option<u64>,
     /// Start of a period: list everyone who had access at any time in it.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     since: Option<u64>,
     /// End of the period.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     until: Option<u64>,
     /// Only these kinds: user, machine, cert-role, issuer, entity, group, pipeline, break-glass, route, session, token.
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
@@ -72,18 +72,19 @@ pub(crate) struct Inventory {
 impl Access {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let (environment, path) = location::resolve(session, &self.path, 0).await?;
-        show(session, v1::ListAccessRequest { environment, path, capabilities: self.capabilities, ..self.filter.request() }).await
+        show(session, v1::ListAccessRequest { environment, path, capabilities: self.capabilities, ..self.filter.into_request() })
+            .await
     }
 }
 
 impl Inventory {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        show(session, self.filter.request()).await
+        show(session, self.filter.into_request()).await
     }
 }
 
 impl Filter {
-    fn request(self) -> v1::ListAccessRequest {
+    fn into_request(self) -> v1::ListAccessRequest {
         // To the server, 0 means that no time is given.
         let [at_ms, from_ms, to_ms] = [self.at, self.since, self.until].map(|given| given.map_or(0, |ms| ms.max(1)));
         v1::ListAccessRequest {
@@ -103,10 +104,10 @@ pub(crate) async fn fetch(
     session: &Session,
     request: v1::ListAccessRequest,
 ) -> Result<(Vec<v1::AccessEntry>, v1::AccessSummary), Failure> {
-    let (client, what) = (session.client().await?, || "list who has access".to_owned());
-    let mut responses = client.access_inventory().list(request).await.doing(what)?;
+    let (client, action) = (session.client().await?, || "list who has access".to_owned());
+    let mut responses = client.access_inventory().list(request).await.context(action)?;
     let (mut entries, mut summary, bar) = (Vec::new(), None, session.out.progress(0, "replaying"));
-    while let Some(response) = responses.try_next().await.doing(what)? {
+    while let Some(response) = responses.try_next().await.context(action)? {
         if let Some(progress) = response.progress {
             bar.set_length(progress.total);
             bar.set_position(progress.done);
@@ -121,11 +122,11 @@ pub(crate) async fn fetch(
 
 async fn show(session: &Session, request: v1::ListAccessRequest) -> Result<(), Failure> {
     let (entries, summary) = fetch(session, request.clone()).await?;
-    let (covered, documents) = (summary.coverage.as_ref(), Vec::from_iter(entries.iter().map(entry_document)));
-    let document = json!({ "entries": documents, "coverage": coverage::document(covered), "index": summary.index, "baseline_seq": summary.baseline_seq });
+    let (coverage, documents) = (summary.coverage.as_ref(), Vec::from_iter(entries.iter().map(entry_json)));
+    let document = json!({ "entries": documents, "coverage": coverage::to_json(coverage), "index": summary.index, "baseline_seq": summary.baseline_seq });
     session.out.show(&document, |out| write_table(out, &request, &entries))?;
-    coverage::note(&session.out, covered);
-    if entries.is_empty() && coverage::is_complete(covered) {
+    coverage::note(&session.out, coverage);
+    if entries.is_empty() && coverage::is_complete(coverage) {
         let is_filtered = !request.kinds.is_empty() || !request.name.is_empty();
         session.out.note(if is_filtered { "no entry matches the filter" } else { "nobody had access at that time" });
     }
@@ -140,23 +141,23 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
     for entry in entries {
         let lines = match entry.rules.as_slice() {
             [] => vec![("-".to_owned(), entry.policies.join(", "))],
-            rules if is_inventory => rules.iter().map(|rule| (rule.text.clone(), through(rule))).collect(),
+            rules if is_inventory => rules.iter().map(|rule| (rule.text.clone(), rule_source(rule))).collect(),
             rules => {
-                let sources: BTreeSet<String> = rules.iter().filter(|rule| !rule.deny).map(through).collect();
+                let sources: BTreeSet<String> = rules.iter().filter(|rule| !rule.deny).map(rule_source).collect();
                 vec![(entry.capabilities.join(", "), Vec::from_iter(sources).join("; "))]
             }
         };
-        for (what, source) in lines {
+        for (access, source) in lines {
             let (from, until) = (time::local(entry.from_ms), time::local(entry.to_ms));
             let name = display_names::label(&entry.name, &entry.display_name);
-            let cells = [entry.kind.clone(), name, what, source, entry.conditions.join("; "), remarks(entry), from, until];
+            let cells = [entry.kind.clone(), name, access, source, entry.conditions.join("; "), remarks(entry), from, until];
             rows.push(cells[..titles.len()].to_vec());
         }
     }
     table::rows(out, titles, rows)
 }
 
-fn through(rule: &v1::AccessRule) -> String {
+fn rule_source(rule: &v1::AccessRule) -> String {
     match (rule.policy.as_str(), rule.via.join(", ")) {
         ("", via) => via,
         (policy, via) if via == "direct" => format!("policy {policy}"),
@@ -170,17 +171,17 @@ fn remarks(entry: &v1::AccessEntry) -> String {
         (!entry.accessor.is_empty(), entry.accessor.clone()),
         (entry.expires_at_ms > 0, format!("expires {}", time::local(entry.expires_at_ms))),
         (!entry.second_factor.is_empty(), format!("second factor: {}", entry.second_factor)),
-        (secret_ids(entry).is_some(), format!("secret ids: {}", entry.secret_ids)),
+        (secret_id_count(entry).is_some(), format!("secret ids: {}", entry.secret_ids)),
         (entry.administrator, "administrator".to_owned()),
     ];
     all.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect::<Vec<_>>().join(", ")
 }
 
-fn secret_ids(entry: &v1::AccessEntry) -> Option<u32> {
+fn secret_id_count(entry: &v1::AccessEntry) -> Option<u32> {
     (entry.kind == "machine" && entry.to_ms == 0).then_some(entry.secret_ids)
 }
 
-pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
+pub(crate) fn entry_json(entry: &v1::AccessEntry) -> Value {
     let document = json!({
         "kind": entry.kind,
         "name": entry.name,
@@ -188,7 +189,7 @@ pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
         "policies": entry.policies,
         "roles": entry.roles,
         "groups": entry.groups,
-        "rules": Vec::from_iter(entry.rules.iter().map(rule_document)),
+        "rules": Vec::from_iter(entry.rules.iter().map(rule_json)),
         "capabilities": entry.capabilities,
         "conditions": entry.conditions,
         "blocked": entry.blocked,
@@ -198,14 +199,14 @@ pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
         "created": time::utc(entry.created_at_ms),
         "created_by": entry.created_by,
         "expires": time::utc(entry.expires_at_ms),
-        "secret_ids": secret_ids(entry),
+        "secret_ids": secret_id_count(entry),
         "from": time::utc(entry.from_ms),
         "to": time::utc(entry.to_ms),
     });
     display_names::with_name(document, &entry.display_name)
 }
 
-pub(crate) fn rule_document(rule: &v1::AccessRule) -> Value {
+pub(crate) fn rule_json(rule: &v1::AccessRule) -> Value {
     json!({
         "policy": rule.policy,
         "via": rule.via,

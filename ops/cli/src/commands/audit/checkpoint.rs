@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     journal::hex,
     output::{Format, time},
     settings::Session,
@@ -53,23 +53,27 @@ impl Checkpoint {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let checkpoint = if self.latest {
-            client.proofs().get_checkpoint(v1::GetCheckpointRequest {}).await.doing(|| "get the newest checkpoint".to_owned())?
+            client
+                .proofs()
+                .get_checkpoint(v1::GetCheckpointRequest {})
+                .await
+                .context(|| "get the newest checkpoint".to_owned())?
         } else {
             create(session, &client).await?
         };
         let v1::Checkpoint { first_seq, last_seq, voters, .. } = checkpoint;
         let signers = checkpoint.signers.len();
         let summary = format!("a checkpoint of records {first_seq} to {last_seq}, signed by {signers} of {voters} nodes");
-        deliver(session, self.out.as_deref(), (&checkpoint.text, document(&checkpoint)), &summary)
+        write_or_print(session, self.out.as_deref(), (&checkpoint.text, to_json(&checkpoint)), &summary)
     }
 }
 
 impl Keys {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let keys = keys(session, &session.client().await?).await?;
+        let keys = fetch_keys(session, &session.client().await?).await?;
         let document = json!({ "text": keys.text, "fingerprint": keys.fingerprint, "missing_nodes": keys.missing_nodes });
         let summary = format!("the cluster's public keys, with the SHA-256 fingerprint {}", keys.fingerprint);
-        deliver(session, self.out.as_deref(), (&keys.text, document), &summary)
+        write_or_print(session, self.out.as_deref(), (&keys.text, document), &summary)
     }
 }
 
@@ -77,19 +81,20 @@ pub(super) async fn create(session: &Session, client: &Client) -> Result<v1::Che
     let proofs = client.proofs();
     let signed = match proofs.create_checkpoint(v1::CreateCheckpointRequest {}).await {
         Err(error) if error.code == Code::Aborted => wait_for_new(session, client).await,
-        answer => answer,
+        result => result,
     };
-    let checkpoint = signed.doing(|| "sign a checkpoint".to_owned())?;
+    let checkpoint = signed.context(|| "sign a checkpoint".to_owned())?;
     for witness in &checkpoint.missing_witnesses {
         session.out.warn(&format!("witness {witness} has not cosigned this checkpoint: see `holdfast cluster health`"));
     }
     Ok(checkpoint)
 }
 
-pub(super) async fn keys(session: &Session, client: &Client) -> Result<v1::CheckpointKeys, Failure> {
+pub(super) async fn fetch_keys(session: &Session, client: &Client) -> Result<v1::CheckpointKeys, Failure> {
     let proofs = client.proofs();
-    let keys =
-        once_signed(session, || proofs.get_keys(v1::GetCheckpointKeysRequest {})).await.doing(|| "get the keys".to_owned())?;
+    let keys = retry_until_signed(session, || proofs.get_keys(v1::GetCheckpointKeysRequest {}))
+        .await
+        .context(|| "get the keys".to_owned())?;
     for node in &keys.missing_nodes {
         session
             .out
@@ -99,19 +104,19 @@ pub(super) async fn keys(session: &Session, client: &Client) -> Result<v1::Check
 }
 
 /// Repeats a call while the nodes are still hashing. Each attempt waits in the server.
-pub(super) async fn once_signed<T, F>(session: &Session, call: impl Fn() -> F) -> Result<T, ClientError>
+pub(super) async fn retry_until_signed<T, F>(session: &Session, call: impl Fn() -> F) -> Result<T, ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,
 {
-    let (began, mut is_first) = (Instant::now(), true);
+    let (started, mut is_first) = (Instant::now(), true);
     loop {
         match call().await {
-            Err(error) if error.code == Code::Aborted && began.elapsed() < SIGNING_TIMEOUT => {
+            Err(error) if error.code == Code::Aborted && started.elapsed() < SIGNING_TIMEOUT => {
                 if std::mem::take(&mut is_first) {
                     session.out.note("waiting for a majority of the nodes to hash the journal and sign");
                 }
             }
-            answer => return answer,
+            result => return result,
         }
     }
 }
@@ -121,11 +126,11 @@ where
 pub(super) async fn wait_for_new(session: &Session, client: &Client) -> Result<v1::Checkpoint, ClientError> {
     let (proofs, head) = (client.proofs(), client.audit().head(v1::HeadRequest {}).await?);
     let request = v1::ProveRequest { records: vec![head.seq], checkpoint: String::new() };
-    once_signed(session, || proofs.prove(request.clone())).await?;
+    retry_until_signed(session, || proofs.prove(request.clone())).await?;
     proofs.get_checkpoint(v1::GetCheckpointRequest {}).await
 }
 
-pub(super) fn document(checkpoint: &v1::Checkpoint) -> Value {
+pub(super) fn to_json(checkpoint: &v1::Checkpoint) -> Value {
     json!({
         "origin": checkpoint.origin,
         "first": checkpoint.first_seq,
@@ -142,7 +147,7 @@ pub(super) fn document(checkpoint: &v1::Checkpoint) -> Value {
 }
 
 /// Writes a text to a new file, or prints it. An existing file is never replaced: it may be the only copy of earlier evidence.
-pub(super) fn deliver(
+pub(super) fn write_or_print(
     session: &Session,
     out: Option<&Path>,
     (text, mut document): (&str, Value),

@@ -10,28 +10,28 @@ const VERBATIM: [&str; 5] = ["bound_claims", "critical_options", "custom", "exte
 
 /// The start of a detail, such as `cause: rotation (run: 90); version: 2`.
 pub(super) fn summary(detail: &str) -> String {
-    let text = serde_json::from_str(detail).map_or_else(|_| detail.to_owned(), |value| text_of(&value));
+    let text = serde_json::from_str(detail).map_or_else(|_| detail.to_owned(), |value| format_value(&value));
     match text.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{}… (all of it: --detail -o json)", &text[..end]),
         None => text,
     }
 }
 
-fn text_of(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(is_set) => if *is_set { "yes" } else { "no" }.to_owned(),
         Value::Array(items) => {
-            let item = |item: &Value| if item.is_object() { format!("({})", text_of(item)) } else { text_of(item) };
+            let item = |item: &Value| if item.is_object() { format!("({})", format_value(item)) } else { format_value(item) };
             items.iter().map(item).collect::<Vec<_>>().join(", ")
         }
-        Value::Object(fields) => fields.iter().map(|(name, value)| field(name, value)).collect::<Vec<_>>().join("; "),
+        Value::Object(fields) => fields.iter().map(|(name, value)| format_field(name, value)).collect::<Vec<_>>().join("; "),
         Value::Null | Value::Number(_) => value.to_string(),
     }
 }
 
-fn field(name: &str, value: &Value) -> String {
-    let label = words(name);
+fn format_field(name: &str, value: &Value) -> String {
+    let label = to_words(name);
     if let Some(ms) = value.as_u64().filter(|ms| *ms > 0 && (name.ends_with("_ms") || name.ends_with("_ms_max"))) {
         return format!(
             "{}: {}",
@@ -41,21 +41,23 @@ fn field(name: &str, value: &Value) -> String {
     }
     match value {
         Value::Object(fields) if VERBATIM.contains(&name) => {
-            let pairs: Vec<_> = fields.iter().map(|(key, value)| format!("{key}={}", text_of(value))).collect();
+            let pairs: Vec<_> = fields.iter().map(|(key, value)| format!("{key}={}", format_value(value))).collect();
             format!("{label}: {}", pairs.join(", "))
         }
         // An enum variant with its fields.
         Value::Object(fields) if fields.len() == 1 && fields.keys().all(|key| key.starts_with(char::is_uppercase)) => {
-            format!("{label}: {}", text_of(value))
+            format!("{label}: {}", format_value(value))
         }
-        Value::Object(_) => format!("{label} ({})", text_of(value)),
-        Value::String(cause) if name == "cause" && cause.chars().all(char::is_alphabetic) => format!("{label}: {}", words(cause)),
-        _ => format!("{label}: {}", text_of(value)),
+        Value::Object(_) => format!("{label} ({})", format_value(value)),
+        Value::String(cause) if name == "cause" && cause.chars().all(char::is_alphabetic) => {
+            format!("{label}: {}", to_words(cause))
+        }
+        _ => format!("{label}: {}", format_value(value)),
     }
 }
 
 /// `oldest_kept` and `NoCode` as `oldest kept` and `no code`.
-fn words(name: &str) -> String {
+fn to_words(name: &str) -> String {
     let mut words = String::new();
     for character in name.chars() {
         if character.is_ascii_uppercase() && !words.is_empty() {

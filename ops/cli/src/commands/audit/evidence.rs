@@ -14,32 +14,32 @@ const FILE_BYTES_MAX: u64 = 32 << 20;
 pub(super) const OPERATIONS: &str = include_str!("../../../../../node/domain/tests/golden/operations.txt");
 
 /// What a file shows.
-pub(crate) struct Proven {
+pub(crate) struct VerifiedClaim {
     /// A sentence without a full stop.
     pub(super) claim: String,
     pub(super) document: Value,
 }
 
 /// The outer error is a file that cannot be read, the inner one a file that is not valid.
-pub(crate) type Checked<T> = Result<Result<T, String>, Failure>;
+pub(crate) type FileResult<T> = Result<Result<T, String>, Failure>;
 
-pub(super) fn read_bytes(path: &Path) -> Checked<Vec<u8>> {
+pub(super) fn read_bytes(path: &Path) -> FileResult<Vec<u8>> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     let length = read.map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
     Ok(if length as u64 > FILE_BYTES_MAX { Err(format!("it is larger than {} MiB", FILE_BYTES_MAX >> 20)) } else { Ok(bytes) })
 }
 
-pub(super) fn read_text(path: &Path) -> Checked<String> {
-    Ok(read_bytes(path)?.and_then(|bytes| text_of(&bytes)))
+pub(super) fn read_text(path: &Path) -> FileResult<String> {
+    Ok(read_bytes(path)?.and_then(|bytes| decode_text(&bytes)))
 }
 
-pub(super) fn text_of(bytes: &[u8]) -> Result<String, String> {
-    proto_text::decode(bytes).map(|text| text.to_string()).map_err(|flaw| flaw.to_string())
+pub(super) fn decode_text(bytes: &[u8]) -> Result<String, String> {
+    proto_text::decode(bytes).map(|text| text.to_string()).map_err(|error| error.to_string())
 }
 
 /// Why a text does not parse. Signed formats are exact, so blanks that a copy from a terminal adds are a likely cause.
-pub(super) fn unparsable(text: &str, why: &Invalid) -> String {
+pub(super) fn explain_parse_error(text: &str, why: &Invalid) -> String {
     match text.trim_end().lines().position(|line| line.ends_with([' ', '\t']) || line.contains('\r')) {
         Some(index) => {
             format!("line {} ends with a blank or a lone carriage return, which the format forbids: remove it", index + 1)
@@ -49,44 +49,53 @@ pub(super) fn unparsable(text: &str, why: &Invalid) -> String {
 }
 
 /// Verifies a proof of either kind.
-pub(super) fn proof(text: &str, keys: Option<&KeyFile>) -> Result<Proven, String> {
-    match Proof::parse(text).map_err(|why| unparsable(text, &why))? {
+pub(super) fn verify_proof(text: &str, keys: Option<&KeyFile>) -> Result<VerifiedClaim, String> {
+    match Proof::parse(text).map_err(|why| explain_parse_error(text, &why))? {
         Proof::Inclusion(proof) => {
             let (leaf, head) = (proof.verify(keys).map_err(|why| why.0)?, &proof.checkpoint.head);
-            let claim = format!("record {} is in the checkpoint of {}: {}", leaf.seq, span(head), describe(&leaf));
-            Ok(Proven { claim, document: json!({ "kind": "inclusion", "record": record(&leaf), "checkpoint": shown(head) }) })
+            let claim = format!("record {} is in the checkpoint of {}: {}", leaf.seq, format_range(head), describe(&leaf));
+            Ok(VerifiedClaim {
+                claim,
+                document: json!({ "kind": "inclusion", "record": record_json(&leaf), "checkpoint": head_json(head) }),
+            })
         }
         Proof::Consistency(proof) => {
             proof.verify(keys).map_err(|why| why.0)?;
             let (old, new) = (&proof.old.head, &proof.new.head);
-            let claim = format!("the checkpoint of {} extends that of {}", span(new), span(old));
-            Ok(Proven { claim, document: json!({ "kind": "consistency", "old": shown(old), "checkpoint": shown(new) }) })
+            let claim = format!("the checkpoint of {} extends that of {}", format_range(new), format_range(old));
+            Ok(VerifiedClaim {
+                claim,
+                document: json!({ "kind": "consistency", "old": head_json(old), "checkpoint": head_json(new) }),
+            })
         }
     }
 }
 
 /// Verifies the signatures of a checkpoint.
-pub(super) fn checkpoint(text: &str, keys: &KeyFile) -> Result<(TreeHead, Proven), String> {
-    let checkpoint = Checkpoint::parse(text).map_err(|why| unparsable(text, &why))?;
+pub(super) fn verify_checkpoint(text: &str, keys: &KeyFile) -> Result<(TreeHead, VerifiedClaim), String> {
+    let checkpoint = Checkpoint::parse(text).map_err(|why| explain_parse_error(text, &why))?;
     let signers: Vec<u64> = keys.verify(&checkpoint).map_err(|why| why.0)?.iter().map(|key| key.node).collect();
     let head = checkpoint.head;
-    let claim = format!("the checkpoint of {} is signed by a quorum of the trusted keys", span(&head));
-    Ok((head, Proven { claim, document: json!({ "kind": "checkpoint", "checkpoint": shown(&head), "signers": signers }) }))
+    let claim = format!("the checkpoint of {} is signed by a quorum of the trusted keys", format_range(&head));
+    Ok((
+        head,
+        VerifiedClaim { claim, document: json!({ "kind": "checkpoint", "checkpoint": head_json(&head), "signers": signers }) },
+    ))
 }
 
 /// A time of a JSON document.
-pub(super) fn moment_ms(time: &Value) -> Option<u64> {
+pub(super) fn parse_time_ms(time: &Value) -> Option<u64> {
     time.as_str()?.parse::<jiff::Timestamp>().ok()?.as_millisecond().try_into().ok()
 }
 
 /// The fields of a record.
-pub(super) fn record(leaf: &Leaf<'_>) -> Value {
+pub(super) fn record_json(leaf: &Leaf<'_>) -> Value {
     json!({
         "seq": leaf.seq,
         "time": time::utc(leaf.stamp_us / 1000),
         "actor": leaf.actor,
         "source": leaf.source,
-        "operation": operation(leaf.operation),
+        "operation": operation_name(leaf.operation),
         "operation_number": leaf.operation,
         "environment": leaf.environment,
         "subject": leaf.subject,
@@ -96,21 +105,21 @@ pub(super) fn record(leaf: &Leaf<'_>) -> Value {
     })
 }
 
-pub(super) fn operation(number: u16) -> String {
+pub(super) fn operation_name(number: u16) -> String {
     let suffix = format!(": {number}");
     OPERATIONS.lines().find_map(|line| line.strip_suffix(&suffix)).map_or_else(|| format!("operation {number}"), str::to_owned)
 }
 
 fn describe(leaf: &Leaf<'_>) -> String {
-    let (at, operation) = (time::utc(leaf.stamp_us / 1000).unwrap_or_default(), operation(leaf.operation));
+    let (at, operation) = (time::utc(leaf.stamp_us / 1000).unwrap_or_default(), operation_name(leaf.operation));
     let words = [&at, leaf.actor, &operation, leaf.environment, leaf.subject, leaf.outcome.word()];
     words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-pub(super) fn span(head: &TreeHead) -> String {
+pub(super) fn format_range(head: &TreeHead) -> String {
     format!("records {} to {}", head.origin.first, head.last())
 }
 
-pub(super) fn shown(head: &TreeHead) -> Value {
+pub(super) fn head_json(head: &TreeHead) -> Value {
     json!({ "origin": head.origin.to_string(), "first": head.origin.first, "last": head.last(), "root": hex(&head.root) })
 }

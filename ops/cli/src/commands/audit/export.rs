@@ -12,9 +12,9 @@ use proto_client::{Client, v1};
 use proto_record::chain::{self, Link};
 use serde_json::json;
 
-use super::{checkpoint, signed_bundle::edge_proofs};
+use super::{checkpoint, signed_bundle::boundary_proof_paths};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     journal::{
         bundle::{Header, Writer},
         hex,
@@ -44,10 +44,10 @@ pub(crate) struct Export {
     #[arg(long, value_name = "RECORD")]
     to_seq: Option<u64>,
     /// Export a period from this time, with one record on either side. Their proofs are written beside the bundle.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment, conflicts_with_all = ["from_seq", "to_seq"])]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time, conflicts_with_all = ["from_seq", "to_seq"])]
     since: Option<u64>,
     /// End of that period, exclusive (default: now).
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment, conflicts_with_all = ["from_seq", "to_seq"])]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time, conflicts_with_all = ["from_seq", "to_seq"])]
     until: Option<u64>,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Head {
 
 impl Head {
     /// How many records from this one on lie in the backup store. People are told, for they wait longer.
-    pub(super) fn archived_from(&self, first: u64, session: &Session) -> u64 {
+    pub(super) fn note_archived(&self, first: u64, session: &Session) -> u64 {
         let archived = self.message.held_seq.saturating_sub(first);
         if archived > 0 {
             session.out.note(&format!("{archived} of the records are archived in the backup store: reading them takes longer"));
@@ -70,30 +70,30 @@ impl Head {
 }
 
 /// Asks a client for its head.
-pub(super) async fn head(client: &Client) -> Result<Head, Failure> {
-    let message = client.audit().head(v1::HeadRequest {}).await.doing(|| "get the head of the journal".to_owned())?;
-    let bad = || Failure::new(Exit::Unexpected, "cannot use the head of the journal", "the node sent a malformed head");
-    let cluster = message.cluster_id.as_ref().try_into().map_err(|_| bad())?;
-    let chain = message.chain.as_ref().try_into().map_err(|_| bad())?;
+pub(super) async fn fetch_head(client: &Client) -> Result<Head, Failure> {
+    let message = client.audit().head(v1::HeadRequest {}).await.context(|| "get the head of the journal".to_owned())?;
+    let malformed = || Failure::new(Exit::Unexpected, "cannot use the head of the journal", "the node sent a malformed head");
+    let cluster = message.cluster_id.as_ref().try_into().map_err(|_| malformed())?;
+    let chain = message.chain.as_ref().try_into().map_err(|_| malformed())?;
     Ok(Head { cluster, chain, message })
 }
 
 /// One node that answers, and its head: records and head must come from the same.
-pub(super) async fn one_node(client: &Client) -> Result<(String, Client, Head), Failure> {
-    let mut failed = None;
+pub(super) async fn pick_node(client: &Client) -> Result<(String, Client, Head), Failure> {
+    let mut last_failure = None;
     for (address, node) in client.each_node() {
-        match head(&node).await {
-            Ok(head) => return Ok((address, nodes::pinned(node, head.message.node_id).await, head)),
-            Err(failure) if failure.exit == Exit::Unavailable => failed = Some(failure),
+        match fetch_head(&node).await {
+            Ok(head) => return Ok((address, nodes::pin_client(node, head.message.node_id).await, head)),
+            Err(failure) if failure.exit == Exit::Unavailable => last_failure = Some(failure),
             Err(failure) => return Err(failure),
         }
     }
-    Err(failed.unwrap_or_else(|| Failure::usage("no node address was given", "--addr is empty", "give --addr")))
+    Err(last_failure.unwrap_or_else(|| Failure::usage("no node address was given", "--addr is empty", "give --addr")))
 }
 
 impl Export {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (_, node, head) = one_node(&session.client().await?).await?;
+        let (_, node, head) = pick_node(&session.client().await?).await?;
         if self.since.zip(self.until).is_some_and(|(since, until)| since >= until) {
             return Err(Failure::usage("cannot export this period", "--since must be before --until", "swap them"));
         }
@@ -111,19 +111,19 @@ impl Export {
             let why = format!("the journal holds records {} to {}", head.message.first_seq, head.message.seq);
             return Err(Failure::usage("there is nothing to export", why, "choose other records"));
         }
-        let proofs = self.prove_edges(session, &node, [first, last]).await?;
-        let archived = head.archived_from(first, session);
+        let proofs = self.prove_boundaries(session, &node, [first, last]).await?;
+        let archived = head.note_archived(first, session);
         let before = link_before(&node, &head, first).await?;
         let header = Header::new(&head.cluster, head.message.epoch, first, last, before.as_ref());
         let failed = |error: std::io::Error| Failure::io(format!("cannot write {}", self.out.display()), &error);
         let file = File::create_new(&self.out).map_err(failed)?;
         let mut bundle = Writer::new(BufWriter::new(file), &header).map_err(failed)?;
         let bar = session.out.progress(last + 1 - first, "exporting");
-        let mut records = export(&node, first, last).await?;
+        let mut records = stream_records(&node, first, last).await?;
         let mut link = Link::default();
         while let Some(record) = records.next().await {
-            let record = record.doing(|| "read all records".to_owned())?;
-            link = link_of(&record)?;
+            let record = record.context(|| "read all records".to_owned())?;
+            link = parse_link(&record)?;
             bundle.push(record.seq, &record.leaf, &link).map_err(failed)?;
             bar.inc(1);
         }
@@ -136,46 +136,50 @@ impl Export {
             session.out.note(&format!("keep {} beside the bundle", path.display()));
         }
         let document = json!({ "bundle": self.out, "first": first, "last": last, "chain": hex(&link), "archived": archived });
-        let sentence =
-            format!("records {first} to {last} are in {}; the chain ends in {last}:{}", self.out.display(), hex(&link));
-        session.out.done(&document, &sentence)
+        let message = format!("records {first} to {last} are in {}; the chain ends in {last}:{}", self.out.display(), hex(&link));
+        session.out.done(&document, &message)
     }
 
     /// For a period, the files that show that no record between its first and last one is missing.
-    async fn prove_edges(&self, session: &Session, node: &Client, records: [u64; 2]) -> Result<Vec<(PathBuf, String)>, Failure> {
+    async fn prove_boundaries(
+        &self,
+        session: &Session,
+        node: &Client,
+        records: [u64; 2],
+    ) -> Result<Vec<(PathBuf, String)>, Failure> {
         if self.since.is_none() && self.until.is_none() {
             return Ok(Vec::new());
         }
-        let paths = edge_proofs(&self.out);
+        let paths = boundary_proof_paths(&self.out);
         if let Some(path) = paths.iter().find(|path| path.exists()) {
             return Err(Failure::usage(format!("cannot write {}", path.display()), "it already exists", "choose another --out"));
         }
         let request = v1::ProveRequest { records: records.into(), checkpoint: checkpoint::create(session, node).await?.text };
-        let answer = node.proofs().prove(request).await.doing(|| "prove the first and last record".to_owned())?;
-        Ok(paths.into_iter().zip(answer.proofs.into_iter().map(|proof| proof.text)).collect())
+        let response = node.proofs().prove(request).await.context(|| "prove the first and last record".to_owned())?;
+        Ok(paths.into_iter().zip(response.proofs.into_iter().map(|proof| proof.text)).collect())
     }
 }
 
 /// The first record at or after a time.
 pub(super) async fn first_since(node: &Client, from_ms: u64) -> Result<Option<u64>, Failure> {
     let request = v1::QueryRequest { from_ms, limit: 1, oldest_first: true, ..Default::default() };
-    let doing = || "find the records of the period".to_owned();
-    let mut records = node.audit().query(request).await.doing(doing)?;
-    Ok(records.next().await.transpose().doing(doing)?.map(|record| record.seq))
+    let action = || "find the records of the period".to_owned();
+    let mut records = node.audit().query(request).await.context(action)?;
+    Ok(records.next().await.transpose().context(action)?.map(|record| record.seq))
 }
 
 /// The records of one node.
-pub(super) async fn export(
+pub(super) async fn stream_records(
     node: &Client,
     from_seq: u64,
     to_seq: u64,
 ) -> Result<proto_client::Answers<v1::ExportedRecord>, Failure> {
     let request = v1::ExportRequest { from_seq, to_seq };
-    node.audit().export(request).await.doing(|| "read the journal".to_owned())
+    node.audit().export(request).await.context(|| "read the journal".to_owned())
 }
 
 /// The link of a record as it came.
-pub(super) fn link_of(record: &v1::ExportedRecord) -> Result<Link, Failure> {
+pub(super) fn parse_link(record: &v1::ExportedRecord) -> Result<Link, Failure> {
     let why = || format!("record {} has a malformed chain hash", record.seq);
     record.chain.as_ref().try_into().map_err(|_| Failure::new(Exit::Integrity, "cannot use the journal", why()))
 }
@@ -188,9 +192,9 @@ async fn link_before(node: &Client, head: &Head, first: u64) -> Result<Option<Li
     if first <= head.message.first_seq {
         return Ok(None);
     }
-    let mut before = export(node, first - 1, first - 1).await?;
+    let mut before = stream_records(node, first - 1, first - 1).await?;
     match before.next().await {
-        Some(record) => link_of(&record.doing(|| "read the preceding record".to_owned())?).map(Some),
+        Some(record) => parse_link(&record.context(|| "read the preceding record".to_owned())?).map(Some),
         None => Ok(None),
     }
 }

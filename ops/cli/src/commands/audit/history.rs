@@ -14,7 +14,7 @@ use proto_proof::{
     merkle::{Frontier, Hash, leaf_hash},
 };
 
-use super::evidence::{self, Proven};
+use super::evidence::{self, VerifiedClaim};
 
 /// A Merkle tree: its cluster and first record. It can continue across epochs.
 pub(super) type Tree = ([u8; 16], u64);
@@ -43,8 +43,13 @@ impl History {
     }
 
     /// Verifies a proof, adds it, and returns its newest checkpoint.
-    pub(super) fn add_proof(&mut self, file: &Path, text: &str, keys: Option<&KeyFile>) -> Result<(TreeHead, Proven), String> {
-        let proven = evidence::proof(text, keys)?;
+    pub(super) fn add_proof(
+        &mut self,
+        file: &Path,
+        text: &str,
+        keys: Option<&KeyFile>,
+    ) -> Result<(TreeHead, VerifiedClaim), String> {
+        let proven = evidence::verify_proof(text, keys)?;
         let (shorter, root, head) = match Proof::parse(text).map_err(|why| why.0)? {
             Proof::Consistency(proof) => (prefix(&proof.old.head), proof.old.head.root, proof.new.head),
             Proof::Inclusion(proof) => {
@@ -67,8 +72,8 @@ impl History {
     }
 
     fn add_root(&mut self, file: &Path, prefix: Prefix, root: Hash) {
-        let (known, source) = self.roots.entry(prefix).or_insert_with(|| (root, file.to_owned()));
-        if *known != root && self.contradiction.is_none() {
+        let (existing, source) = self.roots.entry(prefix).or_insert_with(|| (root, file.to_owned()));
+        if *existing != root && self.contradiction.is_none() {
             let (other, last) = (source.display(), prefix.1);
             let why = format!(
                 "it contradicts {other}: their records up to {last} differ, so the log was rewritten, rolled back or restored"
@@ -87,22 +92,22 @@ impl History {
     }
 
     /// The tree before a record, if it is known.
-    pub(super) fn before(&self, record: Prefix) -> Option<Frontier> {
+    pub(super) fn frontier_before(&self, record: Prefix) -> Option<Frontier> {
         let ((_, first), seq) = record;
         if seq == first { Some(Frontier::default()) } else { self.frontiers.get(&record).cloned() }
     }
 
     pub(super) fn are_linked(&self, prefixes: impl IntoIterator<Item = Prefix>) -> bool {
-        let common = prefixes.into_iter().map(|prefix| self.extending(prefix)).reduce(|one, other| &one & &other);
+        let common = prefixes.into_iter().map(|prefix| self.all_extensions(prefix)).reduce(|left, right| &left & &right);
         common.is_none_or(|common| !common.is_empty())
     }
 
     /// The prefix and all that are shown to extend it.
-    fn extending(&self, prefix: Prefix) -> BTreeSet<Prefix> {
-        let (mut found, mut next) = (BTreeSet::new(), vec![prefix]);
-        while let Some(prefix) = next.pop() {
+    fn all_extensions(&self, prefix: Prefix) -> BTreeSet<Prefix> {
+        let (mut found, mut pending) = (BTreeSet::new(), vec![prefix]);
+        while let Some(prefix) = pending.pop() {
             if found.insert(prefix) {
-                next.extend(self.extensions.get(&prefix).into_iter().flatten());
+                pending.extend(self.extensions.get(&prefix).into_iter().flatten());
             }
         }
         found

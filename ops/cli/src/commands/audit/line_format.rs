@@ -5,11 +5,11 @@ use std::io::{self, BufWriter, Write};
 use proto_client::v1;
 use serde_json::Value;
 
-use super::{records::document, search};
+use super::{records::to_json, search};
 use crate::{
     advice::environments,
     exit::Failure,
-    output::{coverage, mask::harmless, spreadsheet::text_cell},
+    output::{coverage, mask::sanitize, spreadsheet::text_cell},
     settings::Session,
 };
 
@@ -48,9 +48,9 @@ pub(super) async fn print(
     request: v1::QueryRequest,
     format: LineFormat,
     with_detail: bool,
-    chosen_limit: Option<u32>,
+    explicit_limit: Option<u32>,
 ) -> Result<(), Failure> {
-    if !session.out.is_open() {
+    if !session.out.is_default_format() {
         return Err(Failure::usage("cannot use both --format and -o", "each of them chooses the output format", "omit -o"));
     }
     let columns: Vec<&str> = COLUMNS.into_iter().chain(with_detail.then_some("detail")).collect();
@@ -62,7 +62,7 @@ pub(super) async fn print(
         count += 1;
         has_success |= search::is_success(&record);
         out.write_all(&std::mem::take(&mut header))?;
-        let mut document = document(&record, with_detail);
+        let mut document = to_json(&record, with_detail);
         (document["epoch"], document["program"]) = (record.epoch.into(), record.program.into());
         match format {
             LineFormat::Jsonl => writeln!(out, "{document}")?,
@@ -70,20 +70,20 @@ pub(super) async fn print(
         }
         Ok(())
     };
-    let covered = search::each(session, request.clone(), print).await?;
+    let coverage = search::for_each(session, request.clone(), print).await?;
     if !has_success {
         environments::warn_if_missing(session, &request.environment).await;
     }
     out.write_all(&header)?;
     out.flush()?;
-    coverage::note_search(&session.out, covered.as_ref(), count, chosen_limit);
+    coverage::note_search(&session.out, coverage.as_ref(), count, explicit_limit);
     Ok(())
 }
 
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => text_cell(&harmless(text)).into_owned(),
+        Value::String(text) => text_cell(&sanitize(text)).into_owned(),
         other => other.to_string(),
     }
 }

@@ -15,12 +15,12 @@ use crate::{
 pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Result<(String, String), Failure> {
     resolver::check_text(text)?;
     if let Some((name, path)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) {
-        let known = resolver::environments(&session.client().await?).await?;
-        if known.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
+        let existing = resolver::environments(&session.client().await?).await?;
+        if existing.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
             return Ok((name.to_owned(), resolver::full_path(session, path, Purpose::Lookup)?));
         }
         // Not refused: the audit log also covers paths that no longer exist.
-        if resolver::near_miss(name, &known).is_some() {
+        if resolver::suggest_environment(name, &existing).is_some() {
             environments::warn_if_missing(session, name).await;
         }
     }
@@ -42,6 +42,6 @@ async fn was_deleted(session: &Session, name: &str, from_ms: u64) -> bool {
         Ok(())
     };
     // Older servers do not know the operation.
-    let _ = search::each(session, request, visit).await;
+    let _ = search::for_each(session, request, visit).await;
     is_found
 }

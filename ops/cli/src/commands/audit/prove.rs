@@ -8,11 +8,11 @@ use proto_proof::{Checkpoint, Proof};
 use tonic::Code;
 
 use super::{
-    checkpoint::{deliver, once_signed, wait_for_new},
+    checkpoint::{retry_until_signed, wait_for_new, write_or_print},
     evidence::{self, read_text},
 };
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
 };
 
@@ -49,32 +49,32 @@ impl Prove {
         let proofs = client.proofs();
         let text = if let Some(old) = &old {
             let request = v1::ProveConsistencyRequest { old_checkpoint: old.to_string(), new_checkpoint: checkpoint };
-            let answer = match proofs.prove_consistency(request.clone()).await {
+            let response = match proofs.prove_consistency(request.clone()).await {
                 Err(error) if error.code == Code::Aborted && new.is_none() => {
-                    let new_checkpoint = wait_for_new(session, &client).await.doing(|| "sign a checkpoint".to_owned())?.text;
+                    let new_checkpoint = wait_for_new(session, &client).await.context(|| "sign a checkpoint".to_owned())?.text;
                     proofs.prove_consistency(v1::ProveConsistencyRequest { new_checkpoint, ..request }).await
                 }
-                answer => answer,
+                response => response,
             };
-            answer.doing(|| "prove that the checkpoints are consistent".to_owned())?.text
+            response.context(|| "prove that the checkpoints are consistent".to_owned())?.text
         } else {
             let request = v1::ProveRequest { records: self.record.into_iter().collect(), checkpoint };
-            let answer = once_signed(session, || proofs.prove(request.clone())).await;
-            answer.doing(|| "prove the record".to_owned())?.proofs.pop().unwrap_or_default().text
+            let response = retry_until_signed(session, || proofs.prove(request.clone())).await;
+            response.context(|| "prove the record".to_owned())?.proofs.pop().unwrap_or_default().text
         };
-        let unsound = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
-        let mut proven = evidence::proof(&text, None).map_err(unsound)?;
-        if !is_requested(&text, self.record, old.as_ref(), new.as_ref()) {
+        let invalid = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
+        let mut proven = evidence::verify_proof(&text, None).map_err(invalid)?;
+        if !matches_request(&text, self.record, old.as_ref(), new.as_ref()) {
             let why = "it is about another record or checkpoint than the one that was given";
             return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why));
         }
         proven.document["text"] = text.as_str().into();
-        deliver(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
+        write_or_print(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
     }
 }
 
 /// A cluster that has rewritten its log could answer with a valid proof about other checkpoints. The proof must have been verified.
-fn is_requested(text: &str, record: Option<u64>, old: Option<&Checkpoint>, new: Option<&Checkpoint>) -> bool {
+fn matches_request(text: &str, record: Option<u64>, old: Option<&Checkpoint>, new: Option<&Checkpoint>) -> bool {
     match Proof::parse(text) {
         Ok(Proof::Inclusion(proof)) => {
             let head = proof.checkpoint.head;
@@ -88,7 +88,8 @@ fn is_requested(text: &str, record: Option<u64>, old: Option<&Checkpoint>, new: 
 }
 
 fn read_checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
-    let parsed = read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| evidence::unparsable(&text, &why)));
+    let parsed =
+        read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| evidence::explain_parse_error(&text, &why)));
     let unusable =
         |why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit checkpoint`");
     parsed.map_err(unusable)

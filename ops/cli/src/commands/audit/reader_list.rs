@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    evidence::{Proven, moment_ms},
+    evidence::{VerifiedClaim, parse_time_ms},
     signed_bundle::SignedBundle,
 };
 use crate::output::time;
@@ -18,14 +18,14 @@ use crate::output::time;
 /// The numbers of `secret.read` and `secret.forward`.
 const DISCLOSURES: [u16; 2] = [12, 710];
 /// The number of `change.seen`, whose subject is the reader.
-const SEEN: u16 = 993;
+const CHANGE_SEEN: u16 = 993;
 /// The number of `secret.move`.
 const MOVE: u16 = 22;
 /// The numbers of `cluster.restored` and `cluster.recovered`.
 pub(super) const RESTORES: [u16; 2] = [238, 239];
 
 #[derive(Deserialize)]
-struct Saved {
+struct SavedOutput {
     environment: String,
     path: String,
     secret_id: u64,
@@ -45,14 +45,14 @@ struct Reader {
 /// The reads of one version by one principal.
 #[derive(Default)]
 struct Reads {
-    stated: u64,
-    stated_last_ms: u64,
+    claimed: u64,
+    claimed_last_ms: u64,
     found: u64,
     found_last_ms: u64,
 }
 
 pub(super) struct ReaderList {
-    saved: Saved,
+    saved: SavedOutput,
     from_ms: u64,
     /// The records that the server counted, and the time of the last one.
     records: RangeInclusive<u64>,
@@ -66,20 +66,21 @@ pub(super) struct ReaderList {
 
 impl ReaderList {
     pub(super) fn parse(text: &str) -> Result<ReaderList, String> {
-        let saved: Saved = serde_json::from_str(text)
+        let saved: SavedOutput = serde_json::from_str(text)
             .map_err(|error| format!("it is not the output of `holdfast secret readers -o json`: {error}"))?;
         if saved.last_seq == 0 {
             return Err("it does not state which records it covers: the server's release is too old".to_owned());
         }
-        let from_ms = moment_ms(&saved.coverage["from"]).unwrap_or(0);
+        let from_ms = parse_time_ms(&saved.coverage["from"]).unwrap_or(0);
         let gaps = saved.coverage["gaps"].as_array().filter(|_| saved.coverage["complete"] != true).into_iter().flatten();
         let starts =
             gaps.filter(|gap| gap["kind"] == "archived" || gap["kind"] == "missing").filter_map(|gap| gap["seq"].as_u64());
         let records = starts.max().unwrap_or(1)..=saved.last_seq;
         let mut reads = BTreeMap::new();
         for reader in &saved.readers {
-            let stated = Reads { stated: reader.count, stated_last_ms: moment_ms(&reader.last).unwrap_or(0), ..Reads::default() };
-            if reader.count == 0 || reads.insert((reader.principal.clone(), reader.version), stated).is_some() {
+            let claimed =
+                Reads { claimed: reader.count, claimed_last_ms: parse_time_ms(&reader.last).unwrap_or(0), ..Reads::default() };
+            if reader.count == 0 || reads.insert((reader.principal.clone(), reader.version), claimed).is_some() {
                 return Err(format!("it lists {} twice, or without a read", reader.principal));
             }
         }
@@ -100,7 +101,7 @@ impl ReaderList {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
             (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
             self.last_path = Some(leaf.subject.to_owned());
-        } else if leaf.operation == SEEN && leaf.secret == self.saved.secret_id {
+        } else if leaf.operation == CHANGE_SEEN && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.subject.to_owned(), leaf.version)).or_default();
             (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
         } else if is_read && leaf.subject == self.saved.path {
@@ -126,9 +127,10 @@ impl ReaderList {
         }
     }
 
-    pub(super) fn finish(self, bundle: &SignedBundle) -> Result<Proven, String> {
+    pub(super) fn finish(self, bundle: &SignedBundle) -> Result<VerifiedClaim, String> {
         bundle.require_period(&(self.from_ms..u64::MAX), self.records.clone())?;
-        for ((principal, version), Reads { stated, stated_last_ms, found, found_last_ms }) in self.reads {
+        for ((principal, version), Reads { claimed: stated, claimed_last_ms: stated_last_ms, found, found_last_ms }) in self.reads
+        {
             if stated != found {
                 return Err(format!("it lists {stated} reads of v{version} by {principal}, but the export has {found}"));
             }
@@ -136,15 +138,15 @@ impl ReaderList {
                 return Err(format!("the export has another time for the last read of v{version} by {principal}"));
             }
         }
-        let Saved { environment, path, readers, coverage, .. } = self.saved;
+        let SavedOutput { environment, path, readers, coverage, .. } = self.saved;
         if let Some(other) = self.last_path.filter(|found| *found != path) {
             return Err(format!("it names {path}, but its secret is at {other} in the export"));
         }
-        if moment_ms(&coverage["to"]) > Some(self.to_ms) {
+        if parse_time_ms(&coverage["to"]) > Some(self.to_ms) {
             return Err(format!("its period ends after record {}, the last one that it counts", self.records.end()));
         }
         let is_complete = coverage["complete"] == true;
-        let limit = match (self.gap, is_complete) {
+        let caveat = match (self.gap, is_complete) {
             (Some(gap), true) => return Err(format!("it claims to be complete, but {gap}")),
             (Some(gap), false) => format!("; it is incomplete: {gap}"),
             (None, false) => format!("; it states that it is incomplete, and counts from record {} on", self.records.start()),
@@ -152,8 +154,8 @@ impl ReaderList {
         };
         let (from, to) = (time::utc(self.from_ms), time::utc(self.to_ms).unwrap_or_default());
         let start = from.as_deref().unwrap_or("the first record");
-        let claim = format!("its readers of {environment}:{path} are those in the export from {start} to {to}{limit}");
+        let claim = format!("its readers of {environment}:{path} are those in the export from {start} to {to}{caveat}");
         let document = json!({ "kind": "readers", "readers": readers.len(), "from": from, "to": to, "complete": is_complete });
-        Ok(Proven { claim, document })
+        Ok(VerifiedClaim { claim, document })
     }
 }

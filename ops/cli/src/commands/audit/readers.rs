@@ -7,17 +7,17 @@ use serde_json::json;
 use super::location;
 use crate::{
     advice::environments,
-    commands::{folder, located},
-    exit::{Doing, Failure},
+    commands::{folder, resolve_existing},
+    exit::{ErrorContext, Failure},
     output::{coverage, display_names, table, time},
     settings::Session,
 };
 
 /// From when on records count.
 #[derive(Args)]
-struct Since {
+struct SinceArg {
     /// Start of the time range: 7d (ago), 2026-11-22, or RFC 3339 (default: all records).
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     since: Option<u64>,
 }
 
@@ -30,15 +30,15 @@ pub(crate) struct Readers {
     /// Path of the secret.
     path: String,
     #[command(flatten)]
-    since: Since,
+    since: SinceArg,
 }
 
 impl Readers {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
         let request = v1::ReadersRequest { environment, path, from_ms: self.since.since.unwrap_or(0) };
-        let answer = client.audit().readers(request.clone()).await.doing(|| format!("list who has read {}", self.path))?;
+        let response = client.audit().readers(request.clone()).await.context(|| format!("list who has read {}", self.path))?;
         let reader = |reader: &v1::SecretReader| {
             let last = time::utc(reader.last_at_ms);
             let document =
@@ -53,16 +53,16 @@ impl Readers {
         let document = json!({
             "environment": request.environment,
             "path": request.path,
-            "last_seq": answer.last_seq,
-            "secret_id": answer.secret_id,
-            "newest_version": answer.newest_version,
-            "readers": answer.readers.iter().map(reader).collect::<Vec<_>>(),
-            "refused": answer.refused.iter().map(refused).collect::<Vec<_>>(),
-            "counted_from": time::utc(answer.counted_from_ms),
-            "coverage": coverage::document(answer.coverage.as_ref()),
+            "last_seq": response.last_seq,
+            "secret_id": response.secret_id,
+            "newest_version": response.newest_version,
+            "readers": response.readers.iter().map(reader).collect::<Vec<_>>(),
+            "refused": response.refused.iter().map(refused).collect::<Vec<_>>(),
+            "counted_from": time::utc(response.counted_from_ms),
+            "coverage": coverage::to_json(response.coverage.as_ref()),
         });
         session.out.show(&document, |out| {
-            let read = answer.readers.iter().map(|reader| {
+            let read = response.readers.iter().map(|reader| {
                 (
                     display_names::label(&reader.principal, &reader.display_name),
                     format!("v{}", reader.version),
@@ -70,7 +70,7 @@ impl Readers {
                     reader.last_at_ms,
                 )
             });
-            let refused = answer.refused.iter().map(|refused| {
+            let refused = response.refused.iter().map(|refused| {
                 (
                     display_names::label(&refused.principal, &refused.display_name),
                     "refused".to_owned(),
@@ -81,8 +81,8 @@ impl Readers {
             let row = |(who, what, count, last): (String, String, u64, u64)| [who, what, count.to_string(), time::local(last)];
             table::rows(out, &["WHO", "READ", "TIMES", "LAST"], read.chain(refused).map(row))
         })?;
-        coverage::note(&session.out, answer.coverage.as_ref());
-        if answer.readers.is_empty() && coverage::is_complete(answer.coverage.as_ref()) {
+        coverage::note(&session.out, response.coverage.as_ref());
+        if response.readers.is_empty() && coverage::is_complete(response.coverage.as_ref()) {
             session.out.note(&format!("nobody has read {} in that time", self.path));
         }
         Ok(())
@@ -99,15 +99,15 @@ pub(crate) struct Seen {
     /// A person, by user name, email address or full name, or a principal such as machine/ci.
     principal: String,
     #[command(flatten)]
-    since: Since,
+    since: SinceArg,
 }
 
 impl Seen {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::SeenRequest { principal: self.principal.clone(), from_ms: self.since.since.unwrap_or(0) };
-        let answer = session.client().await?.audit().seen(request).await;
-        let v1::SeenResponse { secrets, counted_from_ms, coverage: covered, principals, display_names } =
-            answer.doing(|| format!("list what {} has read", self.principal))?;
+        let response = session.client().await?.audit().seen(request).await;
+        let v1::SeenResponse { secrets, counted_from_ms, coverage, principals, display_names } =
+            response.context(|| format!("list what {} has read", self.principal))?;
         let document = |seen: &v1::SeenSecret| {
             json!({
                 "environment": seen.environment,
@@ -120,22 +120,23 @@ impl Seen {
             })
         };
         let documents: Vec<_> = secrets.iter().map(document).collect();
-        let (counted_from, stated) = (time::utc(counted_from_ms), coverage::document(covered.as_ref()));
-        let whole = json!({ "secrets": documents, "principals": principals, "counted_from": counted_from, "coverage": stated });
-        session.out.show(&display_names::with_names(whole, &display_names), |out| {
+        let (counted_from, coverage_json) = (time::utc(counted_from_ms), coverage::to_json(coverage.as_ref()));
+        let body =
+            json!({ "secrets": documents, "principals": principals, "counted_from": counted_from, "coverage": coverage_json });
+        session.out.show(&display_names::with_names(body, &display_names), |out| {
             let has_other_login = secrets.iter().any(|seen| !seen.principal.is_empty() && seen.principal != self.principal);
             let titles = &["ENVIRONMENT", "PATH", "VERSION", "TIMES", "LAST", "READ AS"][..if has_other_login { 6 } else { 5 }];
             let row = |seen: &v1::SeenSecret| {
                 let (version, last) = (format!("v{}", seen.version), time::local(seen.last_at_ms));
-                let login = display_names::one(&display_names, &seen.principal);
+                let login = display_names::lookup(&display_names, &seen.principal);
                 [seen.environment.clone(), seen.path.clone(), version, seen.count.to_string(), last, login]
                     .into_iter()
                     .take(titles.len())
             };
             table::rows(out, titles, secrets.iter().map(row))
         })?;
-        coverage::note(&session.out, covered.as_ref());
-        if secrets.is_empty() && coverage::is_complete(covered.as_ref()) {
+        coverage::note(&session.out, coverage.as_ref());
+        if secrets.is_empty() && coverage::is_complete(coverage.as_ref()) {
             session.out.note(&format!("{} has read no secret in that time", self.principal));
         }
         Ok(())
@@ -152,31 +153,28 @@ pub(crate) struct Totals {
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
     #[command(flatten)]
-    since: Since,
+    since: SinceArg,
 }
 
 impl Totals {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, named) = location::resolve(session, &self.prefix, self.since.since.unwrap_or(0)).await?;
-        let request = v1::TotalsRequest {
-            environment: environment.clone(),
-            prefix: folder(&named),
-            from_ms: self.since.since.unwrap_or(0),
-        };
-        let answer = client.audit().totals(request).await.doing(|| "count requests".to_owned())?;
+        let (environment, path) = location::resolve(session, &self.prefix, self.since.since.unwrap_or(0)).await?;
+        let request =
+            v1::TotalsRequest { environment: environment.clone(), prefix: folder(&path), from_ms: self.since.since.unwrap_or(0) };
+        let response = client.audit().totals(request).await.context(|| "count requests".to_owned())?;
         environments::warn_if_missing(session, &environment).await;
-        let v1::TotalsResponse { secrets, counted_from_ms, coverage: covered } = answer;
+        let v1::TotalsResponse { secrets, counted_from_ms, coverage } = response;
         let document = |total: &v1::SecretTotals| json!({ "path": total.path, "read": total.read, "changed": total.changed, "refused": total.refused });
         let documents: Vec<_> = secrets.iter().map(document).collect();
-        let (counted_from, stated) = (time::utc(counted_from_ms), coverage::document(covered.as_ref()));
-        session.out.show(&json!({ "secrets": documents, "counted_from": counted_from, "coverage": stated }), |out| {
+        let (counted_from, coverage_json) = (time::utc(counted_from_ms), coverage::to_json(coverage.as_ref()));
+        session.out.show(&json!({ "secrets": documents, "counted_from": counted_from, "coverage": coverage_json }), |out| {
             let row = |total: &v1::SecretTotals| {
                 [total.path.clone(), total.read.to_string(), total.changed.to_string(), total.refused.to_string()]
             };
             table::rows(out, &["PATH", "READ", "CHANGED", "REFUSED"], secrets.iter().map(row))
         })?;
-        coverage::note(&session.out, covered.as_ref());
+        coverage::note(&session.out, coverage.as_ref());
         Ok(())
     }
 }

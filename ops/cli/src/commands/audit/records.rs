@@ -11,12 +11,12 @@ use crate::{
     accessor,
     advice::environments,
     dev_session::offline_at_ms,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     journal::{hex, unhex},
-    numbers::with_version,
-    output::{coverage, display_names, mask::harmless, table, time},
+    numbers::split_version,
+    output::{coverage, display_names, mask::sanitize, table, time},
     settings::Session,
-    stream_resume::{resume, until_broken},
+    stream_resume::{read_until_closed, resume},
 };
 
 /// Shows the newest records.
@@ -42,7 +42,7 @@ pub(crate) struct Tail {
 }
 
 /// Records that are asked for again after a break, for nodes of a release that does not go on at a given one.
-const OVERLAP: u32 = 1000;
+const RESUME_OVERLAP: u32 = 1000;
 
 impl Tail {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
@@ -54,7 +54,7 @@ impl Tail {
         }
         let request = v1::TailRequest { last: self.last, from_seq: self.from_seq.unwrap_or(0) };
         let client = session.client().await?;
-        let mut records = client.audit().tail(request).await.doing(|| "follow the journal".to_owned())?;
+        let mut records = client.audit().tail(request).await.context(|| "follow the journal".to_owned())?;
         let mut next = self.from_seq.unwrap_or(0);
         loop {
             let show_new = |record: v1::AuditRecord| {
@@ -62,16 +62,17 @@ impl Tail {
                     return Ok(());
                 }
                 next = record.seq + 1;
-                session.out.show_item(&document(&record, self.detail), &row(&record).map(|cell| harmless(&cell)).join("  "))
+                session.out.show_item(&to_json(&record, self.detail), &row(&record).map(|cell| sanitize(&cell)).join("  "))
             };
-            let broke = until_broken(&mut records, "continue following the journal", show_new).await?;
-            session.out.note(&format!("continuing at record {next} on another node: {broke}"));
+            let cause = read_until_closed(&mut records, "continue following the journal", show_new).await?;
+            session.out.note(&format!("continuing at record {next} on another node: {cause}"));
             // 0 stands for the newest records.
             let (mut after, step) = (next.saturating_sub(1), next.min(1));
-            let again = async |after: u64| client.audit().tail(v1::TailRequest { last: OVERLAP, from_seq: after + step }).await;
-            let opened = resume(records.timeline(), &mut after, &session.out, again).await;
+            let reopen =
+                async |after: u64| client.audit().tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step }).await;
+            let opened = resume(records.timeline(), &mut after, &session.out, reopen).await;
             next = after + step;
-            records = opened.doing(|| format!("continue following the journal at record {next}"))?;
+            records = opened.context(|| format!("continue following the journal at record {next}"))?;
         }
     }
 }
@@ -98,10 +99,10 @@ pub(crate) struct Query {
     #[arg(long, default_value = "", hide_default_value = true, value_parser = ["", "done", "denied", "refused", "violation"], hide_possible_values = true)]
     outcome: String,
     /// Start of the time range: 2h (ago), 2026-11-22, or RFC 3339.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     since: Option<u64>,
     /// End of the time range.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     until: Option<u64>,
     /// First record to search.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
@@ -136,7 +137,7 @@ pub(crate) struct Query {
 }
 
 /// The commands for secrets by the names that the journal has for them.
-fn operation(text: String) -> String {
+fn normalize_operation(text: String) -> String {
     match text.as_str() {
         "get" | "read" => "secret.read".to_owned(),
         "put" => "secret.put".to_owned(),
@@ -147,22 +148,22 @@ fn operation(text: String) -> String {
 }
 
 /// What else may be meant by a subject: the path without the version that tables show, or without a `/` before it, and what is below it.
-fn also_meant(subject: &str) -> Vec<String> {
+fn alternative_subjects(subject: &str) -> Vec<String> {
     let bare = subject.trim_start_matches('/');
-    let path = with_version(bare).map_or(bare, |(path, _)| path);
-    let below = if path.ends_with(['/', '*']) { path.to_owned() } else { format!("{path}/") };
-    let mut meant = vec![path.to_owned(), below];
-    meant.dedup();
-    meant.retain(|other| other != subject && !path.is_empty());
-    meant
+    let path = split_version(bare).map_or(bare, |(path, _)| path);
+    let prefix = if path.ends_with(['/', '*']) { path.to_owned() } else { format!("{path}/") };
+    let mut subjects = vec![path.to_owned(), prefix];
+    subjects.dedup();
+    subjects.retain(|other| other != subject && !path.is_empty());
+    subjects
 }
 
 /// Whether a record is about something that there is: not a question to the journal, nor what was refused because nothing is there.
-fn is_answer(record: &v1::AuditRecord) -> bool {
+fn is_relevant(record: &v1::AuditRecord) -> bool {
     record.outcome != "refused" && !record.operation.starts_with("audit.")
 }
 
-fn request_id(text: &str) -> Result<uuid::Uuid, String> {
+fn parse_request_id(text: &str) -> Result<uuid::Uuid, String> {
     text.parse().map_err(|_| "write the request id as error messages show it: 32 hexadecimal digits with dashes".to_owned())
 }
 
@@ -170,16 +171,16 @@ impl Query {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let accessor = match self.accessor.as_str() {
             "" => String::new(),
-            text => accessor::of_token(&session.client().await?, text).await?,
+            text => accessor::resolve_token(&session.client().await?, text).await?,
         };
-        let (environment, subject) = place(session, self.subject, self.since.unwrap_or(0)).await?;
+        let (environment, subject) = resolve_subject(session, self.subject, self.since.unwrap_or(0)).await?;
         let request = v1::QueryRequest {
             accessor,
             secret_id: self.secret_id,
             actor: self.actor,
             environment,
             subject,
-            operation: operation(self.operation),
+            operation: normalize_operation(self.operation),
             outcome: self.outcome,
             from_ms: self.since.unwrap_or(0),
             to_ms: self.until.unwrap_or(0),
@@ -193,44 +194,44 @@ impl Query {
         if let Some(format) = self.format {
             return line_format::print(session, request, format, self.detail, self.limit).await;
         }
-        let (records, covered) = found(session, &request).await?;
+        let (records, coverage) = query_with_fallback(session, &request).await?;
         if !records.iter().any(search::is_success) {
             environments::warn_if_missing(session, &request.environment).await;
         }
-        if records.is_empty() && coverage::is_complete(covered.as_ref()) {
+        if records.is_empty() && coverage::is_complete(coverage.as_ref()) {
             session.out.note("no record matches all filters, including the environment");
         }
-        show(session, json!({ "coverage": coverage::document(covered.as_ref()) }), &records, self.detail)?;
-        coverage::note_search(&session.out, covered.as_ref(), records.len(), self.limit);
+        show(session, json!({ "coverage": coverage::to_json(coverage.as_ref()) }), &records, self.detail)?;
+        coverage::note_search(&session.out, coverage.as_ref(), records.len(), self.limit);
         Ok(())
     }
 }
 
 const LIMIT_DEFAULT: u32 = 1_000;
 
-type Found = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
+type SearchResult = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
 
 /// Environment and subject to search for. The subject may name both, as refusals and alerts do: `production:db/password`. Without an
 /// environment the search covers all of them.
-async fn place(session: &Session, subject: String, from_ms: u64) -> Result<(String, String), Failure> {
+async fn resolve_subject(session: &Session, subject: String, from_ms: u64) -> Result<(String, String), Failure> {
     // A checkout must not hide the records of other environments.
     let environment = session.without_project().environment().unwrap_or_default();
     if !subject.contains(':') {
         return Ok((environment, subject));
     }
-    let named = location::resolve(session, &subject, from_ms).await;
-    Ok(named.unwrap_or((environment, subject)))
+    let resolved = location::resolve(session, &subject, from_ms).await;
+    Ok(resolved.unwrap_or((environment, subject)))
 }
 
 /// The records that fit; where none is about the subject as it was written, those of what else it may mean, too.
-async fn found(session: &Session, request: &v1::QueryRequest) -> Result<Found, Failure> {
-    let (mut records, mut covered) = query(session, request.clone()).await?;
-    for subject in also_meant(&request.subject) {
-        if records.iter().any(is_answer) {
+async fn query_with_fallback(session: &Session, request: &v1::QueryRequest) -> Result<SearchResult, Failure> {
+    let (mut records, mut coverage) = query(session, request.clone()).await?;
+    for subject in alternative_subjects(&request.subject) {
+        if records.iter().any(is_relevant) {
             break;
         }
-        let (more, also_covered) = query(session, v1::QueryRequest { subject: subject.clone(), ..request.clone() }).await?;
-        if more.iter().any(is_answer) {
+        let (more, more_coverage) = query(session, v1::QueryRequest { subject: subject.clone(), ..request.clone() }).await?;
+        if more.iter().any(is_relevant) {
             session
                 .out
                 .note(&format!("no record is about {} itself, so the records of {subject} are shown too", request.subject));
@@ -240,15 +241,15 @@ async fn found(session: &Session, request: &v1::QueryRequest) -> Result<Found, F
                 records.reverse();
             }
             let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
-            covered = covered.zip(also_covered).map(|(first, second)| merged(first, second, records.get(limit)));
+            coverage = coverage.zip(more_coverage).map(|(first, second)| merge_coverage(first, second, records.get(limit)));
             records.truncate(limit);
         }
     }
-    Ok((records, covered))
+    Ok((records, coverage))
 }
 
 /// The coverage of two searches whose records are shown together, up to the record `omitted`.
-fn merged(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Option<&v1::AuditRecord>) -> v1::Coverage {
+fn merge_coverage(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Option<&v1::AuditRecord>) -> v1::Coverage {
     second.gaps.retain(|gap| !first.gaps.contains(gap));
     first.gaps.extend(second.gaps);
     if let Some(&v1::AuditRecord { seq, .. }) = omitted {
@@ -259,20 +260,20 @@ fn merged(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Option<&v1
     v1::Coverage { complete: first.gaps.is_empty(), ..first }
 }
 
-async fn query(session: &Session, request: v1::QueryRequest) -> Result<Found, Failure> {
+async fn query(session: &Session, request: v1::QueryRequest) -> Result<SearchResult, Failure> {
     let mut records = Vec::new();
     let collect = |record| {
         records.push(record);
         Ok(())
     };
-    let covered = search::each(session, request, collect).await?;
-    Ok((records, covered))
+    let coverage = search::for_each(session, request, collect).await?;
+    Ok((records, coverage))
 }
 
 /// `answer` has the other members of the JSON output.
-fn show(session: &Session, mut answer: Value, records: &[v1::AuditRecord], with_detail: bool) -> Result<(), Failure> {
-    answer["records"] = records.iter().map(|record| document(record, with_detail)).collect();
-    session.out.show(&answer, |out| {
+fn show(session: &Session, mut body: Value, records: &[v1::AuditRecord], with_detail: bool) -> Result<(), Failure> {
+    body["records"] = records.iter().map(|record| to_json(record, with_detail)).collect();
+    session.out.show(&body, |out| {
         let titles = [
             "RECORD",
             "TIME",
@@ -319,7 +320,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
     ]
 }
 
-pub(in crate::commands) fn document(record: &v1::AuditRecord, with_detail: bool) -> Value {
+pub(in crate::commands) fn to_json(record: &v1::AuditRecord, with_detail: bool) -> Value {
     let request = unhex::<16>(&hex(&record.request_id)).map(|bytes| uuid::Uuid::from_bytes(bytes).to_string());
     let mut document = json!({
         "seq": record.seq,
@@ -371,10 +372,10 @@ mod tests {
             ("app*", &[]),
             ("", &[]),
         ] {
-            assert_eq!(also_meant(subject), meant, "{subject}");
+            assert_eq!(alternative_subjects(subject), meant, "{subject}");
         }
         for (word, known) in [("get", "secret.read"), ("rm", "secret.delete"), ("policy.put", "policy.put"), ("", "")] {
-            assert_eq!(operation(word.to_owned()), known);
+            assert_eq!(normalize_operation(word.to_owned()), known);
         }
     }
 
@@ -390,7 +391,7 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(row(&record)[6], "db/password@v2");
-        let document = document(&record, false);
+        let document = to_json(&record, false);
         assert_eq!(document["time"], "1970-01-01T00:00:01.000Z");
         assert_eq!(document["request_id"], "01010101-0101-0101-0101-010101010101");
     }

@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 
 use super::{checkpoint, evidence, export};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time,
     settings::Session,
 };
@@ -53,10 +53,10 @@ pub(crate) struct Report {
     #[arg(long, ignore_case = true)]
     framework: Framework,
     /// Start of the period: a date, a time, or a duration before now (default: the first record).
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     since: Option<u64>,
     /// End of the period, exclusive: a date means the midnight at which it begins (default: now).
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     until: Option<u64>,
     /// The folder to create. It must not exist, or be empty.
     #[arg(long, value_name = "DIR")]
@@ -114,7 +114,7 @@ impl Report {
             summary.checks.push(approvals::fetch(&client, period_ms, (counts.oldest, checkpoint.last_seq)).await?);
         }
         let end_ms = if to_ms < checkpoint.signed_at_ms { to_ms.saturating_sub(1) } else { 0 };
-        let mut stated = cluster_state::fetch(session, &summary, end_ms, &mut names).await?;
+        let mut claims = cluster_state::fetch(session, &summary, end_ms, &mut names).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
         if let Some(until) = self.until {
@@ -122,36 +122,36 @@ impl Report {
             wanted.extend(export::first_since(&client, until).await?.filter(|seq| *seq <= checkpoint.last_seq));
         }
         let records = add_evidence(&client, &mut folder, &wanted, &checkpoint.text).await?;
-        let keys = checkpoint::keys(session, &client).await?;
-        stated["requested"] = json!({ "since": time::utc(from_ms), "until": time::utc(to_ms) });
-        stated["generated_at"] = time::utc(checkpoint.signed_at_ms).into();
-        stated["generator"] = concat!("holdfast ", env!("CARGO_PKG_VERSION")).into();
-        stated["layout_digest"] = templates.layout_digest().into();
-        stated["checkpoint"] = checkpoint::document(&checkpoint);
-        stated["keys_fingerprint"] = keys.fingerprint.into();
+        let keys = checkpoint::fetch_keys(session, &client).await?;
+        claims["requested"] = json!({ "since": time::utc(from_ms), "until": time::utc(to_ms) });
+        claims["generated_at"] = time::utc(checkpoint.signed_at_ms).into();
+        claims["generator"] = concat!("holdfast ", env!("CARGO_PKG_VERSION")).into();
+        claims["layout_digest"] = templates.layout_digest().into();
+        claims["checkpoint"] = checkpoint::to_json(&checkpoint);
+        claims["keys_fingerprint"] = keys.fingerprint.into();
         let sources =
-            model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, stated: &stated };
+            model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, claims: &claims };
         let mut report = sources.report();
-        report["names"] = cluster_state::names_in(&report, &names);
+        report["names"] = cluster_state::referenced_names(&report, &names);
         folder.add(folder::CHECKPOINT, checkpoint.text.clone());
         folder.add(folder::KEYS, keys.text);
         templates.render(&report)?.into_iter().for_each(|(name, text)| folder.add(name, text));
         folder.add("verify-audit.py", render::VERIFIER.to_owned());
         folder.add(folder::REPORT, format!("{report:#}\n"));
         let digest = folder.add_manifest();
-        let sealed = seal(session, &client, &digest).await?;
-        match link(&client, &checkpoint, &sealed).await? {
-            Some(proof) => folder.add(folder::LINK, proof),
+        let manifest_proof = record_manifest(session, &client, &digest).await?;
+        match prove_consistency(&client, &checkpoint, &manifest_proof).await? {
+            Some(proof) => folder.add(folder::CONSISTENCY_PROOF, proof),
             None => session
                 .out
                 .warn("earlier records were reattached meanwhile, so the proofs are not linked; create the report again"),
         }
-        folder.add(folder::SEAL, sealed);
+        folder.add(folder::MANIFEST_PROOF, manifest_proof);
         folder.write()?;
-        self.conclude(session, &report, &digest)
+        self.print_summary(session, &report, &digest)
     }
 
-    fn conclude(&self, session: &Session, report: &Value, digest: &str) -> Result<(), Failure> {
+    fn print_summary(&self, session: &Session, report: &Value, digest: &str) -> Result<(), Failure> {
         let (totals, page) = (&report["totals"], self.out.join("report.html"));
         if report["period"]["is_incomplete"] == true {
             session.out.warn("the cluster has no records for the beginning of this period; the report says so");
@@ -165,7 +165,7 @@ impl Report {
         let (folder, verdicts) = (self.out.display().to_string(), &report["verdicts"]);
         let document =
             json!({ "folder": folder, "digest": digest, "totals": totals, "verdicts": verdicts, "period": report["period"] });
-        let sentence = format!(
+        let message = format!(
             "wrote {} (records: {}; assertions: {} pass, {} exception, {} not covered); README.txt beside it says how to verify it",
             page.display(),
             totals["records"],
@@ -173,7 +173,7 @@ impl Report {
             verdicts["exception"],
             verdicts["not_covered"]
         );
-        session.out.done(&document, &sentence)
+        session.out.done(&document, &message)
     }
 }
 
@@ -187,9 +187,9 @@ async fn add_evidence(
     let mut records = BTreeMap::new();
     for chunk in wanted.iter().copied().collect::<Vec<_>>().chunks(PROOFS_PER_CALL) {
         let request = v1::ProveRequest { records: chunk.to_vec(), checkpoint: checkpoint.to_owned() };
-        for proof in client.proofs().prove(request).await.doing(|| "prove the evidence".to_owned())?.proofs {
-            let unsound = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
-            let mut record = evidence::proof(&proof.text, None).map_err(unsound)?.document["record"].take();
+        for proof in client.proofs().prove(request).await.context(|| "prove the evidence".to_owned())?.proofs {
+            let invalid = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
+            let mut record = evidence::verify_proof(&proof.text, None).map_err(invalid)?.document["record"].take();
             let name = format!("evidence/{}.tlog-proof", proof.record);
             record["proof"] = name.as_str().into();
             records.insert(proof.record, record);
@@ -200,25 +200,25 @@ async fn add_evidence(
 }
 
 /// Records the digest of the manifest in the journal, and returns the proof of that record.
-async fn seal(session: &Session, client: &Client, digest: &str) -> Result<String, Failure> {
-    let (proofs, doing) = (client.proofs(), || "record the report in the journal".to_owned());
-    let record = proofs.record_report(v1::RecordReportRequest { digest: digest.to_owned() }).await.doing(doing)?.record;
+async fn record_manifest(session: &Session, client: &Client, digest: &str) -> Result<String, Failure> {
+    let (proofs, action) = (client.proofs(), || "record the report in the journal".to_owned());
+    let record = proofs.record_report(v1::RecordReportRequest { digest: digest.to_owned() }).await.context(action)?.record;
     let request = v1::ProveRequest { records: vec![record], checkpoint: String::new() };
-    let mut answer = checkpoint::once_signed(session, || proofs.prove(request.clone())).await.doing(doing)?;
-    Ok(answer.proofs.pop().unwrap_or_default().text)
+    let mut response = checkpoint::retry_until_signed(session, || proofs.prove(request.clone())).await.context(action)?;
+    Ok(response.proofs.pop().unwrap_or_default().text)
 }
 
 /// Proves that the checkpoint in `sealed` extends `old`. There is no such proof if their trees begin at different records.
-async fn link(client: &Client, old: &v1::Checkpoint, sealed: &str) -> Result<Option<String>, Failure> {
-    let Ok(Proof::Inclusion(proof)) = Proof::parse(sealed) else {
+async fn prove_consistency(client: &Client, old: &v1::Checkpoint, manifest_proof: &str) -> Result<Option<String>, Failure> {
+    let Ok(Proof::Inclusion(proof)) = Proof::parse(manifest_proof) else {
         return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", "it is not an inclusion proof"));
     };
     if proof.checkpoint.head.origin.first != old.first_seq {
         return Ok(None);
     }
     let request = v1::ProveConsistencyRequest { old_checkpoint: old.text.clone(), new_checkpoint: proof.checkpoint.to_string() };
-    let answer = client.proofs().prove_consistency(request).await.doing(|| "link the report to its checkpoint".to_owned())?;
-    Ok(Some(answer.text))
+    let response = client.proofs().prove_consistency(request).await.context(|| "link the report to its checkpoint".to_owned())?;
+    Ok(Some(response.text))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use proto_record::leaf::Leaf;
 use serde_json::json;
 
 use super::{
-    evidence::{Checked, Proven, shown, span},
+    evidence::{FileResult, VerifiedClaim, format_range, head_json},
     history::{History, Prefix, Tree, prefix},
 };
 use crate::{
@@ -34,11 +34,11 @@ pub(crate) struct SignedBundle {
     last: Position,
     /// Some record is older than the one before it.
     is_unordered: bool,
-    runs: BTreeMap<Tree, Run>,
+    runs: BTreeMap<Tree, RebuiltTree>,
 }
 
 /// The records that were added to one tree.
-struct Run {
+struct RebuiltTree {
     tree: Frontier,
     first: Position,
     /// The last record at which the root is signed.
@@ -52,7 +52,7 @@ struct Position {
 }
 
 /// Where the export of a period has the proofs of its first and last record.
-pub(super) fn edge_proofs(bundle: &Path) -> [PathBuf; 2] {
+pub(super) fn boundary_proof_paths(bundle: &Path) -> [PathBuf; 2] {
     [".first.tlog-proof", ".last.tlog-proof"].map(|suffix| {
         let mut name = bundle.as_os_str().to_owned();
         name.push(suffix);
@@ -62,81 +62,84 @@ pub(super) fn edge_proofs(bundle: &Path) -> [PathBuf; 2] {
 
 impl SignedBundle {
     /// Shows each record to `visit`, before it is known to be valid.
-    pub(super) fn read(path: &Path, history: &mut History, mut visit: impl FnMut(&Leaf<'_>)) -> Checked<SignedBundle> {
+    pub(super) fn read(path: &Path, history: &mut History, mut visit: impl FnMut(&Leaf<'_>)) -> FileResult<SignedBundle> {
         let failed = |error: std::io::Error| Failure::io(format!("cannot read {}", path.display()), &error);
         let file = BufReader::with_capacity(1 << 20, File::open(path).map_err(failed)?);
-        let (mut read, mut result, trees) = (SignedBundle::default(), Ok(()), history.trees());
+        let (mut signed, mut result, trees) = (SignedBundle::default(), Ok(()), history.trees());
         let verdict = bundle::verify_each(file, Verifier::new, &mut |item| {
             if result.is_ok() {
                 result = Leaf::decode(&item.leaf).map_err(|error| error.to_string()).and_then(|leaf| {
                     visit(&leaf);
                     let position = Position { seq: item.seq, time_ms: leaf.stamp_us / 1000 };
-                    read.is_unordered |= position.time_ms < read.last.time_ms;
-                    (read.records, read.last) = (read.records + 1, position);
-                    trees.iter().try_for_each(|tree| read.add(*tree, &item.leaf, history))
+                    signed.is_unordered |= position.time_ms < signed.last.time_ms;
+                    (signed.records, signed.last) = (signed.records + 1, position);
+                    trees.iter().try_for_each(|tree| signed.add(*tree, &item.leaf, history))
                 });
             }
         });
         Ok(match verdict.map_err(failed)?.findings.first() {
-            Some(finding) => Err(finding.sentence(Unit::Byte)),
-            None => result.map(|()| read),
+            Some(finding) => Err(finding.message(Unit::Byte)),
+            None => result.map(|()| signed),
         })
     }
 
     fn add(&mut self, tree: Tree, leaf: &[u8], history: &mut History) -> Result<(), String> {
-        let here = (tree, self.last.seq);
-        if let Some(before) = history.before(here) {
-            self.runs.entry(tree).or_insert(Run { tree: before, first: self.last, signed: None });
+        let current = (tree, self.last.seq);
+        if let Some(before) = history.frontier_before(current) {
+            self.runs.entry(tree).or_insert(RebuiltTree { tree: before, first: self.last, signed: None });
         }
         let Some(run) = self.runs.get_mut(&tree) else { return Ok(()) };
         run.tree.push(leaf_hash(leaf));
-        let Some((root, file)) = history.root(here) else { return Ok(()) };
+        let Some((root, file)) = history.root(current) else { return Ok(()) };
         if *root != run.tree.root() {
             return Err(format!("its records do not lead to the root hash of the checkpoint in {}", file.display()));
         }
         if let Some(earlier) = run.signed.replace(self.last) {
-            history.add_extension((tree, earlier.seq), here);
+            history.add_extension((tree, earlier.seq), current);
         }
         Ok(())
     }
 
     /// The first and last of the records that are exactly as they were signed.
-    fn signed(&self) -> impl DoubleEndedIterator<Item = (Tree, Position, Position)> {
+    fn signed_ranges(&self) -> impl DoubleEndedIterator<Item = (Tree, Position, Position)> {
         self.runs.iter().filter_map(|(tree, run)| Some((*tree, run.first, run.signed?)))
     }
 
     pub(super) fn end(&self) -> Option<Prefix> {
-        self.signed().next_back().map(|(tree, _, last)| (tree, last.seq))
+        self.signed_ranges().next_back().map(|(tree, _, last)| (tree, last.seq))
     }
 
     /// Says which of its records are signed.
-    pub(super) fn describe(&self) -> Result<Proven, String> {
-        let (_, first, last) = self.signed().next_back().ok_or("no given checkpoint or proof covers its records")?;
+    pub(super) fn describe(&self) -> Result<VerifiedClaim, String> {
+        let (_, first, last) = self.signed_ranges().next_back().ok_or("no given checkpoint or proof covers its records")?;
         let (first, last) = (first.seq, last.seq);
         let uncovered = self.records - (last + 1 - first);
         let rest = if uncovered > 0 { format!("; nothing covers its {uncovered} other records") } else { String::new() };
         let claim = format!("it contains records {first} to {last} exactly as they were signed{rest}");
-        Ok(Proven { claim, document: json!({ "kind": "bundle", "first": first, "last": last, "uncovered_records": uncovered }) })
+        Ok(VerifiedClaim {
+            claim,
+            document: json!({ "kind": "bundle", "first": first, "last": last, "uncovered_records": uncovered }),
+        })
     }
 
     /// Requires all records of a checkpoint that is in the history.
-    pub(super) fn require_checkpoint(&self, head: &TreeHead) -> Result<Proven, String> {
+    pub(super) fn require_checkpoint(&self, head: &TreeHead) -> Result<VerifiedClaim, String> {
         if !self
-            .signed()
+            .signed_ranges()
             .any(|(tree, first, last)| tree == prefix(head).0 && first.seq == head.origin.first && last.seq >= head.last())
         {
             let before = self.last.seq.saturating_sub(self.records).max(head.origin.first - 1);
             return Err(format!(
                 "it has only {} of the checkpoint's {}",
                 self.last.seq.min(head.last()).saturating_sub(before),
-                span(head)
+                format_range(head)
             ));
         }
         let uncovered = self.records - head.size;
         let rest =
             if uncovered > 0 { format!("; the checkpoint does not cover its {uncovered} other records") } else { String::new() };
-        let document = json!({ "kind": "bundle", "checkpoint": shown(head), "uncovered_records": uncovered });
-        Ok(Proven { claim: format!("it contains {} exactly as they were signed{rest}", span(head)), document })
+        let document = json!({ "kind": "bundle", "checkpoint": head_json(head), "uncovered_records": uncovered });
+        Ok(VerifiedClaim { claim: format!("it contains {} exactly as they were signed{rest}", format_range(head)), document })
     }
 
     /// Requires all of `records` that are in a period. Times never decrease, so a signed record on either side shows that none is missing.
@@ -144,7 +147,7 @@ impl SignedBundle {
         if self.is_unordered {
             return Err("the records of the export are not in the order of their times".to_owned());
         }
-        let encloses = self.signed().any(|(_, first, last)| {
+        let encloses = self.signed_ranges().any(|(_, first, last)| {
             (first.seq <= *records.start() || first.time_ms < period_ms.start)
                 && (last.seq >= *records.end() || last.time_ms >= period_ms.end)
         });
@@ -154,8 +157,8 @@ impl SignedBundle {
     }
 
     /// Whether its records from a time on, or from the record `oldest`, are those of a prefix whose root is in the history.
-    pub(super) fn leads_to(&self, end: Prefix, from_ms: u64, oldest: u64) -> bool {
-        self.signed().any(|(tree, first, last)| {
+    pub(super) fn reaches(&self, end: Prefix, from_ms: u64, oldest: u64) -> bool {
+        self.signed_ranges().any(|(tree, first, last)| {
             tree == end.0 && (first.seq <= oldest || first.time_ms < from_ms) && (first.seq..=last.seq).contains(&end.1)
         })
     }

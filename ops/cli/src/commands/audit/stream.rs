@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     settings::Session,
@@ -80,9 +80,9 @@ impl Command {
             Command::List => list(session).await,
             Command::Delete { name } => {
                 let request = v1::DeleteAuditStreamRequest { name: name.clone() };
-                let answer = session.client().await?.audit_streams().delete(request).await;
-                let answer = answer.doing(|| format!("delete the audit stream {name}"))?;
-                session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the audit stream {name}"))
+                let response = session.client().await?.audit_streams().delete(request).await;
+                let response = response.context(|| format!("delete the audit stream {name}"))?;
+                session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the audit stream {name}"))
             }
         }
     }
@@ -96,28 +96,28 @@ impl Put {
             name: self.name.clone(),
             kind: kind.to_owned(),
             address,
-            credential: if self.secret_stdin { input::secret_line("-")?.to_string() } else { String::new() },
-            ca_pem: pem(self.receiver_ca)?,
-            client_certificate: pem(self.client_cert)?,
-            private_key: pem(self.client_key)?,
+            credential: if self.secret_stdin { input::read_secret_line("-")?.to_string() } else { String::new() },
+            ca_pem: read_pem(self.receiver_ca)?,
+            client_certificate: read_pem(self.client_cert)?,
+            private_key: read_pem(self.client_key)?,
             from_seq: self.from_seq.unwrap_or(0),
             description: self.description.unwrap_or_default(),
         };
         let stream = session.client().await?.audit_streams().put(request).await;
-        let stream = stream.doing(|| format!("write the audit stream {}", self.name))?;
-        let sentence = format!(
+        let stream = stream.context(|| format!("write the audit stream {}", self.name))?;
+        let message = format!(
             "{} sends audit records from {} on to {}; `holdfast audit stream list` shows whether they arrive",
             stream.name,
             stream.delivered_seq + 1,
             stream.address
         );
-        session.out.done(&document(&stream), &sentence)
+        session.out.done(&to_json(&stream), &message)
     }
 }
 
-fn pem(path: Option<PathBuf>) -> Result<String, Failure> {
+fn read_pem(path: Option<PathBuf>) -> Result<String, Failure> {
     let Some(path) = path else { return Ok(String::new()) };
-    let text = input::pem_of(&path)?;
+    let text = input::read_pem(&path)?;
     if text.trim().is_empty() {
         return Err(Failure::usage(format!("cannot use {}", path.display()), "it is empty", "give a PEM file"));
     }
@@ -125,10 +125,10 @@ fn pem(path: Option<PathBuf>) -> Result<String, Failure> {
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.audit_streams().list(v1::ListAuditStreamsRequest {}).await;
-    let answer = answer.doing(|| "list the audit streams".to_owned())?;
-    let streams: Vec<_> = answer.streams.iter().map(document).collect();
-    session.out.show(&json!({ "streams": streams, "index": answer.index }), |out| {
+    let response = session.client().await?.audit_streams().list(v1::ListAuditStreamsRequest {}).await;
+    let response = response.context(|| "list the audit streams".to_owned())?;
+    let streams: Vec<_> = response.streams.iter().map(to_json).collect();
+    session.out.show(&json!({ "streams": streams, "index": response.index }), |out| {
         let row = |stream: &v1::AuditStream| {
             [
                 stream.name.clone(),
@@ -143,12 +143,12 @@ async fn list(session: &Session) -> Result<(), Failure> {
         table::rows(
             out,
             &["NAME", "KIND", "ADDRESS", "DELIVERED", "LAG", "OLDEST PENDING", "ERROR"],
-            answer.streams.iter().map(row),
+            response.streams.iter().map(row),
         )
     })
 }
 
-fn document(stream: &v1::AuditStream) -> Value {
+fn to_json(stream: &v1::AuditStream) -> Value {
     json!({
         "name": stream.name,
         "kind": stream.kind,

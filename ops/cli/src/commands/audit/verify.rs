@@ -13,13 +13,13 @@ use proto_record::chain::Link;
 use serde_json::{Value, json};
 
 use super::{
-    export::{Head, export, head, link_of, one_node},
-    verify_signed::Signed,
+    export::{Head, fetch_head, parse_link, pick_node, stream_records},
+    verify_signed::SignedArgs,
 };
 use crate::{
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     journal::{
-        Item, Origin, bundle,
+        ChainContext, RawRecord, bundle,
         finding::{Damage, Finding, Unit},
         hex, unhex,
         verify::{End, FINDINGS_MAX, Verdict, Verifier},
@@ -62,7 +62,7 @@ pub(crate) struct Verify {
     #[arg(long, value_name = "[RECORD:]HEX", value_parser = Anchor::parse_expected)]
     expect_head: Option<Anchor>,
     #[command(flatten)]
-    signed: Signed,
+    signed: SignedArgs,
 }
 
 /// A link that was kept elsewhere, and the record it stands after; none means the last.
@@ -105,8 +105,8 @@ struct Report {
     verdict: Verdict,
 }
 
-async fn head_of(node: &Node) -> Result<Head, Failure> {
-    let head = head(node.client()?).await?;
+async fn fetch_node_head(node: &Node) -> Result<Head, Failure> {
+    let head = fetch_head(node.client()?).await?;
     node.check_answered_by(head.message.node_id).map(|()| head)
 }
 
@@ -120,61 +120,61 @@ impl Verify {
             return self.signed.run(session, self.bundle.as_deref());
         }
         if let Some(path) = &self.bundle {
-            let report = self.bundle(path)?;
-            return conclude(session, &[report], None);
+            let report = self.verify_bundle(path)?;
+            return print_results(session, &[report], None);
         }
         if self.all_nodes {
-            return self.all_nodes(session).await;
+            return self.verify_all_nodes(session).await;
         }
-        let (address, node, head) = one_node(&session.client().await?).await?;
-        let report = self.node(session, &address, &node, &head, None).await?;
-        conclude(session, &[report], None)
+        let (address, node, head) = pick_node(&session.client().await?).await?;
+        let report = self.verify_node(session, &address, &node, &head, None).await?;
+        print_results(session, &[report], None)
     }
 
-    fn bundle(&self, path: &Path) -> Result<Report, Failure> {
+    fn verify_bundle(&self, path: &Path) -> Result<Report, Failure> {
         let name = path.display().to_string();
         let failed = |error: std::io::Error| Failure::io(format!("cannot read {name}"), &error);
         let file = File::open(path).map_err(failed)?;
         let (mut first_seq, mut unanchored) = (None, false);
         let verdict = bundle::verify(BufReader::with_capacity(1 << 20, file), |origin| {
             first_seq = origin.first_seq;
-            let (origin, mismatch) = self.anchored(origin);
-            unanchored = origin.before.is_none();
-            let mut verifier = self.prepared(origin, None);
+            let (origin, mismatch) = self.apply_anchor(origin);
+            unanchored = origin.prev_link.is_none();
+            let mut verifier = self.build_verifier(origin, None);
             if let Some(finding) = mismatch {
-                verifier.note(finding);
+                verifier.add_finding(finding);
             }
             verifier
         });
-        let verdict = self.compared(verdict.map_err(failed)?, first_seq, None);
+        let verdict = self.check_anchors(verdict.map_err(failed)?, first_seq, None);
         Ok(Report { source: name, unit: Unit::Byte, first_seq, unanchored, archived: 0, verdict })
     }
 
-    async fn all_nodes(&self, session: &Session) -> Result<(), Failure> {
+    async fn verify_all_nodes(&self, session: &Session) -> Result<(), Failure> {
         let (nodes, is_complete) = nodes::all(session).await?;
-        let (mut heads, mut absent) = (Vec::new(), Vec::new());
+        let (mut heads, mut failed) = (Vec::new(), Vec::new());
         for node in &nodes {
-            match head_of(node).await {
+            match fetch_node_head(node).await {
                 Ok(head) => heads.push((node, head)),
-                Err(failure) => absent.push((node, failure)),
+                Err(failure) => failed.push((node, failure)),
             }
         }
         let Some(common) = heads.iter().map(|(_, head)| head.message.seq).min() else {
-            return absent.pop().map_or(is_complete, |(_, failure)| Err(failure));
+            return failed.pop().map_or(is_complete, |(_, failure)| Err(failure));
         };
         let mut reports = Vec::new();
         for (node, head) in &heads {
-            reports.push(self.node(session, &node.address, node.client()?, head, Some(common)).await?);
+            reports.push(self.verify_node(session, &node.address, node.client()?, head, Some(common)).await?);
         }
-        conclude(session, &reports, Some(common))?;
-        let Some((_, first)) = absent.first() else { return is_complete };
-        let missed = nodes::names(absent.iter().map(|(node, _)| *node));
+        print_results(session, &reports, Some(common))?;
+        let Some((_, first)) = failed.first() else { return is_complete };
+        let missed = nodes::names(failed.iter().map(|(node, _)| *node));
         let what = format!("verified {} of {} nodes; missed {missed}", heads.len(), nodes.len());
-        Err(Failure::new(Exit::Partial, what, first.why()).next("verify the others when they answer"))
+        Err(Failure::new(Exit::Partial, what, first.why()).hint("verify the others when they answer"))
     }
 
     /// Verifies one node to its own head, and remembers the link at `common`.
-    async fn node(
+    async fn verify_node(
         &self,
         session: &Session,
         address: &str,
@@ -184,72 +184,72 @@ impl Verify {
     ) -> Result<Report, Failure> {
         let message = &head.message;
         let first = self.from_seq.unwrap_or(message.first_seq).max(1);
-        let origin = Origin {
+        let origin = ChainContext {
             cluster: Some(head.cluster),
             epoch: Some(message.epoch),
             first_seq: Some(first),
             last_seq: Some(message.seq),
-            before: None,
+            prev_link: None,
         };
-        let (origin, mismatch) = self.anchored(origin.with_genesis());
-        let unanchored = origin.before.is_none();
-        let mut verifier = self.prepared(origin, common);
-        mismatch.into_iter().for_each(|finding| verifier.note(finding));
-        let archived = head.archived_from(first, session);
+        let (origin, mismatch) = self.apply_anchor(origin.with_genesis());
+        let unanchored = origin.prev_link.is_none();
+        let mut verifier = self.build_verifier(origin, common);
+        mismatch.into_iter().for_each(|finding| verifier.add_finding(finding));
+        let archived = head.note_archived(first, session);
         let bar = session.out.progress((message.seq + 1).saturating_sub(first), "verifying");
-        let mut place = 0;
+        let mut position = 0;
         if first <= message.seq {
-            let mut records = export(node, first, message.seq).await?;
+            let mut records = stream_records(node, first, message.seq).await?;
             while let Some(record) = records.next().await {
-                let record = record.doing(|| "read all records".to_owned())?;
-                place += 1;
-                verifier.take(Item { seq: record.seq, chain: link_of(&record)?, leaf: record.leaf.to_vec(), place });
+                let record = record.context(|| "read all records".to_owned())?;
+                position += 1;
+                verifier.push(RawRecord { seq: record.seq, chain: parse_link(&record)?, leaf: record.leaf.to_vec(), position });
                 bar.inc(1);
             }
         }
         bar.finish_and_clear();
-        let verdict = verifier.finish(End::Stream { place: place + 1 });
-        let verdict = self.compared(verdict, Some(first), Some((message.seq, head.chain)));
+        let verdict = verifier.finish(End::Stream { position: position + 1 });
+        let verdict = self.check_anchors(verdict, Some(first), Some((message.seq, head.chain)));
         let source = format!("node {} ({address})", message.node_id);
         Ok(Report { source, unit: Unit::Position, first_seq: Some(first), unanchored, archived, verdict })
     }
 
     /// The link kept elsewhere takes the place of what the journal says of itself.
-    fn anchored(&self, origin: Origin) -> (Origin, Option<Finding>) {
+    fn apply_anchor(&self, origin: ChainContext) -> (ChainContext, Option<Finding>) {
         let anchor = self.from_head.filter(|anchor| anchor.precedes(origin.first_seq));
         let Some((seq, link)) = anchor.and_then(|anchor| Some((anchor.seq?, anchor.link))) else { return (origin, None) };
         let differs = |found: &Link| *found != link;
-        let mismatch = origin.before.filter(differs).map(|found| {
+        let mismatch = origin.prev_link.filter(differs).map(|found| {
             let damage = Damage::Anchor { seq, found, expected: link };
-            Finding { damage, place: None }
+            Finding { damage, position: None }
         });
         // A contradiction is one finding; the records are then checked against what they came with.
-        let before = if mismatch.is_some() { origin.before } else { Some(link) };
-        (Origin { before, ..origin }, mismatch)
+        let before = if mismatch.is_some() { origin.prev_link } else { Some(link) };
+        (ChainContext { prev_link: before, ..origin }, mismatch)
     }
 
-    fn prepared(&self, origin: Origin, common: Option<u64>) -> Verifier {
+    fn build_verifier(&self, origin: ChainContext, common: Option<u64>) -> Verifier {
         let verifier = Verifier::new(origin);
         let wanted = [self.expect_head.and_then(|anchor| anchor.seq), self.from_head.and_then(|anchor| anchor.seq), common];
-        wanted.into_iter().flatten().fold(verifier, Verifier::remember)
+        wanted.into_iter().flatten().fold(verifier, Verifier::capture_link)
     }
 
     /// Compares the chain with the links kept elsewhere, and with the head that the node claims.
     ///
     /// `--from-head` usually names the record right before the first one. Otherwise its record must be among those that were verified: a
     /// journal that begins later or ends earlier lacks records.
-    fn compared(&self, mut verdict: Verdict, first: Option<u64>, claimed: Option<(u64, Link)>) -> Verdict {
+    fn check_anchors(&self, mut verdict: Verdict, first: Option<u64>, claimed: Option<(u64, Link)>) -> Verdict {
         let last = verdict.last;
-        let kept = self.expect_head.map(|anchor| (anchor.seq, anchor.link));
-        let begun = self.from_head.filter(|anchor| !anchor.precedes(first));
+        let expect_head = self.expect_head.map(|anchor| (anchor.seq, anchor.link));
+        let from_head = self.from_head.filter(|anchor| !anchor.precedes(first));
         let claimed = claimed.filter(|(seq, _)| *seq > 0).map(|(seq, link)| (Some(seq), link));
-        let expectations = [kept, begun.map(|anchor| (anchor.seq, anchor.link)), claimed];
+        let expectations = [expect_head, from_head.map(|anchor| (anchor.seq, anchor.link)), claimed];
         for (seq, expected) in expectations.into_iter().flatten() {
             let at_end = last.filter(|(last, _)| seq.is_none_or(|seq| seq == *last));
-            let remembered = seq.and_then(|seq| verdict.remembered.get(&seq).map(|link| (seq, *link)));
+            let remembered = seq.and_then(|seq| verdict.captured.get(&seq).map(|link| (seq, *link)));
             let (seq, found) = at_end.or(remembered).unwrap_or((seq.unwrap_or(0), Link::default()));
             if found != expected {
-                verdict.add(Finding { damage: Damage::Head { seq, found, expected }, place: None });
+                verdict.add(Finding { damage: Damage::Head { seq, found, expected }, position: None });
             }
         }
         verdict
@@ -261,7 +261,7 @@ impl Report {
         self.verdict.last.map_or(0, |(seq, _)| seq)
     }
 
-    fn document(&self) -> Value {
+    fn to_json(&self) -> Value {
         json!({
             "source": self.source,
             "first": self.first_seq,
@@ -270,12 +270,12 @@ impl Report {
             "archived": self.archived,
             "chain": self.verdict.last.map(|(_, link)| hex(&link)),
             "first_taken_as_given": self.unanchored,
-            "findings": self.verdict.findings.iter().map(|finding| finding.document(self.unit)).collect::<Vec<_>>(),
+            "findings": self.verdict.findings.iter().map(|finding| finding.to_json(self.unit)).collect::<Vec<_>>(),
             "findings_total": self.verdict.findings_total,
         })
     }
 
-    fn people(&self, out: &mut dyn Write) -> std::io::Result<()> {
+    fn write_text(&self, out: &mut dyn Write) -> std::io::Result<()> {
         let chain = self.verdict.last.map(|(seq, link)| format!("; the chain ends in {seq}:{}", hex(&link))).unwrap_or_default();
         writeln!(out, "{}: {} records verified{chain}", self.source, self.verdict.records)?;
         if self.archived > 0 {
@@ -288,7 +288,7 @@ impl Report {
             )?;
         }
         for finding in &self.verdict.findings {
-            writeln!(out, "  {}", finding.sentence(self.unit))?;
+            writeln!(out, "  {}", finding.message(self.unit))?;
         }
         let more = self.verdict.findings_total.saturating_sub(FINDINGS_MAX);
         if more > 0 { writeln!(out, "  and {more} more") } else { Ok(()) }
@@ -296,14 +296,14 @@ impl Report {
 }
 
 /// Prints the reports; fails when one has findings or the chains differ at `common`.
-fn conclude(session: &Session, reports: &[Report], common: Option<u64>) -> Result<(), Failure> {
+fn print_results(session: &Session, reports: &[Report], common: Option<u64>) -> Result<(), Failure> {
     let agree = common.map(|common| agree_at(reports, common));
-    let documents: Vec<_> = reports.iter().map(Report::document).collect();
-    let sound = reports.iter().all(|report| report.verdict.findings_total == 0) && agree != Some(false);
-    let document = json!({ "sound": sound, "reports": documents, "compared_at": common, "agree": agree });
+    let documents: Vec<_> = reports.iter().map(Report::to_json).collect();
+    let is_valid = reports.iter().all(|report| report.verdict.findings_total == 0) && agree != Some(false);
+    let document = json!({ "sound": is_valid, "reports": documents, "compared_at": common, "agree": agree });
     session.out.show(&document, |out| {
         for report in reports {
-            report.people(out)?;
+            report.write_text(out)?;
         }
         match (common, agree) {
             (Some(common), Some(true)) => writeln!(out, "all {} chains are the same at record {common}", reports.len()),
@@ -311,13 +311,13 @@ fn conclude(session: &Session, reports: &[Report], common: Option<u64>) -> Resul
             _ => Ok(()),
         }
     })?;
-    if sound {
+    if is_valid {
         return Ok(());
     }
     let damaged = reports.iter().find_map(|report| Some((report, report.verdict.findings.first()?)));
     let (what, why) = match damaged {
         Some((report, finding)) => {
-            (format!("the journal of {} failed verification", report.source), finding.sentence(report.unit))
+            (format!("the journal of {} failed verification", report.source), finding.message(report.unit))
         }
         None => ("the nodes hold different journals".to_owned(), "their chains differ at the same record".to_owned()),
     };
@@ -326,7 +326,7 @@ fn conclude(session: &Session, reports: &[Report], common: Option<u64>) -> Resul
 
 /// Whether all nodes have the same link after the newest record that all of them have.
 fn agree_at(reports: &[Report], common: u64) -> bool {
-    let mut links = reports.iter().map(|report| report.verdict.remembered.get(&common));
+    let mut links = reports.iter().map(|report| report.verdict.captured.get(&common));
     let first = links.next().flatten();
     // A journal without records has no link: nothing there differs.
     common == 0 || (first.is_some() && links.all(|link| link == first))

@@ -7,42 +7,42 @@ use proto_proof::{KeyFile, TreeHead};
 use serde_json::{Value, json};
 
 use super::{
-    evidence::{self, Proven, read_text},
+    evidence::{self, VerifiedClaim, read_text},
     history::{History, Prefix, prefix},
     reader_list::ReaderList,
     report::{
         folder::{self, VerifiedReport},
         recount::Recount,
     },
-    signed_bundle::{SignedBundle, edge_proofs},
+    signed_bundle::{SignedBundle, boundary_proof_paths},
     witnesses,
 };
 use crate::{
     exit::{Exit, Failure},
-    output::mask::harmless,
+    output::mask::sanitize,
     settings::Session,
 };
 
 /// The flags that verify only the hash chain.
-const OF_CHAIN: [&str; 4] = ["all_nodes", "from_seq", "from_head", "expect_head"];
+const CHAIN_FLAGS: [&str; 4] = ["all_nodes", "from_seq", "from_head", "expect_head"];
 
 /// The flags for what the nodes have signed.
 #[derive(Args, Default)]
-pub(super) struct Signed {
+pub(super) struct SignedArgs {
     /// Verify inclusion or consistency proofs offline.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = OF_CHAIN)]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = CHAIN_FLAGS)]
     proof: Vec<PathBuf>,
     /// Verify the signatures of checkpoints offline; with --bundle, also that it contains exactly their records.
-    #[arg(long, value_name = "FILE", num_args = 1.., requires = "keys", conflicts_with_all = OF_CHAIN)]
+    #[arg(long, value_name = "FILE", num_args = 1.., requires = "keys", conflicts_with_all = CHAIN_FLAGS)]
     checkpoint: Vec<PathBuf>,
     /// Verify the folder of a report offline; with --bundle, also recompute its counts and verdicts.
-    #[arg(long, value_name = "DIR", conflicts_with_all = OF_CHAIN)]
+    #[arg(long, value_name = "DIR", conflicts_with_all = CHAIN_FLAGS)]
     report: Option<PathBuf>,
     /// The digest of the custom controls that the report must have, instead of the built-in ones.
     #[arg(long, value_name = "DIGEST")]
     controls: Option<String>,
     /// Recompute saved outputs of `holdfast secret readers -o json` from --bundle.
-    #[arg(long, value_name = "FILE", num_args = 1.., requires = "bundle", conflicts_with_all = OF_CHAIN)]
+    #[arg(long, value_name = "FILE", num_args = 1.., requires = "bundle", conflicts_with_all = CHAIN_FLAGS)]
     readers: Vec<PathBuf>,
     /// The trusted keys, from `holdfast audit keys`. Without them, nothing shows who signed.
     #[arg(long, value_name = "FILE")]
@@ -55,7 +55,7 @@ pub(super) struct Signed {
 /// What has been verified so far.
 #[derive(Default)]
 struct Findings {
-    results: Vec<(PathBuf, Result<Proven, String>)>,
+    results: Vec<(PathBuf, Result<VerifiedClaim, String>)>,
     history: History,
     /// Where each file's view of the log ends.
     ends: Vec<Prefix>,
@@ -63,7 +63,7 @@ struct Findings {
 
 impl Findings {
     /// Records the result for a file, and returns what was read from a valid one.
-    fn add<T>(&mut self, path: &Path, result: Result<(T, Proven), String>) -> Option<T> {
+    fn add<T>(&mut self, path: &Path, result: Result<(T, VerifiedClaim), String>) -> Option<T> {
         let (content, result) = result.map_or_else(|why| (None, Err(why)), |(content, proven)| (Some(content), Ok(proven)));
         self.results.push((path.to_owned(), result));
         content
@@ -76,35 +76,35 @@ impl Findings {
 
     /// Withdraws the result of a file that is valid only when seen alone.
     fn reject(&mut self, path: &Path, why: String) {
-        match self.results.iter_mut().find(|(known, _)| path.starts_with(known)) {
+        match self.results.iter_mut().find(|(existing, _)| path.starts_with(existing)) {
             Some((_, result)) if result.is_ok() => *result = Err(why),
             _ => self.results.push((path.to_owned(), Err(why))),
         }
     }
 }
 
-impl Signed {
+impl SignedArgs {
     pub(super) fn is_given(&self) -> bool {
-        !self.proof.is_empty() || !self.checkpoint.is_empty() || self.has_answers()
+        !self.proof.is_empty() || !self.checkpoint.is_empty() || self.needs_recount()
     }
 
     /// Whether there is something to recompute from an export.
-    fn has_answers(&self) -> bool {
+    fn needs_recount(&self) -> bool {
         self.report.is_some() || !self.readers.is_empty()
     }
 
     pub(super) fn run(&self, session: &Session, bundle: Option<&Path>) -> Result<(), Failure> {
         let keys = self.keys.as_deref().map(read_keys).transpose()?;
-        let (keys, mut findings, mut kept) = (keys.as_ref(), Findings::default(), Vec::new());
+        let (keys, mut findings, mut saved) = (keys.as_ref(), Findings::default(), Vec::new());
         for path in &self.proof {
             let head = findings.add_proof(path, keys)?;
             findings.ends.extend(head.as_ref().map(prefix));
         }
         for (path, keys) in self.checkpoint.iter().filter_map(|path| Some((path, keys?))) {
-            if let Some(head) = findings.add(path, read_text(path)?.and_then(|text| evidence::checkpoint(&text, keys))) {
+            if let Some(head) = findings.add(path, read_text(path)?.and_then(|text| evidence::verify_checkpoint(&text, keys))) {
                 findings.history.add_checkpoint(path, &head);
                 findings.ends.push(prefix(&head));
-                kept.push((path.as_path(), head));
+                saved.push((path.as_path(), head));
             }
         }
         let mut report = None;
@@ -117,26 +117,27 @@ impl Signed {
         if !self.checkpoint.is_empty() {
             require_given_start(&mut findings.results, self.proof.len());
         }
-        let edges: Vec<PathBuf> =
-            bundle.into_iter().flat_map(edge_proofs).filter(|path| self.has_answers() && path.exists()).collect();
-        for path in &edges {
+        let boundaries: Vec<PathBuf> =
+            bundle.into_iter().flat_map(boundary_proof_paths).filter(|path| self.needs_recount() && path.exists()).collect();
+        for path in &boundaries {
             findings.add_proof(path, keys)?;
         }
         if let Some(bundle) = bundle {
-            self.verify_bundle(bundle, report.as_ref(), &kept, &mut findings)?;
+            self.verify_bundle(bundle, report.as_ref(), &saved, &mut findings)?;
         }
         if let Some((path, why)) = findings.history.contradiction.clone() {
             findings.reject(&path, why);
         } else if let Some((path, report)) = self.report.as_deref().zip(report) {
-            require_link(path, &report.head, &kept, &mut findings);
+            require_link(path, &report.head, &saved, &mut findings);
         }
         if let Some(policy) = &self.policy {
-            let of_report =
+            let report_files =
                 self.report.iter().flat_map(|folder| ["checkpoint.txt", "report.tlog-proof"].map(|name| folder.join(name)));
-            let files: Vec<PathBuf> = self.proof.iter().chain(&self.checkpoint).cloned().chain(of_report).chain(edges).collect();
+            let files: Vec<PathBuf> =
+                self.proof.iter().chain(&self.checkpoint).cloned().chain(report_files).chain(boundaries).collect();
             findings.results.push((policy.clone(), witnesses::verify(policy, &files)?));
         }
-        conclude(session, &findings, keys)?;
+        print_results(session, &findings, keys)?;
         if self.report.is_some() && bundle.is_none() {
             session.out.warn("the report's counts and verdicts were not recomputed; give an export of its period with --bundle");
         }
@@ -147,7 +148,7 @@ impl Signed {
         &self,
         path: &Path,
         report: Option<&VerifiedReport>,
-        kept: &[(&Path, TreeHead)],
+        saved: &[(&Path, TreeHead)],
         findings: &mut Findings,
     ) -> Result<(), Failure> {
         let (mut recount, mut lists) = (report.map(Recount::new), Vec::new());
@@ -167,10 +168,10 @@ impl Signed {
                 return Ok(());
             }
         };
-        if self.has_answers() || kept.is_empty() {
+        if self.needs_recount() || saved.is_empty() {
             findings.results.push((path.to_owned(), bundle.describe()));
         } else {
-            findings.results.extend(kept.iter().map(|(_, head)| (path.to_owned(), bundle.require_checkpoint(head))));
+            findings.results.extend(saved.iter().map(|(_, head)| (path.to_owned(), bundle.require_checkpoint(head))));
         }
         // The recount ties the export to a report.
         findings.ends.extend(bundle.end().filter(|_| report.is_none() || !lists.is_empty()));
@@ -181,12 +182,13 @@ impl Signed {
 }
 
 /// A cluster whose disks were rolled back signs valid reports. Only a link to the checkpoints that the auditor kept rules that out.
-fn require_link(folder: &Path, head: &TreeHead, kept: &[(&Path, TreeHead)], findings: &mut Findings) {
-    let Some((file, other)) = kept.iter().find(|(_, other)| !findings.history.are_linked([head, other].map(prefix))) else {
+fn require_link(folder: &Path, head: &TreeHead, saved: &[(&Path, TreeHead)], findings: &mut Findings) {
+    let Some((file, other)) = saved.iter().find(|(_, other)| !findings.history.are_linked([head, other].map(prefix))) else {
         return;
     };
-    let own = folder.join("checkpoint.txt");
-    let (older, newer) = if other.last() <= head.last() { (*file, own.as_path()) } else { (own.as_path(), *file) };
+    let report_file = folder.join("checkpoint.txt");
+    let (older, newer) =
+        if other.last() <= head.last() { (*file, report_file.as_path()) } else { (report_file.as_path(), *file) };
     let why = format!(
         "it is not linked to {}: add --proof with the consistency proof of `holdfast audit prove --from {} --checkpoint {}`; a cluster \
          that cannot give one was rewritten, rolled back or restored",
@@ -199,7 +201,7 @@ fn require_link(folder: &Path, head: &TreeHead, kept: &[(&Path, TreeHead)], find
 
 /// Nodes that rewrite the log can sign a new "older" checkpoint too, so a consistency proof must start from one that the auditor kept.
 /// The first `proofs` results are those of proofs, and the others those of checkpoints and the report.
-fn require_given_start(results: &mut [(PathBuf, Result<Proven, String>)], proofs: usize) {
+fn require_given_start(results: &mut [(PathBuf, Result<VerifiedClaim, String>)], proofs: usize) {
     let (proofs, checkpoints) = results.split_at_mut(proofs);
     let valid = checkpoints.iter().filter_map(|(_, result)| result.as_ref().ok());
     let given: Vec<Value> = valid.map(|proven| proven.document["checkpoint"].clone()).collect();
@@ -212,15 +214,16 @@ fn require_given_start(results: &mut [(PathBuf, Result<Proven, String>)], proofs
 }
 
 fn read_keys(path: &Path) -> Result<KeyFile, Failure> {
-    let parsed = read_text(path)?.and_then(|text| KeyFile::parse(&text).map_err(|why| evidence::unparsable(&text, &why)));
+    let parsed =
+        read_text(path)?.and_then(|text| KeyFile::parse(&text).map_err(|why| evidence::explain_parse_error(&text, &why)));
     parsed.map_err(|why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit keys`"))
 }
 
-fn conclude(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> Result<(), Failure> {
+fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> Result<(), Failure> {
     let Findings { results, history, ends } = findings;
     let is_linked = history.contradiction.is_none() && history.are_linked(ends.iter().copied());
-    let is_newer = |why: &str| why.starts_with(folder::NEWER);
-    let shown = |(path, result): &(PathBuf, Result<Proven, String>)| {
+    let is_newer = |why: &str| why.starts_with(folder::TOO_NEW);
+    let to_json = |(path, result): &(PathBuf, Result<VerifiedClaim, String>)| {
         let mut document = result.as_ref().map_or_else(|why| json!({ "error": why }), |proven| proven.document.clone());
         document["file"] = path.display().to_string().into();
         document["valid"] = result.is_ok().into();
@@ -231,7 +234,7 @@ fn conclude(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> R
     };
     let failed =
         results.iter().filter_map(|(path, result)| Some((path, result.as_ref().err()?))).min_by_key(|(_, why)| is_newer(why));
-    let files: Vec<Value> = results.iter().map(shown).collect();
+    let files: Vec<Value> = results.iter().map(to_json).collect();
     let fingerprint = keys.map(KeyFile::fingerprint);
     let document = json!({
         "sound": failed.is_none(),
@@ -247,16 +250,16 @@ fn conclude(session: &Session, findings: &Findings, keys: Option<&KeyFile>) -> R
                 Err(why) if is_newer(why) => format!("NOT VERIFIED: {why}"),
                 Err(why) => format!("INVALID: {why}"),
             };
-            writeln!(out, "{}", harmless(&format!("{}: {verdict}", path.display())))
+            writeln!(out, "{}", sanitize(&format!("{}: {verdict}", path.display())))
         })
     })?;
     if let Some((path, why)) = failed {
-        let (what, next) = if is_newer(why) {
+        let (what, hint) = if is_newer(why) {
             ("was not verified", "verify it with a newer release of Holdfast, not with the script in its folder")
         } else {
             ("failed verification", "do not rely on it; keep it, and ask for a new copy")
         };
-        return Err(Failure::new(Exit::Integrity, harmless(&format!("{} {what}", path.display())), harmless(why)).next(next));
+        return Err(Failure::new(Exit::Integrity, sanitize(&format!("{} {what}", path.display())), sanitize(why)).hint(hint));
     }
     if !is_linked {
         session

@@ -45,9 +45,9 @@ fn bundle(path: &Path, first: u64, last: u64) -> Vec<Link> {
 }
 
 fn verify(path: &Path, from_head: Option<Anchor>, expect_head: Option<Anchor>) -> Vec<String> {
-    let verify = Verify { bundle: None, all_nodes: false, from_seq: None, from_head, expect_head, signed: Signed::default() };
-    let report = verify.bundle(path).unwrap_or_else(|failure| panic!("{failure}"));
-    report.verdict.findings.iter().map(|finding| finding.sentence(report.unit)).collect()
+    let verify = Verify { bundle: None, all_nodes: false, from_seq: None, from_head, expect_head, signed: SignedArgs::default() };
+    let report = verify.verify_bundle(path).unwrap_or_else(|failure| panic!("{failure}"));
+    report.verdict.findings.iter().map(|finding| finding.message(report.unit)).collect()
 }
 
 fn anchor(seq: u64, link: Link) -> Option<Anchor> {

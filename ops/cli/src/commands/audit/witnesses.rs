@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use proto_proof::{Checkpoint, Proof, TreeHead, WitnessPolicy, Witnessed};
 use serde_json::json;
 
-use super::evidence::{Checked, Proven, read_text};
+use super::evidence::{FileResult, VerifiedClaim, read_text};
 use crate::{exit::Failure, output::time};
 
 /// `files` are checkpoints and proofs. The caller verifies them against the nodes' keys.
-pub(super) fn verify(policy: &Path, files: &[PathBuf]) -> Checked<Proven> {
+pub(super) fn verify(policy: &Path, files: &[PathBuf]) -> FileResult<VerifiedClaim> {
     let parsed = read_text(policy)?.and_then(|text| WitnessPolicy::parse(&text).map_err(|why| why.0));
-    let next = "give a witness policy with lines `witness NAME KEY`, and a line `quorum NAME`";
-    let policy = parsed.map_err(|why| Failure::usage(format!("cannot use {}", policy.display()), why, next))?;
+    let hint = "give a witness policy with lines `witness NAME KEY`, and a line `quorum NAME`";
+    let policy = parsed.map_err(|why| Failure::usage(format!("cannot use {}", policy.display()), why, hint))?;
     let (mut checkpoints, mut extensions) = (Vec::new(), Vec::new());
     for path in files {
         let text = read_text(path).ok().and_then(Result::ok).unwrap_or_default();
@@ -26,11 +26,15 @@ pub(super) fn verify(policy: &Path, files: &[PathBuf]) -> Checked<Proven> {
             _ => return Ok(Err(format!("{} has no usable checkpoint", path.display()))),
         }
     }
-    Ok(judge(&policy, &checkpoints, &extensions))
+    Ok(verify_cosignatures(&policy, &checkpoints, &extensions))
 }
 
 /// A checkpoint is witnessed if it is cosigned, or if a witnessed one extends it.
-fn judge(policy: &WitnessPolicy, checkpoints: &[Checkpoint], extensions: &[(TreeHead, TreeHead)]) -> Result<Proven, String> {
+fn verify_cosignatures(
+    policy: &WitnessPolicy,
+    checkpoints: &[Checkpoint],
+    extensions: &[(TreeHead, TreeHead)],
+) -> Result<VerifiedClaim, String> {
     let mut cosigned: Vec<(TreeHead, Witnessed)> = Vec::new();
     for checkpoint in checkpoints {
         cosigned.extend(policy.verify(checkpoint).map_err(|why| why.0)?.map(|witnessed| (checkpoint.head, witnessed)));
@@ -45,10 +49,10 @@ fn judge(policy: &WitnessPolicy, checkpoints: &[Checkpoint], extensions: &[(Tree
     let newest = cosigned.iter().max_by_key(|(head, _)| (head.origin.epoch, head.last()));
     let (head, Witnessed { witnesses, time_s }) = newest.ok_or("there is no checkpoint to verify")?;
     let (at, last, epoch) = (time::utc(time_s * 1000).unwrap_or_default(), head.last(), head.origin.epoch);
-    let limit =
+    let caveat =
         if epoch > 1 { format!("; this does not show what the restore before epoch {epoch} changed") } else { String::new() };
-    Ok(Proven {
-        claim: format!("witnessed up to record {last} at {at} by {}{limit}", witnesses.join(", ")),
+    Ok(VerifiedClaim {
+        claim: format!("witnessed up to record {last} at {at} by {}{caveat}", witnesses.join(", ")),
         document: json!({ "kind": "witnesses", "last": last, "epoch": epoch, "time": at, "witnesses": witnesses }),
     })
 }

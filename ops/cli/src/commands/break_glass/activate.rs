@@ -15,14 +15,14 @@ use zeroize::Zeroizing;
 use super::status;
 use crate::{
     commands::token::new_private_file,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{Format, time},
     settings::{GRANTS_FOLDER, Session, state_home},
 };
 
 /// Each poll is an audit record, so it is not more frequent than a person notices.
-const POLL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 const EXAMPLES: &str = "\
 Examples:
@@ -37,7 +37,7 @@ The grant has its own token, which is stored in a private file. Your login stays
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Activate {
     /// The id of the request.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     pub(super) id: u64,
     /// Wait until the request is approved.
     #[arg(long)]
@@ -49,7 +49,7 @@ pub(crate) struct Activate {
 
 impl Activate {
     /// Checks that the token can be delivered.
-    pub(super) fn check(&self, session: &Session) -> Result<(), Failure> {
+    pub(super) fn check_output(&self, session: &Session) -> Result<(), Failure> {
         match (session.out.format(), &self.out) {
             (Format::Env, _) => {
                 Err(Failure::usage("nothing was done", "-o env is only for secrets", "use -o raw to print the token"))
@@ -66,10 +66,11 @@ impl Activate {
         let is_drill = request.kind == "drill";
         // A grant is activated only once, so its file must be ready before.
         let file = if is_drill || session.out.format() == Format::Raw { None } else { Some(self.token_file(session)?) };
-        let answer = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
-        let answer = answer.doing(|| format!("activate the request {id}")).map_err(|failure| with_advice(failure, &request))?;
-        let (token, request) = (Zeroizing::new(answer.token), answer.request.unwrap_or_default());
-        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
+        let response = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
+        let response =
+            response.context(|| format!("activate the request {id}")).map_err(|failure| with_hint(failure, &request))?;
+        let (token, request) = (Zeroizing::new(response.token), response.request.unwrap_or_default());
+        response.warnings.iter().for_each(|warning| session.out.warn(warning));
         match file {
             Some(file) => print_grant(session, &request, &file.store(&token)?),
             None if is_drill => status::print_change(session, &request),
@@ -78,7 +79,7 @@ impl Activate {
     }
 
     fn token_file(&self, session: &Session) -> Result<TokenFile, Failure> {
-        self.check(session)?;
+        self.check_output(session)?;
         match &self.out {
             Some(path) => TokenFile::create(path.clone()),
             // The suffix keeps apart requests of different clusters, and a second attempt from the first.
@@ -87,10 +88,10 @@ impl Activate {
     }
 }
 
-fn with_advice(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
+fn with_hint(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
     match request.state.as_str() {
-        "pending" => failure.next(format!("wait for the approvals with `holdfast break-glass activate {} --wait`", request.id)),
-        "active" => failure.next(format!(
+        "pending" => failure.hint(format!("wait for the approvals with `holdfast break-glass activate {} --wait`", request.id)),
+        "active" => failure.hint(format!(
             "use the token that you received; if it is lost, run `holdfast break-glass end {}` and request again",
             request.id
         )),
@@ -101,7 +102,7 @@ fn with_advice(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
 /// Polls until the request is no longer pending. The cluster expires it, so the wait is bounded while the cluster answers.
 async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v1::BreakGlassRequest, Failure> {
     let resume = format!("`holdfast break-glass activate {id} --wait`");
-    let (mut shown, mut expires_at_ms) = (String::new(), 0);
+    let (mut last_progress, mut expires_at_ms) = (String::new(), 0);
     loop {
         let progress = match status::fetch(client, id).await {
             Ok(request) if request.state == "pending" => {
@@ -115,21 +116,21 @@ async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v
             Ok(request) if matches!(request.state.as_str(), "denied" | "withdrawn" | "expired") => {
                 let exit = if request.state == "denied" { Exit::Denied } else { Exit::Conflict };
                 let failure = Failure::new(exit, "no access was granted", status::summary(&request));
-                return Err(failure.next("talk to the approvers; `holdfast break-glass request` starts a new request"));
+                return Err(failure.hint("talk to the approvers; `holdfast break-glass request` starts a new request"));
             }
             Ok(request) => return Ok(request),
             // An incident may well include a leader election.
             Err(failure) if matches!(failure.exit, Exit::Unavailable | Exit::OverLimit) && time::now_ms() < expires_at_ms => {
                 "the cluster does not answer; still trying".to_owned()
             }
-            Err(failure) if failure.exit == Exit::Unavailable => return Err(failure.next(format!("continue with {resume}"))),
+            Err(failure) if failure.exit == Exit::Unavailable => return Err(failure.hint(format!("continue with {resume}"))),
             Err(failure) => return Err(failure),
         };
-        if progress != shown {
+        if progress != last_progress {
             session.out.note(&progress);
-            shown = progress;
+            last_progress = progress;
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -141,30 +142,30 @@ fn print_grant(session: &Session, request: &v1::BreakGlassRequest, path: &Path) 
         ("Or for one command", format!("holdfast --token-file {file} get ENVIRONMENT:PATH --reveal")),
         ("When you are done", format!("holdfast break-glass end {}; unset HOLDFAST_TOKEN_FILE", request.id)),
     ];
-    let sentence = format!(
+    let message = format!(
         "{} (ends {}), with the policies {}\nEverything that you do with it is reported, and every secret that you read must be replaced.{}",
         status::summary(request),
         time::relative(request.ends_at_ms),
         request.policies.join(", "),
         status::steps_text(&steps.map(|(what, command)| (what.to_owned(), command))),
     );
-    let mut document = status::document(request);
+    let mut document = status::to_json(request);
     document["token_file"] = json!(path.display().to_string());
-    session.out.done(&document, &sentence)
+    session.out.done(&document, &message)
 }
 
 fn grants_folder() -> Result<PathBuf, Failure> {
-    let homeless = || {
+    let no_home = || {
         Failure::usage(
             "there is no place to store the token",
             "neither XDG_STATE_HOME nor HOME is set",
             "give --out FILE, or -o raw",
         )
     };
-    let folder = state_home().ok_or_else(homeless)?.join(GRANTS_FOLDER);
+    let folder = state_home().ok_or_else(no_home)?.join(GRANTS_FOLDER);
     let created = std::os::unix::fs::DirBuilderExt::mode(std::fs::DirBuilder::new().recursive(true), 0o700).create(&folder);
     created
-        .map_err(|error| Failure::io(format!("cannot create {}", folder.display()), &error).next("give --out FILE, or -o raw"))?;
+        .map_err(|error| Failure::io(format!("cannot create {}", folder.display()), &error).hint("give --out FILE, or -o raw"))?;
     Ok(folder)
 }
 

@@ -12,11 +12,11 @@ use proto_client::{Client, v1};
 use super::{profile, status};
 use crate::{
     commands::confirm,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input, numbers,
     output::{
         self, display_names,
-        mask::{harmless, harmless_lines},
+        mask::{sanitize, sanitize_lines},
     },
     settings::Session,
 };
@@ -38,7 +38,7 @@ is looked for in ~/.ssh.";
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Approve {
     /// The id of the request.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     id: u64,
     /// A comment for the report.
     #[arg(long, value_name = "TEXT")]
@@ -56,30 +56,38 @@ impl Approve {
         let id = self.id;
         let request = status::fetch(client, id).await?;
         // The approval is sent even if the request does not allow it, so that the cluster records the attempt and gives the reason.
-        let signature =
-            if status::allows(&request, "approve") { self.consent(session, client, &request).await? } else { String::new() };
+        let signature = if status::allows(&request, "approve") {
+            self.confirm_and_sign(session, client, &request).await?
+        } else {
+            String::new()
+        };
         let message = v1::ApproveBreakGlassRequest { id, comment: self.comment.unwrap_or_default(), signature };
-        let approved = client.break_glass().approve(message).await.doing(|| format!("approve the request {id}"))?;
+        let approved = client.break_glass().approve(message).await.context(|| format!("approve the request {id}"))?;
         status::print_change(session, &approved)
     }
 
     /// Shows exactly what is approved and asks. Returns the signature, which is empty if none is wanted.
-    async fn consent(&self, session: &Session, client: &Client, request: &v1::BreakGlassRequest) -> Result<String, Failure> {
+    async fn confirm_and_sign(
+        &self,
+        session: &Session,
+        client: &Client,
+        request: &v1::BreakGlassRequest,
+    ) -> Result<String, Failure> {
         let text = text_to_sign(request)?;
         let key = match &self.sign {
             None if request.require_signature && self.signature.is_none() => Some(enrolled_key(client, request).await?),
             key => key.clone(),
         };
-        output::to_stderr(&harmless_lines(text));
+        output::to_stderr(&sanitize_lines(text));
         for rule in &request.rules {
-            output::to_stderr(&harmless_lines(&format!("policy {}: {}", rule.policy, rule.text)));
+            output::to_stderr(&sanitize_lines(&format!("policy {}: {}", rule.policy, rule.text)));
         }
         if io::stdin().is_terminal() {
             let question = match request.kind.as_str() {
                 "drill" => "This is a drill. Approve it?".to_owned(),
                 _ => format!(
                     "Have you confirmed with {} that this request is theirs?",
-                    harmless(&display_names::one(&request.display_names, &request.requester))
+                    sanitize(&display_names::lookup(&request.display_names, &request.requester))
                 ),
             };
             confirm(session, &question)?;
@@ -100,10 +108,10 @@ pub(super) fn text_to_sign(request: &v1::BreakGlassRequest) -> Result<&str, Fail
             what,
             format!("its approvers are {}", display_names::list(&request.display_names, &request.approvers)),
         );
-        return Err(failure.next("log in as yourself with `holdfast login NAME`"));
+        return Err(failure.hint("log in as yourself with `holdfast login NAME`"));
     }
     if !request.text_to_sign.lines().any(|line| line == format!("request: {}", request.id)) {
-        return Err(Failure::new(Exit::Integrity, what, "the server sent the text of another request").next("do not approve it"));
+        return Err(Failure::new(Exit::Integrity, what, "the server sent the text of another request").hint("do not approve it"));
     }
     Ok(&request.text_to_sign)
 }
@@ -138,7 +146,7 @@ fn sign(text: &str, key: &Path) -> Result<String, Failure> {
     let mut command = Command::new("ssh-keygen");
     command.args(["-q", "-Y", "sign", "-n", NAMESPACE, "-f"]).arg(key).arg(&file).stdout(Stdio::null());
     let advice = "install OpenSSH 8.2 or later, or sign `show --text-to-sign` on another machine and give --signature";
-    let status = command.status().map_err(|error| Failure::io("cannot run ssh-keygen", &error).next(advice))?;
+    let status = command.status().map_err(|error| Failure::io("cannot run ssh-keygen", &error).hint(advice))?;
     if !status.success() {
         let what = format!("cannot sign with {}", key.display());
         return Err(Failure::usage(what, "ssh-keygen failed; nothing was approved", "check the key and its passphrase"));
@@ -148,7 +156,7 @@ fn sign(text: &str, key: &Path) -> Result<String, Failure> {
 
 /// Anything else could be a private key, which must not be sent.
 fn read_signature(file: &Path) -> Result<String, Failure> {
-    let text = proto_text::with_unix_line_ends(&input::text_of(file)?);
+    let text = proto_text::normalize_newlines(&input::read_text_file(file)?);
     if text.trim_start().starts_with("-----BEGIN SSH SIGNATURE-----") {
         return Ok(format!("{}\n", text.trim()));
     }

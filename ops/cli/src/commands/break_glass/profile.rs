@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::status;
 use crate::{
-    exit::{Cause, Doing, Failure},
+    exit::{Cause, ErrorContext, Failure},
     input,
-    output::{display_names, mask::harmless, table, time},
+    output::{display_names, mask::sanitize, table, time},
     settings::Session,
 };
 
@@ -64,7 +64,7 @@ pub(crate) struct Put {
     #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = clap::value_parser!(u32).range(2..=64))]
     approvals: u32,
     /// The longest duration of a grant, up to 4h [default: 1h].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     max_ttl: Option<u64>,
     /// Require a login with a second factor to request, approve and activate.
     #[arg(long)]
@@ -79,7 +79,7 @@ pub(crate) struct Put {
     #[arg(long = "reviewer", value_name = "USER", value_delimiter = ',')]
     reviewers: Vec<String>,
     /// Time from the end of a grant until its review is overdue [default: 3d].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     review_within: Option<u64>,
     /// Let the grant change policies, users, keys and other settings, if its policies allow it.
     #[arg(long)]
@@ -96,9 +96,10 @@ impl Command {
             Command::Show { name } => show(session, &fetch(client, &name).await?),
             Command::List => list(session, &fetch_all(client).await?),
             Command::Delete { name } => {
-                let answer = client.break_glass().delete_profile(v1::DeleteBreakGlassProfileRequest { name: name.clone() }).await;
-                let answer = answer.doing(|| format!("delete the profile {name}")).map_err(with_advice)?;
-                session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the profile {name}"))
+                let response =
+                    client.break_glass().delete_profile(v1::DeleteBreakGlassProfileRequest { name: name.clone() }).await;
+                let response = response.context(|| format!("delete the profile {name}")).map_err(with_hint)?;
+                session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted the profile {name}"))
             }
         }
     }
@@ -106,9 +107,9 @@ impl Command {
 
 impl Put {
     async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let what = format!("write the profile {}", self.name);
+        let action = format!("write the profile {}", self.name);
         let message = v1::PutBreakGlassProfileRequest {
-            approvers: with_keys(self.approvers, &self.keys)?,
+            approvers: build_approvers(self.approvers, &self.keys)?,
             name: self.name,
             description: self.description.unwrap_or_default(),
             requesters: self.requesters,
@@ -122,35 +123,35 @@ impl Put {
             allow_permission_changes: self.allow_permission_changes,
             allow_lasting_credentials: self.allow_lasting_credentials,
         };
-        let profile = client.break_glass().put_profile(message).await.doing(|| what)?;
+        let profile = client.break_glass().put_profile(message).await.context(|| action)?;
         profile.warnings.iter().for_each(|warning| session.out.warn(warning));
-        let sentence = format!(
+        let summary = format!(
             "the profile {0} is at v{1}: {2} for up to {3}, after approval by {4}\n{5}\n\nRehearse it as a requester:\n  holdfast break-glass drill {0} --wait",
             profile.name,
             profile.version,
             profile.policies.join(", "),
             time::span(profile.ttl_ms_max),
-            harmless(&threshold(&profile)),
-            harmless(&during_outage(&profile)),
+            sanitize(&threshold(&profile)),
+            sanitize(&outage_note(&profile)),
         );
-        session.out.done(&document(&profile), &sentence)
+        session.out.done(&to_json(&profile), &summary)
     }
 }
 
-fn with_keys(names: Vec<String>, keys: &[String]) -> Result<Vec<v1::BreakGlassApprover>, Failure> {
+fn build_approvers(names: Vec<String>, keys: &[String]) -> Result<Vec<v1::BreakGlassApprover>, Failure> {
     let mut approvers: Vec<_> = names.into_iter().map(|name| v1::BreakGlassApprover { name, ssh_keys: Vec::new() }).collect();
     for pair in keys {
-        let wrong = |why: String| Failure::usage("cannot use --key", why, "write --key ben=ben.pub for an approver ben");
-        let (name, file) = pair.split_once('=').ok_or_else(|| wrong("it does not name an approver".to_owned()))?;
+        let invalid = |why: String| Failure::usage("cannot use --key", why, "write --key ben=ben.pub for an approver ben");
+        let (name, file) = pair.split_once('=').ok_or_else(|| invalid("it does not name an approver".to_owned()))?;
         let approver = approvers.iter_mut().find(|approver| approver.name == name.trim());
-        let approver = approver.ok_or_else(|| wrong(format!("{name} is not one of the approvers")))?;
-        let text = input::text_of(&proto_text::at_home(std::path::Path::new(file)))?;
-        approver.ssh_keys = public_keys(&text).map_err(|why| wrong(format!("{file} {why}")))?;
+        let approver = approver.ok_or_else(|| invalid(format!("{name} is not one of the approvers")))?;
+        let text = input::read_text_file(&proto_text::expand_home(std::path::Path::new(file)))?;
+        approver.ssh_keys = parse_public_keys(&text).map_err(|why| invalid(format!("{file} {why}")))?;
     }
     Ok(approvers)
 }
 
-fn public_keys(text: &str) -> Result<Vec<String>, &'static str> {
+fn parse_public_keys(text: &str) -> Result<Vec<String>, &'static str> {
     if text.contains("PRIVATE KEY") || text.contains("Private-Lines:") {
         return Err("is a private key, and was not sent; give the .pub file");
     }
@@ -162,16 +163,16 @@ fn public_keys(text: &str) -> Result<Vec<String>, &'static str> {
 }
 
 pub(super) async fn fetch(client: &Client, name: &str) -> Result<v1::BreakGlassProfile, Failure> {
-    let answer = client.break_glass().get_profile(v1::GetBreakGlassProfileRequest { name: name.to_owned() }).await;
-    answer.doing(|| format!("show the profile {name}")).map_err(with_advice)
+    let response = client.break_glass().get_profile(v1::GetBreakGlassProfileRequest { name: name.to_owned() }).await;
+    response.context(|| format!("show the profile {name}")).map_err(with_hint)
 }
 
 pub(super) async fn fetch_all(client: &Client) -> Result<v1::ListBreakGlassProfilesResponse, Failure> {
-    client.break_glass().list_profiles(v1::ListBreakGlassProfilesRequest {}).await.doing(|| "list the profiles".to_owned())
+    client.break_glass().list_profiles(v1::ListBreakGlassProfilesRequest {}).await.context(|| "list the profiles".to_owned())
 }
 
-pub(super) fn with_advice(failure: Failure) -> Failure {
-    failure.next_for(
+pub(super) fn with_hint(failure: Failure) -> Failure {
+    failure.hint_for(
         &Cause::Missing("break-glass-profile".to_owned()),
         "`holdfast break-glass profile list` shows the profiles that you can use",
     )
@@ -183,10 +184,11 @@ fn threshold(profile: &v1::BreakGlassProfile) -> String {
 }
 
 /// Whether the profile works while an identity provider is down, and what would make it work.
-fn during_outage(profile: &v1::BreakGlassProfile) -> String {
-    let mut named = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.requesters);
+fn outage_note(profile: &v1::BreakGlassProfile) -> String {
+    let mut principals = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.requesters);
     // A server of an earlier release sends neither field.
-    if profile.providers_needed.is_empty() && profile.display_names.is_empty() && named.any(|name| name.starts_with("jwt/")) {
+    if profile.providers_needed.is_empty() && profile.display_names.is_empty() && principals.any(|name| name.starts_with("jwt/"))
+    {
         return "Whether it works while an identity provider is down is not known yet.".to_owned();
     }
     if profile.providers_needed.is_empty() {
@@ -202,13 +204,13 @@ fn during_outage(profile: &v1::BreakGlassProfile) -> String {
 
 fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failure> {
     let required = |is_required: bool| if is_required { "required" } else { "optional" }.to_owned();
-    let (names, author) = (&profile.display_names, display_names::one(&profile.display_names, &profile.updated_by));
+    let (names, author) = (&profile.display_names, display_names::lookup(&profile.display_names, &profile.updated_by));
     let mut facts = vec![
         ("profile", profile.name.clone()),
         ("description", profile.description.clone()),
         ("requesters", display_names::list(names, &profile.requesters)),
         ("policies", profile.policies.join(", ")),
-        ("may also", status::exceptions(profile.allow_permission_changes, profile.allow_lasting_credentials)),
+        ("may also", status::extra_permissions(profile.allow_permission_changes, profile.allow_lasting_credentials)),
         ("longest grant", time::span(profile.ttl_ms_max)),
         ("approvals", threshold(profile)),
         ("second factor", required(profile.require_mfa)),
@@ -222,36 +224,37 @@ fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failur
             },
         ),
         ("review within", time::span(profile.review_within_ms)),
-        ("outage", during_outage(profile)),
+        ("outage", outage_note(profile)),
         ("version", format!("{}, by {author} at {}", profile.version, time::local(profile.updated_at_ms))),
     ];
     for approver in &profile.approvers {
-        facts
-            .extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", display_names::one(names, &approver.name)))));
+        facts.extend(
+            approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", display_names::lookup(names, &approver.name)))),
+        );
     }
     facts.extend(profile.warnings.iter().map(|warning| ("warning", warning.clone())));
-    session.out.show(&document(profile), |out| table::facts(out, facts))
+    session.out.show(&to_json(profile), |out| table::key_values(out, facts))
 }
 
-fn list(session: &Session, answer: &v1::ListBreakGlassProfilesResponse) -> Result<(), Failure> {
-    for profile in &answer.profiles {
+fn list(session: &Session, response: &v1::ListBreakGlassProfilesResponse) -> Result<(), Failure> {
+    for profile in &response.profiles {
         profile.warnings.iter().for_each(|warning| session.out.warn(&format!("{}: {warning}", profile.name)));
     }
-    let profiles: Vec<_> = answer.profiles.iter().map(document).collect();
-    session.out.show(&json!({ "profiles": profiles, "index": answer.index }), |out| {
-        let row = |one: &v1::BreakGlassProfile| {
-            let (policies, requesters) = (one.policies.join(", "), display_names::list(&one.display_names, &one.requesters));
-            [one.name.clone(), policies, time::span(one.ttl_ms_max), requesters, threshold(one), one.description.clone()]
+    let profiles: Vec<_> = response.profiles.iter().map(to_json).collect();
+    session.out.show(&json!({ "profiles": profiles, "index": response.index }), |out| {
+        let row = |item: &v1::BreakGlassProfile| {
+            let (policies, requesters) = (item.policies.join(", "), display_names::list(&item.display_names, &item.requesters));
+            [item.name.clone(), policies, time::span(item.ttl_ms_max), requesters, threshold(item), item.description.clone()]
         };
         table::rows(
             out,
             &["NAME", "POLICIES", "MAX TTL", "REQUESTERS", "APPROVALS", "DESCRIPTION"],
-            answer.profiles.iter().map(row),
+            response.profiles.iter().map(row),
         )
     })
 }
 
-fn document(profile: &v1::BreakGlassProfile) -> Value {
+fn to_json(profile: &v1::BreakGlassProfile) -> Value {
     let approver = |approver: &v1::BreakGlassApprover| json!({ "name": approver.name, "ssh_keys": approver.ssh_keys });
     let document = json!({
         "name": profile.name,
@@ -283,10 +286,10 @@ mod tests {
     #[test]
     fn a_key_file_may_have_comments_and_any_line_ends_but_no_private_key() {
         assert_eq!(
-            public_keys("# ben\r\nssh-ed25519 A laptop\r\n\r\n ssh-ed25519 B\r").unwrap(),
+            parse_public_keys("# ben\r\nssh-ed25519 A laptop\r\n\r\n ssh-ed25519 B\r").unwrap(),
             ["ssh-ed25519 A laptop", "ssh-ed25519 B"]
         );
-        assert!(public_keys("-----BEGIN OPENSSH PRIVATE KEY-----\nA").unwrap_err().contains("was not sent"));
-        assert_eq!(public_keys("\n# none\n"), Err("contains no key"));
+        assert!(parse_public_keys("-----BEGIN OPENSSH PRIVATE KEY-----\nA").unwrap_err().contains("was not sent"));
+        assert_eq!(parse_public_keys("\n# none\n"), Err("contains no key"));
     }
 }

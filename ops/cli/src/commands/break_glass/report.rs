@@ -10,11 +10,11 @@ use serde_json::json;
 
 use super::status;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     numbers,
     output::{
         Format, document, page,
-        report_file::{ReportFormat, format_of, write},
+        report_file::{ReportFormat, format_from_path, write},
     },
     settings::Session,
 };
@@ -32,7 +32,7 @@ The report names secrets and versions, never values.";
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Report {
     /// The id of the request.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     id: u64,
     /// The format [default: by the extension of --out, otherwise markdown].
     #[arg(long, value_enum)]
@@ -49,23 +49,23 @@ impl Report {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         let id = self.id;
         let format = match (self.format, &self.out) {
-            (None, Some(path)) => format_of(path)?,
+            (None, Some(path)) => format_from_path(path)?,
             (format, _) => format.unwrap_or(ReportFormat::Markdown),
         };
         let report = client.break_glass().report(v1::GetBreakGlassRequest { id }).await;
-        let report = report.doing(|| format!("get the report of the request {id}"))?;
+        let report = report.context(|| format!("get the report of the request {id}"))?;
         let request = report.request.clone().unwrap_or_default();
         if let Some(folder) = &self.signatures {
             write_signatures(session, &report, &request, folder)?;
         }
-        let is_document = matches!(session.out.format(), Format::Json | Format::Yaml);
-        if self.format.is_none() && self.out.is_none() && is_document {
-            return session.out.show(&content::document(&report, &request), |_| Ok(()));
+        let is_structured = matches!(session.out.format(), Format::Json | Format::Yaml);
+        if self.format.is_none() && self.out.is_none() && is_structured {
+            return session.out.show(&content::to_json(&report, &request), |_| Ok(()));
         }
         let text = match format {
             ReportFormat::Markdown => page::markdown(&content::blocks(&report, &request)),
             ReportFormat::Html => page::html(&content::blocks(&report, &request)),
-            ReportFormat::Json => document::json(&content::document(&report, &request)) + "\n",
+            ReportFormat::Json => document::json(&content::to_json(&report, &request)) + "\n",
         };
         match &self.out {
             Some(path) => {
@@ -88,7 +88,7 @@ fn write_signatures(
     request: &v1::BreakGlassRequest,
     folder: &Path,
 ) -> Result<(), Failure> {
-    let signed = content::signed(request);
+    let signed = content::signed_approvals(request);
     if signed.is_empty() {
         session.out.warn("no approval was signed, so no signatures were written");
         return Ok(());

@@ -7,7 +7,7 @@ use proto_client::{Client, v1};
 
 use super::{activate::Activate, profile, status};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{Format, time},
     settings::Session,
 };
@@ -29,7 +29,7 @@ pub(crate) struct Request {
     #[arg(long, value_name = "TEXT")]
     reason: String,
     /// How long you need it, counted from activation [default: the profile's maximum].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl: Option<u64>,
     /// Wait for the approvals, then activate the grant.
     #[arg(long)]
@@ -55,7 +55,7 @@ pub(crate) struct Drill {
 
 impl Request {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let profile = chosen_profile(client, self.profile).await?;
+        let profile = resolve_profile(client, self.profile).await?;
         let message = v1::CreateBreakGlassRequest { profile, reason: self.reason, ttl_ms: self.ttl.unwrap_or(0), drill: false };
         submit(session, client, message, self.wait.then_some(Activate { id: 0, wait: true, out: self.out })).await
     }
@@ -63,7 +63,7 @@ impl Request {
 
 impl Drill {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let profile = profile::fetch(client, &chosen_profile(client, self.profile).await?).await?;
+        let profile = profile::fetch(client, &resolve_profile(client, self.profile).await?).await?;
         profile.warnings.iter().for_each(|warning| session.out.warn(warning));
         let message = v1::CreateBreakGlassRequest { profile: profile.name, reason: self.reason, ttl_ms: 0, drill: true };
         submit(session, client, message, self.wait.then_some(Activate { id: 0, wait: true, out: None })).await
@@ -74,11 +74,11 @@ async fn submit(
     session: &Session,
     client: &Client,
     message: v1::CreateBreakGlassRequest,
-    then: Option<Activate>,
+    activation: Option<Activate>,
 ) -> Result<(), Failure> {
     // A request pages people, so everything that could fail on this machine is checked first.
-    match &then {
-        Some(activate) if !message.drill => activate.check(session)?,
+    match &activation {
+        Some(activate) if !message.drill => activate.check_output(session)?,
         _ if matches!(session.out.format(), Format::Raw | Format::Env) => {
             return Err(Failure::usage(
                 "nothing was requested",
@@ -88,16 +88,16 @@ async fn submit(
         }
         _ => {}
     }
-    let what = format!("request access with the profile {}", message.profile);
-    let request = client.break_glass().request(message).await.doing(|| what).map_err(profile::with_advice)?;
-    match then {
+    let action = format!("request access with the profile {}", message.profile);
+    let request = client.break_glass().request(message).await.context(|| action).map_err(profile::with_hint)?;
+    match activation {
         Some(activate) => Activate { id: request.id, ..activate }.run(session, client).await,
         None => status::print_change(session, &request),
     }
 }
 
-async fn chosen_profile(client: &Client, named: Option<String>) -> Result<String, Failure> {
-    if let Some(name) = named {
+async fn resolve_profile(client: &Client, explicit: Option<String>) -> Result<String, Failure> {
+    if let Some(name) = explicit {
         return Ok(name);
     }
     let names: Vec<String> = profile::fetch_all(client).await?.profiles.into_iter().map(|profile| profile.name).collect();

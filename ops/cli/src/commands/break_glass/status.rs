@@ -4,11 +4,11 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::audit::access::rule_document,
-    exit::{Doing, Failure},
+    commands::audit::access::rule_json,
+    exit::{ErrorContext, Failure},
     output::{
         display_names,
-        mask::{harmless, harmless_lines},
+        mask::{sanitize, sanitize_lines},
         time,
     },
     settings::Session,
@@ -17,7 +17,7 @@ use crate::{
 type Request = v1::BreakGlassRequest;
 
 pub(super) async fn fetch(client: &Client, id: u64) -> Result<Request, Failure> {
-    client.break_glass().get(v1::GetBreakGlassRequest { id }).await.doing(|| format!("show the request {id}"))
+    client.break_glass().get(v1::GetBreakGlassRequest { id }).await.context(|| format!("show the request {id}"))
 }
 
 pub(super) fn allows(request: &Request, action: &str) -> bool {
@@ -26,7 +26,7 @@ pub(super) fn allows(request: &Request, action: &str) -> bool {
 
 /// Reports a request that the command has changed.
 pub(super) fn print_change(session: &Session, request: &Request) -> Result<(), Failure> {
-    session.out.done(&document(request), &with_next_steps(request))
+    session.out.done(&to_json(request), &with_next_steps(request))
 }
 
 /// The state in a few words, for tables.
@@ -53,12 +53,13 @@ pub(super) fn summary(request: &Request) -> String {
     let by = if request.closed_by.is_empty() {
         String::new()
     } else {
-        format!(" by {}", display_names::one(names, &request.closed_by))
+        format!(" by {}", display_names::lookup(names, &request.closed_by))
     };
     let why = if request.close_reason.is_empty() { String::new() } else { format!(": {}", request.close_reason) };
-    harmless(&match request.state.as_str() {
+    sanitize(&match request.state.as_str() {
         "pending" => {
-            let others: Vec<&str> = request.approvers.iter().map(String::as_str).filter(|one| !approved.contains(one)).collect();
+            let others: Vec<&str> =
+                request.approvers.iter().map(String::as_str).filter(|approver| !approved.contains(approver)).collect();
             let so_far = if approved.is_empty() { String::new() } else { format!(" ({approvers})") };
             format!(
                 "{name} has {} of {} approvals{so_far}; waiting for {}",
@@ -68,7 +69,7 @@ pub(super) fn summary(request: &Request) -> String {
             )
         }
         "approved" => {
-            format!("{name} is approved by {approvers}; {} can activate it", display_names::one(names, &request.requester))
+            format!("{name} is approved by {approvers}; {} can activate it", display_names::lookup(names, &request.requester))
         }
         "active" if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
         "active" => format!("{name} is active until {}", time::local(request.ends_at_ms)),
@@ -78,7 +79,7 @@ pub(super) fn summary(request: &Request) -> String {
             format!("{name} is complete: {approvers} approved within {took}. Nothing was granted")
         }
         "ended" if by.is_empty() => format!("{name} has ended{why}"),
-        "reviewed" => format!("{name} was reviewed by {}", display_names::one(names, &request.reviewed_by)),
+        "reviewed" => format!("{name} was reviewed by {}", display_names::lookup(names, &request.reviewed_by)),
         "expired" => format!("{name} has expired{why}"),
         state => format!("{name} was {state}{by}{why}"),
     })
@@ -86,7 +87,7 @@ pub(super) fn summary(request: &Request) -> String {
 
 /// The summary, and below it the commands that can follow.
 pub(super) fn with_next_steps(request: &Request) -> String {
-    harmless_lines(&format!("{}{}", summary(request), steps_text(&next_steps(request))))
+    sanitize_lines(&format!("{}{}", summary(request), steps_text(&next_steps(request))))
 }
 
 /// Each step is what it does, and its command on a line of its own, ready to copy.
@@ -122,29 +123,33 @@ fn next_steps(request: &Request) -> Vec<(String, String)> {
 }
 
 /// What is known of a request. `format_time` decides the time zone. Steps that have not happened are empty.
-pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&'static str, String)> {
-    let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
+pub(super) fn details(request: &Request, format_time: fn(u64) -> String) -> Vec<(&'static str, String)> {
+    let timestamp = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
     let names = &request.display_names;
     let by = |stamp_ms: u64, who: &str| {
-        if who.is_empty() { moment(stamp_ms) } else { format!("{} by {}", moment(stamp_ms), display_names::one(names, who)) }
+        if who.is_empty() {
+            timestamp(stamp_ms)
+        } else {
+            format!("{} by {}", timestamp(stamp_ms), display_names::lookup(names, who))
+        }
     };
     let is_open = matches!(request.state.as_str(), "pending" | "approved");
-    let mut facts = vec![
+    let mut rows = vec![
         ("request", request.id.to_string()),
         ("kind", request.kind.clone()),
         ("state", state(request)),
-        ("requester", display_names::one(names, &request.requester)),
+        ("requester", display_names::lookup(names, &request.requester)),
         ("reason", request.reason.clone()),
         ("profile", request.profile.clone()),
         ("policies", request.policies.join(", ")),
-        ("may also", exceptions(request.allow_permission_changes, request.allow_lasting_credentials)),
+        ("may also", extra_permissions(request.allow_permission_changes, request.allow_lasting_credentials)),
         ("duration", if request.ttl_ms == 0 { String::new() } else { time::span(request.ttl_ms) }),
-        ("requested", moment(request.requested_at_ms)),
-        ("expires", if is_open { moment(request.expires_at_ms) } else { String::new() }),
+        ("requested", timestamp(request.requested_at_ms)),
+        ("expires", if is_open { timestamp(request.expires_at_ms) } else { String::new() }),
         ("approvers", display_names::list(names, &request.approvers)),
     ];
-    facts.extend(request.rules.iter().map(|rule| ("rule", rule.text.clone())));
-    facts.extend(request.approvals.iter().map(|approval| {
+    rows.extend(request.rules.iter().map(|rule| ("rule", rule.text.clone())));
+    rows.extend(request.approvals.iter().map(|approval| {
         let remarks = [
             (approval.mfa, "second factor"),
             (!approval.signature.is_empty(), "signed"),
@@ -154,27 +159,27 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
         let remarks: String = remarks.into_iter().filter(|(applies, _)| *applies).flat_map(|(_, text)| ["; ", text]).collect();
         ("approved", by(approval.approved_at_ms, &approval.approver) + &remarks)
     }));
-    facts.extend([
-        ("activated", moment(request.activated_at_ms)),
-        ("ends", if request.state == "active" { moment(request.ends_at_ms) } else { String::new() }),
+    rows.extend([
+        ("activated", timestamp(request.activated_at_ms)),
+        ("ends", if request.state == "active" { timestamp(request.ends_at_ms) } else { String::new() }),
         ("closed", by(request.closed_at_ms, &request.closed_by)),
         ("closed because", request.close_reason.clone()),
-        ("cleaned up", moment(request.cleaned_up_at_ms)),
+        ("cleaned up", timestamp(request.cleaned_up_at_ms)),
         ("reviewers", if request.review_due_at_ms > 0 { display_names::list(names, &request.reviewers) } else { String::new() }),
-        ("review due", moment(request.review_due_at_ms)),
+        ("review due", timestamp(request.review_due_at_ms)),
         ("reviewed", by(request.reviewed_at_ms, &request.reviewed_by)),
         ("review notes", request.review_notes.clone()),
     ]);
-    facts
+    rows
 }
 
 /// What a grant may do although grants normally may not.
-pub(super) fn exceptions(permission_changes: bool, lasting_credentials: bool) -> String {
+pub(super) fn extra_permissions(permission_changes: bool, lasting_credentials: bool) -> String {
     let all = [(permission_changes, "change permissions"), (lasting_credentials, "create credentials that outlive the grant")];
     all.into_iter().filter_map(|(is_allowed, what)| is_allowed.then_some(what)).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn document(request: &Request) -> Value {
+pub(super) fn to_json(request: &Request) -> Value {
     let approval = |approval: &v1::BreakGlassApproval| {
         json!({
             "approver": approval.approver,
@@ -195,7 +200,7 @@ pub(super) fn document(request: &Request) -> Value {
         "requester": request.requester,
         "reason": request.reason,
         "policies": request.policies,
-        "rules": Vec::from_iter(request.rules.iter().map(rule_document)),
+        "rules": Vec::from_iter(request.rules.iter().map(rule_json)),
         "allow_permission_changes": request.allow_permission_changes,
         "allow_lasting_credentials": request.allow_lasting_credentials,
         "require_mfa": request.require_mfa,

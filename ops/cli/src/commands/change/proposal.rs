@@ -8,7 +8,7 @@ use proto_client::{
 
 use super::show;
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
     value::Plain,
 };
@@ -32,7 +32,7 @@ impl Proposal {
         request: v1::ProposeChangeRequest,
     ) -> Result<(), Failure> {
         let request = v1::ProposeChangeRequest { reason: self.reason.clone().unwrap_or_default(), ..request };
-        show::request(session, &client.changes().propose(request).await.doing(|| "propose the change".to_owned())?)
+        show::request(session, &client.changes().propose(request).await.context(|| "propose the change".to_owned())?)
     }
 
     /// One request for all these changes of secrets.

@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::{
     Proposal,
-    show::{rule_document, rule_text},
+    show::{rule_json, rule_text},
 };
 use crate::{
     commands::location::Location,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::table,
     resolver::Purpose,
     settings::Session,
@@ -54,10 +54,10 @@ pub(crate) enum Command {
 
 impl Require {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let location = folder_named(session, client, &self.folder).await?;
+        let location = resolve_folder(session, client, &self.folder).await?;
         let Location { environment, path: folder } = location.clone();
         let listed = client.changes().list_rules(v1::ListChangeRulesRequest { environment: environment.clone() }).await;
-        let rules = listed.doing(|| format!("read the rule of {location}"))?.rules;
+        let rules = listed.context(|| format!("read the rule of {location}"))?.rules;
         let current = rules.into_iter().find(|rule| rule.folder == folder).unwrap_or_default();
         if let Some(unknown) = self.remove_exclude.iter().find(|name| !current.exceptions.contains(*name)) {
             let why = format!("the rule of {location} has no such exception");
@@ -73,20 +73,22 @@ impl Require {
                 .submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() })
                 .await;
         }
-        let answer = client.changes().set_rule(v1::SetChangeRuleRequest { environment, folder, approvals, exceptions }).await;
-        let answer = answer.doing(|| format!("set the rule of {location}"))?;
-        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-        let rule = answer.rule.unwrap_or_default();
+        let response = client.changes().set_rule(v1::SetChangeRuleRequest { environment, folder, approvals, exceptions }).await;
+        let response = response.context(|| format!("set the rule of {location}"))?;
+        response.warnings.iter().for_each(|warning| session.out.warn(warning));
+        let rule = response.rule.unwrap_or_default();
         // The server names a secret at this path only to a caller who may see it.
-        let covers_nothing = rule.coverage.as_ref().is_none_or(|covered| covered.secrets == 0);
+        let covers_nothing = rule.coverage.as_ref().is_none_or(|coverage| coverage.secrets == 0);
         if covers_nothing && !rule.folder.is_empty() && !self.folder.ends_with('/') {
             session.out.warn(&format!("rules protect folders, not single secrets, and you can see no secret below {location}"));
         }
         let covers =
-            rule.coverage.as_ref().map(|covered| format!("; secrets covered: {}", coverage_text(covered))).unwrap_or_default();
-        let mut document = rule_document(&rule);
-        document["index"] = json!(answer.index);
-        session.out.done(&document, &format!("changes in {location} need {} (record {}){covers}", rule_text(&rule), answer.index))
+            rule.coverage.as_ref().map(|coverage| format!("; secrets covered: {}", coverage_text(coverage))).unwrap_or_default();
+        let mut document = rule_json(&rule);
+        document["index"] = json!(response.index);
+        session
+            .out
+            .done(&document, &format!("changes in {location} need {} (record {}){covers}", rule_text(&rule), response.index))
     }
 }
 
@@ -96,39 +98,39 @@ impl Command {
         if !proposal.propose {
             return Err(Failure::usage("cannot remove the rule directly", "that requires approval", "add --propose"));
         }
-        let Location { environment, path: folder } = folder_named(session, client, &folder).await?;
+        let Location { environment, path: folder } = resolve_folder(session, client, &folder).await?;
         let rule = Some(v1::ProposedRule { folder, remove: true, ..Default::default() });
         proposal.submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() }).await
     }
 }
 
 /// A mistyped environment must not become the name of a folder: the intended one would stay unprotected.
-async fn folder_named(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
+async fn resolve_folder(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
     let location = Location::resolve(session, client, text, Purpose::Folder).await?;
     if location.path == text && text.split('/').next().is_some_and(|first| first.contains(':')) {
         let why = format!("{text} does not start with the name of an environment");
-        return Err(Failure::new(Exit::NotFound, "cannot find the folder", why).next("`holdfast env list` shows them"));
+        return Err(Failure::new(Exit::NotFound, "cannot find the folder", why).hint("`holdfast env list` shows them"));
     }
     Ok(location.to_folder())
 }
 
 async fn list(session: &Session, client: &Client) -> Result<(), Failure> {
-    let answer = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
-    let answer = answer.doing(|| "list the protected folders".to_owned())?;
-    let rules: Vec<_> = answer.rules.iter().map(rule_document).collect();
-    session.out.show(&json!({ "rules": rules, "index": answer.index }), |out| {
+    let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
+    let response = response.context(|| "list the protected folders".to_owned())?;
+    let rules: Vec<_> = response.rules.iter().map(rule_json).collect();
+    session.out.show(&json!({ "rules": rules, "index": response.index }), |out| {
         let row = |rule: &v1::ChangeRule| {
             let folder = if rule.folder.is_empty() { "(all)".to_owned() } else { rule.folder.clone() };
             let covers = rule.coverage.as_ref().map(coverage_text).unwrap_or_default();
             [rule.environment.clone(), folder, rule.approvals.to_string(), rule.exceptions.join(", "), covers]
         };
-        table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS", "SECRETS"], answer.rules.iter().map(row))
+        table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS", "SECRETS"], response.rules.iter().map(row))
     })
 }
 
 /// `12 (pay/a, pay/b, …)`.
-fn coverage_text(covered: &v1::RuleCoverage) -> String {
-    let count = format!("{}{}", covered.secrets, if covered.truncated { " or more" } else { "" });
-    let rest = if covered.secrets as usize > covered.paths.len() { ", …" } else { "" };
-    if covered.paths.is_empty() { count } else { format!("{count} ({}{rest})", covered.paths.join(", ")) }
+fn coverage_text(coverage: &v1::RuleCoverage) -> String {
+    let count = format!("{}{}", coverage.secrets, if coverage.truncated { " or more" } else { "" });
+    let rest = if coverage.secrets as usize > coverage.paths.len() { ", …" } else { "" };
+    if coverage.paths.is_empty() { count } else { format!("{count} ({}{rest})", coverage.paths.join(", ")) }
 }

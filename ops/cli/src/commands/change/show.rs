@@ -9,14 +9,14 @@ use crate::{
     commands::approvals::{changed_fields, progress},
     documents::node::{Kind, Node},
     exit::Failure,
-    output::{display_names, mask::harmless, table, time},
+    output::{display_names, mask::sanitize, table, time},
     settings::Session,
     value::Plain,
 };
 
 pub(super) fn request(session: &Session, request: &v1::ChangeRequest) -> Result<(), Failure> {
     request.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
-    session.out.show(&full_document(request), |out| {
+    session.out.show(&to_full_json(request), |out| {
         write_request(out, request)?;
         if request.can_reveal {
             writeln!(out, "\n`holdfast change get {} --reveal` shows the values, and is recorded as a read.", request.id)?;
@@ -25,46 +25,50 @@ pub(super) fn request(session: &Session, request: &v1::ChangeRequest) -> Result<
     })
 }
 
-pub(super) fn revealed(session: &Session, request: &v1::ChangeRequest, items: Vec<v1::RevealedItem>) -> Result<(), Failure> {
+pub(super) fn request_with_values(
+    session: &Session,
+    request: &v1::ChangeRequest,
+    items: Vec<v1::RevealedItem>,
+) -> Result<(), Failure> {
     request.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
     let plain =
         |item: v1::RevealedItem| (item.path, item.current.map(|value| Plain::from(Some(value))), Plain::from(item.proposed));
     let values: Vec<_> = items.into_iter().map(plain).collect();
     let nodes = values.iter().map(|(path, current, proposed)| {
-        let current = current.as_ref().map_or_else(|| Node::from(Kind::Null), Plain::node);
-        Node::from(&json!({ "path": path })).with("current", current).with("proposed", proposed.node())
+        let current = current.as_ref().map_or_else(|| Node::from(Kind::Null), Plain::to_node);
+        Node::from(&json!({ "path": path })).with("current", current).with("proposed", proposed.to_node())
     });
-    let shown = Node::from(&full_document(request)).with("values", Node::from(Kind::List(nodes.collect())));
-    session.out.show_values(shown, |out| {
+    let body = Node::from(&to_full_json(request)).with("values", Node::from(Kind::List(nodes.collect())));
+    session.out.show_values(body, |out| {
         write_request(out, request)?;
         for (path, current, proposed) in &values {
-            writeln!(out, "\n{}", harmless(path))?;
+            writeln!(out, "\n{}", sanitize(path))?;
             if let Some(current) = current {
-                writeln!(out, "  current   {}", harmless(&current.readable()))?;
+                writeln!(out, "  current   {}", sanitize(&current.display_text()))?;
             }
-            writeln!(out, "  proposed  {}", harmless(&proposed.readable()))?;
+            writeln!(out, "  proposed  {}", sanitize(&proposed.display_text()))?;
         }
         write_next_step(out, request)
     })
 }
 
-pub(super) fn list(session: &Session, answer: &v1::ListChangesResponse) -> Result<(), Failure> {
-    let requests: Vec<_> = answer.requests.iter().map(document).collect();
-    session.out.show(&json!({ "requests": requests, "index": answer.index }), |out| {
+pub(super) fn list(session: &Session, response: &v1::ListChangesResponse) -> Result<(), Failure> {
+    let requests: Vec<_> = response.requests.iter().map(to_json).collect();
+    session.out.show(&json!({ "requests": requests, "index": response.index }), |out| {
         let row = |request: &v1::ChangeRequest| {
             [
                 request.id.to_string(),
                 request.state.clone(),
-                display_names::one(&request.display_names, &request.requested_by),
+                display_names::lookup(&request.display_names, &request.requested_by),
                 progress(&request.display_names, &request.approved_by, request.approvals_needed),
                 request.summary.clone(),
             ]
         };
-        table::rows(out, &["ID", "STATE", "REQUESTED BY", "APPROVALS", "CHANGE"], answer.requests.iter().map(row))
+        table::rows(out, &["ID", "STATE", "REQUESTED BY", "APPROVALS", "CHANGE"], response.requests.iter().map(row))
     })
 }
 
-fn stale_advice(id: u64) -> String {
+fn stale_hint(id: u64) -> String {
     format!("what was reviewed has changed, so the requester must run `holdfast change cancel {id}` and propose it again")
 }
 
@@ -73,19 +77,19 @@ pub(super) fn rule_text(rule: &v1::ChangeRule) -> String {
     if rule.exceptions.is_empty() { approvals } else { format!("{approvals}, except by {}", rule.exceptions.join(", ")) }
 }
 
-pub(super) fn rule_document(rule: &v1::ChangeRule) -> Value {
+pub(super) fn rule_json(rule: &v1::ChangeRule) -> Value {
     let mut document = json!({ "environment": rule.environment, "folder": rule.folder, "approvals": rule.approvals, "exceptions": rule.exceptions });
-    if let Some(covered) = &rule.coverage {
-        document["coverage"] = json!({ "secrets": covered.secrets, "paths": covered.paths, "truncated": covered.truncated });
+    if let Some(coverage) = &rule.coverage {
+        document["coverage"] = json!({ "secrets": coverage.secrets, "paths": coverage.paths, "truncated": coverage.truncated });
     }
     document
 }
 
 fn write_request(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
-    facts(out, request)?;
+    write_details(out, request)?;
     if !request.consequences.is_empty() {
         writeln!(out, "\nIf it is applied:")?;
-        request.consequences.iter().try_for_each(|sentence| writeln!(out, "  {}", harmless(sentence)))?;
+        request.consequences.iter().try_for_each(|sentence| writeln!(out, "  {}", sanitize(sentence)))?;
     }
     if !request.items.is_empty() {
         writeln!(out)?;
@@ -122,15 +126,15 @@ fn next_step(request: &v1::ChangeRequest) -> Option<String> {
             format!("someone who may change these secrets must run `holdfast change apply {id}`")
         }
         "approved" => format!("the requester can now run `holdfast change apply {id}`"),
-        "stale" => stale_advice(id),
+        "stale" => stale_hint(id),
         _ => return None,
     })
 }
 
-fn facts(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
+fn write_details(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
     let names = &request.display_names;
     let removed = request.rule_before.as_ref().map(|_| "none".to_owned());
-    table::facts(
+    table::key_values(
         out,
         [
             ("change request", request.id.to_string()),
@@ -139,11 +143,11 @@ fn facts(out: &mut dyn Write, request: &v1::ChangeRequest) -> io::Result<()> {
             ("rule before", request.rule_before.as_ref().map(rule_text).unwrap_or_default()),
             ("rule after", request.rule_after.as_ref().map(rule_text).or(removed).unwrap_or_default()),
             ("reason", request.reason.clone()),
-            ("requested by", display_names::one(names, &request.requested_by)),
+            ("requested by", display_names::lookup(names, &request.requested_by)),
             ("approvals", progress(names, &request.approved_by, request.approvals_needed)),
             ("can approve", approvers(request)),
             ("no longer valid", display_names::list(names, &request.lapsed_approvals)),
-            ("closed by", display_names::one(names, &request.closed_by)),
+            ("closed by", display_names::lookup(names, &request.closed_by)),
             ("rejected because", request.rejection_reason.clone()),
             (
                 "approve and apply by",
@@ -166,13 +170,13 @@ fn item_row(item: &v1::ChangeItem) -> [String; 5] {
 }
 
 /// With what the server leaves out of lists.
-fn full_document(request: &v1::ChangeRequest) -> Value {
-    let mut shown = document(request);
-    shown["approvers"] = json!(request.approvers);
-    shown
+fn to_full_json(request: &v1::ChangeRequest) -> Value {
+    let mut body = to_json(request);
+    body["approvers"] = json!(request.approvers);
+    body
 }
 
-fn document(request: &v1::ChangeRequest) -> Value {
+fn to_json(request: &v1::ChangeRequest) -> Value {
     let item = |item: &v1::ChangeItem| {
         json!({
             "path": item.path,
@@ -188,7 +192,8 @@ fn document(request: &v1::ChangeRequest) -> Value {
             "new_version": item.new_version,
         })
     };
-    let action = |one: &v1::RequestAction| json!({ "action": one.action, "allowed": one.allowed, "why_not": one.why_not });
+    let action =
+        |entry: &v1::RequestAction| json!({ "action": entry.action, "allowed": entry.allowed, "why_not": entry.why_not });
     let document = json!({
         "id": request.id,
         "kind": request.kind,
@@ -199,8 +204,8 @@ fn document(request: &v1::ChangeRequest) -> Value {
         "consequences": request.consequences,
         "can_reveal": request.can_reveal,
         "items": request.items.iter().map(item).collect::<Vec<_>>(),
-        "rule_before": request.rule_before.as_ref().map(rule_document),
-        "rule_after": request.rule_after.as_ref().map(rule_document),
+        "rule_before": request.rule_before.as_ref().map(rule_json),
+        "rule_after": request.rule_after.as_ref().map(rule_json),
         "requested_by": request.requested_by,
         "approved_by": request.approved_by,
         "approvals_needed": request.approvals_needed,

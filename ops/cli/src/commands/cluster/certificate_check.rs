@@ -40,7 +40,7 @@ struct Tls {
 }
 
 fn has_only_kit_certificate(files: &NodeFiles) -> Option<bool> {
-    let Settings { tls } = toml::read(std::str::from_utf8(files.file(SETTINGS)?).ok()?).and_then(deserialize::of).ok()?;
+    let Settings { tls } = toml::read(std::str::from_utf8(files.file(SETTINGS)?).ok()?).and_then(deserialize::from_node).ok()?;
     let body = std::str::from_utf8(files.file(KIT_CERTIFICATE)?).ok()?.split("-----").nth(2)?;
     let der = STANDARD.decode(body.split_whitespace().collect::<String>()).ok()?;
     let has_public = tls.public_certificate.is_some() || files.file(PUBLIC_CERTIFICATE).is_some();

@@ -9,68 +9,69 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     nodes::{self, Node, NodeName},
     output::table,
     settings::Session,
 };
 
 /// How long a node may take to say how it is.
-pub(super) const PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What one node says, or why it says nothing.
-type Said = (Node, Result<v1::HealthResponse, Failure>);
+type NodeHealth = (Node, Result<v1::HealthResponse, Failure>);
 
 /// Asks every node how it is. Fails when one does not answer requests, or something on it fails.
 pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
-    let asked = nodes::selected(session, only).await?.into_iter().map(|node| async move {
-        let health = ask(&node).await;
+    let requests = nodes::select(session, only).await?.into_iter().map(|node| async move {
+        let health = fetch_health(&node).await;
         (node, health)
     });
-    let said: Vec<Said> = futures::future::join_all(asked).await;
-    let documents: Vec<Value> = said.iter().map(document).collect();
-    session.out.show(&json!({ "nodes": documents }), |out| people(out, &said))?;
-    let unwell = said.iter().filter(|(_, said)| !said.as_ref().is_ok_and(|health| health.ready && health.status != "fail"));
-    let unwell: Vec<&Node> = unwell.map(|(node, _)| node).collect();
-    if unwell.is_empty() {
+    let results: Vec<NodeHealth> = futures::future::join_all(requests).await;
+    let documents: Vec<Value> = results.iter().map(to_json).collect();
+    session.out.show(&json!({ "nodes": documents }), |out| write_table(out, &results))?;
+    let unhealthy =
+        results.iter().filter(|(_, results)| !results.as_ref().is_ok_and(|health| health.ready && health.status != "fail"));
+    let unhealthy: Vec<&Node> = unhealthy.map(|(node, _)| node).collect();
+    if unhealthy.is_empty() {
         return Ok(());
     }
-    let (count, names) = (unwell.len(), nodes::names(unwell));
-    let why = format!("{count} of {} nodes do not answer requests or have a failing health check: {names}", said.len());
+    let (count, names) = (unhealthy.len(), nodes::names(unhealthy));
+    let why = format!("{count} of {} nodes do not answer requests or have a failing health check: {names}", results.len());
     Err(Failure::new(Exit::Unavailable, "not every node is healthy", why)
-        .next("see each node's details above; for a sealed node, run holdfast operator status"))
+        .hint("see each node's details above; for a sealed node, run holdfast operator status"))
 }
 
-async fn ask(node: &Node) -> Result<v1::HealthResponse, Failure> {
-    let answer = node.client()?.with_timeout(PATIENCE).cluster().health(v1::HealthRequest {}).await;
-    let health = answer.doing(|| format!("get the health of {node}"))?;
+async fn fetch_health(node: &Node) -> Result<v1::HealthResponse, Failure> {
+    let response = node.client()?.with_timeout(TIMEOUT).cluster().health(v1::HealthRequest {}).await;
+    let health = response.context(|| format!("get the health of {node}"))?;
     node.check_answered_by(health.node_id).map(|()| health)
 }
 
-fn people(out: &mut dyn Write, said: &[Said]) -> io::Result<()> {
-    let row = |(node, said): &Said| match (node.columns(), said) {
+fn write_table(out: &mut dyn Write, results: &[NodeHealth]) -> io::Result<()> {
+    let row = |(node, results): &NodeHealth| match (node.columns(), results) {
         ((id, address), Ok(health)) => {
             let ready = if health.ready { "yes" } else { "no" };
             let (role, zone) = (health.role.clone(), health.zone.clone());
-            [id, role, zone, health.status.clone(), ready.to_owned(), address, troubles(health)]
+            [id, role, zone, health.status.clone(), ready.to_owned(), address, problems(health)]
         }
         ((id, address), Err(failure)) => {
-            let none = String::new;
-            [id, none(), none(), "unknown".to_owned(), "no".to_owned(), address, failure.why().to_owned()]
+            let empty = String::new;
+            [id, empty(), empty(), "unknown".to_owned(), "no".to_owned(), address, failure.why().to_owned()]
         }
     };
-    table::rows(out, &["NODE", "ROLE", "ZONE", "STATUS", "READY", "ADDRESS", "PROBLEMS"], said.iter().map(row))
+    table::rows(out, &["NODE", "ROLE", "ZONE", "STATUS", "READY", "ADDRESS", "PROBLEMS"], results.iter().map(row))
 }
 
 /// What does not pass.
-fn troubles(health: &v1::HealthResponse) -> String {
-    let troubled = health.indicators.iter().filter(|indicator| indicator.status != "pass");
-    troubled.map(|indicator| format!("{}: {}", indicator.name, indicator.says)).collect::<Vec<_>>().join("; ")
+fn problems(health: &v1::HealthResponse) -> String {
+    let failing = health.indicators.iter().filter(|indicator| indicator.status != "pass");
+    failing.map(|indicator| format!("{}: {}", indicator.name, indicator.says)).collect::<Vec<_>>().join("; ")
 }
 
-fn document((node, said): &Said) -> Value {
+fn to_json((node, result): &NodeHealth) -> Value {
     let address = &node.address;
-    let health = match said {
+    let health = match result {
         Ok(health) => health,
         Err(failure) => {
             return json!({ "address": address, "node_id": node.id, "status": "unknown", "ready": false, "why": failure.why() });

@@ -18,7 +18,7 @@ use super::kit_node::{KitNode, next_id};
 use crate::{
     commands::{new_node::NewNode, token::new_private_file, unwrap},
     documents::{deserialize, toml},
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS, SETUP_CODE},
     numbers,
     output::{Format, time},
@@ -45,13 +45,13 @@ pub(crate) struct Invite {
     #[command(flatten)]
     node: NewNode,
     /// The new node's id (default: the next free one).
-    #[arg(long, value_name = "NODE_ID", value_parser = numbers::id)]
+    #[arg(long, value_name = "NODE_ID", value_parser = numbers::parse_id)]
     id: Option<u64>,
     /// Do not make the node a voter, for example because it is to replace another.
     #[arg(long)]
     learner: bool,
     /// How long the ticket is valid, at most a week.
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
     ttl: u64,
     /// Write the ticket to this new private file instead of printing it.
     #[arg(long, value_name = "FILE")]
@@ -64,11 +64,11 @@ impl Invite {
             return self.invite(&self.directory, session, is_standby).await;
         }
         let client = session.client().await?;
-        let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "list the members".to_owned())?;
+        let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "list the members".to_owned())?;
         let (members, peer) = (status.members, self.node.peer_address());
         // Chosen first, because the `holdfastd kit` of a killed invitation may still be writing under its id.
         let id = self.id.unwrap_or_else(|| next_id(&self.directory, &members));
-        let interrupted = KitNode::interrupted(&self.directory, &peer, &members);
+        let interrupted = KitNode::find_interrupted(&self.directory, &peer, &members);
         let is_left_over = |text: String| text.is_empty() || (interrupted.is_some() && Ticket::parse(&text).is_ok());
         if let Some(path) =
             self.out.as_ref().filter(|path| path.is_file() && std::fs::read_to_string(path).is_ok_and(is_left_over))
@@ -81,13 +81,13 @@ impl Invite {
         }
         if let Some(old) = members.iter().find(|member| member.peer_address == peer && !self.learner) {
             let id = old.node_id;
-            let next = if old.voter {
+            let hint = if old.voter {
                 format!("to replace it, add --learner, and run `holdfast cluster replace {id} --by NEW` afterwards")
             } else {
                 format!("if its ticket is lost or has expired, run `holdfast cluster remove {id}` first")
             };
             return Err(
-                Failure::new(Exit::Conflict, "cannot invite the node", format!("node {id} has the address {peer}")).next(next)
+                Failure::new(Exit::Conflict, "cannot invite the node", format!("node {id} has the address {peer}")).hint(hint)
             );
         }
         let added = KitNode::add(&self.directory, id, &self.node, &client, session).await?;
@@ -97,78 +97,78 @@ impl Invite {
     }
 
     async fn invite(&self, directory: &Path, session: &Session, is_standby: bool) -> Result<(), Failure> {
-        let home = directory.display();
-        let unfit = |why: String| {
-            let next = "name the kit with --host, or a directory that `holdfastd kit --out kit --add --node id=…` created";
-            Failure::usage(format!("cannot invite the node in {home}"), why, next)
+        let dir = directory.display();
+        let invalid = |why: String| {
+            let hint = "name the kit with --host, or a directory that `holdfastd kit --out kit --add --node id=…` created";
+            Failure::usage(format!("cannot invite the node in {dir}"), why, hint)
         };
-        let files = NodeFiles::read(directory).map_err(unfit)?;
-        let mut guest = guest(files.file(SETTINGS).unwrap_or_default()).map_err(unfit)?;
-        guest.auto_promote = self.node.host.is_some() && !self.learner && !is_standby;
-        let authority = authority(&files, session)?;
+        let files = NodeFiles::read(directory).map_err(invalid)?;
+        let mut learner = learner_request(files.file(SETTINGS).unwrap_or_default()).map_err(invalid)?;
+        learner.auto_promote = self.node.host.is_some() && !self.learner && !is_standby;
+        let ca_pem = ca_bundle(&files, session)?;
         let client = session.client().await?;
-        let members = members(&client).await?;
-        let is_there = is_there(&guest, &members)?;
-        if is_standby && !is_there {
-            super::standby::check_can_add(&client, guest.node_id).await?;
+        let members = fetch_members(&client).await?;
+        let already_added = has_learner(&learner, &members)?;
+        if is_standby && !already_added {
+            super::standby::check_can_add(&client, learner.node_id).await?;
         }
         super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
         // The place is taken before there is a ticket: it is shown once, and must not be lost to a wrong path.
         let mut out = self.out.as_deref().map(new_private_file).transpose()?;
-        let made = match wrap_and_add(&client, &files, &guest, (self.ttl, is_there)).await {
-            Ok(wrapped) if is_standby => super::standby::mark(&client, guest.node_id).await.map(|_| wrapped),
-            made => made,
+        let result = match wrap_and_add(&client, &files, &learner, (self.ttl, already_added)).await {
+            Ok(wrapped) if is_standby => super::standby::mark_standby(&client, learner.node_id).await.map(|_| wrapped),
+            result => result,
         };
-        let wrapped = made.inspect_err(|_| self.out.iter().for_each(|path| drop(std::fs::remove_file(path))))?;
+        let wrapped = result.inspect_err(|_| self.out.iter().for_each(|path| drop(std::fs::remove_file(path))))?;
         let ticket = Ticket {
-            addresses: addresses(&members, &session.addresses),
+            addresses: ticket_addresses(&members, &session.addresses),
             server_name: session.server_name.clone(),
-            auto_promote: guest.auto_promote,
-            authority,
+            auto_promote: learner.auto_promote,
+            authority: ca_pem,
             token: Zeroizing::new(wrapped.token.clone()),
             has_setup_code: files.file(SETUP_CODE).is_some(),
             has_public_certificate: files.file(PUBLIC_CERTIFICATE).is_some(),
         };
-        let text = ticket.text();
+        let text = ticket.encode();
         if let Some((file, path)) = out.as_mut().zip(self.out.as_deref()) {
             let written = writeln!(file, "{}", text.as_str()).and_then(|()| file.sync_all());
             written.map_err(|error| {
                 drop(std::fs::remove_file(path));
                 Failure::io(format!("cannot write {}", path.display()), &error)
-                    .next("the ticket was not saved: invite the node again")
+                    .hint("the ticket was not saved: invite the node again")
             })?;
         }
-        self.show(session, &guest, &wrapped, &text)?;
-        self.advise(session, &guest, is_there, is_standby);
+        self.print_ticket(session, &learner, &wrapped, &text)?;
+        self.print_next_steps(session, &learner, already_added, is_standby);
         Ok(())
     }
 
-    fn show(
+    fn print_ticket(
         &self,
         session: &Session,
-        guest: &v1::AddLearnerRequest,
+        learner: &v1::AddLearnerRequest,
         wrapped: &v1::WrapToken,
         text: &Zeroizing<String>,
     ) -> Result<(), Failure> {
-        let mut shown = unwrap::document(wrapped);
-        shown["node_id"] = json!(guest.node_id);
+        let mut document = unwrap::to_json(wrapped);
+        document["node_id"] = json!(learner.node_id);
         if let Some(path) = &self.out {
             let until = time::local(wrapped.expires_at_ms);
-            let sentence =
-                format!("the ticket of node {} is in {}; it can be used once, until {until}", guest.node_id, path.display());
-            return session.out.done(&shown, &sentence);
+            let message =
+                format!("the ticket of node {} is in {}; it can be used once, until {until}", learner.node_id, path.display());
+            return session.out.done(&document, &message);
         }
         if session.out.format() == Format::Raw {
             return session.out.text(text);
         }
-        shown["ticket"] = json!(text.as_str());
-        session.out.show(&shown, |out| writeln!(out, "{}", text.as_str()))
+        document["ticket"] = json!(text.as_str());
+        session.out.show(&document, |out| writeln!(out, "{}", text.as_str()))
     }
 
-    fn advise(&self, session: &Session, guest: &v1::AddLearnerRequest, is_there: bool, is_standby: bool) {
-        let (out, id) = (&session.out, guest.node_id);
-        let home = self.directory.display();
-        if is_there {
+    fn print_next_steps(&self, session: &Session, learner: &v1::AddLearnerRequest, already_added: bool, is_standby: bool) {
+        let (out, id) = (&session.out, learner.node_id);
+        let dir = self.directory.display();
+        if already_added {
             let earlier = "an earlier ticket stays valid until it expires, so do not run a node that joined with it";
             out.note(&format!("node {id} is a learner already: {earlier}"));
         }
@@ -177,22 +177,22 @@ impl Invite {
         out.note(&format!("or, to fetch only its files: holdfast cluster join --ticket @{ticket} --out DIR"));
         if is_standby {
             out.note("to see whether it has caught up: holdfast cluster standby status");
-        } else if !guest.auto_promote {
+        } else if !learner.auto_promote {
             out.note(&format!("when it has caught up: holdfast cluster promote {id}, or replace OLD --by {id}"));
         }
         if self.node.host.is_some() {
             return;
         }
-        out.note(&format!("delete {home}/data once the node is up: a node that lost its data must not rejoin under the same id"));
+        out.note(&format!("delete {dir}/data once the node is up: a node that lost its data must not rejoin under the same id"));
     }
 }
 
 /// The CAs that the new machine trusts: those of this client, which may know only a public certificate's, and the cluster's own.
-fn authority(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
-    let own = String::from_utf8_lossy(files.file("tls/ca.pem").unwrap_or_default()).into_owned();
-    Ok(match session.authority()?.and_then(|pem| String::from_utf8(pem).ok()) {
-        Some(trusted) if trusted.trim() != own.trim() => format!("{trusted}\n{own}"),
-        _ => own,
+fn ca_bundle(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
+    let cluster_ca = String::from_utf8_lossy(files.file("tls/ca.pem").unwrap_or_default()).into_owned();
+    Ok(match session.ca_pem()?.and_then(|pem| String::from_utf8(pem).ok()) {
+        Some(trusted) if trusted.trim() != cluster_ca.trim() => format!("{trusted}\n{cluster_ca}"),
+        _ => cluster_ca,
     })
 }
 
@@ -200,66 +200,66 @@ fn authority(files: &NodeFiles, session: &Session) -> Result<String, Failure> {
 async fn wrap_and_add(
     client: &Client,
     files: &NodeFiles,
-    guest: &v1::AddLearnerRequest,
-    (ttl_ms, is_there): (u64, bool),
+    learner: &v1::AddLearnerRequest,
+    (ttl_ms, already_added): (u64, bool),
 ) -> Result<v1::WrapToken, Failure> {
-    let id = guest.node_id;
+    let id = learner.node_id;
     let request = v1::WrapRequest { about: format!("files of node {id}"), contents: Bytes::from_owner(files.pack()), ttl_ms };
-    let wrapped = client.wrapping().wrap(request).await.doing(|| format!("wrap the files of node {id}"))?;
+    let wrapped = client.wrapping().wrap(request).await.context(|| format!("wrap the files of node {id}"))?;
     // An interrupted request may have added the learner without noting its promotion.
-    if is_there && !guest.auto_promote {
+    if already_added && !learner.auto_promote {
         return Ok(wrapped);
     }
-    match client.cluster().add_learner(guest.clone()).await {
+    match client.cluster().add_learner(learner.clone()).await {
         Ok(_) => Ok(wrapped),
         // It was added by a try whose answer was lost, or by somebody else at the same time.
-        Err(error) if error.code == Code::AlreadyExists && is_there_now(client, guest).await? => Ok(wrapped),
+        Err(error) if error.code == Code::AlreadyExists && learner_exists(client, learner).await? => Ok(wrapped),
         Err(error) => {
-            let next = "no ticket was issued, and the wrapped files will expire: fix the problem and invite again, even if the learner \
+            let hint = "no ticket was issued, and the wrapped files will expire: fix the problem and invite again, even if the learner \
                  was already added";
-            Err(Failure::of_call(&format!("add node {id}"), &error).next(next))
+            Err(Failure::from_rpc(&format!("add node {id}"), &error).hint(hint))
         }
     }
 }
 
-pub(super) async fn is_there_now(client: &Client, guest: &v1::AddLearnerRequest) -> Result<bool, Failure> {
-    is_there(guest, &members(client).await?)
+pub(super) async fn learner_exists(client: &Client, learner: &v1::AddLearnerRequest) -> Result<bool, Failure> {
+    has_learner(learner, &fetch_members(client).await?)
 }
 
-async fn members(client: &Client) -> Result<Vec<v1::Member>, Failure> {
+async fn fetch_members(client: &Client) -> Result<Vec<v1::Member>, Failure> {
     let status = client.cluster().status(v1::StatusRequest {}).await;
-    Ok(status.doing(|| "list the members".to_owned())?.members)
+    Ok(status.context(|| "list the members".to_owned())?.members)
 }
 
 /// Whether the guest is a learner already, as its settings say.
 ///
 /// # Errors
 /// When it votes, or is a learner elsewhere.
-fn is_there(guest: &v1::AddLearnerRequest, members: &[v1::Member]) -> Result<bool, Failure> {
-    let id = guest.node_id;
+fn has_learner(learner: &v1::AddLearnerRequest, members: &[v1::Member]) -> Result<bool, Failure> {
+    let id = learner.node_id;
     let Some(member) = members.iter().find(|member| member.node_id == id) else { return Ok(false) };
-    let refused =
-        |why: String, next: String| Err(Failure::new(Exit::Conflict, format!("cannot invite node {id}"), why).next(next));
+    let conflict =
+        |why: String, hint: String| Err(Failure::new(Exit::Conflict, format!("cannot invite node {id}"), why).hint(hint));
     if member.voter {
         let why = format!("node {id} is already a voter, and a node that lost its data cannot rejoin under the same id");
-        return refused(why, "run holdfastd kit --add with a node id that was never used, and invite that node".into());
+        return conflict(why, "run holdfastd kit --add with a node id that was never used, and invite that node".into());
     }
-    let known = (&member.zone, &member.client_address, &member.peer_address);
-    let says = (&guest.zone, &guest.client_address, &guest.peer_address);
-    if known == says {
+    let existing = (&member.zone, &member.client_address, &member.peer_address);
+    let requested = (&learner.zone, &learner.client_address, &learner.peer_address);
+    if existing == requested {
         return Ok(true);
     }
-    let words =
+    let describe =
         |(zone, client, peer): (&String, &String, &String)| format!("zone {zone:?}, clients at {client}, nodes at {peer}");
-    let why = format!("it is a learner already, with {}; its settings say {}", words(known), words(says));
-    refused(why, format!("correct {SETTINGS}, or run `holdfast cluster remove {id}` and invite another node id"))
+    let why = format!("it is a learner already, with {}; its settings say {}", describe(existing), describe(requested));
+    conflict(why, format!("correct {SETTINGS}, or run `holdfast cluster remove {id}` and invite another node id"))
 }
 
 /// Where the new node asks for its files: at those who vote, then where this machine reaches them.
-fn addresses(members: &[v1::Member], own: &[String]) -> Vec<String> {
+fn ticket_addresses(members: &[v1::Member], configured: &[String]) -> Vec<String> {
     let mut addresses: Vec<String> =
         members.iter().filter(|member| member.voter).map(|member| format!("https://{}", member.client_address)).collect();
-    for address in own.iter().filter(|address| address.starts_with("https://")) {
+    for address in configured.iter().filter(|address| address.starts_with("https://")) {
         if !addresses.contains(address) {
             addresses.push(address.clone());
         }
@@ -270,14 +270,14 @@ fn addresses(members: &[v1::Member], own: &[String]) -> Vec<String> {
 /// What is read of a node's settings; the server knows the others.
 #[derive(Deserialize)]
 struct Settings {
-    node: Numbered,
+    node: NodeSection,
     listen: Addresses,
     #[serde(default)]
     advertise: Addresses,
 }
 
 #[derive(Deserialize)]
-struct Numbered {
+struct NodeSection {
     id: u64,
     #[serde(default)]
     zone: String,
@@ -290,12 +290,12 @@ struct Addresses {
 }
 
 /// How the cluster is told of the node with these settings.
-pub(crate) fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
+pub(crate) fn learner_request(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
     let text = std::str::from_utf8(settings).map_err(|_| format!("{SETTINGS} is not text"))?;
     let Settings { node, listen, advertise } =
-        toml::read(text).and_then(deserialize::of).map_err(|flaw| format!("{SETTINGS}: {flaw}"))?;
-    let address = |name: &str, told: Option<String>, heard: Option<String>| {
-        let address = told.or(heard).ok_or_else(|| format!("{SETTINGS} does not set listen.{name}"))?;
+        toml::read(text).and_then(deserialize::from_node).map_err(|error| format!("{SETTINGS}: {error}"))?;
+    let address = |name: &str, advertised: Option<String>, bound: Option<String>| {
+        let address = advertised.or(bound).ok_or_else(|| format!("{SETTINGS} does not set listen.{name}"))?;
         if address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified()) {
             return Err(format!("other machines cannot reach it at {address}: set advertise.{name} in {SETTINGS}"));
         }
@@ -324,11 +324,11 @@ mod tests {
 
     #[test]
     fn the_cluster_is_told_what_the_settings_say() {
-        let plain = guest(PLAIN.as_bytes()).unwrap();
+        let plain = learner_request(PLAIN.as_bytes()).unwrap();
         assert_eq!((plain.node_id, plain.zone.as_str()), (4, "b"));
         assert_eq!((plain.client_address.as_str(), plain.peer_address.as_str()), ("10.0.0.4:1", "10.0.0.4:2"));
         let told = format!("{PLAIN}[advertise]\nclient = 'four.example.org:1'\n");
-        let told = guest(told.as_bytes()).unwrap();
+        let told = learner_request(told.as_bytes()).unwrap();
         assert_eq!((told.client_address.as_str(), told.peer_address.as_str()), ("four.example.org:1", "10.0.0.4:2"));
     }
 
@@ -336,28 +336,28 @@ mod tests {
     fn settings_that_lead_nowhere_are_refused() {
         let everywhere = PLAIN.replace("10.0.0.4:2", "0.0.0.0:2");
         assert_eq!(
-            guest(everywhere.as_bytes()).unwrap_err(),
+            learner_request(everywhere.as_bytes()).unwrap_err(),
             "other machines cannot reach it at 0.0.0.0:2: set advertise.peer in holdfast.toml"
         );
-        assert!(guest(&[0xff]).is_err() && guest(b"[node]").is_err());
+        assert!(learner_request(&[0xff]).is_err() && learner_request(b"[node]").is_err());
     }
 
     #[test]
     fn a_learner_may_be_invited_again_and_a_voter_not() {
-        let new = guest(PLAIN.as_bytes()).unwrap();
-        assert!(!is_there(&new, &[]).unwrap());
-        assert!(is_there(&new, &[member(&new, false)]).unwrap());
-        assert!(is_there(&new, &[member(&new, true)]).unwrap_err().why().contains("is already a voter"));
+        let new = learner_request(PLAIN.as_bytes()).unwrap();
+        assert!(!has_learner(&new, &[]).unwrap());
+        assert!(has_learner(&new, &[member(&new, false)]).unwrap());
+        assert!(has_learner(&new, &[member(&new, true)]).unwrap_err().why().contains("is already a voter"));
         let elsewhere = v1::Member { peer_address: "10.0.0.5:2".into(), ..member(&new, false) };
-        let refused = is_there(&new, &[elsewhere]).unwrap_err();
+        let refused = has_learner(&new, &[elsewhere]).unwrap_err();
         assert!(refused.why().contains("10.0.0.4:2") && refused.why().contains("10.0.0.5:2"), "{refused}");
     }
 
     #[test]
     fn the_new_node_asks_voters_first_and_each_address_once() {
-        let new = guest(PLAIN.as_bytes()).unwrap();
+        let new = learner_request(PLAIN.as_bytes()).unwrap();
         let voter = v1::Member { node_id: 1, client_address: "10.0.0.1:1".into(), ..member(&new, true) };
         let own = ["https://127.0.0.1:1".to_owned(), "https://10.0.0.1:1".to_owned(), "http://127.0.0.1:2".to_owned()];
-        assert_eq!(addresses(&[voter, member(&new, false)], &own), ["https://10.0.0.1:1", "https://127.0.0.1:1"]);
+        assert_eq!(ticket_addresses(&[voter, member(&new, false)], &own), ["https://10.0.0.1:1", "https://127.0.0.1:1"]);
     }
 }

@@ -47,43 +47,43 @@ impl Join {
 
     /// Writes the node's files, and returns the command that starts it.
     pub(super) async fn fetch(&self, session: &Session) -> Result<String, Failure> {
-        let home = self.out.as_path();
-        let files = download(&read_ticket(&self.ticket)?, home, session).await?;
-        tell(session, home, files.file(SEAL).is_some());
-        Ok(format!("holdfastd server --config {}/holdfast.toml", home.display()))
+        let dir = self.out.as_path();
+        let files = download(&read_ticket(&self.ticket)?, dir, session).await?;
+        print_next_steps(session, dir, files.file(SEAL).is_some());
+        Ok(format!("holdfastd server --config {}/holdfast.toml", dir.display()))
     }
 }
 
 /// Uses the ticket up, and writes its files to `home`.
-pub(crate) async fn download(ticket: &Ticket, home: &Path, session: &Session) -> Result<NodeFiles, Failure> {
-    let client = client_of(ticket, session).await?;
-    let no_room = |error| Failure::io(format!("cannot create a node's directory in {}", home.display()), &error);
-    let is_new = node_files::make_room(home)
-        .map_err(no_room)
-        .map_err(|failure| failure.next("the ticket was not used: name a directory that is empty or does not exist"))?;
-    let opened = open(&client, ticket).await.inspect_err(|_| node_files::give_back(home, is_new))?;
+pub(crate) async fn download(ticket: &Ticket, dir: &Path, session: &Session) -> Result<NodeFiles, Failure> {
+    let client = connect(ticket, session).await?;
+    let create_error = |error| Failure::io(format!("cannot create a node's directory in {}", dir.display()), &error);
+    let is_new = node_files::prepare_dirs(dir)
+        .map_err(create_error)
+        .map_err(|failure| failure.hint("the ticket was not used: name a directory that is empty or does not exist"))?;
+    let unwrapped = redeem(&client, ticket).await.inspect_err(|_| node_files::remove_dirs(dir, is_new))?;
     // The ticket is used up now.
-    let written = NodeFiles::parse(&opened).and_then(|files| {
-        files.write(home).map_err(|error| error.to_string())?;
+    let written = NodeFiles::parse(&unwrapped).and_then(|files| {
+        files.write(dir).map_err(|error| error.to_string())?;
         Ok(files)
     });
     written.map_err(|why| {
-        let next = format!("the ticket is used up: empty {}, and have the node invited again", home.display());
-        Failure::new(Exit::Unexpected, format!("cannot write the node's files to {}", home.display()), why).next(next)
+        let hint = format!("the ticket is used up: empty {}, and have the node invited again", dir.display());
+        Failure::new(Exit::Unexpected, format!("cannot write the node's files to {}", dir.display()), why).hint(hint)
     })
 }
 
 pub(crate) fn read_ticket(from: &str) -> Result<Ticket, Failure> {
-    let text = input::line_from(from, "ticket")?.ok_or_else(|| {
+    let text = input::read_line(from, "ticket")?.ok_or_else(|| {
         let why = "arguments are visible to other processes and are saved in the shell history";
         Failure::usage("a ticket was given on the command line", why, "give @FILE, - or ?, and have the node invited again")
     })?;
-    let next = "`holdfast cluster invite` creates a ticket, which is one line of text";
-    Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, next))
+    let hint = "`holdfast cluster invite` creates a ticket, which is one line of text";
+    Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, hint))
 }
 
 /// A client that trusts the ticket's authority alone, and has no token.
-async fn client_of(ticket: &Ticket, session: &Session) -> Result<Client, Failure> {
+async fn connect(ticket: &Ticket, session: &Session) -> Result<Client, Failure> {
     let mut config = ClientConfig::new(ticket.addresses.iter().cloned());
     config.ca_pem = Some(ticket.authority.clone().into_bytes());
     config.server_name.clone_from(&ticket.server_name);
@@ -92,41 +92,41 @@ async fn client_of(ticket: &Ticket, session: &Session) -> Result<Client, Failure
 }
 
 /// Looks first: that nobody answers, or nobody who is trusted, shows before the ticket is used up.
-async fn open(client: &Client, ticket: &Ticket) -> Result<Zeroizing<Vec<u8>>, Failure> {
+async fn redeem(client: &Client, ticket: &Ticket) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let request = || v1::UnwrapRequest { token: ticket.token.to_string() };
-    client.wrapping().lookup(request()).await.map_err(|error| unused(&error))?;
-    let opened = client.wrapping().unwrap(request()).await.map_err(|error| refused(&error))?;
-    match opened.contents {
+    client.wrapping().lookup(request()).await.map_err(|error| lookup_error(&error))?;
+    let unwrapped = client.wrapping().unwrap(request()).await.map_err(|error| redeem_error(&error))?;
+    match unwrapped.contents {
         Some(Contents::Given(package)) => Ok(Zeroizing::new(package.to_vec())),
-        _ => Err(refused_with("the ticket does not contain the files of a node".into())),
+        _ => Err(contents_error("the ticket does not contain the files of a node".into())),
     }
 }
 
-fn unused(error: &ClientError) -> Failure {
+fn lookup_error(error: &ClientError) -> Failure {
     if matches!(error.code, Code::Unauthenticated | Code::PermissionDenied) {
-        return refused(error);
+        return redeem_error(error);
     }
-    let next = "the ticket was not used: check that this machine can reach the cluster, and that the ticket is from that cluster";
-    Failure::of_call("reach the cluster of the ticket", error).next(next)
+    let hint = "the ticket was not used: check that this machine can reach the cluster, and that the ticket is from that cluster";
+    Failure::from_rpc("reach the cluster of the ticket", error).hint(hint)
 }
 
 /// The ticket does not open, or not again.
-fn refused(error: &ClientError) -> Failure {
-    Failure::of_call("use the ticket", error).next(LOOK)
+fn redeem_error(error: &ClientError) -> Failure {
+    Failure::from_rpc("use the ticket", error).hint(REDEEM_HINT)
 }
 
-fn refused_with(why: String) -> Failure {
-    Failure::new(Exit::Unexpected, "cannot use the ticket", why).next(LOOK)
+fn contents_error(why: String) -> Failure {
+    Failure::new(Exit::Unexpected, "cannot use the ticket", why).hint(REDEEM_HINT)
 }
 
 /// What to do about a ticket that does not open.
-const LOOK: &str = "check the journal (`holdfast audit query --operation wrap.unwrap`) and ask for a new ticket; if someone else used this \
+const REDEEM_HINT: &str = "check the journal (`holdfast audit query --operation wrap.unwrap`) and ask for a new ticket; if someone else used this \
      one, they have the node's keys: remove the node id and rekey the seal";
 
-fn tell(session: &Session, home: &Path, has_seal: bool) {
+fn print_next_steps(session: &Session, dir: &Path, has_seal: bool) {
     session.out.note(&format!(
         "the node's files are in {}, readable only by the current user: start the node as that user",
-        home.display()
+        dir.display()
     ));
     if !has_seal {
         session.out.note("the node has no keys yet: start it, run holdfast operator adopt https://ITS-ADDRESS, then unseal it");

@@ -11,14 +11,14 @@ use tonic::Code;
 
 use crate::{
     commands::new_node::{NewNode, run_kit},
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     node_files::SEAL,
     secret_file::write_private,
     settings::Session,
 };
 
 /// `nodeN.inviting` has the peer address of a node whose invitation has not finished.
-const UNFINISHED: &str = "inviting";
+const MARKER_EXTENSION: &str = "inviting";
 
 pub(super) struct KitNode {
     pub(super) directory: PathBuf,
@@ -32,10 +32,10 @@ impl KitNode {
         if directory.exists() {
             let failure =
                 Failure::new(Exit::Conflict, format!("cannot add node {id}"), format!("{} exists", directory.display()));
-            return Err(failure.next("omit --id, or give one that was never used"));
+            return Err(failure.hint("omit --id, or give one that was never used"));
         }
         let added = KitNode { directory, earlier_profile: fs::read(kit.join("client.toml")).ok() };
-        let (plan, mut options) = (node.plan(id)?, node.set_flags());
+        let (plan, mut options) = (node.node_argument(id)?, node.set_flags());
         let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
         match client.cluster().export_settings(v1::ExportSettingsRequest {}).await {
             Err(error) if error.code == Code::Unimplemented => {
@@ -45,20 +45,20 @@ impl KitNode {
             }
             exported => {
                 let path = scratch.path().join("settings");
-                write_private(&path, exported.doing(|| "read the cluster's settings".to_owned())?.settings.as_bytes())?;
+                write_private(&path, exported.context(|| "read the cluster's settings".to_owned())?.settings.as_bytes())?;
                 options.push(format!("--cluster-settings={}", path.display()));
             }
         }
         // If the kit cannot be written, the next step says why.
-        let _ = fs::write(added.directory.with_extension(UNFINISHED), node.peer_address());
+        let _ = fs::write(added.directory.with_extension(MARKER_EXTENSION), node.peer_address());
         run_kit(kit, &["--add", "--node", &plan], &options, session).inspect_err(|_| added.undo())?;
         Ok(added)
     }
 
     /// The node that an interrupted invitation has made a learner at this address. What one left before that step is deleted.
-    pub(super) fn interrupted(kit: &Path, peer_address: &str, members: &[v1::Member]) -> Option<KitNode> {
+    pub(super) fn find_interrupted(kit: &Path, peer_address: &str, members: &[v1::Member]) -> Option<KitNode> {
         let mut paths = fs::read_dir(kit).ok()?.flatten().map(|entry| entry.path());
-        let is_marker = |path: &PathBuf| path.extension().is_some_and(|extension| extension == UNFINISHED);
+        let is_marker = |path: &PathBuf| path.extension().is_some_and(|extension| extension == MARKER_EXTENSION);
         let marker =
             paths.find(|path| is_marker(path) && fs::read_to_string(path).is_ok_and(|address| address == peer_address))?;
         let node = KitNode { directory: marker.with_extension(""), earlier_profile: None };
@@ -85,7 +85,7 @@ impl KitNode {
     /// Leaves the kit as it was, after the invitation has failed.
     pub(super) fn undo(&self) {
         let _ = fs::remove_dir_all(&self.directory);
-        let _ = fs::remove_file(self.directory.with_extension(UNFINISHED));
+        let _ = fs::remove_file(self.directory.with_extension(MARKER_EXTENSION));
         if let Some(profile) = &self.earlier_profile {
             let _ = fs::write(self.directory.with_file_name("client.toml"), profile);
         }
@@ -93,7 +93,7 @@ impl KitNode {
 
     /// The ticket has the only copy now, so the node cannot start twice under its id.
     pub(super) fn remove_data(&self) -> Result<(), Failure> {
-        let _ = fs::remove_file(self.directory.with_extension(UNFINISHED));
+        let _ = fs::remove_file(self.directory.with_extension(MARKER_EXTENSION));
         let data = self.directory.join("data");
         fs::remove_dir_all(&data).map_err(|error| Failure::io(format!("cannot remove {}", data.display()), &error))
     }

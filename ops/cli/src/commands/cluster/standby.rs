@@ -12,10 +12,10 @@ use proto_client::{Client, v1};
 use serde_json::json;
 use tonic::Code;
 
-use super::{changed, invite, member_document};
+use super::{invite, member_json, print_change};
 use crate::{
     commands::confirm,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{table, time},
     settings::Session,
@@ -47,7 +47,7 @@ Examples:
   holdfast cluster standby switch --to 4,5,6")]
     Switch {
         /// Node ids of the standbys that become the voters.
-        #[arg(long, required = true, value_name = "NODE_ID", value_delimiter = ',', value_parser = numbers::id)]
+        #[arg(long, required = true, value_name = "NODE_ID", value_delimiter = ',', value_parser = numbers::parse_id)]
         to: Vec<u64>,
         /// Proceed even if they are fewer than the current voters
         #[arg(long)]
@@ -61,7 +61,7 @@ Examples:
 #[derive(Args)]
 pub(crate) struct Add {
     /// Node id of a learner, or one that has never been used.
-    #[arg(value_parser = numbers::id)]
+    #[arg(value_parser = numbers::parse_id)]
     node_id: u64,
     /// The new node's failure zone.
     #[arg(long, requires = "peer_address")]
@@ -99,36 +99,36 @@ impl Add {
                 client_address,
                 auto_promote: false,
             };
-            if !invite::is_there_now(&client, &learner).await? {
+            if !invite::learner_exists(&client, &learner).await? {
                 check_can_add(&client, node_id).await?;
                 // It exists already if the answer to an earlier attempt was lost.
                 if let Err(error) = client.cluster().add_learner(learner.clone()).await
-                    && !(error.code == Code::AlreadyExists && invite::is_there_now(&client, &learner).await?)
+                    && !(error.code == Code::AlreadyExists && invite::learner_exists(&client, &learner).await?)
                 {
-                    return Err(Failure::of_call(&format!("add node {node_id}"), &error));
+                    return Err(Failure::from_rpc(&format!("add node {node_id}"), &error));
                 }
             }
         }
-        let answer = mark(&client, node_id).await?;
-        changed(session, &format!("node {node_id} is a standby"), node_id, &answer)
+        let response = mark_standby(&client, node_id).await?;
+        print_change(session, &format!("node {node_id} is a standby"), node_id, &response)
     }
 }
 
 /// Fails in a cluster that has not finished its upgrade, before the new node is added as a plain learner.
 pub(super) async fn check_can_add(client: &Client, node_id: u64) -> Result<(), Failure> {
     match client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await {
-        Err(error) if error.code != Code::NotFound => Err(Failure::of_call(&format!("add node {node_id} as a standby"), &error)),
+        Err(error) if error.code != Code::NotFound => Err(Failure::from_rpc(&format!("add node {node_id} as a standby"), &error)),
         _ => Ok(()),
     }
 }
 
 /// Makes a learner a standby.
-pub(super) async fn mark(client: &Client, node_id: u64) -> Result<v1::MembershipResponse, Failure> {
-    client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await.doing(|| format!("make node {node_id} a standby"))
+pub(super) async fn mark_standby(client: &Client, node_id: u64) -> Result<v1::MembershipResponse, Failure> {
+    client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await.context(|| format!("make node {node_id} a standby"))
 }
 
 /// The lag of a standby, for tables.
-pub(super) fn lag(standby: &v1::Member) -> String {
+pub(super) fn format_lag(standby: &v1::Member) -> String {
     match standby.lag_ms {
         None => "unknown".to_owned(),
         Some(lag_ms @ ..10_000) => format!("{lag_ms} ms"),
@@ -136,35 +136,35 @@ pub(super) fn lag(standby: &v1::Member) -> String {
     }
 }
 
-async fn switch(session: &Session, mut voters: Vec<u64>, even_so: bool) -> Result<(), Failure> {
+async fn switch(session: &Session, mut voters: Vec<u64>, force: bool) -> Result<(), Failure> {
     voters.sort_unstable();
     voters.dedup();
     let nodes = node_list(&voters);
     confirm(session, &format!("Move all votes to {nodes}, and make the current voters standbys?"))?;
-    let request = v1::SwitchVotersRequest { node_ids: voters.clone(), even_so };
-    let answer = session.client().await?.cluster().switch_voters(request).await.doing(|| format!("switch to {nodes}"))?;
-    let sentence = format!("all votes are with {nodes}; the leader is node {}", answer.leader_id);
-    session.out.done(&json!({ "voters": voters, "leader_id": answer.leader_id }), &sentence)
+    let request = v1::SwitchVotersRequest { node_ids: voters.clone(), even_so: force };
+    let response = session.client().await?.cluster().switch_voters(request).await.context(|| format!("switch to {nodes}"))?;
+    let message = format!("all votes are with {nodes}; the leader is node {}", response.leader_id);
+    session.out.done(&json!({ "voters": voters, "leader_id": response.leader_id }), &message)
 }
 
 async fn status(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.cluster().status(v1::StatusRequest {}).await;
-    let status = answer.doing(|| "get the status of the standbys".to_owned())?;
+    let response = session.client().await?.cluster().status(v1::StatusRequest {}).await;
+    let status = response.context(|| "get the status of the standbys".to_owned())?;
     let standbys = || status.members.iter().filter(|member| member.standby);
     let voters: Vec<u64> = status.members.iter().filter(|member| member.voter).map(|member| member.node_id).collect();
-    let documents: Vec<_> = standbys().map(member_document).collect();
+    let documents: Vec<_> = standbys().map(member_json).collect();
     let document = json!({ "leader_id": status.leader_id, "voters": voters, "standbys": documents });
     session.out.show(&document, |out| table::rows(out, &["NODE", "STATE", "LAG", "ZONE", "CLIENTS"], standbys().map(row)))?;
     let failure = |why: String| Failure::new(Exit::Unavailable, "the standby region is not ready", why);
     if documents.is_empty() {
-        return Err(failure("the cluster has no standbys".to_owned()).next("add one with `holdfast cluster standby invite`"));
+        return Err(failure("the cluster has no standbys".to_owned()).hint("add one with `holdfast cluster standby invite`"));
     }
     let behind: Vec<u64> = standbys().filter(|standby| !standby.in_sync).map(|standby| standby.node_id).collect();
     if behind.is_empty() {
         return Ok(());
     }
     Err(failure(format!("out of sync: {}", node_list(&behind)))
-        .next("check that each is running, unsealed and reachable from the leader"))
+        .hint("check that each is running, unsealed and reachable from the leader"))
 }
 
 fn row(standby: &v1::Member) -> [String; 5] {
@@ -174,7 +174,7 @@ fn row(standby: &v1::Member) -> [String; 5] {
         None if standby.lag_ms.is_some() => "behind".to_owned(),
         None => "incomplete".to_owned(),
     };
-    [standby.node_id.to_string(), state, lag(standby), standby.zone.clone(), standby.client_address.clone()]
+    [standby.node_id.to_string(), state, format_lag(standby), standby.zone.clone(), standby.client_address.clone()]
 }
 
 fn node_list(ids: &[u64]) -> String {

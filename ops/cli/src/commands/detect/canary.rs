@@ -5,8 +5,8 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    commands::located,
-    exit::{Doing, Failure},
+    commands::resolve_existing,
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -42,22 +42,22 @@ impl Command {
         let client = session.client().await?;
         match self {
             Command::Add { path } => {
-                let (environment, path) = located(session, &client, &path).await?;
+                let (environment, path) = resolve_existing(session, &client, &path).await?;
                 let name = format!("{environment}:{path}");
                 let added = client.detection().add_canary(v1::CanaryRequest { environment, path }).await;
-                let added = added.doing(|| format!("make {name} a canary"))?;
-                session.out.done(&document(&added), &format!("{name} is a canary: every read of it raises an alert"))
+                let added = added.context(|| format!("make {name} a canary"))?;
+                session.out.done(&to_json(&added), &format!("{name} is a canary: every read of it raises an alert"))
             }
             Command::Remove { path } => {
-                let (environment, path) = located(session, &client, &path).await?;
-                let (name, mut answer) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
-                let done = client.detection().remove_canary(v1::CanaryRequest { environment, path }).await;
-                answer["index"] = done.doing(|| format!("remove the canary {name}"))?.index.into();
-                session.out.done(&answer, &format!("{name} is an ordinary secret again"))
+                let (environment, path) = resolve_existing(session, &client, &path).await?;
+                let (name, mut document) = (format!("{environment}:{path}"), json!({ "environment": environment, "path": path }));
+                let removed = client.detection().remove_canary(v1::CanaryRequest { environment, path }).await;
+                document["index"] = removed.context(|| format!("remove the canary {name}"))?.index.into();
+                session.out.done(&document, &format!("{name} is an ordinary secret again"))
             }
             Command::List => {
                 let listed = client.detection().list_canaries(v1::ListCanariesRequest {}).await;
-                let canaries = listed.doing(|| "list the canaries".to_owned())?.canaries;
+                let canaries = listed.context(|| "list the canaries".to_owned())?.canaries;
                 let row = |canary: &v1::Canary| {
                     [
                         canary.environment.clone(),
@@ -67,14 +67,14 @@ impl Command {
                     ]
                 };
                 let (documents, titles) =
-                    (canaries.iter().map(document).collect::<Vec<_>>(), ["ENVIRONMENT", "PATH", "SINCE", "BY"]);
+                    (canaries.iter().map(to_json).collect::<Vec<_>>(), ["ENVIRONMENT", "PATH", "SINCE", "BY"]);
                 session.out.show(&json!({ "canaries": documents }), |out| table::rows(out, &titles, canaries.iter().map(row)))
             }
         }
     }
 }
 
-fn document(canary: &v1::Canary) -> Value {
+fn to_json(canary: &v1::Canary) -> Value {
     json!({
         "environment": canary.environment,
         "path": canary.path,

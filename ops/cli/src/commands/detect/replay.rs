@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::rules::{RULES, Thresholds};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -28,10 +28,10 @@ A replay uses today's rules, silences and canaries. It raises no alert and impos
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Replay {
     /// Start of the time range: 90d (ago), 2026-11-22, or RFC 3339.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = time::parse_time)]
     since: u64,
     /// End of the time range [default: now].
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     until: Option<u64>,
     /// Replay only this rule, even if it is off. The next four options try other settings for it.
     #[arg(long, value_name = "RULE", value_parser = RULES)]
@@ -42,13 +42,13 @@ pub(crate) struct Replay {
 
 impl Replay {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let rule = self.rule.map(|name| self.thresholds.of_rule(name));
+        let rule = self.rule.map(|name| self.thresholds.to_request(name));
         let request = v1::ReplayDetectionRequest { from_ms: self.since, to_ms: self.until.unwrap_or(0), rule };
-        let (client, what) = (session.client().await?, || "replay the audit log".to_owned());
-        let mut events = client.detection().replay(request).await.doing(what)?;
+        let (client, action) = (session.client().await?, || "replay the audit log".to_owned());
+        let mut events = client.detection().replay(request).await.context(action)?;
         let (mut findings, mut count, mut progress) = (Vec::new(), 0_usize, v1::DetectionReplayProgress::default());
         let (mut gaps, bar) = (Vec::<String>::new(), session.out.progress(0, "replaying"));
-        while let Some(event) = events.try_next().await.doing(what)? {
+        while let Some(event) = events.try_next().await.context(action)? {
             count += usize::from(event.finding.is_some());
             findings.extend(event.finding.filter(|_| count <= SHOWN_MAX));
             progress = event.progress.unwrap_or(progress);
@@ -60,9 +60,9 @@ impl Replay {
         if !progress.done {
             return Err(Failure::new(Exit::Unavailable, "cannot replay the audit log", "the node stopped before the end"));
         }
-        let documents: Vec<_> = findings.iter().map(document).collect();
+        let documents: Vec<_> = findings.iter().map(to_json).collect();
         let first_at = time::utc(progress.first_at_ms);
-        let answer = json!({
+        let document = json!({
             "findings": documents,
             "count": count,
             "records": progress.records,
@@ -74,9 +74,9 @@ impl Replay {
                 std::iter::once("alert").chain(finding.actions.iter().map(String::as_str)).collect::<Vec<_>>().join(",");
             [time::local(finding.at_ms), finding.record.to_string(), finding.rule.clone(), actions, finding.text.clone()]
         };
-        session
-            .out
-            .show(&answer, |out| table::rows(out, &["TIME", "RECORD", "RULE", "ACTIONS", "FINDING"], findings.iter().map(row)))?;
+        session.out.show(&document, |out| {
+            table::rows(out, &["TIME", "RECORD", "RULE", "ACTIONS", "FINDING"], findings.iter().map(row))
+        })?;
         session.out.note(&format!(
             "findings: {count}; records examined: {}, from {}",
             progress.records,
@@ -92,7 +92,7 @@ impl Replay {
     }
 }
 
-fn document(finding: &v1::DetectionFinding) -> Value {
+fn to_json(finding: &v1::DetectionFinding) -> Value {
     json!({
         "rule": finding.rule,
         "record": finding.record,

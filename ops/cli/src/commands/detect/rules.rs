@@ -5,7 +5,7 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -41,13 +41,13 @@ pub(super) struct Thresholds {
     #[arg(long, value_name = "COUNT")]
     threshold: Option<u32>,
     /// The time over which it counts: 1m to 24h.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     window: Option<u64>,
     /// How many times a principal's own peak is still normal (volume and new-secrets).
     #[arg(long, value_name = "NUMBER")]
     factor: Option<u32>,
     /// How long a principal is observed before its habits apply, at most 28d.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     learning: Option<u64>,
 }
 
@@ -70,13 +70,13 @@ pub(crate) struct Set {
     #[arg(long, value_name = "ACTION", value_delimiter = ',', value_parser = ACTIONS)]
     action: Vec<String>,
     /// How long its restrictions last, at most 7d.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     duration: Option<u64>,
     /// The limit of the action rate-limit.
     #[arg(long, value_name = "COUNT")]
     reads_per_minute: Option<u32>,
     /// Escalate an alert that nobody has acknowledged after this time, or `never`.
-    #[arg(long, value_name = "DURATION", value_parser = time_or_never)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration_or_never)]
     escalate_after: Option<u64>,
     /// What an escalation does besides raising a critical alert.
     #[arg(long, value_name = "ACTION", value_delimiter = ',', value_parser = ACTIONS)]
@@ -87,7 +87,7 @@ pub(crate) struct Set {
 }
 
 impl Thresholds {
-    pub(super) fn of_rule(&self, name: String) -> v1::SetDetectionRuleRequest {
+    pub(super) fn to_request(&self, name: String) -> v1::SetDetectionRuleRequest {
         let Thresholds { threshold, window: window_ms, factor, learning: learning_ms } = *self;
         v1::SetDetectionRuleRequest { name, threshold, window_ms, factor, learning_ms, ..Default::default() }
     }
@@ -104,19 +104,19 @@ impl Set {
             escalate_after_ms: self.escalate_after,
             escalate_actions: self.escalate_action,
             reset: self.reset,
-            ..self.thresholds.of_rule(name.clone())
+            ..self.thresholds.to_request(name.clone())
         };
-        let rule = session.client().await?.detection().set_rule(request).await.doing(|| format!("change the rule {name}"))?;
-        let sentence = match rule.enabled {
-            true => format!("the rule {name} is on. When {}: {}", rule.description, actions(&rule, &rule.actions)),
+        let rule = session.client().await?.detection().set_rule(request).await.context(|| format!("change the rule {name}"))?;
+        let message = match rule.enabled {
+            true => format!("the rule {name} is on. When {}: {}", rule.description, format_actions(&rule, &rule.actions)),
             false => format!("the rule {name} is off"),
         };
-        session.out.done(&document(&rule), &sentence)
+        session.out.done(&to_json(&rule), &message)
     }
 }
 
 pub(super) async fn fetch(client: &Client) -> Result<v1::ListDetectionRulesResponse, Failure> {
-    client.detection().list_rules(v1::ListDetectionRulesRequest {}).await.doing(|| "list the detection rules".to_owned())
+    client.detection().list_rules(v1::ListDetectionRulesRequest {}).await.context(|| "list the detection rules".to_owned())
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
@@ -124,30 +124,30 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let row = |rule: &v1::DetectionRule| {
         let escalation = match rule.escalate_after_ms {
             0 => "never".to_owned(),
-            ms => format!("after {}: {}", time::span(ms), actions(rule, &rule.escalate_actions)),
+            ms => format!("after {}: {}", time::span(ms), format_actions(rule, &rule.escalate_actions)),
         };
         let state = if rule.enabled { "on" } else { "off" };
-        [rule.name.clone(), state.to_owned(), actions(rule, &rule.actions), escalation, rule.description.clone()]
+        [rule.name.clone(), state.to_owned(), format_actions(rule, &rule.actions), escalation, rule.description.clone()]
     };
-    let documents: Vec<_> = rules.iter().map(document).collect();
+    let documents: Vec<_> = rules.iter().map(to_json).collect();
     let titles = ["RULE", "STATE", "ACTIONS", "ESCALATION", "MATCHES WHEN"];
     session.out.show(&json!({ "rules": documents }), |out| table::rows(out, &titles, rules.iter().map(row)))
 }
 
-fn actions(rule: &v1::DetectionRule, words: &[String]) -> String {
-    let described = words.iter().map(|word| match word.as_str() {
-        "rotate" => word.clone(),
+fn format_actions(rule: &v1::DetectionRule, actions: &[String]) -> String {
+    let described = actions.iter().map(|action| match action.as_str() {
+        "rotate" => action.clone(),
         "rate-limit" => format!("rate-limit to {}/min for {}", rule.reads_per_minute, time::span(rule.duration_ms)),
-        _ => format!("{word} for {}", time::span(rule.duration_ms)),
+        _ => format!("{action} for {}", time::span(rule.duration_ms)),
     });
     std::iter::once("alert".to_owned()).chain(described).collect::<Vec<_>>().join(", ")
 }
 
-fn time_or_never(text: &str) -> Result<u64, String> {
-    if text.trim().eq_ignore_ascii_case("never") { Ok(0) } else { time::parse_bound_ms(text) }
+fn parse_duration_or_never(text: &str) -> Result<u64, String> {
+    if text.trim().eq_ignore_ascii_case("never") { Ok(0) } else { time::parse_nonzero_ms(text) }
 }
 
-fn document(rule: &v1::DetectionRule) -> Value {
+fn to_json(rule: &v1::DetectionRule) -> Value {
     json!({
         "name": rule.name,
         "enabled": rule.enabled,

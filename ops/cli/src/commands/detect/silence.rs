@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::rules::{RULES, fetch};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -31,7 +31,7 @@ pub(crate) struct Silence {
     #[arg(long, value_name = "ENVIRONMENT:PATH", value_parser = NonEmptyStringValueParser::new())]
     secrets: Option<String>,
     /// How long it lasts, at most 366d [default: 24h].
-    #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     duration: Option<u64>,
     /// Why, for the audit log and the list of silences.
     #[arg(long, value_name = "TEXT")]
@@ -48,10 +48,11 @@ impl Silence {
             duration_ms: self.duration.unwrap_or(0),
             reason: self.reason,
         };
-        let silence = session.client().await?.detection().silence(request).await.doing(|| format!("silence the rule {rule}"))?;
+        let silence =
+            session.client().await?.detection().silence(request).await.context(|| format!("silence the rule {rule}"))?;
         let (id, end) = (silence.id, time::local(silence.ends_at_ms));
         session.out.done(
-            &document(&silence),
+            &to_json(&silence),
             &format!("silenced the rule {rule} until {end}; `holdfast detect silence delete {id}` ends that"),
         )
     }
@@ -73,18 +74,18 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             silence.reason.clone(),
         ]
     };
-    let documents: Vec<_> = silences.iter().map(document).collect();
+    let documents: Vec<_> = silences.iter().map(to_json).collect();
     let titles = ["ID", "RULE", "PRINCIPAL", "SECRETS", "ENDS", "BY", "REASON"];
     session.out.show(&json!({ "silences": documents }), |out| table::rows(out, &titles, silences.iter().map(row)))
 }
 
-pub(super) async fn end(session: &Session, id: u64) -> Result<(), Failure> {
-    let done = session.client().await?.detection().unsilence(v1::UnsilenceDetectionRequest { id }).await;
-    let done = done.doing(|| format!("end silence {id}"))?;
-    session.out.done(&json!({ "id": id, "index": done.index }), &format!("ended silence {id}"))
+pub(super) async fn delete(session: &Session, id: u64) -> Result<(), Failure> {
+    let response = session.client().await?.detection().unsilence(v1::UnsilenceDetectionRequest { id }).await;
+    let response = response.context(|| format!("end silence {id}"))?;
+    session.out.done(&json!({ "id": id, "index": response.index }), &format!("ended silence {id}"))
 }
 
-fn document(silence: &v1::DetectionSilence) -> Value {
+fn to_json(silence: &v1::DetectionSilence) -> Value {
     json!({
         "id": silence.id,
         "rule": silence.rule,

@@ -10,25 +10,30 @@ use storage_crypto::{Key, hex};
 
 use super::{
     report::Report,
-    scratch::{AuditHistory, Restored},
+    scratch::{AuditHistory, RestoreOutput},
 };
 use crate::{
-    commands::snapshot::{readable, refused},
-    exit::{Doing, Failure},
+    commands::snapshot::{open_for_reading, store_failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
 };
 
 const STEP: &str = "the audit log from before the restore is reattached, and its hash chain leads to the snapshot";
 /// How long the node may go without reattaching a record.
-const STALLED: Duration = Duration::from_secs(120);
-const POLL: Duration = Duration::from_millis(250);
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Gives the verdict of `snapshot verify` on the records that are not archived. Returns whether it found no problem.
-pub(super) async fn verify(from: &str, identity_key: &Key, restored: &Restored, report: &mut Report) -> Result<bool, Failure> {
+pub(super) async fn verify(
+    from: &str,
+    identity_key: &Key,
+    restored: &RestoreOutput,
+    report: &mut Report,
+) -> Result<bool, Failure> {
     let scope = AuditScope::up_to(&restored.cluster, restored.revision, &restored.chain, Some(identity_key));
     let (Some(history), Some(scope)) = (&restored.audit, scope) else { return Ok(true) };
     let first = if history.complete { history.first } else { history.first - 1 };
-    let verdict = readable(from)?.verify_audit(AuditScope { first, ..scope }).await.map_err(refused)?;
+    let verdict = open_for_reading(from)?.verify_audit(AuditScope { first, ..scope }).await.map_err(store_failure)?;
     let Some(problem) = verdict.and_then(|verdict| verdict.problem) else { return Ok(true) };
     report.fail(STEP, &problem);
     if let Some(restorable) = &mut report.restorable {
@@ -38,57 +43,63 @@ pub(super) async fn verify(from: &str, identity_key: &Key, restored: &Restored, 
 }
 
 /// `client` is that of the restored node.
-pub(super) async fn check(session: &Session, client: &Client, restored: &Restored, report: &mut Report) -> Result<(), Failure> {
+pub(super) async fn check(
+    session: &Session,
+    client: &Client,
+    restored: &RestoreOutput,
+    report: &mut Report,
+) -> Result<(), Failure> {
     let Some(AuditHistory { first, complete }) = restored.audit else {
         session.out.warn("this location has no audit backup, so the restored cluster has no earlier audit records; the nodes write one to backup.to");
         return Ok(());
     };
     if !complete {
         report.fail(STEP, &format!("the audit backup lacks record {}", first - 1));
-    } else if let Some(why) = reattached(client, first).await? {
+    } else if let Some(why) = wait_for_reattach(client, first).await? {
         report.fail(STEP, &why);
     } else {
-        let (holds, last) = (chain_holds(client, first, restored).await?, restored.revision);
-        report.checked(STEP, holds, format!("records {first} to {last}"));
-        report.audit_records = if holds { last + 1 - first } else { 0 };
+        let (is_intact, last) = (is_chain_intact(client, first, restored).await?, restored.revision);
+        report.record_check(STEP, is_intact, format!("records {first} to {last}"));
+        report.audit_records = if is_intact { last + 1 - first } else { 0 };
     }
     Ok(())
 }
 
 /// Waits until the node's journal starts at `first`. Returns why it does not.
-async fn reattached(client: &Client, first: u64) -> Result<Option<String>, Failure> {
-    let (mut held, mut moved) = (u64::MAX, Instant::now());
+async fn wait_for_reattach(client: &Client, first: u64) -> Result<Option<String>, Failure> {
+    let (mut oldest, mut last_progress) = (u64::MAX, Instant::now());
     loop {
-        let head = client.audit().head(v1::HeadRequest {}).await.doing(|| "read the journal".to_owned())?;
+        let head = client.audit().head(v1::HeadRequest {}).await.context(|| "read the journal".to_owned())?;
         if head.held_seq <= first {
             return Ok(None);
         }
-        if head.held_seq < held {
-            (held, moved) = (head.held_seq, Instant::now());
+        if head.held_seq < oldest {
+            (oldest, last_progress) = (head.held_seq, Instant::now());
         }
-        let health = client.cluster().health(v1::HealthRequest::default()).await.doing(|| "read the node's health".to_owned())?;
+        let health =
+            client.cluster().health(v1::HealthRequest::default()).await.context(|| "read the node's health".to_owned())?;
         // The scratch nodes copy nothing, so they have this indicator only if they cannot read a copy.
         if let Some(indicator) = health.indicators.iter().find(|indicator| indicator.name == "audit-backup") {
             return Ok(Some(indicator.says.clone()));
         }
-        if moved.elapsed() > STALLED {
-            return Ok(Some(format!("the records before {held} were not reattached")));
+        if last_progress.elapsed() > STALL_TIMEOUT {
+            return Ok(Some(format!("the records before {oldest} were not reattached")));
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Recomputes the chain from record `first` to the restore point.
-async fn chain_holds(client: &Client, first: u64, restored: &Restored) -> Result<bool, Failure> {
+async fn is_chain_intact(client: &Client, first: u64, restored: &RestoreOutput) -> Result<bool, Failure> {
     if first > restored.revision {
         return Ok(true);
     }
     let request = v1::ExportRequest { from_seq: first, to_seq: restored.revision };
-    let mut records = client.audit().export(request).await.doing(|| "read the journal".to_owned())?;
+    let mut records = client.audit().export(request).await.context(|| "read the journal".to_owned())?;
     let cluster = hex::decode(&restored.cluster).ok().and_then(|cluster| <[u8; 16]>::try_from(cluster).ok());
     let mut link: Option<Link> = cluster.filter(|_| first == 1).map(|cluster| chain::genesis(&cluster));
     while let Some(record) = records.next().await {
-        let record = record.doing(|| "read the journal".to_owned())?;
+        let record = record.context(|| "read the journal".to_owned())?;
         link = link.map(|before| chain::next(&before, &record.leaf)).or_else(|| record.chain.as_ref().try_into().ok());
     }
     Ok(link.is_some_and(|link| hex::encode(&link) == restored.chain))

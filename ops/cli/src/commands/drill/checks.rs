@@ -9,11 +9,11 @@ use storage_crypto::hex;
 
 use super::{
     report::{Report, Step},
-    scratch::Restored,
+    scratch::RestoreOutput,
 };
 use crate::{
     commands::secrets_below,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     value::Plain,
 };
@@ -27,52 +27,52 @@ pub(super) struct Canary {
 
 /// Reads lines `environment:path digest`.
 pub(super) fn read_canaries(path: &Path) -> Result<Vec<Canary>, Failure> {
-    let text = input::text_of(path)?;
+    let text = input::read_text_file(path)?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let canary = |line: &str| {
-        let (place, digest) = line.split_once(char::is_whitespace)?;
-        let (environment, path) = place.split_once(':')?;
-        let known = hex::decode(digest.trim()).is_ok_and(|bytes| bytes.len() == 32);
-        known.then(|| Canary { environment: environment.into(), path: path.into(), digest: digest.trim().into() })
+        let (location, digest) = line.split_once(char::is_whitespace)?;
+        let (environment, path) = location.split_once(':')?;
+        let is_valid = hex::decode(digest.trim()).is_ok_and(|bytes| bytes.len() == 32);
+        is_valid.then(|| Canary { environment: environment.into(), path: path.into(), digest: digest.trim().into() })
     };
-    let wrong = |line: &str| {
+    let invalid = |line: &str| {
         Failure::usage(
             "cannot use the canaries",
             format!("{line:?} is not `environment:path digest`"),
             "a digest is 64 hexadecimal digits",
         )
     };
-    lines.map(|line| canary(line).ok_or_else(|| wrong(line))).collect()
+    lines.map(|line| canary(line).ok_or_else(|| invalid(line))).collect()
 }
 
 /// The journal of every node goes on from the chain of the snapshot.
-pub(super) async fn chain(clients: &[Client], restored: &Restored, report: &mut Report) -> Result<(), Failure> {
+pub(super) async fn verify_chain(clients: &[Client], restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
     let before = hex::decode(&restored.chain).ok().and_then(|chain| chain.try_into().ok()).unwrap_or_default();
-    let mut goes_on = true;
+    let mut continues = true;
     for client in clients {
         let request = v1::ExportRequest { from_seq: restored.revision + 1, to_seq: restored.revision + 1 };
         let records = client.audit().export(request).await;
-        let mut records = records.doing(|| "read the journal".to_owned())?;
-        let record = records.next().await.transpose().doing(|| "read the journal".to_owned())?;
-        goes_on &= record.is_some_and(|record| record.chain.as_ref() == chain::next(&before, &record.leaf));
+        let mut records = records.context(|| "read the journal".to_owned())?;
+        let record = records.next().await.transpose().context(|| "read the journal".to_owned())?;
+        continues &= record.is_some_and(|record| record.chain.as_ref() == chain::next(&before, &record.leaf));
     }
-    report.checked("the journal of every node continues the snapshot's hash chain", goes_on, "");
+    report.record_check("the journal of every node continues the snapshot's hash chain", continues, "");
     Ok(())
 }
 
 /// All nodes stand at the same state at the same record.
-pub(super) async fn same_state(clients: &[Client], report: &mut Report) -> Result<(), Failure> {
+pub(super) async fn verify_same_state(clients: &[Client], report: &mut Report) -> Result<(), Failure> {
     // A question is a record itself: they are asked until two rounds of it meet.
     for _ in 0..50 {
-        let mut standings = Vec::new();
+        let mut states = Vec::new();
         for client in clients {
-            let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "get the cluster status".to_owned())?;
-            standings.push((status.seq, status.chain, status.state_digest));
+            let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "get the cluster status".to_owned())?;
+            states.push((status.seq, status.chain, status.state_digest));
         }
         // Each asked after the one before: the state of the earlier record is not at hand, digests of states are the same where only
         // looks lie between.
-        if standings.iter().all(|standing| standing.2 == standings[0].2) {
-            report.checked("all nodes hold the same state", true, "");
+        if states.iter().all(|state| state.2 == states[0].2) {
+            report.record_check("all nodes hold the same state", true, "");
             return Ok(());
         }
     }
@@ -81,9 +81,9 @@ pub(super) async fn same_state(clients: &[Client], report: &mut Report) -> Resul
 }
 
 /// Every environment has as many secrets as came back; some path of them.
-pub(super) async fn counts(
+pub(super) async fn verify_counts(
     client: &Client,
-    restored: &Restored,
+    restored: &RestoreOutput,
     report: &mut Report,
 ) -> Result<Option<(String, String)>, Failure> {
     let mut first = None;
@@ -92,19 +92,19 @@ pub(super) async fn counts(
         if first.is_none() && !found.is_empty() {
             // No store confirms a pulled value here, so a read of one with `--stale-max` would be refused.
             let listed = client.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
-            let routes = listed.map(|answer| answer.routes).unwrap_or_default();
+            let routes = listed.map(|response| response.routes).unwrap_or_default();
             let may_be_stale = |path: &str| routes.iter().any(|route| route.stale_max_ms > 0 && path.starts_with(&route.prefix));
             let live = found.iter().find(|secret| !secret.deleted && !may_be_stale(&secret.path));
             first = live.map(|secret| (environment.clone(), secret.path.clone()));
         }
         let live = found.iter().filter(|secret| !secret.deleted).count() as u64;
-        report.checked(&format!("secrets of {environment}"), live == *expected, format!("{live} of {expected}"));
+        report.record_check(&format!("secrets of {environment}"), live == *expected, format!("{live} of {expected}"));
     }
     Ok(first)
 }
 
 /// One secret is answered.
-pub(super) async fn first_secret(
+pub(super) async fn read_first_secret(
     client: &Client,
     first: Option<&(String, String)>,
     report: &mut Report,
@@ -112,29 +112,29 @@ pub(super) async fn first_secret(
 ) -> Result<(), Failure> {
     if let Some((environment, path)) = first {
         get(client, environment, path).await?;
-        report.step("a secret can be read", Step::took(started));
+        report.record_step("a secret can be read", Step::elapsed_ms(started));
     }
-    report.recovered_ms = Step::took(started);
+    report.recovered_ms = Step::elapsed_ms(started);
     Ok(())
 }
 
 async fn get(client: &Client, environment: &str, path: &str) -> Result<v1::GetResponse, Failure> {
     let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), ..v1::GetRequest::default() };
-    client.secrets().get(request).await.doing(|| format!("read {path} in {environment}"))
+    client.secrets().get(request).await.context(|| format!("read {path} in {environment}"))
 }
 
 /// Known secrets have the values that they should.
-pub(super) async fn canaries(client: &Client, canaries: &[Canary], report: &mut Report) -> Result<(), Failure> {
+pub(super) async fn verify_canaries(client: &Client, canaries: &[Canary], report: &mut Report) -> Result<(), Failure> {
     for canary in canaries {
         let Canary { environment, path, digest } = canary;
-        let what = format!("canary {environment}:{path}");
+        let label = format!("canary {environment}:{path}");
         match get(client, environment, path).await {
-            Ok(answer) => {
-                let bytes = Plain::from(answer.value).raw();
+            Ok(response) => {
+                let bytes = Plain::from(response.value).raw();
                 let same = hex::encode(blake3::hash(&bytes).as_bytes()) == *digest;
-                report.checked(&what, same, if same { "" } else { "its value does not match the canary" });
+                report.record_check(&label, same, if same { "" } else { "its value does not match the canary" });
             }
-            Err(failure) => report.fail(&what, failure.why()),
+            Err(failure) => report.fail(&label, failure.why()),
         }
     }
     Ok(())

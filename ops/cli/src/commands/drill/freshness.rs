@@ -5,9 +5,9 @@ use std::time::Duration;
 use proto_client::v1;
 use tokio::time::{Instant, sleep};
 
-use super::{report::Report, scratch::Restored};
+use super::{report::Report, scratch::RestoreOutput};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::time,
     settings::Session,
 };
@@ -19,11 +19,11 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const RECOVERY_POLL: Duration = Duration::from_secs(3);
 
 /// Asks the running cluster what it has saved. That precedes the restore, so that the cluster's own location has at least as much.
-pub(super) async fn ask_cluster(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
+pub(super) async fn fetch_snapshots(session: &Session) -> Result<v1::ListSnapshotsResponse, Failure> {
     let (client, deadline) = (session.client().await?, Instant::now() + RECOVERY_TIMEOUT);
     loop {
         let listed = client.snapshots().list(v1::ListSnapshotsRequest {}).await;
-        let listed = listed.doing(|| "ask the cluster for its newest snapshot".to_owned())?;
+        let listed = listed.context(|| "ask the cluster for its newest snapshot".to_owned())?;
         if !listed.failing || deadline <= Instant::now() {
             return Ok(listed);
         }
@@ -79,18 +79,18 @@ pub(super) fn check(
             .out
             .warn(&format!("this copy ends at record {revision}, while the cluster's backup location reaches record {saved}"));
     }
-    report.checked(STEP, stale.is_none(), stale.map(|why| format!("it is stale: {why}")).unwrap_or_default());
+    report.record_check(STEP, stale.is_none(), stale.map(|why| format!("it is stale: {why}")).unwrap_or_default());
 }
 
 /// Record numbers repeat after machines were reverted or cloned, so only the chain hash shows whose backup this is.
-pub(super) async fn check_history(session: &Session, restored: &Restored, report: &mut Report) -> Result<(), Failure> {
+pub(super) async fn check_history(session: &Session, restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
     let (record, client) = (restored.revision, session.client().await?);
     let cluster = match client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await {
         Err(error) if error.code == tonic::Code::Unimplemented => v1::GetChainHashResponse::default(),
-        answer => answer.doing(|| "ask the cluster for its chain hash".to_owned())?,
+        result => result.context(|| "ask the cluster for its chain hash".to_owned())?,
     };
     if cluster.chain == restored.chain {
-        report.checked(SAME_HISTORY, true, "");
+        report.record_check(SAME_HISTORY, true, "");
     } else if !cluster.chain.is_empty() || (1..record).contains(&cluster.revision) {
         let why = format!("the backup ends at a record {record} that the cluster does not have: it belongs to another history");
         report.fail(SAME_HISTORY, &why);

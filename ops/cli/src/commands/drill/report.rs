@@ -10,7 +10,7 @@ use serde::Serialize;
 use storage_backup::Restorable;
 use storage_crypto::{Signer, hex};
 
-use super::scratch::Restored;
+use super::scratch::RestoreOutput;
 
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/drill report\n";
 
@@ -24,7 +24,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub(super) fn took(started: Instant) -> u64 {
+    pub(super) fn elapsed_ms(started: Instant) -> u64 {
         u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }
@@ -73,24 +73,24 @@ impl Report {
         }
     }
 
-    pub(super) fn restored(&mut self, restored: &Restored, after_ms: u64) {
+    pub(super) fn record_restore(&mut self, restored: &RestoreOutput, after_ms: u64) {
         (self.revision, self.secrets, self.values) = (restored.revision, restored.secrets, restored.values);
         self.restorable.clone_from(&restored.restorable);
         (self.bytes, self.files) = (restored.bytes, restored.files.clone());
         (self.chain, self.state_digest) = (restored.chain.clone(), restored.state_digest.clone());
-        self.step("the snapshots are intact, signed, and restore to the expected state", after_ms);
+        self.record_step("the snapshots are intact, signed, and restore to the expected state", after_ms);
     }
 
-    pub(super) fn step(&mut self, what: &str, after_ms: u64) {
-        self.steps.push(Step { what: what.to_owned(), passed: true, detail: String::new(), after_ms });
+    pub(super) fn record_step(&mut self, label: &str, after_ms: u64) {
+        self.steps.push(Step { what: label.to_owned(), passed: true, detail: String::new(), after_ms });
     }
 
-    pub(super) fn checked(&mut self, what: &str, passed: bool, detail: impl Into<String>) {
-        self.steps.push(Step { what: what.to_owned(), passed, detail: detail.into(), after_ms: 0 });
+    pub(super) fn record_check(&mut self, label: &str, passed: bool, detail: impl Into<String>) {
+        self.steps.push(Step { what: label.to_owned(), passed, detail: detail.into(), after_ms: 0 });
     }
 
-    pub(super) fn fail(&mut self, what: &str, detail: &str) {
-        self.checked(what, false, detail);
+    pub(super) fn fail(&mut self, label: &str, detail: &str) {
+        self.record_check(label, false, detail);
     }
 
     pub(super) fn passed(&self) -> bool {
@@ -106,7 +106,7 @@ impl Report {
         [&json[..], line.as_bytes()].concat()
     }
 
-    pub(super) fn people(&self, out: &mut dyn Write, path: &Path) -> io::Result<()> {
+    pub(super) fn write_text(&self, out: &mut dyn Write, path: &Path) -> io::Result<()> {
         for step in &self.steps {
             let mark = if step.passed { "ok    " } else { "failed" };
             let after = if step.after_ms > 0 { format!(" ({:.1} s)", step.after_ms as f64 / 1000.0) } else { String::new() };

@@ -11,7 +11,7 @@ use std::{
 
 use proto_client::{Client, ClientConfig, Token, v1};
 use serde::Deserialize;
-use storage_crypto::{Key, OsEntropy, Ring, SealFile, SealKey, Signer};
+use storage_crypto::{Key, Keyring, OsEntropy, SealFile, SealKey, Signer};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -20,14 +20,14 @@ use crate::{
 };
 
 /// How long three nodes may take to agree on a leader.
-const READY: Duration = Duration::from_secs(600);
+const READY_TIMEOUT: Duration = Duration::from_secs(600);
 /// Numbers that no cluster gives its nodes.
 const FIRST_ID: u64 = 1 << 40;
 const NODES: u64 = 3;
 
 /// What the restore says that it did.
 #[derive(Debug, Deserialize)]
-pub(super) struct Restored {
+pub(super) struct RestoreOutput {
     pub(super) cluster: String,
     pub(super) files: Vec<String>,
     pub(super) bytes: u64,
@@ -49,13 +49,13 @@ pub(super) struct AuditHistory {
 }
 
 /// The scratch cluster.
-pub(super) struct Scratch {
+pub(super) struct ScratchCluster {
     server: PathBuf,
     directory: tempfile::TempDir,
     /// Of each node: where clients and where the others reach it.
     addresses: Vec<(String, String)>,
     cluster: [u8; 16],
-    ring: Ring,
+    keyring: Keyring,
     /// Opens the scratch seal. It is never written, so a drill that is killed leaves nothing readable.
     seal_key: Zeroizing<String>,
     children: Vec<Child>,
@@ -63,19 +63,19 @@ pub(super) struct Scratch {
     watchdogs: Vec<Child>,
 }
 
-impl Scratch {
+impl ScratchCluster {
     /// Lays out three nodes around the cluster's keyring, under a seal of their own.
-    pub(super) fn prepare(server: Option<PathBuf>, file: &SealFile, ring: Ring) -> Result<Scratch, Failure> {
+    pub(super) fn prepare(server: Option<PathBuf>, file: &SealFile, keyring: Keyring) -> Result<ScratchCluster, Failure> {
         let server = server::program(server)?;
         let directory = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
         let (cluster, seal) = (file.cluster(), directory.path().to_owned());
-        let seal_key = write_seal(&seal, file, &ring)?;
-        let scratch = Scratch {
+        let seal_key = write_seal(&seal, file, &keyring)?;
+        let scratch = ScratchCluster {
             server,
             directory,
-            addresses: addresses()?,
+            addresses: free_addresses()?,
             cluster,
-            ring,
+            keyring,
             seal_key,
             children: Vec::new(),
             watchdogs: Vec::new(),
@@ -93,16 +93,16 @@ impl Scratch {
         self.directory.path().join("kit")
     }
 
-    fn home(&self, number: u64) -> PathBuf {
+    fn node_dir(&self, number: u64) -> PathBuf {
         self.kit().join(format!("node{}", FIRST_ID + number))
     }
 
     pub(super) fn identity_key(&self) -> &Key {
-        self.ring.identity()
+        self.keyring.identity()
     }
 
     pub(super) fn signer(&self) -> Result<Signer, Failure> {
-        Ok(self.ring.snapshot_signer(&self.cluster))
+        Ok(self.keyring.snapshot_signer(&self.cluster))
     }
 
     /// The server, without settings from the environment of this machine: a scratch node must not save where a real one does.
@@ -131,17 +131,17 @@ impl Scratch {
         pipe.write_all(self.seal_key.as_bytes()).map_err(failed)?;
         drop(pipe);
         command.arg("--unseal-stdin").stdin(stdin);
-        let at = self.children.len();
+        let index = self.children.len();
         self.children.push(command.spawn().map_err(failed)?);
         let status = loop {
-            match self.children[at].try_wait().map_err(failed)? {
+            match self.children[index].try_wait().map_err(failed)? {
                 Some(status) => break status,
                 None => tokio::time::sleep(Duration::from_millis(20)).await,
             }
         };
-        self.children.truncate(at);
+        self.children.truncate(index);
         let output = Output { status, stdout: std::fs::read(out).map_err(failed)?, stderr: std::fs::read(log).map_err(failed)? };
-        server::outcome(&command, output, Exit::Integrity)
+        server::check_output(&command, output, Exit::Integrity)
     }
 
     /// Restores the first node.
@@ -151,8 +151,8 @@ impl Scratch {
         at_revision: Option<u64>,
         name: Option<&str>,
         epoch: Option<u32>,
-    ) -> Result<Restored, Failure> {
-        let config = self.home(0).join("holdfast.toml").display().to_string();
+    ) -> Result<RestoreOutput, Failure> {
+        let config = self.node_dir(0).join("holdfast.toml").display().to_string();
         let token = self.kit().join("root-token").display().to_string();
         // It would tell people that their cluster was restored.
         let fixed =
@@ -164,8 +164,8 @@ impl Scratch {
         arguments.push("--no-reapply".to_owned());
         arguments.extend(epoch.map(|epoch| format!("--epoch={epoch}")));
         arguments.extend(name.map(|name| format!("--name={name}")));
-        let said = self.run_in_background(&arguments).await?;
-        serde_json::from_slice(&said)
+        let stdout = self.run_in_background(&arguments).await?;
+        serde_json::from_slice(&stdout)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the output of the restore", error.to_string()))
     }
 
@@ -177,12 +177,12 @@ impl Scratch {
             let child = self
                 .command()
                 .args(["server", "--config"])
-                .arg(self.home(number).join("holdfast.toml"))
+                .arg(self.node_dir(number).join("holdfast.toml"))
                 .stdout(Stdio::null())
                 .stderr(log)
                 .spawn();
             let child = child.map_err(|error| Failure::io("cannot start a node", &error))?;
-            let started = watchdog(child.id());
+            let started = spawn_watchdog(child.id());
             self.children.push(child);
             match started {
                 Ok(process) => self.watchdogs.push(process),
@@ -195,17 +195,21 @@ impl Scratch {
         for (address, _) in &self.addresses {
             clients.push(self.client(address).await?);
         }
-        let deadline = Instant::now() + READY;
-        while !(self.unseal(&clients).await && agree(&clients).await) {
+        let deadline = Instant::now() + READY_TIMEOUT;
+        while !(self.unseal(&clients).await && agree_on_leader(&clients).await) {
             for (number, child) in self.children.iter_mut().enumerate() {
-                if child.try_wait().is_ok_and(|ended| ended.is_some()) {
+                if child.try_wait().is_ok_and(|status| status.is_some()) {
                     let log = std::fs::read_to_string(self.kit().join(format!("node{number}.log"))).unwrap_or_default();
                     let last = log.lines().last().unwrap_or_default().to_owned();
                     return Err(Failure::new(Exit::Unexpected, "a node of the scratch cluster exited", last));
                 }
             }
             if Instant::now() > deadline {
-                return Err(Failure::new(Exit::Unavailable, "the scratch cluster has no leader", format!("waited {READY:?}")));
+                return Err(Failure::new(
+                    Exit::Unavailable,
+                    "the scratch cluster has no leader",
+                    format!("waited {READY_TIMEOUT:?}"),
+                ));
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -247,45 +251,45 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchCluster {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
 /// Kills `pid` when its own standard input closes, which happens when this process is killed.
-fn watchdog(pid: u32) -> std::io::Result<Child> {
+fn spawn_watchdog(pid: u32) -> std::io::Result<Child> {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", "trap '' HUP INT TERM; read -r _; kill -KILL $1", "sh"]).arg(pid.to_string());
     shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
 }
 
 /// Whether all know the same leader.
-async fn agree(clients: &[Client]) -> bool {
+async fn agree_on_leader(clients: &[Client]) -> bool {
     let mut leaders = Vec::new();
     for client in clients {
-        let asked = client.with_timeout(Duration::from_secs(2)).cluster().status(v1::StatusRequest {}).await;
-        leaders.push(asked.map_or(0, |status| status.leader_id));
+        let response = client.with_timeout(Duration::from_secs(2)).cluster().status(v1::StatusRequest {}).await;
+        leaders.push(response.map_or(0, |status| status.leader_id));
     }
     leaders[0] != 0 && leaders.iter().all(|leader| *leader == leaders[0])
 }
 
 /// Free ports of loopback, all found before any is let go.
-fn addresses() -> Result<Vec<(String, String)>, Failure> {
+fn free_addresses() -> Result<Vec<(String, String)>, Failure> {
     let failed = |error: std::io::Error| Failure::io("cannot find a free port", &error);
     let bind = || std::net::TcpListener::bind("127.0.0.1:0");
-    let held: Result<Vec<_>, _> = (0..NODES).map(|_| Ok((bind()?, bind()?))).collect();
+    let listeners: Result<Vec<_>, _> = (0..NODES).map(|_| Ok((bind()?, bind()?))).collect();
     let address = |listener: &std::net::TcpListener| listener.local_addr().map(|address| address.to_string());
     let found: Result<Vec<_>, _> =
-        held.map_err(failed)?.iter().map(|(one, other)| Ok((address(one)?, address(other)?))).collect();
+        listeners.map_err(failed)?.iter().map(|(client, peer)| Ok((address(client)?, address(peer)?))).collect();
     found.map_err(failed)
 }
 
 /// Writes a `seal.json` with `ring` under a new key, and returns the key.
-fn write_seal(directory: &Path, file: &SealFile, ring: &Ring) -> Result<Zeroizing<String>, Failure> {
+fn write_seal(directory: &Path, file: &SealFile, keyring: &Keyring) -> Result<Zeroizing<String>, Failure> {
     let text = SealKey::generate_key_file(&OsEntropy);
     let sealed = SealKey::from_key_file(&text)
-        .and_then(|key| SealFile::create(&key, &file.cluster(), ring, file.generation(), &OsEntropy));
+        .and_then(|key| SealFile::create(&key, &file.cluster(), keyring, file.generation(), &OsEntropy));
     let sealed = sealed.map_err(|error| Failure::new(Exit::Unexpected, "cannot create the scratch seal", error.to_string()))?;
     std::fs::write(directory.join("seal.json"), sealed.to_json())
         .map_err(|error| Failure::io("cannot write the scratch seal", &error))?;

@@ -23,6 +23,6 @@ impl Interruption {
     pub(super) async fn wait(&mut self) -> Failure {
         select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
         Failure::new(Exit::Partial, "the drill was interrupted", "a signal stopped it before the snapshots were checked")
-            .next("run it again. The scratch cluster was removed, and no report was written or sent")
+            .hint("run it again. The scratch cluster was removed, and no report was written or sent")
     }
 }

@@ -2,10 +2,10 @@
 
 /// How the text of a flag becomes the value of its field.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum FlagType {
     Text,
     /// Text that replaces this other field.
-    Instead(&'static str),
+    Replaces(&'static str),
     /// The address of an audit stream, whose kind is the flag's id.
     Receiver,
     HostAndPort,
@@ -30,20 +30,20 @@ pub(super) enum Form {
     Conditions,
 }
 
-use Form::{
-    Conditions, Credential, Duration, Entries, File, HostAndPort, Instead, List, Names, Path, Pem, Receiver, Rules, SshUsers,
+use FlagType::{
+    Conditions, Credential, Duration, Entries, File, HostAndPort, List, Names, Path, Pem, Receiver, Replaces, Rules, SshUsers,
     Switch, Text,
 };
 
 /// The id of a flag of the model command, its field, and its form.
-pub(super) type Flag = (&'static str, &'static str, Form);
+pub(super) type Flag = (&'static str, &'static str, FlagType);
 
 pub(super) struct Kind {
     pub(super) noun: &'static str,
     /// The verb whose arguments lend their names and help.
-    pub(super) model: &'static str,
+    pub(super) base: &'static str,
     /// The kind in the API.
-    pub(super) word: &'static str,
+    pub(super) api_name: &'static str,
     pub(super) is_in_environment: bool,
     /// Whether the API has fields without a flag, for which there is `--set`.
     pub(super) has_more_fields: bool,
@@ -51,8 +51,8 @@ pub(super) struct Kind {
     pub(super) flags: &'static [&'static [Flag]],
 }
 
-const fn kind(noun: &'static str, word: &'static str, example: &'static str, flags: &'static [&'static [Flag]]) -> Kind {
-    Kind { noun, model: "put", word, is_in_environment: false, has_more_fields: false, example, flags }
+const fn kind(noun: &'static str, api_name: &'static str, example: &'static str, flags: &'static [&'static [Flag]]) -> Kind {
+    Kind { noun, base: "put", api_name, is_in_environment: false, has_more_fields: false, example, flags }
 }
 
 impl Kind {
@@ -83,7 +83,7 @@ const METADATA: Flag = ("metadata", "metadata", Entries);
 const LIFETIMES: &[Flag] = &[("ttl", "ttl_ms", Duration), ("max_ttl", "ttl_ms_max", Duration)];
 const JWT: &[Flag] = &[
     ("url", "url", Text),
-    ("jwks_url", "jwks_url", Instead("jwks")),
+    ("jwks_url", "jwks_url", Replaces("jwks")),
     ("jwks_file", "jwks", File("jwks_url")),
     ("bound_claims", "bound_claims", Entries),
 ];
@@ -94,8 +94,8 @@ pub(super) const KINDS: &[Kind] = &[
         ("allow", "rules", Rules), ("deny", "rules", Rules), ("when", "", Conditions),
     ]]),
     kind("role", "role", "on-call --add-policy operator", &[&[POLICIES, DESCRIPTION]]),
-    Kind { model: "grant", ..kind("user", "user", "ana --add-policy on-call --unset bind-cidr", &[GRANTS, RENEWAL]) },
-    Kind { model: "grant", ..kind("machine", "machine", "billing --ttl 1h", &[GRANTS, RENEWAL]) },
+    Kind { base: "grant", ..kind("user", "user", "ana --add-policy on-call --unset bind-cidr", &[GRANTS, RENEWAL]) },
+    Kind { base: "grant", ..kind("machine", "machine", "billing --ttl 1h", &[GRANTS, RENEWAL]) },
     kind("cert-role", "cert-role", "web --add-policy web", &[&[
         ("san_globs", "san_globs", List), ("common_names", "common_names", List),
     ], GRANTS, RENEWAL]),
@@ -105,7 +105,7 @@ pub(super) const KINDS: &[Kind] = &[
     kind("entity", "entity", "ana --meta team=payments", &[&[POLICIES, METADATA]]),
     kind("group", "group", "developers --add-policy staging", &[&[
         POLICIES, ("members", "members", List), ("subgroups", "subgroups", List), ("alias", "alias.name", Text),
-        ("issuer", "alias.issuer", Instead("alias.mount")), ("mount", "alias.mount", Instead("alias.issuer")), METADATA,
+        ("issuer", "alias.issuer", Replaces("alias.mount")), ("mount", "alias.mount", Replaces("alias.issuer")), METADATA,
     ]]),
     kind("pipeline", "pipeline", "deploy --ttl 30m", &[JWT, &[
         ("audience", "audiences", List), ("allow_pull_requests", "allow_pull_requests", Switch), ("prefix", "read_folders", List),

@@ -7,17 +7,17 @@ use proto_client::{
     Client,
     v1::{self, admin_request},
 };
-use proto_text::at_home;
+use proto_text::expand_home;
 use serde_json::json;
 
-use super::kinds::{Flag, Form, KINDS, Kind};
+use super::kinds::{Flag, FlagType, KINDS, Kind};
 use crate::{
     commands::{
         change::Proposal,
         policy::{self, propose},
-        within,
+        resolve_in,
     },
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::time,
     resolver::{self, Purpose},
@@ -25,30 +25,31 @@ use crate::{
     spelling::standard_flag,
 };
 
-const KEYS: [&str; 2] = ["authority", "name"];
+const KEY_ARGS: [&str; 2] = ["authority", "name"];
 
 /// The verb, with the arguments of `model` under the same names.
-pub(super) fn command(kind: &Kind, model: &Command) -> Command {
-    let lent = |id: &str| model.get_arguments().find(|argument| argument.get_id() == id);
-    let keys = KEYS.into_iter().filter_map(lent).cloned();
-    let flags = kind.flags().flat_map(|flag| arguments(kind.noun, flag, lent(flag.0).expect("the table names flags that exist")));
+pub(super) fn command(kind: &Kind, base: &Command) -> Command {
+    let base_arg = |id: &str| base.get_arguments().find(|argument| argument.get_id() == id);
+    let keys = KEY_ARGS.into_iter().filter_map(base_arg).cloned();
+    let flags =
+        kind.flags().flat_map(|flag| arguments(kind.noun, flag, base_arg(flag.0).expect("the table names flags that exist")));
     let repeated = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
     let unset = repeated("unset").value_name("FLAG").value_delimiter(',').help("Remove what this flag has set");
     let set = repeated("set").value_name("FIELD=VALUE").help("Set a field of the API that has no flag; repeat it for a list");
-    let has_lists = kind.flags().any(|(_, _, form)| form == Form::List);
+    let has_lists = kind.flags().any(|(_, _, flag_type)| flag_type == FlagType::List);
     let lists =
         if has_lists { "\n\nA flag replaces its whole list; --add-FLAG and --remove-FLAG change single items." } else { "" };
     Command::new("update")
         .about("Change some fields, and keep all others")
         .after_help(format!("Examples:\n  holdfast {} update {}{lists}", kind.noun, kind.example))
-        .args(keys.chain(flags).chain((kind.word != "policy").then_some(unset)).chain(kind.has_more_fields.then_some(set)))
+        .args(keys.chain(flags).chain((kind.api_name != "policy").then_some(unset)).chain(kind.has_more_fields.then_some(set)))
         .args(proposal_arguments(kind))
 }
 
 /// `--propose` and `--reason`, for policies and for what they are granted to.
 fn proposal_arguments(kind: &Kind) -> Vec<Arg> {
-    let is_common = ["policy", "user", "entity", "group"].contains(&kind.word);
-    if !is_common && !["machine", "issuer", "cert-role"].contains(&kind.word) {
+    let is_common = ["policy", "user", "entity", "group"].contains(&kind.api_name);
+    if !is_common && !["machine", "issuer", "cert-role"].contains(&kind.api_name) {
         return Vec::new();
     }
     let propose = Arg::new("propose").long("propose").action(ArgAction::SetTrue).help("Request approval instead");
@@ -61,45 +62,45 @@ pub(super) fn is_proposal(matches: &ArgMatches) -> bool {
 }
 
 /// The actions of a form, each of which has an argument.
-fn actions(form: Form) -> &'static [&'static str] {
-    match form {
-        Form::List | Form::Names => &["set", "add", "remove"],
-        Form::Entries => &["set", "remove"],
-        Form::Rules => &["remove", "add"],
+fn actions(flag_type: FlagType) -> &'static [&'static str] {
+    match flag_type {
+        FlagType::List | FlagType::Names => &["set", "add", "remove"],
+        FlagType::Entries => &["set", "remove"],
+        FlagType::Rules => &["remove", "add"],
         _ => &["set"],
     }
 }
 
-fn arguments(noun: &'static str, (id, _, form): Flag, model: &Arg) -> impl Iterator<Item = Arg> {
+fn arguments(noun: &'static str, (id, _, flag_type): Flag, base: &Arg) -> impl Iterator<Item = Arg> {
     // clap takes only names that live as long as the program.
-    let lasting = |text: String| -> &'static str { text.leak() };
-    actions(form).iter().map(move |action| {
-        let long = model.get_long().unwrap_or(id);
-        let argument = Arg::new(lasting(format!("{action}:{id}")));
-        let argument = match (*action, form) {
+    let leak = |text: String| -> &'static str { text.leak() };
+    actions(flag_type).iter().map(move |action| {
+        let long = base.get_long().unwrap_or(id);
+        let argument = Arg::new(leak(format!("{action}:{id}")));
+        let argument = match (*action, flag_type) {
             // An omitted flag keeps its value here, so the model's default does not apply.
             ("set", _) => {
-                let help = model.get_help().map(ToString::to_string).unwrap_or_default();
+                let help = base.get_help().map(ToString::to_string).unwrap_or_default();
                 let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
-                argument.long(lasting(long.to_owned())).help(help[..end].to_owned())
+                argument.long(leak(long.to_owned())).help(help[..end].to_owned())
             }
             _ => argument
-                .long(lasting(format!("{action}-{}", standard_flag(noun, long).unwrap_or(long))))
+                .long(leak(format!("{action}-{}", standard_flag(noun, long).unwrap_or(long))))
                 .help(format!(
                     "{} this {long}{}",
                     if *action == "add" { "Add" } else { "Remove" },
-                    if form == Form::Rules { " rule" } else { "" }
+                    if flag_type == FlagType::Rules { " rule" } else { "" }
                 ))
-                .hide(form == Form::List && long != "policy"),
+                .hide(flag_type == FlagType::List && long != "policy"),
         };
-        if matches!(form, Form::Switch | Form::Credential) {
+        if matches!(flag_type, FlagType::Switch | FlagType::Credential) {
             return argument.action(ArgAction::SetTrue);
         }
-        let names = model.get_value_names().filter(|_| (*action, form) != ("remove", Form::Entries));
+        let names = base.get_value_names().filter(|_| (*action, flag_type) != ("remove", FlagType::Entries));
         argument
-            .action(model.get_action().clone())
+            .action(base.get_action().clone())
             .value_name(names.and_then(<[_]>::first).cloned().unwrap_or_else(|| "NAME".into()))
-            .value_delimiter(model.get_value_delimiter())
+            .value_delimiter(base.get_value_delimiter())
     })
 }
 
@@ -113,7 +114,7 @@ pub(crate) struct Update {
 
 impl Update {
     /// `None` for any other command.
-    pub(crate) fn of(path: &[&str], command: &Command, matches: &ArgMatches) -> Option<Update> {
+    pub(crate) fn from_matches(path: &[&str], command: &Command, matches: &ArgMatches) -> Option<Update> {
         let noun = path.strip_suffix(&["update"])?.join(" ");
         let kind = KINDS.iter().find(|kind| kind.noun == noun)?;
         let named = |flag: Flag| {
@@ -126,7 +127,8 @@ impl Update {
     }
 
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let mut key: BTreeMap<_, _> = KEYS.into_iter().filter_map(|id| Some((id.to_owned(), self.values(id).pop()?))).collect();
+        let mut key: BTreeMap<_, _> =
+            KEY_ARGS.into_iter().filter_map(|id| Some((id.to_owned(), self.values(id).pop()?))).collect();
         if self.kind.is_in_environment {
             key.insert("environment".to_owned(), session.environment()?);
         }
@@ -134,7 +136,7 @@ impl Update {
         let mut updates = self.other_fields()?;
         for flag in self.kind.flags() {
             for action in actions(flag.2) {
-                updates.extend(self.updates_of(session, &client, flag, action).await?);
+                updates.extend(self.flag_updates(session, &client, flag, action).await?);
             }
         }
         for name in self.values("unset") {
@@ -142,44 +144,45 @@ impl Update {
                 Some(flag) => self.field(&client, *flag).await?,
                 None if self.kind.has_more_fields => name.as_str(),
                 None => {
-                    return Err(
-                        self.refusal(format!("--unset takes one of: {}", Vec::from_iter(self.names.keys().cloned()).join(", ")))
-                    );
+                    return Err(self.usage_error(format!(
+                        "--unset takes one of: {}",
+                        Vec::from_iter(self.names.keys().cloned()).join(", ")
+                    )));
                 }
             };
             if updates
                 .iter()
                 .any(|other| other.action != "unset" && format!("{}.", other.field).starts_with(&format!("{field}.")))
             {
-                return Err(self.refusal(format!("{name} is both given and unset")));
+                return Err(self.usage_error(format!("{name} is both given and unset")));
             }
             updates.push(update(field, "unset", Vec::new()));
         }
         if updates.is_empty() {
-            return Err(self.refusal("no flag says what to change"));
+            return Err(self.usage_error("no flag says what to change"));
         }
         if is_proposal(&self.matches) {
             let proposal = Proposal { propose: true, reason: self.values("reason").pop() };
-            let kind = self.proposed(&client, &updates).await?;
+            let kind = self.build_proposal(&client, &updates).await?;
             return propose::submit(session, &proposal, kind).await;
         }
-        let request = v1::UpdateObjectRequest { kind: self.kind.word.to_owned(), key, updates, options: None };
-        let report = client.update_object(request).await.doing(|| format!("update {}", self.subject()))?;
+        let request = v1::UpdateObjectRequest { kind: self.kind.api_name.to_owned(), key, updates, options: None };
+        let report = client.update_object(request).await.context(|| format!("update {}", self.subject()))?;
         session
             .out
             .done(&json!({ "kind": report.kind, "name": self.values("name").concat() }), &format!("updated {}", self.subject()))
     }
 
     /// The change request that makes these updates.
-    async fn proposed(&self, client: &Client, updates: &[v1::FieldUpdate]) -> Result<admin_request::Kind, Failure> {
+    async fn build_proposal(&self, client: &Client, updates: &[v1::FieldUpdate]) -> Result<admin_request::Kind, Failure> {
         let name = self.values("name").concat();
-        if self.kind.word == "policy" {
+        if self.kind.api_name == "policy" {
             let stored =
-                client.policies().get(v1::GetPolicyRequest { name }).await.doing(|| format!("read {}", self.subject()))?;
+                client.policies().get(v1::GetPolicyRequest { name }).await.context(|| format!("read {}", self.subject()))?;
             let removed = [self.rules("remove", "allow")?, self.rules("remove", "deny")?].concat();
             return propose::update(stored, &removed, [self.rules("add", "allow")?, self.rules("add", "deny")?].concat());
         }
-        let grantee = format!("{}/{name}", self.kind.word);
+        let grantee = format!("{}/{name}", self.kind.api_name);
         let (added, removed) = (self.values("add:policies"), self.values("remove:policies"));
         match updates {
             [_] if !added.is_empty() => {
@@ -188,7 +191,7 @@ impl Update {
             [_] if !removed.is_empty() => {
                 Ok(admin_request::Kind::RemovePolicies(v1::ProposedRemoval { grantee, policies: removed }))
             }
-            _ => Err(self.refusal("--propose takes either --add-policy or --remove-policy, and no other change")),
+            _ => Err(self.usage_error("--propose takes either --add-policy or --remove-policy, and no other change")),
         }
     }
 
@@ -200,71 +203,82 @@ impl Update {
         self.values(&format!("{action}:{effect}")).iter().map(|rule| policy::parse_rule(rule, effect == "deny", &when)).collect()
     }
 
-    async fn updates_of(
+    async fn flag_updates(
         &self,
         session: &Session,
         client: &Client,
         flag: Flag,
         action: &str,
     ) -> Result<Vec<v1::FieldUpdate>, Failure> {
-        let (id, _, form) = flag;
+        let (id, _, flag_type) = flag;
         let argument = format!("{action}:{id}");
-        let values = match form {
-            Form::Switch | Form::Credential => Vec::from_iter(self.matches.get_flag(&argument).then(|| "true".to_owned())),
+        let values = match flag_type {
+            FlagType::Switch | FlagType::Credential => {
+                Vec::from_iter(self.matches.get_flag(&argument).then(|| "true".to_owned()))
+            }
             _ => self.values(&argument),
         };
         let Some(first) = values.first().cloned() else { return Ok(Vec::new()) };
         let field = self.field(client, flag).await?;
         // Most often it is a variable that is not set, and it would drop a restriction.
         if values.iter().any(|value| value.trim().is_empty()) {
-            return Err(self.refusal(format!("a value for {field} is empty; to remove it, use --unset")));
+            return Err(self.usage_error(format!("a value for {field} is empty; to remove it, use --unset")));
         }
         let set = |field: &str, value: &str| update(field, "set", vec![value.to_owned()]);
-        let instead = |other: &str, value: &str| {
+        let replace = |other: &str, value: &str| {
             (!other.is_empty()).then(|| update(other, "unset", Vec::new())).into_iter().chain([set(field, value)]).collect()
         };
-        Ok(match form {
-            Form::List if field.ends_with("_folders") => {
+        Ok(match flag_type {
+            FlagType::List if field.ends_with("_folders") => {
                 let full =
                     |text: &String| resolver::check_text(text).and_then(|()| resolver::full_path(session, text, Purpose::Folder));
                 vec![update(field, action, values.iter().map(full).collect::<Result<_, _>>()?)]
             }
-            Form::Text | Form::Switch | Form::List => vec![update(field, action, values)],
-            Form::Instead(other) => instead(other, &first),
-            Form::File(other) => instead(other, &input::text(&first)?),
-            Form::Pem => vec![set(field, &input::pem_of(&at_home(Path::new(&first)))?)],
-            Form::Credential => vec![set(field, &input::secret_line("-")?)],
-            Form::Receiver => vec![set("kind", id), set(field, &first)],
-            Form::Path => {
+            FlagType::Text | FlagType::Switch | FlagType::List => vec![update(field, action, values)],
+            FlagType::Replaces(other) => replace(other, &first),
+            FlagType::File(other) => replace(other, &input::read_text(&first)?),
+            FlagType::Pem => vec![set(field, &input::read_pem(&expand_home(Path::new(&first)))?)],
+            FlagType::Credential => vec![set(field, &input::read_secret_line("-")?)],
+            FlagType::Receiver => vec![set("kind", id), set(field, &first)],
+            FlagType::Path => {
                 let purpose = if field == "prefix" { Purpose::Folder } else { Purpose::Lookup };
-                vec![set(field, &within(session, client, &session.environment()?, &first, purpose).await?)]
+                vec![set(field, &resolve_in(session, client, &session.environment()?, &first, purpose).await?)]
             }
-            Form::Duration => vec![set(field, &time::parse_bound_ms(&first).map_err(|why| self.refusal(why))?.to_string())],
-            Form::Names => vec![update(field, action, values.iter().map(|name| json!({ "name": name }).to_string()).collect())],
-            Form::SshUsers => vec![set("default_user", if first == "*" { "" } else { &first }), update(field, action, values)],
-            Form::HostAndPort => {
-                let (host, port) = first.rsplit_once(':').ok_or_else(|| self.refusal(format!("{first} has no port")))?;
+            FlagType::Duration => {
+                vec![set(field, &time::parse_nonzero_ms(&first).map_err(|why| self.usage_error(why))?.to_string())]
+            }
+            FlagType::Names => {
+                vec![update(field, action, values.iter().map(|name| json!({ "name": name }).to_string()).collect())]
+            }
+            FlagType::SshUsers => {
+                vec![set("default_user", if first == "*" { "" } else { &first }), update(field, action, values)]
+            }
+            FlagType::HostAndPort => {
+                let (host, port) = first.rsplit_once(':').ok_or_else(|| self.usage_error(format!("{first} has no port")))?;
                 vec![set(&format!("{field}.host"), host), set(&format!("{field}.port"), port)]
             }
-            Form::Entries if action == "remove" => {
+            FlagType::Entries if action == "remove" => {
                 values.iter().map(|name| update(&format!("{field}.{name}"), "unset", Vec::new())).collect()
             }
-            Form::Entries => {
-                let pairs = values.iter().map(|pair| self.pair(pair).map(|(name, value)| set(&format!("{field}.{name}"), value)));
+            FlagType::Entries => {
+                let pairs =
+                    values.iter().map(|pair| self.parse_pair(pair).map(|(name, value)| set(&format!("{field}.{name}"), value)));
                 pairs.collect::<Result<_, _>>()?
             }
-            Form::Rules => vec![update(field, action, self.rules(action, id)?.into_iter().map(policy::rule_as_json).collect())],
-            Form::Conditions => Vec::new(),
+            FlagType::Rules => {
+                vec![update(field, action, self.rules(action, id)?.into_iter().map(policy::rule_as_json).collect())]
+            }
+            FlagType::Conditions => Vec::new(),
         })
     }
 
     /// The credential of an alert sink has another field for each kind of sink.
-    async fn field(&self, client: &Client, (_, field, form): Flag) -> Result<&'static str, Failure> {
-        if form != Form::Credential || !field.is_empty() {
+    async fn field(&self, client: &Client, (_, field, flag_type): Flag) -> Result<&'static str, Failure> {
+        if flag_type != FlagType::Credential || !field.is_empty() {
             return Ok(field);
         }
         let sinks =
-            client.alerts().list_sinks(v1::ListSinksRequest {}).await.doing(|| format!("update {}", self.subject()))?.sinks;
+            client.alerts().list_sinks(v1::ListSinksRequest {}).await.context(|| format!("update {}", self.subject()))?.sinks;
         let stored = sinks.iter().find(|sink| sink.name == self.values("name").concat()).map(|sink| sink.kind.as_str());
         let given = ["webhook", "smtp"].into_iter().find(|kind| !self.values(&format!("set:{kind}")).is_empty());
         match given.or(stored) {
@@ -274,23 +288,23 @@ impl Update {
             Some("pagerduty") => Ok("pagerduty.routing_key"),
             // The server reports a sink that does not exist.
             Some("webhook") | None => Ok("webhook.secret"),
-            Some(_) => Err(self.refusal("this sink has no credential")),
+            Some(_) => Err(self.usage_error("this sink has no credential")),
         }
     }
 
     fn other_fields(&self) -> Result<Vec<v1::FieldUpdate>, Failure> {
         let mut fields = BTreeMap::<String, Vec<String>>::new();
         for pair in self.values("set") {
-            let (field, value) = self.pair(&pair)?;
+            let (field, value) = self.parse_pair(&pair)?;
             fields.entry(field.to_owned()).or_default().push(value.to_owned());
         }
         Ok(fields.into_iter().map(|(field, values)| update(&field, "set", values)).collect())
     }
 
-    fn pair<'a>(&self, text: &'a str) -> Result<(&'a str, &'a str), Failure> {
+    fn parse_pair<'a>(&self, text: &'a str) -> Result<(&'a str, &'a str), Failure> {
         let pair = text.split_once('=').map(|(name, value)| (name.trim(), value));
         pair.filter(|(name, value)| !name.is_empty() && !value.is_empty())
-            .ok_or_else(|| self.refusal(format!("{text:?} is not NAME=VALUE")))
+            .ok_or_else(|| self.usage_error(format!("{text:?} is not NAME=VALUE")))
     }
 
     fn values(&self, id: &str) -> Vec<String> {
@@ -301,7 +315,7 @@ impl Update {
         format!("{} {}", self.kind.noun, self.values("name").concat())
     }
 
-    fn refusal(&self, why: impl Into<String>) -> Failure {
+    fn usage_error(&self, why: impl Into<String>) -> Failure {
         Failure::usage(
             format!("cannot update {}", self.subject()),
             why,

@@ -5,8 +5,8 @@ use proto_text::shell_word;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
-    output::{display_names, mask::harmless},
+    exit::{ErrorContext, Failure},
+    output::{display_names, mask::sanitize},
     settings::Session,
 };
 
@@ -17,19 +17,19 @@ struct Pair {
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.entities().list_duplicates(v1::ListDuplicatesRequest {}).await;
+    let response = session.client().await?.entities().list_duplicates(v1::ListDuplicatesRequest {}).await;
     let pairs: Vec<Pair> =
-        answer.doing(|| "list the likely duplicates".to_owned())?.duplicates.into_iter().map(Pair::of).collect();
-    session.out.show(&json!({ "duplicates": pairs.iter().map(Pair::document).collect::<Vec<_>>() }), |out| {
+        response.context(|| "list the likely duplicates".to_owned())?.duplicates.into_iter().map(Pair::from_proto).collect();
+    session.out.show(&json!({ "duplicates": pairs.iter().map(Pair::to_json).collect::<Vec<_>>() }), |out| {
         if pairs.is_empty() {
             return writeln!(out, "no two logins look like one person's");
         }
-        for (at, pair) in pairs.iter().enumerate() {
+        for (index, pair) in pairs.iter().enumerate() {
             let [first, second] = pair.logins.each_ref().map(|login| display_names::label(&login.principal, &login.display_name));
-            let gap = if at == 0 { "" } else { "\n" };
-            writeln!(out, "{gap}{}", harmless(&format!("{first} and {second}: {}", pair.reason)))?;
-            writeln!(out, "  one person:  {}", harmless(&pair.link_command()))?;
-            writeln!(out, "  two people:  {}", harmless(&pair.distinct_command()))?;
+            let separator = if index == 0 { "" } else { "\n" };
+            writeln!(out, "{separator}{}", sanitize(&format!("{first} and {second}: {}", pair.reason)))?;
+            writeln!(out, "  one person:  {}", sanitize(&pair.link_command()))?;
+            writeln!(out, "  two people:  {}", sanitize(&pair.distinct_command()))?;
         }
         Ok(())
     })?;
@@ -44,14 +44,14 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
 
 pub(super) async fn mark_distinct(session: &Session, first: String, second: String) -> Result<(), Failure> {
     let request = v1::MarkDistinctRequest { first: first.clone(), second: second.clone() };
-    let answer = session.client().await?.entities().mark_distinct(request).await;
-    let index = answer.doing(|| format!("separate {first} and {second}"))?.index;
-    let sentence = format!("{first} and {second} are two people, and can approve for each other");
-    session.out.done(&json!({ "first": first, "second": second, "index": index }), &sentence)
+    let response = session.client().await?.entities().mark_distinct(request).await;
+    let index = response.context(|| format!("separate {first} and {second}"))?.index;
+    let message = format!("{first} and {second} are two people, and can approve for each other");
+    session.out.done(&json!({ "first": first, "second": second, "index": index }), &message)
 }
 
 impl Pair {
-    fn of(duplicate: v1::LikelyDuplicate) -> Pair {
+    fn from_proto(duplicate: v1::LikelyDuplicate) -> Pair {
         let mut logins = [duplicate.first, duplicate.second].map(Option::unwrap_or_default);
         logins.sort_by_key(|login| login.principal.contains('/'));
         Pair { logins, reason: duplicate.reason }
@@ -71,7 +71,7 @@ impl Pair {
             ("", entity) => link(entity, first),
             // Entities with logins at one mount cannot be merged.
             (entity, _) if mount(first).is_some() && mount(first) == mount(second) => link(entity, second),
-            (kept, merged) => format!("holdfast entity merge {} {}", shell_word(kept), shell_word(merged)),
+            (target, source) => format!("holdfast entity merge {} {}", shell_word(target), shell_word(source)),
         }
     }
 
@@ -79,7 +79,7 @@ impl Pair {
         format!("holdfast entity distinct {} {}", self.logins[0].principal, self.logins[1].principal)
     }
 
-    fn document(&self) -> Value {
+    fn to_json(&self) -> Value {
         let [first, second] = self.logins.each_ref().map(|login| {
             display_names::with_name(json!({ "principal": login.principal, "entity": login.entity }), &login.display_name)
         });
@@ -110,7 +110,7 @@ mod tests {
                 Some(v1::DuplicateLogin { principal: principal.into(), entity: entity.into(), ..Default::default() })
             };
             let (first, second) = (login("jwt/idp/1", of_provider), login("ana", of_user));
-            Pair::of(v1::LikelyDuplicate { first, second, reason: String::new() }).link_command()
+            Pair::from_proto(v1::LikelyDuplicate { first, second, reason: String::new() }).link_command()
         };
         assert_eq!(command("Ana Lee", ""), "holdfast entity link 'Ana Lee' ana");
         assert_eq!(command("", "staff"), "holdfast entity link staff jwt/idp/1");

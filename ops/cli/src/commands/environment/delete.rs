@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::is_sensitive;
 use crate::{
-    commands::{all_below, confirm, location::environments, secret::destroy, secrets},
-    exit::{Doing, Exit, Failure},
+    commands::{all_below, confirm, count_secrets, location::environments, secret::destroy},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
 };
 
@@ -19,39 +19,39 @@ pub(super) async fn run(session: &Session, name: &str, destroy_secrets: bool) ->
         let found = environments(&session.client().await?).await?.into_iter().find(|found| found.name == name);
         count = found.filter(|found| destroy_secrets || !is_sensitive(found)).map_or(0, |found| found.secrets as usize);
     }
-    let contents = if count == 0 { "its keys".to_owned() } else { format!("permanently destroy its {}", secrets(count)) };
+    let contents = if count == 0 { "its keys".to_owned() } else { format!("permanently destroy its {}", count_secrets(count)) };
     confirm(session, &format!("Delete the environment {name} and {contents}?"))?;
 
     let (client, request) = (session.client().await?, v1::DeleteEnvironmentRequest { name: name.to_owned() });
     // The first attempt checks permissions, seals, protection and other dependents before anything is destroyed.
-    let mut answer = client.environments().delete(request.clone()).await;
-    if count > 0 && answer.as_ref().is_err_and(|error| dependents(&error.message).is_some_and(are_only_secrets)) {
+    let mut response = client.environments().delete(request.clone()).await;
+    if count > 0 && response.as_ref().is_err_and(|error| dependents(&error.message).is_some_and(are_only_secrets)) {
         destroy_all(session, &client, name, count).await?;
-        answer = client.environments().delete(request).await;
+        response = client.environments().delete(request).await;
     }
-    let next = answer.as_ref().err().and_then(|error| dependents(&error.message)).map(|dependents| {
+    let hint = response.as_ref().err().and_then(|error| dependents(&error.message)).map(|dependents| {
         let first = if are_only_secrets(dependents) { "" } else { "remove what is not a secret, and try again. " };
         format!("{first}`holdfast env delete {name} --destroy-secrets` also destroys its secrets, permanently")
     });
-    let answer = answer.doing(|| format!("delete the environment {name}")).map_err(|failure| match next {
-        Some(next) => failure.next(next),
+    let response = response.context(|| format!("delete the environment {name}")).map_err(|failure| match hint {
+        Some(hint) => failure.hint(hint),
         None => failure,
     })?;
-    session.out.done(&json!({ "name": name, "deleted": true, "index": answer.index }), &format!("deleted {name}"))
+    session.out.done(&json!({ "name": name, "deleted": true, "index": response.index }), &format!("deleted {name}"))
 }
 
 async fn destroy_all(session: &Session, client: &Client, name: &str, confirmed: usize) -> Result<(), Failure> {
     let listed = all_below(client, name, "", true).await?;
     if listed.len() < confirmed {
         let why = format!("{name} has secrets that you may not list");
-        return Err(Failure::new(Exit::Denied, "nothing was destroyed", why).next("ask an administrator to delete it"));
+        return Err(Failure::new(Exit::Denied, "nothing was destroyed", why).hint("ask an administrator to delete it"));
     }
     if listed.len() > confirmed {
         let why = format!("secrets have just been added to {name}");
-        return Err(Failure::new(Exit::Conflict, "nothing was destroyed", why).next("check that it is unused, and try again"));
+        return Err(Failure::new(Exit::Conflict, "nothing was destroyed", why).hint("check that it is unused, and try again"));
     }
     let paths = destroy::paths_with_values(client, name, listed).await?;
-    destroy::all_versions(session, client, name, &paths, false).await
+    destroy::destroy_all(session, client, name, &paths, false).await
 }
 
 /// The list in the server's refusal, such as `routes, secrets (a, b)`.

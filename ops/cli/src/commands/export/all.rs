@@ -8,15 +8,15 @@ use crate::{
     commands::{
         all_below,
         archive::{
-            Archive, Environment, FORMAT_VERSION, NEVER_INCLUDED, PROTECTION, Policy, Role, Secret, VAULT_ENVIRONMENT, Version,
+            Archive, Environment, FORMAT_VERSION, NEVER_INCLUDED, PROTECTED_FOLDER_NOTE, Policy, Role, Secret, VAULT_ENVIRONMENT,
+            Version,
         },
-        bulk,
+        bulk, count_secrets,
         location::Location,
-        permissions::{listable_environments, may},
+        permissions::{has_permission, listable_environments},
         secret::state,
-        secrets,
     },
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time,
     settings::Session,
 };
@@ -24,7 +24,7 @@ use crate::{
 const GAPS_SHOWN_MAX: usize = 10;
 
 #[derive(Default)]
-pub(super) struct Collection {
+pub(super) struct FullExport {
     pub(super) archive: Archive,
     /// What another caller, or a later run, could have included.
     gaps: Vec<String>,
@@ -32,10 +32,10 @@ pub(super) struct Collection {
     unreadable: usize,
 }
 
-impl Collection {
+impl FullExport {
     /// With `only`, just the secrets of that folder.
-    pub(super) async fn read(session: &Session, client: &Client, only: Option<Location>) -> Result<Collection, Failure> {
-        let mut all = Collection::default();
+    pub(super) async fn read(session: &Session, client: &Client, only: Option<Location>) -> Result<FullExport, Failure> {
+        let mut all = FullExport::default();
         all.archive.holdfast_export = FORMAT_VERSION;
         all.archive.not_included.push(NEVER_INCLUDED.to_owned());
         for (environment, is_listable) in listable_environments(client).await? {
@@ -46,23 +46,23 @@ impl Collection {
                 None if is_listable => {
                     let prefix = if name == VAULT_ENVIRONMENT { "kv/" } else { "" };
                     let added = all.add_environment(session, client, environment, prefix).await;
-                    all.tolerate(&format!("the environment {name}"), added)?;
+                    all.or_record_gap(&format!("the environment {name}"), added)?;
                 }
                 None => all.gaps.push(format!("the environment {name}: no list permission")),
             }
         }
-        all.name_protected_folders(client).await?;
+        all.note_protected_folders(client).await?;
         match only {
             Some(only) if all.secret_count() == 0 => {
                 let failure = Failure::new(Exit::NotFound, "nothing was exported", format!("{only} has no secrets"));
-                return Err(failure.next("`holdfast ls` shows what exists"));
+                return Err(failure.hint("`holdfast ls` shows what exists"));
             }
             Some(only) => {
                 all.archive.not_included.push(format!("policies, roles, and secrets outside {only} or hidden from you"))
             }
-            None if may(client, "", "", "policies").await? => {
+            None if has_permission(client, "", "", "policies").await? => {
                 let added = all.add_policies_and_roles(client).await;
-                all.tolerate("policies and roles", added)?;
+                all.or_record_gap("policies and roles", added)?;
             }
             None => all.gaps.push("policies and roles: no policies permission".to_owned()),
         }
@@ -73,7 +73,7 @@ impl Collection {
     pub(super) fn report(&self, session: &Session) -> Result<(), Failure> {
         let Archive { environments, policies, roles, .. } = &self.archive;
         let others = format!("environments: {}, policies: {}, roles: {}", environments.len(), policies.len(), roles.len());
-        session.out.note(&format!("exported {}, unencrypted ({others})", secrets(self.secret_count())));
+        session.out.note(&format!("exported {}, unencrypted ({others})", count_secrets(self.secret_count())));
         session.out.note(&format!("not included: {NEVER_INCLUDED}"));
         if self.unreadable > 0 {
             session.out.note(&format!("not included: the values of deleted or expired versions ({})", self.unreadable));
@@ -83,7 +83,7 @@ impl Collection {
             return Ok(());
         }
         let failure = Failure::new(Exit::Partial, "the export is incomplete", "it lacks what is listed in it under not_included");
-        Err(failure.next("export with those permissions, or only your own folder with --prefix"))
+        Err(failure.hint("export with those permissions, or only your own folder with --prefix"))
     }
 
     fn secret_count(&self) -> usize {
@@ -91,7 +91,7 @@ impl Collection {
     }
 
     /// A refusal becomes a gap. An outage or a rate limit ends the export, so that it does not replace a better file.
-    fn tolerate<T>(&mut self, what: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    fn or_record_gap<T>(&mut self, what: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
         match result {
             Err(failure) if !bulk::is_fatal(&failure) && failure.exit != Exit::OverLimit => {
                 self.gaps.push(format!("{what}: {}", failure.why()));
@@ -105,16 +105,16 @@ impl Collection {
         &mut self,
         session: &Session,
         client: &Client,
-        about: v1::Environment,
+        environment: v1::Environment,
         prefix: &str,
     ) -> Result<(), Failure> {
-        let v1::Environment { name, description, approvals, emergency_approvals, secrets: total, .. } = about;
+        let v1::Environment { name, description, approvals, emergency_approvals, secrets: total, .. } = environment;
         let listed = all_below(client, &name, prefix, true).await?;
         let hidden = (total as usize).saturating_sub(listed.len());
         if prefix.is_empty() && hidden > 0 {
-            self.gaps.push(format!("{} of {name}: no list permission", secrets(hidden)));
+            self.gaps.push(format!("{} of {name}: no list permission", count_secrets(hidden)));
         }
-        let histories = stream::iter(listed).map(|secret| without_values(client, &name, secret));
+        let histories = stream::iter(listed).map(|secret| fetch_history(client, &name, secret));
         let mut secrets: Vec<Secret> = histories.buffered(bulk::CALLS_IN_FLIGHT).try_collect().await?;
         let mut wanted = Vec::new();
         for Secret { path, versions, .. } in &mut secrets {
@@ -133,7 +133,7 @@ impl Collection {
             if value.is_err() && version.expires.is_some_and(|end| time::has_passed(end.as_millisecond().unsigned_abs())) {
                 self.add_unreadable(format!("{what}: expired"));
             } else {
-                version.value = self.tolerate(&what, value)?;
+                version.value = self.or_record_gap(&what, value)?;
             }
         }
         if name != VAULT_ENVIRONMENT || !secrets.is_empty() {
@@ -143,51 +143,51 @@ impl Collection {
     }
 
     /// Names the rules that cover exported secrets, so that an import can warn that they are missing.
-    async fn name_protected_folders(&mut self, client: &Client) -> Result<(), Failure> {
-        let answer = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
-        let rules = match answer.doing(|| "list the protected folders".to_owned()) {
+    async fn note_protected_folders(&mut self, client: &Client) -> Result<(), Failure> {
+        let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
+        let rules = match response.context(|| "list the protected folders".to_owned()) {
             Err(failure) if !bulk::is_fatal(&failure) => return Ok(()),
-            answer => answer?.rules,
+            response => response?.rules,
         };
         for v1::ChangeRule { environment, folder, approvals, exceptions, .. } in rules {
             let exported = self.archive.environments.iter().find(|exported| exported.name == environment);
             if exported.is_some_and(|exported| exported.secrets.iter().any(|secret| secret.path.starts_with(&folder))) {
                 let mut command = format!("holdfast change require {environment}:{folder} --approvals {approvals}");
                 command.extend(exceptions.iter().map(|name| format!(" --exclude {name}")));
-                self.archive.not_included.push(format!("{PROTECTION} {environment}:{folder}; `{command}` sets it"));
+                self.archive.not_included.push(format!("{PROTECTED_FOLDER_NOTE} {environment}:{folder}; `{command}` sets it"));
             }
         }
         Ok(())
     }
 
-    fn add_unreadable(&mut self, sentence: String) {
+    fn add_unreadable(&mut self, note: String) {
         self.unreadable += 1;
-        self.archive.not_included.push(sentence);
+        self.archive.not_included.push(note);
     }
 
     async fn add_policies_and_roles(&mut self, client: &Client) -> Result<(), Failure> {
         let policies =
-            client.policies().list(v1::ListPoliciesRequest {}).await.doing(|| "list the policies".to_owned())?.policies;
+            client.policies().list(v1::ListPoliciesRequest {}).await.context(|| "list the policies".to_owned())?.policies;
         let policies = policies.into_iter().map(|v1::Policy { name, rules, vault_text, .. }| Policy { name, rules, vault_text });
         self.archive.policies = policies.filter(|policy| policy.name != "root").collect();
-        let roles = client.roles().list(v1::ListRolesRequest {}).await.doing(|| "list the roles".to_owned())?.roles;
+        let roles = client.roles().list(v1::ListRolesRequest {}).await.context(|| "list the roles".to_owned())?.roles;
         let role = |v1::Role { name, description, policies, .. }| Role { name, description, policies };
         self.archive.roles = roles.into_iter().map(role).collect();
         Ok(())
     }
 }
 
-async fn without_values(client: &Client, environment: &str, secret: v1::SecretSummary) -> Result<Secret, Failure> {
+async fn fetch_history(client: &Client, environment: &str, secret: v1::SecretSummary) -> Result<Secret, Failure> {
     let path = secret.path.clone();
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.clone() };
-    let mut history = client.secrets().history(request).await.doing(|| format!("read the history of {path}"))?.versions;
+    let mut history = client.secrets().history(request).await.context(|| format!("read the history of {path}"))?.versions;
     history.sort_by_key(|version| version.version);
-    let at = |ms: u64| Timestamp::from_millisecond(ms.cast_signed()).unwrap_or(Timestamp::MAX);
+    let timestamp = |ms: u64| Timestamp::from_millisecond(ms.cast_signed()).unwrap_or(Timestamp::MAX);
     let versions = history.into_iter().map(|version| Version {
         version: version.version,
         state: state(&version).to_owned(),
-        created: at(version.created_at_ms),
-        expires: (version.expires_at_ms > 0).then(|| at(version.expires_at_ms)),
+        created: timestamp(version.created_at_ms),
+        expires: (version.expires_at_ms > 0).then(|| timestamp(version.expires_at_ms)),
         created_by: version.created_by,
         value: None,
     });

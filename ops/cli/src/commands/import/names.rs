@@ -8,10 +8,10 @@ use tonic::Code;
 use super::Entry;
 use crate::{
     commands::{list_below, location::Location, permissions::may_list_below},
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
-    transfer::several,
-    variables::variable,
+    transfer::join_truncated,
+    variables::variable_name,
 };
 
 /// The server's limit for `FindNames`.
@@ -24,7 +24,7 @@ pub(super) async fn match_existing(
     folder: &Location,
     entries: &mut [Entry],
 ) -> Result<(), Failure> {
-    if !entries.iter().any(|(name, _)| variable(name) == *name) {
+    if !entries.iter().any(|(name, _)| variable_name(name) == *name) {
         return Ok(());
     }
     // An import needs no list permission.
@@ -34,7 +34,7 @@ pub(super) async fn match_existing(
     let in_file: HashSet<&str> = entries.iter().map(|(name, _)| name.as_str()).collect();
     let relevant = |entry: v1::ListEntry| {
         let name = entry.path.strip_prefix(folder.path.as_str())?;
-        (in_file.contains(name) || in_file.contains(variable(name).as_str())).then(|| name.to_owned())
+        (in_file.contains(name) || in_file.contains(variable_name(name).as_str())).then(|| name.to_owned())
     };
     let options = v1::ListRequest { names_only: true, ..Default::default() };
     let names = entries.iter().map(|(name, _)| name.clone()).collect();
@@ -44,7 +44,7 @@ pub(super) async fn match_existing(
     };
     let mut by_variable: HashMap<String, Vec<&String>> = HashMap::new();
     for name in existing.iter().filter(|name| !in_file.contains(name.as_str())) {
-        by_variable.entry(variable(name)).or_default().push(name);
+        by_variable.entry(variable_name(name)).or_default().push(name);
     }
     let mut renamed = Vec::new();
     for (name, _) in entries.iter_mut().filter(|(name, _)| !existing.contains(name.as_str())) {
@@ -55,13 +55,13 @@ pub(super) async fn match_existing(
                 name.clone_from(only);
             }
             Some(candidates) => {
-                let why = format!("{name} is the variable of {}", several(candidates));
+                let why = format!("{name} is the variable of {}", join_truncated(candidates));
                 return Err(Failure::usage("nothing was imported", why, "write the name of the secret that you mean"));
             }
         }
     }
     if !renamed.is_empty() {
-        session.out.note(&format!("variables of existing secrets: {}", several(&renamed)));
+        session.out.note(&format!("variables of existing secrets: {}", join_truncated(&renamed)));
     }
     Ok(())
 }
@@ -81,7 +81,7 @@ pub(super) async fn find(
         match client.secrets().find_names(request).await {
             Err(error) if matches!(error.code, Code::Unimplemented | Code::InvalidArgument) => {}
             Ok(page) if !page.next_cursor.is_empty() => {}
-            page => return Ok(page.doing(|| format!("list the secrets of {environment}"))?.entries),
+            page => return Ok(page.context(|| format!("list the secrets of {environment}"))?.entries),
         }
     }
     list_below(client, environment, folder, options, Some).await

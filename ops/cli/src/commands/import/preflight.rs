@@ -5,9 +5,9 @@ use std::{collections::HashMap, io::Write};
 use proto_client::{Client, v1};
 use serde_json::json;
 
-use super::{Entry, Import, ended, names, warn_of_empty};
+use super::{Entry, FileImport, exit_result, names, warn_of_empty};
 use crate::{
-    commands::{bulk, permissions::may_each},
+    commands::{bulk, permissions::test_permissions},
     exit::{Exit, Failure},
     output::table,
     settings::Session,
@@ -18,31 +18,31 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// What stands at one path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum There {
-    Nothing,
+pub(super) enum Existing {
+    Absent,
     /// The same value, in this version.
     Same(u64),
     /// Another value that is not empty.
-    Other(u64),
+    Different(u64),
     /// Some value: it was not compared, or may not be read, or is empty.
-    Something(u64),
+    Present(u64),
 }
 
-impl There {
-    pub(super) fn is_other(self) -> bool {
-        matches!(self, There::Other(_))
+impl Existing {
+    pub(super) fn is_different(self) -> bool {
+        matches!(self, Existing::Different(_))
     }
 }
 
 /// What stands at the paths of the entries, in their order. Values are compared where that is asked for and the token may read them.
-pub(super) async fn there(
+pub(super) async fn find_existing(
     session: &Session,
     client: &Client,
     environment: &str,
     folder: &str,
     entries: &[Entry],
     compare: bool,
-) -> Result<Vec<There>, Failure> {
+) -> Result<Vec<Existing>, Failure> {
     let wanted = entries.iter().filter_map(|(path, _)| path.strip_prefix(folder)).map(str::to_owned).collect();
     let listed = names::find(client, environment, folder, wanted, v1::ListRequest::default()).await?;
     let versions: HashMap<_, _> = listed
@@ -58,90 +58,93 @@ pub(super) async fn there(
         let values = bulk::read_permitted(session, client, environment, items).await?;
         stored.extend(paths.zip(values).filter_map(|(path, value)| Some((path.to_owned(), value.ok()?))));
     }
-    let one = |(path, plain): &Entry| match (versions.get(path), stored.get(path)) {
-        (None, _) => There::Nothing,
-        (Some(version), Some(stored)) if stored.is_equivalent(plain) => There::Same(*version),
-        (Some(version), Some(stored)) if !stored.is_empty() => There::Other(*version),
-        (Some(version), _) => There::Something(*version),
+    let classify = |(path, plain): &Entry| match (versions.get(path), stored.get(path)) {
+        (None, _) => Existing::Absent,
+        (Some(version), Some(stored)) if stored.is_equivalent(plain) => Existing::Same(*version),
+        (Some(version), Some(stored)) if !stored.is_empty() => Existing::Different(*version),
+        (Some(version), _) => Existing::Present(*version),
     };
-    Ok(entries.iter().map(one).collect())
+    Ok(entries.iter().map(classify).collect())
 }
 
 /// What an import would do with each entry.
-pub(super) struct Outlook(Vec<Prospect>);
+pub(super) struct DryRun(Vec<PlannedItem>);
 
-struct Prospect {
+struct PlannedItem {
     path: String,
     kind: &'static str,
     action: &'static str,
     /// Why it would fail.
     failure: Option<Failure>,
-    empties: bool,
+    clears_value: bool,
 }
 
-impl Outlook {
-    pub(super) async fn of(
-        import: &Import,
+impl DryRun {
+    pub(super) async fn plan(
+        import: &FileImport,
         session: &Session,
         client: &Client,
         (environment, folder): (&str, &str),
         entries: Vec<Entry>,
-    ) -> Result<Outlook, Failure> {
-        let there = there(session, client, environment, folder, &entries, import.overwrite).await?;
-        let needed = |there: &There| if *there == There::Nothing { "create" } else { "update" };
-        let questions = entries.iter().zip(&there).map(|((path, _), there)| (path.as_str(), needed(there))).collect();
-        let allowed = may_each(client, environment, questions).await?;
-        let prospect = |(((path, plain), there), may_write): ((Entry, There), bool)| {
+    ) -> Result<DryRun, Failure> {
+        let existing = find_existing(session, client, environment, folder, &entries, import.overwrite).await?;
+        let needed = |existing: &Existing| if *existing == Existing::Absent { "create" } else { "update" };
+        let checks = entries.iter().zip(&existing).map(|((path, _), existing)| (path.as_str(), needed(existing))).collect();
+        let allowed = test_permissions(client, environment, checks).await?;
+        let plan_item = |(((path, plain), existing), may_write): ((Entry, Existing), bool)| {
             let (action, failure) = match check_size(&path, &plain) {
-                Ok(()) => import.prospect(&path, there, may_write),
+                Ok(()) => import.plan_action(&path, existing, may_write),
                 Err(failure) => ("refuse", Some(failure)),
             };
             let kind = if plain.field_names().is_empty() { "value" } else { "fields" };
-            Prospect { path, kind, action, failure, empties: plain.is_empty() && there.is_other() }
+            PlannedItem { path, kind, action, failure, clears_value: plain.is_empty() && existing.is_different() }
         };
-        Ok(Outlook(entries.into_iter().zip(there).zip(allowed).map(prospect).collect()))
+        Ok(DryRun(entries.into_iter().zip(existing).zip(allowed).map(plan_item).collect()))
     }
 
     /// Shows it, and ends as the import would.
     pub(super) fn show(self, session: &Session, environment: &str) -> Result<(), Failure> {
-        let Outlook(prospects) = self;
-        let why = |prospect: &Prospect| prospect.failure.as_ref().map(|failure| failure.why().to_owned());
-        let document = |prospect: &Prospect| {
-            let mut document = json!({ "path": prospect.path, "action": prospect.action, "kind": prospect.kind });
-            if let Some(why) = why(prospect) {
+        let DryRun(items) = self;
+        let why = |item: &PlannedItem| item.failure.as_ref().map(|failure| failure.why().to_owned());
+        let document = |item: &PlannedItem| {
+            let mut document = json!({ "path": item.path, "action": item.action, "kind": item.kind });
+            if let Some(why) = why(item) {
                 document["error"] = json!(why);
             }
             document
         };
-        let documents: Vec<_> = prospects.iter().map(document).collect();
+        let documents: Vec<_> = items.iter().map(document).collect();
         session.out.show(&json!({ "environment": environment, "would": documents }), |out: &mut dyn Write| {
-            let row = |prospect: &Prospect| {
-                let [action, kind] = [prospect.action, prospect.kind].map(str::to_owned);
-                [action, prospect.path.clone(), kind, why(prospect).unwrap_or_default()]
+            let row = |item: &PlannedItem| {
+                let [action, kind] = [item.action, item.kind].map(str::to_owned);
+                [action, item.path.clone(), kind, why(item).unwrap_or_default()]
             };
-            table::rows(out, &["ACTION", "PATH", "KIND", "REASON"], prospects.iter().map(row))
+            table::rows(out, &["ACTION", "PATH", "KIND", "REASON"], items.iter().map(row))
         })?;
-        warn_of_empty(session, &prospects.iter().filter(|one| one.empties).map(|one| one.path.as_str()).collect::<Vec<_>>());
-        let asked = prospects.len();
-        let failed: Vec<_> = prospects.into_iter().filter_map(|prospect| prospect.failure).collect();
-        ended("imported", asked - failed.len(), asked, failed)
+        warn_of_empty(
+            session,
+            &items.iter().filter(|entry| entry.clears_value).map(|entry| entry.path.as_str()).collect::<Vec<_>>(),
+        );
+        let total = items.len();
+        let failed: Vec<_> = items.into_iter().filter_map(|item| item.failure).collect();
+        exit_result("imported", total - failed.len(), total, failed)
     }
 }
 
-impl Import {
+impl FileImport {
     /// What would be done about one path, and why it would fail.
-    fn prospect(&self, path: &str, there: There, may_write: bool) -> (&'static str, Option<Failure>) {
+    fn plan_action(&self, path: &str, existing: Existing, may_write: bool) -> (&'static str, Option<Failure>) {
         let failure = |exit, why: String| Some(Failure::new(exit, format!("cannot write {path}"), why));
-        if let Some(why) = flaw_of_path(path) {
+        if let Some(why) = path_error(path) {
             return ("refuse", failure(Exit::Usage, why.to_owned()));
         }
-        match there {
-            There::Same(_) => ("leave unchanged", None),
+        match existing {
+            Existing::Same(_) => ("leave unchanged", None),
             _ if !may_write => ("refuse", failure(Exit::Denied, "no policy of the token allows it".to_owned())),
-            There::Nothing => ("create", None),
-            There::Other(_) | There::Something(_) if self.overwrite => ("add version", None),
-            There::Other(_) | There::Something(_) if self.skip_existing => ("skip", None),
-            There::Other(version) | There::Something(version) => {
+            Existing::Absent => ("create", None),
+            Existing::Different(_) | Existing::Present(_) if self.overwrite => ("add version", None),
+            Existing::Different(_) | Existing::Present(_) if self.skip_existing => ("skip", None),
+            Existing::Different(version) | Existing::Present(version) => {
                 ("conflict", failure(Exit::Conflict, format!("{path} already exists (version {version})")))
             }
         }
@@ -159,14 +162,14 @@ pub(super) fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
 }
 
 /// Why the server takes no secret at this path: its rules for names, which `cluster-tests` hold against the server's own.
-pub(super) fn flaw_of_path(path: &str) -> Option<&'static str> {
-    let legal = |sign: char| sign.is_ascii_alphanumeric() || "-_.@:=,+~".contains(sign);
+pub(super) fn path_error(path: &str) -> Option<&'static str> {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@:=,+~".contains(character);
     let segments: Vec<_> = path.split('/').collect();
     if path.len() > 512 || segments.len() > 32 {
         Some("a path has at most 512 bytes and 32 segments")
     } else if segments.iter().any(|segment| ["", ".", "..", "+"].contains(segment)) {
         Some("no segment of a path may be empty, or . or .. or +")
-    } else if !segments.iter().all(|segment| segment.chars().all(legal)) {
+    } else if !segments.iter().all(|segment| segment.chars().all(is_allowed)) {
         Some("a path may contain only ASCII letters, digits and -_.@:=,+~ between its slashes")
     } else {
         None
@@ -177,9 +180,9 @@ pub(super) fn flaw_of_path(path: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    fn import(overwrite: bool, skip_existing: bool) -> Import {
+    fn import(overwrite: bool, skip_existing: bool) -> FileImport {
         let (file, prefix) = (String::new(), None);
-        Import {
+        FileImport {
             file,
             all: false,
             format: None,
@@ -196,20 +199,20 @@ mod tests {
     #[test]
     fn a_dry_run_says_what_the_import_would_do() {
         let cases = [
-            (import(false, false), There::Nothing, "create", None),
-            (import(false, false), There::Something(2), "conflict", Some(Exit::Conflict)),
-            (import(true, false), There::Other(2), "add version", None),
-            (import(true, false), There::Same(2), "leave unchanged", None),
-            (import(false, true), There::Something(2), "skip", None),
+            (import(false, false), Existing::Absent, "create", None),
+            (import(false, false), Existing::Present(2), "conflict", Some(Exit::Conflict)),
+            (import(true, false), Existing::Different(2), "add version", None),
+            (import(true, false), Existing::Same(2), "leave unchanged", None),
+            (import(false, true), Existing::Present(2), "skip", None),
         ];
         for (import, there, action, exit) in cases {
-            let (said, failure) = import.prospect("a", there, true);
+            let (said, failure) = import.plan_action("a", there, true);
             assert_eq!((said, failure.map(|failure| failure.exit)), (action, exit), "{there:?}");
         }
-        let (said, failure) = import(false, false).prospect("a", There::Nothing, false);
+        let (said, failure) = import(false, false).plan_action("a", Existing::Absent, false);
         assert_eq!((said, failure.unwrap().exit), ("refuse", Exit::Denied));
         for path in ["My Key", "a//b", "a/", "", "a/../b", "é", &"x".repeat(513)] {
-            assert_eq!(import(true, false).prospect(path, There::Nothing, true).0, "refuse", "{path}");
+            assert_eq!(import(true, false).plan_action(path, Existing::Absent, true).0, "refuse", "{path}");
         }
     }
 }

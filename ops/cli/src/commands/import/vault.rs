@@ -22,19 +22,19 @@ use clap::Args;
 use futures::stream::{FuturesUnordered, StreamExt};
 
 use self::{
-    api::{Name, Server, Trouble},
-    auth_objects::{Documents, Kind},
-    mounts::{Area, Content, Found},
-    report::{Fate, Ledger},
-    secrets::{Outlook, Secrets},
-    source::{Origin, Source},
+    api::{ApiError, ListedKey, VaultApi},
+    auth_objects::{AuthObjects, Kind},
+    mounts::{Content, ImportPlan, Section},
+    report::{Outcome, Report},
+    secrets::{KvImporter, Preview},
+    source::{Source, SourceArgs},
     target::Target,
 };
 use crate::{
     commands::confirm,
     exit::{Exit, Failure},
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 /// Secrets and folders that are asked for at the same time.
@@ -56,7 +56,7 @@ With -e the secrets of secret/ go into that environment. Anything that is not im
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Vault {
     #[command(flatten)]
-    origin: Origin,
+    origin: SourceArgs,
     /// Show what would be done, without changing anything.
     #[arg(long)]
     dry_run: bool,
@@ -66,209 +66,213 @@ pub(crate) struct Vault {
 }
 
 /// The two sides.
-struct Way {
+struct Importer {
     source: Source,
     target: Target,
     overwrite: bool,
     /// Policies that deny something, and that Holdfast refuses.
-    untaken: RefCell<BTreeSet<String>>,
+    rejected: RefCell<BTreeSet<String>>,
     renumbered: RefCell<BTreeSet<String>>,
 }
 
 impl Vault {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let source = self.origin.open(&|name| std::env::var(name).ok())?;
-        if source.is_open {
+        let source = self.origin.into_source(&|name| std::env::var(name).ok())?;
+        if source.is_insecure {
             session.out.warn(&format!(
                 "the connection to {} does not use TLS, so anyone on the network path can read the secrets",
                 source.address
             ));
         }
         check_source(&source).await?;
-        let target = Target::of(session).await?;
-        let Found { mut areas, lacking, environment } =
-            mounts::find(&source, &target, session.without_project().environment().ok()).await?;
-        let target = target.within(environment.as_deref());
-        let way = Way { target, source, overwrite: self.overwrite, untaken: RefCell::default(), renumbered: RefCell::default() };
+        let target = Target::connect(session).await?;
+        let ImportPlan { mut sections, omissions, environment } =
+            mounts::discover(&source, &target, session.without_project().environment().ok()).await?;
+        let target = target.with_environment(environment.as_deref());
+        let importer =
+            Importer { target, source, overwrite: self.overwrite, rejected: RefCell::default(), renumbered: RefCell::default() };
 
-        let outlook = Ledger::new(&session.out, session.out.progress(0, "looking"));
-        lacking.iter().try_for_each(|(what, why)| outlook.lacks(what, why))?;
-        for area in &areas {
-            outlook.begin(area.name());
-            way.each(area, &outlook, async |name: &Name| way.look(area, name, &outlook).await).await?;
+        let preview = Report::new(&session.out, session.out.progress(0, "looking"));
+        omissions.iter().try_for_each(|(what, why)| preview.omit(what, why))?;
+        for section in &sections {
+            preview.begin(section.name());
+            importer.walk(section, &preview, async |name: &ListedKey| importer.preview(section, name, &preview).await).await?;
         }
-        outlook.show("would")?;
+        preview.show("would")?;
         if self.dry_run {
             return Ok(());
         }
-        if outlook.written() > 0 || self.overwrite {
-            confirm(session, &format!("Import this from {} into {}?", way.source.address, session.addresses.join(", ")))?;
+        if preview.written() > 0 || self.overwrite {
+            confirm(session, &format!("Import this from {} into {}?", importer.source.address, session.addresses.join(", ")))?;
         }
 
-        let done = Ledger::new(&session.out, session.out.progress(0, "importing"));
-        areas = way.make_mounts(areas, &done).await?;
-        let newcomers = RefCell::default();
-        for area in &areas {
-            done.begin(area.name());
-            way.each(area, &done, async |name: &Name| way.bring(area, name, &done, &newcomers).await).await?;
+        let done = Report::new(&session.out, session.out.progress(0, "importing"));
+        sections = importer.create_mounts(sections, &done).await?;
+        let new_logins = RefCell::default();
+        for section in &sections {
+            done.begin(section.name());
+            importer
+                .walk(section, &done, async |name: &ListedKey| importer.import(section, name, &done, &new_logins).await)
+                .await?;
         }
-        way.target.take_warnings().iter().try_for_each(|(what, why)| done.lacks(what, why))?;
+        importer.target.take_warnings().iter().try_for_each(|(what, why)| done.omit(what, why))?;
         done.show("done")?;
-        for path in way.renumbered.take() {
+        for path in importer.renumbered.take() {
             session.out.warn(&format!("the version numbers of {path} differ from Vault's: update clients that pin a version"));
         }
-        tell_newcomers(session, &newcomers.into_inner());
-        if done.left() == 0 && outlook.differences() + done.differences() == 0 {
+        note_new_logins(session, &new_logins.into_inner());
+        if done.skipped() == 0 && preview.omissions() + done.omissions() == 0 {
             return Ok(());
         }
-        let what = match done.left() {
+        let what = match done.skipped() {
             0 => "some things were not taken, or mean something else here".to_owned(),
-            left => format!("{left} of {} were not taken, or not whole", done.all()),
+            skipped => format!("{skipped} of {} were not taken, or not whole", done.total()),
         };
-        let next = "fix what you can, and import again: what is already imported is not written again";
-        Err(Failure::new(Exit::Partial, what, "each is listed above with its reason").next(next))
+        let hint = "fix what you can, and import again: what is already imported is not written again";
+        Err(Failure::new(Exit::Partial, what, "each is listed above with its reason").hint(hint))
     }
 }
 
 /// Vault is there, open, and not the cluster that everything is to go to.
 async fn check_source(source: &Source) -> Result<(), Failure> {
-    let wrong = |why: &str, next: &str| Failure::usage(format!("cannot import from {}", source.address), why, next);
-    let address = "give the address of Vault with --vault-addr or VAULT_ADDR";
+    let invalid = |why: &str, hint: &str| Failure::usage(format!("cannot import from {}", source.address), why, hint);
+    let address_hint = "give the address of Vault with --vault-addr or VAULT_ADDR";
     match source.read("sys/seal-status").await {
-        Ok(Some(told)) if told["version"].as_str().is_some_and(|version| version.ends_with("holdfast")) => {
-            Err(wrong("that is Holdfast itself", address))
+        Ok(Some(status)) if status["version"].as_str().is_some_and(|version| version.ends_with("holdfast")) => {
+            Err(invalid("that is Holdfast itself", address_hint))
         }
-        Ok(Some(told)) if told["sealed"] == false => Ok(()),
-        Ok(Some(told)) if told["sealed"] == true => Err(wrong("it is sealed", "unseal it first")),
-        Ok(_) | Err(Trouble::Refused(_)) => Err(wrong("the server at that address is not Vault", address)),
-        Err(Trouble::Over(failure)) => Err(failure.next(address)),
+        Ok(Some(status)) if status["sealed"] == false => Ok(()),
+        Ok(Some(status)) if status["sealed"] == true => Err(invalid("it is sealed", "unseal it first")),
+        Ok(_) | Err(ApiError::Refused(_)) => Err(invalid("the server at that address is not Vault", address_hint)),
+        Err(ApiError::Fatal(failure)) => Err(failure.hint(address_hint)),
     }
 }
 
-impl Way {
+impl Importer {
     /// Has every name of an area visited, several at once.
-    async fn each(
+    async fn walk(
         &self,
-        area: &Area,
-        ledger: &Ledger<'_>,
-        visit: impl AsyncFn(&Name) -> Result<(), Failure>,
+        section: &Section,
+        report: &Report<'_>,
+        visit: impl AsyncFn(&ListedKey) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let mut waiting = vec![Name { text: String::new(), is_here: area.is_here() }];
-        let mut under_way = FuturesUnordered::new();
-        let one = async |name: Name| {
-            if !name.text.is_empty() && !name.text.ends_with('/') {
+        let mut pending = vec![ListedKey { path: String::new(), in_target: section.in_target() }];
+        let mut in_flight = FuturesUnordered::new();
+        let process = async |name: ListedKey| {
+            if !name.path.is_empty() && !name.path.ends_with('/') {
                 return visit(&name).await.map(|()| Vec::new());
             }
-            match self.below(area, &name).await {
+            match self.list_folder(section, &name).await {
                 Ok(names) => {
-                    ledger.expect(names.iter().filter(|name| !name.text.ends_with('/')).count());
+                    report.add_pending(names.iter().filter(|name| !name.path.ends_with('/')).count());
                     Ok(names)
                 }
-                Err(Trouble::Refused(why)) => ledger.note(&name.text, Fate::Left(why)).map(|()| Vec::new()),
-                Err(Trouble::Over(failure)) => Err(failure),
+                Err(ApiError::Refused(why)) => report.record(&name.path, Outcome::Skipped(why)).map(|()| Vec::new()),
+                Err(ApiError::Fatal(failure)) => Err(failure),
             }
         };
         loop {
             // The newest names first: a folder is walked through before the next one is listed.
-            while under_way.len() < IN_FLIGHT
-                && let Some(name) = waiting.pop()
+            while in_flight.len() < IN_FLIGHT
+                && let Some(name) = pending.pop()
             {
-                under_way.push(one(name));
+                in_flight.push(process(name));
             }
-            match under_way.next().await {
-                Some(found) => waiting.extend(found?),
+            match in_flight.next().await {
+                Some(found) => pending.extend(found?),
                 None => return Ok(()),
             }
         }
     }
 
     /// The names in a folder. Both sides are asked once for all of them: what is not here needs no look of its own.
-    async fn below(&self, area: &Area, folder: &Name) -> Result<Vec<Name>, Trouble> {
-        let part = if area.content == Content::Versioned { "metadata/" } else { "" };
-        let at = format!("{}{part}{}", area.at, folder.text);
-        let names = self.source.list(&at).await?;
-        let here: HashSet<String> =
-            if folder.is_here { self.target.list(&at).await?.into_iter().collect() } else { HashSet::new() };
-        let name = |name: String| Name { is_here: here.contains(&name), text: format!("{}{name}", folder.text) };
+    async fn list_folder(&self, section: &Section, folder: &ListedKey) -> Result<Vec<ListedKey>, ApiError> {
+        let part = if section.content == Content::KvV2 { "metadata/" } else { "" };
+        let path = format!("{}{part}{}", section.path, folder.path);
+        let names = self.source.list(&path).await?;
+        let existing: HashSet<String> =
+            if folder.in_target { self.target.list(&path).await?.into_iter().collect() } else { HashSet::new() };
+        let name = |name: String| ListedKey { in_target: existing.contains(&name), path: format!("{}{name}", folder.path) };
         Ok(names.into_iter().map(name).collect())
     }
 
-    fn secrets<'a>(&'a self, area: &'a Area) -> Secrets<'a> {
-        Secrets {
+    fn secrets<'a>(&'a self, section: &'a Section) -> KvImporter<'a> {
+        KvImporter {
             source: &self.source,
             target: &self.target,
-            mount: &area.at,
+            mount: &section.path,
             overwrite: self.overwrite,
             renumbered: &self.renumbered,
         }
     }
 
-    fn documents<'a>(&'a self, area: &'a Area, kind: Kind) -> Documents<'a> {
-        let Way { source, target, overwrite, untaken, .. } = self;
-        Documents { source, target, kind, at: &area.at, overwrite: *overwrite, untaken }
+    fn auth_objects<'a>(&'a self, section: &'a Section, kind: Kind) -> AuthObjects<'a> {
+        let Importer { source, target, overwrite, rejected, .. } = self;
+        AuthObjects { source, target, kind, path: &section.path, overwrite: *overwrite, rejected }
     }
 
     /// Tells what would become of one thing.
-    async fn look(&self, area: &Area, name: &Name, ledger: &Ledger<'_>) -> Result<(), Failure> {
-        let looked = match area.content {
-            Content::Versioned => self.secrets(area).look(name).await,
-            Content::Plain => self.secrets(area).look_plain(name).await,
-            Content::Documents(kind) => {
-                let documents = self.documents(area, kind);
-                let lacks = documents.difference(name).await;
-                documents.look(name).await.map(|fate| Outlook { fate, lacks })
+    async fn preview(&self, section: &Section, name: &ListedKey, report: &Report<'_>) -> Result<(), Failure> {
+        let result = match section.content {
+            Content::KvV2 => self.secrets(section).preview(name).await,
+            Content::KvV1 => self.secrets(section).preview_v1(name).await,
+            Content::Auth(kind) => {
+                let objects = self.auth_objects(section, kind);
+                let omission = objects.ttl_warning(name).await;
+                objects.preview(name).await.map(|outcome| Preview { outcome, omission })
             }
         };
-        let Outlook { fate, lacks } = settled(looked, |why| Outlook { fate: Fate::Left(why), lacks: None })?;
-        if let Some(lacks) = lacks {
-            ledger.lacks(&format!("{}{}", area.at, name.text), &lacks)?;
+        let Preview { outcome, omission } =
+            recover_refusal(result, |why| Preview { outcome: Outcome::Skipped(why), omission: None })?;
+        if let Some(omission) = omission {
+            report.omit(&format!("{}{}", section.path, name.path), &omission)?;
         }
-        ledger.note(&name.text, fate)
+        report.record(&name.path, outcome)
     }
 
     /// Brings one thing. `newcomers` are those who cannot log in yet.
-    async fn bring(
+    async fn import(
         &self,
-        area: &Area,
-        name: &Name,
-        ledger: &Ledger<'_>,
-        newcomers: &RefCell<Vec<(Kind, String)>>,
+        section: &Section,
+        name: &ListedKey,
+        report: &Report<'_>,
+        new_logins: &RefCell<Vec<(Kind, String)>>,
     ) -> Result<(), Failure> {
-        let brought = match area.content {
-            Content::Versioned => self.secrets(area).bring(name).await,
-            Content::Plain => self.secrets(area).bring_plain(name).await,
-            Content::Documents(kind) => self.documents(area, kind).bring(name).await,
+        let result = match section.content {
+            Content::KvV2 => self.secrets(section).import(name).await,
+            Content::KvV1 => self.secrets(section).import_v1(name).await,
+            Content::Auth(kind) => self.auth_objects(section, kind).import(name).await,
         };
-        let fate = settled(brought, Fate::Left)?;
-        if let (Content::Documents(kind @ (Kind::Roles | Kind::Users)), Fate::New) = (area.content, &fate) {
-            newcomers.borrow_mut().push((kind, format!("{}{}", area.at, name.text)));
+        let outcome = recover_refusal(result, Outcome::Skipped)?;
+        if let (Content::Auth(kind @ (Kind::Roles | Kind::Users)), Outcome::New) = (section.content, &outcome) {
+            new_logins.borrow_mut().push((kind, format!("{}{}", section.path, name.path)));
         }
-        ledger.note(&name.text, fate)
+        report.record(&name.path, outcome)
     }
 
     /// Makes the mounts that are missing. What would be in one that cannot be made is not taken.
-    async fn make_mounts(&self, areas: Vec<Area>, ledger: &Ledger<'_>) -> Result<Vec<Area>, Failure> {
-        let mut made = Vec::with_capacity(areas.len());
-        for area in areas {
-            match mounts::make(&self.source, &self.target, &area).await {
-                Ok(()) => made.push(area),
-                Err(Trouble::Over(failure)) => return Err(failure),
-                Err(Trouble::Refused(why)) => {
-                    ledger.begin(area.name());
-                    ledger.note("", Fate::Left(why))?;
+    async fn create_mounts(&self, sections: Vec<Section>, report: &Report<'_>) -> Result<Vec<Section>, Failure> {
+        let mut ready = Vec::with_capacity(sections.len());
+        for section in sections {
+            match mounts::ensure_mount(&self.source, &self.target, &section).await {
+                Ok(()) => ready.push(section),
+                Err(ApiError::Fatal(failure)) => return Err(failure),
+                Err(ApiError::Refused(why)) => {
+                    report.begin(section.name());
+                    report.record("", Outcome::Skipped(why))?;
                 }
             }
         }
-        Ok(made)
+        Ok(ready)
     }
 }
 
 /// A refusal is what becomes of one thing; all else ends the import.
-fn settled<T>(answer: Result<T, Trouble>, refused: impl FnOnce(String) -> T) -> Result<T, Failure> {
-    match answer {
-        Ok(answer) => Ok(answer),
-        Err(Trouble::Refused(why)) => Ok(refused(why)),
-        Err(Trouble::Over(failure)) => Err(failure),
+fn recover_refusal<T>(result: Result<T, ApiError>, refused: impl FnOnce(String) -> T) -> Result<T, Failure> {
+    match result {
+        Ok(result) => Ok(result),
+        Err(ApiError::Refused(why)) => Ok(refused(why)),
+        Err(ApiError::Fatal(failure)) => Err(failure),
     }
 }
 
@@ -279,21 +283,22 @@ pub(super) async fn write_policy(session: &Session, name: &str, text: &str) -> R
     if name.contains('/') {
         return refused("it may belong to a Vault namespace: write its vault_text there with `bao policy write`".to_owned());
     }
-    let target = Target::of(session).await?;
+    let target = Target::connect(session).await?;
     let written = target.write(&format!("sys/policies/acl/{name}"), &serde_json::json!({ "policy": text })).await;
     target.take_warnings().iter().for_each(|(_, warning)| session.out.warn(&format!("policy {name}: {warning}")));
-    settled(written.map(Ok), refused)?
+    recover_refusal(written.map(Ok), refused)?
 }
 
 /// Says who needs something before he can log in.
-fn tell_newcomers(session: &Session, newcomers: &[(Kind, String)]) {
-    for (kind, next) in [
+fn note_new_logins(session: &Session, new_logins: &[(Kind, String)]) {
+    for (kind, hint) in [
         (Kind::Roles, "role ids are the same, and new secret ids are needed (vault write -f ROLE/secret-id)"),
         (Kind::Users, "new passwords are needed (vault write USER password=-)"),
     ] {
-        let names: Vec<&str> = newcomers.iter().filter(|(known, _)| *known == kind).map(|(_, name)| name.as_str()).collect();
+        let names: Vec<&str> =
+            new_logins.iter().filter(|(login_kind, _)| *login_kind == kind).map(|(_, name)| name.as_str()).collect();
         if !names.is_empty() {
-            session.out.note(&format!("{next}: {}", several(&names)));
+            session.out.note(&format!("{hint}: {}", join_truncated(&names)));
         }
     }
 }

@@ -7,10 +7,10 @@ use proto_text::starters;
 use serde::{Deserialize, Serialize};
 use tonic::Code;
 
-use super::cannot;
+use super::io_error;
 use crate::{
-    commands::{grants::Given, policy::defaults},
-    exit::{Doing, Exit, Failure},
+    commands::{grants::GrantArgs, policy::defaults},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::time,
     secret_file::write_private,
@@ -28,31 +28,31 @@ pub(super) struct Invitation {
 ///
 /// The links are written to `saved` before the revocation, and shown only after it. So an interrupted run locks nobody out, and a
 /// repeated one replaces only links that nobody has seen.
-pub(super) async fn hand_over(
+pub(super) async fn bootstrap(
     client: &Client,
     token_file: &Path,
     names: &[String],
     saved: &Path,
 ) -> Result<Vec<Invitation>, Failure> {
     if token_file.exists() {
-        let root = client.with_token(&Token::parse(input::text_of(token_file)?.as_str())?)?;
+        let root = client.with_token(&Token::parse(input::read_text_file(token_file)?.as_str())?)?;
         let lookup = root.tokens().lookup(v1::LookupTokenRequest::default()).await;
         let is_revoked = saved.exists() && lookup.is_err_and(|error| error.code == Code::Unauthenticated);
         if !is_revoked {
             let invitations = set_up(&root, names).await?;
             write_private(saved, &serde_json::to_vec(&invitations).expect("strings always serialize"))?;
-            root.tokens().revoke(v1::RevokeTokenRequest::default()).await.doing(|| "revoke the root token".to_owned())?;
+            root.tokens().revoke(v1::RevokeTokenRequest::default()).await.context(|| "revoke the root token".to_owned())?;
         }
-        std::fs::remove_file(token_file).map_err(cannot("remove", token_file))?;
+        std::fs::remove_file(token_file).map_err(io_error("remove", token_file))?;
     }
-    serde_json::from_str(&input::text_of(saved)?)
+    serde_json::from_str(&input::read_text_file(saved)?)
         .map_err(|_| Failure::new(Exit::Unexpected, "cannot show the invitations", format!("{} is damaged", saved.display())))
 }
 
 async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Failure> {
     root.snapshots().save_to_store(v1::SaveToStoreRequest::default()).await.map_err(|error| {
-        Failure::of_call("save the first snapshot", &error)
-            .next("correct --backup-to, or the credentials in /etc/default/holdfast, and run this command again")
+        Failure::from_rpc("save the first snapshot", &error)
+            .hint("correct --backup-to, or the credentials in /etc/default/holdfast, and run this command again")
     })?;
     defaults::create_missing(root).await?;
     let mut invitations = Vec::new();
@@ -64,13 +64,13 @@ async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Fail
 
 async fn invite(root: &Client, name: &str) -> Result<Invitation, Failure> {
     let reset = v1::CreateInvitationRequest { name: name.to_owned(), ..Default::default() };
-    let grants = v1::Grants { policies: vec![starters::ADMINISTRATOR.to_owned()], ..v1::Grants::from(Given::default()) };
+    let grants = v1::Grants { policies: vec![starters::ADMINISTRATOR.to_owned()], ..v1::Grants::from(GrantArgs::default()) };
     let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: true, ..reset.clone() };
     let created = match root.invitations().create(new).await {
         Err(error) if error.code == Code::AlreadyExists => root.invitations().create(reset).await,
         created => created,
     };
-    let v1::Invitation { token, url, expires_at_ms, .. } = created.doing(|| format!("invite {name}"))?;
+    let v1::Invitation { token, url, expires_at_ms, .. } = created.context(|| format!("invite {name}"))?;
     Ok(Invitation {
         name: name.to_owned(),
         url: if url.is_empty() { token } else { url },

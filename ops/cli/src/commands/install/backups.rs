@@ -7,9 +7,9 @@ use std::{
     process::Command,
 };
 
-use proto_text::at_home;
+use proto_text::expand_home;
 
-use super::{absolute, cannot, is_empty, machine::Machine, node_directory::NodeDirectory};
+use super::{absolute, io_error, is_empty, machine::Machine, node_directory::NodeDirectory};
 use crate::{
     exit::{Exit, Failure},
     server,
@@ -18,24 +18,24 @@ use crate::{
 
 /// A URL, or an absolute path.
 pub(super) fn location(given: &str) -> Result<String, Failure> {
-    Ok(if given.contains("://") { given.to_owned() } else { absolute(&at_home(Path::new(given)))?.display().to_string() })
+    Ok(if given.contains("://") { given.to_owned() } else { absolute(&expand_home(Path::new(given)))?.display().to_string() })
 }
 
 /// Gives the backups to the service's user, whose id may differ from that on the lost machine, unless another cluster uses them too.
-pub(super) fn take_over(machine: &Machine, node: &NodeDirectory, cluster: &str) -> Result<(), Failure> {
+pub(super) fn take_ownership(machine: &Machine, node: &NodeDirectory, cluster: &str) -> Result<(), Failure> {
     let (Some(directory), (user, group)) = (&node.backup_directory, machine.owner) else { return Ok(()) };
     let timelines = directory.join("timelines");
     let clusters: Vec<_> = timelines.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name()).collect();
-    let is_foreign = |path: &Path| path.metadata().is_ok_and(|found| found.uid() != user && found.mode() & 0o022 == 0);
-    if clusters != [cluster] || !(is_foreign(directory) || is_foreign(&timelines)) {
+    let is_unwritable = |path: &Path| path.metadata().is_ok_and(|found| found.uid() != user && found.mode() & 0o022 == 0);
+    if clusters != [cluster] || !(is_unwritable(directory) || is_unwritable(&timelines)) {
         return Ok(());
     }
     // Only the former service's files: the directory may hold others' too.
-    let former = timelines.metadata().map_err(cannot("read", &timelines))?.uid();
+    let old_uid = timelines.metadata().map_err(io_error("read", &timelines))?.uid();
     let mut command = Command::new("chown");
-    command.args(["-RPh", &format!("--from={former}"), &format!("{user}:{group}")]).arg(directory.join("."));
+    command.args(["-RPh", &format!("--from={old_uid}"), &format!("{user}:{group}")]).arg(directory.join("."));
     server::run(&mut command, Exit::Usage)?;
-    chown(directory, Some(user), Some(group)).map_err(cannot("change the owner of", directory))
+    chown(directory, Some(user), Some(group)).map_err(io_error("change the owner of", directory))
 }
 
 /// Any voter may come to write the backups, so a directory of its own would split them.
@@ -53,23 +53,23 @@ pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
 /// Gives an empty directory to the service's user. One with files keeps its owner, which other nodes or programs may need.
 pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
     let Some(directory) = &node.backup_directory else { return Ok(()) };
-    let ((user, group), shown) = (machine.owner, directory.display());
-    fs::create_dir_all(directory).map_err(cannot("create", directory))?;
-    let found = directory.metadata().map_err(cannot("read", directory))?;
+    let ((user, group), dir) = (machine.owner, directory.display());
+    fs::create_dir_all(directory).map_err(io_error("create", directory))?;
+    let found = directory.metadata().map_err(io_error("read", directory))?;
     if found.uid() != user && found.mode() & 0o022 == 0 {
         if !is_empty(directory)? {
             return Err(Failure::usage(
-                format!("the node could not write backups to {shown}"),
+                format!("the node could not write backups to {dir}"),
                 format!("it belongs to user {}, and the service runs as user {user}", found.uid()),
                 "give the user holdfast the same id on all nodes, and make it the owner of the backups; then run this command again",
             ));
         }
-        chown(directory, Some(user), Some(group)).map_err(cannot("change the owner of", directory))?;
+        chown(directory, Some(user), Some(group)).map_err(io_error("change the owner of", directory))?;
     }
     if machine.data.ancestors().find_map(|path| path.metadata().ok()).is_some_and(|data| data.dev() == found.dev()) {
         session
             .out
-            .warn(&format!("{shown} is on the same disk as the data: move the backups to storage that outlives this machine"));
+            .warn(&format!("{dir} is on the same disk as the data: move the backups to storage that outlives this machine"));
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::{
     absolute,
     administrators::{self, Invitation},
-    backups, cannot, connect, is_empty,
+    backups, connect, io_error, is_empty,
     machine::Machine,
     node_directory::NodeDirectory,
     remove_directory, wait_until_ready,
@@ -51,38 +51,38 @@ pub(super) struct FirstServer {
 
 impl FirstServer {
     pub(super) async fn install(&self, machine: &Machine, session: &Session) -> Result<(), Failure> {
-        let kit = self.kit()?;
+        let kit = self.kit_path()?;
         self.prepare_kit(machine, &kit, session)?;
         let node = NodeDirectory::read(&kit.join("node1"))?;
         machine.install(&node, session)?;
         let client = connect(&node, "", session).await?;
         wait_until_ready(&client, &node, true, session).await?;
-        let saved = machine.progress("invitations");
-        let invitations = administrators::hand_over(&client, &kit.join("root-token"), &self.admin, &saved).await?;
+        let saved = machine.progress_path("invitations");
+        let invitations = administrators::bootstrap(&client, &kit.join("root-token"), &self.admin, &saved).await?;
         self.show(&kit, &invitations, session)
     }
 
-    pub(super) fn kit(&self) -> Result<PathBuf, Failure> {
+    pub(super) fn kit_path(&self) -> Result<PathBuf, Failure> {
         absolute(self.kit.as_deref().unwrap_or(Path::new("kit")))
     }
 
     /// Creates the kit, or applies the options that were corrected since an unfinished run.
     fn prepare_kit(&self, machine: &Machine, kit: &Path, session: &Session) -> Result<(), Failure> {
-        let source = format!("the node {} and --kit {}", self.node.plan(1)?, kit.display());
-        let (resumes, options) = (machine.resumes(&source)?, self.kit_options(machine)?);
-        let (applied, wanted) = (machine.progress("options"), options.join("\n"));
+        let source = format!("the node {} and --kit {}", self.node.node_argument(1)?, kit.display());
+        let (resumes, options) = (machine.check_resume(&source)?, self.kit_options(machine)?);
+        let (applied, wanted) = (machine.progress_path("options"), options.join("\n"));
         let conflict = |why: &str| Failure::new(Exit::Conflict, "nothing was changed", format!("{} {why}", kit.display()));
         if is_empty(kit)? {
             if machine.has_node() {
-                return Err(conflict("is missing").next("bring the kit back, and run this command again"));
+                return Err(conflict("is missing").hint("bring the kit back, and run this command again"));
             }
             let partial = kit.with_added_extension("installing");
             remove_directory(&partial)?;
             self.create_kit(&partial, &options, session).inspect_err(|_| drop(fs::remove_dir_all(&partial)))?;
             machine.begin(&source)?;
-            fs::rename(&partial, kit).map_err(cannot("create", kit))?;
+            fs::rename(&partial, kit).map_err(io_error("create", kit))?;
         } else if !resumes {
-            return Err(conflict("is not empty").next("name a new directory with --kit, or install one of its nodes with --from"));
+            return Err(conflict("is not empty").hint("name a new directory with --kit, or install one of its nodes with --from"));
         } else if fs::read_to_string(&applied).unwrap_or_default() != wanted {
             run_kit(kit, &["--renew", "--id=1"], &options, session)?;
             if machine.has_node() {
@@ -93,7 +93,7 @@ impl FirstServer {
     }
 
     fn create_kit(&self, kit: &Path, options: &[String], session: &Session) -> Result<(), Failure> {
-        run_kit(kit, &["--node", &self.node.plan(1)?], options, session)?;
+        run_kit(kit, &["--node", &self.node.node_argument(1)?], options, session)?;
         if let Err(error) = self.node.client_address().to_socket_addrs() {
             return Err(Failure::usage("cannot resolve --host", error.to_string(), "give this machine's DNS name or IP address"));
         }

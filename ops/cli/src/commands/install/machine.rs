@@ -11,7 +11,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{absolute, backups, cannot, is_empty, node_directory::NodeDirectory, remove_directory, restored_node::NOTE};
+use super::{
+    absolute, backups, io_error, is_empty, node_directory::NodeDirectory, remove_directory, restored_node::RESTORE_MARKER,
+};
 use crate::{
     documents::dotenv,
     exit::{Exit, Failure},
@@ -21,7 +23,7 @@ use crate::{
     settings::Session,
 };
 
-const PROGRESS: &str = "installing";
+const PROGRESS_DIR: &str = "installing";
 /// Any of these in the settings directory shows that a node is or was installed.
 const NODE_FILES: [&str; 4] = [SETTINGS, SEAL, "seal.key", "tls/peer.key"];
 const DROP_IN: &str = "/etc/systemd/system/holdfast.service.d/backup.conf";
@@ -41,24 +43,24 @@ impl Machine {
         let top = absolute(root.unwrap_or(Path::new("/")))?;
         let settings = top.join("etc/holdfast");
         if root.is_some() {
-            DirBuilder::new().recursive(true).mode(0o700).create(&settings).map_err(cannot("create", &settings))?;
+            DirBuilder::new().recursive(true).mode(0o700).create(&settings).map_err(io_error("create", &settings))?;
         }
-        let lock = File::open(&settings).map_err(cannot("open", &settings));
-        let lock = lock.map_err(|failure| failure.next("install the package first, and run this command as root"))?;
+        let lock = File::open(&settings).map_err(io_error("open", &settings));
+        let lock = lock.map_err(|failure| failure.hint("install the package first, and run this command as root"))?;
         if lock.try_lock().is_err() {
             return Err(Failure::new(Exit::Conflict, "nothing was installed", "another `holdfast install` is running"));
         }
         if start_command.is_none() && !Path::new("/run/systemd/system").exists() {
             return Err(Failure::usage("nothing was installed", "systemd is not running", "give --start-command"));
         }
-        let owner = lock.metadata().map(|found| (found.uid(), found.gid())).map_err(cannot("read", &settings))?;
+        let owner = lock.metadata().map(|found| (found.uid(), found.gid())).map_err(io_error("read", &settings))?;
         let (data, default_backups) = (top.join("var/lib/holdfast"), top.join("var/backups/holdfast"));
         Ok(Machine { settings, data, default_backups, owner, start_command, _lock: lock })
     }
 
     /// Whether an installation from `source` is unfinished. Otherwise the machine must have no part of a node.
-    pub(super) fn resumes(&self, source: &str) -> Result<bool, Failure> {
-        let unfinished = fs::read_to_string(self.progress("source")).ok();
+    pub(super) fn check_resume(&self, source: &str) -> Result<bool, Failure> {
+        let unfinished = fs::read_to_string(self.progress_path("source")).ok();
         if unfinished.as_deref() == Some(source) {
             return Ok(true);
         }
@@ -71,18 +73,18 @@ impl Machine {
         let resume =
             unfinished.map(|source| format!("finish the installation that began with {source}; or, ")).unwrap_or_default();
         let (settings, data) = (self.settings.display(), self.data.display());
-        let next = format!("{resume}to replace that node, stop it and move the contents of {settings} and {data} aside");
-        Err(Failure::new(Exit::Conflict, "this machine has a node already, and nothing was changed", why).next(next))
+        let hint = format!("{resume}to replace that node, stop it and move the contents of {settings} and {data} aside");
+        Err(Failure::new(Exit::Conflict, "this machine has a node already, and nothing was changed", why).hint(hint))
     }
 
     pub(super) fn is_unfinished(&self, source: &str) -> bool {
-        fs::read_to_string(self.progress("source")).is_ok_and(|unfinished| unfinished == source)
+        fs::read_to_string(self.progress_path("source")).is_ok_and(|unfinished| unfinished == source)
     }
 
     /// The variables of the service, such as credentials, that this process lacks. As for systemd, the last line with a name applies.
-    pub(super) fn variables(&self) -> Result<Vec<(String, String)>, Failure> {
+    pub(super) fn service_env(&self) -> Result<Vec<(String, String)>, Failure> {
         let path = self.settings.with_file_name("default/holdfast");
-        let text = if path.exists() { input::text_of(&path)? } else { Default::default() };
+        let text = if path.exists() { input::read_text_file(&path)? } else { Default::default() };
         let by_line = || text.lines().filter_map(|line| dotenv::parse(line).ok()).flat_map(|parsed| parsed.0).collect();
         let entries = dotenv::parse(&text).map_or_else(|_| by_line(), |parsed| parsed.0).into_iter();
         Ok(entries.filter(|entry| std::env::var_os(&entry.name).is_none()).map(|entry| (entry.name, entry.value)).collect())
@@ -91,25 +93,27 @@ impl Machine {
     /// Deletes a test copy, or a node that has never started. The note that tells them from a real node is deleted last.
     pub(super) fn remove_node(&self) -> Result<(), Failure> {
         let data = self.data.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
-        let data = data.filter(|path| !path.ends_with("lost+found") && !path.ends_with(NOTE));
-        for path in NODE_FILES.map(|name| self.settings.join(name)).into_iter().chain(data).chain([self.data.join(NOTE)]) {
-            if path.is_file() { fs::remove_file(&path).map_err(cannot("remove", &path)) } else { remove_directory(&path) }?;
+        let data = data.filter(|path| !path.ends_with("lost+found") && !path.ends_with(RESTORE_MARKER));
+        for path in
+            NODE_FILES.map(|name| self.settings.join(name)).into_iter().chain(data).chain([self.data.join(RESTORE_MARKER)])
+        {
+            if path.is_file() { fs::remove_file(&path).map_err(io_error("remove", &path)) } else { remove_directory(&path) }?;
         }
         Ok(())
     }
 
     pub(super) fn begin(&self, source: &str) -> Result<(), Failure> {
         self.finish()?;
-        write_private(&self.progress("source"), source.as_bytes())
+        write_private(&self.progress_path("source"), source.as_bytes())
     }
 
     /// A file that is kept until the installation has finished.
-    pub(super) fn progress(&self, name: &str) -> PathBuf {
-        self.settings.join(PROGRESS).join(name)
+    pub(super) fn progress_path(&self, name: &str) -> PathBuf {
+        self.settings.join(PROGRESS_DIR).join(name)
     }
 
     pub(super) fn finish(&self) -> Result<(), Failure> {
-        remove_directory(&self.settings.join(PROGRESS))
+        remove_directory(&self.settings.join(PROGRESS_DIR))
     }
 
     pub(super) fn has_node(&self) -> bool {
@@ -126,8 +130,8 @@ impl Machine {
         if is_new {
             // A restore writes its root token beside the settings by default.
             self.copy(&node.path, &self.settings, &["data", SETTINGS, "root-token"])
-                .map_err(cannot("write to", &self.settings))?;
-            self.copy(&node.data(), &self.data, &[]).map_err(cannot("write to", &self.data))?;
+                .map_err(io_error("write to", &self.settings))?;
+            self.copy(&node.data(), &self.data, &[]).map_err(io_error("write to", &self.data))?;
             self.write_settings(node)?;
         }
         // A node that has lost its data must never start again from this copy.
@@ -138,14 +142,14 @@ impl Machine {
     /// Replaces the settings and the certificates of an unfinished installation.
     pub(super) fn reconfigure(&self, node: &NodeDirectory) -> Result<(), Failure> {
         let tls = self.settings.join("tls");
-        self.copy(&node.path.join("tls"), &tls, &[]).map_err(cannot("write to", &tls))?;
+        self.copy(&node.path.join("tls"), &tls, &[]).map_err(io_error("write to", &tls))?;
         self.write_settings(node)
     }
 
     fn write_settings(&self, node: &NodeDirectory) -> Result<(), Failure> {
         let path = self.settings.join(SETTINGS);
         let written = self.write(&path, node.settings_with_data(&self.data).as_bytes());
-        written.and_then(|()| File::open(&self.settings)?.sync_all()).map_err(cannot("write", &path))
+        written.and_then(|()| File::open(&self.settings)?.sync_all()).map_err(io_error("write", &path))
     }
 
     fn copy(&self, from: &Path, to: &Path, except: &[&str]) -> io::Result<()> {
@@ -187,7 +191,7 @@ impl Machine {
         }
         if let Some(directory) = node.backup_directory.as_ref().filter(|directory| !directory.starts_with(&self.default_backups))
         {
-            allow_writes(directory).map_err(cannot("write", Path::new(DROP_IN)))?;
+            allow_writes(directory).map_err(io_error("write", Path::new(DROP_IN)))?;
         }
         let script = "systemctl daemon-reload && systemctl enable --quiet holdfast && systemctl restart holdfast";
         run_script(script, "see `journalctl -u holdfast`")
@@ -201,11 +205,11 @@ fn allow_writes(directory: &Path) -> io::Result<()> {
     writeln!(File::create(DROP_IN)?, "[Service]\nReadWritePaths=\"-{escaped}\"")
 }
 
-fn run_script(script: &str, advice: &str) -> Result<(), Failure> {
+fn run_script(script: &str, hint: &str) -> Result<(), Failure> {
     let status = Command::new("sh").args(["-c", script]).stdin(Stdio::null()).stdout(io::stderr()).status();
-    if status.map_err(cannot("run", Path::new("sh")))?.success() {
+    if status.map_err(io_error("run", Path::new("sh")))?.success() {
         return Ok(());
     }
     let failure = Failure::new(Exit::Unavailable, "the node is installed, but did not start", format!("`{script}` failed"));
-    Err(failure.next(format!("{advice}, fix the cause, and run this command again")))
+    Err(failure.hint(format!("{hint}, fix the cause, and run this command again")))
 }

@@ -9,7 +9,7 @@ use std::{
 use proto_client::v1;
 use serde::Deserialize;
 
-use super::{cannot, is_in_use};
+use super::{io_error, is_in_use};
 use crate::{
     commands::cluster::invite,
     exit::{Exit, Failure},
@@ -48,8 +48,8 @@ struct Backup {
 impl NodeDirectory {
     pub(super) fn read(path: &Path) -> Result<NodeDirectory, Failure> {
         let unusable = |why: String| Failure::new(Exit::Usage, format!("cannot install the node in {}", path.display()), why);
-        let settings = input::text_of(&path.join(SETTINGS))?.to_string();
-        let member = invite::guest(settings.as_bytes()).map_err(unusable)?;
+        let settings = input::read_text_file(&path.join(SETTINGS))?.to_string();
+        let member = invite::learner_request(settings.as_bytes()).map_err(unusable)?;
         let parsed: Settings = toml::from_str(&settings).map_err(|error| unusable(format!("{SETTINGS}: {}", error.message())))?;
         let location = parsed.backup.and_then(|backup| backup.to).unwrap_or_default();
         let location = location.strip_prefix("file://").unwrap_or(&location);
@@ -95,23 +95,23 @@ impl NodeDirectory {
         let refused = |exit: Exit, why: String| Failure::new(exit, format!("cannot install node {id} on this machine"), why);
         if !data.is_dir() {
             let why = format!("{} is missing, so the node was installed before", data.display());
-            return Err(refused(Exit::Conflict, why).next("a node that lost its data needs a new id: `holdfast cluster invite`"));
+            return Err(refused(Exit::Conflict, why).hint("a node that lost its data needs a new id: `holdfast cluster invite`"));
         }
         if is_in_use(&data) {
-            return Err(refused(Exit::Conflict, format!("a running node is using {}", data.display())).next("stop it first"));
+            return Err(refused(Exit::Conflict, format!("a running node is using {}", data.display())).hint("stop it first"));
         }
         // A node without keys has no identity yet, which the full check reports as lost data.
         let check = if self.has_key_file() { ["check", "--offline"] } else { ["server", "--check"] };
         let program = server::program(None)?;
         let mut command = Command::new(&program);
         command.args(check).arg("--config").arg(self.path.join(SETTINGS)).arg("--set=node.data=data");
-        let output = command.output().map_err(cannot("run", &program))?;
+        let output = command.output().map_err(io_error("run", &program))?;
         let findings = String::from_utf8_lossy(&output.stdout).into_owned();
-        let wrong = findings.lines().filter_map(|line| line.strip_prefix("WRONG"));
-        let wrong: Vec<String> = wrong.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
-        if wrong.is_empty() {
-            return server::outcome(&command, output, Exit::Usage).map(drop);
+        let problems = findings.lines().filter_map(|line| line.strip_prefix("WRONG"));
+        let problems: Vec<String> = problems.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+        if problems.is_empty() {
+            return server::check_output(&command, output, Exit::Usage).map(drop);
         }
-        Err(refused(Exit::Usage, wrong.join("; ")).next("correct that, and run this command again"))
+        Err(refused(Exit::Usage, problems.join("; ")).hint("correct that, and run this command again"))
     }
 }

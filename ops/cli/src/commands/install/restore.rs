@@ -15,13 +15,13 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{
-    absolute, backups, cannot, connect,
+    absolute, backups, connect,
     first_server::FirstServer,
-    is_empty,
+    io_error, is_empty,
     machine::Machine,
     node_directory::NodeDirectory,
     remove_directory,
-    restored_node::{self, RestoreNote},
+    restored_node::{self, RestoreMarker},
     wait_until_ready,
 };
 use crate::{
@@ -109,8 +109,8 @@ impl<'a> RestoreRun<'a> {
     ) -> Result<Self, Failure> {
         let values = [
             ("from", options.restore.as_deref().map(backups::location).transpose()?),
-            ("kit", Some(server.kit()?.display().to_string())),
-            ("node", Some(server.node.plan(1)?)),
+            ("kit", Some(server.kit_path()?.display().to_string())),
+            ("node", Some(server.node.node_argument(1)?)),
             ("settings-directory", Some(machine.settings.display().to_string())),
             ("set=backup.to", server.backup_to.as_deref().map(backups::location).transpose()?),
             ("at-time", options.at_time.clone()),
@@ -128,7 +128,7 @@ impl<'a> RestoreRun<'a> {
             values.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))).collect();
         arguments.extend(switches.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name.to_owned()));
         arguments.extend(server.node.set_flags());
-        let keys = if options.unseal_stdin { input::text("-")? } else { Zeroizing::default() };
+        let keys = if options.unseal_stdin { input::read_text("-")? } else { Zeroizing::default() };
         let default = Path::new(if options.take_over { "kit-restored" } else { "kit-test-copy" });
         Ok(RestoreRun { options, machine, session, arguments, keys, out: absolute(options.out.as_deref().unwrap_or(default))? })
     }
@@ -143,7 +143,7 @@ impl<'a> RestoreRun<'a> {
 
     pub(super) async fn install(&self) -> Result<(), Failure> {
         let RestoreRun { machine, session, out, .. } = self;
-        let receipt = match self.installed()? {
+        let receipt = match self.previous_receipt()? {
             Some(receipt) => receipt,
             None => self.create_kit()?,
         };
@@ -152,14 +152,14 @@ impl<'a> RestoreRun<'a> {
         node.backup_directory.take_if(|_| self.options.test_copy);
         let is_unfinished = machine.is_unfinished(&self.source());
         if is_unfinished {
-            backups::take_over(machine, &node, receipt.report["cluster"].as_str().unwrap_or_default())?;
+            backups::take_ownership(machine, &node, receipt.report["cluster"].as_str().unwrap_or_default())?;
             machine.install(&node, session)?;
         } else {
             session.out.warn("this restore has finished before, so the backup was not read again");
         }
         let client = connect(&node, "", session).await?;
         tokio::select! {
-            failure = restored_node::keep_unsealing(&client, receipt.node_id, &self.keys), if !node.has_key_file() => return Err(failure),
+            failure = restored_node::submit_unseal_keys(&client, receipt.node_id, &self.keys), if !node.has_key_file() => return Err(failure),
             ready = wait_until_ready(&client, &node, true, session) => ready?,
         }
         if is_unfinished && self.options.take_over {
@@ -176,21 +176,21 @@ impl<'a> RestoreRun<'a> {
         blake3::hash(self.arguments.join("\n").as_bytes()).to_hex().to_string()
     }
 
-    fn receipt(&self) -> Option<Receipt> {
+    fn read_receipt(&self) -> Option<Receipt> {
         serde_json::from_slice(&fs::read(self.out.join(RECEIPT)).ok()?).ok()
     }
 
     fn replaces_test_copy(&self) -> bool {
-        self.options.take_over && RestoreNote::read(&self.machine.data).is_some_and(|note| note.is_restored_test_copy())
+        self.options.take_over && RestoreMarker::read(&self.machine.data).is_some_and(|marker| marker.is_restored_test_copy())
     }
 
     /// The result of an earlier run, if that is this machine's node.
-    fn installed(&self) -> Result<Option<Receipt>, Failure> {
-        let note = RestoreNote::read(&self.machine.data).filter(|_| self.machine.has_node() && !self.replaces_test_copy());
-        match self.receipt().filter(|receipt| note.is_some_and(|note| receipt.report["epoch"] == note.epoch)) {
+    fn previous_receipt(&self) -> Result<Option<Receipt>, Failure> {
+        let marker = RestoreMarker::read(&self.machine.data).filter(|_| self.machine.has_node() && !self.replaces_test_copy());
+        match self.read_receipt().filter(|receipt| marker.is_some_and(|marker| receipt.report["epoch"] == marker.epoch)) {
             Some(receipt) if receipt.arguments != self.digest() => {
                 let (settings, data) = (self.machine.settings.display(), self.machine.data.display());
-                Err(Failure::new(Exit::Conflict, "nothing was changed", "this machine was restored with other options").next(format!(
+                Err(Failure::new(Exit::Conflict, "nothing was changed", "this machine was restored with other options").hint(format!(
                     "correct the settings in {settings}, and repeat the first command; or stop the node, and move the contents of \
                      {settings} and {data} aside"
                 )))
@@ -205,21 +205,21 @@ impl<'a> RestoreRun<'a> {
         if self.replaces_test_copy() {
             if super::is_in_use(&machine.data) {
                 return Err(conflict("a test copy is running here".into())
-                    .next("stop it (`systemctl stop holdfast`), and run this again"));
+                    .hint("stop it (`systemctl stop holdfast`), and run this again"));
             }
-        } else if machine.resumes(&source)? && (machine.has_node() || machine.data.join("journal").exists()) {
+        } else if machine.check_resume(&source)? && (machine.has_node() || machine.data.join("journal").exists()) {
             return Err(
-                conflict(format!("this machine has a node, but {} lacks its kit", out.display())).next("bring the kit back")
+                conflict(format!("this machine has a node, but {} lacks its kit", out.display())).hint("bring the kit back")
             );
         }
-        if !(is_empty(out)? || (machine.is_unfinished(&source) && self.receipt().is_some())) {
-            return Err(conflict(format!("{} is not empty", out.display())).next("name a new directory with --out"));
+        if !(is_empty(out)? || (machine.is_unfinished(&source) && self.read_receipt().is_some())) {
+            return Err(conflict(format!("{} is not empty", out.display())).hint("name a new directory with --out"));
         }
         self.in_work_directory(|work| {
             let (receipt, kit, earlier) = (self.restore_into(work)?, work.join("kit"), work.join("earlier"));
             if self.options.take_over && receipt.report["role"] != "live" {
                 return Err(
-                    conflict("the snapshot is from a test copy".into()).next("name the backup location of the real cluster")
+                    conflict("the snapshot is from a test copy".into()).hint("name the backup location of the real cluster")
                 );
             }
             NodeDirectory::read(&kit.join(format!("node{}", receipt.node_id)))?.check()?;
@@ -230,16 +230,16 @@ impl<'a> RestoreRun<'a> {
             machine.remove_node()?;
             if out.exists() {
                 remove_directory(&earlier)?;
-                fs::rename(out, earlier).map_err(cannot("replace", out))?;
+                fs::rename(out, earlier).map_err(io_error("replace", out))?;
             }
-            fs::rename(kit, out).map_err(cannot("create", out))?;
+            fs::rename(kit, out).map_err(io_error("create", out))?;
             Ok(receipt)
         })
     }
 
     fn in_work_directory(&self, work: impl FnOnce(&Path) -> Result<Receipt, Failure>) -> Result<Receipt, Failure> {
         let directory = self.out.with_added_extension("installing");
-        fs::create_dir_all(&directory).map_err(cannot("create", &directory))?;
+        fs::create_dir_all(&directory).map_err(io_error("create", &directory))?;
         let result = work(&directory);
         remove_directory(&directory).and(result)
     }
@@ -249,14 +249,15 @@ impl<'a> RestoreRun<'a> {
         let program = server::program(None)?;
         let mut command = Command::new(&program);
         command.args(["restore-kit", "--unseal-stdin", "--work"]).arg(work).args(&self.arguments);
-        command.args(self.options.dry_run.then_some("--dry-run")).envs(self.machine.variables()?);
+        command.args(self.options.dry_run.then_some("--dry-run")).envs(self.machine.service_env()?);
         let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut child = child.map_err(cannot("run", &program))?;
+        let mut child = child.map_err(io_error("run", &program))?;
         // If it ends without reading, its own error says why.
         let _ = child.stdin.take().map(|mut stdin| stdin.write_all(self.keys.as_bytes()));
-        let printed = server::outcome(&command, child.wait_with_output().map_err(cannot("run", &program))?, Exit::Unexpected)
-            .map_err(|failure| Failure::new(Exit::Unexpected, "nothing was restored", failure.why()))?;
-        let receipt = serde_json::from_slice(&printed)
+        let stdout =
+            server::check_output(&command, child.wait_with_output().map_err(io_error("run", &program))?, Exit::Unexpected)
+                .map_err(|failure| Failure::new(Exit::Unexpected, "nothing was restored", failure.why()))?;
+        let receipt = serde_json::from_slice(&stdout)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string()))?;
         Ok(Receipt { arguments: self.digest(), ..receipt })
     }

@@ -9,20 +9,20 @@ use super::POLL_INTERVAL;
 use crate::{exit::Failure, input, settings::Session};
 
 /// The server's note in the data directory.
-pub(super) const NOTE: &str = "restored.json";
+pub(super) const RESTORE_MARKER: &str = "restored.json";
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Deserialize)]
-pub(super) struct RestoreNote {
+pub(super) struct RestoreMarker {
     pub(super) epoch: u32,
     pub(super) is_test_copy: bool,
     /// Of the root token, which a quorum recovery does not create.
     accessor: Option<String>,
 }
 
-impl RestoreNote {
-    pub(super) fn read(data: &Path) -> Option<RestoreNote> {
-        serde_json::from_slice(&std::fs::read(data.join(NOTE)).ok()?).ok()
+impl RestoreMarker {
+    pub(super) fn read(data: &Path) -> Option<RestoreMarker> {
+        serde_json::from_slice(&std::fs::read(data.join(RESTORE_MARKER)).ok()?).ok()
     }
 
     /// Unlike the test copy of a recovery, it holds nobody's original data.
@@ -32,7 +32,7 @@ impl RestoreNote {
 }
 
 /// Gives the lines of `keys` to the node while it is sealed. Returns only if it refuses one.
-pub(super) async fn keep_unsealing(client: &Client, node_id: u64, keys: &str) -> Failure {
+pub(super) async fn submit_unseal_keys(client: &Client, node_id: u64, keys: &str) -> Failure {
     for key in keys.lines().map(str::trim).filter(|key| !key.is_empty()) {
         let status = loop {
             match client.seal().status(v1::SealStatusRequest {}).await {
@@ -47,17 +47,17 @@ pub(super) async fn keep_unsealing(client: &Client, node_id: u64, keys: &str) ->
             _ => v1::UnsealRequest { key_file: key, ..empty },
         };
         if let Err(error) = client.seal().unseal(request).await {
-            return Failure::of_call("unseal the restored node", &error).next("run this command again");
+            return Failure::from_rpc("unseal the restored node", &error).hint("run this command again");
         }
     }
     std::future::pending().await
 }
 
 pub(super) async fn save_snapshot(client: &Client, token_file: &Path, session: &Session) -> Result<(), Failure> {
-    let root = client.with_token(&Token::parse(input::text_of(token_file)?.as_str())?)?;
-    let root = if session.has_own_timeout() { root } else { root.with_attempt_timeout(SNAPSHOT_TIMEOUT) };
+    let root = client.with_token(&Token::parse(input::read_text_file(token_file)?.as_str())?)?;
+    let root = if session.has_explicit_timeout() { root } else { root.with_attempt_timeout(SNAPSHOT_TIMEOUT) };
     root.snapshots().save_to_store(v1::SaveToStoreRequest::default()).await.map(drop).map_err(|error| {
-        Failure::of_call("save the restored node's first snapshot", &error)
-            .next("correct backup.to in /etc/holdfast, or the credentials in /etc/default/holdfast, and run this command again")
+        Failure::from_rpc("save the restored node's first snapshot", &error)
+            .hint("correct backup.to in /etc/holdfast, or the credentials in /etc/default/holdfast, and run this command again")
     })
 }

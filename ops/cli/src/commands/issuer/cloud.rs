@@ -23,7 +23,7 @@ pub(crate) struct Preset {
 }
 
 /// What a cloud's tokens are checked against.
-struct Trust {
+struct TrustConfig {
     url: String,
     jwks_url: String,
     claims: Vec<(&'static str, String)>,
@@ -31,7 +31,7 @@ struct Trust {
 
 impl Preset {
     /// Binds the identities, and fills in what no other flag has set.
-    pub(super) fn complete(&self, issuer: &mut v1::Issuer) -> Result<(), Failure> {
+    pub(super) fn apply(&self, issuer: &mut v1::Issuer) -> Result<(), Failure> {
         let trust = match self.cloud {
             None => return Ok(()),
             Some(Cloud::Azure) => {
@@ -60,14 +60,14 @@ impl Preset {
     }
 
     /// Each account has its own issuer URL.
-    fn aws(&self, url: &str) -> Result<Trust, Failure> {
+    fn aws(&self, url: &str) -> Result<TrustConfig, Failure> {
         if url.is_empty() {
-            let next = "`aws iam get-outbound-web-identity-federation-info` prints it";
-            return Err(invalid("--cloud aws needs --url, the issuer URL of the account", next));
+            let hint = "`aws iam get-outbound-web-identity-federation-info` prints it";
+            return Err(invalid("--cloud aws needs --url, the issuer URL of the account", hint));
         }
         let parse = |arn: &String| {
-            let next = "`aws iam get-role --role-name NAME --query Role.Arn` prints an ARN";
-            IamPrincipal::parse(arn.trim()).map_err(|why| invalid(format!("--identity {arn}: {why}"), next))
+            let hint = "`aws iam get-role --role-name NAME --query Role.Arn` prints an ARN";
+            IamPrincipal::parse(arn.trim()).map_err(|why| invalid(format!("--identity {arn}: {why}"), hint))
         };
         let roles = self.identity.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
         if roles.iter().any(|role| role.account != roles[0].account) {
@@ -75,26 +75,26 @@ impl Preset {
         }
         let patterns: Vec<String> = roles.iter().flat_map(IamPrincipal::patterns).collect();
         let claims = vec![("sub", format!("glob:{}", json!(patterns)))];
-        Ok(Trust { url: url.to_owned(), jwks_url: format!("{url}/.well-known/jwks.json"), claims })
+        Ok(TrustConfig { url: url.to_owned(), jwks_url: format!("{url}/.well-known/jwks.json"), claims })
     }
 
     /// The app registration chooses between two token versions, which name their issuer differently.
-    fn azure(&self) -> Result<Trust, Failure> {
-        let tenant = self.tenant.as_deref().and_then(guid);
+    fn azure(&self) -> Result<TrustConfig, Failure> {
+        let tenant = self.tenant.as_deref().and_then(parse_guid);
         let tenant = tenant
             .ok_or_else(|| invalid("--cloud azure needs --tenant, as a GUID", "`az account show` prints it as tenantId"))?;
-        let objects = self.identity.iter().map(|id| guid(id)).collect::<Option<Vec<_>>>();
+        let objects = self.identity.iter().map(|id| parse_guid(id)).collect::<Option<Vec<_>>>();
         let objects = objects
             .ok_or_else(|| invalid("--identity must be an object id, a GUID", "`az identity show` prints it as principalId"))?;
         let authority = format!("https://login.microsoftonline.com/{tenant}");
-        Ok(Trust {
+        Ok(TrustConfig {
             url: any_of(&[format!("https://sts.windows.net/{tenant}/"), format!("{authority}/v2.0")]),
             jwks_url: format!("{authority}/discovery/v2.0/keys"),
             claims: vec![("tid", tenant), ("oid", any_of(&objects))],
         })
     }
 
-    fn gcp(&self) -> Result<Trust, Failure> {
+    fn gcp(&self) -> Result<TrustConfig, Failure> {
         let ids: Vec<String> = self.identity.iter().map(|id| id.trim().to_owned()).collect();
         if ids.iter().any(|id| id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_digit())) {
             return Err(invalid(
@@ -102,7 +102,7 @@ impl Preset {
                 "`gcloud iam service-accounts describe ADDRESS` prints it as uniqueId",
             ));
         }
-        Ok(Trust {
+        Ok(TrustConfig {
             url: "https://accounts.google.com".to_owned(),
             jwks_url: "https://www.googleapis.com/oauth2/v3/certs".to_owned(),
             claims: vec![("sub", any_of(&ids))],
@@ -116,11 +116,11 @@ fn azure_audience(given: &str) -> Result<String, Failure> {
         let why = "--cloud azure needs --audience, the client id of an app registration for Holdfast";
         return Err(invalid(why, "`az ad app create --display-name holdfast` prints it as appId"));
     }
-    Ok(guid(given.trim_start_matches("api://")).map_or_else(|| given.to_owned(), |id| any_of(&[format!("api://{id}"), id])))
+    Ok(parse_guid(given.trim_start_matches("api://")).map_or_else(|| given.to_owned(), |id| any_of(&[format!("api://{id}"), id])))
 }
 
 /// In lower case, as tokens have it.
-fn guid(text: &str) -> Option<String> {
+fn parse_guid(text: &str) -> Option<String> {
     Uuid::parse_str(text.trim()).ok().map(|id| id.to_string())
 }
 
@@ -128,6 +128,6 @@ fn any_of(values: &[String]) -> String {
     if let [only] = values { only.clone() } else { json!(values).to_string() }
 }
 
-fn invalid(why: impl Into<String>, next: &str) -> Failure {
-    Failure::usage("cannot write the issuer", why, next)
+fn invalid(why: impl Into<String>, hint: &str) -> Failure {
+    Failure::usage("cannot write the issuer", why, hint)
 }

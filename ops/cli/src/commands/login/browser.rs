@@ -4,12 +4,12 @@ use std::{path::Path, process::Stdio};
 
 use tokio::process::Command;
 
-use crate::settings::Variables;
+use crate::settings::EnvLookup;
 
 const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
 
 /// The shell command that opens `$1`: that of `$BROWSER`, or the desktop's. None if the user would not see the browser.
-pub(super) fn command(variables: Variables<'_>) -> Option<String> {
+pub(super) fn command(variables: EnvLookup<'_>) -> Option<String> {
     let variable = |name: &str| variables(name).filter(|value| !value.trim().is_empty());
     let Some(browser) = variable("BROWSER") else {
         let has_display = cfg!(target_os = "macos") || variable("DISPLAY").or_else(|| variable("WAYLAND_DISPLAY")).is_some();

@@ -45,8 +45,8 @@ impl Listener {
         let failed = |error: io::Error| {
             let is_taken = error.kind() == io::ErrorKind::AddrInUse;
             let why = if is_taken { format!("port {port} is in use by another program or login") } else { error.to_string() };
-            let next = "stop that program, or give --callback-port with another port that the identity provider allows";
-            Failure::usage(format!("cannot listen for the browser on localhost:{port}"), why, next)
+            let hint = "stop that program, or give --callback-port with another port that the identity provider allows";
+            Failure::usage(format!("cannot listen for the browser on localhost:{port}"), why, hint)
         };
         let v4 = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(failed)?;
         let port = v4.local_addr().map_err(failed)?.port();
@@ -83,7 +83,7 @@ impl Listener {
 
     async fn accept(&self) -> io::Result<TcpStream> {
         let accepted = match &self.v6 {
-            Some(v6) => tokio::select! { one = self.v4.accept() => one, one = v6.accept() => one },
+            Some(v6) => tokio::select! { result = self.v4.accept() => result, result = v6.accept() => result },
             None => self.v4.accept().await,
         };
         accepted.map(|(stream, _)| stream)
@@ -109,7 +109,7 @@ pub(super) fn redirect_uri(port: u16) -> String {
 }
 
 /// Reads addresses from standard input until one has this `state`. `None` if the input ends before that.
-pub(super) async fn pasted(state: &str, out: &Output) -> Option<Redirect> {
+pub(super) async fn read_pasted(state: &str, out: &Output) -> Option<Redirect> {
     let (sender, mut lines) = mpsc::channel(1);
     // A read cannot be cancelled, so the runtime's own threads would keep the program from ending.
     std::thread::spawn(move || {
@@ -118,7 +118,7 @@ pub(super) async fn pasted(state: &str, out: &Output) -> Option<Redirect> {
     });
     while let Some(line) = lines.recv().await {
         let line = line.trim().trim_matches(['"', '\'']);
-        match redirect_of(line, state) {
+        match parse_redirect(line, state) {
             Some(url) => return Some(Redirect { url, browser: None }),
             None if line.is_empty() => {}
             None => out.warn("that address does not belong to this login: paste the whole one that starts with http://localhost"),
@@ -132,10 +132,10 @@ pub(super) fn parameter(url: &Url, name: &str) -> String {
 }
 
 /// The redirect in an address or a request target, if it has this `state`. Browsers may leave out the scheme when an address is copied.
-fn redirect_of(text: &str, state: &str) -> Option<Url> {
-    let (place, query) = text.split_once('?')?;
+fn parse_redirect(text: &str, state: &str) -> Option<Url> {
+    let (path, query) = text.split_once('?')?;
     let url = Url::parse(&format!("http://localhost{PATH}?{query}")).ok()?;
-    (place.ends_with(PATH) && parameter(&url, "state") == state).then_some(url)
+    (path.ends_with(PATH) && parameter(&url, "state") == state).then_some(url)
 }
 
 async fn serve(mut stream: TcpStream, state: &str) -> Option<Redirect> {
@@ -144,7 +144,7 @@ async fn serve(mut stream: TcpStream, state: &str) -> Option<Redirect> {
     // Closing a connection with unread headers would reset it, and the browser would not show the response.
     while lines.next_line().await.ok()?.is_some_and(|header| !header.is_empty()) {}
     let target = first.strip_prefix("GET ").and_then(|rest| rest.split(' ').next());
-    let Some(url) = target.and_then(|target| redirect_of(target, state)) else {
+    let Some(url) = target.and_then(|target| parse_redirect(target, state)) else {
         respond(stream, "400 Bad Request", "This request does not belong to the login that `holdfast login` is waiting for.")
             .await;
         return None;
@@ -170,11 +170,11 @@ mod tests {
     #[test]
     fn only_a_redirect_with_the_state_of_this_login_is_accepted() {
         for place in ["http://localhost:8250", "localhost:8250", ""] {
-            let url = redirect_of(&format!("{place}/oidc/callback?code=a%2Fb&state=s.1#"), "s.1").unwrap();
+            let url = parse_redirect(&format!("{place}/oidc/callback?code=a%2Fb&state=s.1#"), "s.1").unwrap();
             assert_eq!(parameter(&url, "code"), "a/b");
         }
         for other in ["/oidc/callback?code=a&state=s.2", "/oidc/callback?code=a", "https://idp.example.org/auth?state=s.1", "a"] {
-            assert_eq!(redirect_of(other, "s.1"), None, "{other}");
+            assert_eq!(parse_redirect(other, "s.1"), None, "{other}");
         }
     }
 }

@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{
-    Granted, browser,
+    LoginResult, browser,
     discovery::{self, LDAP, OIDC},
     method::{Method, Options},
     oidc::Flow,
-    vault_api::{Response, VaultApi, escaped},
+    vault_api::{Response, VaultApi, percent_encode},
 };
 use crate::{
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     input,
     output::{time, to_stderr},
     settings::Session,
@@ -24,34 +24,34 @@ use crate::{
 const NAME_KEYS: [&str; 5] = ["display_name", "name", "email", "preferred_username", "username"];
 
 /// Returns the token, and the method with which the same person logs in again.
-pub(super) async fn log_in(session: &Session, options: &Options) -> Result<(Granted, Method), Failure> {
+pub(super) async fn log_in(session: &Session, options: &Options) -> Result<(LoginResult, Method), Failure> {
     let method = match options.method(session.last_login_method())? {
         Some(method) => method,
-        None => discovery::offered(session).await?,
+        None => discovery::default_method(session).await?,
     };
     match method {
         Method::Oidc { mount, role, callback_port } => {
-            let api = VaultApi::of(session).await?;
-            let mount = discovery::mount(&api, OIDC, mount).await?;
+            let api = VaultApi::connect(session).await?;
+            let mount = discovery::resolve_mount(&api, OIDC, mount).await?;
             let browser = browser::command(&|name| std::env::var(name).ok()).filter(|_| !options.no_browser);
             let response = Flow::start(&api, &mount, &role, callback_port).await?.complete(browser, &session.out).await?;
-            Ok((granted(session, response).await?, Method::Oidc { mount, role, callback_port }))
+            Ok((extract_token(session, response).await?, Method::Oidc { mount, role, callback_port }))
         }
         Method::Ldap { mount, user } => {
-            let api = VaultApi::of(session).await?;
-            let mount = discovery::mount(&api, LDAP, mount).await?;
-            let user = user.map_or_else(|| ask_user("an LDAP login needs a user name"), Ok)?;
-            let response = with_ldap(&api, options, &mount, &user).await?;
-            Ok((granted(session, response).await?, Method::Ldap { mount, user: Some(user) }))
+            let api = VaultApi::connect(session).await?;
+            let mount = discovery::resolve_mount(&api, LDAP, mount).await?;
+            let user = user.map_or_else(|| prompt_user_name("an LDAP login needs a user name"), Ok)?;
+            let response = ldap_login(&api, options, &mount, &user).await?;
+            Ok((extract_token(session, response).await?, Method::Ldap { mount, user: Some(user) }))
         }
         Method::Password { user } => {
-            let user = user.map_or_else(|| ask_user("a password login needs a user name"), Ok)?;
-            Ok((with_password(session, options, &user).await?, Method::Password { user: Some(user) }))
+            let user = user.map_or_else(|| prompt_user_name("a password login needs a user name"), Ok)?;
+            Ok((password_login(session, options, &user).await?, Method::Password { user: Some(user) }))
         }
     }
 }
 
-fn ask_user(why: &str) -> Result<String, Failure> {
+fn prompt_user_name(why: &str) -> Result<String, Failure> {
     let mut line = String::new();
     if io::stdin().is_terminal() {
         to_stderr("user name:");
@@ -63,29 +63,30 @@ fn ask_user(why: &str) -> Result<String, Failure> {
     user.ok_or_else(|| Failure::usage("cannot log in", why, "give --user NAME"))
 }
 
-fn password(options: &Options, prompt: &str) -> Result<Zeroizing<String>, Failure> {
-    options.password_file.as_deref().map_or_else(|| input::ask_once(prompt), input::secret_text)
+fn read_password(options: &Options, prompt: &str) -> Result<Zeroizing<String>, Failure> {
+    options.password_file.as_deref().map_or_else(|| input::prompt_once(prompt), input::read_secret_text)
 }
 
-async fn with_password(session: &Session, options: &Options, user: &str) -> Result<Granted, Failure> {
+async fn password_login(session: &Session, options: &Options, user: &str) -> Result<LoginResult, Failure> {
     let client = session.client().await?;
-    let password = password(options, &format!("password of {user}"))?;
+    let password = read_password(options, &format!("password of {user}"))?;
     let code = match (&options.code, &options.password_file) {
         (Some(code), _) => Zeroizing::new(code.clone()),
         (None, Some(_)) => Zeroizing::default(),
-        (None, None) => input::ask_once("authenticator code (leave empty if you have none)")?,
+        (None, None) => input::prompt_once("authenticator code (leave empty if you have none)")?,
     };
     let request = v1::LoginPasswordRequest { user: user.to_owned(), password: password.to_string(), code: code.to_string() };
     let next = "check the name, the password and the code; too many failures lock a user out temporarily";
-    let answer = client.login().password(request).await.doing(|| format!("log in as {user}"));
-    Ok(answer.map_err(|failure| failure.next_for(&Cause::LoginRefused, next))?.into())
+    let response = client.login().password(request).await.context(|| format!("log in as {user}"));
+    Ok(response.map_err(|failure| failure.hint_for(&Cause::LoginRefused, next))?.into())
 }
 
-async fn with_ldap(api: &VaultApi, options: &Options, mount: &str, user: &str) -> Result<Response, Failure> {
-    let password = password(options, &format!("LDAP password of {user}"))?;
-    let response = api.send(mount, &format!("login/{}", escaped(user)), Some(json!({ "password": password.as_str() }))).await?;
+async fn ldap_login(api: &VaultApi, options: &Options, mount: &str, user: &str) -> Result<Response, Failure> {
+    let password = read_password(options, &format!("LDAP password of {user}"))?;
+    let response =
+        api.send(mount, &format!("login/{}", percent_encode(user)), Some(json!({ "password": password.as_str() }))).await?;
     let what = format!("cannot log in as {user} with LDAP");
-    if response.is_of_missing_mount() {
+    if response.is_mount_missing() {
         let why = format!("the server has no LDAP login at the mount {mount}");
         return Err(Failure::usage(what, why, "name its mount with --mount, or choose --method oidc or password"));
     }
@@ -96,25 +97,25 @@ async fn with_ldap(api: &VaultApi, options: &Options, mount: &str, user: &str) -
 }
 
 /// Reads the Vault API's response to a login, which lacks some details of the token.
-async fn granted(session: &Session, response: Response) -> Result<Granted, Failure> {
+async fn extract_token(session: &Session, response: Response) -> Result<LoginResult, Failure> {
     let auth = &response.body["auth"];
     let token = Token::parse(auth["client_token"].as_str().unwrap_or_default()).map_err(|_| {
-        Failure::new(Exit::Unexpected, "cannot log in", "the server's response contains no token").next("check the address")
+        Failure::new(Exit::Unexpected, "cannot log in", "the server's response contains no token").hint("check the address")
     })?;
     // A lookup would use up one of a limited number of uses. The login is valid even if the lookup fails.
     let looked_up = match auth["num_uses"].as_u64() {
         Some(1..) => None,
         _ => session.client().await?.with_token(&token)?.tokens().lookup_self(v1::LookupSelfRequest {}).await.ok(),
     };
-    let mut details = looked_up.unwrap_or_else(|| details_in(auth));
+    let mut details = looked_up.unwrap_or_else(|| parse_details(auth));
     if details.display_name.is_empty() {
         let name = NAME_KEYS.iter().find_map(|key| auth["metadata"][*key].as_str().filter(|name| !name.is_empty()));
         details.display_name = name.unwrap_or_default().to_owned();
     }
-    Ok(Granted { token: Zeroizing::new(token.expose().to_owned()), details })
+    Ok(LoginResult { token: Zeroizing::new(token.expose().to_owned()), details })
 }
 
-fn details_in(auth: &Value) -> v1::Token {
+fn parse_details(auth: &Value) -> v1::Token {
     let policies = auth["token_policies"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let seconds = auth["lease_duration"].as_u64().unwrap_or(0);
     v1::Token {

@@ -7,7 +7,7 @@ use super::callback::PORT_DEFAULT;
 use crate::exit::Failure;
 
 /// The flags of logins that are not a person's.
-const OF_WORKLOADS: [&str; 3] = ["role_id", "certificate", "issuer"];
+const WORKLOAD_FLAGS: [&str; 3] = ["role_id", "certificate", "issuer"];
 
 /// A login without its credentials. It is saved for the next `holdfast login`. A missing user is asked for, and an empty
 /// mount is looked up on the server.
@@ -33,28 +33,28 @@ pub(super) enum Kind {
 #[derive(Args, Default)]
 pub(super) struct Options {
     /// How to log in (default: password if a user is named, else as last time, else what the server offers).
-    #[arg(long, value_enum, conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_enum, conflicts_with_all = WORKLOAD_FLAGS)]
     pub(super) method: Option<Kind>,
     /// The user name for a password or LDAP login; you are prompted for the password.
-    #[arg(long, value_name = "NAME", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "NAME", conflicts_with_all = WORKLOAD_FLAGS)]
     pub(super) user: Option<String>,
     /// File that holds the password, or - for standard input.
-    #[arg(long, value_name = "FILE", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "FILE", conflicts_with_all = WORKLOAD_FLAGS)]
     pub(super) password_file: Option<String>,
     /// The authenticator code or a recovery code; each works once.
-    #[arg(long, value_name = "CODE", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "CODE", conflicts_with_all = WORKLOAD_FLAGS)]
     pub(super) code: Option<String>,
     /// Mount path of the OIDC or LDAP login (default: the one that the server lists, else oidc or ldap).
-    #[arg(long, value_name = "PATH", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "PATH", conflicts_with_all = WORKLOAD_FLAGS)]
     mount: Option<String>,
     /// The OIDC role (default: the mount's default role).
-    #[arg(long, value_name = "NAME", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "NAME", conflicts_with_all = WORKLOAD_FLAGS)]
     role: Option<String>,
     /// Print the identity provider's address instead of opening it, and accept the final address on standard input.
-    #[arg(long, conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, conflicts_with_all = WORKLOAD_FLAGS)]
     pub(super) no_browser: bool,
     /// Port on localhost that the identity provider redirects to; 0 selects a free one (default: 8250).
-    #[arg(long, value_name = "PORT", conflicts_with_all = OF_WORKLOADS)]
+    #[arg(long, value_name = "PORT", conflicts_with_all = WORKLOAD_FLAGS)]
     callback_port: Option<u16>,
 }
 
@@ -63,9 +63,9 @@ impl Options {
     pub(super) fn method(&self, last: Option<Method>) -> Result<Option<Method>, Failure> {
         let last = last.filter(|_| self.method.is_none());
         let Some(kind) = self.method.or_else(|| self.implied_kind(last.as_ref())) else { return Ok(None) };
-        self.check_use(kind)?;
+        self.check_flags(kind)?;
         let mount = self.mount.as_deref().map(|mount| mount.trim_matches('/').to_owned());
-        let is_same = |known: &String| mount.as_ref().is_none_or(|mount| mount == known);
+        let is_same = |last_mount: &String| mount.as_ref().is_none_or(|mount| mount == last_mount);
         let (user, role, port) = (self.user.clone(), self.role.clone(), self.callback_port);
         Ok(Some(match (kind, last) {
             (Kind::Oidc, Some(Method::Oidc { mount, role: last_role, callback_port })) if is_same(&mount) => {
@@ -101,7 +101,7 @@ impl Options {
     }
 
     /// Refuses a flag that this kind of login would ignore.
-    fn check_use(&self, kind: Kind) -> Result<(), Failure> {
+    fn check_flags(&self, kind: Kind) -> Result<(), Failure> {
         let flags: [(bool, &str, &[Kind]); 7] = [
             (self.user.is_some(), "a user name", &[Kind::Ldap, Kind::Password]),
             (self.password_file.is_some(), "--password-file", &[Kind::Ldap, Kind::Password]),

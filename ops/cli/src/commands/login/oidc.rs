@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::{
     browser,
     callback::{self, Listener, Redirect},
-    vault_api::{Response, VaultApi, escaped},
+    vault_api::{Response, VaultApi, percent_encode},
 };
 use crate::{
     exit::{Exit, Failure},
@@ -42,7 +42,7 @@ pub(super) async fn is_offered(api: &VaultApi, mount: &str) -> Result<bool, Fail
 
 fn lacks_oidc(response: &Response) -> bool {
     let unconfigured = ["could not load configuration", "OIDC login is not configured"];
-    response.is_of_missing_mount() || unconfigured.iter().any(|words| response.errors().contains(words))
+    response.is_mount_missing() || unconfigured.iter().any(|message| response.errors().contains(message))
 }
 
 impl<'a> Flow<'a> {
@@ -71,7 +71,7 @@ impl<'a> Flow<'a> {
         let is_usable = |url: &Url| ["https", "http"].contains(&url.scheme()) && !callback::parameter(url, "state").is_empty();
         let url = Url::parse(url).ok().filter(is_usable).ok_or_else(|| {
             Failure::new(Exit::Unexpected, FAILED, "the server returned an invalid address for the identity provider")
-                .next("ask an administrator to check the mount's oidc_discovery_url")
+                .hint("ask an administrator to check the mount's oidc_discovery_url")
         })?;
         Ok(Flow { api, mount, listener, redirect_uri, nonce, url })
     }
@@ -84,10 +84,10 @@ impl<'a> Flow<'a> {
             () = tokio::time::sleep(LOGIN_TIMEOUT) => {
                 let failure = Failure::new(Exit::NotAuthenticated, FAILED, "the login was not completed within ten minutes");
                 let uri = &self.redirect_uri;
-                return Err(failure.next(format!("try again; if the provider shows an error, check that it allows the redirect URI {uri}")));
+                return Err(failure.hint(format!("try again; if the provider shows an error, check that it allows the redirect URI {uri}")));
             }
         };
-        let outcome = Self::exchange((self.api, self.mount), &self.nonce, &redirect, &state).await;
+        let outcome = Self::exchange_code((self.api, self.mount), &self.nonce, &redirect, &state).await;
         let page = match &outcome {
             Ok(_) => "You are logged in to Holdfast. You can close this tab.".to_owned(),
             Err(failure) => failure.to_string(),
@@ -106,18 +106,18 @@ impl<'a> Flow<'a> {
         match listener {
             Ok(listener) => tokio::select! {
                 received = listener.receive(&state) => received,
-                Some(pasted) = Self::guide(url.as_str(), browser, &state, out) => Ok(pasted),
+                Some(pasted) = Self::open_or_prompt(url.as_str(), browser, &state, out) => Ok(pasted),
             },
             Err(failure) if browser.is_some() => Err(failure),
             Err(failure) => {
                 out.note("the callback port is unavailable, so paste the final address even if the browser is on this machine");
-                Self::guide(url.as_str(), None, &state, out).await.ok_or(failure)
+                Self::open_or_prompt(url.as_str(), None, &state, out).await.ok_or(failure)
             }
         }
     }
 
     /// Opens the browser. Without one, it asks the user to open the address, and returns the redirect that they paste.
-    async fn guide(url: &str, browser: Option<String>, state: &str, out: &Output) -> Option<Redirect> {
+    async fn open_or_prompt(url: &str, browser: Option<String>, state: &str, out: &Output) -> Option<Redirect> {
         if let Some(command) = browser {
             out.note(&format!("complete the login in your browser. If none opens, visit\n\n  {url}\n"));
             match browser::open(&command, url).await {
@@ -129,20 +129,20 @@ impl<'a> Flow<'a> {
             "Open this address in a browser and log in:\n\n  {url}\n\n\
              If the browser is on another machine, it then fails to load a page on localhost. Paste that page's address here:"
         ));
-        callback::pasted(state, out).await
+        callback::read_pasted(state, out).await
     }
 
-    async fn exchange(
+    async fn exchange_code(
         (api, mount): (&VaultApi, &str),
         nonce: &str,
         redirect: &Redirect,
         state: &str,
     ) -> Result<Response, Failure> {
-        let mut path = format!("oidc/callback?state={}&client_nonce={nonce}", escaped(state));
+        let mut path = format!("oidc/callback?state={}&client_nonce={nonce}", percent_encode(state));
         for name in ["code", "error", "error_description"] {
             let value = redirect.parameter(name);
             if !value.is_empty() {
-                path += &format!("&{name}={}", escaped(&value));
+                path += &format!("&{name}={}", percent_encode(&value));
             }
         }
         // The provider's refusal is sent too, so that the operator finds it in the server's log.
@@ -150,9 +150,9 @@ impl<'a> Flow<'a> {
         let (error, description) = (redirect.parameter("error"), redirect.parameter("error_description"));
         if !error.is_empty() {
             let reason = if description.is_empty() { error } else { format!("{error}: {description}") };
-            let why = format!("the identity provider refused the login: {}", mask::harmless(&reason));
+            let why = format!("the identity provider refused the login: {}", mask::sanitize(&reason));
             let next = "try again, or ask the provider's administrator for access to this application";
-            return Err(Failure::new(Exit::NotAuthenticated, FAILED, why).next(next));
+            return Err(Failure::new(Exit::NotAuthenticated, FAILED, why).hint(next));
         }
         let response = response?;
         if !response.is_success() {

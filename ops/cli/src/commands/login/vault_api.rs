@@ -28,7 +28,7 @@ use crate::{
 
 /// How often each node is tried. Overload is retried until the timeout.
 const ROUNDS: u32 = 3;
-const PAUSE: Backoff = Backoff::from_millis(300, 300);
+const BACKOFF: Backoff = Backoff::from_millis(300, 300);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// All but the unreserved characters of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -44,13 +44,13 @@ pub(super) struct Response {
 }
 
 impl VaultApi {
-    pub(super) async fn of(session: &Session) -> Result<VaultApi, Failure> {
+    pub(super) async fn connect(session: &Session) -> Result<VaultApi, Failure> {
         Ok(VaultApi { nodes: session.client().await?.each_node(), timeout: session.timeout })
     }
 
     /// Sends a POST, or a GET if there is no body, to `/v1/auth/MOUNT/PATH`.
     pub(super) async fn send(&self, mount: &str, path: &str, body: Option<Value>) -> Result<Response, Failure> {
-        let mount: Vec<String> = mount.split('/').map(escaped).collect();
+        let mount: Vec<String> = mount.split('/').map(percent_encode).collect();
         self.request(&format!("/v1/auth/{}/{path}", mount.join("/")), body).await
     }
 
@@ -59,9 +59,9 @@ impl VaultApi {
         let body = body.map(|body| Bytes::from(body.to_string()));
         let last_failure = Mutex::new("no node answered in time".to_owned());
         let rounds = AtomicU32::new(1);
-        let attempts = with_retries(u32::MAX, PAUSE, || async {
+        let attempts = with_retries(u32::MAX, BACKOFF, || async {
             for (address, node) in &self.nodes {
-                let why = match exchange(node, address, target, body.clone()).await {
+                let why = match send_to_node(node, address, target, body.clone()).await {
                     Ok(response) if names_overload(&response.errors()) => {
                         rounds.store(1, Ordering::Relaxed);
                         response.errors()
@@ -87,14 +87,14 @@ impl Response {
     }
 
     /// The server demands a token for every path that is not a login, whether or not it exists.
-    pub(super) fn is_of_missing_mount(&self) -> bool {
+    pub(super) fn is_mount_missing(&self) -> bool {
         self.status == 404 || (self.status == 403 && self.errors().contains("the token is missing"))
     }
 
     /// The server's reasons for a refusal, safe to print.
     pub(super) fn errors(&self) -> String {
         let errors: Vec<&str> = self.body["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-        let text = mask::harmless(errors.join("; ").trim_start_matches("OpenBao login failed.").trim());
+        let text = mask::sanitize(errors.join("; ").trim_start_matches("OpenBao login failed.").trim());
         if text.is_empty() { format!("the server answered with HTTP status {}", self.status) } else { text }
     }
 
@@ -102,18 +102,18 @@ impl Response {
     pub(super) fn failure(&self, what: impl Into<String>, advice: impl Into<String>) -> Failure {
         match self.status {
             429 => Failure::new(Exit::OverLimit, what, self.errors()),
-            400..=499 => Failure::new(Exit::NotAuthenticated, what, self.errors()).next(advice),
-            _ => Failure::new(Exit::Unexpected, what, self.errors()).next("ask an administrator to check the server's log"),
+            400..=499 => Failure::new(Exit::NotAuthenticated, what, self.errors()).hint(advice),
+            _ => Failure::new(Exit::Unexpected, what, self.errors()).hint("ask an administrator to check the server's log"),
         }
     }
 }
 
 /// Text as one segment of a path, or one value of a query.
-pub(super) fn escaped(text: &str) -> String {
+pub(super) fn percent_encode(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-async fn exchange(node: &Client, address: &str, target: &str, body: Option<Bytes>) -> Result<Response, String> {
+async fn send_to_node(node: &Client, address: &str, target: &str, body: Option<Bytes>) -> Result<Response, String> {
     let request = if body.is_some() { Request::post(target) } else { Request::get(target) };
     let request = request.version(Version::HTTP_2).header(CONTENT_TYPE, "application/json");
     let request = request.body(Body::new(Full::from(body.unwrap_or_default()))).map_err(|error| error.to_string())?;

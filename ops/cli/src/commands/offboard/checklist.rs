@@ -6,8 +6,8 @@ use proto_client::{Client, v1};
 
 use super::report::Step;
 use crate::{
-    commands::exposure::place,
-    exit::{Doing, Exit},
+    commands::exposure::qualified_path,
+    exit::{ErrorContext, Exit},
     settings::Session,
 };
 
@@ -22,20 +22,21 @@ pub(super) struct Checklist {
 }
 
 impl Checklist {
-    pub(super) async fn of(client: &Client, principals: &[String]) -> Checklist {
+    pub(super) async fn fetch(client: &Client, principals: &[String]) -> Checklist {
         let (mut list, mut listed) = (v1::ListExposuresResponse::default(), BTreeSet::new());
         for principal in principals {
             let request = v1::ListExposuresRequest { person: principal.clone(), environment: String::new() };
-            let found = match client.exposures().list(request).await.doing(|| format!("list what {principal} knows")) {
+            let found = match client.exposures().list(request).await.context(|| format!("list what {principal} knows")) {
                 Ok(found) => found,
                 // It has never made a request.
                 Err(failure) if failure.exit == Exit::NotFound => continue,
                 Err(failure) => return Checklist { list, error: Some(failure.why().to_owned()) },
             };
-            list.exposures.extend(found.exposures.into_iter().filter(|entry| listed.insert((place(entry), entry.cause.clone()))));
+            list.exposures
+                .extend(found.exposures.into_iter().filter(|entry| listed.insert((qualified_path(entry), entry.cause.clone()))));
             let gaps = &mut list.coverage.get_or_insert_default().gaps;
-            for gap in found.coverage.into_iter().flat_map(|covered| covered.gaps) {
-                if !gaps.iter().any(|known| known.text == gap.text) {
+            for gap in found.coverage.into_iter().flat_map(|coverage| coverage.gaps) {
+                if !gaps.iter().any(|existing| existing.text == gap.text) {
                     gaps.push(gap);
                 }
             }
@@ -44,19 +45,19 @@ impl Checklist {
     }
 
     /// The entries whose value is in use, and not signed off.
-    pub(super) fn open(&self) -> impl Iterator<Item = &v1::ExposedValue> {
+    pub(super) fn open_entries(&self) -> impl Iterator<Item = &v1::ExposedValue> {
         self.list.exposures.iter().filter(|entry| ["open", "known", "rotating"].contains(&entry.state.as_str()))
     }
 
     /// Each environment with open entries, and the login that knows them.
-    pub(super) fn places(&self) -> BTreeSet<(&str, &str)> {
-        self.open().map(|entry| (entry.environment.as_str(), login(entry))).collect()
+    pub(super) fn rotation_scopes(&self) -> BTreeSet<(&str, &str)> {
+        self.open_entries().map(|entry| (entry.environment.as_str(), exposed_to(entry))).collect()
     }
 
     /// Whether `--sign-off` can close something with this argument.
     pub(super) fn can_sign_off(&self, inventory: &v1::OffboardingInventory, selector: &str) -> bool {
         let selectors = &[selector.to_owned()];
-        self.open().any(|entry| is_selected(entry, selectors)) || !accounts(inventory, selectors).is_empty()
+        self.open_entries().any(|entry| is_selected(entry, selectors)) || !accounts(inventory, selectors).is_empty()
     }
 
     pub(super) async fn sign_off(
@@ -67,9 +68,9 @@ impl Checklist {
         reason: &str,
     ) -> Vec<Step> {
         let mut steps = Vec::new();
-        let entries: Vec<&v1::ExposedValue> = self.open().filter(|entry| is_selected(entry, selectors)).collect();
+        let entries: Vec<&v1::ExposedValue> = self.open_entries().filter(|entry| is_selected(entry, selectors)).collect();
         for entry in entries {
-            let item = place(entry);
+            let item = qualified_path(entry);
             if entry.state == "known" {
                 steps.push(Step::failed("sign-off", &item, "they have not left yet: run --revoke or --rotate first"));
                 continue;
@@ -77,10 +78,10 @@ impl Checklist {
             let v1::ExposedValue { environment, path, version, cause, .. } = entry.clone();
             let request =
                 v1::SignOffExposureRequest { environment, path, version, causes: vec![cause], reason: reason.to_owned() };
-            steps.push(Step::of(
+            steps.push(Step::from_result(
                 "sign-off",
                 &item,
-                client.exposures().sign_off(request).await.doing(|| format!("sign off {item}")),
+                client.exposures().sign_off(request).await.context(|| format!("sign off {item}")),
             ));
         }
         for item in accounts(inventory, selectors) {
@@ -89,8 +90,8 @@ impl Checklist {
                 principals: inventory.principals.clone(),
                 reason: reason.to_owned(),
             };
-            let answer = client.exposures().sign_off_account(request).await;
-            steps.push(Step::of("sign-off", item, answer.doing(|| format!("sign off {item}"))));
+            let response = client.exposures().sign_off_account(request).await;
+            steps.push(Step::from_result("sign-off", item, response.context(|| format!("sign off {item}"))));
         }
         steps
     }
@@ -98,10 +99,10 @@ impl Checklist {
     /// One step for each open secret.
     pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
-        let archived = self.list.coverage.iter().flat_map(|covered| &covered.gaps).filter(|gap| gap.kind == "archived");
+        let archived = self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind == "archived");
         steps.extend(archived.map(|gap| Step::failed("rotate", "secrets in archived audit records", &gap.text)));
         let (mut started, mut refusals) = (BTreeSet::<String>::new(), BTreeMap::<String, String>::new());
-        for (environment, principal) in self.places() {
+        for (environment, principal) in self.rotation_scopes() {
             let request = v1::RotateNowRequest {
                 environment: environment.to_owned(),
                 seen_by: principal.to_owned(),
@@ -110,16 +111,19 @@ impl Checklist {
                 reason: format!("offboarding of {name}"),
                 ..Default::default()
             };
-            match client.rotations().now(request).await.doing(|| format!("rotate secrets of {environment}")) {
-                Ok(answer) => {
-                    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-                    started.extend(answer.paths.iter().map(|path| format!("{environment}:{path}")));
-                    refusals.extend(answer.refused.into_iter().map(|one| (format!("{environment}:{}", one.path), one.why)));
+            match client.rotations().now(request).await.context(|| format!("rotate secrets of {environment}")) {
+                Ok(response) => {
+                    response.warnings.iter().for_each(|warning| session.out.warn(warning));
+                    started.extend(response.paths.iter().map(|path| format!("{environment}:{path}")));
+                    refusals.extend(
+                        response.refused.into_iter().map(|refusal| (format!("{environment}:{}", refusal.path), refusal.why)),
+                    );
                 }
                 Err(failure) => refusals.extend([(environment.to_owned(), format!("the request failed: {}", failure.why()))]),
             }
         }
-        let secrets: BTreeMap<String, &v1::ExposedValue> = self.open().map(|entry| (place(entry), entry)).collect();
+        let secrets: BTreeMap<String, &v1::ExposedValue> =
+            self.open_entries().map(|entry| (qualified_path(entry), entry)).collect();
         steps.extend(secrets.iter().map(|(item, entry)| {
             let why = match (entry.manual_reason.as_str(), refusals.get(item).or(refusals.get(&entry.environment))) {
                 _ if started.contains(item) || entry.state == "rotating" => return Step::done("rotate", item),
@@ -134,15 +138,15 @@ impl Checklist {
     }
 }
 
-fn login(entry: &v1::ExposedValue) -> &str {
+fn exposed_to(entry: &v1::ExposedValue) -> &str {
     entry.cause.split_once(':').map_or("", |(_, principal)| principal)
 }
 
 fn is_selected(entry: &v1::ExposedValue, selectors: &[String]) -> bool {
-    selectors.contains(&place(entry)) || (entry.state != "rotating" && selectors.iter().any(|text| text == ALL_SECRETS))
+    selectors.contains(&qualified_path(entry)) || (entry.state != "rotating" && selectors.iter().any(|text| text == ALL_SECRETS))
 }
 
 fn accounts<'a>(inventory: &'a v1::OffboardingInventory, selectors: &[String]) -> Vec<&'a str> {
-    let selected = inventory.items.iter().filter(|item| item.kind == "account" && super::is_among(item, selectors));
+    let selected = inventory.items.iter().filter(|item| item.kind == "account" && super::matches_any(item, selectors));
     selected.map(|item| item.id.as_str()).collect()
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proto_client::{Client, v1};
 
 use crate::{
-    exit::{Doing, Exit},
+    exit::{ErrorContext, Exit},
     output::display_names::Names,
 };
 
@@ -24,20 +24,20 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    pub(super) async fn of(client: &Client, principals: &[String]) -> Reads {
-        let (mut reads, mut asked) = (Reads::default(), BTreeSet::<String>::new());
+    pub(super) async fn fetch(client: &Client, principals: &[String]) -> Reads {
+        let (mut reads, mut queried) = (Reads::default(), BTreeSet::<String>::new());
         // A name without a slash selects all logins of the person.
-        let (single, personal): (Vec<&String>, Vec<&String>) = principals.iter().partition(|principal| principal.contains('/'));
-        for principal in personal.into_iter().chain(single) {
-            if asked.contains(principal) {
+        let (logins, people): (Vec<&String>, Vec<&String>) = principals.iter().partition(|principal| principal.contains('/'));
+        for principal in people.into_iter().chain(logins) {
+            if queried.contains(principal) {
                 continue;
             }
             let request = v1::SeenRequest { principal: principal.clone(), from_ms: 0 };
-            match client.audit().seen(request).await.doing(|| format!("list what {principal} has read")) {
+            match client.audit().seen(request).await.context(|| format!("list what {principal} has read")) {
                 Ok(mut seen) => {
-                    seen.secrets.retain(|secret| !asked.contains(&secret.principal));
-                    asked.extend(std::mem::take(&mut seen.principals));
-                    reads.add(principal, seen);
+                    seen.secrets.retain(|secret| !queried.contains(&secret.principal));
+                    queried.extend(std::mem::take(&mut seen.principals));
+                    reads.merge(principal, seen);
                 }
                 // It has never made a request.
                 Err(failure) if failure.exit == Exit::NotFound => {}
@@ -47,7 +47,7 @@ impl Reads {
         reads
     }
 
-    fn add(&mut self, asked: &str, seen: v1::SeenResponse) {
+    fn merge(&mut self, queried: &str, seen: v1::SeenResponse) {
         self.counted_from_ms = self.counted_from_ms.max(seen.counted_from_ms);
         self.names.extend(seen.display_names);
         match (&mut self.coverage, seen.coverage) {
@@ -62,7 +62,7 @@ impl Reads {
         }
         for secret in seen.secrets {
             // A node of an earlier release does not name the login.
-            let reader = if secret.principal.is_empty() { asked.to_owned() } else { secret.principal.clone() };
+            let reader = if secret.principal.is_empty() { queried.to_owned() } else { secret.principal.clone() };
             self.secrets.push((reader, secret));
         }
     }
@@ -71,7 +71,7 @@ impl Reads {
 /// The name under which the audit log records what was read through this item.
 pub(super) fn principal_of(item: &v1::OffboardingItem) -> Option<String> {
     match item.id.split_once(':')? {
-        ("store", place) => Some(format!("store/{}", place.split_once(':')?.1)),
+        ("store", store) => Some(format!("store/{}", store.split_once(':')?.1)),
         ("pipeline", name) => Some(format!("pipeline/{name}")),
         _ => None,
     }

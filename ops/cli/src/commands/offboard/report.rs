@@ -41,7 +41,7 @@ impl Step {
         Step { action, item: item.to_owned(), error: Some(why.into()) }
     }
 
-    pub(super) fn of<T>(action: &'static str, item: &str, result: Result<T, Failure>) -> Step {
+    pub(super) fn from_result<T>(action: &'static str, item: &str, result: Result<T, Failure>) -> Step {
         Step { action, item: item.to_owned(), error: result.err().map(|failure| failure.why().to_owned()) }
     }
 
@@ -58,8 +58,8 @@ impl Step {
 impl Report {
     pub(super) fn show(&self, session: &Session) -> Result<(), Failure> {
         let (out, v1::OffboardingInventory { name, omitted, unknown_owner, .. }) = (&session.out, &self.inventory);
-        let word = proto_text::shell_word(name);
-        out.show(&self.document(), |out| self.tables(out))?;
+        let quoted = proto_text::shell_word(name);
+        out.show(&self.to_json(), |out| self.write_tables(out))?;
         if *omitted > 0 {
             out.warn(&format!("items that are not listed, because you may not manage them or the list is full: {omitted}"));
         }
@@ -78,11 +78,11 @@ impl Report {
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
             out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --exclude select some of them");
         }
-        if self.checklist.open().next().is_some() && !self.steps.iter().any(|step| step.action == "rotate") {
+        if self.checklist.open_entries().next().is_some() && !self.steps.iter().any(|step| step.action == "rotate") {
             out.note(&format!(
-                "`holdfast offboard {word} --rotate` rotates what they know, and --sign-off accepts it. Without a grace period:"
+                "`holdfast offboard {quoted} --rotate` rotates what they know, and --sign-off accepts it. Without a grace period:"
             ));
-            for (environment, principal) in self.checklist.places() {
+            for (environment, principal) in self.checklist.rotation_scopes() {
                 out.note(&format!(
                     "  holdfast rotate now --seen-by {principal} -e {environment} --emergency --reason offboarding"
                 ));
@@ -93,12 +93,12 @@ impl Report {
         } else if self.is_closed() {
             out.note("no listed item or secret is open, but the list has gaps");
         }
-        if let count @ 1.. = self.not_seen_revoked() {
+        if let count @ 1.. = self.unconfirmed_revocations() {
             out.note(&format!(
                 "replaced or deleted values that Holdfast did not see revoked: {count}. Revoke them where they were issued"
             ));
         }
-        out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
+        out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {quoted}` shows these"));
         Ok(())
     }
 
@@ -106,15 +106,15 @@ impl Report {
         self.is_closed() && self.checklist.list.coverage.iter().all(|covered| covered.gaps.is_empty())
     }
 
-    fn not_seen_revoked(&self) -> usize {
-        self.checklist.list.exposures.iter().filter(|entry| exposure::is_not_seen_revoked(entry)).count()
+    fn unconfirmed_revocations(&self) -> usize {
+        self.checklist.list.exposures.iter().filter(|entry| exposure::may_still_work(entry)).count()
     }
 
     fn is_closed(&self) -> bool {
-        self.checklist.error.is_none() && self.inventory.remaining.is_empty() && self.checklist.open().next().is_none()
+        self.checklist.error.is_none() && self.inventory.remaining.is_empty() && self.checklist.open_entries().next().is_none()
     }
 
-    fn tables(&self, out: &mut dyn Write) -> io::Result<()> {
+    fn write_tables(&self, out: &mut dyn Write) -> io::Result<()> {
         if !self.steps.is_empty() {
             table::rows(out, &["ACTION", "ITEM", "RESULT"], self.steps.iter().map(Step::row))?;
             writeln!(out)?;
@@ -134,20 +134,20 @@ impl Report {
         }
         if !self.checklist.list.exposures.is_empty() {
             writeln!(out)?;
-            exposure::rows(out, &self.checklist.list.exposures)?;
+            exposure::write_table(out, &self.checklist.list.exposures)?;
         }
         if self.reads.secrets.is_empty() {
             return Ok(());
         }
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
-            let (place, version) = (format!("{}:{}", secret.environment, secret.path), format!("v{}", secret.version));
-            [place, version, display_names::one(&self.reads.names, principal), time::local(secret.last_at_ms)]
+            let (location, version) = (format!("{}:{}", secret.environment, secret.path), format!("v{}", secret.version));
+            [location, version, display_names::lookup(&self.reads.names, principal), time::local(secret.last_at_ms)]
         };
         writeln!(out)?;
         table::rows(out, &["SECRET", "VERSION", "READ AS", "LAST READ"], self.reads.secrets.iter().map(read))
     }
 
-    fn document(&self) -> Value {
+    fn to_json(&self) -> Value {
         let item = |item: &v1::OffboardingItem| json!({ "id": item.id, "kind": item.kind, "active": item.active, "detail": item.detail, "actions": item.actions });
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
             json!({
@@ -168,10 +168,10 @@ impl Report {
             "unknown_owner": self.inventory.unknown_owner,
             "reads": self.reads.secrets.iter().map(read).collect::<Vec<_>>(),
             "reads_counted_from": time::utc(self.reads.counted_from_ms),
-            "reads_coverage": coverage::document(self.reads.coverage.as_ref()),
-            "exposures": self.checklist.list.exposures.iter().map(exposure::document).collect::<Vec<_>>(),
+            "reads_coverage": coverage::to_json(self.reads.coverage.as_ref()),
+            "exposures": self.checklist.list.exposures.iter().map(exposure::to_json).collect::<Vec<_>>(),
             "complete": self.is_complete(),
-            "not_seen_revoked": self.not_seen_revoked(),
+            "not_seen_revoked": self.unconfirmed_revocations(),
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
         });

@@ -9,10 +9,10 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::json;
 
-use super::{Seal, Standing, seal_input, standings};
+use super::{NodeStatus, Seal, fetch_statuses, seal_input};
 use crate::{
     commands::token::new_private_file,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     nodes,
     settings::Session,
 };
@@ -28,13 +28,13 @@ pub(crate) struct Init {
 }
 
 pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> Result<(), Failure> {
-    let nodes = nodes::selected(session, None).await?;
+    let nodes = nodes::select(session, None).await?;
     let Some((first, others)) = nodes.split_first() else {
         return Err(Failure::usage("no node address is known", "none is configured", "give --addr for every node"));
     };
-    check_uninitialized(&standings(&nodes).await)?;
-    let setup_code = seal_input::setup_code(session, setup_code.as_deref())?;
-    let passphrase = if seal.passphrase { seal_input::ask_new_passphrase()? } else { Default::default() };
+    check_uninitialized(&fetch_statuses(&nodes).await)?;
+    let setup_code = seal_input::read_setup_code(session, setup_code.as_deref())?;
+    let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
     let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
     let request = v1::InitRequest {
         shares: seal.shares.unwrap_or(0),
@@ -45,39 +45,42 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         additional_kms: seal.kms.iter().skip(1).cloned().collect(),
         setup_code: String::clone(&setup_code),
     };
-    let made = first.client()?.seal().init(request).await.doing(|| format!("initialize the cluster on {first}"));
-    let made = made.map_err(seal_input::about_setup_code)?;
+    let response = first.client()?.seal().init(request).await.context(|| format!("initialize the cluster on {first}"));
+    let response = response.map_err(seal_input::with_setup_code_hint)?;
     if let Some(file) = key_file {
-        file.write(&made.key_file)?;
+        file.write(&response.key_file)?;
     }
     // Shown before anything else can fail: it is in no other place.
-    session.out.show(&json!({ "shares": made.shares, "root_token": made.root_token, "initialized": first.address }), |out| {
-        for (at, share) in made.shares.iter().enumerate() {
-            writeln!(out, "Share {}: {share}", at + 1)?;
-        }
-        writeln!(out, "Root token: {}", made.root_token)?;
-        writeln!(out)?;
-        if !made.shares.is_empty() {
-            writeln!(out, "Give each share to a different person. They are shown only once and are not stored anywhere.")?;
-        }
-        match seal.kms.first() {
-            Some(_) => writeln!(out, "Every node unseals automatically. Next: holdfast operator status"),
-            None => writeln!(out, "Next: holdfast operator unseal"),
-        }
-    })?;
-    if storage_crypto::SealFile::parse(&made.seal_file).is_ok_and(|file| file.kms_seals().len() < seal.kms.len()) {
+    session.out.show(
+        &json!({ "shares": response.shares, "root_token": response.root_token, "initialized": first.address }),
+        |out| {
+            for (index, share) in response.shares.iter().enumerate() {
+                writeln!(out, "Share {}: {share}", index + 1)?;
+            }
+            writeln!(out, "Root token: {}", response.root_token)?;
+            writeln!(out)?;
+            if !response.shares.is_empty() {
+                writeln!(out, "Give each share to a different person. They are shown only once and are not stored anywhere.")?;
+            }
+            match seal.kms.first() {
+                Some(_) => writeln!(out, "Every node unseals automatically. Next: holdfast operator status"),
+                None => writeln!(out, "Next: holdfast operator unseal"),
+            }
+        },
+    )?;
+    if storage_crypto::SealFile::parse(&response.seal_file).is_ok_and(|file| file.kms_seals().len() < seal.kms.len()) {
         session.out.warn("the nodes run a release that supports one seal, and use only the first KMS key");
     }
-    let request = v1::AdoptRequest { seal_file: made.seal_file, setup_code: String::clone(&setup_code) };
+    let request = v1::AdoptRequest { seal_file: response.seal_file, setup_code: String::clone(&setup_code) };
     for node in others {
-        let adopted = node.client()?.seal().adopt(request.clone()).await.doing(|| format!("send the seal file to {node}"));
+        let adopted = node.client()?.seal().adopt(request.clone()).await.context(|| format!("send the seal file to {node}"));
         if let Err(failure) = adopted {
             // Without it the other nodes could not join.
-            let place = format!("holdfast-seal-{}.json", storage_crypto::hex::encode(&made.cluster_id));
-            new_private_file(Path::new(&place))?.write_all(&request.seal_file)?;
+            let path = format!("holdfast-seal-{}.json", storage_crypto::hex::encode(&response.cluster_id));
+            new_private_file(Path::new(&path))?.write_all(&request.seal_file)?;
             let name = node.id.map_or_else(|| node.address.clone(), |id| id.to_string());
             return Err(
-                failure.next(format!("run holdfast operator adopt {name} --file {place}, and the same for the remaining nodes"))
+                failure.hint(format!("run holdfast operator adopt {name} --file {path}, and the same for the remaining nodes"))
             );
         }
     }
@@ -85,16 +88,16 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
 }
 
 /// Before any key is made: a node that is missing now would miss the seal file.
-fn check_uninitialized(standings: &[Standing]) -> Result<(), Failure> {
-    for (node, standing) in standings {
-        let why = match standing {
+fn check_uninitialized(statuses: &[NodeStatus]) -> Result<(), Failure> {
+    for (node, result) in statuses {
+        let why = match result {
             Ok(status) if status.phase == "uninitialized" => continue,
             Ok(status) => format!("{node} is {}", status.phase),
             Err(failure) => format!("{node}: {}", failure.why()),
         };
         let next = "start every node of a kit created with `holdfastd kit --seal none`, and try again";
         return Err(
-            Failure::new(Exit::Conflict, "no keys were generated: every node must be running and uninitialized", why).next(next)
+            Failure::new(Exit::Conflict, "no keys were generated: every node must be running and uninitialized", why).hint(next)
         );
     }
     Ok(())

@@ -49,7 +49,7 @@ pub(crate) struct Recover {
 /// What `holdfastd recover` did, or would do.
 #[derive(Deserialize)]
 struct Report {
-    held: Holding,
+    held: Survivor,
     epoch: u32,
     members: Vec<u64>,
     lost: Vec<u64>,
@@ -65,7 +65,7 @@ struct Report {
 
 /// What the data of one survivor holds.
 #[derive(Clone, Deserialize)]
-struct Holding {
+struct Survivor {
     node: u64,
     epoch: u32,
     last_term: u64,
@@ -79,8 +79,8 @@ struct Holding {
     came_apart: Option<String>,
 }
 
-impl Holding {
-    fn reach(&self, has_leaders: bool) -> (u32, u64, Option<u64>, u64) {
+impl Survivor {
+    fn log_position(&self, has_leaders: bool) -> (u32, u64, Option<u64>, u64) {
         (self.epoch, self.last_term, self.last_leader.filter(|_| has_leaders), self.last_index)
     }
 }
@@ -88,19 +88,19 @@ impl Holding {
 impl Recover {
     pub(super) fn run(self, session: &Session) -> Result<(), Failure> {
         let files = self.survivors.iter().filter(|_| !self.i_accept_loss);
-        let mut survivors = files.map(|file| read(file)).collect::<Result<Vec<Holding>, Failure>>()?;
-        let said = self.server(self.arguments())?;
+        let mut survivors = files.map(|file| read_survivor(file)).collect::<Result<Vec<Survivor>, Failure>>()?;
+        let stdout = self.run_server(self.arguments())?;
         let unreadable =
             |error: serde_json::Error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string());
-        let report: Report = serde_json::from_slice(&said).map_err(unreadable)?;
+        let report: Report = serde_json::from_slice(&stdout).map_err(unreadable)?;
         if self.i_accept_loss {
             // Scripts parse the server's JSON, with or without `-o json`. They cannot if the notes share its terminal.
             if session.out.is_terminal && io::IsTerminal::is_terminal(&io::stderr()) && session.out.format() == Format::Table {
                 session.out.text(&summary(&report))?;
             } else {
-                session.out.text(&String::from_utf8_lossy(&said))?;
+                session.out.text(&String::from_utf8_lossy(&stdout))?;
             }
-            warn(session, &report);
+            print_warnings(session, &report);
             if report.role == "live" {
                 session.out.note("start this node; then run `holdfast cluster rejoin` on the other machines, or add new nodes");
                 session.out.note(
@@ -109,23 +109,23 @@ impl Recover {
             }
             return Ok(());
         }
-        let plan: Value = serde_json::from_slice(&said).map_err(unreadable)?;
-        warn(session, &report);
+        let plan: Value = serde_json::from_slice(&stdout).map_err(unreadable)?;
+        print_warnings(session, &report);
         survivors.insert(0, report.held.clone());
         let has_leaders = survivors.iter().all(|survivor| survivor.last_leader.is_some());
-        survivors.sort_by_key(|survivor| std::cmp::Reverse(survivor.reach(has_leaders)));
+        survivors.sort_by_key(|survivor| std::cmp::Reverse(survivor.log_position(has_leaders)));
         let furthest = survivors[0].node;
         let rows: Vec<_> = survivors
             .iter()
-            .map(|one| {
-                json!({ "node": one.node, "epoch": one.epoch, "last_term": one.last_term, "last_index": one.last_index,
-                "revision": one.revision, "time": time::utc(one.stamp_us / 1000), "members": one.members,
-                "voters": one.voters, "came_apart": one.came_apart })
+            .map(|survivor| {
+                json!({ "node": survivor.node, "epoch": survivor.epoch, "last_term": survivor.last_term, "last_index": survivor.last_index,
+                "revision": survivor.revision, "time": time::utc(survivor.stamp_us / 1000), "members": survivor.members,
+                "voters": survivor.voters, "came_apart": survivor.came_apart })
             })
             .collect();
         session.out.show(&json!({ "survivors": rows, "furthest": furthest, "plan": plan }), |out| {
-            people(out, &survivors)?;
-            preview(out, &report)
+            write_survivors(out, &survivors)?;
+            write_preview(out, &report)
         })
     }
 
@@ -139,16 +139,16 @@ impl Recover {
         arguments
     }
 
-    fn server(&self, mut arguments: Vec<String>) -> Result<Vec<u8>, Failure> {
+    fn run_server(&self, mut arguments: Vec<String>) -> Result<Vec<u8>, Failure> {
         let program = server::program(self.server.clone())?;
         arguments.extend(self.unseal_stdin.then(|| "--unseal-stdin".to_owned()));
         let stdin = if self.unseal_stdin { Stdio::inherit() } else { Stdio::null() };
         let next = "nothing was changed; `holdfastd inspect --config PATH` shows what a surviving node holds";
-        server::run(Command::new(program).args(arguments).stdin(stdin), Exit::Conflict).map_err(|failure| failure.next(next))
+        server::run(Command::new(program).args(arguments).stdin(stdin), Exit::Conflict).map_err(|failure| failure.hint(next))
     }
 }
 
-fn warn(session: &Session, report: &Report) {
+fn print_warnings(session: &Session, report: &Report) {
     for warning in &report.warnings {
         session.out.warn(warning);
     }
@@ -177,7 +177,7 @@ fn summary(report: &Report) -> String {
     text
 }
 
-fn preview(out: &mut dyn Write, report: &Report) -> io::Result<()> {
+fn write_preview(out: &mut dyn Write, report: &Report) -> io::Result<()> {
     let Report { held, revision, stamp_us, role, refusal, .. } = report;
     if let Some(why) = refusal {
         return writeln!(out, "a recovery from node {} would be refused now: {why}", held.node);
@@ -187,36 +187,36 @@ fn preview(out: &mut dyn Write, report: &Report) -> io::Result<()> {
     writeln!(out, "a {role} cluster would continue after record {revision} ({when}); later changes may be lost")
 }
 
-fn read(file: &Path) -> Result<Holding, Failure> {
+fn read_survivor(file: &Path) -> Result<Survivor, Failure> {
     let bytes = std::fs::read(file).map_err(|error| Failure::io(format!("cannot read {}", file.display()), &error))?;
-    parse(&bytes, &file.display().to_string())
+    parse_survivor(&bytes, &file.display().to_string())
 }
 
-fn parse(bytes: &[u8], of: &str) -> Result<Holding, Failure> {
+fn parse_survivor(bytes: &[u8], source: &str) -> Result<Survivor, Failure> {
     let next = "create it with `holdfastd inspect --config PATH` on that surviving node";
-    serde_json::from_slice(bytes).map_err(|error| Failure::usage(format!("cannot use {of}"), error.to_string(), next))
+    serde_json::from_slice(bytes).map_err(|error| Failure::usage(format!("cannot use {source}"), error.to_string(), next))
 }
 
-fn people(out: &mut dyn Write, survivors: &[Holding]) -> io::Result<()> {
-    let row = |one: &Holding| {
-        let when = time::local(one.stamp_us / 1000);
+fn write_survivors(out: &mut dyn Write, survivors: &[Survivor]) -> io::Result<()> {
+    let row = |survivor: &Survivor| {
+        let when = time::local(survivor.stamp_us / 1000);
         [
-            one.node.to_string(),
-            one.epoch.to_string(),
-            one.last_term.to_string(),
-            one.last_index.to_string(),
-            one.revision.to_string(),
+            survivor.node.to_string(),
+            survivor.epoch.to_string(),
+            survivor.last_term.to_string(),
+            survivor.last_index.to_string(),
+            survivor.revision.to_string(),
             when,
         ]
     };
     table::rows(out, &["NODE", "EPOCH", "TERM", "ENTRY", "RECORD", "TIME"], survivors.iter().map(row))?;
-    for one in survivors {
-        if let Some(why) = &one.came_apart {
-            writeln!(out, "node {}: {why}: its data cannot be trusted", one.node)?;
+    for survivor in survivors {
+        if let Some(why) = &survivor.came_apart {
+            writeln!(out, "node {}: {why}: its data cannot be trusted", survivor.node)?;
         }
     }
     let voters = &survivors[0].voters;
-    let count = survivors.iter().filter(|one| voters.contains(&one.node)).count();
+    let count = survivors.iter().filter(|survivor| voters.contains(&survivor.node)).count();
     if count * 2 > voters.len() {
         writeln!(out, "these are {count} of {} voters, a majority: start them, nothing is lost", voters.len())?;
         return writeln!(out, "if all of them have new addresses, give them to one node: holdfastd moved --node ID=ADDRESS …");
@@ -229,7 +229,7 @@ mod tests {
     use super::*;
 
     fn told(survivors: &[u64]) -> String {
-        let holding = |node: &u64| Holding {
+        let holding = |node: &u64| Survivor {
             node: *node,
             epoch: 1,
             last_term: 2,
@@ -242,7 +242,7 @@ mod tests {
             came_apart: None,
         };
         let mut told = Vec::new();
-        people(&mut told, &survivors.iter().map(holding).collect::<Vec<_>>()).unwrap();
+        write_survivors(&mut told, &survivors.iter().map(holding).collect::<Vec<_>>()).unwrap();
         String::from_utf8(told).unwrap()
     }
 

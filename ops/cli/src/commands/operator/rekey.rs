@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 use super::{Seal, seal_input};
 use crate::{
     commands::confirm,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::to_stderr,
     settings::Session,
 };
@@ -29,7 +29,7 @@ pub(crate) struct Rekey {
 impl Rekey {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let status = client.keys().status(v1::KeyStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
+        let status = client.keys().status(v1::KeyStatusRequest {}).await.context(|| "get the seal status".to_owned())?;
         if status.seals.len() > 1 || self.keep_others {
             self.confirm_removal(session, &status.seals)?;
         }
@@ -37,10 +37,10 @@ impl Rekey {
             // One of them is a KMS key, so a root token is enough: the shares may be what was lost.
             Vec::new()
         } else {
-            seal_input::ask_current(&status.seal_kind, status.seal_threshold)?
+            seal_input::prompt_current_keys(&status.seal_kind, status.seal_threshold)?
         };
         let seal = self.seal;
-        let passphrase = if seal.passphrase { seal_input::ask_new_passphrase()? } else { Default::default() };
+        let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
         let key_file = seal.key_file.as_deref().map(seal_input::NewKeyFile::create).transpose()?;
         let request = v1::RekeyRequest {
             current: current.iter().map(|text| String::clone(text)).collect(),
@@ -52,8 +52,8 @@ impl Rekey {
             additional_kms: seal.kms.iter().skip(1).cloned().collect(),
             keep_others: self.keep_others,
         };
-        let made = client.keys().rekey(request).await.doing(|| "create a new seal".to_owned())?;
-        if made.seals.is_empty() && (self.keep_others || seal.kms.len() > 1) {
+        let pending = client.keys().rekey(request).await.context(|| "create a new seal".to_owned())?;
+        if pending.seals.is_empty() && (self.keep_others || seal.kms.len() > 1) {
             return Err(Failure::usage(
                 "the seal was not changed",
                 "the leader supports only one seal",
@@ -62,57 +62,57 @@ impl Rekey {
         }
         let mut proof = Vec::new();
         if let Some(file) = key_file {
-            file.write(&made.key_file)?;
-            proof.push(Zeroizing::new(made.key_file.clone()));
+            file.write(&pending.key_file)?;
+            proof.push(Zeroizing::new(pending.key_file.clone()));
         }
         if seal.passphrase {
             proof.push(passphrase);
         }
-        session.out.show(&json!({ "shares": made.shares }), |out| {
-            made.shares.iter().enumerate().try_for_each(|(at, share)| writeln!(out, "Share {}: {share}", at + 1))
+        session.out.show(&json!({ "shares": pending.shares }), |out| {
+            pending.shares.iter().enumerate().try_for_each(|(index, share)| writeln!(out, "Share {}: {share}", index + 1))
         })?;
-        if !made.shares.is_empty() && !self.no_verify {
+        if !pending.shares.is_empty() && !self.no_verify {
             to_stderr("The old shares are still active. Enter the new ones to confirm that they were written down:");
             for number in 1..=seal.threshold.unwrap_or(0) {
-                proof.push(seal_input::ask(&format!("new share {number} of {}", seal.threshold.unwrap_or(0)))?);
+                proof.push(seal_input::prompt_secret(&format!("new share {number} of {}", seal.threshold.unwrap_or(0)))?);
             }
         }
         let request = v1::ConfirmRekeyRequest {
-            id: made.id,
+            id: pending.id,
             proof: proof.iter().map(|text| String::clone(text)).collect(),
             without_proof: self.no_verify && proof.is_empty(),
         };
-        let done = client.keys().confirm_rekey(request).await.doing(|| "activate the new seal".to_owned())?;
-        advise(&seal, self.keep_others, &status.seal_kind, &made.seals, done.generation);
+        let confirmed = client.keys().confirm_rekey(request).await.context(|| "activate the new seal".to_owned())?;
+        print_next_steps(&seal, self.keep_others, &status.seal_kind, &pending.seals, confirmed.generation);
         Ok(())
     }
 
     fn confirm_removal(&self, session: &Session, current: &[String]) -> Result<(), Failure> {
-        let stays = |name: &&String| {
+        let is_retained = |name: &&String| {
             if name.contains(':') {
                 self.keep_others || self.seal.kms.contains(name)
             } else {
-                offline_kind(&self.seal).map_or(self.keep_others, |kind| kind == name.as_str())
+                non_kms_kind(&self.seal).map_or(self.keep_others, |kind| kind == name.as_str())
             }
         };
-        let removed: Vec<String> = current.iter().filter(|name| !stays(name)).cloned().collect();
+        let removed: Vec<String> = current.iter().filter(|name| !is_retained(name)).cloned().collect();
         if removed.is_empty() {
             return Ok(());
         }
         let removed = removed.join(", ");
         let next =
             format!("pass --yes to remove {removed}. --keep-others keeps KMS keys, and one of shares, passphrase and key file");
-        confirm(session, &format!("Remove these seals: {removed}?")).map_err(|failure| failure.next(next))
+        confirm(session, &format!("Remove these seals: {removed}?")).map_err(|failure| failure.hint(next))
     }
 }
 
-fn offline_kind(seal: &Seal) -> Option<&'static str> {
+fn non_kms_kind(seal: &Seal) -> Option<&'static str> {
     let kinds = [(seal.shares.is_some(), "shamir"), (seal.passphrase, "passphrase"), (seal.key_file.is_some(), "key-file")];
     kinds.into_iter().find_map(|(is_named, kind)| is_named.then_some(kind))
 }
 
-fn advise(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[String], generation: u64) {
-    let is_addition = keep_others && offline_kind(seal).is_none();
+fn print_next_steps(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[String], generation: u64) {
+    let is_addition = keep_others && non_kms_kind(seal).is_none();
     let lock_out = ". Anyone who held the old seal and a copy of that file can still decrypt its keys: to lock them out, run \
                     `holdfast operator rotate`, then `holdfast operator rotate --drop-old`";
     to_stderr(&format!(

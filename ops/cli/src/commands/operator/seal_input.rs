@@ -8,7 +8,7 @@ use proto_client::{Client, v1};
 use zeroize::Zeroizing;
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input::{
         self,
         terminal::{self, Accept},
@@ -20,12 +20,12 @@ use crate::{
 const BYTES_MAX: u64 = 4096;
 
 /// Asks on the terminal without echo; otherwise takes the next line of standard input.
-pub(crate) fn ask(prompt: &str) -> Result<Zeroizing<String>, Failure> {
+pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |error: &io::Error| Failure::io(format!("cannot ask for the {prompt}"), error);
     let text = if io::stdin().is_terminal() {
         terminal::read_hidden(prompt, Accept::OneLine).map_err(|error| failed(&error))?
     } else {
-        line().map(Zeroizing::new).map_err(|error| failed(&error))?
+        read_line().map(Zeroizing::new).map_err(|error| failed(&error))?
     };
     // PowerShell begins what it pipes with a byte-order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
@@ -40,50 +40,50 @@ pub(crate) fn ask(prompt: &str) -> Result<Zeroizing<String>, Failure> {
 }
 
 /// One line: what comes after it is for the next question.
-fn line() -> io::Result<String> {
+fn read_line() -> io::Result<String> {
     let mut text = String::new();
     io::stdin().lock().take(BYTES_MAX).read_line(&mut text)?;
     Ok(text)
 }
 
 /// The setup code that nodes without keys ask for: from this file, or the one beside the profile. Empty where there is none.
-pub(super) fn setup_code(session: &Session, named: Option<&Path>) -> Result<Zeroizing<String>, Failure> {
-    let Some(path) = named.or(session.setup_code_file.as_deref()) else { return Ok(Zeroizing::default()) };
-    Ok(Zeroizing::new(input::text_of(path)?.trim().to_owned()))
+pub(super) fn read_setup_code(session: &Session, file: Option<&Path>) -> Result<Zeroizing<String>, Failure> {
+    let Some(path) = file.or(session.setup_code_file.as_deref()) else { return Ok(Zeroizing::default()) };
+    Ok(Zeroizing::new(input::read_text_file(path)?.trim().to_owned()))
 }
 
 /// What helps where a node refuses its first keys.
-pub(super) fn about_setup_code(failure: Failure) -> Failure {
-    if failure.exit == Exit::Denied { failure.next("name the kit's file setup-code with --setup-code FILE") } else { failure }
+pub(super) fn with_setup_code_hint(failure: Failure) -> Failure {
+    if failure.exit == Exit::Denied { failure.hint("name the kit's file setup-code with --setup-code FILE") } else { failure }
 }
 
 /// A new passphrase, asked for twice.
-pub(super) fn ask_new_passphrase() -> Result<Zeroizing<String>, Failure> {
-    let first = ask("new passphrase")?;
-    if *ask("new passphrase again")? != *first {
+pub(super) fn prompt_new_passphrase() -> Result<Zeroizing<String>, Failure> {
+    let first = prompt_secret("new passphrase")?;
+    if *prompt_secret("new passphrase again")? != *first {
         return Err(Failure::usage("the two passphrases differ", "nothing was sent", "try again"));
     }
     Ok(first)
 }
 
 /// What holds the seal now, asked for by its kind.
-pub(crate) fn ask_current(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<String>>, Failure> {
+pub(crate) fn prompt_current_keys(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<String>>, Failure> {
     match kind {
-        "shamir" => (1..=threshold).map(|number| ask(&format!("current share {number} of {threshold}"))).collect(),
-        "passphrase" => Ok(vec![ask("current passphrase")?]),
-        "key-file" => Ok(vec![ask("contents of the current key file")?]),
+        "shamir" => (1..=threshold).map(|number| prompt_secret(&format!("current share {number} of {threshold}"))).collect(),
+        "passphrase" => Ok(vec![prompt_secret("current passphrase")?]),
+        "key-file" => Ok(vec![prompt_secret("contents of the current key file")?]),
         _ => Ok(Vec::new()),
     }
 }
 
 /// Asks for what opens the seal of the node that answers. With `kms`, that is the seal key that a KMS protects.
-pub(crate) async fn ask_proof(client: &Client, kms: bool) -> Result<Vec<String>, Failure> {
-    let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
+pub(crate) async fn prompt_unseal_keys(client: &Client, kms: bool) -> Result<Vec<String>, Failure> {
+    let status = client.seal().status(v1::SealStatusRequest {}).await.context(|| "get the seal status".to_owned())?;
     let current = match status.kind.as_str() {
         kind if super::is_kms(kind) || kms => {
-            vec![ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
+            vec![prompt_secret("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
         }
-        kind => ask_current(kind, status.threshold)?,
+        kind => prompt_current_keys(kind, status.threshold)?,
     };
     Ok(current.iter().map(|text| String::clone(text)).collect())
 }

@@ -7,17 +7,17 @@ use clap::Args;
 use proto_client::v1;
 use zeroize::Zeroizing;
 
-use super::{Standing, seal_input, show, standings};
+use super::{NodeStatus, fetch_statuses, seal_input, show};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     nodes::{self, Node, NodeName},
     settings::Session,
 };
 
 /// How long a node may take until it serves: the service that keeps its seal answers, and it reads its log.
-const STARTING: Duration = Duration::from_secs(60);
-const LOOK_AGAIN: Duration = Duration::from_millis(200);
+const TRANSITION_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Unseals.
 #[derive(Args)]
@@ -38,34 +38,34 @@ pub(crate) struct Unseal {
 
 impl Unseal {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let nodes = nodes::selected(session, self.node.as_ref()).await?;
+        let nodes = nodes::select(session, self.node.as_ref()).await?;
         // A node that is still being sealed would be skipped, and stay sealed.
-        let before = settled(&nodes, "sealing", &[]).await;
-        let sealed = before.iter().filter(|(_, standing)| standing.as_ref().is_ok_and(|status| status.phase == "sealed"));
+        let before = wait_until_stable(&nodes, "sealing", &[]).await;
+        let sealed = before.iter().filter(|(_, result)| result.as_ref().is_ok_and(|status| status.phase == "sealed"));
         let sealed: Vec<&Node> = sealed.map(|(node, _)| node).collect();
         if sealed.is_empty() {
             show(session, &before)?;
-            return check_reached(&before);
+            return check_reachable(&before);
         }
-        let request = self.request(&before)?;
-        let (mut asked, mut refused) = (Vec::new(), None);
+        let request = self.build_request(&before)?;
+        let (mut awaiting_kms, mut first_error) = (Vec::new(), None);
         for node in sealed {
-            let answer = node.client()?.seal().unseal(request.clone()).await.doing(|| format!("unseal {node}"));
-            match answer.and_then(|status| node.check_answered_by(status.node_id)) {
-                Ok(()) if request.service => asked.push(node.id),
+            let response = node.client()?.seal().unseal(request.clone()).await.context(|| format!("unseal {node}"));
+            match response.and_then(|status| node.check_answered_by(status.node_id)) {
+                Ok(()) if request.service => awaiting_kms.push(node.id),
                 Ok(()) => {}
                 Err(failure) => {
-                    refused.get_or_insert(failure);
+                    first_error.get_or_insert(failure);
                 }
             }
         }
-        let after = settled(&nodes, "unsealing", &asked).await;
+        let after = wait_until_stable(&nodes, "unsealing", &awaiting_kms).await;
         show(session, &after)?;
-        refused.map_or_else(|| check_reached(&before), Err)
+        first_error.map_or_else(|| check_reachable(&before), Err)
     }
 
     /// What to give, by the kind of the first sealed node: the nodes of a cluster have one seal.
-    fn request(&self, standings: &[Standing]) -> Result<v1::UnsealRequest, Failure> {
+    fn build_request(&self, statuses: &[NodeStatus]) -> Result<v1::UnsealRequest, Failure> {
         let empty = v1::UnsealRequest::default();
         let plain = |text: Zeroizing<String>| String::clone(&text);
         if self.kms {
@@ -75,14 +75,16 @@ impl Unseal {
             return Ok(v1::UnsealRequest { reset: true, ..empty });
         }
         if let Some(path) = &self.key_file {
-            return Ok(v1::UnsealRequest { key_file: plain(input::text_of(path)?), ..empty });
+            return Ok(v1::UnsealRequest { key_file: plain(input::read_text_file(path)?), ..empty });
         }
-        let mut sealed = standings.iter().filter_map(|(_, standing)| standing.as_ref().ok());
+        let mut sealed = statuses.iter().filter_map(|(_, result)| result.as_ref().ok());
         let kind = sealed.find(|status| status.phase == "sealed").map_or("", |status| status.kind.as_str());
         match kind {
-            "shamir" => Ok(v1::UnsealRequest { share: plain(seal_input::ask("share")?), ..empty }),
-            "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(seal_input::ask("passphrase")?), ..empty }),
-            "key-file" => Ok(v1::UnsealRequest { key_file: plain(seal_input::ask("contents of the key file")?), ..empty }),
+            "shamir" => Ok(v1::UnsealRequest { share: plain(seal_input::prompt_secret("share")?), ..empty }),
+            "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(seal_input::prompt_secret("passphrase")?), ..empty }),
+            "key-file" => {
+                Ok(v1::UnsealRequest { key_file: plain(seal_input::prompt_secret("contents of the key file")?), ..empty })
+            }
             // Nothing can be given: the service that keeps the seal key is asked, now.
             kind if super::is_kms(kind) => Ok(v1::UnsealRequest { service: true, ..empty }),
             other => Err(Failure::usage(
@@ -94,27 +96,27 @@ impl Unseal {
     }
 }
 
-fn check_reached(standings: &[Standing]) -> Result<(), Failure> {
-    let Some(failure) = standings.iter().find_map(|(_, standing)| standing.as_ref().err()) else { return Ok(()) };
-    let missed = nodes::names(standings.iter().filter(|(_, standing)| standing.is_err()).map(|(node, _)| node));
+fn check_reachable(statuses: &[NodeStatus]) -> Result<(), Failure> {
+    let Some(failure) = statuses.iter().find_map(|(_, result)| result.as_ref().err()) else { return Ok(()) };
+    let missed = nodes::names(statuses.iter().filter(|(_, result)| result.is_err()).map(|(node, _)| node));
     Err(Failure::new(Exit::Unavailable, format!("cannot reach {missed}"), failure.why())
-        .next("the other nodes are not affected; unseal each missing node with --node when it is running"))
+        .hint("the other nodes are not affected; unseal each missing node with --node when it is running"))
 }
 
 /// Where the nodes stand once none of them is in the phase `transition`, nor waits for an answer of the service that it was to ask.
-async fn settled(nodes: &[Node], transition: &str, asked: &[Option<u64>]) -> Vec<Standing> {
-    let deadline = Instant::now() + STARTING;
+async fn wait_until_stable(nodes: &[Node], transition: &str, awaiting_kms: &[Option<u64>]) -> Vec<NodeStatus> {
+    let deadline = Instant::now() + TRANSITION_TIMEOUT;
     loop {
-        let now = standings(nodes).await;
-        let between = now.iter().any(|(node, standing)| {
-            standing.as_ref().is_ok_and(|status| match status.phase.as_str() {
-                "sealed" => asked.contains(&node.id) && status.trouble.is_empty(),
+        let statuses = fetch_statuses(nodes).await;
+        let in_progress = statuses.iter().any(|(node, result)| {
+            result.as_ref().is_ok_and(|status| match status.phase.as_str() {
+                "sealed" => awaiting_kms.contains(&node.id) && status.trouble.is_empty(),
                 phase => phase == transition,
             })
         });
-        if !between || Instant::now() > deadline {
-            return now;
+        if !in_progress || Instant::now() > deadline {
+            return statuses;
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -24,7 +24,7 @@ The first scheduled cycle starts at once. Actions: rotate-overdue, rotate-expose
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Set {
     /// The time between scheduled cycles, or never.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_or_never_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_ms_or_never)]
     every: Option<u64>,
     /// Whether scheduled cycles take actions. At first they are dry runs.
     #[arg(long, value_enum)]
@@ -36,7 +36,7 @@ pub(crate) struct Set {
     #[arg(long, value_name = "ACTION", value_delimiter = ',')]
     disallow: Vec<String>,
     /// How long a secret or token may go unused, for cycles and for `holdfast posture`.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     unused_after: Option<u64>,
 }
 
@@ -52,19 +52,19 @@ impl Set {
         let apply = mode.map(|mode| mode == Mode::Apply);
         let request = v1::SetPdcaSettingsRequest { every_ms: every, apply, allow, disallow, unused_after_ms: unused_after };
         let settings =
-            session.client().await?.pdca().set_settings(request).await.doing(|| "change the PDCA settings".to_owned())?;
+            session.client().await?.pdca().set_settings(request).await.context(|| "change the PDCA settings".to_owned())?;
         write(session, &settings)
     }
 }
 
 pub(super) async fn show(session: &Session) -> Result<(), Failure> {
     let settings = session.client().await?.pdca().get_settings(v1::GetPdcaSettingsRequest {}).await;
-    write(session, &settings.doing(|| "get the PDCA settings".to_owned())?)
+    write(session, &settings.context(|| "get the PDCA settings".to_owned())?)
 }
 
 fn write(session: &Session, settings: &v1::PdcaSettings) -> Result<(), Failure> {
     let (mode, rules) = (if settings.apply { "apply" } else { "dry-run" }, &settings.standing_rules);
-    let answer = json!({
+    let body = json!({
         "every_ms": Some(settings.every_ms).filter(|ms| *ms > 0),
         "next_at": time::utc(settings.next_at_ms),
         "mode": mode,
@@ -72,7 +72,7 @@ fn write(session: &Session, settings: &v1::PdcaSettings) -> Result<(), Failure> 
         "standing_rules": rules.iter().map(|rule| json!({ "action": rule.action, "cycle": rule.cycle })).collect::<Vec<_>>(),
         "unused_after_ms": settings.unused_after_ms,
     });
-    let or_none = |words: Vec<String>| if words.is_empty() { "none".to_owned() } else { words.join(", ") };
+    let or_none = |items: Vec<String>| if items.is_empty() { "none".to_owned() } else { items.join(", ") };
     let schedule = match settings.every_ms {
         0 => "none".to_owned(),
         ms => format!("every {}, next at {}", time::span(ms), time::local(settings.next_at_ms)),
@@ -84,5 +84,5 @@ fn write(session: &Session, settings: &v1::PdcaSettings) -> Result<(), Failure> 
         ("standing rules", or_none(rules.iter().map(|rule| format!("{} (cycle {})", rule.action, rule.cycle)).collect())),
         ("unused after", time::span(settings.unused_after_ms)),
     ];
-    session.out.show(&answer, |out| table::facts(out, facts))
+    session.out.show(&body, |out| table::key_values(out, facts))
 }

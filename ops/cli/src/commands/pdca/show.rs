@@ -6,8 +6,8 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    commands::posture::counts_document,
-    exit::{Doing, Failure},
+    commands::posture::counts_to_json,
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -18,10 +18,10 @@ pub(super) fn cycle(session: &Session, cycle: &v1::PdcaCycle) -> Result<(), Fail
         let (environment, subject, note) = (text(&task.environment), text(&task.subject), text(&task.note));
         json!({ "action": task.action, "environment": environment, "subject": subject, "state": task.state, "note": note })
     };
-    let mut answer = document(cycle);
-    answer["tasks"] = cycle.tasks.iter().map(task).collect();
+    let mut body = to_json(cycle);
+    body["tasks"] = cycle.tasks.iter().map(task).collect();
     let phase_row = |phase: &v1::PdcaPhase| {
-        [phase.phase.clone(), phase.record.to_string(), time::local(phase.at_ms), result(cycle, &phase.phase)]
+        [phase.phase.clone(), phase.record.to_string(), time::local(phase.at_ms), phase_summary(cycle, &phase.phase)]
     };
     let task_row = |task: &v1::PdcaTask| {
         let subject = match (task.environment.as_str(), task.subject.as_str()) {
@@ -31,8 +31,11 @@ pub(super) fn cycle(session: &Session, cycle: &v1::PdcaCycle) -> Result<(), Fail
         };
         [task.action.clone(), subject, task.state.clone(), task.note.clone()]
     };
-    session.out.show(&answer, |out| {
-        table::facts(out, [("cycle", cycle.id.to_string()), ("mode", mode(cycle).to_owned()), ("started by", starter(cycle))])?;
+    session.out.show(&body, |out| {
+        table::key_values(
+            out,
+            [("cycle", cycle.id.to_string()), ("mode", mode(cycle).to_owned()), ("started by", started_by(cycle))],
+        )?;
         writeln!(out)?;
         table::rows(out, &["PHASE", "RECORD", "TIME", "RESULT"], cycle.phases.iter().map(phase_row))?;
         writeln!(out)?;
@@ -45,34 +48,32 @@ pub(super) fn cycle(session: &Session, cycle: &v1::PdcaCycle) -> Result<(), Fail
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let listed = session.client().await?.pdca().list(v1::ListPdcaCyclesRequest {}).await;
-    let cycles = listed.doing(|| "list the PDCA cycles".to_owned())?.cycles;
+    let cycles = listed.context(|| "list the PDCA cycles".to_owned())?.cycles;
     let row = |cycle: &v1::PdcaCycle| {
         let started = time::local(cycle.phases.first().map_or(0, |phase| phase.at_ms));
-        [cycle.id.to_string(), started, starter(cycle), mode(cycle).to_owned(), cycle.phase.clone(), tasks(cycle)]
+        [cycle.id.to_string(), started, started_by(cycle), mode(cycle).to_owned(), cycle.phase.clone(), task_summary(cycle)]
     };
-    let answer = json!({ "cycles": cycles.iter().map(document).collect::<Vec<_>>() });
-    session
-        .out
-        .show(&answer, |out| table::rows(out, &["CYCLE", "STARTED", "BY", "MODE", "PHASE", "TASKS"], cycles.iter().map(row)))
+    let body = json!({ "cycles": cycles.iter().map(to_json).collect::<Vec<_>>() });
+    session.out.show(&body, |out| table::rows(out, &["CYCLE", "STARTED", "BY", "MODE", "PHASE", "TASKS"], cycles.iter().map(row)))
 }
 
 /// What a phase found or did, in one line.
-fn result(cycle: &v1::PdcaCycle, phase: &str) -> String {
+fn phase_summary(cycle: &v1::PdcaCycle, phase: &str) -> String {
     let more = if cycle.omitted_tasks > 0 { format!(", and {} for later cycles", cycle.omitted_tasks) } else { String::new() };
     let outcomes =
         [("kept", cycle.kept.join(", ")), ("dropped", cycle.dropped.join(", ")), ("escalated", cycle.escalation.clone())];
     let outcomes: Vec<_> =
         outcomes.iter().filter(|(_, what)| !what.is_empty()).map(|(verb, what)| format!("{verb}: {what}")).collect();
     match phase {
-        "plan" => format!("{}; tasks: {}{more}", measured(cycle.before.as_ref()), cycle.tasks.len()),
-        "do" => tasks(cycle),
-        "check" => measured(cycle.after.as_ref()),
+        "plan" => format!("{}; tasks: {}{more}", format_measurement(cycle.before.as_ref()), cycle.tasks.len()),
+        "do" => task_summary(cycle),
+        "check" => format_measurement(cycle.after.as_ref()),
         _ if outcomes.is_empty() => "no change".to_owned(),
         _ => outcomes.join("; "),
     }
 }
 
-fn measured(measurement: Option<&v1::PdcaMeasurement>) -> String {
+fn format_measurement(measurement: Option<&v1::PdcaMeasurement>) -> String {
     let v1::PdcaMeasurement { findings, health, .. } = measurement.cloned().unwrap_or_default();
     let v1::PostureCounts { critical, warning, note, .. } = findings.unwrap_or_default();
     let problems: Vec<_> = BTreeMap::from_iter(health).iter().map(|(name, status)| format!("{name} {status}")).collect();
@@ -80,7 +81,7 @@ fn measured(measurement: Option<&v1::PdcaMeasurement>) -> String {
     format!("findings: {critical} critical, {warning} warning, {note} note; health: {health}")
 }
 
-fn tasks(cycle: &v1::PdcaCycle) -> String {
+fn task_summary(cycle: &v1::PdcaCycle) -> String {
     let counts: Vec<_> =
         BTreeMap::from_iter(&cycle.task_counts).iter().map(|(state, count)| format!("{count} {state}")).collect();
     if counts.is_empty() { "none".to_owned() } else { counts.join(", ") }
@@ -90,15 +91,15 @@ fn mode(cycle: &v1::PdcaCycle) -> &'static str {
     if cycle.dry_run { "dry-run" } else { "apply" }
 }
 
-fn starter(cycle: &v1::PdcaCycle) -> String {
+fn started_by(cycle: &v1::PdcaCycle) -> String {
     if cycle.scheduled { "the schedule".to_owned() } else { cycle.started_by.clone() }
 }
 
 /// A cycle without its tasks.
-fn document(cycle: &v1::PdcaCycle) -> Value {
+fn to_json(cycle: &v1::PdcaCycle) -> Value {
     let measurement = |measured: &v1::PdcaMeasurement| {
         let (health, metrics) = (BTreeMap::from_iter(&measured.health), BTreeMap::from_iter(&measured.metrics));
-        json!({ "findings": measured.findings.as_ref().map(counts_document), "health": health, "metrics": metrics })
+        json!({ "findings": measured.findings.as_ref().map(counts_to_json), "health": health, "metrics": metrics })
     };
     let phase = |phase: &v1::PdcaPhase| json!({ "phase": phase.phase, "record": phase.record, "time": time::utc(phase.at_ms) });
     json!({

@@ -5,8 +5,8 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    commands::{issuer::claim, offboard, within},
-    exit::{Doing, Failure},
+    commands::{issuer::parse_claim, offboard, resolve_in},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     resolver::Purpose,
@@ -46,16 +46,16 @@ pub(crate) struct Put {
     #[arg(long, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     repository_id: Option<String>,
     /// A claim that must match; * stands for any text. NAME='["a","b"]' accepts either.
-    #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = claim)]
+    #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = parse_claim)]
     bound_claims: Vec<(String, String)>,
     /// Also accept jobs that a pull request started. Their code or input may come from a fork.
     #[arg(long)]
     allow_pull_requests: bool,
     /// A folder whose secrets a run gets; a later one overrides an earlier one. / is the whole environment.
-    #[arg(long, value_name = "FOLDER", value_parser = folder)]
+    #[arg(long, value_name = "FOLDER", value_parser = parse_folder)]
     prefix: Vec<String>,
     /// A folder to which a run may deploy. It may also read it.
-    #[arg(long, value_name = "FOLDER", value_parser = folder)]
+    #[arg(long, value_name = "FOLDER", value_parser = parse_folder)]
     may_write: Vec<String>,
     /// A further policy of a run, such as one for dynamic credentials.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
@@ -64,7 +64,7 @@ pub(crate) struct Put {
     #[arg(long, value_name = "CIDR", value_delimiter = ',')]
     bind_cidr: Vec<String>,
     /// The longest run, at most 24h [default: 1h].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl: Option<u64>,
     /// How long a failed run keeps read access for debugging, at most 24h [default: not at all].
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms)]
@@ -76,7 +76,7 @@ impl Put {
         let (name, environment, client) = (self.name, session.environment()?, session.client().await?);
         let (mut read_folders, mut write_folders) = (self.prefix, self.may_write);
         for folder in read_folders.iter_mut().chain(&mut write_folders) {
-            *folder = within(session, &client, &environment, folder, Purpose::Folder).await?;
+            *folder = resolve_in(session, &client, &environment, folder, Purpose::Folder).await?;
         }
         let request = v1::PutPipelineRequest {
             name: name.clone(),
@@ -84,7 +84,12 @@ impl Put {
             issuer: self.issuer,
             url: self.url.unwrap_or_default(),
             jwks_url: self.jwks_url.unwrap_or_default(),
-            jwks: self.jwks_file.map(|file| input::text(&file)).transpose()?.map(|text| text.to_string()).unwrap_or_default(),
+            jwks: self
+                .jwks_file
+                .map(|file| input::read_text(&file))
+                .transpose()?
+                .map(|text| text.to_string())
+                .unwrap_or_default(),
             audiences: self.audience,
             bound_claims: self.bound_claims.into_iter().collect(),
             repository_id: self.repository_id.unwrap_or_default(),
@@ -96,17 +101,16 @@ impl Put {
             ttl_ms: self.ttl.unwrap_or(0),
             hold_ms: self.hold.unwrap_or(0),
         };
-        let put = client.pipelines().put(request).await.doing(|| format!("write pipeline {name}"))?;
-        session.out.done(
-            &document(&put),
-            &format!("wrote pipeline {name}; a job uses it with `holdfast pipeline run {name} -- COMMAND`"),
-        )
+        let put = client.pipelines().put(request).await.context(|| format!("write pipeline {name}"))?;
+        session
+            .out
+            .done(&to_json(&put), &format!("wrote pipeline {name}; a job uses it with `holdfast pipeline run {name} -- COMMAND`"))
     }
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let listed = session.client().await?.pipelines().list(v1::ListPipelinesRequest {}).await;
-    let pipelines = listed.doing(|| "list the pipelines".to_owned())?.pipelines;
+    let pipelines = listed.context(|| "list the pipelines".to_owned())?.pipelines;
     let folders = |folders: &[String]| folders.iter().map(|folder| format!("{folder}*")).collect::<Vec<_>>().join(" ");
     let row = |pipeline: &v1::Pipeline| {
         let claims: Vec<_> = pipeline.bound_claims.iter().map(|(name, wanted)| format!("{name}={wanted}")).collect();
@@ -123,23 +127,23 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             pipeline.policies.join(" "),
             time::span(pipeline.ttl_ms),
             hold,
-            offboard::owner(&pipeline.owner, &pipeline.owner_state),
+            offboard::format_owner(&pipeline.owner, &pipeline.owner_state),
             if pipeline.paused { "paused" } else { "active" }.to_owned(),
         ]
     };
     let titles = ["PIPELINE", "ISSUER", "CLAIMS", "ENVIRONMENT", "READS", "WRITES", "POLICIES", "TTL", "HOLD", "OWNER", "STATE"];
-    let documents: Vec<_> = pipelines.iter().map(document).collect();
+    let documents: Vec<_> = pipelines.iter().map(to_json).collect();
     session.out.show(&json!({ "pipelines": documents }), |out| table::rows(out, &titles, pipelines.iter().map(row)))
 }
 
 pub(super) async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::DeletePipelineRequest { name: name.clone() };
-    let done = session.client().await?.pipelines().delete(request).await.doing(|| format!("delete pipeline {name}"))?;
-    session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted pipeline {name}"))
+    let response = session.client().await?.pipelines().delete(request).await.context(|| format!("delete pipeline {name}"))?;
+    session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted pipeline {name}"))
 }
 
 /// An empty argument usually comes from an unset variable, and must not grant the whole environment.
-fn folder(text: &str) -> Result<String, String> {
+fn parse_folder(text: &str) -> Result<String, String> {
     match text {
         "" => Err("it is empty: name a folder, or write / for the whole environment".to_owned()),
         "/" => Ok(String::new()),
@@ -147,7 +151,7 @@ fn folder(text: &str) -> Result<String, String> {
     }
 }
 
-fn document(pipeline: &v1::Pipeline) -> Value {
+fn to_json(pipeline: &v1::Pipeline) -> Value {
     json!({
         "name": pipeline.name,
         "environment": pipeline.environment,

@@ -9,14 +9,14 @@ use serde_json::json;
 use super::{
     identity::IdentityFlags,
     open_run::{self, OpenRun},
-    step::{self, Finished, Purpose, VariableFlags},
+    step::{self, Purpose, StepExit, VariableFlags},
 };
 use crate::{
-    commands::{secrets, within},
+    commands::{count_secrets, resolve_in},
     delivery::Selection,
-    exit::{self, Doing, Exit, Failure},
+    exit::{self, ErrorContext, Exit, Failure},
     input,
-    masking::values_of,
+    masking::values_to_mask,
     process::Signals,
     resolver,
     settings::Session,
@@ -63,7 +63,7 @@ struct Item {
 
 impl Deploy {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (items, selection) = (self.items(session)?, self.variables.selection()?);
+        let (items, selection) = (self.read_items(session)?, self.variables.selection()?);
         let mut signals = Signals::listen()?;
         let run = OpenRun::for_step(session, &self.pipeline_name()?, &self.identity).await?;
         let mut outcome = "failed";
@@ -80,29 +80,34 @@ impl Deploy {
         (signals, outcome): (&mut Signals, &mut &'static str),
     ) -> Result<(), Failure> {
         for item in &mut items {
-            item.path = within(&run.settings, &run.client, &run.record.environment, &item.path, resolver::Purpose::Write).await?;
+            item.path =
+                resolve_in(&run.session, &run.client, &run.record.environment, &item.path, resolver::Purpose::Write).await?;
             if !run.record.read_folders.iter().any(|folder| item.path.starts_with(folder)) {
-                run.settings
+                run.session
                     .out
                     .note(&format!("{} is in no --prefix of the pipeline, so it is no variable of the verification", item.path));
             }
         }
         read_old_values(run, &mut items).await?;
         let changes = items.iter().map(|item| {
-            change(item, item.old.as_ref().map_or(Kind::Absent(true), |(version, _)| Kind::Version(*version)), Some(&item.new))
+            transact_item(
+                item,
+                item.old.as_ref().map_or(Kind::Absent(true), |(version, _)| Kind::Version(*version)),
+                Some(&item.new),
+            )
         });
-        let written = transact(run, changes.collect()).await.doing(|| format!("write {}", secrets(items.len())))?;
-        written.warnings.iter().for_each(|warning| run.settings.out.warn(warning));
-        record(run, written.index, "verifying").await;
+        let written = transact(run, changes.collect()).await.context(|| format!("write {}", count_secrets(items.len())))?;
+        written.warnings.iter().for_each(|warning| run.session.out.warn(warning));
+        record_result(run, written.index, "verifying").await;
         let verified = self.verify(run, &items, selection, signals).await;
-        *outcome = verified.as_ref().map_or("failed", Finished::outcome);
+        *outcome = verified.as_ref().map_or("failed", StepExit::outcome);
         let why = match verified {
             Ok(finished) if finished.status.success() => {
-                record(run, written.index, "verified").await;
+                record_result(run, written.index, "verified").await;
                 let paths =
                     items.iter().zip(&written.versions).map(|(item, version)| json!({ "path": item.path, "version": version }));
-                let answer = json!({ "run": run.record.id, "secrets": paths.collect::<Vec<_>>(), "index": written.index });
-                return run.settings.out.done(&answer, &format!("deployed and verified {}", secrets(items.len())));
+                let body = json!({ "run": run.record.id, "secrets": paths.collect::<Vec<_>>(), "index": written.index });
+                return run.session.out.done(&body, &format!("deployed and verified {}", count_secrets(items.len())));
             }
             Ok(finished) => format!("the verification ended with {}", finished.status),
             Err(failure) => format!("{failure:#}"),
@@ -116,17 +121,17 @@ impl Deploy {
         items: &[Item],
         selection: Selection,
         signals: &mut Signals,
-    ) -> Result<Finished, Failure> {
+    ) -> Result<StepExit, Failure> {
         let mut secrets = self.variables.read(selection, run).await?;
         // The verification may print values that are not among its variables.
         for plain in items.iter().flat_map(|item| item.old.iter().map(|(_, old)| old).chain([&item.new])) {
-            secrets.masked.extend(values_of(plain, &[]));
+            secrets.masked.extend(values_to_mask(plain, &[]));
         }
-        let words = ["sh", "-c", &self.verify].map(OsString::from);
-        step::execute(run, (&words, Purpose::Verification), &secrets, signals).await
+        let argv = ["sh", "-c", &self.verify].map(OsString::from);
+        step::execute(run, (&argv, Purpose::Verification), &secrets, signals).await
     }
 
-    fn items(&self, session: &Session) -> Result<Vec<Item>, Failure> {
+    fn read_items(&self, session: &Session) -> Result<Vec<Item>, Failure> {
         let (pairs, rest) = self.pairs.as_chunks::<2>();
         let from_input = pairs.iter().filter(|[_, value]| ["-", "@-"].contains(&value.as_str()) || value.ends_with("=-")).count();
         if !rest.is_empty() || from_input > 1 {
@@ -134,14 +139,14 @@ impl Deploy {
             return Err(Failure::usage("cannot use the arguments", why, "write PATH @FILE for each secret"));
         }
         let item = |[path, value]: &[String; 2]| {
-            let new = input::value(std::slice::from_ref(value), self.json, &session.out)?;
+            let new = input::read_value(std::slice::from_ref(value), self.json, &session.out)?;
             Ok(Item { path: path.clone(), new, old: None })
         };
         pairs.iter().map(item).collect()
     }
 
     fn pipeline_name(&self) -> Result<String, Failure> {
-        let why = match (&self.pipeline, open_run::begun(None)?.as_slice()) {
+        let why = match (&self.pipeline, open_run::open_records(None)?.as_slice()) {
             (Some(name), _) => return Ok(name.clone()),
             (None, [only]) => return Ok(only.pipeline.clone()),
             (None, []) => "this job has no open run",
@@ -152,18 +157,18 @@ impl Deploy {
 }
 
 async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failure> {
-    let asked: Vec<_> = items.iter().map(|item| v1::GetManyItem { path: item.path.clone(), version: 0 }).collect();
-    let answer = run
+    let requests: Vec<_> = items.iter().map(|item| v1::GetManyItem { path: item.path.clone(), version: 0 }).collect();
+    let response = run
         .client
         .secrets()
-        .read_all(&run.record.environment, &asked, |_| ())
+        .read_all(&run.record.environment, &requests, |_| ())
         .await
-        .doing(|| "read the current values".to_owned())?;
-    for (item, result) in items.iter_mut().zip(answer.results) {
+        .context(|| "read the current values".to_owned())?;
+    for (item, result) in items.iter_mut().zip(response.results) {
         match result {
             Ok(found) => item.old = Some((found.version.unwrap_or_default().version, found.value.into())),
             Err(refusal) => {
-                let failure = exit::refused(&format!("deploy {}", item.path), refusal.code, &refusal.message);
+                let failure = exit::item_failure(&format!("deploy {}", item.path), refusal.code, &refusal.message);
                 // Missing or deleted. If there is a live secret all the same, the transaction refuses to replace it.
                 if ![Exit::NotFound, Exit::Conflict].contains(&failure.exit) {
                     return Err(failure);
@@ -177,14 +182,15 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
 /// All or nothing, so that secrets which belong together never come from different deployments.
 async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse, why: String) -> Failure {
     let versions = items.iter().zip(&written.versions);
-    let changes = versions.map(|(item, version)| change(item, Kind::Version(*version), item.old.as_ref().map(|(_, old)| old)));
-    let undone = transact(run, changes.collect()).await.doing(|| "roll back".to_owned());
-    record(run, written.index, if undone.is_ok() { "rolled-back" } else { "not-rolled-back" }).await;
+    let changes =
+        versions.map(|(item, version)| transact_item(item, Kind::Version(*version), item.old.as_ref().map(|(_, old)| old)));
+    let undone = transact(run, changes.collect()).await.context(|| "roll back".to_owned());
+    record_result(run, written.index, if undone.is_ok() { "rolled-back" } else { "not-rolled-back" }).await;
     match undone {
         Ok(_) => Failure::new(Exit::Unexpected, "the deployment was rolled back", why)
-            .next("the old values are in use again; fix the cause"),
+            .hint("the old values are in use again; fix the cause"),
         Err(failure) => {
-            Failure::new(failure.exit, "the deployment failed, and was not rolled back", format!("{why}; {failure:#}")).next(
+            Failure::new(failure.exit, "the deployment failed, and was not rolled back", format!("{why}; {failure:#}")).hint(
                 format!(
                     "see what is stored with `holdfast pipeline history get {}` and `holdfast secret history PATH`",
                     run.record.id
@@ -195,7 +201,7 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
 }
 
 /// Without a value, the secret is deleted.
-fn change(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
+fn transact_item(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
     let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), metadata: None });
     let (expect, change) = (v1::Expectation { kind: Some(expected) }, value.map_or(Change::Delete(true), put));
     v1::TransactItem { path: item.path.clone(), expect: Some(expect), change: Some(change) }
@@ -206,11 +212,11 @@ async fn transact(run: &OpenRun, items: Vec<v1::TransactItem>) -> Result<v1::Tra
 }
 
 /// A result that cannot be recorded must not keep the verification or the rollback from running.
-async fn record(run: &OpenRun, record: u64, result: &str) {
+async fn record_result(run: &OpenRun, record: u64, result: &str) {
     let request = v1::RecordPipelineDeploymentRequest { id: run.record.id, record, result: result.to_owned() };
     if let Err(failure) =
-        run.client.pipelines().record_deployment(request).await.doing(|| format!("record the deployment as {result}"))
+        run.client.pipelines().record_deployment(request).await.context(|| format!("record the deployment as {result}"))
     {
-        run.settings.out.warn(&format!("{failure:#}"));
+        run.session.out.warn(&format!("{failure:#}"));
     }
 }

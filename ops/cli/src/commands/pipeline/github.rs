@@ -25,17 +25,17 @@ impl Files {
         let path = |name| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
         // Elsewhere, the commands that mask the values would print them.
         let variables = path("GITHUB_ENV").filter(|_| path("GITHUB_ACTIONS").is_some());
-        let elsewhere = || {
+        let not_github = || {
             Failure::usage("cannot export to GitHub Actions", "this is not a step of a GitHub job", "use `holdfast pipeline run`")
         };
-        Ok(Files { variables: variables.ok_or_else(elsewhere)?, outputs: path("GITHUB_OUTPUT") })
+        Ok(Files { variables: variables.ok_or_else(not_github)?, outputs: path("GITHUB_OUTPUT") })
     }
 
     pub(super) fn export(&self, out: &Output, secrets: &Secrets, run: u64) -> Result<(), Failure> {
         let mut assignments = Zeroizing::new(String::new());
         for (name, value) in secrets.variables.iter() {
             let next = "leave it out with --only, and give it to one step with `holdfast pipeline run`";
-            if store::locates_the_run(name) || name.starts_with("HOLDFAST_") || RUNNER_FILES.contains(&name) {
+            if store::affects_run_lookup(name) || name.starts_with("HOLDFAST_") || RUNNER_FILES.contains(&name) {
                 return Err(Failure::usage(format!("cannot export {name}"), "it would change how later steps work", next));
             }
             let text = std::str::from_utf8(value)

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::audit::record_document,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -40,14 +40,14 @@ pub(crate) struct Runs {
 
 impl Runs {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (client, mut runs, mut left) = (session.client().await?, Vec::<v1::PipelineRun>::new(), self.limit);
+        let (client, mut runs, mut remaining) = (session.client().await?, Vec::<v1::PipelineRun>::new(), self.limit);
         let more = loop {
             let (pipeline, before) = (self.name.clone().unwrap_or_default(), runs.last().map_or(0, |run| run.id));
-            let request = v1::ListPipelineRunsRequest { pipeline, open_only: self.open, before, limit: left.min(PAGE_RUNS) };
-            let page = client.pipelines().list_runs(request).await.doing(|| "list the pipeline runs".to_owned())?;
+            let request = v1::ListPipelineRunsRequest { pipeline, open_only: self.open, before, limit: remaining.min(PAGE_RUNS) };
+            let page = client.pipelines().list_runs(request).await.context(|| "list the pipeline runs".to_owned())?;
             runs.extend(page.runs);
-            left = left.saturating_sub(PAGE_RUNS);
-            if !page.more || left == 0 {
+            remaining = remaining.saturating_sub(PAGE_RUNS);
+            if !page.more || remaining == 0 {
                 break page.more;
             }
         };
@@ -65,7 +65,7 @@ impl Runs {
             ]
         };
         let titles = ["RUN", "PIPELINE", "STARTED", "OUTCOME", "REPOSITORY", "REF", "COMMIT", "ACTOR"];
-        let documents: Vec<_> = runs.iter().map(document).collect();
+        let documents: Vec<_> = runs.iter().map(to_json).collect();
         session.out.show(&json!({ "runs": documents, "more": more }), |out| table::rows(out, &titles, runs.iter().map(row)))?;
         if more {
             session.out.note("there are older runs: raise --limit");
@@ -75,11 +75,12 @@ impl Runs {
 }
 
 pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
-    let (run, records) = with_records(&session.client().await?, id).await?;
-    let mut answer = document(&run);
-    answer["records"] = records.iter().map(|record| record_document(record, false)).collect();
-    let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { time::local(stamp_ms) };
-    let deployments: Vec<_> = run.deployments.iter().map(|known| format!("record {}: {}", known.record, known.result)).collect();
+    let (run, records) = fetch_run(&session.client().await?, id).await?;
+    let mut body = to_json(&run);
+    body["records"] = records.iter().map(|record| record_document(record, false)).collect();
+    let format_time = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { time::local(stamp_ms) };
+    let deployments: Vec<_> =
+        run.deployments.iter().map(|deployment| format!("record {}: {}", deployment.record, deployment.result)).collect();
     let facts = [
         ("run", id.to_string()),
         ("pipeline", run.pipeline.clone()),
@@ -92,10 +93,10 @@ pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
         ("CI run", run.ci_run.clone()),
         ("attempt", run.attempt.clone()),
         ("CI job", run.ci_job.clone()),
-        ("started", moment(run.started_at_ms)),
-        ("ended", moment(run.ended_at_ms)),
-        ("held until", moment(run.hold_ends_at_ms)),
-        ("revoked", moment(run.revoked_at_ms)),
+        ("started", format_time(run.started_at_ms)),
+        ("ended", format_time(run.ended_at_ms)),
+        ("held until", format_time(run.hold_ends_at_ms)),
+        ("revoked", format_time(run.revoked_at_ms)),
         ("deployments", deployments.join(", ")),
         ("accessor", run.accessor.clone()),
     ];
@@ -104,8 +105,8 @@ pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
         let subject = format!("{}{version}", record.subject);
         [record.seq.to_string(), time::local(record.stamp_ms), record.operation.clone(), record.outcome.clone(), subject]
     };
-    session.out.show(&answer, |out| {
-        table::facts(out, facts)?;
+    session.out.show(&body, |out| {
+        table::key_values(out, facts)?;
         writeln!(out)?;
         table::rows(out, &["RECORD", "TIME", "OPERATION", "OUTCOME", "SUBJECT"], records.iter().map(row))
     })
@@ -113,19 +114,19 @@ pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
 
 /// The environment of a run, and the paths of all secrets that it has read there.
 pub(in crate::commands) async fn secrets_read(client: &Client, id: u64) -> Result<(String, BTreeSet<String>), Failure> {
-    let (run, records) = with_records(client, id).await?;
+    let (run, records) = fetch_run(client, id).await?;
     let reads = records.into_iter().filter(|record| record.operation == "secret.read" && record.outcome == "done");
     Ok((run.environment, reads.map(|record| record.subject).collect()))
 }
 
 /// A run, and the audit records of its token.
-async fn with_records(client: &Client, id: u64) -> Result<(v1::PipelineRun, Vec<v1::AuditRecord>), Failure> {
-    let run = client.pipelines().get_run(v1::PipelineRunRequest { id }).await.doing(|| format!("get pipeline run {id}"))?;
+async fn fetch_run(client: &Client, id: u64) -> Result<(v1::PipelineRun, Vec<v1::AuditRecord>), Failure> {
+    let run = client.pipelines().get_run(v1::PipelineRunRequest { id }).await.context(|| format!("get pipeline run {id}"))?;
     let (mut records, what) = (Vec::<v1::AuditRecord>::new(), || format!("search the audit log for run {id}"));
     loop {
         let (accessor, from_seq) = (run.accessor.clone(), records.last().map_or(id, |last| last.seq + 1));
         let query = v1::QueryRequest { accessor, from_seq, oldest_first: true, limit: PAGE_RECORDS, ..Default::default() };
-        let page: Vec<_> = client.audit().query(query).await.doing(what)?.try_collect().await.doing(what)?;
+        let page: Vec<_> = client.audit().query(query).await.context(what)?.try_collect().await.context(what)?;
         let is_last = page.len() < PAGE_RECORDS as usize;
         records.extend(page);
         if is_last {
@@ -143,8 +144,9 @@ fn status(run: &v1::PipelineRun) -> String {
     }
 }
 
-fn document(run: &v1::PipelineRun) -> Value {
-    let deployments = run.deployments.iter().map(|known| json!({ "record": known.record, "result": known.result }));
+fn to_json(run: &v1::PipelineRun) -> Value {
+    let deployments =
+        run.deployments.iter().map(|deployment| json!({ "record": deployment.record, "result": deployment.result }));
     json!({
         "id": run.id,
         "pipeline": run.pipeline,

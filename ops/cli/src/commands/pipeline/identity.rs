@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::{
     exit::{Exit, Failure},
     input,
-    output::mask::harmless,
+    output::mask::sanitize,
 };
 
 /// The variable in which GitLab, Jenkins and others hand over the token.
@@ -21,7 +21,7 @@ const AUDIENCE_DEFAULT: &str = "holdfast";
 const GITHUB_TIMEOUT: Duration = Duration::from_secs(30);
 const GITHUB_TRIES: u32 = 3;
 const GITHUB_BACKOFF: Backoff = Backoff::from_millis(1000, 2000);
-const WHAT: &str = "cannot get the job's identity token";
+const ERROR_TITLE: &str = "cannot get the job's identity token";
 
 /// Where the identity token comes from.
 #[derive(Args)]
@@ -40,12 +40,12 @@ impl IdentityFlags {
     }
 
     pub(super) async fn token(&self) -> Result<Zeroizing<String>, Failure> {
-        let (asked, given) = (self.audience.as_deref(), variable(VARIABLE));
-        let audience = asked.unwrap_or(AUDIENCE_DEFAULT);
+        let (requested, from_env) = (self.audience.as_deref(), env_var(VARIABLE));
+        let audience = requested.unwrap_or(AUDIENCE_DEFAULT);
         let token = if let Some(file) = &self.jwt_file {
-            input::text(file)?
-        } else if let Some(token) = given {
-            if asked.is_some() {
+            input::read_text(file)?
+        } else if let Some(token) = from_env {
+            if requested.is_some() {
                 return Err(Failure::usage(
                     "--audience has no effect",
                     format!("{VARIABLE} is set"),
@@ -53,19 +53,18 @@ impl IdentityFlags {
                 ));
             }
             token
-        } else if let Some((url, bearer)) =
-            variable("ACTIONS_ID_TOKEN_REQUEST_URL").zip(variable("ACTIONS_ID_TOKEN_REQUEST_TOKEN"))
+        } else if let Some((url, bearer)) = env_var("ACTIONS_ID_TOKEN_REQUEST_URL").zip(env_var("ACTIONS_ID_TOKEN_REQUEST_TOKEN"))
         {
             from_github(&url, &bearer, audience).await?
-        } else if variable("BUILDKITE").is_some() {
+        } else if env_var("BUILDKITE").is_some() {
             output_of(
                 "buildkite-agent",
                 &["oidc", "request-token", "--audience", audience, "--claim", "organization_id,pipeline_id"],
             )?
-        } else if let (Some(audience), Some(_)) = (asked, variable("CIRCLECI")) {
+        } else if let (Some(audience), Some(_)) = (requested, env_var("CIRCLECI")) {
             output_of("circleci", &["run", "oidc", "get", "--claims", &json!({ "aud": audience }).to_string()])?
         } else {
-            variable("CIRCLE_OIDC_TOKEN_V2").ok_or_else(not_found)?
+            env_var("CIRCLE_OIDC_TOKEN_V2").ok_or_else(not_found)?
         };
         let token = Zeroizing::new(token.trim().to_owned());
         if claims(&token).is_none() {
@@ -79,7 +78,7 @@ impl IdentityFlags {
 /// The claims of a token, one per line. They are no secret: without its signature, a token is useless.
 pub(super) fn describe(token: &str) -> String {
     let line = |(name, value): (String, Value)| {
-        harmless(&format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
+        sanitize(&format!("{name}={}", value.as_str().map_or_else(|| value.to_string(), str::to_owned)))
     };
     claims(token).unwrap_or_default().into_iter().map(|claim| format!("\n         {}", line(claim))).collect::<Vec<_>>().concat()
 }
@@ -89,36 +88,36 @@ fn claims(token: &str) -> Option<Map<String, Value>> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(payload).ok()?).ok()
 }
 
-fn variable(name: &str) -> Option<Zeroizing<String>> {
+fn env_var(name: &str) -> Option<Zeroizing<String>> {
     std::env::var(name).ok().filter(|text| !text.trim().is_empty()).map(Zeroizing::new)
 }
 
 fn not_found() -> Failure {
-    let (why, next) = if variable("GITHUB_ACTIONS").is_some() {
+    let (why, next) = if env_var("GITHUB_ACTIONS").is_some() {
         (
             "GitHub Actions offers none to this job",
             "give the job `permissions: id-token: write`. Pull requests from forks never get one",
         )
-    } else if variable("GITLAB_CI").is_some() {
+    } else if env_var("GITLAB_CI").is_some() {
         ("HOLDFAST_ID_TOKEN is not set", "add `id_tokens: { HOLDFAST_ID_TOKEN: { aud: holdfast } }` to the job")
-    } else if variable("CIRCLECI").is_some() {
+    } else if env_var("CIRCLECI").is_some() {
         ("CIRCLE_OIDC_TOKEN_V2 is not set", "check that the project issues OIDC tokens")
     } else {
         ("this does not run in a CI system that Holdfast knows", "set HOLDFAST_ID_TOKEN, or give --jwt-file FILE")
     };
-    Failure::new(Exit::NotAuthenticated, WHAT, why).next(next)
+    Failure::new(Exit::NotAuthenticated, ERROR_TITLE, why).hint(next)
 }
 
 async fn from_github(url: &str, bearer: &str, audience: &str) -> Result<Zeroizing<String>, Failure> {
-    let failed = |why: String| Failure::new(Exit::Unavailable, WHAT, why).next("run the job again");
+    let failed = |why: String| Failure::new(Exit::Unavailable, ERROR_TITLE, why).hint("run the job again");
     let mut url =
         reqwest::Url::parse(url).map_err(|error| failed(format!("ACTIONS_ID_TOKEN_REQUEST_URL is not a URL: {error}")))?;
     url.query_pairs_mut().append_pair("audience", audience);
     let client = crate::http_client::builder(GITHUB_TIMEOUT).build();
     let client = client.map_err(|error| failed(error.to_string()))?;
     let attempt = || async {
-        let ask = async { client.get(url.clone()).bearer_auth(bearer).send().await?.error_for_status()?.bytes().await };
-        match ask.await {
+        let request = async { client.get(url.clone()).bearer_auth(bearer).send().await?.error_for_status()?.bytes().await };
+        match request.await {
             Err(error) if error.status().is_none_or(|status| !status.is_client_error() || status.as_u16() == 429) => {
                 Attempt::Transient(Err(error), None)
             }
@@ -127,14 +126,15 @@ async fn from_github(url: &str, bearer: &str, audience: &str) -> Result<Zeroizin
     };
     let body = with_retries(GITHUB_TRIES, GITHUB_BACKOFF, attempt).await;
     let body = body.map_err(|error| failed(format!("the request to GitHub failed: {}", error.without_url())))?;
-    let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let token = answer["value"].as_str().ok_or_else(|| failed("GitHub's response contains no token".to_owned()))?;
+    let response: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let token = response["value"].as_str().ok_or_else(|| failed("GitHub's response contains no token".to_owned()))?;
     Ok(Zeroizing::new(token.to_owned()))
 }
 
 fn output_of(program: &str, arguments: &[&str]) -> Result<Zeroizing<String>, Failure> {
-    let failed =
-        |why: String| Failure::new(Exit::NotAuthenticated, WHAT, why).next(format!("check that {program} works in this job"));
+    let failed = |why: String| {
+        Failure::new(Exit::NotAuthenticated, ERROR_TITLE, why).hint(format!("check that {program} works in this job"))
+    };
     let output = Command::new(program).args(arguments).stderr(std::process::Stdio::inherit()).output();
     let output = output.map_err(|error| failed(format!("{program} cannot be started: {error}")))?;
     if !output.status.success() {

@@ -10,11 +10,11 @@ use super::{
     github,
     identity::IdentityFlags,
     open_run::{self, OpenRun},
-    step::{self, Finished, Purpose, VariableFlags},
-    store::{self, Record},
+    step::{self, Purpose, StepExit, VariableFlags},
+    store::{self, SavedRun},
 };
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     masking::Scope,
     output::time,
     process::{Signals, exit_like},
@@ -110,7 +110,7 @@ impl Run {
             Ok(secrets) => step::execute(&run, (&self.command, purpose), &secrets, &mut signals).await,
             Err(failure) => Err(failure),
         };
-        run.finish(finished.as_ref().map_or("failed", Finished::outcome)).await;
+        run.finish(finished.as_ref().map_or("failed", StepExit::outcome)).await;
         exit_like(finished?.status)
     }
 }
@@ -119,7 +119,7 @@ impl Begin {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let (name, selection) = (&self.name, self.variables.selection()?);
         let files = self.export.as_ref().map(|_| github::Files::find()).transpose()?;
-        let earlier = open_run::begun(Some(name))?.pop();
+        let earlier = open_run::open_records(Some(name))?.pop();
         let run = match &earlier {
             Some(record) => self.resume(session, record).await?,
             None => OpenRun::begin(session, name, &self.identity, false).await?,
@@ -136,8 +136,8 @@ impl Begin {
             }
             return Err(failure);
         }
-        let Record { id, environment, expires_at_ms, .. } = &run.record;
-        let answer = json!({
+        let SavedRun { id, environment, expires_at_ms, .. } = &run.record;
+        let body = json!({
             "id": id,
             "pipeline": name,
             "environment": environment,
@@ -145,24 +145,24 @@ impl Begin {
             "token_file": run.record.token_file()?,
         });
         let (verb, until) = (if earlier.is_some() { "continuing" } else { "opened" }, time::local(*expires_at_ms));
-        session.out.done(&answer, &format!("{verb} run {id} of pipeline {name}, until {until} at the latest"))
+        session.out.done(&body, &format!("{verb} run {id} of pipeline {name}, until {until} at the latest"))
     }
 
     /// The run that an earlier step has begun, if it is certainly this job's, in the same cluster, and still valid.
-    async fn resume(&self, session: &Session, record: &Record) -> Result<OpenRun, Failure> {
+    async fn resume(&self, session: &Session, record: &SavedRun) -> Result<OpenRun, Failure> {
         let (name, id) = (&self.name, record.id);
         let conflict = |why: String| Failure::new(Exit::Conflict, format!("cannot open a run of pipeline {name}"), why);
         if !store::is_job_known() {
             let next =
                 "end that one first. If jobs share this machine outside a known CI system, give each its own HOLDFAST_JOB_ID";
-            return Err(conflict(format!("this job has begun run {id} already")).next(next));
+            return Err(conflict(format!("this job has begun run {id} already")).hint(next));
         }
-        if session.names_other_than(&record.connection) {
-            return Err(conflict(format!("this job has begun run {id} at another address")).next("end that one first"));
+        if session.selects_other_cluster(&record.connection) {
+            return Err(conflict(format!("this job has begun run {id} at another address")).hint("end that one first"));
         }
         let run = OpenRun::for_step(session, name, &self.identity).await?;
-        let found = run.client.tokens().lookup_self(v1::LookupSelfRequest {}).await.doing(|| format!("continue run {id}"));
-        found.map_err(|failure| run.explain(failure))?;
+        let found = run.client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| format!("continue run {id}"));
+        found.map_err(|failure| run.with_hint(failure))?;
         Ok(run)
     }
 }
@@ -171,10 +171,10 @@ impl End {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         if let Some(id) = self.run {
             let run = open_run::end_by_id(&session.client().await?, id, self.outcome, self.no_hold).await?;
-            return session.out.done(&json!({ "runs": [id] }), &open_run::sentence(&run));
+            return session.out.done(&json!({ "runs": [id] }), &open_run::describe_end(&run));
         }
-        let is_named = |record: &Record| self.name.as_ref().is_none_or(|name| record.pipeline == *name);
-        let (mut records, others): (Vec<_>, Vec<_>) = Record::all()?.into_iter().partition(is_named);
+        let is_named = |record: &SavedRun| self.name.as_ref().is_none_or(|name| record.pipeline == *name);
+        let (mut records, others): (Vec<_>, Vec<_>) = SavedRun::load_all()?.into_iter().partition(is_named);
         if let Some(other) = others.iter().find(|other| records.is_empty() && !other.is_held) {
             session.out.warn(&format!("run {} of pipeline {} stays open", other.id, other.pipeline));
         }
@@ -182,13 +182,13 @@ impl End {
         let ids: Vec<u64> = records.iter().map(|record| record.id).collect();
         let end = async |record| OpenRun::resume(session, record).await?.end(self.outcome, self.no_hold).await;
         let ended = futures::future::join_all(records.into_iter().map(end)).await;
-        let sentences = ended.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let text = if sentences.is_empty() { "this job has no open run".to_owned() } else { sentences.join("; ") };
+        let messages = ended.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let text = if messages.is_empty() { "this job has no open run".to_owned() } else { messages.join("; ") };
         session.out.done(&json!({ "runs": ids }), &text)
     }
 }
 
-fn outcome(text: &str) -> Result<&'static str, String> {
+fn parse_outcome(text: &str) -> Result<&'static str, String> {
     match text.trim().to_ascii_lowercase().as_str() {
         "succeeded" | "success" | "passed" | "0" => Ok("succeeded"),
         "failed" | "failure" | "unstable" | "timedout" => Ok("failed"),

@@ -55,7 +55,7 @@ pub(super) enum Purpose {
 }
 
 /// How a step's program ended.
-pub(super) struct Finished {
+pub(super) struct StepExit {
     pub(super) status: ExitStatus,
     /// Whether this process was asked to stop meanwhile.
     pub(super) is_cancelled: bool,
@@ -71,16 +71,16 @@ impl VariableFlags {
     }
 
     pub(super) async fn read(&self, mut selection: Selection, run: &OpenRun) -> Result<Secrets, Failure> {
-        let (out, mut reader) = (&run.settings.out, Reader::online(&run.settings, &run.client));
+        let (out, mut reader) = (&run.session.out, Reader::online(&run.session, &run.client));
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
-        let selected = selection.read(&mut reader).await.map_err(|failure| run.explain(failure))?;
+        let selected = selection.read(&mut reader).await.map_err(|failure| run.with_hint(failure))?;
         selected.warnings.iter().for_each(|warning| out.warn(warning));
         let (variables, mut unmasked) = (selected.variables, Vec::new());
-        launch::check(&variables)?;
+        launch::check_no_nul(&variables)?;
         for name in &self.unmasked {
-            match variables.iter().find(|(known, _)| known == name) {
-                Some((_, shown)) => unmasked.push(shown.as_slice()),
+            match variables.iter().find(|(variable, _)| variable == name) {
+                Some((_, value)) => unmasked.push(value.as_slice()),
                 None => out.warn(&format!("--unmasked names {name}, but there is no such variable")),
             }
         }
@@ -90,7 +90,7 @@ impl VariableFlags {
     }
 }
 
-impl Finished {
+impl StepExit {
     pub(super) fn outcome(&self) -> &'static str {
         match (self.is_cancelled, self.status.success()) {
             (true, _) => "cancelled",
@@ -103,22 +103,22 @@ impl Finished {
 /// Runs a program to its end, with its output masked, and passes signals on to it.
 pub(super) async fn execute(
     run: &OpenRun,
-    (words, purpose): (&[OsString], Purpose),
+    (argv, purpose): (&[OsString], Purpose),
     secrets: &Secrets,
     signals: &mut Signals,
-) -> Result<Finished, Failure> {
+) -> Result<StepExit, Failure> {
     let (passes_token, masking) = match purpose {
         Purpose::Step { passes_token, masking } => (passes_token, masking),
         Purpose::Verification => (false, Some(Scope::All)),
     };
-    let launch = Launch::new(words, Some(&run.token), passes_token)?;
-    launch::explain(&run.settings.out, &secrets.variables);
+    let launch = Launch::new(argv, Some(&run.token), passes_token)?;
+    launch::note_overrides(&run.session.out, &secrets.variables);
     let mut command = launch.command(&secrets.variables)?;
     command.env_remove(identity::VARIABLE);
     if passes_token {
         command.env("HOLDFAST_ENV", &run.record.environment);
     }
-    let mask = masking.map(|scope| Mask::new(&run.settings.out, scope, &secrets.masked));
+    let mask = masking.map(|scope| Mask::new(&run.session.out, scope, &secrets.masked));
     let mut child = Child::spawn(command, mask.as_ref()).map_err(|error| launch.failure(&error))?;
     let (mut heartbeat, mut is_cancelled) = (pin!(run.keep_alive()), false);
     let mut status = loop {
@@ -147,5 +147,5 @@ pub(super) async fn execute(
         // The reader of the output may have stalled.
         () = stop.then(|()| tokio::time::sleep(Duration::from_secs(2))) => {}
     }
-    Ok(Finished { status, is_cancelled })
+    Ok(StepExit { status, is_cancelled })
 }

@@ -28,11 +28,11 @@ const JOB_VARIABLES: [&str; 11] = [
     "BUILD_TAG",
 ];
 /// The longest run and the longest hold. Older files hold dead tokens, which a killed runner left behind.
-const KEPT_MAX: Duration = Duration::from_secs(48 * 60 * 60);
+const FILE_AGE_MAX: Duration = Duration::from_secs(48 * 60 * 60);
 
 /// What later steps need to know of a run.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Record {
+pub(super) struct SavedRun {
     pub(super) id: u64,
     pub(super) pipeline: String,
     pub(super) environment: String,
@@ -42,19 +42,19 @@ pub(super) struct Record {
     pub(super) is_held: bool,
 }
 
-impl Record {
+impl SavedRun {
     /// The runs of this job, the oldest first.
-    pub(super) fn all() -> Result<Vec<Record>, Failure> {
+    pub(super) fn load_all() -> Result<Vec<SavedRun>, Failure> {
         let Some(folder) = folder() else { return Ok(Vec::new()) };
         let (job, mut records) = (job_key(), Vec::new());
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
             let age = entry.metadata().ok().and_then(|found| found.modified().ok()?.elapsed().ok());
-            if age > Some(KEPT_MAX) {
+            if age > Some(FILE_AGE_MAX) {
                 let _ = fs::remove_file(path);
             } else if name.starts_with(&job) && path.extension().is_some_and(|extension| extension == "json") {
                 let damaged = |_| Failure::usage(format!("cannot read {}", path.display()), "it is damaged", "delete it");
-                records.push(serde_json::from_str::<Record>(&input::text_of(&path)?).map_err(damaged)?);
+                records.push(serde_json::from_str::<SavedRun>(&input::read_text_file(&path)?).map_err(damaged)?);
             }
         }
         records.sort_by_key(|record| record.id);
@@ -67,7 +67,7 @@ impl Record {
     }
 
     pub(super) fn token(&self) -> Result<Token, Failure> {
-        Ok(Token::parse(input::text_of(&self.token_file()?)?.as_str())?)
+        Ok(Token::parse(input::read_text_file(&self.token_file()?)?.as_str())?)
     }
 
     pub(super) fn token_file(&self) -> Result<PathBuf, Failure> {
@@ -75,21 +75,21 @@ impl Record {
     }
 
     /// Removes its files, if it has any.
-    pub(super) fn forget(&self) {
+    pub(super) fn remove_files(&self) {
         for path in ["json", "token"].map(|extension| self.file(extension)).into_iter().flatten() {
             let _ = fs::remove_file(path);
         }
     }
 
     fn file(&self, extension: &str) -> Result<PathBuf, Failure> {
-        let no_place =
+        let no_folder =
             || Failure::usage("there is no place to keep the run", "neither XDG_STATE_HOME nor HOME is set", "set one of them");
-        Ok(folder().ok_or_else(no_place)?.join(format!("{}-{}-{}.{extension}", job_key(), self.pipeline, self.id)))
+        Ok(folder().ok_or_else(no_folder)?.join(format!("{}-{}-{}.{extension}", job_key(), self.pipeline, self.id)))
     }
 }
 
 /// Whether another value of this variable would hide the job's runs.
-pub(super) fn locates_the_run(variable: &str) -> bool {
+pub(super) fn affects_run_lookup(variable: &str) -> bool {
     JOB_VARIABLES.contains(&variable) || ["HOME", "XDG_STATE_HOME"].contains(&variable)
 }
 

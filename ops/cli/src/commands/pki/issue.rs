@@ -5,10 +5,10 @@ use std::{net::IpAddr, path::PathBuf};
 use clap::Args;
 use proto_client::v1;
 
-use super::document;
+use super::to_json;
 use crate::{
     delivery::Destination,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::time,
     settings::Session,
@@ -22,7 +22,7 @@ struct Signer {
     /// The role that allows the certificate.
     role: String,
     /// Lifetime of the certificate (default: the role's).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl: Option<u64>,
 }
 
@@ -73,14 +73,19 @@ impl Issue {
         for file in [&public, &private] {
             file.stage(b"\n", None)?;
         }
-        let wish = Some(wish(self.names, ttl));
-        let request =
-            v1::IssueCertificateRequest { environment: session.environment()?, authority, role, wish, ..Default::default() };
-        let issued = session.client().await?.pki().issue(request).await.doing(|| "issue a certificate".to_owned())?;
-        let (certificate, pem) = with_chain(session, &issued);
+        let spec = Some(certificate_spec(self.names, ttl));
+        let request = v1::IssueCertificateRequest {
+            environment: session.environment()?,
+            authority,
+            role,
+            wish: spec,
+            ..Default::default()
+        };
+        let issued = session.client().await?.pki().issue(request).await.context(|| "issue a certificate".to_owned())?;
+        let (certificate, pem) = extract_certificate(session, &issued);
         if issued.private_key.is_empty() {
             let failure = Failure::new(Exit::Partial, "no file was written", "the response with the private key was lost");
-            return Err(failure.next(format!("run the command again, and revoke the certificate {}", certificate.serial)));
+            return Err(failure.hint(format!("run the command again, and revoke the certificate {}", certificate.serial)));
         }
         let key = format!("{}\n", issued.private_key.trim_end());
         for staged in [private.stage(key.as_bytes(), None)?, public.stage(pem.as_bytes(), None)?] {
@@ -88,7 +93,7 @@ impl Issue {
             staged.commit()?;
         }
         let (public, private, until) = (public.path.display(), private.path.display(), time::local(certificate.ends_at_ms));
-        session.out.done(&document(&certificate), &format!("wrote {public} and {private}, valid until {until}"))
+        session.out.done(&to_json(&certificate), &format!("wrote {public} and {private}, valid until {until}"))
     }
 }
 
@@ -99,37 +104,37 @@ impl Sign {
             environment: session.environment()?,
             authority,
             role,
-            request: input::text(&self.csr)?.to_string(),
-            wish: Some(wish(Vec::new(), ttl)),
+            request: input::read_text(&self.csr)?.to_string(),
+            wish: Some(certificate_spec(Vec::new(), ttl)),
             ..Default::default()
         };
-        let issued = session.client().await?.pki().sign(request).await.doing(|| format!("sign {}", self.csr))?;
-        let (certificate, pem) = with_chain(session, &issued);
-        let mut answer = document(&certificate);
-        (answer["certificate"], answer["chain"]) = (certificate.certificate.into(), issued.chain.into());
-        session.out.show(&answer, |out| out.write_all(pem.as_bytes()))
+        let issued = session.client().await?.pki().sign(request).await.context(|| format!("sign {}", self.csr))?;
+        let (certificate, pem) = extract_certificate(session, &issued);
+        let mut body = to_json(&certificate);
+        (body["certificate"], body["chain"]) = (certificate.certificate.into(), issued.chain.into());
+        session.out.show(&body, |out| out.write_all(pem.as_bytes()))
     }
 }
 
 /// The common name is the first name that is neither an address nor a URI.
-fn wish(names: Vec<String>, ttl_ms: Option<u64>) -> v1::CertificateWish {
-    let mut wish = v1::CertificateWish { ttl_ms: ttl_ms.unwrap_or(0), ..Default::default() };
+fn certificate_spec(names: Vec<String>, ttl_ms: Option<u64>) -> v1::CertificateWish {
+    let mut spec = v1::CertificateWish { ttl_ms: ttl_ms.unwrap_or(0), ..Default::default() };
     for name in names {
         if name.parse::<IpAddr>().is_ok() {
-            wish.ips.push(name);
+            spec.ips.push(name);
         } else if name.contains("://") {
-            wish.uris.push(name);
-        } else if wish.subject.is_empty() {
-            wish.subject.insert("common_name".to_owned(), name);
+            spec.uris.push(name);
+        } else if spec.subject.is_empty() {
+            spec.subject.insert("common_name".to_owned(), name);
         } else {
-            wish.names.push(name);
+            spec.names.push(name);
         }
     }
-    wish
+    spec
 }
 
 /// Shows the server's warnings, and returns the certificate, and its PEM followed by its chain.
-fn with_chain(session: &Session, issued: &v1::IssuedCertificate) -> (v1::Certificate, String) {
+fn extract_certificate(session: &Session, issued: &v1::IssuedCertificate) -> (v1::Certificate, String) {
     issued.warnings.iter().for_each(|warning| session.out.warn(warning));
     let certificate = issued.certificate.clone().unwrap_or_default();
     let pem = std::iter::once(&certificate.certificate).chain(&issued.chain).flat_map(|pem| [pem.trim_end(), "\n"]).collect();

@@ -7,7 +7,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::time,
     settings::Session,
@@ -32,7 +32,7 @@ pub(crate) struct Renew {
     #[arg(long)]
     issuer: Option<String>,
     /// Lifetime of a root's new certificate (default: that of the old one).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "signed")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with = "signed")]
     ttl: Option<u64>,
     /// The new certificate of an intermediate CA, as its parent has signed it (PEM).
     #[arg(long, value_name = "FILE")]
@@ -42,19 +42,19 @@ pub(crate) struct Renew {
 impl Renew {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let (client, environment, authority) = (session.client().await?, session.environment()?, self.authority.clone());
-        let place = v1::PkiRequest { environment: environment.clone(), authority: authority.clone(), part: String::new() };
-        let doing = || format!("renew the CA {}", self.authority);
-        let refusal = |exit, why: &'static str| Failure::new(exit, format!("cannot {}", doing()), why);
-        let before = client.pki().get(place.clone()).await.doing(doing)?;
+        let ca_request = v1::PkiRequest { environment: environment.clone(), authority: authority.clone(), part: String::new() };
+        let action = || format!("renew the CA {}", self.authority);
+        let refusal = |exit, why: &'static str| Failure::new(exit, format!("cannot {}", action()), why);
+        let before = client.pki().get(ca_request.clone()).await.context(action)?;
         let wanted = self.issuer.as_deref().filter(|name| *name != "default").unwrap_or(&before.issuer);
         let old = before.issuers.iter().find(|issuer| is_named(issuer, wanted));
         let old = old.ok_or_else(|| refusal(Exit::NotFound, "it has no such issuer certificate"))?;
         let new = if let Some(path) = &self.signed {
-            let bundle = input::pem_of(path)?.to_string();
+            let bundle = input::read_pem(path)?.to_string();
             let request = v1::ImportPkiRequest { environment, authority, bundle, signed: true, ..Default::default() };
-            let imported = client.pki().import(request).await.doing(doing)?;
+            let imported = client.pki().import(request).await.context(action)?;
             let ids = [imported.issuers, imported.known_issuers].concat();
-            let issuers = client.pki().get(place.clone()).await.doing(doing)?.issuers;
+            let issuers = client.pki().get(ca_request.clone()).await.context(action)?.issuers;
             let new =
                 issuers.into_iter().find(|new| ids.contains(&new.id) && new.key == old.key && new.ends_at_ms > old.ends_at_ms);
             new.ok_or_else(|| refusal(Exit::Conflict, "the file has no certificate for the same key that expires later"))?
@@ -62,30 +62,30 @@ impl Renew {
             if self.ttl.is_some() && !old.is_root {
                 return Err(refusal(Exit::Usage, "the parent sets the lifetime of an intermediate CA; omit --ttl"));
             }
-            let wish = self.ttl.map(|ttl_ms| v1::CertificateWish { ttl_ms, ..Default::default() });
+            let spec = self.ttl.map(|ttl_ms| v1::CertificateWish { ttl_ms, ..Default::default() });
             let (intermediate, renews) = (!old.is_root, old.id.clone());
-            let request = v1::CreatePkiRequest { environment, authority, wish, intermediate, renews, ..Default::default() };
-            let v1::CreatePkiResponse { issuer, request, .. } = client.pki().create(request).await.doing(doing)?;
+            let request = v1::CreatePkiRequest { environment, authority, wish: spec, intermediate, renews, ..Default::default() };
+            let v1::CreatePkiResponse { issuer, request, .. } = client.pki().create(request).await.context(action)?;
             let Some(new) = issuer else {
                 session.out.note("have the parent CA sign this request, then repeat the command with --signed FILE");
                 return session.out.show(&json!({ "request": request }), |out| writeln!(out, "{}", request.trim_end()));
             };
             new
         };
-        let roles = client.pki().list_roles(place.clone()).await.doing(doing)?.roles;
+        let roles = client.pki().list_roles(ca_request.clone()).await.context(action)?.roles;
         for role in roles.into_iter().filter(|role| is_named(old, &role.issuer)) {
-            client.pki().put_role(v1::PkiRole { issuer: new.id.clone(), ..role }).await.doing(doing)?;
+            client.pki().put_role(v1::PkiRole { issuer: new.id.clone(), ..role }).await.context(action)?;
         }
         if before.issuer == old.id {
-            let v1::PkiRequest { environment, authority, .. } = place;
+            let v1::PkiRequest { environment, authority, .. } = ca_request;
             let request = v1::ConfigurePkiRequest { environment, authority, issuer: Some(new.id.clone()), ..Default::default() };
-            client.pki().configure(request).await.doing(doing)?;
+            client.pki().configure(request).await.context(action)?;
         }
         if old.is_root {
             session.out.note(&format!("clients need the new certificate by {}", time::local(old.ends_at_ms)));
         }
-        let answer = json!({ "name": self.authority, "certificate": new.certificate, "expires": time::utc(new.ends_at_ms) });
-        session.out.done(&answer, &format!("renewed the CA {}, valid until {}", self.authority, time::local(new.ends_at_ms)))
+        let body = json!({ "name": self.authority, "certificate": new.certificate, "expires": time::utc(new.ends_at_ms) });
+        session.out.done(&body, &format!("renewed the CA {}, valid until {}", self.authority, time::local(new.ends_at_ms)))
     }
 }
 

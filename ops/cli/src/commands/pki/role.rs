@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -52,10 +52,10 @@ pub(crate) struct Put {
     #[arg(long, default_value = "server", value_parser = ["server", "client", "both"])]
     usage: String,
     /// Default lifetime of a certificate.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "30d")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, default_value = "30d")]
     ttl: u64,
     /// Longest lifetime that can be requested (default: that of --ttl).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     max_ttl: Option<u64>,
     /// The key type.
     #[arg(long = "type", value_name = "TYPE", default_value = "ec", value_parser = ["ec", "rsa", "ed25519"])]
@@ -67,23 +67,23 @@ impl Command {
         let (environment, client) = (session.environment()?, session.client().await?);
         match self {
             Command::Put(put) => {
-                let role = client.pki().put_role(put.into_role(environment)).await.doing(|| "write the role".to_owned())?;
-                session.out.done(&document(&role), &format!("wrote the role {} of {}", role.name, role.authority))
+                let role = client.pki().put_role(put.into_role(environment)).await.context(|| "write the role".to_owned())?;
+                session.out.done(&to_json(&role), &format!("wrote the role {} of {}", role.name, role.authority))
             }
             Command::List { authority } => {
                 let request = v1::PkiRequest { environment, authority, part: String::new() };
-                let roles = client.pki().list_roles(request).await.doing(|| "list the roles".to_owned())?.roles;
+                let roles = client.pki().list_roles(request).await.context(|| "list the roles".to_owned())?.roles;
                 let row = |role: &v1::PkiRole| {
                     let domains = if role.any_name { "any".to_owned() } else { role.domains.join(", ") };
                     [role.name.clone(), domains, if role.subdomains { "yes" } else { "no" }.to_owned(), role.purposes.join(", ")]
                 };
-                session.out.show(&json!({ "roles": roles.iter().map(document).collect::<Vec<_>>() }), |out| {
+                session.out.show(&json!({ "roles": roles.iter().map(to_json).collect::<Vec<_>>() }), |out| {
                     table::rows(out, &["ROLE", "DOMAINS", "SUBDOMAINS", "USAGE"], roles.iter().map(row))
                 })
             }
             Command::Delete { authority, name } => {
                 let request = v1::PkiRoleRequest { environment, authority, name: name.clone() };
-                client.pki().delete_role(request).await.doing(|| format!("delete the role {name}"))?;
+                client.pki().delete_role(request).await.context(|| format!("delete the role {name}"))?;
                 session.out.done(&json!({ "name": name }), &format!("deleted the role {name}"))
             }
         }
@@ -114,7 +114,7 @@ impl Put {
     }
 }
 
-fn document(role: &v1::PkiRole) -> Value {
+fn to_json(role: &v1::PkiRole) -> Value {
     json!({
         "name": role.name,
         "domains": role.domains,

@@ -5,14 +5,14 @@ use proto_text::starters::POLICIES;
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::table,
     settings::Session,
 };
 
 /// Creates the policies whose names are free, and returns those names.
 pub(crate) async fn create_missing(client: &Client) -> Result<Vec<&'static str>, Failure> {
-    let existing = client.policies().list(v1::ListPoliciesRequest {}).await.doing(|| "list the policies".to_owned())?.policies;
+    let existing = client.policies().list(v1::ListPoliciesRequest {}).await.context(|| "list the policies".to_owned())?.policies;
     let mut created = Vec::new();
     for (name, allow) in POLICIES {
         if existing.iter().any(|policy| policy.name == name) {
@@ -26,7 +26,7 @@ pub(crate) async fn create_missing(client: &Client) -> Result<Vec<&'static str>,
         });
         let policy = v1::Policy { name: name.to_owned(), rules: rules.collect(), ..Default::default() };
         let request = v1::PutPolicyRequest { policy: Some(policy), expect: crate::commands::expectation(Some(0)) };
-        client.policies().put(request).await.doing(|| format!("create the policy {name}"))?;
+        client.policies().put(request).await.context(|| format!("create the policy {name}"))?;
         created.push(name);
     }
     Ok(created)

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     commands::change::Proposal,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -25,7 +25,7 @@ pub(crate) struct Grant {
     #[arg(long, value_name = "KIND/NAME", required_unless_present = "propose")]
     to: Option<String>,
     /// Remove them after this time.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     duration: Option<u64>,
     /// Ask to create it with these policies yourself, or to issue its credentials or add members.
     #[arg(long, requires_all = ["propose", "to"], conflicts_with = "duration")]
@@ -45,7 +45,7 @@ impl Grant {
         }
         let client = session.client().await?;
         let what = format!("{} to {to}", policies.join(", "));
-        let index = client.administration().grant(request).await.doing(|| format!("grant {what}"))?.index;
+        let index = client.administration().grant(request).await.context(|| format!("grant {what}"))?.index;
         let limit = duration.map_or_else(String::new, |ms| format!(" for {}", proto_time::duration::exact(ms)));
         let when = match to.split_once('/') {
             Some(("group" | "entity", _)) => "",
@@ -57,8 +57,8 @@ impl Grant {
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
-    let answer = session.client().await?.administration().list_grants(v1::ListPolicyGrantsRequest {}).await;
-    let grants = answer.doing(|| "list the temporary grants".to_owned())?.grants;
+    let response = session.client().await?.administration().list_grants(v1::ListPolicyGrantsRequest {}).await;
+    let grants = response.context(|| "list the temporary grants".to_owned())?.grants;
     let document = |grant: &v1::ExpiringGrant| {
         json!({
             "grantee": grant.grantee,

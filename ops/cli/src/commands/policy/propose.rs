@@ -37,10 +37,11 @@ pub(crate) fn update(mut policy: v1::Policy, removed: &[v1::Rule], added: Vec<v1
                 format!("see `holdfast policy get {}`", policy.name),
             )
         })?;
-        policy.rules.retain(|known| *known != found);
+        policy.rules.retain(|existing| *existing != found);
     }
     for rule in added {
-        if !policy.rules.iter().any(|known| is_alike(known, &rule) && known.conditions == rule.conditions) {
+        if !policy.rules.iter().any(|existing| same_except_conditions(existing, &rule) && existing.conditions == rule.conditions)
+        {
             policy.rules.push(rule);
         }
     }
@@ -50,12 +51,12 @@ pub(crate) fn update(mut policy: v1::Policy, removed: &[v1::Rule], added: Vec<v1
 
 /// As in a direct update, a rule can be named without its conditions if that is unambiguous.
 fn find<'a>(rules: &'a [v1::Rule], named: &v1::Rule) -> Option<&'a v1::Rule> {
-    let alike: Vec<&v1::Rule> = rules.iter().filter(|known| is_alike(known, named)).collect();
-    let is_unambiguous = alike.len() == 1 && named.conditions.is_none();
-    alike.into_iter().find(|known| is_unambiguous || known.conditions == named.conditions)
+    let candidates: Vec<&v1::Rule> = rules.iter().filter(|existing| same_except_conditions(existing, named)).collect();
+    let is_unambiguous = candidates.len() == 1 && named.conditions.is_none();
+    candidates.into_iter().find(|existing| is_unambiguous || existing.conditions == named.conditions)
 }
 
-fn is_alike(one: &v1::Rule, other: &v1::Rule) -> bool {
-    (one.deny, &one.environment, &one.path) == (other.deny, &other.environment, &other.path)
-        && BTreeSet::from_iter(&one.capabilities) == BTreeSet::from_iter(&other.capabilities)
+fn same_except_conditions(left: &v1::Rule, right: &v1::Rule) -> bool {
+    (left.deny, &left.environment, &left.path) == (right.deny, &right.environment, &right.path)
+        && BTreeSet::from_iter(&left.capabilities) == BTreeSet::from_iter(&right.capabilities)
 }

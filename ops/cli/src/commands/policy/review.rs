@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{rule, simulate};
 use crate::{
     commands::confirm,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{self, coverage, display_names, table, time},
     settings::Session,
 };
@@ -33,7 +33,7 @@ pub(crate) struct Review {
     #[arg(long)]
     principal: Option<String>,
     /// The period to review, up to now.
-    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = time::parse_nonzero_ms)]
     within: u64,
     /// How many of the newest records are replayed against each proposal.
     #[arg(long, value_name = "COUNT", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -43,7 +43,7 @@ pub(crate) struct Review {
     apply: bool,
 }
 
-type Checked<'a> = (&'a v1::PolicyProposal, v1::SimulatePolicyResponse);
+type Simulation<'a> = (&'a v1::PolicyProposal, v1::SimulatePolicyResponse);
 
 impl Review {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
@@ -53,18 +53,18 @@ impl Review {
             principal: self.principal.unwrap_or_default(),
             within_ms: self.within,
         };
-        let review = client.posture().review_access(request).await.doing(|| "review the access".to_owned())?;
-        let mut checked = Vec::new();
+        let review = client.posture().review_access(request).await.context(|| "review the access".to_owned())?;
+        let mut results = Vec::new();
         for proposal in &review.proposals {
-            let request = v1::SimulatePolicyRequest { policy: Some(proposed(proposal)), last: self.last };
+            let request = v1::SimulatePolicyRequest { policy: Some(to_policy(proposal)), last: self.last };
             let simulated =
-                client.policies().simulate(request).await.doing(|| format!("simulate the policy {}", proposal.policy))?;
-            checked.push((proposal, simulated));
+                client.policies().simulate(request).await.context(|| format!("simulate the policy {}", proposal.policy))?;
+            results.push((proposal, simulated));
         }
         coverage::note(&session.out, review.coverage.as_ref());
-        match checked.first() {
-            _ if !self.apply => session.out.show(&document(&review, &checked), |out| write(out, &review, &checked)),
-            Some(checked) => apply(session, &client, checked).await,
+        match results.first() {
+            _ if !self.apply => session.out.show(&to_json(&review, &results), |out| write_review(out, &review, &results)),
+            Some(results) => apply(session, &client, results).await,
             None => session.out.done(
                 &json!({ "name": policy, "changed": false }),
                 &format!("there is no smaller policy to propose for {policy}"),
@@ -73,50 +73,50 @@ impl Review {
     }
 }
 
-async fn apply(session: &Session, client: &Client, checked: &Checked<'_>) -> Result<(), Failure> {
-    let (proposal, simulated) = checked;
-    let (name, mut shown) = (&proposal.policy, Vec::new());
-    write_proposal(&mut shown, checked)?;
-    output::to_stderr(String::from_utf8_lossy(&shown).trim_end());
+async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) -> Result<(), Failure> {
+    let (proposal, simulated) = simulation;
+    let (name, mut preview) = (&proposal.policy, Vec::new());
+    write_proposal(&mut preview, simulation)?;
+    output::to_stderr(String::from_utf8_lossy(&preview).trim_end());
     if simulated.denied > 0 {
         let why = format!("the proposal would deny {} recent requests", simulated.denied);
         let next = format!("review a longer period with --within; `holdfast policy review {name} -o json` lists those requests");
-        return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).next(next));
+        return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).hint(next));
     }
     confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
     // The question may have been open for long.
     let current =
-        client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await.doing(|| format!("get the policy {name}"))?;
+        client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await.context(|| format!("get the policy {name}"))?;
     if current.version != proposal.version {
         let failure =
             Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), "it was written during the review");
-        return Err(failure.next("review it again"));
+        return Err(failure.hint("review it again"));
     }
-    let stored = client.policies().put(v1::PutPolicyRequest { policy: Some(proposed(proposal)), expect: None }).await;
-    let version = stored.doing(|| format!("put the policy {name}"))?.version;
-    let answer = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_document(checked) });
-    session.out.done(&answer, &format!("the policy {name} is at v{version}"))
+    let stored = client.policies().put(v1::PutPolicyRequest { policy: Some(to_policy(proposal)), expect: None }).await;
+    let version = stored.context(|| format!("put the policy {name}"))?.version;
+    let body = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_to_json(simulation) });
+    session.out.done(&body, &format!("the policy {name} is at v{version}"))
 }
 
-fn proposed(proposal: &v1::PolicyProposal) -> v1::Policy {
+fn to_policy(proposal: &v1::PolicyProposal) -> v1::Policy {
     v1::Policy { name: proposal.policy.clone(), rules: proposal.proposed_rules.clone(), ..Default::default() }
 }
 
-fn write(out: &mut dyn Write, review: &v1::AccessReview, checked: &[Checked<'_>]) -> io::Result<()> {
+fn write_review(out: &mut dyn Write, review: &v1::AccessReview, simulations: &[Simulation<'_>]) -> io::Result<()> {
     let rows = review.principals.iter().flat_map(|access| {
         access.unused.iter().map(move |unused| {
             let [_, environment, path, capabilities, _] = rule::cells(&unused.rule.clone().unwrap_or_default());
-            let holder = display_names::one(&review.display_names, &access.principal);
+            let holder = display_names::lookup(&review.display_names, &access.principal);
             [holder, access.requests.to_string(), unused.policy.clone(), environment, path, capabilities]
         })
     });
     writeln!(out, "permissions that were not used since {}:", time::local(review.counted_from_ms))?;
     table::rows(out, &["PRINCIPAL", "REQUESTS", "POLICY", "ENVIRONMENT", "PATH", "UNUSED"], rows)?;
-    for one in checked {
+    for simulation in simulations {
         writeln!(out)?;
-        write_proposal(out, one)?;
-        if one.1.denied == 0 {
-            writeln!(out, "to store it: holdfast policy review {} --apply", one.0.policy)?;
+        write_proposal(out, simulation)?;
+        if simulation.1.denied == 0 {
+            writeln!(out, "to store it: holdfast policy review {} --apply", simulation.0.policy)?;
         }
     }
     if review.omitted > 0 {
@@ -125,31 +125,32 @@ fn write(out: &mut dyn Write, review: &v1::AccessReview, checked: &[Checked<'_>]
     Ok(())
 }
 
-fn write_proposal(out: &mut dyn Write, (proposal, simulated): &Checked<'_>) -> io::Result<()> {
+fn write_proposal(out: &mut dyn Write, (proposal, simulated): &Simulation<'_>) -> io::Result<()> {
     writeln!(out, "proposal for {} v{} (holders: {}):", proposal.policy, proposal.version, proposal.holders)?;
-    let marked = |mark: &str, one: &v1::Rule| std::iter::once(mark.to_owned()).chain(rule::cells(one));
+    let marked = |mark: &str, rule: &v1::Rule| std::iter::once(mark.to_owned()).chain(rule::cells(rule));
     let current = proposal
         .current_rules
         .iter()
-        .map(|one| marked(if proposal.proposed_rules.contains(one) { "keep" } else { "remove" }, one));
-    let added = proposal.proposed_rules.iter().filter(|one| !proposal.current_rules.contains(one)).map(|one| marked("add", one));
+        .map(|rule| marked(if proposal.proposed_rules.contains(rule) { "keep" } else { "remove" }, rule));
+    let added =
+        proposal.proposed_rules.iter().filter(|rule| !proposal.current_rules.contains(rule)).map(|rule| marked("add", rule));
     table::rows(out, &["CHANGE", "EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN"], current.chain(added))?;
     writeln!(out, "simulated on {}", simulate::summary(simulated))?;
     proposal.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
 }
 
-fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
+fn to_json(review: &v1::AccessReview, simulations: &[Simulation<'_>]) -> Value {
     let unused =
-        |unused: &v1::UnusedPermission| json!({ "policy": unused.policy, "rule": unused.rule.as_ref().map(rule::document) });
+        |unused: &v1::UnusedPermission| json!({ "policy": unused.policy, "rule": unused.rule.as_ref().map(rule::to_json) });
     let principal = |access: &v1::PrincipalAccess| {
         let unused: Vec<_> = access.unused.iter().map(unused).collect();
         json!({ "principal": access.principal, "policies": access.policies, "requests": access.requests, "unused": unused })
     };
     let document = json!({
         "counted_from": time::utc(review.counted_from_ms),
-        "coverage": coverage::document(review.coverage.as_ref()),
+        "coverage": coverage::to_json(review.coverage.as_ref()),
         "principals": review.principals.iter().map(principal).collect::<Vec<_>>(),
-        "proposals": checked.iter().map(proposal_document).collect::<Vec<_>>(),
+        "proposals": simulations.iter().map(proposal_to_json).collect::<Vec<_>>(),
         "omitted": review.omitted,
         "unattributed": review.unattributed,
         "index": review.index,
@@ -157,14 +158,14 @@ fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
     display_names::with_names(document, &review.display_names)
 }
 
-fn proposal_document((proposal, simulated): &Checked<'_>) -> Value {
+fn proposal_to_json((proposal, simulated): &Simulation<'_>) -> Value {
     json!({
         "policy": proposal.policy,
         "version": proposal.version,
         "holders": proposal.holders,
-        "current_rules": proposal.current_rules.iter().map(rule::document).collect::<Vec<_>>(),
-        "rules": proposal.proposed_rules.iter().map(rule::document).collect::<Vec<_>>(),
+        "current_rules": proposal.current_rules.iter().map(rule::to_json).collect::<Vec<_>>(),
+        "rules": proposal.proposed_rules.iter().map(rule::to_json).collect::<Vec<_>>(),
         "warnings": proposal.warnings,
-        "simulation": simulate::document(simulated),
+        "simulation": simulate::to_json(simulated),
     })
 }

@@ -22,27 +22,27 @@ pub(crate) struct Rule {
     #[serde(default)]
     deny: bool,
     #[serde(default)]
-    when: When,
+    when: Conditions,
 }
 
 /// When a rule counts.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct When {
-    #[serde(default, deserialize_with = "said")]
+pub(crate) struct Conditions {
+    #[serde(default, deserialize_with = "non_empty")]
     mfa: bool,
-    #[serde(default, deserialize_with = "said")]
+    #[serde(default, deserialize_with = "non_empty")]
     addresses: Vec<String>,
-    #[serde(default, deserialize_with = "said_text")]
+    #[serde(default, deserialize_with = "non_empty_text")]
     hours: Option<String>,
     /// A duration, such as 1h.
-    #[serde(default, deserialize_with = "said_text")]
+    #[serde(default, deserialize_with = "non_empty_text")]
     token_age: Option<String>,
 }
 
 /// A condition that is named says something: the rule would count always, and nobody who names one means that.
-fn said<'de, T: Deserialize<'de> + Default + PartialEq, D: Deserializer<'de>>(from: D) -> Result<T, D::Error> {
-    let value = T::deserialize(from)?;
+fn non_empty<'de, T: Deserialize<'de> + Default + PartialEq, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
+    let value = T::deserialize(deserializer)?;
     if value == T::default() {
         Err(D::Error::custom("the condition is empty: say when the rule applies, or omit it"))
     } else {
@@ -50,8 +50,8 @@ fn said<'de, T: Deserialize<'de> + Default + PartialEq, D: Deserializer<'de>>(fr
     }
 }
 
-fn said_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
-    said(from).map(Some)
+fn non_empty_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    non_empty(deserializer).map(Some)
 }
 
 /// What `policy put` reads: the rules of what `policy get` writes.
@@ -77,46 +77,46 @@ impl Rule {
         let [environment, path, capabilities] = parts.as_slice() else {
             return Err("write ENVIRONMENT:PATH:CAPABILITIES, such as 'staging:db/*:read,list'".to_owned());
         };
-        let capabilities = capabilities.split(',').map(|word| word.trim().to_owned()).collect();
+        let capabilities = capabilities.split(',').map(|part| part.trim().to_owned()).collect();
         let (environment, path) = ((*environment).to_owned(), (*path).to_owned());
-        Ok(Rule { environment, path, capabilities, deny: false, when: When::default() })
+        Ok(Rule { environment, path, capabilities, deny: false, when: Conditions::default() })
     }
 
     pub(super) fn parse_deny(text: &str) -> Result<Rule, String> {
         Ok(Rule { deny: true, ..Rule::parse_allow(text)? })
     }
 
-    pub(super) fn under(self, when: When) -> Rule {
+    pub(super) fn with_conditions(self, when: Conditions) -> Rule {
         Rule { when, ..self }
     }
 
     /// The rule in the words of the contract.
-    pub(crate) fn message(self) -> Result<v1::Rule, Failure> {
+    pub(crate) fn into_proto(self) -> Result<v1::Rule, Failure> {
         let Rule { environment, path, capabilities, deny, when } = self;
-        let conditions = (when != When::default()).then(|| when.message()).transpose()?;
+        let conditions = (when != Conditions::default()).then(|| when.into_proto()).transpose()?;
         Ok(v1::Rule { environment, path, capabilities, deny, conditions })
     }
 }
 
-impl When {
+impl Conditions {
     /// Conditions as a command line names them.
-    pub(super) fn parse(words: &[String]) -> Result<When, Failure> {
-        let mut when = When::default();
+    pub(super) fn parse(parts: &[String]) -> Result<Conditions, Failure> {
+        let mut when = Conditions::default();
         let mut in_hours = false;
-        for word in words {
+        for part in parts {
             // Days are separated by commas, and so are conditions: `hours=mon,wed/08:00-18:00` comes in two pieces.
-            if let (true, false, Some(hours)) = (in_hours && word != "mfa", word.contains('='), when.hours.as_mut()) {
-                *hours = format!("{hours},{word}");
+            if let (true, false, Some(hours)) = (in_hours && part != "mfa", part.contains('='), when.hours.as_mut()) {
+                *hours = format!("{hours},{part}");
                 continue;
             }
-            in_hours = word.starts_with("hours=");
-            match word.split_once('=') {
-                None if word == "mfa" => when.mfa = true,
+            in_hours = part.starts_with("hours=");
+            match part.split_once('=') {
+                None if part == "mfa" => when.mfa = true,
                 Some(("address", network)) => when.addresses.push(network.to_owned()),
                 Some(("hours", hours)) if when.hours.is_none() => when.hours = Some(hours.to_owned()),
                 Some(("token-age", age)) if when.token_age.is_none() => when.token_age = Some(age.to_owned()),
                 _ => {
-                    let why = format!("{word:?} is not a known condition, or appears twice");
+                    let why = format!("{part:?} is not a known condition, or appears twice");
                     let next = "write --when mfa,address=10.0.0.0/8,hours=mon-fri/08:00-18:00,token-age=1h, or some of these";
                     return Err(Failure::usage("cannot use --when", why, next));
                 }
@@ -125,11 +125,11 @@ impl When {
         Ok(when)
     }
 
-    fn message(self) -> Result<v1::Conditions, Failure> {
-        let wrong = |why| Failure::usage("cannot use the token age", why, "write a duration such as 30m or 8h");
-        let token_age_ms_max = self.token_age.as_deref().map(time::parse_duration_ms).transpose().map_err(wrong)?;
+    fn into_proto(self) -> Result<v1::Conditions, Failure> {
+        let invalid = |why| Failure::usage("cannot use the token age", why, "write a duration such as 30m or 8h");
+        let token_age_ms_max = self.token_age.as_deref().map(time::parse_duration_ms).transpose().map_err(invalid)?;
         if token_age_ms_max == Some(0) {
-            return Err(wrong("a maximum age of 0 s matches no token".to_owned()));
+            return Err(invalid("a maximum age of 0 s matches no token".to_owned()));
         }
         Ok(v1::Conditions {
             addresses: self.addresses,
@@ -141,28 +141,28 @@ impl When {
 }
 
 /// The conditions of a rule in few words.
-fn when(conditions: &v1::Conditions) -> String {
-    let mut words = Vec::new();
-    words.extend(conditions.mfa.then(|| "mfa".to_owned()));
-    words.extend(conditions.addresses.iter().map(|network| format!("address={network}")));
-    words.extend((!conditions.hours.is_empty()).then(|| format!("hours={}", conditions.hours)));
-    words.extend((conditions.token_age_ms_max > 0).then(|| format!("token-age={}", age(conditions.token_age_ms_max))));
-    words.join(",")
+fn format_conditions(conditions: &v1::Conditions) -> String {
+    let mut parts = Vec::new();
+    parts.extend(conditions.mfa.then(|| "mfa".to_owned()));
+    parts.extend(conditions.addresses.iter().map(|network| format!("address={network}")));
+    parts.extend((!conditions.hours.is_empty()).then(|| format!("hours={}", conditions.hours)));
+    parts.extend((conditions.token_age_ms_max > 0).then(|| format!("token-age={}", format_age(conditions.token_age_ms_max))));
+    parts.join(",")
 }
 
 /// A duration that reads back as it is.
-fn age(ms: u64) -> String {
+fn format_age(ms: u64) -> String {
     if ms.is_multiple_of(1000) { format!("{}s", ms / 1000) } else { format!("{ms}ms") }
 }
 
 /// One row of a table of rules.
 pub(super) fn cells(rule: &v1::Rule) -> [String; 5] {
     let effect = if rule.deny { "deny" } else { "allow" };
-    let conditions = rule.conditions.as_ref().map(when).unwrap_or_default();
+    let conditions = rule.conditions.as_ref().map(format_conditions).unwrap_or_default();
     [effect.to_owned(), rule.environment.clone(), rule.path.clone(), rule.capabilities.join(","), conditions]
 }
 
-pub(crate) fn document(rule: &v1::Rule) -> Value {
+pub(crate) fn to_json(rule: &v1::Rule) -> Value {
     let mut document = json!({
         "environment": rule.environment,
         "path": rule.path,
@@ -181,7 +181,7 @@ pub(crate) fn document(rule: &v1::Rule) -> Value {
             when["hours"] = json!(conditions.hours);
         }
         if conditions.token_age_ms_max > 0 {
-            when["token_age"] = json!(age(conditions.token_age_ms_max));
+            when["token_age"] = json!(format_age(conditions.token_age_ms_max));
         }
         document["when"] = when;
     }
@@ -219,16 +219,16 @@ mod tests {
     #[test]
     fn conditions_read_as_they_are_written() {
         let words = ["mfa", "address=10.0.0.0/8", "hours=22:00-06:00", "token-age=1h"].map(str::to_owned);
-        let message = When::parse(&words).unwrap().message().unwrap();
-        assert_eq!(when(&message), "mfa,address=10.0.0.0/8,hours=22:00-06:00,token-age=3600s");
-        assert_eq!(time::parse_duration_ms(&age(1500)).unwrap(), 1500);
+        let message = Conditions::parse(&words).unwrap().into_proto().unwrap();
+        assert_eq!(format_conditions(&message), "mfa,address=10.0.0.0/8,hours=22:00-06:00,token-age=3600s");
+        assert_eq!(time::parse_duration_ms(&format_age(1500)).unwrap(), 1500);
         let days = ["hours=mon", "wed", "fri/08:00-18:00", "mfa"].map(str::to_owned);
-        let message = When::parse(&days).unwrap().message().unwrap();
+        let message = Conditions::parse(&days).unwrap().into_proto().unwrap();
         assert_eq!((message.hours.as_str(), message.mfa), ("mon,wed,fri/08:00-18:00", true));
         for bad in ["mfa=1", "adress=a", "hours", ""] {
-            assert!(When::parse(&[bad.to_owned()]).is_err(), "{bad:?}");
+            assert!(Conditions::parse(&[bad.to_owned()]).is_err(), "{bad:?}");
         }
-        assert!(When::parse(&["hours=a".to_owned(), "hours=b".to_owned()]).is_err());
-        assert!(When::parse(&["token-age=0s".to_owned()]).unwrap().message().is_err());
+        assert!(Conditions::parse(&["hours=a".to_owned(), "hours=b".to_owned()]).is_err());
+        assert!(Conditions::parse(&["token-age=0s".to_owned()]).unwrap().into_proto().is_err());
     }
 }

@@ -4,9 +4,9 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::{document_of, proposed};
+use super::{build_policy, read_document};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{coverage, display_names, table},
     settings::Session,
 };
@@ -34,26 +34,26 @@ pub(crate) struct Simulate {
 
 impl Simulate {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let policy = proposed(self.name.clone(), document_of(&self.file)?.rules)?;
+        let policy = build_policy(self.name.clone(), read_document(&self.file)?.rules)?;
         let request = v1::SimulatePolicyRequest { policy: Some(policy), last: self.last };
-        let answer = session.client().await?.policies().simulate(request).await;
-        let answer = answer.doing(|| format!("simulate the policy {}", self.name))?;
-        session.out.show(&document(&answer), |out| {
-            writeln!(out, "{}", summary(&answer))?;
-            if !answer.changes.is_empty() {
+        let response = session.client().await?.policies().simulate(request).await;
+        let response = response.context(|| format!("simulate the policy {}", self.name))?;
+        session.out.show(&to_json(&response), |out| {
+            writeln!(out, "{}", summary(&response))?;
+            if !response.changes.is_empty() {
                 let titles = ["WOULD BE", "COUNT", "ACTOR", "OPERATION", "ENVIRONMENT", "SUBJECT", "LAST RECORD"];
-                table::rows(out, &titles, answer.changes.iter().map(|change| row(change, &answer.display_names)))?;
+                table::rows(out, &titles, response.changes.iter().map(|change| row(change, &response.display_names)))?;
             }
-            caveats(&answer).iter().try_for_each(|caveat| writeln!(out, "{caveat}"))
+            caveats(&response).iter().try_for_each(|caveat| writeln!(out, "{caveat}"))
         })?;
-        coverage::note(&session.out, answer.coverage.as_ref());
+        coverage::note(&session.out, response.coverage.as_ref());
         Ok(())
     }
 }
 
-pub(super) fn summary(answer: &v1::SimulatePolicyResponse) -> String {
-    let v1::SimulatePolicyResponse { from_seq, to_seq, same, denied, allowed, .. } = answer;
-    let rest = match answer.token_gone + answer.unknown {
+pub(super) fn summary(response: &v1::SimulatePolicyResponse) -> String {
+    let v1::SimulatePolicyResponse { from_seq, to_seq, same, denied, allowed, .. } = response;
+    let rest = match response.token_gone + response.unknown {
         0 => String::new(),
         count => format!(", {count} could not be judged"),
     };
@@ -61,23 +61,23 @@ pub(super) fn summary(answer: &v1::SimulatePolicyResponse) -> String {
 }
 
 /// What the simulation does not know.
-fn caveats(answer: &v1::SimulatePolicyResponse) -> Vec<String> {
-    let told = [
-        (answer.token_gone, "not evaluated: their token has expired or was revoked"),
-        (answer.without_token, "not evaluated: no valid token was used"),
-        (answer.unknown, "not evaluated: their record lacks details of the request"),
-        (answer.need_nothing, "not evaluated: they need no permission"),
-        (answer.differ_from_record, "had a different outcome than they would have today: rules or tokens have changed since"),
-        (answer.not_listed, "more changes that are not listed"),
+fn caveats(response: &v1::SimulatePolicyResponse) -> Vec<String> {
+    let counts = [
+        (response.token_gone, "not evaluated: their token has expired or was revoked"),
+        (response.without_token, "not evaluated: no valid token was used"),
+        (response.unknown, "not evaluated: their record lacks details of the request"),
+        (response.need_nothing, "not evaluated: they need no permission"),
+        (response.differ_from_record, "had a different outcome than they would have today: rules or tokens have changed since"),
+        (response.not_listed, "more changes that are not listed"),
     ];
-    told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
+    counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
 }
 
 fn row(change: &v1::SimulatedChange, names: &display_names::Names) -> [String; 7] {
     [
         verdict(change).to_owned(),
         change.count.to_string(),
-        display_names::one(names, &change.actor),
+        display_names::lookup(names, &change.actor),
         change.operation.clone(),
         change.environment.clone(),
         change.subject.clone(),
@@ -89,7 +89,7 @@ fn verdict(change: &v1::SimulatedChange) -> &'static str {
     if change.allowed { "allowed" } else { "denied" }
 }
 
-pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
+pub(super) fn to_json(response: &v1::SimulatePolicyResponse) -> Value {
     let change = |change: &v1::SimulatedChange| {
         json!({
             "would_be": verdict(change),
@@ -102,23 +102,23 @@ pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
         })
     };
     let document = json!({
-        "from_seq": answer.from_seq,
-        "to_seq": answer.to_seq,
-        "changes": answer.changes.iter().map(change).collect::<Vec<_>>(),
-        "same": answer.same,
-        "denied": answer.denied,
-        "allowed": answer.allowed,
+        "from_seq": response.from_seq,
+        "to_seq": response.to_seq,
+        "changes": response.changes.iter().map(change).collect::<Vec<_>>(),
+        "same": response.same,
+        "denied": response.denied,
+        "allowed": response.allowed,
         "not_judged": {
-            "token_gone": answer.token_gone,
-            "without_token": answer.without_token,
-            "unknown": answer.unknown,
-            "need_nothing": answer.need_nothing,
+            "token_gone": response.token_gone,
+            "without_token": response.without_token,
+            "unknown": response.unknown,
+            "need_nothing": response.need_nothing,
         },
-        "differ_from_record": answer.differ_from_record,
-        "not_listed": answer.not_listed,
-        "coverage": coverage::document(answer.coverage.as_ref()),
+        "differ_from_record": response.differ_from_record,
+        "not_listed": response.not_listed,
+        "coverage": coverage::to_json(response.coverage.as_ref()),
     });
-    display_names::with_names(document, &answer.display_names)
+    display_names::with_names(document, &response.display_names)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::rule;
 use crate::{
     accessor,
     advice::environments,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{display_names, table, time},
     resolver::check_text,
     settings::Session,
@@ -35,7 +35,7 @@ The environment - stands for the system. Without --principal, --accessor, --poli
 
 /// What is asked.
 #[derive(Args)]
-pub(crate) struct Question {
+pub(crate) struct AccessQuery {
     /// What would be done, such as read or update.
     capability: String,
     /// Where; - for the system.
@@ -62,41 +62,41 @@ pub(crate) struct Question {
     #[arg(long)]
     mfa: bool,
     /// As if it were this time, with today's rules: RFC 3339, a day, or a duration ago.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     at: Option<u64>,
     /// As if the token were so old.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms)]
     token_age: Option<u64>,
 }
 
-impl Question {
+impl AccessQuery {
     /// A line for each token, and an exit code.
     pub(super) async fn test(self, session: &Session) -> Result<(), Failure> {
-        let answer = self.ask(session).await?;
-        session.out.show(&document(&answer, false), |out| {
-            for judgement in &answer.judgements {
-                let line = format!("{}{}: {}", verdict(judgement), whose(judgement), decided(judgement));
-                writeln!(out, "{}", crate::output::mask::harmless(&line))?;
+        let response = self.evaluate(session).await?;
+        session.out.show(&to_json(&response, false), |out| {
+            for decision in &response.judgements {
+                let line = format!("{}{}: {}", verdict(decision), token_label(decision), format_reason(decision));
+                writeln!(out, "{}", crate::output::mask::sanitize(&line))?;
             }
             Ok(())
         })?;
-        let allowed = answer.judgements.iter().filter(|judgement| judgement.allowed).count();
+        let allowed = response.judgements.iter().filter(|decision| decision.allowed).count();
         match allowed {
-            0 => Err(Failure::told(Exit::Denied)),
-            all if all == answer.judgements.len() => Ok(()),
-            _ => Err(Failure::told(Exit::Partial)),
+            0 => Err(Failure::silent(Exit::Denied)),
+            all if all == response.judgements.len() => Ok(()),
+            _ => Err(Failure::silent(Exit::Partial)),
         }
     }
 
     /// Every rule that is about it.
     pub(super) async fn explain(self, session: &Session) -> Result<(), Failure> {
-        let answer = self.ask(session).await?;
-        session
-            .out
-            .show(&document(&answer, true), |out| answer.judgements.iter().try_for_each(|judgement| explain(out, judgement)))
+        let response = self.evaluate(session).await?;
+        session.out.show(&to_json(&response, true), |out| {
+            response.judgements.iter().try_for_each(|decision| write_explanation(out, decision))
+        })
     }
 
-    async fn ask(self, session: &Session) -> Result<v1::TestPolicyResponse, Failure> {
+    async fn evaluate(self, session: &Session) -> Result<v1::TestPolicyResponse, Failure> {
         // Both may come in one argument, as refusals and alerts show them: `production:db/password`.
         let (environment, path) = match self.environment.split_once(':') {
             Some((environment, path)) if self.path.is_empty() => (environment.to_owned(), path.to_owned()),
@@ -106,10 +106,10 @@ impl Question {
         if !environment.is_empty() {
             check_text(&path)?;
         }
-        let what = format!("ask about {} on {path}", self.capability);
+        let action = format!("ask about {} on {path}", self.capability);
         let client = session.client().await?;
         let accessor = match &self.accessor {
-            Some(text) => accessor::of_token(&client, text).await?,
+            Some(text) => accessor::resolve_token(&client, text).await?,
             None => String::new(),
         };
         if self.at.is_some_and(time::has_passed) {
@@ -131,82 +131,85 @@ impl Question {
             mfa: self.mfa.then_some(true),
             token_age_ms: self.token_age,
         };
-        client.policies().test(request).await.doing(|| what)
+        client.policies().test(request).await.context(|| action)
     }
 }
 
-fn verdict(judgement: &v1::Judgement) -> &'static str {
-    if judgement.allowed { "allowed" } else { "denied" }
+fn verdict(decision: &v1::Judgement) -> &'static str {
+    if decision.allowed { "allowed" } else { "denied" }
 }
 
-fn whose(judgement: &v1::Judgement) -> String {
-    match judgement.accessor.as_str() {
+fn token_label(decision: &v1::Judgement) -> String {
+    match decision.accessor.as_str() {
         "" => String::new(),
-        accessor => format!(" {} ({accessor})", display_names::label(&judgement.principal, &judgement.display_name)),
+        accessor => format!(" {} ({accessor})", display_names::label(&decision.principal, &decision.display_name)),
     }
 }
 
 /// The rule that decided, in words.
-fn decided(judgement: &v1::Judgement) -> String {
+fn format_reason(decision: &v1::Judgement) -> String {
     // A rule of a Vault policy has no version or number.
-    let Some(decided) = judgement.decided_by.as_ref().filter(|rule| rule.policy_version > 0) else {
-        return judgement.why.clone();
+    let Some(decisive) = decision.decided_by.as_ref().filter(|rule| rule.policy_version > 0) else {
+        return decision.why.clone();
     };
-    let roles = if decided.roles.is_empty() { String::new() } else { format!(" through role {}", decided.roles.join(", ")) };
-    let when = decided.rule.as_ref().map(rule::cells).map(|cells| cells[4].clone()).filter(|when| !when.is_empty());
+    let roles = if decisive.roles.is_empty() { String::new() } else { format!(" through role {}", decisive.roles.join(", ")) };
+    let when = decisive.rule.as_ref().map(rule::cells).map(|cells| cells[4].clone()).filter(|when| !when.is_empty());
     let when = when.map(|when| format!(" when {when}")).unwrap_or_default();
-    format!("{}{when}, by rule {} of policy {} v{}{roles}", judgement.why, decided.number, decided.policy, decided.policy_version)
+    format!(
+        "{}{when}, by rule {} of policy {} v{}{roles}",
+        decision.why, decisive.number, decisive.policy, decisive.policy_version
+    )
 }
 
-fn explain(out: &mut dyn Write, judgement: &v1::Judgement) -> io::Result<()> {
-    let line = format!("{}{}: {}", verdict(judgement), whose(judgement), decided(judgement));
-    writeln!(out, "{}", crate::output::mask::harmless(&line))?;
-    if judgement.considered.is_empty() {
-        return if judgement.decided_by.is_some() { Ok(()) } else { writeln!(out, "no rule is about it") };
+fn write_explanation(out: &mut dyn Write, decision: &v1::Judgement) -> io::Result<()> {
+    let line = format!("{}{}: {}", verdict(decision), token_label(decision), format_reason(decision));
+    writeln!(out, "{}", crate::output::mask::sanitize(&line))?;
+    if decision.considered.is_empty() {
+        return if decision.decided_by.is_some() { Ok(()) } else { writeln!(out, "no rule is about it") };
     }
     let row = |considered: &v1::ConsideredRule| {
         let [effect, environment, path, capabilities, when] = considered.rule.as_ref().map(rule::cells).unwrap_or_default();
-        let decides = judgement.decided_by.as_ref() == Some(considered);
-        let counts = match (decides, considered.counts) {
+        let decides = decision.decided_by.as_ref() == Some(considered);
+        let applies = match (decides, considered.counts) {
             (true, _) => "decides".to_owned(),
             (false, true) => "counts".to_owned(),
             (false, false) => format!("no: {}", considered.why_not),
         };
-        let place = format!("{} v{} #{}", considered.policy, considered.policy_version, considered.number);
-        [place, considered.roles.join(","), effect, environment, path, capabilities, when, counts]
+        let rule_id = format!("{} v{} #{}", considered.policy, considered.policy_version, considered.number);
+        [rule_id, considered.roles.join(","), effect, environment, path, capabilities, when, applies]
     };
     let titles = ["RULE", "ROLE", "EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN", "APPLIES"];
-    table::rows(out, &titles, judgement.considered.iter().map(row))?;
-    if judgement.left_out > 0 {
-        writeln!(out, "and {} more rules", judgement.left_out)?;
+    table::rows(out, &titles, decision.considered.iter().map(row))?;
+    if decision.left_out > 0 {
+        writeln!(out, "and {} more rules", decision.left_out)?;
     }
     Ok(())
 }
 
-fn document(answer: &v1::TestPolicyResponse, with_rules: bool) -> Value {
-    let judgement = |judgement: &v1::Judgement| {
+fn to_json(response: &v1::TestPolicyResponse, with_rules: bool) -> Value {
+    let decision = |decision: &v1::Judgement| {
         let mut document = json!({
-            "accessor": judgement.accessor,
-            "principal": judgement.principal,
-            "allowed": judgement.allowed,
-            "why": judgement.why,
-            "decided_by": judgement.decided_by.as_ref().map(considered),
+            "accessor": decision.accessor,
+            "principal": decision.principal,
+            "allowed": decision.allowed,
+            "why": decision.why,
+            "decided_by": decision.decided_by.as_ref().map(rule_to_json),
         });
         if with_rules {
-            document["rules"] = judgement.considered.iter().map(considered).collect();
-            document["left_out"] = json!(judgement.left_out);
+            document["rules"] = decision.considered.iter().map(rule_to_json).collect();
+            document["left_out"] = json!(decision.left_out);
         }
-        display_names::with_name(document, &judgement.display_name)
+        display_names::with_name(document, &decision.display_name)
     };
-    json!({ "judgements": answer.judgements.iter().map(judgement).collect::<Vec<_>>(), "policies": answer.policies })
+    json!({ "judgements": response.judgements.iter().map(decision).collect::<Vec<_>>(), "policies": response.policies })
 }
 
-fn considered(considered: &v1::ConsideredRule) -> Value {
+fn rule_to_json(considered: &v1::ConsideredRule) -> Value {
     json!({
         "policy": considered.policy,
         "version": considered.policy_version,
         "number": considered.number,
-        "rule": considered.rule.as_ref().map(rule::document),
+        "rule": considered.rule.as_ref().map(rule::to_json),
         "roles": considered.roles,
         "counts": considered.counts,
         "why_not": considered.why_not,

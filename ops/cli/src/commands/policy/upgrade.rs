@@ -4,19 +4,19 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::table,
     settings::Session,
 };
 
 /// Policies that one request confirms. Each costs a read and a write, and the request has a deadline.
-const CONFIRMED_AT_ONCE: usize = 50;
+const CONFIRM_BATCH_SIZE: usize = 50;
 
 pub(super) async fn check(session: &Session) -> Result<(), Failure> {
-    let found = pending(session).await?;
+    let found = fetch_pending(session).await?;
     let document = json!({
         "policies": found.policies,
-        "differences": found.differences.iter().map(document).collect::<Vec<_>>(),
+        "differences": found.differences.iter().map(to_json).collect::<Vec<_>>(),
         "notes": found.notes,
         "problems": found.problems,
         "truncated": found.truncated,
@@ -44,22 +44,22 @@ pub(super) async fn check(session: &Session) -> Result<(), Failure> {
 }
 
 pub(super) async fn confirm(session: &Session, names: Vec<String>, all: bool) -> Result<(), Failure> {
-    let names = if all { pending(session).await?.policies } else { names };
+    let names = if all { fetch_pending(session).await?.policies } else { names };
     let (client, mut confirmed) = (session.client().await?, Vec::new());
-    for some in names.chunks(CONFIRMED_AT_ONCE) {
-        let answer = client.policies().confirm_upgrade(v1::ConfirmPolicyUpgradeRequest { policies: some.to_vec() }).await;
-        confirmed.extend(answer.doing(|| "confirm the upgrade of the policies".to_owned())?.confirmed);
+    for batch in names.chunks(CONFIRM_BATCH_SIZE) {
+        let response = client.policies().confirm_upgrade(v1::ConfirmPolicyUpgradeRequest { policies: batch.to_vec() }).await;
+        confirmed.extend(response.context(|| "confirm the upgrade of the policies".to_owned())?.confirmed);
     }
-    let sentence = match confirmed.as_slice() {
+    let message = match confirmed.as_slice() {
         [] => "no policy was waiting for a confirmation".to_owned(),
         names => format!("now evaluated as Vault does: {}", names.join(", ")),
     };
-    session.out.done(&json!({ "confirmed": confirmed }), &sentence)
+    session.out.done(&json!({ "confirmed": confirmed }), &message)
 }
 
-async fn pending(session: &Session) -> Result<v1::CheckPolicyUpgradeResponse, Failure> {
-    let answer = session.client().await?.policies().check_upgrade(v1::CheckPolicyUpgradeRequest {}).await;
-    answer.doing(|| "check the upgrade of the policies".to_owned())
+async fn fetch_pending(session: &Session) -> Result<v1::CheckPolicyUpgradeResponse, Failure> {
+    let response = session.client().await?.policies().check_upgrade(v1::CheckPolicyUpgradeRequest {}).await;
+    response.context(|| "check the upgrade of the policies".to_owned())
 }
 
 fn cells(difference: &v1::PolicyDifference) -> [String; 5] {
@@ -72,7 +72,7 @@ fn cells(difference: &v1::PolicyDifference) -> [String; 5] {
     ]
 }
 
-fn document(difference: &v1::PolicyDifference) -> Value {
+fn to_json(difference: &v1::PolicyDifference) -> Value {
     json!({
         "policies": difference.policies,
         "gained": difference.gained,

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::counts_document;
-use crate::output::{mask::harmless, page::Block, table, time};
+use super::counts_to_json;
+use crate::output::{mask::sanitize, page::Block, table, time};
 
 /// A server of an older release sends no groups.
 pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport, is_grouped: bool) -> io::Result<()> {
@@ -20,7 +20,7 @@ pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport, is_grouped:
         table::rows(out, &["SEVERITY", "KIND", "SUBJECT", "DETAIL"], report.findings.iter().flat_map(finding_rows))?;
         writeln!(out)?;
     }
-    writeln!(out, "{}\nchecked: {}", summary(report), harmless(&report.checked.join(", ")))
+    writeln!(out, "{}\nchecked: {}", summary(report), sanitize(&report.checked.join(", ")))
 }
 
 fn subjects(group: &v1::PostureGroup) -> String {
@@ -33,8 +33,10 @@ fn subjects(group: &v1::PostureGroup) -> String {
 /// A finding with its fix below it.
 fn finding_rows(found: &v1::PostureFinding) -> Vec<[String; 4]> {
     let below = |text| [String::new(), String::new(), String::new(), text];
-    let mut rows =
-        vec![[found.severity.clone(), found.kind.clone(), place(found), detail(found)], below(format!("fix: {}", found.fix))];
+    let mut rows = vec![
+        [found.severity.clone(), found.kind.clone(), qualified_subject(found), detail(found)],
+        below(format!("fix: {}", found.fix)),
+    ];
     rows.extend((!found.needs.is_empty()).then(|| below(format!("needs: {}", found.needs))));
     rows
 }
@@ -46,7 +48,7 @@ pub(super) fn summary(report: &v1::PostureReport) -> String {
     format!("findings: {critical} critical, {warning} warning, {note} note; secrets checked: {}{omitted}", report.secrets_checked)
 }
 
-pub(super) fn document(report: &v1::PostureReport) -> Value {
+pub(super) fn to_json(report: &v1::PostureReport) -> Value {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     let finding = |found: &v1::PostureFinding| {
         json!({
@@ -68,7 +70,7 @@ pub(super) fn document(report: &v1::PostureReport) -> Value {
     };
     json!({
         "generated_at": time::utc(report.generated_at_ms),
-        "counts": report.counts.as_ref().map(counts_document),
+        "counts": report.counts.as_ref().map(counts_to_json),
         "findings": report.findings.iter().map(finding).collect::<Vec<_>>(),
         "groups": report.groups.iter().map(group).collect::<Vec<_>>(),
         "omitted": report.omitted,
@@ -88,17 +90,18 @@ pub(super) fn blocks(report: &v1::PostureReport) -> Vec<Block> {
         ("Not checked", report.not_checked.join("; ")),
     ];
     let facts = facts.into_iter().filter(|(_, fact)| !fact.is_empty()).collect();
-    let mut blocks = vec![Block::Title("Security posture".to_owned()), Block::Facts(facts)];
+    let mut blocks = vec![Block::Title("Security posture".to_owned()), Block::KeyValues(facts)];
     for (severity, heading) in [("critical", "Critical"), ("warning", "Warnings"), ("note", "Notes")] {
         let found = report.findings.iter().filter(|found| found.severity == severity);
-        let rows =
-            found.map(|found| vec![found.kind.clone(), place(found), detail_with_needs(found), found.fix.clone()]).collect();
+        let rows = found
+            .map(|found| vec![found.kind.clone(), qualified_subject(found), detail_with_needs(found), found.fix.clone()])
+            .collect();
         blocks.extend([Block::Heading(heading), Block::Table(&["Kind", "Subject", "Detail", "Fix"], rows)]);
     }
     blocks
 }
 
-fn place(found: &v1::PostureFinding) -> String {
+fn qualified_subject(found: &v1::PostureFinding) -> String {
     if found.environment.is_empty() { found.subject.clone() } else { format!("{}:{}", found.environment, found.subject) }
 }
 

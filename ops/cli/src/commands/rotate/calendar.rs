@@ -20,51 +20,51 @@ const UTC: [&str; 8] = [
 ];
 
 /// A file with an event for each secret that is due at some time. Made again, it moves the events that it has made before.
-pub(super) fn file(rotations: &[v1::Rotation], now_ms: u64) -> String {
-    let made = time::of_calendars(now_ms).unwrap_or_default();
+pub(super) fn render(rotations: &[v1::Rotation], now_ms: u64) -> String {
+    let timestamp = time::icalendar(now_ms).unwrap_or_default();
     let begin = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Holdfast//rotate status//EN"].map(str::to_owned);
-    let mut components: Vec<String> = rotations.iter().filter_map(|rotation| event(rotation, &made)).flatten().collect();
+    let mut components: Vec<String> = rotations.iter().filter_map(|rotation| event(rotation, &timestamp)).flatten().collect();
     if components.is_empty() {
         components.extend(UTC.map(str::to_owned));
     }
     let lines = begin.into_iter().chain(components).chain(["END:VCALENDAR".to_owned()]);
-    lines.map(|line| folded(&line)).collect()
+    lines.map(|line| fold_line(&line)).collect()
 }
 
 /// None where it is never due.
-fn event(rotation: &v1::Rotation, made: &str) -> Option<[String; 8]> {
-    let due = time::of_calendars(rotation.due_at_ms)?;
+fn event(rotation: &v1::Rotation, timestamp: &str) -> Option<[String; 8]> {
+    let due = time::icalendar(rotation.due_at_ms)?;
     let v1::Rotation { environment, path, schedule, connection, .. } = rotation;
-    let place = if connection.is_empty() { String::new() } else { format!(", rotated in {connection}") };
+    let target = if connection.is_empty() { String::new() } else { format!(", rotated in {connection}") };
     let cause =
         if schedule.is_empty() { "by its type or on request".to_owned() } else { format!("by the schedule for {schedule}") };
     Some([
         "BEGIN:VEVENT".to_owned(),
-        format!("UID:{}", escaped(&format!("{environment}:{path}"))),
-        format!("DTSTAMP:{made}"),
+        format!("UID:{}", escape(&format!("{environment}:{path}"))),
+        format!("DTSTAMP:{timestamp}"),
         format!("DTSTART:{due}"),
         // The event does not mark its time as busy.
         "TRANSP:TRANSPARENT".to_owned(),
-        format!("SUMMARY:{}", escaped(&format!("{path} in {environment} is rotated"))),
-        format!("DESCRIPTION:{}", escaped(&format!("{cause}{place}"))),
+        format!("SUMMARY:{}", escape(&format!("{path} in {environment} is rotated"))),
+        format!("DESCRIPTION:{}", escape(&format!("{cause}{target}"))),
         "END:VEVENT".to_owned(),
     ])
 }
 
-fn escaped(text: &str) -> String {
+fn escape(text: &str) -> String {
     text.replace('\\', "\\\\").replace(';', "\\;").replace(',', "\\,").replace('\n', "\\n")
 }
 
 /// A line with its end, in pieces where it is too long: each piece but the first begins with a space.
-fn folded(line: &str) -> String {
+fn fold_line(line: &str) -> String {
     let (mut text, mut length) = (String::with_capacity(line.len() + 2), 0);
-    for sign in line.chars() {
-        if length + sign.len_utf8() > LINE_BYTES_MAX {
+    for character in line.chars() {
+        if length + character.len_utf8() > LINE_BYTES_MAX {
             text.push_str("\r\n ");
             length = 1;
         }
-        text.push(sign);
-        length += sign.len_utf8();
+        text.push(character);
+        length += character.len_utf8();
     }
     text + "\r\n"
 }
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn each_secret_that_is_due_is_an_event() {
-        let file = file(&[due("db/a,b", 1_795_341_600_000), due("db/never", 0)], 1_795_000_000_000);
+        let file = render(&[due("db/a,b", 1_795_341_600_000), due("db/never", 0)], 1_795_000_000_000);
         assert!(file.starts_with("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n") && file.ends_with("END:VEVENT\r\nEND:VCALENDAR\r\n"));
         assert!(file.contains("\r\nUID:production:db/a\\,b\r\n") && file.contains("\r\nDTSTART:20261122T100000Z\r\n"), "{file}");
         assert_eq!(file.matches("BEGIN:VEVENT").count(), 1);
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn a_long_line_goes_on_in_the_next_and_no_letter_is_cut() {
         let path = "ü".repeat(200);
-        let file = file(&[due(&path, 1)], 1);
+        let file = render(&[due(&path, 1)], 1);
         assert!(file.lines().all(|line| line.len() <= LINE_BYTES_MAX));
         assert!(file.replace("\r\n ", "").contains(&format!("SUMMARY:{path} in production is rotated\r\n")));
     }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::now;
 use crate::{
-    commands::secrets,
-    exit::{Doing, Failure},
-    output::{display_names, mask::harmless, time},
+    commands::count_secrets,
+    exit::{ErrorContext, Failure},
+    output::{display_names, mask::sanitize, time},
     settings::Session,
 };
 
@@ -15,35 +15,36 @@ pub(super) async fn approve(session: &Session, id: u64) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::EmergencyRequest { environment: environment.clone(), id, reason: String::new() };
     let client = session.client().await?;
-    let answer = client.rotations().approve(request).await;
-    now::follow(session, &client, &environment, &answer.doing(|| format!("approve the emergency rotation {id}"))?).await
+    let response = client.rotations().approve(request).await;
+    now::report_emergency(session, &client, &environment, &response.context(|| format!("approve the emergency rotation {id}"))?)
+        .await
 }
 
 pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result<(), Failure> {
     let request = v1::EmergencyRequest { environment: session.environment()?, id, reason };
-    let answer = session.client().await?.rotations().reject(request).await;
-    let answer = answer.doing(|| format!("reject the emergency rotation {id}"))?;
+    let response = session.client().await?.rotations().reject(request).await;
+    let response = response.context(|| format!("reject the emergency rotation {id}"))?;
     session.out.done(
-        &json!({ "id": id, "index": answer.index }),
+        &json!({ "id": id, "index": response.index }),
         &format!("the emergency rotation {id} is rejected: nothing is rotated"),
     )
 }
 
 /// Says who still has to approve the emergency, and with which command.
-pub(super) fn sentence(emergency: &v1::Emergency) -> String {
-    let v1::Emergency { id, environment, paths, asked_by, reason, .. } = emergency;
+pub(super) fn describe(emergency: &v1::Emergency) -> String {
+    let v1::Emergency { id, environment, paths, asked_by: requester, reason, .. } = emergency;
     // A line break in it could forge a line of its own.
-    let (reason, asked_by) = (harmless(reason), harmless(&display_names::label(asked_by, &emergency.display_name)));
+    let (reason, requester) = (sanitize(reason), sanitize(&display_names::label(requester, &emergency.display_name)));
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
-    let (count, until) = (secrets(paths.len()), time::local(emergency.expires_at_ms));
+    let (count, until) = (count_secrets(paths.len()), time::local(emergency.expires_at_ms));
     format!(
-        "emergency {id} of {asked_by} waits for {people} until {until} to rotate {count} of {environment} ({reason}): `holdfast \
+        "emergency {id} of {requester} waits for {people} until {until} to rotate {count} of {environment} ({reason}): `holdfast \
          rotate approve {id} -e {environment}`"
     )
 }
 
-pub(super) fn document(emergency: &v1::Emergency) -> Value {
+pub(super) fn to_json(emergency: &v1::Emergency) -> Value {
     let document = json!({
         "id": emergency.id,
         "environment": emergency.environment,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 /// What a schedule draws. What is left out is chosen by the type of the secret.
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
-pub(super) struct Drawn {
+pub(super) struct GeneratorFlags {
     /// What to generate: password, token (also for API keys), ssh-key or tls (default: by the secret's type).
     #[arg(long, value_name = "KIND")]
     generate: Option<String>,
@@ -34,9 +34,9 @@ pub(super) struct Drawn {
     days: Option<u32>,
 }
 
-impl Drawn {
+impl GeneratorFlags {
     /// `ca` is the path of the authority. None where nothing is asked for.
-    pub(super) fn message(self, ca: String) -> Option<v1::ValueGenerator> {
+    pub(super) fn into_proto(self, ca: String) -> Option<v1::ValueGenerator> {
         let generator = v1::ValueGenerator {
             kind: self.generate.unwrap_or_default(),
             length: self.length.unwrap_or(0),
@@ -51,7 +51,7 @@ impl Drawn {
     }
 }
 
-pub(super) fn document(generator: &v1::ValueGenerator) -> Value {
+pub(super) fn to_json(generator: &v1::ValueGenerator) -> Value {
     json!({
         "kind": generator.kind,
         "length": generator.length,

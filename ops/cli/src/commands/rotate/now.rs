@@ -11,8 +11,8 @@ use super::{
     revocation::{self, Outcome},
 };
 use crate::{
-    commands::{confirm, pipeline::secrets_read, route, secrets},
-    exit::{Doing, Exit, Failure},
+    commands::{confirm, count_secrets, pipeline::secrets_read, route},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
     settings::Session,
@@ -47,7 +47,7 @@ pub(crate) struct Now {
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     seen_by: Option<String>,
     /// With --seen-by: only reads since this time: 3d (ago), 2026-11-22, or RFC 3339 (default: all).
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment, requires = "seen_by")]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time, requires = "seen_by")]
     since: Option<u64>,
     /// Also rotate all secrets that this pipeline run has read, in its environment.
     #[arg(long, value_name = "RUN")]
@@ -69,7 +69,7 @@ impl Now {
             return route::rotate_now(session, &self.paths).await;
         }
         let client = session.client().await?;
-        let request = self.request(session, &client).await?;
+        let request = self.build_request(session, &client).await?;
         let (environment, is_emergency) = (request.environment.clone(), request.emergency);
         if request.emergency {
             let question = format!(
@@ -84,47 +84,47 @@ impl Now {
                 .out
                 .note(&format!("this covers {environment} only; `holdfast audit seen {reader}` shows what else it has read"));
         }
-        let answer = client.rotations().now(request).await.doing(|| format!("rotate secrets of {environment}"));
-        let answer = answer.map_err(advise)?;
+        let response = client.rotations().now(request).await.context(|| format!("rotate secrets of {environment}"));
+        let response = response.map_err(with_schedule_hint)?;
         if is_emergency {
-            follow(session, &client, &environment, &answer).await
+            report_emergency(session, &client, &environment, &response).await
         } else {
-            tell(session, &environment, &answer, &[])
+            print_result(session, &environment, &response, &[])
         }
     }
 
-    async fn request(self, session: &Session, client: &Client) -> Result<v1::RotateNowRequest, Failure> {
+    async fn build_request(self, session: &Session, client: &Client) -> Result<v1::RotateNowRequest, Failure> {
         let mut environment = None;
-        let mut places = Vec::new();
-        for (at, named) in self.paths.iter().chain(&self.folder).enumerate() {
-            let purpose = if at < self.paths.len() { Purpose::Lookup } else { Purpose::Folder };
-            let (place, path) = resolve(session, client, named, purpose).await?;
+        let mut paths = Vec::new();
+        for (index, text) in self.paths.iter().chain(&self.folder).enumerate() {
+            let purpose = if index < self.paths.len() { Purpose::Lookup } else { Purpose::Folder };
+            let (path_env, path) = resolve(session, client, text, purpose).await?;
             if path.is_empty() {
                 let why = "an empty path would select the whole environment, and may come from an unset variable";
                 return Err(Failure::usage("an empty path was given", why, "name the folders: `holdfast ls` shows them"));
             }
-            if environment.get_or_insert_with(|| place.clone()) != &place {
+            if environment.get_or_insert_with(|| path_env.clone()) != &path_env {
                 let why = "they are in several environments";
                 return Err(Failure::usage("cannot rotate them together", why, "name one environment at a time"));
             }
-            places.push(path);
+            paths.push(path);
         }
-        let folder = self.folder.and_then(|_| places.pop());
+        let folder = self.folder.and_then(|_| paths.pop());
         if let Some(id) = self.run {
-            let (place, read) = secrets_read(client, id).await?;
-            if environment.as_deref().or(session.given_environment()).is_some_and(|named| named != place) {
+            let (path_env, read) = secrets_read(client, id).await?;
+            if environment.as_deref().or(session.explicit_environment()).is_some_and(|text| text != path_env) {
                 return Err(Failure::usage(
                     "cannot rotate them together",
-                    format!("run {id} has read in {place}"),
-                    format!("give -e {place}"),
+                    format!("run {id} has read in {path_env}"),
+                    format!("give -e {path_env}"),
                 ));
             }
             if read.is_empty() {
                 return Err(Failure::new(Exit::NotFound, "there is nothing to rotate", format!("run {id} has read no secret"))
-                    .next(format!("`holdfast pipeline history get {id}` lists what it did")));
+                    .hint(format!("`holdfast pipeline history get {id}` lists what it did")));
             }
-            places = read.into_iter().chain(places).collect::<BTreeSet<_>>().into_iter().collect();
-            environment = Some(place);
+            paths = read.into_iter().chain(paths).collect::<BTreeSet<_>>().into_iter().collect();
+            environment = Some(path_env);
         }
         let environment = match environment {
             Some(environment) => environment,
@@ -132,7 +132,7 @@ impl Now {
         };
         Ok(v1::RotateNowRequest {
             environment,
-            paths: places,
+            paths,
             folder: folder.unwrap_or_default(),
             r#type: self.kind.unwrap_or_default(),
             seen_by: self.seen_by.unwrap_or_default(),
@@ -146,63 +146,63 @@ impl Now {
 }
 
 /// Also says whether an emergency has revoked the old credentials.
-pub(super) async fn follow(
+pub(super) async fn report_emergency(
     session: &Session,
     client: &Client,
     environment: &str,
-    answer: &v1::RotateNowResponse,
+    response: &v1::RotateNowResponse,
 ) -> Result<(), Failure> {
-    let outcomes = revocation::wait(client, environment, &answer.paths).await;
-    let told = tell(session, environment, answer, &outcomes);
+    let outcomes = revocation::wait(client, environment, &response.paths).await;
+    let result = print_result(session, environment, response, &outcomes);
     revocation::report(session, &outcomes);
-    told
+    result
 }
 
 /// Says which secrets change now, which do not, and which wait for others.
-fn tell(
+fn print_result(
     session: &Session,
     environment: &str,
-    answer: &v1::RotateNowResponse,
+    response: &v1::RotateNowResponse,
     outcomes: &[(&str, Outcome)],
 ) -> Result<(), Failure> {
     let refused = |refused: &v1::RotationRefusal| json!({ "path": refused.path, "why": refused.why });
     let body = json!({
         "environment": environment,
-        "paths": answer.paths,
-        "refused": answer.refused.iter().map(refused).collect::<Vec<_>>(),
-        "emergency": answer.emergency.as_ref().map(emergency::document),
+        "paths": response.paths,
+        "refused": response.refused.iter().map(refused).collect::<Vec<_>>(),
+        "emergency": response.emergency.as_ref().map(emergency::to_json),
         "old_values": outcomes.iter().map(|(path, outcome)| (*path, outcome.word())).collect::<BTreeMap<_, _>>(),
-        "warnings": answer.warnings,
-        "index": answer.index,
+        "warnings": response.warnings,
+        "index": response.index,
     });
-    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-    let is_taken = answer.emergency.is_some() || !answer.paths.is_empty();
-    if is_taken && answer.refused.is_empty() {
-        let count = secrets(answer.paths.len());
-        let sentence = answer.emergency.as_ref().map_or_else(
+    response.warnings.iter().for_each(|warning| session.out.warn(warning));
+    let is_accepted = response.emergency.is_some() || !response.paths.is_empty();
+    if is_accepted && response.refused.is_empty() {
+        let count = count_secrets(response.paths.len());
+        let message = response.emergency.as_ref().map_or_else(
             || format!("{count} of {environment} will change now; `holdfast rotate status` shows the progress"),
-            emergency::sentence,
+            emergency::describe,
         );
-        return session.out.done(&body, &sentence);
+        return session.out.done(&body, &message);
     }
     session.out.show(&body, |out| {
-        let taken = answer.paths.iter().map(|path| [path.clone(), "will change now".to_owned()]);
-        let waiting = answer.emergency.iter().flat_map(|emergency| &emergency.paths);
+        let accepted = response.paths.iter().map(|path| [path.clone(), "will change now".to_owned()]);
+        let waiting = response.emergency.iter().flat_map(|emergency| &emergency.paths);
         let waiting = waiting.map(|path| [path.clone(), "waits for approval".to_owned()]);
-        let refused = answer.refused.iter().map(|refused| [refused.path.clone(), format!("refused: {}", refused.why)]);
-        table::rows(out, &["PATH", "RESULT"], taken.chain(waiting).chain(refused))
+        let refused = response.refused.iter().map(|refused| [refused.path.clone(), format!("refused: {}", refused.why)]);
+        table::rows(out, &["PATH", "RESULT"], accepted.chain(waiting).chain(refused))
     })?;
-    if let Some(emergency) = &answer.emergency {
-        session.out.note(&emergency::sentence(emergency));
+    if let Some(emergency) = &response.emergency {
+        session.out.note(&emergency::describe(emergency));
     }
-    Err(Failure::told(if is_taken { Exit::Partial } else { Exit::Conflict }))
+    Err(Failure::silent(if is_accepted { Exit::Partial } else { Exit::Conflict }))
 }
 
 /// A secret without a schedule exists, so the usual advice to look for it would not help.
-fn advise(failure: Failure) -> Failure {
+fn with_schedule_hint(failure: Failure) -> Failure {
     let path = failure.why().strip_prefix("rotation schedule for ").and_then(|rest| rest.split(' ').next());
     let Some(path) = path.map(str::to_owned) else { return failure };
-    failure.next(format!(
+    failure.hint(format!(
         "if another system issues the value, replace it there and store it with `holdfast put {path}`. To have Holdfast generate \
          one, run `holdfast rotate schedule create {path} --never` and repeat this command"
     ))

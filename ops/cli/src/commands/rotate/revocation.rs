@@ -10,7 +10,7 @@ use crate::settings::Session;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Each request is an audit record, so the pause doubles.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const NAMED_PATHS: usize = 10;
+const LISTED_PATHS_MAX: usize = 10;
 
 /// What has become of the old credential of one secret.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,18 +38,18 @@ impl Outcome {
 /// One outcome for each path.
 pub(super) async fn wait<'a>(client: &Client, environment: &str, paths: &'a [String]) -> Vec<(&'a str, Outcome)> {
     let (deadline, mut outcomes) = (Instant::now() + TIMEOUT, Vec::new());
-    let mut may_ask = true;
+    let mut can_poll = true;
     for path in paths {
         let outcome =
-            if may_ask { timeout_at(deadline, of_secret(client, environment, path)).await.ok().flatten() } else { None };
-        may_ask = outcome.is_some();
+            if can_poll { timeout_at(deadline, poll_outcome(client, environment, path)).await.ok().flatten() } else { None };
+        can_poll = outcome.is_some();
         outcomes.push((path.as_str(), outcome.unwrap_or(Outcome::Pending)));
     }
     outcomes
 }
 
 /// `None` if the status cannot be read.
-async fn of_secret(client: &Client, environment: &str, path: &str) -> Option<Outcome> {
+async fn poll_outcome(client: &Client, environment: &str, path: &str) -> Option<Outcome> {
     let request =
         v1::RotationStatusRequest { environment: environment.to_owned(), folder: path.to_owned(), ..Default::default() };
     let mut pause = FIRST_PAUSE;
@@ -78,7 +78,7 @@ pub(super) fn report(session: &Session, outcomes: &[(&str, Outcome)]) {
         ),
     ] {
         let paths: Vec<&str> = outcomes.iter().filter(|(_, outcome)| *outcome == wanted).map(|(path, _)| *path).collect();
-        let (named, others) = paths.split_at(paths.len().min(NAMED_PATHS));
+        let (named, others) = paths.split_at(paths.len().min(LISTED_PATHS_MAX));
         let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
         let line = format!("{}{more}: {text}", named.join(", "));
         match wanted {

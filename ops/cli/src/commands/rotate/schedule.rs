@@ -5,13 +5,13 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use super::{
-    generator::{self, Drawn},
-    timing::{self, When},
+    generator::{self, GeneratorFlags},
+    timing::{self, TriggerFlags},
     update::{self, Setting},
 };
 use crate::{
-    commands::{offboard, route, within},
-    exit::{Doing, Failure},
+    commands::{offboard, resolve_in, route},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
     settings::Session,
@@ -42,7 +42,7 @@ Strategies:
 
 /// The store chooses the value and what becomes of the old one.
 #[rustfmt::skip]
-const NOT_BY_STORE: [&str; 21] = [
+const BY_STORE_CONFLICTS: [&str; 21] = [
     "kind", "cron", "before_expiry", "after_read", "time_zone", "window", "strategy", "grace_min", "grace_max", "connection", "user",
     "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
 ];
@@ -50,7 +50,7 @@ const NOT_BY_STORE: [&str; 21] = [
 /// Which secrets a schedule is about.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct About {
+pub(crate) struct Selector {
     /// A secret such as db/orders, or a folder with a trailing /: db/ means everything below it.
     #[arg(value_name = "PATH")]
     target: Option<String>,
@@ -59,15 +59,15 @@ pub(crate) struct About {
     kind: Option<String>,
 }
 
-impl About {
+impl Selector {
     /// As the contract names a schedule.
-    async fn named(self, session: &Session, client: &Client) -> Result<v1::DeleteScheduleRequest, Failure> {
+    async fn resolve(self, session: &Session, client: &Client) -> Result<v1::DeleteScheduleRequest, Failure> {
         let Some(target) = self.target else {
             let (environment, kind) = (session.environment()?, self.kind.unwrap_or_default());
             return Ok(v1::DeleteScheduleRequest { environment, r#type: kind, ..Default::default() });
         };
-        let (environment, place) = resolve(session, client, &target, Purpose::Target).await?;
-        let (path, folder) = if place.ends_with('/') { (String::new(), place) } else { (place, String::new()) };
+        let (environment, resolved) = resolve(session, client, &target, Purpose::Target).await?;
+        let (path, folder) = if resolved.ends_with('/') { (String::new(), resolved) } else { (resolved, String::new()) };
         Ok(v1::DeleteScheduleRequest { environment, path, folder, r#type: String::new() })
     }
 }
@@ -77,23 +77,23 @@ impl About {
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
     #[command(flatten)]
-    about: About,
+    about: Selector,
     #[command(flatten)]
-    when: When,
+    when: TriggerFlags,
     /// Time zone for --cron, monthly and the window, such as Europe/Berlin (default: UTC).
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// Start rotations only in this window: days, hours or both.
-    #[arg(long, value_name = "DAYS HOURS", value_parser = timing::window)]
+    #[arg(long, value_name = "DAYS HOURS", value_parser = timing::parse_window)]
     window: Option<v1::MaintenanceWindow>,
     /// What happens to the old value: immediate, graceful or two-users (default: graceful).
     #[arg(long)]
     strategy: Option<String>,
     /// Minimum grace period, during which the old value stays valid (default: an hour).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     grace_min: Option<u64>,
     /// Maximum grace period (default: a day).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     grace_max: Option<u64>,
     /// The connection to the rotation target that must accept new values; `holdfast connection list` shows them.
     #[arg(long, value_name = "NAME")]
@@ -109,10 +109,10 @@ pub(crate) struct Put {
     #[arg(long, value_enum, value_delimiter = ',', value_name = "OPTION")]
     unset: Vec<Setting>,
     /// Have the store that the secret is pulled from rotate it. For one secret, with --every (monthly is 30 days) or --never.
-    #[arg(long, conflicts_with_all = NOT_BY_STORE)]
+    #[arg(long, conflicts_with_all = BY_STORE_CONFLICTS)]
     by_store: bool,
     #[command(flatten)]
-    drawn: Drawn,
+    drawn: GeneratorFlags,
     /// Spelled without `create` or `update`, as in 0.3.0, where it replaced the whole schedule.
     #[arg(skip)]
     pub(crate) has_no_verb: bool,
@@ -121,20 +121,20 @@ pub(crate) struct Put {
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.by_store {
-            return route::schedule_rotation(session, &self.about.target.unwrap_or_default(), self.when.message()).await;
+            return route::schedule_rotation(session, &self.about.target.unwrap_or_default(), self.when.into_proto()).await;
         }
         let client = session.client().await?;
-        let about = self.about.named(session, &client).await?;
+        let selector = self.about.resolve(session, &client).await?;
         let ca = match &self.drawn.ca {
-            Some(path) => within(session, &client, &about.environment, path, Purpose::Lookup).await?,
+            Some(path) => resolve_in(session, &client, &selector.environment, path, Purpose::Lookup).await?,
             None => String::new(),
         };
         let given = v1::Schedule {
-            environment: about.environment,
-            path: about.path,
-            folder: about.folder,
-            r#type: about.r#type,
-            when: self.when.message(),
+            environment: selector.environment,
+            path: selector.path,
+            folder: selector.folder,
+            r#type: selector.r#type,
+            when: self.when.into_proto(),
             time_zone: self.time_zone.unwrap_or_default(),
             window: self.window,
             strategy: self.strategy.unwrap_or_default(),
@@ -143,26 +143,27 @@ impl Put {
             connection: self.connection.unwrap_or_default(),
             user: self.user.unwrap_or_default(),
             second_user: self.second_user.unwrap_or_default(),
-            generator: self.drawn.message(ca),
+            generator: self.drawn.into_proto(ca),
             ..Default::default()
         };
-        let name = target(&given.path, &given.folder, &given.r#type);
-        let doing = || format!("write the schedule for {name}");
+        let name = format_scope(&given.path, &given.folder, &given.r#type);
+        let action = || format!("write the schedule for {name}");
         let request = v1::ListSchedulesRequest { environment: given.environment.clone() };
-        let known = client.schedules().list(request).await.doing(doing)?.schedules;
-        let old = known.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
-        let schedule = update::merged(given.clone(), old.cloned().unwrap_or_default(), &self.unset);
-        let kept = update::kept_warning(&given, &schedule).filter(|_| self.has_no_verb);
+        let existing = client.schedules().list(request).await.context(action)?.schedules;
+        let old =
+            existing.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
+        let schedule = update::merge(given.clone(), old.cloned().unwrap_or_default(), &self.unset);
+        let kept_warning = update::kept_warning(&given, &schedule).filter(|_| self.has_no_verb);
         if schedule.when.is_none() {
             let next = "give --every, --cron, --before-expiry, --after-read or --never";
-            return Err(Failure::usage(format!("cannot {}", doing()), "a new schedule must say when to rotate", next));
+            return Err(Failure::usage(format!("cannot {}", action()), "a new schedule must say when to rotate", next));
         }
         if !self.unset.contains(&Setting::Connection) && old.is_none_or(|old| is_manual(old) && old.connection.is_empty()) {
-            check_folder_connection(&schedule, &known)?;
+            check_folder_connection(&schedule, &existing)?;
         }
-        let schedule = client.schedules().put(schedule).await.doing(doing)?;
-        schedule.warning.iter().chain(&kept).for_each(|warning| session.out.warn(warning));
-        session.out.done(&document(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
+        let schedule = client.schedules().put(schedule).await.context(action)?;
+        schedule.warning.iter().chain(&kept_warning).for_each(|warning| session.out.warn(warning));
+        session.out.done(&to_json(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
     }
 }
 
@@ -171,20 +172,20 @@ fn is_manual(schedule: &v1::Schedule) -> bool {
 }
 
 /// Refuses a schedule that would take secrets away from the connection of their folder's schedule without saying so.
-fn check_folder_connection(schedule: &v1::Schedule, known: &[v1::Schedule]) -> Result<(), Failure> {
-    let place = format!("{}{}", schedule.path, schedule.folder);
-    let above =
-        known.iter().filter(|other| !other.folder.is_empty() && other.folder != place && place.starts_with(&other.folder));
-    match above.max_by_key(|other| other.folder.len()) {
+fn check_folder_connection(schedule: &v1::Schedule, existing: &[v1::Schedule]) -> Result<(), Failure> {
+    let scope = format!("{}{}", schedule.path, schedule.folder);
+    let ancestors =
+        existing.iter().filter(|other| !other.folder.is_empty() && other.folder != scope && scope.starts_with(&other.folder));
+    match ancestors.max_by_key(|other| other.folder.len()) {
         Some(v1::Schedule { folder, connection, .. })
             if !connection.is_empty() && schedule.connection.is_empty() && !is_manual(schedule) =>
         {
             Err(Failure::usage(
-                format!("cannot write the schedule for {place}"),
+                format!("cannot write the schedule for {scope}"),
                 format!(
                     "it would override the schedule for {folder}, and new values would not reach its connection {connection}"
                 ),
-                format!("add `--connection {connection}`, or `--unset connection` if the rotation target does not use {place}"),
+                format!("add `--connection {connection}`, or `--unset connection` if the rotation target does not use {scope}"),
             ))
         }
         _ => Ok(()),
@@ -193,7 +194,7 @@ fn check_folder_connection(schedule: &v1::Schedule, known: &[v1::Schedule]) -> R
 
 /// The version and main options of a schedule.
 fn summary(schedule: &v1::Schedule) -> String {
-    let mut text = format!("v{}: {}, {}", schedule.version, timing::words(schedule.when.as_ref()), schedule.strategy);
+    let mut text = format!("v{}: {}, {}", schedule.version, timing::describe(schedule.when.as_ref()), schedule.strategy);
     if !schedule.connection.is_empty() {
         text += &format!(", through connection {}", schedule.connection);
     }
@@ -203,48 +204,48 @@ fn summary(schedule: &v1::Schedule) -> String {
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListSchedulesRequest { environment: environment.clone() };
-    let answer = session.client().await?.schedules().list(request).await;
-    let answer = answer.doing(|| format!("list the schedules of {environment}"))?;
-    let schedules: Vec<_> = answer.schedules.iter().map(document).collect();
-    session.out.show(&json!({ "schedules": schedules, "index": answer.index }), |out| {
+    let response = session.client().await?.schedules().list(request).await;
+    let response = response.context(|| format!("list the schedules of {environment}"))?;
+    let schedules: Vec<_> = response.schedules.iter().map(to_json).collect();
+    session.out.show(&json!({ "schedules": schedules, "index": response.index }), |out| {
         let row = |schedule: &v1::Schedule| {
             [
-                target(&schedule.path, &schedule.folder, &schedule.r#type),
-                timing::words(schedule.when.as_ref()),
-                schedule.window.as_ref().map(timing::window_words).unwrap_or_default(),
+                format_scope(&schedule.path, &schedule.folder, &schedule.r#type),
+                timing::describe(schedule.when.as_ref()),
+                schedule.window.as_ref().map(timing::format_window).unwrap_or_default(),
                 schedule.time_zone.clone(),
                 schedule.strategy.clone(),
                 schedule.connection.clone(),
                 format!("v{}", schedule.version),
-                offboard::owner(&schedule.owner, &schedule.owner_state),
+                offboard::format_owner(&schedule.owner, &schedule.owner_state),
             ]
         };
         let titles = ["PATH", "WHEN", "WINDOW", "TIME ZONE", "STRATEGY", "CONNECTION", "VERSION", "OWNER"];
-        table::rows(out, &titles, answer.schedules.iter().map(row))
+        table::rows(out, &titles, response.schedules.iter().map(row))
     })
 }
 
-pub(super) async fn delete(session: &Session, about: About) -> Result<(), Failure> {
+pub(super) async fn delete(session: &Session, selector: Selector) -> Result<(), Failure> {
     let client = session.client().await?;
-    let request = about.named(session, &client).await?;
-    let name = target(&request.path, &request.folder, &request.r#type);
-    let answer = client.schedules().delete(request).await.doing(|| format!("delete the schedule for {name}"))?;
-    session.out.done(&json!({ "schedule": name, "index": answer.index }), &format!("deleted the schedule for {name}"))
+    let request = selector.resolve(session, &client).await?;
+    let name = format_scope(&request.path, &request.folder, &request.r#type);
+    let response = client.schedules().delete(request).await.context(|| format!("delete the schedule for {name}"))?;
+    session.out.done(&json!({ "schedule": name, "index": response.index }), &format!("deleted the schedule for {name}"))
 }
 
 /// What a schedule is about, as `rotate status` names it, too.
-fn target(path: &str, folder: &str, kind: &str) -> String {
+fn format_scope(path: &str, folder: &str, kind: &str) -> String {
     if kind.is_empty() { format!("{path}{folder}") } else { format!("type {kind}") }
 }
 
-fn document(schedule: &v1::Schedule) -> Value {
+fn to_json(schedule: &v1::Schedule) -> Value {
     let window = |window: &v1::MaintenanceWindow| json!({ "days": window.days, "from": window.from, "to": window.to });
     json!({
         "environment": schedule.environment,
         "path": schedule.path,
         "folder": schedule.folder,
         "type": schedule.r#type,
-        "when": timing::document(schedule.when.as_ref()),
+        "when": timing::to_json(schedule.when.as_ref()),
         "time_zone": schedule.time_zone,
         "window": schedule.window.as_ref().map(window),
         "strategy": schedule.strategy,
@@ -253,7 +254,7 @@ fn document(schedule: &v1::Schedule) -> Value {
         "connection": schedule.connection,
         "user": schedule.user,
         "second_user": schedule.second_user,
-        "generator": schedule.generator.as_ref().map(generator::document),
+        "generator": schedule.generator.as_ref().map(generator::to_json),
         "version": schedule.version,
         "updated": time::utc(schedule.updated_at_ms),
         "owner": schedule.owner,

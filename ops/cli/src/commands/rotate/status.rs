@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::{calendar, emergency};
 use crate::{
-    commands::{PAGE_ENTRIES_MAX, folder, located},
-    exit::{Doing, Failure},
+    commands::{PAGE_ENTRIES_MAX, folder, resolve_existing},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -39,7 +39,7 @@ pub(crate) struct Status {
     #[arg(long = "state", value_name = "STATE", value_delimiter = ',')]
     states: Vec<String>,
     /// Show only secrets that are overdue or due within this time.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     next: Option<u64>,
     /// Print what is due as an iCalendar file, for calendar programs.
     #[arg(long)]
@@ -48,15 +48,15 @@ pub(crate) struct Status {
 
 impl Status {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        if self.ics && !session.out.is_open() {
+        if self.ics && !session.out.is_default_format() {
             let why = "--ics always prints an iCalendar file";
             return Err(Failure::usage("cannot print --ics in another format", why, "omit either --output or --ics"));
         }
         let client = session.client().await?;
-        let (environment, named) = located(session, &client, &self.folder).await?;
+        let (environment, prefix) = resolve_existing(session, &client, &self.folder).await?;
         let mut request = v1::RotationStatusRequest {
             environment: environment.clone(),
-            folder: folder(&named),
+            folder: folder(&prefix),
             states: self.states,
             within_ms: self.next.unwrap_or(0),
             limit: PAGE_ENTRIES_MAX,
@@ -65,7 +65,7 @@ impl Status {
         let (mut rotations, mut emergencies) = (Vec::new(), Vec::new());
         let index = loop {
             let page = client.rotations().status(request.clone()).await;
-            let page = page.doing(|| format!("get the rotation status of {environment}"))?;
+            let page = page.context(|| format!("get the rotation status of {environment}"))?;
             rotations.extend(page.rotations);
             emergencies.extend(page.emergencies);
             if page.next_cursor.is_empty() {
@@ -74,10 +74,10 @@ impl Status {
             request.cursor = page.next_cursor;
         };
         if self.ics {
-            return session.out.text(&calendar::file(&rotations, time::now_ms()));
+            return session.out.text(&calendar::render(&rotations, time::now_ms()));
         }
-        let documents: Vec<_> = rotations.iter().map(document).collect();
-        let waiting: Vec<_> = emergencies.iter().map(emergency::document).collect();
+        let documents: Vec<_> = rotations.iter().map(to_json).collect();
+        let waiting: Vec<_> = emergencies.iter().map(emergency::to_json).collect();
         session.out.show(&json!({ "rotations": documents, "emergencies": waiting, "index": index }), |out| {
             let row = |rotation: &v1::Rotation| {
                 let (version, due) = (format!("v{}", rotation.version), time::local(rotation.due_at_ms));
@@ -85,7 +85,7 @@ impl Status {
             };
             table::rows(out, &["PATH", "STATE", "DUE", "VERSION", "SCHEDULE", "REMARKS"], rotations.iter().map(row))
         })?;
-        emergencies.iter().for_each(|waiting| session.out.note(&emergency::sentence(waiting)));
+        emergencies.iter().for_each(|waiting| session.out.note(&emergency::describe(waiting)));
         if rotations.is_empty() {
             session.out.note("no matching secret has a rotation schedule; `holdfast rotate schedule list` lists the schedules");
         }
@@ -96,18 +96,18 @@ impl Status {
 /// What somebody may want to know of a rotation, or do about it.
 fn remarks(rotation: &v1::Rotation) -> String {
     let mut remarks = Vec::new();
-    let mut add = |is_so: bool, text: String| remarks.extend(is_so.then_some(text));
+    let mut add = |applies: bool, text: String| remarks.extend(applies.then_some(text));
     add(rotation.is_late, "late".to_owned());
     add(!rotation.skipped.is_empty(), format!("skipped: {}", rotation.skipped));
-    let is_dated = rotation.schedule.is_empty() && rotation.state == "waiting" && rotation.due_at_ms > 0;
-    add(is_dated, "generated, and due by its type".to_owned());
+    let is_due_by_type = rotation.schedule.is_empty() && rotation.state == "waiting" && rotation.due_at_ms > 0;
+    add(is_due_by_type, "generated, and due by its type".to_owned());
     add(rotation.is_emergency, "emergency".to_owned());
     add(!rotation.asked_by.is_empty(), format!("requested by {}", rotation.asked_by));
     add(!rotation.reason.is_empty(), rotation.reason.clone());
     let is_queued = rotation.state == "due" && !rotation.asked_by.is_empty() && !rotation.connection.is_empty();
     add(is_queued, "queued; after a start or a leader change, the leader waits 19 s before it changes a database".to_owned());
-    let is_outside = rotation.state == "paused" && !rotation.connection.is_empty();
-    add(is_outside, format!("see `holdfast connection check {}`", rotation.connection));
+    let needs_check = rotation.state == "paused" && !rotation.connection.is_empty();
+    add(needs_check, format!("see `holdfast connection check {}`", rotation.connection));
     let next = time::local(rotation.next_try_at_ms);
     add(rotation.failures > 0, format!("failed {}×, next try {next}: {}", rotation.failures, rotation.last_failure));
     let ends = time::local(rotation.grace_ends_at_ms);
@@ -116,30 +116,30 @@ fn remarks(rotation: &v1::Rotation) -> String {
     remarks.join("; ")
 }
 
-pub(super) async fn resume(session: &Session, named: &str) -> Result<(), Failure> {
+pub(super) async fn resume(session: &Session, path_arg: &str) -> Result<(), Failure> {
     let client = session.client().await?;
-    let (environment, path) = located(session, &client, named).await?;
+    let (environment, path) = resolve_existing(session, &client, path_arg).await?;
     let request = v1::RotationRequest { environment, path: path.clone() };
-    let rotation = client.rotations().resume(request).await.doing(|| format!("retry the rotation of {path}"))?;
-    session.out.done(&changed(&rotation), &format!("the rotation of {path} is being retried now"))
+    let rotation = client.rotations().resume(request).await.context(|| format!("retry the rotation of {path}"))?;
+    session.out.done(&json_with_index(&rotation), &format!("the rotation of {path} is being retried now"))
 }
 
-pub(super) async fn cancel(session: &Session, named: &str) -> Result<(), Failure> {
+pub(super) async fn cancel(session: &Session, path_arg: &str) -> Result<(), Failure> {
     let client = session.client().await?;
-    let (environment, path) = located(session, &client, named).await?;
+    let (environment, path) = resolve_existing(session, &client, path_arg).await?;
     let request = v1::RotationRequest { environment, path: path.clone() };
-    let rotation = client.rotations().cancel(request).await.doing(|| format!("cancel the rotation of {path}"))?;
-    session.out.done(&changed(&rotation), &format!("the rotation of {path} is cancelled: v{} stays", rotation.version))
+    let rotation = client.rotations().cancel(request).await.context(|| format!("cancel the rotation of {path}"))?;
+    session.out.done(&json_with_index(&rotation), &format!("the rotation of {path} is cancelled: v{} stays", rotation.version))
 }
 
 /// A rotation that somebody has changed, with the record of that.
-fn changed(rotation: &v1::Rotation) -> Value {
-    let mut changed = document(rotation);
-    changed["index"] = json!(rotation.index);
-    changed
+fn json_with_index(rotation: &v1::Rotation) -> Value {
+    let mut body = to_json(rotation);
+    body["index"] = json!(rotation.index);
+    body
 }
 
-fn document(rotation: &v1::Rotation) -> Value {
+fn to_json(rotation: &v1::Rotation) -> Value {
     json!({
         "environment": rotation.environment,
         "path": rotation.path,

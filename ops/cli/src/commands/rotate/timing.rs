@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::output::time;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-const WORDS: [&str; 4] = ["hourly", "daily", "weekly", "monthly"];
+const NAMED_INTERVALS: [&str; 4] = ["hourly", "daily", "weekly", "monthly"];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 /// Each of these can be changed alone.
 #[rustfmt::skip]
@@ -19,7 +19,7 @@ const OTHER_OPTIONS: [&str; 18] = [
 /// When a secret is due, counted from its newest version.
 #[derive(Args)]
 #[group(multiple = false)]
-pub(super) struct When {
+pub(super) struct TriggerFlags {
     /// Rotate at this interval: a duration such as 36h, or hourly, daily, weekly, monthly.
     #[arg(long, value_name = "DURATION", value_parser = every, required_unless_present_any = OTHER_OPTIONS)]
     every: Option<Due>,
@@ -27,7 +27,7 @@ pub(super) struct When {
     #[arg(long, value_name = "FIELDS")]
     cron: Option<String>,
     /// Rotate this many days before the version expires or is due by its type.
-    #[arg(long, value_name = "DURATION", value_parser = whole_days)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_whole_days)]
     before_expiry: Option<u32>,
     /// Rotate this long after the version is first read.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms)]
@@ -37,61 +37,61 @@ pub(super) struct When {
     never: bool,
 }
 
-impl When {
+impl TriggerFlags {
     /// As the contract has it. The command line has seen to it that one of them is given.
-    pub(super) fn message(self) -> Option<Due> {
+    pub(super) fn into_proto(self) -> Option<Due> {
         let never = self.never.then(|| Due::Every("never".to_owned()));
-        let named = self.every.or(self.cron.map(Due::Cron)).or(self.before_expiry.map(Due::BeforeExpiryDays));
-        named.or(self.after_read.map(Due::AfterReadMs)).or(never)
+        let trigger = self.every.or(self.cron.map(Due::Cron)).or(self.before_expiry.map(Due::BeforeExpiryDays));
+        trigger.or(self.after_read.map(Due::AfterReadMs)).or(never)
     }
 }
 
-fn every(text: &str) -> Result<Due, String> {
+fn parse_interval(text: &str) -> Result<Due, String> {
     let word = text.trim().to_lowercase();
-    if WORDS.contains(&word.as_str()) {
+    if NAMED_INTERVALS.contains(&word.as_str()) {
         return Ok(Due::Every(word));
     }
-    time::parse_duration_ms(text).map(Due::EveryMs).map_err(|why| format!("{why}, or one of {}", WORDS.join(", ")))
+    time::parse_duration_ms(text).map(Due::EveryMs).map_err(|why| format!("{why}, or one of {}", NAMED_INTERVALS.join(", ")))
 }
 
-fn whole_days(text: &str) -> Result<u32, String> {
+fn parse_whole_days(text: &str) -> Result<u32, String> {
     let ms = time::parse_duration_ms(text)?;
     let days = u32::try_from(ms / DAY_MS).ok().filter(|days| *days > 0 && ms % DAY_MS == 0);
     days.ok_or_else(|| format!("`{text}` is not a number of whole days: write 30d"))
 }
 
 /// `sat,sun 22:00-04:00`; days alone are whole days, and hours alone are those of every day.
-pub(super) fn window(text: &str) -> Result<v1::MaintenanceWindow, String> {
-    let refused = || format!("`{text}` is not a window: write 'sat,sun 22:00-04:00', mon-fri or 22:00-04:00");
+pub(super) fn parse_window(text: &str) -> Result<v1::MaintenanceWindow, String> {
+    let invalid = || format!("`{text}` is not a window: write 'sat,sun 22:00-04:00', mon-fri or 22:00-04:00");
     let parts: Vec<&str> = text.split_whitespace().collect();
     let (days, hours) = match parts.as_slice() {
         [hours] if hours.contains(':') => (None, Some(*hours)),
         [days] => (Some(*days), None),
         [days, hours] => (Some(*days), Some(*hours)),
-        _ => return Err(refused()),
+        _ => return Err(invalid()),
     };
     let (from, to) = match hours {
-        Some(hours) => hours.split_once('-').filter(|(from, to)| from.contains(':') && to.contains(':')).ok_or_else(refused)?,
+        Some(hours) => hours.split_once('-').filter(|(from, to)| from.contains(':') && to.contains(':')).ok_or_else(invalid)?,
         None => ("", ""),
     };
     let mut window = v1::MaintenanceWindow { days: Vec::new(), from: from.to_owned(), to: to.to_owned() };
-    for named in days.into_iter().flat_map(|days| days.split(',')) {
-        window.days.extend(days_of(named).ok_or_else(refused)?);
+    for range in days.into_iter().flat_map(|days| days.split(',')) {
+        window.days.extend(expand_days(range).ok_or_else(invalid)?);
     }
     Ok(window)
 }
 
 /// `sat` is one day, `mon-fri` are five.
-fn days_of(text: &str) -> Option<Vec<String>> {
+fn expand_days(text: &str) -> Option<Vec<String>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    let at = |day: &str| DAYS.iter().position(|known| known.eq_ignore_ascii_case(day));
-    let (first, last) = (at(first)?, at(last)?);
+    let position = |day: &str| DAYS.iter().position(|name| name.eq_ignore_ascii_case(day));
+    let (first, last) = (position(first)?, position(last)?);
     let count = (last + DAYS.len() - first) % DAYS.len() + 1;
     Some(DAYS.into_iter().cycle().skip(first).take(count).map(str::to_owned).collect())
 }
 
 /// When, for people.
-pub(super) fn words(when: Option<&Due>) -> String {
+pub(super) fn describe(when: Option<&Due>) -> String {
     match when {
         Some(Due::Every(word)) => word.clone(),
         Some(Due::EveryMs(ms)) => format!("every {}", time::span(*ms)),
@@ -103,7 +103,7 @@ pub(super) fn words(when: Option<&Due>) -> String {
 }
 
 /// When, for programs, by the names of the contract.
-pub(super) fn document(when: Option<&Due>) -> Value {
+pub(super) fn to_json(when: Option<&Due>) -> Value {
     match when {
         Some(Due::Every(word)) => json!({ "every": word }),
         Some(Due::EveryMs(ms)) => json!({ "every_ms": ms }),
@@ -115,7 +115,7 @@ pub(super) fn document(when: Option<&Due>) -> Value {
 }
 
 /// A window, for people, as it is written.
-pub(super) fn window_words(window: &v1::MaintenanceWindow) -> String {
+pub(super) fn format_window(window: &v1::MaintenanceWindow) -> String {
     let days = if window.days.len() == DAYS.len() { String::new() } else { window.days.join(",") };
     let hours = if window.from == window.to { String::new() } else { format!("{}-{}", window.from, window.to) };
     format!("{days} {hours}").trim().to_owned()
@@ -128,33 +128,33 @@ mod tests {
     #[test]
     fn a_time_between_changes_is_a_word_or_a_duration() {
         for text in ["daily", "Daily"] {
-            assert_eq!(every(text), Ok(Due::Every("daily".into())));
+            assert_eq!(parse_interval(text), Ok(Due::Every("daily".into())));
         }
-        assert_eq!(every("36h"), Ok(Due::EveryMs(129_600_000)));
-        assert!(every("yearly").unwrap_err().contains("monthly"));
-        assert_eq!(whole_days("30d"), Ok(30));
-        assert_eq!(whole_days("48h"), Ok(2));
+        assert_eq!(parse_interval("36h"), Ok(Due::EveryMs(129_600_000)));
+        assert!(parse_interval("yearly").unwrap_err().contains("monthly"));
+        assert_eq!(parse_whole_days("30d"), Ok(30));
+        assert_eq!(parse_whole_days("48h"), Ok(2));
         for bad in ["36h", "0d", "30", "soon"] {
-            assert!(whole_days(bad).is_err(), "{bad}");
+            assert!(parse_whole_days(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn a_window_has_days_or_hours_or_both() {
-        let read = |text: &str| window(text).map(|window| (window.days.join(","), window.from, window.to));
+        let read = |text: &str| parse_window(text).map(|window| (window.days.join(","), window.from, window.to));
         let expected = |days: &str, from: &str, to: &str| Ok((days.to_owned(), from.to_owned(), to.to_owned()));
         assert_eq!(read("sat,sun 22:00-04:00"), expected("sat,sun", "22:00", "04:00"));
         assert_eq!(read("22:00-04:00"), expected("", "22:00", "04:00"));
         assert_eq!(read("mon-wed,sat"), expected("mon,tue,wed,sat", "", ""));
         assert_eq!(read("Sat-mon"), expected("sat,sun,mon", "", ""));
         for bad in ["", "saturday", "sat 22", "sat 22:00", "22:00-04:00 sat", "sat, sun 22:00-04:00", "sat,"] {
-            assert!(window(bad).is_err(), "{bad}");
+            assert!(parse_window(bad).is_err(), "{bad}");
         }
     }
 
     #[test]
     fn a_window_is_shown_as_it_is_written() {
-        let shown = |text: &str| window_words(&window(text).unwrap());
+        let shown = |text: &str| format_window(&parse_window(text).unwrap());
         for text in ["sat,sun 22:00-04:00", "22:00-04:00", "sat"] {
             assert_eq!(shown(text), text);
         }

@@ -24,7 +24,7 @@ pub(super) enum Setting {
 }
 
 /// `given` with its empty fields filled from `old`, except what is `unset` or contradicts a given field.
-pub(super) fn merged(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting]) -> v1::Schedule {
+pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting]) -> v1::Schedule {
     for setting in unset {
         match setting {
             Setting::Connection => {
@@ -40,21 +40,21 @@ pub(super) fn merged(given: v1::Schedule, mut old: v1::Schedule, unset: &[Settin
             Setting::Generate => old.generator = None,
         }
     }
-    let strategy = or(given.strategy, old.strategy);
+    let strategy = given_or(given.strategy, old.strategy);
     let has_grace = strategy != "immediate";
     let keeps_min = has_grace && (given.grace_ms_max == 0 || old.grace_ms_min <= given.grace_ms_max);
     let keeps_max = has_grace && given.grace_ms_min <= old.grace_ms_max;
     let keeps_pair = strategy == "two-users" && (given.user.is_empty() || given.user == old.user);
     v1::Schedule {
         when: given.when.or(old.when),
-        time_zone: or(given.time_zone, old.time_zone),
+        time_zone: given_or(given.time_zone, old.time_zone),
         window: given.window.or(old.window),
-        grace_ms_min: or(given.grace_ms_min, kept(keeps_min, old.grace_ms_min)),
-        grace_ms_max: or(given.grace_ms_max, kept(keeps_max, old.grace_ms_max)),
-        connection: or(given.connection, old.connection),
-        user: or(given.user, old.user),
-        second_user: or(given.second_user, kept(keeps_pair, old.second_user)),
-        generator: Some(generator(given.generator.unwrap_or_default(), old.generator.unwrap_or_default())),
+        grace_ms_min: given_or(given.grace_ms_min, keep_if(keeps_min, old.grace_ms_min)),
+        grace_ms_max: given_or(given.grace_ms_max, keep_if(keeps_max, old.grace_ms_max)),
+        connection: given_or(given.connection, old.connection),
+        user: given_or(given.user, old.user),
+        second_user: given_or(given.second_user, keep_if(keeps_pair, old.second_user)),
+        generator: Some(merge_generator(given.generator.unwrap_or_default(), old.generator.unwrap_or_default())),
         strategy,
         ..given
     }
@@ -63,12 +63,12 @@ pub(super) fn merged(given: v1::Schedule, mut old: v1::Schedule, unset: &[Settin
 /// Names the options that `merged` has and `given` omits, except the connection and defaults.
 pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Option<String> {
     let grace = |schedule: &v1::Schedule| {
-        let max = or(schedule.grace_ms_max, GRACE_MS_DEFAULT.1.max(schedule.grace_ms_min));
-        (or(schedule.grace_ms_min, GRACE_MS_DEFAULT.0.min(max)), max)
+        let max = given_or(schedule.grace_ms_max, GRACE_MS_DEFAULT.1.max(schedule.grace_ms_min));
+        (given_or(schedule.grace_ms_min, GRACE_MS_DEFAULT.0.min(max)), max)
     };
     let generator = |schedule: &v1::Schedule| {
-        let own = schedule.generator.clone().unwrap_or_default();
-        v1::ValueGenerator { alphabet: or(own.alphabet, "letters".to_owned()), ..own }
+        let current = schedule.generator.clone().unwrap_or_default();
+        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), ..current }
     };
     let options = [
         ("--unset window", given.window != merged.window),
@@ -87,27 +87,27 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
 }
 
 /// Another kind of value keeps only the options that apply to it.
-fn generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
+fn merge_generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
     let applies = |kinds: &[&str]| given.kind.is_empty() || kinds.contains(&given.kind.as_str());
     let (is_password, is_token, is_tls) = (applies(&["password"]), applies(&["token"]), applies(&["tls"]));
     let keeps_names = applies(&["tls", "ssh-key"]) && (old.kind.is_empty() || applies(&[old.kind.as_str()]));
     v1::ValueGenerator {
-        kind: or(given.kind, old.kind),
-        length: or(given.length, kept(is_password || is_token, old.length)),
-        classes: or(given.classes, kept(is_password, old.classes)),
-        prefix: or(given.prefix, kept(is_token, old.prefix)),
-        alphabet: or(given.alphabet, kept(is_token, old.alphabet)),
-        ca: or(given.ca, kept(is_tls, old.ca)),
-        names: or(given.names, kept(keeps_names, old.names)),
-        valid_days: or(given.valid_days, kept(is_tls, old.valid_days)),
+        kind: given_or(given.kind, old.kind),
+        length: given_or(given.length, keep_if(is_password || is_token, old.length)),
+        classes: given_or(given.classes, keep_if(is_password, old.classes)),
+        prefix: given_or(given.prefix, keep_if(is_token, old.prefix)),
+        alphabet: given_or(given.alphabet, keep_if(is_token, old.alphabet)),
+        ca: given_or(given.ca, keep_if(is_tls, old.ca)),
+        names: given_or(given.names, keep_if(keeps_names, old.names)),
+        valid_days: given_or(given.valid_days, keep_if(is_tls, old.valid_days)),
     }
 }
 
-fn or<T: Default + PartialEq>(given: T, old: T) -> T {
+fn given_or<T: Default + PartialEq>(given: T, old: T) -> T {
     if given == T::default() { old } else { given }
 }
 
-fn kept<T: Default>(is_kept: bool, old: T) -> T {
+fn keep_if<T: Default>(is_kept: bool, old: T) -> T {
     if is_kept { old } else { T::default() }
 }
 
@@ -152,14 +152,14 @@ mod tests {
 
     #[test]
     fn every_omitted_option_is_kept_until_it_is_unset() {
-        assert_eq!(merged(v1::Schedule::default(), full(), &[]), full());
+        assert_eq!(merge(v1::Schedule::default(), full(), &[]), full());
         let empty = v1::Schedule { generator: Some(v1::ValueGenerator::default()), ..Default::default() };
-        assert_eq!(merged(v1::Schedule::default(), full(), Setting::value_variants()), empty);
+        assert_eq!(merge(v1::Schedule::default(), full(), Setting::value_variants()), empty);
     }
 
     #[test]
     fn what_contradicts_a_given_option_is_dropped() {
-        let with = |given| merged(given, full(), &[]);
+        let with = |given| merge(given, full(), &[]);
         let immediate = with(v1::Schedule { strategy: "immediate".into(), ..Default::default() });
         assert_eq!((immediate.grace_ms_min, immediate.grace_ms_max, immediate.second_user.as_str()), (0, 0, ""));
         assert_eq!((immediate.connection.as_str(), immediate.user.as_str()), ("db", "blue"));

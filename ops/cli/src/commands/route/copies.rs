@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::wait::Wait;
 use crate::{
-    commands::{folder_of, located, secrets},
-    exit::{Doing, Exit, Failure},
+    commands::{count_secrets, resolve_existing, resolve_prefix},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -41,10 +41,10 @@ impl List {
         let client = session.client().await?;
         let (environment, prefix) = match self.prefix.as_deref() {
             None => (session.environment()?, String::new()),
-            prefix => folder_of(session, &client, prefix).await?,
+            prefix => resolve_prefix(session, &client, prefix).await?,
         };
-        let copies = all(&client, &environment, &prefix, &self.state.unwrap_or_default()).await?;
-        session.out.show(&json!({ "copies": copies.iter().map(document).collect::<Vec<_>>() }), |out| rows(out, &copies))
+        let copies = fetch_all(&client, &environment, &prefix, &self.state.unwrap_or_default()).await?;
+        session.out.show(&json!({ "copies": copies.iter().map(to_json).collect::<Vec<_>>() }), |out| write_table(out, &copies))
     }
 }
 
@@ -68,8 +68,8 @@ pub(crate) struct Resolve {
 impl Resolve {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
-        let chosen = self.choose(&client, &environment, &path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
+        let chosen = self.select_drifted(&client, &environment, &path).await?;
         for (path, store) in &chosen {
             let request = v1::ResolveDriftRequest {
                 environment: environment.clone(),
@@ -77,45 +77,49 @@ impl Resolve {
                 keep: self.keep.clone(),
                 store: store.clone(),
             };
-            client.routes().resolve(request).await.doing(|| format!("resolve the drift of {path}"))?;
+            client.routes().resolve(request).await.context(|| format!("resolve the drift of {path}"))?;
         }
         let poll = self.wait.start();
         let copies = loop {
-            let mut copies = all(&client, &environment, &path, "").await?;
+            let mut copies = fetch_all(&client, &environment, &path, "").await?;
             copies.retain(|copy| chosen.binary_search(&(copy.path.clone(), copy.store.clone())).is_ok());
             if copies.iter().all(|copy| copy.state != "pending") {
                 break copies;
             }
             poll.pause("the resolution").await?;
         };
-        let body = json!({ "copies": copies.iter().map(document).collect::<Vec<_>>() });
+        let body = json!({ "copies": copies.iter().map(to_json).collect::<Vec<_>>() });
         let unsettled = copies.iter().find(|copy| ["drift", "failed"].contains(&copy.state.as_str()));
         let Some(unsettled) = unsettled else {
-            return session.out.done(&body, &format!("resolved the drift of {}, and kept {}", secrets(chosen.len()), self.keep));
+            return session
+                .out
+                .done(&body, &format!("resolved the drift of {}, and kept {}", count_secrets(chosen.len()), self.keep));
         };
-        session.out.show(&body, |out| rows(out, &copies))?;
+        session.out.show(&body, |out| write_table(out, &copies))?;
         let exit = if unsettled.state == "drift" { Exit::Conflict } else { Exit::Partial };
         Err(Failure::new(exit, format!("{} is not in sync", unsettled.path), "see its detail above")
-            .next("fix that, or resolve it again"))
+            .hint("fix that, or resolve it again"))
     }
 
     /// Path and store of each copy to resolve, sorted.
-    async fn choose(&self, client: &Client, environment: &str, path: &str) -> Result<Vec<(String, String)>, Failure> {
+    async fn select_drifted(&self, client: &Client, environment: &str, path: &str) -> Result<Vec<(String, String)>, Failure> {
         let is_folder = path.is_empty() || path.ends_with('/');
-        let is_meant = |copy: &v1::StoreCopy| {
+        let is_selected = |copy: &v1::StoreCopy| {
             (is_folder || copy.path == path) && self.store.as_ref().is_none_or(|store| *store == copy.store)
         };
-        let drifted =
-            all(client, environment, path, "").await?.into_iter().filter(|copy| is_meant(copy) && !copy.drift.is_empty());
+        let drifted = fetch_all(client, environment, path, "")
+            .await?
+            .into_iter()
+            .filter(|copy| is_selected(copy) && !copy.drift.is_empty());
         let mut chosen: Vec<_> = drifted.map(|copy| (copy.path, copy.store)).collect();
         chosen.sort();
         if chosen.is_empty() {
             let failure = Failure::new(Exit::Conflict, format!("cannot resolve {}", self.path), "no drift is known there");
-            return Err(failure.next("`holdfast route check NAME` looks for drift now"));
+            return Err(failure.hint("`holdfast route check NAME` looks for drift now"));
         }
         match chosen.windows(2).find(|pair| pair[0].0 == pair[1].0).filter(|_| self.keep == "theirs") {
-            Some([(path, one), (_, other)]) => {
-                let why = format!("it has drifted in {one} and in {other}, and only one value can win");
+            Some([(path, first), (_, second)]) => {
+                let why = format!("it has drifted in {first} and in {second}, and only one value can win");
                 Err(Failure::usage(format!("cannot resolve {path}"), why, "name the winner with --store"))
             }
             _ => Ok(chosen),
@@ -124,11 +128,16 @@ impl Resolve {
 }
 
 /// The copies whose paths start with `prefix`, page by page.
-pub(super) async fn all(client: &Client, environment: &str, prefix: &str, state: &str) -> Result<Vec<v1::StoreCopy>, Failure> {
+pub(super) async fn fetch_all(
+    client: &Client,
+    environment: &str,
+    prefix: &str,
+    state: &str,
+) -> Result<Vec<v1::StoreCopy>, Failure> {
     let (environment, prefix, state) = (environment.to_owned(), prefix.to_owned(), state.to_owned());
     let (mut request, mut copies) = (v1::ListStoreCopiesRequest { environment, prefix, state, ..Default::default() }, Vec::new());
     loop {
-        let page = client.routes().list_copies(request.clone()).await.doing(|| "list the copies in stores".to_owned())?;
+        let page = client.routes().list_copies(request.clone()).await.context(|| "list the copies in stores".to_owned())?;
         copies.extend(page.copies);
         if page.next_cursor.is_empty() {
             return Ok(copies);
@@ -137,7 +146,7 @@ pub(super) async fn all(client: &Client, environment: &str, prefix: &str, state:
     }
 }
 
-pub(super) fn rows(out: &mut dyn Write, copies: &[v1::StoreCopy]) -> io::Result<()> {
+pub(super) fn write_table(out: &mut dyn Write, copies: &[v1::StoreCopy]) -> io::Result<()> {
     let row = |copy: &v1::StoreCopy| {
         let version = if copy.version == 0 { "-".to_owned() } else { format!("v{}", copy.version) };
         let mut details = vec![copy.detail.clone(), copy.error.clone(), copy.rotation_error.clone()];
@@ -151,7 +160,7 @@ pub(super) fn rows(out: &mut dyn Write, copies: &[v1::StoreCopy]) -> io::Result<
     table::rows(out, &["PATH", "STORE", "NAME IN THE STORE", "VERSION", "STATE", "DETAIL"], copies.iter().map(row))
 }
 
-pub(super) fn document(copy: &v1::StoreCopy) -> Value {
+pub(super) fn to_json(copy: &v1::StoreCopy) -> Value {
     json!({
         "path": copy.path,
         "store": copy.store,

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::{status, wait::Wait};
 use crate::{
-    commands::{confirm, offboard, secrets},
-    exit::{Doing, Exit, Failure},
+    commands::{confirm, count_secrets, offboard},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
     settings::Session,
@@ -53,10 +53,10 @@ pub(crate) struct Put {
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     field: Option<String>,
     /// The time between two scans [default: 5m with --to, 1m with --from].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     every: Option<u64>,
     /// Refuse reads of a pulled value that no store has confirmed for this long [default: never].
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     stale_max: Option<u64>,
     /// On drift, stop that secret, or overwrite the losing side and keep its value as a version [default: stop].
     #[arg(long, value_name = "ACTION", value_parser = ["stop", "overwrite"])]
@@ -96,52 +96,55 @@ impl Put {
             on_delete: self.on_delete.unwrap_or_default(),
         };
         if self.dry_run {
-            let plan = client.routes().plan(request.clone()).await.doing(|| format!("plan route {name}"))?;
+            let plan = client.routes().plan(request.clone()).await.context(|| format!("plan route {name}"))?;
             // This client only previews the write. A node of an older release cannot, and has the plan alone.
             if session.out.is_dry_run()
                 && let Err(error) = client.routes().put(request).await
                 && error.code != tonic::Code::Unimplemented
             {
-                return Err(Failure::of_call(&format!("plan route {name}"), &error));
+                return Err(Failure::from_rpc(&format!("plan route {name}"), &error));
             }
             return show_plan(session, &plan);
         }
-        let route = client.routes().put(request).await.doing(|| format!("write route {name}"))?;
+        let route = client.routes().put(request).await.context(|| format!("write route {name}"))?;
         if self.once {
             return migrate(session, &client, &route, self.wait).await;
         }
         let next = format!("`holdfast route check {name} -e {}` waits until it is in sync", route.environment);
-        session.out.done(&document(&route), &format!("wrote route {name}: {} {}; {next}", selection(&route), destination(&route)))
+        session.out.done(
+            &to_json(&route),
+            &format!("wrote route {name}: {} {}; {next}", format_selection(&route), format_destination(&route)),
+        )
     }
 }
 
 /// A route with problems stays, so that they can be resolved.
 async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wait) -> Result<(), Failure> {
     let (environment, name) = (route.environment.clone(), route.name.clone());
-    let settled = status::scan(client, &environment, &name, wait).await?;
-    if let Err(failure) = status::verdict(&settled) {
-        status::print(session, std::slice::from_ref(&settled))?;
+    let scanned = status::scan(client, &environment, &name, wait).await?;
+    if let Err(failure) = status::check_in_sync(&scanned) {
+        status::print(session, std::slice::from_ref(&scanned))?;
         session.out.note(&format!(
             "route {name} stays: fix this and run the command again, or delete the route to keep what has arrived"
         ));
         return Err(failure);
     }
     let request = v1::DeleteRouteRequest { environment, name: name.clone(), remove_copies: false };
-    let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
+    let response = client.routes().delete(request).await.context(|| format!("delete route {name}"))?;
     // The route was only a means.
     drop(session.out.edits.as_ref().map(|log| log.take()));
-    status::warn(session, &settled);
-    let count = settled.stores.first().map_or(0, |store| store.synced);
-    let sentence = format!("{} of store {} are in Holdfast, and can be written there", secrets(count as usize), route.store);
+    status::print_warnings(session, &scanned);
+    let count = scanned.stores.first().map_or(0, |store| store.synced);
+    let message = format!("{} of store {} are in Holdfast, and can be written there", count_secrets(count as usize), route.store);
     session.out.done(
-        &json!({ "name": name, "store": route.store, "pulled": count, "warnings": settled.warnings, "index": done.index }),
-        &sentence,
+        &json!({ "name": name, "store": route.store, "pulled": count, "warnings": scanned.warnings, "index": response.index }),
+        &message,
     )
 }
 
 fn show_plan(session: &Session, plan: &v1::RoutePlan) -> Result<(), Failure> {
-    let of_item = |item: &v1::PlannedCopy| json!({ "path": item.path, "store": item.store, "remote_name": item.remote_name, "action": item.action, "note": item.note });
-    let items: Vec<_> = plan.items.iter().map(of_item).collect();
+    let item_json = |item: &v1::PlannedCopy| json!({ "path": item.path, "store": item.store, "remote_name": item.remote_name, "action": item.action, "note": item.note });
+    let items: Vec<_> = plan.items.iter().map(item_json).collect();
     session.out.show(&json!({ "items": items, "counts": plan.counts, "warnings": plan.warnings }), |out| {
         let row =
             |item: &v1::PlannedCopy| [&item.action, &item.path, &item.store, &item.remote_name, &item.note].map(String::clone);
@@ -159,22 +162,22 @@ fn show_plan(session: &Session, plan: &v1::RoutePlan) -> Result<(), Failure> {
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let listed = session.client().await?.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
-    let routes = listed.doing(|| format!("list the routes of {environment}"))?.routes;
+    let routes = listed.context(|| format!("list the routes of {environment}"))?.routes;
     let row = |route: &v1::Route| {
         let (names, every) = (route.remote_prefix.clone(), time::span(route.every_ms));
         [
             route.name.clone(),
-            selection(route),
-            destination(route),
+            format_selection(route),
+            format_destination(route),
             names,
             every,
             route.on_drift.clone(),
             route.state.clone(),
-            offboard::owner(&route.owner, &route.owner_state),
+            offboard::format_owner(&route.owner, &route.owner_state),
         ]
     };
     let titles = ["ROUTE", "SECRETS", "STORES", "REMOTE PREFIX", "EVERY", "ON DRIFT", "STATE", "OWNER"];
-    let documents: Vec<_> = routes.iter().map(document).collect();
+    let documents: Vec<_> = routes.iter().map(to_json).collect();
     session.out.show(&json!({ "routes": documents }), |out| table::rows(out, &titles, routes.iter().map(row)))
 }
 
@@ -201,9 +204,9 @@ impl Delete {
         }
         let request =
             v1::DeleteRouteRequest { environment: environment.clone(), name: name.clone(), remove_copies: self.remove_copies };
-        let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
+        let response = client.routes().delete(request).await.context(|| format!("delete route {name}"))?;
         let poll = self.wait.start();
-        let is_removing = done.removing && !session.out.is_dry_run();
+        let is_removing = response.removing && !session.out.is_dry_run();
         while is_removing && let Some(status) = status::find(&client, &environment, &name).await? {
             let down = status
                 .stores
@@ -212,10 +215,10 @@ impl Delete {
                 .map(|store| format!("store {} is not available", store.store));
             let failed =
                 status.problems.iter().find(|copy| !copy.error.is_empty()).map(|copy| format!("{}: {}", copy.path, copy.error));
-            if let Some(why) = down.or(failed).filter(|_| poll.elapsed() > status::GRACE) {
+            if let Some(why) = down.or(failed).filter(|_| poll.elapsed() > status::PROBE_TIMEOUT) {
                 let failure = Failure::new(Exit::Partial, format!("the copies of route {name} are not all removed"), why);
                 return Err(
-                    failure.next(format!("Holdfast keeps trying; `holdfast route delete {name}` leaves the rest in the store"))
+                    failure.hint(format!("Holdfast keeps trying; `holdfast route delete {name}` leaves the rest in the store"))
                 );
             }
             poll.pause("the removal").await?;
@@ -223,23 +226,23 @@ impl Delete {
         if is_removing {
             session.out.note("if a copy had to stay in the store, `holdfast alert list` says why");
         }
-        session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted route {name}"))
+        session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted route {name}"))
     }
 }
 
-fn selection(route: &v1::Route) -> String {
+fn format_selection(route: &v1::Route) -> String {
     let kind = Some(&route.r#type).filter(|kind| !kind.is_empty()).map(|kind| format!("type {kind}"));
     let parts =
         std::iter::once(format!("{}*", route.prefix)).chain(kind).chain(route.tags.iter().map(|tag| format!("tag {tag}")));
     parts.collect::<Vec<_>>().join(", ")
 }
 
-fn destination(route: &v1::Route) -> String {
+fn format_destination(route: &v1::Route) -> String {
     let backup = if route.backup.is_empty() { String::new() } else { format!(" (backup {})", route.backup) };
     format!("{} {}{backup}", if route.direction == "pull" { "from" } else { "to" }, route.store)
 }
 
-pub(super) fn document(route: &v1::Route) -> Value {
+pub(super) fn to_json(route: &v1::Route) -> Value {
     json!({
         "environment": route.environment,
         "name": route.name,

@@ -5,8 +5,8 @@ use serde_json::json;
 
 use super::{copies, wait::Wait};
 use crate::{
-    commands::located,
-    exit::{Doing, Exit, Failure},
+    commands::resolve_existing,
+    exit::{ErrorContext, Exit, Failure},
     output::{mask, time},
     settings::Session,
 };
@@ -15,33 +15,33 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 
 /// Asks for all of them, and then waits until each has its new version.
 pub(in crate::commands) async fn rotate_now(session: &Session, paths: &[String]) -> Result<(), Failure> {
-    let (client, mut asked) = (session.client().await?, Vec::new());
+    let (client, mut requested) = (session.client().await?, Vec::new());
     for text in paths {
-        let (environment, path) = located(session, &client, text).await?;
+        let (environment, path) = resolve_existing(session, &client, text).await?;
         let request = v1::RotateByStoreRequest { environment: environment.clone(), path: path.clone(), every_ms: None };
-        let copy = client.routes().rotate(request).await.doing(|| format!("ask the store to rotate {path}"))?;
-        asked.push((environment, copy));
+        let copy = client.routes().rotate(request).await.context(|| format!("ask the store to rotate {path}"))?;
+        requested.push((environment, copy));
     }
     let (poll, mut rotated) = (Wait::default().start(), Vec::new());
-    for (environment, mut copy) in asked {
+    for (environment, mut copy) in requested {
         let what = format!("the rotation of {} by store {}", copy.path, copy.store);
         while copy.rotating && copy.drift.is_empty() && copy.error.is_empty() {
             poll.pause(&what).await?;
-            let found = copies::all(&client, &environment, &copy.path, "").await?;
+            let found = copies::fetch_all(&client, &environment, &copy.path, "").await?;
             let gone = || Failure::new(Exit::NotFound, format!("{what} is not complete"), "the secret is no longer pulled");
             copy = found.into_iter().find(|found| (&found.path, &found.store) == (&copy.path, &copy.store)).ok_or_else(gone)?;
         }
         if let Some(why) = [&copy.rotation_error, &copy.detail].into_iter().find(|why| !why.is_empty()) {
-            let failure = Failure::new(Exit::Conflict, format!("{what} has failed"), mask::harmless(why));
+            let failure = Failure::new(Exit::Conflict, format!("{what} has failed"), mask::sanitize(why));
             return Err(
-                failure.next("check the rotation settings of the secret in the store, and the permissions of Holdfast there")
+                failure.hint("check the rotation settings of the secret in the store, and the permissions of Holdfast there")
             );
         }
         rotated.push(copy);
     }
     let lines: Vec<_> =
         rotated.iter().map(|copy| format!("store {} rotated {}, which is at v{}", copy.store, copy.path, copy.version)).collect();
-    session.out.done(&json!({ "copies": rotated.iter().map(copies::document).collect::<Vec<_>>() }), &lines.join("\n"))
+    session.out.done(&json!({ "copies": rotated.iter().map(copies::to_json).collect::<Vec<_>>() }), &lines.join("\n"))
 }
 
 pub(in crate::commands) async fn schedule_rotation(session: &Session, text: &str, when: Option<When>) -> Result<(), Failure> {
@@ -63,9 +63,9 @@ pub(in crate::commands) async fn schedule_rotation(session: &Session, text: &str
         }
     };
     let client = session.client().await?;
-    let (environment, path) = located(session, &client, text).await?;
+    let (environment, path) = resolve_existing(session, &client, text).await?;
     let request = v1::RotateByStoreRequest { environment, path: path.clone(), every_ms: Some(every_ms) };
-    let copy = client.routes().rotate(request).await.doing(|| format!("write the schedule for {path}"))?;
+    let copy = client.routes().rotate(request).await.context(|| format!("write the schedule for {path}"))?;
     let when = if every_ms == 0 { "only on request".to_owned() } else { format!("every {}", time::span(every_ms)) };
-    session.out.done(&copies::document(&copy), &format!("store {} is asked to rotate {path} {when}", copy.store))
+    session.out.done(&copies::to_json(&copy), &format!("store {} is asked to rotate {path} {when}", copy.store))
 }

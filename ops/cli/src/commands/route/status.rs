@@ -7,31 +7,32 @@ use serde_json::{Value, json};
 
 use super::{copies, definition, wait::Wait};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{mask, table, time},
     settings::Session,
 };
 
 /// A request makes the leader probe a store whose breaker is open. This is how long that store may take to come back.
-pub(super) const GRACE: Duration = Duration::from_secs(3);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn show(session: &Session, name: String) -> Result<(), Failure> {
     let environment = session.environment()?;
-    let answer = session.client().await?.routes().status(v1::RouteStatusRequest { environment: environment.clone(), name }).await;
-    print(session, &answer.doing(|| format!("get the status of the routes of {environment}"))?.routes)
+    let response =
+        session.client().await?.routes().status(v1::RouteStatusRequest { environment: environment.clone(), name }).await;
+    print(session, &response.context(|| format!("get the status of the routes of {environment}"))?.routes)
 }
 
 pub(super) async fn check(session: &Session, name: String, wait: Wait) -> Result<(), Failure> {
-    let settled = scan(&session.client().await?, &session.environment()?, &name, wait).await?;
-    print(session, std::slice::from_ref(&settled))?;
-    verdict(&settled)
+    let scanned = scan(&session.client().await?, &session.environment()?, &name, wait).await?;
+    print(session, std::slice::from_ref(&scanned))?;
+    check_in_sync(&scanned)
 }
 
 /// `None` if the route does not exist.
 pub(super) async fn find(client: &Client, environment: &str, name: &str) -> Result<Option<v1::RouteStatus>, Failure> {
     let request = v1::RouteStatusRequest { environment: environment.to_owned(), name: name.to_owned() };
-    match client.routes().status(request).await.doing(|| format!("get the status of route {name}")) {
-        Ok(answer) => Ok(answer.routes.into_iter().next()),
+    match client.routes().status(request).await.context(|| format!("get the status of route {name}")) {
+        Ok(response) => Ok(response.routes.into_iter().next()),
         Err(failure) if failure.exit == Exit::NotFound => Ok(None),
         Err(failure) => Err(failure),
     }
@@ -40,7 +41,7 @@ pub(super) async fn find(client: &Client, environment: &str, name: &str) -> Resu
 /// Requests a scan, and waits until each store that works has been scanned and has nothing pending.
 pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: Wait) -> Result<v1::RouteStatus, Failure> {
     let request = v1::RouteRequest { environment: environment.to_owned(), name: name.to_owned() };
-    let route = client.routes().check(request).await.doing(|| format!("check route {name}"))?;
+    let route = client.routes().check(request).await.context(|| format!("check route {name}"))?;
     let poll = wait.start();
     loop {
         let gone = || Failure::new(Exit::NotFound, format!("cannot check route {name}"), "it was deleted meanwhile");
@@ -49,7 +50,7 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
             // Release 0.2.0 has no state for each store, and does not scan an unused backup.
             "closed" if route.direction == "pull" && store.store != status.active_store && store.state.is_empty() => true,
             "closed" => store.scanned_index >= route.index && store.pending == 0,
-            "open" => poll.elapsed() > GRACE,
+            "open" => poll.elapsed() > PROBE_TIMEOUT,
             _ => true,
         };
         if status.state == "paused" || status.stores.iter().all(is_done) {
@@ -60,28 +61,29 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
 }
 
 /// The exit code of a check. A pull route is in order while one of its stores is.
-pub(super) fn verdict(status: &v1::RouteStatus) -> Result<(), Failure> {
+pub(super) fn check_in_sync(status: &v1::RouteStatus) -> Result<(), Failure> {
     let route = status.route.clone().unwrap_or_default();
-    let (what, place) = (format!("route {} is not in sync", route.name), format!("-e {}", route.environment));
+    let (what, env_flag) = (format!("route {} is not in sync", route.name), format!("-e {}", route.environment));
     let needed = || status.stores.iter().filter(|store| route.direction == "push" || store.store == status.active_store);
-    let count = |of: fn(&v1::RouteStoreStatus) -> u64| status.stores.iter().map(of).sum::<u64>();
+    let count = |field: fn(&v1::RouteStoreStatus) -> u64| status.stores.iter().map(field).sum::<u64>();
     let (drifted, failed) = (count(|store| store.drifted), count(|store| store.failed));
     if drifted > 0 {
-        let next = format!("`holdfast route resolve PATH {place} --keep ours` or `--keep theirs` settles one, or a whole folder");
-        return Err(Failure::new(Exit::Conflict, what, format!("secrets that have drifted: {drifted}")).next(next));
+        let next =
+            format!("`holdfast route resolve PATH {env_flag} --keep ours` or `--keep theirs` settles one, or a whole folder");
+        return Err(Failure::new(Exit::Conflict, what, format!("secrets that have drifted: {drifted}")).hint(next));
     }
     if let Some(store) = needed().find(|store| store.breaker != "closed") {
         let why = if store.breaker == "open" { "is down" } else { "is paused since a restore or an offboarding" };
-        let next = format!("run `holdfast store check {} {place}`", store.store);
-        return Err(Failure::new(Exit::Unavailable, what, format!("store {} {why}", store.store)).next(next));
+        let next = format!("run `holdfast store check {} {env_flag}`", store.store);
+        return Err(Failure::new(Exit::Unavailable, what, format!("store {} {why}", store.store)).hint(next));
     }
     if route.state == "paused" {
         return Err(Failure::new(Exit::Conflict, what, "it was paused meanwhile")
-            .next(format!("run `holdfast route resume {} {place}`", route.name)));
+            .hint(format!("run `holdfast route resume {} {env_flag}`", route.name)));
     }
     if failed > 0 || needed().any(|store| !store.last_error.is_empty()) {
         return Err(Failure::new(Exit::Partial, what, "some secrets could not be synced")
-            .next("fix the causes above; Holdfast keeps trying"));
+            .hint("fix the causes above; Holdfast keeps trying"));
     }
     Ok(())
 }
@@ -92,8 +94,8 @@ pub(super) fn print(session: &Session, routes: &[v1::RouteStatus]) -> Result<(),
         let counts = [store.synced, store.pending, store.drifted, store.failed].map(|count| count.to_string());
         let lag = if store.lag_ms < 1_000 { "-".to_owned() } else { time::span(store.lag_ms) };
         let scanned = if store.scanned_at_ms == 0 { "-".to_owned() } else { time::relative(store.scanned_at_ms) };
-        let is_of_route = store.state.is_empty() || (status.state == "failed-over" && store.store == status.active_store);
-        let state = if is_of_route { &status.state } else { &store.state };
+        let uses_route_state = store.state.is_empty() || (status.state == "failed-over" && store.store == status.active_store);
+        let state = if uses_route_state { &status.state } else { &store.state };
         [name, state.clone(), store.store.clone(), store.breaker.clone()].into_iter().chain(counts).chain([
             lag,
             scanned,
@@ -101,25 +103,25 @@ pub(super) fn print(session: &Session, routes: &[v1::RouteStatus]) -> Result<(),
         ])
     };
     let titles = ["ROUTE", "STATE", "STORE", "BREAKER", "SYNCED", "PENDING", "DRIFT", "FAILED", "LAG", "LAST SCAN", "LAST ERROR"];
-    session.out.show(&json!({ "routes": routes.iter().map(document).collect::<Vec<_>>() }), |out| {
+    session.out.show(&json!({ "routes": routes.iter().map(to_json).collect::<Vec<_>>() }), |out| {
         table::rows(out, &titles, routes.iter().flat_map(|status| status.stores.iter().map(move |store| row(status, store))))?;
         let problems: Vec<_> = routes.iter().flat_map(|status| status.problems.clone()).collect();
         if problems.is_empty() {
             return Ok(());
         }
         writeln!(out)?;
-        copies::rows(out, &problems)
+        copies::write_table(out, &problems)
     })?;
-    routes.iter().for_each(|status| warn(session, status));
+    routes.iter().for_each(|status| print_warnings(session, status));
     Ok(())
 }
 
-pub(super) fn warn(session: &Session, status: &v1::RouteStatus) {
-    status.warnings.iter().for_each(|warning| session.out.warn(&mask::harmless(warning)));
+pub(super) fn print_warnings(session: &Session, status: &v1::RouteStatus) {
+    status.warnings.iter().for_each(|warning| session.out.warn(&mask::sanitize(warning)));
 }
 
-fn document(status: &v1::RouteStatus) -> Value {
-    let of_store = |store: &v1::RouteStoreStatus| {
+fn to_json(status: &v1::RouteStatus) -> Value {
+    let store_json = |store: &v1::RouteStoreStatus| {
         json!({
             "store": store.store,
             "state": store.state,
@@ -135,11 +137,11 @@ fn document(status: &v1::RouteStatus) -> Value {
             "scanned_index": store.scanned_index,
         })
     };
-    let mut shown = definition::document(&status.route.clone().unwrap_or_default());
-    shown["state"] = status.state.as_str().into();
-    shown["active_store"] = status.active_store.as_str().into();
-    shown["stores"] = status.stores.iter().map(of_store).collect();
-    shown["warnings"] = json!(status.warnings);
-    shown["problems"] = status.problems.iter().map(copies::document).collect();
-    shown
+    let mut body = definition::to_json(&status.route.clone().unwrap_or_default());
+    body["state"] = status.state.as_str().into();
+    body["active_store"] = status.active_store.as_str().into();
+    body["stores"] = status.stores.iter().map(store_json).collect();
+    body["warnings"] = json!(status.warnings);
+    body["problems"] = status.problems.iter().map(copies::to_json).collect();
+    body
 }

@@ -12,7 +12,7 @@ use crate::{
 
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-const DEFAULT: Duration = Duration::from_secs(120);
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(120);
 
 /// How long to wait.
 #[derive(Args, Clone, Copy, Default)]
@@ -24,30 +24,30 @@ pub(crate) struct Wait {
 
 /// Paces a loop that asks again and again.
 pub(super) struct Poll {
-    began: Instant,
-    limit: Duration,
+    started: Instant,
+    timeout: Duration,
 }
 
 impl Wait {
     pub(super) fn start(self) -> Poll {
-        Poll { began: Instant::now(), limit: self.wait.unwrap_or(DEFAULT) }
+        Poll { started: Instant::now(), timeout: self.wait.unwrap_or(TIMEOUT_DEFAULT) }
     }
 }
 
 impl Poll {
     pub(super) fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.started.elapsed()
     }
 
     /// Pauses, the longer the more time has passed. `what` completes "error: … is not complete".
     pub(super) async fn pause(&self, what: &str) -> Result<(), Failure> {
-        if self.elapsed() >= self.limit {
+        if self.elapsed() >= self.timeout {
             let failure = Failure::new(
                 Exit::Unavailable,
                 format!("{what} is not complete"),
                 "the time to wait is up, and the work goes on",
             );
-            return Err(failure.next("`holdfast route status` shows the progress"));
+            return Err(failure.hint("`holdfast route status` shows the progress"));
         }
         tokio::time::sleep((self.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         Ok(())

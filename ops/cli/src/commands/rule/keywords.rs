@@ -1,12 +1,12 @@
 //! Misspelt words of a JSON schema. Validators pass over what they do not know, and the rule would not hold.
 
 use crate::documents::{
-    Flaw, nearest,
+    ParseError, nearest,
     node::{Kind, Node},
 };
 
 /// Words whose value is a schema, or a list of them.
-const OF_SCHEMAS: [&str; 15] = [
+const SUBSCHEMA_KEYWORDS: [&str; 15] = [
     "items",
     "additionalItems",
     "prefixItems",
@@ -24,8 +24,8 @@ const OF_SCHEMAS: [&str; 15] = [
     "oneOf",
 ];
 /// Words whose value has names of the writer's own, each with a schema.
-const OF_NAMES: [&str; 5] = ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
-const OTHERS: [&str; 41] = [
+const SCHEMA_MAP_KEYWORDS: [&str; 5] = ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
+const OTHER_KEYWORDS: [&str; 41] = [
     "$schema",
     "$id",
     "$ref",
@@ -71,24 +71,24 @@ const OTHERS: [&str; 41] = [
 
 /// # Errors
 /// When a word is none of a schema's, and nearly one.
-pub(super) fn check(schema: &Node) -> Result<(), Flaw> {
+pub(super) fn check(schema: &Node) -> Result<(), ParseError> {
     match &schema.kind {
         Kind::List(schemas) => schemas.iter().try_for_each(check),
-        Kind::Members(members) => members.iter().try_for_each(|member| {
+        Kind::Object(members) => members.iter().try_for_each(|member| {
             let name = member.name.as_str();
-            if OF_SCHEMAS.contains(&name) {
+            if SUBSCHEMA_KEYWORDS.contains(&name) {
                 return check(&member.value);
             }
-            if OF_NAMES.contains(&name) {
-                let Kind::Members(named) = &member.value.kind else { return Ok(()) };
-                return named.iter().try_for_each(|member| check(&member.value));
+            if SCHEMA_MAP_KEYWORDS.contains(&name) {
+                let Kind::Object(entries) = &member.value.kind else { return Ok(()) };
+                return entries.iter().try_for_each(|member| check(&member.value));
             }
-            let known = || OF_SCHEMAS.into_iter().chain(OF_NAMES).chain(OTHERS);
-            match nearest(name, known()).filter(|_| !OTHERS.contains(&name)) {
-                Some(meant) => Err(Flaw::new(
+            let known = || SUBSCHEMA_KEYWORDS.into_iter().chain(SCHEMA_MAP_KEYWORDS).chain(OTHER_KEYWORDS);
+            match nearest(name, known()).filter(|_| !OTHER_KEYWORDS.contains(&name)) {
+                Some(suggestion) => Err(ParseError::new(
                     member.line,
                     member.column,
-                    format!("{name} is not a JSON schema keyword: did you mean {meant}?"),
+                    format!("{name} is not a JSON schema keyword: did you mean {suggestion}?"),
                 )),
                 None => Ok(()),
             }

@@ -15,11 +15,11 @@ use zeroize::Zeroizing;
 use crate::{
     delivery::Snapshot,
     exit::{Exit, Failure},
-    masking::{VALUE_BYTES_MIN, values_of},
+    masking::{VALUE_BYTES_MIN, values_to_mask},
     output::Output,
     platform::page_kib,
     process::withhold_credentials,
-    transfer::several,
+    transfer::join_truncated,
     variables::Variables,
 };
 
@@ -38,8 +38,8 @@ pub(crate) struct Launch<'a> {
 }
 
 impl<'a> Launch<'a> {
-    pub(crate) fn new(words: &'a [OsString], token: Option<&'a Token>, passes_token: bool) -> Result<Launch<'a>, Failure> {
-        let [program, arguments @ ..] = words else {
+    pub(crate) fn new(argv: &'a [OsString], token: Option<&'a Token>, passes_token: bool) -> Result<Launch<'a>, Failure> {
+        let [program, arguments @ ..] = argv else {
             return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
         };
         Ok(Launch { program, arguments, token, passes_token })
@@ -53,7 +53,7 @@ impl<'a> Launch<'a> {
         } else {
             withhold_credentials(&mut command, self.token);
         }
-        check(variables)?;
+        check_no_nul(variables)?;
         check_sizes(variables)?;
         command.envs(variables.iter().map(|(name, value)| (name, OsStr::from_bytes(value))));
         for name in variables.without_value() {
@@ -65,7 +65,7 @@ impl<'a> Launch<'a> {
     /// Why the program did not start.
     pub(crate) fn failure(&self, error: &io::Error) -> Failure {
         let (exit, why, next) = match error.kind() {
-            ErrorKind::NotFound if let Some(file) = find(self.program) => {
+            ErrorKind::NotFound if let Some(file) = find_program(self.program) => {
                 let (why, next) = missing_interpreter(&file);
                 (Exit::NoProgram, why, next)
             }
@@ -85,12 +85,12 @@ impl<'a> Launch<'a> {
             ),
             _ => (Exit::CannotStart, error.to_string(), "check whether it starts without `holdfast run`"),
         };
-        Failure::new(exit, format!("cannot start {}", self.program.to_string_lossy()), why).next(next)
+        Failure::new(exit, format!("cannot start {}", self.program.to_string_lossy()), why).hint(next)
     }
 }
 
 /// Refuses a value that no environment variable can hold.
-pub(crate) fn check(variables: &Variables) -> Result<(), Failure> {
+pub(crate) fn check_no_nul(variables: &Variables) -> Result<(), Failure> {
     let Some((name, _)) = variables.iter().find(|(_, value)| value.contains(&0)) else { return Ok(()) };
     let next = "name the variables it needs with --only; `holdfast get PATH > FILE` writes bytes to a file";
     Err(Failure::usage(format!("cannot set the variable {name}"), "its value contains a zero byte", next))
@@ -109,13 +109,13 @@ pub(super) fn check_sizes(variables: &Variables) -> Result<(), Failure> {
                 VARIABLE_PAGES_MAX * page_kib
             );
             let next = "leave this secret out, and write it to a file with `holdfast template` or `holdfast get PATH > FILE`";
-            return Err(Failure::new(Exit::CannotStart, format!("cannot set the variable {name}"), why).next(next));
+            return Err(Failure::new(Exit::CannotStart, format!("cannot set the variable {name}"), why).hint(next));
         }
     }
     Ok(())
 }
 
-fn find(program: &OsStr) -> Option<PathBuf> {
+fn find_program(program: &OsStr) -> Option<PathBuf> {
     if program.as_bytes().contains(&b'/') {
         return Some(PathBuf::from(program)).filter(|file| file.is_file());
     }
@@ -137,10 +137,10 @@ fn missing_interpreter(file: &Path) -> (String, &'static str) {
 }
 
 /// Says where the program's environment differs from what the shell shows.
-pub(crate) fn explain(out: &Output, variables: &Variables) {
+pub(crate) fn note_overrides(out: &Output, variables: &Variables) {
     let without_value = variables.without_value();
     if !without_value.is_empty() {
-        out.note(&format!("the program gets no variable {}: the field is null", several(&without_value)));
+        out.note(&format!("the program gets no variable {}: the field is null", join_truncated(&without_value)));
     }
     let differs = |name: &str, value: &[u8]| std::env::var_os(name).is_some_and(|set| set.as_bytes() != value);
     let names: Vec<_> = variables.iter().filter(|(name, value)| differs(name, value)).map(|(name, _)| name).collect();
@@ -160,7 +160,7 @@ pub(crate) fn masked_values(out: &Output, snapshot: &Snapshot, unmasked: &[&[u8]
     let short: Vec<_> =
         values.iter().filter(|(_, value)| (1..VALUE_BYTES_MIN).contains(&value.len())).map(|(name, _)| name).collect();
     if !short.is_empty() {
-        out.note(&format!("not masked, because shorter than {VALUE_BYTES_MIN} bytes: {}", several(&short)));
+        out.note(&format!("not masked, because shorter than {VALUE_BYTES_MIN} bytes: {}", join_truncated(&short)));
     }
-    snapshot.secrets.values().flat_map(|entry| values_of(&entry.plain, unmasked)).collect()
+    snapshot.secrets.values().flat_map(|entry| values_to_mask(&entry.plain, unmasked)).collect()
 }

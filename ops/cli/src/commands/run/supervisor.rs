@@ -15,18 +15,18 @@ use zeroize::Zeroizing;
 
 use super::{
     launch::Launch,
-    updates::{Update, Updates},
+    updates::{Update, UpdatePublisher},
 };
 use crate::{
-    delivery::{Reader, Selected, Selection, Watcher},
-    dev_session::Access,
+    delivery::{Reader, SelectedVariables, Selection, Watcher},
+    dev_session::SecretAccess,
     exit::Failure,
     masking::{Mask, Scope},
     process::{Child, Intent, Signals, exit_like},
 };
 
 /// A program that still runs this long after an ambiguous signal did not take it as a request to exit.
-const MAYBE_STOPPING: Duration = Duration::from_secs(30);
+const AMBIGUOUS_SIGNAL_WAIT: Duration = Duration::from_secs(30);
 
 /// What happens to the program when its variables change.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ pub(super) struct OnChange {
 }
 
 pub(super) struct Supervisor<'a> {
-    pub(super) access: &'a Access,
+    pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) launch: Launch<'a>,
     pub(super) masking: Option<Scope>,
@@ -66,19 +66,19 @@ struct Program {
     applied: Arc<Update>,
 }
 
-type Newest = watch::Receiver<Arc<Update>>;
+type UpdateReceiver = watch::Receiver<Arc<Update>>;
 
 impl Supervisor<'_> {
     /// Returns only if the program could not be started. `reader` has read `selected`.
-    pub(super) async fn run(self, selected: Selected, reader: Reader) -> Result<(), Failure> {
+    pub(super) async fn run(self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
         let Supervisor { access, selection, .. } = self;
         let (mut watcher, has_failed) = (Watcher::default(), reader.is_offline());
         if self.on_change.is_some() && !has_failed {
-            watcher.check(&access.client, &reader.interest).await?;
+            watcher.check(&access.client, &reader.read_set).await?;
         }
         let first = Arc::new(Update::new(selected, reader.snapshot, self.launch.token));
         let updates =
-            Updates { access, selection, tokens: access.token_source(), watcher, interest: reader.interest, has_failed };
+            UpdatePublisher { access, selection, tokens: access.token_source(), watcher, read_set: reader.read_set, has_failed };
         let mut signals = Signals::listen()?;
         let mut program = self.start(&first, &first)?;
         let (sender, newest) = watch::channel(first);
@@ -94,7 +94,12 @@ impl Supervisor<'_> {
         exit_like(status)
     }
 
-    async fn supervise(&self, program: &mut Program, signals: &mut Signals, mut newest: Newest) -> Result<ExitStatus, Failure> {
+    async fn supervise(
+        &self,
+        program: &mut Program,
+        signals: &mut Signals,
+        mut newest: UpdateReceiver,
+    ) -> Result<ExitStatus, Failure> {
         let mut state = State::Running;
         loop {
             let due = if let State::Waiting(due) = state { Some(due) } else { None };
@@ -109,7 +114,7 @@ impl Supervisor<'_> {
                         // A shell exits without passing the signal on to the server below it.
                         Some(on_change) => program.child.stop(on_change.stop_timeout).await,
                         None => status,
-                    }.map_err(|error| lost(&error));
+                    }.map_err(|error| wait_failure(&error));
                 }
                 Ok(()) = newest.changed() => state = self.after_update(state, program, &newest.borrow()),
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {
@@ -123,10 +128,10 @@ impl Supervisor<'_> {
     }
 
     fn after_signal(&self, state: State, signal: Signal) -> State {
-        match (Intent::of(signal), self.on_change) {
+        match (Intent::from_signal(signal), self.on_change) {
             (Intent::Stop, _) => State::Stopping,
             (Intent::MaybeStop, Some(on_change)) if state != State::Stopping => {
-                State::Waiting(Instant::now() + on_change.stop_timeout.max(MAYBE_STOPPING))
+                State::Waiting(Instant::now() + on_change.stop_timeout.max(AMBIGUOUS_SIGNAL_WAIT))
             }
             _ => state,
         }
@@ -156,7 +161,12 @@ impl Supervisor<'_> {
     }
 
     /// Restarts or signals the program. Returns its exit status if this process was asked to exit meanwhile.
-    async fn apply(&self, program: &mut Program, signals: &mut Signals, newest: &Newest) -> Result<Option<ExitStatus>, Failure> {
+    async fn apply(
+        &self,
+        program: &mut Program,
+        signals: &mut Signals,
+        newest: &UpdateReceiver,
+    ) -> Result<Option<ExitStatus>, Failure> {
         let update = Arc::clone(&newest.borrow());
         let Some(on_change) = self.on_change.filter(|_| update.differs_from(&program.applied)) else { return Ok(None) };
         let (out, name) = (&self.access.settings.out, self.launch.program.to_string_lossy());
@@ -174,13 +184,13 @@ impl Supervisor<'_> {
             tokio::select! {
                 biased;
                 signal = signals.next() => {
-                    is_stopping |= Intent::of(signal) != Intent::Other;
+                    is_stopping |= Intent::from_signal(signal) != Intent::Other;
                     // Many programs take a second SIGTERM as a request to skip their cleanup.
                     if signal != Signal::TERM {
                         program.child.forward(signal);
                     }
                 }
-                status = program.child.wait_or_kill(deadline) => break status.map_err(|error| lost(&error))?,
+                status = program.child.wait_or_kill(deadline) => break status.map_err(|error| wait_failure(&error))?,
             }
         };
         if is_stopping {
@@ -210,11 +220,11 @@ impl Supervisor<'_> {
         Ok(Program { child, mask, started_with: Arc::clone(update), applied: Arc::clone(update) })
     }
 
-    fn masked_values(&self, one: &Update, other: &Update) -> Vec<Zeroizing<Vec<u8>>> {
-        [one, other].into_iter().flat_map(|update| update.masked_values(&self.access.settings.out)).cloned().collect()
+    fn masked_values(&self, first: &Update, second: &Update) -> Vec<Zeroizing<Vec<u8>>> {
+        [first, second].into_iter().flat_map(|update| update.masked_values(&self.access.settings.out)).cloned().collect()
     }
 }
 
-fn lost(error: &std::io::Error) -> Failure {
+fn wait_failure(error: &std::io::Error) -> Failure {
     Failure::io("cannot wait for the program", error)
 }

@@ -11,15 +11,15 @@ use zeroize::Zeroizing;
 
 use super::launch;
 use crate::{
-    delivery::{Interest, Reader, Selected, Selection, Snapshot, TokenSource, Watcher},
-    dev_session::Access,
+    delivery::{ReadSet, Reader, SelectedVariables, Selection, Snapshot, TokenSource, Watcher},
+    dev_session::SecretAccess,
     exit::{Exit, Failure},
     output::Output,
 };
 
 /// Variables that a program can start with.
 pub(super) struct Update {
-    pub(super) selected: Selected,
+    pub(super) selected: SelectedVariables,
     snapshot: Snapshot,
     /// The token that read them.
     pub(super) token: Option<Token>,
@@ -27,7 +27,7 @@ pub(super) struct Update {
 }
 
 impl Update {
-    pub(super) fn new(selected: Selected, snapshot: Snapshot, token: Option<&Token>) -> Update {
+    pub(super) fn new(selected: SelectedVariables, snapshot: Snapshot, token: Option<&Token>) -> Update {
         Update { selected, snapshot, token: token.cloned(), masked: OnceLock::new() }
     }
 
@@ -45,17 +45,17 @@ impl Update {
 }
 
 /// Follows the cluster for one program.
-pub(super) struct Updates<'a> {
-    pub(super) access: &'a Access,
+pub(super) struct UpdatePublisher<'a> {
+    pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) tokens: TokenSource,
     pub(super) watcher: Watcher,
     /// What the last read asked for.
-    pub(super) interest: Interest,
+    pub(super) read_set: ReadSet,
     pub(super) has_failed: bool,
 }
 
-impl Updates<'_> {
+impl UpdatePublisher<'_> {
     pub(super) async fn publish(mut self, newest: &watch::Sender<Arc<Update>>) -> Infallible {
         let out = &self.access.settings.out;
         loop {
@@ -92,7 +92,7 @@ impl Updates<'_> {
         let settings = &self.access.settings;
         let Ok(client) = self.tokens.client(settings).await else { return self.watcher.pause().await };
         let is_token_current = tokio::select! {
-            watched = self.watcher.wait(&client, &self.interest, self.has_failed, &settings.out) => watched.is_ok(),
+            watched = self.watcher.wait(&client, &self.read_set, self.has_failed, &settings.out) => watched.is_ok(),
             _ = self.tokens.keep_alive(true, &settings.out) => false,
         };
         if !is_token_current && self.tokens.follows_file() {
@@ -104,11 +104,11 @@ impl Updates<'_> {
         let settings = &self.access.settings;
         let mut reader = Reader::online(settings, &self.tokens.client(settings).await?);
         let read = self.selection.read(&mut reader).await;
-        let read = self.access.note_online(&reader, read).await;
-        self.interest = reader.interest;
+        let read = self.access.update_session(&reader, read).await;
+        self.read_set = reader.read_set;
         let selected = read?;
-        selected.check_replaces(&previous.selected)?;
-        launch::check(&selected.variables)?;
+        selected.check_none_lost(&previous.selected)?;
+        launch::check_no_nul(&selected.variables)?;
         launch::check_sizes(&selected.variables)?;
         Ok(Update::new(selected, reader.snapshot, self.tokens.token().or(settings.token())))
     }

@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::table,
     resolver::{Purpose, resolve},
     settings::Session,
@@ -38,7 +38,7 @@ impl Consent {
             let environment = session.environment()?;
             let request = v1::ListScanConsentsRequest { environment: environment.clone(), ..Default::default() };
             let listed =
-                client.scan().list_consents(request).await.doing(|| format!("list the scan consents of {environment}"))?;
+                client.scan().list_consents(request).await.context(|| format!("list the scan consents of {environment}"))?;
             let rows = listed.scopes.iter().map(|scope| [scope.clone()]);
             return session.out.show(&json!({ "scopes": listed.scopes }), |out| table::rows(out, &["SCOPE"], rows));
         };
@@ -46,15 +46,15 @@ impl Consent {
         let (environment, scope) = resolve(session, &client, scope, purpose).await?;
         let request =
             v1::SetScanConsentRequest { environment: environment.clone(), scope: scope.clone(), withdraw: self.withdraw };
-        let done = client.scan().set_consent(request).await.doing(|| format!("change the scan consent for {scope}"))?;
-        let sentence = if self.withdraw {
+        let response = client.scan().set_consent(request).await.context(|| format!("change the scan consent for {scope}"))?;
+        let message = if self.withdraw {
             format!("withdrew the scan consent for {scope} in {environment}")
         } else {
             format!("scans now look for the values of {scope} in {environment}")
         };
         session.out.done(
-            &json!({ "environment": environment, "scope": scope, "consent": !self.withdraw, "index": done.index }),
-            &sentence,
+            &json!({ "environment": environment, "scope": scope, "consent": !self.withdraw, "index": response.index }),
+            &message,
         )
     }
 }

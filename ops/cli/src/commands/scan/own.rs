@@ -12,7 +12,7 @@ use ops_scan::{Confidence, Report, Scanner, Skipped};
 use proto_client::{Client, v1};
 
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     resolver::{Purpose, resolve},
     settings::Session,
 };
@@ -22,7 +22,7 @@ use detector::{IndexDetector, RULE};
 const MATCHES_PER_REQUEST: usize = 100;
 
 /// The index of one environment or folder, for one scan.
-pub(super) struct OwnValues {
+pub(super) struct ExportedIndex {
     client: Client,
     environment: String,
     prefix: String,
@@ -31,15 +31,16 @@ pub(super) struct OwnValues {
     detector: Arc<IndexDetector>,
 }
 
-impl OwnValues {
-    pub(super) async fn export(session: &Session, prefix: String) -> Result<OwnValues, Failure> {
+impl ExportedIndex {
+    pub(super) async fn export(session: &Session, prefix: String) -> Result<ExportedIndex, Failure> {
         let client = session.client().await?;
         let (environment, prefix) = resolve(session, &client, &prefix, Purpose::Folder).await?;
         let (mut index, mut entries) = (v1::ScanIndex::default(), Vec::new());
         loop {
             let cursor = index.next_cursor.clone();
             let request = v1::ExportScanIndexRequest { environment: environment.clone(), prefix: prefix.clone(), cursor };
-            let mut page = client.scan().export_index(request).await.doing(|| format!("get the scan index of {environment}"))?;
+            let mut page =
+                client.scan().export_index(request).await.context(|| format!("get the scan index of {environment}"))?;
             entries.append(&mut page.entries);
             index = v1::ScanIndex {
                 indexed: index.indexed + page.indexed,
@@ -53,7 +54,7 @@ impl OwnValues {
         }
         let malformed = || Failure::new(Exit::Unexpected, "cannot use the scan index", "its key or a tag has the wrong length");
         let detector = Arc::new(IndexDetector::new(&index.key, entries).ok_or_else(malformed)?);
-        Ok(OwnValues { client, environment, prefix, index, detector })
+        Ok(ExportedIndex { client, environment, prefix, index, detector })
     }
 
     pub(super) fn add_to(&self, scanner: Scanner) -> Scanner {
@@ -65,7 +66,7 @@ impl OwnValues {
         let proofs: BTreeSet<String> =
             report.findings.iter().filter(|finding| finding.rule == RULE).map(|finding| finding.description.clone()).collect();
         let mut verdicts = BTreeMap::new();
-        if let Err(failure) = self.report(&proofs, &mut verdicts).await {
+        if let Err(failure) = self.report_matches(&proofs, &mut verdicts).await {
             self.skip(report, format!("some matches were not verified or recorded: {}", failure.why()), true);
         }
         for finding in report.findings.iter_mut().filter(|finding| finding.rule == RULE) {
@@ -81,7 +82,7 @@ impl OwnValues {
     }
 
     /// Collects the confirmed verdicts of each proof that was answered.
-    async fn report(
+    async fn report_matches(
         &self,
         proofs: &BTreeSet<String>,
         verdicts: &mut BTreeMap<String, Vec<v1::ScanVerdict>>,
@@ -101,8 +102,8 @@ impl OwnValues {
                 export_id: self.index.export_id.clone(),
                 matches: batch.iter().map(|(_, matched)| matched.clone()).collect(),
             };
-            let answer = self.client.scan().report_matches(request).await.doing(|| "report the matches".to_owned())?;
-            for ((name, _), verdict) in batch.iter().zip(answer.verdicts) {
+            let response = self.client.scan().report_matches(request).await.context(|| "report the matches".to_owned())?;
+            for ((name, _), verdict) in batch.iter().zip(response.verdicts) {
                 verdicts.entry(name.clone()).or_default().extend(verdict.confirmed.then_some(verdict));
             }
         }
@@ -138,11 +139,11 @@ impl OwnValues {
 
     fn list_omissions(&self, session: &Session, report: &mut Report) {
         let v1::ScanIndex { indexed, without_consent, unsuitable, .. } = self.index;
-        let all = indexed + without_consent + unsuitable;
-        session.out.note(&format!("looked for the values of {indexed} of {all} secrets in {}", self.environment));
+        let total = indexed + without_consent + unsuitable;
+        session.out.note(&format!("looked for the values of {indexed} of {total} secrets in {}", self.environment));
         if without_consent > 0 {
             let reason = format!(
-                "{without_consent} of {all} secrets, whose values might be guessable; their owner can include them with `holdfast \
+                "{without_consent} of {total} secrets, whose values might be guessable; their owner can include them with `holdfast \
                  scan consent`"
             );
             self.skip(report, reason, false);
@@ -150,7 +151,7 @@ impl OwnValues {
         if unsuitable > 0 {
             self.skip(
                 report,
-                format!("{unsuitable} of {all} secrets, whose values are too short, too long or PEM blocks"),
+                format!("{unsuitable} of {total} secrets, whose values are too short, too long or PEM blocks"),
                 false,
             );
         }

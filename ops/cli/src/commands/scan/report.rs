@@ -14,20 +14,20 @@ use crate::{
 const NOTES_MAX: usize = 20;
 
 pub(super) fn show(session: &Session, report: &Report) -> Result<(), Failure> {
-    let shown = session.out.show(report, |out| findings(out, report));
+    let printed = session.out.show(report, |out| write_findings(out, report));
     if session.out.format() == Format::Table {
-        remarks(session, report);
+        print_notes(session, report);
     }
     // A closed pipe is no error, but it must not make a failed scan pass.
-    match (shown, report.findings.is_empty(), report.complete) {
+    match (printed, report.findings.is_empty(), report.complete) {
         (Err(failure), _, _) if failure.exit != Exit::Ok => Err(failure),
-        (_, false, _) => Err(Failure::told(Exit::SecretsFound)),
-        (_, true, false) => Err(Failure::told(Exit::Partial)),
+        (_, false, _) => Err(Failure::silent(Exit::SecretsFound)),
+        (_, true, false) => Err(Failure::silent(Exit::Partial)),
         (_, true, true) => Ok(()),
     }
 }
 
-fn findings(out: &mut dyn Write, report: &Report) -> io::Result<()> {
+fn write_findings(out: &mut dyn Write, report: &Report) -> io::Result<()> {
     if report.findings.is_empty() {
         return Ok(());
     }
@@ -47,7 +47,7 @@ fn findings(out: &mut dyn Write, report: &Report) -> io::Result<()> {
     table::rows(out, &["LOCATION", "RULE", "CONFIDENCE", "DESCRIPTION", "COMMIT"][..columns], report.findings.iter().map(row))
 }
 
-fn remarks(session: &Session, report: &Report) {
+fn print_notes(session: &Session, report: &Report) {
     let (failed, omitted): (Vec<_>, Vec<_>) = report.skipped.iter().partition(|skipped| skipped.incomplete);
     for skipped in omitted.iter().take(NOTES_MAX) {
         session.out.note(&format!("skipped {}: {}", skipped.path, skipped.reason));
@@ -68,8 +68,8 @@ fn remarks(session: &Session, report: &Report) {
         (summary.below_confidence, "below --min-confidence"),
     ];
     let hidden: String = counts.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("; {count} {why}")).collect();
-    let counted = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
-    let (found, files) = (counted(report.findings.len() as u64, "secret"), counted(summary.files, "file"));
+    let pluralize = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let (found, files) = (pluralize(report.findings.len() as u64, "secret"), pluralize(summary.files, "file"));
     session.out.note(&format!("found {found} in {files} ({:.1} MB){hidden}", summary.bytes as f64 / 1e6));
     if !report.complete {
         session.out.warn("the scan is incomplete");

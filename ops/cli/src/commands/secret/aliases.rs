@@ -5,9 +5,9 @@ use proto_client::v1;
 
 use super::{
     Expect,
-    metadata::Changes,
+    metadata::MetadataFlags,
     put::{purpose_of_write, read_value},
-    wrote,
+    report_write,
 };
 use crate::{
     commands::{
@@ -15,7 +15,7 @@ use crate::{
         change::{Proposal, put_item},
         rotate,
     },
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     output::time,
     resolver::{self, Purpose},
     settings::Session,
@@ -37,7 +37,7 @@ pub(crate) struct Create {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     value: Option<String>,
     #[command(flatten)]
-    metadata: Changes,
+    metadata: MetadataFlags,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -59,9 +59,9 @@ impl Create {
             }
             source => read_value(session, &path, source.as_slice(), false)?,
         };
-        let expect = Expect { if_absent: true, if_version: None }.message();
+        let expect = Expect { if_absent: true, if_version: None }.to_proto();
         if self.proposal.propose {
-            let item = put_item(&path, expect, &plain, self.metadata.message());
+            let item = put_item(&path, expect, &plain, self.metadata.to_proto());
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let request = v1::PutRequest {
@@ -69,14 +69,14 @@ impl Create {
             path: path.clone(),
             value: Some(v1::Value::from(&plain)),
             expect,
-            metadata: self.metadata.message(),
+            metadata: self.metadata.to_proto(),
         };
-        let answer = client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| {
+        let response = client.secrets().put(request).await.context(|| format!("create {path}")).map_err(|failure| {
             failure
-                .next_for(&Cause::SecretVersion, format!("`holdfast put {}` adds a version to a secret that exists", self.path))
+                .hint_for(&Cause::SecretVersion, format!("`holdfast put {}` adds a version to a secret that exists", self.path))
         })?;
         resolver::note_if_outside_project(session, &path);
-        wrote(session, &path, &environment, &answer)
+        report_write(session, &path, &environment, &response)
     }
 }
 
@@ -102,11 +102,11 @@ pub(crate) struct Rotate {
 impl Rotate {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let reason = self.reason.or_else(|| self.emergency.then(|| "no reason given".to_owned()));
-        let mut words = vec!["now".to_owned()];
-        words.extend(self.emergency.then(|| "--emergency".to_owned()));
-        words.extend(reason.map(|reason| format!("--reason={reason}")));
-        words.extend(["--".to_owned(), self.path]);
-        parse::<rotate::Command>(words)?.run(session).await
+        let mut args = vec!["now".to_owned()];
+        args.extend(self.emergency.then(|| "--emergency".to_owned()));
+        args.extend(reason.map(|reason| format!("--reason={reason}")));
+        args.extend(["--".to_owned(), self.path]);
+        parse::<rotate::Command>(args)?.run(session).await
     }
 }
 
@@ -122,10 +122,10 @@ pub(crate) struct Audit {
     #[arg(long = "name", value_name = "PATH")]
     path: Option<String>,
     /// From this time: 2h (ago), 2026-11-01, or RFC 3339.
-    #[arg(long = "from", value_name = "TIME", value_parser = moment)]
+    #[arg(long = "from", value_name = "TIME", value_parser = parse_time_arg)]
     since: Option<String>,
     /// Up to this time. A date includes that whole day.
-    #[arg(long = "to", value_name = "TIME", value_parser = last_moment)]
+    #[arg(long = "to", value_name = "TIME", value_parser = parse_end_time)]
     until: Option<String>,
     /// At most this many records [default: 1000].
     #[arg(long, value_name = "COUNT")]
@@ -141,23 +141,23 @@ impl Audit {
             |text: String| if text.contains(':') { Ok(text) } else { resolver::full_path(session, &text, Purpose::Lookup) };
         let subject = self.path.map(full).transpose()?;
         let options = [("subject", subject), ("since", self.since), ("until", self.until), ("limit", limit)];
-        let words = options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?)));
-        parse::<audit::Command>(["query".to_owned()].into_iter().chain(words).collect())?.run(session).await
+        let args = options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?)));
+        parse::<audit::Command>(["query".to_owned()].into_iter().chain(args).collect())?.run(session).await
     }
 }
 
-fn moment(text: &str) -> Result<String, String> {
-    time::parse_moment(text).map(|_| text.to_owned())
+fn parse_time_arg(text: &str) -> Result<String, String> {
+    time::parse_time(text).map(|_| text.to_owned())
 }
 
-fn last_moment(text: &str) -> Result<String, String> {
+fn parse_end_time(text: &str) -> Result<String, String> {
     let is_date = !text.trim().contains(['T', 't', ' ']) && text.trim().parse::<jiff::civil::Date>().is_ok();
-    moment(&if is_date { format!("{}T23:59:59.999", text.trim()) } else { text.to_owned() })
+    parse_time_arg(&if is_date { format!("{}T23:59:59.999", text.trim()) } else { text.to_owned() })
 }
 
 /// The command that a form stands for, with that command's own defaults and checks.
-fn parse<C: Subcommand + FromArgMatches>(words: Vec<String>) -> Result<C, Failure> {
-    let matches = C::augment_subcommands(clap::Command::new("holdfast").no_binary_name(true)).try_get_matches_from(words);
+fn parse<C: Subcommand + FromArgMatches>(args: Vec<String>) -> Result<C, Failure> {
+    let matches = C::augment_subcommands(clap::Command::new("holdfast").no_binary_name(true)).try_get_matches_from(args);
     matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| {
         let why = error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned();
         Failure::new(Exit::Usage, "cannot use the arguments", why)

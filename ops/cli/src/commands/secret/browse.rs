@@ -7,11 +7,11 @@ use proto_client::{Client, v1};
 use serde_json::json;
 use tonic::Code;
 
-use super::{state, summary_document, version_document};
+use super::{state, summary_to_json, version_to_json};
 use crate::{
-    commands::{PAGE_ENTRIES_MAX, folder, located},
-    exit::{Doing, Failure},
-    numbers::with_version,
+    commands::{PAGE_ENTRIES_MAX, folder, resolve_existing},
+    exit::{ErrorContext, Failure},
+    numbers::split_version,
     output::{table, time},
     settings::Session,
 };
@@ -40,33 +40,36 @@ pub(crate) struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, named) = match &self.prefix {
-            Some(text) => located(session, &client, text).await?,
+        let (environment, path) = match &self.prefix {
+            Some(text) => resolve_existing(session, &client, text).await?,
             None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
         };
-        let named = if named == "/" { String::new() } else { named };
+        let path = if path == "/" { String::new() } else { path };
         let mut request = v1::ListRequest {
             environment,
-            prefix: folder(&named),
+            prefix: folder(&path),
             recursive: self.recursive,
-            limit: page(self.limit),
+            limit: page_size(self.limit),
             include_deleted: self.deleted,
             ..Default::default()
         };
         let mut found = Pages::new(self.limit);
         loop {
-            let answer =
-                client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {}", request.environment))?;
-            let Some(cursor) = found.add(answer) else { break };
+            let response = client
+                .secrets()
+                .list(request.clone())
+                .await
+                .context(|| format!("list the secrets of {}", request.environment))?;
+            let Some(cursor) = found.push(response) else { break };
             request.cursor = cursor;
         }
-        if found.entries.is_empty() && !named.is_empty() {
-            found.entries.extend(itself(&client, &request.environment, &named).await);
+        if found.entries.is_empty() && !path.is_empty() {
+            found.entries.extend(find_exact(&client, &request.environment, &path).await);
         }
         let is_empty = found.entries.is_empty();
         found.show(session)?;
         if is_empty {
-            let below = if named.is_empty() { String::new() } else { format!(" below {}", request.prefix) };
+            let below = if path.is_empty() { String::new() } else { format!(" below {}", request.prefix) };
             session.out.note(&format!("there are no secrets{below} in {}", request.environment));
         }
         Ok(())
@@ -74,14 +77,14 @@ impl List {
 }
 
 /// The secret that was named where a folder was looked for.
-async fn itself(client: &Client, environment: &str, path: &str) -> Option<v1::ListEntry> {
+async fn find_exact(client: &Client, environment: &str, path: &str) -> Option<v1::ListEntry> {
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
     // What is wrong with it, if anything, is that it is not there.
     let secret = client.secrets().history(request).await.ok()?.secret.filter(|secret| !secret.deleted)?;
     Some(v1::ListEntry { path: secret.path.clone(), secret: Some(secret) })
 }
 
-pub(super) fn page(limit: Option<usize>) -> u32 {
+pub(super) fn page_size(limit: Option<usize>) -> u32 {
     limit.and_then(|limit| u32::try_from(limit).ok()).map_or(PAGE_ENTRIES_MAX, |limit| limit.clamp(1, PAGE_ENTRIES_MAX))
 }
 
@@ -98,17 +101,17 @@ impl Pages {
     }
 
     /// Keeps a page; gives the cursor of the next where one is wanted.
-    fn add(&mut self, page: v1::ListResponse) -> Option<String> {
+    fn push(&mut self, page: v1::ListResponse) -> Option<String> {
         self.entries.extend(page.entries);
         self.index = page.index;
-        let wanted = self.entries.len() < self.limit && !page.next_cursor.is_empty();
+        let needs_more = self.entries.len() < self.limit && !page.next_cursor.is_empty();
         self.entries.truncate(self.limit);
-        wanted.then_some(page.next_cursor)
+        needs_more.then_some(page.next_cursor)
     }
 
     fn show(self, session: &Session) -> Result<(), Failure> {
         let document = |entry: &v1::ListEntry| match &entry.secret {
-            Some(secret) => summary_document(secret),
+            Some(secret) => summary_to_json(secret),
             None => json!({ "folder": entry.path }),
         };
         let documents: Vec<_> = self.entries.iter().map(document).collect();
@@ -118,17 +121,17 @@ impl Pages {
 
 pub(super) fn write_entries(out: &mut dyn Write, entries: &[v1::ListEntry]) -> io::Result<()> {
     let titles = ["PATH", "VERSION", "TYPE", "OWNER", "TAGS", "UPDATED", "EXPIRES"];
-    let ending = entries.iter().any(|entry| entry.secret.as_ref().is_some_and(|secret| secret.expires_at_ms > 0));
-    let shown = if ending { &titles[..] } else { &titles[..titles.len() - 1] };
-    table::rows(out, shown, entries.iter().map(|entry| row(entry).into_iter().take(shown.len())))
+    let has_expiry = entries.iter().any(|entry| entry.secret.as_ref().is_some_and(|secret| secret.expires_at_ms > 0));
+    let columns = if has_expiry { &titles[..] } else { &titles[..titles.len() - 1] };
+    table::rows(out, columns, entries.iter().map(|entry| row(entry).into_iter().take(columns.len())))
 }
 
 pub(super) fn row(entry: &v1::ListEntry) -> Vec<String> {
     let Some(secret) = &entry.secret else { return vec![entry.path.clone()] };
     let version = if secret.deleted { "deleted".to_owned() } else { format!("v{}", secret.newest_version) };
     let tags = secret.tags.join(",");
-    let (updated, ends) = (time::local(secret.updated_at_ms), time::end(secret.expires_at_ms));
-    vec![entry.path.clone(), version, secret.r#type.clone(), secret.owner.clone(), tags, updated, ends]
+    let (updated, expires) = (time::local(secret.updated_at_ms), time::expiry(secret.expires_at_ms));
+    vec![entry.path.clone(), version, secret.r#type.clone(), secret.owner.clone(), tags, updated, expires]
 }
 
 /// Shows versions.
@@ -142,18 +145,18 @@ pub(crate) struct History {
 impl History {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
         let request = |path: &str| v1::HistoryRequest { environment: environment.clone(), path: path.to_owned() };
-        let mut answer = client.secrets().history(request(&path)).await;
-        let is_missing = answer.as_ref().is_err_and(|error| error.code == Code::NotFound);
+        let mut response = client.secrets().history(request(&path)).await;
+        let is_missing = response.as_ref().is_err_and(|error| error.code == Code::NotFound);
         // The journal names a version so; a path may end so, too, and comes first.
-        if let Some((path, _)) = with_version(&path).filter(|_| is_missing) {
-            answer = client.secrets().history(request(path)).await;
+        if let Some((path, _)) = split_version(&path).filter(|_| is_missing) {
+            response = client.secrets().history(request(path)).await;
         }
-        let answer = answer.doing(|| format!("read the history of {}", self.path))?;
-        let versions: Vec<_> = answer.versions.iter().map(version_document).collect();
-        let secret = answer.secret.as_ref().map(summary_document);
-        session.out.show(&json!({ "secret": secret, "versions": versions, "index": answer.index }), |out| {
+        let response = response.context(|| format!("read the history of {}", self.path))?;
+        let versions: Vec<_> = response.versions.iter().map(version_to_json).collect();
+        let secret = response.secret.as_ref().map(summary_to_json);
+        session.out.show(&json!({ "secret": secret, "versions": versions, "index": response.index }), |out| {
             let row = |version: &v1::Version| {
                 [
                     format!("v{}", version.version),
@@ -166,7 +169,7 @@ impl History {
                 ]
             };
             let titles = ["VERSION", "STATE", "CREATED", "BY", "EXPIRES", "BYTES", "RECORD"];
-            table::rows(out, &titles, answer.versions.iter().map(row))
+            table::rows(out, &titles, response.versions.iter().map(row))
         })
     }
 }
@@ -182,12 +185,12 @@ mod tests {
     #[test]
     fn pages_are_asked_for_until_there_is_enough() {
         let mut all = Pages::new(None);
-        assert_eq!(all.add(page_of(2, "c")).as_deref(), Some("c"));
-        assert_eq!(all.add(page_of(2, "")), None);
+        assert_eq!(all.push(page_of(2, "c")).as_deref(), Some("c"));
+        assert_eq!(all.push(page_of(2, "")), None);
         assert_eq!(all.entries.len(), 4);
         let mut some = Pages::new(Some(3));
-        assert_eq!(some.add(page_of(2, "c")).as_deref(), Some("c"));
-        assert_eq!(some.add(page_of(2, "d")), None);
+        assert_eq!(some.push(page_of(2, "c")).as_deref(), Some("c"));
+        assert_eq!(some.push(page_of(2, "d")), None);
         assert_eq!(some.entries.len(), 3);
     }
 }

@@ -7,33 +7,33 @@ use proto_client::{
 };
 use serde_json::json;
 
-use super::{delete::Chosen, partial};
+use super::{batch_result, delete::PathSelection};
 use crate::{
     commands::{
         all_below,
         bulk::CALLS_IN_FLIGHT,
         change::{Proposal, item},
-        confirm, expectation, folder, located, secrets,
+        confirm, count_secrets, expectation, folder, resolve_existing,
     },
-    exit::{Doing, Exit, Failure},
-    output::{self, mask::harmless, table},
+    exit::{ErrorContext, Exit, Failure},
+    output::{self, mask::sanitize, table},
     resolver::as_argument,
     settings::Session,
 };
 
 /// Most changes that one transaction takes.
-const TOGETHER_MAX: usize = 128;
+const BATCH_SIZE_MAX: usize = 128;
 /// Most paths that are shown before somebody is asked.
-const SHOWN_MAX: usize = 20;
+const LISTED_PATHS_MAX: usize = 20;
 
 /// How secrets are deleted.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Manner {
+pub(super) enum DeleteMode {
     /// Not at all: only what would be deleted is shown.
-    OnlyShown,
+    DryRun,
     /// When somebody has said yes.
-    Asked,
-    AtOnce,
+    Confirm,
+    Force,
 }
 
 /// One secret that is meant, and its newest version.
@@ -43,29 +43,34 @@ struct Target {
 }
 
 /// The environment, and each secret that is meant once, by path. `deleted` chooses between those that are there and those that are not.
-async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: bool) -> Result<(String, Vec<Target>), Failure> {
+async fn find_targets(
+    session: &Session,
+    client: &Client,
+    selection: &PathSelection,
+    deleted: bool,
+) -> Result<(String, Vec<Target>), Failure> {
     let mut environment = None;
     let mut targets = std::collections::BTreeMap::new();
-    for named in &chosen.paths {
-        let (place, path) = located(session, client, named).await?;
+    for argument in &selection.paths {
+        let (path_env, path) = resolve_existing(session, client, argument).await?;
         if path.is_empty() {
             let why = "an empty path would select the whole environment, and may come from an unset variable";
             return Err(Failure::usage("an empty path was given", why, "name the folders: `holdfast ls` shows them"));
         }
-        if environment.get_or_insert_with(|| place.clone()) != &place {
+        if environment.get_or_insert_with(|| path_env.clone()) != &path_env {
             return Err(Failure::usage(
                 "cannot change them together",
                 "they are in several environments",
                 "name one environment at a time",
             ));
         }
-        let below = if chosen.recursive { all_below(client, &place, &path, true).await? } else { Vec::new() };
+        let below = if selection.recursive { all_below(client, &path_env, &path, true).await? } else { Vec::new() };
         let is_folder = !below.is_empty();
         let mut found: Vec<_> = below.into_iter().filter(|secret| secret.deleted == deleted).collect();
         if found.is_empty() {
             // What was a folder a moment ago is none of a secret's name now.
             let path = if is_folder { folder(&path) } else { path };
-            found.push(alone(client, &place, &path, deleted).await?);
+            found.push(find_exact(client, &path_env, &path, deleted).await?);
         }
         targets.extend(found.into_iter().map(|secret| (secret.path, secret.newest_version)));
     }
@@ -74,104 +79,114 @@ async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: b
 }
 
 /// The secret at this very path.
-async fn alone(client: &Client, environment: &str, path: &str, deleted: bool) -> Result<v1::SecretSummary, Failure> {
-    let nothing = |why: &str| Failure::new(Exit::NotFound, format!("nothing matches {path}"), why);
+async fn find_exact(client: &Client, environment: &str, path: &str, deleted: bool) -> Result<v1::SecretSummary, Failure> {
+    let not_found = |why: &str| Failure::new(Exit::NotFound, format!("nothing matches {path}"), why);
     if path.is_empty() || path.ends_with('/') {
-        return Err(nothing(&format!("no {}secret is below it in {environment}", if deleted { "deleted " } else { "" })));
+        return Err(not_found(&format!("no {}secret is below it in {environment}", if deleted { "deleted " } else { "" })));
     }
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
-    let found = client.secrets().history(request).await.doing(|| format!("find {path} in {environment}"))?.secret;
+    let found = client.secrets().history(request).await.context(|| format!("find {path} in {environment}"))?.secret;
     found
         .filter(|secret| secret.deleted == deleted)
-        .ok_or_else(|| nothing(if deleted { "it is not deleted" } else { "it is deleted already" }))
+        .ok_or_else(|| not_found(if deleted { "it is not deleted" } else { "it is deleted already" }))
 }
 
 pub(super) async fn delete(
     session: &Session,
     client: &Client,
-    chosen: &Chosen,
-    manner: Manner,
+    selection: &PathSelection,
+    mode: DeleteMode,
     proposal: &Proposal,
 ) -> Result<(), Failure> {
-    let (environment, targets) = targets(session, client, chosen, false).await?;
-    if manner == Manner::OnlyShown {
-        let would: Vec<_> = targets.iter().map(|target| json!({ "path": target.path, "version": target.version })).collect();
-        return session.out.show(&json!({ "environment": environment, "would_delete": would }), |out| {
+    let (environment, targets) = find_targets(session, client, selection, false).await?;
+    if mode == DeleteMode::DryRun {
+        let planned: Vec<_> = targets.iter().map(|target| json!({ "path": target.path, "version": target.version })).collect();
+        return session.out.show(&json!({ "environment": environment, "would_delete": planned }), |out| {
             let row = |target: &Target| [target.path.clone(), format!("v{}", target.version)];
             table::rows(out, &["WOULD DELETE", "VERSION"], targets.iter().map(row))
         });
     }
     if proposal.propose {
-        return proposal.submit_items(session, client, &environment, proposed(&targets, Change::Delete)).await;
+        return proposal.submit_items(session, client, &environment, proposed_items(&targets, Change::Delete)).await;
     }
-    if manner == Manner::Asked {
+    if mode == DeleteMode::Confirm {
         preview(&targets);
-        confirm(session, &format!("Delete {} of {environment}?", secrets(targets.len())))?;
+        confirm(session, &format!("Delete {} of {environment}?", count_secrets(targets.len())))?;
     }
     let mut index = 0;
-    for (at, together) in targets.chunks(TOGETHER_MAX).enumerate() {
-        let items = together.iter().map(deletion).collect();
+    for (batch_index, batch) in targets.chunks(BATCH_SIZE_MAX).enumerate() {
+        let items = batch.iter().map(delete_item).collect();
         let request = v1::TransactRequest { environment: environment.clone(), items };
-        let done = at * TOGETHER_MAX;
-        let answer =
-            client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
-        match answer {
-            Ok(answer) => {
-                answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-                index = answer.index;
+        let done = batch_index * BATCH_SIZE_MAX;
+        let response = client
+            .secrets()
+            .transact(request)
+            .await
+            .context(|| format!("delete them ({done} of {} were deleted)", targets.len()));
+        match response {
+            Ok(response) => {
+                response.warnings.iter().for_each(|warning| session.out.warn(warning));
+                index = response.index;
             }
-            Err(failure) => return partial("deleted", done, targets.len(), vec![failure]),
+            Err(failure) => return batch_result("deleted", done, targets.len(), vec![failure]),
         }
     }
     let paths: Vec<_> = targets.iter().map(|target| target.path.as_str()).collect();
     let document = json!({ "environment": environment, "deleted": paths, "index": index });
-    let back = if paths.len() <= SHOWN_MAX {
-        let named = Vec::from_iter(paths.iter().map(|path| as_argument(session, path))).join(" ");
-        format!("`holdfast secret undelete -e {environment} {named}` restores them")
+    let undo_hint = if paths.len() <= LISTED_PATHS_MAX {
+        let arguments = Vec::from_iter(paths.iter().map(|path| as_argument(session, path))).join(" ");
+        format!("`holdfast secret undelete -e {environment} {arguments}` restores them")
     } else {
         let prefix = format!("{environment}:");
-        let named = Vec::from_iter(chosen.paths.iter().map(|path| path.strip_prefix(&prefix).unwrap_or(path))).join(" ");
-        format!("`holdfast secret undelete -r -e {environment} {named}` restores them, along with anything deleted there earlier")
+        let arguments = Vec::from_iter(selection.paths.iter().map(|path| path.strip_prefix(&prefix).unwrap_or(path))).join(" ");
+        format!(
+            "`holdfast secret undelete -r -e {environment} {arguments}` restores them, along with anything deleted there earlier"
+        )
     };
-    session.out.done(&document, &format!("deleted {} of {environment} (record {index}); {back}", secrets(paths.len())))
+    session.out.done(&document, &format!("deleted {} of {environment} (record {index}); {undo_hint}", count_secrets(paths.len())))
 }
 
 /// Hides the version that was shown, and no other that came meanwhile.
-fn deletion(target: &Target) -> v1::TransactItem {
+fn delete_item(target: &Target) -> v1::TransactItem {
     let expect = v1::Expectation { kind: Some(v1::expectation::Kind::Version(target.version)) };
     v1::TransactItem { path: target.path.clone(), expect: Some(expect), change: Some(v1::transact_item::Change::Delete(true)) }
 }
 
-fn proposed(targets: &[Target], change: fn(v1::ProposedVersions) -> Change) -> Vec<v1::ProposedItem> {
+fn proposed_items(targets: &[Target], change: fn(v1::ProposedVersions) -> Change) -> Vec<v1::ProposedItem> {
     let newest = |target: &Target| item(&target.path, expectation(Some(target.version)), change(v1::ProposedVersions::default()));
     targets.iter().map(newest).collect()
 }
 
 fn preview(targets: &[Target]) {
-    for target in targets.iter().take(SHOWN_MAX) {
-        output::to_stderr(&format!("  {}", harmless(&target.path)));
+    for target in targets.iter().take(LISTED_PATHS_MAX) {
+        output::to_stderr(&format!("  {}", sanitize(&target.path)));
     }
-    if targets.len() > SHOWN_MAX {
-        output::to_stderr(&format!("  and {} more: --dry-run shows all", targets.len() - SHOWN_MAX));
+    if targets.len() > LISTED_PATHS_MAX {
+        output::to_stderr(&format!("  and {} more: --dry-run shows all", targets.len() - LISTED_PATHS_MAX));
     }
 }
 
-pub(super) async fn undelete(session: &Session, client: &Client, chosen: &Chosen, proposal: &Proposal) -> Result<(), Failure> {
-    let (environment, targets) = targets(session, client, chosen, true).await?;
+pub(super) async fn undelete(
+    session: &Session,
+    client: &Client,
+    selection: &PathSelection,
+    proposal: &Proposal,
+) -> Result<(), Failure> {
+    let (environment, targets) = find_targets(session, client, selection, true).await?;
     if proposal.propose {
-        return proposal.submit_items(session, client, &environment, proposed(&targets, Change::Undelete)).await;
+        return proposal.submit_items(session, client, &environment, proposed_items(&targets, Change::Undelete)).await;
     }
     let calls = targets.iter().map(|target| {
         let (environment, path) = (environment.clone(), target.path.clone());
         let request = v1::VersionsRequest { environment, path: path.clone(), ..Default::default() };
-        async move { client.secrets().undelete(request).await.doing(|| format!("undelete {path}")) }
+        async move { client.secrets().undelete(request).await.context(|| format!("undelete {path}")) }
     });
     // Futures are made first: a closure over borrowed targets would have to hold for every lifetime.
     let calls: Vec<_> = calls.collect();
-    let answers: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
-    let failed: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
+    let results: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
+    let failed: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     let done = targets.len() - failed.len();
     let document = json!({ "environment": environment, "undeleted": done });
-    session.out.done(&document, &format!("undeleted {} of {environment}", secrets(done)))?;
-    partial("undeleted", done, targets.len(), failed)
+    session.out.done(&document, &format!("undeleted {} of {environment}", count_secrets(done)))?;
+    batch_result("undeleted", done, targets.len(), failed)
 }

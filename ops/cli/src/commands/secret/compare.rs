@@ -13,13 +13,13 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use self::operands::{Operand, counterpart, read_file};
-use super::diff::{Change, changes, read, write_changes};
+use super::diff::{Change, changes, read_version, write_changes};
 use crate::{
-    commands::{bulk, folder_of, located, location::Location, permissions::may_each},
+    commands::{bulk, location::Location, permissions::test_permissions, resolve_existing, resolve_prefix},
     exit::{Exit, Failure},
-    output::{mask::harmless, table},
+    output::{mask::sanitize, table},
     settings::Session,
-    transfer::Form,
+    transfer::FileFormat,
     value::Plain,
 };
 
@@ -76,10 +76,10 @@ impl Compare {
             "to": to,
             "values_compared": !self.names_only,
             "same": same.len(),
-            "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.document(name, self.reveal))),
+            "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.to_json(name, self.reveal))),
         });
         session.out.show(&document, |out| self.write(out, (from.as_str(), to.as_str()), &rows, same.len()))?;
-        if self.exit_code && !rows.is_empty() { Err(Failure::told(Exit::Conflict)) } else { Ok(()) }
+        if self.exit_code && !rows.is_empty() { Err(Failure::silent(Exit::Conflict)) } else { Ok(()) }
     }
 
     async fn compare(&self, session: &Session, client: &Client) -> Result<Comparison, Failure> {
@@ -88,33 +88,43 @@ impl Compare {
             Some(to) => {
                 (Operand::resolve(session, client, &self.from).await?, Some(Operand::resolve(session, client, to).await?))
             }
-            None => (Operand::of(&self.from), None),
+            None => (Operand::parse(&self.from), None),
         };
-        let refused = |why: &str| {
+        let usage_error = |why: &str| {
             let next = "use `holdfast diff development staging`, `holdfast diff .env FOLDER`, or `holdfast secret diff PATH` for versions";
             Err(Failure::usage("cannot compare", why, next))
         };
         // Version 0 is the newest.
         let versions = match operands {
-            (Stored(from), Some(Stored(to))) => return self.locations(session, client, from, to).await,
-            (File(file, form), None) => return self.file(session, client, (file, form), None).await,
+            (Stored(from), Some(Stored(to))) => return self.compare_locations(session, client, from, to).await,
+            (File(file, form), None) => return self.compare_file(session, client, (file, form), None).await,
             (File(file, form), Some(Stored(folder))) | (Stored(folder), Some(File(file, form))) => {
-                return self.file(session, client, (file, form), Some(folder)).await;
+                return self.compare_file(session, client, (file, form), Some(folder)).await;
             }
-            (File(..), _) | (_, Some(File(..))) => return refused("a file can be compared only with a folder or an environment"),
-            (Stored(_), None) => return refused("a single argument must be a .env, .json, .yaml or .csv file, or PATH@VERSION"),
+            (File(..), _) | (_, Some(File(..))) => {
+                return usage_error("a file can be compared only with a folder or an environment");
+            }
+            (Stored(_), None) => {
+                return usage_error("a single argument must be a .env, .json, .yaml or .csv file, or PATH@VERSION");
+            }
             (Version(path, old), None) => [(path, old), (path, 0)],
             (Version(from, old), Some(Version(to, new))) => [(from, old), (to, new)],
             (Version(from, old), Some(Stored(to))) => [(from, old), (to, 0)],
             (Stored(from), Some(Version(to, new))) => [(from, 0), (to, new)],
         };
         if self.names_only {
-            return refused("--names-only does not apply to versions");
+            return usage_error("--names-only does not apply to versions");
         }
         compare_versions(session, client, versions).await
     }
 
-    async fn locations(&self, session: &Session, client: &Client, first: &str, second: &str) -> Result<Comparison, Failure> {
+    async fn compare_locations(
+        &self,
+        session: &Session,
+        client: &Client,
+        first: &str,
+        second: &str,
+    ) -> Result<Comparison, Failure> {
         let (from, to) = join(Location::parse(session, client, first), Location::parse(session, client, second)).await;
         let (mut from, mut to) = (from?, to?);
         match (first == from.environment, second == to.environment) {
@@ -122,7 +132,7 @@ impl Compare {
             (false, true) => to = counterpart(client, to, &from).await?,
             _ => {}
         }
-        if to.is_folder() || from.means_folder(client).await? || to.means_folder(client).await? {
+        if to.is_folder() || from.resolves_to_folder(client).await? || to.resolves_to_folder(client).await? {
             (from, to) = (from.to_folder(), to.to_folder());
         }
         let (left, right) = join(from.list(client, false), to.list(client, false)).await;
@@ -132,7 +142,7 @@ impl Compare {
             if listing.is_empty() && !location.path.is_empty() && (from.path != to.path || left.len() + right.len() == 0) {
                 let failure =
                     Failure::new(Exit::NotFound, format!("cannot compare {text}"), format!("{location} has no secrets"));
-                return Err(failure.next("check the name with `holdfast env list` or `holdfast ls`"));
+                return Err(failure.hint("check the name with `holdfast env list` or `holdfast ls`"));
             }
         }
         let shared: BTreeSet<&String> = left.keys().filter(|name| right.contains_key(*name)).collect();
@@ -140,8 +150,8 @@ impl Compare {
             shared.iter().filter(|_| !self.names_only).map(|name| bulk::listed_version(&listing[*name])).collect()
         };
         let (mut verdicts, only_in_to, before, after) = try_join4(
-            absent(client, &left, (&to, &right), || Verdict::OnlyInFrom),
-            absent(client, &right, (&from, &left), || Verdict::OnlyInTo),
+            find_missing(client, &left, (&to, &right), || Verdict::OnlyInFrom),
+            find_missing(client, &right, (&from, &left), || Verdict::OnlyInTo),
             bulk::read_permitted(session, client, &from.environment, items(&left)),
             bulk::read_permitted(session, client, &to.environment, items(&right)),
         )
@@ -150,7 +160,7 @@ impl Compare {
         if self.names_only {
             verdicts.extend(shared.into_iter().map(|name| (name.clone(), Verdict::Same)));
         } else {
-            verdicts.extend(shared.into_iter().cloned().zip(before.into_iter().zip(after).map(Verdict::of_values)));
+            verdicts.extend(shared.into_iter().cloned().zip(before.into_iter().zip(after).map(Verdict::from_values)));
         }
         if let Some(single) = verdicts.remove("") {
             verdicts.insert(from.path.clone(), single);
@@ -159,16 +169,16 @@ impl Compare {
     }
 
     /// Without a folder, it takes the one that `import` would write to.
-    async fn file(
+    async fn compare_file(
         &self,
         session: &Session,
         client: &Client,
-        (file, form): (&str, Form),
+        (file, form): (&str, FileFormat),
         folder: Option<&str>,
     ) -> Result<Comparison, Failure> {
         let location = match folder {
             Some(text) => Location::parse(session, client, text).await?.to_folder(),
-            None => folder_of(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
+            None => resolve_prefix(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
         };
         let stored = location.list(client, false).await?;
         if stored.is_empty() {
@@ -177,7 +187,7 @@ impl Compare {
         let local = read_file(session, file, form, &stored)?;
         let is_first = file == self.from;
         let (only_local, only_stored) = ordered::<fn() -> Verdict>(is_first, || Verdict::OnlyInFrom, || Verdict::OnlyInTo);
-        let mut verdicts = absent(client, &local, (&location, &stored), only_local).await?;
+        let mut verdicts = find_missing(client, &local, (&location, &stored), only_local).await?;
         for name in stored.keys() {
             verdicts.insert(name.clone(), if local.contains_key(name) { Verdict::Same } else { only_stored() });
         }
@@ -185,8 +195,8 @@ impl Compare {
             let shared: Vec<(String, Plain)> = local.into_iter().filter(|(name, _)| stored.contains_key(name)).collect();
             let items = shared.iter().map(|(name, _)| bulk::listed_version(&stored[name])).collect();
             let values = bulk::read_permitted(session, client, &location.environment, items).await?;
-            for ((name, own), value) in shared.into_iter().zip(values) {
-                verdicts.insert(name, Verdict::of_values(ordered(is_first, Ok(own), value)));
+            for ((name, local_value), value) in shared.into_iter().zip(values) {
+                verdicts.insert(name, Verdict::from_values(ordered(is_first, Ok(local_value), value)));
             }
         }
         let (from, to) = ordered(is_first, file.to_owned(), location.to_string());
@@ -199,7 +209,7 @@ impl Compare {
         }
         for (name, verdict) in rows.iter().filter(|_| self.reveal) {
             if let Verdict::Differs(changes) = verdict {
-                writeln!(out, "\n{}", harmless(name))?;
+                writeln!(out, "\n{}", sanitize(name))?;
                 write_changes(out, changes, true)?;
             }
         }
@@ -209,8 +219,8 @@ impl Compare {
     }
 }
 
-fn ordered<T>(is_first: bool, one: T, other: T) -> (T, T) {
-    if is_first { (one, other) } else { (other, one) }
+fn ordered<T>(is_first: bool, this: T, other: T) -> (T, T) {
+    if is_first { (this, other) } else { (other, this) }
 }
 
 async fn compare_versions(
@@ -218,16 +228,16 @@ async fn compare_versions(
     client: &Client,
     [(from, old), (to, new)]: [(&str, u64); 2],
 ) -> Result<Comparison, Failure> {
-    let (from, to) = (located(session, client, from).await?, located(session, client, to).await?);
-    let (before, after) = join(read(client, &from, old), read(client, &to, new)).await;
+    let (from, to) = (resolve_existing(session, client, from).await?, resolve_existing(session, client, to).await?);
+    let (before, after) = join(read_version(client, &from, old), read_version(client, &to, new)).await;
     let ((old, before), (new, after)) = (before?, after?);
     let name = |(environment, path): &(String, String), version: u64| format!("{environment}:{path}@v{version}");
-    let verdicts = BTreeMap::from([(from.1.clone(), Verdict::of_values((Ok(before), Ok(after))))]);
+    let verdicts = BTreeMap::from([(from.1.clone(), Verdict::from_values((Ok(before), Ok(after))))]);
     Ok(Comparison { from: name(&from, old), to: name(&to, new), verdicts })
 }
 
 /// The names that the other side's listing lacks. One is called missing only if the caller could have seen it there.
-async fn absent<T>(
+async fn find_missing<T>(
     client: &Client,
     listing: &BTreeMap<String, T>,
     (other, other_listing): (&Location, &Listing),
@@ -235,13 +245,14 @@ async fn absent<T>(
 ) -> Result<BTreeMap<String, Verdict>, Failure> {
     let names: Vec<String> = listing.keys().filter(|name| !other_listing.contains_key(*name)).cloned().collect();
     let paths: Vec<String> = names.iter().map(|name| other.join(name)).collect();
-    let visible = may_each(client, &other.environment, paths.iter().map(|path| (path.as_str(), "list")).collect()).await?;
+    let visible =
+        test_permissions(client, &other.environment, paths.iter().map(|path| (path.as_str(), "list")).collect()).await?;
     let verdict = |is_visible| if is_visible { missing() } else { Verdict::Unknown(format!("no list permission in {other}")) };
     Ok(names.into_iter().zip(visible.into_iter().map(verdict)).collect())
 }
 
 impl Verdict {
-    fn of_values(values: (Result<Plain, Failure>, Result<Plain, Failure>)) -> Verdict {
+    fn from_values(values: (Result<Plain, Failure>, Result<Plain, Failure>)) -> Verdict {
         match values {
             (Ok(before), Ok(after)) if before.is_equivalent(&after) => Verdict::Same,
             (Ok(before), Ok(after)) => Verdict::Differs(changes(&before, &after)),
@@ -261,13 +272,13 @@ impl Verdict {
         }
     }
 
-    fn document(&self, name: &str, reveal: bool) -> Value {
+    fn to_json(&self, name: &str, reveal: bool) -> Value {
         match self {
             Verdict::Same => json!({ "name": name, "status": "same" }),
             Verdict::OnlyInFrom => json!({ "name": name, "status": "only_in_from" }),
             Verdict::OnlyInTo => json!({ "name": name, "status": "only_in_to" }),
             Verdict::Differs(changes) => {
-                let changes: Vec<_> = changes.iter().map(|change| change.document(reveal)).collect();
+                let changes: Vec<_> = changes.iter().map(|change| change.to_json(reveal)).collect();
                 json!({ "name": name, "status": "changed", "changes": changes })
             }
             Verdict::Unknown(why) => json!({ "name": name, "status": "not_compared", "reason": why }),

@@ -11,16 +11,15 @@ use serde_json::json;
 use tonic::Code;
 
 use self::paths::Paths;
-use super::wrote;
+use super::report_write;
 use crate::{
     commands::{
         change::{Proposal, item},
-        expectation, is_confirmed,
+        count_secrets, expectation, is_confirmed,
         location::Location,
-        permissions::may,
-        secrets,
+        permissions::has_permission,
     },
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     numbers,
     output::{
         edits::{EditLog, Mode},
@@ -43,7 +42,7 @@ pub(crate) struct Copy {
     #[command(flatten)]
     transfer: Transfer,
     /// Overwrite one secret in the same environment if this is its newest version.
-    #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
+    #[arg(long, value_name = "VERSION", value_parser = numbers::parse_version)]
     #[arg(conflicts_with_all = ["recursive", "dry_run", "overwrite", "skip_existing"])]
     if_version: Option<u64>,
     /// Add a version where the target has a different value.
@@ -63,7 +62,7 @@ pub(crate) struct Move {
     #[command(flatten)]
     transfer: Transfer,
     /// Always refused, because a move never overwrites.
-    #[arg(long, hide = true, value_name = "VERSION", value_parser = numbers::version)]
+    #[arg(long, hide = true, value_name = "VERSION", value_parser = numbers::parse_version)]
     if_version: Option<u64>,
 }
 
@@ -129,24 +128,24 @@ impl Transfer {
             send(session, &client, &log, request.clone()).await
         };
         if request.is_direct() {
-            self.paths.warn_of_environment(session, &client, &from).await;
+            self.paths.warn_if_environment(session, &client, &from).await;
         }
         let response = match outcome {
             Ok(response) => response,
-            Err(failure) => return Err(with_advice(failure, &client, &request, &from).await),
+            Err(failure) => return Err(with_hint(failure, &client, &request, &from).await),
         };
         if is_proposal && !response.items.is_empty() {
-            let items = response.items.iter().map(|planned| proposed(&request, planned)).collect();
+            let items = response.items.iter().map(|planned| proposed_item(&request, planned)).collect();
             return self.proposal.submit_items(session, &client, &from.environment, items).await;
         }
         let mut session = session.clone();
         session.out.edits = (!is_proposal).then_some(log);
         check_approved(&session, &to.environment, &response)?;
         if request.is_move && from.is_folder() {
-            warn_of_project(&session, &from, &to);
+            warn_stale_prefixes(&session, &from, &to);
         }
         match &response.written {
-            Some(written) => wrote(&session, &to.path, &to.environment, written),
+            Some(written) => report_write(&session, &to.path, &to.environment, written),
             None => self.report(&session, if request.is_move { "moved" } else { "copied" }, (&from, &to), &response),
         }
     }
@@ -167,16 +166,16 @@ impl Transfer {
             "unchanged": unchanged,
         });
         let rest = if *unchanged > 0 { format!("; {unchanged} unchanged") } else { String::new() };
-        let sentence = format!("{verb} {} from {from} to {to}{rest}", secrets(items.len()));
+        let message = format!("{verb} {} from {from} to {to}{rest}", count_secrets(items.len()));
         if !self.dry_run {
-            return session.out.done(&document, &sentence);
+            return session.out.done(&document, &message);
         }
         if response.needs_approval {
             session.out.note(&format!("this copy to {} needs approval", to.environment));
         }
         session.out.show(&document, |out| {
             table::rows(out, &["FROM", "TO"], items.iter().map(|item| [item.from.clone(), item.to.clone()]))?;
-            writeln!(out, "would have {sentence}")
+            writeln!(out, "would have {message}")
         })
     }
 }
@@ -209,23 +208,23 @@ async fn send(
     mut request: v1::TransferRequest,
 ) -> Result<v1::TransferResponse, Failure> {
     // `--timeout` is chosen for one secret. For a folder it limits the search for a node, not the work.
-    let patient = if request.is_of_folder() { client.with_attempt_timeout(LONG_TIMEOUT) } else { client.clone() };
+    let call_client = if request.is_of_folder() { client.with_attempt_timeout(LONG_TIMEOUT) } else { client.clone() };
     let (mut options, verb) = (log.options(), if request.is_move { "move" } else { "copy" });
     loop {
         request.options = Some(options.clone());
-        let mut response = match patient.transfers().apply(request.clone()).await {
+        let mut response = match call_client.transfers().apply(request.clone()).await {
             Err(error) if error.code == Code::Unimplemented && !error.outcome_unknown => {
                 return fallback::transfer(session, client, &request).await;
             }
             Err(error) if error.message.contains(" secrets are done: ") => {
-                let mut failure = Failure::of_call(&format!("{verb} all secrets"), &error);
+                let mut failure = Failure::from_rpc(&format!("{verb} all secrets"), &error);
                 failure.exit = Exit::Partial;
                 return Err(failure);
             }
-            answer if request.is_promotion() => {
-                answer.doing(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
+            result if request.is_promotion() => {
+                result.context(|| format!("copy {}:{} to {}", request.environment, request.from, request.to_environment))?
             }
-            answer => answer.doing(|| format!("{verb} {} to {}", request.from, request.to))?,
+            result => result.context(|| format!("{verb} {} to {}", request.from, request.to))?,
         };
         let report = response.report.take().unwrap_or_default();
         let is_waiting = !response.awaiting_approval.is_empty();
@@ -251,14 +250,14 @@ fn check_approved(session: &Session, environment: &str, response: &v1::TransferR
     }
     session.out.show(&json!({ "awaiting_approval": waiting }), |_| Ok(()))?;
     let commands = Vec::from_iter(waiting.iter().map(|id| format!("`holdfast promote approve {id}`"))).join(", ");
-    let why = format!("{environment} needs approval, which has been requested for {}", secrets(response.items.len()));
+    let why = format!("{environment} needs approval, which has been requested for {}", count_secrets(response.items.len()));
     let next = format!("ask an approver to run {commands}, then run this command again");
-    Err(Failure::new(Exit::Conflict, "nothing was copied yet", why).next(next))
+    Err(Failure::new(Exit::Conflict, "nothing was copied yet", why).hint(next))
 }
 
-async fn with_advice(failure: Failure, client: &Client, request: &v1::TransferRequest, from: &Location) -> Failure {
+async fn with_hint(failure: Failure, client: &Client, request: &v1::TransferRequest, from: &Location) -> Failure {
     if !request.is_direct() && *failure.cause() == Cause::Existing("secret".to_owned()) {
-        return failure.next(if request.is_move {
+        return failure.hint(if request.is_move {
             "move what is there elsewhere first; `holdfast ls -r --deleted` also shows deleted secrets"
         } else {
             "its value differs, or you cannot read it: add --overwrite or --skip-existing"
@@ -267,15 +266,15 @@ async fn with_advice(failure: Failure, client: &Client, request: &v1::TransferRe
     if from.is_folder() || !matches!(failure.exit, Exit::NotFound | Exit::Denied) {
         return failure;
     }
-    if !request.is_move && matches!(Location::of_environment(client, &from.path).await, Ok(Some(_))) {
-        return failure.next(format!("{} is an environment: add -r", from.path));
+    if !request.is_move && matches!(Location::find_environment(client, &from.path).await, Ok(Some(_))) {
+        return failure.hint(format!("{} is an environment: add -r", from.path));
     }
-    let is_folder = may(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
-        && from.means_folder(client).await.unwrap_or(false);
-    if is_folder { failure.next(format!("{} is a folder: add -r", from.path)) } else { failure }
+    let is_folder = has_permission(client, &from.environment, &from.join("/any"), "list").await.unwrap_or(false)
+        && from.resolves_to_folder(client).await.unwrap_or(false);
+    if is_folder { failure.hint(format!("{} is a folder: add -r", from.path)) } else { failure }
 }
 
-fn warn_of_project(session: &Session, from: &Location, to: &Location) {
+fn warn_stale_prefixes(session: &Session, from: &Location, to: &Location) {
     let Some(file) = session.project_root().map(|root| root.join(PROJECT_FILE)) else { return };
     let qualifier = format!("{}:", from.environment);
     for prefix in session.project_prefixes() {
@@ -286,7 +285,7 @@ fn warn_of_project(session: &Session, from: &Location, to: &Location) {
     }
 }
 
-fn proposed(request: &v1::TransferRequest, planned: &v1::TransferItem) -> v1::ProposedItem {
+fn proposed_item(request: &v1::TransferRequest, planned: &v1::TransferItem) -> v1::ProposedItem {
     if request.is_move {
         return item(&planned.from, None, v1::proposed_item::Change::MoveTo(planned.to.clone()));
     }

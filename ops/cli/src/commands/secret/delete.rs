@@ -7,13 +7,13 @@ use proto_client::{
 };
 use serde_json::json;
 
-use super::bulk_delete::{self, Manner};
+use super::bulk_delete::{self, DeleteMode};
 use crate::{
     commands::{
         change::{Proposal, item},
-        confirm, located,
+        confirm, resolve_existing,
     },
-    exit::{Cause, Doing, Failure},
+    exit::{Cause, ErrorContext, Failure},
     numbers,
     settings::Session,
 };
@@ -22,7 +22,7 @@ use crate::{
 #[derive(Args)]
 struct Versions {
     /// The versions, separated by commas (default: the newest).
-    #[arg(long, value_name = "VERSIONS", value_delimiter = ',', conflicts_with = "all", value_parser = numbers::version)]
+    #[arg(long, value_name = "VERSIONS", value_delimiter = ',', conflicts_with = "all", value_parser = numbers::parse_version)]
     versions: Vec<u64>,
     /// Every version.
     #[arg(long)]
@@ -35,47 +35,47 @@ impl Versions {
         v1::VersionsRequest { environment, path, versions: self.versions.clone(), all: self.all }
     }
 
-    fn proposed(&self) -> v1::ProposedVersions {
+    fn to_proposed(&self) -> v1::ProposedVersions {
         v1::ProposedVersions { versions: self.versions.clone(), all: self.all }
     }
 
-    fn is_named(&self) -> bool {
+    fn is_explicit(&self) -> bool {
         self.all || !self.versions.is_empty()
     }
 
-    fn words(&self, path: &str) -> String {
+    fn describe(&self, path: &str) -> String {
         match self.versions.as_slice() {
             _ if self.all => format!("all versions of {path}"),
             [] => format!("the newest version of {path}"),
-            versions => format!("{} of {path}", list(versions)),
+            versions => format!("{} of {path}", format_versions(versions)),
         }
     }
 
     fn report(
         &self,
         session: &Session,
-        (verb, done): (&str, &str),
+        (verb, past_tense): (&str, &str),
         path: &str,
-        answer: Result<v1::VersionsResponse, ClientError>,
+        response: Result<v1::VersionsResponse, ClientError>,
     ) -> Result<(), Failure> {
-        let answer = answer.doing(|| format!("{verb} {}", self.words(path)))?;
-        answer.warning.iter().chain(&answer.copies).for_each(|warning| session.out.warn(warning));
-        let mut document = json!({ "path": path, "versions": answer.versions, "index": answer.index });
-        if !answer.copies.is_empty() {
-            document["copies"] = json!(answer.copies);
+        let response = response.context(|| format!("{verb} {}", self.describe(path)))?;
+        response.warning.iter().chain(&response.copies).for_each(|warning| session.out.warn(warning));
+        let mut document = json!({ "path": path, "versions": response.versions, "index": response.index });
+        if !response.copies.is_empty() {
+            document["copies"] = json!(response.copies);
         }
-        let versions = list(&answer.versions);
-        session.out.done(&document, &format!("{done} {versions} of {path} (record {})", answer.index))
+        let versions = format_versions(&response.versions);
+        session.out.done(&document, &format!("{past_tense} {versions} of {path} (record {})", response.index))
     }
 }
 
-fn list(versions: &[u64]) -> String {
+fn format_versions(versions: &[u64]) -> String {
     versions.iter().map(|version| format!("v{version}")).collect::<Vec<_>>().join(", ")
 }
 
 /// Secrets that are changed together.
 #[derive(Args)]
-pub(super) struct Chosen {
+pub(super) struct PathSelection {
     /// Paths of the secrets; several are changed together.
     #[arg(required = true, value_name = "PATH")]
     pub(super) paths: Vec<String>,
@@ -84,16 +84,16 @@ pub(super) struct Chosen {
     pub(super) recursive: bool,
 }
 
-impl Chosen {
+impl PathSelection {
     /// The one path that is meant, unless several secrets are.
-    fn one(&self, versions: &Versions) -> Result<Option<&str>, Failure> {
+    fn single_path(&self, versions: &Versions) -> Result<Option<&str>, Failure> {
         match self.paths.as_slice() {
             [path] if !self.recursive && path.ends_with('/') => {
                 let next = format!("add -r to include everything below it: `holdfast ls -r {path}` shows those secrets");
                 Err(Failure::usage(format!("{path} is a folder"), "without -r the path must name a single secret", next))
             }
             [path] if !self.recursive => Ok(Some(path)),
-            _ if versions.is_named() => {
+            _ if versions.is_explicit() => {
                 let why = "--versions and --all apply to a single secret";
                 Err(Failure::usage("cannot choose versions of several secrets", why, "name one path"))
             }
@@ -114,7 +114,7 @@ impl Chosen {
 Several secrets are listed first and deleted atomically, up to 128 at once. `holdfast secret undelete` restores them.")]
 pub(crate) struct Delete {
     #[command(flatten)]
-    chosen: Chosen,
+    chosen: PathSelection,
     #[command(flatten)]
     versions: Versions,
     /// Only show what would be deleted.
@@ -130,23 +130,23 @@ pub(crate) struct Delete {
 impl Delete {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let Some(path) = self.chosen.one(&self.versions)?.filter(|_| !self.dry_run) else {
-            let manner = match (self.dry_run, self.force || session.yes) {
-                (true, _) => Manner::OnlyShown,
-                (false, true) => Manner::AtOnce,
-                (false, false) => Manner::Asked,
+        let Some(path) = self.chosen.single_path(&self.versions)?.filter(|_| !self.dry_run) else {
+            let mode = match (self.dry_run, self.force || session.yes) {
+                (true, _) => DeleteMode::DryRun,
+                (false, true) => DeleteMode::Force,
+                (false, false) => DeleteMode::Confirm,
             };
-            return bulk_delete::delete(session, &client, &self.chosen, manner, &self.proposal).await;
+            return bulk_delete::delete(session, &client, &self.chosen, mode, &self.proposal).await;
         };
-        let (environment, path) = located(session, &client, path).await?;
+        let (environment, path) = resolve_existing(session, &client, path).await?;
         if self.proposal.propose {
-            let item = item(&path, None, Change::Delete(self.versions.proposed()));
+            let item = item(&path, None, Change::Delete(self.versions.to_proposed()));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
-        let answer = client.secrets().delete(self.versions.request(&environment, &path)).await;
-        let deleted = self.versions.report(session, ("delete", "deleted"), &path, answer);
+        let response = client.secrets().delete(self.versions.request(&environment, &path)).await;
+        let deleted = self.versions.report(session, ("delete", "deleted"), &path, response);
         let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
-        deleted.map_err(|failure| failure.next_for(&Cause::Missing("secret".into()), next))
+        deleted.map_err(|failure| failure.hint_for(&Cause::Missing("secret".into()), next))
     }
 }
 
@@ -157,7 +157,7 @@ impl Delete {
   holdfast secret undelete -r app/")]
 pub(crate) struct Undelete {
     #[command(flatten)]
-    chosen: Chosen,
+    chosen: PathSelection,
     #[command(flatten)]
     versions: Versions,
     #[command(flatten)]
@@ -167,16 +167,16 @@ pub(crate) struct Undelete {
 impl Undelete {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let Some(path) = self.chosen.one(&self.versions)? else {
+        let Some(path) = self.chosen.single_path(&self.versions)? else {
             return bulk_delete::undelete(session, &client, &self.chosen, &self.proposal).await;
         };
-        let (environment, path) = located(session, &client, path).await?;
+        let (environment, path) = resolve_existing(session, &client, path).await?;
         if self.proposal.propose {
-            let item = item(&path, None, Change::Undelete(self.versions.proposed()));
+            let item = item(&path, None, Change::Undelete(self.versions.to_proposed()));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
-        let answer = client.secrets().undelete(self.versions.request(&environment, &path)).await;
-        self.versions.report(session, ("undelete", "undeleted"), &path, answer)
+        let response = client.secrets().undelete(self.versions.request(&environment, &path)).await;
+        self.versions.report(session, ("undelete", "undeleted"), &path, response)
     }
 }
 
@@ -201,20 +201,20 @@ impl Destroy {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         if self.recursive {
-            return super::destroy::recursive(session, &client, &self.path, &self.proposal).await;
+            return super::destroy::destroy_folder(session, &client, &self.path, &self.proposal).await;
         }
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
         if path.ends_with('/') {
             let why = "without -r the path must name a single secret";
             return Err(Failure::usage(format!("{path} is a folder"), why, "add -r to destroy everything below it"));
         }
         if self.proposal.propose {
-            let item = item(&path, None, Change::Destroy(self.versions.proposed()));
+            let item = item(&path, None, Change::Destroy(self.versions.to_proposed()));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let request = self.versions.request(&environment, &path);
-        confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.words(&path)))?;
-        let answer = client.secrets().destroy(request).await;
-        self.versions.report(session, ("destroy", "destroyed"), &path, answer)
+        confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.describe(&path)))?;
+        let response = client.secrets().destroy(request).await;
+        self.versions.report(session, ("destroy", "destroyed"), &path, response)
     }
 }

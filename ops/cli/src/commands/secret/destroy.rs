@@ -7,33 +7,33 @@ use proto_client::{
 };
 use serde_json::json;
 
-use super::partial;
+use super::batch_result;
 use crate::{
     commands::{
         all_below,
         bulk::{self, CALLS_IN_FLIGHT},
         change::{Proposal, item},
-        confirm, folder, located,
-        permissions::may_each,
-        secrets,
+        confirm, count_secrets, folder,
+        permissions::test_permissions,
+        resolve_existing,
     },
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 /// `holdfast secret destroy -r`.
-pub(super) async fn recursive(session: &Session, client: &Client, text: &str, proposal: &Proposal) -> Result<(), Failure> {
-    let (environment, path) = located(session, client, text).await?;
+pub(super) async fn destroy_folder(session: &Session, client: &Client, text: &str, proposal: &Proposal) -> Result<(), Failure> {
+    let (environment, path) = resolve_existing(session, client, text).await?;
     if path.trim_matches('/').is_empty() {
         let why = "it would select the whole environment, and may come from an unset variable";
         return Err(Failure::usage("an empty path was given", why, "name a folder, or use `holdfast env delete`"));
     }
-    let place = format!("{environment}:{}", folder(&path));
+    let location = format!("{environment}:{}", folder(&path));
     let listed = all_below(client, &environment, &path, true).await?;
     if listed.is_empty() {
-        let failure = Failure::new(Exit::NotFound, "nothing was destroyed", format!("there is no secret below {place}"));
-        return Err(failure.next("for a single secret, use --all instead of -r"));
+        let failure = Failure::new(Exit::NotFound, "nothing was destroyed", format!("there is no secret below {location}"));
+        return Err(failure.hint("for a single secret, use --all instead of -r"));
     }
     let paths = paths_with_values(client, &environment, listed).await?;
     if !paths.is_empty() {
@@ -44,12 +44,16 @@ pub(super) async fn recursive(session: &Session, client: &Client, text: &str, pr
         }
         confirm(
             session,
-            &format!("Permanently destroy all versions of {} in {place} ({})?", secrets(paths.len()), several(&paths)),
+            &format!(
+                "Permanently destroy all versions of {} in {location} ({})?",
+                count_secrets(paths.len()),
+                join_truncated(&paths)
+            ),
         )?;
-        all_versions(session, client, &environment, &paths, true).await?;
+        destroy_all(session, client, &environment, &paths, true).await?;
     }
     let document = json!({ "environment": environment, "destroyed": paths });
-    session.out.done(&document, &format!("destroyed {} in {place}", secrets(paths.len())))
+    session.out.done(&document, &format!("destroyed {} in {location}", count_secrets(paths.len())))
 }
 
 /// Leaves out the secrets that are destroyed already. A listing shows those as deleted, like the ones that can be restored.
@@ -68,50 +72,50 @@ async fn path_with_value(client: &Client, environment: &str, secret: v1::SecretS
         return Ok(Some(secret.path));
     }
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
-    let history = client.secrets().history(request).await.doing(|| format!("list the versions of {}", secret.path))?;
+    let history = client.secrets().history(request).await.context(|| format!("list the versions of {}", secret.path))?;
     Ok(history.versions.iter().any(|version| version.state() != v1::VersionState::Destroyed).then_some(secret.path))
 }
 
 /// Destroys nothing unless the caller's policies allow all of it. Without `lists_copies`, remaining copies are only counted.
-pub(crate) async fn all_versions(
+pub(crate) async fn destroy_all(
     session: &Session,
     client: &Client,
     environment: &str,
     paths: &[String],
     lists_copies: bool,
 ) -> Result<(), Failure> {
-    let questions = paths.iter().map(|path| (path.as_str(), "destroy")).collect();
-    let allowed = may_each(client, environment, questions).await?;
+    let checks = paths.iter().map(|path| (path.as_str(), "destroy")).collect();
+    let allowed = test_permissions(client, environment, checks).await?;
     let denied: Vec<_> = paths.iter().zip(allowed).filter_map(|(path, is_allowed)| (!is_allowed).then_some(path)).collect();
     if !denied.is_empty() {
-        let why = format!("your policies do not allow destroying {} in {environment}", several(&denied));
-        return Err(Failure::new(Exit::Denied, "nothing was destroyed", why).next("ask an administrator for that permission"));
+        let why = format!("your policies do not allow destroying {} in {environment}", join_truncated(&denied));
+        return Err(Failure::new(Exit::Denied, "nothing was destroyed", why).hint("ask an administrator for that permission"));
     }
-    let calls: Vec<_> = paths.iter().map(|path| one(client, environment, path)).collect();
-    let mut answers = stream::iter(calls).buffered(CALLS_IN_FLIGHT);
+    let calls: Vec<_> = paths.iter().map(|path| destroy_one(client, environment, path)).collect();
+    let mut results = stream::iter(calls).buffered(CALLS_IN_FLIGHT);
     let (mut done, mut copied, mut failed) = (0, 0_usize, Vec::new());
     while !failed.last().is_some_and(bulk::is_fatal)
-        && let Some(answer) = answers.next().await
+        && let Some(response) = results.next().await
     {
-        match answer {
-            Ok(answer) => {
-                copied += usize::from(!answer.copies.is_empty());
-                let copies = answer.copies.iter().filter(|_| lists_copies);
-                answer.warning.iter().chain(copies).for_each(|warning| session.out.warn(warning));
+        match response {
+            Ok(response) => {
+                copied += usize::from(!response.copies.is_empty());
+                let copies = response.copies.iter().filter(|_| lists_copies);
+                response.warning.iter().chain(copies).for_each(|warning| session.out.warn(warning));
                 done += 1;
             }
             Err(failure) => failed.push(failure),
         }
     }
     if copied > 0 && !lists_copies {
-        session.out.warn(&format!("copies of {} may remain outside {environment}", secrets(copied)));
+        session.out.warn(&format!("copies of {} may remain outside {environment}", count_secrets(copied)));
     }
-    partial("destroyed", done, paths.len(), failed)
-        .map_err(|failure| failure.next("fix that, and run the same command again for the remaining secrets"))
+    batch_result("destroyed", done, paths.len(), failed)
+        .map_err(|failure| failure.hint("fix that, and run the same command again for the remaining secrets"))
 }
 
-async fn one(client: &Client, environment: &str, path: &str) -> Result<v1::VersionsResponse, Failure> {
+async fn destroy_one(client: &Client, environment: &str, path: &str) -> Result<v1::VersionsResponse, Failure> {
     let request =
         v1::VersionsRequest { environment: environment.to_owned(), path: path.to_owned(), versions: Vec::new(), all: true };
-    client.secrets().destroy(request).await.doing(|| format!("destroy {path}"))
+    client.secrets().destroy(request).await.context(|| format!("destroy {path}"))
 }

@@ -10,10 +10,10 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::located,
-    exit::{Doing, Exit, Failure},
+    commands::resolve_existing,
+    exit::{ErrorContext, Exit, Failure},
     numbers,
-    output::mask::harmless,
+    output::mask::sanitize,
     settings::Session,
     value::{Plain, field_text},
 };
@@ -27,10 +27,10 @@ pub(crate) struct Diff {
     /// Path of the secret.
     path: String,
     /// The older version.
-    #[arg(requires = "to", value_parser = numbers::version)]
+    #[arg(requires = "to", value_parser = numbers::parse_version)]
     from: Option<u64>,
     /// The newer version.
-    #[arg(value_parser = numbers::version)]
+    #[arg(value_parser = numbers::parse_version)]
     to: Option<u64>,
     /// Show the values that differ.
     #[arg(long)]
@@ -40,28 +40,32 @@ pub(crate) struct Diff {
 impl Diff {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let place = located(session, &client, &self.path).await?;
-        let (to, after) = read(&client, &place, self.to.unwrap_or(0)).await?;
-        let only = || {
+        let location = resolve_existing(session, &client, &self.path).await?;
+        let (to, after) = read_version(&client, &location, self.to.unwrap_or(0)).await?;
+        let no_previous = || {
             let why = format!("{} has only one version", self.path);
-            Failure::new(Exit::NotFound, "there is nothing to compare with", why).next("`holdfast secret history` shows versions")
+            Failure::new(Exit::NotFound, "there is nothing to compare with", why).hint("`holdfast secret history` shows versions")
         };
-        let from = self.from.or(to.checked_sub(1).filter(|version| *version > 0)).ok_or_else(only)?;
-        let (from, before) = read(&client, &place, from).await?;
+        let from = self.from.or(to.checked_sub(1).filter(|version| *version > 0)).ok_or_else(no_previous)?;
+        let (from, before) = read_version(&client, &location, from).await?;
         let changes = changes(&before, &after);
-        let documents: Vec<_> = changes.iter().map(|change| change.document(self.reveal)).collect();
+        let documents: Vec<_> = changes.iter().map(|change| change.to_json(self.reveal)).collect();
         let document = json!({ "path": self.path, "from": from, "to": to, "changes": documents });
         session.out.show(&document, |out| {
-            writeln!(out, "{}: v{from} → v{to}", harmless(&self.path))?;
+            writeln!(out, "{}: v{from} → v{to}", sanitize(&self.path))?;
             write_changes(out, &changes, self.reveal)
         })
     }
 }
 
-pub(super) async fn read(client: &Client, (environment, path): &(String, String), version: u64) -> Result<(u64, Plain), Failure> {
+pub(super) async fn read_version(
+    client: &Client,
+    (environment, path): &(String, String),
+    version: u64,
+) -> Result<(u64, Plain), Failure> {
     let request = v1::GetRequest { environment: environment.clone(), path: path.clone(), version };
-    let answer = client.secrets().get(request).await.doing(|| format!("read {path}"))?;
-    Ok((answer.version.unwrap_or_default().version, Plain::from(answer.value)))
+    let response = client.secrets().get(request).await.context(|| format!("read {path}"))?;
+    Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
 }
 
 /// One field, or the whole value, that is not the same.
@@ -86,7 +90,7 @@ impl Change {
         self.field.as_deref().unwrap_or("value")
     }
 
-    pub(super) fn document(&self, reveal: bool) -> Value {
+    pub(super) fn to_json(&self, reveal: bool) -> Value {
         let length = |text: &Option<String>| text.as_ref().map(|text| text.chars().count());
         let mut document = json!({
             "field": self.field,
@@ -104,7 +108,7 @@ impl Change {
 
 pub(super) fn changes(before: &Plain, after: &Plain) -> Vec<Change> {
     let (Plain::Fields(old), Plain::Fields(new)) = (before, after) else {
-        let whole = Change { field: None, before: Some(before.readable()), after: Some(after.readable()) };
+        let whole = Change { field: None, before: Some(before.display_text()), after: Some(after.display_text()) };
         return if before == after { Vec::new() } else { vec![whole] };
     };
     let names: BTreeSet<_> = old.keys().chain(new.keys()).collect();
@@ -120,12 +124,12 @@ pub(super) fn write_changes(out: &mut dyn Write, changes: &[Change], reveal: boo
         writeln!(out, "  no difference")?;
     }
     for change in changes {
-        let name = harmless(change.name());
+        let name = sanitize(change.name());
         match (&change.before, &change.after) {
             (before, after) if reveal => {
                 for (sign, text) in [('-', before), ('+', after)] {
                     if let Some(text) = text {
-                        writeln!(out, "{sign} {name}: {}", harmless(text))?;
+                        writeln!(out, "{sign} {name}: {}", sanitize(text))?;
                     }
                 }
             }
@@ -170,7 +174,7 @@ mod tests {
     #[test]
     fn documents_hold_values_only_on_demand() {
         let change = Change { field: None, before: Some("hunter2".into()), after: Some("x".into()) };
-        assert!(!change.document(false).to_string().contains("hunter2"));
-        assert!(change.document(true).to_string().contains("hunter2"));
+        assert!(!change.to_json(false).to_string().contains("hunter2"));
+        assert!(change.to_json(true).to_string().contains("hunter2"));
     }
 }

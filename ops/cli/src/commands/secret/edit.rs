@@ -20,11 +20,11 @@ use crate::{
         is_confirmed,
         location::Location,
     },
-    exit::{Cause, Doing, Exit, Failure},
+    exit::{Cause, ErrorContext, Exit, Failure},
     input::terminal,
-    output::{self, mask::harmless_lines},
+    output::{self, mask::sanitize_lines},
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 /// Without a terminal the editor may be a script, which would repeat its mistake for ever.
@@ -57,7 +57,7 @@ enum Choice {
     Discard,
 }
 
-enum Saved {
+enum SaveOutcome {
     /// Each path, what was done to it, and its version.
     Written(Vec<(String, &'static str, u64)>),
     Proposed,
@@ -67,7 +67,7 @@ impl Edit {
     pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         let mut client = session.client().await?;
         let location = Location::for_editor(session, &client, self.path.as_deref()).await?;
-        let location = if location.means_folder(&client).await? { location.to_folder() } else { location };
+        let location = if location.resolves_to_folder(&client).await? { location.to_folder() } else { location };
         let (mut versions, values) = stored::load(session, &client, &location).await?;
         let mut draft = Draft::new(&location, values)?;
         if !stored::is_writable(&client, &location, &versions, self.proposal.propose).await? {
@@ -90,15 +90,15 @@ impl Edit {
             self.proposal.propose |= choice == Choice::Propose;
             let saved = editor.unless_signalled(save(session, &client, &location, &draft, &versions, &self.proposal)).await;
             let failure = match saved {
-                Ok(Saved::Written(written)) => return report(session, &location, &written),
-                Ok(Saved::Proposed) => return Ok(()),
+                Ok(SaveOutcome::Written(written)) => return report(session, &location, &written),
+                Ok(SaveOutcome::Proposed) => return Ok(()),
                 Err(failure) => failure,
             };
             let is_attended = io::stdin().is_terminal();
             if !is_attended && (failure.exit != Exit::Usage || draft.text == before || edits == UNATTENDED_EDITS_MAX) {
                 return Err(failure);
             }
-            output::to_stderr(&harmless_lines(&format!("error: {failure:#}")));
+            output::to_stderr(&sanitize_lines(&format!("error: {failure:#}")));
             if !is_attended {
                 continue;
             }
@@ -110,12 +110,12 @@ impl Edit {
             if needs_login {
                 output::to_stderr("Run `holdfast login` in another terminal, then retry.");
             }
-            choice = editor.unless_signalled(ask(&location, &draft, &mut versions, current, &failure)).await;
-            if needs_login && let Ok((_, token)) = session.kept_login() {
+            choice = editor.unless_signalled(prompt_choice(&location, &draft, &mut versions, current, &failure)).await;
+            if needs_login && let Ok((_, token)) = session.load_login() {
                 client = client.with_token(&token)?;
             }
             if choice == Choice::Discard {
-                return Err(Failure::told(failure.exit));
+                return Err(Failure::silent(failure.exit));
             }
         }
     }
@@ -127,7 +127,7 @@ fn confirm_read_only(session: &Session, location: &Location) -> Result<(), Failu
     if session.yes || !io::stdin().is_terminal() || is_confirmed("Open it anyway?")? {
         return Ok(());
     }
-    Err(Failure::told(Exit::Denied))
+    Err(Failure::silent(Exit::Denied))
 }
 
 /// A soft delete keeps the version number, so the expectation of a write does not detect it.
@@ -141,7 +141,7 @@ async fn check_not_deleted(client: &Client, location: &Location, names: Vec<&Str
     if gone.is_empty() {
         return Ok(());
     }
-    let why = format!("someone deleted or moved {} while you were editing", several(&gone));
+    let why = format!("someone deleted or moved {} while you were editing", join_truncated(&gone));
     Err(Failure::new(Exit::Conflict, format!("cannot save {location}"), why))
 }
 
@@ -153,7 +153,7 @@ async fn save(
     draft: &Draft,
     versions: &Versions,
     proposal: &Proposal,
-) -> Result<Saved, Failure> {
+) -> Result<SaveOutcome, Failure> {
     use v1::{expectation::Kind, transact_item::Change};
     let (mut items, mut actions) = (Vec::new(), Vec::new());
     let changes = draft.changes()?;
@@ -177,22 +177,22 @@ async fn save(
         actions.push((location.join(&name), action));
     }
     if items.is_empty() {
-        return Ok(Saved::Written(Vec::new()));
+        return Ok(SaveOutcome::Written(Vec::new()));
     }
     if proposal.propose {
-        let items = items.into_iter().map(proposed).collect();
-        return proposal.submit_items(session, client, &location.environment, items).await.map(|()| Saved::Proposed);
+        let items = items.into_iter().map(to_proposed_item).collect();
+        return proposal.submit_items(session, client, &location.environment, items).await.map(|()| SaveOutcome::Proposed);
     }
     let request = v1::TransactRequest { environment: location.environment.clone(), items };
-    let answer = client.secrets().transact(request).await.doing(|| format!("save {location}"))?;
-    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
-    Ok(Saved::Written(
-        actions.into_iter().zip(answer.versions).map(|((path, action), version)| (path, action, version)).collect(),
+    let response = client.secrets().transact(request).await.context(|| format!("save {location}"))?;
+    response.warnings.iter().for_each(|warning| session.out.warn(warning));
+    Ok(SaveOutcome::Written(
+        actions.into_iter().zip(response.versions).map(|((path, action), version)| (path, action, version)).collect(),
     ))
 }
 
 /// An edit only writes and deletes.
-fn proposed(item: v1::TransactItem) -> v1::ProposedItem {
+fn to_proposed_item(item: v1::TransactItem) -> v1::ProposedItem {
     let action = match item.change {
         Some(v1::transact_item::Change::Put(put)) => v1::proposed_item::Change::Put(put),
         _ => v1::proposed_item::Change::Delete(v1::ProposedVersions::default()),
@@ -201,7 +201,7 @@ fn proposed(item: v1::TransactItem) -> v1::ProposedItem {
 }
 
 /// Asks what to do with an edit that was not saved. Overwriting covers only the secrets and versions that the question is about.
-async fn ask(
+async fn prompt_choice(
     location: &Location,
     draft: &Draft,
     versions: &mut Versions,
@@ -211,7 +211,7 @@ async fn ask(
     let needs_approval = *failure.cause() == Cause::ApprovalRequired;
     let mut conflicts: Vec<String> = draft.changes().unwrap_or_default().values.into_keys().collect();
     conflicts.retain(|name| current.as_ref().is_some_and(|current| current.get(name) != versions.get(name)));
-    let paths = several(&Vec::from_iter(conflicts.iter().map(|name| location.join(name))));
+    let paths = join_truncated(&Vec::from_iter(conflicts.iter().map(|name| location.join(name))));
     let other = if needs_approval {
         ", (p)ropose it,".to_owned()
     } else if failure.exit == Exit::Usage {
@@ -245,6 +245,6 @@ fn report(session: &Session, location: &Location, saved: &[(String, &str, u64)])
         "deleted" => format!("deleted {path}; `holdfast secret undelete {environment}:{path}` restores it"),
         _ => format!("{action} {path} in {environment} (v{version})"),
     });
-    let sentence = if saved.is_empty() { "nothing was changed".to_owned() } else { Vec::from_iter(lines).join("\n") };
-    session.out.done(&json!({ "environment": environment, "changes": Vec::from_iter(changes) }), &sentence)
+    let message = if saved.is_empty() { "nothing was changed".to_owned() } else { Vec::from_iter(lines).join("\n") };
+    session.out.done(&json!({ "environment": environment, "changes": Vec::from_iter(changes) }), &message)
 }

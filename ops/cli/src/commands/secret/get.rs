@@ -7,19 +7,19 @@ use proto_client::{Client, v1};
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::{variable, version_document};
+use super::{variable_name, version_to_json};
 use crate::{
     advice::environments,
-    commands::located,
+    commands::resolve_existing,
     documents::{
         env_lines,
         node::{Kind, Node},
     },
-    exit::{self, Doing, Exit, Failure},
-    numbers::{self, with_version},
+    exit::{self, ErrorContext, Exit, Failure},
+    numbers::{self, split_version},
     output::{Format, mask::MASK, table, time},
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
     value::{Plain, field_text},
     variables::Variables,
 };
@@ -47,7 +47,7 @@ pub(crate) struct Get {
     #[arg(long = "name", value_name = "PATH", conflicts_with = "paths")]
     path: Option<String>,
     /// Read this version instead of the newest.
-    #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
+    #[arg(long, value_name = "VERSION", value_parser = numbers::parse_version)]
     version: Option<u64>,
     /// Print only this field of a structured value.
     #[arg(long, value_name = "NAME")]
@@ -56,12 +56,12 @@ pub(crate) struct Get {
     #[arg(long)]
     reveal: bool,
     /// Print a single-use wrapping token with this TTL instead.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with_all = ["reveal", "field"])]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with_all = ["reveal", "field"])]
     wrap_ttl: Option<u64>,
 }
 
 /// A secret as it was read.
-struct Found {
+struct FetchedSecret {
     path: String,
     environment: String,
     plain: Plain,
@@ -70,30 +70,30 @@ struct Found {
     source: Option<v1::StoreSource>,
 }
 
-impl Found {
-    fn new(environment: &str, path: &str, answer: v1::GetResponse) -> Found {
-        Found {
+impl FetchedSecret {
+    fn new(environment: &str, path: &str, response: v1::GetResponse) -> FetchedSecret {
+        FetchedSecret {
             path: path.to_owned(),
             environment: environment.to_owned(),
-            plain: Plain::from(answer.value),
-            version: answer.version.unwrap_or_default(),
-            index: answer.index,
-            source: answer.source,
+            plain: Plain::from(response.value),
+            version: response.version.unwrap_or_default(),
+            index: response.index,
+            source: response.source,
         }
     }
 
-    fn document(&self) -> Node {
-        let mut facts = json!({
+    fn to_json(&self) -> Node {
+        let mut body = json!({
             "environment": self.environment,
             "path": self.path,
-            "version": version_document(&self.version),
+            "version": version_to_json(&self.version),
             "index": self.index,
         });
         if let Some(source) = &self.source {
-            facts["source"] =
+            body["source"] =
                 json!({ "store": source.store, "confirmed_at": time::utc(source.confirmed_at_ms), "stale": source.stale });
         }
-        Node::from(&facts).with("value", self.plain.node())
+        Node::from(&body).with("value", self.plain.to_node())
     }
 
     fn warn_if_stale(&self, session: &Session) {
@@ -110,95 +110,95 @@ impl Get {
         let client = session.client().await?;
         match self.paths.as_slice() {
             [path] => {
-                let (environment, path) = located(session, &client, path).await?;
-                self.one(session, &client, &environment, &path).await
+                let (environment, path) = resolve_existing(session, &client, path).await?;
+                self.show_one(session, &client, &environment, &path).await
             }
-            _ => self.many(session, &client).await,
+            _ => self.show_many(session, &client).await,
         }
     }
 
-    async fn one(&self, session: &Session, client: &Client, environment: &str, path: &str) -> Result<(), Failure> {
+    async fn show_one(&self, session: &Session, client: &Client, environment: &str, path: &str) -> Result<(), Failure> {
         if let Some(ttl_ms) = self.wrap_ttl {
             let (environment, path, version) = (environment.to_owned(), path.to_owned(), self.version.unwrap_or(0));
             let request = v1::WrapSecretRequest { environment, path: path.clone(), version, ttl_ms };
-            let wrapped = client.wrapping().wrap_secret(request).await.doing(|| format!("wrap {path}"))?;
-            return crate::commands::unwrap::hand_over(session, wrapped);
+            let wrapped = client.wrapping().wrap_secret(request).await.context(|| format!("wrap {path}"))?;
+            return crate::commands::unwrap::print_wrap_token(session, wrapped);
         }
         if path.ends_with('/') {
             let next = format!("`holdfast ls {path}` shows what is in it, `holdfast export --prefix {path}` gives all values");
             return Err(Failure::usage(format!("{path} is a folder"), "a folder cannot be read as one secret", next));
         }
-        let found = self.found(client, environment, path).await?;
+        let found = self.fetch(client, environment, path).await?;
         found.warn_if_stale(session);
         if let Some(field) = &self.field {
             return print_field(session, &found, field);
         }
-        match session.out.format_of_value() {
+        match session.out.value_format() {
             Format::Raw => session.out.raw(&found.plain.raw()),
             Format::Env => print_env(session, &found),
             Format::Table | Format::Json | Format::Yaml => {
-                session.out.show_values(found.document(), |out| facts(out, &found, self.reveal))
+                session.out.show_values(found.to_json(), |out| write_details(out, &found, self.reveal))
             }
         }
     }
 
-    async fn found(&self, client: &Client, environment: &str, path: &str) -> Result<Found, Failure> {
+    async fn fetch(&self, client: &Client, environment: &str, path: &str) -> Result<FetchedSecret, Failure> {
         let request =
             v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version: self.version.unwrap_or(0) };
-        let answer = client.secrets().get(request).await.doing(|| format!("read {path} in {environment}"));
-        match (answer, with_version(path).filter(|_| self.version.is_none())) {
+        let response = client.secrets().get(request).await.context(|| format!("read {path} in {environment}"));
+        match (response, split_version(path).filter(|_| self.version.is_none())) {
             // The journal names a version so; a path may end so, too, and comes first.
             (Err(failure), Some((path, version))) if failure.exit == Exit::NotFound => {
                 let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version };
-                let answer =
-                    client.secrets().get(request).await.doing(|| format!("read v{version} of {path} in {environment}"))?;
-                Ok(Found::new(environment, path, answer))
+                let response =
+                    client.secrets().get(request).await.context(|| format!("read v{version} of {path} in {environment}"))?;
+                Ok(FetchedSecret::new(environment, path, response))
             }
-            (answer, _) => Ok(Found::new(environment, path, answer?)),
+            (response, _) => Ok(FetchedSecret::new(environment, path, response?)),
         }
     }
 
-    async fn many(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+    async fn show_many(&self, session: &Session, client: &Client) -> Result<(), Failure> {
         if self.wrap_ttl.is_some() {
             return Err(Failure::usage("cannot wrap several secrets", "--wrap-ttl is for one path", "wrap them one by one"));
         }
         if self.field.is_some() {
             return Err(Failure::usage("cannot print one field of several secrets", "--field is for one path", "use -o json"));
         }
-        let format = session.out.format_of_value();
-        if format == Format::Raw && !(self.reveal && session.out.is_open()) {
+        let format = session.out.value_format();
+        if format == Format::Raw && !(self.reveal && session.out.is_default_format()) {
             let why = "their values could not be told apart without names";
             let next = "use -o env or -o json, or name one path";
             return Err(Failure::usage("cannot print several secrets as bytes", why, next));
         }
-        let (environment, paths) = one_place(session, client, &self.paths).await?;
-        let results = read(client, &environment, &paths, self.version.unwrap_or(0)).await?;
+        let (environment, paths) = resolve_paths(session, client, &self.paths).await?;
+        let results = read_many(client, &environment, &paths, self.version.unwrap_or(0)).await?;
         // The items of a batch carry no cause. Documents for programs keep the error of each.
         if matches!(format, Format::Table | Format::Raw)
             && results.iter().all(Result::is_err)
             && let Some(next) = environments::advice_if_missing(session, &environment).await
         {
-            return results.into_iter().try_for_each(|result| result.map(drop)).map_err(|failure| failure.next(next));
+            return results.into_iter().try_for_each(|result| result.map(drop)).map_err(|failure| failure.hint(next));
         }
         results.iter().flatten().for_each(|found| found.warn_if_stale(session));
         let results: Vec<_> = paths.iter().zip(results).collect();
         if format == Format::Env {
             print_many_env(session, &results)?;
         } else {
-            session.out.show_values(many_document(&results), |out| many_rows(out, &results, self.reveal))?;
+            session.out.show_values(batch_to_json(&results), |out| write_table(out, &results, self.reveal))?;
         }
         let failed: Vec<_> = results.into_iter().filter_map(|(_, result)| result.err()).collect();
         let done = paths.len() - failed.len();
-        partial("read", done, paths.len(), failed)
+        batch_result("read", done, paths.len(), failed)
     }
 }
 
 /// Several paths in one environment: one call reads them.
-async fn one_place(session: &Session, client: &Client, named: &[String]) -> Result<(String, Vec<String>), Failure> {
-    let (mut environment, mut paths) = (None, Vec::with_capacity(named.len()));
-    for text in named {
-        let (place, path) = located(session, client, text).await?;
-        if environment.get_or_insert_with(|| place.clone()) != &place {
+async fn resolve_paths(session: &Session, client: &Client, arguments: &[String]) -> Result<(String, Vec<String>), Failure> {
+    let (mut environment, mut paths) = (None, Vec::with_capacity(arguments.len()));
+    for text in arguments {
+        let (path_env, path) = resolve_existing(session, client, text).await?;
+        if environment.get_or_insert_with(|| path_env.clone()) != &path_env {
             return Err(Failure::usage(
                 "cannot read them together",
                 "they are in several environments",
@@ -211,46 +211,46 @@ async fn one_place(session: &Session, client: &Client, named: &[String]) -> Resu
 }
 
 /// Reads all paths in few calls; each is answered, or refused, by itself.
-async fn read(
+async fn read_many(
     client: &Client,
     environment: &str,
     paths: &[String],
     version: u64,
-) -> Result<Vec<Result<Found, Failure>>, Failure> {
+) -> Result<Vec<Result<FetchedSecret, Failure>>, Failure> {
     let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
-    let answer = client.secrets().read_all(environment, &items, |_| ()).await.doing(|| "read the secrets".to_owned())?;
-    let results = paths.iter().zip(answer.results).map(|(path, result)| match result {
-        Ok(found) => Ok(Found::new(environment, path, found)),
-        Err(refusal) => Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message)),
+    let response = client.secrets().read_all(environment, &items, |_| ()).await.context(|| "read the secrets".to_owned())?;
+    let results = paths.iter().zip(response.results).map(|(path, result)| match result {
+        Ok(found) => Ok(FetchedSecret::new(environment, path, found)),
+        Err(refusal) => Err(exit::item_failure(&format!("read {path}"), refusal.code, &refusal.message)),
     });
     Ok(results.collect())
 }
 
-type Outcome<'a> = (&'a String, Result<Found, Failure>);
+type Outcome<'a> = (&'a String, Result<FetchedSecret, Failure>);
 
 /// All done, or a failure that says how many were not and why the first was not.
-pub(crate) fn partial(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
+pub(crate) fn batch_result(verb: &str, done: usize, total: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let Some(first) = failed.into_iter().next() else { return Ok(()) };
     if done == 0 {
         return Err(first);
     }
-    let what = format!("not all secrets were {verb}: {done} of {asked} were");
+    let what = format!("not all secrets were {verb}: {done} of {total} were");
     Err(Failure::new(Exit::Partial, what, format!("{first:#}")).caused_by(first.cause().clone()))
 }
 
-fn many_document(results: &[Outcome<'_>]) -> Node {
-    let one = |(path, result): &Outcome<'_>| match result {
-        Ok(found) => found.document(),
+fn batch_to_json(results: &[Outcome<'_>]) -> Node {
+    let to_node = |(path, result): &Outcome<'_>| match result {
+        Ok(found) => found.to_json(),
         Err(failure) => Node::from(&json!({ "path": path, "error": failure.why(), "exit": failure.exit as u8 })),
     };
-    let secrets = Kind::List(results.iter().map(one).collect());
+    let secrets = Kind::List(results.iter().map(to_node).collect());
     [("secrets".to_owned(), secrets.into())].into_iter().collect()
 }
 
-fn many_rows(out: &mut dyn Write, results: &[Outcome<'_>], reveal: bool) -> io::Result<()> {
+fn write_table(out: &mut dyn Write, results: &[Outcome<'_>], reveal: bool) -> io::Result<()> {
     let row = |(path, result): &Outcome<'_>| match result {
         Ok(found) => {
-            let value = if reveal { found.plain.readable() } else { MASK.to_owned() };
+            let value = if reveal { found.plain.display_text() } else { MASK.to_owned() };
             [(*path).clone(), format!("v{}", found.version.version), value]
         }
         Err(failure) => [(*path).clone(), String::new(), failure.why().to_owned()],
@@ -258,8 +258,8 @@ fn many_rows(out: &mut dyn Write, results: &[Outcome<'_>], reveal: bool) -> io::
     table::rows(out, &["PATH", "VERSION", "VALUE"], results.iter().map(row))
 }
 
-fn facts(out: &mut dyn Write, found: &Found, reveal: bool) -> io::Result<()> {
-    let shown = |text: String| match (reveal, text.is_empty()) {
+fn write_details(out: &mut dyn Write, found: &FetchedSecret, reveal: bool) -> io::Result<()> {
+    let display = |text: String| match (reveal, text.is_empty()) {
         (false, _) => MASK.to_owned(),
         (true, true) => "(empty)".to_owned(),
         (true, false) => text,
@@ -274,29 +274,29 @@ fn facts(out: &mut dyn Write, found: &Found, reveal: bool) -> io::Result<()> {
     ];
     let source =
         |source: &v1::StoreSource| format!("store {}, confirmed {}", source.store, time::relative(source.confirmed_at_ms));
-    facts.extend(found.source.as_ref().map(|known| ("pulled from", source(known))));
+    facts.extend(found.source.as_ref().map(|store| ("pulled from", source(store))));
     match &found.plain {
-        Plain::Bytes(_) => facts.push(("value", shown(found.plain.readable()))),
-        Plain::Fields(fields) => facts.extend(fields.iter().map(|(name, json)| (name.as_str(), shown(field_text(json))))),
+        Plain::Bytes(_) => facts.push(("value", display(found.plain.display_text()))),
+        Plain::Fields(fields) => facts.extend(fields.iter().map(|(name, json)| (name.as_str(), display(field_text(json))))),
     }
-    table::facts(out, facts)
+    table::key_values(out, facts)
 }
 
-fn print_field(session: &Session, found: &Found, name: &str) -> Result<(), Failure> {
+fn print_field(session: &Session, found: &FetchedSecret, name: &str) -> Result<(), Failure> {
     let missing = || {
         let names = found.plain.field_names().join(", ");
         let why = if names.is_empty() { "the value has no fields".to_owned() } else { format!("its fields are {names}") };
-        Failure::new(Exit::NotFound, format!("{} has no field {name}", found.path), why).next("name one of its fields")
+        Failure::new(Exit::NotFound, format!("{} has no field {name}", found.path), why).hint("name one of its fields")
     };
     let bytes = found.plain.field(name).ok_or_else(missing)?;
-    match session.out.format_of_value() {
+    match session.out.value_format() {
         Format::Json | Format::Yaml => {
             let value = String::from_utf8_lossy(&bytes);
             session.out.show(&json!({ "path": found.path, "field": name, "value": value }), |_| Ok(()))
         }
         Format::Env => {
-            let name = if env_lines::is_variable(name) { name.to_owned() } else { variable(name) };
-            env_lines(session, &found.path, &[(name, String::from_utf8_lossy(&bytes).into_owned())])
+            let name = if env_lines::is_variable(name) { name.to_owned() } else { variable_name(name) };
+            print_assignments(session, &found.path, &[(name, String::from_utf8_lossy(&bytes).into_owned())])
         }
         Format::Table | Format::Raw => {
             session.out.raw(&bytes)?;
@@ -306,28 +306,28 @@ fn print_field(session: &Session, found: &Found, name: &str) -> Result<(), Failu
 }
 
 /// The fields by their names, or the value by the last name of the path.
-fn print_env(session: &Session, found: &Found) -> Result<(), Failure> {
+fn print_env(session: &Session, found: &FetchedSecret) -> Result<(), Failure> {
     let texts = match &found.plain {
         Plain::Fields(_) => {
             let mut variables = Variables::default();
             let added = variables.add_fields(&found.path, "", &found.plain);
-            added.map_err(|failure| failure.next("use -o json, or --field NAME for one of them"))?;
-            texts(session, variables)?
+            added.map_err(|failure| failure.hint("use -o json, or --field NAME for one of them"))?;
+            safe_variables(session, variables)?
         }
         Plain::Bytes(bytes) => {
-            let text = std::str::from_utf8(bytes).map_err(|_| no_env(&found.path, "the value is not text"))?;
-            vec![(variable(found.path.rsplit('/').next().unwrap_or(&found.path)), text.to_owned())]
+            let text = std::str::from_utf8(bytes).map_err(|_| env_failure(&found.path, "the value is not text"))?;
+            vec![(variable_name(found.path.rsplit('/').next().unwrap_or(&found.path)), text.to_owned())]
         }
     };
-    env_lines(session, &found.path, &texts)
+    print_assignments(session, &found.path, &texts)
 }
 
-fn env_lines(session: &Session, path: &str, texts: &[(String, String)]) -> Result<(), Failure> {
+fn print_assignments(session: &Session, path: &str, texts: &[(String, String)]) -> Result<(), Failure> {
     let pairs = texts.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    session.out.text(&env_lines::all_for_shells(pairs).map_err(|why| no_env(path, &why))?)
+    session.out.text(&env_lines::all_for_shells(pairs).map_err(|why| env_failure(path, &why))?)
 }
 
-fn no_env(path: &str, why: &str) -> Failure {
+fn env_failure(path: &str, why: &str) -> Failure {
     Failure::usage(format!("cannot print {path} as env"), why, "use -o raw or -o json")
 }
 
@@ -337,15 +337,15 @@ fn print_many_env(session: &Session, results: &[Outcome<'_>]) -> Result<(), Fail
     for found in results.iter().filter_map(|(_, result)| result.as_ref().ok()) {
         variables.add(&found.path, found.path.rsplit('/').next().unwrap_or(&found.path), &found.plain)?;
     }
-    env_lines(session, "them", &texts(session, variables)?)
+    print_assignments(session, "them", &safe_variables(session, variables)?)
 }
 
 /// Names and texts of the variables, without those that programs take orders from. Whoever writes a secret chooses the names of its fields,
 /// and a shell would set all of them.
-fn texts(session: &Session, mut variables: Variables) -> Result<Vec<(String, String)>, Failure> {
-    let spared = variables.spare_the_machine();
-    if !spared.is_empty() {
-        let names = several(&spared);
+fn safe_variables(session: &Session, mut variables: Variables) -> Result<Vec<(String, String)>, Failure> {
+    let removed = variables.remove_system_variables();
+    if !removed.is_empty() {
+        let names = join_truncated(&removed);
         session
             .out
             .warn(&format!("{names} are left out, because these variables can change how programs run: -o json shows all"));
@@ -362,9 +362,9 @@ mod tests {
     use super::*;
     use serde_json::Value;
 
-    fn found(value: &Value) -> Found {
+    fn found(value: &Value) -> FetchedSecret {
         let plain = crate::value::plain(value);
-        Found {
+        FetchedSecret {
             path: "db/login".into(),
             environment: "test".into(),
             plain,
@@ -376,7 +376,7 @@ mod tests {
 
     fn shown(value: &Value, reveal: bool) -> String {
         let mut out = Vec::new();
-        facts(&mut out, &found(value), reveal).unwrap();
+        write_details(&mut out, &found(value), reveal).unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -391,17 +391,17 @@ mod tests {
 
     #[test]
     fn a_version_is_named_as_the_journal_names_it() {
-        assert_eq!(with_version("db/password@v2"), Some(("db/password", 2)));
+        assert_eq!(split_version("db/password@v2"), Some(("db/password", 2)));
         for path in ["db/password", "ana@example.com", "db@vault"] {
-            assert_eq!(with_version(path), None);
+            assert_eq!(split_version(path), None);
         }
     }
 
     #[test]
     fn some_done_and_some_not_is_partial() {
-        let failed = || vec![exit::refused("read a", 5, "nothing at a")];
-        assert_eq!(partial("read", 1, 2, failed()).unwrap_err().exit, Exit::Partial);
-        assert_eq!(partial("read", 0, 1, failed()).unwrap_err().exit, Exit::NotFound);
-        assert!(partial("read", 2, 2, Vec::new()).is_ok());
+        let failed = || vec![exit::item_failure("read a", 5, "nothing at a")];
+        assert_eq!(batch_result("read", 1, 2, failed()).unwrap_err().exit, Exit::Partial);
+        assert_eq!(batch_result("read", 0, 1, failed()).unwrap_err().exit, Exit::NotFound);
+        assert!(batch_result("read", 2, 2, Vec::new()).is_ok());
     }
 }

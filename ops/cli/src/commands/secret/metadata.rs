@@ -6,20 +6,20 @@ use clap::Args;
 use proto_client::v1::{self, proposed_item::Change};
 use serde_json::json;
 
-use super::summary_document;
+use super::summary_to_json;
 use crate::{
     commands::{
         change::{Proposal, item},
-        located,
+        resolve_existing,
     },
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
 
 /// What may be known of a secret besides its value. What is not given stays as it is.
 #[derive(Args, Clone, Default)]
-pub(crate) struct Changes {
+pub(crate) struct MetadataFlags {
     /// A description of what it is for.
     #[arg(long, alias = "note", help_heading = "Metadata")]
     description: Option<String>,
@@ -33,7 +33,7 @@ pub(crate) struct Changes {
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',', help_heading = "Metadata")]
     tags: Vec<String>,
     /// Replace the custom entries. Do not put secrets here.
-    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = pair, help_heading = "Metadata")]
+    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = parse_pair, help_heading = "Metadata")]
     custom: Vec<(String, String)>,
     /// How many versions are kept; 0 for the default.
     #[arg(long, value_name = "COUNT", help_heading = "Metadata")]
@@ -43,14 +43,14 @@ pub(crate) struct Changes {
     ttl: Option<u64>,
 }
 
-pub(super) fn pair(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_pair(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').ok_or("write NAME=TEXT")?;
     Ok((name.trim().to_owned(), value.to_owned()))
 }
 
-impl Changes {
+impl MetadataFlags {
     /// Nothing when no flag was given.
-    pub(super) fn message(&self) -> Option<v1::Metadata> {
+    pub(super) fn to_proto(&self) -> Option<v1::Metadata> {
         let tags = self.tags.iter().filter(|tag| !tag.is_empty()).cloned().collect();
         let message = v1::Metadata {
             description: self.description.clone(),
@@ -75,7 +75,7 @@ pub(crate) struct Metadata {
     /// Path of the secret.
     path: String,
     #[command(flatten)]
-    changes: Changes,
+    changes: MetadataFlags,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -83,30 +83,30 @@ pub(crate) struct Metadata {
 impl Metadata {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
         if self.proposal.propose {
             let nothing = || Failure::usage("there is nothing to propose", "no metadata was given", "add a flag such as --ttl");
-            let item = item(&path, None, Change::Metadata(self.changes.message().ok_or_else(nothing)?));
+            let item = item(&path, None, Change::Metadata(self.changes.to_proto().ok_or_else(nothing)?));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
-        if let Some(metadata) = self.changes.message() {
+        if let Some(metadata) = self.changes.to_proto() {
             let request = v1::SetMetadataRequest { environment, path: path.clone(), metadata: Some(metadata) };
-            let answer = client.secrets().set_metadata(request).await.doing(|| format!("change the metadata of {path}"))?;
-            let document = json!({ "path": path, "index": answer.index });
-            return session.out.done(&document, &format!("changed {path} (record {})", answer.index));
+            let response = client.secrets().set_metadata(request).await.context(|| format!("change the metadata of {path}"))?;
+            let document = json!({ "path": path, "index": response.index });
+            return session.out.done(&document, &format!("changed {path} (record {})", response.index));
         }
         let request = v1::HistoryRequest { environment, path: path.clone() };
-        let answer = client.secrets().history(request).await.doing(|| format!("read the metadata of {path}"))?;
-        let secret = answer.secret.unwrap_or_default();
-        session.out.show(&summary_document(&secret), |out| facts(out, &secret))
+        let response = client.secrets().history(request).await.context(|| format!("read the metadata of {path}"))?;
+        let secret = response.secret.unwrap_or_default();
+        session.out.show(&summary_to_json(&secret), |out| write_metadata(out, &secret))
     }
 }
 
-pub(super) fn facts(out: &mut dyn Write, secret: &v1::SecretSummary) -> io::Result<()> {
+pub(super) fn write_metadata(out: &mut dyn Write, secret: &v1::SecretSummary) -> io::Result<()> {
     let mut custom: Vec<_> = secret.custom.iter().map(|(name, text)| format!("{name}={text}")).collect();
     custom.sort();
     let number = |number: u32| if number == 0 { "default".to_owned() } else { number.to_string() };
-    table::facts(
+    table::key_values(
         out,
         [
             ("path", secret.path.clone()),
@@ -132,8 +132,8 @@ mod tests {
 
     #[test]
     fn no_flag_changes_nothing_and_an_empty_tag_takes_all_away() {
-        assert_eq!(Changes::default().message(), None);
-        let cleared = Changes { tags: vec![String::new()], ..Changes::default() };
-        assert_eq!(cleared.message().unwrap().tags, Some(v1::Tags::default()));
+        assert_eq!(MetadataFlags::default().to_proto(), None);
+        let cleared = MetadataFlags { tags: vec![String::new()], ..MetadataFlags::default() };
+        assert_eq!(cleared.to_proto().unwrap().tags, Some(v1::Tags::default()));
     }
 }

@@ -5,11 +5,11 @@ use std::io::{self, IsTerminal};
 use clap::Args;
 use proto_client::{Client, v1};
 
-use super::{Expect, metadata::Changes, wrote};
+use super::{Expect, metadata::MetadataFlags, report_write};
 use crate::{
     commands::change::{Proposal, item, put_item},
-    exit::{Doing, Failure},
-    input::{self, Generate},
+    exit::{ErrorContext, Failure},
+    input::{self, GenerateSpec},
     resolver::{self, Purpose},
     settings::Session,
     value::Plain,
@@ -45,8 +45,8 @@ pub(crate) struct Put {
     #[arg(long, conflicts_with = "generate")]
     json: bool,
     /// Generate a random value with this length and alphabet (alnum, hex, digits or symbols).
-    #[arg(long, value_name = "LENGTH[,ALPHABET]", value_parser = Generate::parse, conflicts_with = "sources")]
-    generate: Option<Generate>,
+    #[arg(long, value_name = "LENGTH[,ALPHABET]", value_parser = GenerateSpec::parse, conflicts_with = "sources")]
+    generate: Option<GenerateSpec>,
     /// Change the fields that are given, keep the others.
     #[arg(long, conflicts_with_all = ["json", "generate", "if_absent"])]
     patch: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Put {
     #[command(flatten)]
     expect: Expect,
     #[command(flatten)]
-    metadata: Changes,
+    metadata: MetadataFlags,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -67,39 +67,39 @@ impl Put {
         let has_source = !self.sources.is_empty() || self.generate.is_some() || !self.remove.is_empty();
         let purpose = if self.patch && !has_source { Purpose::Prompt } else { purpose_of_write(has_source) };
         let (environment, path) = resolver::resolve(session, &client, &self.path, purpose).await?;
-        let place = (environment.clone(), path.clone());
+        let location = (environment.clone(), path.clone());
         if self.proposal.propose {
             let item = if self.patch {
                 let patch = v1::ProposedPatch { set: Some(self.fields_to_set(session)?), remove: self.remove.clone() };
-                item(&path, self.expect.message(), v1::proposed_item::Change::Patch(patch))
+                item(&path, self.expect.to_proto(), v1::proposed_item::Change::Patch(patch))
             } else {
-                put_item(&path, self.expect.message(), &self.value(session)?, self.metadata.message())
+                put_item(&path, self.expect.to_proto(), &self.value(session)?, self.metadata.to_proto())
             };
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
-        let answer = match self.patch {
-            true => self.patch(session, &client, place).await?,
-            false => self.put(session, &client, place).await?,
+        let response = match self.patch {
+            true => self.patch(session, &client, location).await?,
+            false => self.put(session, &client, location).await?,
         };
         if let Some(generate) = self.generate {
             let (environment, generator) = (environment.clone(), Some(generate.generator()));
-            let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: answer.version, generator };
+            let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: response.version, generator };
             // The value is written either way, for example by a cluster that is too old for this call.
             if let Err(error) = client.rotations().set_generator(request).await {
                 session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
-            } else if answer.rotation_due_at_ms > 0 && answer.expires_at_ms == 0 {
+            } else if response.rotation_due_at_ms > 0 && response.expires_at_ms == 0 {
                 session.out.note(AUTOMATIC_ROTATION);
             }
         }
-        if answer.version == 1 || !path.contains('/') {
+        if response.version == 1 || !path.contains('/') {
             resolver::note_if_outside_project(session, &path);
         }
-        wrote(session, &path, &environment, &answer)
+        report_write(session, &path, &environment, &response)
     }
 
     fn value(&self, session: &Session) -> Result<Plain, Failure> {
         match self.generate {
-            Some(generate) => Ok(generate.value()),
+            Some(generate) => Ok(generate.generate()),
             None => read_value(session, &self.path, &self.sources, self.json),
         }
     }
@@ -115,14 +115,14 @@ impl Put {
             environment,
             path,
             value: Some(v1::Value::from(&plain)),
-            expect: self.expect.message(),
-            metadata: self.metadata.message(),
+            expect: self.expect.to_proto(),
+            metadata: self.metadata.to_proto(),
         };
-        let answer = client.secrets().put(request).await.doing(|| format!("write {}", self.path))?;
-        if answer.version > 1 && !self.json && !plain.field_names().is_empty() {
+        let response = client.secrets().put(request).await.context(|| format!("write {}", self.path))?;
+        if response.version > 1 && !self.json && !plain.field_names().is_empty() {
             session.out.note("the secret now has only these fields; --patch changes some fields and keeps the others");
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn patch(
@@ -132,19 +132,19 @@ impl Put {
         (environment, path): (String, String),
     ) -> Result<v1::PutResponse, Failure> {
         let set = Some(self.fields_to_set(session)?);
-        let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.message() };
-        client.secrets().patch(request).await.doing(|| format!("patch {}", self.path))
+        let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.to_proto() };
+        client.secrets().patch(request).await.context(|| format!("patch {}", self.path))
     }
 
     fn fields_to_set(&self, session: &Session) -> Result<v1::Fields, Failure> {
         let only_fields = "a patch takes fields: NAME=-, NAME=@FILE or NAME=?";
-        if self.metadata.message().is_some() {
+        if self.metadata.to_proto().is_some() {
             let next = "`holdfast secret metadata` changes it";
             return Err(Failure::usage("cannot patch metadata with the value", only_fields, next));
         }
         let fields = match self.sources.as_slice() {
             [] => Plain::Fields(Default::default()),
-            sources => input::value(sources, false, &session.out)?,
+            sources => input::read_value(sources, false, &session.out)?,
         };
         let kind = v1::Value::from(&fields).kind;
         let Some(v1::value::Kind::Fields(set)) = kind else {
@@ -161,7 +161,7 @@ pub(super) fn purpose_of_write(has_source: bool) -> Purpose {
 
 /// If a pipe has no value for `NAME=value`, the argument was meant as one.
 pub(super) fn read_value(session: &Session, path: &str, sources: &[String], as_json: bool) -> Result<Plain, Failure> {
-    input::value(sources, as_json, &session.out).map_err(|failure| {
+    input::read_value(sources, as_json, &session.out).map_err(|failure| {
         if path.contains('=') && failure.why() == input::EMPTY_PIPE { resolver::value_as_path() } else { failure }
     })
 }

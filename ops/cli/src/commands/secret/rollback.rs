@@ -6,13 +6,13 @@ use proto_client::{
     v1::{self, proposed_item::Change},
 };
 
-use super::{Expect, state, wrote};
+use super::{Expect, report_write, state};
 use crate::{
     commands::{
         change::{Proposal, item},
-        located,
+        resolve_existing,
     },
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     numbers,
     output::time,
     settings::Session,
@@ -27,10 +27,10 @@ pub(crate) struct Rollback {
     /// Path of the secret.
     path: String,
     /// The version to restore (default: the previous one).
-    #[arg(value_parser = numbers::version)]
+    #[arg(value_parser = numbers::parse_version)]
     version: Option<u64>,
     /// Write only if this is the newest version (check-and-set).
-    #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
+    #[arg(long, value_name = "VERSION", value_parser = numbers::parse_version)]
     if_version: Option<u64>,
     #[command(flatten)]
     proposal: Proposal,
@@ -39,7 +39,7 @@ pub(crate) struct Rollback {
 impl Rollback {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = located(session, &client, &self.path).await?;
+        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
         let (version, if_version) = match self.version {
             Some(version) => (version, self.if_version),
             None => {
@@ -48,28 +48,28 @@ impl Rollback {
                 (previous, self.if_version.or(Some(newest)))
             }
         };
-        let expect = Expect { if_absent: false, if_version }.message();
+        let expect = Expect { if_absent: false, if_version }.to_proto();
         if self.proposal.propose {
             let item = item(&path, expect, Change::RollbackTo(version));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let request = v1::RollbackRequest { environment: environment.clone(), path: path.clone(), to_version: version, expect };
-        let answer = client.secrets().rollback(request).await;
-        let answer = answer.doing(|| format!("roll {path} back to v{version}"))?;
-        wrote(session, &path, &environment, &answer)
+        let response = client.secrets().rollback(request).await;
+        let response = response.context(|| format!("roll {path} back to v{version}"))?;
+        report_write(session, &path, &environment, &response)
     }
 
     /// Skips no version and revives no expired value: for that, the user has to name the version.
     async fn last_two_versions(&self, client: &Client, environment: &str, path: &str) -> Result<(u64, u64), Failure> {
         let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
         let mut versions =
-            client.secrets().history(request).await.doing(|| format!("find the previous version of {path}"))?.versions;
+            client.secrets().history(request).await.context(|| format!("find the previous version of {path}"))?.versions;
         versions.sort_by_key(|version| version.version);
-        let (what, typed) = (format!("cannot roll {path} back"), format!("{} -e {environment}", self.path));
-        let choose = format!("name one of the versions that `holdfast history {typed}` shows");
+        let (what, arguments) = (format!("cannot roll {path} back"), format!("{} -e {environment}", self.path));
+        let choose = format!("name one of the versions that `holdfast history {arguments}` shows");
         let (why, next) = match versions.as_slice() {
             [.., newest] if newest.state() == v1::VersionState::Deleted => {
-                ("it is deleted".to_owned(), format!("run `holdfast undelete {typed}`, or {choose}"))
+                ("it is deleted".to_owned(), format!("run `holdfast undelete {arguments}`, or {choose}"))
             }
             [] | [_] => return Err(Failure::new(Exit::NotFound, what, "it has no earlier version")),
             [.., previous, _] if previous.state() != v1::VersionState::Live => {
@@ -80,6 +80,6 @@ impl Rollback {
             }
             [.., previous, newest] => return Ok((previous.version, newest.version)),
         };
-        Err(Failure::new(Exit::Conflict, what, why).next(next))
+        Err(Failure::new(Exit::Conflict, what, why).hint(next))
     }
 }

@@ -5,14 +5,14 @@ use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use super::{browse, metadata, summary_document};
+use super::{browse, metadata, summary_to_json};
 use crate::{
-    commands::{PAGE_ENTRIES_MAX, bulk, folder, permissions::listable_environments, with_environment},
-    exit::{Doing, Exit, Failure},
+    commands::{PAGE_ENTRIES_MAX, bulk, folder, permissions::listable_environments, split_environment},
+    exit::{ErrorContext, Exit, Failure},
     output::table,
     secret_path::relative,
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 const SEARCHES_IN_FLIGHT: usize = 4;
@@ -34,7 +34,7 @@ pub(crate) struct Search {
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
     tags: Vec<String>,
     /// Only secrets with all of these custom entries.
-    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = metadata::pair)]
+    #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = metadata::parse_pair)]
     custom: Vec<(String, String)>,
     /// Only secrets with this owner.
     #[arg(long, default_value = "", hide_default_value = true)]
@@ -58,25 +58,25 @@ struct Matches {
 impl Search {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, text) = match with_environment(&client, &self.text).await? {
+        let (environment, text) = match split_environment(&client, &self.text).await? {
             Some((environment, _)) if self.all => {
                 let why = format!("{} names the environment {environment}", self.text);
                 return Err(Failure::usage("cannot search all environments", why, "omit the environment or --all"));
             }
             Some(named) => named,
-            None if self.all || has_no_environment(session) => return self.everywhere(session, &client).await,
+            None if self.all || has_no_environment(session) => return self.search_all(session, &client).await,
             None => (session.environment()?, relative(&self.text).to_owned()),
         };
         let Matches { entries, others, index } = self.find(&client, &environment, &text).await?;
-        let documents = |entries: &[v1::ListEntry]| Vec::from_iter(entries.iter().map(document));
+        let documents = |entries: &[v1::ListEntry]| Vec::from_iter(entries.iter().map(to_json));
         let document = json!({ "entries": documents(&entries), "other_matches": documents(&others), "index": index });
         let all = [entries, others].concat();
         session.out.show(&document, |out| browse::write_entries(out, &all))?;
         if all.is_empty() {
             session.out.note(&format!("no secret of {environment} matches all filters; --all searches every environment"));
         }
-        let names_environment = session.given_environment().is_some() || self.text.contains(':');
-        if session.out.is_terminal && session.out.is_open() && !names_environment {
+        let names_environment = session.explicit_environment().is_some() || self.text.contains(':');
+        if session.out.is_terminal && session.out.is_default_format() && !names_environment {
             self.note_other_environments(session, &client, &environment, &text).await;
         }
         Ok(())
@@ -87,10 +87,10 @@ impl Search {
         let environments = listable_environments(client).await.unwrap_or_default();
         let others = environments.iter().filter(|(other, is_listable)| *is_listable && other.name != searched);
         let searches = others.map(|(other, _)| async move { (&other.name, self.find(client, &other.name, text).await) });
-        let answers: Vec<_> = stream::iter(searches).buffered(SEARCHES_IN_FLIGHT).collect().await;
+        let results: Vec<_> = stream::iter(searches).buffered(SEARCHES_IN_FLIGHT).collect().await;
         let mut paths = Vec::new();
-        for (name, answer) in answers {
-            match answer {
+        for (name, result) in results {
+            match result {
                 Ok(found) => {
                     paths.extend(found.entries.iter().chain(&found.others).map(|entry| format!("{name}:{}", entry.path)))
                 }
@@ -98,11 +98,11 @@ impl Search {
             }
         }
         if !paths.is_empty() {
-            session.out.note(&format!("in other environments, which --all lists: {}", several(&paths)));
+            session.out.note(&format!("in other environments, which --all lists: {}", join_truncated(&paths)));
         }
     }
 
-    async fn everywhere(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+    async fn search_all(&self, session: &Session, client: &Client) -> Result<(), Failure> {
         let (mut found, mut denied, mut failed) = (Vec::new(), Vec::new(), Vec::new());
         for (v1::Environment { name, secrets, .. }, is_listable) in listable_environments(client).await? {
             if !is_listable {
@@ -121,7 +121,7 @@ impl Search {
         }
         found.truncate(self.limit.unwrap_or(usize::MAX));
         let entries = found.iter().map(|(environment, entry)| {
-            let mut document = document(entry);
+            let mut document = to_json(entry);
             document["environment"] = json!(environment);
             document
         });
@@ -134,9 +134,9 @@ impl Search {
             session.out.note("no secret that you may list matches all filters");
         }
         if !denied.is_empty() {
-            session.out.note(&format!("not searched, because you have no list permission: {}", several(&denied)));
+            session.out.note(&format!("not searched, because you have no list permission: {}", join_truncated(&denied)));
         }
-        if failed.is_empty() { Ok(()) } else { Err(Failure::told(Exit::Partial)) }
+        if failed.is_empty() { Ok(()) } else { Err(Failure::silent(Exit::Partial)) }
     }
 
     async fn find(&self, client: &Client, environment: &str, text: &str) -> Result<Matches, Failure> {
@@ -162,13 +162,13 @@ impl Search {
             custom: self.custom.iter().cloned().collect(),
             owner: self.owner.clone(),
             r#type: self.kind.clone(),
-            limit: if prefix == text { browse::page(self.limit) } else { PAGE_ENTRIES_MAX },
+            limit: if prefix == text { browse::page_size(self.limit) } else { PAGE_ENTRIES_MAX },
             cursor: String::new(),
         };
         let (mut matches, limit) = (Matches::default(), self.limit.unwrap_or(usize::MAX));
         loop {
-            let page = client.secrets().search(request.clone()).await.doing(|| format!("search {environment}"))?;
-            matches.add(page.entries, text, limit);
+            let page = client.secrets().search(request.clone()).await.context(|| format!("search {environment}"))?;
+            matches.add_page(page.entries, text, limit);
             if page.next_cursor.is_empty() || matches.entries.len() == limit {
                 return Ok(Matches { index: page.index, ..matches });
             }
@@ -178,7 +178,7 @@ impl Search {
 }
 
 impl Matches {
-    fn add(&mut self, page: Vec<v1::ListEntry>, text: &str, limit: usize) {
+    fn add_page(&mut self, page: Vec<v1::ListEntry>, text: &str, limit: usize) {
         let (folder, text) = (folder(text), text.to_lowercase());
         for entry in page {
             if entry.path.starts_with(&folder) {
@@ -194,11 +194,11 @@ impl Matches {
 
 /// An empty name or a broken project file is an error instead.
 fn has_no_environment(session: &Session) -> bool {
-    session.given_environment().is_none() && session.project_root().is_none() && session.environment().is_err()
+    session.explicit_environment().is_none() && session.project_root().is_none() && session.environment().is_err()
 }
 
-fn document(entry: &v1::ListEntry) -> Value {
-    entry.secret.as_ref().map_or_else(|| json!({ "path": entry.path }), summary_document)
+fn to_json(entry: &v1::ListEntry) -> Value {
+    entry.secret.as_ref().map_or_else(|| json!({ "path": entry.path }), summary_to_json)
 }
 
 #[cfg(test)]
@@ -210,7 +210,7 @@ mod tests {
         let found = |text, limit| {
             let entry = |path: &str| v1::ListEntry { path: path.into(), ..Default::default() };
             let mut matches = Matches::default();
-            matches.add(["app/Stripe-key", "db/a", "stripe", "stripe/hook"].map(entry).into(), text, limit);
+            matches.add_page(["app/Stripe-key", "db/a", "stripe", "stripe/hook"].map(entry).into(), text, limit);
             Vec::from_iter(matches.entries.into_iter().chain(matches.others).map(|entry| entry.path))
         };
         assert_eq!(found("stripe", 9), ["stripe/hook", "app/Stripe-key", "stripe"]);

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     delivery::{Reader, SecretId, Snapshot},
-    dev_session::{self, Access, DevSession},
+    dev_session::{self, DevSession, SecretAccess},
     exit::{Exit, Failure},
     input,
     settings::Session,
@@ -41,15 +41,16 @@ struct Item {
 
 pub(super) async fn run(user: &Session) -> Result<(), Failure> {
     let unavailable = |why: &str| {
-        Failure::new(Exit::Unavailable, "cannot use the offline cache", why).next("`holdfast session status` shows the session")
+        Failure::new(Exit::Unavailable, "cannot use the offline cache", why).hint("`holdfast session status` shows the session")
     };
-    let session = DevSession::active(super::root(user)?)?.ok_or_else(|| unavailable("no development session is active here"))?;
+    let session =
+        DevSession::active(super::project_root(user)?)?.ok_or_else(|| unavailable("no development session is active here"))?;
     let cache = dev_session::load_cache(&session)?.ok_or_else(|| unavailable("the session has no cache"))?;
-    let request: Request = serde_json::from_str(&input::text("-")?).map_err(|_| {
+    let request: Request = serde_json::from_str(&input::read_text("-")?).map_err(|_| {
         Failure::usage("cannot use the offline cache", "standard input is not an SDK's request", "use `holdfast run --offline`")
     })?;
     if request.refresh {
-        return refresh(&Access::of(user, session).await?, &cache, request).await;
+        return refresh(&SecretAccess::from_session(user, session).await?, &cache, request).await;
     }
     let list =
         |folder: &ListedFolder| listing(&cache, &folder.prefix).ok_or_else(|| unavailable("it does not contain the folder"));
@@ -61,7 +62,7 @@ pub(super) async fn run(user: &Session) -> Result<(), Failure> {
     let secrets = reader.snapshot.secrets.iter().map(|(id, entry)| {
         json!({
             "path": id.path,
-            "json": entry.plain.node().json(),
+            "json": entry.plain.to_node().json(),
             "version": entry.version,
             "read_at_ms": entry.read_at_ms,
             "expires_at_ms": entry.expires_at_ms,
@@ -77,7 +78,7 @@ fn listing(cache: &Snapshot, prefix: &str) -> Option<Vec<String>> {
     Some(newest.paths.iter().filter(|path| path.starts_with(prefix)).cloned().collect())
 }
 
-async fn refresh(access: &Access, cache: &Snapshot, request: Request) -> Result<(), Failure> {
+async fn refresh(access: &SecretAccess, cache: &Snapshot, request: Request) -> Result<(), Failure> {
     let folder = request.folder.filter(|folder| listing(cache, &folder.prefix).as_ref() != Some(&folder.seen));
     let differs = |item: &Item| cache.secrets.get(&item.id).map(|entry| entry.version) != item.seen;
     let ids: Vec<_> = request.secrets.into_iter().filter(differs).map(|item| item.id).collect();
@@ -89,5 +90,5 @@ async fn refresh(access: &Access, cache: &Snapshot, request: Request) -> Result<
     if let Some(folder) = folder {
         outcome = outcome.and(reader.list(&folder.prefix).await.map(drop));
     }
-    access.note_online(&reader, outcome).await
+    access.update_session(&reader, outcome).await
 }

@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::{
     delivery::{FileId, Leases, Reader},
-    dev_session::{self, Access, DevSession, Project},
+    dev_session::{self, DevSession, Project, SecretAccess},
     exit::{Exit, Failure},
     settings::Session,
     templates::{Rendered, Template},
@@ -45,9 +45,9 @@ pub(crate) struct Start {
 
 impl Start {
     pub(super) async fn run(self, user: &Session) -> Result<(), Failure> {
-        let mut project = Project::load(super::root(user)?)?;
+        let mut project = Project::load(super::project_root(user)?)?;
         project.ttl_ms = self.ttl.unwrap_or(project.ttl_ms);
-        if let Some(other) = user.given_environment().filter(|name| *name != project.environment) {
+        if let Some(other) = user.explicit_environment().filter(|name| *name != project.environment) {
             let why = format!("-e or HOLDFAST_ENV names {other}, but .holdfast.toml names {}", project.environment);
             return Err(Failure::usage("cannot start a session", why, "leave -e out, or unset HOLDFAST_ENV"));
         }
@@ -62,7 +62,7 @@ impl Start {
         if provisioned.is_err() {
             DevSession::active(&project.root)?.map(|session| session.close(&user.out)).transpose()?;
         }
-        dev_session::settle_all(user).await.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}")));
+        dev_session::finalize_all(user).await.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}")));
         provisioned
     }
 
@@ -73,12 +73,12 @@ impl Start {
             "--ttl applies to a new session"
         } else if record.environment != project.environment || record.policies != project.policies {
             "the environment or the policies in .holdfast.toml have changed"
-        } else if user.names_other_than(&record.connection) {
+        } else if user.selects_other_cluster(&record.connection) {
             "it belongs to another cluster"
         } else {
             return Ok(());
         };
-        Err(Failure::new(Exit::Conflict, "a session is active already", why).next("run `holdfast session end` first"))
+        Err(Failure::new(Exit::Conflict, "a session is active already", why).hint("run `holdfast session end` first"))
     }
 }
 
@@ -94,7 +94,7 @@ fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<
     match paths.find(|path| path.symlink_metadata().is_ok() && !is_own(path)) {
         Some(path) => {
             let why = "it exists, with contents that this session did not write";
-            Err(Failure::new(Exit::Conflict, format!("cannot write {}", path.display()), why).next("move that file away"))
+            Err(Failure::new(Exit::Conflict, format!("cannot write {}", path.display()), why).hint("move that file away"))
         }
         None => Ok(()),
     }
@@ -104,7 +104,7 @@ fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<
 async fn provision(user: &Session, project: &Project, mut session: DevSession) -> Result<(), Failure> {
     session.record.cache_ttl_ms = project.cache_ttl_ms;
     session.save()?;
-    let mut access = Access::of(user, session).await?;
+    let mut access = SecretAccess::from_session(user, session).await?;
     let mut leases = Leases::default();
     let read = async |reader: &mut Reader| {
         let files = Template::render_all(&Vec::from_iter(&project.templates), reader, &mut leases).await?;

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use storage_crypto::{Key, PublicKey, Ring, hex};
+use storage_crypto::{Key, Keyring, PublicKey, hex};
 
 use crate::{commands::seal_copy::UnsealOptions, exit::Failure};
 
 /// An opened seal.
 pub(super) struct SnapshotKeys {
     cluster: [u8; 16],
-    ring: Ring,
+    keyring: Keyring,
 }
 
 impl SnapshotKeys {
@@ -19,16 +19,16 @@ impl SnapshotKeys {
     }
 
     pub(super) fn identity(&self) -> &Key {
-        self.ring.identity()
+        self.keyring.identity()
     }
 
     pub(super) fn key(&self, version: u32) -> Option<Key> {
-        self.ring.snapshot_key(version, &self.cluster)
+        self.keyring.snapshot_key(version, &self.cluster)
     }
 
     /// Whose signature snapshots of this cluster bear.
     pub(super) fn signer(&self) -> PublicKey {
-        self.ring.snapshot_signer(&self.cluster).public()
+        self.keyring.snapshot_signer(&self.cluster).public()
     }
 }
 
@@ -39,6 +39,6 @@ pub(super) fn open(
     options: &UnsealOptions,
 ) -> Result<Option<SnapshotKeys>, Failure> {
     let Some(seal_file) = seal_file else { return Ok(None) };
-    let (file, ring) = options.open(seal_file, key_file, None)?;
-    Ok(Some(SnapshotKeys { cluster: file.cluster(), ring }))
+    let (file, keyring) = options.open(seal_file, key_file, None)?;
+    Ok(Some(SnapshotKeys { cluster: file.cluster(), keyring }))
 }

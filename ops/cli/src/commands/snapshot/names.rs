@@ -4,9 +4,9 @@ use proto_client::v1;
 use serde_json::json;
 use storage_backup::{Entry, SnapshotName, Store};
 
-use super::{existing, list, refused, set_of};
+use super::{list, load_set, open_existing, store_failure};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
 };
 
@@ -25,10 +25,10 @@ pub(super) fn parse(name: &str) -> Result<String, String> {
 /// The names in a store, or in the responding node's backup.to.
 pub(super) async fn list(session: &Session, store: Option<&Store>) -> Result<Vec<v1::SnapshotName>, Failure> {
     let Some(store) = store else {
-        let answer = session.client().await?.snapshot_names().list(v1::ListSnapshotNamesRequest {}).await;
-        return Ok(answer.doing(|| "list the names of snapshots".to_owned())?.names);
+        let response = session.client().await?.snapshot_names().list(v1::ListSnapshotNamesRequest {}).await;
+        return Ok(response.context(|| "list the names of snapshots".to_owned())?.names);
     };
-    let names = store.names().await.map_err(refused)?;
+    let names = store.names().await.map_err(store_failure)?;
     Ok(names.into_iter().map(|SnapshotName { name, file, .. }| v1::SnapshotName { name, file }).collect())
 }
 
@@ -36,7 +36,7 @@ pub(super) async fn list(session: &Session, store: Option<&Store>) -> Result<Vec
 pub(super) async fn check_unused(session: &Session, store: Option<&Store>, name: &str) -> Result<(), Failure> {
     let Some(old) = list(session, store).await?.into_iter().find(|old| old.name == name) else { return Ok(()) };
     let next = format!("choose another name, or run `holdfast snapshot unpin {name}`");
-    Err(Failure::new(Exit::Conflict, format!("cannot use the name {name}"), format!("it is the name of {}", old.file)).next(next))
+    Err(Failure::new(Exit::Conflict, format!("cannot use the name {name}"), format!("it is the name of {}", old.file)).hint(next))
 }
 
 /// Names a full snapshot.
@@ -49,46 +49,49 @@ pub(super) async fn put(session: &Session, store: Option<&Store>, name: &str, fi
             .snapshot_names()
             .put(request)
             .await
-            .doing(|| format!("name the snapshot {file}"))
+            .context(|| format!("name the snapshot {file}"))
             .map(drop);
     };
     check_unused(session, Some(store), name).await?;
-    let set = set_of(store).await?;
+    let set = load_set(store).await?;
     let Some(entry) = set.fulls().find(|entry| entry.file == file) else {
-        let why = format!("{} has no full snapshot in that file; only full snapshots can be named", store.place());
+        let why = format!("{} has no full snapshot in that file; only full snapshots can be named", store.location());
         return Err(Failure::new(Exit::NotFound, format!("cannot name the snapshot {file}"), why));
     };
     let named = SnapshotName { name: name.to_owned(), cluster: entry.cluster.clone(), file: file.to_owned() };
-    store.put_name(&named).await.map_err(refused)
+    store.put_name(&named).await.map_err(store_failure)
 }
 
 pub(super) async fn name(session: &Session, from: Option<&str>, name: &str, file: &str) -> Result<(), Failure> {
-    put(session, from.map(existing).transpose()?.as_ref(), name, file).await?;
+    put(session, from.map(open_existing).transpose()?.as_ref(), name, file).await?;
     session.out.done(&json!({ "name": name, "file": file }), &format!("{file} is named {name}, and will not be pruned"))
 }
 
 pub(super) async fn unname(session: &Session, from: Option<&str>, name: &str) -> Result<(), Failure> {
-    if let Some(store) = from.map(existing).transpose()? {
-        let names = store.names().await.map_err(refused)?;
-        store.delete_name(names.iter().find(|known| known.name == name).ok_or_else(|| unknown(name))?).await.map_err(refused)?;
+    if let Some(store) = from.map(open_existing).transpose()? {
+        let names = store.names().await.map_err(store_failure)?;
+        store
+            .delete_name(names.iter().find(|entry| entry.name == name).ok_or_else(|| unknown_name(name))?)
+            .await
+            .map_err(store_failure)?;
     } else {
         let request = v1::DeleteSnapshotNameRequest { name: name.to_owned() };
-        session.client().await?.snapshot_names().delete(request).await.doing(|| format!("remove the name {name}"))?;
+        session.client().await?.snapshot_names().delete(request).await.context(|| format!("remove the name {name}"))?;
     }
     session.out.done(&json!({ "name": name }), &format!("removed the name {name}; its snapshot can be pruned"))
 }
 
 /// The snapshot with this name in the responding node's backup.to.
 pub(super) async fn find(session: &Session, name: &str) -> Result<Entry, Failure> {
-    let named = list(session, None).await?.into_iter().find(|known| known.name == name).ok_or_else(|| unknown(name))?;
-    let answer = session.client().await?.snapshots().list(v1::ListSnapshotsRequest {}).await;
-    let entries = list::entries(&answer.doing(|| "list snapshots".to_owned())?.entries)?;
+    let named = list(session, None).await?.into_iter().find(|entry| entry.name == name).ok_or_else(|| unknown_name(name))?;
+    let response = session.client().await?.snapshots().list(v1::ListSnapshotsRequest {}).await;
+    let entries = list::parse_entries(&response.context(|| "list snapshots".to_owned())?.entries)?;
     let missing =
         || Failure::new(Exit::NotFound, format!("cannot find the snapshot {name}"), format!("{} is missing", named.file));
     entries.into_iter().find(|entry| entry.file == named.file).ok_or_else(missing)
 }
 
-fn unknown(name: &str) -> Failure {
+fn unknown_name(name: &str) -> Failure {
     Failure::new(Exit::NotFound, format!("cannot find the snapshot {name}"), "no snapshot has this name")
-        .next("`holdfast snapshot list` shows the names")
+        .hint("`holdfast snapshot list` shows the names")
 }

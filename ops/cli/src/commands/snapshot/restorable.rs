@@ -2,27 +2,27 @@
 
 use proto_client::v1;
 use storage_backup::audit::{AuditScope, AuditVerdict};
-use storage_backup::{BackupSet, Restorable, Store, Wanted};
+use storage_backup::{BackupSet, Restorable, RestoreTarget, Store};
 use storage_crypto::Key;
 
-use super::refused;
+use super::store_failure;
 use crate::exit::Failure;
 
 /// The answer of a node.
-pub(crate) fn from_message(message: v1::Restorable) -> Restorable {
+pub(crate) fn from_proto(message: v1::Restorable) -> Restorable {
     let v1::Restorable { epoch, revision, stamp_us, known_revision, problem } = message;
     Restorable { epoch, revision, stamp_us, known_revision, problem }
 }
 
 /// The files of one cluster that a restore would follow. The inner error says why that is ambiguous.
-pub(super) async fn followed(
+pub(super) async fn follow_timeline(
     store: &Store,
     set: &BackupSet,
     cluster: &str,
     epoch: Option<u32>,
 ) -> Result<Result<BackupSet, String>, Failure> {
-    let timelines = store.timelines(cluster).await.map_err(refused)?;
-    Ok(timelines.follow(&set.of_cluster(cluster), epoch).map_err(|error| error.to_string()))
+    let timelines = store.timelines(cluster).await.map_err(store_failure)?;
+    Ok(timelines.follow(&set.for_cluster(cluster), epoch).map_err(|error| error.to_string()))
 }
 
 /// The clusters that have files in a set.
@@ -31,11 +31,11 @@ pub(super) fn clusters(set: &BackupSet) -> std::collections::BTreeSet<&str> {
 }
 
 /// What a set restores. Of several clusters, the one that is worst off is reported.
-pub(super) async fn of_set(store: &Store, set: &BackupSet, epoch: Option<u32>) -> Result<Restorable, Failure> {
+pub(super) async fn evaluate(store: &Store, set: &BackupSet, epoch: Option<u32>) -> Result<Restorable, Failure> {
     let mut found = Vec::new();
     for cluster in clusters(set) {
-        found.push(match followed(store, set, cluster, epoch).await? {
-            Ok(followed) => store.restorable(&followed).await.map_err(refused)?,
+        found.push(match follow_timeline(store, set, cluster, epoch).await? {
+            Ok(timeline) => store.restorable(&timeline).await.map_err(store_failure)?,
             Err(why) => Restorable::nothing(why),
         });
     }
@@ -43,7 +43,7 @@ pub(super) async fn of_set(store: &Store, set: &BackupSet, epoch: Option<u32>) -
 }
 
 /// Verifies the audit log that leads to the newest restorable record. Of several clusters, the one that is worst off is reported.
-pub(super) async fn audit_log(
+pub(super) async fn verify_audit_log(
     store: &Store,
     set: &BackupSet,
     epoch: Option<u32>,
@@ -51,11 +51,12 @@ pub(super) async fn audit_log(
 ) -> Result<Option<AuditVerdict>, Failure> {
     let mut found = Vec::new();
     for cluster in clusters(set) {
-        let Ok(plan) = followed(store, set, cluster, epoch).await?.and_then(|set| set.usable_plan(Wanted::Newest)) else {
+        let Ok(plan) = follow_timeline(store, set, cluster, epoch).await?.and_then(|set| set.usable_plan(RestoreTarget::Newest))
+        else {
             continue;
         };
         if let Some(scope) = AuditScope::up_to(cluster, plan.last().revision, &plan.last().chain, identity_key) {
-            found.extend(store.verify_audit(scope).await.map_err(refused)?);
+            found.extend(store.verify_audit(scope).await.map_err(store_failure)?);
         }
     }
     Ok(found.into_iter().min_by_key(|found| found.problem.is_none()))

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::{confirm, folder},
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
     settings::Session,
@@ -28,7 +28,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
     /// Restore to this point in time: 2h (ago), 2026-11-22T10:00:00Z.
-    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     at_time: Option<u64>,
     /// Restore from the snapshot with this name.
     #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
@@ -57,9 +57,9 @@ impl Restore {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         // Only one of the two can be given.
         let (is_prefix, names_folder) = (self.path.is_none(), self.prefix.is_some());
-        let named = self.path.or(self.prefix).unwrap_or_default();
+        let argument = self.path.or(self.prefix).unwrap_or_default();
         let purpose = if is_prefix { Purpose::Folder } else { Purpose::Target };
-        let (environment, path) = resolve(session, &session.client().await?, &named, purpose).await?;
+        let (environment, path) = resolve(session, &session.client().await?, &argument, purpose).await?;
         if names_folder && path.is_empty() {
             let why = "an empty path would select the whole environment, and may come from an unset variable";
             return Err(Failure::usage("--prefix is empty", why, "omit it to restore the whole environment"));
@@ -78,39 +78,39 @@ impl Restore {
             delete_newer: self.delete_newer,
             include_destroyed: self.include_destroyed,
         };
-        let mut outcome = ask(session, &request).await?;
+        let mut outcome = send(session, &request).await?;
         outcome.differences.iter().flat_map(|difference| &difference.warning).for_each(|warning| session.out.warn(warning));
-        let acted_on = acted_on(&outcome, &request);
-        if !self.dry_run && acted_on > 0 {
-            let at = outcome.point.revision;
+        let affected = count_affected(&outcome, &request);
+        if !self.dry_run && affected > 0 {
+            let revision = outcome.point.revision;
             let kinds: Vec<&str> = outcome.not_restored.iter().map(|objects| objects.kind.as_str()).collect();
             let without = if kinds.is_empty() { String::new() } else { format!(", without {}", kinds.join(", ")) };
-            confirm(session, &format!("Restore {acted_on} secrets of {} to record {at}{without}?", request.environment))?;
+            confirm(session, &format!("Restore {affected} secrets of {} to record {revision}{without}?", request.environment))?;
             request.dry_run = false;
             // The point that was shown, whatever was saved meanwhile. A name's time is exact, and its record may exist in two epochs.
             if self.name.is_none() {
-                (request.at_revision, request.at_time_us) = (at, 0);
+                (request.at_revision, request.at_time_us) = (revision, 0);
             }
-            outcome = ask(session, &request).await?;
+            outcome = send(session, &request).await?;
         }
-        session.out.show(&document(&outcome, &request), |out| people(out, &outcome, &request))
+        session.out.show(&to_json(&outcome, &request), |out| write_outcome(out, &outcome, &request))
     }
 }
 
-fn acted_on(outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> usize {
+fn count_affected(outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> usize {
     let newer = |difference: &&v1::RestoreDifference| difference.kind() == v1::RestoreDifferenceKind::Newer;
     let allowed = outcome.differences.iter().filter(|difference| request.include_destroyed || !difference.destroyed);
     allowed.filter(|difference| request.delete_newer || !newer(difference)).count()
 }
 
-async fn ask(session: &Session, request: &v1::RestoreInPlaceRequest) -> Result<Outcome, Failure> {
-    let doing = || format!("restore {}", request.environment);
+async fn send(session: &Session, request: &v1::RestoreInPlaceRequest) -> Result<Outcome, Failure> {
+    let action = || format!("restore {}", request.environment);
     let events = session.client().await?.snapshots().restore(request.clone()).await;
-    let mut events = events.doing(doing)?;
+    let mut events = events.context(action)?;
     let mut outcome = Outcome::default();
     let mut bar = indicatif::ProgressBar::hidden();
     while let Some(event) = events.next().await {
-        match event.doing(doing)?.event {
+        match event.context(action)?.event {
             Some(Event::Point(point)) => outcome.point = point,
             Some(Event::Difference(difference)) => outcome.differences.push(difference),
             Some(Event::NotRestored(objects)) => outcome.not_restored.push(objects),
@@ -128,7 +128,7 @@ async fn ask(session: &Session, request: &v1::RestoreInPlaceRequest) -> Result<O
     Ok(outcome)
 }
 
-fn word(difference: &v1::RestoreDifference) -> &'static str {
+fn kind_label(difference: &v1::RestoreDifference) -> &'static str {
     match difference.kind() {
         v1::RestoreDifferenceKind::ComesBack => "comes back",
         v1::RestoreDifferenceKind::ChangesBack => "changes back",
@@ -137,11 +137,11 @@ fn word(difference: &v1::RestoreDifference) -> &'static str {
     }
 }
 
-fn document(outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> Value {
+fn to_json(outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> Value {
     let difference = |difference: &v1::RestoreDifference| {
         json!({
             "path": difference.path,
-            "difference": word(difference),
+            "difference": kind_label(difference),
             "destroyed": difference.destroyed,
             "now_version": difference.now_version,
             "then_version": difference.then_version,
@@ -164,14 +164,14 @@ fn document(outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> Value {
     })
 }
 
-fn people(out: &mut dyn Write, outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> io::Result<()> {
+fn write_outcome(out: &mut dyn Write, outcome: &Outcome, request: &v1::RestoreInPlaceRequest) -> io::Result<()> {
     let version = |number: u64| if number == 0 { "-".to_owned() } else { format!("v{number}") };
     let row = |difference: &v1::RestoreDifference| {
         [
             match (difference.destroyed, request.include_destroyed) {
                 (true, false) => "stays destroyed".to_owned(),
-                (true, true) => format!("destroyed, {}", word(difference)),
-                (false, _) => word(difference).to_owned(),
+                (true, true) => format!("destroyed, {}", kind_label(difference)),
+                (false, _) => kind_label(difference).to_owned(),
             },
             difference.path.clone(),
             version(difference.now_version),
@@ -180,13 +180,13 @@ fn people(out: &mut dyn Write, outcome: &Outcome, request: &v1::RestoreInPlaceRe
         ]
     };
     table::rows(out, &["", "PATH", "NOW", "THEN", "SIZE"], outcome.differences.iter().map(row))?;
-    let (at, when) = (outcome.point.revision, time::local(outcome.point.stamp_us / 1000));
+    let (revision, when) = (outcome.point.revision, time::local(outcome.point.stamp_us / 1000));
     let done = if request.dry_run { "nothing was written".to_owned() } else { format!("{} secrets written", outcome.written) };
-    writeln!(out, "{} differences to record {at} ({when}); {done}", outcome.differences.len())?;
-    not_restored(out, &outcome.not_restored)
+    writeln!(out, "{} differences to record {revision} ({when}); {done}", outcome.differences.len())?;
+    write_not_restored(out, &outcome.not_restored)
 }
 
-fn not_restored(out: &mut dyn Write, kinds: &[v1::NotRestored]) -> io::Result<()> {
+fn write_not_restored(out: &mut dyn Write, kinds: &[v1::NotRestored]) -> io::Result<()> {
     if kinds.is_empty() {
         return Ok(());
     }

@@ -9,70 +9,70 @@ use std::{
 use futures::StreamExt;
 use proto_client::{Answers, Client, v1, v1::snapshot_part::Part};
 use serde_json::json;
-use storage_backup::{BackupSet, Entry, Plan, RealDisk, Store, Wanted, check_entry};
+use storage_backup::{BackupSet, Entry, RealDisk, RestorePlan, RestoreTarget, Store, check_entry};
 use storage_crypto::hex;
 
-use super::{at_home, list, names, refused, set_of};
+use super::{expand_home, list, load_set, names, store_failure};
 use crate::{
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     settings::Session,
 };
 
 /// Has the node put it where its settings say.
-pub(super) async fn there(session: &Session, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
+pub(super) async fn on_node(session: &Session, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
     if let Some(name) = name {
         names::check_unused(session, None, name).await?;
     }
     let client = session.client_for_long_calls().await?;
-    let answer = client.snapshots().save_to_store(v1::SaveToStoreRequest { incremental }).await;
-    let answer = answer.doing(|| "save a snapshot".to_owned())?;
-    let entry = list::entries(&[answer.entry])?.remove(0);
+    let response = client.snapshots().save_to_store(v1::SaveToStoreRequest { incremental }).await;
+    let response = response.context(|| "save a snapshot".to_owned())?;
+    let entry = list::parse_entries(&[response.entry])?.remove(0);
     if let Some(name) = name {
         names::put(session, None, name, &entry.file).await?;
     }
-    said(session, &entry, &answer.place, &answer.note, name)
+    report_saved(session, &entry, &response.place, &response.note, name)
 }
 
 /// Fetches it from the node that answers, checks it, and puts it where it is wished.
-pub(super) async fn here(session: &Session, place: &str, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
-    let store = Store::open(&at_home(place)).map_err(refused)?;
+pub(super) async fn to_location(session: &Session, location: &str, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
+    let store = Store::open(&expand_home(location)).map_err(store_failure)?;
     if let Some(name) = name {
         names::check_unused(session, Some(&store), name).await?;
     }
-    let set = set_of(&store).await?;
+    let set = load_set(&store).await?;
     let client = session.client().await?;
-    let set = if incremental { own(&client, set).await? } else { BackupSet::default() };
-    let newest = set.usable_plan(Wanted::Newest).ok();
-    let after = newest.as_ref().map(point).transpose()?;
+    let set = if incremental { filter_by_cluster(&client, set).await? } else { BackupSet::default() };
+    let newest = set.usable_plan(RestoreTarget::Newest).ok();
+    let after = newest.as_ref().map(increment_base).transpose()?;
     let parts = client.snapshots().save(v1::SaveSnapshotRequest { after }).await;
-    let mut parts = parts.doing(|| "save a snapshot".to_owned())?;
-    let partial = Partial::new(&store)?;
+    let mut parts = parts.context(|| "save a snapshot".to_owned())?;
+    let partial = PartialFile::new(&store)?;
     let (entry, signed, mut note) = receive(session, &mut parts, &partial.path).await?;
     if incremental && newest.is_none() {
         note = "saving a full snapshot instead of an incremental one: there is no full snapshot to build on".to_owned();
     }
-    check_entry(&RealDisk, &partial.path, &entry, None, None, |_| ()).map_err(|fault| broken(&fault))?;
-    store.take(&partial.path, &entry, signed, |_| ()).await.map_err(refused)?;
+    check_entry(&RealDisk, &partial.path, &entry, None, None, |_| ()).map_err(|error| integrity_failure(&error))?;
+    store.move_in(&partial.path, &entry, signed, |_| ()).await.map_err(store_failure)?;
     if let Some(name) = name {
         names::put(session, Some(&store), name, &entry.file).await?;
     }
-    said(session, &entry, store.place(), &note, name)
+    report_saved(session, &entry, store.location(), &note, name)
 }
 
 /// What the cluster that is asked has in a set: others may save to the same place.
-async fn own(client: &Client, set: BackupSet) -> Result<BackupSet, Failure> {
+async fn filter_by_cluster(client: &Client, set: BackupSet) -> Result<BackupSet, Failure> {
     if set.entries.iter().all(|entry| entry.cluster == set.entries[0].cluster) {
         return Ok(set);
     }
     let status = client.cluster().status(v1::StatusRequest {}).await;
-    let status = status.doing(|| "identify the cluster among those that save snapshots there".to_owned())?;
-    Ok(set.of_cluster(&hex::encode(&status.cluster_id)))
+    let status = status.context(|| "identify the cluster among those that save snapshots there".to_owned())?;
+    Ok(set.for_cluster(&hex::encode(&status.cluster_id)))
 }
 
-fn point(plan: &Plan) -> Result<v1::SnapshotPoint, Failure> {
+fn increment_base(plan: &RestorePlan) -> Result<v1::SnapshotPoint, Failure> {
     let (newest, key_version) = (plan.last(), plan.full.key_version);
-    let chain =
-        hex::decode(&newest.chain).map_err(|_| broken(&"the chain hash in the newest manifest entry cannot be parsed"))?;
+    let chain = hex::decode(&newest.chain)
+        .map_err(|_| integrity_failure(&"the chain hash in the newest manifest entry cannot be parsed"))?;
     Ok(v1::SnapshotPoint {
         epoch: newest.epoch,
         revision: newest.revision,
@@ -92,7 +92,7 @@ async fn receive(
     let mut bar = indicatif::ProgressBar::hidden();
     let mut note = String::new();
     while let Some(part) = parts.next().await {
-        match part.doing(|| "receive the whole snapshot".to_owned())?.part {
+        match part.context(|| "receive the whole snapshot".to_owned())?.part {
             Some(Part::Start(start)) => {
                 bar = session.out.progress(start.bytes, "saving");
                 note = start.note;
@@ -104,27 +104,27 @@ async fn receive(
             Some(Part::Entry(signed)) => {
                 bar.finish_and_clear();
                 file.flush().and_then(|()| file.get_ref().sync_all()).map_err(failed)?;
-                let entry = Entry::parse(&signed).map_err(|error| broken(&error))?;
+                let entry = Entry::parse(&signed).map_err(|error| integrity_failure(&error))?;
                 return Ok((entry, signed.to_vec(), note));
             }
             None => {}
         }
     }
-    Err(broken(&"the stream ended before the manifest entry arrived"))
+    Err(integrity_failure(&"the stream ended before the manifest entry arrived"))
 }
 
-fn broken(why: &dyn std::fmt::Display) -> Failure {
+fn integrity_failure(why: &dyn std::fmt::Display) -> Failure {
     Failure::new(Exit::Integrity, "cannot use the received snapshot", why.to_string())
-        .next("try again, or ask another node with --addr")
+        .hint("try again, or ask another node with --addr")
 }
 
-fn said(session: &Session, entry: &Entry, place: &str, note: &str, name: Option<&str>) -> Result<(), Failure> {
+fn report_saved(session: &Session, entry: &Entry, location: &str, note: &str, name: Option<&str>) -> Result<(), Failure> {
     if !note.is_empty() {
         session.out.note(note);
     }
-    let mut document = json!({ "place": place, "note": note, "snapshot": entry });
-    let mut sentence = format!(
-        "{} at record {}, {} secrets, {} bytes: {} in {place}",
+    let mut document = json!({ "place": location, "note": note, "snapshot": entry });
+    let mut message = format!(
+        "{} at record {}, {} secrets, {} bytes: {} in {location}",
         entry.kind.word(),
         entry.revision,
         entry.secrets,
@@ -133,30 +133,30 @@ fn said(session: &Session, entry: &Entry, place: &str, note: &str, name: Option<
     );
     if let Some(name) = name {
         document["name"] = name.into();
-        sentence.push_str(&format!(", named {name}"));
+        message.push_str(&format!(", named {name}"));
     }
-    session.out.done(&document, &sentence)
+    session.out.done(&document, &message)
 }
 
 /// A file that is being received; what is left of it goes with it.
-struct Partial {
+struct PartialFile {
     path: PathBuf,
     _directory: Option<tempfile::TempDir>,
 }
 
-impl Partial {
-    fn new(store: &Store) -> Result<Partial, Failure> {
+impl PartialFile {
+    fn new(store: &Store) -> Result<PartialFile, Failure> {
         let name = format!(".{}.partial", uuid::Uuid::new_v4().simple());
-        if let Some(path) = store.local(&name) {
-            return Ok(Partial { path, _directory: None });
+        if let Some(path) = store.local_path(&name) {
+            return Ok(PartialFile { path, _directory: None });
         }
         let failed = |error: std::io::Error| Failure::io("cannot create a temporary directory".to_owned(), &error);
         let directory = tempfile::tempdir().map_err(failed)?;
-        Ok(Partial { path: directory.path().join(name), _directory: Some(directory) })
+        Ok(PartialFile { path: directory.path().join(name), _directory: Some(directory) })
     }
 }
 
-impl Drop for Partial {
+impl Drop for PartialFile {
     fn drop(&mut self) {
         // It is not there any more where it was taken.
         let _ = std::fs::remove_file(&self.path);

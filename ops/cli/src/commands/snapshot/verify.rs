@@ -10,7 +10,7 @@ use storage_backup::audit::AuditVerdict;
 use storage_backup::{BackupSet, Contents, Entry, Restorable, SnapshotHeader, Store, check_entry, check_file};
 use storage_crypto::{PublicKey, hex};
 
-use super::{keys::SnapshotKeys, readable, refused, restorable};
+use super::{keys::SnapshotKeys, open_for_reading, restorable, store_failure};
 use crate::{
     exit::{Exit, Failure},
     output::{table, time},
@@ -20,12 +20,12 @@ use crate::{
 const REPAIR_AUDIT: &str = "copy the folder audit/ again; in backup.to itself, a running cluster replaces lost audit files";
 
 pub(super) fn inspect(session: &Session, file: &Path) -> Result<(), Failure> {
-    let bar = session.out.progress(std::fs::metadata(file).map_or(0, |about| about.len()), "checking");
+    let bar = session.out.progress(std::fs::metadata(file).map_or(0, |metadata| metadata.len()), "checking");
     let checked = check_file(file, |read| bar.set_position(read));
     bar.finish_and_clear();
     let checked = checked.map_err(|error| {
         Failure::new(Exit::Integrity, format!("cannot use {}", file.display()), error.to_string())
-            .next("holdfast snapshot list shows others")
+            .hint("holdfast snapshot list shows others")
     })?;
     let header = &checked.header;
     let (kind, after) = kind(header);
@@ -66,7 +66,7 @@ pub(super) fn inspect(session: &Session, file: &Path) -> Result<(), Failure> {
         if let Some(after) = after {
             facts.insert(4, ("after record", after.to_string()));
         }
-        table::facts(out, facts)
+        table::key_values(out, facts)
     })
 }
 
@@ -78,50 +78,53 @@ fn kind(header: &SnapshotHeader) -> (&'static str, Option<u64>) {
 }
 
 /// What was found of one file.
-struct Found<'a> {
+struct FileResult<'a> {
     entry: &'a Entry,
-    fault: Option<String>,
+    error: Option<String>,
 }
 
 pub(super) async fn verify(
     session: &Session,
-    place: &str,
+    location: &str,
     epoch: Option<u32>,
     signer: Option<&str>,
     keys: Option<&SnapshotKeys>,
 ) -> Result<(), Failure> {
-    let wrong = || Failure::usage("cannot use the signer", "it is not 64 hexadecimal digits", "holdfast snapshot list prints it");
-    let signer = signer.map(|text| PublicKey::parse(text).ok_or_else(wrong)).transpose()?;
+    let invalid =
+        || Failure::usage("cannot use the signer", "it is not 64 hexadecimal digits", "holdfast snapshot list prints it");
+    let signer = signer.map(|text| PublicKey::parse(text).ok_or_else(invalid)).transpose()?;
     let signer = signer.or_else(|| keys.map(SnapshotKeys::signer));
-    let store = readable(place)?;
-    let mut set = store.whole_set().await.map_err(refused)?;
-    let others = keys.map_or(0, |keys| leave_out_others(&mut set, &keys.cluster()));
+    let store = open_for_reading(location)?;
+    let mut set = store.whole_set().await.map_err(store_failure)?;
+    let others = keys.map_or(0, |keys| retain_cluster(&mut set, &keys.cluster()));
     let bar = session.out.progress(set.entries.iter().map(|entry| entry.bytes).sum(), "checking");
     let mut found = Vec::new();
     let mut done = 0;
     // The newest first: a running cluster soon merges those.
     for entry in set.entries.iter().rev() {
-        let fault = check(&store, entry, signer, keys, &|read| bar.set_position(done + read)).await;
+        let outcome = verify_entry(&store, entry, signer, keys, &|read| bar.set_position(done + read)).await;
         done += entry.bytes;
-        let was_merged = fault.is_err() && entry.is_continuous && !store.contains(entry).await.map_err(refused)?;
-        if let Err(why) = &fault {
+        let was_merged = outcome.is_err() && entry.is_continuous && !store.contains(entry).await.map_err(store_failure)?;
+        if let Err(why) = &outcome {
             set.faults.insert(entry.file.clone(), why.clone());
         }
         if !was_merged {
-            found.push(Found { entry, fault: fault.err() });
+            found.push(FileResult { entry, error: outcome.err() });
         }
     }
     found.reverse();
-    let mut restorable = restorable::of_set(&store, &set, epoch).await?;
-    let audit = restorable::audit_log(&store, &set, epoch, keys.map(SnapshotKeys::identity)).await?;
+    let mut restorable = restorable::evaluate(&store, &set, epoch).await?;
+    let audit = restorable::verify_audit_log(&store, &set, epoch, keys.map(SnapshotKeys::identity)).await?;
     let only_audit_fails = restorable.problem.is_none();
     restorable.problem = restorable.problem.or(audit.as_ref().and_then(|audit| audit.problem.clone()));
     bar.finish_and_clear();
     let signers: std::collections::BTreeSet<&str> = set.entries.iter().map(|entry| entry.signer.as_str()).collect();
-    let mut document = document(&set, &found, signer.is_some(), keys.is_some());
+    let mut document = to_json(&set, &found, signer.is_some(), keys.is_some());
     document["restorable"] = json!(restorable);
     document["audit"] = json!(audit);
-    session.out.show(&document, |out| people(out, &set, &found, audit.as_ref()).and_then(|()| writeln!(out, "{restorable}")))?;
+    session
+        .out
+        .show(&document, |out| write_results(out, &set, &found, audit.as_ref()).and_then(|()| writeln!(out, "{restorable}")))?;
     if audit.is_none() && restorable.revision > 0 {
         session.out.note("this location has no audit backup, so a cluster restored from it has no earlier audit records");
     }
@@ -141,18 +144,26 @@ pub(super) async fn verify(
             signers.join(", ")
         ));
     }
-    let faults = found.iter().filter(|found| found.fault.is_some()).count() + set.bad.len() + set.orphans().len();
-    if faults == 0 && restorable.problem.is_none() {
+    let error_count = found.iter().filter(|found| found.error.is_some()).count() + set.invalid.len() + set.orphans().len();
+    if error_count == 0 && restorable.problem.is_none() {
         return Ok(());
     }
-    let next =
-        if faults == 0 && only_audit_fails { REPAIR_AUDIT } else { "create a new full snapshot with holdfast snapshot save" };
-    Err(Failure::new(Exit::Integrity, format!("{place} is incomplete or damaged"), cause(faults, &set, &restorable)).next(next))
+    let next = if error_count == 0 && only_audit_fails {
+        REPAIR_AUDIT
+    } else {
+        "create a new full snapshot with holdfast snapshot save"
+    };
+    Err(Failure::new(
+        Exit::Integrity,
+        format!("{location} is incomplete or damaged"),
+        failure_reason(error_count, &set, &restorable),
+    )
+    .hint(next))
 }
 
-fn cause(faults: usize, set: &BackupSet, restorable: &Restorable) -> String {
-    if faults > 0 {
-        format!("{faults} of its files cannot be used")
+fn failure_reason(error_count: usize, set: &BackupSet, restorable: &Restorable) -> String {
+    if error_count > 0 {
+        format!("{error_count} of its files cannot be used")
     } else if set.fulls().next().is_none() {
         "it holds no full snapshot".to_owned()
     } else {
@@ -161,13 +172,13 @@ fn cause(faults: usize, set: &BackupSet, restorable: &Restorable) -> String {
 }
 
 /// Several clusters may save to one place. Says how many files are not of this one.
-fn leave_out_others(set: &mut BackupSet, cluster: &str) -> usize {
-    let all = set.entries.len();
-    *set = set.of_cluster(cluster);
-    all - set.entries.len()
+fn retain_cluster(set: &mut BackupSet, cluster: &str) -> usize {
+    let total = set.entries.len();
+    *set = set.for_cluster(cluster);
+    total - set.entries.len()
 }
 
-async fn check(
+async fn verify_entry(
     store: &Store,
     entry: &Entry,
     signer: Option<PublicKey>,
@@ -175,40 +186,40 @@ async fn check(
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<(), String> {
     let directory;
-    let path: PathBuf = match store.local(&entry.path()) {
+    let path: PathBuf = match store.local_path(&entry.path()) {
         Some(path) => path,
         None => {
             directory = tempfile::tempdir().map_err(|error| error.to_string())?;
             let path = directory.path().join(&entry.file);
-            store.fetch(entry, &path, progress).await.map_err(|error| refused(error).to_string())?;
+            store.fetch(entry, &path, progress).await.map_err(|error| store_failure(error).to_string())?;
             path
         }
     };
-    let open = |version: u32| keys.and_then(|keys| keys.key(version));
-    let keys = keys.map(|_| &open as storage_backup::Keys<'_>);
-    check_entry(&storage_backup::RealDisk, &path, entry, signer, keys, progress).map(drop).map_err(|fault| fault.to_string())
+    let key_for = |version: u32| keys.and_then(|keys| keys.key(version));
+    let keys = keys.map(|_| &key_for as storage_backup::KeyLookup<'_>);
+    check_entry(&storage_backup::RealDisk, &path, entry, signer, keys, progress).map(drop).map_err(|cause| cause.to_string())
 }
 
-fn document(set: &BackupSet, found: &[Found<'_>], compared: bool, opened: bool) -> Value {
-    let file = |found: &Found<'_>| json!({ "file": found.entry.path(), "fault": found.fault });
+fn to_json(set: &BackupSet, found: &[FileResult<'_>], signer_compared: bool, decrypted: bool) -> Value {
+    let file = |found: &FileResult<'_>| json!({ "file": found.entry.path(), "fault": found.error });
     json!({
         "files": found.iter().map(file).collect::<Vec<_>>(),
-        "bad": set.bad.iter().map(|(name, why)| json!({ "entry": name, "why": why })).collect::<Vec<_>>(),
+        "bad": set.invalid.iter().map(|(name, why)| json!({ "entry": name, "why": why })).collect::<Vec<_>>(),
         "orphans": set.orphans().iter().map(|entry| entry.file.clone()).collect::<Vec<_>>(),
         "strays": set.strays,
-        "signer_compared": compared,
-        "opened": opened,
+        "signer_compared": signer_compared,
+        "opened": decrypted,
     })
 }
 
-fn people(out: &mut dyn Write, set: &BackupSet, found: &[Found<'_>], audit: Option<&AuditVerdict>) -> io::Result<()> {
+fn write_results(out: &mut dyn Write, set: &BackupSet, found: &[FileResult<'_>], audit: Option<&AuditVerdict>) -> io::Result<()> {
     for found in found {
-        match &found.fault {
+        match &found.error {
             None => writeln!(out, "ok     {}", found.entry.path())?,
-            Some(fault) => writeln!(out, "wrong  {}: {fault}", found.entry.path())?,
+            Some(error) => writeln!(out, "wrong  {}: {error}", found.entry.path())?,
         }
     }
-    for (name, why) in &set.bad {
+    for (name, why) in &set.invalid {
         writeln!(out, "wrong  {name}: {why}")?;
     }
     for orphan in set.orphans() {

@@ -5,7 +5,7 @@ use proto_client::v1::{self, ssh_role::Gives};
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     settings::Session,
 };
@@ -47,10 +47,10 @@ pub(crate) struct Put {
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_value = "permit-pty", conflicts_with = "domain")]
     extension: Vec<String>,
     /// Default lifetime of a certificate.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "1h")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, default_value = "1h")]
     ttl: u64,
     /// Longest lifetime that can be requested (default: that of --ttl).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     max_ttl: Option<u64>,
 }
 
@@ -59,22 +59,22 @@ impl Command {
         let (environment, client) = (session.environment()?, session.client().await?);
         match self {
             Command::Put(put) => {
-                let role = client.ssh().put_role(put.into_role(environment)).await.doing(|| "write the role".to_owned())?;
-                session.out.done(&document(&role), &format!("wrote the role {}", role.name))
+                let role = client.ssh().put_role(put.into_role(environment)).await.context(|| "write the role".to_owned())?;
+                session.out.done(&to_json(&role), &format!("wrote the role {}", role.name))
             }
             Command::List => {
                 let request = v1::ListSshRolesRequest { environment, prefix: String::new() };
-                let roles = client.ssh().list_roles(request).await.doing(|| "list the roles".to_owned())?.roles;
+                let roles = client.ssh().list_roles(request).await.context(|| "list the roles".to_owned())?.roles;
                 let row = |role: &v1::SshRole| {
                     [role.name.clone(), role.default_user.clone(), role.users.join(", "), domains(role).join(", ")]
                 };
-                session.out.show(&json!({ "roles": roles.iter().map(document).collect::<Vec<_>>() }), |out| {
+                session.out.show(&json!({ "roles": roles.iter().map(to_json).collect::<Vec<_>>() }), |out| {
                     table::rows(out, &["ROLE", "DEFAULT USER", "USERS", "DOMAINS"], roles.iter().map(row))
                 })
             }
             Command::Delete { name } => {
                 let request = v1::SshRoleRequest { environment, name: name.clone() };
-                client.ssh().delete_role(request).await.doing(|| format!("delete the role {name}"))?;
+                client.ssh().delete_role(request).await.context(|| format!("delete the role {name}"))?;
                 session.out.done(&json!({ "name": name }), &format!("deleted the role {name}"))
             }
         }
@@ -85,8 +85,8 @@ impl Put {
     fn into_role(self, environment: String) -> v1::SshRole {
         let for_hosts = !self.domain.is_empty();
         let allowed: Vec<String> = self.extension.into_iter().filter(|name| !for_hosts && !name.is_empty()).collect();
-        let usual = allowed.iter().map(|name| (name.clone(), String::new())).collect();
-        let terms = v1::SshCertificateTerms {
+        let defaults = allowed.iter().map(|name| (name.clone(), String::new())).collect();
+        let settings = v1::SshCertificateTerms {
             for_users: !for_hosts,
             for_hosts,
             domains: self.domain,
@@ -95,7 +95,7 @@ impl Put {
             ttl_ms: self.ttl,
             ttl_ms_max: self.max_ttl.unwrap_or(self.ttl),
             backdate_ms: BACKDATE_MS,
-            extensions: Some(v1::SshOptions { usual, allowed }),
+            extensions: Some(v1::SshOptions { usual: defaults, allowed }),
             ..Default::default()
         };
         let default_user = self.user.first().filter(|name| *name != "*").cloned().unwrap_or_default();
@@ -104,16 +104,16 @@ impl Put {
             name: self.name,
             default_user,
             users: self.user,
-            gives: Some(Gives::Certificates(terms)),
+            gives: Some(Gives::Certificates(settings)),
             ..Default::default()
         }
     }
 }
 
 fn domains(role: &v1::SshRole) -> &[String] {
-    if let Some(Gives::Certificates(terms)) = &role.gives { &terms.domains } else { &[] }
+    if let Some(Gives::Certificates(settings)) = &role.gives { &settings.domains } else { &[] }
 }
 
-fn document(role: &v1::SshRole) -> Value {
+fn to_json(role: &v1::SshRole) -> Value {
     json!({ "name": role.name, "default_user": role.default_user, "users": role.users, "domains": domains(role) })
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     commands::change::Proposal,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
 };
 
@@ -31,7 +31,7 @@ impl Confirm {
             let admin = Some(v1::AdminRequest { kind: Some(Kind::Confirm(request)) });
             return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
         }
-        let index = client.administration().confirm_user(request).await.doing(|| format!("confirm user {name}"))?.index;
+        let index = client.administration().confirm_user(request).await.context(|| format!("confirm user {name}"))?.index;
         session.out.done(&json!({ "name": name, "index": index }), &format!("confirmed that {name} is an independent person"))
     }
 }

@@ -5,7 +5,7 @@ use proto_client::{Client, v1};
 
 use crate::{
     commands::grants,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
 };
 
@@ -21,7 +21,7 @@ pub(crate) struct Grant {
     /// The name.
     name: String,
     #[command(flatten)]
-    grants: Option<grants::Given>,
+    grants: Option<grants::GrantArgs>,
     /// Refuse logins without a second factor. Alone, this keeps the user's policies, limits and tokens.
     #[arg(long, conflicts_with = "no_require_totp")]
     require_totp: bool,
@@ -39,7 +39,7 @@ impl Grant {
                 session.out.note(done);
             }
         };
-        let (user, sentence) = match (grants, require_totp, no_require_totp) {
+        let (user, message) = match (grants, require_totp, no_require_totp) {
             (grants, false, false) => set_grants(&client, &name, grants.unwrap_or_default()).await?,
             (None, required, _) => set_requirement(&client, &name, required).await?,
             // In this order, a failure of the second request never leaves the new grants without the requirement.
@@ -52,24 +52,24 @@ impl Grant {
                 set_requirement(&client, &name, false).await?
             }
         };
-        session.out.done(&super::document(&user), &sentence)
+        session.out.done(&super::to_json(&user), &message)
     }
 }
 
-async fn set_grants(client: &Client, name: &str, grants: grants::Given) -> Result<(v1::User, String), Failure> {
+async fn set_grants(client: &Client, name: &str, grants: grants::GrantArgs) -> Result<(v1::User, String), Failure> {
     let request = v1::SetGrantsRequest { name: name.to_owned(), grants: Some(grants.into()) };
-    let user = client.users().set_grants(request).await.doing(|| format!("set grants of {name}"))?;
+    let user = client.users().set_grants(request).await.context(|| format!("set grants of {name}"))?;
     Ok((user, format!("changed the grants of user {name}; their tokens were revoked")))
 }
 
 async fn set_requirement(client: &Client, name: &str, required: bool) -> Result<(v1::User, String), Failure> {
     let (users, request) = (client.users(), v1::UserRequest { name: name.to_owned() });
     let changed = if required { users.require_totp(request).await } else { users.lift_totp_requirement(request).await };
-    let user = changed.doing(|| format!("change whether {name} needs a second factor"))?;
-    let sentence = match (required, user.has_totp) {
+    let user = changed.context(|| format!("change whether {name} needs a second factor"))?;
+    let message = match (required, user.has_totp) {
         (true, _) => format!("a second factor is required of {name}"),
         (false, true) => format!("a second factor is no longer required of {name}; the enrolled one applies until it is removed"),
         (false, false) => format!("a second factor is no longer required of {name}, who can log in with a password alone"),
     };
-    Ok((user, sentence))
+    Ok((user, message))
 }

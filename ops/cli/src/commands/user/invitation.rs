@@ -5,8 +5,8 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    commands::{confirm, grants, unwrap::token_in},
-    exit::{Doing, Failure},
+    commands::{confirm, grants, unwrap::extract_token},
+    exit::{ErrorContext, Failure},
     input,
     output::{Format, time, to_stderr},
     settings::Session,
@@ -22,12 +22,12 @@ pub(crate) struct Invite {
     /// The user name, as the audit log records it.
     name: String,
     #[command(flatten)]
-    grants: grants::Given,
+    grants: grants::GrantArgs,
     /// Make the user enrol a second factor.
     #[arg(long)]
     require_totp: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Reset {
     #[arg(long)]
     totp: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
@@ -91,16 +91,16 @@ impl Reset {
 
 impl Accept {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let link = input::line_from(&self.from, "invitation link")?.ok_or_else(|| {
+        let link = input::read_line(&self.from, "invitation link")?.ok_or_else(|| {
             Failure::usage(
                 "cannot take the link as an argument",
                 "other users could see it",
                 "omit it to be prompted, or give @FILE",
             )
         })?;
-        let (client, token) = (session.client().await?, token_in(&link).to_owned());
+        let (client, token) = (session.client().await?, extract_token(&link).to_owned());
         let found = client.invitations().lookup(v1::LookupInvitationRequest { token: token.clone() }).await;
-        let found = found.doing(|| "look up the invitation".to_owned())?;
+        let found = found.context(|| "look up the invitation".to_owned())?;
         let name = found.user;
         if self.totp && found.has_totp {
             return Err(Failure::usage("cannot enrol a second factor", "this invitation keeps your current one", "omit --totp"));
@@ -109,9 +109,9 @@ impl Accept {
         let mut request = v1::AcceptInvitationRequest { token, password, ..Default::default() };
         if self.totp || (found.requires_totp && !found.has_totp) {
             to_stderr(&format!("Add this to your authenticator:\n{}", super::with_qr_code(&found.totp_uri)));
-            (request.enrolment, request.code) = (found.enrolment, input::ask_once("code")?.to_string());
+            (request.enrolment, request.code) = (found.enrolment, input::prompt_once("code")?.to_string());
         }
-        let codes = client.invitations().accept(request).await.doing(|| "accept the invitation".to_owned())?.recovery_codes;
+        let codes = client.invitations().accept(request).await.context(|| "accept the invitation".to_owned())?.recovery_codes;
         session.out.show(&json!({ "name": name, "recovery_codes": codes }), |out| {
             writeln!(out, "the password of {name} is set; log in with `holdfast login {name}`, and any --addr and --ca-file that you gave here")?;
             if !codes.is_empty() {
@@ -123,8 +123,8 @@ impl Accept {
 }
 
 async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequest) -> Result<(), Failure> {
-    let (name, has_ca_file) = (request.name.clone(), session.authority()?.is_some());
-    let created = session.client().await?.invitations().create(request).await.doing(|| format!("{verb} user {name}"))?;
+    let (name, has_ca_file) = (request.name.clone(), session.ca_pem()?.is_some());
+    let created = session.client().await?.invitations().create(request).await.context(|| format!("{verb} user {name}"))?;
     let v1::Invitation { token, url, accessor, expires_at_ms } = created;
     let document = json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });
     let link = if url.is_empty() { &token } else { &url };

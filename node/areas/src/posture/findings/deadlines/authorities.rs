@@ -31,14 +31,15 @@ fn finding(
     authority: &Authority,
     issuer: &Issuer,
 ) -> Option<Finding> {
-    let is_meant = |reference: &str| authority.issuer(reference).is_some_and(|meant| meant.id == issuer.id);
-    let lifetimes =
-        authority.roles.values().filter(|role| is_meant(&role.issuer)).map(|role| match (role.ttl_ms, role.ttl_ms_max) {
+    let resolves_to_issuer = |reference: &str| authority.issuer(reference).is_some_and(|resolved| resolved.id == issuer.id);
+    let lifetimes = authority.roles.values().filter(|role| resolves_to_issuer(&role.issuer)).map(|role| {
+        match (role.ttl_ms, role.ttl_ms_max) {
             (0, 0) => CERTIFICATE_MS_DEFAULT,
-            (0, most) => most.min(CERTIFICATE_MS_DEFAULT),
-            (usual, _) => usual,
-        });
-    let longest_ms = lifetimes.max().or(is_meant("").then_some(0))?;
+            (0, max) => max.min(CERTIFICATE_MS_DEFAULT),
+            (ttl, _) => ttl,
+        }
+    });
+    let longest_ms = lifetimes.max().or(resolves_to_issuer("").then_some(0))?;
     let expiry = viewer.dates.deadline(issuer.begins.as_ms()..issuer.ends.as_ms());
     // A role whose default never fitted is used with shorter lifetimes.
     let margin_ms = if longest_ms < expiry.lifetime_ms() { longest_ms } else { 0 };
@@ -47,14 +48,14 @@ fn finding(
         0 => String::new(),
         ms => format!("; in its last {}, it cannot issue certificates of that lifetime", approximate(ms)),
     };
-    let which = if is_meant("") { String::new() } else { format!(" --issuer {}", issuer.id) };
+    let issuer_flag = if resolves_to_issuer("") { String::new() } else { format!(" --issuer {}", issuer.id) };
     let (detail, fix) =
-        (format!("the CA {}{effect}", expiry.words()), format!("holdfast pki renew {name} -e {environment}{which}"));
+        (format!("the CA {}{effect}", expiry.describe()), format!("holdfast pki renew {name} -e {environment}{issuer_flag}"));
     let needs =
         if is_root(&issuer.certificate) { "the new certificate delivered to clients" } else { "the parent CA's signature" };
     Some(
         Finding::new(Kind::CaExpiring, deadline.severity(), name.as_str(), detail, fix)
-            .within(environment)
+            .in_environment(environment)
             .due(deadline.date())
             .needs(needs),
     )

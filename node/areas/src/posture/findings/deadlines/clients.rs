@@ -22,13 +22,14 @@ pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
     let (state, now, mut findings) = (viewer.state(), viewer.now, Vec::new());
     let mut by_holder = BTreeMap::<_, Vec<_>>::new();
     for token in state.tokens().filter(|token| token.login == Login::Token && token.is_valid_at(now)) {
-        let end = state.lineage(token).filter_map(final_end).min();
+        let end = state.lineage(token).filter_map(final_expiry).min();
         findings.extend(renewal(token, end, now));
         let holder = (&token.principal, &token.policies, &token.roles, &token.terms.environments);
         by_holder.entry(holder).or_default().push((token, token.created, end));
     }
     let expiring = by_holder.into_values().filter_map(|tokens| first_unreplaced(tokens, now));
-    findings.extend(expiring.map(|(token, deadline)| token_finding(token, deadline, new_token(token, deadline)).needs(DELIVERY)));
+    findings
+        .extend(expiring.map(|(token, deadline)| token_finding(token, deadline, token_command(token, deadline)).needs(DELIVERY)));
     findings.retain(|found| viewer.may_see(Capability::Tokens, &found.subject));
     findings
 }
@@ -38,8 +39,10 @@ pub(super) fn secret_ids(viewer: &Viewer) -> Vec<Finding> {
     let finding = |machine: &Machine| {
         let all = holders::secret_ids(state, machine, now).map(|secret| (secret, secret.created, secret.expires)).collect();
         let (secret, deadline) = first_unreplaced(all, now)?;
-        let (detail, fix) =
-            (format!("secret id {} {}", secret.accessor, deadline.words()), new_secret_id(state, machine, secret, deadline));
+        let (detail, fix) = (
+            format!("secret id {} {}", secret.accessor, deadline.describe()),
+            secret_id_command(state, machine, secret, deadline),
+        );
         Some(
             Finding::new(Kind::SecretIdExpiring, Severity::Warning, machine.name.as_str(), detail, fix)
                 .due(deadline.date())
@@ -66,7 +69,7 @@ fn first_unreplaced<T>(mut credentials: Vec<(T, Stamp, Option<Stamp>)>, now: Sta
 }
 
 /// The expiry that no renewal can postpone.
-fn final_end(token: &Token) -> Option<Stamp> {
+fn final_expiry(token: &Token) -> Option<Stamp> {
     if token.terms.renewal_ms > 0 { token.terms.expires_latest } else { token.expires }
 }
 
@@ -81,35 +84,35 @@ fn renewal(token: &Token, final_end: Option<Stamp>, now: Stamp) -> Option<Findin
 
 /// Never critical, because the token may be meant to expire.
 fn token_finding(token: &Token, deadline: Deadline, fix: String) -> Finding {
-    let detail = format!("token {} {}", token.accessor, deadline.words());
+    let detail = format!("token {} {}", token.accessor, deadline.describe());
     Finding::new(Kind::TokenExpiring, Severity::Warning, token.principal.as_str(), detail, fix).due(deadline.date())
 }
 
 /// The successor keeps every restriction. It is an orphan, or it would expire with the operator's login.
-fn new_token(token: &Token, deadline: Deadline) -> String {
-    let (terms, name) = (&token.terms, token.principal.as_str());
-    let renewal = (terms.renewal_ms > 0).then(|| single_unit(terms.renewal_ms));
+fn token_command(token: &Token, deadline: Deadline) -> String {
+    let (limits, name) = (&token.terms, token.principal.as_str());
+    let renewal = (limits.renewal_ms > 0).then(|| single_unit(limits.renewal_ms));
     let parts = [
         format!("holdfast token create {} --orphan", shell_word(name)),
         flag("policy", &token.policies),
         flag("role", &token.roles),
         flag(if renewal.is_some() { "max-ttl" } else { "ttl" }, [single_unit(lifetime_ms(deadline))]),
         flag("renewable", renewal),
-        flag("uses", terms.uses_left),
-        flag("bind-cidr", &terms.networks),
-        flag("bind-env", &terms.environments),
+        flag("uses", limits.uses_left),
+        flag("bind-cidr", &limits.networks),
+        flag("bind-env", &limits.environments),
         flag("out", [format!("{}-{}.token", name.replace('/', "-"), token.accessor)]),
     ];
     parts.concat()
 }
 
-fn new_secret_id(state: &State, machine: &Machine, secret: &SecretId, deadline: Deadline) -> String {
+fn secret_id_command(state: &State, machine: &Machine, secret: &SecretId, deadline: Deadline) -> String {
     let own_ttl = Some(lifetime_ms(deadline)).filter(|ms| machine.secret_ttl_ms == 0 || *ms < machine.secret_ttl_ms);
     let parts = [
         format!("holdfast machine secret-id create {}", machine.name),
         flag("ttl", own_ttl.map(single_unit)),
         flag("uses", secret.uses_left.filter(|_| machine.secret_uses == 0)),
-        flag("bind-cidr", state.identity().secret_id_terms(&secret.hash).into_iter().flat_map(|terms| &terms.networks)),
+        flag("bind-cidr", state.identity().secret_id_options(&secret.hash).into_iter().flat_map(|terms| &terms.networks)),
         flag("out", [format!("{}-{}.secret-id", machine.name, secret.accessor)]),
     ];
     parts.concat()

@@ -1,13 +1,13 @@
 //! A node that serves staged values before its databases are filled.
 
 use super::Snapshots;
-use crate::engine::applied_state::{Standing, values_in};
-use crate::engine::materializer::{Applied, Materializer};
-use crate::engine::stores::{Home, Stores};
+use crate::engine::applied_state::{AppliedState, values_in};
+use crate::engine::materializer::{Materializer, ValueChanges};
+use crate::engine::stores::{DatabaseId, Stores};
 use crate::engine::values::{Row, ValueKey, Values};
-use crate::engine::{Published, View};
-use crate::platform::Ambient;
-use crate::testing::{World, world};
+use crate::engine::{PublishedView, View};
+use crate::platform::Platform;
+use crate::testing::{Fixture, fixture};
 use node_domain::ids::EnvironmentName;
 use node_domain::sealed::Payload;
 use std::path::{Path, PathBuf};
@@ -23,18 +23,18 @@ struct Node {
 }
 
 impl Node {
-    fn open(world: &World, data: &Path) -> Node {
-        let owner = Owner { cluster: world.sealing.cluster(), node: 1 };
+    fn open(world: &Fixture, data: &Path) -> Node {
+        let owner = Owner { cluster: world.barrier.cluster(), node: 1 };
         let stores = Arc::new(Stores::new(data.join("state"), Key::from_bytes([7; 32]), owner));
         let values = Arc::new(Values::new(stores.clone(), 0));
         let materializer = Materializer::start(stores.clone(), values.clone()).unwrap();
-        let snapshots = Snapshots::open(&Ambient::real(), data.join("snapshots"), world.sealing.clone(), owner, stores.clone());
+        let snapshots = Snapshots::open(&Platform::real(), data.join("snapshots"), world.barrier.clone(), owner, stores.clone());
         Node { materializer, snapshots: snapshots.unwrap(), values, stores }
     }
 
-    fn save(&self, world: &World) -> PathBuf {
-        let standing = Standing::before_everything(world.state.clone());
-        let published = Published::new(View { state: standing.state.clone(), chain: standing.chain });
+    fn save(&self, world: &Fixture) -> PathBuf {
+        let standing = AppliedState::genesis(world.state.clone());
+        let published = PublishedView::new(View { state: standing.state.clone(), chain: standing.chain });
         self.snapshots.write(Vec::new(), &standing, &self.materializer, &self.values, &published).unwrap()
     }
 
@@ -44,8 +44,8 @@ impl Node {
     }
 
     /// Whether a start would keep the databases.
-    fn is_complete(&self, world: &World) -> bool {
-        self.stores.reach(&[Home::System, Home::Environment(production())], world.state.revision().0)
+    fn is_complete(&self, world: &Fixture) -> bool {
+        self.stores.have_reached(&[DatabaseId::System, DatabaseId::Environment(production())], world.state.revision().0)
     }
 }
 
@@ -58,15 +58,15 @@ fn payload(mark: u8) -> Arc<Payload> {
 }
 
 /// A node with empty databases, and three staged values that are marked 1, 2 and 3.
-fn staged(data: &Path) -> (World, Node, [ValueKey; 3]) {
-    let mut world = world();
+fn staged(data: &Path) -> (Fixture, Node, [ValueKey; 3]) {
+    let mut world = fixture();
     for path in ["a", "b", "c"] {
         world.put("production", path, path);
     }
     let keys: [ValueKey; 3] = values_in(&world.state).collect::<Vec<_>>().try_into().unwrap();
     let node = Node::open(&world, data);
     let added = keys.into_iter().zip(1..).map(|(key, mark)| (production(), key, payload(mark))).collect();
-    node.materializer.applied(Applied { revision: world.state.revision().0, added, removed: Vec::new() });
+    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0, added, removed: Vec::new() });
     node.snapshots.stage(&node.save(&world), &node.materializer, &node.values).unwrap();
     (world, node, keys)
 }
@@ -76,12 +76,12 @@ fn reads_and_the_scrub_find_staged_values_and_an_interrupted_fill_is_repeated() 
     let data = tempfile::tempdir().unwrap();
     let (world, node, keys) = staged(data.path());
     assert_eq!(keys.map(|key| node.read(key)), [Some(1), Some(2), Some(3)]);
-    assert!(matches!(node.values.find_on_disk(&production(), keys[0]), Ok(Row::There(_))));
+    assert!(matches!(node.values.find_on_disk(&production(), keys[0]), Ok(Row::Present(_))));
     drop(node);
 
     let node = Node::open(&world, data.path());
     assert!(!node.is_complete(&world));
-    let path = node.snapshots.complete().unwrap().remove(0);
+    let path = node.snapshots.list().unwrap().remove(0);
     node.snapshots.restore(&path, &node.materializer, &node.values).unwrap();
     assert!(node.is_complete(&world));
     assert_eq!(keys.map(|key| node.read(key)), [Some(1), Some(2), Some(3)]);
@@ -92,11 +92,11 @@ fn a_fill_undoes_no_later_destruction_or_rewrap() {
     let data = tempfile::tempdir().unwrap();
     let (world, node, keys) = staged(data.path());
     let rewrapped = payload(9);
-    node.values.rewrapped(keys[1], rewrapped.clone());
+    node.values.replace(keys[1], rewrapped.clone());
     assert_eq!(node.read(keys[1]), Some(9));
     node.materializer.fill_in_background(&world.state).unwrap();
     let (added, removed) = (vec![(production(), keys[1], rewrapped)], vec![(production(), keys[0])]);
-    node.materializer.applied(Applied { revision: world.state.revision().0 + 1, added, removed });
+    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0 + 1, added, removed });
     node.materializer.flush().unwrap();
     assert_eq!(keys.map(|key| node.read(key)), [None, Some(9), Some(3)]);
     drop(node);

@@ -1,9 +1,9 @@
 //! Confirms that a login is independent of those who invited or reset it. What it did before stays tied to them.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::administration::{AdminRequest, AdministrationEvent};
 use crate::decide::areas::credentials;
-use crate::decide::{Desk, FOUNDER};
+use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::{IdentityName, PrincipalName, Stamp};
@@ -47,7 +47,7 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
     match request {
         AdminRequest::Confirm(user) => {
             let name = user_principal(user);
-            let (own, resetters) = (state.areas.entities.all_logins_of(&name), state.reset_by(&name, None));
+            let (own, resetters) = (state.areas.entities.all_logins_of(&name), state.resetters(&name, None));
             if resetters.is_empty() || !own.contains(approver) || state.issuer_of(approver).is_none() {
                 return BTreeSet::from([name.clone()]);
             }
@@ -63,13 +63,14 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
 }
 
 /// The root token has created the first logins, so a team of two has nobody else to ask. A person who holds the policy `root` is not enough.
-pub(super) fn without_approval(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
-    let is_root_token = desk.state.names_behind(desk.token).iter().all(|name| [ROOT, FOUNDER].contains(&name.as_str()));
-    if is_root_token && desk.holds_root() {
-        return confirm(desk, user);
+pub(super) fn confirm_directly(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let is_root_token =
+        ctx.state.lineage_principals(ctx.token).iter().all(|name| [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
+    if is_root_token && ctx.holds_root() {
+        return confirm(ctx, user);
     }
     Err(Rejection::Denied {
-        principal: desk.token.principal.to_string(),
+        principal: ctx.token.principal.to_string(),
         capability: "confirm".into(),
         subject: format!("user {user}"),
         environment: SYSTEM.into(),
@@ -77,17 +78,17 @@ pub(super) fn without_approval(desk: &Desk<'_>, user: &IdentityName) -> Result<V
     })
 }
 
-pub(super) fn confirm(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
-    let (state, now, name) = (desk.state, desk.context.stamp, user_principal(user));
+pub(super) fn confirm(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let (state, now, name) = (ctx.state, ctx.context.stamp, user_principal(user));
     state.identity.user(user).ok_or_else(|| Rejection::not_found("user", user))?;
-    if !state.areas.credentials.of(&name).is_some_and(|history| history.is_password_own) {
+    if !state.areas.credentials.history(&name).is_some_and(|history| history.is_password_own) {
         return Err(Rejection::invalid(format!(
             "{user} has not chosen their own password: they must first accept the invitation, or run `holdfast user password {user} --current`"
         )));
     }
     // The inviter may have created it before handing over the login.
     let is_left_over = |token: &&Token| {
-        state.outlives_resets(token) && state.is_good_at(token, now) && state.names_behind(token).contains(&&name)
+        state.outlives_resets(token) && state.is_active_at(token, now) && state.lineage_principals(token).contains(&&name)
     };
     if state.confirmed_at(&name).is_none()
         && let Some(token) = state.tokens().find(is_left_over)
@@ -97,8 +98,14 @@ pub(super) fn confirm(desk: &Desk<'_>, user: &IdentityName) -> Result<Vec<Event>
             token.accessor
         )));
     }
-    let deleted =
-        state.areas.administration.confirmed.keys().filter(|known| state.confirmed_at(known).is_none()).cloned().collect();
+    let deleted = state
+        .areas
+        .administration
+        .confirmed
+        .keys()
+        .filter(|principal| state.confirmed_at(principal).is_none())
+        .cloned()
+        .collect();
     let history = credentials::resets_cleared(state, &name, now);
-    Ok(vec![recorded(AdministrationEvent::Confirmed { user: name, deleted }), history])
+    Ok(vec![to_event(AdministrationEvent::Confirmed { user: name, deleted }), history])
 }

@@ -6,7 +6,7 @@ use crate::areas::administration::{AdminChange, AdminRequest, DELEGATION_TTL_MS,
 use crate::decide::two_person::logins;
 use crate::identity::Grants;
 use crate::ids::{PolicyName, PrincipalName};
-use crate::policy::{Asking, Capability, PolicyView, Rule};
+use crate::policy::{AccessContext, Capability, PolicyView, Rule};
 use crate::state::State;
 use proto_time::duration;
 use std::collections::BTreeSet;
@@ -24,24 +24,24 @@ impl State {
             return sentences;
         }
         if let AdminRequest::Edit(edit) = request {
-            sentences.extend(of_edit(self, edit));
+            sentences.extend(describe_edit(self, edit));
         } else {
             let is_added = request.grant().is_some();
-            sentences.extend(request.target().and_then(|target| affected(self, &target, is_added)));
-            sentences.extend(of_policies(self, request.policies(), is_added));
+            sentences.extend(request.target().and_then(|target| describe_scope(self, &target, is_added)));
+            sentences.extend(describe_policies(self, request.policies(), is_added));
         }
         sentences
     }
 
     /// As `admin_consequences`, as far as the caller may know them. Anyone can request a policy, which must not reveal its rules.
     #[must_use]
-    pub fn admin_consequences_for(&self, asking: Option<&Asking<'_>>, change: &AdminChange) -> Vec<String> {
-        if self.may_know_consequences(asking, change) { self.admin_consequences(change) } else { vec![headline(self, change)] }
+    pub fn admin_consequences_for(&self, access: Option<&AccessContext<'_>>, change: &AdminChange) -> Vec<String> {
+        if self.may_know_consequences(access, change) { self.admin_consequences(change) } else { vec![headline(self, change)] }
     }
 
-    pub(in crate::decide) fn may_know_consequences(&self, asking: Option<&Asking<'_>>, change: &AdminChange) -> bool {
+    pub(in crate::decide) fn may_know_consequences(&self, access: Option<&AccessContext<'_>>, change: &AdminChange) -> bool {
         let may = |capability: Capability, subject: &str| {
-            asking.is_some_and(|asking| self.authorize(asking, capability, None, subject).is_ok())
+            access.is_some_and(|access| self.authorize(access, capability, None, subject).is_ok())
         };
         let administers = may(Capability::Identities, &change.request.subject())
             && change.request.policies().iter().all(|policy| may(Capability::Policies, policy.as_str()));
@@ -71,28 +71,29 @@ fn headline(state: &State, change: &AdminChange) -> String {
 /// An entity is shown by its logins, because its own name may be generated.
 fn label(state: &State, grantee: &Grantee) -> String {
     let logins = if matches!(grantee, Grantee::Entity(_)) { members(state, grantee) } else { BTreeSet::new() };
-    if logins.is_empty() { grantee.to_string() } else { listed(state, &logins) }
+    if logins.is_empty() { grantee.to_string() } else { join_labels(state, &logins) }
 }
 
 fn members(state: &State, grantee: &Grantee) -> BTreeSet<PrincipalName> {
     state.areas.entities.principals_below(Vec::from_iter(Holder::find(state, grantee).and_then(Holder::entry_id)))
 }
 
-fn affected(state: &State, grantee: &Grantee, is_added: bool) -> Option<String> {
+fn describe_scope(state: &State, grantee: &Grantee, is_added: bool) -> Option<String> {
     match grantee {
-        Grantee::Group(_) => {
-            Some(format!("This applies to future members, and to the current ones: {}.", listed(state, &members(state, grantee))))
-        }
+        Grantee::Group(_) => Some(format!(
+            "This applies to future members, and to the current ones: {}.",
+            join_labels(state, &members(state, grantee))
+        )),
         Grantee::Issuer(_) | Grantee::CertRole(_) => Some(format!("This applies to everyone who logs in through {grantee}.")),
         Grantee::User(_) | Grantee::Machine(_) => (!is_added).then(|| format!("The tokens of {grantee} are revoked.")),
         Grantee::Entity(_) => None,
     }
 }
 
-fn of_policies(state: &State, names: &[PolicyName], is_added: bool) -> Vec<String> {
+fn describe_policies(state: &State, names: &[PolicyName], is_added: bool) -> Vec<String> {
     let policies = || names.iter().filter_map(|name| state.policy(name));
     let rules: Vec<&Rule> = policies().flat_map(PolicyView::native_rules).collect();
-    let mut sentences: Vec<String> = rules.iter().take(CONSEQUENCE_ITEMS_MAX).map(|rule| of_rule(rule, is_added)).collect();
+    let mut sentences: Vec<String> = rules.iter().take(CONSEQUENCE_ITEMS_MAX).map(|rule| describe_rule(rule, is_added)).collect();
     if rules.len() > sentences.len() {
         sentences.push(format!("These are {CONSEQUENCE_ITEMS_MAX} of {} rules: see `holdfast policy get`.", rules.len()));
     }
@@ -101,15 +102,15 @@ fn of_policies(state: &State, names: &[PolicyName], is_added: bool) -> Vec<Strin
     sentences
 }
 
-fn of_edit(state: &State, edit: &PolicyEdit) -> Vec<String> {
+fn describe_edit(state: &State, edit: &PolicyEdit) -> Vec<String> {
     let stored = state.policy(&edit.name);
     let old = stored.map(PolicyView::native_rules).unwrap_or_default();
     let new = edit.rules.as_deref().unwrap_or_default();
     let (added, removed) = (difference(new, old), difference(old, new));
-    let mut sentences = holders(state, &edit.name);
+    let mut sentences = describe_holders(state, &edit.name);
     sentences.extend(stored.and_then(vault_notice).map(|notice| format!("{notice} All of them are removed.")));
-    sentences.extend(added.iter().map(|rule| of_rule(rule, true)));
-    sentences.extend(removed.iter().map(|rule| of_rule(rule, false)));
+    sentences.extend(added.iter().map(|rule| describe_rule(rule, true)));
+    sentences.extend(removed.iter().map(|rule| describe_rule(rule, false)));
     sentences.extend(lockout_warning(added.iter().filter(|rule| rule.deny).chain(removed.iter().filter(|rule| !rule.deny))));
     sentences
 }
@@ -127,24 +128,25 @@ fn difference(rules: &[Rule], others: &[Rule]) -> Vec<Rule> {
     rules.iter().filter_map(remainder).collect()
 }
 
-fn holders(state: &State, name: &PolicyName) -> Vec<String> {
-    let gives = |grants: &Grants| grants.policies.contains(name) || grants.roles.iter().any(|role| state.gives(role, name));
-    let mut principals = state.areas.entities.principals_given(name);
+fn describe_holders(state: &State, name: &PolicyName) -> Vec<String> {
+    let gives =
+        |grants: &Grants| grants.policies.contains(name) || grants.roles.iter().any(|role| state.role_has_policy(role, name));
+    let mut principals = state.areas.entities.principals_with(name);
     principals.extend(logins(&state.identity).filter(|(_, grants)| gives(grants)).map(|(who, _)| who));
     let tokens = state.tokens().filter(|token| state.names_policy(token, name) && token.is_valid_at(state.stamp()));
     principals.extend(tokens.map(|token| token.principal.clone()));
     let groups = state.areas.entities.entries().filter(|entry| entry.group().is_some() && entry.policies().contains(name));
-    let mut sources: BTreeSet<String> = groups.map(|entry| Grantee::of_entry(entry).to_string()).collect();
+    let mut sources: BTreeSet<String> = groups.map(|entry| Grantee::from_entry(entry).to_string()).collect();
     sources.extend(state.identity.issuers().filter(|role| gives(&role.grants)).map(|role| format!("issuer/{}", role.name)));
     sources.extend(state.identity.cert_roles().filter(|role| gives(&role.grants)).map(|role| format!("cert-role/{}", role.name)));
-    let mut sentences = vec![format!("This applies at once to its holders: {}.", listed(state, &principals))];
+    let mut sentences = vec![format!("This applies at once to its holders: {}.", join_labels(state, &principals))];
     if !sources.is_empty() {
-        sentences.push(format!("It is granted through {}.", abridged(&sources)));
+        sentences.push(format!("It is granted through {}.", join_truncated(&sources)));
     }
     sentences
 }
 
-fn of_rule(rule: &Rule, is_added: bool) -> String {
+fn describe_rule(rule: &Rule, is_added: bool) -> String {
     let verb = match (rule.deny, is_added) {
         (false, true) => "Allows",
         (false, false) => "No longer allows",
@@ -163,21 +165,22 @@ fn vault_notice(policy: PolicyView<'_>) -> Option<String> {
 /// `losses` are the allow rules that are removed and the deny rules that are added.
 fn lockout_warning<'a>(mut losses: impl Iterator<Item = &'a Rule>) -> Option<String> {
     let needed = [Capability::Policies, Capability::Identities, Capability::Approve];
-    let is_risky = losses.any(|rule| rule.environment.is_none() && needed.iter().any(|one| rule.capabilities.has(*one)));
+    let is_risky =
+        losses.any(|rule| rule.environment.is_none() && needed.iter().any(|capability| rule.capabilities.has(*capability)));
     let warning = "Warning: this can lock out administrators. Unless two people keep policies, identities and approve, undoing it may \
                    need a root token.";
     is_risky.then(|| warning.to_owned())
 }
 
-fn listed(state: &State, principals: &BTreeSet<PrincipalName>) -> String {
-    abridged(&principals.iter().map(|who| state.label(who)).collect())
+fn join_labels(state: &State, principals: &BTreeSet<PrincipalName>) -> String {
+    join_truncated(&principals.iter().map(|who| state.label(who)).collect())
 }
 
-fn abridged(names: &BTreeSet<String>) -> String {
-    let shown = names.iter().take(CONSEQUENCE_ITEMS_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
+fn join_truncated(names: &BTreeSet<String>) -> String {
+    let joined = names.iter().take(CONSEQUENCE_ITEMS_MAX).map(String::as_str).collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(CONSEQUENCE_ITEMS_MAX) {
         0 if names.is_empty() => "nobody".to_owned(),
-        0 => shown,
-        more => format!("{shown} and {more} more"),
+        0 => joined,
+        more => format!("{joined} and {more} more"),
     }
 }

@@ -1,8 +1,8 @@
 //! Who may grant a policy that they do not hold, and who may not grant one that they do.
 
-use crate::areas::administration::{Grantee, Term};
+use crate::areas::administration::{GrantTerms, Grantee};
 use crate::areas::pipelines::Pipeline;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::ids::PolicyName;
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL};
@@ -14,8 +14,8 @@ impl State {
     /// The user of a token, or else its entity.
     #[must_use]
     pub fn own_grantee(&self, token: &Token) -> Option<Grantee> {
-        let user = Grantee::of_principal(&token.principal).filter(|own| matches!(own, Grantee::User(_)));
-        user.or_else(|| self.entity_of(token).map(|(entry, _)| Grantee::of_entry(entry)))
+        let user = Grantee::from_principal(&token.principal).filter(|own| matches!(own, Grantee::User(_)));
+        user.or_else(|| self.entity_of(token).map(|(entry, _)| Grantee::from_entry(entry)))
     }
 
     /// Whether the token has every capability everywhere, without conditions. No policy but `root` could give its holder more, so they
@@ -27,7 +27,7 @@ impl State {
         let rules = policies().filter(|policy| !self.holds_temporarily(token, policy.name())).flat_map(PolicyView::native_rules);
         let everywhere =
             rules.filter(|rule| rule.environment.is_none() && rule.path.matches_all_under("") && rule.conditions.is_empty());
-        everywhere.fold(Capabilities::default(), |all, rule| all.with(rule.capabilities)).covers(Capabilities::EVERY)
+        everywhere.fold(Capabilities::default(), |all, rule| all.union(rule.capabilities)).covers(Capabilities::EVERY)
             && !policies().any(PolicyView::has_denials)
             && token.terms.environments.is_empty()
             && self.restricting_grant(&token.accessor).is_none()
@@ -36,20 +36,21 @@ impl State {
     /// Whether the token has the policy from a temporary grant. Passing it on would outlast that grant.
     pub(crate) fn holds_temporarily(&self, token: &Token, policy: &PolicyName) -> bool {
         let is_in = |id| {
-            self.entity_of(token).is_some_and(|(own, _)| own.id == id || self.areas.entities.groups_above(own.id).contains(&id))
+            self.entity_of(token)
+                .is_some_and(|(own, _)| own.id == id || self.areas.entities.ancestor_groups(own.id).contains(&id))
         };
         self.areas.administration.temporary().filter(|record| record.policy == *policy).any(|record| match record.entry {
             Some(id) => !self.names_policy(token, policy) && is_in(id),
-            None => Grantee::of_principal(&token.principal).as_ref() == Some(&record.to),
+            None => Grantee::from_principal(&token.principal).as_ref() == Some(&record.to),
         })
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Whether an approval lets the caller grant the policy to this grantee.
     pub(in crate::decide) fn is_delegated(&self, to: &Grantee, policy: &PolicyName) -> bool {
-        let is_valid = |term: Term| {
-            matches!(term, Term::Delegated { expires, written }
+        let is_valid = |term: GrantTerms| {
+            matches!(term, GrantTerms::Delegated { expires, written }
                 if self.context.stamp < expires && self.state.policy(policy).map(PolicyView::updated) == Some(written))
         };
         let mut records = self.state.areas.administration.grants();
@@ -69,12 +70,14 @@ impl Desk<'_> {
     pub(in crate::decide) fn has_requested_for_role(&self, policy: &PolicyName) -> bool {
         let mut records = self.state.areas.administration.grants();
         records.any(|record| {
-            record.term == Term::Requested && record.policy == *policy && self.state.hands(self.token).contains(&record.by)
+            record.term == GrantTerms::Requested
+                && record.policy == *policy
+                && self.state.controllers(self.token).contains(&record.by)
         })
     }
 
     /// What to append to a refusal to grant these policies.
-    pub(in crate::decide) fn how_to_propose(&self, to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
+    pub(in crate::decide) fn grant_hint(&self, to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
         let names: Vec<&str> = policies.iter().map(|policy| policy.as_str()).collect();
         if self.state.members().level() < MAINTENANCE_LEVEL || names.contains(&ROOT) {
             return String::new();
@@ -82,11 +85,11 @@ impl Desk<'_> {
         let Some(to) = to.map(ToString::to_string) else {
             return ". To give it to a login or group with an approval, use `holdfast policy grant --propose`".to_owned();
         };
-        format!(". Ask for approval with `holdfast policy grant {} --to {} {flags}`", names.join(" "), shell_word(&to))
+        format!(". Ask for approval with `holdfast policy grant {} --to {} {flags}`", names.join(" "), shell_quote(&to))
     }
 
     /// What to append to a refusal to write a policy or, without `rules`, to delete it.
-    pub(in crate::decide) fn how_to_propose_edit(&self, name: &PolicyName, rules: Option<&[Rule]>) -> String {
+    pub(in crate::decide) fn edit_hint(&self, name: &PolicyName, rules: Option<&[Rule]>) -> String {
         if self.state.members().level() < APPROVALS_LEVEL || Pipeline::name_of_policy(name).is_some() {
             return String::new();
         }
@@ -98,19 +101,18 @@ impl Desk<'_> {
     }
 
     /// What to append to a refusal to replace the policies of a grantee. Empty unless that removes a deny rule.
-    pub(in crate::decide) fn how_to_propose_removal(
-        &self,
-        from: &Grantee,
-        before: &[PolicyName],
-        after: &[PolicyName],
-    ) -> String {
+    pub(in crate::decide) fn removal_hint(&self, from: &Grantee, before: &[PolicyName], after: &[PolicyName]) -> String {
         let removed = before.iter().filter(|policy| !after.contains(policy) && self.state.has_denials(policy));
         let flags: Vec<String> = removed.map(|policy| format!("--remove-policy {policy}")).collect();
         if self.state.members().level() < APPROVALS_LEVEL || flags.is_empty() {
             return String::new();
         }
         let (kind, name) = from.parts();
-        format!(". Ask to remove the deny rules with `holdfast {kind} update {} {} --propose`", shell_word(name), flags.join(" "))
+        format!(
+            ". Ask to remove the deny rules with `holdfast {kind} update {} {} --propose`",
+            shell_quote(name),
+            flags.join(" ")
+        )
     }
 }
 
@@ -119,13 +121,13 @@ fn update_flags(old: &[Rule], new: &[Rule]) -> Option<String> {
     let removed = old.iter().filter(|rule| !new.contains(rule)).map(|rule| ("remove", rule));
     let added = new.iter().filter(|rule| !old.contains(rule)).map(|rule| ("add", rule));
     let flags = removed.chain(added).map(|(action, rule)| {
-        rule.conditions.is_empty().then(|| format!("--{action}-{} {}", rule.effect(), shell_word(&rule.as_argument())))
+        rule.conditions.is_empty().then(|| format!("--{action}-{} {}", rule.effect(), shell_quote(&rule.as_argument())))
     });
     let flags = flags.collect::<Option<Vec<String>>>()?.join(" ");
     (1..limits::REFUSAL_TEXT_BYTES_MAX / 2).contains(&flags.len()).then_some(flags)
 }
 
-fn shell_word(text: &str) -> String {
+fn shell_quote(text: &str) -> String {
     let is_plain = text.chars().all(|character| character.is_ascii_alphanumeric() || "/._-@".contains(character));
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

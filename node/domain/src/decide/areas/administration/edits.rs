@@ -1,11 +1,11 @@
 //! Approved edits and removals of policies. They record the same events as direct ones.
 
-use super::grants::ended;
+use super::grants::ended_event;
 use super::holder::Holder;
 use crate::areas::administration::{Grantee, PolicyEdit, PolicyRemoval};
 use crate::decide::areas::pipelines;
 use crate::decide::policies::check_not_root;
-use crate::decide::{Desk, new_names};
+use crate::decide::{RequestContext, new_names};
 use crate::event::Event;
 use crate::limits;
 use crate::operation::APPROVALS_LEVEL;
@@ -13,26 +13,26 @@ use crate::policy::{PolicyView, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(super) fn edit(desk: &Desk<'_>, edit: &PolicyEdit) -> Result<Vec<Event>, Rejection> {
-    desk.state.check_feature(APPROVALS_LEVEL, "a request to edit a policy")?;
+pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Event>, Rejection> {
+    ctx.state.check_feature(APPROVALS_LEVEL, "a request to edit a policy")?;
     let PolicyEdit { name, rules, if_version } = edit.clone();
     check_not_root(&name)?;
-    let version = desk.state.policy(&name).map_or(0, PolicyView::version);
+    let version = ctx.state.policy(&name).map_or(0, PolicyView::version);
     if let Some(expected) = if_version.filter(|expected| *expected != version) {
         return Err(Rejection::conflict(&format!("policy {name}"), version, expected));
     }
     let (events, _) = match rules {
-        Some(rules) => desk.write_policy(name, rules)?,
-        None => desk.remove_policy(name)?,
+        Some(rules) => ctx.write_policy(name, rules)?,
+        None => ctx.remove_policy(name)?,
     };
     // Otherwise a proposal would pass, and be refused only after its approval.
-    pipelines::check_effects(desk, &events)?;
-    new_names::check(desk.state, &events)?;
+    pipelines::check_effects(ctx, &events)?;
+    new_names::check(ctx.state, &events)?;
     Ok(events)
 }
 
 /// The removal without repeated policies, and with the stored spelling of an entity or group.
-pub(super) fn normalized(state: &State, removal: &PolicyRemoval) -> Result<PolicyRemoval, Rejection> {
+pub(super) fn normalize(state: &State, removal: &PolicyRemoval) -> Result<PolicyRemoval, Rejection> {
     if !(1..=limits::TOKEN_POLICIES_MAX).contains(&removal.policies.len()) {
         return Err(Rejection::invalid(format!("name 1 to {} policies to remove", limits::TOKEN_POLICIES_MAX)));
     }
@@ -43,7 +43,7 @@ pub(super) fn normalized(state: &State, removal: &PolicyRemoval) -> Result<Polic
     removal.policies.sort();
     removal.policies.dedup();
     if let Some(Holder::Entry(entry)) = Holder::find(state, &removal.from) {
-        removal.from = Grantee::of_entry(entry);
+        removal.from = Grantee::from_entry(entry);
     }
     Ok(removal)
 }
@@ -59,5 +59,5 @@ pub(super) fn remove(state: &State, PolicyRemoval { from, policies }: &PolicyRem
         record.entry == holder.entry_id() && (record.entry.is_some() || record.to == *from) && policies.contains(&record.policy)
     });
     let kept = holder.policies().iter().filter(|policy| !policies.contains(policy)).cloned().collect();
-    Ok(time_limits.map(ended).chain(holder.with_policies(state, kept)).collect())
+    Ok(time_limits.map(ended_event).chain(holder.with_policies(state, kept)).collect())
 }

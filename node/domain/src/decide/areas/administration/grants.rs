@@ -1,11 +1,12 @@
 //! Adds policies to a grantee, and removes them when a temporary grant expires.
 
 use super::holder::Holder;
-use super::recorded;
+use super::to_event;
 use crate::areas::administration::{
-    AdministrationEvent, DELEGATION_TTL_MS, EXPIRING_GRANTS_MAX, GrantRecord, Grantee, PolicyGrant, TEMPORARY_GRANT_MS_MAX, Term,
+    AdministrationEvent, DELEGATION_TTL_MS, EXPIRING_GRANTS_MAX, GrantRecord, GrantTerms, Grantee, PolicyGrant,
+    TEMPORARY_GRANT_MS_MAX,
 };
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::decide::policies::PROPOSE;
 use crate::event::Event;
 use crate::ids::{PolicyName, PrincipalName, Stamp};
@@ -22,49 +23,57 @@ impl State {
     pub fn due_grants(&self, now: Stamp) -> Vec<&GrantRecord> {
         let records = || self.areas.administration.grants();
         let expiring: BTreeSet<(&Grantee, &PolicyName)> =
-            records().filter(|record| record.term != Term::Requested).map(|record| (&record.to, &record.policy)).collect();
+            records().filter(|record| record.term != GrantTerms::Requested).map(|record| (&record.to, &record.policy)).collect();
         let is_in_use = |record: &GrantRecord| {
-            Holder::of_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
+            Holder::from_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
                 || expiring.contains(&(&record.to, &record.policy))
         };
         records().filter(|record| record.term.expiry().map_or_else(|| !is_in_use(record), |expires| expires <= now)).collect()
     }
 }
 
-pub(super) fn without_approval(desk: &Desk<'_>, grant: &PolicyGrant) -> Result<Vec<Event>, Rejection> {
-    let grant = normalized(desk.state, grant)?;
-    desk.permit_system(Capability::Identities, &grant.to.subject())?;
+pub(super) fn apply_directly(ctx: &RequestContext<'_>, grant: &PolicyGrant) -> Result<Vec<Event>, Rejection> {
+    let grant = normalize(ctx.state, grant)?;
+    ctx.permit_system(Capability::Identities, &grant.to.subject())?;
     let flags =
         if grant.ttl_ms == 0 { PROPOSE.to_owned() } else { format!("--duration {} {PROPOSE}", duration::exact(grant.ttl_ms)) };
-    desk.check_grants_to(Some(&grant.to), &grant.policies, &[], &flags)?;
-    add(desk, &grant, &desk.token.principal, Vec::new())
+    ctx.check_grants_to(Some(&grant.to), &grant.policies, &[], &flags)?;
+    add(ctx, &grant, &ctx.token.principal, Vec::new())
 }
 
-pub(super) fn approved(desk: &Desk<'_>, grant: &PolicyGrant, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
-    add(desk, grant, requester, requested(desk.state, grant, requester))
+pub(super) fn apply_approved(
+    ctx: &RequestContext<'_>,
+    grant: &PolicyGrant,
+    requester: &PrincipalName,
+) -> Result<Vec<Event>, Rejection> {
+    add(ctx, grant, requester, role_records(ctx.state, grant, requester))
 }
 
-pub(super) fn delegate(desk: &Desk<'_>, grant: &PolicyGrant, requester: &PrincipalName) -> Result<Vec<Event>, Rejection> {
+pub(super) fn delegate(
+    ctx: &RequestContext<'_>,
+    grant: &PolicyGrant,
+    requester: &PrincipalName,
+) -> Result<Vec<Event>, Rejection> {
     if grant.ttl_ms > 0 {
         return Err(Rejection::invalid(
             "a delegation has a fixed duration, and what it sets up is permanent: omit the time limit",
         ));
     }
-    let (state, expires) = (desk.state, desk.context.stamp.plus_ms(DELEGATION_TTL_MS));
-    let mut records = requested(state, grant, requester);
+    let (state, expires) = (ctx.state, ctx.context.stamp.plus_ms(DELEGATION_TTL_MS));
+    let mut records = role_records(state, grant, requester);
     for name in &grant.policies {
         let written = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?.updated();
-        records.push(record(state, grant, name, requester, Term::Delegated { expires, written }));
+        records.push(record(state, grant, name, requester, GrantTerms::Delegated { expires, written }));
     }
-    Ok(vec![granted(state, grant, records)?])
+    Ok(vec![granted_event(state, grant, records)?])
 }
 
 pub(super) fn expire(state: &State, record: &GrantRecord, now: Stamp) -> Result<Vec<Event>, Rejection> {
     if !state.due_grants(now).contains(&record) {
         return Err(Rejection::not_found("expired grant to", &record.to));
     }
-    let mut events = vec![ended(record)];
-    if let (Term::Temporary { .. }, Some(holder)) = (record.term, Holder::of_record(state, record)) {
+    let mut events = vec![ended_event(record)];
+    if let (GrantTerms::Temporary { .. }, Some(holder)) = (record.term, Holder::from_record(state, record)) {
         // Also if the policy is gone already: the Vault API removes it without revoking tokens.
         let others = holder.policies().iter().filter(|policy| **policy != record.policy);
         events.extend(holder.with_policies(state, others.cloned().collect()));
@@ -73,7 +82,7 @@ pub(super) fn expire(state: &State, record: &GrantRecord, now: Stamp) -> Result<
 }
 
 /// The grant without repeated policies, and with the stored spelling of an entity or group, for which permissions are checked.
-pub(super) fn normalized(state: &State, grant: &PolicyGrant) -> Result<PolicyGrant, Rejection> {
+pub(super) fn normalize(state: &State, grant: &PolicyGrant) -> Result<PolicyGrant, Rejection> {
     if !(1..=limits::TOKEN_POLICIES_MAX).contains(&grant.policies.len()) {
         return Err(Rejection::invalid(format!("name 1 to {} policies to grant", limits::TOKEN_POLICIES_MAX)));
     }
@@ -87,15 +96,20 @@ pub(super) fn normalized(state: &State, grant: &PolicyGrant) -> Result<PolicyGra
     grant.policies.sort();
     grant.policies.dedup();
     if let Some(Holder::Entry(entry)) = Holder::find(state, &grant.to) {
-        grant.to = Grantee::of_entry(entry);
+        grant.to = Grantee::from_entry(entry);
     }
     Ok(grant)
 }
 
-fn add(desk: &Desk<'_>, grant: &PolicyGrant, by: &PrincipalName, mut records: Vec<GrantRecord>) -> Result<Vec<Event>, Rejection> {
-    let (state, (kind, name)) = (desk.state, grant.to.parts());
+fn add(
+    ctx: &RequestContext<'_>,
+    grant: &PolicyGrant,
+    by: &PrincipalName,
+    mut records: Vec<GrantRecord>,
+) -> Result<Vec<Event>, Rejection> {
+    let (state, (kind, name)) = (ctx.state, grant.to.parts());
     let holder = Holder::find(state, &grant.to).ok_or_else(|| Rejection::not_found(kind, name))?;
-    if matches!(holder, Holder::Issuer(issuer) if issuer.is_directory()) && grant.ttl_ms > 0 {
+    if matches!(holder, Holder::Issuer(issuer) if issuer.is_ldap()) && grant.ttl_ms > 0 {
         return Err(Rejection::invalid(
             "the tokens of an LDAP role would outlast the time limit: grant it to a group or an entity",
         ));
@@ -105,52 +119,58 @@ fn add(desk: &Desk<'_>, grant: &PolicyGrant, by: &PrincipalName, mut records: Ve
     for policy in &grant.policies {
         state.policy(policy).ok_or_else(|| Rejection::not_found("policy", policy))?;
         let earlier = state.areas.administration.temporary().filter(is_of_holder).find(|old| old.policy == *policy);
-        events.extend(earlier.map(ended));
+        events.extend(earlier.map(ended_event));
         if !policies.contains(policy) {
             policies.push(policy.clone());
         } else if earlier.is_none() && grant.ttl_ms > 0 {
             return Err(Rejection::invalid(format!("{} already has the policy {policy} without a time limit", grant.to)));
         }
         if grant.ttl_ms > 0 {
-            records.push(record(state, grant, policy, by, Term::Temporary { expires: desk.context.stamp.plus_ms(grant.ttl_ms) }));
+            records.push(record(
+                state,
+                grant,
+                policy,
+                by,
+                GrantTerms::Temporary { expires: ctx.context.stamp.plus_ms(grant.ttl_ms) },
+            ));
         }
     }
     if policies.len() > limits::TOKEN_POLICIES_MAX {
         return Err(Rejection::Limit(format!("{} can have at most {} policies", grant.to, limits::TOKEN_POLICIES_MAX)));
     }
-    events.push(granted(state, grant, records)?);
+    events.push(granted_event(state, grant, records)?);
     if policies != holder.policies() {
         // Running programs keep their tokens, unless those would escape a deny rule.
         let denies = grant.policies.iter().any(|policy| state.has_denials(policy));
         events.extend(holder.with_policies(state, policies).into_iter().map(|event| match event {
-            Event::Identity(event) if !denies => Event::Identity(desk.keeping_tokens(event)),
+            Event::Identity(event) if !denies => Event::Identity(ctx.preserve_tokens(event)),
             other => other,
         }));
     }
     Ok(events)
 }
 
-fn requested(state: &State, grant: &PolicyGrant, by: &PrincipalName) -> Vec<GrantRecord> {
-    let of_role = grant.policies.iter().filter(|_| matches!(grant.to, Grantee::Issuer(_) | Grantee::CertRole(_)));
-    of_role.map(|policy| record(state, grant, policy, by, Term::Requested)).collect()
+fn role_records(state: &State, grant: &PolicyGrant, by: &PrincipalName) -> Vec<GrantRecord> {
+    let role_policies = grant.policies.iter().filter(|_| matches!(grant.to, Grantee::Issuer(_) | Grantee::CertRole(_)));
+    role_policies.map(|policy| record(state, grant, policy, by, GrantTerms::Requested)).collect()
 }
 
-fn record(state: &State, grant: &PolicyGrant, policy: &PolicyName, by: &PrincipalName, term: Term) -> GrantRecord {
+fn record(state: &State, grant: &PolicyGrant, policy: &PolicyName, by: &PrincipalName, term: GrantTerms) -> GrantRecord {
     let entry = Holder::find(state, &grant.to).and_then(Holder::entry_id);
     GrantRecord { to: grant.to.clone(), entry, policy: policy.clone(), by: by.clone(), term }
 }
 
-fn granted(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) -> Result<Event, Rejection> {
-    if state.areas.administration.grants().chain(&records).filter(|record| record.term != Term::Requested).count()
+fn granted_event(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) -> Result<Event, Rejection> {
+    if state.areas.administration.grants().chain(&records).filter(|record| record.term != GrantTerms::Requested).count()
         > EXPIRING_GRANTS_MAX
     {
         return Err(Rejection::Limit(format!(
             "the limit of {EXPIRING_GRANTS_MAX} temporary grants is reached: wait until some expire"
         )));
     }
-    Ok(recorded(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
+    Ok(to_event(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
 }
 
-pub(super) fn ended(record: &GrantRecord) -> Event {
-    recorded(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })
+pub(super) fn ended_event(record: &GrantRecord) -> Event {
+    to_event(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })
 }

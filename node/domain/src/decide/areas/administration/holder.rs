@@ -2,7 +2,7 @@
 
 use crate::areas::AreaEvent;
 use crate::areas::administration::{GrantRecord, Grantee};
-use crate::areas::entities::{About, Change, EntitiesEvent, EntityId, Entry};
+use crate::areas::entities::{Change, EntitiesEvent, EntityId, Entry, EntryBody};
 use crate::event::Event;
 use crate::identity::{CertRole, Grants, GroupsClaim, IdentityEvent, Issuer, Machine, User};
 use crate::ids::PolicyName;
@@ -24,14 +24,14 @@ impl<'a> Holder<'a> {
         match grantee {
             Grantee::User(name) => state.identity.user(name).map(Holder::User),
             Grantee::Machine(name) => state.identity.machine(name).map(Holder::Machine),
-            Grantee::Entity(name) => Some(Holder::Entry(state.areas.entities.named(false, name)?)),
-            Grantee::Group(name) => Some(Holder::Entry(state.areas.entities.named(true, name)?)),
+            Grantee::Entity(name) => Some(Holder::Entry(state.areas.entities.find(false, name)?)),
+            Grantee::Group(name) => Some(Holder::Entry(state.areas.entities.find(true, name)?)),
             Grantee::Issuer(name) => state.identity.issuer(name).map(Holder::Issuer),
             Grantee::CertRole(name) => state.identity.cert_role(name).map(Holder::CertRole),
         }
     }
 
-    pub(super) fn of_record(state: &'a State, record: &GrantRecord) -> Option<Holder<'a>> {
+    pub(super) fn from_record(state: &'a State, record: &GrantRecord) -> Option<Holder<'a>> {
         match record.entry {
             Some(id) => Some(Holder::Entry(state.areas.entities.entry(id)?)),
             None => Holder::find(state, &record.to),
@@ -95,13 +95,13 @@ impl<'a> Holder<'a> {
 }
 
 fn entry_with_policies(entry: &Entry, policies: Vec<PolicyName>) -> Event {
-    let mut about = entry.about.clone();
-    match &mut about {
-        About::Entity(entity) => entity.policies = policies,
-        About::Group(group) => group.policies = policies,
-        About::Alias(_) => {}
+    let mut body = entry.about.clone();
+    match &mut body {
+        EntryBody::Entity(entity) => entity.policies = policies,
+        EntryBody::Group(group) => group.policies = policies,
+        EntryBody::Alias(_) => {}
     }
     let operation = if entry.group().is_some() { Operation::GroupPut } else { Operation::EntityPut };
-    let (subject, changes) = (Grantee::of_entry(entry).subject(), vec![Change::update(entry, about)]);
+    let (subject, changes) = (Grantee::from_entry(entry).subject(), vec![Change::update(entry, body)]);
     Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject, changes }))
 }

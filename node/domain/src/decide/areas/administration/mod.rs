@@ -8,33 +8,33 @@ mod grants;
 mod holder;
 pub(super) mod requests;
 
-use crate::areas::administration::{AdministrationCommand, AdministrationEvent, AdministrationUpkeep};
+use crate::areas::administration::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 use crate::areas::{AreaEvent, Described as _};
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::policy::Capability;
 use crate::state::State;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &AdministrationCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &AdministrationCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    desk.state.check_level(operation)?;
-    desk.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
+    ctx.state.check_level(operation)?;
+    ctx.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
         AdministrationCommand::ListGrants => denial,
-        _ => denial.because("; to request it for your own login, add --propose"),
+        _ => denial.with_detail("; to request it for your own login, add --propose"),
     })?;
     let events = match command {
-        AdministrationCommand::Grant(grant) => grants::without_approval(desk, grant)?,
+        AdministrationCommand::Grant(grant) => grants::apply_directly(ctx, grant)?,
         AdministrationCommand::ListGrants => vec![Event::Observed { operation, environment: None, subject }],
-        AdministrationCommand::Confirm(user) => confirmation::without_approval(desk, user)?,
+        AdministrationCommand::Confirm(user) => confirmation::confirm_directly(ctx, user)?,
     };
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
-pub(super) fn upkeep(state: &State, context: &Context, upkeep: &AdministrationUpkeep) -> Decided {
-    let AdministrationUpkeep::Expire(record) = upkeep;
-    Ok((grants::expire(state, record, context.stamp)?, Answer::Done))
+pub(super) fn system_command(state: &State, context: &Context, system_command: &AdministrationSystemCommand) -> DecideResult {
+    let AdministrationSystemCommand::Expire(record) = system_command;
+    Ok((grants::expire(state, record, context.stamp)?, CommandReply::Done))
 }
 
-fn recorded(event: AdministrationEvent) -> Event {
+fn to_event(event: AdministrationEvent) -> Event {
     Event::Area(AreaEvent::Administration(event))
 }

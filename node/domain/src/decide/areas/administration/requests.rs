@@ -6,7 +6,7 @@ use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::areas::people;
 use crate::decide::two_person::next_login;
-use crate::decide::{Desk, FOUNDER};
+use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::user_principal;
 use crate::ids::{PrincipalName, Stamp};
@@ -17,47 +17,47 @@ use crate::state::State;
 use crate::token::Token;
 
 /// Checks a proposal, and returns what is stored for review.
-pub(in crate::decide) fn reviewed(desk: &Desk<'_>, change: &AdminChange) -> Result<AdminChange, Rejection> {
+pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &AdminChange) -> Result<AdminChange, Rejection> {
     let request = match &change.request {
-        AdminRequest::Grant(grant) => AdminRequest::Grant(grants::normalized(desk.state, grant)?),
-        AdminRequest::Delegate(grant) => AdminRequest::Delegate(grants::normalized(desk.state, grant)?),
+        AdminRequest::Grant(grant) => AdminRequest::Grant(grants::normalize(ctx.state, grant)?),
+        AdminRequest::Delegate(grant) => AdminRequest::Delegate(grants::normalize(ctx.state, grant)?),
         AdminRequest::ConfirmProvider { role, .. } => {
-            AdminRequest::ConfirmProvider { role: role.clone(), description: people::describe_provider(desk.state, role) }
+            AdminRequest::ConfirmProvider { role: role.clone(), description: people::describe_provider(ctx.state, role) }
         }
-        AdminRequest::Remove(removal) => AdminRequest::Remove(edits::normalized(desk.state, removal)?),
+        AdminRequest::Remove(removal) => AdminRequest::Remove(edits::normalize(ctx.state, removal)?),
         other => other.clone(),
     };
-    let change = AdminChange { reviewed: versions(desk.state, &request), request };
-    permit_request(desk, &change)?;
-    if matches!(change.request, AdminRequest::Delegate(_)) && !desk.is_own_login() {
+    let change = AdminChange { reviewed: version_digest(ctx.state, &request), request };
+    permit_request(ctx, &change)?;
+    if matches!(change.request, AdminRequest::Delegate(_)) && !ctx.is_own_login() {
         return Err(Rejection::invalid(
             "a delegation is for a login, and this token does not come from one: run `holdfast login`",
         ));
     }
-    effects(desk, &change, &desk.token.principal)?;
+    effects(ctx, &change, &ctx.token.principal)?;
     Ok(change)
 }
 
 /// Administrators of the grantee, or of the edited policy, propose and apply. So does everyone for their own login.
-pub(in crate::decide) fn permit_request(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
+pub(in crate::decide) fn permit_request(ctx: &RequestContext<'_>, change: &AdminChange) -> Result<(), Rejection> {
     let Some(target) = change.request.target() else {
-        return desk.permit_system(Capability::Policies, &change.request.subject()).map(drop);
+        return ctx.permit_system(Capability::Policies, &change.request.subject()).map(drop);
     };
     let is_own = match &target {
-        Grantee::User(name) => user_principal(name) == desk.token.principal,
-        other => desk.state.entity_of(desk.token).is_some_and(|(entry, _)| Grantee::of_entry(entry) == *other),
+        Grantee::User(name) => user_principal(name) == ctx.token.principal,
+        other => ctx.state.entity_of(ctx.token).is_some_and(|(entry, _)| Grantee::from_entry(entry) == *other),
     };
-    if is_own && desk.is_own_login() && !matches!(change.request, AdminRequest::Delegate(_)) {
+    if is_own && ctx.is_own_login() && !matches!(change.request, AdminRequest::Delegate(_)) {
         return Ok(());
     }
-    desk.permit_system(Capability::Identities, &target.subject()).map(drop)
+    ctx.permit_system(Capability::Identities, &target.subject()).map(drop)
 }
 
-pub(in crate::decide) fn permit_approval(desk: &Desk<'_>, change: &AdminChange) -> Result<(), Rejection> {
-    if confirmation::may_approve(desk.state, &change.request, desk.token) && desk.is_own_login() {
+pub(in crate::decide) fn permit_approval(ctx: &RequestContext<'_>, change: &AdminChange) -> Result<(), Rejection> {
+    if confirmation::may_approve(ctx.state, &change.request, ctx.token) && ctx.is_own_login() {
         return Ok(());
     }
-    approver_needs(change).iter().try_for_each(|(capability, subject)| desk.permit_system(*capability, subject).map(drop))
+    approver_permissions(change).iter().try_for_each(|(capability, subject)| ctx.permit_system(*capability, subject).map(drop))
 }
 
 /// Whether an approval of `who` is still valid.
@@ -68,7 +68,7 @@ pub(in crate::decide) fn could_approve(
     who: &PrincipalName,
     now: Stamp,
 ) -> bool {
-    let needs = approver_needs(change);
+    let needs = approver_permissions(change);
     let may = |token: &Token| {
         confirmation::may_approve(state, &change.request, token)
             || needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject))
@@ -77,7 +77,7 @@ pub(in crate::decide) fn could_approve(
 }
 
 pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Result<(), Rejection> {
-    if versions(state, &change.request) == change.reviewed {
+    if version_digest(state, &change.request) == change.reviewed {
         return Ok(());
     }
     let path = match change.request.target() {
@@ -93,21 +93,21 @@ pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Res
 }
 
 pub(in crate::decide) fn effects(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     change: &AdminChange,
     requester: &PrincipalName,
 ) -> Result<Vec<Event>, Rejection> {
     match &change.request {
-        AdminRequest::Grant(grant) => grants::approved(desk, grant, requester),
-        AdminRequest::Delegate(grant) => grants::delegate(desk, grant, requester),
-        AdminRequest::Confirm(user) => confirmation::confirm(desk, user),
-        AdminRequest::Edit(edit) => edits::edit(desk, edit),
-        AdminRequest::Remove(removal) => edits::remove(desk.state, removal),
-        AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(desk.state, role, desk.context.stamp),
+        AdminRequest::Grant(grant) => grants::apply_approved(ctx, grant, requester),
+        AdminRequest::Delegate(grant) => grants::delegate(ctx, grant, requester),
+        AdminRequest::Confirm(user) => confirmation::confirm(ctx, user),
+        AdminRequest::Edit(edit) => edits::edit(ctx, edit),
+        AdminRequest::Remove(removal) => edits::remove(ctx.state, removal),
+        AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(ctx.state, role, ctx.context.stamp),
     }
 }
 
-fn approver_needs(change: &AdminChange) -> Vec<(Capability, String)> {
+fn approver_permissions(change: &AdminChange) -> Vec<(Capability, String)> {
     let subject = change.request.subject();
     let mut needs = vec![(Capability::Approve, subject.clone()), (Capability::Identities, subject)];
     let policies = change.request.policies().iter();
@@ -124,28 +124,29 @@ pub(in crate::decide) fn why_dependent(
     now: Stamp,
 ) -> Option<String> {
     let person = state.person(approver).with_tokens(now);
-    let mut behind_request = state.person(&request.requested_by).through(&request.makers).since(request.created).possible_users();
+    let mut requester_side =
+        state.person(&request.requested_by).with_ancestors(&request.makers).since(request.created).possible_users();
     for name in confirmation::parties(state, &change.request, approver) {
         let party = state.person(&name);
         if let Some(why) = party.why_same(&person) {
             return Some(format!("{} cannot vouch for {}, because {why}", state.label(approver), change.request.subject()));
         }
-        behind_request.extend(party.possible_users());
+        requester_side.extend(party.possible_users());
     }
     // Elsewhere a common creator is accepted. Here they could give themselves any policy with two logins, unless they may grant it anyway:
     // as themselves, which a disabled user could before they left, or as the approver.
     let has_nothing_to_gain = |name: &PrincipalName| {
-        [ROOT, FOUNDER].contains(&name.as_str())
+        [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str())
             || state.next_login_token(name).is_some_and(|token| state.is_unrestricted(&token))
             || has_token(state, name, now, |token| state.is_unrestricted(token))
     };
-    let is_namesake = |token: &Token| state.names_behind(token).iter().any(|name| *name != approver);
-    let mut stored = state.tokens_of(approver).filter(|token| state.is_good_at(token, now));
-    if has_nothing_to_gain(approver) && !stored.any(is_namesake) {
+    let has_other_creator = |token: &Token| state.lineage_principals(token).iter().any(|name| *name != approver);
+    let mut stored = state.tokens_of(approver).filter(|token| state.is_active_at(token, now));
+    if has_nothing_to_gain(approver) && !stored.any(has_other_creator) {
         return None;
     }
     let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
-    if let Some(common) = person.possible_users().iter().find(|name| behind_request.contains(*name) && !is_harmless(name)) {
+    if let Some(common) = person.possible_users().iter().find(|name| requester_side.contains(*name) && !is_harmless(name)) {
         return Some(format!("{} created or reset the logins on both sides of this request", state.label(common)));
     }
     // Such a person is judged by when they logged in, which `why_not_another` does.
@@ -154,7 +155,7 @@ pub(in crate::decide) fn why_dependent(
     }
     let controls =
         |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
-    behind_request
+    requester_side
         .iter()
         .find(controls)
         .map(|name| format!("{} controls who can log in as {}", state.label(name), state.label(approver)))
@@ -165,17 +166,17 @@ fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Toke
     next_login(&state.identity, who)
         .and_then(|_| state.next_login_token(who))
         .is_some_and(|token| !state.is_disabled(&token) && test(&token))
-        || state.tokens_of(who).any(|token| state.is_good_at(token, now) && test(token) && !state.has_outlived_approval(token))
+        || state.tokens_of(who).any(|token| state.is_active_at(token, now) && test(token) && !state.has_outlived_approval(token))
 }
 
-fn versions(state: &State, request: &AdminRequest) -> [u8; 32] {
+fn version_digest(state: &State, request: &AdminRequest) -> [u8; 32] {
     if let AdminRequest::ConfirmProvider { role, .. } = request {
         return state.provider_fingerprint(role).unwrap_or_default();
     }
-    let of_target = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
+    let target_version = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
     let policies = request.policies().iter();
     // A policy that is deleted and written again repeats its version, but not its time.
-    let of_policies = policies.map(|name| state.policy(name).map_or(0, |policy| policy.updated().0));
-    let bytes: Vec<u8> = of_target.into_iter().chain(of_policies).flat_map(u64::to_be_bytes).collect();
+    let policy_versions = policies.map(|name| state.policy(name).map_or(0, |policy| policy.updated().0));
+    let bytes: Vec<u8> = target_version.into_iter().chain(policy_versions).flat_map(u64::to_be_bytes).collect();
     *blake3::hash(&bytes).as_bytes()
 }

@@ -9,18 +9,18 @@ use crate::guard::{AlertKind, Severity};
 use crate::state::State;
 
 /// An alert about a request or its grant.
-pub(super) fn of_request(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
+pub(super) fn request_alert(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
     let drill = if request.kind == RequestKind::Drill { "Drill: " } else { "" };
     alerts::alert(state, AlertKind::BreakGlass, severity, &subject(request, step), format!("{drill}{text}"))
 }
 
 /// An alert about the review of a grant.
-pub(super) fn of_review(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
+pub(super) fn review_alert(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
     alerts::alert(state, AlertKind::BreakGlassReview, severity, &subject(request, step), text)
 }
 
 /// Asks the approvers to decide. The reason comes last, so that a long one does not push out the command.
-pub(super) fn call_for_approval(state: &State, request: &AccessRequest, step: &str, missing: usize) -> Option<Event> {
+pub(super) fn approval_alert(state: &State, request: &AccessRequest, step: &str, missing: usize) -> Option<Event> {
     let AccessRequest { id, requester, profile, reason, .. } = request;
     let text = format!(
         "{requester} requests emergency access with profile {} for {}. Approvals missing: {missing}. Run `holdfast break-glass \
@@ -28,7 +28,7 @@ pub(super) fn call_for_approval(state: &State, request: &AccessRequest, step: &s
         profile.name,
         single_unit(request.ttl_ms)
     );
-    of_request(state, request, Severity::Critical, step, &text)
+    request_alert(state, request, Severity::Critical, step, &text)
 }
 
 fn subject(request: &AccessRequest, step: &str) -> String {

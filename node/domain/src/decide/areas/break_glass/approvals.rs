@@ -1,8 +1,8 @@
 //! Approving and denying. People are counted, not logins.
 
-use super::{alerts, check_status, cleanup, one_line, people, readiness, stepped};
-use crate::areas::break_glass::{Approval, Approver, Ending, Incident, Signature, Status, Step};
-use crate::decide::{Answer, Approvers, Decided, Desk};
+use super::{alerts, check_status, cleanup, parse_line, people, readiness, step_event};
+use crate::areas::break_glass::{Approval, Approver, ClosureKind, Incident, Signature, Status, Step};
+use crate::decide::{Approvers, CommandReply, DecideResult, RequestContext};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{PrincipalName, Stamp};
 use crate::rejection::Rejection;
@@ -23,7 +23,7 @@ impl State {
         let mut valid: Vec<&PrincipalName> = Vec::new();
         for name in given {
             let is_eligible = |approver: &Approver| readiness::why_ineligible(self, profile, approver, Some(requester)).is_none();
-            let is_another = !valid.iter().copied().chain([requester]).any(|other| self.are_one(name, other, now));
+            let is_another = !valid.iter().copied().chain([requester]).any(|other| self.are_one_person(name, other, now));
             if is_another && profile.approver(name).is_some_and(is_eligible) {
                 valid.push(name);
             }
@@ -36,21 +36,26 @@ impl State {
     pub fn eligible_approvers<'a>(&self, incident: &'a Incident, now: Stamp) -> Vec<&'a PrincipalName> {
         let named = incident.request.profile.approvers.iter().map(|approver| &approver.name);
         let approvers = Approvers::among(self, named.clone(), now, |_| true);
-        let able = approvers.passing(|_| true, |desk| check_approve(desk, incident).is_ok(), usize::MAX);
+        let able = approvers.passing(|_| true, |ctx| check_approve(ctx, incident).is_ok(), usize::MAX);
         let valid = self.valid_approvals(incident, now);
         named.filter(|name| valid.contains(name) || able.contains(name)).collect()
     }
 }
 
-pub(super) fn approve(desk: &Desk<'_>, incident: &Incident, comment: &str, signature: Option<&Signature>) -> Decided {
-    let (state, request, now, who) = (desk.state, &incident.request, desk.context.stamp, &desk.token.principal);
-    let approver = check_approve(desk, incident)?;
-    let comment = one_line("comment", comment)?;
+pub(super) fn approve(
+    ctx: &RequestContext<'_>,
+    incident: &Incident,
+    comment: &str,
+    signature: Option<&Signature>,
+) -> DecideResult {
+    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let approver = check_approve(ctx, incident)?;
+    let comment = parse_line("comment", comment)?;
     if signature.is_some_and(|signature| !approver.ssh_keys.contains(&signature.key)) {
-        return Err(people::denied(desk, "approve", incident, format!("the profile does not list the signing key for {who}")));
+        return Err(people::denial(ctx, "approve", incident, format!("the profile does not list the signing key for {who}")));
     }
     if signature.is_none() && request.profile.require_signature {
-        return Err(people::denied(desk, "approve", incident, "the profile requires an SSH signature: sign the request's text"));
+        return Err(people::denial(ctx, "approve", incident, "the profile requires an SSH signature: sign the request's text"));
     }
     let earlier: Vec<PrincipalName> = state.valid_approvals(incident, now).into_iter().cloned().collect();
     let (count, needed, id) = (earlier.len() + 1, request.profile.approvals as usize, request.id);
@@ -61,35 +66,37 @@ pub(super) fn approve(desk: &Desk<'_>, incident: &Incident, comment: &str, signa
         String::new()
     };
     let text = format!("{who} approved break-glass request {id} of {} ({count} of {needed}){next}", request.requester);
-    let approval = Approval { by: who.clone(), at: now, comment, mfa: desk.token.mfa, signature: signature.cloned() };
-    let mut events = vec![stepped(id, Step::Approved { approval, is_enough })];
-    events.extend(alerts::of_request(state, request, Severity::Warning, &format!("approved by {who}"), &text));
+    let approval = Approval { by: who.clone(), at: now, comment, mfa: ctx.token.mfa, signature: signature.cloned() };
+    let mut events = vec![step_event(id, Step::Approved { approval, is_enough })];
+    events.extend(alerts::request_alert(state, request, Severity::Warning, &format!("approved by {who}"), &text));
     let what = format!("break-glass request {id}");
-    events.extend(desk.one_hand((AlertKind::BreakGlass, &what), (&request.requester, &request.makers), &earlier));
-    Ok((events, Answer::Done))
+    events.extend(ctx.same_person_alert((AlertKind::BreakGlass, &what), (&request.requester, &request.makers), &earlier));
+    Ok((events, CommandReply::Done))
 }
 
 /// The caller's entry in the profile, if they can approve now.
-pub(super) fn check_approve<'a>(desk: &Desk<'_>, incident: &'a Incident) -> Result<&'a Approver, Rejection> {
-    let (state, request, now, who) = (desk.state, &incident.request, desk.context.stamp, &desk.token.principal);
-    let denied = |why: String| people::denied(desk, "approve", incident, why);
+pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident) -> Result<&'a Approver, Rejection> {
+    let (state, request, now, who) = (ctx.state, &incident.request, ctx.context.stamp, &ctx.token.principal);
+    let denied = |why: String| people::denial(ctx, "approve", incident, why);
     if *who == request.requester {
         return Err(denied("the requester cannot approve their own request: other people must".to_owned()));
     }
-    let approver = named_approver(desk, incident, "approve")?;
-    check_status(desk, incident, &[Status::Pending, Status::Approved])?;
+    let approver = named_approver(ctx, incident, "approve")?;
+    check_status(ctx, incident, &[Status::Pending, Status::Approved])?;
     let earlier: Vec<_> = incident.approvals.iter().map(|approval| approval.by.clone()).collect();
-    let why = people::why_weak_login(desk.token, &request.profile)
+    let why = people::why_weak_login(ctx.token, &request.profile)
         .map(str::to_owned)
         .or_else(|| readiness::why_ineligible(state, &request.profile, approver, Some(&request.requester)))
-        .or_else(|| desk.why_not_another("emergency access", (&request.requester, &request.makers, request.requested), &earlier));
+        .or_else(|| {
+            ctx.why_not_independent("emergency access", (&request.requester, &request.makers, request.requested), &earlier)
+        });
     if let Some(why) = why {
         return Err(denied(why));
     }
     if incident.approvals.iter().any(|approval| approval.by == *who) {
         return Err(denied("you have already approved it, and each person counts once".to_owned()));
     }
-    match state.valid_approvals(incident, now).into_iter().find(|other| state.are_one(who, other, now)) {
+    match state.valid_approvals(incident, now).into_iter().find(|other| state.are_one_person(who, other, now)) {
         Some(other) => Err(denied(format!(
             "{other} has already approved it, and you count as one person: one created the other's login or token, or both \
              are logins of one entity"
@@ -98,24 +105,22 @@ pub(super) fn check_approve<'a>(desk: &Desk<'_>, incident: &'a Incident) -> Resu
     }
 }
 
-pub(super) fn deny(desk: &Desk<'_>, incident: &Incident, reason: &str) -> Decided {
-    check_deny(desk, incident)?;
-    cleanup::close_by_caller(desk, incident, Ending::Denied, reason)
+pub(super) fn deny(ctx: &RequestContext<'_>, incident: &Incident, reason: &str) -> DecideResult {
+    check_deny(ctx, incident)?;
+    cleanup::close_by_caller(ctx, incident, ClosureKind::Denied, reason)
 }
 
-pub(super) fn check_deny(desk: &Desk<'_>, incident: &Incident) -> Result<(), Rejection> {
-    if desk.token.principal == incident.request.requester {
-        return Err(people::denied(desk, "deny", incident, "it is your own request: withdraw it instead"));
+pub(super) fn check_deny(ctx: &RequestContext<'_>, incident: &Incident) -> Result<(), Rejection> {
+    if ctx.token.principal == incident.request.requester {
+        return Err(people::denial(ctx, "deny", incident, "it is your own request: withdraw it instead"));
     }
-    named_approver(desk, incident, "deny")?;
-    check_status(desk, incident, &[Status::Pending, Status::Approved])
+    named_approver(ctx, incident, "deny")?;
+    check_status(ctx, incident, &[Status::Pending, Status::Approved])
 }
 
-fn named_approver<'a>(desk: &Desk<'_>, incident: &'a Incident, step: &str) -> Result<&'a Approver, Rejection> {
+fn named_approver<'a>(ctx: &RequestContext<'_>, incident: &'a Incident, step: &str) -> Result<&'a Approver, Rejection> {
     let profile = &incident.request.profile;
-    let named =
-        profile.approver(&desk.token.principal).filter(|_| people::is_approver_or_reviewer(desk.state, profile, desk.token));
-    named.ok_or_else(|| {
-        people::denied(desk, step, incident, "only the profile's approvers can, with the token of their own login")
-    })
+    let named = profile.approver(&ctx.token.principal).filter(|_| people::is_approver_or_reviewer(ctx.state, profile, ctx.token));
+    named
+        .ok_or_else(|| people::denial(ctx, step, incident, "only the profile's approvers can, with the token of their own login"))
 }

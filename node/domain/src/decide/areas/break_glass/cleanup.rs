@@ -2,12 +2,12 @@
 //!
 //! The next step follows from the state and the time alone, so a new leader continues where the old one stopped.
 
-use super::{alerts, one_line, stepped};
+use super::{alerts, parse_line, step_event};
 use crate::areas::break_glass::{
-    BreakGlassUpkeep, Closure, Ending, Exposure, ExposureKey, ExposureState, Incident, RequestKind, Step,
+    BreakGlassSystemCommand, Closure, ClosureKind, Exposure, ExposureKey, ExposureState, Incident, RequestKind, Step,
 };
 use crate::areas::exposures::{ExposureCause, VersionId};
-use crate::decide::{Answer, Context, Decided, Desk, FOUNDER, Trigger};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, SYSTEM_PRINCIPAL, Trigger};
 use crate::event::Event;
 use crate::guard::Severity;
 use crate::ids::Stamp;
@@ -25,17 +25,21 @@ impl State {
     }
 }
 
-pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &BreakGlassUpkeep) -> Decided {
-    let BreakGlassUpkeep::Advance { id } = upkeep;
+pub(in crate::decide::areas) fn system_command(
+    state: &State,
+    context: &Context,
+    system_command: &BreakGlassSystemCommand,
+) -> DecideResult {
+    let BreakGlassSystemCommand::Advance { id } = system_command;
     let events = state.areas.break_glass.incident(*id).map(|incident| next_step(state, incident, context.stamp));
     let events = events.filter(|events| !events.is_empty());
-    Ok((events.ok_or_else(|| Rejection::not_found("due step of break-glass request", id))?, Answer::Done))
+    Ok((events.ok_or_else(|| Rejection::not_found("due step of break-glass request", id))?, CommandReply::Done))
 }
 
-pub(super) fn close_by_caller(desk: &Desk<'_>, incident: &Incident, ending: Ending, reason: &str) -> Decided {
-    let by = Some(desk.token.principal.clone());
-    let closure = Closure { ending, at: desk.context.stamp, by, reason: one_line("reason", reason)? };
-    Ok((close(desk.state, incident, closure), Answer::Done))
+pub(super) fn close_by_caller(ctx: &RequestContext<'_>, incident: &Incident, ending: ClosureKind, reason: &str) -> DecideResult {
+    let by = Some(ctx.token.principal.clone());
+    let closure = Closure { ending, at: ctx.context.stamp, by, reason: parse_line("reason", reason)? };
+    Ok((close(ctx.state, incident, closure), CommandReply::Done))
 }
 
 /// Ends a request or its grant, and says so in an alert.
@@ -47,13 +51,13 @@ pub(super) fn close(state: &State, incident: &Incident, closure: Closure) -> Vec
         text = format!("{text}: {}", closure.reason);
     }
     let mut events = closing_records(state, incident, closure);
-    events.extend(alerts::of_request(state, request, Severity::Warning, step, &text));
+    events.extend(alerts::request_alert(state, request, Severity::Warning, step, &text));
     events
 }
 
 /// The record of the end, and the revocation of the grant's tokens. Their leases and one-time passwords end with them.
 pub(super) fn closing_records(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
-    let mut events = vec![stepped(incident.id(), Step::Closed(closure))];
+    let mut events = vec![step_event(incident.id(), Step::Closed(closure))];
     let activity = state.areas.break_glass.activity(incident.id()).filter(|_| incident.request.kind != RequestKind::Root);
     let Some(credentials) = activity.map(|activity| &activity.credentials) else { return events };
     let tokens = credentials.iter().filter_map(|accessor| state.token_by_accessor(accessor));
@@ -78,7 +82,7 @@ fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> 
     let is_pending = incident.closure.is_none() && incident.grant.is_none() && incident.approved.is_none();
     let alert = if is_pending && incident.reminded.plus_ms(limits::BREAK_GLASS_REMINDER_MS) <= now {
         let missing = (request.profile.approvals as usize).saturating_sub(state.valid_approvals(incident, now).len());
-        alerts::call_for_approval(state, request, &step(), missing)
+        alerts::approval_alert(state, request, &step(), missing)
     } else {
         let due = state.break_glass_review_due(incident, now).filter(|due| *due <= now && incident.review.is_none())?;
         if due <= incident.reminded && now < incident.reminded.plus_ms(limits::BREAK_GLASS_OVERDUE_REMINDER_MS) {
@@ -88,9 +92,9 @@ fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> 
             "the review of break-glass request {id} of {} is overdue: run `holdfast break-glass review {id}`",
             request.requester
         );
-        alerts::of_review(state, request, Severity::Critical, "review overdue", &text)
+        alerts::review_alert(state, request, Severity::Critical, "review overdue", &text)
     };
-    Some(std::iter::once(stepped(id, Step::Reminded)).chain(alert).collect())
+    Some(std::iter::once(step_event(id, Step::Reminded)).chain(alert).collect())
 }
 
 /// Starts the rotations that are possible, and records which exposures have moved on.
@@ -108,7 +112,7 @@ fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
     if exposures.is_empty() && incident.cleaned_up.is_some() {
         return None;
     }
-    let mut events = vec![stepped(id, Step::CleanedUp { exposures, is_complete })];
+    let mut events = vec![step_event(id, Step::CleanedUp { exposures, is_complete })];
     events.extend(rotations.into_iter().flatten());
     if is_complete && incident.cleaned_up.is_none() && incident.review.is_none() {
         let text = format!(
@@ -117,7 +121,7 @@ fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
             request.requester,
             activity.exposures.len()
         );
-        events.extend(alerts::of_review(state, request, Severity::Warning, "review due", &text));
+        events.extend(alerts::review_alert(state, request, Severity::Warning, "review due", &text));
     }
     Some(events)
 }
@@ -126,8 +130,8 @@ fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
 fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> Option<(ExposureState, Option<Event>)> {
     let environment = &key.environment;
     let secret = state.environment(environment).ok()?.secret_by_id(key.secret)?;
-    let (newest, home) = (secret.versions.last()?, state.rotation.of(environment));
-    let run = home.runs.get(&secret.id);
+    let (newest, rotations) = (secret.versions.last()?, state.rotation.environment(environment));
+    let run = rotations.runs.get(&secret.id);
     if newest.state == VersionState::Destroyed {
         // The value still works where it was issued. Only a reviewer can confirm that the secret is retired.
         return Some((if incident.review.is_some() { ExposureState::Replaced } else { ExposureState::NeedsReplacement }, None));
@@ -139,27 +143,27 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
         // The old value still logs in until the rotation's grace period is over.
         let is_in_grace = run.is_some_and(|run| {
             let from = secret.version(run.beginning.from);
-            run.is_finished() && from.is_none_or(|from| is_known_to_requester(state, incident, key, exposure, from))
+            run.is_published() && from.is_none_or(|from| is_known_to_requester(state, incident, key, exposure, from))
         });
-        let done = if newest.created_by.as_str() == FOUNDER { ExposureState::Rotated } else { ExposureState::Replaced };
+        let done = if newest.created_by.as_str() == SYSTEM_PRINCIPAL { ExposureState::Rotated } else { ExposureState::Replaced };
         return Some((if is_in_grace { ExposureState::Rotating } else { done }, None));
     }
     let cause = ExposureCause::BreakGlass(incident.id());
-    let exposures = ExposureView::unrestricted(state).of_secret(environment, secret);
+    let exposures = ExposureView::unrestricted(state).for_secret(environment, secret);
     if exposures.iter().any(|exposed| *exposed.cause == cause && exposed.sign_off.is_some()) {
         return Some((ExposureState::SignedOff, None));
     }
-    let is_replacing = run.is_some_and(|run| !run.is_finished() && !run.is_given_up && run.beginning.from == secret.newest);
-    if is_replacing || home.wishes.contains_key(&secret.id) {
+    let is_replacing = run.is_some_and(|run| !run.is_published() && !run.is_given_up && run.beginning.from == secret.newest);
+    if is_replacing || rotations.queued.contains_key(&secret.id) {
         return Some((ExposureState::Rotating, None));
     }
     // A cancelled rotation is not started again. Nor is one started for a root token, which may have read everything to verify a restore.
-    let is_ours = exposure.state == ExposureState::Exposed && incident.request.kind != RequestKind::Root;
-    if !is_ours || secret.live().is_none() || !state.may_replace(Trigger::BreakGlass, environment, secret) {
+    let should_rotate = exposure.state == ExposureState::Exposed && incident.request.kind != RequestKind::Root;
+    if !should_rotate || secret.live().is_none() || !state.may_replace(Trigger::BreakGlass, environment, secret) {
         return Some((ExposureState::NeedsReplacement, None));
     }
-    let can_start = run.is_none() && state.keys.check_open(environment).is_ok();
-    can_start.then(|| (ExposureState::Rotating, Some(rotation(incident, key, secret))))
+    let can_start = run.is_none() && state.keys.check_unsealed(environment).is_ok();
+    can_start.then(|| (ExposureState::Rotating, Some(rotation_event(incident, key, secret))))
 }
 
 /// Whether a version has an exposed credential, or one that the requester wrote during the grant.
@@ -169,11 +173,11 @@ fn is_known_to_requester(state: &State, incident: &Incident, key: &ExposureKey, 
         || version.reuse.whole().is_some_and(|whole| Some(whole) == exposure.fingerprint)
         || read.iter().any(|value| version.credentials().contains(&value.fingerprint));
     let is_during_grant = incident.closure.as_ref().is_some_and(|closure| version.created <= closure.at);
-    let is_theirs = version.created_by == incident.request.requester && version.number > key.version && is_during_grant;
-    is_same || is_theirs
+    let is_by_requester = version.created_by == incident.request.requester && version.number > key.version && is_during_grant;
+    is_same || is_by_requester
 }
 
-fn rotation(incident: &Incident, key: &ExposureKey, secret: &Secret) -> Event {
+fn rotation_event(incident: &Incident, key: &ExposureKey, secret: &Secret) -> Event {
     Event::Rotation(RotationEvent::Wanted {
         environment: key.environment.clone(),
         path: secret.path.clone(),

@@ -20,74 +20,74 @@ mod requests;
 mod restrictions;
 mod usage;
 
-pub(super) use cleanup::upkeep;
+pub(super) use cleanup::system_command;
 pub(crate) use requests::is_finished;
 pub(in crate::decide) use requests::open_root_review;
-pub(in crate::decide) use restrictions::{check_effects, check_report_has_room};
+pub(in crate::decide) use restrictions::{check_effects, check_report_capacity};
 pub(crate) use usage::{accompanying_records, tagged_source};
 
 use crate::areas::break_glass::{BreakGlassCommand, BreakGlassEvent, Incident, Status, Step, audit_tag};
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Decided, Desk};
+use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::limits;
 use crate::operation::Operation;
 use crate::rejection::Rejection;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &BreakGlassCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &BreakGlassCommand) -> DecideResult {
     use BreakGlassCommand as C;
-    desk.state.check_level(Operation::BreakGlassRequest)?;
+    ctx.state.check_level(Operation::BreakGlassRequest)?;
     let observed = || {
         let (operation, _, subject) = command.describe();
-        Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+        Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
     };
     match command {
-        C::PutProfile { profile } => profiles::put(desk, profile),
-        C::DeleteProfile { name } => profiles::delete(desk, name),
-        C::ReadProfile { name } => profiles::check_visible(desk, name).and_then(|()| observed()),
-        C::Read { id } | C::Report { id } => people::visible(desk, *id).and_then(|_| observed()),
+        C::PutProfile { profile } => profiles::put(ctx, profile),
+        C::DeleteProfile { name } => profiles::delete(ctx, name),
+        C::ReadProfile { name } => profiles::check_visible(ctx, name).and_then(|()| observed()),
+        C::Read { id } | C::Report { id } => people::find_visible(ctx, *id).and_then(|_| observed()),
         // The node that answers shows each caller only what they may see.
         C::ListProfiles | C::List | C::ListApprovals => observed(),
         C::Request { profile, reason, ttl_ms, is_drill, nonce } => {
-            requests::create(desk, profile, reason, (*ttl_ms, *is_drill), *nonce)
+            requests::create(ctx, profile, reason, (*ttl_ms, *is_drill), *nonce)
         }
-        C::Withdraw { id, reason } => requests::withdraw(desk, people::visible(desk, *id)?, reason),
+        C::Withdraw { id, reason } => requests::withdraw(ctx, people::find_visible(ctx, *id)?, reason),
         C::Approve { id, comment, signature } => {
-            approvals::approve(desk, people::visible(desk, *id)?, comment, signature.as_ref())
+            approvals::approve(ctx, people::find_visible(ctx, *id)?, comment, signature.as_ref())
         }
-        C::Deny { id, reason } => approvals::deny(desk, people::visible(desk, *id)?, reason),
-        C::Activate { id, token } => grants::activate(desk, people::visible(desk, *id)?, *token),
-        C::End { id, reason } => grants::end(desk, people::visible(desk, *id)?, reason),
-        C::Review { id, notes } => grants::review(desk, people::visible(desk, *id)?, notes),
+        C::Deny { id, reason } => approvals::deny(ctx, people::find_visible(ctx, *id)?, reason),
+        C::Activate { id, token } => grants::activate(ctx, people::find_visible(ctx, *id)?, *token),
+        C::End { id, reason } => grants::end(ctx, people::find_visible(ctx, *id)?, reason),
+        C::Review { id, notes } => grants::review(ctx, people::find_visible(ctx, *id)?, notes),
     }
 }
 
 /// Refuses a retried request if the caller may no longer see what its answer shows.
-pub(super) fn permit_again(desk: &Desk<'_>, command: &BreakGlassCommand) -> Result<(), Rejection> {
+pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &BreakGlassCommand) -> Result<(), Rejection> {
     match command {
-        BreakGlassCommand::PutProfile { profile } => profiles::permit(desk, &profile.name),
-        BreakGlassCommand::DeleteProfile { name } => profiles::permit(desk, name),
-        command => command.id().map_or(Ok(()), |id| people::visible(desk, id).map(drop)),
+        BreakGlassCommand::PutProfile { profile } => profiles::permit(ctx, &profile.name),
+        BreakGlassCommand::DeleteProfile { name } => profiles::permit(ctx, name),
+        command => command.id().map_or(Ok(()), |id| people::find_visible(ctx, id).map(drop)),
     }
 }
 
-fn recorded(event: BreakGlassEvent) -> Event {
+fn to_event(event: BreakGlassEvent) -> Event {
     Event::Area(AreaEvent::BreakGlass(event))
 }
 
-fn stepped(id: u64, step: Step) -> Event {
-    recorded(BreakGlassEvent::Stepped { subject: audit_tag(id), id, step: Box::new(step) })
+fn step_event(id: u64, step: Step) -> Event {
+    to_event(BreakGlassEvent::Stepped { subject: audit_tag(id), id, step: Box::new(step) })
 }
 
 /// Refuses a step that needs the request in one of these states.
-fn check_status(desk: &Desk<'_>, incident: &Incident, allowed: &[Status]) -> Result<(), Rejection> {
-    let now = desk.context.stamp;
-    let status = desk.state.break_glass_status(incident, now);
+fn check_status(ctx: &RequestContext<'_>, incident: &Incident, allowed: &[Status]) -> Result<(), Rejection> {
+    let now = ctx.context.stamp;
+    let status = ctx.state.break_glass_status(incident, now);
     if allowed.contains(&status) {
         return Ok(());
     }
-    let by_itself = desk.state.break_glass_closure(incident, now).filter(|closure| closure.by.is_none());
-    let why = by_itself.map(|closure| format!(" ({})", closure.reason)).unwrap_or_default();
+    let automatic = ctx.state.break_glass_closure(incident, now).filter(|closure| closure.by.is_none());
+    let why = automatic.map(|closure| format!(" ({})", closure.reason)).unwrap_or_default();
     Err(Rejection::Conflict {
         path: format!("break-glass request {}", incident.id()),
         found: format!("{}{why}", status.word()),
@@ -96,7 +96,7 @@ fn check_status(desk: &Desk<'_>, incident: &Incident, allowed: &[Status]) -> Res
 }
 
 /// A text of one line. It appears in signed texts, alerts and terminals, so nothing in it may hide or fake other lines.
-pub(super) fn one_line(what: &str, text: &str) -> Result<String, Rejection> {
+pub(super) fn parse_line(what: &str, text: &str) -> Result<String, Rejection> {
     let text = text.trim();
     if text.len() > limits::TEXT_BYTES_MAX {
         return Err(Rejection::invalid(format!("the {what} is longer than {} bytes", limits::TEXT_BYTES_MAX)));

@@ -2,8 +2,8 @@
 
 use super::{approvals, grants, readiness, requests};
 use crate::areas::break_glass::{Incident, Profile, Requester, profile_path};
-use crate::decide::{Context, Desk};
-use crate::policy::{Asking, Capability};
+use crate::decide::{Context, RequestContext};
+use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::{Login, Token};
@@ -12,28 +12,28 @@ use std::sync::Arc;
 impl State {
     /// Whether the profile names the caller, or the caller audits or governs it.
     #[must_use]
-    pub fn may_see_profile(&self, asking: &Asking<'_>, profile: &Profile) -> bool {
-        is_requester(self, profile, asking.token) || self.oversees(asking, profile)
+    pub fn may_see_profile(&self, access: &AccessContext<'_>, profile: &Profile) -> bool {
+        is_requester(self, profile, access.token) || self.oversees(access, profile)
     }
 
     /// Whether the request is the caller's own, or the caller approves, reviews, audits or governs its profile.
     #[must_use]
-    pub fn may_see_incident(&self, asking: &Asking<'_>, incident: &Incident) -> bool {
-        is_own(self, incident, asking.token) || self.oversees(asking, &incident.request.profile)
+    pub fn may_see_incident(&self, access: &AccessContext<'_>, incident: &Incident) -> bool {
+        is_own(self, incident, access.token) || self.oversees(access, &incident.request.profile)
     }
 
     /// The steps that the caller could take now: `approve`, `deny`, `withdraw`, `activate`, `end`, `review`.
     #[must_use]
-    pub fn break_glass_actions(&self, asking: &Asking<'_>, incident: &Incident) -> Vec<&'static str> {
-        let context = Context { address: asking.address, clock: asking.clock, ..Context::at(asking.now) };
-        let desk = &Desk { state: self, context: &context, token: &Arc::new(asking.token.clone()) };
+    pub fn break_glass_actions(&self, access: &AccessContext<'_>, incident: &Incident) -> Vec<&'static str> {
+        let context = Context { address: access.address, clock: access.clock, ..Context::at(access.now) };
+        let ctx = &RequestContext { state: self, context: &context, token: &Arc::new(access.token.clone()) };
         let steps = [
-            ("approve", approvals::check_approve(desk, incident).is_ok()),
-            ("deny", approvals::check_deny(desk, incident).is_ok()),
-            ("withdraw", requests::check_withdraw(desk, incident).is_ok()),
-            ("activate", grants::check_activate(desk, incident).is_ok()),
-            ("end", grants::check_end(desk, incident).is_ok()),
-            ("review", grants::check_review(desk, incident).is_ok()),
+            ("approve", approvals::check_approve(ctx, incident).is_ok()),
+            ("deny", approvals::check_deny(ctx, incident).is_ok()),
+            ("withdraw", requests::check_withdraw(ctx, incident).is_ok()),
+            ("activate", grants::check_activate(ctx, incident).is_ok()),
+            ("end", grants::check_end(ctx, incident).is_ok()),
+            ("review", grants::check_review(ctx, incident).is_ok()),
         ];
         steps.into_iter().filter_map(|(step, is_allowed)| is_allowed.then_some(step)).collect()
     }
@@ -50,17 +50,18 @@ impl State {
         })
     }
 
-    fn oversees(&self, asking: &Asking<'_>, profile: &Profile) -> bool {
+    fn oversees(&self, access: &AccessContext<'_>, profile: &Profile) -> bool {
         let path = profile_path(profile.name.as_str());
-        let may = |capability| self.authorize(asking, capability, None, path.as_str()).is_ok();
-        is_approver_or_reviewer(self, profile, asking.token) || may(Capability::Audit) || may(Capability::Governance)
+        let may = |capability| self.authorize(access, capability, None, path.as_str()).is_ok();
+        is_approver_or_reviewer(self, profile, access.token) || may(Capability::Audit) || may(Capability::Governance)
     }
 }
 
 /// The request with this id. One that the caller may not see does not exist for them.
-pub(super) fn visible<'a>(desk: &Desk<'a>, id: u64) -> Result<&'a Incident, Rejection> {
-    let known = desk.state.areas.break_glass.incident(id).filter(|known| desk.state.may_see_incident(&desk.asking(), known));
-    known.map(|known| &**known).ok_or_else(|| Rejection::not_found("break-glass request", id))
+pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a Incident, Rejection> {
+    let incident =
+        ctx.state.areas.break_glass.incident(id).filter(|incident| ctx.state.may_see_incident(&ctx.access(), incident));
+    incident.map(|incident| &**incident).ok_or_else(|| Rejection::not_found("break-glass request", id))
 }
 
 /// Whether the token is a login of the requester, or derives from the grant.
@@ -70,11 +71,11 @@ pub(super) fn is_own(state: &State, incident: &Incident, token: &Token) -> bool 
 }
 
 pub(super) fn is_requester(state: &State, profile: &Profile, token: &Token) -> bool {
-    let fits = |requester: &Requester| match requester {
+    let is_match = |requester: &Requester| match requester {
         Requester::Person(name) => *name == token.principal && readiness::can_request(state, profile, name),
         Requester::Role(role) => token.roles.contains(role),
     };
-    is_login(token) && profile.requesters.iter().any(fits)
+    is_login(token) && profile.requesters.iter().any(is_match)
 }
 
 pub(super) fn is_approver_or_reviewer(state: &State, profile: &Profile, token: &Token) -> bool {
@@ -98,14 +99,14 @@ pub(super) fn why_weak_login(token: &Token, profile: &Profile) -> Option<&'stati
     (profile.require_mfa && !token.mfa).then_some("the profile requires a login with a second factor: log in again with a code")
 }
 
-pub(super) fn governs(desk: &Desk<'_>, profile: &Profile) -> bool {
-    desk.permit_system(Capability::Governance, &profile_path(profile.name.as_str())).is_ok()
+pub(super) fn governs(ctx: &RequestContext<'_>, profile: &Profile) -> bool {
+    ctx.permit_system(Capability::Governance, &profile_path(profile.name.as_str())).is_ok()
 }
 
 /// The denial of a step of a request.
-pub(super) fn denied(desk: &Desk<'_>, step: &str, incident: &Incident, why: impl Into<String>) -> Rejection {
+pub(super) fn denial(ctx: &RequestContext<'_>, step: &str, incident: &Incident, why: impl Into<String>) -> Rejection {
     Rejection::Denied {
-        principal: desk.token.principal.to_string(),
+        principal: ctx.token.principal.to_string(),
         capability: step.to_owned(),
         subject: format!("break-glass request {}", incident.id()),
         environment: format!("profile {}", incident.request.profile.name),

@@ -15,16 +15,16 @@ impl State {
         let missing = profile.policies.iter().filter(|name| self.policy(name).is_none());
         let mut warnings: Vec<String> = missing.map(|name| format!("policy {name} does not exist")).collect();
         warnings.extend(profile.approvers.iter().filter_map(|approver| why_unavailable(self, profile, approver)));
-        let gone = profile.reviewers.iter().filter(|name| !is_present(self, profile, name));
-        warnings.extend(gone.map(|name| why_absent(self, profile, "reviewer", name)));
+        let absent = profile.reviewers.iter().filter(|name| !is_present(self, profile, name));
+        warnings.extend(absent.map(|name| why_absent(self, profile, "reviewer", name)));
         let named = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers).collect::<BTreeSet<_>>();
         let is_unseen = |name: &&PrincipalName| {
             self.find_person(name.as_str()).ok().flatten().is_some_and(|found| found.matched == NameMatch::Unseen)
         };
         warnings.extend(named.into_iter().filter(is_unseen).map(|name| format!("{name} has never logged in: check the name")));
-        let provided = requesters(self, profile).into_iter().filter(|name| profile.require_mfa && self.issuer_of(name).is_some());
+        let external = requesters(self, profile).into_iter().filter(|name| profile.require_mfa && self.issuer_of(name).is_some());
         warnings.extend(
-            provided
+            external
                 .filter_map(|name| why_no_second_factor(self, &name))
                 .filter(|why| !warnings.contains(why))
                 .collect::<Vec<_>>(),
@@ -47,7 +47,7 @@ impl State {
 fn unconfirmed_providers(state: &State, profile: &Profile) -> BTreeSet<String> {
     let mut people = requesters(state, profile);
     people.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
-    let changes = people.iter().filter_map(Grantee::of_principal).filter_map(|role| state.unconfirmed_change(&role));
+    let changes = people.iter().filter_map(Grantee::from_principal).filter_map(|role| state.unconfirmed_change(&role));
     changes.map(|change| format!("new logins count as one person, because {}", state.explain_provider_change(change))).collect()
 }
 
@@ -72,10 +72,10 @@ fn unproven_factors(state: &State, profile: &Profile) -> Vec<String> {
 /// Whether the person whom the profile names can still log in. A user who was created again under the same name is someone else,
 /// and so is the same subject at another provider.
 pub(super) fn is_present(state: &State, profile: &Profile, name: &PrincipalName) -> bool {
-    let is_disabled = state.areas.entities.of_principal(name).is_some_and(|(_, entity)| entity.disabled);
+    let is_disabled = state.areas.entities.entity_for(name).is_some_and(|(_, entity)| entity.disabled);
     match state.identity.login_source(name).filter(|_| !is_disabled) {
         Some(LoginSource::User(user)) => !user.disabled && user.created <= profile.updated,
-        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive() && !state.is_someone_else(name, profile.updated),
+        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive() && !state.may_be_reassigned(name, profile.updated),
         _ => false,
     }
 }
@@ -99,10 +99,10 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     if people.len() >= profile.approvals as usize {
         return Ok(());
     }
-    let whose = requester.map_or_else(|| "a request".to_owned(), |name| format!("a request of {}", state.label(name)));
+    let request = requester.map_or_else(|| "a request".to_owned(), |name| format!("a request of {}", state.label(name)));
     let reasons = if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) };
     Err(Rejection::invalid(format!(
-        "profile {} needs {} approvals, but {whose} can get only {}{reasons}: add approvers",
+        "profile {} needs {} approvals, but {request} can get only {}{reasons}: add approvers",
         profile.name,
         profile.approvals,
         people.len()
@@ -128,20 +128,20 @@ fn why_unavailable(state: &State, profile: &Profile, Approver { name, ssh_keys }
         .or_else(|| (profile.require_signature && ssh_keys.is_empty()).then(|| format!("{} has no SSH key", state.label(name))))
 }
 
-fn why_absent(state: &State, profile: &Profile, part: &str, name: &PrincipalName) -> String {
+fn why_absent(state: &State, profile: &Profile, role: &str, name: &PrincipalName) -> String {
     let label = state.label(name);
-    if state.is_someone_else(name, profile.updated) {
+    if state.may_be_reassigned(name, profile.updated) {
         return format!(
-            "the {part} {label} has another identity provider or LDAP entry than when the profile was written: write it again"
+            "the {role} {label} has another identity provider or LDAP entry than when the profile was written: write it again"
         );
     }
-    format!("the {part} {label} was disabled or deleted")
+    format!("the {role} {label} was disabled or deleted")
 }
 
 fn why_no_second_factor(state: &State, name: &PrincipalName) -> Option<String> {
     let why = match state.identity.login_source(name)? {
         LoginSource::User(user) if user.totp.is_none() => "",
-        LoginSource::Issuer(issuer) if issuer.is_directory() => ", because an LDAP login never proves one",
+        LoginSource::Issuer(issuer) if issuer.is_ldap() => ", because an LDAP login never proves one",
         LoginSource::Issuer(issuer) if !state.proves_mfa(issuer) => ", because their role has no mfa_claims",
         _ => return None,
     };
@@ -154,7 +154,7 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
         return Some(format!("{approver} is the requester"));
     }
     let controls_login = || {
-        let token = state.next_login_token(approver).filter(|token| !state.gives_root(token))?;
+        let token = state.next_login_token(approver).filter(|token| !state.has_root(token))?;
         let (approver, label) = (state.label(approver), state.label(requester));
         state.may_log_in_as(&token, requester).then(|| format!("{approver} manages the identity provider's role of {label}"))
     };
@@ -163,12 +163,12 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
 
 /// The requesters that the state knows: those named, and users with one of the roles.
 pub(super) fn requesters(state: &State, profile: &Profile) -> BTreeSet<PrincipalName> {
-    let of_entry = |requester: &Requester| match requester {
+    let expand = |requester: &Requester| match requester {
         Requester::Person(name) => vec![name.clone()],
         Requester::Role(role) => {
             let users = state.identity.users().filter(|user| !user.disabled && user.grants.roles.contains(role));
             users.map(|user| user_principal(&user.name)).collect()
         }
     };
-    profile.requesters.iter().flat_map(of_entry).collect()
+    profile.requesters.iter().flat_map(expand).collect()
 }

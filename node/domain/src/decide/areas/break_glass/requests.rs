@@ -1,10 +1,10 @@
 //! Making and withdrawing requests.
 
-use super::{alerts, check_status, cleanup, one_line, people, profiles, readiness, recorded, stepped};
+use super::{alerts, check_status, cleanup, parse_line, people, profiles, readiness, step_event, to_event};
 use crate::areas::break_glass::{
-    AccessRequest, BreakGlassEvent, Ending, Grant, Incident, Profile, RequestKind, Status, Step, audit_tag,
+    AccessRequest, BreakGlassEvent, ClosureKind, Grant, Incident, Profile, RequestKind, Status, Step, audit_tag,
 };
-use crate::decide::{Answer, Decided, Desk, quota};
+use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::ids::{IdentityName, Stamp};
 use crate::limits;
@@ -21,36 +21,36 @@ use std::sync::Arc;
 const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
 
 pub(super) fn create(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     name: &IdentityName,
     reason: &str,
     (ttl_ms, is_drill): (u64, bool),
     nonce: [u8; 16],
-) -> Decided {
-    let (state, now, who) = (desk.state, desk.context.stamp, &desk.token.principal);
+) -> DecideResult {
+    let (state, now, who) = (ctx.state, ctx.context.stamp, &ctx.token.principal);
     let profile = state.areas.break_glass.profile(name).ok_or_else(|| profiles::not_found(name))?;
-    check_requester(desk, profile, is_drill)?;
-    let reason = one_line("reason", reason)?;
+    check_requester(ctx, profile, is_drill)?;
+    let reason = parse_line("reason", reason)?;
     if !reason.chars().any(|character| character.is_alphanumeric() && !FILLERS.contains(&character)) {
         return Err(Rejection::invalid("a request for emergency access needs a reason: say what is broken and what you will do"));
     }
     let ttl_ms = if ttl_ms == 0 { profile.ttl_ms_max } else { ttl_ms };
     if ttl_ms > profile.ttl_ms_max || !ttl_ms.is_multiple_of(1000) {
-        let most = single_unit(profile.ttl_ms_max);
-        return Err(Rejection::invalid(format!("profile {name} allows a duration of 1s to {most}, in whole seconds")));
+        let max = single_unit(profile.ttl_ms_max);
+        return Err(Rejection::invalid(format!("profile {name} allows a duration of 1s to {max}, in whole seconds")));
     }
     let kind = if is_drill { RequestKind::Drill } else { RequestKind::Access };
-    check_no_open_request(desk, name, kind)?;
+    check_no_open_request(ctx, name, kind)?;
     readiness::check_threshold(state, profile, Some(who))?;
-    check_room(desk, name)?;
-    let replaces = replaceable(state, now);
-    let id = desk.seq(0).0;
+    check_quota(ctx, name)?;
+    let replaces = eviction_candidate(state, now);
+    let id = ctx.seq(0).0;
     let request = AccessRequest {
         id,
         kind,
         profile: profile.clone(),
         requester: who.clone(),
-        makers: desk.makers(),
+        makers: ctx.token_creators(),
         reason,
         ttl_ms,
         nonce,
@@ -58,21 +58,21 @@ pub(super) fn create(
         epoch: state.epoch,
         requested: now,
     };
-    let alert = alerts::call_for_approval(state, &request, "requested", profile.approvals as usize);
-    let requested = recorded(BreakGlassEvent::Requested { subject: audit_tag(id), request: Arc::new(request), replaces });
-    Ok((std::iter::once(requested).chain(alert).collect(), Answer::Written { version: id, expires: None }))
+    let alert = alerts::approval_alert(state, &request, "requested", profile.approvals as usize);
+    let requested = to_event(BreakGlassEvent::Requested { subject: audit_tag(id), request: Arc::new(request), replaces });
+    Ok((std::iter::once(requested).chain(alert).collect(), CommandReply::Written { version: id, expires: None }))
 }
 
-pub(super) fn withdraw(desk: &Desk<'_>, incident: &Incident, reason: &str) -> Decided {
-    check_withdraw(desk, incident)?;
-    cleanup::close_by_caller(desk, incident, Ending::Withdrawn, reason)
+pub(super) fn withdraw(ctx: &RequestContext<'_>, incident: &Incident, reason: &str) -> DecideResult {
+    check_withdraw(ctx, incident)?;
+    cleanup::close_by_caller(ctx, incident, ClosureKind::Withdrawn, reason)
 }
 
-pub(super) fn check_withdraw(desk: &Desk<'_>, incident: &Incident) -> Result<(), Rejection> {
-    if !people::is_own(desk.state, incident, desk.token) {
-        return Err(people::denied(desk, "withdraw", incident, "only the requester can, with the token of their own login"));
+pub(super) fn check_withdraw(ctx: &RequestContext<'_>, incident: &Incident) -> Result<(), Rejection> {
+    if !people::is_own(ctx.state, incident, ctx.token) {
+        return Err(people::denial(ctx, "withdraw", incident, "only the requester can, with the token of their own login"));
     }
-    check_status(desk, incident, &[Status::Pending, Status::Approved])
+    check_status(ctx, incident, &[Status::Pending, Status::Approved])
 }
 
 /// The records that open the review of a root token from `operator root`. They follow `earlier` other records of the same decision.
@@ -96,23 +96,26 @@ pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier:
         epoch: state.epoch,
         requested: now,
     };
-    let opened =
-        BreakGlassEvent::Requested { subject: audit_tag(id), request: Arc::new(request), replaces: replaceable(state, now) };
+    let opened = BreakGlassEvent::Requested {
+        subject: audit_tag(id),
+        request: Arc::new(request),
+        replaces: eviction_candidate(state, now),
+    };
     let grant = Grant { token: Some(token.accessor), activated: now, ends: token.expires, approved_by: Vec::new() };
-    Ok(vec![recorded(opened), stepped(id, Step::Activated(grant))])
+    Ok(vec![to_event(opened), step_event(id, Step::Activated(grant))])
 }
 
 /// Refuses a caller who may not request or activate access with this profile now.
-pub(super) fn check_requester(desk: &Desk<'_>, profile: &Profile, is_drill: bool) -> Result<(), Rejection> {
-    let (state, who) = (desk.state, &desk.token.principal);
+pub(super) fn check_requester(ctx: &RequestContext<'_>, profile: &Profile, is_drill: bool) -> Result<(), Rejection> {
+    let (state, who) = (ctx.state, &ctx.token.principal);
     let logins = state.areas.entities.all_logins_of(who);
-    let is_overdue = |known: &&Arc<Incident>| {
-        let requester = &known.request.requester;
-        !is_drill && (requester == who || logins.contains(requester)) && state.is_review_overdue(known, desk.context.stamp)
+    let is_overdue = |incident: &&Arc<Incident>| {
+        let requester = &incident.request.requester;
+        !is_drill && (requester == who || logins.contains(requester)) && state.is_review_overdue(incident, ctx.context.stamp)
     };
-    let why = if let Some(why) = people::why_weak_login(desk.token, profile) {
+    let why = if let Some(why) = people::why_weak_login(ctx.token, profile) {
         why.to_owned()
-    } else if !people::is_requester(state, profile, desk.token) {
+    } else if !people::is_requester(state, profile, ctx.token) {
         "the profile does not name you as a requester".to_owned()
     } else if let Some(id) = state.areas.break_glass.incidents().find(is_overdue).map(|overdue| overdue.id()) {
         format!("the review of your request {id} is overdue: ask a reviewer to run `holdfast break-glass review {id}`")
@@ -128,13 +131,13 @@ pub(super) fn check_requester(desk: &Desk<'_>, profile: &Profile, is_drill: bool
     })
 }
 
-fn check_no_open_request(desk: &Desk<'_>, profile: &IdentityName, kind: RequestKind) -> Result<(), Rejection> {
-    let is_open = |known: &&Arc<Incident>| {
-        let request = &known.request;
-        let is_same = request.requester == desk.token.principal && request.profile.name == *profile && request.kind == kind;
-        is_same && known.grant.is_none() && desk.state.break_glass_closure(known, desk.context.stamp).is_none()
+fn check_no_open_request(ctx: &RequestContext<'_>, profile: &IdentityName, kind: RequestKind) -> Result<(), Rejection> {
+    let is_open = |incident: &&Arc<Incident>| {
+        let request = &incident.request;
+        let is_same = request.requester == ctx.token.principal && request.profile.name == *profile && request.kind == kind;
+        is_same && incident.grant.is_none() && ctx.state.break_glass_closure(incident, ctx.context.stamp).is_none()
     };
-    let Some(id) = desk.state.areas.break_glass.incidents().find(is_open).map(|open| open.id()) else { return Ok(()) };
+    let Some(id) = ctx.state.areas.break_glass.incidents().find(is_open).map(|open| open.id()) else { return Ok(()) };
     Err(Rejection::Conflict {
         path: format!("your break-glass request {id} for profile {profile}"),
         found: "still open".to_owned(),
@@ -157,39 +160,42 @@ fn terms_digest(state: &State, profile: &Profile) -> Result<[u8; 32], Rejection>
 }
 
 /// Refuses a request beyond the share of its profile, or of its requester. Each request alerts the approvers.
-fn check_room(desk: &Desk<'_>, profile: &IdentityName) -> Result<(), Rejection> {
-    let (state, now, who) = (desk.state, desk.context.stamp, &desk.token.principal);
+fn check_quota(ctx: &RequestContext<'_>, profile: &IdentityName) -> Result<(), Rejection> {
+    let (state, now, who) = (ctx.state, ctx.context.stamp, &ctx.token.principal);
     let logins = state.areas.entities.all_logins_of(who);
-    let of_profile = || state.areas.break_glass.incidents().filter(|known| known.request.profile.name == *profile);
-    let unused =
-        of_profile().filter(|known| logins.contains(&known.request.requester) && is_recent_and_unused(known, now)).count();
+    let in_profile = || state.areas.break_glass.incidents().filter(|incident| incident.request.profile.name == *profile);
+    let unused = in_profile()
+        .filter(|incident| logins.contains(&incident.request.requester) && is_recent_and_unused(incident, now))
+        .count();
     if unused >= limits::BREAK_GLASS_UNUSED_REQUESTS_MAX {
         return Err(Rejection::Limit(format!(
             "{who} made {unused} requests with profile {profile} within an hour and activated none of them: wait, or let \
              another requester ask"
         )));
     }
-    let is_unfinished = |known: &&Arc<Incident>| !is_finished(state, known, now);
+    let is_unfinished = |incident: &&Arc<Incident>| !is_finished(state, incident, now);
     let used = state.areas.break_glass.incidents().filter(is_unfinished).count();
-    quota::BREAK_GLASS_REQUESTS.check(used, format_args!("profile {profile}"), || of_profile().filter(is_unfinished).count())
+    quota::BREAK_GLASS_REQUESTS.check(used, format_args!("profile {profile}"), || in_profile().filter(is_unfinished).count())
 }
 
-fn is_recent_and_unused(known: &Incident, now: Stamp) -> bool {
-    known.grant.is_none() && now < known.request.requested.plus_ms(limits::BREAK_GLASS_PENDING_MS)
+fn is_recent_and_unused(incident: &Incident, now: Stamp) -> bool {
+    incident.grant.is_none() && now < incident.request.requested.plus_ms(limits::BREAK_GLASS_PENDING_MS)
 }
 
-pub(crate) fn is_finished(state: &State, known: &Incident, now: Stamp) -> bool {
+pub(crate) fn is_finished(state: &State, incident: &Incident, now: Stamp) -> bool {
     // Its wrappings last until the planned end of the grant, and are refused only as long as the request is known.
     let has_wrappings =
-        known.request.kind == RequestKind::Access && known.grant.as_ref().is_some_and(|grant| grant.ends > Some(now));
-    let is_settled = known.review.is_some() && state.open_exposures(known) == 0 && !has_wrappings;
-    known.closure.is_some() && (known.token().is_none() || is_settled)
+        incident.request.kind == RequestKind::Access && incident.grant.as_ref().is_some_and(|grant| grant.ends > Some(now));
+    let is_settled = incident.review.is_some() && state.open_exposures(incident) == 0 && !has_wrappings;
+    incident.closure.is_some() && (incident.token().is_none() || is_settled)
 }
 
 /// The finished request that makes room for a new one. Those without a grant go first, so that asking often does not push out the reports,
 /// but not while they count against their requester.
-fn replaceable(state: &State, now: Stamp) -> Option<u64> {
+fn eviction_candidate(state: &State, now: Stamp) -> Option<u64> {
     let is_full = state.areas.break_glass.incidents().count() >= limits::BREAK_GLASS_INCIDENTS_MAX;
-    let finished = state.areas.break_glass.incidents().filter(|known| is_full && is_finished(state, known, now));
-    finished.min_by_key(|known| (is_recent_and_unused(known, now), known.token().is_some(), known.id())).map(|known| known.id())
+    let finished = state.areas.break_glass.incidents().filter(|incident| is_full && is_finished(state, incident, now));
+    finished
+        .min_by_key(|incident| (is_recent_and_unused(incident, now), incident.token().is_some(), incident.id()))
+        .map(|incident| incident.id())
 }

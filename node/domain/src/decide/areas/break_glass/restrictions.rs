@@ -6,7 +6,7 @@
 use crate::areas::AreaCommand;
 use crate::areas::break_glass::Incident;
 use crate::command::Command;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::identity::IdentityEvent;
 use crate::limits;
@@ -16,9 +16,9 @@ use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 
 /// Refuses a request under a grant whose report could not show it. The grant can still be ended.
-pub(in crate::decide) fn check_report_has_room(desk: &Desk<'_>, command: &Command) -> Result<(), Rejection> {
-    let Some(id) = desk.state.restricting_grant(&desk.token.accessor).map(|incident| incident.id()) else { return Ok(()) };
-    let entries = desk.state.areas.break_glass.activity(id).map_or(0, |activity| activity.entries());
+pub(in crate::decide) fn check_report_capacity(ctx: &RequestContext<'_>, command: &Command) -> Result<(), Rejection> {
+    let Some(id) = ctx.state.restricting_grant(&ctx.token.accessor).map(|incident| incident.id()) else { return Ok(()) };
+    let entries = ctx.state.areas.break_glass.activity(id).map_or(0, |activity| activity.entries());
     let is_about_grant = matches!(command, Command::Area(command) if matches!(**command, AreaCommand::BreakGlass(_)));
     if entries < limits::BREAK_GLASS_ENTRIES_MAX || is_about_grant {
         return Ok(());
@@ -29,11 +29,11 @@ pub(in crate::decide) fn check_report_has_room(desk: &Desk<'_>, command: &Comman
 }
 
 /// Refuses a request under a grant if one of its records exceeds the grant's profile.
-pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
-    let Some(incident) = desk.state.restricting_grant(&desk.token.accessor) else { return Ok(()) };
+pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let Some(incident) = ctx.state.restricting_grant(&ctx.token.accessor) else { return Ok(()) };
     let profile = &incident.request.profile;
     for event in events {
-        let why = match needs(desk, incident, event) {
+        let why = match classify(ctx, incident, event) {
             GrantClass::Never => "a break-glass grant can never do this: use your own login",
             GrantClass::Admin | GrantClass::AdminLasting if !profile.allow_permission_changes => {
                 "its profile does not allow changes of permissions or settings"
@@ -44,7 +44,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
             _ => continue,
         };
         return Err(Rejection::Denied {
-            principal: desk.token.principal.to_string(),
+            principal: ctx.token.principal.to_string(),
             capability: "perform".to_owned(),
             subject: event.operation().word().to_owned(),
             environment: format!("break-glass grant {}", incident.id()),
@@ -54,19 +54,19 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
     Ok(())
 }
 
-fn needs(desk: &Desk<'_>, incident: &Incident, event: &Event) -> GrantClass {
+fn classify(ctx: &RequestContext<'_>, incident: &Incident, event: &Event) -> GrantClass {
     if let Some(token) = event.new_token() {
         let has_alias = matches!(event, Event::Identity(IdentityEvent::TokenCreatedWith { note, .. }) if note.holder.is_some());
-        return match (has_alias || token.principal != desk.token.principal, token.terms.parent.is_none()) {
+        return match (has_alias || token.principal != ctx.token.principal, token.terms.parent.is_none()) {
             (false, false) => GrantClass::Allowed,
             (true, false) => GrantClass::Admin,
             (false, true) => GrantClass::Lasting,
             (true, true) => GrantClass::AdminLasting,
         };
     }
-    let is_derived = |accessor| desk.state.restricting_grant(accessor).is_some_and(|origin| origin.id() == incident.id());
+    let is_derived = |accessor| ctx.state.restricting_grant(accessor).is_some_and(|origin| origin.id() == incident.id());
     match event {
-        _ if event.is_aside() => GrantClass::Allowed,
+        _ if event.is_side_effect() => GrantClass::Allowed,
         Event::Refused { .. } | Event::SecretRead { .. } => GrantClass::Allowed,
         Event::Identity(IdentityEvent::TokenRevokedAlone { .. }) => GrantClass::Lasting,
         Event::Identity(IdentityEvent::TokenRenewed { accessor, .. }) if !is_derived(accessor) => GrantClass::Lasting,

@@ -1,14 +1,14 @@
 //! The records that go along with other requests: what a grant did.
 
-use super::stepped;
+use super::step_event;
 use crate::areas::break_glass::{Action, Effect, ExposureKey, Incident, RequestKind, Step, Usage};
 use crate::event::{Cause, Event};
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use crate::limits;
 use crate::operation::{self, Operation};
-use crate::redaction::without_tokens;
-use crate::secret::{About, AboutChange, Secret, VersionState};
+use crate::redaction::mask_tokens;
+use crate::secret::{MetadataPatch, Secret, SecretMetadata, VersionState};
 use crate::state::State;
 use crate::token::Token;
 use proto_record::leaf::Outcome;
@@ -16,21 +16,21 @@ use proto_record::source::Source;
 
 /// The source of a decision's records. It names the grant from which the presented token derives, even after the grant has ended.
 pub(crate) fn tagged_source(state: &State, token: Option<&Token>, source: String) -> String {
-    let Some(incident) = token.and_then(|token| observed_by(state, token)) else {
-        return limits::cut(source, limits::SOURCE_BYTES_MAX);
+    let Some(incident) = token.and_then(|token| incident_of(state, token)) else {
+        return limits::truncate(source, limits::SOURCE_BYTES_MAX);
     };
     let grant = Some(incident.id());
-    let source = limits::cut(source, limits::SOURCE_BYTES_MAX - Source { grant, ..Source::default() }.to_string().len());
+    let source = limits::truncate(source, limits::SOURCE_BYTES_MAX - Source { grant, ..Source::default() }.to_string().len());
     Source { grant, ..Source::parse(&source) }.to_string()
 }
 
 /// What break-glass records in addition to `events`, which the holder of this valid token caused.
 pub(crate) fn accompanying_records(state: &State, token: &Token, events: &[Event]) -> Vec<Event> {
-    observed_by(state, token).and_then(|incident| usage(state, incident, events)).into_iter().collect()
+    incident_of(state, token).and_then(|incident| usage(state, incident, events)).into_iter().collect()
 }
 
 /// The request whose report shows what this token does. A root token may stay in use after its review.
-fn observed_by<'a>(state: &'a State, token: &Token) -> Option<&'a Incident> {
+fn incident_of<'a>(state: &'a State, token: &Token) -> Option<&'a Incident> {
     let incident = state.areas.break_glass.origin_of(&token.accessor)?;
     (incident.request.kind != RequestKind::Root || incident.closure.is_none()).then_some(&**incident)
 }
@@ -38,14 +38,14 @@ fn observed_by<'a>(state: &'a State, token: &Token) -> Option<&'a Incident> {
 fn usage(state: &State, incident: &Incident, events: &[Event]) -> Option<Event> {
     let activity = state.areas.break_glass.activity(incident.id())?;
     // A grant is refused once its report is full. A root token never is, so its report may omit records.
-    let has_room = incident.request.kind != RequestKind::Root || activity.entries() < limits::BREAK_GLASS_ENTRIES_MAX;
-    let has_room_for_refusals = activity.entries() < limits::BREAK_GLASS_ENTRIES_FOR_REFUSALS_MAX;
+    let has_capacity = incident.request.kind != RequestKind::Root || activity.entries() < limits::BREAK_GLASS_ENTRIES_MAX;
+    let has_refusal_capacity = activity.entries() < limits::BREAK_GLASS_ENTRIES_FOR_REFUSALS_MAX;
     let sweeps_tokens = events.iter().any(|event| event.new_token().is_some() || event.operation() == Operation::BreakGlassEnd);
     let (mut usage, mut fingerprints) = (Usage::default(), Vec::new());
     for (index, event) in events.iter().enumerate().filter(|(_, event)| is_reported(event, sweeps_tokens)) {
         let record = Revision(state.revision.0 + 1 + index as u64);
-        for (key, path, fingerprint) in exposed(state, event) {
-            if has_room || activity.exposures.contains_key(&key) {
+        for (key, path, fingerprint) in exposed_versions(state, event) {
+            if has_capacity || activity.exposures.contains_key(&key) {
                 usage.reads.push((key, path, record));
                 fingerprints.push(fingerprint);
             } else {
@@ -56,14 +56,14 @@ fn usage(state: &State, incident: &Incident, events: &[Event]) -> Option<Event> 
             continue;
         }
         let action = action(state, incident, event);
-        let fits = if action.outcome == Outcome::Done { has_room } else { has_room_for_refusals };
-        if fits || activity.actions.contains_key(&action) {
+        let can_add = if action.outcome == Outcome::Done { has_capacity } else { has_refusal_capacity };
+        if can_add || activity.actions.contains_key(&action) {
             usage.actions.push((action, record));
         } else {
             usage.omitted += 1;
         }
     }
-    (usage != Usage::default()).then(|| stepped(incident.id(), Step::Used { usage, fingerprints }))
+    (usage != Usage::default()).then(|| step_event(incident.id(), Step::Used { usage, fingerprints }))
 }
 
 /// Leaves out housekeeping that the caller did not ask for, such as the removal of expired tokens, and looks at the request itself.
@@ -71,14 +71,14 @@ fn is_reported(event: &Event, sweeps_tokens: bool) -> bool {
     use Operation as O;
     let is_sweep = sweeps_tokens && matches!(event, Event::TokenRevoked { .. });
     let is_noise = matches!(event.operation(), O::CatchUp | O::TokenUse | O::WrapEnd | O::BreakGlassRead | O::BreakGlassReport);
-    !is_sweep && !is_noise && !event.is_aside()
+    !is_sweep && !is_noise && !event.is_side_effect()
 }
 
 /// The versions that the requester may know after this event. A copy or a move can put a value where their own login reads it.
-fn exposed(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option<[u8; 16]>)> {
+fn exposed_versions(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option<[u8; 16]>)> {
     let key = |environment: &EnvironmentName, secret, version| ExposureKey { environment: environment.clone(), secret, version };
     let stored = |environment: &EnvironmentName, path: &SecretPath, secret: SecretId, version: u64| {
-        let fingerprint = state.held_version(environment, secret, version).and_then(|version| version.reuse.whole());
+        let fingerprint = state.stored_version(environment, secret, version).and_then(|version| version.reuse.whole());
         (key(environment, secret, version), path.clone(), fingerprint)
     };
     match event {
@@ -121,16 +121,16 @@ fn action(state: &State, incident: &Incident, event: &Event) -> Action {
         Event::Refused { .. } => Outcome::Refused,
         _ => Outcome::Done,
     };
-    let (what, operation) = (event.about_what(), event.operation() as u16);
-    let (environment, subject) = (what.environment.to_owned(), what.subject.to_owned());
-    Action { operation, environment, subject, version: what.version, outcome, effect: effect(state, incident, event) }
+    let (target, operation) = (event.audit_target(), event.operation() as u16);
+    let (environment, subject) = (target.environment.to_owned(), target.subject.to_owned());
+    Action { operation, environment, subject, version: target.version, outcome, effect: effect(state, incident, event) }
 }
 
 fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
     if let Some(token) = event.new_token() {
         // A root token often creates the tokens of other people, whose work does not belong in its report.
-        let is_of_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
-        let outlives = token.terms.parent.is_none() || is_of_others;
+        let is_for_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
+        let outlives = token.terms.parent.is_none() || is_for_others;
         return if outlives { Effect::LastingToken(token.accessor) } else { Effect::Derived(token.accessor) };
     }
     match event {
@@ -145,14 +145,14 @@ fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
         | Event::SecretVersionsUndeleted { versions, .. }
         | Event::SecretVersionsDestroyed { versions, .. } => Effect::Versions(versions.clone()),
         Event::SecretRenamed { to, .. } => Effect::MovedTo(to.clone()),
-        Event::SecretMetadataChanged { environment, secret, about, .. } => {
-            let before = secret_by_id(state, environment, *secret).and_then(|secret| previous_metadata(&secret.about, about));
+        Event::SecretMetadataChanged { environment, secret, about: metadata, .. } => {
+            let before = secret_by_id(state, environment, *secret).and_then(|secret| previous_metadata(&secret.about, metadata));
             before.map_or(Effect::Changed, Effect::Metadata)
         }
         Event::PolicyPut { version: 1, .. } | Event::RolePut { version: 1, .. } => Effect::Created,
         // These records change no state, but nodes act on them.
         Event::Observed { operation, .. }
-            if operation.is_of_cluster() || operation.is_of_keys() || operation.is_of_snapshots() =>
+            if operation.is_cluster_request() || operation.is_key_request() || operation.is_snapshot_request() =>
         {
             if operation.effect() == operation::Effect::Query { Effect::Unchanged } else { Effect::Changed }
         }
@@ -162,7 +162,7 @@ fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
 }
 
 /// The values that a change of metadata replaces; `None` if it also changes fields that only the audit log keeps.
-fn previous_metadata(before: &About, change: &AboutChange) -> Option<Vec<(String, String)>> {
+fn previous_metadata(before: &SecretMetadata, change: &MetadataPatch) -> Option<Vec<(String, String)>> {
     let mut fields = Vec::new();
     fields.extend(change.description.as_ref().map(|_| ("description", before.description.as_str())));
     fields.extend(change.owner.as_ref().map(|_| ("owner", before.owner.as_str())));
@@ -172,7 +172,7 @@ fn previous_metadata(before: &About, change: &AboutChange) -> Option<Vec<(String
         fields.extend(tags.map(|tag| ("tag", tag)));
     }
     let is_complete = change.custom.is_none() && change.max_versions.is_none() && change.ttl_ms.is_none();
-    is_complete.then(|| fields.into_iter().map(|(field, value)| (field.to_owned(), without_tokens(value.to_owned()))).collect())
+    is_complete.then(|| fields.into_iter().map(|(field, value)| (field.to_owned(), mask_tokens(value.to_owned()))).collect())
 }
 
 fn secret_by_id<'a>(state: &'a State, environment: &EnvironmentName, secret: SecretId) -> Option<&'a Secret> {

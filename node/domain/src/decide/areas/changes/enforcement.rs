@@ -5,11 +5,11 @@
 //!
 //! The leader's own writes do not pass here. They come from schedules and routes, which a rule must name before they can be set up.
 
-use super::{mounts, record};
+use super::{mounts, to_event};
 use crate::areas::AreaEvent;
 use crate::areas::changes::{ChangeRule, ChangesEvent, Exception, Outcome};
 use crate::areas::stores::{CopyStep, Direction, Keep, Route, RouteStep, StoresEvent};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::decide::guard::alerts;
 use crate::event::Event;
 use crate::guard::{AlertKind, GuardEvent, Severity};
@@ -25,20 +25,20 @@ const PROPOSE: &str = "propose it instead, with `--propose` on the holdfast comm
 const LOG_IN: &str = "your exception applies only to a login or to a token that root created; log in, or use `--propose`";
 
 /// Refuses the decision, or adds the records of the exceptions that it uses.
-pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
-    if !desk.state.areas.changes.has_rules() {
+pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
+    if !ctx.state.areas.changes.has_rules() {
         return Ok(());
     }
-    mounts::check(desk, events)?;
-    if desk.context.assumes_approval || events.iter().any(is_approved) {
+    mounts::check(ctx, events)?;
+    if ctx.context.assumes_approval || events.iter().any(is_approved) {
         return Ok(());
     }
-    let mut check = Check { desk, records: Vec::new(), bypassed: None };
+    let mut check = Check { ctx, records: Vec::new(), bypassed: None };
     events.iter().try_for_each(|event| check.event(event))?;
     events.extend(check.records);
-    if let Some((grant, place)) = check.bypassed {
-        let text = format!("{} changed {place} without approval, under break-glass request {grant}", desk.token.principal);
-        events.extend(alerts::alert(desk.state, AlertKind::Governance, Severity::Warning, &place, text));
+    if let Some((grant, location)) = check.bypassed {
+        let text = format!("{} changed {location} without approval, under break-glass request {grant}", ctx.token.principal);
+        events.extend(alerts::alert(ctx.state, AlertKind::Governance, Severity::Warning, &location, text));
     }
     Ok(())
 }
@@ -46,7 +46,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &mut Vec<Event>)
 /// A protected secret is rotated only by a schedule, because its rules name those.
 pub(in crate::decide) fn check_rotation(state: &State, environment: &EnvironmentName, secret: &Secret) -> Result<(), Rejection> {
     let rules = state.areas.changes.covering(environment, &secret.path);
-    match rules.first().filter(|_| state.rotation.of(environment).schedule(secret).is_none()) {
+    match rules.first().filter(|_| state.rotation.environment(environment).schedule(secret).is_none()) {
         Some(rule) => {
             Err(rule.refusal(format!("rotating {} without a schedule", secret.path), "put a new value with `--propose`"))
         }
@@ -64,7 +64,7 @@ fn is_approved(event: &Event) -> bool {
 }
 
 struct Check<'a> {
-    desk: &'a Desk<'a>,
+    ctx: &'a RequestContext<'a>,
     records: Vec<Event>,
     /// A break-glass grant, and a folder whose rule it has bypassed.
     bypassed: Option<(u64, String)>,
@@ -78,9 +78,9 @@ impl Check<'_> {
             | Event::SecretMetadataChanged { environment, path, .. }
             | Event::SecretVersionsDeleted { environment, path, .. }
             | Event::SecretVersionsUndeleted { environment, path, .. }
-            | Event::SecretVersionsDestroyed { environment, path, .. } => self.write(environment, path, None),
+            | Event::SecretVersionsDestroyed { environment, path, .. } => self.check_write(environment, path, None),
             Event::SecretMoved { environment, from, to, .. } | Event::SecretRenamed { environment, from, to, .. } => {
-                [from, to].into_iter().try_for_each(|path| self.write(environment, path, None))
+                [from, to].into_iter().try_for_each(|path| self.check_write(environment, path, None))
             }
             Event::Rotation(event) => self.rotation(event),
             Event::Area(event) => self.area(event),
@@ -111,8 +111,8 @@ impl Check<'_> {
         use AreaEvent as A;
         match event {
             A::Stores(event) => self.stores(event),
-            A::Changes(ChangesEvent::RuleSet { rule }) => self.replace_rule(&rule.environment, &rule.folder, Some(rule)),
-            A::Changes(ChangesEvent::RuleRemoved { environment, folder }) => self.replace_rule(environment, folder, None),
+            A::Changes(ChangesEvent::RuleSet { rule }) => self.check_rule_change(&rule.environment, &rule.folder, Some(rule)),
+            A::Changes(ChangesEvent::RuleRemoved { environment, folder }) => self.check_rule_change(environment, folder, None),
             A::Changes(_)
             | A::Leases(_)
             | A::Transit(_)
@@ -139,13 +139,13 @@ impl Check<'_> {
 
     fn rotation(&mut self, event: &RotationEvent) -> Result<(), Rejection> {
         use RotationEvent as E;
-        let state = self.desk.state;
+        let state = self.ctx.state;
         match event {
             E::SchedulePut { environment, schedule } => {
-                let old = state.rotation.of(environment).schedules.get(&schedule.target);
+                let old = state.rotation.environment(environment).schedules.get(&schedule.target);
                 let is_redirected = old.is_some_and(|old| old.outside != schedule.outside || old.generator != schedule.generator);
                 let writer = Exception::Schedule(schedule.target.clone());
-                self.set_up(environment, &writer, is_redirected, |rule| rule.is_reached_by(&schedule.target))
+                self.check_writer(environment, &writer, is_redirected, |rule| rule.is_reached_by(&schedule.target))
             }
             E::ScheduleDeleted { environment, target } => {
                 self.drop_exception(environment, &Exception::Schedule(target.clone()));
@@ -154,7 +154,7 @@ impl Check<'_> {
             E::Wanted { environment, path, .. } => {
                 check_rotation(state, environment, state.environment(environment)?.secret(path)?)
             }
-            E::GeneratorSet { environment, path, .. } => self.write(environment, path, None),
+            E::GeneratorSet { environment, path, .. } => self.check_write(environment, path, None),
             E::ConnectionPut { .. }
             | E::ConnectionDeleted { .. }
             | E::ConnectionResumed { .. }
@@ -176,9 +176,9 @@ impl Check<'_> {
                 let source = |route: &Route| {
                     (route.store.clone(), route.backup.clone(), route.prefix.clone(), route.remote_prefix.clone())
                 };
-                let old = self.desk.state.areas.stores.of(environment).routes.get(&route.name);
+                let old = self.ctx.state.areas.stores.of(environment).routes.get(&route.name);
                 let is_redirected = old.is_some_and(|old| source(old) != source(route));
-                self.set_up(environment, &Exception::Route(route.name.clone()), is_redirected, |rule| {
+                self.check_writer(environment, &Exception::Route(route.name.clone()), is_redirected, |rule| {
                     rule.overlaps(&route.prefix)
                 })
             }
@@ -189,7 +189,7 @@ impl Check<'_> {
             StoresEvent::Copy { environment, step: CopyStep::ResolutionRequested, copy }
                 if copy.resolution == Some(Keep::Theirs) =>
             {
-                self.write(environment, &copy.path, Some(&Exception::Route(copy.route.clone())))
+                self.check_write(environment, &copy.path, Some(&Exception::Route(copy.route.clone())))
             }
             StoresEvent::Route { .. } | StoresEvent::Copy { .. } | StoresEvent::Store { .. } | StoresEvent::Sending { .. } => {
                 Ok(())
@@ -198,16 +198,22 @@ impl Check<'_> {
     }
 
     /// Each rule that covers the path must name the caller, or the route through which the value comes.
-    fn write(&mut self, environment: &EnvironmentName, path: &SecretPath, route: Option<&Exception>) -> Result<(), Rejection> {
-        let (state, token) = (self.desk.state, self.desk.token);
+    fn check_write(
+        &mut self,
+        environment: &EnvironmentName,
+        path: &SecretPath,
+        route: Option<&Exception>,
+    ) -> Result<(), Rejection> {
+        let (state, token) = (self.ctx.state, self.ctx.token);
         let rules = state.areas.changes.covering(environment, path);
         if rules.is_empty() {
             return Ok(());
         }
         let caller = Exception::Principal(token.principal.clone());
         // Otherwise anyone who may create tokens could take the name.
-        let proves_name =
-            |own: &Token| own.principal == token.principal && (own.login != Login::Token || own.created_by.as_str() == ROOT);
+        let proves_name = |ancestor: &Token| {
+            ancestor.principal == token.principal && (ancestor.login != Login::Token || ancestor.created_by.as_str() == ROOT)
+        };
         let writers: Vec<_> = state.lineage(token).any(proves_name).then_some(&caller).into_iter().chain(route).collect();
         let unmet = rules.into_iter().filter(|rule| !writers.iter().any(|writer| rule.exceptions.contains(*writer)));
         let mut grant = None;
@@ -216,23 +222,23 @@ impl Check<'_> {
             let incident =
                 state.restricting_grant(&token.accessor).ok_or_else(|| rule.refusal(format!("changing {path}"), advice))?;
             grant = Some(incident.id());
-            self.bypassed = Some((incident.id(), rule.place()));
+            self.bypassed = Some((incident.id(), rule.location()));
         }
-        self.records.push(record(ChangesEvent::Exempted { environment: environment.clone(), path: path.clone(), grant }));
+        self.records.push(to_event(ChangesEvent::Exempted { environment: environment.clone(), path: path.clone(), grant }));
         Ok(())
     }
 
     /// A schedule or route outlives its request, so neither an exempt principal nor a break-glass grant can set one up.
-    fn set_up(
+    fn check_writer(
         &self,
         environment: &EnvironmentName,
         writer: &Exception,
         is_redirected: bool,
         reaches: impl Fn(&ChangeRule) -> bool,
     ) -> Result<(), Rejection> {
-        let mut reached = self.desk.state.areas.changes.rules().filter(|rule| rule.environment == *environment && reaches(rule));
+        let mut reached = self.ctx.state.areas.changes.rules().filter(|rule| rule.environment == *environment && reaches(rule));
         let Some(rule) = reached.find(|rule| is_redirected || !rule.exceptions.contains(writer)) else { return Ok(()) };
-        let command = format!("`holdfast change require {} --exclude {writer} --propose`", rule.place());
+        let command = format!("`holdfast change require {} --exclude {writer} --propose`", rule.location());
         Err(if is_redirected {
             rule.refusal(
                 format!("changing where {writer} gets its values"),
@@ -245,15 +251,15 @@ impl Check<'_> {
 
     /// An exception does not pass to the next schedule or route of the same name.
     fn drop_exception(&mut self, environment: &EnvironmentName, writer: &Exception) {
-        let rules = self.desk.state.areas.changes.rules();
+        let rules = self.ctx.state.areas.changes.rules();
         for mut rule in rules.filter(|rule| rule.environment == *environment && rule.exceptions.contains(writer)).cloned() {
             rule.exceptions.remove(writer);
-            self.records.push(record(ChangesEvent::RuleSet { rule }));
+            self.records.push(to_event(ChangesEvent::RuleSet { rule }));
         }
     }
 
-    fn replace_rule(&self, environment: &EnvironmentName, folder: &str, new: Option<&ChangeRule>) -> Result<(), Rejection> {
-        let old = self.desk.state.areas.changes.rule(environment, folder);
+    fn check_rule_change(&self, environment: &EnvironmentName, folder: &str, new: Option<&ChangeRule>) -> Result<(), Rejection> {
+        let old = self.ctx.state.areas.changes.rule(environment, folder);
         match old.filter(|old| new.is_none_or(|new| new.is_weaker_than(old))) {
             Some(old) => Err(old.refusal("weakening the rule".to_owned(), PROPOSE)),
             None => Ok(()),

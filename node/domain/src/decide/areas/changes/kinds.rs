@@ -1,8 +1,8 @@
 //! What differs between the kinds of change. A new kind adds an arm to each function.
 
 use super::{approvers, rules, secrets};
-use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared};
-use crate::decide::Desk;
+use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem};
+use crate::decide::RequestContext;
 use crate::decide::areas::administration::requests as admin;
 use crate::event::Event;
 use crate::ids::{PrincipalName, SecretPath, Stamp};
@@ -11,16 +11,20 @@ use crate::rejection::Rejection;
 use crate::state::State;
 
 /// Checks that the caller may propose the change. Returns it as it is stored, and the records of what was read for it.
-pub(super) fn reviewed(desk: &Desk<'_>, change: &Change, prepared: &[Prepared]) -> Result<(Change, Vec<Event>), Rejection> {
+pub(super) fn prepare_review(
+    ctx: &RequestContext<'_>,
+    change: &Change,
+    prepared: &[PreparedItem],
+) -> Result<(Change, Vec<Event>), Rejection> {
     match change {
-        Change::Secrets { environment, items } => secrets::reviewed(desk, environment, items, prepared),
-        Change::Admin(change) => Ok((Change::Admin(admin::reviewed(desk, change)?), Vec::new())),
-        Change::Rule { before, after } => Ok((rules::reviewed(desk, before, after.as_ref())?, Vec::new())),
+        Change::Secrets { environment, items } => secrets::prepare_change(ctx, environment, items, prepared),
+        Change::Admin(change) => Ok((Change::Admin(admin::prepare_review(ctx, change)?), Vec::new())),
+        Change::Rule { before, after } => Ok((rules::prepare_change(ctx, before, after.as_ref())?, Vec::new())),
     }
 }
 
 /// The approvals that it needs under the current rules.
-pub(super) fn needed(state: &State, change: &Change) -> u32 {
+pub(super) fn required_approvals(state: &State, change: &Change) -> u32 {
     match change {
         Change::Secrets { environment, items } => {
             state.areas.changes.approvals_for(environment, items.iter().flat_map(ChangeItem::changed_paths)).max(1)
@@ -31,25 +35,25 @@ pub(super) fn needed(state: &State, change: &Change) -> u32 {
 }
 
 /// Checks the permission to approve or reject it.
-pub(super) fn permit_approval(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
+pub(super) fn permit_approval(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
     match &request.change {
         Change::Secrets { environment, items } => {
             let mut paths = items.iter().flat_map(ChangeItem::changed_paths);
-            paths.try_for_each(|path| desk.permit(Capability::Approve, environment, path.clone()).map(drop))
+            paths.try_for_each(|path| ctx.permit(Capability::Approve, environment, path.clone()).map(drop))
         }
-        Change::Admin(change) => admin::permit_approval(desk, change),
-        Change::Rule { before, .. } => rules::permit(desk, Capability::Approve, before),
+        Change::Admin(change) => admin::permit_approval(ctx, change),
+        Change::Rule { before, .. } => rules::permit(ctx, Capability::Approve, before),
     }
 }
 
 /// Why the caller cannot approve this kind, although they are another person than the requester.
-pub(super) fn why_dependent(desk: &Desk<'_>, request: &ChangeRequest) -> Option<String> {
-    let Change::Admin(change) = &request.change else { return approvers::why_unconfirmed(desk) };
-    if let Some(why) = admin::why_dependent(desk.state, change, request, &desk.token.principal, desk.context.stamp) {
+pub(super) fn why_dependent(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Option<String> {
+    let Change::Admin(change) = &request.change else { return approvers::why_unconfirmed(ctx) };
+    if let Some(why) = admin::why_dependent(ctx.state, change, request, &ctx.token.principal, ctx.context.stamp) {
         return Some(format!("{why}: ask another administrator"));
     }
     // A confirmation adds an approver of protected changes.
-    approvers::why_unconfirmed(desk).filter(|_| change.request.grant().is_none())
+    approvers::why_unconfirmed(ctx).filter(|_| change.request.grant().is_none())
 }
 
 /// Whether a principal has that permission, by a token or by its next login.
@@ -74,23 +78,23 @@ pub(super) fn check_fresh(state: &State, change: &Change) -> Result<(), Rejectio
 }
 
 /// Checks the permission to apply it once it is approved.
-pub(super) fn permit_apply(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
+pub(super) fn permit_apply(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
     match &request.change {
-        Change::Secrets { environment, items } => secrets::permit(desk, environment, items),
-        Change::Admin(change) => admin::permit_request(desk, change),
-        Change::Rule { before, .. } => rules::permit_setting(desk, before),
+        Change::Secrets { environment, items } => secrets::permit(ctx, environment, items),
+        Change::Admin(change) => admin::permit_request(ctx, change),
+        Change::Rule { before, .. } => rules::permit_setting(ctx, before),
     }
 }
 
 /// The records that make the change, which are the first of their decision, and the new version of each item.
 pub(super) fn effects(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     request: &ChangeRequest,
-    prepared: &[Prepared],
+    prepared: &[PreparedItem],
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
     match &request.change {
-        Change::Secrets { environment, .. } => secrets::effects(desk, environment, request, prepared),
-        Change::Admin(change) => Ok((admin::effects(desk, change, &request.requested_by)?, Vec::new())),
-        Change::Rule { before, after } => Ok((rules::effects(desk, before, after.as_ref())?, Vec::new())),
+        Change::Secrets { environment, .. } => secrets::effects(ctx, environment, request, prepared),
+        Change::Admin(change) => Ok((admin::effects(ctx, change, &request.requested_by)?, Vec::new())),
+        Change::Rule { before, after } => Ok((rules::effects(ctx, before, after.as_ref())?, Vec::new())),
     }
 }

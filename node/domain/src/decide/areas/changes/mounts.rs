@@ -3,11 +3,11 @@
 //! Replacing a mount changes no secret, but its clients would read other values at the same path.
 
 use crate::areas::changes::ChangeRule;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::ids::EnvironmentName;
 use crate::operation::Effect;
-use crate::policy::vault_settings::{FOLDER, HOME, MOUNTS, OFF};
+use crate::policy::vault_settings::{FOLDER, MOUNTS, UNMOUNTED, VAULT_ENV};
 use crate::rejection::Rejection;
 use crate::state::State;
 
@@ -21,12 +21,12 @@ struct Target<'a> {
     is_disabled: bool,
 }
 
-pub(super) fn check(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
+pub(super) fn check(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Rejection> {
     let mounts: Vec<&str> = events.iter().flat_map(changed_settings).filter_map(|path| path.strip_prefix(MOUNTS)).collect();
     if mounts.is_empty() {
         return Ok(());
     }
-    let (before, after) = (desk.state, desk.state.after_events(events, desk.context.stamp, &desk.token.principal)?);
+    let (before, after) = (ctx.state, ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?);
     for mount in mounts.into_iter().filter(|mount| target(before, mount) != target(&after, mount)) {
         // A move begins by giving the folder a second path.
         let folder = target(&after, mount).and_then(|new| new.folder);
@@ -43,17 +43,17 @@ pub(super) fn check(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> 
 }
 
 fn changed_settings(event: &Event) -> Vec<&str> {
-    let what = event.about_what();
+    let target = event.audit_target();
     match event {
-        _ if what.environment != HOME || event.operation().effect() != Effect::SecretChange => Vec::new(),
+        _ if target.environment != VAULT_ENV || event.operation().effect() != Effect::SecretChange => Vec::new(),
         Event::SecretRenamed { from, to, .. } => vec![from.as_str(), to.as_str()],
-        _ => vec![what.subject],
+        _ => vec![target.subject],
     }
 }
 
 fn target<'a>(state: &'a State, mount: &str) -> Option<Target<'a>> {
-    let settings = state.said_at(&EnvironmentName::parse(HOME).ok()?, &format!("{MOUNTS}{mount}"))?;
-    Some(Target { folder: settings.get(FOLDER), kind: settings.get("type"), is_disabled: settings.contains_key(OFF) })
+    let settings = state.custom_metadata(&EnvironmentName::parse(VAULT_ENV).ok()?, &format!("{MOUNTS}{mount}"))?;
+    Some(Target { folder: settings.get(FOLDER), kind: settings.get("type"), is_disabled: settings.contains_key(UNMOUNTED) })
 }
 
 /// Whether clients find the rule's secrets at this path, through a mount there or above it.
@@ -66,11 +66,11 @@ fn serves(state: &State, path: &str, rule: &ChangeRule) -> bool {
         // `secret/` leads to each caller's own environment. Other paths below an environment's name belong to its namespace.
         _ => {
             let is_built_in = mount == "secret" || matches!(mount.strip_prefix(environment), Some("" | "/secret"));
-            environment != HOME && is_built_in && matches!(rest.split('/').nth(1), None | Some("data"))
+            environment != VAULT_ENV && is_built_in && matches!(rest.split('/').nth(1), None | Some("data"))
         }
     })
 }
 
 fn protects(rule: &ChangeRule, folder: Option<&String>) -> bool {
-    rule.environment.as_str() == HOME && folder.is_some_and(|folder| folder.starts_with("kv/") && rule.overlaps(folder))
+    rule.environment.as_str() == VAULT_ENV && folder.is_some_and(|folder| folder.starts_with("kv/") && rule.overlaps(folder))
 }

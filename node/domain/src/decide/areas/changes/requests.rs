@@ -1,9 +1,9 @@
 //! The life cycle of a change request, whatever it changes.
 
-use super::{kinds, record, rules};
-use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, Prepared, RequestRef};
+use super::{kinds, rules, to_event};
+use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, PreparedItem, RequestRef};
 use crate::decide::guard::alerts;
-use crate::decide::{Answer, Decided, Desk, quota};
+use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::limits;
@@ -11,111 +11,118 @@ use crate::policy::Capability;
 use crate::rejection::{Rejection, SYSTEM};
 use crate::sealed::Sealed;
 
-pub(super) fn propose(desk: &Desk<'_>, change: &Change, reason: &str, prepared: &[Prepared]) -> Decided {
-    let (change, reads) = kinds::reviewed(desk, change, prepared)?;
+pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, prepared: &[PreparedItem]) -> DecideResult {
+    let (change, reads) = kinds::prepare_review(ctx, change, prepared)?;
     check_reason(reason)?;
     let entered = (0_u32..).zip(change.items().iter().zip(prepared)).filter(|(_, (item, _))| item.step.has_pending_value());
-    let sealed: Vec<_> =
-        entered.filter_map(|(at, (_, prepared))| Some((at, Sealed { checked: None, ..prepared.sealed.clone()? }))).collect();
-    check_room(desk, !sealed.is_empty())?;
-    let (id, requester) = (desk.seq(0).0, &desk.token.principal);
-    let notification = alerts::approval_request(desk.state, "change", id, requester, &change.summary(), reason);
+    let sealed: Vec<_> = entered
+        .filter_map(|(index, (_, prepared))| Some((index, Sealed { checked: None, ..prepared.sealed.clone()? })))
+        .collect();
+    check_quota(ctx, !sealed.is_empty())?;
+    let (id, requester) = (ctx.seq(0).0, &ctx.token.principal);
+    let notification = alerts::approval_request(ctx.state, "change", id, requester, &change.summary(), reason);
     let proposal = Box::new(ChangeRequest {
         id,
         change,
         reason: reason.to_owned(),
         requested_by: requester.clone(),
-        makers: desk.makers(),
-        created: desk.context.stamp,
+        makers: ctx.token_creators(),
+        created: ctx.context.stamp,
         approved_by: Vec::new(),
         closure: None,
     });
-    let proposed = record(ChangesEvent::Proposed { request: RequestRef::to(&proposal), proposal, sealed });
-    Ok((std::iter::once(proposed).chain(reads).chain(notification).collect(), Answer::Written { version: id, expires: None }))
+    let proposed = to_event(ChangesEvent::Proposed { request: RequestRef::to(&proposal), proposal, sealed });
+    Ok((
+        std::iter::once(proposed).chain(reads).chain(notification).collect(),
+        CommandReply::Written { version: id, expires: None },
+    ))
 }
 
-pub(super) fn approve(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
-    let ChangeRequest { id, requested_by, makers, created, approved_by, .. } = request;
-    let (who, makers) = (&desk.token.principal, makers.as_slice());
+pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
+    let ChangeRequest { id, requested_by, makers: creators, created, approved_by, .. } = request;
+    let (who, creators) = (&ctx.token.principal, creators.as_slice());
     // No permission would help the requester, so they are not told to ask for one.
     if who != requested_by {
-        kinds::permit_approval(desk, request)?;
+        kinds::permit_approval(ctx, request)?;
     }
-    let same_person = desk.why_not_another("a change", (requested_by, makers, *created), approved_by);
-    if let Some(why) = same_person.or_else(|| kinds::why_dependent(desk, request)) {
-        return Err(denied(desk, request, "approve", &why));
+    let same_person = ctx.why_not_independent("a change", (requested_by, creators, *created), approved_by);
+    if let Some(why) = same_person.or_else(|| kinds::why_dependent(ctx, request)) {
+        return Err(denied(ctx, request, "approve", &why));
     }
-    if approved_by.iter().any(|other| desk.state.are_one(who, other, desk.context.stamp)) {
+    if approved_by.iter().any(|other| ctx.state.are_one_person(who, other, ctx.context.stamp)) {
         return Err(Rejection::Exists {
             what: "approval of change request".into(),
-            name: format!("{id} by {}", desk.state.label(who)),
+            name: format!("{id} by {}", ctx.state.label(who)),
         });
     }
     if approved_by.len() >= limits::CHANGE_APPROVERS_MAX {
         return Err(Rejection::Limit(format!("a request can have at most {} approvals", limits::CHANGE_APPROVERS_MAX)));
     }
-    kinds::check_fresh(desk.state, &request.change)?;
-    let mut events = vec![record(ChangesEvent::Approved { request: RequestRef::to(request) })];
-    events.extend(notify(desk, request, "approved", "").filter(|_| lacks_one_approval(desk, request)));
-    events.extend(desk.one_hand((AlertKind::Governance, request.name().as_str()), (requested_by, makers), approved_by));
+    kinds::check_fresh(ctx.state, &request.change)?;
+    let mut events = vec![to_event(ChangesEvent::Approved { request: RequestRef::to(request) })];
+    events.extend(notify(ctx, request, "approved", "").filter(|_| lacks_one_approval(ctx, request)));
+    events.extend(ctx.same_person_alert((AlertKind::Governance, request.name().as_str()), (requested_by, creators), approved_by));
     Ok(events)
 }
 
-pub(super) fn reject(desk: &Desk<'_>, request: &ChangeRequest, reason: &str) -> Result<Vec<Event>, Rejection> {
-    kinds::permit_approval(desk, request)?;
+pub(super) fn reject(ctx: &RequestContext<'_>, request: &ChangeRequest, reason: &str) -> Result<Vec<Event>, Rejection> {
+    kinds::permit_approval(ctx, request)?;
     check_reason(reason)?;
-    let rejected = closed(request, Outcome::Rejected { reason: reason.to_owned() });
-    Ok(std::iter::once(rejected).chain(notify(desk, request, "rejected", reason)).collect())
+    let rejected = closed_event(request, Outcome::Rejected { reason: reason.to_owned() });
+    Ok(std::iter::once(rejected).chain(notify(ctx, request, "rejected", reason)).collect())
 }
 
-pub(super) fn cancel(desk: &Desk<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
-    if request.requested_by != desk.token.principal {
-        return Err(denied(desk, request, "cancel", "only the requester can cancel a request; approvers can reject it"));
+pub(super) fn cancel(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<Vec<Event>, Rejection> {
+    if request.requested_by != ctx.token.principal {
+        return Err(denied(ctx, request, "cancel", "only the requester can cancel a request; approvers can reject it"));
     }
-    Ok(vec![closed(request, Outcome::Cancelled)])
+    Ok(vec![closed_event(request, Outcome::Cancelled)])
 }
 
-pub(super) fn apply(desk: &Desk<'_>, request: &ChangeRequest, prepared: &[Prepared]) -> Result<Vec<Event>, Rejection> {
-    check_applicable(desk, request)?;
-    let (mut events, versions) = kinds::effects(desk, request, prepared)?;
-    let approvers: Vec<_> = desk.state.change_approvals(request, desk.context.stamp).counting.into_iter().cloned().collect();
-    let needed = kinds::needed(desk.state, &request.change);
+pub(super) fn apply(
+    ctx: &RequestContext<'_>,
+    request: &ChangeRequest,
+    prepared: &[PreparedItem],
+) -> Result<Vec<Event>, Rejection> {
+    check_applicable(ctx, request)?;
+    let (mut events, versions) = kinds::effects(ctx, request, prepared)?;
+    let approvers: Vec<_> = ctx.state.change_approvals(request, ctx.context.stamp).valid.into_iter().cloned().collect();
+    let needed = kinds::required_approvals(ctx.state, &request.change);
     let is_override = approvers.len() < needed as usize;
-    events.push(closed(request, Outcome::Applied { approvers, needed, versions }));
-    events.extend(notify(desk, request, "applied", ""));
+    events.push(closed_event(request, Outcome::Applied { approvers, needed, versions }));
+    events.extend(notify(ctx, request, "applied", ""));
     if is_override {
         let name = request.name();
-        let text =
-            format!("{} applied {name} as root, without its approvals: {}", desk.token.principal, request.change.summary());
-        events.extend(alerts::alert(desk.state, AlertKind::Governance, Severity::Critical, &name, text));
+        let text = format!("{} applied {name} as root, without its approvals: {}", ctx.token.principal, request.change.summary());
+        events.extend(alerts::alert(ctx.state, AlertKind::Governance, Severity::Critical, &name, text));
     }
     Ok(events)
 }
 
 /// All conditions of applying that can be checked without the values.
-pub(super) fn check_applicable(desk: &Desk<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
-    kinds::permit_apply(desk, request)?;
-    kinds::check_fresh(desk.state, &request.change)?;
-    if rules::may_override(desk, request) {
+pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
+    kinds::permit_apply(ctx, request)?;
+    kinds::check_fresh(ctx.state, &request.change)?;
+    if rules::may_override(ctx, request) {
         return Ok(());
     }
-    desk.state.change_approvals(request, desk.context.stamp).require(
-        desk.state,
+    ctx.state.change_approvals(request, ctx.context.stamp).require(
+        ctx.state,
         request.name(),
-        kinds::needed(desk.state, &request.change),
+        kinds::required_approvals(ctx.state, &request.change),
     )
 }
 
 /// A request exists only for its requester, for auditors, and for those who may approve or apply it.
-pub(super) fn visible<'a>(desk: &Desk<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
+pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
     let missing = || Rejection::not_found("change request", id);
-    let request = desk.state.areas.changes.request(id).ok_or_else(missing)?;
+    let request = ctx.state.areas.changes.request(id).ok_or_else(missing)?;
     let environment = request.change.environment();
-    let is_auditor = desk.permit_system(Capability::Audit, "").is_ok();
-    if (is_auditor || request.requested_by == desk.token.principal) && !desk.asking().is_bound_elsewhere(environment) {
-        return environment.map_or(Ok(()), |name| desk.state.keys.check_open(name)).map(|()| request);
+    let is_auditor = ctx.permit_system(Capability::Audit, "").is_ok();
+    if (is_auditor || request.requested_by == ctx.token.principal) && !ctx.access().is_out_of_scope(environment) {
+        return environment.map_or(Ok(()), |name| ctx.state.keys.check_unsealed(name)).map(|()| request);
     }
-    match (kinds::permit_approval(desk, request), kinds::permit_apply(desk, request)) {
+    match (kinds::permit_approval(ctx, request), kinds::permit_apply(ctx, request)) {
         (Ok(()), _) | (_, Ok(())) => Ok(request),
         (Err(sealed @ Rejection::Sealed { .. }), _) | (_, Err(sealed @ Rejection::Sealed { .. })) => Err(sealed),
         _ => Err(missing()),
@@ -123,17 +130,17 @@ pub(super) fn visible<'a>(desk: &Desk<'a>, id: u64) -> Result<&'a ChangeRequest,
 }
 
 /// As `visible`, if it is still open.
-pub(super) fn open<'a>(desk: &Desk<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
-    let request = visible(desk, id)?;
-    match request.closed_as(desk.context.stamp) {
+pub(super) fn find_open<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
+    let request = find_visible(ctx, id)?;
+    match request.closed_as(ctx.context.stamp) {
         None => Ok(request),
         Some(word) => Err(Rejection::Conflict { path: request.name(), found: word.into(), expected: "open".into() }),
     }
 }
 
-pub(super) fn denied(desk: &Desk<'_>, request: &ChangeRequest, action: &str, why: &str) -> Rejection {
+pub(super) fn denied(ctx: &RequestContext<'_>, request: &ChangeRequest, action: &str, why: &str) -> Rejection {
     Rejection::Denied {
-        principal: desk.token.principal.to_string(),
+        principal: ctx.token.principal.to_string(),
         capability: action.into(),
         subject: request.name(),
         environment: request.change.environment().map_or_else(|| SYSTEM.to_owned(), ToString::to_string),
@@ -141,21 +148,21 @@ pub(super) fn denied(desk: &Desk<'_>, request: &ChangeRequest, action: &str, why
     }
 }
 
-fn closed(request: &ChangeRequest, outcome: Outcome) -> Event {
-    record(ChangesEvent::Closed { request: RequestRef::to(request), outcome })
+fn closed_event(request: &ChangeRequest, outcome: Outcome) -> Event {
+    to_event(ChangesEvent::Closed { request: RequestRef::to(request), outcome })
 }
 
-fn lacks_one_approval(desk: &Desk<'_>, request: &ChangeRequest) -> bool {
-    let given = desk.state.change_approvals(request, desk.context.stamp).counting.len();
-    given + 1 == kinds::needed(desk.state, &request.change) as usize
+fn lacks_one_approval(ctx: &RequestContext<'_>, request: &ChangeRequest) -> bool {
+    let given = ctx.state.change_approvals(request, ctx.context.stamp).valid.len();
+    given + 1 == kinds::required_approvals(ctx.state, &request.change) as usize
 }
 
-fn notify(desk: &Desk<'_>, request: &ChangeRequest, outcome: &str, reason: &str) -> Option<Event> {
+fn notify(ctx: &RequestContext<'_>, request: &ChangeRequest, outcome: &str, reason: &str) -> Option<Event> {
     alerts::approval_outcome(
-        desk.state,
+        ctx.state,
         ("change", request.id, &request.requested_by),
         outcome,
-        Some(&desk.token.principal),
+        Some(&ctx.token.principal),
         reason,
     )
 }
@@ -167,9 +174,9 @@ fn check_reason(reason: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-fn check_room(desk: &Desk<'_>, has_values: bool) -> Result<(), Rejection> {
-    let (changes, who) = (&desk.state.areas.changes, &desk.token.principal);
-    let logins = desk.state.areas.entities.all_logins_of(who);
+fn check_quota(ctx: &RequestContext<'_>, has_values: bool) -> Result<(), Rejection> {
+    let (changes, who) = (&ctx.state.areas.changes, &ctx.token.principal);
+    let logins = ctx.state.areas.entities.all_logins_of(who);
     let all: Vec<_> = changes.requests().filter(|request| request.closure.is_none()).collect();
     let own: Vec<_> = all.iter().copied().filter(|request| logins.contains(&request.requested_by)).collect();
     quota::CHANGE_REQUESTS.check(all.len(), who, || own.len())?;

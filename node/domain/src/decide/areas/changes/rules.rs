@@ -1,78 +1,86 @@
 //! Setting, weakening and removing the rule of a folder.
 
-use super::record;
+use super::to_event;
 use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
 use crate::areas::stores::Direction;
 use crate::decide::guard::alerts;
-use crate::decide::{Desk, quota};
+use crate::decide::{RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::policy::Capability;
-use crate::redaction::holds_token;
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
 /// A weaker rule is refused by `enforcement`, like any other unapproved change.
-pub(super) fn set(desk: &Desk<'_>, rule: &ChangeRule) -> Result<Vec<Event>, Rejection> {
-    permit_setting(desk, rule)?;
-    let changes = &desk.state.areas.changes;
+pub(super) fn set(ctx: &RequestContext<'_>, rule: &ChangeRule) -> Result<Vec<Event>, Rejection> {
+    permit_setting(ctx, rule)?;
+    let changes = &ctx.state.areas.changes;
     if changes.rule(&rule.environment, &rule.folder).is_none() {
         let folders = changes.rules().filter(|other| other.environment == rule.environment).map(|other| other.folder.as_str());
         quota::CHANGE_RULES.check_folder(changes.rules().count(), &rule.folder, folders)?;
     }
-    Ok(vec![record(ChangesEvent::RuleSet { rule: completed(desk.state, rule)? })])
+    Ok(vec![to_event(ChangesEvent::RuleSet { rule: with_exceptions(ctx.state, rule)? })])
 }
 
-pub(super) fn reviewed(desk: &Desk<'_>, named: &ChangeRule, after: Option<&ChangeRule>) -> Result<Change, Rejection> {
-    permit_setting(desk, named)?;
-    let before = desk.state.areas.changes.rule(&named.environment, &named.folder);
-    let before = before.ok_or_else(|| Rejection::not_found("approval rule", named.place()))?.clone();
-    let after = after.map(|after| completed(desk.state, after)).transpose()?;
-    if after.as_ref().is_some_and(|after| *after == before || after.place() != before.place()) {
-        return Err(Rejection::invalid(format!("the request would not change the rule of {}", before.place())));
+pub(super) fn prepare_change(
+    ctx: &RequestContext<'_>,
+    named: &ChangeRule,
+    after: Option<&ChangeRule>,
+) -> Result<Change, Rejection> {
+    permit_setting(ctx, named)?;
+    let before = ctx.state.areas.changes.rule(&named.environment, &named.folder);
+    let before = before.ok_or_else(|| Rejection::not_found("approval rule", named.location()))?.clone();
+    let after = after.map(|after| with_exceptions(ctx.state, after)).transpose()?;
+    if after.as_ref().is_some_and(|after| *after == before || after.location() != before.location()) {
+        return Err(Rejection::invalid(format!("the request would not change the rule of {}", before.location())));
     }
     Ok(Change::Rule { before, after })
 }
 
-pub(super) fn effects(desk: &Desk<'_>, before: &ChangeRule, after: Option<&ChangeRule>) -> Result<Vec<Event>, Rejection> {
+pub(super) fn effects(
+    ctx: &RequestContext<'_>,
+    before: &ChangeRule,
+    after: Option<&ChangeRule>,
+) -> Result<Vec<Event>, Rejection> {
     let (event, verb) = match after {
-        Some(after) => (ChangesEvent::RuleSet { rule: completed(desk.state, after)? }, "changed"),
+        Some(after) => (ChangesEvent::RuleSet { rule: with_exceptions(ctx.state, after)? }, "changed"),
         None => (ChangesEvent::RuleRemoved { environment: before.environment.clone(), folder: before.folder.clone() }, "removed"),
     };
-    let text = format!("{} {verb} the approval rule of {}", desk.token.principal, before.place());
-    let alert = alerts::alert(desk.state, AlertKind::Governance, Severity::Note, &before.place(), text);
-    Ok(std::iter::once(record(event)).chain(alert).collect())
+    let text = format!("{} {verb} the approval rule of {}", ctx.token.principal, before.location());
+    let alert = alerts::alert(ctx.state, AlertKind::Governance, Severity::Note, &before.location(), text);
+    Ok(std::iter::once(to_event(event)).chain(alert).collect())
 }
 
 pub(super) fn check_fresh(state: &State, before: &ChangeRule) -> Result<(), Rejection> {
     if state.areas.changes.rule(&before.environment, &before.folder) == Some(before) {
         return Ok(());
     }
-    let path = format!("the rule of {}", before.place());
+    let path = format!("the rule of {}", before.location());
     Err(Rejection::Conflict { path, found: "changed".into(), expected: "as it was reviewed: propose the change again".into() })
 }
 
 /// The way out for a team that has lost its approvers. They were notified, and any of them could have rejected the request.
-pub(super) fn may_override(desk: &Desk<'_>, request: &ChangeRequest) -> bool {
+pub(super) fn may_override(ctx: &RequestContext<'_>, request: &ChangeRequest) -> bool {
     matches!(request.change, Change::Rule { .. })
-        && desk.holds_root()
-        && desk.context.stamp >= request.created.plus_ms(limits::RULE_OVERRIDE_DELAY_MS)
+        && ctx.holds_root()
+        && ctx.context.stamp >= request.created.plus_ms(limits::RULE_OVERRIDE_DELAY_MS)
 }
 
-pub(super) fn permit_setting(desk: &Desk<'_>, rule: &ChangeRule) -> Result<(), Rejection> {
-    permit(desk, Capability::Governance, rule)
+pub(super) fn permit_setting(ctx: &RequestContext<'_>, rule: &ChangeRule) -> Result<(), Rejection> {
+    permit(ctx, Capability::Governance, rule)
 }
 
 /// Requires a capability on the whole folder.
-pub(super) fn permit(desk: &Desk<'_>, capability: Capability, rule: &ChangeRule) -> Result<(), Rejection> {
+pub(super) fn permit(ctx: &RequestContext<'_>, capability: Capability, rule: &ChangeRule) -> Result<(), Rejection> {
     let ChangeRule { environment, folder, .. } = rule;
-    let permit = desk.state.authorize_all_under(&desk.asking(), capability, environment, folder);
-    permit.map_err(|rejection| desk.sharpened(environment, folder, rejection))?;
-    desk.state.environment(environment)?;
-    desk.state.keys.check_open(environment)
+    let permit = ctx.state.authorize_all_under(&ctx.access(), capability, environment, folder);
+    permit.map_err(|rejection| ctx.classify_denial(environment, folder, rejection))?;
+    ctx.state.environment(environment)?;
+    ctx.state.keys.check_unsealed(environment)
 }
 
 pub(super) fn could_approve(state: &State, rule: &ChangeRule, who: &PrincipalName, now: Stamp) -> bool {
@@ -85,11 +93,11 @@ pub(super) fn any_path(rule: &ChangeRule) -> String {
 }
 
 /// Validates a rule, and names the schedules and pull routes that already write to its folder: protecting it must not stop them.
-fn completed(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejection> {
+fn with_exceptions(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejection> {
     if !(1..=limits::APPROVALS_MAX).contains(&rule.approvals) {
         return Err(Rejection::invalid(format!("a rule must require 1 to {} approvals", limits::APPROVALS_MAX)));
     }
-    let targets = state.rotation.of(&rule.environment).schedules.keys().filter(|target| rule.is_reached_by(target));
+    let targets = state.rotation.environment(&rule.environment).schedules.keys().filter(|target| rule.is_reached_by(target));
     let routes = state.areas.stores.of(&rule.environment).routes.values();
     let pulls = routes.filter(|route| route.direction == Direction::Pull && rule.overlaps(&route.prefix));
     let mut exceptions: BTreeSet<_> =
@@ -98,7 +106,7 @@ fn completed(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejection> 
     if others.len() > limits::CHANGE_EXCEPTIONS_MAX {
         return Err(Rejection::Limit(format!("a rule can have at most {} exceptions", limits::CHANGE_EXCEPTIONS_MAX)));
     }
-    if holds_token(&rule.folder) || others.iter().any(|exception| holds_token(&exception.to_string())) {
+    if contains_token(&rule.folder) || others.iter().any(|exception| contains_token(&exception.to_string())) {
         return Err(Rejection::invalid(
             "the rule contains what looks like a token: remove it, and revoke the token if it is real",
         ));

@@ -2,12 +2,12 @@
 
 use super::reveal;
 use crate::areas::AreaEvent;
-use crate::areas::changes::{Change, ChangeItem, ChangeRequest, Prepared, Reviewed, Step};
+use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem, ReviewedState, Step};
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
 use crate::command::{Command, Expectation};
 use crate::decide::areas::stores;
-use crate::decide::secrets::{Adding, check_expectation};
-use crate::decide::{Answer, Decided, Desk, decide_first, new_names};
+use crate::decide::secrets::{NewVersion, check_expectation};
+use crate::decide::{CommandReply, DecideResult, RequestContext, dispatch, new_names};
 use crate::event::{Cause, Event};
 use crate::guard::{Difference, DifferenceKind};
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
@@ -17,93 +17,95 @@ use crate::policy::Capability;
 use crate::policy::vault_settings::is_setting;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
-use crate::secret::AboutChange;
+use crate::secret::MetadataPatch;
 use crate::state::State;
 use std::collections::BTreeSet;
 
 /// Refuses what could not be applied, so that nobody reviews it in vain.
-pub(super) fn reviewed(
-    desk: &Desk<'_>,
+pub(super) fn prepare_change(
+    ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
     items: &[ChangeItem],
-    prepared: &[Prepared],
+    prepared: &[PreparedItem],
 ) -> Result<(Change, Vec<Event>), Rejection> {
     check_shape(environment, items, prepared)?;
     for item in items {
-        if !(matches!(item.step, Step::Put(_)) && may_only_propose(desk, environment, &item.path)) {
-            permit(desk, environment, std::slice::from_ref(item))?;
+        if !(matches!(item.step, Step::Put(_)) && may_only_propose(ctx, environment, &item.path)) {
+            permit(ctx, environment, std::slice::from_ref(item))?;
         }
     }
-    let secrets = &desk.state.environment(environment)?.secrets;
+    let secrets = &ctx.state.environment(environment)?.secrets;
     for (item, prepared) in items.iter().zip(prepared) {
         check_expectation(&item.path, secrets.get(&item.path), prepared.expect)?;
     }
-    check_fresh(desk.state, environment, items)?;
-    let (mut events, _) = decide_items(desk, environment, items, prepared, dry_run)?;
-    stores::check_effects(desk, &events)?;
-    new_names::check(desk.state, &events)?;
+    check_fresh(ctx.state, environment, items)?;
+    let (mut events, _) = decide_items(ctx, environment, items, prepared, dry_run)?;
+    stores::check_effects(ctx, &events)?;
+    new_names::check(ctx.state, &events)?;
     events.retain(|event| event.disclosed().is_some());
     let mut items = items.to_vec();
     for item in &mut items {
         let Some(difference) = item.difference.as_mut().filter(|diff| diff.kind != DifferenceKind::New) else { continue };
         // A comparison tells something about the current value. It is a read, and without that permission it would let a writer guess.
-        match desk.gate().admit(environment, &item.path) {
+        match ctx.gate().admit(environment, &item.path) {
             Ok(admitted) => events.push(admitted.record(admitted.secret.newest)),
             Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
         }
     }
-    let (change, most) = (Change::Secrets { environment: environment.clone(), items }, limits::CHANGE_DESCRIPTION_BYTES_MAX);
-    if change.size_hint() > most {
-        return Err(Rejection::Limit(format!("a request can have at most {most} bytes of metadata and field names: split it")));
+    let (change, max) = (Change::Secrets { environment: environment.clone(), items }, limits::CHANGE_DESCRIPTION_BYTES_MAX);
+    if change.size_hint() > max {
+        return Err(Rejection::Limit(format!("a request can have at most {max} bytes of metadata and field names: split it")));
     }
     Ok((change, events))
 }
 
 pub(super) fn effects(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
     request: &ChangeRequest,
-    prepared: &[Prepared],
+    prepared: &[PreparedItem],
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
     let items = request.change.items();
     if prepared.len() != items.len() {
         // The node was behind and did not know that the request is ready. This makes it prepare the command again.
-        return Err(Rejection::RulesMoved { path: request.name(), rules: desk.state.revision });
+        return Err(Rejection::RulesMoved { path: request.name(), rules: ctx.state.revision });
     }
     // What is written is the stored value. The node contributes only its check against the current value rules.
     let mut prepared = prepared.to_vec();
-    for (item, stored) in desk.state.areas.changes.values(request.id) {
+    for (item, stored) in ctx.state.areas.changes.values(request.id) {
         let slot = &mut prepared[item as usize].sealed;
         let checked = slot.take().filter(|sent| sent.seal.value_id == stored.seal.value_id).and_then(|sent| sent.checked);
         *slot = Some(Sealed { checked, ..stored.clone() });
     }
-    let (mut events, versions) = decide_items(desk, environment, items, &prepared, decide_first)?;
+    let (mut events, versions) = decide_items(ctx, environment, items, &prepared, dispatch)?;
     // The records name the caller, but it is the requester who knows the values.
     let entered = |event: &Event| {
         let Event::SecretVersionAdded { secret, version, cause: Cause::Put | Cause::Patch, .. } = event else { return None };
         Some(Fact::Known(VersionId { secret: *secret, number: *version }, request.requested_by.clone(), Access::Entered))
     };
     let facts: Vec<_> = events.iter().filter_map(entered).collect();
-    if request.requested_by != desk.token.principal && !facts.is_empty() {
+    if request.requested_by != ctx.token.principal && !facts.is_empty() {
         events.push(Event::Area(AreaEvent::Exposures(ExposuresEvent::Noted { facts, archived: None })));
     }
-    let seen = reveal::seen_records(desk.state, request.id, &events);
+    let seen = reveal::seen_records(ctx.state, request.id, &events);
     events.extend(seen);
     Ok((events, versions))
 }
 
 /// The main permissions of each item. The commands themselves check the rest.
-pub(super) fn permit(desk: &Desk<'_>, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
-    let on = |capability, path: &SecretPath| desk.permit(capability, environment, path.clone()).map(drop);
-    let write = |path: &SecretPath| desk.permit_write(environment, path.clone()).map(drop);
+pub(super) fn permit(ctx: &RequestContext<'_>, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
+    let require = |capability, path: &SecretPath| ctx.permit(capability, environment, path.clone()).map(drop);
+    let write = |path: &SecretPath| ctx.permit_write(environment, path.clone()).map(drop);
     items.iter().try_for_each(|ChangeItem { path, step, .. }| match step {
         Step::Put(_) => write(path),
-        Step::Patch | Step::Rollback { .. } => on(Capability::Update, path),
-        Step::Copy { from } => on(Capability::Read, from).and(write(path)),
-        Step::Delete(_) | Step::Undelete(_) => on(Capability::Delete, path),
-        Step::Destroy(_) => on(Capability::Destroy, path),
-        Step::Metadata(_) => on(Capability::Metadata, path),
-        Step::Move { to } => on(Capability::Delete, path).and(on(Capability::Read, path)).and(on(Capability::Create, to)),
+        Step::Patch | Step::Rollback { .. } => require(Capability::Update, path),
+        Step::Copy { from } => require(Capability::Read, from).and(write(path)),
+        Step::Delete(_) | Step::Undelete(_) => require(Capability::Delete, path),
+        Step::Destroy(_) => require(Capability::Destroy, path),
+        Step::Metadata(_) => require(Capability::Metadata, path),
+        Step::Move { to } => {
+            require(Capability::Delete, path).and(require(Capability::Read, path)).and(require(Capability::Create, to))
+        }
     })
 }
 
@@ -111,7 +113,7 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
     let secrets = &state.environment(environment)?.secrets;
     let others = items.iter().filter_map(|item| Some((item.step.other_path()?, item.other_reviewed)));
     for (path, reviewed) in items.iter().map(|item| (&item.path, item.reviewed)).chain(others) {
-        if secrets.get(path).map(|secret| Reviewed::of(secret)) != reviewed {
+        if secrets.get(path).map(|secret| ReviewedState::from_secret(secret)) != reviewed {
             let expected = "as it was reviewed: propose the change again".into();
             return Err(Rejection::Conflict { path: format!("{environment}:{path}"), found: "changed".into(), expected });
         }
@@ -120,48 +122,58 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
 }
 
 /// `promote` already lets its holder ask for a value at a path, so it also lets them propose a put. It never lets them apply one.
-fn may_only_propose(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
-    desk.state.members().level() >= APPROVALS_LEVEL
-        && desk.permit_write(environment, path.clone()).is_err()
-        && desk.permit(Capability::Promote, environment, path.clone()).is_ok()
+fn may_only_propose(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
+    ctx.state.members().level() >= APPROVALS_LEVEL
+        && ctx.permit_write(environment, path.clone()).is_err()
+        && ctx.permit(Capability::Promote, environment, path.clone()).is_ok()
 }
 
 /// Decides a command for a proposal, whose writes are discarded.
-fn dry_run(desk: &Desk<'_>, command: Command) -> Decided {
+fn dry_run(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     match command {
-        Command::Put { environment, path, sealed, about, patch: false, .. } if may_only_propose(desk, &environment, &path) => {
-            let existing = desk.state.environment(&environment)?.secrets.get(&path);
+        Command::Put { environment, path, sealed, about: metadata, patch: false, .. }
+            if may_only_propose(ctx, &environment, &path) =>
+        {
+            let existing = ctx.state.environment(&environment)?.secrets.get(&path);
             // A rule against reuse would confirm a guessed value. It is checked when the request is applied.
             let sealed = Sealed { reuse: Default::default(), ..sealed };
-            desk.added(Adding { environment, path, existing, sealed, about: about.normalized()?, cause: Cause::Put, at: 0 })
+            ctx.add_version(NewVersion {
+                environment,
+                path,
+                existing,
+                sealed,
+                metadata: metadata.normalized()?,
+                cause: Cause::Put,
+                event_index: 0,
+            })
         }
-        command => decide_first(desk, command),
+        command => dispatch(ctx, command),
     }
 }
 
 /// Each item is decided on the result of those before it.
 fn decide_items(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
     items: &[ChangeItem],
-    prepared: &[Prepared],
-    decide: fn(&Desk<'_>, Command) -> Decided,
+    prepared: &[PreparedItem],
+    decide: fn(&RequestContext<'_>, Command) -> DecideResult,
 ) -> Result<(Vec<Event>, Vec<u64>), Rejection> {
-    let (mut state, mut context) = (desk.state.clone(), desk.context.clone());
+    let (mut state, mut context) = (ctx.state.clone(), ctx.context.clone());
     let (mut events, mut versions) = (Vec::new(), Vec::new());
     for (item, prepared) in items.iter().zip(prepared) {
         let command = item.command(environment, prepared);
         let command = command.ok_or_else(|| Rejection::invalid(format!("the value of {} is missing", item.path)))?;
-        let (decided, answer) = decide(&Desk { state: &state, context: &context, token: desk.token }, command)?;
-        state = state.after_events(&decided, context.stamp, &desk.token.principal)?;
+        let (decided, reply) = decide(&RequestContext { state: &state, context: &context, token: ctx.token }, command)?;
+        state = state.after_events(&decided, context.stamp, &ctx.token.principal)?;
         context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
         events.extend(decided);
-        versions.push(if let Answer::Written { version, .. } = answer { version } else { 0 });
+        versions.push(if let CommandReply::Written { version, .. } = reply { version } else { 0 });
     }
     Ok((events, versions))
 }
 
-fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[Prepared]) -> Result<(), Rejection> {
+fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[PreparedItem]) -> Result<(), Rejection> {
     if items.is_empty() || items.len() > limits::TRANSACTION_ITEMS_MAX || items.len() != prepared.len() {
         return Err(Rejection::invalid(format!("a request must change 1 to {} secrets", limits::TRANSACTION_ITEMS_MAX)));
     }
@@ -183,22 +195,22 @@ fn check_shape(environment: &EnvironmentName, items: &[ChangeItem], prepared: &[
 
 impl ChangeItem {
     /// The command that makes the change. `None` if it needs a value that `prepared` lacks.
-    pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &Prepared) -> Option<Command> {
+    pub(crate) fn command(&self, environment: &EnvironmentName, prepared: &PreparedItem) -> Option<Command> {
         let (environment, path) = (environment.clone(), self.path.clone());
-        let Prepared { sealed, held, .. } = prepared.clone();
+        let PreparedItem { sealed, held: value_check, .. } = prepared.clone();
         let expect = Some(self.reviewed.map_or(Expectation::Absent, |reviewed| Expectation::Version(reviewed.newest)));
         Some(match self.step.clone() {
-            Step::Put(about) => Command::Put { environment, path, sealed: sealed?, expect, about, patch: false },
+            Step::Put(metadata) => Command::Put { environment, path, sealed: sealed?, expect, about: metadata, patch: false },
             Step::Patch => {
-                Command::Put { environment, path, sealed: sealed?, expect, about: AboutChange::default(), patch: true }
+                Command::Put { environment, path, sealed: sealed?, expect, about: MetadataPatch::default(), patch: true }
             }
             Step::Rollback { to } => Command::Rollback { environment, path, to, sealed: sealed?, expect },
             Step::Copy { from } => Command::Copy { environment, from, to: path, sealed: sealed?, expect },
             Step::Delete(versions) => Command::Delete { environment, path, versions },
             Step::Undelete(versions) => Command::Undelete { environment, path, versions },
             Step::Destroy(versions) => Command::Destroy { environment, path, versions },
-            Step::Metadata(about) => Command::SetMetadata { environment, path, about, held },
-            Step::Move { to } => Command::Move { environment, from: path, to, held },
+            Step::Metadata(metadata) => Command::SetMetadata { environment, path, about: metadata, held: value_check },
+            Step::Move { to } => Command::Move { environment, from: path, to, held: value_check },
         })
     }
 }

@@ -3,10 +3,10 @@
 use super::{approvers, kinds, requests, rules};
 use crate::areas::changes::{Change, ChangeRequest, ChangeRule};
 use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
-use crate::decide::{Approvals, Context, Desk};
+use crate::decide::{Approvals, Context, RequestContext};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::policy::{Asking, Capability, Grants};
+use crate::policy::{AccessContext, Capability, Grants};
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use std::sync::Arc;
 impl State {
     /// Whether the caller may see a request.
     #[must_use]
-    pub fn may_see_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> bool {
-        self.as_caller(asking, |desk| requests::visible(desk, request.id).is_ok())
+    pub fn may_see_change(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> bool {
+        self.as_caller(access, |ctx| requests::find_visible(ctx, request.id).is_ok())
     }
 
     /// Each action on an open request, with the refusal that the caller would get.
     #[must_use]
-    pub fn change_actions(&self, asking: &Asking<'_>, request: &ChangeRequest) -> Vec<(&'static str, Option<Rejection>)> {
-        if !request.is_open(asking.now) {
+    pub fn change_actions(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> Vec<(&'static str, Option<Rejection>)> {
+        if !request.is_open(access.now) {
             return Vec::new();
         }
-        self.as_caller(asking, |desk| {
+        self.as_caller(access, |ctx| {
             let mut actions = vec![
-                ("approve", requests::approve(desk, request).err()),
-                ("reject", requests::reject(desk, request, "").err()),
-                ("cancel", requests::cancel(desk, request).err()),
-                ("apply", requests::check_applicable(desk, request).err()),
+                ("approve", requests::approve(ctx, request).err()),
+                ("reject", requests::reject(ctx, request, "").err()),
+                ("cancel", requests::cancel(ctx, request).err()),
+                ("apply", requests::check_applicable(ctx, request).err()),
             ];
-            if self.restricting_grant(&desk.token.accessor).is_some() {
+            if self.restricting_grant(&ctx.token.accessor).is_some() {
                 for (action, refusal) in &mut actions {
-                    *refusal = Some(requests::denied(desk, request, action, "use your own login, not a break-glass grant"));
+                    *refusal = Some(requests::denied(ctx, request, action, "use your own login, not a break-glass grant"));
                 }
             }
             actions
@@ -42,23 +42,23 @@ impl State {
 
     /// Whether the caller may apply a request now.
     #[must_use]
-    pub fn may_apply_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> bool {
-        request.is_open(asking.now) && self.as_caller(asking, |desk| requests::check_applicable(desk, request).is_ok())
+    pub fn may_apply_change(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> bool {
+        request.is_open(access.now) && self.as_caller(access, |ctx| requests::check_applicable(ctx, request).is_ok())
     }
 
     /// The state after an open request that changes policies or their holders, as if it had its approvals. `None` for other requests,
     /// if it cannot be applied, or if the caller may not know its consequences.
     #[must_use]
-    pub fn after_admin_change(&self, asking: &Asking<'_>, request: &ChangeRequest) -> Option<State> {
+    pub fn after_admin_change(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> Option<State> {
         let Change::Admin(change) = &request.change else { return None };
-        if !request.is_open(asking.now)
+        if !request.is_open(access.now)
             || change.request.policies().is_empty()
-            || !self.may_know_consequences(Some(asking), change)
+            || !self.may_know_consequences(Some(access), change)
         {
             return None;
         }
         kinds::check_fresh(self, &request.change).ok()?;
-        let (events, _) = self.as_caller(asking, |desk| kinds::effects(desk, request, &[])).ok()?;
+        let (events, _) = self.as_caller(access, |ctx| kinds::effects(ctx, request, &[])).ok()?;
         self.after_events(&events, Stamp(self.stamp().0 + 1), &request.requested_by).ok()
     }
 
@@ -68,7 +68,7 @@ impl State {
         match request.closed_as(now) {
             Some(word) => word,
             None if kinds::check_fresh(self, &request.change).is_err() => "stale",
-            None if self.change_approvals(request, now).counting.len() < self.change_approvals_needed(request) as usize => "open",
+            None if self.change_approvals(request, now).valid.len() < self.change_approvals_needed(request) as usize => "open",
             None => "approved",
         }
     }
@@ -82,16 +82,16 @@ impl State {
     /// The approvals that a request needs under the current rules.
     #[must_use]
     pub fn change_approvals_needed(&self, request: &ChangeRequest) -> u32 {
-        kinds::needed(self, &request.change)
+        kinds::required_approvals(self, &request.change)
     }
 
     /// Whether the caller works in the folder of a rule, or oversees it.
     #[must_use]
-    pub fn may_see_change_rule(&self, asking: &Asking<'_>, rule: &ChangeRule) -> bool {
+    pub fn may_see_change_rule(&self, access: &AccessContext<'_>, rule: &ChangeRule) -> bool {
         use Capability::{Approve, Audit, Create, Delete, Destroy, Governance, List, Metadata, Promote, Update};
-        let may = |capability| self.judge_under(asking, capability, &rule.environment, &rule.folder).is_allowed();
+        let may = |capability| self.evaluate_under(access, capability, &rule.environment, &rule.folder).is_allowed();
         [List, Create, Update, Delete, Destroy, Metadata, Promote, Approve, Governance].into_iter().any(may)
-            || self.judge(asking, Audit, None, "").is_allowed()
+            || self.evaluate(access, Audit, None, "").is_allowed()
     }
 
     /// Who could still approve a request. For several requests, use [`State::approvers`].
@@ -106,9 +106,9 @@ impl State {
         self.approvers(now).headcount(rule).is_enough()
     }
 
-    fn as_caller<T>(&self, asking: &Asking<'_>, check: impl FnOnce(&Desk<'_>) -> T) -> T {
-        let context = Context { address: asking.address, clock: asking.clock, ..Context::at(asking.now) };
-        check(&Desk { state: self, context: &context, token: &Arc::new(asking.token.clone()) })
+    fn as_caller<T>(&self, access: &AccessContext<'_>, check: impl FnOnce(&RequestContext<'_>) -> T) -> T {
+        let context = Context { address: access.address, clock: access.clock, ..Context::at(access.now) };
+        check(&RequestContext { state: self, context: &context, token: &Arc::new(access.token.clone()) })
     }
 }
 
@@ -122,9 +122,9 @@ impl Approvers<'_> {
         let environment = request.change.environment();
         // An approver of any environment can confirm a login or provider.
         let is_relevant = |grants: &Grants| {
-            environment.is_none() || approving_rules(grants).any(|rule| rule.is_of(Capability::Approve, environment))
+            environment.is_none() || approving_rules(grants).any(|rule| rule.matches_scope(Capability::Approve, environment))
         };
-        self.passing(is_relevant, |desk| requests::approve(desk, request).is_ok(), limits::LISTED_APPROVERS_MAX)
+        self.passing(is_relevant, |ctx| requests::approve(ctx, request).is_ok(), limits::LISTED_APPROVERS_MAX)
     }
 
     /// Who can approve an unrelated person's changes in the whole folder, without a root token: at most `LISTED_APPROVERS_MAX`.
@@ -132,11 +132,11 @@ impl Approvers<'_> {
     pub fn of_rule(&self, rule: &ChangeRule) -> Vec<&PrincipalName> {
         let (environment, path) = (Some(&rule.environment), rules::any_path(rule));
         let is_relevant =
-            |grants: &Grants| approving_rules(grants).any(|own| own.is_about(Capability::Approve, environment, &path));
-        let check = |desk: &Desk<'_>| {
-            !is_root_token(desk)
-                && desk.state.authorize(&desk.asking(), Capability::Approve, environment, path.as_str()).is_ok()
-                && approvers::why_unconfirmed(desk).is_none()
+            |grants: &Grants| approving_rules(grants).any(|own| own.matches(Capability::Approve, environment, &path));
+        let check = |ctx: &RequestContext<'_>| {
+            !is_root_token(ctx)
+                && ctx.state.authorize(&ctx.access(), Capability::Approve, environment, path.as_str()).is_ok()
+                && approvers::why_unconfirmed(ctx).is_none()
         };
         self.passing(is_relevant, check, limits::LISTED_APPROVERS_MAX)
     }
@@ -146,9 +146,9 @@ impl Approvers<'_> {
     pub fn headcount(&self, rule: &ChangeRule) -> Headcount {
         let (approvals, path) = (rule.approvals as usize, rules::any_path(rule));
         let (people, _) = self.state.different_people(self.of_rule(rule), approvals + 1);
-        let one_writes = people
-            .iter()
-            .any(|name| self.state.could(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), self.now));
+        let one_writes = people.iter().any(|name| {
+            self.state.could_access(name, Capability::Update, (&rule.environment, [path.as_str()].as_slice()), self.now)
+        });
         Headcount { people: people.len(), needed: approvals + usize::from(one_writes) }
     }
 }

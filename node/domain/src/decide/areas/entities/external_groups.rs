@@ -2,10 +2,10 @@
 //!
 //! No permission is checked at a login. The author of a group alias had to hold the group's policies, and so had the author of the issuer.
 
-use super::logins::met;
-use super::{changed, done};
-use crate::areas::entities::{About, Change, Entities, EntityId, Group, GroupSync, Meeting, Owned};
-use crate::decide::{Context, Decided};
+use super::logins::link_login;
+use super::{apply_changes, changed_result};
+use crate::areas::entities::{AliasLogin, Change, Entities, EntityId, EntryAndBody, EntryBody, Group, GroupSync};
+use crate::decide::{Context, DecideResult};
 use crate::identity::{Issuer, LoginSource};
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
@@ -14,11 +14,11 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-pub(super) fn upkeep(state: &State, context: &Context, sync: &GroupSync) -> Decided {
+pub(super) fn system_command(state: &State, context: &Context, sync: &GroupSync) -> DecideResult {
     state.check_groups_level("an external group")?;
     let changes = state.plan_group_sync(sync)?;
-    changed(&state.areas.entities, &changes, context)?;
-    done(Operation::GroupSync, sync.principal.as_str(), changes)
+    apply_changes(&state.areas.entities, &changes, context)?;
+    changed_result(Operation::GroupSync, sync.principal.as_str(), changes)
 }
 
 impl State {
@@ -31,14 +31,14 @@ impl State {
         let (true, Some(LoginSource::Issuer(issuer))) = (is_logged_in, self.identity.login_source(&sync.principal)) else {
             return Err(Rejection::NotLoggedIn("the token of this login was revoked meanwhile: log in again".into()));
         };
-        let (known, providers) = (&self.areas.entities, self.group_providers(issuer));
-        if !providers.iter().any(|provider| known.group_aliases_at(provider).next().is_some()) {
+        let (entities, providers) = (&self.areas.entities, self.group_providers(issuer));
+        if !providers.iter().any(|provider| entities.group_aliases_at(provider).next().is_some()) {
             return Ok(Vec::new());
         }
         let reported = reported_groups(self, issuer, sync.groups.iter().flatten());
         let mut changes = self.plan_entity(sync, !reported.is_empty())?;
-        let mut after = known.clone();
-        after.change(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
+        let mut after = entities.clone();
+        after.apply(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
         changes.extend(self.plan_memberships(&after, (issuer, &sync.principal), &reported, sync.groups.is_some()));
         Ok(changes)
     }
@@ -50,13 +50,13 @@ impl State {
         after: &Entities,
         (issuer, principal): (&Issuer, &PrincipalName),
         reported: &BTreeSet<EntityId>,
-        is_stated: bool,
+        lists_groups: bool,
     ) -> Vec<Change> {
-        let Some((entity, _)) = after.of_principal(principal) else { return Vec::new() };
+        let Some((entity, _)) = after.entity_for(principal) else { return Vec::new() };
         let (mut changes, providers) = (Vec::new(), self.group_providers(issuer));
         let is_of_provider = |id: EntityId| after.aliases_of(id).any(|(_, alias)| providers.contains(&alias.mount));
         // Otherwise a user would shed a deny rule by logging in once with a role that has no groups claim.
-        let must_stay = |id: EntityId| !is_stated && after.policies_of(id).iter().any(|name| self.has_denials(name));
+        let must_stay = |id: EntityId| !lists_groups && after.policies_of(id).iter().any(|name| self.has_denials(name));
         for (entry, group) in after.groups_of(entity.id) {
             if is_of_provider(entry.id) && !reported.contains(&entry.id) && !must_stay(entry.id) {
                 changes.push(with_members((entry, group), group.entities.iter().copied().filter(|id| *id != entity.id)));
@@ -72,24 +72,23 @@ impl State {
 
     /// Ties the principal to the entity of its alias name, so that the memberships of the right entity are updated.
     fn plan_entity(&self, sync: &GroupSync, needs_entity: bool) -> Result<Vec<Change>, Rejection> {
-        let (known, principal) = (&self.areas.entities, &sync.principal);
+        let (entities, principal) = (&self.areas.entities, &sync.principal);
         let Some((mount, fallback)) = self.alias_for(principal) else { return Ok(Vec::new()) };
-        let meet = |name: &str| {
-            let meeting = Meeting { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids: sync.ids };
-            met(self, &meeting).and_then(|changes| self.check_met(principal, changes))
+        let link = |name: &str| {
+            let login = AliasLogin { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids: sync.ids };
+            link_login(self, &login).and_then(|changes| self.check_link(principal, changes))
         };
-        let name = sync.alias_name.as_deref().filter(|name| needs_entity || known.login(false, &mount, name).is_some());
-        match name.map(meet) {
+        let name = sync.alias_name.as_deref().filter(|name| needs_entity || entities.alias_at(false, &mount, name).is_some());
+        match name.map(link) {
             Some(Ok(changes)) => Ok(changes),
             // A group may deny something. So a user whose name is taken gets an entity of their own instead of none.
-            _ if needs_entity && known.login_of(principal).is_none() => meet(&fallback),
+            _ if needs_entity && entities.alias_for(principal).is_none() => link(&fallback),
             _ => Ok(Vec::new()),
         }
     }
 
-    pub(super) fn check_met(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {
-        let is_unusable =
-            |change: &Change| matches!(change, Change::Put(entry) if !super::is_name(entry.name()) || self.gets_stranger(entry));
+    pub(super) fn check_link(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {
+        let is_unusable = |change: &Change| matches!(change, Change::Put(entry) if !super::is_valid_name(entry.name()) || self.adds_foreign_login(entry));
         if changes.iter().any(is_unusable) {
             return Err(Rejection::invalid(format!("{principal} cannot have an alias with this name")));
         }
@@ -99,15 +98,15 @@ impl State {
 
 /// The external groups that have one of these names at an issuer's provider.
 pub(super) fn reported_groups<'a>(state: &State, issuer: &Issuer, names: impl Iterator<Item = &'a String>) -> BTreeSet<EntityId> {
-    let (known, providers) = (&state.areas.entities, state.group_providers(issuer));
-    let aliased = |name: &'a String| providers.iter().filter_map(move |provider| known.login(true, provider, name));
+    let (entities, providers) = (&state.areas.entities, state.group_providers(issuer));
+    let aliased = |name: &'a String| providers.iter().filter_map(move |provider| entities.alias_at(true, provider, name));
     names.flat_map(aliased).map(|(_, alias)| alias.of).collect()
 }
 
 /// Empties the external groups whose alias these changes remove or replace: their members were those of another group.
 pub(super) fn remove_stale_members(before: &Entities, after: &Entities, changes: &[Change]) -> Vec<Change> {
-    let provider_group = |known: &Entities, group: EntityId| {
-        known.aliases_of(group).next().map(|(_, alias)| (alias.mount.clone(), alias.name.to_lowercase()))
+    let provider_group = |entities: &Entities, group: EntityId| {
+        entities.aliases_of(group).next().map(|(_, alias)| (alias.mount.clone(), alias.name.to_lowercase()))
     };
     let aliases = changes.iter().flat_map(|change| before.alias(change.id()).into_iter().chain(after.alias(change.id())));
     let groups: BTreeSet<EntityId> = aliases.filter(|(_, alias)| alias.is_of_group).map(|(_, alias)| alias.of).collect();
@@ -119,6 +118,6 @@ pub(super) fn remove_stale_members(before: &Entities, after: &Entities, changes:
         .collect()
 }
 
-pub(super) fn with_members((entry, group): Owned<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
-    Change::update(entry, About::Group(Group { entities: entities.into_iter().collect(), ..group.clone() }))
+pub(super) fn with_members((entry, group): EntryAndBody<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
+    Change::update(entry, EntryBody::Group(Group { entities: entities.into_iter().collect(), ..group.clone() }))
 }

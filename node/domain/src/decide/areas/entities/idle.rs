@@ -4,9 +4,9 @@
 //! use, so entities are deleted only when room is needed. People, and whatever an administrator has set, never lapse.
 
 use super::external_groups::with_members;
-use super::{ALL, changed, done};
-use crate::areas::entities::{Change, EntitiesUpkeep, EntityId, Entry};
-use crate::decide::{Context, Decided};
+use super::{ALL, apply_changes, changed_result};
+use crate::areas::entities::{Change, EntitiesSystemCommand, EntityId, Entry};
+use crate::decide::{Context, DecideResult};
 use crate::ids::{PrincipalName, Stamp, Times};
 use crate::limits;
 use crate::operation::{MAINTENANCE_LEVEL, Operation};
@@ -19,30 +19,30 @@ use std::collections::BTreeSet;
 impl State {
     /// The steps that remove idle CI identities. It may look at every entity and token.
     #[must_use]
-    pub fn idle_identity_steps(&self, times: Times) -> Vec<EntitiesUpkeep> {
+    pub fn idle_identity_steps(&self, times: Times) -> Vec<EntitiesSystemCommand> {
         let (now, retention) = (times.log, times.retention.as_stamp());
         if self.members().level() < MAINTENANCE_LEVEL {
             return Vec::new();
         }
-        let known = &self.areas.entities;
+        let table = &self.areas.entities;
         // A token that a login has created can outlive it, and has the policies of its entity too.
         let in_use = LazyCell::new(|| {
-            let valid = self.tokens().filter(|token| !token.login.is_of_its_own() && token.is_valid_at(now));
+            let valid = self.tokens().filter(|token| !token.login.is_auth_method() && token.is_valid_at(now));
             valid.filter_map(|token| self.entity_of(token)).map(|(entry, _)| entry.id).collect::<BTreeSet<_>>()
         });
         let mut steps = Vec::new();
-        for group in known.by_name(true, "", "") {
+        for group in table.by_name(true, "", "") {
             let members: Vec<_> = idle_members(self, group, now).into_iter().filter(|id| !in_use.contains(id)).collect();
             if !members.is_empty() {
-                steps.push(EntitiesUpkeep::RemoveIdleMembers { group: group.id, members });
+                steps.push(EntitiesSystemCommand::RemoveIdleMembers { group: group.id, members });
             }
         }
-        if known.count() >= limits::ENTITY_ENTRIES_MAX / 2 {
+        if table.count() >= limits::ENTITY_ENTRIES_MAX / 2 {
             let idle =
-                known.entries().map(|entry| entry.id).filter(|id| is_disposable(self, *id, retention) && !in_use.contains(id));
+                table.entries().map(|entry| entry.id).filter(|id| is_disposable(self, *id, retention) && !in_use.contains(id));
             let idle: Vec<_> = idle.take(limits::ENTITY_CHANGES_MAX / 2).collect();
             if !idle.is_empty() {
-                steps.push(EntitiesUpkeep::DeleteIdle(idle));
+                steps.push(EntitiesSystemCommand::DeleteIdle(idle));
             }
         }
         steps
@@ -50,13 +50,13 @@ impl State {
 }
 
 /// Rewrites the alias of a CI identity once a day, so that its date tells the last login.
-pub(super) fn note_login(state: &State, principal: &PrincipalName, now: Stamp) -> Option<Change> {
-    let (entry, _) = state.areas.entities.login_of(principal)?;
-    let is_due = state.members().level() >= MAINTENANCE_LEVEL && entry.updated.plus_ms(limits::LOGIN_NOTED_MS) <= now;
+pub(super) fn record_login(state: &State, principal: &PrincipalName, now: Stamp) -> Option<Change> {
+    let (entry, _) = state.areas.entities.alias_for(principal)?;
+    let is_due = state.members().level() >= MAINTENANCE_LEVEL && entry.updated.plus_ms(limits::LOGIN_RECORD_INTERVAL_MS) <= now;
     (is_due && is_workload(state, principal)).then(|| Change::update(entry, entry.about.clone()))
 }
 
-pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, members: &[EntityId]) -> Decided {
+pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, members: &[EntityId]) -> DecideResult {
     let (entry, group) = state.areas.entities.group(group).ok_or_else(no_longer_idle)?;
     let planned: BTreeSet<_> = members.iter().copied().collect();
     let idle: BTreeSet<_> = idle_members(state, entry, context.stamp).into_iter().filter(|id| planned.contains(id)).collect();
@@ -64,18 +64,18 @@ pub(super) fn remove_members(state: &State, context: &Context, group: EntityId, 
         return Err(no_longer_idle());
     }
     let change = with_members((entry, group), group.entities.iter().copied().filter(|id| !idle.contains(id)));
-    done(Operation::GroupSync, &format!("group/{}", group.name), vec![change])
+    changed_result(Operation::GroupSync, &format!("group/{}", group.name), vec![change])
 }
 
-pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) -> Decided {
-    let known = &state.areas.entities;
+pub(super) fn delete(state: &State, context: &Context, entities: &[EntityId]) -> DecideResult {
+    let table = &state.areas.entities;
     let idle = entities.iter().copied().filter(|id| is_disposable(state, *id, context.retention.as_stamp()));
-    let changes: Vec<_> = idle.flat_map(|id| known.needing(id).map(|alias| alias.id).chain([id])).map(Change::Drop).collect();
+    let changes: Vec<_> = idle.flat_map(|id| table.referrers(id).map(|alias| alias.id).chain([id])).map(Change::Drop).collect();
     if changes.is_empty() {
         return Err(no_longer_idle());
     }
-    changed(known, &changes, context)?;
-    done(Operation::EntityDelete, ALL, changes)
+    apply_changes(table, &changes, context)?;
+    changed_result(Operation::EntityDelete, ALL, changes)
 }
 
 fn idle_members(state: &State, entry: &Entry, now: Stamp) -> Vec<EntityId> {
@@ -91,12 +91,12 @@ fn idle_members(state: &State, entry: &Entry, now: Stamp) -> Vec<EntityId> {
 
 /// Whether an idle entity is as its first login created it, and in no group.
 fn is_disposable(state: &State, id: EntityId, now: Stamp) -> bool {
-    let known = &state.areas.entities;
-    let Some((entry, entity)) = known.entity(id) else { return false };
+    let table = &state.areas.entities;
+    let Some((entry, entity)) = table.entity(id) else { return false };
     let is_unchanged = entry.version == 1 && !entity.disabled && entity.policies.is_empty() && entity.metadata.is_empty();
     let is_first_alias = |other: &Entry| other.alias().is_some() && other.created == entry.created && other.metadata().is_empty();
     is_unchanged
-        && known.needing(id).all(|other| is_first_alias(other))
+        && table.referrers(id).all(|other| is_first_alias(other))
         && is_idle(state, id, limits::IDENTITY_IDLE_MS, now)
         && entity.name.ends_with(&HEXLOWER.encode(&id.0))
 }

@@ -8,7 +8,7 @@
 
 use super::ALL;
 use crate::areas::entities::{Alias, Entry};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
 use crate::ids::PrincipalName;
 use crate::policy::Capability;
@@ -37,39 +37,40 @@ impl State {
     #[must_use]
     pub fn is_issuer_of(&self, mount: &str, issuer: &Issuer) -> bool {
         // Settings that an earlier release has kept do not tell.
-        self.auth_mount_config(mount).is_some_and(|said| said.get(Issuer::SOURCE).is_none_or(|source| *source == issuer.source()))
+        self.auth_mount_config(mount)
+            .is_some_and(|config| config.get(Issuer::SOURCE).is_none_or(|source| *source == issuer.source()))
     }
 
     /// Whether somebody is known by the name of this alias, but comes by other keys than those of its mount.
-    fn is_stranger(&self, alias: &Alias, who: &PrincipalName) -> bool {
+    fn is_foreign(&self, alias: &Alias, who: &PrincipalName) -> bool {
         let Some(LoginSource::Issuer(issuer)) = self.identity.login_source(who) else { return false };
         alias.name != who.as_str() && !self.is_issuer_of(&alias.mount, issuer)
     }
 
     /// Whether an alias gets such a stranger once it is written so.
-    pub(super) fn gets_stranger(&self, entry: &Entry) -> bool {
+    pub(super) fn adds_foreign_login(&self, entry: &Entry) -> bool {
         let Some(alias) = entry.alias() else { return false };
         let before = self.areas.entities.alias(entry.id).map(|(_, before)| before);
-        let was_one = |who| before.is_some_and(|before| before.principals.contains(who) && self.is_stranger(before, who));
-        alias.principals.iter().any(|who| self.is_stranger(alias, who) && !was_one(who))
+        let was_foreign = |who| before.is_some_and(|before| before.principals.contains(who) && self.is_foreign(before, who));
+        alias.principals.iter().any(|who| self.is_foreign(alias, who) && !was_foreign(who))
     }
 }
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     /// Refuses to give an issuer other keys than those of the mounts where its people have names, unless the caller has `identities` on all entities.
     pub(in crate::decide) fn check_source(&self, issuer: &Issuer) -> Result<(), Rejection> {
         if self.state.identity.issuer(&issuer.name).is_some_and(|before| before.source() == issuer.source()) {
             return Ok(());
         }
-        let start = format!("jwt/{}/", issuer.name);
-        let is_theirs =
-            |alias: &&Alias| alias.principals.iter().any(|who| who.as_str().starts_with(&start) && alias.name != who.as_str());
-        let aliases = self.state.areas.entities.entries().filter_map(|entry| entry.alias()).filter(is_theirs);
+        let prefix = format!("jwt/{}/", issuer.name);
+        let uses_issuer =
+            |alias: &&Alias| alias.principals.iter().any(|who| who.as_str().starts_with(&prefix) && alias.name != who.as_str());
+        let aliases = self.state.areas.entities.entries().filter_map(|entry| entry.alias()).filter(uses_issuer);
         let mounts: BTreeSet<&str> = aliases.map(|alias| alias.mount.as_str()).collect();
         if mounts.into_iter().all(|mount| self.state.is_issuer_of(mount, issuer)) {
             return Ok(());
         }
         let why = format!("; users of {} have aliases at an auth mount, and these keys are not that mount's keys", issuer.name);
-        self.permit_system(Capability::Identities, ALL).map(drop).map_err(|denied| denied.because(&why))
+        self.permit_system(Capability::Identities, ALL).map(drop).map_err(|denied| denied.with_detail(&why))
     }
 }

@@ -2,10 +2,10 @@
 
 use data_encoding::HEXLOWER;
 
-use super::{changed, done, is_there, is_vouched};
-use crate::areas::entities::{About, Alias, Change, Entities, Entity, EntityId, Entry, Meeting, Owned};
-use crate::decide::{Context, Decided};
-use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, folded, jwt_principal};
+use super::{apply_changes, changed_result, is_federated, principal_exists};
+use crate::areas::entities::{Alias, AliasLogin, Change, Entities, Entity, EntityId, Entry, EntryAndBody, EntryBody};
+use crate::decide::{Context, DecideResult};
+use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, jwt_principal, normalize_case};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName};
 use crate::limits;
 use crate::operation::{ENTITIES_LEVEL, Operation};
@@ -14,46 +14,46 @@ use crate::state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) fn upkeep(state: &State, context: &Context, meeting: &Meeting) -> Decided {
+pub(super) fn system_command(state: &State, context: &Context, login: &AliasLogin) -> DecideResult {
     state.check_feature(ENTITIES_LEVEL, "an entity")?;
-    let changes = met(state, meeting)?;
-    if changes.iter().any(|change| matches!(change, Change::Put(entry) if state.gets_stranger(entry))) {
-        return Err(Rejection::invalid(format!("{:?} is reserved for users who log in with that mount's keys", meeting.name)));
+    let changes = link_login(state, login)?;
+    if changes.iter().any(|change| matches!(change, Change::Put(entry) if state.adds_foreign_login(entry))) {
+        return Err(Rejection::invalid(format!("{:?} is reserved for users who log in with that mount's keys", login.name)));
     }
-    changed(&state.areas.entities, &changes, context)?;
-    done(Operation::EntityMet, meeting.principal.as_str(), changes)
+    apply_changes(&state.areas.entities, &changes, context)?;
+    changed_result(Operation::EntityMet, login.principal.as_str(), changes)
 }
 
 /// The changes that follow from a login: the alias of this name gets the principal. If there is no such alias, there is a new entity.
 ///
 /// A principal that has an entity keeps it, unless an alias of another entity has its new name. A login never takes a denial away.
-pub(super) fn met(state: &State, meeting: &Meeting) -> Result<Vec<Change>, Rejection> {
-    let known = &state.areas.entities;
-    let Meeting { principal, mount, name, .. } = meeting;
-    match (known.login_of(principal), known.login(false, mount, name)) {
+pub(super) fn link_login(state: &State, login: &AliasLogin) -> Result<Vec<Change>, Rejection> {
+    let entities = &state.areas.entities;
+    let AliasLogin { principal, mount, name, .. } = login;
+    match (entities.alias_for(principal), entities.alias_at(false, mount, name)) {
         (Some((own, _)), Some((wanted, _))) if own.id == wanted.id => {
             Err(Rejection::Exists { what: "entity of".into(), name: principal.to_string() })
         }
         (Some(own), Some(wanted)) => {
-            check_leaving(state, own.1.of, wanted.1.of)?;
-            Ok(vec![left(own, principal), taken(state, wanted, meeting)?])
+            check_entity_switch(state, own.1.of, wanted.1.of)?;
+            Ok(vec![remove_principal(own, principal), add_principal(state, wanted, login)?])
         }
-        (Some(own), None) => Ok(vec![renamed(known, own, meeting)?]),
-        (None, Some(wanted)) => Ok(vec![taken(state, wanted, meeting)?]),
-        (None, None) => Ok(new(state, meeting)),
+        (Some(own), None) => Ok(vec![rename_alias(entities, own, login)?]),
+        (None, Some(wanted)) => Ok(vec![add_principal(state, wanted, login)?]),
+        (None, None) => Ok(create_entity(state, login)),
     }
 }
 
 fn put(entry: &Entry, alias: Alias) -> Change {
-    Change::Put(Arc::new(entry.next(About::Alias(alias))))
+    Change::Put(Arc::new(entry.next_version(EntryBody::Alias(alias))))
 }
 
 /// Refuses a change of entity by which somebody would lose a denial, or leave an entity that is disabled.
-fn check_leaving(state: &State, own: EntityId, wanted: EntityId) -> Result<(), Rejection> {
-    let known = &state.areas.entities;
-    let kept = known.policies_of(wanted);
-    let loses = known.policies_of(own).iter().any(|name| !kept.contains(name) && state.has_denials(name));
-    if loses || known.entity(own).is_some_and(|(_, entity)| entity.disabled) {
+fn check_entity_switch(state: &State, own: EntityId, wanted: EntityId) -> Result<(), Rejection> {
+    let entities = &state.areas.entities;
+    let kept = entities.policies_of(wanted);
+    let loses = entities.policies_of(own).iter().any(|name| !kept.contains(name) && state.has_denials(name));
+    if loses || entities.entity(own).is_some_and(|(_, entity)| entity.disabled) {
         return Err(Rejection::invalid(
             "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
              again",
@@ -63,7 +63,7 @@ fn check_leaving(state: &State, own: EntityId, wanted: EntityId) -> Result<(), R
 }
 
 /// The alias without this principal.
-fn left((entry, alias): Owned<'_, Alias>, principal: &PrincipalName) -> Change {
+fn remove_principal((entry, alias): EntryAndBody<'_, Alias>, principal: &PrincipalName) -> Change {
     let mut alias = alias.clone();
     alias.principals.retain(|other| other != principal);
     put(entry, alias)
@@ -73,18 +73,19 @@ fn left((entry, alias): Owned<'_, Alias>, principal: &PrincipalName) -> Change {
 ///
 /// An alias that gives policies is only for principals whom an issuer or a certificate authority vouches for: whoever set that up had to hold
 /// these policies himself. A machine, in contrast, can be given any role id.
-fn taken(state: &State, (entry, alias): Owned<'_, Alias>, meeting: &Meeting) -> Result<Change, Rejection> {
-    let (known, identity, principal) = (&state.areas.entities, &state.identity, &meeting.principal);
+fn add_principal(state: &State, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
+    let (entities, identity, principal) = (&state.areas.entities, &state.identity, &login.principal);
     // An alias is found in any case, and issuers tell `Main` from `main`.
-    let is_other_case = |other: &PrincipalName| alias.name != meeting.name && subject_of(principal) != subject_of(other);
-    let is_another =
-        |other: &PrincipalName| is_there(identity, other) && (is_other_case(other) || !may_be_one(identity, principal, other));
-    if !is_called(meeting, &alias.name) || alias.principals.iter().any(is_another) {
+    let is_other_case = |other: &PrincipalName| alias.name != login.name && subject_of(principal) != subject_of(other);
+    let is_another = |other: &PrincipalName| {
+        principal_exists(identity, other) && (is_other_case(other) || !may_be_same_user(identity, principal, other))
+    };
+    if !matches_alias(login, &alias.name) || alias.principals.iter().any(is_another) {
         return Err(Rejection::invalid(format!("{:?} is already the name of another user at that mount", alias.name)));
     }
-    let gives_nothing =
-        known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled) || known.policies_of(alias.of).is_empty();
-    if !is_vouched(principal) && !gives_nothing {
+    let grants_nothing =
+        entities.entity(alias.of).is_some_and(|(_, entity)| entity.disabled) || entities.policies_of(alias.of).is_empty();
+    if !is_federated(principal) && !grants_nothing {
         let name = &alias.name;
         return Err(Rejection::invalid(format!(
             "{name:?} grants policies: someone who may grant them must write that alias again"
@@ -101,15 +102,15 @@ fn taken(state: &State, (entry, alias): Owned<'_, Alias>, meeting: &Meeting) -> 
 /// Whether an alias of this name, which differs from his in case at most, is about whoever logs in: also where nobody is known by it yet.
 ///
 /// Case counts in what an issuer or an authority calls him by, and not in other claims, such as a mail address.
-fn is_called(Meeting { principal, name, .. }: &Meeting, known: &str) -> bool {
+fn matches_alias(AliasLogin { principal, name, .. }: &AliasLogin, alias_name: &str) -> bool {
     let mut parts = principal.as_str().split('/');
     match parts.next() {
-        Some("cert") => folded(name) == folded(known),
+        Some("cert") => normalize_case(name) == normalize_case(alias_name),
         Some("jwt") => {
             let issuer = parts.next().and_then(|issuer| IdentityName::parse(issuer).ok());
             let by_subject = issuer.and_then(|issuer| jwt_principal(&issuer, name).ok());
             let is_subject = name == principal.as_str() || by_subject.as_ref() == Some(principal);
-            name == known || !is_subject
+            name == alias_name || !is_subject
         }
         _ => true,
     }
@@ -119,7 +120,7 @@ fn is_called(Meeting { principal, name, .. }: &Meeting, known: &str) -> bool {
 ///
 /// The same name of two issuers, or in certificates of two authorities, is two people. The roles of one mount have one issuer, with the same
 /// keys.
-fn may_be_one(identity: &IdentityState, one: &PrincipalName, other: &PrincipalName) -> bool {
+fn may_be_same_user(identity: &IdentityState, one: &PrincipalName, other: &PrincipalName) -> bool {
     match (identity.login_source(one), identity.login_source(other)) {
         (Some(LoginSource::Issuer(one)), Some(LoginSource::Issuer(other))) => (&one.url, &one.keys) == (&other.url, &other.keys),
         (Some(LoginSource::CertRole(one)), Some(LoginSource::CertRole(other))) => {
@@ -134,11 +135,11 @@ fn may_be_one(identity: &IdentityState, one: &PrincipalName, other: &PrincipalNa
 /// What an issuer or an authority calls somebody, as it tells people apart: case counts in subjects, and in the paths of URIs. `None` for users
 /// and machines.
 fn subject_of(principal: &PrincipalName) -> Option<String> {
-    let (kind, by_role) = principal.as_str().split_once('/')?;
-    let (_, subject) = by_role.split_once('/')?;
+    let (kind, rest) = principal.as_str().split_once('/')?;
+    let (_, subject) = rest.split_once('/')?;
     match kind {
         "jwt" => Some(subject.to_owned()),
-        "cert" => Some(folded(subject)),
+        "cert" => Some(normalize_case(subject)),
         _ => None,
     }
 }
@@ -149,9 +150,9 @@ fn authorities_of(role: &CertRole) -> Vec<String> {
 }
 
 /// The alias of a principal under its new name, for example after a change of the role id or the mail address.
-fn renamed(known: &Entities, (entry, alias): Owned<'_, Alias>, meeting: &Meeting) -> Result<Change, Rejection> {
-    let Meeting { mount, name, .. } = meeting;
-    let mut others = known.aliases_of(alias.of).filter(|(other, _)| other.id != entry.id);
+fn rename_alias(entities: &Entities, (entry, alias): EntryAndBody<'_, Alias>, login: &AliasLogin) -> Result<Change, Rejection> {
+    let AliasLogin { mount, name, .. } = login;
+    let mut others = entities.aliases_of(alias.of).filter(|(other, _)| other.id != entry.id);
     if let Some((_, other)) = others.find(|(_, other)| other.mount == *mount) {
         return Err(Rejection::Exists { what: "an alias at this mount:".into(), name: other.name.clone() });
     }
@@ -159,8 +160,8 @@ fn renamed(known: &Entities, (entry, alias): Owned<'_, Alias>, meeting: &Meeting
 }
 
 /// A new entity with a name made from its id, and an alias for the principal. At a mount of a namespace, it belongs to that namespace.
-fn new(state: &State, meeting: &Meeting) -> Vec<Change> {
-    let Meeting { principal, mount, name, ids } = meeting;
+fn create_entity(state: &State, login: &AliasLogin) -> Vec<Change> {
+    let AliasLogin { principal, mount, name, ids } = login;
     let digits = HEXLOWER.encode(&ids[0].0);
     let path = state.auth_mount_path(mount).unwrap_or_default();
     let namespace = path.split_once('/').and_then(|(first, _)| EnvironmentName::parse(first).ok());
@@ -175,6 +176,6 @@ fn new(state: &State, meeting: &Meeting) -> Vec<Change> {
         merged_from: Vec::new(),
         principals: vec![principal.clone()],
     };
-    let new = [Entry::new(ids[0], About::Entity(entity)), Entry::new(ids[1], About::Alias(alias))];
+    let new = [Entry::new(ids[0], EntryBody::Entity(entity)), Entry::new(ids[1], EntryBody::Alias(alias))];
     new.map(|entry| Change::Put(Arc::new(entry))).into()
 }

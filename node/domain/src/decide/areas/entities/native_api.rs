@@ -1,11 +1,11 @@
 //! Turns a command of the native API into changes. These then pass the same checks as changes from the Vault API.
 
-use super::{change, look};
+use super::{decide_changes, read};
 use crate::areas::entities::{
-    About, Action, Alias, AliasRef, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, EntitySettings, Entry, GROUPS_FOLDER,
-    Group, GroupSettings, NamedCommand, Owned, Provider,
+    Action, Alias, AliasRef, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, EntitySettings, Entry, EntryAndBody, EntryBody,
+    GROUPS_FOLDER, Group, GroupSettings, NamedCommand, Provider,
 };
-use crate::decide::{Decided, Desk};
+use crate::decide::{DecideResult, RequestContext};
 use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;
@@ -17,31 +17,31 @@ use std::sync::Arc;
 
 type Plan = Result<Vec<Change>, Rejection>;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &NamedCommand) -> Decided {
-    let (state, subject, name) = (desk.state, command.subject(), command.name.as_str());
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> DecideResult {
+    let (state, subject, name) = (ctx.state, command.subject(), command.name.as_str());
     state.check_groups_level("the native API for entities and groups")?;
-    let known = &state.areas.entities;
-    let found = known.named(command.is_about_group(), name);
+    let entities = &state.areas.entities;
+    let found = entities.find(command.is_about_group(), name);
     let missing = || Rejection::not_found(if command.is_about_group() { "group" } else { "entity" }, name);
     if matches!(command.action, Action::ReadEntity | Action::ReadGroup) {
-        let decided = look(desk, command.operation(), &subject, found.map(|entry| entry.id))?;
+        let decided = read(ctx, command.operation(), &subject, found.map(|entry| entry.id))?;
         return found.map(|_| decided).ok_or_else(missing);
     }
-    desk.permit_system(Capability::Identities, &subject)?;
-    let entity = || found.and_then(|entry| known.entity(entry.id)).ok_or_else(missing);
+    ctx.permit_system(Capability::Identities, &subject)?;
+    let entity = || found.and_then(|entry| entities.entity(entry.id)).ok_or_else(missing);
     let changes = match &command.action {
         Action::ReadEntity | Action::ReadGroup => Vec::new(),
         Action::PutEntity(settings) => put_entity(found, command, settings)?,
-        Action::DeleteEntity => known.plan_entity_deletion(&[entity()?.0.id]),
-        Action::Link(principal) => link(desk, entity()?.0, principal, command.ids[1])?,
-        Action::Unlink(alias) => unlink(known, entity()?.0, alias)?,
-        Action::Merge(sources) => merge(desk, entity()?, sources)?,
-        Action::PutGroup(settings) => put_group(desk, found, command, settings)?,
-        Action::DeleteGroup => known.plan_group_deletion(found.ok_or_else(missing)?.id),
+        Action::DeleteEntity => entities.plan_entity_deletion(&[entity()?.0.id]),
+        Action::Link(principal) => link(ctx, entity()?.0, principal, command.ids[1])?,
+        Action::Unlink(alias) => unlink(entities, entity()?.0, alias)?,
+        Action::Merge(sources) => merge(ctx, entity()?, sources)?,
+        Action::PutGroup(settings) => put_group(ctx, found, command, settings)?,
+        Action::DeleteGroup => entities.plan_group_deletion(found.ok_or_else(missing)?.id),
     };
     // The journal has one spelling of each name.
-    let subject = found.map_or(subject, |entry| super::subject_of(known, &[], entry));
-    change(desk, command.operation(), &subject, &changes)
+    let subject = found.map_or(subject, |entry| super::subject_of(entities, &[], entry));
+    decide_changes(ctx, command.operation(), &subject, &changes)
 }
 
 fn put_entity(found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &EntitySettings) -> Plan {
@@ -53,19 +53,19 @@ fn put_entity(found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &Ent
         metadata: settings.metadata.clone(),
         ..found.and_then(|entry| entry.entity()).cloned().unwrap_or_else(new)
     };
-    Ok(vec![put(found, command.ids[0], About::Entity(entity))])
+    Ok(vec![put(found, command.ids[0], EntryBody::Entity(entity))])
 }
 
-fn link(desk: &Desk<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId) -> Plan {
-    let (state, known) = (desk.state, &desk.state.areas.entities);
-    let (found, alias) = match known.login_of(principal) {
+fn link(ctx: &RequestContext<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId) -> Plan {
+    let (state, entities) = (ctx.state, &ctx.state.areas.entities);
+    let (found, alias) = match entities.alias_for(principal) {
         Some((entry, alias)) => (Some(entry), Alias { of: entity.id, ..alias.clone() }),
         None => {
             let Some((mount, name)) = state.alias_for(principal) else {
-                desk.permit_system(Capability::Identities, super::identity_of(principal))?;
+                ctx.permit_system(Capability::Identities, super::identity_of(principal))?;
                 return Err(Rejection::not_found("login", principal));
             };
-            match known.login(false, &mount, &name).filter(|(_, alias)| alias.of == entity.id) {
+            match entities.alias_at(false, &mount, &name).filter(|(_, alias)| alias.of == entity.id) {
                 Some((entry, alias)) => {
                     let principals = alias.principals.iter().chain([principal]).cloned().collect();
                     (Some(entry), Alias { principals, ..alias.clone() })
@@ -74,12 +74,12 @@ fn link(desk: &Desk<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId
             }
         }
     };
-    let is_other = |(other, _): &Owned<'_, Alias>| found.is_none_or(|found| found.id != other.id);
+    let is_other = |(other, _): &EntryAndBody<'_, Alias>| found.is_none_or(|found| found.id != other.id);
     let mut changes = Vec::new();
-    let (found, alias) = match known.aliases_of(entity.id).filter(is_other).find(|(_, other)| other.mount == alias.mount) {
+    let (found, alias) = match entities.aliases_of(entity.id).filter(is_other).find(|(_, other)| other.mount == alias.mount) {
         None => (found, alias),
         // A person whose provider has given them a new subject.
-        Some((entry, own)) if state.issuer_of(principal).is_some_and(Issuer::is_of_browser) => {
+        Some((entry, own)) if state.issuer_of(principal).is_some_and(Issuer::is_oidc_only) => {
             changes.extend(found.map(|found| Change::Drop(found.id)));
             (Some(entry), Alias { principals: [own.principals.clone(), alias.principals].concat(), ..own.clone() })
         }
@@ -93,12 +93,12 @@ fn link(desk: &Desk<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId
     if alias.principals.len() > limits::ALIAS_PRINCIPALS_MAX {
         return Err(Rejection::Limit(format!("an alias can have at most {} principals", limits::ALIAS_PRINCIPALS_MAX)));
     }
-    changes.push(put(found, id, About::Alias(alias)));
+    changes.push(put(found, id, EntryBody::Alias(alias)));
     Ok(changes)
 }
 
-fn unlink(known: &Entities, entity: &Entry, wanted: &AliasRef) -> Plan {
-    let found = known.aliases_of(entity.id).find(|(entry, alias)| match wanted {
+fn unlink(entities: &Entities, entity: &Entry, wanted: &AliasRef) -> Plan {
+    let found = entities.aliases_of(entity.id).find(|(entry, alias)| match wanted {
         AliasRef::Id(id) => entry.id == *id,
         AliasRef::Principal(principal) => alias.principals.contains(principal),
     });
@@ -106,19 +106,19 @@ fn unlink(known: &Entities, entity: &Entry, wanted: &AliasRef) -> Plan {
     Ok(vec![Change::Drop(alias.id)])
 }
 
-fn merge(desk: &Desk<'_>, target: Owned<'_, Entity>, sources: &[String]) -> Plan {
-    let known = &desk.state.areas.entities;
-    let ids = resolve(desk, false, sources)?;
+fn merge(ctx: &RequestContext<'_>, target: EntryAndBody<'_, Entity>, sources: &[String]) -> Plan {
+    let entities = &ctx.state.areas.entities;
+    let ids = resolve(ctx, false, sources)?;
     if ids.is_empty() || ids.contains(&target.0.id) {
         return Err(Rejection::invalid(format!("name one or more other entities to merge into {}", target.1.name)));
     }
-    let sources: Vec<_> = ids.into_iter().filter_map(|id| known.entity(id)).collect();
-    known.plan_merge(target, &sources, &[]).map_err(|_| {
+    let sources: Vec<_> = ids.into_iter().filter_map(|id| entities.entity(id)).collect();
+    entities.plan_merge(target, &sources, &[]).map_err(|_| {
         Rejection::invalid("two of these entities have a login at the same auth mount: unlink one of these logins first")
     })
 }
 
-fn put_group(desk: &Desk<'_>, found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &GroupSettings) -> Plan {
+fn put_group(ctx: &RequestContext<'_>, found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &GroupSettings) -> Plan {
     check_version(command, found, settings.if_version)?;
     let is_external = settings.is_external || settings.alias.is_some();
     let new = || Group { name: command.name.clone(), is_external, ..Group::default() };
@@ -133,13 +133,13 @@ fn put_group(desk: &Desk<'_>, found: Option<&Arc<Entry>>, command: &NamedCommand
     let group = Group {
         policies: distinct(&settings.policies),
         metadata: settings.metadata.clone(),
-        entities: if is_external { before.entities } else { resolve(desk, false, &settings.members)? },
-        groups: resolve(desk, true, &settings.subgroups)?,
+        entities: if is_external { before.entities } else { resolve(ctx, false, &settings.members)? },
+        groups: resolve(ctx, true, &settings.subgroups)?,
         ..before
     };
     let id = found.map_or(command.ids[0], |entry| entry.id);
-    let mut changes = vec![put(found, id, About::Group(group))];
-    changes.extend(set_alias(desk.state, id, settings.alias.as_ref(), command.ids[1])?);
+    let mut changes = vec![put(found, id, EntryBody::Group(group))];
+    changes.extend(set_alias(ctx.state, id, settings.alias.as_ref(), command.ids[1])?);
     Ok(changes)
 }
 
@@ -149,8 +149,8 @@ fn set_alias(
     wanted: Option<&(Provider, String)>,
     id: EntityId,
 ) -> Result<Option<Change>, Rejection> {
-    let known = &state.areas.entities;
-    let before = known.aliases_of(group).next();
+    let entities = &state.areas.entities;
+    let before = entities.aliases_of(group).next();
     let Some((provider, name)) = wanted else { return Ok(before.map(|(entry, _)| Change::Drop(entry.id))) };
     let mount = match provider {
         Provider::Issuer(issuer) => Provider::key_of_issuer(issuer),
@@ -172,28 +172,28 @@ fn set_alias(
             return Err(Rejection::invalid(format!("issuer {issuer} has no groups claim: write it again with --groups-claim")));
         }
     }
-    if known.login(true, &mount, name).is_some_and(|(_, other)| other.of != group) {
+    if entities.alias_at(true, &mount, name).is_some_and(|(_, other)| other.of != group) {
         return Err(Rejection::Exists { what: "a group with the alias".into(), name: name.clone() });
     }
     let metadata = before.map(|(_, alias)| alias.metadata.clone()).unwrap_or_default();
     let alias = Alias { metadata, ..Alias::new(group, true, mount, name.clone()) };
-    Ok(Some(put(before.map(|(entry, _)| entry), id, About::Alias(alias))))
+    Ok(Some(put(before.map(|(entry, _)| entry), id, EntryBody::Alias(alias))))
 }
 
 /// The ids of entities or groups. Only a caller who may read one learns that it does not exist.
-fn resolve(desk: &Desk<'_>, is_group: bool, names: &[String]) -> Result<Vec<EntityId>, Rejection> {
+fn resolve(ctx: &RequestContext<'_>, is_group: bool, names: &[String]) -> Result<Vec<EntityId>, Rejection> {
     if names.len() > limits::GROUP_MEMBERS_MAX {
         return Err(Rejection::Limit(format!("a request can name at most {} entities or groups", limits::GROUP_MEMBERS_MAX)));
     }
     let (folder, kind) = if is_group { (GROUPS_FOLDER, "group") } else { (ENTITIES_FOLDER, "entity") };
     let id_of = |name: &String| {
         if name.len() > limits::ENTITY_NAME_BYTES_MAX {
-            return Err(super::too_long());
+            return Err(super::invalid_name());
         }
-        if let Some(entry) = desk.state.areas.entities.named(is_group, name) {
+        if let Some(entry) = ctx.state.areas.entities.find(is_group, name) {
             return Ok(entry.id);
         }
-        desk.permit_system(Capability::Identities, &format!("{folder}{name}"))?;
+        ctx.permit_system(Capability::Identities, &format!("{folder}{name}"))?;
         Err(Rejection::not_found(kind, name))
     };
     Ok(distinct(&names.iter().map(id_of).collect::<Result<Vec<_>, _>>()?))
@@ -202,14 +202,14 @@ fn resolve(desk: &Desk<'_>, is_group: bool, names: &[String]) -> Result<Vec<Enti
 fn check_version(command: &NamedCommand, found: Option<&Arc<Entry>>, expected: Option<u64>) -> Result<(), Rejection> {
     let found = found.map_or(0, |entry| entry.version);
     let Some(expected) = expected.filter(|expected| *expected != found) else { return Ok(()) };
-    let shown = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
-    Err(Rejection::Conflict { path: command.subject(), found: shown(found), expected: shown(expected) })
+    let label = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
+    Err(Rejection::Conflict { path: command.subject(), found: label(found), expected: label(expected) })
 }
 
-fn put(found: Option<&Arc<Entry>>, id: EntityId, about: About) -> Change {
+fn put(found: Option<&Arc<Entry>>, id: EntityId, body: EntryBody) -> Change {
     match found {
-        Some(entry) => Change::update(entry, about),
-        None => Change::Put(Arc::new(Entry::new(id, about))),
+        Some(entry) => Change::update(entry, body),
+        None => Change::Put(Arc::new(Entry::new(id, body))),
     }
 }
 

@@ -4,13 +4,13 @@
 //! `may_use_name`.
 
 use super::external_groups::reported_groups;
-use super::idle::note_login;
-use super::logins::met;
-use super::{changed, changed_event};
-use crate::areas::entities::{Alias, Change, EntityId, Meeting, Owned};
+use super::idle::record_login;
+use super::logins::link_login;
+use super::{apply_changes, changed_event};
+use crate::areas::entities::{Alias, AliasLogin, Change, EntityId, EntryAndBody};
 use crate::decide::Context;
 use crate::event::Event;
-use crate::identity::{Issuer, Statement, jwt_principal};
+use crate::identity::{Issuer, ProviderAssertion, jwt_principal};
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
 use crate::rejection::Rejection;
@@ -21,7 +21,7 @@ pub(in crate::decide) struct AuthenticatedUser<'a> {
     pub(in crate::decide) issuer: &'a Issuer,
     pub(in crate::decide) principal: &'a PrincipalName,
     pub(in crate::decide) subject: &'a str,
-    pub(in crate::decide) statement: &'a Statement,
+    pub(in crate::decide) statement: &'a ProviderAssertion,
 }
 
 impl AuthenticatedUser<'_> {
@@ -30,25 +30,25 @@ impl AuthenticatedUser<'_> {
     /// # Errors
     /// `NotLoggedIn`, with the cause for the operator, if the person is disabled. Others if a group cannot take them.
     pub(in crate::decide) fn entity_records(&self, state: &State, context: &Context) -> Result<Vec<Event>, Rejection> {
-        let (known, statement) = (&state.areas.entities, self.statement);
+        let (entities, statement) = (&state.areas.entities, self.statement);
         let groups = statement.attributes.groups.as_ref();
         let reported = reported_groups(state, self.issuer, groups.into_iter().flatten().chain(&statement.local_groups));
         self.check_not_evading(state)?;
         let mut planned = self.plan_link(state, !reported.is_empty())?;
         if planned.is_empty() {
-            planned.extend(note_login(state, self.principal, context.stamp));
+            planned.extend(record_login(state, self.principal, context.stamp));
         }
-        let (link, linked) = match changed(known, &planned, context) {
+        let (link, linked) = match apply_changes(entities, &planned, context) {
             Ok(linked) => (planned, linked),
             // A full table locks out only those whose groups could deny them something.
-            Err(Rejection::Limit(_)) if reported.is_empty() => (Vec::new(), known.clone()),
+            Err(Rejection::Limit(_)) if reported.is_empty() => (Vec::new(), entities.clone()),
             Err(rejection) => return Err(rejection),
         };
         if linked.is_disabled(self.principal) {
             return Err(refused("their entity is disabled"));
         }
         let memberships = state.plan_memberships(&linked, (self.issuer, self.principal), &reported, groups.is_some());
-        changed(&linked, &memberships, context)?;
+        apply_changes(&linked, &memberships, context)?;
         let records = [(Operation::EntityMet, link), (Operation::GroupSync, memberships)].into_iter();
         let records = records.filter(|(_, changes)| !changes.is_empty());
         Ok(records.map(|(operation, changes)| changed_event(operation, self.principal.as_str(), changes)).collect())
@@ -56,12 +56,14 @@ impl AuthenticatedUser<'_> {
 
     /// Refuses a login that would get around a disabled entity or a deny rule, by another role, another subject or another provider.
     fn check_not_evading(&self, state: &State) -> Result<(), Rejection> {
-        let known = &state.areas.entities;
+        let entities = &state.areas.entities;
         let is_of_person = |other: &Issuer| state.identifies_people(self.issuer) || state.identifies_people(other);
-        if known.has_disabled() && self.other_roles(state).any(|(role, login)| is_of_person(role) && known.is_disabled(&login)) {
+        if entities.has_disabled()
+            && self.other_roles(state).any(|(role, login)| is_of_person(role) && entities.is_disabled(&login))
+        {
             return Err(refused("the entity that they have through another role is disabled"));
         }
-        if known.login_of(self.principal).is_some()
+        if entities.alias_for(self.principal).is_some()
             || !state.identifies_people(self.issuer)
             || self.alias_by_subject(state).is_some()
         {
@@ -69,8 +71,8 @@ impl AuthenticatedUser<'_> {
         }
         let named = self.named_alias(state).map(|(_, alias)| alias);
         let is_restricted = |alias: &Alias| {
-            known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled)
-                || known.policies_of(alias.of).iter().any(|name| state.has_denials(name))
+            entities.entity(alias.of).is_some_and(|(_, entity)| entity.disabled)
+                || entities.policies_of(alias.of).iter().any(|name| state.has_denials(name))
         };
         let why = match named {
             Some(alias) if self.may_use_name(state, named) && alias.principals.is_empty() => return Ok(()),
@@ -89,12 +91,12 @@ impl AuthenticatedUser<'_> {
     }
 
     fn plan_link(&self, state: &State, has_groups: bool) -> Result<Vec<Change>, Rejection> {
-        let (known, principal) = (&state.areas.entities, self.principal);
+        let (entities, principal) = (&state.areas.entities, self.principal);
         let Some((mount, fallback)) = state.alias_for(principal) else { return Ok(Vec::new()) };
-        let meet = |name: &str| {
+        let link = |name: &str| {
             let ids = self.statement.ids.map(EntityId);
-            let meeting = Meeting { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids };
-            met(state, &meeting).and_then(|changes| state.check_met(principal, changes))
+            let login = AliasLogin { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids };
+            link_login(state, &login).and_then(|changes| state.check_link(principal, changes))
         };
         // Jobs and services come and go, so they get an entity here only if a group needs it.
         let needs_entity = has_groups || state.identifies_people(self.issuer);
@@ -102,28 +104,28 @@ impl AuthenticatedUser<'_> {
         let name = self.statement.alias_name.as_deref().filter(|_| self.may_use_name(state, named));
         let name = name.filter(|_| needs_entity || named.is_some());
         let name = name.map(|name| named.filter(|_| self.statement.ignores_case).map_or(name, |alias| &alias.name));
-        if let Some((_, own)) = known.login_of(principal) {
-            let name = name.filter(|_| named.is_some() || self.decides_name_of(state, own));
-            return Ok(name.and_then(|name| meet(name).ok()).unwrap_or_default());
+        if let Some((_, own)) = entities.alias_for(principal) {
+            let name = name.filter(|_| named.is_some() || self.may_rename(state, own));
+            return Ok(name.and_then(|name| link(name).ok()).unwrap_or_default());
         }
         let by_subject = self.alias_by_subject(state).map(|(_, alias)| alias.name.as_str());
         let names = [name.filter(|_| named.is_some()), by_subject, name, needs_entity.then_some(fallback.as_str())];
-        match names.into_iter().flatten().find_map(|name| meet(name).ok()) {
-            None if has_groups => meet(&fallback),
+        match names.into_iter().flatten().find_map(|name| link(name).ok()) {
+            None if has_groups => link(&fallback),
             found => Ok(found.unwrap_or_default()),
         }
     }
 
     /// The alias that has the stated name.
-    fn named_alias<'s>(&self, state: &'s State) -> Option<Owned<'s, Alias>> {
+    fn named_alias<'s>(&self, state: &'s State) -> Option<EntryAndBody<'s, Alias>> {
         let (mount, _) = state.alias_for(self.principal)?;
-        state.areas.entities.login(false, &mount, self.statement.alias_name.as_deref()?)
+        state.areas.entities.alias_at(false, &mount, self.statement.alias_name.as_deref()?)
     }
 
     /// The alias that this person has through another role of the same mount.
-    fn alias_by_subject<'s>(&self, state: &'s State) -> Option<Owned<'s, Alias>> {
+    fn alias_by_subject<'s>(&self, state: &'s State) -> Option<EntryAndBody<'s, Alias>> {
         let (mount, _) = state.alias_for(self.principal).filter(|_| state.identifies_people(self.issuer))?;
-        let mut aliases = self.other_roles(state).filter_map(|(_, login)| state.areas.entities.login_of(&login));
+        let mut aliases = self.other_roles(state).filter_map(|(_, login)| state.areas.entities.alias_for(&login));
         aliases.find(|(_, alias)| alias.mount == mount)
     }
 
@@ -132,7 +134,7 @@ impl AuthenticatedUser<'_> {
         let own = self.issuer;
         let is_other = move |role: &&Issuer| (&role.url, &role.keys) == (&own.url, &own.keys) && role.name != own.name;
         // All users of a directory log in by one role.
-        let roles = (!own.is_directory()).then(|| state.identity.issuers().filter(is_other)).into_iter().flatten();
+        let roles = (!own.is_ldap()).then(|| state.identity.issuers().filter(is_other)).into_iter().flatten();
         roles.filter_map(|role| Some((role, jwt_principal(&role.name, self.subject).ok()?)))
     }
 
@@ -151,14 +153,14 @@ impl AuthenticatedUser<'_> {
             let profile = state.areas.people.profile(login);
             let is_verified = verified == Some(true) && profile.is_none_or(|other| other.attributes.email_verified == Some(true));
             let is_another =
-                self.issuer.is_of_browser() && profile.is_some_and(|other| !state.has_other_provider(role, other.updated));
+                self.issuer.is_oidc_only() && profile.is_some_and(|other| !state.has_other_provider(role, other.updated));
             (is_verified || !by_email) && !is_another
         };
         !(by_email && verified == Some(false)) && named.into_iter().flat_map(|alias| &alias.principals).all(may_share)
     }
 
     /// Roles with different user claims would rename a shared alias in turns.
-    fn decides_name_of(&self, state: &State, alias: &Alias) -> bool {
+    fn may_rename(&self, state: &State, alias: &Alias) -> bool {
         let claim = state.user_claim(self.issuer);
         let roles = alias.principals.iter().filter_map(|login| state.issuer_of(login));
         roles.filter(|role| state.identifies_people(role)).all(|role| state.user_claim(role) == claim)

@@ -2,7 +2,7 @@
 
 use crate::areas::AreaEvent;
 use crate::areas::entities::{Change, ENTITIES_FOLDER, Entities, EntitiesEvent};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
@@ -13,7 +13,7 @@ use crate::state::State;
 use crate::token::Login;
 use std::collections::BTreeSet;
 
-impl Desk<'_> {
+impl RequestContext<'_> {
     pub(in crate::decide) fn check_may_hold_tokens(&self, principal: &PrincipalName) -> Result<(), Rejection> {
         if self.state.login_exists_since(principal).is_some() && self.state.is_principal_disabled(principal) {
             return Err(Rejection::invalid(format!(
@@ -43,11 +43,11 @@ impl Desk<'_> {
     /// If this name still has the alias of a deleted user, and the caller may remove it: the record that does, and the state without it.
     pub(in crate::decide) fn without_stale_alias(&self, user: &PrincipalName) -> Option<(Event, State)> {
         let areas = &self.state.areas;
-        let (alias, _) = areas.entities.login_of(user).filter(|(alias, _)| areas.offboarding.is_alias_stale(alias.id))?;
-        let subject = format!("{ENTITIES_FOLDER}{}", areas.entities.of_principal(user)?.1.name);
+        let (alias, _) = areas.entities.alias_for(user).filter(|(alias, _)| areas.offboarding.is_alias_stale(alias.id))?;
+        let subject = format!("{ENTITIES_FOLDER}{}", areas.entities.entity_for(user)?.1.name);
         self.permit_system(Capability::Identities, &subject).ok()?;
         let (changes, mut after) = (vec![Change::Drop(alias.id)], self.state.clone());
-        after.areas.entities.change(&changes, self.context.stamp, &mut Digest::idle()).ok()?;
+        after.areas.entities.apply(&changes, self.context.stamp, &mut Digest::disabled()).ok()?;
         Some((
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation: Operation::EntityPut, subject, changes })),
             after,
@@ -59,7 +59,7 @@ impl Desk<'_> {
     fn possible_callers(&self) -> BTreeSet<PrincipalName> {
         match self.token.login {
             Login::Password => self.state.areas.entities.all_logins_of(&self.token.principal),
-            _ => self.state.hands(self.token),
+            _ => self.state.controllers(self.token),
         }
     }
 

@@ -11,7 +11,7 @@ pub(in crate::decide) use roles::role_record;
 use crate::areas::credentials::NoRequest;
 use crate::areas::people::{DistinctPair, PeopleCommand, PeopleEvent};
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Context, Decided, Desk};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::PrincipalName;
 use crate::limits;
@@ -20,39 +20,39 @@ use crate::rejection::{Rejection, SYSTEM};
 use crate::state::State;
 use std::sync::Arc;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &PeopleCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &PeopleCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    desk.state.check_level(operation)?;
-    desk.permit_system(Capability::Identities, &subject)?;
+    ctx.state.check_level(operation)?;
+    ctx.permit_system(Capability::Identities, &subject)?;
     let event = match command {
         PeopleCommand::ListDuplicates => Event::Observed { operation, environment: None, subject },
-        PeopleCommand::MarkDistinct { names } => mark_distinct(desk, names)?,
+        PeopleCommand::MarkDistinct { names } => mark_distinct(ctx, names)?,
     };
-    Ok((vec![event], Answer::Done))
+    Ok((vec![event], CommandReply::Done))
 }
 
-pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &NoRequest) -> Decided {
-    match *upkeep {}
+pub(super) fn system_command(_state: &State, _context: &Context, system_command: &NoRequest) -> DecideResult {
+    match *system_command {}
 }
 
-fn mark_distinct(desk: &Desk<'_>, names: &[String; 2]) -> Result<Event, Rejection> {
-    let state = desk.state;
+fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Event, Rejection> {
+    let state = ctx.state;
     let (one, other) = (any_login(state, &names[0])?, any_login(state, &names[1])?);
     let subject = format!("{one} and {other}");
     if state.areas.entities.all_logins_of(&one).contains(&other) {
         return Err(Rejection::invalid(format!("{subject} are logins of one entity: unlink one of them first")));
     }
-    check_impartial(desk, [&one, &other], &subject)?;
+    check_impartial(ctx, [&one, &other], &subject)?;
     let is_new = state.areas.people.distinct_since(&one, &other).is_none();
     // Otherwise two logins could be separated in advance, and made alike later.
-    if is_new && state.why_duplicates(&one, &other).is_none() {
+    if is_new && state.duplicate_reason(&one, &other).is_none() {
         return Err(Rejection::invalid(format!("{subject} count as different people already")));
     }
     if is_new && state.areas.people.distinct_count() >= limits::DISTINCT_PAIRS_MAX {
         return Err(Rejection::Limit(format!("the limit of {} such decisions is reached", limits::DISTINCT_PAIRS_MAX)));
     }
-    let pair = Arc::new(DistinctPair { logins: DistinctPair::key(&one, &other), created: desk.context.stamp });
-    Ok(recorded(PeopleEvent::MarkedDistinct { subject, pair }))
+    let pair = Arc::new(DistinctPair { logins: DistinctPair::key(&one, &other), created: ctx.context.stamp });
+    Ok(to_event(PeopleEvent::MarkedDistinct { subject, pair }))
 }
 
 fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
@@ -60,14 +60,14 @@ fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
 }
 
 /// Nobody decides that their own second login is another person.
-fn check_impartial(desk: &Desk<'_>, logins: [&PrincipalName; 2], subject: &str) -> Result<(), Rejection> {
-    let state = desk.state;
-    let hands = state.hands(desk.token);
+fn check_impartial(ctx: &RequestContext<'_>, logins: [&PrincipalName; 2], subject: &str) -> Result<(), Rejection> {
+    let state = ctx.state;
+    let callers = state.controllers(ctx.token);
     let is_caller =
-        |login: &&PrincipalName| hands.iter().any(|hand| hand == *login || state.why_duplicates(hand, login).is_some());
+        |login: &&PrincipalName| callers.iter().any(|caller| caller == *login || state.duplicate_reason(caller, login).is_some());
     let Some(own) = logins.into_iter().find(is_caller) else { return Ok(()) };
     Err(Rejection::Denied {
-        principal: desk.token.principal.to_string(),
+        principal: ctx.token.principal.to_string(),
         capability: "separate".to_owned(),
         subject: subject.to_owned(),
         environment: SYSTEM.to_owned(),
@@ -75,6 +75,6 @@ fn check_impartial(desk: &Desk<'_>, logins: [&PrincipalName; 2], subject: &str) 
     })
 }
 
-fn recorded(event: PeopleEvent) -> Event {
+fn to_event(event: PeopleEvent) -> Event {
     Event::Area(AreaEvent::People(event))
 }

@@ -1,12 +1,12 @@
 //! The records that accompany a login through an identity provider.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::people::{LoginProfile, PeopleEvent};
 use crate::event::Event;
 use crate::identity::Attributes;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::redaction::without_tokens;
+use crate::redaction::mask_tokens;
 use crate::state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,32 +19,32 @@ pub(in crate::decide) fn profile_records(
     now: Stamp,
 ) -> Vec<Event> {
     let people = &state.areas.people;
-    let known = people.profile(principal);
-    let attributes = with_earlier_names(bounded(stated), known.map(|known| &known.attributes));
+    let stored = people.profile(principal);
+    let attributes = with_earlier_names(sanitize(stated), stored.map(|stored| &stored.attributes));
     let provider = state.provider_path(principal).unwrap_or_default();
-    if known.is_some_and(|known| known.attributes == attributes && known.provider == provider) {
+    if stored.is_some_and(|stored| stored.attributes == attributes && stored.provider == provider) {
         return Vec::new();
     }
-    let is_full = known.is_none() && people.profiles().len() >= limits::PROFILES_MAX;
+    let is_full = stored.is_none() && people.profiles().len() >= limits::PROFILES_MAX;
     let oldest = is_full.then(|| people.profiles().min_by_key(|profile| profile.updated)).flatten();
     let forgotten = oldest.map(|oldest| PeopleEvent::ProfileForgotten(oldest.principal.clone()));
-    let former_names = known.map(|known| former_names(known, &attributes)).unwrap_or_default();
+    let former_names = stored.map(|stored| former_names(stored, &attributes)).unwrap_or_default();
     let reassigned =
-        known.and_then(|known| is_another_person(&known.attributes, &attributes).then_some(now).or(known.reassigned));
+        stored.and_then(|stored| is_another_person(&stored.attributes, &attributes).then_some(now).or(stored.reassigned));
     let profile = LoginProfile { principal: principal.clone(), provider, attributes, former_names, reassigned, updated: now };
-    forgotten.into_iter().chain([PeopleEvent::ProfileSet(Arc::new(profile))]).map(recorded).collect()
+    forgotten.into_iter().chain([PeopleEvent::ProfileSet(Arc::new(profile))]).map(to_event).collect()
 }
 
 /// Tells the operator why a login was refused. The client is not told.
 pub(in crate::decide) fn refusal_record(subject: &str, cause: &str) -> Event {
     let [subject, cause] = [subject, cause].map(|text| printable(text, limits::REFUSAL_TEXT_BYTES_MAX));
-    recorded(PeopleEvent::LoginRefused { subject, cause })
+    to_event(PeopleEvent::LoginRefused { subject, cause })
 }
 
-fn former_names(known: &LoginProfile, current: &Attributes) -> Vec<String> {
+fn former_names(stored: &LoginProfile, current: &Attributes) -> Vec<String> {
     let is_same = |one: &String, other: &String| one.to_lowercase() == other.to_lowercase();
     let mut names: Vec<String> = Vec::new();
-    for name in known.former_names.iter().chain([&known.attributes.email, &known.attributes.username]) {
+    for name in stored.former_names.iter().chain([&stored.attributes.email, &stored.attributes.username]) {
         if !name.is_empty() && !names.iter().chain([&current.email, &current.username]).any(|other| is_same(name, other)) {
             names.push(name.clone());
         }
@@ -77,19 +77,19 @@ fn with_earlier_names(mut stated: Attributes, earlier: Option<&Attributes>) -> A
     stated
 }
 
-fn bounded(stated: &Attributes) -> Attributes {
+fn sanitize(stated: &Attributes) -> Attributes {
     let text = |text: &String| printable(text, limits::PROFILE_TEXT_BYTES_MAX);
-    let fits =
+    let is_within_limit =
         |groups: &&Vec<String>| groups.iter().map(|name| name.len() + 1).sum::<usize>() <= limits::PROFILE_GROUPS_BYTES_MAX;
     // Group names are compared with those in roles, so they keep their characters. Providers list them in any order.
-    let sorted = |groups: &Vec<String>| Vec::from_iter(groups.iter().cloned().map(without_tokens).collect::<BTreeSet<_>>());
+    let sorted = |groups: &Vec<String>| Vec::from_iter(groups.iter().cloned().map(mask_tokens).collect::<BTreeSet<_>>());
     Attributes {
         entry_id: text(&stated.entry_id),
         name: text(&stated.name),
         username: text(&stated.username),
         email: text(&stated.email),
         email_verified: stated.email_verified,
-        groups: stated.groups.as_ref().filter(fits).map(sorted),
+        groups: stated.groups.as_ref().filter(is_within_limit).map(sorted),
         factors: stated.factors.iter().take(limits::PROFILE_FACTORS_MAX).map(text).collect(),
         mfa: stated.mfa,
     }
@@ -100,5 +100,5 @@ fn bounded(stated: &Attributes) -> Attributes {
 fn printable(text: &str, bytes_max: usize) -> String {
     let is_hidden = |c: char| matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
     let shown: String = text.chars().filter(|c| !c.is_control() && !is_hidden(*c)).collect();
-    limits::cut(without_tokens(shown.trim().to_owned()), bytes_max)
+    limits::truncate(mask_tokens(shown.trim().to_owned()), bytes_max)
 }

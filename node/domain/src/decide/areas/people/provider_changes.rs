@@ -1,16 +1,16 @@
 //! Records who changes the provider of a login role, until a second person confirms that. `two_person/provider.rs` draws the consequences.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::administration::Grantee;
 use crate::areas::people::{PeopleEvent, ProviderChange};
-use crate::decide::FOUNDER;
+use crate::decide::SYSTEM_PRINCIPAL;
 use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
 use crate::operation::APPROVALS_LEVEL;
 use crate::policy::ROOT;
-use crate::policy::vault_settings::{HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
+use crate::policy::vault_settings::{EXTERNAL_AUTH, EXTERNAL_ROLES, VAULT_ENV};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -32,7 +32,7 @@ pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &
     };
     // A deletion leaves at most one record and removes two old ones, so they do not pile up.
     let deletions = writes.iter().filter(|(_, after)| after.is_none()).count();
-    let obsolete = state.areas.people.provider_changes().filter(is_obsolete).take(2 * deletions).map(cleared);
+    let obsolete = state.areas.people.provider_changes().filter(is_obsolete).take(2 * deletions).map(cleared_event);
     let is_for_people = match event {
         Event::Identity(IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer }) => issuer.is_interactive(),
         other => !matches!(other, Event::Identity(_)),
@@ -47,7 +47,7 @@ pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee, now: St
     state.provider_fingerprint(role).ok_or_else(|| Rejection::not_found(kind, name))?;
     // The approver sees the current provider, so sessions from an undone change stay tied.
     let current = state.changes_of_provider(role).into_iter().filter(|change| change.undone.is_none());
-    let events: Vec<Event> = current.map(|change| confirmed(state, change, now)).collect();
+    let events: Vec<Event> = current.map(|change| confirmed_event(state, change, now)).collect();
     if events.is_empty() {
         return Err(Rejection::invalid(format!("{name} has no unconfirmed change, so there is nothing to confirm")));
     }
@@ -63,16 +63,16 @@ pub(in crate::decide) fn describe_provider(state: &State, role: &Grantee) -> Str
 }
 
 /// Sessions from before the settings were last written stay tied: they may come from settings that the approver never saw.
-fn confirmed(state: &State, change: &ProviderChange, now: Stamp) -> Event {
+fn confirmed_event(state: &State, change: &ProviderChange, now: Stamp) -> Event {
     let written = state.provider_written(&change.role).unwrap_or(now);
     let earlier = ProviderChange { before: state.provider_fingerprint(&change.role), undone: Some(written), ..change.clone() };
     let stays_tied = |token: &Token| {
         token.is_valid_at(now) && state.may_date_from(token, &earlier) && state.provider_changes_behind(token).contains(&change)
     };
     if change.since < written && state.tokens().any(stays_tied) {
-        recorded(PeopleEvent::ProviderChanged(Arc::new(earlier)))
+        to_event(PeopleEvent::ProviderChanged(Arc::new(earlier)))
     } else {
-        cleared(change)
+        cleared_event(change)
     }
 }
 
@@ -91,8 +91,8 @@ fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
         Event::Identity(E::CertRoleDeleted { name }) => vec![(Grantee::CertRole(name.clone()), None)],
         Event::SecretVersionAdded { environment, path, about, .. }
         | Event::SecretMetadataChanged { environment, path, about, .. }
-            if environment.as_str() == HOME
-                && [LOGINS_ELSEWHERE, ROLES_ELSEWHERE].iter().any(|folder| path.as_str().starts_with(folder)) =>
+            if environment.as_str() == VAULT_ENV
+                && [EXTERNAL_AUTH, EXTERNAL_ROLES].iter().any(|folder| path.as_str().starts_with(folder)) =>
         {
             let written = about.custom.as_ref().map(|custom| (path.as_str(), custom));
             let changed = |issuer: &Issuer| {
@@ -107,50 +107,50 @@ fn role_writes(state: &State, event: &Event) -> Vec<RoleWrite> {
 
 fn record_of(state: &State, token: &Token, (role, after): RoleWrite, is_for_people: bool, now: Stamp) -> Option<Event> {
     let (stored, before) = (state.areas.people.provider_change(&role), state.provider_fingerprint(&role));
-    let mut authors = state.person(&token.principal).through(state.names_behind(token)).possible_users();
+    let mut authors = state.person(&token.principal).with_ancestors(state.lineage_principals(token)).possible_users();
     authors.extend(state.provider_authors(token).into_iter().cloned());
-    authors.retain(|name| ![ROOT, FOUNDER].contains(&name.as_str()));
+    authors.retain(|name| ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
     // As with a user's password, what the root token writes is tied to nobody.
     if authors.is_empty() {
-        return stored.map(cleared);
+        return stored.map(cleared_event);
     }
     if before == after {
         return None;
     }
-    let known = stored.filter(|known| known.undone.is_none() || has_tied_tokens(state, known, now));
+    let existing = stored.filter(|existing| existing.undone.is_none() || has_tied_tokens(state, existing, now));
     let is_by_unrestricted =
-        (state.gives_root(token) || state.is_unrestricted(token)) && known.is_none_or(|known| known.is_by_unrestricted);
+        (state.has_root(token) || state.is_unrestricted(token)) && existing.is_none_or(|existing| existing.is_by_unrestricted);
     if is_by_unrestricted && is_initial_setup(state, &role, is_for_people, &token.principal) {
-        return stored.map(cleared);
+        return stored.map(cleared_event);
     }
-    let change = if after.is_some_and(|after| is_trusted(state, known, after)) {
-        ProviderChange { undone: Some(now), ..known?.clone() }
+    let change = if after.is_some_and(|after| is_trusted(state, existing, after)) {
+        ProviderChange { undone: Some(now), ..existing?.clone() }
     } else {
-        authors.extend(known.into_iter().flat_map(|known| &known.authors).cloned());
-        let (before, since) = known.map_or((before, now), |known| (known.before, known.since));
-        let authors = authors.into_iter().take(limits::HANDS_MAX).collect();
+        authors.extend(existing.into_iter().flat_map(|existing| &existing.authors).cloned());
+        let (before, since) = existing.map_or((before, now), |existing| (existing.before, existing.since));
+        let authors = authors.into_iter().take(limits::CONTROLLERS_MAX).collect();
         ProviderChange { role, authors, is_by_unrestricted, before, since, undone: None }
     };
-    Some(recorded(PeopleEvent::ProviderChanged(Arc::new(change))))
+    Some(to_event(PeopleEvent::ProviderChanged(Arc::new(change))))
 }
 
 /// Nothing requires approval yet, and at most the author has tried the role or, if it is for people, any such role.
 fn is_initial_setup(state: &State, role: &Grantee, is_for_people: bool, author: &PrincipalName) -> bool {
     let logins = state.areas.people.profiles().map(|profile| &profile.principal);
     let mut relevant = logins.filter(|login| {
-        Grantee::of_principal(login).as_ref() == Some(role)
+        Grantee::from_principal(login).as_ref() == Some(role)
             || (is_for_people && state.issuer_of(login).is_some_and(Issuer::is_interactive))
     });
     !state.requires_approvals() && relevant.all(|login| state.is_same_person(author, login))
 }
 
 /// Whether the role had this provider before the change, or a role without an unconfirmed change has it.
-fn is_trusted(state: &State, known: Option<&ProviderChange>, provider: [u8; 32]) -> bool {
+fn is_trusted(state: &State, existing: Option<&ProviderChange>, provider: [u8; 32]) -> bool {
     let has_it = |other: &Issuer| {
         state.issuer_fingerprint(other, None) == provider
             && state.unconfirmed_change(&Grantee::Issuer(other.name.clone())).is_none()
     };
-    known.is_some_and(|known| known.before == Some(provider)) || roles_for_people(state).any(has_it)
+    existing.is_some_and(|existing| existing.before == Some(provider)) || roles_for_people(state).any(has_it)
 }
 
 fn has_tied_tokens(state: &State, change: &ProviderChange, now: Stamp) -> bool {
@@ -163,9 +163,9 @@ fn roles_for_people(state: &State) -> impl Iterator<Item = &Issuer> {
 
 /// The roles of a directory's groups and users only add policies.
 fn has_logins(issuer: &Issuer) -> bool {
-    !issuer.is_directory() || issuer.bound_claims.is_empty()
+    !issuer.is_ldap() || issuer.bound_claims.is_empty()
 }
 
-fn cleared(change: &ProviderChange) -> Event {
-    recorded(PeopleEvent::ProviderChangeCleared(change.role.clone()))
+fn cleared_event(change: &ProviderChange) -> Event {
+    to_event(PeopleEvent::ProviderChangeCleared(change.role.clone()))
 }

@@ -1,6 +1,6 @@
 //! Records since when a role for people has its provider, and whether it proves a second factor.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::people::{PeopleEvent, RoleHistory};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
@@ -22,30 +22,30 @@ pub(in crate::decide) fn role_record(state: &State, token: &Token, event: &Ident
         IdentityEvent::IssuerDeleted { name } => PeopleEvent::RoleDeleted(state.areas.people.role(name)?.issuer.clone()),
         _ => return None,
     };
-    Some(recorded(event))
+    Some(to_event(event))
 }
 
 /// `None` if the role needs no history, or it stays the same.
 fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> Option<RoleHistory> {
-    let (old, known) = (state.identity.issuer(&issuer.name), state.areas.people.role(&issuer.name));
+    let (old, stored) = (state.identity.issuer(&issuer.name), state.areas.people.role(&issuer.name));
     let proves_mfa = state.has_mfa_claims(issuer);
-    if known.is_none() && !issuer.is_of_browser() && !proves_mfa {
+    if stored.is_none() && !issuer.is_oidc_only() && !proves_mfa {
         return None;
     }
     let keeps_provider = old.is_some_and(|old| {
-        (&old.url, &old.keys, &old.audience, old.is_of_browser())
-            == (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_of_browser())
+        (&old.url, &old.keys, &old.audience, old.is_oidc_only())
+            == (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_oidc_only())
     });
     let authors = if keeps_provider {
-        known.and_then(|known| known.authors.clone())
+        stored.and_then(|stored| stored.authors.clone())
     } else {
-        Some(Vec::from_iter(state.leading_to(token)))
+        Some(Vec::from_iter(state.creator_chain(token)))
     };
     let history = RoleHistory {
         issuer: issuer.name.clone(),
         authors: authors.filter(|_| state.members().level() < APPROVALS_LEVEL),
-        updated: if keeps_provider { known.map_or(Stamp(0), |known| known.updated) } else { now },
+        updated: if keeps_provider { stored.map_or(Stamp(0), |stored| stored.updated) } else { now },
         proves_mfa,
     };
-    (known != Some(&history)).then_some(history)
+    (stored != Some(&history)).then_some(history)
 }

@@ -1,27 +1,27 @@
 //! Opening a run. Each identity token opens one.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::pipelines::{BeginRun, Pipeline, PipelinesEvent, Run, run_path};
 use crate::decide::identity::admit;
-use crate::decide::{Answer, Context, Decided};
+use crate::decide::{CommandReply, Context, DecideResult};
 use crate::event::Event;
 use crate::ids::{Accessor, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Login, Terms, Token, is_within};
+use crate::token::{Login, Token, TokenLimits, is_within};
 use std::sync::Arc;
 
-pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRun) -> Decided {
+pub(in crate::decide) fn begin(state: &State, context: &Context, request: &BeginRun) -> DecideResult {
     state.check_level(Operation::PipelineBegin)?;
-    let (known, name, now) = (&state.areas.pipelines, &asked.pipeline, context.stamp);
-    let pipeline = known.get(name).ok_or_else(|| Rejection::NotLoggedIn(format!("pipeline {name} does not exist")))?;
-    if pipeline.version != asked.version {
-        let (found, expected) = (format!("v{}", pipeline.version), format!("v{}", asked.version));
+    let (pipelines, name, now) = (&state.areas.pipelines, &request.pipeline, context.stamp);
+    let pipeline = pipelines.get(name).ok_or_else(|| Rejection::NotLoggedIn(format!("pipeline {name} does not exist")))?;
+    if pipeline.version != request.version {
+        let (found, expected) = (format!("v{}", pipeline.version), format!("v{}", request.version));
         return Err(Rejection::Conflict { path: format!("pipeline {name}"), found, expected });
     }
-    let (identity, job) = asked.verdict.clone().map_err(Rejection::NotLoggedIn)?;
+    let (identity, job) = request.verdict.clone().map_err(Rejection::NotLoggedIn)?;
     if state.areas.offboarding.is_pipeline_paused(name.as_str()) {
         return Err(Rejection::NotLoggedIn(format!(
             "pipeline {name} was paused by an offboarding: review it, and write it again with `holdfast pipeline put`"
@@ -30,11 +30,14 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRu
     if !is_within(&pipeline.networks, context.address) {
         return Err(Rejection::NotLoggedIn(format!("pipeline {name} does not accept jobs from this address")));
     }
-    if let Some(run) = known.opened_by(&identity) {
+    if let Some(run) = pipelines.opened_by(&identity) {
         // Only the job that opened the run can name its token. It asks again because the response was lost.
-        if run.token == Accessor::of(&asked.token) && run.end.is_none() {
+        if run.token == Accessor::from_hash(&request.token) && run.end.is_none() {
             let subject = run_path(run.id);
-            return Ok((vec![Event::Observed { operation: Operation::PipelineBegin, environment: None, subject }], Answer::Done));
+            return Ok((
+                vec![Event::Observed { operation: Operation::PipelineBegin, environment: None, subject }],
+                CommandReply::Done,
+            ));
         }
         return Err(Rejection::NotLoggedIn(format!(
             "the identity token has already opened run {}, and each opens only one. For several steps, use `holdfast pipeline begin`",
@@ -45,11 +48,11 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRu
     if identity.expires <= context.clock {
         return Err(Rejection::NotLoggedIn("the identity token has expired".to_owned()));
     }
-    if asked.heartbeat_ms != 0 && asked.heartbeat_ms < limits::PIPELINE_TTL_MS_MIN {
+    if request.heartbeat_ms != 0 && request.heartbeat_ms < limits::PIPELINE_TTL_MS_MIN {
         return Err(Rejection::invalid("the heartbeat timeout must be at least 1 second"));
     }
-    let replaces = make_room(state, pipeline, context)?;
-    let (id, token) = (state.revision.0 + 1, token(pipeline, asked, now));
+    let replaces = run_to_evict(state, pipeline, context)?;
+    let (id, token) = (state.revision.0 + 1, run_token(pipeline, request, now));
     let run = Run {
         id,
         pipeline: name.clone(),
@@ -63,32 +66,31 @@ pub(in crate::decide) fn begin(state: &State, context: &Context, asked: &BeginRu
         end: None,
         revoked: None,
     };
-    let began = recorded(PipelinesEvent::Began { subject: run_path(id), run: Arc::new(run), replaces });
-    Ok((std::iter::once(began).chain(admit(state, context, token)?).collect(), Answer::Done))
+    let began = to_event(PipelinesEvent::Began { subject: run_path(id), run: Arc::new(run), replaces });
+    Ok((std::iter::once(began).chain(admit(state, context, token)?).collect(), CommandReply::Done))
 }
 
 /// The run to forget, if there is no room for another. It must be over, and its identity token must have expired.
-fn make_room(state: &State, pipeline: &Pipeline, context: &Context) -> Result<Option<u64>, Rejection> {
-    let (known, name) = (&state.areas.pipelines, &pipeline.name);
-    let most = limits::PIPELINE_OPEN_RUNS_MAX;
-    if state.has_logins(&pipeline.principal(), most, context.stamp) {
-        return Err(Rejection::Limit(format!("pipeline {name} has reached the limit of {most} running or held runs: end some")));
+fn run_to_evict(state: &State, pipeline: &Pipeline, context: &Context) -> Result<Option<u64>, Rejection> {
+    let (pipelines, name) = (&state.areas.pipelines, &pipeline.name);
+    let max = limits::PIPELINE_OPEN_RUNS_MAX;
+    if state.has_logins(&pipeline.principal(), max, context.stamp) {
+        return Err(Rejection::Limit(format!("pipeline {name} has reached the limit of {max} running or held runs: end some")));
     }
-    let most = limits::PIPELINE_RUNS_MAX;
-    if known.runs().len() < most {
+    let max = limits::PIPELINE_RUNS_MAX;
+    if pipelines.runs().len() < max {
         return Ok(None);
     }
-    let oldest = known.runs().find(|run| run.revoked.is_some() && run.identity.expires <= context.retention);
-    let full =
-        || Rejection::Limit(format!("the limit of {most} runs with unexpired identity tokens is reached: try again later"));
+    let oldest = pipelines.runs().find(|run| run.revoked.is_some() && run.identity.expires <= context.retention);
+    let full = || Rejection::Limit(format!("the limit of {max} runs with unexpired identity tokens is reached: try again later"));
     Ok(Some(oldest.ok_or_else(full)?.id))
 }
 
-fn token(pipeline: &Pipeline, asked: &BeginRun, now: Stamp) -> Token {
-    let renewal_ms = asked.heartbeat_ms.min(pipeline.ttl_ms);
+fn run_token(pipeline: &Pipeline, request: &BeginRun, now: Stamp) -> Token {
+    let renewal_ms = request.heartbeat_ms.min(pipeline.ttl_ms);
     Token {
-        hash: asked.token,
-        accessor: Accessor::of(&asked.token),
+        hash: request.token,
+        accessor: Accessor::from_hash(&request.token),
         principal: pipeline.principal(),
         policies: std::iter::once(pipeline.policy_name()).chain(pipeline.policies.iter().cloned()).collect(),
         roles: Vec::new(),
@@ -97,13 +99,13 @@ fn token(pipeline: &Pipeline, asked: &BeginRun, now: Stamp) -> Token {
         login: Login::Jwt,
         mfa: false,
         expires: Some(now.plus_ms(if renewal_ms == 0 { pipeline.ttl_ms } else { renewal_ms })),
-        terms: Terms {
+        terms: TokenLimits {
             renewal_ms,
             // Only a hold goes beyond the TTL: renewals stop at the end of the run.
             expires_latest: Some(now.plus_ms(pipeline.ttl_ms + pipeline.hold_ms)),
             networks: pipeline.networks.clone(),
             environments: vec![pipeline.environment.clone()],
-            ..Terms::default()
+            ..TokenLimits::default()
         },
     }
 }

@@ -1,8 +1,8 @@
 //! Writing and deleting pipelines. The author of a pipeline chooses who gets its access, so they must have all of that access.
 
-use super::{recorded, runs};
+use super::{runs, to_event};
 use crate::areas::pipelines::{Outcome, Pipeline, PipelinesEvent, RunStep, pipeline_path};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::decide::disclosure::Scope;
 use crate::decide::quota;
 use crate::event::Event;
@@ -13,23 +13,23 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::sync::Arc;
 
-pub(super) fn put(desk: &Desk<'_>, pipeline: &Pipeline) -> Result<Vec<Event>, Rejection> {
-    let (state, policy) = (desk.state, pipeline.policy_name());
+pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline) -> Result<Vec<Event>, Rejection> {
+    let (state, policy) = (ctx.state, pipeline.policy_name());
     pipeline.check()?;
     let rules = pipeline.rules()?;
-    let (policy_events, _) = desk.put_policy(policy.clone(), rules.iter().map(|(_, rule)| rule.clone()).collect())?;
-    rules.iter().try_for_each(|(folder, rule)| check_held(desk, pipeline, folder, rule))?;
+    let (policy_events, _) = ctx.put_policy(policy.clone(), rules.iter().map(|(_, rule)| rule.clone()).collect())?;
+    rules.iter().try_for_each(|(folder, rule)| check_author_access(ctx, pipeline, folder, rule))?;
     if !pipeline.policies.is_empty() {
-        desk.check_grants(&pipeline.policies, &[])?;
+        ctx.check_grants(&pipeline.policies, &[])?;
     }
-    if !desk.token.terms.environments.is_empty() && !desk.token.terms.environments.contains(&pipeline.environment) {
+    if !ctx.token.terms.environments.is_empty() && !ctx.token.terms.environments.contains(&pipeline.environment) {
         return Err(Rejection::invalid(format!("{} is not among the environments of the calling token", pipeline.environment)));
     }
     state.environment(&pipeline.environment)?;
     if pipeline.networks.len() > limits::NETWORKS_MAX {
         return Err(Rejection::invalid(format!("a pipeline is bound to at most {} networks", limits::NETWORKS_MAX)));
     }
-    desk.check_login_networks(&pipeline.networks)?;
+    ctx.check_login_networks(&pipeline.networks)?;
     if state.areas.pipelines.get(&pipeline.name).is_none() {
         if state.policy(&policy).is_some() {
             return Err(Rejection::invalid(format!(
@@ -39,17 +39,17 @@ pub(super) fn put(desk: &Desk<'_>, pipeline: &Pipeline) -> Result<Vec<Event>, Re
         let (all, environment) = (state.areas.pipelines.all(), &pipeline.environment);
         quota::PIPELINES.check(all.len(), environment, || all.filter(|other| other.environment == *environment).count())?;
     }
-    let pipeline = Arc::new(Pipeline { version: desk.seq(0).0, updated: desk.context.stamp, ..pipeline.clone() });
-    let put = recorded(PipelinesEvent::Put { subject: pipeline_path(pipeline.name.as_str()), pipeline });
+    let pipeline = Arc::new(Pipeline { version: ctx.seq(0).0, updated: ctx.context.stamp, ..pipeline.clone() });
+    let put = to_event(PipelinesEvent::Put { subject: pipeline_path(pipeline.name.as_str()), pipeline });
     Ok(std::iter::once(put).chain(policy_events).collect())
 }
 
-pub(super) fn delete(desk: &Desk<'_>, name: &IdentityName) -> Result<Vec<Event>, Rejection> {
-    let known = &desk.state.areas.pipelines;
-    let pipeline = known.get(name).ok_or_else(|| Rejection::not_found("pipeline", name))?;
-    let deleted = recorded(PipelinesEvent::Deleted { subject: pipeline_path(name.as_str()), name: name.clone() });
+pub(super) fn delete(ctx: &RequestContext<'_>, name: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let pipelines = &ctx.state.areas.pipelines;
+    let pipeline = pipelines.get(name).ok_or_else(|| Rejection::not_found("pipeline", name))?;
+    let deleted = to_event(PipelinesEvent::Deleted { subject: pipeline_path(name.as_str()), name: name.clone() });
     let mut events = vec![deleted, Event::PolicyDeleted { name: pipeline.policy_name() }];
-    events.extend(cancel_runs(desk.state, name));
+    events.extend(cancel_runs(ctx.state, name));
     Ok(events)
 }
 
@@ -61,11 +61,11 @@ pub(in crate::decide) fn cancel_runs(state: &State, name: &IdentityName) -> Vec<
 }
 
 /// A run has no second factor and works at any hour, so access that the author has only under conditions is not enough.
-fn check_held(desk: &Desk<'_>, pipeline: &Pipeline, folder: &str, given: &Rule) -> Result<(), Rejection> {
-    let (state, environment) = (desk.state, &pipeline.environment);
-    for (capability, _) in Capability::ALL.into_iter().filter(|(capability, _)| given.capabilities.has(*capability)) {
-        state.authorize_all_under(&desk.asking(), capability, environment, folder)?;
-        desk.check_unconditional(capability, environment, Scope::Prefix(folder))?;
+fn check_author_access(ctx: &RequestContext<'_>, pipeline: &Pipeline, folder: &str, rule: &Rule) -> Result<(), Rejection> {
+    let (state, environment) = (ctx.state, &pipeline.environment);
+    for (capability, _) in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
+        state.authorize_all_under(&ctx.access(), capability, environment, folder)?;
+        ctx.check_unconditional(capability, environment, Scope::Prefix(folder))?;
     }
     Ok(())
 }

@@ -15,27 +15,27 @@ mod runs;
 pub(in crate::decide) use begin::begin;
 pub(super) use definitions::cancel_runs;
 pub(in crate::decide) use restrictions::check_effects;
-pub(super) use runs::upkeep;
+pub(super) use runs::system_command;
 
 use crate::areas::pipelines::{PipelinesCommand, PipelinesEvent, RunStep, run_path};
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Decided, Desk};
+use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &PipelinesCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> DecideResult {
     use PipelinesCommand as C;
-    desk.state.check_level(Operation::PipelineBegin)?;
-    permit(desk, command)?;
-    let run = |id: &u64| desk.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::not_found("pipeline run", id));
+    ctx.state.check_level(Operation::PipelineBegin)?;
+    permit(ctx, command)?;
+    let run = |id: &u64| ctx.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::not_found("pipeline run", id));
     let mut events = match command {
-        C::Put { pipeline } => definitions::put(desk, pipeline)?,
-        C::Delete { name } => definitions::delete(desk, name)?,
-        C::End { id, outcome, may_hold } => runs::end(desk, run(id)?, *outcome, *may_hold)?,
-        C::Release { id } => runs::release(desk, run(id)?)?,
-        C::RecordDeployment { id, deployment } => runs::record_deployment(desk, run(id)?, *deployment)?,
+        C::Put { pipeline } => definitions::put(ctx, pipeline)?,
+        C::Delete { name } => definitions::delete(ctx, name)?,
+        C::End { id, outcome, may_hold } => runs::end(ctx, run(id)?, *outcome, *may_hold)?,
+        C::Release { id } => runs::release(ctx, run(id)?)?,
+        C::RecordDeployment { id, deployment } => runs::record_deployment(ctx, run(id)?, *deployment)?,
         C::ReadRun { id } => run(id).map(|_| Vec::new())?,
         C::List | C::ListRuns => Vec::new(),
     };
@@ -43,28 +43,28 @@ pub(super) fn decide(desk: &Desk<'_>, command: &PipelinesCommand) -> Decided {
         let (operation, _, subject) = command.describe();
         events.push(Event::Observed { operation, environment: None, subject });
     }
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
 /// Checks the permission of a command, also when it is repeated.
-pub(super) fn permit(desk: &Desk<'_>, command: &PipelinesCommand) -> Result<(), Rejection> {
+pub(super) fn permit(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> Result<(), Rejection> {
     use PipelinesCommand as C;
-    let own = desk.state.areas.pipelines.run_of_token(&desk.token.accessor).map(|run| run.id);
+    let own = ctx.state.areas.pipelines.run_of_token(&ctx.token.accessor).map(|run| run.id);
     let (_, _, subject) = command.describe();
     let capability = match command {
         C::End { id, .. } | C::Release { id } | C::RecordDeployment { id, .. } if own == Some(*id) => return Ok(()),
         C::RecordDeployment { .. } => {
-            return Err(denied(desk, "record a deployment of", &subject, "only the run's own token can"));
+            return Err(denied(ctx, "record a deployment of", &subject, "only the run's own token can"));
         }
         C::Put { .. } | C::List | C::Delete { .. } | C::End { .. } | C::Release { .. } => Capability::Identities,
         C::ListRuns | C::ReadRun { .. } => Capability::Audit,
     };
-    desk.permit_system(capability, &subject).map(drop)
+    ctx.permit_system(capability, &subject).map(drop)
 }
 
-fn denied(desk: &Desk<'_>, verb: &str, subject: &str, why: &str) -> Rejection {
+fn denied(ctx: &RequestContext<'_>, verb: &str, subject: &str, why: &str) -> Rejection {
     Rejection::Denied {
-        principal: desk.token.principal.to_string(),
+        principal: ctx.token.principal.to_string(),
         capability: verb.to_owned(),
         subject: subject.to_owned(),
         environment: "the system".to_owned(),
@@ -72,10 +72,10 @@ fn denied(desk: &Desk<'_>, verb: &str, subject: &str, why: &str) -> Rejection {
     }
 }
 
-fn recorded(event: PipelinesEvent) -> Event {
+fn to_event(event: PipelinesEvent) -> Event {
     Event::Area(AreaEvent::Pipelines(event))
 }
 
-fn stepped(id: u64, step: RunStep) -> Event {
-    recorded(PipelinesEvent::Stepped { subject: run_path(id), id, step })
+fn step_event(id: u64, step: RunStep) -> Event {
+    to_event(PipelinesEvent::Stepped { subject: run_path(id), id, step })
 }

@@ -5,31 +5,31 @@
 use super::denied;
 use crate::areas::AreaEvent;
 use crate::areas::pipelines::Pipeline;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::identity::IdentityEvent;
 use crate::rejection::Rejection;
 
-pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
-    let known = &desk.state.areas.pipelines;
-    if known.all().len() == 0 || matches!(events.first(), Some(Event::Area(AreaEvent::Pipelines(_)))) {
+pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let pipelines = &ctx.state.areas.pipelines;
+    if pipelines.all().len() == 0 || matches!(events.first(), Some(Event::Area(AreaEvent::Pipelines(_)))) {
         return Ok(());
     }
-    let own = known.run_of_token(&desk.token.accessor);
+    let own = pipelines.run_of_token(&ctx.token.accessor);
     for event in events {
         match event {
             Event::PolicyPut { name, .. } | Event::PolicyDeleted { name } => {
-                if let Some(pipeline) = Pipeline::name_of_policy(name).filter(|pipeline| known.get(pipeline).is_some()) {
+                if let Some(pipeline) = Pipeline::name_of_policy(name).filter(|pipeline| pipelines.get(pipeline).is_some()) {
                     let why =
                         format!("policy {name} is generated from pipeline {pipeline}: change it with `holdfast pipeline put`");
                     return Err(Rejection::invalid(why));
                 }
             }
             Event::Identity(IdentityEvent::TokenRenewed { accessor, .. })
-                if known.run_of_token(accessor).is_some_and(|run| run.end.is_some()) =>
+                if pipelines.run_of_token(accessor).is_some_and(|run| run.end.is_some()) =>
             {
                 return Err(denied(
-                    desk,
+                    ctx,
                     "renew",
                     &accessor.to_string(),
                     "its pipeline run has failed, and a hold is never extended",
@@ -47,7 +47,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
             _ => continue,
         };
         return Err(Rejection::Denied {
-            principal: desk.token.principal.to_string(),
+            principal: ctx.token.principal.to_string(),
             capability: "perform".to_owned(),
             subject: event.operation().word().to_owned(),
             environment: "its run".to_owned(),

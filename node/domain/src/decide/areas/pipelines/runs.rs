@@ -1,8 +1,8 @@
 //! Deployments, the end of a run, and its hold. Access ends with the run's token, so it never waits for the leader's task.
 
-use super::stepped;
-use crate::areas::pipelines::{Deployment, DeploymentResult, Outcome, PipelinesUpkeep, Run, RunStep};
-use crate::decide::{Answer, Context, Decided, Desk};
+use super::step_event;
+use crate::areas::pipelines::{Deployment, DeploymentResult, Outcome, PipelinesSystemCommand, Run, RunStep};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::IdentityEvent;
 use crate::ids::Stamp;
@@ -18,21 +18,28 @@ impl State {
     }
 }
 
-pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &PipelinesUpkeep) -> Decided {
-    let PipelinesUpkeep::Expire { id } = upkeep;
+pub(in crate::decide::areas) fn system_command(
+    state: &State,
+    context: &Context,
+    system_command: &PipelinesSystemCommand,
+) -> DecideResult {
+    let PipelinesSystemCommand::Expire { id } = system_command;
     let run =
         state.areas.pipelines.run(*id).filter(|run| run.revoked.is_none() && valid_token(state, run, context.stamp).is_none());
-    Ok((revoke(state, run.ok_or_else(|| Rejection::not_found("expired pipeline run", id))?, RunStep::Expired), Answer::Done))
+    Ok((
+        revoke(state, run.ok_or_else(|| Rejection::not_found("expired pipeline run", id))?, RunStep::Expired),
+        CommandReply::Done,
+    ))
 }
 
 /// Ending a run that has ended changes nothing: a job's clean-up step does not know whether an earlier step did it.
-pub(super) fn end(desk: &Desk<'_>, run: &Run, outcome: Outcome, may_hold: bool) -> Result<Vec<Event>, Rejection> {
-    let (state, now) = (desk.state, desk.context.stamp);
+pub(super) fn end(ctx: &RequestContext<'_>, run: &Run, outcome: Outcome, may_hold: bool) -> Result<Vec<Event>, Rejection> {
+    let (state, now) = (ctx.state, ctx.context.stamp);
     if outcome == Outcome::Abandoned {
         return Err(Rejection::invalid("the outcome must be one of succeeded, failed, cancelled"));
     }
     if run.end.is_some() {
-        return if may_hold { Ok(Vec::new()) } else { release(desk, run) };
+        return if may_hold { Ok(Vec::new()) } else { release(ctx, run) };
     }
     let hold_ms = state.areas.pipelines.get(&run.pipeline).map_or(0, |pipeline| pipeline.hold_ms);
     let held = valid_token(state, run, now).filter(|_| outcome == Outcome::Failed && may_hold && hold_ms > 0);
@@ -40,32 +47,32 @@ pub(super) fn end(desk: &Desk<'_>, run: &Run, outcome: Outcome, may_hold: bool) 
     // The pipeline may have got a longer hold since the run began.
     let expires = now.plus_ms(hold_ms).min(token.terms.expires_latest.unwrap_or(now));
     let renewed = IdentityEvent::TokenRenewed { accessor: token.accessor, principal: token.principal.clone(), expires };
-    Ok(vec![stepped(run.id, RunStep::Ended { outcome, expires: Some(expires) }), Event::Identity(renewed)])
+    Ok(vec![step_event(run.id, RunStep::Ended { outcome, expires: Some(expires) }), Event::Identity(renewed)])
 }
 
-pub(super) fn release(desk: &Desk<'_>, run: &Run) -> Result<Vec<Event>, Rejection> {
+pub(super) fn release(ctx: &RequestContext<'_>, run: &Run) -> Result<Vec<Event>, Rejection> {
     match (run.end, run.revoked) {
         (None, _) => Err(wrong_state(run, "held")),
-        (Some(_), None) => Ok(revoke(desk.state, run, RunStep::Released)),
+        (Some(_), None) => Ok(revoke(ctx.state, run, RunStep::Released)),
         (Some(_), Some(_)) => Ok(Vec::new()),
     }
 }
 
-pub(super) fn record_deployment(desk: &Desk<'_>, run: &Run, deployment: Deployment) -> Result<Vec<Event>, Rejection> {
+pub(super) fn record_deployment(ctx: &RequestContext<'_>, run: &Run, deployment: Deployment) -> Result<Vec<Event>, Rejection> {
     if run.end.is_some() {
         return Err(wrong_state(run, "running"));
     }
-    if !(run.id + 1..=desk.state.revision.0).contains(&deployment.record) {
+    if !(run.id + 1..=ctx.state.revision.0).contains(&deployment.record) {
         return Err(Rejection::invalid(format!("record {} was not written during run {}", deployment.record, run.id)));
     }
-    match run.deployments.iter().find(|known| known.record == deployment.record) {
-        Some(known) if known.result != DeploymentResult::Verifying => {
+    match run.deployments.iter().find(|existing| existing.record == deployment.record) {
+        Some(existing) if existing.result != DeploymentResult::Verifying => {
             Err(Rejection::Exists { what: "result of the deployment".into(), name: deployment.record.to_string() })
         }
         None if run.deployments.len() >= limits::PIPELINE_DEPLOYMENTS_MAX => {
             Err(Rejection::Limit(format!("a run has at most {} deployments", limits::PIPELINE_DEPLOYMENTS_MAX)))
         }
-        _ => Ok(vec![stepped(run.id, RunStep::Deployed(deployment))]),
+        _ => Ok(vec![step_event(run.id, RunStep::Deployed(deployment))]),
     }
 }
 
@@ -73,7 +80,7 @@ pub(super) fn record_deployment(desk: &Desk<'_>, run: &Run, deployment: Deployme
 pub(super) fn revoke(state: &State, run: &Run, step: RunStep) -> Vec<Event> {
     let token = state.token_by_accessor(&run.token);
     let revoked = token.map(|token| Event::TokenRevoked { accessor: token.accessor, principal: token.principal.clone() });
-    std::iter::once(stepped(run.id, step)).chain(revoked).collect()
+    std::iter::once(step_event(run.id, step)).chain(revoked).collect()
 }
 
 fn valid_token<'a>(state: &'a State, run: &Run, now: Stamp) -> Option<&'a Token> {

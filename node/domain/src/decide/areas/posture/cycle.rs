@@ -1,9 +1,9 @@
 //! The phases of a PDCA cycle. A caller and the leader's schedule go through the same rules.
 
-use super::{recorded, tasks};
+use super::{tasks, to_event};
 use crate::areas::posture::limits::{CYCLES_MAX, PLAN_VALID_MS, TASKS_MAX};
 use crate::areas::posture::{Action, Cycle, CycleStep, Measurement, Phase, PostureEvent, Task, TaskState, cycle_path};
-use crate::decide::{Answer, Context, Decided, alert};
+use crate::decide::{CommandReply, Context, DecideResult, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{Accessor, PrincipalName, Revision, Stamp};
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Records one phase. `caller` is `None` for the leader's schedule.
-pub(super) fn advance(state: &State, context: &Context, caller: Option<&PrincipalName>, step: &CycleStep) -> Decided {
+pub(super) fn advance(state: &State, context: &Context, caller: Option<&PrincipalName>, step: &CycleStep) -> DecideResult {
     let (record, now) = (Revision(state.revision.0 + 1), context.stamp);
     let (id, phase) = match step {
         CycleStep::Plan { .. } => (record.0, Phase::Plan),
@@ -34,23 +34,23 @@ pub(super) fn advance(state: &State, context: &Context, caller: Option<&Principa
             }
             (cycle, Vec::new())
         }
-        CycleStep::Do { unused, .. } => carry_out(state, ready_for(state, id, phase)?, unused, now),
+        CycleStep::Do { unused, .. } => start_tasks(state, ready_for(state, id, phase)?, unused, now),
         CycleStep::Check { after, .. } => (check(state, ready_for(state, id, phase)?, after), Vec::new()),
         CycleStep::Act { .. } => act(state, ready_for(state, id, phase)?),
     };
     cycle.phases.insert(phase, (record, now));
-    let (replaces, answer) = match phase {
-        Phase::Plan => (oldest_if_full(state), Answer::Written { version: id, expires: None }),
-        _ => (None, Answer::Done),
+    let (replaces, reply) = match phase {
+        Phase::Plan => (oldest_if_full(state), CommandReply::Written { version: id, expires: None }),
+        _ => (None, CommandReply::Done),
     };
-    let first = recorded(PostureEvent::PhaseRecorded { subject: cycle_path(id), cycle: Arc::new(cycle), replaces });
-    Ok((std::iter::once(first).chain(effects).collect(), answer))
+    let first = to_event(PostureEvent::PhaseRecorded { subject: cycle_path(id), cycle: Arc::new(cycle), replaces });
+    Ok((std::iter::once(first).chain(effects).collect(), reply))
 }
 
 /// Whether the scheduled cycle that is due takes actions. A new leader must not start it a second time.
 fn check_due(state: &State, now: Stamp) -> Result<bool, Rejection> {
-    let known = &state.areas.posture;
-    if known.next_cycle_at(now) == Some(now) { Ok(known.pdca().apply) } else { Err(Rejection::invalid("no cycle is due")) }
+    let posture = &state.areas.posture;
+    if posture.next_cycle_at(now) == Some(now) { Ok(posture.pdca().apply) } else { Err(Rejection::invalid("no cycle is due")) }
 }
 
 fn new_cycle(id: u64, caller: Option<&PrincipalName>, apply: bool, allow: &BTreeSet<Action>, before: &Measurement) -> Cycle {
@@ -71,9 +71,9 @@ fn new_cycle(id: u64, caller: Option<&PrincipalName>, apply: bool, allow: &BTree
 }
 
 fn oldest_if_full(state: &State) -> Option<u64> {
-    let known = &state.areas.posture;
-    let scheduled = known.last_scheduled_cycle().map(|cycle| cycle.id);
-    known.cycles().map(|cycle| cycle.id).find(|id| Some(*id) != scheduled).filter(|_| known.cycles().len() >= CYCLES_MAX)
+    let posture = &state.areas.posture;
+    let scheduled = posture.last_scheduled_cycle().map(|cycle| cycle.id);
+    posture.cycles().map(|cycle| cycle.id).find(|id| Some(*id) != scheduled).filter(|_| posture.cycles().len() >= CYCLES_MAX)
 }
 
 /// The cycle, if `phase` is its next one. The check phase can be repeated.
@@ -95,7 +95,7 @@ fn is_allowed(state: &State, cycle: &Cycle, action: Action) -> bool {
     cycle.granted.contains(&action) || state.areas.posture.pdca().allows(action)
 }
 
-fn carry_out(state: &State, mut cycle: Cycle, unused: &BTreeSet<Accessor>, now: Stamp) -> (Cycle, Vec<Event>) {
+fn start_tasks(state: &State, mut cycle: Cycle, unused: &BTreeSet<Accessor>, now: Stamp) -> (Cycle, Vec<Event>) {
     let is_stale = now > cycle.time_of(Phase::Plan).plus_ms(PLAN_VALID_MS);
     let mut starter = tasks::Starter::new(state, &cycle, unused);
     let mut planned = std::mem::take(&mut cycle.tasks);
@@ -136,8 +136,9 @@ fn act(state: &State, mut cycle: Cycle) -> (Cycle, Vec<Event>) {
         }
     }
     if let Some((severity, text)) = escalation(&cycle) {
-        let whole = with_manual(&format!("PDCA cycle {id}: {text}. See `holdfast pdca show {id}`"), "operate/pdca.md#escalation");
-        events.extend(alert(state, AlertKind::Pdca, severity, &format!("cycle {id}"), whole));
+        let message =
+            with_manual(&format!("PDCA cycle {id}: {text}. See `holdfast pdca show {id}`"), "operate/pdca.md#escalation");
+        events.extend(alert(state, AlertKind::Pdca, severity, &format!("cycle {id}"), message));
         cycle.escalation = text;
     }
     (cycle, events)

@@ -1,18 +1,18 @@
 //! What happens when a secret nears its type's date. A schedule takes precedence; without one, a generated value is rotated, and the owner
 //! of any other is notified once per version and stage.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
 use crate::areas::posture::{ExpiryStep, PostureEvent, Stage};
 use crate::decide::guard::alerts::printable;
-use crate::decide::{Answer, Context, Decided, Trigger, alert};
+use crate::decide::{CommandReply, Context, DecideResult, Trigger, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::vault_settings::is_setting;
-use crate::redaction::without_tokens;
+use crate::redaction::mask_tokens;
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 use crate::secret::Secret;
@@ -28,24 +28,27 @@ impl State {
     /// What the leader has to do about a secret at `now`, if anything.
     #[must_use]
     pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
-        let (known, home) = (&self.areas.posture, self.rotation.of(environment));
-        let (stage, _) = known.expiry().stage_of(secret, now)?;
+        let (posture, rotation) = (&self.areas.posture, self.rotation.environment(environment));
+        let (stage, _) = posture.expiry().stage_of(secret, now)?;
         // The entry that switches automatic rotation off is still to come.
         if self.members.is_level_rising() {
             return None;
         }
         // A notice would ask the owner of a canary to replace it.
         let is_handled = self.areas.protection.is_canary(secret.id)
-            || home.runs.contains_key(&secret.id)
-            || home.wishes.contains_key(&secret.id)
+            || rotation.runs.contains_key(&secret.id)
+            || rotation.queued.contains_key(&secret.id)
             || self.active_schedule(environment, secret).is_some();
-        if is_handled || is_setting(environment, &secret.path) || self.check_open_at(environment, secret.path.as_str()).is_err() {
+        if is_handled
+            || is_setting(environment, &secret.path)
+            || self.check_unsealed_at(environment, secret.path.as_str()).is_err()
+        {
             return None;
         }
         if self.expiry_rotation(environment, secret).is_some() {
             return Some(ExpiryStep::Rotate);
         }
-        (!known.was_notified(secret.id, secret.newest, stage)).then_some(ExpiryStep::Notify(stage))
+        (!posture.was_notified(secret.id, secret.newest, stage)).then_some(ExpiryStep::Notify(stage))
     }
 
     /// When a secret without a schedule is rotated because of its type's date.
@@ -53,18 +56,23 @@ impl State {
     pub fn expiry_rotation(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Stamp> {
         let expiry = self.areas.posture.expiry();
         let start = expiry.lead_start_of(secret).filter(|_| expiry.is_automatic() && !is_setting(environment, &secret.path))?;
-        let is_unscheduled = self.rotation.of(environment).schedule(secret).is_none();
+        let is_unscheduled = self.rotation.environment(environment).schedule(secret).is_none();
         (is_unscheduled && self.may_replace(Trigger::Expiry, environment, secret)).then_some(start)
     }
 
     /// Whether a notice has to wait, because it would only count up an earlier alert and reach no sink.
     #[must_use]
     pub fn is_notice_too_soon(&self, environment: &EnvironmentName, (owner, stage): (&str, Stage), now: Stamp) -> bool {
-        self.guard.outbox.repeated(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
+        self.guard.outbox.find_duplicate(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
     }
 }
 
-pub(super) fn rotate(state: &State, context: &Context, environment: &EnvironmentName, secrets: &BTreeSet<SecretId>) -> Decided {
+pub(super) fn rotate(
+    state: &State,
+    context: &Context,
+    environment: &EnvironmentName,
+    secrets: &BTreeSet<SecretId>,
+) -> DecideResult {
     let wanted = |secret: &Secret| {
         Event::Rotation(RotationEvent::Wanted {
             environment: environment.clone(),
@@ -77,7 +85,7 @@ pub(super) fn rotate(state: &State, context: &Context, environment: &Environment
     let due = still_due(state, context, environment, secrets, ExpiryStep::Rotate)?;
     let environment = Some(environment.clone());
     let first = Event::Observed { operation: Operation::ExpiryRotate, environment, subject: String::new() };
-    Ok((std::iter::once(first).chain(due.into_iter().take(EXPIRY_ROTATIONS_MAX).map(wanted)).collect(), Answer::Done))
+    Ok((std::iter::once(first).chain(due.into_iter().take(EXPIRY_ROTATIONS_MAX).map(wanted)).collect(), CommandReply::Done))
 }
 
 pub(super) fn notify(
@@ -86,7 +94,7 @@ pub(super) fn notify(
     environment: &EnvironmentName,
     (owner, stage): (&str, Stage),
     secrets: &BTreeSet<SecretId>,
-) -> Decided {
+) -> DecideResult {
     let mut due = still_due(state, context, environment, secrets, ExpiryStep::Notify(stage))?;
     due.retain(|secret| secret.about.owner == owner);
     due.truncate(NOTICE_SECRETS_MAX);
@@ -94,10 +102,10 @@ pub(super) fn notify(
         return Err(Rejection::not_found("due expiry notice in", environment));
     }
     let versions = due.iter().map(|secret| (secret.id, secret.newest)).collect();
-    let notified = recorded(PostureEvent::Notified { environment: environment.clone(), stage, versions });
+    let notified = to_event(PostureEvent::Notified { environment: environment.clone(), stage, versions });
     let text = notice_text(state, environment, (owner, stage), &due);
     let raised = alert(state, AlertKind::Expiry, Severity::Warning, &notice_subject(environment, owner, stage), text);
-    Ok((std::iter::once(notified).chain(raised).collect(), Answer::Done))
+    Ok((std::iter::once(notified).chain(raised).collect(), CommandReply::Done))
 }
 
 /// The leader has planned on an older state.
@@ -108,9 +116,9 @@ fn still_due<'a>(
     secrets: &BTreeSet<SecretId>,
     step: ExpiryStep,
 ) -> Result<Vec<&'a Secret>, Rejection> {
-    let home = state.environment(environment)?;
-    let known = secrets.iter().filter_map(|id| home.secret_by_id(*id)).map(|secret| &**secret);
-    let due: Vec<_> = known.filter(|secret| state.expiry_step(environment, secret, context.stamp) == Some(step)).collect();
+    let env = state.environment(environment)?;
+    let existing = secrets.iter().filter_map(|id| env.secret_by_id(*id)).map(|secret| &**secret);
+    let due: Vec<_> = existing.filter(|secret| state.expiry_step(environment, secret, context.stamp) == Some(step)).collect();
     if due.is_empty() { Err(Rejection::not_found("expiring secret in", environment)) } else { Ok(due) }
 }
 
@@ -123,13 +131,13 @@ fn owner_label(owner: &str) -> String {
     if owner.is_empty() {
         return "no owner".to_owned();
     }
-    let label = printable(&without_tokens(owner.to_owned()));
-    format!("owner {}", limits::cut(label, OWNER_BYTES_MAX))
+    let label = printable(&mask_tokens(owner.to_owned()));
+    format!("owner {}", limits::truncate(label, OWNER_BYTES_MAX))
 }
 
 fn notice_text(state: &State, environment: &EnvironmentName, (owner, stage): (&str, Stage), due: &[&Secret]) -> String {
     let names: Vec<&str> = due.iter().take(NAMED_MAX).map(|secret| secret.path.as_str()).collect();
-    let names = limits::cut(names.join(", "), NAMES_BYTES_MAX);
+    let names = limits::truncate(names.join(", "), NAMES_BYTES_MAX);
     let more = if due.len() > NAMED_MAX { format!(" and {} more", due.len() - NAMED_MAX) } else { String::new() };
     let what = if stage == Stage::Overdue { "overdue for rotation" } else { "soon due for rotation" };
     let is_opt_in = due.iter().any(|secret| state.may_replace(Trigger::Expiry, environment, secret));

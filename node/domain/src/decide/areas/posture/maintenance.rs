@@ -1,16 +1,16 @@
 //! Announcing and cancelling maintenance. Sinks get an alert; watches find the window in the state.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::posture::limits::{WINDOW_AHEAD_MS_MAX, WINDOW_MS_MAX, WINDOW_TEXT_BYTES_MAX, WINDOWS_MAX};
 use crate::areas::posture::{MaintenanceWindow, PostureEvent, maintenance_path};
-use crate::decide::{Answer, Decided, Desk, alert};
+use crate::decide::{CommandReply, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::Stamp;
 use crate::rejection::Rejection;
 
-pub(super) fn announce(desk: &Desk<'_>, text: &str, (starts, duration_ms): (Stamp, u64), when: &str) -> Decided {
-    let (known, now, text) = (&desk.state.areas.posture, desk.context.clock.as_stamp(), text.trim());
+pub(super) fn announce(ctx: &RequestContext<'_>, text: &str, (starts, duration_ms): (Stamp, u64), when: &str) -> DecideResult {
+    let (posture, now, text) = (&ctx.state.areas.posture, ctx.context.clock.as_stamp(), text.trim());
     if text.is_empty() || text.len() > WINDOW_TEXT_BYTES_MAX || text.contains(char::is_control) {
         return Err(Rejection::invalid(format!("describe the maintenance in one line of at most {WINDOW_TEXT_BYTES_MAX} bytes")));
     }
@@ -21,33 +21,33 @@ pub(super) fn announce(desk: &Desk<'_>, text: &str, (starts, duration_ms): (Stam
     if ends <= now || starts > now.plus_ms(WINDOW_AHEAD_MS_MAX) {
         return Err(Rejection::invalid("a maintenance window must end in the future, and start within a year"));
     }
-    if known.windows().filter(|window| window.ends > now && !window.is_cancelled).count() >= WINDOWS_MAX {
+    if posture.windows().filter(|window| window.ends > now && !window.is_cancelled).count() >= WINDOWS_MAX {
         return Err(Rejection::Limit(format!("the limit of {WINDOWS_MAX} maintenance windows is reached: cancel one")));
     }
-    let is_full = known.windows().count() >= WINDOWS_MAX;
-    let ended_by = if is_full { now } else { desk.context.retention.as_stamp() };
-    let obsolete = known.windows().filter(|window| window.ends <= ended_by || (is_full && window.is_cancelled));
-    let window = MaintenanceWindow { id: desk.seq(0).0, text: text.to_owned(), starts, ends, is_cancelled: false };
-    let answer = Answer::Written { version: window.id, expires: None };
-    Ok((records(desk, ("announced", when), window, obsolete.map(|window| window.id).collect()), answer))
+    let is_full = posture.windows().count() >= WINDOWS_MAX;
+    let ended_by = if is_full { now } else { ctx.context.retention.as_stamp() };
+    let obsolete = posture.windows().filter(|window| window.ends <= ended_by || (is_full && window.is_cancelled));
+    let window = MaintenanceWindow { id: ctx.seq(0).0, text: text.to_owned(), starts, ends, is_cancelled: false };
+    let reply = CommandReply::Written { version: window.id, expires: None };
+    Ok((records(ctx, ("announced", when), window, obsolete.map(|window| window.id).collect()), reply))
 }
 
-pub(super) fn cancel(desk: &Desk<'_>, id: u64) -> Decided {
+pub(super) fn cancel(ctx: &RequestContext<'_>, id: u64) -> DecideResult {
     let window =
-        desk.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > desk.context.clock.as_stamp());
+        ctx.state.areas.posture.window(id).filter(|window| !window.is_cancelled && window.ends > ctx.context.clock.as_stamp());
     let window = window.ok_or_else(|| Rejection::not_found("planned maintenance", id))?;
     Ok((
-        records(desk, ("cancelled", &id.to_string()), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),
-        Answer::Done,
+        records(ctx, ("cancelled", &id.to_string()), MaintenanceWindow { is_cancelled: true, ..window.clone() }, Vec::new()),
+        CommandReply::Done,
     ))
 }
 
-fn records(desk: &Desk<'_>, (verb, which): (&str, &str), window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
-    let (id, who) = (window.id, &desk.token.principal);
+fn records(ctx: &RequestContext<'_>, (verb, which): (&str, &str), window: MaintenanceWindow, replaces: Vec<u64>) -> Vec<Event> {
+    let (id, who) = (window.id, &ctx.token.principal);
     let text = format!("{who} {verb} maintenance {which}: {}", window.text);
     // Sinks skip notes by default.
-    let raised = alert(desk.state, AlertKind::Maintenance, Severity::Warning, &format!("maintenance {id} {verb}"), text);
-    std::iter::once(recorded(PostureEvent::MaintenanceSet { subject: maintenance_path(id), window, replaces }))
+    let raised = alert(ctx.state, AlertKind::Maintenance, Severity::Warning, &format!("maintenance {id} {verb}"), text);
+    std::iter::once(to_event(PostureEvent::MaintenanceSet { subject: maintenance_path(id), window, replaces }))
         .chain(raised)
         .collect()
 }

@@ -2,7 +2,7 @@
 
 use crate::areas::posture::limits::TASK_NOTE_BYTES_MAX;
 use crate::areas::posture::{Action, Cycle, Target, Task, TaskState};
-use crate::decide::{Desk, Trigger};
+use crate::decide::{RequestContext, Trigger};
 use crate::event::Event;
 use crate::ids::{Accessor, EnvironmentName, SecretId, Stamp};
 use crate::limits;
@@ -14,16 +14,16 @@ use crate::token::Token;
 use std::collections::BTreeSet;
 
 /// A cycle acts on the whole cluster, so only a caller who could take an action everywhere may allow it.
-pub(super) fn permit(desk: &Desk<'_>, action: Action) -> Result<(), Rejection> {
-    let (state, asking) = (desk.state, desk.asking());
+pub(super) fn permit(ctx: &RequestContext<'_>, action: Action) -> Result<(), Rejection> {
+    let (state, access) = (ctx.state, ctx.access());
     let on_the_system = |capability| {
-        desk.permit_system(capability, "")?;
-        let grants = state.grants_of(desk.token);
+        ctx.permit_system(capability, "")?;
+        let grants = state.grants_of(ctx.token);
         let mut rules = grants.policies().flat_map(|policy| &policy.rules);
         match rules.find(|rule| rule.deny && rule.environment.is_none() && rule.capabilities.has(capability)) {
             None => Ok(()),
             Some(rule) => Err(Rejection::Denied {
-                principal: desk.token.principal.to_string(),
+                principal: ctx.token.principal.to_string(),
                 capability: "allow".to_owned(),
                 subject: action.word().to_owned(),
                 environment: SYSTEM.to_owned(),
@@ -35,7 +35,7 @@ pub(super) fn permit(desk: &Desk<'_>, action: Action) -> Result<(), Rejection> {
         Action::RotateOverdue | Action::RotateExposed | Action::RetryRotation => state
             .environments
             .keys()
-            .try_for_each(|name| state.authorize_all_under(&asking, Capability::Update, name, "").map(drop)),
+            .try_for_each(|name| state.authorize_all_under(&access, Capability::Update, name, "").map(drop)),
         Action::RevokeUnusedToken => on_the_system(Capability::Tokens),
         Action::SaveSnapshot => on_the_system(Capability::Cluster),
     }
@@ -94,19 +94,18 @@ impl<'a> Starter<'a> {
 
     fn rotate(&mut self, action: Action, environment: &EnvironmentName, id: SecretId, version: u64) -> Result<(), &'static str> {
         let state = self.state;
-        let secret = state.environment(environment).ok().and_then(|home| home.secret_by_id(id));
+        let secret = state.environment(environment).ok().and_then(|env| env.secret_by_id(id));
         let secret =
             secret.filter(|secret| secret.newest == version && secret.live().is_some()).ok_or("the secret has changed")?;
-        state.check_open_at(environment, secret.path.as_str()).map_err(|_| "the environment is sealed")?;
+        state.check_unsealed_at(environment, secret.path.as_str()).map_err(|_| "the environment is sealed")?;
         if !self.secrets.insert(id) {
             return Err("another task covers the secret");
         }
-        let (home, path) = (state.rotation.of(environment), secret.path.clone());
+        let (env, path) = (state.rotation.environment(environment), secret.path.clone());
         let event = if action == Action::RetryRotation {
-            let run =
-                home.runs.get(&id).filter(|run| run.allows(&RunStep::Resumed)).ok_or("the rotation is no longer failing")?;
+            let run = env.runs.get(&id).filter(|run| run.allows(&RunStep::Resumed)).ok_or("the rotation is no longer failing")?;
             RotationEvent::RunStepped { environment: environment.clone(), path, secret: id, run: run.id, step: RunStep::Resumed }
-        } else if home.runs.contains_key(&id) || home.wishes.contains_key(&id) {
+        } else if env.runs.contains_key(&id) || env.queued.contains_key(&id) {
             return Err("a rotation is already in progress");
         } else if !state.may_replace(Trigger::Pdca, environment, secret) {
             return Err("Holdfast can no longer rotate the secret");
@@ -126,30 +125,30 @@ impl State {
         let grants = self.grants_of(token);
         let mut rules = grants.estimate();
         let needed = [Capability::Policies, Capability::Tokens, Capability::Identities];
-        rules.any(|rule| !rule.deny && needed.iter().any(|capability| rule.is_about(*capability, None, "")))
+        rules.any(|rule| !rule.deny && needed.iter().any(|capability| rule.matches(*capability, None, "")))
     }
 
     /// The state of a task that was started at `started`, with the reason if it has failed.
     #[must_use]
     pub fn task_result(&self, task: &Task, started: Stamp) -> (TaskState, String) {
         let is_fixed = |is_fixed| (if is_fixed { TaskState::Fixed } else { TaskState::Pending }, String::new());
-        let failed = |why: &str| (TaskState::Failed, limits::cut(why.to_owned(), TASK_NOTE_BYTES_MAX));
+        let failed = |why: &str| (TaskState::Failed, limits::truncate(why.to_owned(), TASK_NOTE_BYTES_MAX));
         match &task.target {
             Target::Token { accessor, .. } => is_fixed(self.token_by_accessor(accessor).is_none()),
-            Target::Cluster => match self.recovery.saved().is_some_and(|saved| saved.at > started) {
-                false if self.recovery.failed().is_some_and(|at| at > started) => failed("the snapshot could not be saved"),
+            Target::Cluster => match self.recovery.last_snapshot().is_some_and(|saved| saved.at > started) {
+                false if self.recovery.failed_at().is_some_and(|at| at > started) => failed("the snapshot could not be saved"),
                 is_saved => is_fixed(is_saved),
             },
             Target::Secret { environment, secret, version, .. } => {
-                let home = self.rotation.of(environment);
+                let env = self.rotation.environment(environment);
                 let newest =
-                    self.environment(environment).ok().and_then(|home| home.secret_by_id(*secret)).map(|found| found.newest);
+                    self.environment(environment).ok().and_then(|env| env.secret_by_id(*secret)).map(|found| found.newest);
                 let is_replaced = newest.is_some_and(|newest| newest > *version);
-                match home.runs.get(secret) {
+                match env.runs.get(secret) {
                     _ if is_replaced => is_fixed(true),
                     Some(run) if run.failures > 0 && run.failed > started => failed(&run.last_failure),
                     Some(_) => is_fixed(false),
-                    None if home.wishes.contains_key(secret) => is_fixed(false),
+                    None if env.queued.contains_key(secret) => is_fixed(false),
                     // A retry also ends well when the old value is finally revoked.
                     None if task.action == Action::RetryRotation => is_fixed(true),
                     None => failed("the rotation ended without a new value"),
@@ -163,9 +162,9 @@ impl State {
 /// keeps trying.
 pub(super) fn undo(state: &State, cycle: u64, task: &Task) -> Option<Event> {
     let (Action::RotateOverdue, Target::Secret { environment, secret, .. }) = (task.action, &task.target) else { return None };
-    let run = state.rotation.of(environment).runs.get(secret)?;
+    let run = state.rotation.environment(environment).runs.get(secret)?;
     let step = RunStep::GivenUp { why: format!("PDCA cycle {cycle} took it back because it failed") };
-    let is_ours = run.beginning.asked.as_ref().is_some_and(|asked| asked.reason == reason(cycle, task.action));
+    let is_ours = run.beginning.asked.as_ref().is_some_and(|request| request.reason == reason(cycle, task.action));
     let path = state.environment(environment).ok()?.secret_by_id(*secret)?.path.clone();
     (is_ours && run.failures > 0 && run.allows(&step)).then(|| {
         Event::Rotation(RotationEvent::RunStepped { environment: environment.clone(), path, secret: *secret, run: run.id, step })

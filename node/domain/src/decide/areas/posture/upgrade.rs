@@ -4,7 +4,7 @@
 //! the first only reaches the level of expiry, and stops that build with a message that names it. The second carries the setting. Between
 //! them the level [is rising](crate::members::MembersState::is_level_rising), and no secret is rotated or notified for its age.
 
-use super::recorded;
+use super::to_event;
 use crate::areas::posture::limits::NEW_CLUSTER_MS;
 use crate::areas::posture::{ExpirySettings, PostureEvent};
 use crate::event::Event;
@@ -45,5 +45,5 @@ pub fn start_at_level(state: &State, level: u32) -> Vec<Event> {
 fn switch_off(state: &State) -> Option<Event> {
     let settings = state.areas.posture.expiry();
     let switched = || Arc::new(ExpirySettings { automatic: Some(false), ..settings.clone() });
-    settings.automatic.is_none().then(|| recorded(PostureEvent::ExpirySet(switched())))
+    settings.automatic.is_none().then(|| to_event(PostureEvent::ExpirySet(switched())))
 }

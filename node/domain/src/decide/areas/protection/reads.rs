@@ -5,7 +5,7 @@
 
 use proto_time::duration::single_unit;
 
-use super::{recorded, response};
+use super::{response, to_event};
 use crate::areas::protection::{Action, Finding, Measure, ProtectionEvent, Restriction, Rule, RuleKind, measure_path};
 use crate::decide::Context;
 use crate::event::Event;
@@ -32,24 +32,26 @@ pub(in crate::decide) struct ReadBudget<'a> {
 }
 
 impl<'a> ReadBudget<'a> {
-    pub(in crate::decide) fn of(state: &'a State, token: &'a Token, now: Stamp) -> ReadBudget<'a> {
-        let known = Some(&state.areas.protection).filter(|known| !known.is_idle() && !state.is_break_glass(token));
-        let limit = known.map(|known| known.rule(RuleKind::DistinctSecrets)).filter(|rule| rule.enabled);
-        let rate = known.and_then(|known| known.measure_against(&token.principal, Action::RateLimit, now)).map(|measure| {
-            let (begins, reads) = if now < measure.minute.0.plus_ms(MINUTE_MS) { measure.minute } else { (now, 0) };
-            (&**measure, begins, reads)
-        });
+    pub(in crate::decide) fn new(state: &'a State, token: &'a Token, now: Stamp) -> ReadBudget<'a> {
+        let protection = Some(&state.areas.protection).filter(|protection| !protection.is_idle() && !state.is_break_glass(token));
+        let limit = protection.map(|protection| protection.rule(RuleKind::DistinctSecrets)).filter(|rule| rule.enabled);
+        let rate = protection.and_then(|protection| protection.measure_against(&token.principal, Action::RateLimit, now)).map(
+            |measure| {
+                let (begins, reads) = if now < measure.minute.0.plus_ms(MINUTE_MS) { measure.minute } else { (now, 0) };
+                (&**measure, begins, reads)
+            },
+        );
         ReadBudget { state, token, now, limit, added: Vec::new(), rate }
     }
 
     /// Accounts for an event if it discloses a value.
-    pub(in crate::decide) fn take(&mut self, event: &Event) -> Result<(), Rejection> {
+    pub(in crate::decide) fn charge(&mut self, event: &Event) -> Result<(), Rejection> {
         let Some((environment, path, secret, _)) = event.disclosed() else { return Ok(()) };
-        let (known, who) = (&self.state.areas.protection, self.token.principal.as_str());
+        let (protection, who) = (&self.state.areas.protection, self.token.principal.as_str());
         // A route would go on exporting the rest of its folder after its author has been stopped.
         if matches!(event, Event::SecretForwarded { .. })
             && trips_canary(self.state, who, (secret, (environment.as_str(), path.as_str())), self.now)
-            && !known.rule(RuleKind::Canary).actions.is_empty()
+            && !protection.rule(RuleKind::Canary).actions.is_empty()
             && !self.state.is_break_glass(self.token)
         {
             return Err(Rejection::Denied {
@@ -67,12 +69,12 @@ impl<'a> ReadBudget<'a> {
             return Err(Rejection::Throttled { what, retry_ms });
         }
         if let Some(rule) = self.limit
-            && !known.counts().contains(who, secret, self.now)
+            && !protection.counts().contains(who, secret, self.now)
             && !self.added.contains(&secret)
-            && !known.is_silenced(rule.kind, who, (environment.as_str(), path.as_str()), self.now)
+            && !protection.is_silenced(rule.kind, who, (environment.as_str(), path.as_str()), self.now)
         {
-            if known.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
-                let (opening, window) = (Restriction::LimitReached.opening(), single_unit(rule.window_ms));
+            if protection.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
+                let (opening, window) = (Restriction::LimitReached.message_prefix(), single_unit(rule.window_ms));
                 return Err(Rejection::Denied {
                     principal: who.to_owned(),
                     capability: "read".to_owned(),
@@ -103,7 +105,7 @@ impl<'a> ReadBudget<'a> {
             secrets: self.added,
             ends: self.now.plus_ms(rule.window_ms),
         });
-        reads.into_iter().chain(secrets).map(recorded)
+        reads.into_iter().chain(secrets).map(to_event)
     }
 }
 
@@ -112,24 +114,26 @@ pub(crate) fn accompanying_records(state: &State, context: &Context, token: &Tok
     if state.areas.protection.is_idle() {
         return Vec::new();
     }
-    let mut budget = ReadBudget::of(state, token, context.stamp);
+    let mut budget = ReadBudget::new(state, token, context.stamp);
     for event in events {
         // Only a refusal by a value rule can record a read beyond the budget, and it reveals no value.
-        let _ = budget.take(event);
+        let _ = budget.charge(event);
     }
     let mut records: Vec<_> = budget.records().collect();
     for finding in
         [canary_read(state, context, token, events), limit_reached(state, context, token, events)].into_iter().flatten()
     {
         let first = state.revision.0 + 1 + (events.len() + records.len()) as u64;
-        records.extend(response::to_finding(state, context.stamp, first, finding));
+        records.extend(response::finding_records(state, context.stamp, first, finding));
     }
     records
 }
 
-fn trips_canary(state: &State, who: &str, (secret, place): (SecretId, (&str, &str)), now: Stamp) -> bool {
-    let known = &state.areas.protection;
-    known.is_canary(secret) && known.rule(RuleKind::Canary).enabled && !known.is_silenced(RuleKind::Canary, who, place, now)
+fn trips_canary(state: &State, who: &str, (secret, location): (SecretId, (&str, &str)), now: Stamp) -> bool {
+    let protection = &state.areas.protection;
+    protection.is_canary(secret)
+        && protection.rule(RuleKind::Canary).enabled
+        && !protection.is_silenced(RuleKind::Canary, who, location, now)
 }
 
 fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
@@ -139,16 +143,16 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
             return why.starts_with(FORWARDS_CANARY).then_some((index, (environment.as_str(), subject.as_str())));
         }
         let (environment, path, secret, _) = event.disclosed()?;
-        let place = (environment.as_str(), path.as_str());
-        trips_canary(state, who, (secret, place), context.stamp).then_some((index, place))
+        let location = (environment.as_str(), path.as_str());
+        trips_canary(state, who, (secret, location), context.stamp).then_some((index, location))
     });
-    let (index, place) = reads.next()?;
+    let (index, location) = reads.next()?;
     let from = context.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
     let others = match reads.count() {
         0 => String::new(),
         count => format!(". The same request read {count} more canaries"),
     };
-    let name = format!("{}:{}", place.0, place.1);
+    let name = format!("{}:{}", location.0, location.1);
     let (verb, what) = match &events[index] {
         Event::SecretForwarded { destination, .. } => {
             ("forwarded", format!("{who} sent the canary {name} to {destination}, from {from}"))
@@ -156,17 +160,17 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         Event::Refused { .. } => {
             ("tried to forward", format!("{who} was denied sending the canary {name} elsewhere, from {from}"))
         }
-        _ => ("read", Finding::canary_text(who, place, &from)),
+        _ => ("read", Finding::canary_text(who, location, &from)),
     };
     let (subject, text) = (format!("{who} {verb} {name}"), format!("{what} (token {}){others}", token.accessor));
-    Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, (index, place.0)) })
+    Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, (index, location.0)) })
 }
 
 fn limit_reached(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
     let rule = state.areas.protection.rule(RuleKind::DistinctSecrets);
     events.iter().enumerate().find_map(|(index, event)| {
         let Event::Refused { rejection: rejection @ Rejection::Denied { environment, .. }, .. } = event else { return None };
-        (Restriction::of(rejection) == Some(Restriction::LimitReached)).then(|| Finding {
+        (Restriction::from_rejection(rejection) == Some(Restriction::LimitReached)).then(|| Finding {
             text: Finding::limit_text(token.principal.as_str(), environment, rule),
             ..finding(rule.kind, state, context, token, (index, environment))
         })

@@ -2,7 +2,7 @@
 
 use proto_time::duration::single_unit;
 
-use super::recorded;
+use super::to_event;
 use crate::areas::protection::measure_path;
 use crate::areas::protection::{Action, ESCALATIONS_MAX, Escalation, Finding, Measure, ProtectionEvent, RuleKind};
 use crate::decide::alert;
@@ -20,12 +20,12 @@ const EXPLANATION_BYTES_MAX: usize = 400;
 const OVERLAP_MS: u64 = 60 * 1000;
 
 /// The records for a finding. `first` is the number that the first of them will have.
-pub(super) fn to_finding(state: &State, now: Stamp, first: u64, finding: Finding) -> Vec<Event> {
-    let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+pub(super) fn finding_records(state: &State, now: Stamp, first: u64, finding: Finding) -> Vec<Event> {
+    let (protection, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
     if finding.is_informational() {
         let subject = format!("{} by replicas: {}", finding.rule.word(), finding.subject);
         let raised = alert(state, AlertKind::Anomaly, Severity::Note, &subject, finding.text.as_str());
-        let detected = recorded(ProtectionEvent::Detected { finding: Arc::new(finding), escalation: None });
+        let detected = to_event(ProtectionEvent::Detected { finding: Arc::new(finding), escalation: None });
         return std::iter::once(detected).chain(raised).collect();
     }
     let plan = Plan::new(state, now, first + 1, &finding, &rule.actions);
@@ -34,22 +34,22 @@ pub(super) fn to_finding(state: &State, now: Stamp, first: u64, finding: Finding
     let severity = if is_critical { Severity::Critical } else { Severity::Warning };
     // An alert that repeats a subject is only counted, so each one with measures has its own.
     let suffix = plan.measures.first().map(|measure| format!(" (measure {})", measure.id)).unwrap_or_default();
-    let about =
-        limits::cut(format!("{}: {}", finding.rule.word(), finding.subject), limits::ALERT_SUBJECT_BYTES_MAX - suffix.len());
-    let raised = alert(state, kind, severity, &format!("{about}{suffix}"), plan.text(&finding.text));
+    let topic =
+        limits::truncate(format!("{}: {}", finding.rule.word(), finding.subject), limits::ALERT_SUBJECT_BYTES_MAX - suffix.len());
+    let raised = alert(state, kind, severity, &format!("{topic}{suffix}"), plan.text(&finding.text));
     let is_new = matches!(&raised, Some(Event::Guard(GuardEvent::AlertRaised { subject, .. }))
-        if state.guard.outbox.repeated(kind, subject, now).is_none());
+        if state.guard.outbox.find_duplicate(kind, subject, now).is_none());
     if !is_new && finding.rule.is_decided_with_read() {
         // A client can repeat these as fast as it likes. Its read or denial has a record already.
         return raised.into_iter().filter(|_| finding.rule == RuleKind::Canary).collect();
     }
-    let escalates = is_new && rule.escalate_after_ms > 0 && known.escalations().len() < ESCALATIONS_MAX;
+    let escalates = is_new && rule.escalate_after_ms > 0 && protection.escalations().len() < ESCALATIONS_MAX;
     let escalation = escalates.then(|| (plan.alert, now.plus_ms(rule.escalate_after_ms)));
     plan.records(ProtectionEvent::Detected { finding: Arc::new(finding), escalation }, raised)
 }
 
 /// The records for an alert that nobody has acknowledged in time.
-pub(super) fn to_escalation(state: &State, now: Stamp, Escalation { alert: id, finding, .. }: &Escalation) -> Vec<Event> {
+pub(super) fn escalation_records(state: &State, now: Stamp, Escalation { alert: id, finding, .. }: &Escalation) -> Vec<Event> {
     let rule = state.areas.protection.rule(finding.rule);
     let plan = Plan::new(state, now, state.revision.0 + 2, finding, &rule.escalate_actions);
     let text = plan.text(&format!("nobody has acknowledged alert {id}: {}", finding.text));
@@ -99,7 +99,7 @@ impl Plan {
                 _ => format!("Measure {id}: {} for {time}; `holdfast protect lift {id}` ends it", summary(measure)),
             }
         });
-        let explanation = limits::cut(explanation.to_owned(), EXPLANATION_BYTES_MAX);
+        let explanation = limits::truncate(explanation.to_owned(), EXPLANATION_BYTES_MAX);
         let sentences: Vec<_> = std::iter::once(explanation).chain(imposed).chain(self.withheld.iter().cloned()).collect();
         with_manual(&sentences.join(". "), MANUAL)
     }
@@ -107,21 +107,21 @@ impl Plan {
     fn records(self, first: ProtectionEvent, raised: Option<Event>) -> Vec<Event> {
         let imposed =
             |measure: Measure| ProtectionEvent::Imposed { subject: measure_path(measure.id), measure: Arc::new(measure) };
-        std::iter::once(first).chain(self.measures.into_iter().map(imposed)).map(recorded).chain(raised).collect()
+        std::iter::once(first).chain(self.measures.into_iter().map(imposed)).map(to_event).chain(raised).collect()
     }
 }
 
 /// The measure for one action, without its ids; or why there is none.
 fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Result<Measure, String> {
-    let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    let (protection, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
     let principal = finding.principal.as_ref().ok_or("it was caused by several principals, by a store, or under break-glass")?;
     let environment = match action {
         Action::Seal => Some(finding.environment.clone().ok_or("the principal has read in no environment")?),
         _ => None,
     };
     let existing = match &environment {
-        Some(environment) => known.seal_of(environment, now),
-        None => known.measure_against(principal, action, now),
+        Some(environment) => protection.seal_of(environment, now),
+        None => protection.measure_against(principal, action, now),
     };
     if let Some(existing) = existing.filter(|existing| existing.ends > now.plus_ms(OVERLAP_MS.min(rule.duration_ms / 2))) {
         return Err(format!("measure {} is active", existing.id));
@@ -129,7 +129,7 @@ fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Resu
     if action == Action::Suspend && state.is_last_administrator(principal, now) {
         return Err(format!("{principal} is the last administrator"));
     }
-    if !known.has_room_for_measures() {
+    if !protection.has_measure_capacity() {
         return Err("too many measures are active".to_owned());
     }
     Ok(Measure {

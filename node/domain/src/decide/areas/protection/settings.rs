@@ -2,10 +2,10 @@
 
 use proto_time::duration::single_unit;
 
-use super::{check_length, recorded};
+use super::{check_length, to_event};
 use crate::areas::protection::SILENCE_MS_MAX;
 use crate::areas::protection::{ProtectionEvent, Rule, RuleChange, RuleKind, Silence, rule_path};
-use crate::decide::{Desk, alert, quota};
+use crate::decide::{RequestContext, alert, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
@@ -14,28 +14,28 @@ use std::sync::Arc;
 
 type Events = Result<Vec<Event>, Rejection>;
 
-pub(super) fn set_rule(desk: &Desk<'_>, kind: RuleKind, change: &RuleChange) -> Events {
+pub(super) fn set_rule(ctx: &RequestContext<'_>, kind: RuleKind, change: &RuleChange) -> Events {
     if *change == RuleChange::default() {
         return Err(Rejection::invalid("name at least one setting to change"));
     }
-    let (old, name) = (desk.state.areas.protection.rule(kind), kind.word());
-    let rule = Rule { updated: desk.context.stamp, ..change.applied_to(old)? };
+    let (old, name) = (ctx.state.areas.protection.rule(kind), kind.word());
+    let rule = Rule { updated: ctx.context.stamp, ..change.apply_to(old)? };
     let switched_off = (old.enabled && !rule.enabled).then(|| {
-        let text = format!("{} switched off the detection rule {name}", desk.token.principal);
-        alert(desk.state, AlertKind::Governance, Severity::Warning, &format!("detection rule {name}"), text)
+        let text = format!("{} switched off the detection rule {name}", ctx.token.principal);
+        alert(ctx.state, AlertKind::Governance, Severity::Warning, &format!("detection rule {name}"), text)
     });
-    let set = recorded(ProtectionEvent::RuleSet { subject: rule_path(name), rule: Arc::new(rule) });
+    let set = to_event(ProtectionEvent::RuleSet { subject: rule_path(name), rule: Arc::new(rule) });
     Ok(std::iter::once(set).chain(switched_off.flatten()).collect())
 }
 
 pub(super) fn silence(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     rule: RuleKind,
     (principal, secrets): (&str, &str),
     duration_ms: u64,
     reason: &str,
 ) -> Events {
-    let now = desk.context.stamp;
+    let now = ctx.context.stamp;
     check_length("reason", reason)?;
     if reason.trim().is_empty() {
         return Err(Rejection::invalid("a silence needs a reason"));
@@ -47,39 +47,39 @@ pub(super) fn silence(
         return Err(Rejection::invalid("no principal can match this pattern: write a name such as machine/backup, or machine/*"));
     }
     if !secrets.is_empty() {
-        check_secrets_pattern(desk, rule, secrets)?;
+        check_secrets_pattern(ctx, rule, secrets)?;
     }
-    let (known, who) = (&desk.state.areas.protection, &desk.token.principal);
-    let logins = desk.state.areas.entities.all_logins_of(who);
-    let own = || known.silences(now).filter(|silence| logins.contains(&silence.created_by)).count();
-    quota::SILENCES.check(known.silences(now).count(), who, own)?;
+    let (protection, who) = (&ctx.state.areas.protection, &ctx.token.principal);
+    let logins = ctx.state.areas.entities.all_logins_of(who);
+    let own = || protection.silences(now).filter(|silence| logins.contains(&silence.created_by)).count();
+    quota::SILENCES.check(protection.silences(now).count(), who, own)?;
     let silence = Silence {
-        id: desk.seq(0).0,
+        id: ctx.seq(0).0,
         rule,
         principal: principal.to_owned(),
         secrets: secrets.to_owned(),
         reason: reason.to_owned(),
-        created_by: desk.token.principal.clone(),
+        created_by: ctx.token.principal.clone(),
         ends: now.plus_ms(duration_ms),
     };
-    let raised = silence_alert(desk, &silence);
-    let silenced = recorded(ProtectionEvent::Silenced { silence: Arc::new(silence) });
+    let raised = silence_alert(ctx, &silence);
+    let silenced = to_event(ProtectionEvent::Silenced { silence: Arc::new(silence) });
     Ok(std::iter::once(silenced).chain(raised).collect())
 }
 
 /// A silence for all principals switches its rule off. The subject has the id, so that a narrow silence cannot hide a later, wider one.
-fn silence_alert(desk: &Desk<'_>, silence: &Silence) -> Option<Event> {
+fn silence_alert(ctx: &RequestContext<'_>, silence: &Silence) -> Option<Event> {
     if !silence.principal.trim_matches('*').is_empty() {
         return None;
     }
     let name = silence.rule.word();
     let scope = if silence.secrets.is_empty() { String::new() } else { format!(" on {}", silence.secrets) };
-    let text = format!("{} silenced the detection rule {name} for all principals{scope}", desk.token.principal);
+    let text = format!("{} silenced the detection rule {name} for all principals{scope}", ctx.token.principal);
     let subject = format!("detection rule {name}: silence {}", silence.id);
-    alert(desk.state, AlertKind::Governance, Severity::Warning, &subject, text)
+    alert(ctx.state, AlertKind::Governance, Severity::Warning, &subject, text)
 }
 
-fn check_secrets_pattern(desk: &Desk<'_>, rule: RuleKind, pattern: &str) -> Result<(), Rejection> {
+fn check_secrets_pattern(ctx: &RequestContext<'_>, rule: RuleKind, pattern: &str) -> Result<(), Rejection> {
     if !rule.is_about_secrets() {
         return Err(Rejection::invalid(format!("the rule {} can be silenced for principals, but not for secrets", rule.word())));
     }
@@ -87,30 +87,31 @@ fn check_secrets_pattern(desk: &Desk<'_>, rule: RuleKind, pattern: &str) -> Resu
     let (environment, _) = parts
         .ok_or_else(|| Rejection::invalid("write the secrets as ENVIRONMENT:PATH, such as production:app/* or *:shared/ca"))?;
     let name = EnvironmentName::parse(&environment.replace('*', "a"))?;
-    if environment.contains('*') { Ok(()) } else { desk.state.environment(&name).map(drop) }
+    if environment.contains('*') { Ok(()) } else { ctx.state.environment(&name).map(drop) }
 }
 
-pub(super) fn unsilence(desk: &Desk<'_>, id: u64) -> Events {
-    let exists = desk.state.areas.protection.silences(desk.context.stamp).any(|silence| silence.id == id);
-    if exists { Ok(vec![recorded(ProtectionEvent::Unsilenced { id })]) } else { Err(Rejection::not_found("silence", id)) }
+pub(super) fn unsilence(ctx: &RequestContext<'_>, id: u64) -> Events {
+    let exists = ctx.state.areas.protection.silences(ctx.context.stamp).any(|silence| silence.id == id);
+    if exists { Ok(vec![to_event(ProtectionEvent::Unsilenced { id })]) } else { Err(Rejection::not_found("silence", id)) }
 }
 
-pub(super) fn add_canary(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
-    let (known, secret) = (&desk.state.areas.protection, desk.state.environment(environment)?.secret(path)?.id);
-    if known.is_canary(secret) {
+pub(super) fn add_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
+    let (protection, secret) = (&ctx.state.areas.protection, ctx.state.environment(environment)?.secret(path)?.id);
+    if protection.is_canary(secret) {
         return Err(Rejection::Exists { what: "canary".into(), name: path.to_string() });
     }
-    let who = &desk.token.principal;
-    let logins = desk.state.areas.entities.all_logins_of(who);
-    let own =
-        || known.canaries().filter(|canary| canary.environment == *environment && logins.contains(&canary.created_by)).count();
-    quota::CANARIES.check(known.canaries().len(), format_args!("in {environment}, {who}"), own)?;
-    Ok(vec![recorded(ProtectionEvent::CanaryAdded { environment: environment.clone(), path: path.clone(), secret })])
+    let who = &ctx.token.principal;
+    let logins = ctx.state.areas.entities.all_logins_of(who);
+    let own = || {
+        protection.canaries().filter(|canary| canary.environment == *environment && logins.contains(&canary.created_by)).count()
+    };
+    quota::CANARIES.check(protection.canaries().len(), format_args!("in {environment}, {who}"), own)?;
+    Ok(vec![to_event(ProtectionEvent::CanaryAdded { environment: environment.clone(), path: path.clone(), secret })])
 }
 
-pub(super) fn remove_canary(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
-    let secret = desk.state.environment(environment)?.secrets.get(path).map(|secret| secret.id);
-    let secret = secret.filter(|secret| desk.state.areas.protection.is_canary(*secret));
+pub(super) fn remove_canary(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
+    let secret = ctx.state.environment(environment)?.secrets.get(path).map(|secret| secret.id);
+    let secret = secret.filter(|secret| ctx.state.areas.protection.is_canary(*secret));
     let secret = secret.ok_or_else(|| Rejection::not_found("canary", path))?;
-    Ok(vec![recorded(ProtectionEvent::CanaryRemoved { environment: environment.clone(), path: path.clone(), secret })])
+    Ok(vec![to_event(ProtectionEvent::CanaryRemoved { environment: environment.clone(), path: path.clone(), secret })])
 }

@@ -1,8 +1,10 @@
 //! What the leader does by itself. Each step follows from the state, so a new leader continues where the old one stopped.
 
-use super::{recorded, response};
-use crate::areas::protection::{Action, Escalation, Finding, Measure, ProtectionEvent, ProtectionUpkeep, RuleKind, measure_path};
-use crate::decide::{Answer, Context, Decided, Trigger, alert};
+use super::{response, to_event};
+use crate::areas::protection::{
+    Action, Escalation, Finding, Measure, ProtectionEvent, ProtectionSystemCommand, RuleKind, measure_path,
+};
+use crate::decide::{CommandReply, Context, DecideResult, Trigger, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
@@ -15,40 +17,41 @@ use crate::state::State;
 
 impl State {
     /// The escalations and ends of measures that are due at `now`.
-    pub fn protection_due(&self, now: Stamp) -> impl Iterator<Item = ProtectionUpkeep> + '_ {
-        let known = &self.areas.protection;
-        let escalations = known.escalations().filter(move |waiting| waiting.due <= now || self.is_acknowledged(waiting));
-        let ended = known.open_measures().filter(move |measure| measure.ends <= now);
-        let escalations = escalations.map(|waiting| ProtectionUpkeep::Escalate { alert: waiting.alert });
-        escalations.chain(ended.map(|measure| ProtectionUpkeep::End { id: measure.id }))
+    pub fn protection_due(&self, now: Stamp) -> impl Iterator<Item = ProtectionSystemCommand> + '_ {
+        let protection = &self.areas.protection;
+        let escalations = protection.escalations().filter(move |waiting| waiting.due <= now || self.is_acknowledged(waiting));
+        let ended = protection.open_measures().filter(move |measure| measure.ends <= now);
+        let escalations = escalations.map(|waiting| ProtectionSystemCommand::Escalate { alert: waiting.alert });
+        escalations.chain(ended.map(|measure| ProtectionSystemCommand::End { id: measure.id }))
     }
 
     /// Whether a finding on the journal is still to be reported.
     #[must_use]
     pub fn needs_report(&self, finding: &Finding) -> bool {
-        let (known, rule) = (&self.areas.protection, self.areas.protection.rule(finding.rule));
+        let (protection, rule) = (&self.areas.protection, self.areas.protection.rule(finding.rule));
         // Ten denials within a minute have raised their own alert, and a second one would add nothing.
         let is_duplicate = rule.kind == RuleKind::Denials
             && rule.actions.is_empty()
             && rule.escalate_after_ms == 0
-            && self.guard.outbox.repeated(AlertKind::Refusals, &finding.subject, finding.at).is_some();
-        let is_new = known.progress().reported < Some(finding.position());
+            && self.guard.outbox.find_duplicate(AlertKind::Refusals, &finding.subject, finding.at).is_some();
+        let is_new = protection.progress().reported < Some(finding.position());
         rule.enabled && !rule.kind.is_decided_with_read() && is_new && !is_duplicate
     }
 
     /// The secret of a version that was read, if readers still get that version and no rotation is about to replace it.
     #[must_use]
     pub fn still_exposed(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Option<&Secret> {
-        let (found, home) = (self.environments.get(environment)?.secret_by_id(secret)?, self.rotation.of(environment));
-        let is_running = home.runs.get(&secret).is_some_and(|run| !run.is_finished() && !run.is_given_up);
-        let is_rotating = is_running || home.wishes.contains_key(&secret);
+        let (found, rotation) =
+            (self.environments.get(environment)?.secret_by_id(secret)?, self.rotation.environment(environment));
+        let is_running = rotation.runs.get(&secret).is_some_and(|run| !run.is_published() && !run.is_given_up);
+        let is_rotating = is_running || rotation.queued.contains_key(&secret);
         (found.newest == version && !is_rotating && !self.areas.protection.is_canary(secret)).then_some(&**found)
     }
 
     /// Whether a measure can start a rotation of this secret. Nobody attends it, so a value that a person chose to keep stays.
     #[must_use]
     pub fn can_start_rotation(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.keys.check_open(environment).is_ok()
+        self.keys.check_unsealed(environment).is_ok()
             && self.may_replace(Trigger::Detection, environment, secret)
             && self.may_rotate_now(environment, &secret.path, false).is_ok()
     }
@@ -58,39 +61,45 @@ impl State {
     }
 }
 
-pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &ProtectionUpkeep) -> Decided {
+pub(in crate::decide::areas) fn system_command(
+    state: &State,
+    context: &Context,
+    system_command: &ProtectionSystemCommand,
+) -> DecideResult {
     state.check_level(Operation::DetectionReport)?;
-    let (known, now) = (&state.areas.protection, context.stamp);
-    let events = match upkeep {
-        ProtectionUpkeep::Report(finding) if state.needs_report(finding) => {
-            response::to_finding(state, now, state.revision.0 + 1, Finding::clone(finding))
+    let (protection, now) = (&state.areas.protection, context.stamp);
+    let events = match system_command {
+        ProtectionSystemCommand::Report(finding) if state.needs_report(finding) => {
+            response::finding_records(state, now, state.revision.0 + 1, Finding::clone(finding))
         }
-        ProtectionUpkeep::Report(finding) => return Err(Rejection::not_found("unreported finding at record", finding.record)),
-        ProtectionUpkeep::Escalate { alert } => match known.escalation(*alert) {
+        ProtectionSystemCommand::Report(finding) => {
+            return Err(Rejection::not_found("unreported finding at record", finding.record));
+        }
+        ProtectionSystemCommand::Escalate { alert } => match protection.escalation(*alert) {
             Some(waiting) if state.is_acknowledged(waiting) => {
-                vec![recorded(ProtectionEvent::Settled { subject: format!("alert-{alert}"), alert: *alert })]
+                vec![to_event(ProtectionEvent::Settled { subject: format!("alert-{alert}"), alert: *alert })]
             }
-            Some(waiting) if waiting.due <= now => response::to_escalation(state, now, waiting),
+            Some(waiting) if waiting.due <= now => response::escalation_records(state, now, waiting),
             _ => return Err(Rejection::not_found("due escalation of alert", alert)),
         },
-        ProtectionUpkeep::End { id } => {
-            let measure = known.measure(*id).filter(|measure| measure.closure.is_none() && measure.ends <= now);
+        ProtectionSystemCommand::End { id } => {
+            let measure = protection.measure(*id).filter(|measure| measure.closure.is_none() && measure.ends <= now);
             let measure = measure.ok_or_else(|| Rejection::not_found("due end of measure", id))?;
             end(state, measure, Severity::Note, "")
         }
-        ProtectionUpkeep::Rotate { id, secrets, not_rotated } => {
-            let measure = known.measure(*id).filter(|measure| measure.action == Action::Rotate && measure.is_active(now));
+        ProtectionSystemCommand::Rotate { id, secrets, not_rotated } => {
+            let measure = protection.measure(*id).filter(|measure| measure.action == Action::Rotate && measure.is_active(now));
             rotate(state, measure.ok_or_else(|| Rejection::not_found("active rotation measure", id))?, secrets, *not_rotated)?
         }
     };
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
 fn end(state: &State, measure: &Measure, severity: Severity, result: &str) -> Vec<Event> {
     let id = measure.id;
     let text = format!("measure {id} ({}) has ended{result}", response::summary(measure));
     let raised = alert(state, AlertKind::Protection, severity, &format!("measure {id} ended"), text);
-    std::iter::once(recorded(ProtectionEvent::Ended { subject: measure_path(id), id })).chain(raised).collect()
+    std::iter::once(to_event(ProtectionEvent::Ended { subject: measure_path(id), id })).chain(raised).collect()
 }
 
 /// The rotations keep their grace period, so a false alarm stops no service.
@@ -120,7 +129,7 @@ fn rotate(
             is_emergency: false,
         }));
     }
-    let mut events = vec![recorded(ProtectionEvent::RotationsStarted { subject: measure_path(id), id, rotated, not_rotated })];
+    let mut events = vec![to_event(ProtectionEvent::RotationsStarted { subject: measure_path(id), id, rotated, not_rotated })];
     events.append(&mut rotations);
     if others.is_some() {
         let (rotated, left) = (measure.rotated + rotated, measure.not_rotated + not_rotated);

@@ -15,13 +15,13 @@ mod system_command;
 mod updates;
 
 pub(in crate::decide) use restrictions::{check_effects, check_fresh, check_not_pulled};
-pub(super) use system_command::upkeep;
+pub(super) use system_command::system_command;
 
 use crate::areas::stores::{
     CopyStep, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, route_path, store_path,
 };
 use crate::areas::{AreaEvent, Described};
-use crate::decide::{Answer, Decided, Desk};
+use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::operation::Operation;
@@ -29,37 +29,37 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 use std::sync::Arc;
 
-pub(super) fn decide(desk: &Desk<'_>, command: &StoresCommand) -> Decided {
+pub(super) fn decide(ctx: &RequestContext<'_>, command: &StoresCommand) -> DecideResult {
     use StoresCommand as C;
-    desk.state.check_level(Operation::StorePut)?;
+    ctx.state.check_level(Operation::StorePut)?;
     let (operation, environment, subject) = command.describe();
     let environment = EnvironmentName::parse(&environment)?;
     match command {
-        C::ListCopies { .. } => return desk.list(environment, subject, operation),
+        C::ListCopies { .. } => return ctx.list(environment, subject, operation),
         C::ListStores { .. } | C::ListRoutes { .. } | C::RouteStatus { .. } => {
-            let permit = desk.state.authorize_under(&desk.asking(), Capability::Governance, &environment, subject.clone());
-            permit.map_err(|rejection| desk.sharpened(&environment, &subject, rejection))?;
-            desk.state.environment(&environment)?;
+            let permit = ctx.state.authorize_under(&ctx.access(), Capability::Governance, &environment, subject.clone());
+            permit.map_err(|rejection| ctx.classify_denial(&environment, &subject, rejection))?;
+            ctx.state.environment(&environment)?;
         }
-        _ => desk.permit_operation(operation, &environment, SecretPath::parse(&subject)?)?,
+        _ => ctx.permit_operation(operation, &environment, SecretPath::parse(&subject)?)?,
     }
     let mut events = match command {
-        C::PutStore { store, .. } => definitions::put_store(desk, &environment, store)?,
-        C::CheckStore { name, passed, .. } => definitions::check_store(desk, &environment, name, *passed)?,
-        C::DeleteStore { name, .. } => definitions::delete_store(desk, &environment, name)?,
+        C::PutStore { store, .. } => definitions::put_store(ctx, &environment, store)?,
+        C::CheckStore { name, passed, .. } => definitions::check_store(ctx, &environment, name, *passed)?,
+        C::DeleteStore { name, .. } => definitions::delete_store(ctx, &environment, name)?,
         C::PutRoute { route, is_dry_run, .. } => {
-            let put = definitions::put_route(desk, &environment, route)?;
+            let put = definitions::put_route(ctx, &environment, route)?;
             if *is_dry_run { Vec::new() } else { vec![put] }
         }
-        C::ChangeRoute { name, action, .. } => vec![definitions::change_route(desk, &environment, name, *action)?],
-        C::Resolve { path, store, keep, .. } => vec![requests::resolve(desk, &environment, path, store.as_ref(), *keep)?],
-        C::Rotate { path, every_ms, .. } => vec![requests::rotate(desk, &environment, path, *every_ms)?],
+        C::ChangeRoute { name, action, .. } => vec![definitions::change_route(ctx, &environment, name, *action)?],
+        C::Resolve { path, store, keep, .. } => vec![requests::resolve(ctx, &environment, path, store.as_ref(), *keep)?],
+        C::Rotate { path, every_ms, .. } => vec![requests::rotate(ctx, &environment, path, *every_ms)?],
         C::ListStores { .. } | C::ListRoutes { .. } | C::RouteStatus { .. } | C::ListCopies { .. } => Vec::new(),
     };
     if events.is_empty() {
         events.push(Event::Observed { operation, environment: Some(environment), subject });
     }
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
 fn store_event(environment: &EnvironmentName, step: StoreStep, store: Store) -> Event {

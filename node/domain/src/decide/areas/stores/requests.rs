@@ -3,7 +3,7 @@
 use super::definitions::permit_route;
 use super::{conflict, copy_event};
 use crate::areas::stores::{CopyStep, DriftKind, Keep, StoreCopy};
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath};
 use crate::limits;
@@ -11,16 +11,16 @@ use crate::policy::Capability;
 use crate::rejection::Rejection;
 
 pub(super) fn resolve(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
     path: &SecretPath,
     store: Option<&IdentityName>,
     keep: Keep,
 ) -> Result<Event, Rejection> {
-    desk.permit(Capability::Read, environment, path.clone())?;
-    let home = desk.state.areas.stores.of(environment);
-    let stores = home.stores.keys().filter(|name| store.is_none_or(|store| store == *name));
-    let drifted: Vec<_> = stores.filter_map(|name| home.copy(name, path)).filter(|copy| copy.drift.is_some()).collect();
+    ctx.permit(Capability::Read, environment, path.clone())?;
+    let env = ctx.state.areas.stores.of(environment);
+    let stores = env.stores.keys().filter(|name| store.is_none_or(|store| store == *name));
+    let drifted: Vec<_> = stores.filter_map(|name| env.copy(name, path)).filter(|copy| copy.drift.is_some()).collect();
     let copy = match drifted.as_slice() {
         [] => return Err(conflict(path, "without drift", "drifted: `holdfast route check` looks for drift now")),
         [copy] => *copy,
@@ -29,34 +29,34 @@ pub(super) fn resolve(
             return Err(Rejection::invalid(format!("{path} has drifted in several stores: name one of {}", names.join(", "))));
         }
     };
-    permit_route(desk, environment, &copy.route)?;
+    permit_route(ctx, environment, &copy.route)?;
     if keep == Keep::Theirs
         && copy.drift.as_ref().is_some_and(|drift| matches!(drift.kind, DriftKind::Deleted | DriftKind::Disabled))
     {
-        let permit = desk.permit(Capability::Delete, environment, path.clone());
-        permit.map_err(|rejection| rejection.because("; it was deleted in the store"))?;
+        let permit = ctx.permit(Capability::Delete, environment, path.clone());
+        permit.map_err(|rejection| rejection.with_detail("; it was deleted in the store"))?;
     }
-    let copy = StoreCopy { resolution: Some(keep), error: String::new(), turn: desk.seq(0).0, ..StoreCopy::clone(copy) };
+    let copy = StoreCopy { resolution: Some(keep), error: String::new(), turn: ctx.seq(0).0, ..StoreCopy::clone(copy) };
     Ok(copy_event(environment, CopyStep::ResolutionRequested, copy))
 }
 
 pub(super) fn rotate(
-    desk: &Desk<'_>,
+    ctx: &RequestContext<'_>,
     environment: &EnvironmentName,
     path: &SecretPath,
     every_ms: Option<u64>,
 ) -> Result<Event, Rejection> {
-    let home = desk.state.areas.stores.of(environment);
+    let env = ctx.state.areas.stores.of(environment);
     let not_pulled = || conflict(path, "not pulled from a store", "pulled for its store to rotate it");
-    let (route, copy) = home.pulled(path).ok_or_else(not_pulled)?;
-    permit_route(desk, environment, &route.name)?;
-    if !home.stores.get(&route.store).is_some_and(|store| store.can_rotate()) {
+    let (route, copy) = env.pulled(path).ok_or_else(not_pulled)?;
+    permit_route(ctx, environment, &route.name)?;
+    if !env.stores.get(&route.store).is_some_and(|store| store.can_rotate()) {
         return Err(Rejection::invalid(format!(
             "store {} cannot rotate secrets: only AWS Secrets Manager and Vault's database engine can",
             route.store
         )));
     }
-    let mut copy = StoreCopy { turn: desk.seq(0).0, ..StoreCopy::clone(copy) };
+    let mut copy = StoreCopy { turn: ctx.seq(0).0, ..StoreCopy::clone(copy) };
     match every_ms {
         Some(every_ms) if every_ms != 0 && !(limits::ROTATION_MS_MIN..=limits::ROTATION_MS_MAX).contains(&every_ms) => {
             return Err(Rejection::invalid("the rotation interval must be between one minute and ten years"));

@@ -4,23 +4,23 @@
 
 use super::conflict;
 use super::definitions::permit_redirect;
-use crate::decide::Desk;
+use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
-    let state = desk.state;
+pub(in crate::decide) fn check_effects(ctx: &RequestContext<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let state = ctx.state;
     if state.areas.stores.is_empty() {
         return Ok(());
     }
     for event in events {
         match event {
-            Event::SecretVersionAdded { environment, path, .. } => check_arrival(desk, environment, path)?,
+            Event::SecretVersionAdded { environment, path, .. } => check_new_value(ctx, environment, path)?,
             Event::SecretRenamed { environment, from, to, .. } => {
                 check_not_pulled(state, environment, from)?;
-                check_arrival(desk, environment, to)?;
+                check_new_value(ctx, environment, to)?;
             }
             // Older versions are Holdfast's own, and can be deleted.
             Event::SecretVersionsDeleted { environment, path, versions, .. }
@@ -64,11 +64,11 @@ pub(in crate::decide) fn check_fresh(
 }
 
 /// A new value at a path: the path must not belong to a store, and a new credential could lead to someone else's account.
-fn check_arrival(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
-    let home = desk.state.areas.stores.of(environment);
-    check_not_pulled(desk.state, environment, path)?;
+fn check_new_value(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
+    let env = ctx.state.areas.stores.of(environment);
+    check_not_pulled(ctx.state, environment, path)?;
     if let Some(route) =
-        home.pull_route(path).filter(|_| desk.state.environment(environment).is_ok_and(|own| own.secret(path).is_err()))
+        env.pull_route(path).filter(|_| ctx.state.environment(environment).is_ok_and(|own| own.secret(path).is_err()))
     {
         return Err(conflict(
             path,
@@ -76,9 +76,10 @@ fn check_arrival(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPa
             format!("created in store {}", route.store),
         ));
     }
-    for store in home.stores.values().filter(|store| store.credential.as_ref() == Some(path)) {
-        let because = |rejection: Rejection| rejection.because(&format!("; {path} is the credential of store {}", store.name));
-        permit_redirect(desk, environment, &store.name).map_err(because)?;
+    for store in env.stores.values().filter(|store| store.credential.as_ref() == Some(path)) {
+        let because =
+            |rejection: Rejection| rejection.with_detail(&format!("; {path} is the credential of store {}", store.name));
+        permit_redirect(ctx, environment, &store.name).map_err(because)?;
     }
     Ok(())
 }

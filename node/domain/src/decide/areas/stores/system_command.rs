@@ -1,9 +1,9 @@
 //! What the leader records about whole stores and routes: logins, circuit breakers, failover and scans.
 
 use super::{conflict, route_event, store_event, updates};
-use crate::areas::stores::{Direction, Home, Outage, Route, RouteStep, Scan, Store, StoreStep, StoresUpkeep};
+use crate::areas::stores::{Direction, EnvironmentStores, Outage, Route, RouteStep, Scan, Store, StoreStep, StoresSystemCommand};
 use crate::decide::disclosure::{Gate, Recipient};
-use crate::decide::{Answer, Context, Decided, alert};
+use crate::decide::{CommandReply, Context, DecideResult, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{EnvironmentName, IdentityName, Stamp};
@@ -12,20 +12,24 @@ use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
 
-pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &StoresUpkeep) -> Decided {
+pub(in crate::decide::areas) fn system_command(
+    state: &State,
+    context: &Context,
+    system_command: &StoresSystemCommand,
+) -> DecideResult {
     state.check_level(Operation::StorePut)?;
-    let events = match upkeep {
-        StoresUpkeep::LogIn { environment, store, version } => {
+    let events = match system_command {
+        StoresSystemCommand::LogIn { environment, store, version } => {
             let store = current_store(state, environment, store, *version)?;
             let path = store.credential.as_ref().ok_or_else(|| Rejection::not_found("credential of store", &store.name))?;
             let admitted = Gate::new(state, context.stamp, Recipient::Integration).admit(environment, path)?;
             vec![admitted.record(admitted.secret.readable(None)?.number)]
         }
-        StoresUpkeep::SetBreaker { environment, store, version, error } => {
-            let outage = error.as_ref().map(|error| Outage { since: context.stamp, error: brief(error) });
+        StoresSystemCommand::SetBreaker { environment, store, version, error } => {
+            let outage = error.as_ref().map(|error| Outage { since: context.stamp, error: truncate(error) });
             set_breaker(state, environment, current_store(state, environment, store, *version)?, outage)?
         }
-        StoresUpkeep::Update { environment, store, version, updates } => {
+        StoresSystemCommand::Update { environment, store, version, updates } => {
             return updates::decide(
                 state,
                 context.stamp,
@@ -34,25 +38,25 @@ pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep:
                 updates,
             );
         }
-        StoresUpkeep::Scanned { environment, route, version, store, scan, is_complete } => {
+        StoresSystemCommand::Scanned { environment, route, version, store, scan, is_complete } => {
             let route = state.areas.stores.of(environment).routes.get(route).filter(|route| route.version == *version);
             let route =
                 route.filter(|route| route.uses(store)).ok_or_else(|| conflict("the route", "changed", "as it was scanned"))?;
-            scanned(state, context.stamp, (environment, route, store), scan, *is_complete)
+            scan_records(state, context.stamp, (environment, route, store), scan, *is_complete)
         }
-        StoresUpkeep::Removed { environment, route: name } => {
-            let home = state.areas.stores.of(environment);
-            let has_copies = home.all_copies().any(|copy| copy.route == *name);
-            let route = home.routes.get(name).filter(|route| route.status.is_removing && !has_copies);
+        StoresSystemCommand::Removed { environment, route: name } => {
+            let env = state.areas.stores.of(environment);
+            let has_copies = env.all_copies().any(|copy| copy.route == *name);
+            let route = env.routes.get(name).filter(|route| route.status.is_removing && !has_copies);
             let route = route.ok_or_else(|| conflict(format!("route {name}"), "in use", "without copies"))?;
             vec![route_event(environment, RouteStep::Removed, Route::clone(route))]
         }
     };
-    Ok((events, Answer::Done))
+    Ok((events, CommandReply::Done))
 }
 
-pub(super) fn brief(error: &str) -> String {
-    limits::cut(error.to_owned(), limits::STORE_ERROR_BYTES_MAX)
+pub(super) fn truncate(error: &str) -> String {
+    limits::truncate(error.to_owned(), limits::STORE_ERROR_BYTES_MAX)
 }
 
 pub(super) fn store_alert(state: &State, severity: Severity, subject: &str, text: &str) -> Option<Event> {
@@ -65,7 +69,7 @@ fn current_store<'a>(
     name: &IdentityName,
     version: u64,
 ) -> Result<&'a Store, Rejection> {
-    state.keys.check_open(environment)?;
+    state.keys.check_unsealed(environment)?;
     let store = state.areas.stores.of(environment).stores.get(name).filter(|store| store.version == version && !store.is_paused);
     store.map(|store| &**store).ok_or_else(|| conflict(format!("store {name}"), "changed", "as the leader knew it"))
 }
@@ -99,7 +103,7 @@ fn set_breaker(
     let (mut events, mut alerts) = (vec![store_event(environment, step, changed)], Vec::new());
     alerts.extend(store_alert(state, severity, &subject, &text));
     for route in before.routes_of(name).filter(|route| before.active_store(route) != after.active_store(route)) {
-        let (event, raised) = switched(state, environment, &after, route);
+        let (event, raised) = failover_records(state, environment, &after, route);
         events.extend(event);
         alerts.extend(raised);
     }
@@ -107,9 +111,14 @@ fn set_breaker(
 }
 
 /// The record of a failover or a return, with its alert. A backup that fails too is no return.
-fn switched(state: &State, environment: &EnvironmentName, home: &Home, route: &Route) -> (Option<Event>, Option<Event>) {
-    let (name, active) = (&route.name, home.active_store(route));
-    if !home.is_available(active) {
+fn failover_records(
+    state: &State,
+    environment: &EnvironmentName,
+    env: &EnvironmentStores,
+    route: &Route,
+) -> (Option<Event>, Option<Event>) {
+    let (name, active) = (&route.name, env.active_store(route));
+    if !env.is_available(active) {
         return (None, None);
     }
     let (step, severity, verb) = if *active == route.store {
@@ -126,14 +135,14 @@ fn switched(state: &State, environment: &EnvironmentName, home: &Home, route: &R
     (Some(route_event(environment, step, route)), raised)
 }
 
-fn scanned(
+fn scan_records(
     state: &State,
     now: Stamp,
     (environment, route, store): (&EnvironmentName, &Route, &IdentityName),
     scan: &Scan,
     is_complete: bool,
 ) -> Vec<Event> {
-    let scan = Scan { begins: scan.begins.min(now), ends: now, error: brief(&scan.error), ..*scan };
+    let scan = Scan { begins: scan.begins.min(now), ends: now, error: truncate(&scan.error), ..*scan };
     let is_new_error = !scan.error.is_empty() && route.status.scans.get(store).is_none_or(|last| last.error.is_empty());
     let text = format!("route {} of {environment} could not pull all secrets of store {store}: {}", route.name, scan.error);
     let subject = format!("{environment}:routes/{} scan", route.name);

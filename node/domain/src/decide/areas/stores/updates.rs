@@ -2,24 +2,25 @@
 //!
 //! The leader planned on an older state, so each update is checked again, and one that is outdated or refused does not affect the others.
 
-use super::system_command::{brief, store_alert};
+use super::system_command::{store_alert, truncate};
 use super::{conflict, copy_event};
 use crate::areas::AreaEvent;
 use crate::areas::stores::{
-    CopyStep, CopyUpdate, Direction, Home, Route, Store, StoreCopy, StoresEvent, UpdateResult, store_path, store_principal,
+    CopyStep, CopyUpdate, Direction, EnvironmentStores, Route, Store, StoreCopy, StoresEvent, UpdateResult, store_path,
+    store_principal,
 };
 use crate::decide::disclosure::{Gate, Recipient};
 use crate::decide::guard::Incoming;
-use crate::decide::secrets::{check_sealed, check_valid};
-use crate::decide::{Answer, Decided};
+use crate::decide::secrets::{check_not_expired, check_sealed};
+use crate::decide::{CommandReply, DecideResult};
 use crate::event::{Cause, Event};
 use crate::guard::Severity;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
-use crate::redaction::holds_token;
+use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
-use crate::secret::{About, AboutChange, Secret};
+use crate::secret::{MetadataPatch, Secret, SecretMetadata};
 use crate::state::{Environment, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,21 +31,21 @@ struct Batch<'a> {
     now: Stamp,
     name: &'a EnvironmentName,
     environment: &'a Environment,
-    home: &'a Home,
+    stores: &'a EnvironmentStores,
     store: &'a Store,
     events: Vec<Event>,
     sending: Vec<Arc<StoreCopy>>,
     alerts: Vec<Event>,
 }
 
-pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &Store, updates: &[CopyUpdate]) -> Decided {
+pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &Store, updates: &[CopyUpdate]) -> DecideResult {
     let paths: BTreeSet<_> = updates.iter().map(|update| &update.copy.path).collect();
     if paths.len() != updates.len() || updates.len() > limits::COPY_UPDATES_MAX {
         return Err(Rejection::invalid(format!("a batch has up to {} different secrets", limits::COPY_UPDATES_MAX)));
     }
-    let (environment, home) = (state.environment(name)?, state.areas.stores.of(name));
+    let (environment, stores) = (state.environment(name)?, state.areas.stores.of(name));
     let mut batch =
-        Batch { state, now, name, environment, home, store, events: Vec::new(), sending: Vec::new(), alerts: Vec::new() };
+        Batch { state, now, name, environment, stores, store, events: Vec::new(), sending: Vec::new(), alerts: Vec::new() };
     let results = updates.iter().map(|update| batch.add(update) as u64).collect();
     let Batch { mut events, sending, alerts, .. } = batch;
     if events.is_empty() {
@@ -55,19 +56,20 @@ pub(super) fn decide(state: &State, now: Stamp, name: &EnvironmentName, store: &
         events.push(Event::Area(AreaEvent::Stores(StoresEvent::Sending { environment, subject, copies: sending })));
     }
     events.extend(alerts);
-    Ok((events, Answer::Versions(results)))
+    Ok((events, CommandReply::Versions(results)))
 }
 
 impl Batch<'_> {
     fn add(&mut self, update: &CopyUpdate) -> UpdateResult {
-        let (home, environment, path) = (self.home, self.environment, &update.copy.path);
-        let (old, secret) = (home.copy(&self.store.name, path).map(Arc::as_ref), environment.secrets.get(path).map(Arc::as_ref));
-        let route = home.routes.get(&update.copy.route).filter(|route| route.has_copies_in(&self.store.name));
+        let (stores, environment, path) = (self.stores, self.environment, &update.copy.path);
+        let (old, secret) =
+            (stores.copy(&self.store.name, path).map(Arc::as_ref), environment.secrets.get(path).map(Arc::as_ref));
+        let route = stores.routes.get(&update.copy.route).filter(|route| route.has_copies_in(&self.store.name));
         let is_based_on_row = update.copy.store == self.store.name && update.copy.turn == old.map_or(0, |old| old.turn);
         let Some(route) = route.filter(|route| is_based_on_row && self.still_applies(update, route, old, secret)) else {
             return UpdateResult::Outdated;
         };
-        let mut copy = StoreCopy { turn: self.next_seq(), error: brief(&update.copy.error), ..update.copy.clone() };
+        let mut copy = StoreCopy { turn: self.next_seq(), error: truncate(&update.copy.error), ..update.copy.clone() };
         match (update.step, secret) {
             (CopyStep::Sending, Some(secret)) => {
                 copy.intent = if copy.intent == 0 { copy.turn } else { copy.intent };
@@ -94,7 +96,7 @@ impl Batch<'_> {
             Err(Rejection::RulesMoved { .. }) => return UpdateResult::Outdated,
             Err(rejection) => {
                 let unchanged = old.cloned().unwrap_or_else(|| StoreCopy::new(route, &copy.store, path, copy.name.clone()));
-                let failed = StoreCopy { turn: copy.turn, error: brief(&rejection.to_string()), ..unchanged };
+                let failed = StoreCopy { turn: copy.turn, error: truncate(&rejection.to_string()), ..unchanged };
                 self.record(CopyStep::Failed, route, old, failed);
                 return UpdateResult::Refused;
             }
@@ -109,12 +111,13 @@ impl Batch<'_> {
         let is_active = is_same_secret && !route.status.is_paused;
         let is_own = |found: Option<&Arc<Route>>| found.is_some_and(|found| found.name == route.name);
         let is_covered = match route.direction {
-            Direction::Pull => is_own(self.home.pull_route(&update.copy.path)),
-            Direction::Push => is_own(secret.and_then(|secret| self.home.push_route(&self.store.name, secret))),
+            Direction::Pull => is_own(self.stores.pull_route(&update.copy.path)),
+            Direction::Push => is_own(secret.and_then(|secret| self.stores.push_route(&self.store.name, secret))),
         };
         match update.step {
             CopyStep::Sending => {
-                let is_valid = |secret: &Secret| secret.live().is_some_and(|live| check_valid(secret, live, self.now).is_ok());
+                let is_valid =
+                    |secret: &Secret| secret.live().is_some_and(|live| check_not_expired(secret, live, self.now).is_ok());
                 let is_readable = secret.is_some_and(is_valid);
                 let is_planned = update.copy.target == route.target(&update.copy.path) && update.copy.field == route.field;
                 is_active
@@ -135,26 +138,28 @@ impl Batch<'_> {
     /// Adds all values of an update as versions, or none. Returns the secret and its newest version.
     fn add_versions(&mut self, update: &CopyUpdate, secret: Option<&Secret>) -> Result<Option<(SecretId, u64)>, Rejection> {
         let (Some(winner), path) = (update.values.last(), &update.copy.path) else { return Ok(None) };
-        update.values.iter().try_for_each(|sealed| check_sealed(sealed, &self.environment.about.keys))?;
-        if secret.is_none() && holds_token(path.as_str()) {
+        update.values.iter().try_for_each(|sealed| check_sealed(sealed, &self.environment.metadata.keys))?;
+        if secret.is_none() && contains_token(path.as_str()) {
             return Err(Rejection::invalid("the name contains what looks like a token"));
         }
-        let (about, principal) =
-            (secret.map_or_else(About::default, |secret| About::clone(&secret.about)), store_principal(&self.store.name));
+        let (metadata, principal) = (
+            secret.map_or_else(SecretMetadata::default, |secret| SecretMetadata::clone(&secret.about)),
+            store_principal(&self.store.name),
+        );
         // Our own value wins again: rules have seen it before, and it lasts no longer for it.
         let restored = secret.and_then(Secret::live).filter(|live| live.seal.value_id == winner.seal.value_id);
-        let expires = restored.map_or_else(|| about.expiry(self.now), |live| live.expires.get());
+        let expires = restored.map_or_else(|| metadata.expiry(self.now), |live| live.expires.get());
         if restored.is_none() {
             let (checked, reuse) = (winner.checked.as_deref(), winner.reuse.whole());
             let incoming =
-                Incoming { environment: self.name, path, kind: about.kind, checked, reuse, created: self.now, expires };
+                Incoming { environment: self.name, path, kind: metadata.kind, checked, reuse, created: self.now, expires };
             self.alerts.extend(self.state.check_value_rules(principal.as_str(), &incoming)?);
         }
         // The losing values must not be pruned by the versions that are added with them.
         let needed =
             if update.step == CopyStep::Resolved { update.values.len() as u32 + u32::from(restored.is_none()) } else { 1 };
-        let max_versions = (about.versions_kept() < u64::from(needed)).then_some(needed);
-        let (kept, writer) = (about.versions_kept().max(u64::from(needed)), BTreeSet::from([principal]));
+        let max_versions = (metadata.versions_kept() < u64::from(needed)).then_some(needed);
+        let (kept, writer) = (metadata.versions_kept().max(u64::from(needed)), BTreeSet::from([principal]));
         let id = secret.map_or(SecretId(self.next_seq()), |secret| secret.id);
         let mut version = self.environment.next_version(path) - 1;
         for sealed in &update.values {
@@ -167,8 +172,8 @@ impl Batch<'_> {
                 version,
                 sealed: Sealed { checked: None, ..sealed.clone() },
                 expires,
-                oldest_kept: secret.and_then(|secret| secret.spared_below(floor, &writer, self.now)).unwrap_or(floor),
-                about: AboutChange { max_versions, ..AboutChange::default() },
+                oldest_kept: secret.and_then(|secret| secret.protected_below(floor, &writer, self.now)).unwrap_or(floor),
+                about: MetadataPatch { max_versions, ..MetadataPatch::default() },
                 cause: Cause::Put,
             });
         }
@@ -181,8 +186,8 @@ impl Batch<'_> {
             let last = old.map_or(Stamp(0), |old| old.synced);
             copy.synced = if old.is_some_and(StoreCopy::has_problem) { last } else { last.max(route.status.confirmed) };
         }
-        if let Some((topic, severity, text)) = self.news((step, route), old, &copy) {
-            let is_one_of_many = self.home.problem_count() + self.alerts.len() >= limits::COPY_ALERTS_MAX;
+        if let Some((topic, severity, text)) = self.alert_for((step, route), old, &copy) {
+            let is_one_of_many = self.stores.problem_count() + self.alerts.len() >= limits::COPY_ALERTS_MAX;
             let concerns = if is_one_of_many { format!("routes/{}", route.name) } else { copy.path.to_string() };
             let subject = format!("{topic} in {}: {}:{concerns}", self.store.name, self.name);
             self.alerts.extend(store_alert(self.state, severity, &subject, &text));
@@ -191,14 +196,14 @@ impl Batch<'_> {
     }
 
     /// What someone should be told about a step: a topic, the severity and the message.
-    fn news(
+    fn alert_for(
         &self,
         (step, route): (CopyStep, &Route),
         old: Option<&StoreCopy>,
         copy: &StoreCopy,
     ) -> Option<(&'static str, Severity, String)> {
         let (path, environment) = (&copy.path, self.name);
-        let place = format!("{path} of {environment} ({} in store {})", copy.name, copy.store);
+        let label = format!("{path} of {environment} ({} in store {})", copy.name, copy.store);
         match (step, &copy.drift) {
             (CopyStep::Drifted, Some(drift)) if old.is_none_or(|old| old.drift.is_none()) => {
                 let next = if route.direction == Direction::Push && route.overwrites(drift.kind) {
@@ -206,17 +211,17 @@ impl Batch<'_> {
                 } else {
                     format!("`holdfast route resolve {path} -e {environment} --keep ours|theirs` settles it")
                 };
-                Some(("drift", Severity::Critical, format!("{place} {}; {next}", drift.kind.explanation())))
+                Some(("drift", Severity::Critical, format!("{label} {}; {next}", drift.kind.explanation())))
             }
             (CopyStep::Failed, _) if old.is_none_or(|old| old.error.is_empty()) => {
-                Some(("failure", Severity::Warning, format!("{place} is not synced: {}", copy.error)))
+                Some(("failure", Severity::Warning, format!("{label} is not synced: {}", copy.error)))
             }
             (CopyStep::Released, _) if !copy.error.is_empty() => {
-                Some(("not removed", Severity::Warning, format!("{place} was not removed: {}", copy.error)))
+                Some(("not removed", Severity::Warning, format!("{label} was not removed: {}", copy.error)))
             }
             (CopyStep::RotationFailed, _) => {
                 let (_, why) = copy.rotation.failure.as_ref()?;
-                Some(("rotation", Severity::Critical, format!("{place} was not rotated by its store: {why}")))
+                Some(("rotation", Severity::Critical, format!("{label} was not rotated by its store: {why}")))
             }
             _ => None,
         }

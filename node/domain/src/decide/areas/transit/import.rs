@@ -1,9 +1,9 @@
 //! Keys that somebody brings from elsewhere, and their versions.
 
-use super::{check_next, check_version, create, done, known, permit_bringing, permitted};
+use super::{authorize, check_next_version, check_version, create, done, find_key, permit_external_key};
 use crate::areas::AreaEvent;
-use crate::areas::transit::{Brought, Deed, KeyVersion, Making, Target, Terms, TransitEvent};
-use crate::decide::{Decided, Desk};
+use crate::areas::transit::{CreationMode, ImportState, KeyOperation, KeySettings, KeyVersion, Target, TransitEvent};
+use crate::decide::{DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::operation::ENTITIES_LEVEL;
@@ -11,43 +11,54 @@ use crate::rejection::Rejection;
 use std::sync::Arc;
 
 /// That the caller may bring a key, or a version of one, from elsewhere.
-pub(super) fn permit(desk: &Desk<'_>, environment: &EnvironmentName, key: &SecretPath, deed: Deed) -> Result<Target, Rejection> {
-    desk.state.check_feature(ENTITIES_LEVEL, "an imported key")?;
-    let on = permitted(desk, environment, key, deed)?;
-    permit_bringing(desk, &on, Making::Restored)?;
-    Ok(on)
+pub(super) fn permit(
+    ctx: &RequestContext<'_>,
+    environment: &EnvironmentName,
+    key: &SecretPath,
+    operation: KeyOperation,
+) -> Result<Target, Rejection> {
+    ctx.state.check_feature(ENTITIES_LEVEL, "an imported key")?;
+    let target = authorize(ctx, environment, key, operation)?;
+    permit_external_key(ctx, &target, CreationMode::Restored)?;
+    Ok(target)
 }
 
-pub(super) fn import(desk: &Desk<'_>, on: Target, terms: &Terms, version: &KeyVersion, brought: &Brought) -> Decided {
-    check_public(version, !brought.public_only.is_empty())?;
-    let (mut events, answer) = create(desk.state, on.clone(), Making::Asked, terms, std::slice::from_ref(version))?;
+pub(super) fn import(
+    ctx: &RequestContext<'_>,
+    target: Target,
+    settings: &KeySettings,
+    version: &KeyVersion,
+    details: &ImportState,
+) -> DecideResult {
+    check_public(version, !details.public_only.is_empty())?;
+    let (mut events, reply) = create(ctx.state, target.clone(), CreationMode::Asked, settings, std::slice::from_ref(version))?;
     // The second record names the same version, and says that it comes from elsewhere.
-    events.push(Event::Area(AreaEvent::Transit(imported(on, version, brought.clone()))));
-    Ok((events, answer))
+    events.push(Event::Area(AreaEvent::Transit(imported_event(target, version, details.clone()))));
+    Ok((events, reply))
 }
 
-pub(super) fn import_version(desk: &Desk<'_>, on: Target, version: &KeyVersion, is_public: bool) -> Decided {
-    let key = known(desk.state, &on)?;
-    let Some(brought) = &key.brought else {
+pub(super) fn import_version(ctx: &RequestContext<'_>, target: Target, version: &KeyVersion, is_public: bool) -> DecideResult {
+    let key = find_key(ctx.state, &target)?;
+    let Some(details) = &key.import else {
         return Err(Rejection::invalid("the import_version endpoint can only be used with an imported key"));
     };
-    let mut brought = Brought::clone(brought);
+    let mut details = ImportState::clone(details);
     match key.versions.get(&version.number) {
         // It had only its public key until now.
-        Some(found) if brought.public_only.contains(&version.number) && !is_public => {
+        Some(found) if details.public_only.contains(&version.number) && !is_public => {
             if found.public != version.public {
                 return Err(Rejection::invalid("the private key does not belong to the public key of this version"));
             }
-            brought.public_only.retain(|number| *number != version.number);
+            details.public_only.retain(|number| *number != version.number);
         }
         _ => {
-            check_next(&on, key, version.number)?;
-            brought.public_only.extend(is_public.then_some(version.number));
+            check_next_version(&target, key, version.number)?;
+            details.public_only.extend(is_public.then_some(version.number));
         }
     }
     check_public(version, is_public)?;
-    check_version(desk.state, &on, version)?;
-    done(imported(on, version, brought))
+    check_version(ctx.state, &target, version)?;
+    done(imported_event(target, version, details))
 }
 
 fn check_public(version: &KeyVersion, is_public: bool) -> Result<(), Rejection> {
@@ -57,7 +68,7 @@ fn check_public(version: &KeyVersion, is_public: bool) -> Result<(), Rejection> 
     Ok(())
 }
 
-fn imported(on: Target, version: &KeyVersion, brought: Brought) -> TransitEvent {
+fn imported_event(target: Target, version: &KeyVersion, details: ImportState) -> TransitEvent {
     let version = Arc::new(KeyVersion { created: Stamp(0), ..version.clone() });
-    TransitEvent::Imported { on, version, brought }
+    TransitEvent::Imported { on: target, version, brought: details }
 }

@@ -4,8 +4,8 @@ use super::oracle::{Oracle, TEMPLATES};
 use super::*;
 use crate::oracle::dice::Dice;
 use node_domain::State;
-use node_domain::areas::entities::{About, Alias, Change, EntitiesEvent, Entity, EntityId, Entry, Group};
-use node_domain::identity::{IdentityEvent, TokenNote};
+use node_domain::areas::entities::{Alias, Change, EntitiesEvent, Entity, EntityId, Entry, EntryBody, Group};
+use node_domain::identity::{IdentityEvent, TokenAttributes};
 use node_domain::ids::{Accessor, PolicyName};
 use node_domain::state::namespaces::{description, environment_name};
 use node_domain::testing::{acl_rules_at, acl_rules_compared};
@@ -50,7 +50,7 @@ fn a_path_is_compared_with_one_of_a_thousand_rules() {
         let rules = (0..1000).map(|number| acl_rule(&pattern.replace('N', &number.to_string()), "read")).collect();
         let world = with_tokens(given([]), &mut Dice::new(0));
         let entity = Entity { name: "ana".into(), policies: vec![policy("many")], ..Entity::default() };
-        let named = put_entry(&world.state, ENTITIES[0], About::Entity(entity));
+        let named = put_entry(&world.state, ENTITIES[0], EntryBody::Entity(entity));
         let world = world.recorded(enforced(AclPolicy { rules, ..acl_policy("many", &[]) })).recorded(vec![named]);
         let acl = world.state.acl(world.state.token(&[1; 32]).unwrap(), &request_for("read", path)).unwrap();
         assert_eq!(acl_rules_compared(&acl, path), 1, "{pattern}");
@@ -96,11 +96,11 @@ fn path_near(pattern: &str, dice: &mut Dice) -> String {
 fn with_tokens(world: World, dice: &mut Dice) -> World {
     let mut events = vec![entity(&world.state, 0, dice), entity(&world.state, 1, dice), alias(&world.state, 0)];
     for number in [1, 2] {
-        let (hash, accessor) = ([number; 32], Accessor::of(&[number; 32]));
+        let (hash, accessor) = ([number; 32], Accessor::from_hash(&[number; 32]));
         let root = world.state.tokens().next().unwrap().clone();
         let (policies, roles) = (some_policies(dice), vec![role("team")]);
         let token = Token { hash, accessor, principal: principal("ana"), login: Login::Password, policies, roles, ..root };
-        let note = TokenNote {
+        let note = TokenAttributes {
             token: accessor,
             holder: None,
             is_bare: number == 2,
@@ -161,7 +161,7 @@ fn some_metadata(dice: &mut Dice) -> (String, String) {
 fn entity(state: &State, at: usize, dice: &mut Dice) -> Event {
     let name = [["a", "ab"], ["b", "b+"]][at][dice.below(2)].to_owned();
     let entity = Entity { name, policies: some_policies(dice), metadata: [some_metadata(dice)].into(), ..Entity::default() };
-    put_entry(state, ENTITIES[at], About::Entity(entity))
+    put_entry(state, ENTITIES[at], EntryBody::Entity(entity))
 }
 
 /// The first group may be a member of the second.
@@ -174,15 +174,15 @@ fn group(state: &State, at: usize, dice: &mut Dice) -> Event {
         entities: ENTITIES.into_iter().filter(|_| dice.once_in(2)).collect(),
         groups: GROUPS.into_iter().take(at).filter(|_| dice.once_in(2)).collect(),
     };
-    put_entry(state, GROUPS[at], About::Group(group))
+    put_entry(state, GROUPS[at], EntryBody::Group(group))
 }
 
 fn alias(state: &State, at: usize) -> Event {
     let alias = Alias { principals: vec![principal("ana")], ..Alias::new(ENTITIES[at], false, "userpass".into(), "ana".into()) };
-    put_entry(state, ALIAS, About::Alias(alias))
+    put_entry(state, ALIAS, EntryBody::Alias(alias))
 }
 
-fn put_entry(state: &State, id: EntityId, about: About) -> Event {
+fn put_entry(state: &State, id: EntityId, about: EntryBody) -> Event {
     entities_changed(match state.areas().entities.entry(id) {
         Some(known) => Change::update(known, about),
         None => Change::Put(Arc::new(Entry::new(id, about))),

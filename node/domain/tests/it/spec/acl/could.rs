@@ -4,7 +4,7 @@ use super::*;
 use crate::oracle::dice::Dice;
 use crate::spec::identity::entities::are_one;
 use crate::spec::world::HOME;
-use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserWish};
+use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
 use node_domain::ids::IdentityName;
 use node_domain::policy::Capability;
 
@@ -17,7 +17,7 @@ fn with_user() -> World {
     let mut world = given(PATHS.map(|at| added(at, 1))).and(done(put_policy("native", Vec::new()))).and(written("vault", &[]));
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("native"), policy("vault")], ttl_ms: 3_600_000, ..Grants::default() };
-    let wish = UserWish { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
+    let wish = UserSpec { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
     world.establish(Command::Identity(Box::new(IdentityCommand::CreateUser(wish))));
     world.and(are_one(["ana", "jwt/idp/ana"])).uncompared()
 }
@@ -32,7 +32,7 @@ fn logged_in(mut world: World) -> World {
 }
 
 fn could(world: &World, capability: Capability, at: &str) -> bool {
-    world.state.could(&principal("ana"), capability, (&environment(HOME), &[at]), world.now)
+    world.state.could_access(&principal("ana"), capability, (&environment(HOME), &[at]), world.now)
 }
 
 fn native_rules(dice: &mut Dice) -> Vec<Rule> {

@@ -17,8 +17,8 @@ use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
 use node_domain::operation::{ACL_LEVEL, Operation};
 use node_domain::policy::Rule;
 use node_domain::policy::acl::{AclCapability, AclPolicy, AclRequest, AclRule, Constraints, ParameterValue, Scope};
-use node_domain::state::Piece;
-use node_domain::state::acl::Standing;
+use node_domain::state::StateRow;
+use node_domain::state::acl::AclDecision;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -62,7 +62,7 @@ fn at_v1(request: AclRequest, command: Request) -> Request {
 
 fn allows(world: &World, who: &str, request: &AclRequest) -> bool {
     let token = world.state.token(&world.credential(who)).unwrap();
-    matches!(world.state.acl(token, request).unwrap().standing(request), Standing::Delegated { .. } | Standing::Default)
+    matches!(world.state.acl(token, request).unwrap().evaluate(request), AclDecision::Delegated { .. } | AclDecision::Default)
 }
 
 /// Whether the permission check lets the command pass.
@@ -119,7 +119,7 @@ fn the_bytes_of_vault_policies_never_change() {
     let stored = Arc::new(AclPolicy { name: policy("team/app"), namespace: Some(environment("team")), rules, text: "#".into() });
     let all = [
         ("Enforced", codec::encode(Kind::Event, &Event::Area(AreaEvent::Acl(AclEvent::Enforced(stored.clone()))))),
-        ("Row", codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Acl(stored))))),
+        ("Row", codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Acl(stored))))),
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     assert_golden("acl", &all.map(|(name, bytes)| (name.to_owned(), hex(bytes))));

@@ -80,7 +80,7 @@ fn policies(state: &State, token: &Token) -> Option<Vec<(AclPolicy, bool)>> {
     let mut policies: Vec<_> = names.iter().filter_map(|name| stored(name.as_str())).collect();
     policies.first()?;
     policies.retain(|(policy, _)| policy.name.as_str() != "default");
-    if state.identity().token_note(&token.accessor).is_some_and(|note| note.is_bare) {
+    if state.identity().token_attributes(&token.accessor).is_some_and(|note| note.is_bare) {
         return Some(policies);
     }
     let mut namespaces: BTreeSet<_> = policies.iter().map(|(policy, _)| policy.namespace.clone()).collect();
@@ -105,7 +105,7 @@ fn built_in() -> AclPolicy {
 /// Each template that has a value for the token.
 fn values(state: &State, token: &Token) -> Vec<(&'static str, String)> {
     let (entities, Some((entry, entity))) = (&state.areas().entities, state.entity_of(token)) else { return Vec::new() };
-    let mut groups = entities.groups_above(entry.id).into_iter().filter_map(|id| entities.group(id));
+    let mut groups = entities.ancestor_groups(entry.id).into_iter().filter_map(|id| entities.group(id));
     let of_group = groups.find(|(_, group)| group.name == "g1").and_then(|(_, group)| group.metadata.get("k"));
     let id = [0..4, 4..6, 6..8, 8..10, 10..16].map(|bytes| crate::golden::hex(&entry.id.0[bytes])).join("-");
     let values = TEMPLATES.into_iter().zip([Some(&entity.name), entity.metadata.get("k"), of_group]);
@@ -131,7 +131,7 @@ fn merged((mut policy, mut rule, is_built_in): FoundRule, (other_policy, other, 
     if !rule.capabilities.is_deny() && (other.capabilities.is_deny() || policy.rsplit('/').next() == Some("default")) {
         policy = other_policy;
     }
-    rule.capabilities = rule.capabilities.with(other.capabilities);
+    rule.capabilities = rule.capabilities.union(other.capabilities);
     for (name, values) in other.constraints.allowed {
         rule.constraints.allowed.entry(name).or_default().extend(values);
     }

@@ -1,7 +1,7 @@
 //! Policies that an earlier release translated into native rules.
 
 use super::*;
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 
 /// A policy as an earlier release left it: its rules, and then its text.
 fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
@@ -12,7 +12,7 @@ fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
     let rules = rules.iter().map(in_production).collect();
     Box::new(move |world| {
         world.establish(Command::PutPolicy { name: policy(name), rules });
-        let about = AboutChange { custom: Some([("version".to_owned(), "1".to_owned())].into()), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some([("version".to_owned(), "1".to_owned())].into()), ..MetadataPatch::default() };
         let (environment, path, sealed) = (environment("vault"), path(&format!("policies/{name}")), world.seal("text"));
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
@@ -43,20 +43,20 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
     let world = earlier([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
     let list = || at_v1(request_for("list", "sys/policies/acl/"), list_policies());
     assert!(may(&world, "ana", read("app/db")) && !may(&world, "ana", list()));
-    assert_eq!(world.state.stored_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
+    assert_eq!(world.state.translated_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
     assert_eq!(differences(&world, &[text()]), ["app gains list sys/policies/acl/*"]);
     assert!(!may(&world, "ana", confirm(text(), 1)));
     for change in [confirm(text(), 1), put_acl(text())] {
         let world = world.clone().when("root", change).then_is_done();
         assert!(may(&world, "ana", read("app/db")) && may(&world, "ana", list()));
-        assert_eq!(world.state.stored_policies().count(), 0);
+        assert_eq!(world.state.translated_policies().count(), 0);
     }
 }
 
 #[test]
 fn a_policy_that_was_changed_natively_is_not_upgraded() {
     let world = earlier([translated("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
-    assert_eq!(world.state.stored_policies().count(), 0);
+    assert_eq!(world.state.translated_policies().count(), 0);
     world.when("root", confirm(acl_policy("app", &[("*", "read")]), 1)).then_fails_with("v2");
 }
 

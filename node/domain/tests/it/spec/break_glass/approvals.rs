@@ -1,7 +1,7 @@
 //! From a request to its activation: people are counted, not logins.
 
 use super::*;
-use node_domain::Answer;
+use node_domain::CommandReply;
 use node_domain::areas::break_glass::Signature;
 
 #[test]
@@ -148,7 +148,8 @@ fn a_drill_grants_nothing_and_needs_no_review() {
 fn a_retried_request_returns_the_same_id_and_a_retried_activation_starts_nothing() {
     let world = with_profile(profile()).when_under((1, 1), "ana", request()).then_is_done();
     let id = newest(&world).id();
-    let world = world.when_under((1, 1), "ana", request()).then_answers(Answer::Written { version: id, expires: None }).world;
+    let world =
+        world.when_under((1, 1), "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
     let world = world.and(by("ben", approve())).and(by("cat", approve())).when_under((2, 2), "ana", activate()).then_is_done();
     let (grant, tokens) = (newest(&world).grant.clone(), world.state.token_count());
     let world = world.when_under((2, 2), "ana", activate()).then_is_done();

@@ -2,7 +2,7 @@
 
 use super::*;
 use node_domain::areas::break_glass::{ExposureState, RequestKind};
-use node_domain::keys::KeysUpkeep;
+use node_domain::keys::KeysSystemCommand;
 use node_domain::rotation::{RunStep, When};
 
 fn states(world: &World) -> Vec<ExposureState> {
@@ -28,7 +28,7 @@ fn a_secret_that_is_rotated_only_on_request_waits_for_a_person() {
 fn what_holdfast_can_rotate_is_rotated_and_counts_as_done_once_the_old_value_is_revoked() {
     let world = after_reading(scheduled());
     assert_eq!(states(&world), [ExposureState::Rotating]);
-    assert!(world.state.rotation().of(&environment(HOME)).wishes.contains_key(&world.secret("db/password").id));
+    assert!(world.state.rotation().environment(&environment(HOME)).queued.contains_key(&world.secret("db/password").id));
     assert_eq!(alerts(&world)[4..], ["ended", "review due"]);
     let world = world.and(done(rotation::begin("db/password", "new"))).and(settled());
     assert_eq!((world.secret("db/password").newest, states(&world)), (2, vec![ExposureState::Rotating]));
@@ -106,7 +106,7 @@ fn an_overdue_review_blocks_the_requesters_next_grant() {
 
 #[test]
 fn a_root_token_from_the_unseal_keys_opens_a_review_and_is_not_restricted() {
-    let mut world = scheduled().and(done(keys::upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 0 })));
+    let mut world = scheduled().and(done(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
     world.hold("minted", [8; 32]);
     let world = world.and(by("minted", read("db/password"))).and(by("minted", put_policy("new", vec![])));
     assert_eq!((newest(&world).request.kind, status(&world), activity(&world).entries()), (RequestKind::Root, Status::Active, 2));
@@ -120,10 +120,10 @@ fn a_root_token_from_the_unseal_keys_opens_a_review_and_is_not_restricted() {
 
 #[test]
 fn a_token_that_the_root_token_created_does_not_review_it() {
-    let mut world = with_profile(profile()).and(done(keys::upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 0 })));
+    let mut world = with_profile(profile()).and(done(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
     world.hold("minted", [8; 32]);
     world.hold("zed", [9; 32]);
-    let wish = TokenWish { orphan: true, ..TokenWish::plain([9; 32], principal("zed"), vec![policy("root")], HOUR_MS) };
+    let wish = TokenSpec { orphan: true, ..TokenSpec::plain([9; 32], principal("zed"), vec![policy("root")], HOUR_MS) };
     world.establish_as("minted", Command::CreateToken(Box::new(wish)));
     world.when("zed", review()).then_fails_with("a person other than the requester must");
 }

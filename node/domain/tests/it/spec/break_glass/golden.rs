@@ -4,12 +4,12 @@ use super::*;
 use crate::golden::assert_golden;
 use node_domain::Event;
 use node_domain::areas::break_glass::{
-    AccessRequest, Action, Approval, BreakGlassEvent, BreakGlassRow, Closure, Effect, Ending, Exposure, ExposureKey,
+    AccessRequest, Action, Approval, BreakGlassEvent, BreakGlassRow, Closure, ClosureKind, Effect, Exposure, ExposureKey,
     ExposureState, Grant, RequestKind, Review, Signature, Step, Tally, Usage,
 };
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::{Accessor, Revision, SecretId, Stamp};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Outcome;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ fn grant() -> Grant {
     Grant { token: Some(Accessor([3; 12])), activated: Stamp(7), ends: Some(Stamp(8)), approved_by: vec![principal("ben")] }
 }
 
-fn closure(ending: Ending) -> Closure {
+fn closure(ending: ClosureKind) -> Closure {
     Closure { ending, at: Stamp(9), by: Some(principal("cat")), reason: "why".into() }
 }
 
@@ -110,7 +110,7 @@ fn events() -> Vec<(String, BreakGlassEvent)> {
     let requested = RequestKind::ALL.iter().map(|kind| {
         (format!("Requested{kind:?}"), E::Requested { subject: subject(), request: access_request(*kind), replaces: Some(2) })
     });
-    let endings = [Ending::Denied, Ending::Withdrawn, Ending::Expired, Ending::Ended];
+    let endings = [ClosureKind::Denied, ClosureKind::Withdrawn, ClosureKind::Expired, ClosureKind::Ended];
     let closed = endings.map(|ending| (format!("Closed{ending:?}"), stepped(Step::Closed(closure(ending)))));
     fixed.into_iter().map(|(label, event)| (label.to_owned(), event)).chain(requested).chain(closed).collect()
 }
@@ -122,7 +122,7 @@ fn rows() -> [(&'static str, BreakGlassRow); 6] {
         approvals: vec![approval()],
         approved: Some(Stamp(18)),
         grant: Some(grant()),
-        closure: Some(closure(Ending::Ended)),
+        closure: Some(closure(ClosureKind::Ended)),
         cleaned_up: Some(Stamp(19)),
         review: Some(signed_off()),
         reminders: 20,
@@ -147,7 +147,7 @@ fn the_bytes_of_events_and_rows_never_drift() {
         .into_iter()
         .map(|(label, event)| (label, hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::BreakGlass(event))))));
     let rows = rows().map(|(label, row)| {
-        (label.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::BreakGlass(row))))))
+        (label.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::BreakGlass(row))))))
     });
     assert_golden("break_glass", &events.chain(rows).collect::<Vec<_>>());
 }

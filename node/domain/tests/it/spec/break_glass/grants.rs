@@ -50,7 +50,7 @@ fn child_tokens_wrappings_and_leases_end_with_the_grant_however_it_ends() {
         let world = world.clone().and(ending).when("child", read("db/password")).then_is_not_authenticated().world;
         let world = world.when("grant", read("db/password")).then_is_not_authenticated().world;
         let world = world.when("nobody", unwrap([77; 32])).then_fails_with("unknown or has expired");
-        assert!(world.state.is_over(world.state.areas().leases.all().next().unwrap(), world.now).is_some());
+        assert!(world.state.revocation_reason(world.state.areas().leases.all().next().unwrap(), world.now).is_some());
         let world = world.and(settled());
         assert_eq!(status(&world), Status::Ended);
         assert!(world.state.token(&world.credential("child")).is_none() && newest(&world).cleaned_up.is_some());
@@ -76,7 +76,7 @@ fn a_grant_changes_permissions_or_leaves_credentials_only_if_its_profile_says_so
         (|| disable("dan"), PERMISSIONS),
         (|| create_user("back-door", &["emergency"]), PERMISSIONS),
         (|| create_token("ben", &["emergency"]), PERMISSIONS),
-        (|| put_in(vault_settings::HOME, "token-roles/wide"), PERMISSIONS),
+        (|| put_in(vault_settings::VAULT_ENV, "token-roles/wide"), PERMISSIONS),
         (|| child_token("orphan", true), LASTING),
         (
             || {
@@ -88,7 +88,7 @@ fn a_grant_changes_permissions_or_leaves_credentials_only_if_its_profile_says_so
             LASTING,
         ),
     ];
-    let start = |profile| with_profile(profile).and(done(create_environment(vault_settings::HOME))).and(activated());
+    let start = |profile| with_profile(profile).and(done(create_environment(vault_settings::VAULT_ENV))).and(activated());
     let (strict, wide) =
         (start(profile()), start(Profile { allow_permission_changes: true, allow_lasting_credentials: true, ..profile() }));
     for (asked, cause) in cases {

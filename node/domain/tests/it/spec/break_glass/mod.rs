@@ -16,12 +16,12 @@ pub(super) use samples::{BY_NAME, of_operation};
 use super::world::HOME;
 use super::*;
 use node_domain::areas::break_glass::{
-    Activity, Approver, BreakGlassCommand, BreakGlassUpkeep, Incident, Profile, Requester, Status,
+    Activity, Approver, BreakGlassCommand, BreakGlassSystemCommand, Incident, Profile, Requester, Status,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::{TokenWish, Upkeep};
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::{SystemCommand, TokenSpec};
 use node_domain::identity::{
-    Grants, IdentityCommand, LoginCommand, PasswordChange, PasswordHash, PasswordLogin, SecondFactor, UserWish, WrapWish,
+    Grants, IdentityCommand, LoginCommand, PasswordChange, PasswordHash, PasswordLogin, SecondFactor, UserSpec, WrapSpec,
 };
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::{CONTROLS_LEVEL, NEWEST_LEVEL, Operation};
@@ -51,7 +51,7 @@ fn password() -> PasswordHash {
 
 pub(super) fn create_user(who: &str, policies: &[&str]) -> Request {
     let grants = Grants { policies: policies.iter().map(|text| policy(text)).collect(), ttl_ms: LOGIN_MS, ..Grants::default() };
-    identity(IdentityCommand::CreateUser(UserWish { name: name(who), password: password(), grants, requires_totp: false }))
+    identity(IdentityCommand::CreateUser(UserSpec { name: name(who), password: password(), grants, requires_totp: false }))
 }
 
 fn set_password(who: &str) -> Request {
@@ -202,7 +202,7 @@ fn review() -> Request {
 }
 
 fn advance_request(id: u64) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::BreakGlass(BreakGlassUpkeep::Advance { id }))))
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::BreakGlass(BreakGlassSystemCommand::Advance { id }))))
 }
 
 fn advance() -> Request {
@@ -230,14 +230,14 @@ fn child_token(holder: &'static str, orphan: bool) -> Request {
     Box::new(move |world| {
         let hash = world.draw_hash();
         world.hold(holder, hash);
-        let wish = TokenWish::plain(hash, principal("ana"), vec![policy("emergency")], 9 * HOUR_MS);
-        Command::CreateToken(Box::new(TokenWish { orphan, renewal_ms: 9 * HOUR_MS, ..wish }))
+        let wish = TokenSpec::plain(hash, principal("ana"), vec![policy("emergency")], 9 * HOUR_MS);
+        Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: 9 * HOUR_MS, ..wish }))
     })
 }
 
 fn wrap(hash: TokenHash) -> Request {
     let payload = world::wrapped_key("wrapped");
-    identity(IdentityCommand::Wrap(WrapWish { hash, payload, about: "a password".into(), ttl_ms: 9 * HOUR_MS, of: None }))
+    identity(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "a password".into(), ttl_ms: 9 * HOUR_MS, of: None }))
 }
 
 pub(super) fn unwrap(hash: TokenHash) -> Request {

@@ -10,7 +10,7 @@ use super::*;
 use crate::oracle::dice::Dice;
 use node_domain::areas::leases::Lease;
 use node_domain::ids::{Accessor, Stamp};
-use node_domain::{Answer, Event};
+use node_domain::{CommandReply, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 const SEEDS: u64 = 150;
@@ -43,7 +43,7 @@ struct Walk {
 }
 
 impl Walk {
-    fn ask(&mut self, who: &str, request: Request) -> Option<(Answer, Vec<Event>)> {
+    fn ask(&mut self, who: &str, request: Request) -> Option<(CommandReply, Vec<Event>)> {
         let asked = std::mem::replace(&mut self.world, newborn()).when(who, request);
         self.world = asked.world;
         Some((asked.answer.ok()?, asked.decision.events))
@@ -90,7 +90,7 @@ impl Walk {
 
     fn request(&mut self, holder: &'static str, person: &'static str) {
         let ttl_ms = *self.dice.pick(&[MINUTE_MS, 10 * MINUTE_MS]);
-        if let Some((Answer::Written { version: id, .. }, _)) = self.ask(holder, request_for("down", ttl_ms, false)) {
+        if let Some((CommandReply::Written { version: id, .. }, _)) = self.ask(holder, request_for("down", ttl_ms, false)) {
             self.requests.insert(id, Observed { requester: person, ttl_ms, ..Observed::default() });
         }
     }
@@ -131,8 +131,8 @@ impl Walk {
         let (hash, secret, known) = (self.world.draw_hash(), *self.dice.pick(&SECRETS), &self.requests[&id]);
         self.world.hold("grant", *self.dice.pick(&known.tokens));
         let child = |orphan| -> Request {
-            let wish = TokenWish::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
-            Box::new(move |_| Command::CreateToken(Box::new(TokenWish { orphan, renewal_ms: HOUR_MS, ..wish })))
+            let wish = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
+            Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..wish })))
         };
         let (case, request) = match self.dice.below(12) {
             0..3 => ("reads", read(secret)),
@@ -157,7 +157,7 @@ impl Walk {
             ("orphans", _) => panic!("grant {id} created an orphan token"),
             ("children", _) => known.tokens.push(hash),
             ("wrappings", _) => known.wrappings.push(hash),
-            (_, Answer::Readable(items)) => {
+            (_, CommandReply::Readable(items)) => {
                 items
                     .into_iter()
                     .flatten()
@@ -175,8 +175,8 @@ impl Walk {
             let reported: BTreeMap<_, _> =
                 exposures.map(|(key, exposure)| ((key.secret.0, key.version), exposure.reads.count)).collect();
             assert_eq!(reported, known.reads, "the report of grant {id}");
-            let is_derived = |lease: &Lease| known.tokens.iter().any(|token| Accessor::of(token) == lease.beginning.token);
-            let mut living = state.areas().leases.all().filter(|lease| state.is_over(lease, now).is_none());
+            let is_derived = |lease: &Lease| known.tokens.iter().any(|token| Accessor::from_hash(token) == lease.beginning.token);
+            let mut living = state.areas().leases.all().filter(|lease| state.revocation_reason(lease, now).is_none());
             assert!(known.ends > Some(now) || !living.any(|lease| is_derived(lease)), "a lease outlives grant {id}");
         }
     }
@@ -188,7 +188,7 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
     let both = ["ana", "ben"].map(|who| Requester::Person(principal(who))).to_vec();
     let profile = Profile { requesters: both, approvers: approvers(&["ana", "ben", "cat", "dan", "puppet"]), ..profile() };
     let mut start = given([added("db/password", 1), added("api/key", 1), added("tls/key", 1), people(), leases::with_role(None)]);
-    let wish = TokenWish::plain([66; 32], principal("cat"), vec![policy("basic")], 0);
+    let wish = TokenSpec::plain([66; 32], principal("cat"), vec![policy("basic")], 0);
     start.establish(Command::CreateToken(Box::new(wish)));
     start.hold("forged", [66; 32]);
     let start = start.and(by("ana", create_user("puppet", &["basic"]))).and(logged_in("puppet")).and(done(put_profile(profile)));

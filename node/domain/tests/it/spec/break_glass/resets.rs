@@ -8,7 +8,7 @@ use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::guard::{Difference, EnvironmentChange, GuardCommand, PromotionItem};
 use node_domain::ids::Stamp;
 use node_domain::rotation::RotationCommand;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl Flow {
                 Command::Guard(Box::new(GuardCommand::ApprovePromotion { id }))
             }
             Flow::Emergency => {
-                let emergency = world.state.rotation().of(&environment(HOME)).emergencies.get_max().unwrap().0;
+                let emergency = world.state.rotation().environment(&environment(HOME)).emergencies.get_max().unwrap().0;
                 Command::Rotation(Box::new(RotationCommand::Approve { environment: environment(HOME), emergency }))
             }
         })
@@ -155,8 +155,8 @@ fn a_token_or_user_in_a_new_name_does_not_hide_a_reset() {
 fn what_a_reset_login_has_created_stays_tied_after_root_frees_it() {
     for flow in [Flow::Promotion, Flow::Emergency] {
         let mut world = team_of("root").and(reset_password("ben")).and(by("ben", create_user("bot", &["staff"])));
-        let wish = TokenWish::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);
-        world.establish_as("ben", Command::CreateToken(Box::new(TokenWish { orphan: true, ..wish })));
+        let wish = TokenSpec::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);
+        world.establish_as("ben", Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish })));
         world.hold("orphan", [77; 32]);
         let world = world.and(done(set_password("ben"))).and(logged_in("bot")).and(flow.requested_by("hal"));
         let world = world.when("bot", flow.approve()).then_fails_with("hal created the login of bot");
@@ -176,7 +176,7 @@ fn only_the_reset_of_an_approver_raises_an_alert() {
 #[test]
 fn a_reset_that_was_recorded_before_the_upgrade_still_applies() {
     let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile())), by("ana", set_password("dan"))]);
-    assert!(world.state.areas().credentials.of(&principal("dan")).is_none());
+    assert!(world.state.areas().credentials.history(&principal("dan")).is_none());
     let world = world.and(members::all_understand(CONTROLS_LEVEL)).and(by("ana", request())).and(logged_in("dan"));
     let world = world.when("dan", approve()).then_fails_with("ana reset the credentials of dan");
     world.and(done(set_password("dan"))).and(logged_in("dan")).when("dan", approve()).then_is_done();
@@ -197,7 +197,7 @@ fn the_bytes_of_a_reset_history_never_change() {
     let all = [
         ("Changed", event(CredentialsEvent::Changed(history.clone()))),
         ("Forgotten", event(CredentialsEvent::Forgotten(principal("ben")))),
-        ("Row", codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Credentials(history))))),
+        ("Row", codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Credentials(history))))),
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     assert_golden("credentials", &all.map(|(name, bytes)| (name.to_owned(), hex(bytes))));

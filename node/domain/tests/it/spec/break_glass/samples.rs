@@ -3,7 +3,7 @@
 use super::*;
 use matrix::samples::Sample;
 use matrix::ways::Way;
-use node_domain::keys::KeysUpkeep;
+use node_domain::keys::KeysSystemCommand;
 
 /// Operations that a profile allows by name. No capability is enough for them, or none is needed, so the matrix shows that even root
 /// cannot request or approve.
@@ -49,7 +49,7 @@ pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec
         O::BreakGlassRemind => Sample::Itself(after([requested(), later_ms(6 * MINUTE_MS)], advance())),
         O::BreakGlassExpire => Sample::Itself(after([requested(), later_ms(2 * HOUR_MS)], advance())),
         O::BreakGlassCleanUp => Sample::Itself(after([activated(), by("ana", end())], advance())),
-        O::BreakGlassRoot => Sample::Itself(after([], keys::upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 0 }))),
+        O::BreakGlassRoot => Sample::Itself(after([], keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 }))),
         O::BreakGlassPasswordReset => {
             let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile()))]);
             Sample::Beside(Box::new(world.uncompared()), set_password("ben"))

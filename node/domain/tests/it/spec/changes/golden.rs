@@ -24,7 +24,7 @@ fn with_every_step() -> ChangeRequest {
         Step::Metadata(described("d")),
         Step::Move { to: path("c") },
     ];
-    let reviewed = Some(Reviewed { secret: SecretId(7), newest: 2, updated: Stamp(4) });
+    let reviewed = Some(ReviewedState { secret: SecretId(7), newest: 2, updated: Stamp(4) });
     let items = steps.map(|step| ChangeItem {
         path: path("a"),
         step,

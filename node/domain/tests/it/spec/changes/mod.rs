@@ -10,14 +10,15 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::Command;
 use node_domain::areas::changes::{
-    Change, ChangeItem, ChangeRequest, ChangeRule, ChangesCommand, ChangesUpkeep, Exception, Prepared, Reviewed, Step,
+    Change, ChangeItem, ChangeRequest, ChangeRule, ChangesCommand, ChangesSystemCommand, Exception, PreparedItem, ReviewedState,
+    Step,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::limits;
 use node_domain::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
 use node_domain::sealed::Sealed;
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use world::HOME;
 
 /// Who may do these depends on the request or rule. For others, it does not exist.
@@ -125,9 +126,10 @@ fn propose_rule(after: Option<ChangeRule>) -> Request {
 
 pub(super) fn propose_put(at: &'static str) -> Request {
     Box::new(move |world| {
-        let (step, reviewed) = (Step::Put(AboutChange::default()), world.secret_in(HOME, at).as_ref().map(Reviewed::of));
+        let (step, reviewed) =
+            (Step::Put(MetadataPatch::default()), world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret));
         let items = vec![ChangeItem { path: path(at), step, reviewed, other_reviewed: None, difference: None }];
-        let prepared = vec![Prepared { sealed: Some(world.seal("proposed")), ..Prepared::default() }];
+        let prepared = vec![PreparedItem { sealed: Some(world.seal("proposed")), ..PreparedItem::default() }];
         let change = Change::Secrets { environment: environment(HOME), items };
         ask(ChangesCommand::Propose { change, reason: "OPS-7".into(), prepared })(world)
     })
@@ -161,15 +163,15 @@ fn cancel() -> Request {
 }
 
 fn apply() -> Request {
-    on_newest(|id| ChangesCommand::Apply { id, prepared: vec![Prepared::default()] })
+    on_newest(|id| ChangesCommand::Apply { id, prepared: vec![PreparedItem::default()] })
 }
 
-fn upkeep(step: ChangesUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Changes(step))))
+fn upkeep(step: ChangesSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Changes(step))))
 }
 
 fn expire() -> Request {
-    Box::new(|world| upkeep(ChangesUpkeep::Expire { id: newest(world).id }))
+    Box::new(|world| upkeep(ChangesSystemCommand::Expire { id: newest(world).id }))
 }
 
 fn rewrap() -> Request {
@@ -177,6 +179,6 @@ fn rewrap() -> Request {
         let id = newest(world).id;
         let old = world.state.areas().changes.value(id, 0).unwrap().clone();
         let sealed = Box::new(Sealed::new(2, old.seal.value_id, old.seal.size_bytes, false, old.payload.unwrap()));
-        upkeep(ChangesUpkeep::Rewrap { id, item: 0, sealed })
+        upkeep(ChangesSystemCommand::Rewrap { id, item: 0, sealed })
     })
 }

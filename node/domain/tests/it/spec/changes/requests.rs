@@ -1,7 +1,7 @@
 //! The life cycle of a request.
 
 use super::*;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 
 fn pending(approvals: u32) -> World {
     protected(approvals).and(by("paul", propose_put("pay/key")))
@@ -12,7 +12,7 @@ fn has_value(world: &World) -> bool {
 }
 
 fn allowed(world: &World, who: &str) -> Vec<&'static str> {
-    let asking = Asking::at(world.state.token(&world.credential(who)).unwrap(), world.now);
+    let asking = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
     let actions = world.state.change_actions(&asking, newest(world));
     actions.into_iter().filter(|(_, refusal)| refusal.is_none()).map(|(action, _)| action).collect()
 }

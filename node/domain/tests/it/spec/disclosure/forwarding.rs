@@ -84,7 +84,7 @@ fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
     let world = world.and(break_glass::settled());
     let states: Vec<_> = break_glass::activity(&world).exposures.values().map(|exposure| exposure.state).collect();
     assert_eq!(states, [ExposureState::NeedsReplacement]);
-    assert!(world.state.rotation().of(&environment(HOME)).wishes.is_empty());
+    assert!(world.state.rotation().environment(&environment(HOME)).queued.is_empty());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use node_domain::Event;
 use node_domain::areas::break_glass::Profile;
 use node_domain::areas::protection::{Action, RuleChange, RuleKind};
 use node_domain::guard::AlertKind;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 use world::Asked;
 
 listed!(Control: Deny Condition Revocation Suspension Disabling Seal ProtectiveSeal DistinctLimit RateLimit Destruction
@@ -111,7 +111,7 @@ fn has_left(way: Way, asked: &Asked) -> bool {
         Way::Unwrap => true,
         Way::Scan => {
             let (token, secret) = (state.token(&asked.world.credential("ana")).unwrap(), asked.world.secret(SECRET));
-            let asking = Asking::at(token, *now);
+            let asking = AccessContext::at(token, *now);
             state.scan_clearance(&asking, &environment(HOME), (&secret, &secret.versions[0])).is_some()
         }
         _ => is_recorded(asked),
@@ -166,7 +166,8 @@ fn every_operation_that_discloses_a_value_is_in_the_matrix() {
             Sample::Offline => return false,
         };
         // Counters and alerts only accompany a read.
-        let is_own = |event: &Event| event.operation() == **operation && !event.is_aside() && **operation != Operation::TokenUse;
+        let is_own =
+            |event: &Event| event.operation() == **operation && !event.is_side_effect() && **operation != Operation::TokenUse;
         asked.decision.events.iter().any(is_own) && asked.decision.events.iter().any(|event| event.disclosed().is_some())
     };
     let missing: Vec<_> = Operation::ALL.iter().filter(|operation| !covered.contains(operation)).filter(discloses).collect();

@@ -3,10 +3,10 @@
 use super::*;
 use node_domain::Command;
 use node_domain::areas::stores::{CopyStep, Store};
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::guard::{Difference, EnvironmentChange, GuardCommand, PromotionItem};
-use node_domain::identity::{IdentityCommand, WrapWish};
-use node_domain::rotation::{Connection, RotationCommand, RotationUpkeep};
+use node_domain::identity::{IdentityCommand, WrapSpec};
+use node_domain::rotation::{Connection, RotationCommand, RotationSystemCommand};
 
 /// An enum with the list of its variants, so that none can be left out of a loop.
 macro_rules! listed {
@@ -91,7 +91,7 @@ fn apply() -> Request {
 pub(super) fn wrap(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
         let (payload, of) = (world::wrapped_key("value"), Some((environment(HOME), world.secret(SECRET).id, 1)));
-        let wish = WrapWish { hash, payload, about: format!("secret {HOME}:{SECRET}"), ttl_ms: 60_000, of };
+        let wish = WrapSpec { hash, payload, about: format!("secret {HOME}:{SECRET}"), ttl_ms: 60_000, of };
         break_glass::identity(IdentityCommand::Wrap(wish))(world)
     })
 }
@@ -99,7 +99,7 @@ pub(super) fn wrap(hash: [u8; 32]) -> Request {
 fn call_webhook() -> Request {
     Box::new(|world| {
         let (secret, connection) = (world.secret(SECRET).id, rotation::connection(None).name);
-        let disclose = RotationUpkeep::Disclose { environment: environment(HOME), secret, version: 1, connection };
-        Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(disclose))))
+        let disclose = RotationSystemCommand::Disclose { environment: environment(HOME), secret, version: 1, connection };
+        Command::System(Box::new(SystemCommand::Rotation(Box::new(disclose))))
     })
 }

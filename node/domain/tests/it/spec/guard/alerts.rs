@@ -2,14 +2,14 @@
 
 use super::*;
 use node_domain::guard::EnvironmentChange;
-use node_domain::{Answer, limits};
+use node_domain::{CommandReply, limits};
 
 fn delivered(alert: u64, to: &str) -> Request {
-    upkeep(GuardUpkeep::Delivered { alert, sink: sink_name(to) })
+    upkeep(GuardSystemCommand::Delivered { alert, sink: sink_name(to) })
 }
 
 fn attempted(alert: u64, to: &str) -> Request {
-    upkeep(GuardUpkeep::Attempted { alert, sink: sink_name(to), error: "connection refused".into() })
+    upkeep(GuardSystemCommand::Attempted { alert, sink: sink_name(to), error: "connection refused".into() })
 }
 
 fn newest(world: &World) -> Alert {
@@ -122,7 +122,7 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
     }
     world = world.when_from("198.51.100.7", "ana", read("a")).world;
     assert_eq!(newest(&world).text, "ana connected from 198.51.100.7 for the first time");
-    let known = world.state.guard().known.of(&principal("ana")).unwrap();
+    let known = world.state.guard().addresses.get(&principal("ana")).unwrap();
     assert_eq!(known.addresses.len(), limits::KNOWN_ADDRESSES_MAX);
     assert!(!known.addresses.contains(&"192.0.2.0".parse().unwrap()));
     world.when_from("203.0.113.7", "ana", read("a")).recording(["secret.read production a v1 done"]);
@@ -133,7 +133,7 @@ fn a_read_from_a_new_address_may_be_asked_again_and_is_still_a_read() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let world = world.when_under_from("192.0.2.1", (9, 0), "ana", read("a")).world;
     let asked = world.when_under_from("192.0.2.9", (9, 0), "ana", read("a"));
-    assert!(matches!(asked.answer, Ok(Answer::Readable(_))), "{:?}", asked.answer);
+    assert!(matches!(asked.answer, Ok(CommandReply::Readable(_))), "{:?}", asked.answer);
 }
 
 #[test]
@@ -164,7 +164,8 @@ fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     let (at_level, gap) = (crate::spec::members::all_understand, |world: &World| world.state.guard().outbox.incomplete_until());
     let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
     let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
-    let raise = GuardUpkeep::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
+    let raise =
+        GuardSystemCommand::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
 
     let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", upkeep(raise)).then_is_done();
     let (alert, raised) = (newest(&world).id, newest(&world).last);
@@ -268,7 +269,7 @@ fn every_word_reads_back() {
 
 fn routed(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
     let (place, sealed) = ("https://hooks.example.com".to_owned(), wrapped_key("sink"));
-    let sink = SinkWish { name: sink_name(name), kind, place, sealed, least: Severity::Note };
+    let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Note };
     guard(GuardCommand::PutRoutedSink { sink, kinds: kinds.to_vec() })
 }
 
@@ -281,7 +282,8 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
         done(routed("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
     ]);
     assert_eq!(world.state.guard().outbox.kinds_of(&sink_name("tests")), [AlertKind::Seal, AlertKind::Test]);
-    let raise = GuardUpkeep::Raise { kind: AlertKind::Seal, severity: Severity::Note, subject: "a".into(), text: "b".into() };
+    let raise =
+        GuardSystemCommand::Raise { kind: AlertKind::Seal, severity: Severity::Note, subject: "a".into(), text: "b".into() };
     let world = world.when("nobody", upkeep(raise.clone())).then_is_done();
     assert_eq!(owed(&world), ["all", "tests"]);
     let world = world.when("root", guard(GuardCommand::DeleteSink { name: sink_name("tests") })).then_is_done();
@@ -313,7 +315,8 @@ fn with_sinks() -> World {
 }
 
 fn raised(world: World, severity: Severity) -> World {
-    let raise = GuardUpkeep::Raise { kind: AlertKind::Node, severity, subject: "disk".into(), text: severity.word().into() };
+    let raise =
+        GuardSystemCommand::Raise { kind: AlertKind::Node, severity, subject: "disk".into(), text: severity.word().into() };
     world.when("nobody", upkeep(raise)).then_is_done()
 }
 
@@ -358,7 +361,7 @@ fn a_warning_counts_up_again_once_its_critical_alert_is_dropped_as_it_does_after
     let outbox = &world.state.guard().outbox;
     assert!(outbox.alert(critical).is_none());
     let raised_at = outbox.alert(warning).unwrap().first;
-    assert_eq!(outbox.repeated(AlertKind::Node, "disk", raised_at).map(|alert| alert.id), Some(warning));
+    assert_eq!(outbox.find_duplicate(AlertKind::Node, "disk", raised_at).map(|alert| alert.id), Some(warning));
 }
 
 #[test]
@@ -383,7 +386,7 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
     use node_domain::operation::APPROVALS_LEVEL;
     let naming = |name: &'static str, least| {
         let sink =
-            SinkWish { name: sink_name(name), kind: SinkKind::Log, place: String::new(), sealed: wrapped_key("sink"), least };
+            SinkSpec { name: sink_name(name), kind: SinkKind::Log, place: String::new(), sealed: wrapped_key("sink"), least };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds: vec![AlertKind::Violation] }))
     };
     for (level, expected) in [(APPROVALS_LEVEL - 1, ""), (APPROVALS_LEVEL, "security")] {
@@ -393,8 +396,12 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
             naming("pager", Severity::Critical),
             naming("security", Severity::Warning),
         ]);
-        let raise =
-            GuardUpkeep::Raise { kind: AlertKind::Violation, severity: Severity::Note, subject: "a".into(), text: "b".into() };
+        let raise = GuardSystemCommand::Raise {
+            kind: AlertKind::Violation,
+            severity: Severity::Note,
+            subject: "a".into(),
+            text: "b".into(),
+        };
         assert_eq!(owed(&world.when("nobody", upkeep(raise)).then_is_done()).join(" "), expected);
     }
 }

@@ -3,7 +3,7 @@
 use super::promotions::{apply, approve, needing, planned};
 use super::*;
 use crate::spec::identity::entities::{are_one, shut_out};
-use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserWish};
+use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
 use node_domain::ids::IdentityName;
 
 /// A plan that bob has approved.
@@ -56,7 +56,7 @@ fn a_user_whose_token_has_ended_could_log_in_again_unless_he_is_disabled() {
     let name = || IdentityName::parse("bob").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserWish { name: name(), password, grants, requires_totp: false };
+    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
     let (world, id) = approved();
     let world = world.and(done(identity(IdentityCommand::CreateUser(wish)))).and(done(revoke("bob")));
     world.clone().when("ana", apply(id)).then_versions([2, 1]);
@@ -107,7 +107,7 @@ fn nobody_approves_twice_as_a_user_that_he_made() {
     let name = || IdentityName::parse("zed").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserWish { name: name(), password, grants, requires_totp: false };
+    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
     let (world, id) = planned();
     let world = world.and(done(needing(2))).and(granted("bob", "identities", "*"));
     let world = world.when("bob", identity(IdentityCommand::CreateUser(wish))).then_is_done();

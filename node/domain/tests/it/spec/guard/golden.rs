@@ -5,8 +5,8 @@ use crate::golden::assert_golden;
 use crate::golden::hex;
 use node_domain::Event;
 use node_domain::guard::{
-    Classes, Difference, DifferenceKind, EnvironmentChange, GuardEvent, Promotion, PromotionItem, PromotionState, Reuse, Sink,
-    ValueRule,
+    CharacterClasses, Difference, DifferenceKind, EnvironmentChange, GuardEvent, Promotion, PromotionItem, PromotionState, Reuse,
+    Sink, ValueRule,
 };
 use node_domain::ids::{RuleName, Stamp};
 use node_domain::policy::PathPattern;
@@ -44,7 +44,7 @@ fn rule() -> ValueRule {
         path: Some(PathPattern::parse("db/*").unwrap()),
         length_min: 16,
         length_max: 64,
-        classes: Classes::parse(["lower", "digit"]).unwrap(),
+        classes: CharacterClasses::parse(["lower", "digit"]).unwrap(),
         regex: Some("[a-z0-9]+".into()),
         json_schema: Some("{}".into()),
         reuse: Reuse::Refuse,

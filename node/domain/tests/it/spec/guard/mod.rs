@@ -9,8 +9,8 @@ pub(super) mod rules;
 
 use super::*;
 use node_domain::Command;
-use node_domain::command::Upkeep;
-use node_domain::guard::{Alert, AlertKind, GuardCommand, GuardUpkeep, Severity, SinkKind, SinkWish};
+use node_domain::command::SystemCommand;
+use node_domain::guard::{Alert, AlertKind, GuardCommand, GuardSystemCommand, Severity, SinkKind, SinkSpec};
 use node_domain::ids::SinkName;
 
 fn sink_name(name: &str) -> SinkName {
@@ -21,14 +21,14 @@ pub(super) fn guard(command: GuardCommand) -> Request {
     Box::new(move |_| Command::Guard(Box::new(command)))
 }
 
-pub(super) fn upkeep(command: GuardUpkeep) -> Request {
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Guard(command))))
+pub(super) fn upkeep(command: GuardSystemCommand) -> Request {
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Guard(command))))
 }
 
 /// Alerts of at least `least` go to a webhook of this name.
 pub(super) fn sink(name: &'static str, least: Severity) -> Request {
     let (kind, place) = (SinkKind::Webhook, "https://hooks.example.com".to_owned());
-    guard(GuardCommand::PutSink(SinkWish { name: sink_name(name), kind, place, sealed: wrapped_key("sink"), least }))
+    guard(GuardCommand::PutSink(SinkSpec { name: sink_name(name), kind, place, sealed: wrapped_key("sink"), least }))
 }
 
 pub(super) fn test_alert(severity: Severity) -> Request {

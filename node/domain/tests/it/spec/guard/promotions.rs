@@ -1,7 +1,7 @@
 //! Values cross from one environment to another by a plan that somebody else approved, all of them or none.
 
 use super::*;
-use node_domain::command::TokenWish;
+use node_domain::command::TokenSpec;
 use node_domain::guard::{Difference, DifferenceKind, EnvironmentChange, PromotionItem};
 use node_domain::limits;
 use node_domain::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, ENTITIES_LEVEL};
@@ -37,7 +37,7 @@ pub(super) fn approve(id: u64) -> Request {
 /// Applies a plan; the door opened the sources and sealed them for production.
 pub(super) fn apply(id: u64) -> Request {
     Box::new(move |world| {
-        let plan = world.state.guard().promotions.plan(id).map(|plan| plan.writing().count());
+        let plan = world.state.guard().promotions.plan(id).map(|plan| plan.items_to_write().count());
         let sealed = (0..plan.unwrap_or(0)).map(|at| world.seal(&format!("promoted {at}"))).collect();
         Command::Guard(Box::new(GuardCommand::ApplyPromotion { id, sealed }))
     })
@@ -201,11 +201,11 @@ fn whoever_asked_does_not_approve_by_a_token_made_for_another_name() {
 
 #[test]
 fn whoever_asked_does_not_approve_as_a_user_that_he_made() {
-    use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserWish};
+    use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
     let name = || node_domain::ids::IdentityName::parse("zed").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-ana")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserWish { name: name(), password, grants, requires_totp: false };
+    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
     let world = world().and(granted_in("production", "ana", "approve", "app/*")).and(granted("ana", "identities", "*"));
     let create: Request = Box::new(move |_| Command::Identity(Box::new(IdentityCommand::CreateUser(wish))));
     let world = world.when("ana", create).then_is_done();
@@ -230,9 +230,9 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
     // Also where her token is not the parent of yan's.
     for orphan in [false, true] {
         let yan: Request = Box::new(move |world| {
-            let wish = TokenWish::plain(world.draw_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
+            let wish = TokenSpec::plain(world.draw_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
             world.hold("yan", wish.hash);
-            Command::CreateToken(Box::new(TokenWish { orphan, ..wish }))
+            Command::CreateToken(Box::new(TokenSpec { orphan, ..wish }))
         });
         let asked = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
         let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
@@ -250,7 +250,7 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
 fn who_made_the_token_is_kept_with_the_plan_in_a_snapshot() {
     let world = with_zoe().when("zoe", plan(&[("app/db", "app/db")])).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
-    assert_eq!(world.state.guard().promotions.makers(id), [principal("ana"), principal("holdfast"), principal("root")]);
+    assert_eq!(world.state.guard().promotions.creators(id), [principal("ana"), principal("holdfast"), principal("root")]);
     crate::invariants::encoded_pieces_round_trip_of(&world.state);
 }
 
@@ -400,7 +400,7 @@ fn who_promotes_without_reading_is_told_no_more_of_the_plans_of_others() {
     let plan = world.state.guard().promotions.plans().next().unwrap();
     let sees = |who: &str| {
         let token = world.state.token(&world.credential(who)).unwrap();
-        let asking = node_domain::policy::Asking::at(token, world.now);
+        let asking = node_domain::policy::AccessContext::at(token, world.now);
         assert!(world.state.may_see_promotion(&asking, plan), "{who}");
         world.state.may_see_difference(&asking, plan, &plan.items[0])
     };
@@ -537,9 +537,9 @@ fn promotions_are_bounded_and_those_that_are_over_make_room() {
 #[test]
 fn a_plan_asked_for_twice_under_one_id_is_one_plan() {
     let asked = world().when_under((7, 7), "ana", plan(&[("app/db", "app/db")]));
-    let Ok(node_domain::Answer::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
+    let Ok(node_domain::CommandReply::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
     let again = asked.when_under((7, 7), "ana", plan(&[("app/db", "app/db")]));
-    assert_eq!(again.answer, Ok(node_domain::Answer::Versions(first)));
+    assert_eq!(again.answer, Ok(node_domain::CommandReply::Versions(first)));
     assert_eq!(again.world.state.guard().promotions.plans().count(), 1);
 }
 
@@ -565,7 +565,7 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     use node_domain::operation::MAINTENANCE_LEVEL;
     let pager = |name: &str, kinds: Vec<AlertKind>| {
         let (kind, place, sealed) = (SinkKind::PagerDuty, "https://events.example.com".to_owned(), wrapped_key("sink"));
-        let sink = SinkWish { name: sink_name(name), kind, place, sealed, least: Severity::Warning };
+        let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Warning };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds }))
     };
     let notified = |world: World| {

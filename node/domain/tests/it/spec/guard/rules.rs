@@ -1,11 +1,11 @@
 //! Rules for values: the node that has the plaintext checks it, the leader decides whether it checked by the rules in force.
 
 use super::*;
-use node_domain::guard::{Classes, Reuse, ValueRule};
+use node_domain::guard::{CharacterClasses, Reuse, ValueRule};
 use node_domain::ids::{Revision, RuleName, Stamp};
 use node_domain::limits;
 use node_domain::policy::PathPattern;
-use node_domain::sealed::{Checked, Held, Sealed};
+use node_domain::sealed::{RuleCheck, Sealed, StoredValueCheck};
 use node_domain::secret::SecretType;
 
 pub(super) fn rule(name: &str) -> ValueRule {
@@ -16,7 +16,7 @@ pub(super) fn rule(name: &str) -> ValueRule {
         path: None,
         length_min: 0,
         length_max: 0,
-        classes: Classes::default(),
+        classes: CharacterClasses::default(),
         regex: None,
         json_schema: None,
         reuse: Reuse::Allow,
@@ -34,14 +34,14 @@ pub(crate) fn put_rule(rule: ValueRule) -> Request {
 pub(super) fn checked(world: &World, sealed: Sealed, kind: SecretType, broken: Option<&str>) -> Sealed {
     let broken = broken.map(|name| (RuleName::parse(name).unwrap(), "the value must contain a digit".to_owned()));
     let rules = world.state.guard().rules.changed();
-    Sealed { checked: Some(Box::new(Checked { rules, kind, broken })), ..sealed }
+    Sealed { checked: Some(Box::new(RuleCheck { rules, kind, broken })), ..sealed }
 }
 
 fn put_checked(place: &'static str, at: &'static str, value: u8, broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
         let sealed = Sealed { reuse: node_domain::sealed::Fingerprints::Unparsed([value; 16]), ..world.seal("value") };
         let sealed = checked(world, sealed, SecretType::Generic, broken);
-        let about = node_domain::secret::AboutChange::default();
+        let about = node_domain::secret::MetadataPatch::default();
         Command::Put { environment: environment(place), path: path(at), sealed, expect: None, about, patch: false }
     })
 }
@@ -136,7 +136,7 @@ fn a_value_of_another_environment_is_refused_reported_or_allowed_as_the_rule_say
     let asked = world.when("root", put_checked("production", "b", 7, None)).then_writes(2);
     assert_eq!(alerts(&asked.world), ["governance note root: rule own ×1", "governance warning production:b ×1"]);
     let found = asked.world.secret("b");
-    let elsewhere = asked.world.state.reused_elsewhere(&environment("production"), found.versions.last().unwrap());
+    let elsewhere = asked.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
     assert_eq!(elsewhere, Some(&environment("staging")));
 }
 
@@ -172,7 +172,7 @@ fn a_value_that_was_replaced_destroyed_or_restored_is_found_where_it_is() {
     let restored = crate::invariants::restored(&world.state);
     let secret = restored.environment(&environment("staging")).unwrap().secret(&path("a")).unwrap().clone();
     let newest = secret.versions.last().unwrap();
-    assert_eq!(restored.reused_elsewhere(&environment("production"), newest), Some(&environment("staging")));
+    assert_eq!(restored.reused_in(&environment("production"), newest), Some(&environment("staging")));
     let asked = world.when("root", put_checked("staging", "a", 8, None)).when("root", put_checked("production", "b", 7, None));
     let asked = asked.then_writes(1);
     let asked = asked.when("root", put_checked("production", "c", 8, None));
@@ -193,7 +193,7 @@ fn a_rule_is_about_a_type_a_path_and_an_environment() {
         environment: Some(environment("production")),
         ..rule("narrow")
     };
-    let about = |place: &str, at: &str, kind| rule.is_about(&environment(place), &path(at), kind);
+    let about = |place: &str, at: &str, kind| rule.applies_to(&environment(place), &path(at), kind);
     assert!(about("production", "db/a", SecretType::Password));
     assert!(!about("staging", "db/a", SecretType::Password));
     assert!(!about("production", "web/a", SecretType::Password));
@@ -231,10 +231,10 @@ fn rules_are_written_by_who_governs_counted_and_bounded() {
 }
 
 /// What the door finds of the newest value at `app/db` in production, for the type that is to count.
-fn held(world: &World, kind: SecretType, broken: Option<&str>) -> Option<Box<Held>> {
+fn held(world: &World, kind: SecretType, broken: Option<&str>) -> Option<Box<StoredValueCheck>> {
     let value_id = world.secret("app/db").versions.last().unwrap().seal.value_id;
     let sealed = checked(world, world.clone().seal("x"), kind, broken);
-    Some(Box::new(Held { value_id, checked: *sealed.checked? }))
+    Some(Box::new(StoredValueCheck { value_id, checked: *sealed.checked? }))
 }
 
 fn move_held(to: &'static str, broken: Option<&'static str>) -> Request {

@@ -1,7 +1,7 @@
 //! Issuers and certificate roles that let in more people than were meant: who makes one is warned.
 
 use super::*;
-use node_domain::identity::{CertRole, Issuer, IssuerKeys, NONCE, NameGlob, OF_BROWSER};
+use node_domain::identity::{CertRole, Issuer, IssuerKeys, NONCE, NameGlob, OIDC_ONLY};
 
 fn grants() -> Grants {
     Grants { ttl_ms: 1, ..Grants::default() }
@@ -53,9 +53,9 @@ fn a_binding_that_strangers_fit_is_warned_of() {
 #[test]
 fn people_of_a_browser_are_those_whom_their_issuer_lets_use_this_cluster() {
     let mut people = issuer("https://issuer.example.org", &[NONCE]);
-    assert!(!people.is_of_browser(), "tokens with a word of their own");
-    people.bound_claims.insert(NONCE.into(), OF_BROWSER.into());
-    assert!(people.is_of_browser() && people.warnings().is_empty());
+    assert!(!people.is_oidc_only(), "tokens with a word of their own");
+    people.bound_claims.insert(NONCE.into(), OIDC_ONLY.into());
+    assert!(people.is_oidc_only() && people.warnings().is_empty());
     people.url = "https://accounts.google.com".into();
     assert_eq!(people.warnings().len(), 1, "it knows everybody");
 }

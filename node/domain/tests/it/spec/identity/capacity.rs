@@ -37,7 +37,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         prepare: |world| world.establish_all([machine("ci", logins::ROLE_ID)]),
         create: |world, number| world.establish_all([logins::issue(hash_of(number), 0, 0)]),
         delete: |world, number| {
-            let accessor = Accessor::of(&hash_of(number));
+            let accessor = Accessor::from_hash(&hash_of(number));
             world.establish_all([asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })]);
         },
     },
@@ -72,7 +72,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         prepare: |_| {},
         create: |world, number| {
             let (hash, payload) = (hash_of(number), vec![0; 4096].into());
-            let wish = WrapWish { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
+            let wish = WrapSpec { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
             world.establish_all([asks(IdentityCommand::Wrap(wish))]);
         },
         delete: |world, _| later_ms(60_000)(world),

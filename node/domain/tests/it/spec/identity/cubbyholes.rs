@@ -1,19 +1,19 @@
 //! The cubbyhole of a token: for its holder alone, and gone with it.
 
 use super::*;
-use node_domain::identity::CubbyholeWish;
+use node_domain::identity::CubbyholeCommand;
 
 pub(super) fn keeps(at: &str, bytes: usize) -> Request {
     let payload = [b"<<ciphertext>>".to_vec(), vec![0; bytes]].concat().into();
-    asks(IdentityCommand::Cubbyhole(CubbyholeWish::Write { path: path(at), payload }))
+    asks(IdentityCommand::Cubbyhole(CubbyholeCommand::Write { path: path(at), payload }))
 }
 
 pub(super) fn deletes(at: &str) -> Request {
-    asks(IdentityCommand::Cubbyhole(CubbyholeWish::Delete { path: path(at) }))
+    asks(IdentityCommand::Cubbyhole(CubbyholeCommand::Delete { path: path(at) }))
 }
 
 fn kept_by(world: &World, who: &str) -> Vec<String> {
-    world.state.identity().all_kept_by(world.accessor(who)).map(|kept| kept.path.to_string()).collect()
+    world.state.identity().cubbyhole(world.accessor(who)).map(|kept| kept.path.to_string()).collect()
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn everybody_with_a_token_has_a_place_of_his_own_that_goes_with_it() {
     assert_eq!(kept_by(&world, "ana").len(), 2, "nobody reaches into another's");
     let world = world.when("ana", deletes("a/b")).then_is_done();
     let world = world.when("root", revoke("ana")).then_is_done();
-    assert_eq!(world.state.identity().kept_counts(), (1, 16));
+    assert_eq!(world.state.identity().cubbyhole_usage(), (1, 16));
     world.when("nobody", keeps("note", 1)).then_is_not_authenticated();
 }
 

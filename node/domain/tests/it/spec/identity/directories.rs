@@ -3,8 +3,8 @@
 use super::entities::are_one;
 use super::*;
 use node_domain::Rejection;
-use node_domain::identity::{DirectoryLogin, GROUPS, Issuer, IssuerKeys, JwtLogin, PERSON};
-use node_domain::operation::DIRECTORIES_LEVEL;
+use node_domain::identity::{GROUPS, Issuer, IssuerKeys, JwtLogin, LdapLogin, PERSON};
+use node_domain::operation::LDAP_LEVEL;
 use node_domain::policy::Rule;
 
 /// Puts a role of the directory at this mount, for whoever has the claim; without one for everybody there.
@@ -13,7 +13,7 @@ fn puts_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str)
         name: called(name),
         url: "ldaps://dc1.example.org".into(),
         audience: "-".into(),
-        keys: IssuerKeys::of_directory(mount),
+        keys: IssuerKeys::for_ldap(mount),
         bound_claims: claim.into_iter().map(|(claim, wanted)| (claim.to_owned(), wanted.to_owned())).collect(),
         grants: gives(&[policy]),
         version: 0,
@@ -27,7 +27,7 @@ pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy:
 
 fn directory() -> World {
     let policies = ["staff", "ops", "hers", "admin"].map(|name| done(put_policy(name, vec![rule("read", "*")])));
-    let world = policies.into_iter().fold(given([members::all_understand(DIRECTORIES_LEVEL)]), World::and);
+    let world = policies.into_iter().fold(given([members::all_understand(LDAP_LEVEL)]), World::and);
     let roles = [
         role("ldap.people", "ldap", None, "staff"),
         role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "ops"),
@@ -47,7 +47,7 @@ fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'stati
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let person = JwtLogin { issuer: called(issuer), version, subject: name.into(), id: String::new(), expires, token };
         let roles = roles.iter().map(|role| called(role)).collect();
-        let login = DirectoryLogin { person, groups: vec!["ops".to_owned()], roles, uses: 2, is_bare: true };
+        let login = LdapLogin { person, groups: vec!["ops".to_owned()], roles, uses: 2, is_bare: true };
         Command::Login(Box::new(LoginCommand::Directory(Box::new(login))))
     })
 }
@@ -61,14 +61,14 @@ fn somebody_has_the_policies_of_his_directory_of_his_groups_and_his_own() {
         let token = world.state.tokens().find(|token| token.principal.as_str() == principal).unwrap();
         assert_eq!(token.policies.iter().map(|policy| policy.as_str()).collect::<Vec<_>>(), policies);
         assert_eq!(token.terms.uses_left, Some(2));
-        let note = world.state.identity().token_note(&token.accessor).unwrap();
+        let note = world.state.identity().token_attributes(&token.accessor).unwrap();
         assert!(note.is_bare && note.metadata["username"] == name, "{note:?}");
     }
 }
 
 #[test]
 fn nobody_logs_in_by_a_directory_before_every_member_reads_that() {
-    let world = given([members::all_understand(DIRECTORIES_LEVEL - 1)]);
+    let world = given([members::all_understand(LDAP_LEVEL - 1)]);
     world
         .when("nobody", logs_in_at("ldap.people", "ana", &[]))
         .then_refuses("the cluster is at feature level 5, not 6, which LDAP login needs: let every node run this release first");

@@ -7,11 +7,11 @@ use crate::spec::world::HOME;
 use crate::spec::{leases, ssh};
 use node_domain::Event;
 use node_domain::areas::entities::{
-    About, Alias, Change, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, Entity, EntityId, Entry, Group, Meeting,
+    Alias, AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, Entity, EntityId, Entry, EntryBody, Group,
 };
-use node_domain::areas::leases::LeasesUpkeep;
-use node_domain::areas::{AreaCommand, AreaEvent, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::leases::LeasesSystemCommand;
+use node_domain::areas::{AreaCommand, AreaEvent, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::{NameGlob, jwt_principal};
 use node_domain::operation::{ENTITIES_LEVEL, Operation};
 use node_domain::policy::Rule;
@@ -62,27 +62,27 @@ pub(super) fn meet_at(mount: &'static str, who: &'static str, name: &'static str
     Box::new(move |world| {
         members::all_understand(ENTITIES_LEVEL)(world);
         let ids = [EntityId([8; 16]), EntityId([9; 16])];
-        let meeting = Meeting { principal: principal(who), mount: mount.into(), name: name.into(), ids };
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(EntitiesUpkeep::Meet(meeting)))))
+        let meeting = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(meeting)))))
     })
 }
 
 /// The entry as it is to be from now on.
-fn put(world: &World, id: EntityId, about: About) -> Change {
+fn put(world: &World, id: EntityId, about: EntryBody) -> Change {
     let known = world.state.areas().entities.entry(id);
-    Change::Put(Arc::new(known.map_or_else(|| Entry::new(id, about.clone()), |known| known.next(about.clone()))))
+    Change::Put(Arc::new(known.map_or_else(|| Entry::new(id, about.clone()), |known| known.next_version(about.clone()))))
 }
 
-pub(super) fn entity(policies: &[&str]) -> About {
-    About::Entity(Entity {
+pub(super) fn entity(policies: &[&str]) -> EntryBody {
+    EntryBody::Entity(Entity {
         name: "ana".into(),
         policies: policies.iter().map(|name| policy(name)).collect(),
         ..Entity::default()
     })
 }
 
-fn group(name: &str, policies: &[&str], entities: &[EntityId], groups: &[EntityId]) -> About {
-    About::Group(Group {
+fn group(name: &str, policies: &[&str], entities: &[EntityId], groups: &[EntityId]) -> EntryBody {
+    EntryBody::Group(Group {
         name: name.into(),
         policies: policies.iter().map(|name| policy(name)).collect(),
         entities: entities.to_vec(),
@@ -91,12 +91,12 @@ fn group(name: &str, policies: &[&str], entities: &[EntityId], groups: &[EntityI
     })
 }
 
-fn login(name: &str, principals: &[&str]) -> About {
+fn login(name: &str, principals: &[&str]) -> EntryBody {
     login_at("userpass_1", ANA, name, principals)
 }
 
-pub(super) fn login_at(mount: &str, of: EntityId, name: &str, principals: &[&str]) -> About {
-    About::Alias(Alias {
+pub(super) fn login_at(mount: &str, of: EntityId, name: &str, principals: &[&str]) -> EntryBody {
+    EntryBody::Alias(Alias {
         of,
         is_of_group: false,
         mount: mount.into(),
@@ -107,9 +107,9 @@ pub(super) fn login_at(mount: &str, of: EntityId, name: &str, principals: &[&str
     })
 }
 
-pub(in crate::spec) fn puts(id: u8, about: About) -> Request {
+pub(in crate::spec) fn puts(id: u8, about: EntryBody) -> Request {
     let (operation, subject) = match &about {
-        About::Group(group) => (Operation::GroupPut, format!("group/{}", group.name)),
+        EntryBody::Group(group) => (Operation::GroupPut, format!("group/{}", group.name)),
         _ => (Operation::EntityPut, "entity/ana".to_owned()),
     };
     change(operation, &subject, move |world| vec![put(world, EntityId([id; 16]), about)])
@@ -144,8 +144,8 @@ pub(in crate::spec) fn shut_out(who: &'static str) -> Fact {
     })
 }
 
-pub(super) fn disabled() -> About {
-    About::Entity(Entity { name: "ana".into(), disabled: true, ..Entity::default() })
+pub(super) fn disabled() -> EntryBody {
+    EntryBody::Entity(Entity { name: "ana".into(), disabled: true, ..Entity::default() })
 }
 
 /// Ana is there and has logged in; her entity is known, and has no policies yet.
@@ -184,7 +184,7 @@ fn what_somebody_was_given_counts_no_more_once_his_entity_is_disabled() {
     let world = world.when("ana", leases::ask(leases::create())).then_is_done();
     let lease = world.state.areas().leases.all().next().unwrap().name.clone();
     let expire = || -> Request {
-        let over = LeasesUpkeep::Expire { environment: environment(HOME), lease: lease.clone() };
+        let over = LeasesSystemCommand::Expire { environment: environment(HOME), lease: lease.clone() };
         Box::new(move |_| leases::upkeep(over))
     };
     let asked = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
@@ -243,14 +243,14 @@ fn what_the_entity_of_one_denies_is_not_denied_to_all_whom_somebody_lets_in() {
     let world = world.when("ida", puts_role(&["keepers"])).then_is_done();
     // She would come as the boss, who reads everything.
     let boss = Entity { name: "boss".into(), policies: [policy("readers")].into(), ..Entity::default() };
-    let world = world.and(done(puts(6, About::Entity(boss)))).and(done(puts(7, login_at("jwt_1", BOSS, "boss", &[]))));
+    let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, login_at("jwt_1", BOSS, "boss", &[]))));
     world.when("ida", puts_role(&["keepers"])).then_denies(told);
 }
 
 #[test]
 fn whoever_looks_after_one_entity_brings_nobody_else_under_it() {
     let boss = Entity { name: "boss".into(), ..Entity::default() };
-    let mut world = with_ana().and(done(create_user("boss", gives(&["readers"])))).and(done(puts(6, About::Entity(boss))));
+    let mut world = with_ana().and(done(create_user("boss", gives(&["readers"])))).and(done(puts(6, EntryBody::Entity(boss))));
     world = world.and(granted("eve", "identities", "entity/ana")).and(granted("eve", "identities", "group/ops"));
     let member = group("ops", &[], &[EntityId([6; 16])], &[]);
     for (id, about) in [(4, login("boss", &["boss"])), (4, login("boss", &[])), (2, member)] {
@@ -299,7 +299,7 @@ fn whoever_is_denied_something_takes_out_others_who_lose_no_denial() {
     let all = |members: &[EntityId]| puts(3, group("all", &["no-a"], members, &[]));
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(create_user("boss", gives(&["readers"]))));
-    let world = world.and(done(puts(6, About::Entity(boss)))).and(done(puts(7, alias))).and(done(ops(&[ANA, BOSS])));
+    let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, alias))).and(done(ops(&[ANA, BOSS])));
     let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let world = world.when("ana", ops(&[ANA])).then_denies(refused).world;
@@ -328,13 +328,13 @@ fn entries_that_others_changed_meanwhile_are_not_written_over() {
 fn whoever_logs_in_is_known_by_the_name_of_his_mount() {
     let world = given(a_user()).when("nobody", meet("ana")).by("holdfast").recording(["entity.met - ana done"]).then_is_done();
     let entities = &world.state.areas().entities;
-    let (entry, _) = entities.of_principal(&principal("ana")).unwrap();
+    let (entry, _) = entities.entity_for(&principal("ana")).unwrap();
     assert_eq!((entry.id, entities.count()), (EntityId([8; 16]), 2));
     let world = world.when("nobody", meet("ana")).then_refuses("entity of ana exists already").world;
     // She logs in under another name there from now on, for which there is an entity already.
     let world = world.and(done(puts(1, entity(&[])))).and(done(puts(4, login("ana.b", &[]))));
     let world = world.when("nobody", meet("ana.b")).then_is_done();
-    assert_eq!(world.state.areas().entities.of_principal(&principal("ana")).unwrap().0.id, ANA);
+    assert_eq!(world.state.areas().entities.entity_for(&principal("ana")).unwrap().0.id, ANA);
 }
 
 #[test]
@@ -344,12 +344,12 @@ fn nobody_sheds_what_his_entity_denies_him_by_logging_in_at_another_address() {
     let boss = Entity { name: "boss".into(), ..Entity::default() };
     let ops = group("ops", &["no-a"], &[ANA], &[]);
     let world = with_ana().and(done(put_policy("no-a", vec![denial]))).and(done(puts(2, ops)));
-    let world = world.and(done(puts(6, About::Entity(boss)))).and(done(puts(7, login_at("userpass_3", BOSS, "ana", &[]))));
+    let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, login_at("userpass_3", BOSS, "ana", &[]))));
     let told = "ana may not read a in production: policy no-a denies a";
     let world = world.when("ana", read("a")).then_denies(told).world;
     // Nobody has her name at the second mount: it is hers, and she is still Ana. At the third it is somebody else's.
     let world = world.when("nobody", meet_at("userpass_2", "ana", "ana")).then_is_done();
-    assert_eq!(world.state.areas().entities.login(false, "userpass_2", "ana").unwrap().1.of, ANA);
+    assert_eq!(world.state.areas().entities.alias_at(false, "userpass_2", "ana").unwrap().1.of, ANA);
     let refused = "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
          again";
     let world = world.when("nobody", meet_at("userpass_3", "ana", "ana")).then_refuses(refused).world;
@@ -362,9 +362,9 @@ fn nobody_chooses_a_subject_by_which_he_belongs_to_the_entity_of_somebody_else()
     let ana = named("auth0|5f7c");
     let world = with_ana().and(done(puts(4, login("auth0|5f7c", &[ana.as_str()]))));
     let entities = &world.state.areas().entities;
-    assert_eq!(entities.of_principal(&ana).unwrap().0.id, ANA);
+    assert_eq!(entities.entity_for(&ana).unwrap().0.id, ANA);
     let chosen = ana.as_str().strip_prefix("jwt/idp/").unwrap();
-    assert!(entities.of_principal(&named(chosen)).is_none(), "{chosen}");
+    assert!(entities.entity_for(&named(chosen)).is_none(), "{chosen}");
 }
 
 #[test]
@@ -377,11 +377,11 @@ fn the_same_subject_of_two_issuers_is_two_people() {
     let staging = "jwt/staging/system:serviceaccount:payments:api";
     let refused = format!("{API:?} is already the name of another user at that mount");
     let world = world.when("nobody", meet_at(JWT.as_str(), staging, API)).then_refuses(&refused).world;
-    assert!(world.state.areas().entities.of_principal(&principal(staging)).is_none());
+    assert!(world.state.areas().entities.entity_for(&principal(staging)).is_none());
     // Another role for people of the same issuer.
     let jobs = "jwt/jobs/system:serviceaccount:payments:api";
     let world = world.when("nobody", meet_at(JWT.as_str(), jobs, API)).then_is_done();
-    assert_eq!(world.state.areas().entities.of_principal(&principal(jobs)).unwrap().0.id, ANA);
+    assert_eq!(world.state.areas().entities.entity_for(&principal(jobs)).unwrap().0.id, ANA);
 }
 
 #[test]
@@ -391,14 +391,14 @@ fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
     let world = world.and(done(puts(5, login_at(&JWT, ANA, "app:main", &["jwt/ci/app:main"]))));
     let refused = "\"app:main\" is already the name of another user at that mount";
     let world = world.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused).world;
-    assert!(world.state.areas().entities.of_principal(&principal("jwt/ci/app:Main")).is_none());
+    assert!(world.state.areas().entities.entity_for(&principal("jwt/ci/app:Main")).is_none());
     // Nor is it his before its owner has logged in.
     let early = world.clone().and(done(puts(5, login_at(&JWT, ANA, "app:main", &[]))));
     let early = early.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused);
     early.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:main", "app:main")).then_is_done();
     // One person, whose name comes from another claim.
     let world = world.when("nobody", meet_at(JWT.as_str(), "jwt/jobs/app:main", "App:Main")).then_is_done();
-    assert_eq!(world.state.areas().entities.of_principal(&principal("jwt/jobs/app:main")).unwrap().0.id, ANA);
+    assert_eq!(world.state.areas().entities.entity_for(&principal("jwt/jobs/app:main")).unwrap().0.id, ANA);
     let names = vec![NameGlob::parse("spiffe://shop/*").unwrap()];
     let role =
         IdentityCommand::PutCertRole { name: called("mesh"), names, common_names: Vec::new(), grants: gives(&["readers"]) };
@@ -423,7 +423,7 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let world = world.when("nobody", meet_at("cert_1", "cert/partners/ana", "ana")).then_refuses(refused).world;
     // Another role for people of the same authority.
     let world = world.when("nobody", meet_at("cert_1", "cert/admins/ana", "ana")).then_is_done();
-    assert_eq!(world.state.areas().entities.of_principal(&principal("cert/admins/ana")).unwrap().0.id, ANA);
+    assert_eq!(world.state.areas().entities.entity_for(&principal("cert/admins/ana")).unwrap().0.id, ANA);
 }
 
 #[test]
@@ -443,7 +443,7 @@ fn bytes_of_the_events_of_entities_never_drift() {
         groups: vec![ALL],
         ..Group::default()
     };
-    let entries = [(ANA, entity(&["readers"])), (OPS, About::Group(group)), (LOGIN, login("ana", &["ana"]))];
+    let entries = [(ANA, entity(&["readers"])), (OPS, EntryBody::Group(group)), (LOGIN, login("ana", &["ana"]))];
     let changes = entries.into_iter().map(|(id, about)| Change::Put(Arc::new(Entry::new(id, about)))).chain([Change::Drop(ALL)]);
     let (operation, subject) = (Operation::EntityPut, "entity/ana".to_owned());
     let event = Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject, changes: changes.collect() }));

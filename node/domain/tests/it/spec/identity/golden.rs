@@ -5,10 +5,10 @@ use crate::golden::assert_golden;
 use crate::golden::hex;
 use bytes::Bytes;
 use node_domain::identity::{
-    CertRole, FailedBy, Failures, IdentityEvent, IdentityPiece, Issuer, IssuerKeys, Kept, Machine, NameGlob, SecretId,
-    SecretIdTerms, TokenNote, Totp, User, Wrapped, WrappedOf, token_principal,
+    CertRole, CubbyholeEntry, Failures, IdentityEvent, IdentityRow, Issuer, IssuerKeys, LoginFailure, Machine, NameGlob,
+    SecretId, SecretIdOptions, TokenAttributes, Totp, User, WrapSource, Wrapped, token_principal,
 };
-use node_domain::token::{Login, Terms, Token};
+use node_domain::token::{Login, Token, TokenLimits};
 use node_domain::{Event, State};
 use proto_record::codec::{self, Kind};
 use std::collections::BTreeSet;
@@ -64,14 +64,14 @@ fn secret_id() -> SecretId {
     }
 }
 
-fn secret_id_terms() -> SecretIdTerms {
+fn secret_id_terms() -> SecretIdOptions {
     let metadata = [("team".to_owned(), "payments".to_owned())].into();
-    SecretIdTerms { hash: [5; 32], networks: vec!["10.0.0.0/8".parse().unwrap()], metadata }
+    SecretIdOptions { hash: [5; 32], networks: vec!["10.0.0.0/8".parse().unwrap()], metadata }
 }
 
-fn kept() -> Kept {
+fn kept() -> CubbyholeEntry {
     let payload = Bytes::from_static(b"sealed");
-    Kept { token: Accessor([7; 12]), path: path("a/b"), payload, digest: [9; 32], written: MADE }
+    CubbyholeEntry { token: Accessor([7; 12]), path: path("a/b"), payload, digest: [9; 32], written: MADE }
 }
 
 fn token() -> Token {
@@ -86,20 +86,20 @@ fn token() -> Token {
         login: Login::Token,
         mfa: false,
         expires: Some(MADE),
-        terms: Terms::default(),
+        terms: TokenLimits::default(),
     }
 }
 
-fn note() -> TokenNote {
+fn note() -> TokenAttributes {
     let metadata = [("team".to_owned(), "payments".to_owned())].into();
     let holder = Some(token_principal("ci").unwrap());
     let makers = vec![principal("root")];
-    TokenNote { token: Accessor([7; 12]), holder, is_bare: true, is_batch: false, metadata, makers }
+    TokenAttributes { token: Accessor([7; 12]), holder, is_bare: true, is_batch: false, metadata, makers }
 }
 
-fn wrapped_of() -> WrappedOf {
+fn wrapped_of() -> WrapSource {
     let environment = node_domain::ids::EnvironmentName::parse("production").unwrap();
-    WrappedOf { hash: [7; 32], environment, secret: node_domain::ids::SecretId(70_000), version: 300 }
+    WrapSource { hash: [7; 32], environment, secret: node_domain::ids::SecretId(70_000), version: 300 }
 }
 
 fn wrapped() -> Wrapped {
@@ -167,20 +167,20 @@ fn events() -> Vec<IdentityEvent> {
         E::JwtLoggedIn { issuer: called("github"), subject: "repo".into(), id: "1".into() },
     ];
     let causes = [
-        FailedBy::Unknown,
-        FailedBy::Locked,
-        FailedBy::Disabled,
-        FailedBy::Secret,
-        FailedBy::Code,
-        FailedBy::NoCode,
-        FailedBy::Address,
+        LoginFailure::Unknown,
+        LoginFailure::Locked,
+        LoginFailure::Disabled,
+        LoginFailure::Secret,
+        LoginFailure::Code,
+        LoginFailure::NoCode,
+        LoginFailure::Address,
     ];
     events.extend(causes.map(|cause| E::LoginFailed { login: Login::Password, user: Some(called("ana")), cause }));
     events.extend([
         E::UserGrantsSet { name: name(), before: Box::new(grants()), after: Box::new(Grants::default()) },
         E::MachineGrantsSet { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
     ]);
-    let later = [FailedBy::Signature, FailedBy::Claims, FailedBy::Time, FailedBy::Keys];
+    let later = [LoginFailure::Signature, LoginFailure::Claims, LoginFailure::Time, LoginFailure::Keys];
     events.extend(later.map(|cause| E::LoginFailed { login: Login::Jwt, user: None, cause }));
     events.push(E::SecretWrapped { wrapped: Box::new(wrapped()), of: wrapped_of() });
     events.extend([
@@ -233,25 +233,25 @@ fn the_bytes_of_every_event_of_identities_never_drift() {
 #[test]
 fn the_bytes_of_every_piece_of_identities_never_drift() {
     let pieces = [
-        ("User", IdentityPiece::User(Arc::new(user()))),
-        ("Machine", IdentityPiece::Machine(Arc::new(machine()))),
-        ("SecretId", IdentityPiece::SecretId(Arc::new(secret_id()))),
-        ("Wrapped", IdentityPiece::Wrapped(Arc::new(wrapped()))),
-        ("CertRole", IdentityPiece::CertRole(Arc::new(cert_role()))),
-        ("Issuer", IdentityPiece::Issuer(Arc::new(issuer(IssuerKeys::Url("https://issuer/keys".into()))))),
-        ("WrappedOf", IdentityPiece::WrappedOf(Arc::new(wrapped_of()))),
-        ("SecretIdTerms", IdentityPiece::SecretIdTerms(Arc::new(secret_id_terms()))),
-        ("Kept", IdentityPiece::Kept(Arc::new(kept()))),
-        ("Note", IdentityPiece::Note(Arc::new(note()))),
-        ("GroupsClaim", IdentityPiece::GroupsClaim(Arc::new(groups_claim()))),
+        ("User", IdentityRow::User(Arc::new(user()))),
+        ("Machine", IdentityRow::Machine(Arc::new(machine()))),
+        ("SecretId", IdentityRow::SecretId(Arc::new(secret_id()))),
+        ("Wrapped", IdentityRow::Wrapped(Arc::new(wrapped()))),
+        ("CertRole", IdentityRow::CertRole(Arc::new(cert_role()))),
+        ("Issuer", IdentityRow::Issuer(Arc::new(issuer(IssuerKeys::Url("https://issuer/keys".into()))))),
+        ("WrappedOf", IdentityRow::WrappedOf(Arc::new(wrapped_of()))),
+        ("SecretIdTerms", IdentityRow::SecretIdTerms(Arc::new(secret_id_terms()))),
+        ("Kept", IdentityRow::Kept(Arc::new(kept()))),
+        ("Note", IdentityRow::Note(Arc::new(note()))),
+        ("GroupsClaim", IdentityRow::GroupsClaim(Arc::new(groups_claim()))),
     ];
-    let lines = pieces.iter().map(|(name, piece)| ((*name).to_owned(), hex(&codec::encode(Kind::StatePiece, piece))));
+    let lines = pieces.iter().map(|(name, piece)| ((*name).to_owned(), hex(&codec::encode(Kind::StateRow, piece))));
     assert_golden("identity_pieces", &lines.collect::<Vec<_>>());
     let mut state = State::empty([7; 16]);
     for (_, piece) in pieces {
-        state.take(node_domain::state::Piece::Identity(piece)).unwrap();
+        state.load_row(node_domain::state::StateRow::Identity(piece)).unwrap();
     }
     assert_eq!(state.identity().counts(), [1, 1, 1, 1, 6, 1, 1]);
-    assert_eq!(state.identity().kept_counts(), (1, 6));
+    assert_eq!(state.identity().cubbyhole_usage(), (1, 6));
     crate::invariants::encoded_pieces_round_trip_of(&state);
 }

@@ -2,10 +2,11 @@
 
 use super::*;
 use node_domain::areas::entities::{
-    Action, AliasRef, EntitiesCommand, EntitiesUpkeep, EntityId, EntitySettings, GroupSettings, GroupSync, NamedCommand, Provider,
+    Action, AliasRef, EntitiesCommand, EntitiesSystemCommand, EntityId, EntitySettings, GroupSettings, GroupSync, NamedCommand,
+    Provider,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::{Issuer, IssuerKeys, JwtLogin};
 use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::Rule;
@@ -70,12 +71,12 @@ fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request
         world.hold("ana", token);
         let sync = GroupSync {
             principal: principal(&format!("jwt/{at}/ana")),
-            token: Accessor::of(&token),
+            token: Accessor::from_hash(&token),
             alias_name: None,
             groups: groups.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
             ids: ids(world),
         };
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(EntitiesUpkeep::SyncGroups(sync)))))
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::SyncGroups(sync)))))
     })
 }
 
@@ -126,7 +127,7 @@ fn each_login_updates_the_external_groups_of_its_user() {
 #[test]
 fn a_user_in_no_mapped_group_gets_no_entity() {
     let world = after_login(with_provider().and(done(external("ops", &["writers"], "ops"))), &["dev"]);
-    assert!(world.state.areas().entities.login_of(&principal(ANA)).is_none());
+    assert!(world.state.areas().entities.alias_for(&principal(ANA)).is_none());
 }
 
 #[test]
@@ -134,7 +135,7 @@ fn a_group_of_the_same_name_at_another_issuer_neither_grants_nor_removes_anythin
     let world = with_provider().and(done(issuer("other", Some("groups")))).and(done(external("ops", &["writers"], "ops")));
     let world = after_login(world, &["ops"]).when("nobody", reports("other", Some(&["ops"]))).then_is_done();
     assert!(identity_policies(&world).is_empty());
-    assert_eq!(world.state.areas().entities.named(true, "ops").unwrap().group().unwrap().entities.len(), 1);
+    assert_eq!(world.state.areas().entities.find(true, "ops").unwrap().group().unwrap().entities.len(), 1);
 }
 
 #[test]
@@ -203,7 +204,7 @@ fn a_linked_login_has_the_policies_of_its_entity_until_it_is_unlinked() {
 fn a_merged_entity_has_the_logins_and_external_groups_of_its_sources() {
     let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("ana", &["keepers"])));
     let world = after_login(world, &["ops"]);
-    let source = world.state.areas().entities.of_principal(&principal(ANA)).unwrap().1.name.clone();
+    let source = world.state.areas().entities.entity_for(&principal(ANA)).unwrap().1.name.clone();
     let world = world.and(done(named("ana", Action::Merge(vec![source]))));
     assert_eq!(identity_policies(&world), ["keepers", "writers"]);
     assert_eq!(identity_policies(&after_login(world, &[])), ["keepers"]);

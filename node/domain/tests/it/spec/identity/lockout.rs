@@ -9,7 +9,7 @@ use node_domain::areas::lockout::{LockoutCommand, LockoutEvent, LockoutRow};
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 
 const MINUTE_MS: u64 = 60_000;
@@ -37,8 +37,8 @@ fn a_lockout_lasts_for_the_period_that_was_set_when_it_began() {
 #[test]
 fn the_bytes_of_lockout_events_and_rows_never_change() {
     let event = Event::Area(AreaEvent::Lockout(LockoutEvent::PeriodSet { period_ms: 5 }));
-    let row = Piece::Area(Box::new(AreaRow::Lockout(LockoutRow::Period { period_ms: 5, since: Stamp(6) })));
-    let lines = [("PeriodSet", codec::encode(Kind::Event, &event)), ("Row/Period", codec::encode(Kind::StatePiece, &row))];
+    let row = StateRow::Area(Box::new(AreaRow::Lockout(LockoutRow::Period { period_ms: 5, since: Stamp(6) })));
+    let lines = [("PeriodSet", codec::encode(Kind::Event, &event)), ("Row/Period", codec::encode(Kind::StateRow, &row))];
     assert_golden("lockout", &lines.map(|(name, bytes)| (name.to_owned(), hex(&bytes))));
 }
 

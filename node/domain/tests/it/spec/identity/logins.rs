@@ -3,11 +3,11 @@
 use super::*;
 use node_domain::identity::RoleUpdate;
 use node_domain::identity::{
-    CertificateLogin, FailedBy, IdentityEvent, Issuer, IssuerKeys, JwtLogin, NameGlob, SecretIdTerms, SecretIdWish,
+    CertificateLogin, IdentityEvent, Issuer, IssuerKeys, JwtLogin, LoginFailure, NameGlob, SecretIdOptions, SecretIdSpec,
 };
 use node_domain::operation::ACL_LEVEL;
 use node_domain::operation::ENTITIES_LEVEL;
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use node_domain::token::{Login, Token};
 use node_domain::{Event, Rejection};
 
@@ -44,7 +44,7 @@ fn machine_said(name: &'static str, value: &'static str) -> World {
 
 fn said_of(machine: World, name: &'static str, value: &'static str) -> World {
     let said: Fact = Box::new(move |world| {
-        let about = AboutChange { custom: Some([(name.to_owned(), value.to_owned())].into()), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some([(name.to_owned(), value.to_owned())].into()), ..MetadataPatch::default() };
         let (environment, path) = (environment("vault"), path("approles/ci"));
         world.establish(Command::SetMetadata { environment, path, about, held: None });
     });
@@ -89,7 +89,7 @@ fn wrong_ids_are_refused_in_the_same_words_and_a_revoked_one_counts_no_more() {
     let words = asked.rejection();
     let asked = not_logged_in(asked).when("nobody", machine_logs_in(ROLE_ID, [2; 32]));
     assert_eq!(asked.rejection(), words);
-    let accessor = Accessor::of(&[1; 32]);
+    let accessor = Accessor::from_hash(&[1; 32]);
     let world = asked.world.and(done(asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })));
     not_logged_in(world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
 }
@@ -108,8 +108,8 @@ fn a_machine_that_is_deleted_takes_its_secret_ids_and_tokens_with_it() {
 fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
     let issue = |hash, networks: &[&str]| {
         let networks = networks.iter().map(|network| network.parse().unwrap()).collect();
-        let terms = SecretIdTerms { hash, networks, metadata: [("team".to_owned(), "a".to_owned())].into() };
-        asks(IdentityCommand::IssueSecretIdWith(Box::new(SecretIdWish { machine: called("ci"), ttl_ms: 0, uses: 2, terms })))
+        let terms = SecretIdOptions { hash, networks, metadata: [("team".to_owned(), "a".to_owned())].into() };
+        asks(IdentityCommand::IssueSecretIdWith(Box::new(SecretIdSpec { machine: called("ci"), ttl_ms: 0, uses: 2, terms })))
     };
     let grants = Grants { networks: vec!["10.0.0.0/8".parse().unwrap()], ..gives(&["root"]) };
     let grant = asks(IdentityCommand::SetMachineGrants { name: called("ci"), grants });
@@ -121,9 +121,9 @@ fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
     let world = world.when_from("10.1.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let world = world.when_from("10.2.0.1", "ci", lookup_self()).then_is_not_authenticated().world;
     let world = world.when_from("10.1.0.1", "ci", lookup_self()).then_is_done();
-    assert!(world.state.identity().secret_id_terms(&[1; 32]).is_some());
+    assert!(world.state.identity().secret_id_options(&[1; 32]).is_some());
     let world = world.when_from("10.1.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
-    assert!(world.state.identity().secret_id_terms(&[1; 32]).is_none(), "they go with the secret id");
+    assert!(world.state.identity().secret_id_options(&[1; 32]).is_none(), "they go with the secret id");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn a_crowd(world: &World) -> Vec<Event> {
     let of_login = |number: u32, expires| {
         let mut hash = [0xCC; 32];
         hash[..4].copy_from_slice(&number.to_be_bytes());
-        let token = Token { hash, accessor: Accessor::of(&hash), expires: Some(expires), ..one.clone() };
+        let token = Token { hash, accessor: Accessor::from_hash(&hash), expires: Some(expires), ..one.clone() };
         Event::TokenCreated { token: Box::new(token) }
     };
     let most = u32::try_from(limits::OWN_LOGINS_MAX).unwrap();
@@ -201,7 +201,7 @@ fn a_weaker_token_of_the_same_name_could_not_let_others_in_with_more() {
     let own = world.credential("ana");
     let world = world.and(holds_token("ana", &["logins"], 0));
     let of_script = world.credential("ana");
-    let could = |token, name| world.state.could_let_in(world.state.token(token).unwrap(), None, &gives(&[name]));
+    let could = |token, name| world.state.could_grant_by_role(world.state.token(token).unwrap(), None, &gives(&[name]));
     assert!(could(&own, "of-ana") && !could(&of_script, "of-ana") && could(&of_script, "logins"));
 }
 
@@ -215,7 +215,7 @@ fn a_door_that_asks_again_for_the_same_token_is_told_the_same() {
         })
     };
     let asked = world.when("nobody", login()).then_is_done().when("nobody", login());
-    let accessor = Accessor::of(&[7; 32]);
+    let accessor = Accessor::from_hash(&[7; 32]);
     asked.recording([&format!("login.machine - {accessor} done")]).then_is_done();
 }
 
@@ -374,7 +374,7 @@ fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it
     };
     let mut world = given([done(put_issuer("holdfast"))]);
     let version = world.state.identity().issuer(&called("github")).unwrap().version;
-    for cause in [FailedBy::Signature, FailedBy::Claims, FailedBy::Time, FailedBy::Keys] {
+    for cause in [LoginFailure::Signature, LoginFailure::Claims, LoginFailure::Time, LoginFailure::Keys] {
         let asked = world.when("nobody", wrong(version, cause)).then_denies("the identity provider's token was not accepted");
         let failed =
             asked.decision.events.iter().any(
@@ -383,7 +383,7 @@ fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it
         assert!(failed, "{:?}", asked.decision.events);
         world = asked.world;
     }
-    let asked = world.when("nobody", wrong(version - 1, FailedBy::Claims));
+    let asked = world.when("nobody", wrong(version - 1, LoginFailure::Claims));
     assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "looked at as it stands no more: the door looks again");
 }
 
@@ -424,7 +424,7 @@ fn an_added_policy_keeps_tokens_renewable_unless_it_denies_something() {
     let add = |policies: &'static [&'static str]| -> Request {
         Box::new(move |world| {
             let command = asks(IdentityCommand::SetUserGrants { name: called("ana"), grants: gives(policies) })(world);
-            command.keeping_tokens(&world.state)
+            command.preserve_tokens(&world.state)
         })
     };
     let denial = node_domain::policy::Rule { deny: true, ..rule("read", "*") };

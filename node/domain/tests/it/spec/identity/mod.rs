@@ -21,9 +21,9 @@ use super::members;
 use super::words::*;
 use super::world::{Asked, World, given};
 use node_domain::Command;
-use node_domain::command::TokenWish;
+use node_domain::command::TokenSpec;
 use node_domain::identity::{
-    Grants, IdentityCommand, LoginCommand, MachineLogin, PasswordHash, PasswordLogin, SecondFactor, TotpWish, UserWish, WrapWish,
+    Grants, IdentityCommand, LoginCommand, MachineLogin, PasswordHash, PasswordLogin, SecondFactor, TotpSpec, UserSpec, WrapSpec,
 };
 use node_domain::ids::{Accessor, IdentityName, Stamp, TokenHash};
 use node_domain::limits;
@@ -56,7 +56,7 @@ fn risen() -> Fact {
 }
 
 fn create_user(name: &str, grants: Grants) -> Request {
-    asks(IdentityCommand::CreateUser(UserWish { name: called(name), password: hashed(1), grants, requires_totp: false }))
+    asks(IdentityCommand::CreateUser(UserSpec { name: called(name), password: hashed(1), grants, requires_totp: false }))
 }
 
 /// A user `ana` who may read everything.
@@ -96,7 +96,7 @@ fn with_code(name: &'static str, offset: i64) -> Request {
 
 pub(super) fn enrol(name: &str) -> Request {
     let recovery = (0..10).map(|at| [at; 32]).collect();
-    asks(IdentityCommand::EnrolTotp(TotpWish {
+    asks(IdentityCommand::EnrolTotp(TotpSpec {
         name: called(name),
         sealed: b"<<ciphertext>> of a secret".to_vec().into(),
         recovery,

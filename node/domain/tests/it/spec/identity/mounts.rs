@@ -5,7 +5,7 @@ use super::*;
 use node_domain::areas::entities::EntityId;
 use node_domain::command::Selection;
 use node_domain::identity::{Issuer, IssuerKeys};
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use std::sync::LazyLock;
 
 const ANA: EntityId = EntityId([1; 16]);
@@ -49,7 +49,7 @@ fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
             world.establish_all([create_environment(VAULT)]);
         }
         let said = keys.map(|keys| (Issuer::SOURCE.to_owned(), Issuer::source_of(URL, keys)));
-        let about = AboutChange { custom: Some(said.into_iter().collect()), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some(said.into_iter().collect()), ..MetadataPatch::default() };
         let (environment, path, sealed) = (environment(VAULT), path(at), world.seal("settings"));
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
@@ -122,7 +122,7 @@ fn who_has_a_name_keeps_it_when_his_role_gets_other_keys() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(eves("1")));
     let world = world.and(done(alias("ana", &BOTH))).and(done(eves("2")));
     let world = world.when("root", alias("ana.b", &BOTH)).then_is_done();
-    assert_eq!(world.state.areas().entities.of_principal(&principal(BOTH[1])).unwrap().0.id, ANA);
+    assert_eq!(world.state.areas().entities.entity_for(&principal(BOTH[1])).unwrap().0.id, ANA);
 }
 
 #[test]

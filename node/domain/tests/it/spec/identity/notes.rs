@@ -3,7 +3,7 @@
 use super::entities::{disabled, entity, login_at, puts};
 use super::*;
 use node_domain::areas::entities::EntityId;
-use node_domain::identity::{NotedWish, TokenNote, token_principal};
+use node_domain::identity::{TokenAttributes, VaultTokenSpec, token_principal};
 use node_domain::operation::ENTITIES_LEVEL;
 
 fn understood() -> Fact {
@@ -11,11 +11,11 @@ fn understood() -> Fact {
 }
 
 /// A token with a note; it has the policy root where `change` says no other.
-fn noted(who: &'static str, change: impl FnOnce(&mut NotedWish) + 'static) -> Request {
+fn noted(who: &'static str, change: impl FnOnce(&mut VaultTokenSpec) + 'static) -> Request {
     Box::new(move |world| {
         let hash = world.draw_hash();
-        let wish = TokenWish::plain(hash, principal(who), vec![policy("root")], 0);
-        let mut noted = NotedWish { wish, note: TokenNote::new(Accessor::of(&hash)) };
+        let wish = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
+        let mut noted = VaultTokenSpec { spec: wish, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
         change(&mut noted);
         world.hold(who, hash);
         asks(IdentityCommand::CreateToken(Box::new(noted)))(world)
@@ -30,7 +30,7 @@ fn revoke_alone(whose: &'static str) -> Request {
 #[test]
 fn a_token_may_no_more_than_its_note_leaves_it() {
     let bare = noted("ana", |noted| {
-        noted.wish.policies = vec![policy("of-bob")];
+        noted.spec.policies = vec![policy("of-bob")];
         noted.note.is_bare = true;
     });
     let asked = given([understood(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
@@ -41,7 +41,7 @@ fn a_token_may_no_more_than_its_note_leaves_it() {
     let world = asked.when("job", create_token("x", &["root"])).then_refuses("batch tokens cannot create tokens").world;
     let all = |is_bare| {
         noted("all", move |noted| {
-            noted.wish.policies = vec![policy("default")];
+            noted.spec.policies = vec![policy("default")];
             noted.note.is_bare = is_bare;
         })
     };
@@ -65,9 +65,9 @@ fn whoever_may_make_tokens_fills_no_memory_by_what_he_says_of_them() {
 fn a_note_ends_with_its_token() {
     let world = given([understood()]).when("root", noted("ana", |_| ())).then_is_done();
     let accessor = world.accessor("ana");
-    assert!(world.state.identity().token_note(&accessor).is_some());
+    assert!(world.state.identity().token_attributes(&accessor).is_some());
     let world = world.when("root", revoke("ana")).then_is_done();
-    assert!(world.state.identity().token_note(&accessor).is_none());
+    assert!(world.state.identity().token_attributes(&accessor).is_none());
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
     let holder = || token_principal("ci").unwrap();
     let job = move || {
         noted("job", move |noted| {
-            noted.wish.policies = vec![policy("of-other")];
+            noted.spec.policies = vec![policy("of-other")];
             noted.note.holder = Some(holder());
         })
     };
@@ -94,7 +94,7 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
 fn whoever_makes_a_token_with_an_alias_may_make_tokens_in_that_name() {
     let job = |who: &'static str, alias: &'static str| {
         noted(who, move |noted| {
-            noted.wish.policies = vec![policy("of-eve")];
+            noted.spec.policies = vec![policy("of-eve")];
             noted.note.holder = Some(token_principal(alias).unwrap());
         })
     };
@@ -113,7 +113,7 @@ fn whoever_makes_a_token_with_an_alias_may_make_tokens_in_that_name() {
 fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
     let job = || {
         noted("job", |noted| {
-            noted.wish.policies = vec![policy("keepers")];
+            noted.spec.policies = vec![policy("keepers")];
             noted.note.holder = Some(token_principal("ci").unwrap());
         })
     };
@@ -131,7 +131,7 @@ fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
 fn tokens_go_on_without_the_one_that_made_them_where_somebody_may_leave_them() {
     let world = given([understood(), granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
     let world = world.and(granted_in("vault", "max", "identities", "token/create-orphan"));
-    let bob = noted("bob", |noted| noted.wish.ttl_ms = 60_000);
+    let bob = noted("bob", |noted| noted.spec.ttl_ms = 60_000);
     let world = world.when("root", noted("ana", |_| ())).when("ana", bob).then_is_done();
     let denied = "eve may not orphan ana in the system: creating an orphan token requires the policy root, or the capability identities \
          on token/create-orphan in vault";
@@ -140,7 +140,7 @@ fn tokens_go_on_without_the_one_that_made_them_where_somebody_may_leave_them() {
     let world = asked.when("bob", lookup_self()).by("bob").world;
     let bob = world.accessor("bob");
     assert_eq!(world.state.token_by_accessor(&bob).unwrap().terms.parent, None);
-    let makers = &world.state.identity().token_note(&bob).unwrap().makers;
+    let makers = &world.state.identity().token_attributes(&bob).unwrap().makers;
     assert!(makers.contains(&principal("ana")) && makers.contains(&principal("root")), "who led to it is known: {makers:?}");
 }
 
@@ -149,21 +149,21 @@ fn what_outlives_its_maker_lasts_as_long_as_a_login_unless_root_makes_it() {
     let rights = [granted("max", "tokens", "*"), granted_in("vault", "max", "identities", "token/orphan")];
     let alone = |who| {
         noted(who, |noted| {
-            noted.wish.orphan = true;
-            noted.wish.policies = vec![policy("of-max")];
+            noted.spec.orphan = true;
+            noted.spec.policies = vec![policy("of-max")];
         })
     };
     let world = rights.into_iter().fold(given([understood()]), World::and);
     let world = world.when("max", alone("left")).when("root", alone("kept")).then_is_done();
     let end = world.end_of_token("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.end_of_token("kept").is_none());
-    let made = world.when("max", noted("max", |noted| noted.wish.policies = vec![policy("of-max")])).then_is_done();
+    let made = world.when("max", noted("max", |noted| noted.spec.policies = vec![policy("of-max")])).then_is_done();
     let why = "one of its child tokens can outlive a login: only a holder of the policy root may orphan that token";
     // Without any end, and by renewals for a year.
     for (renewal_ms, ttl_ms_max) in [(0, 0), (60_000, 12 * limits::LOGIN_TTL_MS_MAX)] {
         let below = noted("below", move |noted| {
-            noted.wish.policies = vec![policy("of-max")];
-            (noted.wish.renewal_ms, noted.wish.ttl_ms_max) = (renewal_ms, ttl_ms_max);
+            noted.spec.policies = vec![policy("of-max")];
+            (noted.spec.renewal_ms, noted.spec.ttl_ms_max) = (renewal_ms, ttl_ms_max);
         });
         let made = made.clone().when("max", below).then_is_done();
         made.when("max", revoke_alone("max")).then_refuses(why).when("root", revoke_alone("max")).then_is_done();

@@ -1,13 +1,13 @@
 //! Tokens: how long, how often, from where, and what ends with what.
 
 use super::*;
-use node_domain::command::TokenWish;
-use node_domain::{Ask, Event};
+use node_domain::command::TokenSpec;
+use node_domain::{Event, RequestMeta};
 
-fn wish(who: &'static str, change: impl FnOnce(&mut TokenWish) + 'static) -> Request {
+fn wish(who: &'static str, change: impl FnOnce(&mut TokenSpec) + 'static) -> Request {
     Box::new(move |world| {
         let hash = world.draw_hash();
-        let mut wish = TokenWish::plain(hash, principal(who), vec![policy("root")], 0);
+        let mut wish = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
         change(&mut wish);
         world.hold(who, hash);
         Command::CreateToken(Box::new(wish))
@@ -21,7 +21,7 @@ fn renew_own(increment_ms: u64) -> Request {
 fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Asked {
     let mut world = world;
     world.now = Stamp(world.now.0 + 1000);
-    let ask = Ask {
+    let ask = RequestMeta {
         credential: Some(world.credential(who)),
         request: u128::from(world.draw()).to_be_bytes(),
         fingerprint: 0,
@@ -133,12 +133,12 @@ fn a_token_bound_to_networks_counts_from_there_alone_and_its_theft_names_it() {
 fn a_token_made_by_a_bound_one_is_bound_as_narrowly() {
     let bound = wish("ana", |wish| wish.networks = vec!["10.0.0.0/8".parse().unwrap()]);
     let world = given([]).when("root", bound).then_is_done();
-    let plain = |hash| TokenWish::plain(hash, principal("bob"), vec![policy("root")], 0);
-    let wider = TokenWish { networks: vec!["0.0.0.0/0".parse().unwrap()], ..plain([1; 32]) };
+    let plain = |hash| TokenSpec::plain(hash, principal("bob"), vec![policy("root")], 0);
+    let wider = TokenSpec { networks: vec!["0.0.0.0/0".parse().unwrap()], ..plain([1; 32]) };
     let ask = |world, wish| from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(wish)));
     let asked = ask(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the calling token");
     let world = ask(asked.world, plain([3; 32])).then_is_done();
-    let made = world.state.token_by_accessor(&Accessor::of(&[3; 32])).unwrap();
+    let made = world.state.token_by_accessor(&Accessor::from_hash(&[3; 32])).unwrap();
     assert_eq!(made.terms.networks, ["10.0.0.0/8".parse().unwrap()]);
 }
 
@@ -149,7 +149,7 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
     let ask = |networks: &[&str]| {
         let networks = networks.iter().map(|text| text.parse().unwrap()).collect();
         let (password, grants) = (hashed(1), Grants { networks, ..gives(&["root"]) });
-        let wish = UserWish { name: called("zed"), password, grants, requires_totp: false };
+        let wish = UserSpec { name: called("zed"), password, grants, requires_totp: false };
         let world = world.clone();
         from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(wish))))
     };
@@ -229,8 +229,8 @@ fn only_who_may_say_who_logs_in_makes_a_token_that_outlives_his_own() {
         .when(
             "eve",
             Box::new(|_| {
-                let wish = TokenWish::plain([9; 32], principal("x"), vec![policy("of-eve")], 0);
-                Command::CreateToken(Box::new(TokenWish { orphan: true, ..wish }))
+                let wish = TokenSpec::plain([9; 32], principal("x"), vec![policy("of-eve")], 0);
+                Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish }))
             }),
         )
         .then_denies(
@@ -287,7 +287,7 @@ fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     let wrap = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a value".to_vec().into();
         let about = "secret production:a".into();
-        asks(IdentityCommand::Wrap(WrapWish { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
+        asks(IdentityCommand::Wrap(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
     let world = world.when("ana", read("a")).when("ana", wrap(1)).then_is_done();
     assert_eq!(left(&world), Some(1));
@@ -295,7 +295,7 @@ fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     let given = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a note".to_vec().into();
         let about = "bytes: a note".into();
-        asks(IdentityCommand::WrapGiven(WrapWish { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
+        asks(IdentityCommand::WrapGiven(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
     let spent = world.clone().when("ana", given(7)).then_is_done();
     assert_eq!(left(&spent), Some(0));
@@ -306,7 +306,7 @@ fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     world
         .when("ana", Box::new(|_| Command::CatchUp))
         .then_is_not_authenticated()
-        .and(later_ms(limits::ANSWER_MS_MAX))
+        .and(later_ms(limits::LAST_USE_GRACE_MS))
         .when("ana", wrap(3))
         .then_is_not_authenticated();
 }

@@ -67,8 +67,8 @@ fn a_token_of_a_new_name_does_not_write_what_its_maker_holds_by_another() {
 fn nobody_writes_what_a_token_holds_that_came_of_his_own_and_outlives_it() {
     let mut world = world().and(members::all_understand(ENTITIES_LEVEL));
     world.token_for("dora", "between", vec![policy("vouching"), policy("ops")], 0);
-    let wish = TokenWish::plain(world.draw_hash(), principal("left"), vec![policy("ops")], 60_000);
-    let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenWish { orphan: true, ..wish })));
+    let wish = TokenSpec::plain(world.draw_hash(), principal("left"), vec![policy("ops")], 60_000);
+    let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish })));
     let world = world.when("between", left).when("root", revoke("dora")).then_is_done();
     denied("dora", world.and(holds_token("dora", &["vouching"], 0)), "dora");
 }

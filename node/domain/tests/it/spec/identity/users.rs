@@ -1,12 +1,12 @@
 //! Users: what they log in with, and when they are locked.
 
 use super::*;
-use node_domain::identity::{FailedBy, IdentityEvent, PasswordChange};
+use node_domain::identity::{IdentityEvent, LoginFailure, PasswordChange};
 use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::token::Login;
 use node_domain::{Event, Rejection};
 
-fn cause(asked: &Asked) -> Option<FailedBy> {
+fn cause(asked: &Asked) -> Option<LoginFailure> {
     asked.decision.events.iter().find_map(|event| match event {
         Event::Identity(IdentityEvent::LoginFailed { cause, .. }) => Some(*cause),
         _ => None,
@@ -14,7 +14,7 @@ fn cause(asked: &Asked) -> Option<FailedBy> {
 }
 
 #[track_caller]
-fn fails(asked: Asked, expected: FailedBy) -> World {
+fn fails(asked: Asked, expected: LoginFailure) -> World {
     assert_eq!(asked.rejection().to_string(), NOT_LOGGED_IN, "the same words whatever it was");
     assert_eq!((cause(&asked), asked.decision.actor.as_ref()), (Some(expected), None));
     asked.world
@@ -39,18 +39,18 @@ fn a_login_leads_to_a_token_with_what_the_user_is_given() {
 
 #[test]
 fn an_unknown_user_and_a_wrong_password_are_refused_in_the_same_words() {
-    let world = fails(given(a_user()).when("nobody", with_wrong_password("ana")), FailedBy::Secret);
-    fails(world.when("nobody", with_wrong_password("bob")), FailedBy::Unknown);
+    let world = fails(given(a_user()).when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+    fails(world.when("nobody", with_wrong_password("bob")), LoginFailure::Unknown);
 }
 
 #[test]
 fn five_failures_lock_and_the_right_password_is_refused_until_the_lock_ends() {
     let mut world = given(a_user());
     for _ in 0..5 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), FailedBy::Secret);
+        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    world = fails(world.when("nobody", with_password("ana")), FailedBy::Locked);
-    world = fails(world.and(later_ms(limits::LOCKOUT_MS - 60_000)).when("nobody", with_password("ana")), FailedBy::Locked);
+    world = fails(world.when("nobody", with_password("ana")), LoginFailure::Locked);
+    world = fails(world.and(later_ms(limits::LOCKOUT_MS - 60_000)).when("nobody", with_password("ana")), LoginFailure::Locked);
     world.and(later_ms(60_000)).when("nobody", with_password("ana")).by("ana");
 }
 
@@ -59,15 +59,15 @@ fn failures_far_apart_and_failures_before_a_success_do_not_lock() {
     let mut world = given(a_user());
     for _ in 0..20 {
         world = world.and(later_ms(4 * 60_000));
-        world = fails(world.when("nobody", with_wrong_password("ana")), FailedBy::Secret);
+        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
     world = world.and(later_ms(16 * 60_000));
     for _ in 0..4 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), FailedBy::Secret);
+        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
     world = world.when("nobody", with_password("ana")).then_is_done();
     for _ in 0..4 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), FailedBy::Secret);
+        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
     world.when("nobody", with_password("ana")).by("ana");
 }
@@ -76,7 +76,7 @@ fn failures_far_apart_and_failures_before_a_success_do_not_lock() {
 fn a_lock_is_taken_away_by_whoever_may() {
     let mut world = given(a_user());
     for _ in 0..5 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), FailedBy::Secret);
+        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
     let unlock = || asks(IdentityCommand::UnlockUser { name: called("ana") });
     let asked = world.and(granted("bob", "read", "*")).when("bob", unlock());
@@ -90,7 +90,8 @@ fn a_disabled_or_deleted_user_has_no_tokens_and_gets_none() {
         let world = given(a_user()).when("nobody", with_password("ana")).then_is_done();
         let world = world.when("root", asks(command.clone())).then_is_done();
         let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
-        let expected = if matches!(command, IdentityCommand::DeleteUser { .. }) { FailedBy::Unknown } else { FailedBy::Disabled };
+        let expected =
+            if matches!(command, IdentityCommand::DeleteUser { .. }) { LoginFailure::Unknown } else { LoginFailure::Disabled };
         fails(world.when("nobody", with_password("ana")), expected);
     }
 }
@@ -101,7 +102,7 @@ fn a_second_factor_counts_from_its_first_code_on() {
     let world = world.when("nobody", with_password("ana")).then_is_done();
     let asked = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
     let world = asked.when("root", confirm("ana", 0)).recording(["user.totp-confirm - ana done"]).then_is_done();
-    let world = fails(world.when("nobody", with_password("ana")), FailedBy::NoCode);
+    let world = fails(world.when("nobody", with_password("ana")), LoginFailure::NoCode);
     let world = world.and(later_ms(60_000)).when("nobody", with_code("ana", 0)).then_is_done();
     assert!(world.state.token_by_accessor(&world.accessor("ana")).unwrap().mfa);
 }
@@ -109,8 +110,8 @@ fn a_second_factor_counts_from_its_first_code_on() {
 #[test]
 fn no_code_is_accepted_twice_nor_one_before_it() {
     let world = with_second_factor().when("nobody", with_code("ana", 0)).then_is_done();
-    let world = fails(world.when("nobody", with_code("ana", 0)), FailedBy::Code);
-    fails(world.when("nobody", with_code("ana", -1)), FailedBy::Code);
+    let world = fails(world.when("nobody", with_code("ana", 0)), LoginFailure::Code);
+    fails(world.when("nobody", with_code("ana", -1)), LoginFailure::Code);
 }
 
 #[test]
@@ -119,7 +120,7 @@ fn a_code_may_be_one_step_early_or_late_by_the_leaders_stamp() {
         with_second_factor().when("nobody", with_code("ana", offset)).by("ana");
     }
     for offset in [-2, 2, 120] {
-        fails(with_second_factor().when("nobody", with_code("ana", offset)), FailedBy::Code);
+        fails(with_second_factor().when("nobody", with_code("ana", offset)), LoginFailure::Code);
     }
 }
 
@@ -127,16 +128,16 @@ fn a_code_may_be_one_step_early_or_late_by_the_leaders_stamp() {
 fn a_recovery_code_logs_in_once() {
     let recovery = |code: u8| logs_in("ana", true, move |_| SecondFactor::Recovery([code; 32]));
     let world = with_second_factor().when("nobody", recovery(3)).then_is_done();
-    let world = fails(world.when("nobody", recovery(3)), FailedBy::Code);
-    let world = fails(world.when("nobody", recovery(99)), FailedBy::Code);
+    let world = fails(world.when("nobody", recovery(3)), LoginFailure::Code);
+    let world = fails(world.when("nobody", recovery(99)), LoginFailure::Code);
     world.when("nobody", recovery(4)).by("ana");
 }
 
 #[test]
 fn who_must_have_a_second_factor_does_not_log_in_without() {
-    let wish = UserWish { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
+    let wish = UserSpec { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
     let world = given(a_user()).and(done(asks(IdentityCommand::CreateUser(wish))));
-    let world = fails(world.when("nobody", with_password("bob")), FailedBy::NoCode);
+    let world = fails(world.when("nobody", with_password("bob")), LoginFailure::NoCode);
     let world = world.and(done(enrol("bob"))).and(done(confirm("bob", 0))).and(later_ms(60_000));
     world.when("nobody", with_code("bob", 0)).by("bob");
 }
@@ -149,7 +150,7 @@ fn require_totp(required: bool) -> Request {
 fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_but_not_log_in_before() {
     let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
     let world = world.when("root", require_totp(true)).recording(["user.require-totp - ana done"]).then_is_done();
-    fails(world.clone().when("nobody", with_password("ana")), FailedBy::NoCode);
+    fails(world.clone().when("nobody", with_password("ana")), LoginFailure::NoCode);
     let world = world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done().and(later_ms(60_000));
     world.when("nobody", with_code("ana", 0)).by("ana");
 }
@@ -175,12 +176,12 @@ fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
 fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
     let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
     let world = world.when("eve", require_totp(true)).then_is_done();
-    assert!(world.state.areas().credentials.of(&principal("ana")).is_none());
+    assert!(world.state.areas().credentials.history(&principal("ana")).is_none());
     let asked = world.when("eve", require_totp(false));
     assert!(asked.rejection().is_denial());
     let world = asked.when("root", require_totp(false)).then_is_done();
     assert_eq!(
-        world.state.areas().credentials.of(&principal("ana")).unwrap().reset_by,
+        world.state.areas().credentials.history(&principal("ana")).unwrap().reset_by,
         [principal("root"), principal("holdfast")]
     );
     world.when("nobody", with_password("ana")).by("ana");

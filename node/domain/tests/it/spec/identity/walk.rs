@@ -148,8 +148,8 @@ impl Walk {
     fn make(mut world: World, model: &mut Model, (maker, whose): (usize, usize), terms: (u64, u32, u64)) -> World {
         let (ttl_s, uses, renewal_s) = terms;
         let hash = world.draw_hash();
-        let plain = TokenWish::plain(hash, principal(NAMES[whose]), vec![policy("root")], ttl_s * 1000);
-        let wish = TokenWish { uses_max: uses, renewal_ms: renewal_s * 1000, ..plain };
+        let plain = TokenSpec::plain(hash, principal(NAMES[whose]), vec![policy("root")], ttl_s * 1000);
+        let wish = TokenSpec { uses_max: uses, renewal_ms: renewal_s * 1000, ..plain };
         let who = NAMES.get(maker).copied().unwrap_or("root");
         let asked = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(wish))));
         let now = asked.decision.stamp.0;

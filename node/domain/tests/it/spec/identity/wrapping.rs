@@ -1,14 +1,14 @@
 //! Wrapping: opened once, seen by nobody unnoticed.
 
 use super::*;
-use node_domain::identity::{IdentityAnswer, WrappedOf};
+use node_domain::identity::{IdentityReply, WrapSource};
 use node_domain::ids::EnvironmentName;
 use node_domain::keys::KeysCommand;
-use node_domain::{Answer, Rejection};
+use node_domain::{CommandReply, Rejection};
 
 fn wrap(hash: TokenHash, ttl_ms: u64) -> Request {
     let payload = b"<<ciphertext>> of a token".to_vec().into();
-    asks(IdentityCommand::Wrap(WrapWish { hash, payload, about: "token of ana".into(), ttl_ms, of: None }))
+    asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms, of: None }))
 }
 
 fn unwrap(hash: TokenHash) -> Request {
@@ -20,8 +20,8 @@ fn look(hash: TokenHash) -> Request {
 }
 
 fn payload(asked: &Asked) -> Vec<u8> {
-    let Ok(Answer::Identity(answer)) = &asked.answer else { panic!("{:?}", asked.answer) };
-    let IdentityAnswer::Unwrapped(wrapped) = &**answer;
+    let Ok(CommandReply::Identity(answer)) = &asked.answer else { panic!("{:?}", asked.answer) };
+    let IdentityReply::Unwrapped(wrapped) = &**answer;
     wrapped.payload.to_vec()
 }
 
@@ -53,7 +53,7 @@ fn a_wrapping_waits_until_its_stamp_and_is_swept_by_the_next() {
 fn what_is_wrapped_is_bounded() {
     let wish = |bytes: usize, ttl_ms| {
         let payload = vec![0; bytes].into();
-        asks(IdentityCommand::Wrap(WrapWish { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
+        asks(IdentityCommand::Wrap(WrapSpec { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
     };
     given([])
         .when("root", wish(limits::WRAPPED_BYTES_MAX + 1, 1))
@@ -73,7 +73,7 @@ fn wrap_value(hash: TokenHash) -> Request {
         let of = Some((environment("production"), secret.id, secret.newest));
         let payload = b"<<ciphertext>> of a value".to_vec().into();
         let about = "secret production:db/password".into();
-        asks(IdentityCommand::Wrap(WrapWish { hash, payload, about, ttl_ms: 60_000, of }))(world)
+        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))(world)
     })
 }
 
@@ -98,9 +98,9 @@ fn a_wrapped_value_does_not_open_while_its_environment_is_sealed() {
 #[test]
 fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
     let wrap = |hash| -> Request {
-        let of = Some((environment("production"), WrappedOf::NO_SECRET, 0));
+        let of = Some((environment("production"), WrapSource::NO_SECRET, 0));
         let (payload, about) = (b"<<ciphertext>> of a key".to_vec().into(), "answer to transit/backup/cards".into());
-        asks(IdentityCommand::Wrap(WrapWish { hash, payload, about, ttl_ms: 60_000, of }))
+        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))
     };
     let keys = |command| -> Request { Box::new(move |_| Command::Keys(Box::new(command))) };
     let environment = environment("production");
@@ -148,7 +148,7 @@ fn one_principal_does_not_use_up_what_may_be_wrapped() {
         let mut hash = [9; 32];
         hash[..2].copy_from_slice(&number.to_be_bytes());
         let payload = vec![0; limits::WRAPPED_BYTES_MAX].into();
-        asks(IdentityCommand::Wrap(WrapWish { hash, payload, about: "much".into(), ttl_ms: 60_000, of: None }))
+        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "much".into(), ttl_ms: 60_000, of: None }))
     };
     let most = u16::try_from(limits::OWN_WRAPPED_BYTES_MAX / limits::WRAPPED_BYTES_MAX).unwrap();
     let mut world = given([granted("ana", "read", "*")]);

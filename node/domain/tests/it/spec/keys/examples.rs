@@ -4,7 +4,7 @@ use super::super::{environment, path};
 use bytes::Bytes;
 use node_domain::Event;
 use node_domain::ids::{Accessor, SecretId};
-use node_domain::keys::{KeysEvent, Rewrap, SealAbout, WrappedRoots, digest_of};
+use node_domain::keys::{KeysEvent, Rewrap, SealMetadata, WrappedKeys, wrapped_keys_digest};
 use node_domain::sealed::{Payload, Sealed};
 
 /// Every kind with an example: a new kind does not compile until it has one.
@@ -51,8 +51,8 @@ fn key() -> Bytes {
     vec![0xDD; 6].into()
 }
 
-fn seal() -> SealAbout {
-    SealAbout { kind: "shamir".into(), shares: 5, threshold: 3, set: "00ff".into(), generation: 7 }
+fn seal() -> SealMetadata {
+    SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: "00ff".into(), generation: 7 }
 }
 
 fn added() -> KeysEvent {
@@ -85,8 +85,8 @@ fn system() -> KeysEvent {
 
 fn root() -> KeysEvent {
     let environments = vec![(environment("production"), vec![(1, key()), (2, key())])];
-    let wrapped = WrappedRoots { environments, system: vec![(1, key())] };
-    KeysEvent::RootRotated { version: 2, keys_digest: digest_of(&wrapped), wrapped }
+    let wrapped = WrappedKeys { environments, system: vec![(1, key())] };
+    KeysEvent::RootRotated { version: 2, keys_digest: wrapped_keys_digest(&wrapped), wrapped }
 }
 
 fn changed() -> KeysEvent {

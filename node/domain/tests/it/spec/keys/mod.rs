@@ -11,8 +11,8 @@ use super::*;
 use crate::invariants::WRAPPED_KEY_MARK;
 use bytes::Bytes;
 use node_domain::Command;
-use node_domain::command::Upkeep;
-use node_domain::keys::{KeysCommand, KeysUpkeep, Rewrap};
+use node_domain::command::SystemCommand;
+use node_domain::keys::{KeysCommand, KeysSystemCommand, Rewrap};
 use node_domain::sealed::{Payload, Sealed};
 
 /// A key in its wrapping, told from others by its name.
@@ -24,8 +24,8 @@ pub(super) fn ask(command: KeysCommand) -> Request {
     Box::new(|_| Command::Keys(Box::new(command)))
 }
 
-pub(super) fn upkeep(command: KeysUpkeep) -> Request {
-    Box::new(|_| Command::Upkeep(Box::new(Upkeep::Keys(command))))
+pub(super) fn upkeep(command: KeysSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Keys(command))))
 }
 
 /// The door rotates the key of an environment to `version`.
@@ -60,8 +60,8 @@ pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
             world.know(&sealed);
             Rewrap { path: path(at), secret, version: *version, sealed }
         });
-        let upkeep = KeysUpkeep::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
-        Command::Upkeep(Box::new(Upkeep::Keys(upkeep)))
+        let upkeep = KeysSystemCommand::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
+        Command::System(Box::new(SystemCommand::Keys(upkeep)))
     })
 }
 
@@ -71,7 +71,7 @@ fn put_under(at: &'static str, key: u32) -> Request {
 }
 
 fn retire(version: u32) -> Request {
-    upkeep(KeysUpkeep::RetireEnvironmentKey { environment: environment(HOME), version })
+    upkeep(KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version })
 }
 
 pub(in crate::spec) const TURNOVERS: &[Turnover] = &[

@@ -3,18 +3,18 @@
 use super::super::world::{ELSEWHERE, HOME};
 use super::super::*;
 use super::{ask, rotate, seal, upkeep, wrapped};
-use node_domain::keys::{KeysCommand, KeysUpkeep, SealAbout, WrappedRoots};
+use node_domain::keys::{KeysCommand, KeysSystemCommand, SealMetadata, WrappedKeys};
 use node_domain::operation::Operation;
 
 /// What the leader wraps anew, as the state has it.
-fn all_wrapped(world: &World, name: &str) -> WrappedRoots {
+fn all_wrapped(world: &World, name: &str) -> WrappedKeys {
     let state = &world.state;
     let environments = state.environments().map(|environment| {
-        let keys = environment.about.keys.iter().map(|(version, _)| (*version, wrapped(name)));
-        (environment.about.name.clone(), keys.collect())
+        let keys = environment.metadata.keys.iter().map(|(version, _)| (*version, wrapped(name)));
+        (environment.metadata.name.clone(), keys.collect())
     });
     let system = state.keys().system().map(|(version, _)| (version, wrapped(name)));
-    WrappedRoots { environments: environments.collect(), system: system.collect() }
+    WrappedKeys { environments: environments.collect(), system: system.collect() }
 }
 
 /// Whether the newest alert tells people that their copy of the seal is old now: nothing else does before the day they need it.
@@ -22,11 +22,11 @@ fn tells_of_the_copy(world: &World) -> bool {
     world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains("back up a node's seal.json again"))
 }
 
-fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedRoots) + 'static) -> Request {
+fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedKeys) + 'static) -> Request {
     Box::new(move |world| {
         let mut wrapped = all_wrapped(world, &format!("by root v{version}"));
         change(&mut wrapped);
-        upkeep(KeysUpkeep::RotateRoot { version, wrapped })(world)
+        upkeep(KeysSystemCommand::RotateRoot { version, wrapped })(world)
     })
 }
 
@@ -43,9 +43,9 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
     let state = &asked.world.state;
     assert_eq!(state.keys().root(), 2);
     assert_eq!(all_wrapped(&asked.world, "by root v2"), {
-        let environments = state.environments().map(|found| (found.about.name.clone(), found.about.keys.clone()));
+        let environments = state.environments().map(|found| (found.metadata.name.clone(), found.metadata.keys.clone()));
         let system = state.keys().system().map(|(version, key)| (version, key.clone()));
-        WrappedRoots { environments: environments.collect(), system: system.collect() }
+        WrappedKeys { environments: environments.collect(), system: system.collect() }
     });
 }
 
@@ -110,8 +110,8 @@ fn what_leads_to_every_right_needs_the_policy_root_besides_the_capability() {
 #[test]
 fn a_changed_seal_is_remembered_by_its_generation() {
     let changed = |generation, set: &str| {
-        let seal = SealAbout { kind: "shamir".into(), shares: 5, threshold: 3, set: set.into(), generation };
-        upkeep(KeysUpkeep::SealChanged(seal))
+        let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: set.into(), generation };
+        upkeep(KeysSystemCommand::SealChanged(seal))
     };
     let asked = given([])
         .when("holdfast", changed(4, "0011"))
@@ -127,14 +127,14 @@ fn a_changed_seal_is_remembered_by_its_generation() {
 #[test]
 fn nodes_say_that_they_were_unsealed_and_are_about_to_be_sealed() {
     given([])
-        .when("holdfast", upkeep(KeysUpkeep::NodeUnsealed { node: 2, kind: "shamir".into() }))
+        .when("holdfast", upkeep(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() }))
         .recording(["seal.unseal - node-2 done", "alert.raise - node-2 unsealed done"])
         .by("holdfast")
         .when("root", ask(KeysCommand::SealNode { node: 2 }))
         .recording(["seal.seal - node-2 done", "alert.raise - node-2 sealed done"])
         .by("root");
     let world = given([granted("ana", "keys", "*")]);
-    let alone = KeysUpkeep::NodeSealedAlone { node: 3, accessor: world.accessor("ana"), at_ms: 1_790_000_000_000 };
+    let alone = KeysSystemCommand::NodeSealedAlone { node: 3, accessor: world.accessor("ana"), at_ms: 1_790_000_000_000 };
     world
         .when("holdfast", upkeep(alone))
         .recording(["seal.seal - node-3 done", "alert.raise - node-3 sealed alone done"])
@@ -151,7 +151,7 @@ fn whoever_opens_the_seal_gets_a_token_of_root_though_the_first_is_gone() {
     world.hold("root", [8; 32]);
     let accessor = world.accessor("root");
     let asked = world
-        .when("holdfast", upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
+        .when("holdfast", upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
         .recording([
             &format!("seal.root - {accessor} done"),
             "token.create - root done",

@@ -3,11 +3,11 @@
 use super::super::world::HOME;
 use super::super::*;
 use super::{ask, put_under, retire, rewrap, rotate, wrapped};
-use node_domain::keys::{KeysAnswer, KeysCommand};
-use node_domain::{Answer, Event, limits};
+use node_domain::keys::{KeysCommand, KeysReply};
+use node_domain::{CommandReply, Event, limits};
 
 fn versions(world: &World) -> Vec<u32> {
-    world.state.environment(&environment(HOME)).unwrap().about.keys.iter().map(|(version, _)| *version).collect()
+    world.state.environment(&environment(HOME)).unwrap().metadata.keys.iter().map(|(version, _)| *version).collect()
 }
 
 fn uses(world: &World, version: u32) -> u64 {
@@ -18,7 +18,7 @@ fn uses(world: &World, version: u32) -> u64 {
 fn a_rotation_adds_a_version_and_every_value_stays_readable() {
     let asked = given([added("db/password", 1)])
         .when("root", rotate(HOME, 2))
-        .then_answers(Answer::Keys(Box::new(KeysAnswer::Version(2))))
+        .then_answers(CommandReply::Keys(Box::new(KeysReply::Version(2))))
         .recording(["key.rotate production - v2 done", "alert.raise - the key of production v2 done"])
         .by("root");
     assert_eq!(versions(&asked.world), [1, 2]);
@@ -118,8 +118,8 @@ fn another_value_is_never_taken_for_a_rewrapped_one() {
         let other = super::under(&world.fetch(HOME, "b", Some(1)), 2);
         let secret = world.secret("a").id;
         let items = vec![node_domain::keys::Rewrap { path: path("a"), secret, version: 1, sealed: other }];
-        let upkeep = node_domain::keys::KeysUpkeep::Rewrap { environment: environment(HOME), items };
-        node_domain::Command::Upkeep(Box::new(node_domain::command::Upkeep::Keys(upkeep)))
+        let upkeep = node_domain::keys::KeysSystemCommand::Rewrap { environment: environment(HOME), items };
+        node_domain::Command::System(Box::new(node_domain::command::SystemCommand::Keys(upkeep)))
     });
     world.when("holdfast", swapped).then_refuses("all of the values changed while they were being re-encrypted");
 }

@@ -59,7 +59,7 @@ impl Place {
     }
 
     /// A node records something of the lease. `None`: it is refused, or there is none any more.
-    fn recorded(&self, said: impl FnOnce(EnvironmentName, LeaseName) -> LeasesUpkeep) -> Option<Place> {
+    fn recorded(&self, said: impl FnOnce(EnvironmentName, LeaseName) -> LeasesSystemCommand) -> Option<Place> {
         let said = upkeep(said(environment(HOME), self.lease()?.name.clone()));
         let asked = self.world.clone().when("nobody", Box::new(|_| said));
         asked.answer.is_ok().then(|| Place { world: asked.world, ..self.clone() })
@@ -67,7 +67,7 @@ impl Place {
 
     fn abandoned(&self) -> Place {
         let why = "the password was never delivered to the client".to_owned();
-        let abandoned = self.recorded(|environment, lease| LeasesUpkeep::Abandon { environment, lease, why });
+        let abandoned = self.recorded(|environment, lease| LeasesSystemCommand::Abandon { environment, lease, why });
         Place { maker: Maker::Gone, ..abandoned.unwrap_or_else(|| self.clone()) }
     }
 
@@ -80,7 +80,7 @@ impl Place {
             Maker::Begun => vec![self.abandoned(), gone],
             Maker::Asked if self.was_made => vec![Place { maker: Maker::Told, ..self.clone() }, self.abandoned(), gone],
             Maker::Asked => vec![self.abandoned(), gone],
-            Maker::Told => match self.recorded(|environment, lease| LeasesUpkeep::Made { environment, lease }) {
+            Maker::Told => match self.recorded(|environment, lease| LeasesSystemCommand::Made { environment, lease }) {
                 Some(made) => vec![made.abandoned(), Place { maker: Maker::Gone, ..made }, gone],
                 None => vec![Place { has_user: false, ..gone.clone() }, gone],
             },
@@ -98,23 +98,24 @@ impl Place {
 
     /// The leader ends the lease. It may die between the removal of the user and its record.
     fn end(&self) -> Vec<Place> {
-        let expired = self.recorded(|environment, lease| LeasesUpkeep::Expire { environment, lease });
+        let expired = self.recorded(|environment, lease| LeasesSystemCommand::Expire { environment, lease });
         let removed = self.is_removable().then(|| Place { has_user: false, ..self.clone() });
-        let ended =
-            removed.as_ref().and_then(|removed| removed.recorded(|environment, lease| LeasesUpkeep::End { environment, lease }));
+        let ended = removed
+            .as_ref()
+            .and_then(|removed| removed.recorded(|environment, lease| LeasesSystemCommand::End { environment, lease }));
         expired.into_iter().chain(removed).chain(ended).collect()
     }
 
     fn revoke(&self) -> Option<Place> {
         let name = self.lease().filter(|_| !self.was_revoked)?.name.clone();
-        let world = self.world.clone().when("root", revoke_those(Which::One(name))).then_is_done();
+        let world = self.world.clone().when("root", revoke_those(LeaseSelector::One(name))).then_is_done();
         Some(Place { world, was_revoked: true, ..self.clone() })
     }
 
     /// Nothing that was sent takes so long.
     fn wait(&self) -> Option<Place> {
         let may_wait = self.waited < WAITS && !self.is_on_its_way;
-        let later = |world: World| world.and(later_ms(limits::LEASE_MAKING_MS));
+        let later = |world: World| world.and(later_ms(limits::LEASE_CREATION_MS));
         may_wait.then(|| Place { world: later(self.world.clone()), waited: self.waited + 1, ..self.clone() })
     }
 
@@ -130,8 +131,8 @@ impl Place {
     /// Whether the leader alone ends the lease in time.
     fn ends_by_itself(&self) -> bool {
         let last = Place { maker: Maker::Gone, is_on_its_way: false, ..self.clone() };
-        let last = Place { world: last.world.clone().and(later_ms(u64::from(WAITS) * limits::LEASE_MAKING_MS)), ..last };
-        let expired = last.recorded(|environment, lease| LeasesUpkeep::Expire { environment, lease }).unwrap_or(last);
+        let last = Place { world: last.world.clone().and(later_ms(u64::from(WAITS) * limits::LEASE_CREATION_MS)), ..last };
+        let expired = last.recorded(|environment, lease| LeasesSystemCommand::Expire { environment, lease }).unwrap_or(last);
         expired.lease().is_none() || expired.end().iter().any(|ended| ended.lease().is_none())
     }
 }

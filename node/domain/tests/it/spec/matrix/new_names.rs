@@ -3,7 +3,7 @@
 use super::super::ssh;
 use super::*;
 use node_domain::Event;
-use node_domain::areas::ssh::{Part, Place, SshCommand, SshEvent, SshRole};
+use node_domain::areas::ssh::{PathKind, SshCommand, SshEvent, SshRole, SshTarget};
 use node_domain::areas::{AreaCommand, AreaEvent};
 use node_domain::decide::refusal;
 use proto_record::codec::{self, Kind};
@@ -69,7 +69,7 @@ fn what_is_called_so_already_goes_on_working() {
     let command = with_a_token_as_name(&command).remove(0);
     let Command::Area(area) = &command else { panic!("{command:?}") };
     let AreaCommand::Ssh(SshCommand::PutRole { environment, name, role }) = &**area else { panic!("{area:?}") };
-    let place = Place::new(environment, name, Part::Role).unwrap();
+    let place = SshTarget::new(environment, name, PathKind::Role).unwrap();
     let role = SshEvent::RolePut { place, role: Arc::new(SshRole { version: 1, ..SshRole::clone(role) }) };
     let older = Event::PolicyPut { name: policy(PASTED), rules: Vec::new(), version: 1 };
     let world = world.recorded(vec![Event::Area(AreaEvent::Ssh(role)), older]);
@@ -92,7 +92,7 @@ fn with_a_token_as_name(command: &Command) -> Vec<Command> {
     };
     let is_about_it = |command: &Command| {
         let record = refusal(command, &Rejection::NotAuthenticated);
-        record.about_what().subject.contains("[a token]")
+        record.audit_target().subject.contains("[a token]")
     };
     (0..bytes.len()).filter_map(pasted).filter(is_about_it).collect()
 }

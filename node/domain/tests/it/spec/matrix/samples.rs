@@ -12,22 +12,22 @@ use super::super::transit;
 use super::super::world::{HOME, founding_of, wrapped_key};
 use super::*;
 use node_domain::Command;
-use node_domain::areas::leases::{LeasesCommand, LeasesUpkeep, Which};
+use node_domain::areas::leases::{LeaseSelector, LeasesCommand, LeasesSystemCommand};
 use node_domain::areas::ssh::SshCommand;
-use node_domain::areas::transit::{Deed, Making, Terms, TermsChange, TransitCommand};
+use node_domain::areas::transit::{CreationMode, KeyOperation, KeySettings, KeySettingsChange, TransitCommand};
 use node_domain::guard::{
-    Classes, Difference, EnvironmentChange, GuardCommand, GuardUpkeep, PromotionItem, Reuse, Severity, ValueRule,
+    CharacterClasses, Difference, EnvironmentChange, GuardCommand, GuardSystemCommand, PromotionItem, Reuse, Severity, ValueRule,
 };
 use node_domain::identity::{
-    CertificateLogin, CubbyholeWish, Grants, IdentityCommand, Issuer, IssuerKeys, JwtLogin, LoginCommand, MachineLogin, NameGlob,
-    PasswordChange, PasswordHash, PasswordLogin, SecondFactor, TotpWish, UserWish, WrapWish,
+    CertificateLogin, CubbyholeCommand, Grants, IdentityCommand, Issuer, IssuerKeys, JwtLogin, LoginCommand, MachineLogin,
+    NameGlob, PasswordChange, PasswordHash, PasswordLogin, SecondFactor, TotpSpec, UserSpec, WrapSpec,
 };
 use node_domain::ids::{Accessor, ConnectionName, IdentityName, RuleName, SecretPath, SinkName, Stamp};
-use node_domain::keys::{FoundingKeys, KeysCommand, KeysUpkeep, SealAbout};
+use node_domain::keys::{BootstrapKeys, KeysCommand, KeysSystemCommand, SealMetadata};
 use node_domain::limits;
 use node_domain::operation::CUBBYHOLE_LEVEL;
-use node_domain::recovery::{RecoveryCommand, RecoveryUpkeep};
-use node_domain::repair::{RepairPart, RepairStep, RepairUpkeep};
+use node_domain::recovery::{RecoveryCommand, RecoverySystemCommand};
+use node_domain::repair::{RepairPart, RepairStep, RepairSystemCommand};
 use node_domain::rotation::{RotationCommand, RunStep, Schedule, When};
 use std::collections::BTreeMap;
 
@@ -90,9 +90,9 @@ samples! {
     TokenList => By(list_tokens()),
     TokenRevoke => By(revoke("somebody")),
     TokenRenew => By(Box::new(|world| {
-        let mut wish = TokenWish::plain(world.draw_hash(), principal("zoe"), vec![policy("shared")], 60_000);
+        let mut wish = TokenSpec::plain(world.draw_hash(), principal("zoe"), vec![policy("shared")], 60_000);
         wish.renewal_ms = 60_000;
-        let accessor = Some(Accessor::of(&wish.hash));
+        let accessor = Some(Accessor::from_hash(&wish.hash));
         world.establish(Command::CreateToken(Box::new(wish)));
         identity(IdentityCommand::RenewToken { accessor, increment_ms: 0 })
     })),
@@ -106,7 +106,7 @@ samples! {
     RoleRead => By(read_role("team")),
     RoleList => By(list_roles()),
     RoleDelete => By(delete_role("team")),
-    PolicyTest => By(test_policy(question(Whom::Principal(principal("somebody")), "live"))),
+    PolicyTest => By(test_policy(question(TestedCaller::Principal(principal("somebody")), "live"))),
     PolicySimulate => By(simulate_policy("team", vec![])),
     AuditQuery => By(audit_as(Operation::AuditQuery)),
     AuditTail => By(audit_as(Operation::AuditTail)),
@@ -143,11 +143,11 @@ samples! {
     MemberAnnounced => Itself(members::announce(1, 1)),
     LevelRaised => Beside(Box::new(full_world().and(done(members::see(&[(1, "a", true)])))), members::announce(1, 1)),
     SnapshotSave => By(snapshots_as(Operation::SnapshotSave)),
-    SnapshotSaved => Itself(recovery::upkeep(RecoveryUpkeep::Saved(recovery::saved(None, 4)))),
-    SnapshotFailed => Itself(recovery::upkeep(RecoveryUpkeep::Failed { to: "s3://backups".into(), why: "full".into() })),
+    SnapshotSaved => Itself(recovery::upkeep(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
+    SnapshotFailed => Itself(recovery::upkeep(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
     SnapshotList => By(snapshots_as(Operation::SnapshotList)),
     SnapshotPrune => By(snapshots_as(Operation::SnapshotPrune)),
-    SnapshotPruned => Itself(recovery::upkeep(RecoveryUpkeep::Pruned { from: "s3://backups".into(), count: 1, bytes: 9 })),
+    SnapshotPruned => Itself(recovery::upkeep(RecoverySystemCommand::Pruned { from: "s3://backups".into(), count: 1, bytes: 9 })),
     SnapshotRestore => By(recovery::ask(RecoveryCommand::Restore { environment: environment(HOME), subject: "db/".into() })),
     DrillReport => By(recovery::ask(RecoveryCommand::ReportDrill(recovery::drill(true)))),
     JournalArchived => Itself(archive::archived(1, 1)),
@@ -157,14 +157,14 @@ samples! {
     VersionsReserved => Offline,
     StandbyPromote => Offline,
     BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
-    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoveryUpkeep::KeepBranch(recovery::failback::branch(1, (3, 30)))))),
+    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, (3, 30)))))),
     BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
     SealInit => Beside(Box::new(newborn()), Box::new(|_| {
-        let keys = FoundingKeys { system_key: wrapped_key("system"), seal: SealAbout::default() };
-        Command::Found(Box::new(Founding { keys: Some(keys), ..founding_of(["production"], [0; 32]) }))
+        let keys = BootstrapKeys { system_key: wrapped_key("system"), seal: SealMetadata::default() };
+        Command::Found(Box::new(BootstrapSpec { keys: Some(keys), ..founding_of(["production"], [0; 32]) }))
     })),
-    SealUnseal => Itself(keys::upkeep(KeysUpkeep::NodeUnsealed { node: 2, kind: "shamir".into() })),
-    RootMint => Itself(keys::upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 0 })),
+    SealUnseal => Itself(keys::upkeep(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
+    RootMint => Itself(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
     SealSeal => By(keys::ask(KeysCommand::SealNode { node: 2 })),
     SealRekey => By(ask_about_keys(Operation::SealRekey)),
     KeyRotateRoot => By(ask_about_keys(Operation::KeyRotateRoot)),
@@ -172,7 +172,7 @@ samples! {
     KeyRewrap => Itself(with_root(keys::rotate(HOME, 2), keys::rewrap(2, &[("live", 2)]))),
     KeyRetire => Itself(Box::new(|world| {
         world.establish_all([create_environment("empty"), keys::rotate("empty", 2)]);
-        Command::Upkeep(Box::new(Upkeep::Keys(KeysUpkeep::RetireEnvironmentKey { environment: environment("empty"), version: 1 })))
+        Command::System(Box::new(SystemCommand::Keys(KeysSystemCommand::RetireEnvironmentKey { environment: environment("empty"), version: 1 })))
     })),
     EnvironmentSeal => By(keys::seal(HOME)),
     EnvironmentUnseal => By(with_root(keys::seal(HOME), keys::unseal(HOME))),
@@ -239,7 +239,7 @@ samples! {
     })),
     MachineSecretIds => By(of_machine(|machine| IdentityCommand::ListSecretIds { machine })),
     MachineRevokeSecretId => By(Box::new(|world| {
-        let accessor = Accessor::of(&with_a_machine(world));
+        let accessor = Accessor::from_hash(&with_a_machine(world));
         identity(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })
     })),
     Wrap => By(Box::new(|_| identity(wrap([9; 32])))),
@@ -255,10 +255,10 @@ samples! {
         Box::new(full_world().and(done(Box::new(|_| identity(wrap([9; 32]))))).and(later_ms(DAY_MS))),
         Box::new(|_| identity(wrap([10; 32]))),
     ),
-    CubbyholeWrite => By(of_cubbyhole(|path| CubbyholeWish::Write { path, payload: wrapped_key("kept") })),
-    CubbyholeRead => By(of_cubbyhole(|path| CubbyholeWish::Read { path })),
-    CubbyholeList => By(of_cubbyhole(|_| CubbyholeWish::List { prefix: String::new() })),
-    CubbyholeDelete => By(of_cubbyhole(|path| CubbyholeWish::Delete { path })),
+    CubbyholeWrite => By(of_cubbyhole(|path| CubbyholeCommand::Write { path, payload: wrapped_key("kept") })),
+    CubbyholeRead => By(of_cubbyhole(|path| CubbyholeCommand::Read { path })),
+    CubbyholeList => By(of_cubbyhole(|_| CubbyholeCommand::List { prefix: String::new() })),
+    CubbyholeDelete => By(of_cubbyhole(|path| CubbyholeCommand::Delete { path })),
     CertRolePut => By(Box::new(|_| identity(cert_role()))),
     CertRoleList => By(Box::new(|_| identity(IdentityCommand::ListCertRoles))),
     CertRoleDelete => By(Box::new(|world| {
@@ -276,7 +276,7 @@ samples! {
     RepairFail => Itself(repair(RepairStep::Failed { why: "nobody has it".into() })),
     StateCheck => Itself(Box::new(|world| {
         let (revision, digest) = (world.state.revision(), world.state.digest());
-        Command::Upkeep(Box::new(Upkeep::Repair(RepairUpkeep::CheckState { revision, digest })))
+        Command::System(Box::new(SystemCommand::Repair(RepairSystemCommand::CheckState { revision, digest })))
     })),
     AlertRaise => Beside(Box::new(full_world()), keys::seal(HOME)),
     AlertList => By(guard(GuardCommand::ListAlerts)),
@@ -287,7 +287,7 @@ samples! {
     AlertTest => By(test_alert(Severity::Note)),
     AlertDeliver => Itself(Box::new(|world| {
         let alert = with_an_alert(world);
-        guard_upkeep(GuardUpkeep::Delivered { alert, sink: SinkName::parse("chat").unwrap() })(world)
+        guard_upkeep(GuardSystemCommand::Delivered { alert, sink: SinkName::parse("chat").unwrap() })(world)
     })),
     SinkPut => By(sink("chat", Severity::Note)),
     SinkDelete => By(with_root(
@@ -382,48 +382,48 @@ samples! {
         leases::command(leases::create())
     })),
     CredsMade => Itself(leases::leased(false, |lease| {
-        leases::upkeep(LeasesUpkeep::Made { environment: environment(HOME), lease })
+        leases::upkeep(LeasesSystemCommand::Made { environment: environment(HOME), lease })
     })),
     LeaseList => By(leases::ask(LeasesCommand::List { environment: environment(HOME), prefix: String::new() })),
     LeaseRenew => By(leases::leased(true, |lease| {
         leases::command(LeasesCommand::Renew { environment: environment(HOME), lease, increment_ms: 0 })
     })),
     LeaseRevoke => By(leases::leased(true, |lease| {
-        leases::command(LeasesCommand::Revoke { environment: environment(HOME), which: Which::One(lease) })
+        leases::command(LeasesCommand::Revoke { environment: environment(HOME), which: LeaseSelector::One(lease) })
     })),
     LeaseForget => By(leases::leased(true, |lease| {
-        leases::command(LeasesCommand::Forget { environment: environment(HOME), which: Which::One(lease) })
+        leases::command(LeasesCommand::Forget { environment: environment(HOME), which: LeaseSelector::One(lease) })
     })),
     LeaseExpire => Itself(leases::leased(true, |lease| {
         let why = "the answer was lost".to_owned();
-        leases::upkeep(LeasesUpkeep::Abandon { environment: environment(HOME), lease, why })
+        leases::upkeep(LeasesSystemCommand::Abandon { environment: environment(HOME), lease, why })
     })),
     LeaseFail => Itself(leases::revoked(|lease| {
         let why = "the database is away".to_owned();
-        leases::upkeep(LeasesUpkeep::Fail { environment: environment(HOME), lease, failures: 0, why })
+        leases::upkeep(LeasesSystemCommand::Fail { environment: environment(HOME), lease, failures: 0, why })
     })),
     LeaseEnd => Itself(leases::revoked(|lease| {
-        leases::upkeep(LeasesUpkeep::End { environment: environment(HOME), lease })
+        leases::upkeep(LeasesSystemCommand::End { environment: environment(HOME), lease })
     })),
     UserGrant => By(of_user(|name| IdentityCommand::SetUserGrants { name, grants: grants() })),
     MachineGrant => By(of_machine(|name| IdentityCommand::SetMachineGrants { name, grants: grants() })),
     TransitCreate => By(transit::create("new", transit::aes())),
-    TransitRead => By(transit::of_key(transit::aes(), transit::uses(Deed::Read))),
+    TransitRead => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Read))),
     TransitList => By(transit::ask(|_| TransitCommand::List { environment: environment(HOME), prefix: String::new() })),
-    TransitConfigure => By(transit::of_key(transit::aes(), transit::configure(TermsChange::default()))),
+    TransitConfigure => By(transit::of_key(transit::aes(), transit::configure(KeySettingsChange::default()))),
     TransitRotate => By(transit::of_key(transit::aes(), transit::rotate(2))),
-    TransitTrim => By(transit::of_key(Terms { min_encryption: 1, ..transit::aes() }, transit::trim(1))),
-    TransitDelete => By(transit::of_key(Terms { deletion_allowed: true, ..transit::aes() }, transit::delete())),
-    TransitEncrypt => By(transit::of_key(transit::aes(), transit::uses(Deed::Encrypt))),
-    TransitDecrypt => By(transit::of_key(transit::aes(), transit::uses(Deed::Decrypt))),
-    TransitRewrap => By(transit::of_key(transit::aes(), transit::uses(Deed::Rewrap))),
-    TransitDataKey => By(transit::of_key(transit::aes(), transit::uses(Deed::DataKey))),
-    TransitSign => By(transit::of_key(transit::aes(), transit::uses(Deed::Sign))),
-    TransitVerify => By(transit::of_key(transit::aes(), transit::uses(Deed::Verify))),
-    TransitHmac => By(transit::of_key(transit::aes(), transit::uses(Deed::Hmac))),
-    TransitExport => By(transit::of_key(transit::open(), transit::uses(Deed::ExportEncryptionKey))),
-    TransitBackup => By(transit::of_key(transit::open(), transit::uses(Deed::Backup))),
-    TransitRestore => By(transit::create_as("new", Making::Restored, transit::aes())),
+    TransitTrim => By(transit::of_key(KeySettings { min_encryption: 1, ..transit::aes() }, transit::trim(1))),
+    TransitDelete => By(transit::of_key(KeySettings { deletion_allowed: true, ..transit::aes() }, transit::delete())),
+    TransitEncrypt => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Encrypt))),
+    TransitDecrypt => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Decrypt))),
+    TransitRewrap => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Rewrap))),
+    TransitDataKey => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::DataKey))),
+    TransitSign => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Sign))),
+    TransitVerify => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Verify))),
+    TransitHmac => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Hmac))),
+    TransitExport => By(transit::of_key(transit::open(), transit::uses(KeyOperation::ExportEncryptionKey))),
+    TransitBackup => By(transit::of_key(transit::open(), transit::uses(KeyOperation::Backup))),
+    TransitRestore => By(transit::create_as("new", CreationMode::Restored, transit::aes())),
     SshAuthorityPut => By(ssh::put_authority("ca")),
     SshAuthorityRead => By(ssh::after([ssh::put_authority("ca")], ssh::ask(|_| {
         SshCommand::ReadAuthority { environment: environment(HOME), name: path("ca") }
@@ -479,9 +479,9 @@ fn with_root(first: Request, then: Request) -> Request {
 /// A world in which what `root` shows is a token with a number of uses, and root's rights.
 fn with_a_limited_token() -> World {
     let mut world = full_world();
-    let wish = TokenWish::plain(world.draw_hash(), principal("root"), vec![policy("root")], 0);
+    let wish = TokenSpec::plain(world.draw_hash(), principal("root"), vec![policy("root")], 0);
     let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenWish { uses_max: 3, ..wish })));
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 3, ..wish })));
     world.hold("root", hash);
     world
 }
@@ -507,7 +507,7 @@ fn grants() -> Grants {
 }
 
 fn create_user(name: &str) -> IdentityCommand {
-    IdentityCommand::CreateUser(UserWish { name: called(name), password: password(1), grants: grants(), requires_totp: false })
+    IdentityCommand::CreateUser(UserSpec { name: called(name), password: password(1), grants: grants(), requires_totp: false })
 }
 
 /// Something is asked about the user `ursula`, who is there.
@@ -521,7 +521,7 @@ fn of_user(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Reque
 }
 
 fn enrol(name: IdentityName) -> IdentityCommand {
-    IdentityCommand::EnrolTotp(TotpWish { name, sealed: wrapped_key("totp"), recovery: vec![[3; 32]] })
+    IdentityCommand::EnrolTotp(TotpSpec { name, sealed: wrapped_key("totp"), recovery: vec![[3; 32]] })
 }
 
 fn log_in(password_fits: bool) -> Request {
@@ -542,7 +542,7 @@ fn password_login(world: &World, name: &str, password_fits: bool, token: [u8; 32
 pub(super) fn has_logged_in(world: &mut World, who: &str) {
     let policies = vec![policy(&format!("of-{who}"))];
     let grants = Grants { policies, ttl_ms: DAY_MS, ..Grants::default() };
-    let wish = UserWish { name: called(who), password: password(3), grants, requires_totp: false };
+    let wish = UserSpec { name: called(who), password: password(3), grants, requires_totp: false };
     world.establish(identity(IdentityCommand::CreateUser(wish)));
     let token = world.draw_hash();
     world.establish(password_login(world, who, true, token));
@@ -569,7 +569,7 @@ fn of_machine(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Re
 }
 
 /// All members understand cubbyholes, and something is asked of the caller's.
-fn of_cubbyhole(ask: impl FnOnce(SecretPath) -> CubbyholeWish + 'static) -> Request {
+fn of_cubbyhole(ask: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
     Box::new(|world| {
         members::all_understand(CUBBYHOLE_LEVEL)(world);
         identity(IdentityCommand::Cubbyhole(ask(path("note"))))
@@ -595,7 +595,7 @@ fn issuer() -> IdentityCommand {
 }
 
 fn wrap(hash: [u8; 32]) -> IdentityCommand {
-    IdentityCommand::Wrap(WrapWish {
+    IdentityCommand::Wrap(WrapSpec {
         hash,
         payload: wrapped_key("wrapped"),
         about: "token of ana".into(),
@@ -646,7 +646,7 @@ fn value_rule() -> ValueRule {
         path: None,
         length_min: 16,
         length_max: 0,
-        classes: Classes::default(),
+        classes: CharacterClasses::default(),
         regex: None,
         json_schema: None,
         reuse: Reuse::Allow,
@@ -657,6 +657,6 @@ fn value_rule() -> ValueRule {
 }
 
 fn repair(step: RepairStep) -> Request {
-    let upkeep = RepairUpkeep::Report { node: 2, part: RepairPart::Journal, step };
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Repair(upkeep))))
+    let upkeep = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
 }

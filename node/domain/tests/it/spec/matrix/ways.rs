@@ -11,10 +11,10 @@ use super::super::transit;
 use super::samples::{Sample, sample};
 use super::*;
 use node_domain::Command;
-use node_domain::areas::transit::Making;
+use node_domain::areas::transit::CreationMode;
 use node_domain::guard::{GuardCommand, PromotionItem};
 use node_domain::identity::LoginCommand;
-use node_domain::policy::Asking;
+use node_domain::policy::AccessContext;
 
 /// One way.
 pub(crate) struct Way {
@@ -191,13 +191,13 @@ ways! {
     TransitBackup { "the key by which values elsewhere are encrypted, where its terms allow that": Right(HOME, "read"), }
     TransitRestore {
         "what others encrypt by the key from then on": RightFor(HOME, "read", || {
-            transit::create_as("new", Making::Restored, transit::aes())
+            transit::create_as("new", CreationMode::Restored, transit::aes())
         }),
         "the same, by a key in the place of theirs": RightFor(HOME, "destroy", || {
             Box::new(|world| {
                 let command = transit::create("cards", transit::aes())(world);
                 world.establish(command);
-                transit::create_as("cards", Making::Replaced, transit::aes())(world)
+                transit::create_as("cards", CreationMode::Replaced, transit::aes())(world)
             })
         }),
     }
@@ -256,7 +256,7 @@ fn is_told_fields(asked: &Asked, who: &str) -> bool {
     let state = &asked.world.state;
     let token = state.token(&asked.world.credential(who)).unwrap();
     let plan = state.guard().promotions.plans().next_back().unwrap();
-    state.may_see_difference(&Asking::at(token, state.stamp()), plan, newest_item(asked))
+    state.may_see_difference(&AccessContext::at(token, state.stamp()), plan, newest_item(asked))
 }
 
 /// As the sample of the operation, where the door found fields that differ.

@@ -6,7 +6,7 @@ use node_domain::Event;
 use node_domain::areas::entities::EntityId;
 use node_domain::areas::offboarding::{ItemKind, OffboardingEvent as E, OffboardingRow as Row, Ownership};
 use node_domain::areas::{AreaEvent, AreaRow};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 
 #[test]
@@ -15,7 +15,7 @@ fn events_and_rows_keep_their_bytes() {
     let event =
         |name: &str, event| (name.to_owned(), hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Offboarding(event)))));
     let row = |name: &str, row| {
-        (format!("Row/{name}"), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Offboarding(row))))))
+        (format!("Row/{name}"), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Offboarding(row))))))
     };
     let mut lines = vec![
         event("TokensRevoked", E::TokensRevoked { principal: principal("ana") }),

@@ -2,8 +2,8 @@
 
 use super::*;
 use node_domain::areas::entities::{Action as EntityAction, AliasRef, EntitiesCommand, EntityId, EntitySettings, NamedCommand};
-use node_domain::identity::{LoginCommand, WrapWish};
-use node_domain::token::TokenWish;
+use node_domain::identity::{LoginCommand, WrapSpec};
+use node_domain::token::TokenSpec;
 
 const WRAPPING: [u8; 32] = [7; 32];
 const SELF_ENABLING: &str = "ana is disabled and could be using this token";
@@ -13,9 +13,9 @@ fn orphan(label: &'static str, whom: &'static str) -> Request {
     Box::new(move |world| {
         let hash = world.draw_hash();
         world.hold(label, hash);
-        Command::CreateToken(Box::new(TokenWish {
+        Command::CreateToken(Box::new(TokenSpec {
             orphan: true,
-            ..TokenWish::plain(hash, principal(whom), vec![policy("admin")], 0)
+            ..TokenSpec::plain(hash, principal(whom), vec![policy("admin")], 0)
         }))
     })
 }
@@ -42,7 +42,7 @@ fn unwrap() -> Request {
 }
 
 fn with_credentials(level: u32) -> World {
-    let wrap = WrapWish { hash: WRAPPING, payload: "sealed".into(), about: "text".into(), ttl_ms: 60_000, of: None };
+    let wrap = WrapSpec { hash: WRAPPING, payload: "sealed".into(), about: "text".into(), ttl_ms: 60_000, of: None };
     given([
         people_at(level),
         done(put_entity(false)),
@@ -78,7 +78,7 @@ fn disabling_and_deleting_end_all_tokens_in_her_name_and_her_wrappings() {
 
 #[test]
 fn a_child_token_in_another_name_is_listed_and_loses_its_wrappings() {
-    let wrap = WrapWish { hash: WRAPPING, payload: "sealed".into(), about: "text".into(), ttl_ms: 60_000, of: None };
+    let wrap = WrapSpec { hash: WRAPPING, payload: "sealed".into(), about: "text".into(), ttl_ms: 60_000, of: None };
     let mut world = given([people()]);
     world.token_for("ana", "script", vec![policy("admin")], 0);
     let world = world.and(by("script", identity(IdentityCommand::WrapGiven(wrap))));

@@ -6,7 +6,7 @@ use node_domain::Event;
 use node_domain::areas::administration::Grantee;
 use node_domain::areas::people::{DistinctPair, LoginProfile, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
 use node_domain::areas::{AreaEvent, AreaRow};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -55,7 +55,7 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("Row/ProviderChange", PeopleRow::ProviderChange(change)),
     ];
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
-    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::People(row))))));
+    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::People(row))))));
     let lines: Vec<_> = events.into_iter().chain(rows).map(|(name, bytes)| (name.to_owned(), hex(&bytes))).collect();
     assert_golden("people", &lines);
 }

@@ -1,9 +1,9 @@
 //! Idle CI identities lapse. People, deny rules and whatever is in use stay.
 
 use super::*;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::entities::EntitiesUpkeep;
-use node_domain::command::Upkeep;
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::entities::EntitiesSystemCommand;
+use node_domain::command::SystemCommand;
 use node_domain::ids::Times;
 use node_domain::limits::{GROUP_MEMBERS_MAX, IDENTITY_IDLE_MS};
 use node_domain::operation::MAINTENANCE_LEVEL;
@@ -24,8 +24,8 @@ fn member(who: &'static str, role: &'static str) -> Fact {
     by("nobody", sso_as(who, role, Attributes { groups: Some(vec!["shop".into()]), ..stated(who) }))
 }
 
-fn submitted(step: EntitiesUpkeep) -> Request {
-    Box::new(|_| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(step)))))
+fn submitted(step: EntitiesSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(step)))))
 }
 
 fn swept_after(ms: u64) -> Fact {
@@ -37,7 +37,7 @@ fn swept_after(ms: u64) -> Fact {
 }
 
 fn in_shop(world: &World) -> Vec<EntityId> {
-    world.state.areas().entities.named(true, "shop").unwrap().group().unwrap().entities.clone()
+    world.state.areas().entities.find(true, "shop").unwrap().group().unwrap().entities.clone()
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn only_entities_of_jobs_that_nobody_has_changed_are_deleted() {
     let world = with_ci().and(member("ana", "people")).and(member("banned", "ci")).and(member("merged", "ci"));
     let all = in_shop(&world);
     let world = world.and(done(disable_entity("jwt/oidc.ci/00ubanned"))).and(swept_after(2 * IDENTITY_IDLE_MS));
-    let world = world.and(done(submitted(EntitiesUpkeep::DeleteIdle(all.clone()))));
+    let world = world.and(done(submitted(EntitiesSystemCommand::DeleteIdle(all.clone()))));
     let exists = all.iter().map(|id| world.state.areas().entities.entity(*id).is_some());
     assert_eq!(exists.collect::<Vec<_>>(), [true, true, false]);
 }

@@ -6,7 +6,7 @@ use node_domain::areas::AreaEvent;
 use node_domain::areas::people::PeopleEvent;
 use node_domain::operation::{APPROVALS_LEVEL, STANDBY_LEVEL};
 use node_domain::policy::{Conditions, Rule};
-use node_domain::review::{AccessReview, Requests};
+use node_domain::review::{AccessReview, RequestGroup};
 
 const EVE: &str = "jwt/oidc.people/00ueve";
 const NOT_ACCEPTED: &str = "the identity provider's token was not accepted";
@@ -164,7 +164,7 @@ fn a_review_counts_what_an_ldap_user_has_used_while_they_are_logged_out() {
     for actor in [LEA, "jwt/ldap.people/max"] {
         let mut review = AccessReview::new(&world.state);
         let operation = Operation::SecretRead;
-        review.record(&Requests {
+        review.record(&RequestGroup {
             actor,
             operation,
             environment: super::super::world::HOME,

@@ -18,12 +18,12 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{Action, EntitiesCommand, EntityId, EntitySettings, GroupSettings, NamedCommand, Provider};
 use node_domain::areas::people::PeopleCommand;
 use node_domain::identity::{
-    Attributes, DirectoryLogin, FailedBy, GROUPS, Grants, IdentityCommand, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE,
-    OF_BROWSER, ProviderLogin, ProviderReport, Statement,
+    Attributes, GROUPS, Grants, IdentityCommand, Issuer, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, NONCE,
+    OIDC_ONLY, ProviderAssertion, ProviderLogin, ProviderReport,
 };
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::{Operation, PEOPLE_LEVEL};
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 use node_domain::state::AuthMount;
 
 const PROVIDER: &str = "https://idp.example.org";
@@ -72,7 +72,7 @@ fn company() -> World {
 fn setting(at: &'static str, pairs: &'static [(&str, &str)]) -> Fact {
     Box::new(move |world| {
         let custom = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let about = AboutChange { custom: Some(custom), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
         let (environment, path, sealed) = (environment("vault"), path(at), world.seal("settings"));
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
@@ -103,11 +103,11 @@ fn role(name: &str, url: &str, keys: IssuerKeys, claim: Option<(&str, &str)>, gi
 }
 
 fn oidc_role(name: &str, url: &str) -> Request {
-    role(&format!("oidc.{name}"), url, IssuerKeys::Url(format!("{url}/keys")), Some((NONCE, OF_BROWSER)), "basic")
+    role(&format!("oidc.{name}"), url, IssuerKeys::Url(format!("{url}/keys")), Some((NONCE, OIDC_ONLY)), "basic")
 }
 
 fn ldap_role(name: &str, group: Option<&str>, gives: &str) -> Request {
-    role(name, "ldaps://dc1.example.org", IssuerKeys::of_directory("ldap"), group.map(|group| (GROUPS, group)), gives)
+    role(name, "ldaps://dc1.example.org", IssuerKeys::for_ldap("ldap"), group.map(|group| (GROUPS, group)), gives)
 }
 
 /// What the provider states about `who`: a verified address at example.org.
@@ -126,7 +126,8 @@ fn sso_as(who: &'static str, role: &'static str, attributes: Attributes) -> Requ
         let login = jwt_login(world, who, &format!("oidc.{role}"), format!("00u{who}"));
         let issuer = world.state.identity().issuer(&login.issuer).unwrap();
         let name = if world.state.user_claim(issuer) == Some("email") { &attributes.email } else { &login.subject };
-        let statement = Statement { alias_name: Some(name.clone()), attributes, ids: ids(world), ..Statement::default() };
+        let statement =
+            ProviderAssertion { alias_name: Some(name.clone()), attributes, ids: ids(world), ..ProviderAssertion::default() };
         provided(LoginCommand::Jwt(login), ProviderReport::Stated(Box::new(statement)))
     })
 }
@@ -140,7 +141,7 @@ fn ldap_entry(who: &'static str, groups: &'static [&str], email: &'static str, i
         let groups: Vec<String> = groups.iter().map(|group| (*group).to_owned()).collect();
         let roles = groups.iter().map(|group| called(&format!("ldap.groups.{group}"))).collect();
         let person = jwt_login(world, who, "ldap.people", who.to_owned());
-        let login = DirectoryLogin { person, groups: groups.clone(), roles, uses: 0, is_bare: false };
+        let login = LdapLogin { person, groups: groups.clone(), roles, uses: 0, is_bare: false };
         let attributes = Attributes {
             entry_id: id.into(),
             username: who.into(),
@@ -148,7 +149,8 @@ fn ldap_entry(who: &'static str, groups: &'static [&str], email: &'static str, i
             groups: Some(groups),
             ..Attributes::default()
         };
-        let statement = Statement { alias_name: Some(who.into()), attributes, ids: ids(world), ..Statement::default() };
+        let statement =
+            ProviderAssertion { alias_name: Some(who.into()), attributes, ids: ids(world), ..ProviderAssertion::default() };
         provided(LoginCommand::Directory(Box::new(login)), ProviderReport::Stated(Box::new(statement)))
     })
 }
@@ -157,7 +159,7 @@ fn refused_by_node(cause: &'static str) -> Request {
     Box::new(move |world| {
         let issuer = called("oidc.people");
         let version = world.state.identity().issuer(&issuer).unwrap().version;
-        provided(LoginCommand::JwtRefused { issuer, version, cause: FailedBy::Time }, ProviderReport::Refused(cause.into()))
+        provided(LoginCommand::JwtRefused { issuer, version, cause: LoginFailure::Time }, ProviderReport::Refused(cause.into()))
     })
 }
 
@@ -187,7 +189,7 @@ fn distinct(one: &str, other: &str) -> Request {
 /// An action on the entity of this login, or on the entity or group with this name.
 fn on_entity(name: &'static str, action: Action) -> Request {
     Box::new(move |world| {
-        let own = world.state.areas().entities.of_principal(&principal(name)).map(|(_, entity)| entity.name.clone());
+        let own = world.state.areas().entities.entity_for(&principal(name)).map(|(_, entity)| entity.name.clone());
         let command = NamedCommand { name: own.unwrap_or_else(|| name.to_owned()), action, ids: ids(world).map(EntityId) };
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Named(Box::new(command)))))
     })
@@ -203,5 +205,5 @@ fn external_group(name: &'static str, gives: &str) -> Request {
 }
 
 fn entity_id(world: &World, login: &str) -> Option<EntityId> {
-    world.state.areas().entities.of_principal(&principal(login)).map(|(entry, _)| entry.id)
+    world.state.areas().entities.entity_for(&principal(login)).map(|(entry, _)| entry.id)
 }

@@ -137,7 +137,7 @@ fn requiring_approvals(mut world: World) -> World {
 fn new_ca(ca: &'static str) -> Request {
     Box::new(move |world| {
         let custom = [AuthMount::TRUST, "trust_certificate"].map(|name| (name.to_owned(), ca.to_owned())).into();
-        let about = AboutChange { custom: Some(custom), ..AboutChange::default() };
+        let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
         let (environment, path, sealed) = (environment("vault"), path("logins-elsewhere/oidc"), world.seal("settings"));
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     })

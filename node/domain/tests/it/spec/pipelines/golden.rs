@@ -6,7 +6,7 @@ use node_domain::Event;
 use node_domain::areas::pipelines::{PipelinesEvent, PipelinesRow, RunEnd, RunStep};
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::Accessor;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ fn the_bytes_of_pipeline_events_and_rows_never_change() {
         .map(|(name, event)| (name, hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Pipelines(event))))));
     let rows = [("Row/Pipeline", PipelinesRow::Pipeline(Arc::new(full))), ("Row/Run", PipelinesRow::Run(run()))];
     let rows = rows.map(|(name, row)| {
-        (name.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Pipelines(row))))))
+        (name.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Pipelines(row))))))
     });
     assert_golden("pipelines", &events.chain(rows).collect::<Vec<_>>());
 }

@@ -10,11 +10,11 @@ use matrix::samples::Sample;
 use matrix::ways::{Takes, Way};
 use node_domain::Command;
 use node_domain::areas::pipelines::{
-    BeginRun, Deployment, DeploymentResult, IdentityToken, Job, Outcome, Pipeline, PipelinesCommand, PipelinesUpkeep, Provider,
-    Run,
+    BeginRun, Deployment, DeploymentResult, IdentityToken, Job, Outcome, Pipeline, PipelinesCommand, PipelinesSystemCommand,
+    Provider, Run,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::{IssuerKeys, LoginCommand};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::Operation;
@@ -142,7 +142,9 @@ fn record(result: DeploymentResult) -> Request {
 
 fn expire() -> Request {
     Box::new(|world| {
-        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Pipelines(PipelinesUpkeep::Expire { id: newest(world).id }))))
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pipelines(PipelinesSystemCommand::Expire {
+            id: newest(world).id,
+        }))))
     })
 }
 

@@ -57,7 +57,7 @@ fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
     let mut world = world.and(done(put_pipeline(with_leases))).and(begun(1));
     let create = leases::ask(leases::create())(&mut world);
     world.establish_as("job", create);
-    assert!(world.state.is_over(world.state.areas().leases.all().next().unwrap(), world.now).is_none());
+    assert!(world.state.revocation_reason(world.state.areas().leases.all().next().unwrap(), world.now).is_none());
     let endings: [(Vec<Fact>, Outcome); 6] = [
         (vec![done(end(Outcome::Succeeded))], Outcome::Succeeded),
         (vec![done(end(Outcome::Cancelled))], Outcome::Cancelled),
@@ -70,7 +70,7 @@ fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
         let world = facts.into_iter().fold(world.clone(), World::and);
         let world = world.when("job", read("app/key")).then_is_not_authenticated().world;
         assert_eq!(summary(&world), ("ended", Some(outcome)));
-        assert!(world.state.is_over(world.state.areas().leases.all().next().unwrap(), world.now).is_some());
+        assert!(world.state.revocation_reason(world.state.areas().leases.all().next().unwrap(), world.now).is_some());
         assert_eq!(summary(&world.when("root", end(Outcome::Failed)).then_is_done()), ("ended", Some(outcome)));
     }
 }

@@ -1,10 +1,10 @@
 //! The phases of a PDCA cycle.
 
 use super::*;
-use node_domain::Answer;
+use node_domain::CommandReply;
 use node_domain::areas::posture::limits::CYCLES_MAX;
-use node_domain::recovery::RecoveryUpkeep;
-use node_domain::rotation::RotationUpkeep;
+use node_domain::recovery::RecoverySystemCommand;
+use node_domain::rotation::RotationSystemCommand;
 
 const ROTATE: &[Action] = &[Action::RotateOverdue];
 const REVOKE: &[Action] = &[Action::RevokeUnusedToken];
@@ -41,18 +41,18 @@ fn scheduled_secret() -> World {
 /// The leader could not produce a new value.
 fn failed_to_begin(at: &'static str) -> Fact {
     done(Box::new(move |world| {
-        let Command::Upkeep(mut upkeep) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
-        let Upkeep::Rotation(begin) = &mut *upkeep else { panic!("it is about a rotation") };
-        let RotationUpkeep::Begin { beginning, failure, .. } = &mut **begin else { panic!("it begins one") };
+        let Command::System(mut upkeep) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
+        let SystemCommand::Rotation(begin) = &mut *upkeep else { panic!("it is about a rotation") };
+        let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else { panic!("it begins one") };
         (beginning.candidate, *failure) = (None, "no password field".into());
-        Command::Upkeep(upkeep)
+        Command::System(upkeep)
     }))
 }
 
 fn scheduled_plan() -> Request {
     let step =
         CycleStep::Plan { apply: true, allow: [].into(), before: Measurement::default(), tasks: Vec::new(), omitted_tasks: 0 };
-    Box::new(|_| leader(PostureUpkeep::Cycle(step)))
+    Box::new(|_| leader(PostureSystemCommand::Cycle(step)))
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn an_action_that_helped_becomes_a_standing_rule_and_one_that_fails_is_undone_dr
         (states(&world), standing(&world), newest(&world).escalation.as_str()),
         (vec!["undone"], vec![], "failed tasks: 1")
     );
-    assert!(!world.state.rotation().of(&environment(HOME)).runs.contains_key(&world.secret("other").id));
+    assert!(!world.state.rotation().environment(&environment(HOME)).runs.contains_key(&world.secret("other").id));
     assert_eq!(guard::alerts(&world), [format!("pdca warning cycle {} ×1", newest(&world).id)]);
 }
 
@@ -128,7 +128,10 @@ fn a_cycle_revokes_unused_families_but_no_token_that_was_used_or_is_an_administr
 fn a_retry_and_a_snapshot_fail_only_by_what_happens_after_the_do_phase() {
     let snapshot_failed = || {
         done(Box::new(|_| {
-            Command::Upkeep(Box::new(Upkeep::Recovery(RecoveryUpkeep::Failed { to: "x".into(), why: "full".into() })))
+            Command::System(Box::new(SystemCommand::Recovery(RecoverySystemCommand::Failed {
+                to: "x".into(),
+                why: "full".into(),
+            })))
         }))
     };
     let tasks =
@@ -170,7 +173,7 @@ fn phases_are_recorded_in_order_and_a_repeated_plan_opens_no_second_cycle() {
     let id = newest(&asked.world).id;
     let asked = asked
         .when_under((1, 1), "root", plan(false, &[], |_| Vec::new()))
-        .then_answers(Answer::Written { version: id, expires: None });
+        .then_answers(CommandReply::Written { version: id, expires: None });
     let mut world = asked.when("root", act()).then_fails_with("is at phase plan, not the phase before act");
     for (request, word) in [(carry_out(&[]), "do"), (check(), "check"), (check(), "check"), (act(), "act")] {
         world = world.when("root", request).recording([&format!("pdca.{word} - pdca/cycles/{id} done")]).world;

@@ -3,7 +3,7 @@
 use super::*;
 use node_domain::areas::posture::ExpiryStep::{self, Notify, Rotate};
 use node_domain::rotation::When;
-use node_domain::secret::AboutChange;
+use node_domain::secret::MetadataPatch;
 
 fn step(world: &World, at: &str) -> Option<ExpiryStep> {
     world.state.expiry_step(&environment(HOME), &world.secret(at), world.now)
@@ -24,7 +24,7 @@ fn thirty_days_before_its_date_a_generated_value_is_rotated_and_any_other_gets_a
 
 #[test]
 fn an_owner_is_notified_once_for_each_version_and_stage() {
-    let owned = AboutChange { owner: Some("payments".into()), ..AboutChange::default() };
+    let owned = MetadataPatch { owner: Some("payments".into()), ..MetadataPatch::default() };
     let world = given([written("key"), done(set_metadata("key", owned)), days(61), done(notify("key", Stage::Expiring))]);
     assert_eq!(guard::alerts(&world), ["expiry warning expiring in production: owner payments ×1"]);
     let world = world.and(days(1));
@@ -110,7 +110,7 @@ fn a_lead_time_as_long_as_the_period_starts_halfway() {
 #[test]
 fn a_schedule_or_a_ttl_takes_precedence_and_never_means_notices() {
     let never = done(rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("manual"), When::Never))));
-    let short = done(put_about("short", AboutChange { kind: Some(SecretType::Password), ..valid_for_ms(70 * DAY_MS) }));
+    let short = done(put_about("short", MetadataPatch { kind: Some(SecretType::Password), ..valid_for_ms(70 * DAY_MS) }));
     let world = given([generated("daily"), rotation::daily("daily"), generated("manual"), never, short, days(61)]);
     assert_eq!(["daily", "manual", "short"].map(|at| step(&world, at)), [None, Some(Notify(Stage::Expiring)), None]);
 }

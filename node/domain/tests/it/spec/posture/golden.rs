@@ -8,7 +8,7 @@ use node_domain::areas::posture::{
 };
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::{Accessor, Revision, SecretId, Stamp};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -68,6 +68,7 @@ fn the_bytes_of_posture_events_and_rows_never_change() {
     ];
     let line = |name: &str, bytes: Vec<u8>| (name.to_owned(), crate::golden::hex(&bytes));
     let events = events.map(|(name, event)| line(name, codec::encode(Kind::Event, &Event::Area(AreaEvent::Posture(event)))));
-    let rows = rows.map(|(name, row)| line(name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Posture(row))))));
+    let rows =
+        rows.map(|(name, row)| line(name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Posture(row))))));
     assert_golden("posture", &[events, rows].concat());
 }

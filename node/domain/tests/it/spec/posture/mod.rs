@@ -13,10 +13,11 @@ use matrix::ways::{Takes, Way};
 use node_domain::Command;
 use node_domain::areas::posture::limits::DAY_MS;
 use node_domain::areas::posture::{
-    Action, Cycle, CycleStep, ExpiryChange, Measurement, PdcaChange, PostureCommand, PostureUpkeep, Stage, Target, TypePeriods,
+    Action, Cycle, CycleStep, ExpiryChange, Measurement, PdcaChange, PostureCommand, PostureSystemCommand, Stage, Target,
+    TypePeriods,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::operation::Operation;
 use node_domain::rotation::{Generator, GeneratorKind, RotationCommand};
 use node_domain::secret::SecretType;
@@ -74,8 +75,8 @@ pub(super) fn ask(command: PostureCommand) -> Request {
     after([current()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
 }
 
-fn leader(upkeep: PostureUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Posture(upkeep))))
+fn leader(upkeep: PostureSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Posture(upkeep))))
 }
 
 /// A person has written a password.
@@ -101,7 +102,7 @@ fn set_periods(kind: SecretType, period_days: Option<u64>, lead_days: Option<u64
 
 fn rotate_expiring(at: &'static str) -> Request {
     Box::new(move |world| {
-        leader(PostureUpkeep::RotateExpiring { environment: environment(HOME), secrets: [world.secret(at).id].into() })
+        leader(PostureSystemCommand::RotateExpiring { environment: environment(HOME), secrets: [world.secret(at).id].into() })
     })
 }
 
@@ -119,7 +120,7 @@ pub(super) fn improving(world: World, at: &'static str) -> World {
 fn notify(at: &'static str, stage: Stage) -> Request {
     Box::new(move |world| {
         let secret = world.secret(at);
-        leader(PostureUpkeep::Notify {
+        leader(PostureSystemCommand::Notify {
             environment: environment(HOME),
             owner: secret.about.owner.clone(),
             stage,

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::spec::world::{Asked, ELSEWHERE};
-use node_domain::policy::{Asking, Capability, Rule};
-use node_domain::review::{AccessReview, Requests};
+use node_domain::policy::{AccessContext, Capability, Rule};
+use node_domain::review::{AccessReview, RequestGroup};
 
 /// A world, and the allowed requests in it.
 struct History(World, Vec<(String, node_domain::Event)>);
@@ -19,9 +19,9 @@ impl History {
     fn review(&self) -> AccessReview<'_> {
         let mut review = AccessReview::new(&self.0.state);
         for (actor, event) in &self.1 {
-            let what = event.about_what();
+            let what = event.audit_target();
             let (environment, subject, version) = (what.environment, what.subject, what.version);
-            review.record(&Requests { actor, operation: event.operation(), environment, subject, version, count: 1 });
+            review.record(&RequestGroup { actor, operation: event.operation(), environment, subject, version, count: 1 });
         }
         review
     }
@@ -98,7 +98,7 @@ fn permissions_that_records_do_not_name_are_kept() {
         let rules = vec![kept.clone(), rule("delete", "app/*")];
         let world = given([done(put_policy("staff", rules)), holds_token("ana", &["staff"], 0)]);
         let mut review = AccessReview::new(&world.state);
-        review.record(&Requests { actor: "ana", operation, environment, subject, version: 0, count: 1 });
+        review.record(&RequestGroup { actor: "ana", operation, environment, subject, version: 0, count: 1 });
         let proposal = review.proposal(world.state.policy(&policy("staff")).unwrap().for_display()).unwrap();
         let anywhere = Vec::from_iter(proposal.into_iter().map(|one| text(&Rule { environment: None, ..one })));
         assert_eq!(anywhere, [text(&kept)]);
@@ -125,8 +125,8 @@ fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed()
         let rules = History(world.clone(), requests).proposal("of-eve").unwrap();
         let world = world.and(done(put_policy("of-eve", rules)));
         let token = world.state.token(&world.credential("eve")).unwrap();
-        let asking = Asking::at(token, world.now);
-        let held = |(capability, _): &&(Capability, &str)| world.state.judge(&asking, *capability, None, "").is_allowed();
+        let asking = AccessContext::at(token, world.now);
+        let held = |(capability, _): &&(Capability, &str)| world.state.evaluate(&asking, *capability, None, "").is_allowed();
         assert!(Capability::ALL.iter().filter(held).count() < Capability::ALL.len() / 2, "{}", operation.word());
         broken.extend(world.when("eve", Box::new(|_| same)).answer.err().map(|why| format!("{}: {why}", operation.word())));
     }

@@ -6,7 +6,7 @@ use node_domain::Event;
 use node_domain::areas::protection::{Canary, Closure, Escalation, Progress, ProtectionEvent, ProtectionRow, Rule, Silence};
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::{SecretId, Stamp};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -93,7 +93,7 @@ fn the_bytes_of_protection_events_and_rows_never_change() {
     let events = rules.chain(events.map(|(name, event)| (name.to_owned(), event)));
     let events = events.map(|(name, event)| (name, hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::Protection(event))))));
     let rows = rows.map(|(name, row)| {
-        (format!("Row/{name}"), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Protection(row))))))
+        (format!("Row/{name}"), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Protection(row))))))
     });
     assert_golden("protection", &events.chain(rows).collect::<Vec<_>>());
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use node_domain::areas::protection::Restriction;
-use node_domain::{Answer, Rejection};
+use node_domain::{CommandReply, Rejection};
 
 fn at_the_limit() -> World {
     given([secrets(), limited_to(2), by("mal", read("app/a")), by("mal", read("app/b"))])
@@ -11,7 +11,7 @@ fn at_the_limit() -> World {
 #[test]
 fn the_read_beyond_the_limit_is_denied_and_suspends_in_the_same_decision() {
     let asked = at_the_limit().when("mal", read("app/a")).then_reads(["app/a v1"]).when("mal", read("app/c"));
-    assert_eq!(Restriction::of(&asked.rejection()), Some(Restriction::LimitReached));
+    assert_eq!(Restriction::from_rejection(&asked.rejection()), Some(Restriction::LimitReached));
     assert_eq!(active(&asked.world), [(Action::Suspend, "mal")]);
     let alert = last_alert(&asked.world);
     assert_eq!(alert.id, newest(&asked.world).alert);
@@ -23,7 +23,7 @@ fn the_read_beyond_the_limit_is_denied_and_suspends_in_the_same_decision() {
 fn a_bulk_read_gets_exactly_the_limit() {
     let items = ["app/a", "app/a", "app/missing", "app/b", "app/c", "app/b"].map(|at| (at, None)).to_vec();
     let asked = given([secrets(), limited_to(2)]).when("mal", read_many(items));
-    let Ok(Answer::Readable(items)) = &asked.answer else { panic!("{:?}", asked.answer) };
+    let Ok(CommandReply::Readable(items)) = &asked.answer else { panic!("{:?}", asked.answer) };
     assert_eq!(items.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, true, false, true, false, true]);
     assert_eq!(active(&asked.world), [(Action::Suspend, "mal")]);
 }
@@ -78,7 +78,11 @@ fn a_rate_limit_counts_every_item_and_starts_again_each_minute() {
     let slow = RuleChange { reads_per_minute: Some(2), ..acting(&[Action::RateLimit]) };
     let world = given([secrets(), done(set(RuleKind::Volume, slow)), done(report(RuleKind::Volume, Some("mal")))]);
     let asked = world.and(by("mal", read("app/a"))).when("mal", read_many(vec![("app/a", None), ("app/b", None)]));
-    assert!(matches!(&asked.answer, Ok(Answer::Readable(items)) if items[0].is_ok() && items[1].is_err()), "{:?}", asked.answer);
+    assert!(
+        matches!(&asked.answer, Ok(CommandReply::Readable(items)) if items[0].is_ok() && items[1].is_err()),
+        "{:?}",
+        asked.answer
+    );
     let asked = asked.when("mal", read("app/a"));
     assert!(matches!(asked.rejection(), Rejection::Throttled { retry_ms: 59_000..=60_001, .. }), "{}", asked.rejection());
     let world = asked.when("mal", list("app/")).then_is_done();

@@ -44,7 +44,7 @@ fn a_seal_closes_one_environment_until_it_is_lifted() {
 fn a_rotation_starts_for_what_holdfast_can_rotate_and_names_the_rest() {
     let world = trapped(&[Action::Rotate]).and(rotation::daily("app/a")).and(rotation::daily("app/c")).and(added("app/c", 2));
     let world = world.when("root", rotate(&["app/a", "app/b", "app/c", "app/bait"])).then_is_done();
-    let wanted: Vec<_> = world.state.rotation().of(&environment(HOME)).wishes.keys().copied().collect();
+    let wanted: Vec<_> = world.state.rotation().environment(&environment(HOME)).queued.keys().copied().collect();
     assert_eq!(wanted, [world.secret("app/a").id]);
     assert_eq!((newest(&world).rotated, newest(&world).not_rotated, active(&world)), (1, 1, Vec::new()));
     assert!(last_alert(&world).text.contains("cannot rotate: 1"), "{}", last_alert(&world).text);
@@ -103,8 +103,9 @@ fn a_finding_of_several_principals_imposes_nothing() {
 
 #[test]
 fn a_finding_that_a_new_leader_reports_again_is_refused() {
-    let at =
-        |record| upkeep(move |world| ProtectionUpkeep::Report(Box::new(finding(RuleKind::Volume, record, world, Some("mal")))));
+    let at = |record| {
+        upkeep(move |world| ProtectionSystemCommand::Report(Box::new(finding(RuleKind::Volume, record, world, Some("mal")))))
+    };
     let world = given([secrets(), done(at(5))]).when("root", at(5)).then_fails_with("does not exist");
     world.when("root", at(6)).then_is_done();
 }

@@ -10,9 +10,11 @@ use super::*;
 use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::Command;
-use node_domain::areas::protection::{Action, Finding, Measure, ProtectionCommand, ProtectionUpkeep, RuleChange, RuleKind};
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::protection::{
+    Action, Finding, Measure, ProtectionCommand, ProtectionSystemCommand, RuleChange, RuleKind,
+};
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::guard::{Alert, GuardCommand};
 use node_domain::operation::Operation;
 
@@ -87,8 +89,9 @@ fn ask(command: ProtectionCommand) -> Request {
     )
 }
 
-fn upkeep(step: impl FnOnce(&World) -> ProtectionUpkeep + 'static) -> Request {
-    let command: Request = Box::new(|world| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Protection(step(world))))));
+fn upkeep(step: impl FnOnce(&World) -> ProtectionSystemCommand + 'static) -> Request {
+    let command: Request =
+        Box::new(|world| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Protection(step(world))))));
     after([members::all_understand(Operation::DetectionSet.level())], command)
 }
 
@@ -123,7 +126,7 @@ fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Fin
 
 /// The detector reports a finding at the newest record.
 pub(super) fn report(rule: RuleKind, who: Option<&'static str>) -> Request {
-    upkeep(move |world| ProtectionUpkeep::Report(Box::new(finding(rule, world.state.revision().0, world, who))))
+    upkeep(move |world| ProtectionSystemCommand::Report(Box::new(finding(rule, world.state.revision().0, world, who))))
 }
 
 /// The first step that the leader's task would take.
@@ -132,13 +135,13 @@ fn due() -> Request {
 }
 
 fn end() -> Request {
-    upkeep(|world| ProtectionUpkeep::End { id: newest(world).id })
+    upkeep(|world| ProtectionSystemCommand::End { id: newest(world).id })
 }
 
 fn rotate(paths: &'static [&'static str]) -> Request {
     upkeep(move |world| {
         let secrets = paths.iter().map(|at| (environment(HOME), world.secret(at).id, 1)).collect();
-        ProtectionUpkeep::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) }
+        ProtectionSystemCommand::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) }
     })
 }
 
@@ -147,7 +150,7 @@ pub(super) fn responding(world: World, at: &'static str) -> World {
     let world = world.and(secrets()).and(trap(&[Action::Rotate])).and(by("mal", read("app/bait")));
     let secret = world.secret(at);
     let secrets = vec![(environment(HOME), secret.id, secret.newest)];
-    world.and(done(upkeep(|world| ProtectionUpkeep::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) })))
+    world.and(done(upkeep(|world| ProtectionSystemCommand::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) })))
 }
 
 fn lift() -> Request {

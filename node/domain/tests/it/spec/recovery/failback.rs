@@ -30,8 +30,8 @@ fn a_branch_is_the_most_advanced_log_and_is_complete_with_a_majority_of_the_old_
     let mut world = given([]);
     // A repeated upload and a learner add nothing to the majority, and a longer log of an earlier term does not win.
     for (node, log_end, ended) in [(1, (3, 30), None), (1, (3, 30), None), (7, (3, 25), None), (2, (2, 50), Some(Stamp(30)))] {
-        world.establish_all([promoted(upkeep(RecoveryUpkeep::KeepBranch(branch(node, log_end))))]);
-        assert_eq!(world.state.recovery().failback_from(1).unwrap().ended(), ended, "after node {node}");
+        world.establish_all([promoted(upkeep(RecoverySystemCommand::KeepBranch(branch(node, log_end))))]);
+        assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), ended, "after node {node}");
     }
     crate::invariants::pieces_round_trip(&world.state);
 }
@@ -42,5 +42,5 @@ fn closing_a_branch_ends_it_without_making_it_complete() {
     let refused = given([]).when("root", close(2)).then_refuses("no promotion has replaced epoch 2");
     let world = refused.when("root", close(1)).then_is_done();
     let failback = world.state.recovery().failback_from(1).unwrap();
-    assert!(failback.ended().is_some() && !failback.is_complete());
+    assert!(failback.stopped_at().is_some() && !failback.is_complete());
 }

@@ -4,13 +4,13 @@ pub(crate) mod failback;
 mod golden;
 
 use super::*;
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::event::Event;
 use node_domain::guard::{AlertKind, Severity};
-use node_domain::identity::{IdentityCommand, WrapWish};
+use node_domain::identity::{IdentityCommand, WrapSpec};
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
-use node_domain::recovery::{Drill, Recovered, RecoveryCommand, RecoveryEvent, RecoveryUpkeep, Restored, SavedSnapshot};
+use node_domain::recovery::{Drill, Recovered, RecoveryCommand, RecoveryEvent, RecoverySystemCommand, Restored, SavedSnapshot};
 use node_domain::{Command, Decision, State};
 use words::Request;
 
@@ -18,8 +18,8 @@ pub(crate) fn ask(command: RecoveryCommand) -> Request {
     Box::new(move |_| Command::Recovery(Box::new(command)))
 }
 
-pub(crate) fn upkeep(upkeep: RecoveryUpkeep) -> Request {
-    Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Recovery(upkeep))))
+pub(crate) fn upkeep(upkeep: RecoverySystemCommand) -> Request {
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Recovery(upkeep))))
 }
 
 pub(crate) fn saved(after: Option<u64>, revision: u64) -> SavedSnapshot {
@@ -88,7 +88,7 @@ fn lending() -> World {
     let mut world = given([added("db/password", 1), granted("ana", "read", "*")]);
     let hash = world.draw_hash();
     let payload = world::wrapped_key("wrapped");
-    let wish = WrapWish { hash, payload, about: "token of ana".into(), ttl_ms: 60_000, of: None };
+    let wish = WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms: 60_000, of: None };
     world.establish(Command::Identity(Box::new(IdentityCommand::Wrap(wish))));
     world
 }
@@ -146,26 +146,26 @@ fn a_timeline_starts_where_the_state_stands_and_at_a_later_epoch() {
 #[test]
 fn the_newest_snapshot_and_the_newest_whole_one_are_known_until_a_timeline_starts() {
     let world = given([]);
-    let world = world.when("root", upkeep(RecoveryUpkeep::Saved(saved(None, 4)))).by("holdfast").then_is_done();
-    let world = world.when("root", upkeep(RecoveryUpkeep::Saved(saved(Some(4), 6)))).then_is_done();
+    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(None, 4)))).by("holdfast").then_is_done();
+    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(Some(4), 6)))).then_is_done();
     let known = world.state.recovery();
-    assert_eq!(known.saved().map(|saved| saved.snapshot.revision), Some(Revision(6)));
-    assert_eq!(known.full().map(|saved| saved.snapshot.revision), Some(Revision(4)));
+    assert_eq!(known.last_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(6)));
+    assert_eq!(known.last_full_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(4)));
     let mut state = world.state.clone();
     state.apply(&begun(&state, RecoveryEvent::Restored(Box::new(restored(&state))))).unwrap();
-    assert_eq!((state.recovery().saved(), state.recovery().full()), (None, None));
+    assert_eq!((state.recovery().last_snapshot(), state.recovery().last_full_snapshot()), (None, None));
 }
 
 #[test]
 fn a_snapshot_that_was_due_and_failed_is_an_alert_until_one_is_saved() {
-    let failed = RecoveryUpkeep::Failed { to: "s3://backups".into(), why: "no such bucket".into() };
+    let failed = RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "no such bucket".into() };
     let world = given([]).when("root", upkeep(failed)).then_is_done();
     let alert = world.state.guard().outbox.alerts().next_back().unwrap().clone();
     assert_eq!((alert.kind, alert.severity), (AlertKind::Snapshot, Severity::Critical));
     assert!(alert.text.contains("no such bucket"), "{}", alert.text);
-    assert!(world.state.recovery().failed().is_some());
-    let world = world.when("root", upkeep(RecoveryUpkeep::Saved(saved(None, 4)))).then_is_done();
-    assert!(world.state.recovery().failed().is_none());
+    assert!(world.state.recovery().failed_at().is_some());
+    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(None, 4)))).then_is_done();
+    assert!(world.state.recovery().failed_at().is_none());
 }
 
 #[test]

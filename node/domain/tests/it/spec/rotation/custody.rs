@@ -46,14 +46,14 @@ fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others()
             Scheduled: [connected(of(KEY), DAILY), rotated_in_target(), daily(KEY), done(put(KEY)), generated()],
             Scheduled: [scheduled(folder(), DAILY), requested(), done(begin(KEY, "new")), done(step(KEY, RunStep::Ended))],
         ],
-        IssuedElsewhere(Origin::Entered) => [
+        External(Origin::Entered) => [
             Never: [],
             Never: [scheduled(of(KEY), When::Never)],
             Never: [scheduled(folder(), DAILY)],
             Never: [scheduled(Target::Kind(SecretType::Password), DAILY)],
             Never: [generated(), scheduled(folder(), DAILY), done(put(KEY))],
         ],
-        IssuedElsewhere(Origin::Disconnected) => [
+        External(Origin::Disconnected) => [
             Never: [connected(folder(), DAILY), rotated_in_target(), scheduled(folder(), DAILY)],
             Never: [connected(folder(), DAILY), rotated_in_target(), generating_folder()],
             Never: [connected(folder(), DAILY), rotated_in_target(), daily(KEY)],
@@ -61,10 +61,10 @@ fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others()
             Never: [connected(of(KEY), DAILY), rotated_in_target(), daily(KEY), done(put(KEY))],
             Never: [connected(of(KEY), DAILY), rotated_in_target(), unscheduled(of(KEY)), daily(KEY)],
         ],
-        IssuedElsewhere(Origin::Pulled) => [
+        External(Origin::Pulled) => [
             Never: [daily(KEY), stores::routes(), done(stores::pull(KEY))],
         ],
-        IssuedElsewhere(Origin::Login) => [
+        External(Origin::Login) => [
             Never: [generated(), administrator()],
             Never: [generating_folder(), administrator()],
         ],
@@ -156,7 +156,8 @@ fn exempting_a_secret_from_a_schedule_needs_update() {
 
 #[test]
 fn a_target_confirms_only_the_versions_that_were_replaced_there() {
-    let confirmed = |world: &World| world.state.rotation().of(&environment(HOME)).in_target.get(&world.secret(KEY).id).cloned();
+    let confirmed =
+        |world: &World| world.state.rotation().environment(&environment(HOME)).in_target.get(&world.secret(KEY).id).cloned();
     let world = with([daily(KEY), done(begin(KEY, "new")), done(step(KEY, RunStep::Ended))]);
     assert_eq!(confirmed(&world), None);
     let world = world.and(connected(of(KEY), DAILY)).and(rotated_in_target()).and(rotated_in_target());
@@ -180,10 +181,10 @@ fn expected(trigger: Trigger, outcome: Replaced) -> bool {
 fn fires(trigger: Trigger, world: World) -> bool {
     let secret = world.secret(KEY);
     match trigger {
-        Trigger::Schedule if world.state.rotation().of(&environment(HOME)).schedule(&secret).is_none() => false,
+        Trigger::Schedule if world.state.rotation().environment(&environment(HOME)).schedule(&secret).is_none() => false,
         Trigger::Schedule => {
             let world = world.when("nobody", begin(KEY, "random")).world;
-            world.state.rotation().of(&environment(HOME)).runs.contains_key(&secret.id)
+            world.state.rotation().environment(&environment(HOME)).runs.contains_key(&secret.id)
         }
         Trigger::Expiry => is_requested(&posture::expiring(world, KEY)),
         Trigger::BreakGlass => is_requested(&break_glass::exposing(world, KEY)),
@@ -193,7 +194,7 @@ fn fires(trigger: Trigger, world: World) -> bool {
 }
 
 fn is_requested(world: &World) -> bool {
-    world.state.rotation().of(&environment(HOME)).wishes.contains_key(&world.secret(KEY).id)
+    world.state.rotation().environment(&environment(HOME)).queued.contains_key(&world.secret(KEY).id)
 }
 
 /// A person has written a password, and then these facts hold.

@@ -1,7 +1,7 @@
 //! Emergencies that others have to approve.
 
 use super::*;
-use node_domain::Answer;
+use node_domain::CommandReply;
 use node_domain::operation::EMERGENCIES_LEVEL;
 
 /// So many others have to approve an emergency from now on.
@@ -26,7 +26,7 @@ fn reject(emergency: u64) -> Request {
 }
 
 fn newest(world: &World) -> u64 {
-    let home = world.state.rotation().of(&environment(HOME));
+    let home = world.state.rotation().environment(&environment(HOME));
     home.emergencies.get_max().expect("an emergency waits").0
 }
 
@@ -49,8 +49,8 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
         granted("eve", "approve", "db/other"),
     ]);
     let asked = world.when("ana", emergency("db/a")).then_versions([1]);
-    let (id, home) = (newest(&asked.world), |world: &World| world.state.rotation().of(&environment(HOME)).clone());
-    assert!(home(&asked.world).wishes.is_empty(), "nothing changes yet");
+    let (id, home) = (newest(&asked.world), |world: &World| world.state.rotation().environment(&environment(HOME)).clone());
+    assert!(home(&asked.world).queued.is_empty(), "nothing changes yet");
     let asked = asked.when("ana", approve(id)).then_denies(&format!(
         "ana may not approve emergency {id} in production: the requester of an emergency cannot approve it: another principal \
          must"
@@ -58,7 +58,7 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
     let asked = asked.when("eve", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
     let asked = asked.when("bob", approve(id)).then_versions([1]);
     let home = home(&asked.world);
-    let wish = home.wishes.values().next().expect("it changes now");
+    let wish = home.queued.values().next().expect("it changes now");
     assert!(wish.asked.is_emergency && wish.asked.reason == "requested by ana: a laptop is gone", "{wish:?}");
     assert!(home.emergencies.is_empty());
 }
@@ -70,13 +70,17 @@ fn an_emergency_takes_as_many_others_as_its_environment_says() {
     let asked = world.when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let asked = asked.when("bob", approve(id));
-    assert_eq!(asked.answer, Ok(Answer::Done));
+    assert_eq!(asked.answer, Ok(CommandReply::Done));
     let asked = asked.when("bob", approve(id)).then_refuses(&format!("approval of emergency {id} by bob exists already"));
     let gone = format!("emergency {id} does not exist");
     asked.world.clone().when("ana", reject(id)).when("cleo", approve(id)).then_refuses(&gone);
     let late = asked.world.clone().and(later_ms(DAY_MS)).when("cleo", approve(id)).then_refuses(&gone);
     let late = late.when("ana", emergency("db/a")).then_is_done();
-    assert_eq!(late.state.rotation().of(&environment(HOME)).emergencies.len(), 1, "nobody waits for the old one any more");
+    assert_eq!(
+        late.state.rotation().environment(&environment(HOME)).emergencies.len(),
+        1,
+        "nobody waits for the old one any more"
+    );
     asked.when("cleo", approve(id)).then_versions([1]);
 }
 
@@ -88,7 +92,7 @@ fn an_approval_of_an_emergency_counts_for_as_long_as_who_gave_it_could_give_it_s
     let id = newest(&asked.world);
     let world = asked.when("bob", approve(id)).then_is_done().and(denied("bob", "approve", "*"));
     let asked = world.when("cleo", approve(id));
-    assert_eq!(asked.answer, Ok(Answer::Done), "bob's approval counts no more");
+    assert_eq!(asked.answer, Ok(CommandReply::Done), "bob's approval counts no more");
     let mut again = asked.world.clone();
     again.token_for("root", "bob", vec![policy("of-cleo")], 0);
     again.when("bob", approve(id)).then_versions([1]);
@@ -130,7 +134,7 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
 fn programs_have_time_to_move_over_unless_it_is_an_emergency() {
     let (reason, paths) = (String::new(), vec![path("db/a")]);
     let at_leisure = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false };
-    let is_urgent = |world: &World| world.state.rotation().of(&environment(HOME)).is_urgent(world.secret("db/a").id);
+    let is_urgent = |world: &World| world.state.rotation().environment(&environment(HOME)).is_urgent(world.secret("db/a").id);
     let world = given([added("db/a", 1), daily("db/a")]).when("root", ask(at_leisure)).then_is_done();
     assert!(!is_urgent(&world));
     assert!(is_urgent(&world.when("root", emergency("db/a")).then_is_done()));
@@ -160,7 +164,7 @@ fn an_emergency_is_shown_to_whom_it_concerns_and_not_to_who_knows_the_id_of_a_re
     assert_eq!((found("ana"), found("eve")), (Some(id), None));
     // Nor to who approved it once, and may not any more.
     let asked = asked.when_under((8, 8), "bob", approve(id)).when_under((8, 8), "bob", approve(id));
-    let world = asked.then_answers(Answer::Done).world.and(denied("bob", "approve", "*"));
+    let world = asked.then_answers(CommandReply::Done).world.and(denied("bob", "approve", "*"));
     world.when_under((8, 8), "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
 }
 
@@ -171,7 +175,7 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
     };
     let needed = |world: &World| {
         let home = environment(HOME);
-        (world.state.guard().settings.of(&home).approvals, world.state.rotation().of(&home).approvals)
+        (world.state.guard().settings.get(&home).approvals, world.state.rotation().environment(&home).approvals)
     };
     let world = given([members::all_understand(EMERGENCIES_LEVEL), granted("ana", "governance", "*")]);
     let before = needed(&world);

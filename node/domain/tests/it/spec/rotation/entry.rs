@@ -64,8 +64,8 @@ fn a_secret_changes_when_somebody_has_put_a_better_value_and_asks_again() {
     let now = RotationCommand::Now { environment: environment.clone(), paths, reason: String::new(), is_emergency: false };
     let asked = world.when("root", put("db/a")).when("root", ask(now));
     let asked = asked.recording(["rotation.cancel production db/a done", "rotation.now production db/a done"]);
-    let home = asked.world.state.rotation().of(&environment);
-    assert_eq!((home.runs.len(), home.wishes.len()), (0, 1), "it begins with the new value");
+    let home = asked.world.state.rotation().environment(&environment);
+    assert_eq!((home.runs.len(), home.queued.len()), (0, 1), "it begins with the new value");
 }
 
 #[test]

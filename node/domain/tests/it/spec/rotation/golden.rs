@@ -4,9 +4,9 @@ use super::*;
 use crate::golden::assert_golden;
 use crate::golden::hex;
 use node_domain::ids::SecretId;
-use node_domain::rotation::{Emergency, RotationEvent, RotationPiece, Window, Wish};
+use node_domain::rotation::{Emergency, QueuedRotation, RotationEvent, RotationRow, Window};
 use node_domain::sealed::{Payload, Sealed};
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -56,8 +56,8 @@ fn sealed() -> Box<Sealed> {
     Box::new(Sealed::new(3, [0xCC; 16], 300, true, payload))
 }
 
-fn beginning() -> Beginning {
-    Beginning {
+fn beginning() -> RunStart {
+    RunStart {
         from: 12,
         due: Stamp(1_790_000_000_000_000),
         asked: Some(wanted()),
@@ -86,7 +86,7 @@ fn schedules() -> Vec<(&'static str, Schedule)> {
         time_zone: "Europe/Berlin".into(),
         window: Some(Window { days: 0x60, from: 1320, to: 240 }),
         strategy: Strategy::TwoUsers,
-        outside: Some(Outside { connection: connection_name(), user: "app".into(), second_user: "app_next".into() }),
+        outside: Some(TargetBinding { connection: connection_name(), user: "app".into(), second_user: "app_next".into() }),
         generator: Generator {
             length: 40,
             prefix: "sk_".into(),
@@ -190,21 +190,21 @@ fn the_bytes_of_every_piece_of_rotation_never_drift() {
     let world = given([]).when("root", under_way(read("under-way"))).then_is_done();
     let run = self::run(&world, "under-way");
     let run = Run { beginning: beginning(), ..run };
-    let wish = Wish { secret: SecretId(70_000), asked: wanted(), since: Stamp(5) };
+    let wish = QueuedRotation { secret: SecretId(70_000), asked: wanted(), since: Stamp(5) };
     let pieces = [
-        ("Connection", RotationPiece::Connection(place(), Arc::new(*connection(Some("db/admin"))))),
-        ("Schedule", RotationPiece::Schedule(place(), Arc::new(schedules().swap_remove(0).1))),
-        ("Wish", RotationPiece::Wish(place(), Arc::new(wish))),
-        ("Run", RotationPiece::Run(place(), Arc::new(run))),
-        ("Read", RotationPiece::Read(place(), SecretId(70_000), 12, Stamp(5))),
-        ("Approvals", RotationPiece::Approvals(place(), 2)),
-        ("Emergency", RotationPiece::Emergency(place(), Arc::new(emergency()))),
-        ("Kept", RotationPiece::Kept(place(), SecretId(70_000), 12, Stamp(5))),
-        ("Generated", RotationPiece::Generated(place(), SecretId(70_000), 12, Arc::new(schedule(of("db/a"), When::Never)))),
-        ("InTarget", RotationPiece::InTarget(place(), SecretId(70_000), 3..12)),
-        ("Ledger", RotationPiece::Ledger(place(), SecretId(70_000), Arc::new(issuing::ledger()))),
+        ("Connection", RotationRow::Connection(place(), Arc::new(*connection(Some("db/admin"))))),
+        ("Schedule", RotationRow::Schedule(place(), Arc::new(schedules().swap_remove(0).1))),
+        ("Wish", RotationRow::Wish(place(), Arc::new(wish))),
+        ("Run", RotationRow::Run(place(), Arc::new(run))),
+        ("Read", RotationRow::Read(place(), SecretId(70_000), 12, Stamp(5))),
+        ("Approvals", RotationRow::Approvals(place(), 2)),
+        ("Emergency", RotationRow::Emergency(place(), Arc::new(emergency()))),
+        ("Kept", RotationRow::Kept(place(), SecretId(70_000), 12, Stamp(5))),
+        ("Generated", RotationRow::Generated(place(), SecretId(70_000), 12, Arc::new(schedule(of("db/a"), When::Never)))),
+        ("InTarget", RotationRow::InTarget(place(), SecretId(70_000), 3..12)),
+        ("Ledger", RotationRow::Ledger(place(), SecretId(70_000), Arc::new(issuing::ledger()))),
     ];
     let line =
-        |(name, piece): (&str, RotationPiece)| (name.to_owned(), hex(&codec::encode(Kind::StatePiece, &Piece::Rotation(piece))));
+        |(name, piece): (&str, RotationRow)| (name.to_owned(), hex(&codec::encode(Kind::StateRow, &StateRow::Rotation(piece))));
     assert_golden("rotation_pieces", &pieces.into_iter().map(line).collect::<Vec<_>>());
 }

@@ -1,7 +1,7 @@
 //! What the log accepts for a target that issues keys. The order of the steps is in `walk::issuing`.
 
 use super::*;
-use node_domain::operation::ISSUING_LEVEL;
+use node_domain::operation::ISSUED_KEYS_LEVEL;
 use node_domain::rotation::KeyLedger;
 
 const AT: &str = "vendor-key";
@@ -37,13 +37,13 @@ pub(crate) fn revoked() -> Request {
 /// A rotation through a key webhook has begun, and has requested nothing yet.
 pub(crate) fn begun(request: Request) -> Request {
     Box::new(|world| {
-        members::all_understand(ISSUING_LEVEL)(world);
+        members::all_understand(ISSUED_KEYS_LEVEL)(world);
         let connect = ask(put_issuer(SystemKind::KeyWebhook));
         world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(sending(of(AT))))]);
         let mut command = begin(AT, "unused")(world);
-        let Command::Upkeep(upkeep) = &mut command else { panic!("it is the leader's") };
-        let Upkeep::Rotation(begin) = &mut **upkeep else { panic!("it is of a rotation") };
-        let RotationUpkeep::Begin { beginning, .. } = &mut **begin else { panic!("it begins one") };
+        let Command::System(upkeep) = &mut command else { panic!("it is the leader's") };
+        let SystemCommand::Rotation(begin) = &mut **upkeep else { panic!("it is of a rotation") };
+        let RotationSystemCommand::Begin { beginning, .. } = &mut **begin else { panic!("it begins one") };
         beginning.candidate = None;
         world.establish(command);
         request(world)
@@ -51,22 +51,22 @@ pub(crate) fn begun(request: Request) -> Request {
 }
 
 fn stored_ledger(world: &World) -> KeyLedger {
-    KeyLedger::clone(&world.state.rotation().of(&environment(HOME)).ledgers[&world.secret(AT).id])
+    KeyLedger::clone(&world.state.rotation().environment(&environment(HOME)).ledgers[&world.secret(AT).id])
 }
 
 #[test]
 fn a_connection_issues_keys_once_every_member_can_read_that_and_keeps_its_kind() {
     let put = |kind| ask(put_issuer(kind));
-    let early = connected(ISSUING_LEVEL - 1).when("root", put(SystemKind::AwsIam));
+    let early = connected(ISSUED_KEYS_LEVEL - 1).when("root", put(SystemKind::AwsIam));
     assert!(early.rejection().to_string().contains("a connection that issues keys"));
     let asked =
-        connected(ISSUING_LEVEL).when("root", put(SystemKind::AwsIam)).then_is_done().when("root", put(SystemKind::Webhook));
+        connected(ISSUED_KEYS_LEVEL).when("root", put(SystemKind::AwsIam)).then_is_done().when("root", put(SystemKind::Webhook));
     asked.then_refuses("connection orders-db cannot change from aws-iam to webhook: delete it first, or use another name");
 }
 
 #[test]
 fn a_schedule_is_refused_what_an_issuing_target_would_ignore() {
-    let world = connected(ISSUING_LEVEL).when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
+    let world = connected(ISSUED_KEYS_LEVEL).when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
     let cases = [
         (sending(of(AT)), "name its IAM user"),
         (Schedule { strategy: Strategy::TwoUsers, ..sending(of(AT)) }, "use the strategy graceful"),

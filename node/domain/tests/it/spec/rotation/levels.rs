@@ -4,7 +4,7 @@ use super::*;
 use node_domain::rotation::RotationEvent;
 
 /// What members of that release understand.
-const BEFORE: u32 = KEEPING_LEVEL - 1;
+const BEFORE: u32 = ROTATION_CANCEL_LEVEL - 1;
 
 /// In a cluster of this feature level, an outside system may know a new value of `db/a`.
 fn at_work(level: u32) -> World {
@@ -24,20 +24,20 @@ fn change_now() -> Request {
 /// How many rotations and wishes are left when the outside system has the current value back.
 fn left_after(world: World) -> (usize, usize) {
     let world = world.when("nobody", step("db/a", RunStep::Undone)).then_is_done();
-    let home = world.state.rotation().of(&environment(HOME));
-    (home.runs.len(), home.wishes.len())
+    let home = world.state.rotation().environment(&environment(HOME));
+    (home.runs.len(), home.queued.len())
 }
 
 #[test]
 fn a_rotation_is_cancelled_in_words_that_every_member_reads() {
-    for (level, is_kept) in [(BEFORE, false), (KEEPING_LEVEL, true)] {
+    for (level, is_kept) in [(BEFORE, false), (ROTATION_CANCEL_LEVEL, true)] {
         let asked = at_work(level).when("root", cancel());
         let [Event::Rotation(RotationEvent::RunStepped { step, .. })] = asked.decision.events.as_slice() else {
             panic!("{:?}", asked.decision.events)
         };
         let why = "root cancelled it".to_owned();
         assert_eq!(*step, if is_kept { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } });
-        let kept = &asked.world.state.rotation().of(&environment(HOME)).kept;
+        let kept = &asked.world.state.rotation().environment(&environment(HOME)).cancelled;
         assert_eq!(kept.len(), usize::from(is_kept), "level {level}");
     }
 }
@@ -46,7 +46,7 @@ fn a_rotation_is_cancelled_in_words_that_every_member_reads() {
 fn a_wish_goes_on_meaning_what_it_meant_at_the_level_of_its_record() {
     let world = at_work(BEFORE).when("root", cancel()).when("root", change_now()).then_is_done();
     assert!(run(&world, "db/a").beginning.asked.is_some(), "it joins the rotation that is given up");
-    let risen = world.clone().and(members::all_understand(KEEPING_LEVEL));
+    let risen = world.clone().and(members::all_understand(ROTATION_CANCEL_LEVEL));
     assert_eq!([world, risen.clone()].map(left_after), [(0, 0), (0, 0)]);
     assert_eq!(left_after(risen.when("root", change_now()).then_is_done()), (0, 1));
 }
@@ -56,7 +56,7 @@ fn a_value_that_was_put_meanwhile_ends_a_rotation_under_way_once_every_member_kn
     let now = "rotation.now production db/a done";
     let asked = at_work(BEFORE).when("root", put("db/a")).when("root", change_now()).recording([now]);
     assert!(!run(&asked.world, "db/a").is_given_up);
-    let asked = at_work(KEEPING_LEVEL).when("root", put("db/a")).when("root", change_now());
+    let asked = at_work(ROTATION_CANCEL_LEVEL).when("root", put("db/a")).when("root", change_now());
     let asked = asked.recording(["rotation.cancel production db/a done", now]);
     assert!(run(&asked.world, "db/a").is_given_up);
 }

@@ -12,15 +12,15 @@ mod steps;
 mod walk;
 
 use super::*;
-use node_domain::command::Upkeep;
+use node_domain::command::SystemCommand;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{ConnectionName, Stamp};
-use node_domain::operation::{KEEPING_LEVEL, ROTATION_LEVEL};
+use node_domain::operation::{ROTATION_CANCEL_LEVEL, ROTATION_LEVEL};
 use node_domain::rotation::{
-    Account, Alphabet, Asked as Wanted, Beginning, Connection, Generator, GeneratorKind, Outside, Phase, RotationCommand,
-    RotationUpkeep, Run, RunStep, Schedule, Strategy, SystemKind, SystemTls, Target, When,
+    Account, Alphabet, Connection, Generator, GeneratorKind, Phase, RotationCause as Wanted, RotationCommand,
+    RotationSystemCommand, Run, RunStart, RunStep, Schedule, Strategy, SystemKind, SystemTls, Target, TargetBinding, When,
 };
-use node_domain::secret::{AboutChange, SecretType, VersionState};
+use node_domain::secret::{MetadataPatch, SecretType, VersionState};
 use node_domain::{Command, Event};
 use words::{Fact, Request};
 use world::{ELSEWHERE, HOME};
@@ -105,7 +105,7 @@ pub(crate) fn daily(at: &'static str) -> Fact {
 
 /// Sends the new values of `at` to an outside system.
 pub(crate) fn sending(target: Target) -> Schedule {
-    let outside = Outside { connection: connection_name(), user: String::new(), second_user: String::new() };
+    let outside = TargetBinding { connection: connection_name(), user: String::new(), second_user: String::new() };
     Schedule { outside: Some(outside), ..schedule(target, When::Every(DAY_MS)) }
 }
 
@@ -122,25 +122,25 @@ fn account() -> Account {
 
 fn run(world: &World, at: &str) -> Run {
     let secret = world.secret(at).id;
-    Run::clone(world.state.rotation().of(&environment(HOME)).runs.get(&secret).expect("a rotation is under way"))
+    Run::clone(world.state.rotation().environment(&environment(HOME)).runs.get(&secret).expect("a rotation is under way"))
 }
 
 /// The leader begins a rotation with this new value, by the schedule that counts.
 pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
     Box::new(move |world| {
         let (secret, sealed) = (world.secret(at), world.seal(value));
-        let home = world.state.rotation().of(&environment(HOME));
+        let home = world.state.rotation().environment(&environment(HOME));
         let schedule = home.schedule_on_request(&secret).expect("a schedule is about it");
-        let beginning = Beginning {
+        let beginning = RunStart {
             from: secret.newest,
             due: world.state.stamp(),
-            asked: home.wishes.get(&secret.id).map(|wish| wish.asked.clone()),
+            asked: home.queued.get(&secret.id).map(|wish| wish.asked.clone()),
             grace_ms: (schedule.grace_ms_min, schedule.grace_ms_max),
             account: schedule.outside.as_ref().map(|_| account()),
             candidate: Some(Box::new(sealed)),
         };
         let schedule = (schedule.target.clone(), schedule.version);
-        upkeep(RotationUpkeep::Begin {
+        upkeep(RotationSystemCommand::Begin {
             environment: environment(HOME),
             secret: secret.id,
             schedule,
@@ -150,8 +150,8 @@ pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
     })
 }
 
-fn upkeep(asked: RotationUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(asked))))
+fn upkeep(asked: RotationSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Rotation(Box::new(asked))))
 }
 
 /// The leader records a step, having seen the newest state.
@@ -159,14 +159,14 @@ pub(crate) fn step(at: &'static str, step: RunStep) -> Request {
     Box::new(move |world| {
         let Run { id: run, secret, turn, .. } = self::run(world, at);
         let newest = world.secret(at).newest;
-        upkeep(RotationUpkeep::Step { environment: environment(HOME), secret, run, turn, newest, step })
+        upkeep(RotationSystemCommand::Step { environment: environment(HOME), secret, run, turn, newest, step })
     })
 }
 
 fn finish(at: &'static str) -> Request {
     Box::new(move |world| {
         let Run { id: run, secret, turn, .. } = self::run(world, at);
-        upkeep(RotationUpkeep::Finish { environment: environment(HOME), secret, run, turn, sealed: None })
+        upkeep(RotationSystemCommand::Finish { environment: environment(HOME), secret, run, turn, sealed: None })
     })
 }
 
@@ -213,7 +213,7 @@ fn a_rotation_leaves_the_same_path_in_another_environment_unchanged() {
     let world = given([added("db/a", 1), added_in(ELSEWHERE, "db/a", 1), daily("db/a")]);
     let before = world.secret_in(ELSEWHERE, "db/a").unwrap();
     let world = world.when("nobody", begin("db/a", "rotated")).then_is_done();
-    let runs = |name: &str| world.state.rotation().of(&environment(name)).runs.len();
+    let runs = |name: &str| world.state.rotation().environment(&environment(name)).runs.len();
     assert_eq!((runs(HOME), runs(ELSEWHERE)), (1, 0));
     let world = world.when("nobody", step("db/a", RunStep::Ended)).then_is_done();
     assert_eq!(world.secret("db/a").versions[0].state, VersionState::Deleted);
@@ -231,7 +231,7 @@ fn readers_get_the_new_value_only_when_the_outside_system_has_it() {
     let asked = asked.when("root", read("db/a")).then_reads(["drawn"]);
     assert_eq!(run(&asked.world, "db/a").beginning.candidate, None, "it is a version now");
     let asked = asked.when("nobody", step("db/a", RunStep::Ending)).when("nobody", step("db/a", RunStep::Ended));
-    assert!(asked.then_is_done().state.rotation().of(&environment(HOME)).runs.is_empty());
+    assert!(asked.then_is_done().state.rotation().environment(&environment(HOME)).runs.is_empty());
 }
 
 #[test]
@@ -270,15 +270,15 @@ fn the_most_specific_schedule_counts() {
     let named = |target| done(ask(put_schedule(schedule(target, When::Never))));
     let kind = Target::Kind(node_domain::secret::SecretType::Generic);
     let world = given([named(kind), named(folder("db/")), named(folder("db/eu/")), named(of("db/eu/a"))]);
-    let home = world.state.rotation().of(&environment(HOME)).clone();
-    let counts = |at: &str| home.schedule_of(&path(at), Default::default()).unwrap().target.to_string();
+    let home = world.state.rotation().environment(&environment(HOME)).clone();
+    let counts = |at: &str| home.schedule_for(&path(at), Default::default()).unwrap().target.to_string();
     let found = ["db/eu/a", "db/eu/b", "db/eu/x/y", "db/a", "dbx", "db"].map(counts);
     assert_eq!(found, ["db/eu/a", "db/eu/", "db/eu/", "db/", "type generic", "type generic"]);
 }
 
 #[test]
 fn what_would_have_no_effect_on_a_schedule_is_refused() {
-    let about = AboutChange { kind: Some(SecretType::ApiKey), ..Default::default() };
+    let about = MetadataPatch { kind: Some(SecretType::ApiKey), ..Default::default() };
     let world = given([added("db/a", 1), done(put_about("api/key", about))]);
     let monthly = |target| schedule(target, When::Monthly);
     let draws = |target, generator| Schedule { generator, ..monthly(target) };
@@ -361,7 +361,7 @@ fn several_secrets_are_changed_now_and_each_is_answered_by_itself() {
     let asked =
         asked.when("ana", now(&["db/a"], " ", true)).then_refuses("an emergency rotation needs a reason of at most 1024 bytes");
     let world = asked.when("nobody", begin("db/a", "drawn")).then_is_done();
-    assert!(world.state.rotation().of(&environment(HOME)).wishes.is_empty(), "it is being done");
+    assert!(world.state.rotation().environment(&environment(HOME)).queued.is_empty(), "it is being done");
     assert_eq!(run(&world, "db/a").beginning.asked.map(|asked| asked.by), Some(principal("ana")));
     let asked = world.when("ana", now(&["db/a"], "", false));
     let asked = asked.then_refuses(
@@ -408,14 +408,14 @@ fn an_old_value_that_does_not_end_is_told_as_that_and_is_late_only_after_its_gra
             |text: &str| text.starts_with("the old value of db/a in production could not be revoked, and may still log in");
         assert!(alerts.len() == told && alerts.iter().all(|alert| is_about_the_end(&alert.text)), "{alerts:?}");
     }
-    assert_eq!(world.state.rotation().of(&environment(HOME)).ending().count(), 1);
+    assert_eq!(world.state.rotation().environment(&environment(HOME)).revoking().count(), 1);
     let world = world.when("nobody", step("db/a", RunStep::Ended)).then_is_done();
-    assert_eq!(world.state.rotation().of(&environment(HOME)).ending().count(), 0);
+    assert_eq!(world.state.rotation().environment(&environment(HOME)).revoking().count(), 0);
 }
 
 #[test]
 fn a_value_past_its_end_goes_on_while_its_successor_waits_for_its_turn() {
-    let about = || AboutChange { ttl_ms: Some(1000), ..Default::default() };
+    let about = || MetadataPatch { ttl_ms: Some(1000), ..Default::default() };
     let before_its_end = done(ask(put_schedule(schedule(of("db/a"), When::BeforeExpiry(1)))));
     let world = given([done(put_about("db/a", about())), done(put_about("db/b", about())), before_its_end]).and(later_ms(5000));
     let asked = world.when("root", read("db/a")).then_reads(["new value"]).when("root", read("db/b"));
@@ -424,7 +424,7 @@ fn a_value_past_its_end_goes_on_while_its_successor_waits_for_its_turn() {
 
 #[test]
 fn a_value_past_its_end_goes_on_while_its_successor_is_under_way() {
-    let about = node_domain::secret::AboutChange { ttl_ms: Some(1000), ..Default::default() };
+    let about = node_domain::secret::MetadataPatch { ttl_ms: Some(1000), ..Default::default() };
     let world = given([done(put_about("db/a", about)), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done().and(later_ms(5000));
     let asked = world.when("root", read("db/a")).then_reads(["new value"]);
@@ -435,13 +435,13 @@ fn a_value_past_its_end_goes_on_while_its_successor_is_under_way() {
 
 #[test]
 fn whoever_cancels_a_rotation_keeps_the_value_until_the_next_one_begins() {
-    let world = given([members::all_understand(KEEPING_LEVEL), added("db/a", 1), daily_outside("db/a")]);
+    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
     let world = world.when("root", cancel).recording(["rotation.cancel production db/a done"]).then_is_done();
     let kept = |world: &World| {
         let secret = world.secret("db/a").id;
-        world.state.rotation().of(&environment(HOME)).kept.get(&secret).map(|(version, _)| *version)
+        world.state.rotation().environment(&environment(HOME)).cancelled.get(&secret).map(|(version, _)| *version)
     };
     assert_eq!((kept(&world), run(&world, "db/a").phase), (Some(1), Phase::Undoing));
     let world = world.when("nobody", step("db/a", RunStep::Undone)).then_is_done();
@@ -452,14 +452,14 @@ fn whoever_cancels_a_rotation_keeps_the_value_until_the_next_one_begins() {
 
 #[test]
 fn what_is_wanted_while_an_outside_system_gets_the_current_value_back_is_done_after_that() {
-    let world = given([members::all_understand(KEEPING_LEVEL), added("db/a", 1), daily_outside("db/a")]);
+    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
         let (reason, paths) = ("a laptop is gone".into(), vec![path("db/a")]);
         let now = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: true };
         let world = world.when("root", ask(now)).when("nobody", step("db/a", RunStep::Undone)).then_is_done();
-        let home = world.state.rotation().of(&environment(HOME));
-        (home.runs.len(), home.wishes.len())
+        let home = world.state.rotation().environment(&environment(HOME));
+        (home.runs.len(), home.queued.len())
     };
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
     assert_eq!(ended(world.clone().when("root", cancel).then_is_done()), (0, 1));
@@ -486,7 +486,7 @@ fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
         world.establish(asked);
     }
     let retire = || {
-        let retired = node_domain::keys::KeysUpkeep::RetireEnvironmentKey { environment: environment(HOME), version: 1 };
+        let retired = node_domain::keys::KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version: 1 };
         keys::upkeep(retired)
     };
     let asked = world.when("nobody", retire());
@@ -501,11 +501,13 @@ fn after_a_restore_nothing_outside_changes_before_somebody_has_looked() {
     let mut state = world.state.clone();
     state.apply(&recovery::begun_anew(&state)).unwrap();
     assert_eq!(state.check_digest(), Ok(()));
-    let paused = |state: &node_domain::State| state.rotation().of(&environment(HOME)).connections[&connection_name()].is_paused;
+    let paused =
+        |state: &node_domain::State| state.rotation().environment(&environment(HOME)).connections[&connection_name()].is_paused;
     assert!(paused(&state) && !paused(&world.state));
     let begun = begin("db/a", "drawn")(&mut world);
     let mut head = node_domain::Head::new(state);
-    let ask = node_domain::Ask { credential: None, request: [3; 16], fingerprint: 0, source: "1/x".into(), address: None };
+    let ask =
+        node_domain::RequestMeta { credential: None, request: [3; 16], fingerprint: 0, source: "1/x".into(), address: None };
     let (decision, answer) = head.decide(world.now, ask, begun).unwrap();
     assert!(answer.unwrap_err().to_string().contains("which is paused"), "{:?}", decision.events);
 }

@@ -32,8 +32,8 @@ fn a_secret_does_not_move_away_from_its_own_schedule_or_its_outside_system() {
 #[test]
 fn the_administrator_of_a_connection_neither_moves_nor_changes_behind_the_back_of_its_system() {
     let world = given([added("db/admin", 1), done(ask(put_connection(Some("db/admin"))))]);
-    let home = world.state.rotation().of(&environment(HOME));
-    let cuts_off = |schedule: Schedule, at: &str| home.cut_off_by(&schedule, &path(at)).is_some();
+    let home = world.state.rotation().environment(&environment(HOME));
+    let cuts_off = |schedule: Schedule, at: &str| home.locked_out_by(&schedule, &path(at)).is_some();
     let alone = |target| schedule(target, When::Every(DAY_MS));
     assert!(cuts_off(alone(folder("db/")), "db/admin") && cuts_off(alone(of("db/admin")), "db/admin"));
     assert!(!cuts_off(sending(folder("db/")), "db/admin") && !cuts_off(alone(folder("db/")), "db/a"));

@@ -5,8 +5,8 @@ use node_domain::ids::SecretId;
 use node_domain::testing;
 
 fn run() -> Run {
-    let beginning = Beginning { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 5), account: None, candidate: None };
-    testing::begin(9, SecretId(3), beginning, Stamp(0))
+    let beginning = RunStart { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 5), account: None, candidate: None };
+    testing::start_run(9, SecretId(3), beginning, Stamp(0))
 }
 
 #[test]
@@ -14,13 +14,13 @@ fn it_waits_longer_after_each_failure_and_an_hour_at_most() {
     let mut run = run();
     let mut waits = Vec::new();
     for _ in 0..9 {
-        testing::follow(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
+        testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
         waits.push(run.next_try.as_ms() / 1000);
     }
     assert_eq!(waits, [60, 120, 240, 480, 960, 1920, 3600, 3600, 3600]);
     run.phase = Phase::Setting;
     run.failures = 0;
-    testing::follow(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
+    testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
     assert_eq!(run.next_try, Stamp(0).plus_ms(5_000), "the outside system may have either value");
 }
 
@@ -29,9 +29,9 @@ fn halfway_it_is_tried_again_within_a_minute_after_any_number_of_failures() {
     let waits = |phase| {
         let mut run = Run { phase, ..run() };
         for _ in 0..12 {
-            testing::follow(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
+            testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
         }
-        run.tried_from().as_ms() / 1000
+        run.retry_at().as_ms() / 1000
     };
     let waits = [Phase::Waiting, Phase::Setting, Phase::Undoing, Phase::Ending].map(waits);
     assert_eq!(waits, [3600, 60, 60, 60]);
@@ -40,18 +40,18 @@ fn halfway_it_is_tried_again_within_a_minute_after_any_number_of_failures() {
 #[test]
 fn an_emergency_is_tried_again_within_a_minute_after_any_number_of_failures() {
     let mut run = run();
-    testing::hurry(&mut run, Wanted { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }, Stamp(0));
+    testing::expedite(&mut run, Wanted { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }, Stamp(0));
     for _ in 0..12 {
-        testing::follow(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
+        testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
     }
-    assert_eq!(run.tried_from().as_ms() / 1000, 60);
+    assert_eq!(run.retry_at().as_ms() / 1000, 60);
 }
 
 #[test]
 fn what_is_given_up_before_anybody_outside_knows_of_it_ends_at_once() {
-    assert!(!testing::follow(&mut run(), &RunStep::GivenUp { why: "somebody put a value".into() }, Stamp(1)));
+    assert!(!testing::apply_step(&mut run(), &RunStep::GivenUp { why: "somebody put a value".into() }, Stamp(1)));
     let mut known = Run { phase: Phase::Setting, ..run() };
-    assert!(testing::follow(&mut known, &RunStep::GivenUp { why: "cancelled".into() }, Stamp(1)));
+    assert!(testing::apply_step(&mut known, &RunStep::GivenUp { why: "cancelled".into() }, Stamp(1)));
     assert_eq!(known.phase, Phase::Undoing);
-    assert!(!testing::follow(&mut known, &RunStep::Undone, Stamp(2)));
+    assert!(!testing::apply_step(&mut known, &RunStep::Undone, Stamp(2)));
 }

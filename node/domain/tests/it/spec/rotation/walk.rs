@@ -6,7 +6,9 @@
 mod issuing;
 
 use node_domain::ids::{ConnectionName, PrincipalName, SecretId, Stamp};
-use node_domain::rotation::{Account, Action, Asked, Beginning, Facts, Phase, Run, RunStep, Seen, Whose, next};
+use node_domain::rotation::{
+    Account, Action, Phase, RotationCause, Run, RunStart, RunStep, SecretFacts, TargetObservations, WhichPassword, next_action,
+};
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::testing;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -36,7 +38,7 @@ struct World {
     /// The password of each user that can log in.
     outside: BTreeMap<&'static str, u8>,
     in_flight: Vec<Effect>,
-    seen: Seen,
+    seen: TargetObservations,
     /// Whether leaders that are deposed go on for a moment.
     is_lingering: bool,
     rival: Option<Rival>,
@@ -52,7 +54,7 @@ struct World {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Rival {
     known: Log,
-    seen: Seen,
+    seen: TargetObservations,
 }
 
 /// What the records amount to.
@@ -75,10 +77,10 @@ struct Position {
 
 impl Effect {
     /// Whoever asked for it has heard that it was done.
-    fn note(&self, seen: &mut Seen) {
+    fn note(&self, seen: &mut TargetObservations) {
         match self {
             Effect::Set(_) => (seen.was_set, seen.works) = (true, None),
-            Effect::ShutOut(user) => seen.shut_out.push((*user).to_owned()),
+            Effect::ShutOut(user) => seen.disabled_users.push((*user).to_owned()),
         }
     }
 }
@@ -103,29 +105,29 @@ impl Log {
     fn run(&self, two: bool) -> Option<Run> {
         let position = self.run.as_ref()?;
         let candidate = position.candidate.map(|_| sealed());
-        let asked = Some(Asked { by: PrincipalName::parse("ana").unwrap(), reason: String::new(), is_emergency: true });
+        let asked = Some(RotationCause { by: PrincipalName::parse("ana").unwrap(), reason: String::new(), is_emergency: true });
         let account = Some(account(two));
-        let beginning = Beginning { from: 1, due: Stamp(0), asked, grace_ms: (0, 1), account, candidate };
-        let run = testing::begin(1, SecretId(1), beginning, Stamp(0));
+        let beginning = RunStart { from: 1, due: Stamp(0), asked, grace_ms: (0, 1), account, candidate };
+        let run = testing::start_run(1, SecretId(1), beginning, Stamp(0));
         Some(Run { phase: position.phase, is_given_up: position.is_given_up, version: position.version, ..run })
     }
 
-    fn next(&self, two: bool, seen: &Seen) -> Option<Action> {
+    fn next(&self, two: bool, seen: &TargetObservations) -> Option<Action> {
         let ((user, _), newest) = self.current;
-        let facts = Facts { newest, is_deleted: self.is_deleted, user: Some(user.to_owned()), ..Facts::default() };
-        Some(next(&self.run(two)?, &facts, seen, LATE))
+        let facts = SecretFacts { newest, is_deleted: self.is_deleted, user: Some(user.to_owned()), ..SecretFacts::default() };
+        Some(next_action(&self.run(two)?, &facts, seen, LATE))
     }
 
-    fn login(&self, whose: Whose) -> Login {
+    fn login(&self, whose: WhichPassword) -> Login {
         let candidate = self.run.as_ref().and_then(|run| run.candidate);
-        if whose == Whose::New { candidate.expect("a new value is there while it is needed") } else { self.current.0 }
+        if whose == WhichPassword::New { candidate.expect("a new value is there while it is needed") } else { self.current.0 }
     }
 
     /// What an action sends, where it changes anything outside.
     fn effect(&self, action: &Action) -> Option<Effect> {
         match action {
             Action::Set(whose) => Some(Effect::Set(self.login(*whose))),
-            Action::ShutOut(user) => Some(Effect::ShutOut(if user == "a" { "a" } else { "b" })),
+            Action::DisableUser(user) => Some(Effect::ShutOut(if user == "a" { "a" } else { "b" })),
             _ => None,
         }
     }
@@ -140,7 +142,7 @@ impl World {
             log,
             outside: BTreeMap::from([("a", 0)]),
             in_flight: Vec::new(),
-            seen: Seen { works: Some(false), ..Seen::default() },
+            seen: TargetObservations { works: Some(false), ..TargetObservations::default() },
             is_lingering: false,
             rival: None,
             drawn: 1,
@@ -160,7 +162,7 @@ impl World {
     /// The leader reads the state again.
     fn look(mut self) -> World {
         self.known = self.log.clone();
-        self.seen = Seen { is_quiet: self.seen.is_quiet, ..Seen::default() };
+        self.seen = TargetObservations { is_quiet: self.seen.is_quiet, ..TargetObservations::default() };
         self
     }
 
@@ -179,7 +181,7 @@ impl World {
     fn stepped(&self, two: bool, step: &RunStep) -> World {
         let mut run = self.log.run(two).expect("a step is of a run");
         assert!(run.allows(step), "{step:?} in {run:?}");
-        let stays = testing::follow(&mut run, step, Stamp(0));
+        let stays = testing::apply_step(&mut run, step, Stamp(0));
         let mut after = self.clone();
         let mut candidate = self.log.run.as_ref().and_then(|run| run.candidate);
         if matches!(step, RunStep::Drawn { .. }) {
@@ -197,9 +199,9 @@ impl World {
         if self.log != self.known || self.log.is_deleted {
             return self.clone().look();
         }
-        assert!(self.log.run(two).is_some_and(|run| run.allows_finish()), "{self:?}");
+        assert!(self.log.run(two).is_some_and(|run| run.can_publish()), "{self:?}");
         let mut after = self.clone();
-        let (candidate, version) = (self.log.login(Whose::New), self.log.current.1 + 1);
+        let (candidate, version) = (self.log.login(WhichPassword::New), self.log.current.1 + 1);
         after.log.current = (candidate, version);
         after.log.run = Some(Position { phase: Phase::Grace, is_given_up: false, version, candidate: None });
         after.look()
@@ -215,7 +217,7 @@ impl World {
         }
         let faulty = |is_no: bool| {
             let mut world = World { faults: self.faults - 1, ..self.clone() };
-            world.seen.trouble = Some(("trouble".to_owned(), is_no));
+            world.seen.failure = Some(("trouble".to_owned(), is_no));
             world.seen.is_quiet &= is_no;
             world
         };
@@ -228,21 +230,21 @@ impl World {
     fn act(&self, two: bool) -> Vec<World> {
         let Some(action) = self.known.next(two, &self.seen) else { return self.looked_again() };
         match action {
-            Action::Rest => self.looked_again(),
+            Action::Wait => self.looked_again(),
             Action::Test(whose) => {
                 let (user, password) = self.known.login(whose);
                 let mut told = self.clone();
                 told.seen.works = Some(self.outside.get(user) == Some(&password));
                 let mut away = World { faults: self.faults.saturating_sub(1), ..self.clone() };
-                away.seen.trouble = Some(("silence".to_owned(), false));
+                away.seen.failure = Some(("silence".to_owned(), false));
                 if self.faults > 0 { vec![told, away] } else { vec![told] }
             }
-            Action::Draw if self.log.is_deleted => {
+            Action::Generate if self.log.is_deleted => {
                 vec![self.record(two, &RunStep::GivenUp { why: "it has no value any more".to_owned() })]
             }
-            Action::Draw => vec![self.record(two, &RunStep::Drawn { account: account(two), candidate: sealed() })],
+            Action::Generate => vec![self.record(two, &RunStep::Drawn { account: account(two), candidate: sealed() })],
             Action::Record(step) => vec![self.record(two, &step)],
-            Action::Finish => vec![self.finish(two)],
+            Action::Publish => vec![self.finish(two)],
             Action::EndSessions(_) => {
                 let mut ended = self.clone();
                 ended.seen.have_sessions_ended = true;
@@ -262,7 +264,8 @@ impl World {
         if self.log.run.is_none() || self.leaders == 0 {
             return Vec::new();
         }
-        let after = World { leaders: self.leaders - 1, seen: Seen::default(), known: self.log.clone(), ..self.clone() };
+        let after =
+            World { leaders: self.leaders - 1, seen: TargetObservations::default(), known: self.log.clone(), ..self.clone() };
         if self.is_lingering {
             let rival = Some(Rival { known: self.known.clone(), seen: self.seen.clone() });
             return vec![World { rival, ..after }];
@@ -402,9 +405,9 @@ fn a_leader_that_has_not_heard_of_the_next_one_does_no_harm() {
 fn an_emergency_ends_the_sessions_of_a_user_that_stays() {
     let ending = Position { phase: Phase::Ending, is_given_up: false, version: 2, candidate: None };
     let log = Log { run: Some(ending), current: (("a", 1), 2), is_deleted: false };
-    let seen = Seen { is_quiet: true, works: Some(true), ..Seen::default() };
+    let seen = TargetObservations { is_quiet: true, works: Some(true), ..TargetObservations::default() };
     assert_eq!(log.next(false, &seen), Some(Action::EndSessions("a".into())));
-    let ended = Seen { have_sessions_ended: true, ..seen };
+    let ended = TargetObservations { have_sessions_ended: true, ..seen };
     assert_eq!(log.next(false, &ended), Some(Action::Record(RunStep::Ended)));
 }
 
@@ -414,24 +417,25 @@ fn the_other_user_goes_on_for_a_while_where_somebody_has_put_a_value_of_the_next
     let log = Log { run: Some(undoing), current: (("b", 100), 2), is_deleted: false };
     let mut run = log.run(true).unwrap();
     run.beginning.grace_ms = (1000, 5000);
-    let facts = Facts { newest: 2, user: Some("b".into()), ..Facts::default() };
-    let seen = Seen { is_quiet: true, works: Some(true), ..Seen::default() };
-    let comes_next = |ms| next(&run, &facts, &seen, Stamp(0).plus_ms(ms));
-    assert_eq!((comes_next(999), comes_next(1000)), (Action::Rest, Action::ShutOut("a".into())));
+    let facts = SecretFacts { newest: 2, user: Some("b".into()), ..SecretFacts::default() };
+    let seen = TargetObservations { is_quiet: true, works: Some(true), ..TargetObservations::default() };
+    let comes_next = |ms| next_action(&run, &facts, &seen, Stamp(0).plus_ms(ms));
+    assert_eq!((comes_next(999), comes_next(1000)), (Action::Wait, Action::DisableUser("a".into())));
 }
 
 #[test]
 fn a_store_that_lacks_the_new_value_extends_the_grace_period_except_in_an_emergency() {
     let grace = Position { phase: Phase::Grace, is_given_up: false, version: 2, candidate: None };
     let mut run = Log { run: Some(grace), current: (("b", 1), 2), is_deleted: false }.run(true).unwrap();
-    let facts = Facts { newest: 2, is_read_by_all: true, is_missing_in_store: true, ..Facts::default() };
-    let mut ends = |grace_ms, facts: &Facts| {
+    let facts = SecretFacts { newest: 2, is_read_by_all: true, is_missing_in_store: true, ..SecretFacts::default() };
+    let mut ends = |grace_ms, facts: &SecretFacts| {
         run.beginning.grace_ms = grace_ms;
-        next(&run, facts, &Seen { is_quiet: true, ..Seen::default() }, Stamp(0).plus_ms(9000)) != Action::Rest
+        next_action(&run, facts, &TargetObservations { is_quiet: true, ..TargetObservations::default() }, Stamp(0).plus_ms(9000))
+            != Action::Wait
     };
     assert!(!ends((1000, 5000), &facts));
-    assert!(ends((0, 0), &facts) && ends((1000, 5000), &Facts { is_urgent: true, ..facts.clone() }));
-    assert!(ends((1000, 5000), &Facts { is_missing_in_store: false, ..facts }));
+    assert!(ends((0, 0), &facts) && ends((1000, 5000), &SecretFacts { is_urgent: true, ..facts.clone() }));
+    assert!(ends((1000, 5000), &SecretFacts { is_missing_in_store: false, ..facts }));
 }
 
 #[test]

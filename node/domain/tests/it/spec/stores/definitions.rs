@@ -50,7 +50,7 @@ fn the_narrowest_routes_apply_and_credentials_are_never_routed() {
         .into_iter()
         .fold(world, |world, route| world.and(done(put_route(route))));
     let stores =
-        |world: &World, at| home(world).lacking(&world.secret(at)).map(ToString::to_string).collect::<Vec<_>>().join(" ");
+        |world: &World, at| home(world).unsynced_stores(&world.secret(at)).map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let found = ["app/db", "app/orders", "top", "stores/login", "stores/old"].map(|at| stores(&world, at));
     assert_eq!(found, ["bao spare", "aws", "aws", "", ""]);
     let world = world.and(done(put_route(push("named", "stores/", "aws"))));

@@ -7,7 +7,7 @@ use node_domain::areas::stores::{NativeRotation, Outage, RouteStep, StoreStep, S
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::SecretId;
 use node_domain::secret::SecretType;
-use node_domain::state::Piece;
+use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -95,8 +95,9 @@ fn the_bytes_of_store_events_and_rows_never_change() {
         ("Row/Route", StoresRow::Route(environment(HOME), Arc::new(Route { on_delete: OnDelete::Remove, ..apps() }))),
         ("Row/Copy", StoresRow::Copy(environment(HOME), full_copy(DriftKind::Behind, Keep::Theirs))),
     ];
-    let rows = rows
-        .map(|(name, row)| (name.to_owned(), hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Stores(row)))))));
+    let rows = rows.map(|(name, row)| {
+        (name.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Stores(row))))))
+    });
     assert_golden("stores", &events.chain(rows).collect::<Vec<_>>());
 }
 

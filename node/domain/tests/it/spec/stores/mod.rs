@@ -12,11 +12,11 @@ use matrix::samples::Sample;
 use matrix::ways::{Takes, Way};
 use node_domain::Command;
 use node_domain::areas::stores::{
-    CopyStep, CopyUpdate, Direction, Drift, DriftKind, Home, Keep, OnDelete, OnDrift, Route, RouteAction, RouteStatus, Scan,
-    Store, StoreCopy, StoreKind, StoresCommand, StoresUpkeep,
+    CopyStep, CopyUpdate, Direction, Drift, DriftKind, EnvironmentStores, Keep, OnDelete, OnDrift, Route, RouteAction,
+    RouteStatus, Scan, Store, StoreCopy, StoreKind, StoresCommand, StoresSystemCommand,
 };
-use node_domain::areas::{AreaCommand, AreaUpkeep};
-use node_domain::command::Upkeep;
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::Operation;
 
@@ -99,7 +99,7 @@ fn name(text: &str) -> IdentityName {
     IdentityName::parse(text).unwrap()
 }
 
-fn home(world: &World) -> &Home {
+fn home(world: &World) -> &EnvironmentStores {
     world.state.areas().stores.of(&environment(HOME))
 }
 
@@ -179,14 +179,14 @@ fn rotate(at: &str) -> Request {
     ask(StoresCommand::Rotate { environment: environment(HOME), path: path(at), every_ms: None })
 }
 
-fn upkeep(upkeep: StoresUpkeep) -> Command {
-    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Stores(upkeep))))
+fn upkeep(upkeep: StoresSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Stores(upkeep))))
 }
 
 fn set_breaker(store: &'static str, is_open: bool) -> Request {
     Box::new(move |world| {
         let (version, error) = (home(world).stores[store].version, is_open.then(|| "connection refused".to_owned()));
-        upkeep(StoresUpkeep::SetBreaker { environment: environment(HOME), store: name(store), version, error })
+        upkeep(StoresSystemCommand::SetBreaker { environment: environment(HOME), store: name(store), version, error })
     })
 }
 
@@ -194,12 +194,19 @@ fn scanned(route: &'static str, store: &'static str) -> Request {
     Box::new(move |world| {
         let scan = Scan { index: world.state.revision().0, begins: world.now, ends: world.now, error: String::new() };
         let (environment, version) = (environment(HOME), home(world).routes[route].version);
-        upkeep(StoresUpkeep::Scanned { environment, route: name(route), version, store: name(store), scan, is_complete: true })
+        upkeep(StoresSystemCommand::Scanned {
+            environment,
+            route: name(route),
+            version,
+            store: name(store),
+            scan,
+            is_complete: true,
+        })
     })
 }
 
 fn removed(route: &'static str) -> Request {
-    Box::new(move |_| upkeep(StoresUpkeep::Removed { environment: environment(HOME), route: name(route) }))
+    Box::new(move |_| upkeep(StoresSystemCommand::Removed { environment: environment(HOME), route: name(route) }))
 }
 
 /// The update that the leader would plan now for one secret.
@@ -213,7 +220,7 @@ fn planned(world: &World, store: &str, at: &str, step: CopyStep) -> CopyUpdate {
 
 fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
     Box::new(move |world| {
-        upkeep(StoresUpkeep::Update {
+        upkeep(StoresSystemCommand::Update {
             environment: environment(HOME),
             store: name(store),
             version: home(world).stores[store].version,

@@ -6,7 +6,7 @@ use node_domain::guard::AlertKind;
 use node_domain::secret::VersionState;
 
 fn lacks(world: &World, at: &str) -> bool {
-    home(world).lacking(&world.secret(at)).next().is_some()
+    home(world).unsynced_stores(&world.secret(at)).next().is_some()
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Ve
                 Restore { restored: &point.state, current: &new.state, epoch: point.state.epoch(), is_promotion: false };
             match restore.assess(event) {
                 AfterRestore::Reapply(revocation) => {
-                    to_review.extend((!revocation.is_whole).then(|| event.operation().word()));
+                    to_review.extend((!revocation.is_complete).then(|| event.operation().word()));
                     new = new.recorded(vec![*revocation.event]);
                 }
                 AfterRestore::Review => to_review.push(event.operation().word()),

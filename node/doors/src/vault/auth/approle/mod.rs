@@ -3,15 +3,15 @@
 mod role_ids;
 mod secret_ids;
 
-use super::entities::meet;
-use super::grants::{grants, is_given, period_ms, show_as_older, show_grants, written};
+use super::entities::link_entity;
+use super::grants::{add_old_names, grants_to_json, is_unchanged, parse_grants, period_ms, write_reply};
 use super::lifetimes::Lifetimes;
 use super::network_spelling;
-use super::tokens::place_of;
-use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
+use super::tokens::owner_mount;
+use super::{Mount, NAME, auth_reply, ensure_policies, login_error, require_root_namespace, role_updates, token_settings};
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal, done_or};
-use crate::vault::settings_store::{Entry, count, entry, mark, number, put};
+use crate::vault::reply::{Refusal, Reply, ignore_code};
+use crate::vault::settings_store::{Entry, encode_flag, encode_number, entry, number, set_field};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_domain::Command;
@@ -23,7 +23,7 @@ use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE, NO_SECRET_ID}
 use node_domain::state::AuthMount;
 use node_services::api::{convert, identity};
 use proto::v1;
-use secret_ids::{destroy, find, issue, secret_ids};
+use secret_ids::{destroy, issue, list_secret_ids, lookup};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use storage_crypto::hex;
@@ -38,7 +38,7 @@ pub(super) const ROLES: &str = "approles";
 const ROLE_IDS: &str = "role-ids";
 
 /// Says of a role that it was made by this API.
-const MADE_HERE: &str = "made_here";
+const CREATED_BY_VAULT_API: &str = "made_here";
 /// Says of a role that its tokens have no time of their own: they last as long as they may.
 const NO_TTL: &str = AuthMount::NO_TTL;
 
@@ -52,7 +52,7 @@ const PERIOD: &str = AuthMount::PERIOD_MS;
 const OLD_NAMES: [(&str, &str); 2] = [("period", "token_period"), ("policies", "token_policies")];
 
 /// The secret id of every role that takes none. Holdfast wants one at each login, so this API shows one that is no secret.
-const OPEN: &str = "bind_secret_id=false";
+const PUBLIC_SECRET_ID: &str = "bind_secret_id=false";
 
 const INVALID: &str = "invalid role or secret ID";
 
@@ -66,28 +66,28 @@ struct Role<'a> {
 }
 
 impl Role<'_> {
-    fn known(&self) -> Option<Machine> {
+    fn local_machine(&self) -> Option<Machine> {
         let name = IdentityName::parse(&self.machine).ok()?;
-        self.vault.door.view().state.identity().machine(&name).cloned()
+        self.vault.services.view().state.identity().machine(&name).cloned()
     }
 
     /// The machine, as the service shows it to the caller.
-    async fn listed(&self) -> Result<v1::Machine, Refusal> {
-        machines(self.call).await?.into_iter().find(|machine| machine.name == self.machine).ok_or_else(Refusal::missing)
+    async fn fetch_machine(&self) -> Result<v1::Machine, Refusal> {
+        list_machines(self.call).await?.into_iter().find(|machine| machine.name == self.machine).ok_or_else(Refusal::not_found)
     }
 
     fn settings(&self) -> Entry {
-        self.vault.shelved(ROLES, &self.machine).unwrap_or_default()
+        self.vault.entry(ROLES, &self.machine).unwrap_or_default()
     }
 
-    fn missing(&self) -> Refusal {
+    fn not_found(&self) -> Refusal {
         Refusal::new(StatusCode::NOT_FOUND, vec![format!("role {:?} does not exist", self.name)]).recorded()
     }
 
     /// Refuses a caller who may not change the role, in the same words whether it exists or not. Other callers are refused if it does not.
-    async fn check(&self) -> Result<(), Refusal> {
-        match secret_ids(self).await {
-            Err(refusal) if refusal.code == StatusCode::NOT_FOUND => Err(self.missing()),
+    async fn check_exists(&self) -> Result<(), Refusal> {
+        match list_secret_ids(self).await {
+            Err(refusal) if refusal.code == StatusCode::NOT_FOUND => Err(self.not_found()),
             found => found.map(drop),
         }
     }
@@ -98,50 +98,50 @@ impl Role<'_> {
 
     /// The accessor of a secret id with this text.
     fn accessor(&self, text: &str) -> Accessor {
-        let role_id = self.known().map(|machine| machine.role_id).unwrap_or_default();
-        Accessor::of(&self.vault.door.sealing.secret_id_hash(&role_id, text.trim()))
+        let role_id = self.local_machine().map(|machine| machine.role_id).unwrap_or_default();
+        Accessor::from_hash(&self.vault.services.barrier.secret_id_hash(&role_id, text.trim()))
     }
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
     let mut segments = rest.splitn(4, '/');
     let mut next = || segments.next().unwrap_or_default();
-    let (area, name, part, more) = (next(), next(), next(), next());
+    let (resource, name, part, action) = (next(), next(), next(), next());
     let role = Role { vault, call, name, machine: mount.identity(&mount.stored_name(name)) };
-    if area == "role" && !name.is_empty() {
+    if resource == "role" && !name.is_empty() {
         // The first call of a service is often a read, and its denial would not say what the client wanted.
-        vault.check_any(call, "", &[("identities", role.machine.as_str())]).await?;
-        mount.check_own(vault, &role.machine)?;
+        vault.authorize_any(call, "", &[("identities", role.machine.as_str())]).await?;
+        mount.check_ownership(vault, &role.machine)?;
     }
-    match (area, part, more, call.verb) {
+    match (resource, part, action, call.verb) {
         ("login", "", "", Verb::Write) => login(vault, call, mount).await,
-        ("tidy", "", "", Verb::Write) if name == "secret-id" => vault.recognize(call).await.map(|_| Answer::tidied()),
+        ("tidy", "", "", Verb::Write) if name == "secret-id" => vault.authenticate(call).await.map(|_| Reply::tidy()),
         ("role", "", "", Verb::List) if name.is_empty() => list(vault, call, mount).await,
-        ("role", ..) if name.is_empty() => Err(Refusal::bad("missing role_name")),
+        ("role", ..) if name.is_empty() => Err(Refusal::invalid("missing role_name")),
         ("role", "", "", Verb::Write) => write(&role).await,
         ("role", "", "", Verb::Read) => read(&role).await,
         ("role", "", "", Verb::Delete) => delete(&role).await,
         ("role", "role-id", "", Verb::Read) => {
-            let own = role.listed().await?.role_id;
-            let chosen = role.settings().remove("role_id");
-            Ok(Answer::data(json!({ "role_id": chosen.unwrap_or(own) })))
+            let id = role.fetch_machine().await?.role_id;
+            let custom = role.settings().remove("role_id");
+            Ok(Reply::data(json!({ "role_id": custom.unwrap_or(id) })))
         }
-        ("role", "role-id", "", Verb::Write) => role_ids::choose(&role).await,
+        ("role", "role-id", "", Verb::Write) => role_ids::set_custom(&role).await,
         ("role", "secret-id", "", Verb::Write) => issue(&role, String::new()).await,
         ("role", "secret-id", "", Verb::List) => {
-            let hidden = role.takes_no_secret_id().then(|| role.accessor(OPEN).to_string());
-            let accessors = secret_ids(&role).await?.into_iter().map(|secret| secret.accessor);
-            Answer::keys(accessors.filter(|accessor| Some(accessor) != hidden.as_ref()).collect())
+            let hidden = role.takes_no_secret_id().then(|| role.accessor(PUBLIC_SECRET_ID).to_string());
+            let accessors = list_secret_ids(&role).await?.into_iter().map(|secret| secret.accessor);
+            Reply::keys(accessors.filter(|accessor| Some(accessor) != hidden.as_ref()).collect())
         }
         ("role", "custom-secret-id", "", Verb::Write) => {
-            let own = call.nonempty_text("secret_id")?;
-            issue(&role, own.ok_or_else(|| Refusal::bad("missing secret_id"))?).await
+            let id = call.nonempty_text("secret_id")?;
+            issue(&role, id.ok_or_else(|| Refusal::invalid("missing secret_id"))?).await
         }
-        ("role", "secret-id" | "secret-id-accessor", "lookup", Verb::Write) => find(&role, part).await,
+        ("role", "secret-id" | "secret-id-accessor", "lookup", Verb::Write) => lookup(&role, part).await,
         ("role", "secret-id" | "secret-id-accessor", "destroy", Verb::Write | Verb::Delete) => destroy(&role, part).await,
         // A Vault policy decides on the path, so a setting must not have a second one.
-        ("role", ..) if call.acl().is_some() && (part.contains('_') || !more.is_empty()) => Err(Refusal::unsupported_path()),
-        ("role", ..) => one_setting(&role, part).await,
+        ("role", ..) if call.acl().is_some() && (part.contains('_') || !action.is_empty()) => Err(Refusal::unsupported_path()),
+        ("role", ..) => serve_setting(&role, part).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
@@ -150,168 +150,174 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
 ///
 /// The entry of the role has to name the same role id. Otherwise whoever may write one entry for a role id could make it log in
 /// as any machine, and some machines need no secret id.
-pub(super) fn machine_of(vault: &Vault, role_id: &str) -> Option<Machine> {
-    let chosen = vault.shelved(ROLE_IDS, role_id).and_then(|entry| entry.get(MACHINE).cloned());
-    let chosen = chosen.and_then(|name| IdentityName::parse(&name).ok());
-    let view = vault.door.view();
+pub(super) fn find_machine(vault: &Vault, role_id: &str) -> Option<Machine> {
+    let custom = vault.entry(ROLE_IDS, role_id).and_then(|entry| entry.get(MACHINE).cloned());
+    let custom = custom.and_then(|name| IdentityName::parse(&name).ok());
+    let view = vault.services.view();
     let identity = view.state.identity();
-    let says_so = |machine: &&Machine| {
-        let settings = vault.shelved(ROLES, machine.name.as_str());
-        settings.is_some_and(|settings| settings.get("role_id").is_some_and(|own| own == role_id))
+    let confirms_id = |machine: &&Machine| {
+        let settings = vault.entry(ROLES, machine.name.as_str());
+        settings.is_some_and(|settings| settings.get("role_id").is_some_and(|lookup| lookup == role_id))
     };
-    let by_choice = chosen.and_then(|name| identity.machine(&name).filter(says_so).cloned());
+    let by_custom_id = custom.and_then(|name| identity.machine(&name).filter(confirms_id).cloned());
     // Others write it with dashes.
-    let own = || identity.machine_by_role_id(&hex::decode(&role_id.replace('-', "")).ok()?.try_into().ok()?).cloned();
-    own().or(by_choice)
+    let lookup = || identity.machine_by_role_id(&hex::decode(&role_id.replace('-', "")).ok()?.try_into().ok()?).cloned();
+    lookup().or(by_custom_id)
 }
 
 /// The machine that an alias with this role id is about. Case makes no difference there, and in a login it does.
-pub(super) fn machine_called(vault: &Vault, role_id: &str) -> Option<Machine> {
-    machine_of(vault, role_id).or_else(|| {
-        let all = vault.shelf(ROLE_IDS).into_iter().map(|(chosen, _)| chosen);
-        all.filter(|chosen| chosen.to_lowercase() == role_id.to_lowercase()).find_map(|chosen| machine_of(vault, &chosen))
+pub(super) fn machine_for_alias(vault: &Vault, role_id: &str) -> Option<Machine> {
+    find_machine(vault, role_id).or_else(|| {
+        let all = vault.entries(ROLE_IDS).into_iter().map(|(custom, _)| custom);
+        all.filter(|custom| custom.to_lowercase() == role_id.to_lowercase()).find_map(|custom| find_machine(vault, &custom))
     })
 }
 
 /// The role id by which a machine is known. The one in its entry counts only if it leads to this machine. Otherwise the machine would get the
 /// entity of another.
-fn role_id_of(vault: &Vault, machine: &Machine) -> String {
-    let chosen = vault.shelved(ROLES, machine.name.as_str()).and_then(|mut settings| settings.remove("role_id"));
-    let leads_here = |chosen: &String| machine_of(vault, chosen).is_some_and(|found| found.name == machine.name);
-    chosen.filter(leads_here).unwrap_or_else(|| hex::encode(&machine.role_id))
+fn effective_role_id(vault: &Vault, machine: &Machine) -> String {
+    let custom = vault.entry(ROLES, machine.name.as_str()).and_then(|mut settings| settings.remove("role_id"));
+    let resolves_here = |custom: &String| find_machine(vault, custom).is_some_and(|found| found.name == machine.name);
+    custom.filter(resolves_here).unwrap_or_else(|| hex::encode(&machine.role_id))
 }
 
-async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    let role_id = call.nonempty_text("role_id")?.ok_or_else(|| Refusal::bad("missing role_id"))?;
-    let machine = machine_of(vault, &role_id);
-    let settings = machine.as_ref().and_then(|machine| vault.shelved(ROLES, machine.name.as_str())).unwrap_or_default();
-    let shown = call.text("secret_id")?.unwrap_or_default();
-    let asked = v1::LoginMachineRequest {
+async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
+    let role_id = call.nonempty_text("role_id")?.ok_or_else(|| Refusal::invalid("missing role_id"))?;
+    let machine = find_machine(vault, &role_id);
+    let settings = machine.as_ref().and_then(|machine| vault.entry(ROLES, machine.name.as_str())).unwrap_or_default();
+    let secret_id = call.text("secret_id")?.unwrap_or_default();
+    let request = v1::LoginMachineRequest {
         role_id: machine.as_ref().map_or_else(|| role_id.replace('-', ""), |machine| hex::encode(&machine.role_id)),
-        secret_id: if settings.contains_key(NO_SECRET_ID) { OPEN.to_owned() } else { shown },
+        secret_id: if settings.contains_key(NO_SECRET_ID) { PUBLIC_SECRET_ID.to_owned() } else { secret_id },
     };
     // Read before the login, because a secret id is deleted with its last use, and its metadata with it.
-    let said = metadata_of(vault, &asked);
-    let made = client!(call.asker(), login_client::LoginClient).machine(asked.clone()).await;
-    let made = made.map_err(|status| not_logged_in(status, INVALID))?.into_inner();
-    let token = made.details.unwrap_or_default();
-    let known_as = machine.or_else(|| machine_of(vault, &role_id)).map_or(role_id, |machine| role_id_of(vault, &machine));
+    let id_metadata = secret_id_metadata(vault, &request);
+    let response = client!(call.requester(), login_client::LoginClient).machine(request.clone()).await;
+    let response = response.map_err(|status| login_error(status, INVALID))?.into_inner();
+    let token = response.details.unwrap_or_default();
+    let alias = machine.or_else(|| find_machine(vault, &role_id)).map_or(role_id, |machine| effective_role_id(vault, &machine));
     let role_name = token.principal.strip_prefix("machine/").unwrap_or(&token.principal).to_owned();
-    let logins = vault.logins_naming(&role_name);
-    let (own, stored) = place_of(&logins, mount.kind, &role_name);
-    if own.path != mount.path {
-        call.warn(format!("the role belongs to auth/{}, not to auth/{}: the settings of that mount apply", own.path, mount.path));
+    let mounts = vault.auth_mounts_for(&role_name);
+    let (owner, stored) = owner_mount(&mounts, mount.kind, &role_name);
+    if owner.path != mount.path {
+        call.warn(format!(
+            "the role belongs to auth/{}, not to auth/{}: the settings of that mount apply",
+            owner.path, mount.path
+        ));
     }
-    meet(vault, &own, &token, &known_as).await?;
-    let said = said.or_else(|| metadata_of(vault, &asked)).unwrap_or_default();
-    let said =
-        said.into_iter().filter(|(name, _)| ![secret_ids::NETWORK_FIELDS, secret_ids::NETWORK_SPELLING].contains(&name.as_str()));
-    let mut metadata: Map<String, Value> = said.map(|(name, value)| (name, value.into())).collect();
-    metadata.insert("role_name".to_owned(), own.written_name(vault, stored).into());
-    Ok(granted(vault, &made.token, &token, metadata.into(), call.now))
+    link_entity(vault, &owner, &token, &alias).await?;
+    let id_metadata = id_metadata.or_else(|| secret_id_metadata(vault, &request)).unwrap_or_default();
+    let id_metadata = id_metadata
+        .into_iter()
+        .filter(|(name, _)| ![secret_ids::NETWORK_FIELDS, secret_ids::NETWORK_SPELLING].contains(&name.as_str()));
+    let mut metadata: Map<String, Value> = id_metadata.map(|(name, value)| (name, value.into())).collect();
+    metadata.insert("role_name".to_owned(), owner.client_name(vault, stored).into());
+    Ok(auth_reply(vault, &response.token, &token, metadata.into(), call.now))
 }
 
 /// What was said of a secret id when it was issued, as this node knows it.
-fn metadata_of(vault: &Vault, asked: &v1::LoginMachineRequest) -> Option<BTreeMap<String, String>> {
-    let role_id = hex::decode(asked.role_id.trim()).ok()?.try_into().ok()?;
-    let hash = vault.door.sealing.secret_id_hash(&role_id, asked.secret_id.trim());
-    let view = vault.door.view();
-    view.state.identity().secret_id_terms(&hash).map(|terms| terms.metadata.clone())
+fn secret_id_metadata(vault: &Vault, request: &v1::LoginMachineRequest) -> Option<BTreeMap<String, String>> {
+    let role_id = hex::decode(request.role_id.trim()).ok()?.try_into().ok()?;
+    let hash = vault.services.barrier.secret_id_hash(&role_id, request.secret_id.trim());
+    let view = vault.services.view();
+    view.state.identity().secret_id_options(&hash).map(|limits| limits.metadata.clone())
 }
 
-async fn machines(call: &Call) -> Result<Vec<v1::Machine>, Refusal> {
-    let listed = client!(call.asker(), machines_client::MachinesClient).list(v1::ListMachinesRequest {}).await?;
+async fn list_machines(call: &Call) -> Result<Vec<v1::Machine>, Refusal> {
+    let listed = client!(call.requester(), machines_client::MachinesClient).list(v1::ListMachinesRequest {}).await?;
     Ok(listed.into_inner().machines)
 }
 
-async fn list(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    let names = machines(call).await?.into_iter().filter_map(|machine| mount.name_of(vault, &machine.name));
-    Answer::keys(names.map(|name| mount.written_name(vault, &name)).collect())
+async fn list(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
+    let names = list_machines(call).await?.into_iter().filter_map(|machine| mount.stored_name_of(vault, &machine.name));
+    Reply::keys(names.map(|name| mount.client_name(vault, &name)).collect())
 }
 
-async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
+async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
     let call = role.call;
-    only_without_namespace(call)?;
-    let was_open = needs_no_secret_id(role).await?;
-    let known = role.known();
+    require_root_namespace(call)?;
+    let was_public = needs_no_secret_id(role).await?;
+    let existing = role.local_machine();
     // A new role takes nothing over from a deleted one of the same name.
-    let mut settings = match known {
+    let mut settings = match existing {
         Some(_) => role.settings(),
-        None => entry([(MADE_HERE, mark(true)), (NO_TTL, mark(true))]),
+        None => entry([(CREATED_BY_VAULT_API, encode_flag(true)), (NO_TTL, encode_flag(true))]),
     };
     let is_local = call.flag(LOCAL)?;
-    if is_local.is_some() && known.is_some() {
-        return Err(Refusal::bad("local_secret_ids can only be modified during role creation"));
+    if is_local.is_some() && existing.is_some() {
+        return Err(Refusal::invalid("local_secret_ids can only be modified during role creation"));
     }
-    put(&mut settings, LOCAL, is_local.map(mark));
-    put(&mut settings, NAME, is_hashed(&role.machine).then(|| role.name.to_owned()));
-    let before = known.as_ref().map(|machine| &machine.grants);
+    set_field(&mut settings, LOCAL, is_local.map(encode_flag));
+    set_field(&mut settings, NAME, is_hashed(&role.machine).then(|| role.name.to_owned()));
+    let before = existing.as_ref().map(|machine| &machine.grants);
     let lifetimes =
-        before.map(|grants| Lifetimes::of(&identity::show_grants(grants), &settings)).unwrap_or_default().updated(call)?;
+        before.map(|grants| Lifetimes::load(&identity::grants_to_proto(grants), &settings)).unwrap_or_default().merge(call)?;
     update_settings(call, &mut settings)?;
     // The kept settings do not decide this. Somebody may have written them before the machine was made, and everybody could log in as it.
-    let is_open = call.flag("bind_secret_id")?.map_or(was_open, |is_bound| !is_bound);
-    put(&mut settings, NO_SECRET_ID, Some(mark(is_open)));
+    let is_public = call.flag("bind_secret_id")?.map_or(was_public, |is_bound| !is_bound);
+    set_field(&mut settings, NO_SECRET_ID, Some(encode_flag(is_public)));
     // Nodes of an older release know one list of networks for both secret ids and tokens.
-    let is_apart = role.vault.door.view().state.members().level() >= ENTITIES_LEVEL;
-    let of_tokens = if is_apart { Some(apart(call, &mut settings)?) } else { None };
-    let mut wanted = grants(of_tokens.as_ref().unwrap_or(call), before)?;
+    let has_split_cidrs = role.vault.services.view().state.members().level() >= ENTITIES_LEVEL;
+    let token_call = if has_split_cidrs { Some(split_login_networks(call, &mut settings)?) } else { None };
+    let mut wanted = parse_grants(token_call.as_ref().unwrap_or(call), before)?;
     token_settings::update(call, &wanted, &mut settings)?;
     lifetimes.apply(&mut wanted, number(&settings, PERIOD));
     lifetimes.store(&wanted, &mut settings);
-    if is_open && wanted.networks.is_empty() && !settings.contains_key(LOGIN_NETWORKS) {
-        return Err(Refusal::bad("at least one constraint should be enabled on the role: bind_secret_id, or token_bound_cidrs"));
+    if is_public && wanted.networks.is_empty() && !settings.contains_key(LOGIN_NETWORKS) {
+        return Err(Refusal::invalid(
+            "at least one constraint should be enabled on the role: bind_secret_id, or token_bound_cidrs",
+        ));
     }
-    await_policies(role.vault, call, &mut wanted.policies).await?;
-    check_grants(role, known.as_ref(), &wanted).await?;
-    if was_open && !is_open {
+    ensure_policies(role.vault, call, &mut wanted.policies).await?;
+    check_grants(role, existing.as_ref(), &wanted).await?;
+    if was_public && !is_public {
         // First of all changes. If a later one failed, everybody could still log in, and nobody would notice.
-        set_open(role, false).await?;
+        set_public(role, false).await?;
     }
     // Settings come first, so that no role is there without its limits. But networks for logins go only once those for tokens stand in for them.
-    let is_unbound = was_open && is_open && !settings.contains_key(LOGIN_NETWORKS);
-    let lasting =
-        role.settings().remove(LOGIN_NETWORKS).filter(|_| is_unbound).map(|networks| (LOGIN_NETWORKS.to_owned(), networks));
-    keep_limits(role, settings.clone().into_iter().chain(lasting.clone()).collect()).await?;
-    let mut machines = client!(call.asker(), machines_client::MachinesClient);
-    match known {
+    let drops_cidrs = was_public && is_public && !settings.contains_key(LOGIN_NETWORKS);
+    let old_cidrs =
+        role.settings().remove(LOGIN_NETWORKS).filter(|_| drops_cidrs).map(|networks| (LOGIN_NETWORKS.to_owned(), networks));
+    save_settings(role, settings.clone().into_iter().chain(old_cidrs.clone()).collect()).await?;
+    let mut machines = client!(call.requester(), machines_client::MachinesClient);
+    match existing {
         None => {
-            let asked = v1::CreateMachineRequest { name: role.machine.clone(), grants: Some(wanted), ..Default::default() };
-            machines.create(asked).await?;
+            let request = v1::CreateMachineRequest { name: role.machine.clone(), grants: Some(wanted), ..Default::default() };
+            machines.create(request).await?;
         }
         // Nothing changes. Whether the caller may ask for it is for the service to say.
-        Some(known) if is_given(&known.grants, &wanted) => drop(secret_ids(role).await?),
-        Some(known) => {
-            let update = identity::grants(Some(&wanted)).map(|grants| RoleUpdate::Machine { name: known.name, grants });
+        Some(existing) if is_unchanged(&existing.grants, &wanted) => drop(list_secret_ids(role).await?),
+        Some(existing) => {
+            let update = identity::parse_grants(Some(&wanted)).map(|grants| RoleUpdate::Machine { name: existing.name, grants });
             role_updates::submit(role.vault, call, (Operation::MachineGrant, &role.machine), update).await?;
         }
     }
-    if lasting.is_some() {
-        keep_limits(role, settings).await?;
+    if old_cidrs.is_some() {
+        save_settings(role, settings).await?;
     }
-    if is_open && !was_open {
-        set_open(role, true).await?;
+    if is_public && !was_public {
+        set_public(role, true).await?;
     }
-    written(call)
+    write_reply(call)
 }
 
 async fn needs_no_secret_id(role: &Role<'_>) -> Result<bool, Refusal> {
-    let open = role.accessor(OPEN).to_string();
-    match secret_ids(role).await {
-        Ok(known) => Ok(known.iter().any(|secret| secret.accessor == open)),
+    let public = role.accessor(PUBLIC_SECRET_ID).to_string();
+    match list_secret_ids(role).await {
+        Ok(existing) => Ok(existing.iter().any(|secret| secret.accessor == public)),
         Err(refusal) if refusal.code == StatusCode::NOT_FOUND => Ok(false),
         Err(refusal) => Err(refusal),
     }
 }
 
 /// Refuses grants that the service would refuse, before the settings of the role are written.
-async fn check_grants(role: &Role<'_>, known: Option<&Machine>, wanted: &v1::Grants) -> Result<(), Refusal> {
-    if known.is_some_and(|known| is_given(&known.grants, wanted)) {
+async fn check_grants(role: &Role<'_>, existing: Option<&Machine>, wanted: &v1::Grants) -> Result<(), Refusal> {
+    if existing.is_some_and(|existing| is_unchanged(&existing.grants, wanted)) {
         return Ok(());
     }
-    let name = IdentityName::parse(&role.machine).map_err(|bad| Refusal::bad(bad.to_string()))?;
-    let grants = identity::grants(Some(wanted)).map_err(|why| Refusal::bad(why.to_string()))?;
-    let command = if known.is_some() {
+    let name = IdentityName::parse(&role.machine).map_err(|error| Refusal::invalid(error.to_string()))?;
+    let grants = identity::parse_grants(Some(wanted)).map_err(|why| Refusal::invalid(why.to_string()))?;
+    let command = if existing.is_some() {
         IdentityCommand::SetMachineGrants { name, grants }
     } else {
         IdentityCommand::CreateMachine { name, role_id: [0; 16], grants, secret_ttl_ms: 0, secret_uses: 0 }
@@ -321,24 +327,24 @@ async fn check_grants(role: &Role<'_>, known: Option<&Machine>, wanted: &v1::Gra
 
 /// Changes the settings that a machine does not have itself, as the request says.
 fn update_settings(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
-    let ttl_ms = call.span_ms("token_ttl")?.or(call.span_ms("ttl")?);
-    put(settings, NO_TTL, ttl_ms.map(|ms| mark(ms == 0)));
-    put(settings, PERIOD, period_ms(call)?.map(count));
+    let ttl_ms = call.duration_ms("token_ttl")?.or(call.duration_ms("ttl")?);
+    set_field(settings, NO_TTL, ttl_ms.map(|ms| encode_flag(ms == 0)));
+    set_field(settings, PERIOD, period_ms(call)?.map(encode_number));
     for (old, name) in OLD_NAMES {
         let [is_old, is_new] = [old, name].map(|name| call.field(name).is_some());
-        put(settings, old, (is_old || is_new).then(|| mark(!is_new)));
+        set_field(settings, old, (is_old || is_new).then(|| encode_flag(!is_new)));
     }
     Ok(())
 }
 
 /// Moves the networks for secret ids from the request to the settings. The request that is left is about tokens.
-fn apart(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
+fn split_login_networks(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
     let names = ["secret_id_bound_cidrs", "bound_cidr_list"];
-    if let Some(said) = call.texts(names[0])?.or(call.texts(names[1])?) {
-        let networks = convert::networks(&said).map_err(|why| Refusal::bad(why.to_string()))?;
+    if let Some(cidrs) = call.texts(names[0])?.or(call.texts(names[1])?) {
+        let networks = convert::networks(&cidrs).map_err(|why| Refusal::invalid(why.to_string()))?;
         let networks: Vec<String> = networks.iter().map(ToString::to_string).collect();
-        put(settings, LOGIN_NETWORKS, Some(networks.join(",")));
-        put(settings, LOGIN_NETWORK_SPELLING, Some(network_spelling::of(&said)));
+        set_field(settings, LOGIN_NETWORKS, Some(networks.join(",")));
+        set_field(settings, LOGIN_NETWORK_SPELLING, Some(network_spelling::encode(&cidrs)));
     }
     let mut body = call.body.clone();
     body.retain(|name, _| !names.contains(&name.as_str()));
@@ -353,39 +359,39 @@ fn login_networks(settings: &Entry) -> Value {
 }
 
 /// Creates or revokes the secret id that is no secret ([`OPEN`]).
-async fn set_open(role: &Role<'_>, is_open: bool) -> Result<(), Refusal> {
-    let mut machines = client!(role.call.asker(), machines_client::MachinesClient);
+async fn set_public(role: &Role<'_>, is_public: bool) -> Result<(), Refusal> {
+    let mut machines = client!(role.call.requester(), machines_client::MachinesClient);
     let name = role.machine.clone();
-    if is_open {
-        let asked = v1::IssueSecretIdRequest { name, secret_id: OPEN.to_owned(), ..Default::default() };
-        machines.issue_secret_id(asked).await?;
+    if is_public {
+        let request = v1::IssueSecretIdRequest { name, secret_id: PUBLIC_SECRET_ID.to_owned(), ..Default::default() };
+        machines.issue_secret_id(request).await?;
     } else {
-        let accessor = role.accessor(OPEN).to_string();
+        let accessor = role.accessor(PUBLIC_SECRET_ID).to_string();
         machines.revoke_secret_id(v1::RevokeSecretIdRequest { name, accessor }).await?;
     }
     Ok(())
 }
 
 /// Keeps the settings of a role. The request may change two of them: how long new secret ids last, and for how many logins.
-async fn keep_limits(role: &Role<'_>, mut settings: Entry) -> Result<(), Refusal> {
+async fn save_settings(role: &Role<'_>, mut settings: Entry) -> Result<(), Refusal> {
     let call = role.call;
-    let (ttl_ms, uses) = (call.span_ms("secret_id_ttl")?, call.number("secret_id_num_uses")?);
+    let (ttl_ms, uses) = (call.duration_ms("secret_id_ttl")?, call.number("secret_id_num_uses")?);
     for (name, value) in [("ttl_ms", ttl_ms), ("uses", uses)] {
         value.map(|value| settings.insert(name.to_owned(), value.to_string()));
     }
     if settings == role.settings() {
         return Ok(());
     }
-    role.vault.shelve(call, ROLES, &role.machine, settings, "").await
+    role.vault.put_entry(call, ROLES, &role.machine, settings, "").await
 }
 
-async fn read(role: &Role<'_>) -> Result<Answer, Refusal> {
-    Ok(Answer::data(shown(&role.listed().await?, &role.settings())))
+async fn read(role: &Role<'_>) -> Result<Reply, Refusal> {
+    Ok(Reply::data(role_to_json(&role.fetch_machine().await?, &role.settings())))
 }
 
-fn shown(machine: &v1::Machine, settings: &Entry) -> Value {
+fn role_to_json(machine: &v1::Machine, settings: &Entry) -> Value {
     let grants = machine.grants.clone().unwrap_or_default();
-    let mut shown = show_grants(&grants);
+    let mut data = grants_to_json(&grants);
     for (name, value) in [
         ("bind_secret_id", json!(!settings.contains_key(NO_SECRET_ID))),
         (LOCAL, json!(settings.contains_key(LOCAL))),
@@ -394,16 +400,16 @@ fn shown(machine: &v1::Machine, settings: &Entry) -> Value {
         ("secret_id_ttl", (number(settings, "ttl_ms").max(machine.secret_id_ttl_ms) / 1000).into()),
         ("token_period", (number(settings, PERIOD) / 1000).into()),
     ] {
-        shown[name] = value;
+        data[name] = value;
     }
-    token_settings::show(&mut shown, settings);
-    Lifetimes::of(&grants, settings).show(&mut shown);
-    show_as_older(&mut shown, OLD_NAMES.into_iter().filter(|(old, _)| settings.contains_key(*old)));
-    shown
+    token_settings::add_to(&mut data, settings);
+    Lifetimes::load(&grants, settings).add_to(&mut data);
+    add_old_names(&mut data, OLD_NAMES.into_iter().filter(|(old, _)| settings.contains_key(*old)));
+    data
 }
 
 /// A setting as it is when nobody has said anything of it: what a client would send, and under which name.
-fn unsaid(field: &str) -> Option<(&str, Value)> {
+fn default_setting(field: &str) -> Option<(&str, Value)> {
     Some(match field {
         "token_bound_cidrs" => (field, json!([])),
         "secret_id_bound_cidrs" | "bound_cidr_list" => ("secret_id_bound_cidrs", json!([])),
@@ -415,37 +421,37 @@ fn unsaid(field: &str) -> Option<(&str, Value)> {
 }
 
 /// `role/NAME/policies` and the like: one of its settings.
-async fn one_setting(role: &Role<'_>, setting: &str) -> Result<Answer, Refusal> {
+async fn serve_setting(role: &Role<'_>, setting: &str) -> Result<Reply, Refusal> {
     let field = setting.replace('-', "_");
     match role.call.verb {
         Verb::Read => {
-            let all = shown(&role.listed().await?, &role.settings());
-            let (name, at) = match field.as_str() {
+            let all = role_to_json(&role.fetch_machine().await?, &role.settings());
+            let (name, key) = match field.as_str() {
                 "policies" => ("token_policies", "token_policies"),
                 "period" => ("token_period", "token_period"),
                 name @ "bound_cidr_list" => (name, "secret_id_bound_cidrs"),
                 name => (name, name),
             };
-            let value = all.get(at).ok_or_else(|| role.missing().recorded())?;
-            let has_no_networks = at == "token_bound_cidrs" && value.as_array().is_some_and(Vec::is_empty);
-            Ok(Answer::data(json!({ name: if has_no_networks { &Value::Null } else { value } })))
+            let value = all.get(key).ok_or_else(|| role.not_found().recorded())?;
+            let has_no_networks = key == "token_bound_cidrs" && value.as_array().is_some_and(Vec::is_empty);
+            Ok(Reply::data(json!({ name: if has_no_networks { &Value::Null } else { value } })))
         }
         Verb::Write => {
-            let name = match unsaid(&field) {
+            let name = match default_setting(&field) {
                 Some((name, _)) => name,
                 None if role.call.acl().is_some() => return Err(Refusal::unsupported_path()),
                 None => field.as_str(),
             };
             let current = OLD_NAMES.into_iter().find(|(old, _)| *old == name).map_or(name, |(_, current)| current);
             let call = role.call.limited_to(&[field.as_str(), current]);
-            role.check().await?;
+            role.check_exists().await?;
             write(&Role { vault: role.vault, call: &call, name: role.name, machine: role.machine.clone() }).await
         }
         Verb::Delete => {
-            let (name, value) = unsaid(&field).ok_or_else(Refusal::unsupported_path)?;
-            match role.check().await {
+            let (name, value) = default_setting(&field).ok_or_else(Refusal::unsupported_path)?;
+            match role.check_exists().await {
                 // There is nothing to take away.
-                Err(refusal) if refusal.code == StatusCode::NOT_FOUND => return Ok(Answer::Nothing),
+                Err(refusal) if refusal.code == StatusCode::NOT_FOUND => return Ok(Reply::NoContent),
                 checked => checked?,
             }
             let call = role.call.with_body(Map::from_iter([(name.to_owned(), value)]));
@@ -455,25 +461,25 @@ async fn one_setting(role: &Role<'_>, setting: &str) -> Result<Answer, Refusal> 
     }
 }
 
-async fn delete(role: &Role<'_>) -> Result<Answer, Refusal> {
-    only_without_namespace(role.call)?;
-    let asked = v1::MachineRequest { name: role.machine.clone() };
+async fn delete(role: &Role<'_>) -> Result<Reply, Refusal> {
+    require_root_namespace(role.call)?;
+    let request = v1::MachineRequest { name: role.machine.clone() };
     let settings = role.settings();
-    done_or(client!(role.call.asker(), machines_client::MachinesClient).delete(asked).await, Code::NotFound)?;
-    if let Some(chosen) = settings.get("role_id") {
-        role.vault.unshelve(role.call, ROLE_IDS, chosen).await?;
+    ignore_code(client!(role.call.requester(), machines_client::MachinesClient).delete(request).await, Code::NotFound)?;
+    if let Some(custom) = settings.get("role_id") {
+        role.vault.delete_entry(role.call, ROLE_IDS, custom).await?;
     }
     if !settings.is_empty() {
-        role.vault.unshelve(role.call, ROLES, &role.machine).await?;
+        role.vault.delete_entry(role.call, ROLES, &role.machine).await?;
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    for machine in machines(call).await? {
-        let Some(name) = mount.name_of(vault, &machine.name) else { continue };
+    for machine in list_machines(call).await? {
+        let Some(name) = mount.stored_name_of(vault, &machine.name) else { continue };
         let role = Role { vault, call, name: &name, machine: machine.name };
-        if mount.path != mount.kind || role.settings().contains_key(MADE_HERE) {
+        if mount.path != mount.kind || role.settings().contains_key(CREATED_BY_VAULT_API) {
             delete(&role).await?;
         }
     }

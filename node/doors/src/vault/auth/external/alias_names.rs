@@ -1,60 +1,62 @@
 //! By which name a mount knows those who are known elsewhere: by a claim of their token, or by the name in their certificate.
 
-use super::{ROLES, names};
+use super::{ROLES, stored_roles};
 use crate::vault::Vault;
-use crate::vault::auth::tokens::role_of;
+use crate::vault::auth::tokens::login_role;
 use crate::vault::auth::{AWS, Mount};
 use crate::vault::settings_store::Entry;
 use node_domain::State;
 use node_domain::identity::{Issuer, certificate_principal, jwt_principal};
 use node_domain::ids::{Accessor, IdentityName, PrincipalName};
-pub(super) use node_services::authn::user_claim::is_of_journal;
-use node_services::authn::user_claim::{SUBJECT, alias_name, is_name};
+pub(super) use node_services::authn::user_claim::is_reserved_name;
+use node_services::authn::user_claim::{SUBJECT, alias_name, is_identity_claim};
 use proto::v1;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// What is remembered of a role for this: a claim, or how a service account is named.
-pub(super) const NAMED_BY: &str = "named_by";
+pub(super) const ALIAS_SOURCE: &str = "named_by";
 
 /// The mount of somebody who has just logged in, and his name there. `kept` finds the entry of a role by `mount/role`. `claims` are
 /// what his issuer says of him; there are none after a login by certificate.
 ///
 /// Both follow from the role that let him in, not from the path of the request: all names of a mount come from the same issuer.
 /// An issuer or certificate role may belong to no mount. Then he has his name in the journal, which includes the role.
-pub(super) fn known_as<'a>(
-    kept: impl Fn(&str) -> Option<Entry>,
-    logins: &'a BTreeMap<String, Entry>,
+pub(super) fn login_alias<'a>(
+    role_entry: impl Fn(&str) -> Option<Entry>,
+    mounts: &'a BTreeMap<String, Entry>,
     token: &'a v1::Token,
     claims: &Map<String, Value>,
 ) -> (Mount<'a>, String) {
-    let (mount, role) = role_of(logins, token);
-    let at = |path: &str| kept(&format!("{path}/{role}"));
+    let (mount, role) = login_role(mounts, token);
+    let entry_at = |path: &str| role_entry(&format!("{path}/{role}"));
     // Roles of `jwt/` and `kubernetes/` have no path before their names. Their entry tells which of both it is.
-    let is_of_kubernetes = mount.path == "jwt" && at("jwt").is_none() && at("kubernetes").is_some();
-    let mount = if is_of_kubernetes { Mount { kind: "kubernetes", path: "kubernetes" } } else { mount };
-    let own = at(mount.path).and_then(|about| name_of(mount.kind, &about, token, claims)).filter(|name| !is_of_journal(name));
-    (mount, own.unwrap_or_else(|| token.principal.clone()))
+    let is_kubernetes = mount.path == "jwt" && entry_at("jwt").is_none() && entry_at("kubernetes").is_some();
+    let mount = if is_kubernetes { Mount { kind: "kubernetes", path: "kubernetes" } } else { mount };
+    let alias = entry_at(mount.path)
+        .and_then(|entry| name_from_claims(mount.kind, &entry, token, claims))
+        .filter(|name| !is_reserved_name(name));
+    (mount, alias.unwrap_or_else(|| token.principal.clone()))
 }
 
 /// The issuer that has let somebody in. A login ends with every change of its issuer, so as long as it is there, the issuer has the keys by which the
 /// token was verified.
-pub(super) fn issuer_of<'a>(state: &'a State, token: &v1::Token) -> Option<&'a Issuer> {
+pub(super) fn token_issuer<'a>(state: &'a State, token: &v1::Token) -> Option<&'a Issuer> {
     let login = state.token_by_accessor(&Accessor::parse(&token.accessor).ok()?)?;
     let issuer = login.principal.as_str().strip_prefix("jwt/")?.split('/').next()?;
     state.identity().issuer(&IdentityName::parse(issuer).ok()?)
 }
 
 /// A warning where a role names people by a claim that does not.
-pub(super) fn warning(claim: &str) -> Option<String> {
-    let is_other = !claim.is_empty() && !is_name(claim);
-    is_other
+pub(super) fn claim_warning(claim: &str) -> Option<String> {
+    let is_unstable = !claim.is_empty() && !is_identity_claim(claim);
+    is_unstable
         .then(|| format!("{claim:?} can differ between tokens with the same subject, so aliases with such names match no user"))
 }
 
 /// Whether somebody has an alias at the mount. Only then does it matter by which claim its roles name people.
 pub(super) fn has_aliases(vault: &Vault, mount: &Mount<'_>) -> bool {
-    let (view, accessor) = (vault.door.view(), mount.accessor());
+    let (view, accessor) = (vault.services.view(), mount.accessor());
     view.state.areas().entities.entries().any(|entry| entry.alias().is_some_and(|alias| alias.mount == accessor))
 }
 
@@ -64,17 +66,17 @@ pub(in crate::vault::auth) fn warning_for_alias(vault: &Vault, mount: &Mount<'_>
     if mount.kind == "kubernetes" {
         return None;
     }
-    let named_by = |role: String| vault.shelved(ROLES, &format!("{}/{role}", mount.path))?.remove(NAMED_BY);
-    names(vault, mount).into_iter().filter_map(named_by).find_map(|claim| warning(&claim))
+    let alias_source = |role: String| vault.entry(ROLES, &format!("{}/{role}", mount.path))?.remove(ALIAS_SOURCE);
+    stored_roles(vault, mount).into_iter().filter_map(alias_source).find_map(|claim| claim_warning(&claim))
 }
 
 /// The name of whoever has logged in by a role; `None` where his token lacks the claim for it, or the claim says something else
 /// than who he is. His subject does not take its place: that may be the name of somebody else.
-fn name_of(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
+fn name_from_claims(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Value>) -> Option<String> {
     if kind == "cert" {
         return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
     }
-    let named = match (kind, role.get(NAMED_BY).map_or("", String::as_str)) {
+    let value = match (kind, role.get(ALIAS_SOURCE).map_or("", String::as_str)) {
         (AWS, _) => claims.get("canonical_arn"),
         ("kubernetes", "serviceaccount_name") => {
             let subject = claims.get(SUBJECT)?.as_str()?;
@@ -83,31 +85,31 @@ fn name_of(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Val
         ("kubernetes", _) => node_services::authn::jwt::claim(claims, "/kubernetes.io/serviceaccount/uid"),
         (_, claim) => return alias_name(claim, claims),
     };
-    named?.as_str().map(str::to_owned)
+    value?.as_str().map(str::to_owned)
 }
 
 /// Who logs in under this name by the roles that there are. Where another claim names him, that shows when he does.
-pub(in crate::vault::auth) fn principals_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Vec<PrincipalName> {
-    if is_of_journal(name) {
+pub(in crate::vault::auth) fn alias_principals(vault: &Vault, mount: &Mount<'_>, name: &str) -> Vec<PrincipalName> {
+    if is_reserved_name(name) {
         return PrincipalName::parse(name).into_iter().collect();
     }
-    let view = vault.door.view();
+    let view = vault.services.view();
     // A role that is not in force gets the keys of its mount later.
-    let is_own = |role: &str| {
+    let belongs_to_mount = |role: &str| {
         let name = IdentityName::parse(&mount.identity(role)).ok();
         let issuer = name.and_then(|name| view.state.identity().issuer(&name));
         issuer.is_none_or(|issuer| view.state.is_issuer_of(&mount.accessor(), issuer))
     };
-    let is_named_so = |role: &String| {
-        let about = vault.shelved(ROLES, &format!("{}/{role}", mount.path)).unwrap_or_default();
-        let is_by_subject = || about.get(NAMED_BY).is_some_and(|claim| claim == SUBJECT);
-        mount.kind == "cert" || ((mount.kind == AWS || is_by_subject()) && is_own(role))
+    let is_predictable = |role: &String| {
+        let entry = vault.entry(ROLES, &format!("{}/{role}", mount.path)).unwrap_or_default();
+        let is_by_subject = || entry.get(ALIAS_SOURCE).is_some_and(|claim| claim == SUBJECT);
+        mount.kind == "cert" || ((mount.kind == AWS || is_by_subject()) && belongs_to_mount(role))
     };
     let principal = |role: String| {
         let role = IdentityName::parse(&mount.identity(&role)).ok()?;
         if mount.kind == "cert" { certificate_principal(&role, name).ok() } else { jwt_principal(&role, name).ok() }
     };
-    names(vault, mount).into_iter().filter(is_named_so).filter_map(principal).collect()
+    stored_roles(vault, mount).into_iter().filter(is_predictable).filter_map(principal).collect()
 }
 
 #[cfg(test)]
@@ -122,7 +124,7 @@ mod tests {
         let logins = BTreeMap::from(mounts.map(|(path, kind)| (path.to_owned(), entry([("type", kind.to_owned())]))));
         let roles = ["ci/prod/app", "jwt/deploy", "kubernetes/web", "oidc/people"];
         let claim = |role: &str| if role.starts_with("kubernetes") { "serviceaccount_name" } else { SUBJECT };
-        let kept = |role: &str| roles.contains(&role).then(|| entry([(NAMED_BY, claim(role).to_owned())]));
+        let kept = |role: &str| roles.contains(&role).then(|| entry([(ALIAS_SOURCE, claim(role).to_owned())]));
         let claims = |subject: &str| Map::from_iter([(SUBJECT.to_owned(), Value::from(subject))]);
         for (principal, subject, path, name) in [
             ("jwt/deploy/ana", "ana", "jwt", "ana"),
@@ -133,7 +135,7 @@ mod tests {
             ("jwt/deploy/JWT/idp/ana", "JWT/idp/ana", "jwt", "jwt/deploy/JWT/idp/ana"),
         ] {
             let token = v1::Token { login: "jwt".into(), principal: principal.into(), ..v1::Token::default() };
-            let (mount, known) = known_as(kept, &logins, &token, &claims(subject));
+            let (mount, known) = login_alias(kept, &logins, &token, &claims(subject));
             assert_eq!((mount.path, known.as_str()), (path, name), "{principal}");
         }
     }
@@ -159,9 +161,9 @@ mod tests {
             ("kubernetes", "serviceaccount_name", Some("shop/web")),
             ("cert", "", Some("spiffe://shop/web")),
         ] {
-            let found = name_of(kind, &entry([(NAMED_BY, named_by.to_owned())]), &token, claims);
+            let found = name_from_claims(kind, &entry([(ALIAS_SOURCE, named_by.to_owned())]), &token, claims);
             assert_eq!(found.as_deref(), name, "{kind} {named_by}");
         }
-        assert!(warning("actor").is_some() && warning("email").is_none() && warning("").is_none());
+        assert!(claim_warning("actor").is_some() && claim_warning("email").is_none() && claim_warning("").is_none());
     }
 }

@@ -1,11 +1,11 @@
 //! The `aws` auth method, of type `iam`. A role is an issuer whose subjects are canonical ARNs.
 
-use super::{MOUNTS, Role, has_role, list_roles, login, names, one, read_config, set_mount};
+use super::{MOUNTS, Role, has_role, list_roles, login, read_config, serve_role, stored_roles, write_config};
 use crate::vault::Vault;
-use crate::vault::auth::{Mount, not_logged_in, only_without_namespace};
+use crate::vault::auth::{Mount, login_error, require_root_namespace};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use node_domain::identity::{AWS_IAM_KEYS, Issuer};
 use node_domain::limits::TEXT_BYTES_MAX;
 use node_services::api::identity::{AwsIamLogin, LoginService};
@@ -18,24 +18,24 @@ use serde_json::{Map, Value};
 use tonic::Status;
 use zeroize::Zeroizing;
 
-const BOUND: &str = "bound_iam_principal_arn";
+const BOUND_ARN: &str = "bound_iam_principal_arn";
 /// The ends of the only patterns that mean the same with and without a role's path.
 const WHOLE_ACCOUNT: [&str; 3] = [":*", ":role/*", ":user/*"];
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: &str) -> Result<Reply, Refusal> {
     let segments: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match (segments.as_slice(), call.verb) {
         (["login"], Verb::Write) => log_in(vault, call, mount).await,
         (["config", "client"], Verb::Read) => read_config(vault, call, mount).await,
-        (["config", "client"], Verb::Write) => set_mount(vault, call, mount).await,
+        (["config", "client"], Verb::Write) => write_config(vault, call, mount).await,
         (["config", "client"], Verb::Delete) => delete_config(vault, call, mount).await,
         (["role" | "roles"], Verb::List) => list_roles(vault, call, mount).await,
-        (["role", name], _) => one(vault, call, mount, name).await,
+        (["role", name], _) => serve_role(vault, call, mount, name).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
+async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
     call.refuse_any(&["identity", "pkcs7", "signature"], "Log in with the type iam")?;
     let text = |name: &str| call.text(name).map(Option::unwrap_or_default);
     let headers = match call.field("iam_request_headers") {
@@ -53,13 +53,13 @@ async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer,
     // Vault stores names in lower case, so the IAM role `Web` finds `web`.
     let existing = |role: &str| if has_role(vault, mount, role) { role.to_owned() } else { role.to_ascii_lowercase() };
     let issuer_of = |role: &str| mount.identity(&mount.stored_name(&existing(role)));
-    let granted = LoginService(vault.door.clone()).aws_iam(vault.asked_by(call, "", login), &issuer_of).await;
+    let granted = LoginService(vault.services.clone()).aws_iam(vault.direct_call(call, "", login), &issuer_of).await;
     let (granted, identity) = granted.map_err(|refused| {
         let status: Status = refused.into();
         let why = status.message().to_owned();
-        not_logged_in(status, &why)
+        login_error(status, &why)
     })?;
-    call.asker().mark_logged_in();
+    call.requester().mark_logged_in();
     let metadata = [
         ("auth_type", "iam".to_owned()),
         ("account_id", identity.principal.account.clone()),
@@ -68,56 +68,63 @@ async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer,
     ];
     let metadata = Map::from_iter(metadata.map(|(name, value)| (name.to_owned(), Value::from(value))));
     let role = existing(&role.unwrap_or(identity.principal.name));
-    login::let_in(vault, call, granted, &metadata, &role).await
+    login::finish_login(vault, call, granted, &metadata, &role).await
 }
 
 /// The roles stay, and allow no logins.
-async fn delete_config(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    only_without_namespace(call)?;
-    vault.check_may(call, "identities", "", mount.path).await?;
-    vault.unshelve(call, MOUNTS, mount.path).await?;
-    for name in names(vault, mount) {
+async fn delete_config(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
+    require_root_namespace(call)?;
+    vault.authorize(call, "identities", "", mount.path).await?;
+    vault.delete_entry(call, MOUNTS, mount.path).await?;
+    for name in stored_roles(vault, mount) {
         let role = Role { vault, call, mount, name };
-        role.shut_out().await?;
+        role.deactivate().await?;
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// The settings of a mount, if logins can be verified with them.
-pub(super) fn checked_config(call: &Call, settings: Map<String, Value>) -> Result<Map<String, Value>, Refusal> {
-    let whole = call.with_body(settings);
+pub(super) fn validate_config(call: &Call, settings: Map<String, Value>) -> Result<Map<String, Value>, Refusal> {
+    let config = call.with_body(settings);
     let is_header = |text: &str| text.len() <= TEXT_BYTES_MAX && text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
-    let sts = Sts::of(&whole.body).filter(|sts| is_header(&sts.server_id)).ok_or_else(|| {
-        Refusal::bad(format!(
+    let sts = Sts::from_settings(&config.body).filter(|sts| is_header(&sts.server_id)).ok_or_else(|| {
+        Refusal::invalid(format!(
             "{SERVER_ID} is required, as ASCII text: without it, requests signed for another service could log in here. Set it to \
              this cluster's host name"
         ))
     })?;
     if sts.endpoint.len() > TEXT_BYTES_MAX || check_address(&sts.url("us-east-1")).is_err() {
-        return Err(Refusal::bad("sts_endpoint must be an https URL without a user or password"));
+        return Err(Refusal::invalid("sts_endpoint must be an https URL without a user or password"));
     }
-    if whole.is_on("use_sts_region_from_client")? && sts.url("us-east-1") == sts.url("eu-west-1") {
-        return Err(Refusal::bad("use_sts_region_from_client conflicts with sts_endpoint: clear that, or put {region} in it"));
+    if config.is_on("use_sts_region_from_client")? && sts.url("us-east-1") == sts.url("eu-west-1") {
+        return Err(Refusal::invalid(
+            "use_sts_region_from_client conflicts with sts_endpoint: clear that, or put {region} in it",
+        ));
     }
-    Ok(whole.body.clone())
+    Ok(config.body.clone())
 }
 
 /// The value of the mount's setting [`Issuer::SOURCE`].
 pub(super) fn source(mount: &Call) -> Option<String> {
-    Sts::of(&mount.body).map(|sts| Issuer::source_of(&sts.endpoint, AWS_IAM_KEYS))
+    Sts::from_settings(&mount.body).map(|sts| Issuer::source_of(&sts.endpoint, AWS_IAM_KEYS))
 }
 
 /// The issuer that is this role. `None` while the mount is not configured.
-pub(super) fn issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grants) -> Result<Option<v1::Issuer>, Refusal> {
-    let arns = role.texts(BOUND)?.unwrap_or_default().iter().map(|arn| canonical(arn)).collect::<Result<Vec<_>, _>>()?;
+pub(super) fn build_issuer(
+    name: String,
+    mount: Option<&Call>,
+    role: &Call,
+    grants: v1::Grants,
+) -> Result<Option<v1::Issuer>, Refusal> {
+    let arns = role.texts(BOUND_ARN)?.unwrap_or_default().iter().map(|arn| canonical_arn(arn)).collect::<Result<Vec<_>, _>>()?;
     if arns.is_empty() {
-        return Err(Refusal::bad(format!("{BOUND} is required: without it, anyone with an AWS account could log in")));
+        return Err(Refusal::invalid(format!("{BOUND_ARN} is required: without it, anyone with an AWS account could log in")));
     }
     let subjects = as_patterns(&any_of(&arns));
     if subjects.len() > TEXT_BYTES_MAX {
-        return Err(Refusal::bad(format!("{BOUND} is longer than {TEXT_BYTES_MAX} bytes: split it into several roles")));
+        return Err(Refusal::invalid(format!("{BOUND_ARN} is longer than {TEXT_BYTES_MAX} bytes: split it into several roles")));
     }
-    Ok(mount.and_then(|mount| Sts::of(&mount.body)).map(|sts| v1::Issuer {
+    Ok(mount.and_then(|mount| Sts::from_settings(&mount.body)).map(|sts| v1::Issuer {
         name,
         url: sts.endpoint,
         audience: sts.server_id,
@@ -138,14 +145,14 @@ pub(super) fn warning(mount: Option<&Call>, role: &Call) -> Option<String> {
     role.field("resolve_aws_unique_ids").is_none().then(|| by_name.to_owned())
 }
 
-fn canonical(arn: &str) -> Result<String, Refusal> {
+fn canonical_arn(arn: &str) -> Result<String, Refusal> {
     let mut accounts = WHOLE_ACCOUNT.into_iter().filter_map(|end| arn.strip_suffix(end));
     if accounts.any(|account| !account.contains('/') && IamPrincipal::parse(&format!("{account}:role/any")).is_ok()) {
         return Ok(arn.to_owned());
     }
     IamPrincipal::parse(arn).map(|principal| principal.to_string()).map_err(|why| {
-        let more =
+        let hint =
             if why == ArnError::Wildcard { ", or all of one account with role/*: STS does not report a role's path" } else { "" };
-        Refusal::bad(format!("{BOUND} {arn:?}: {why}{more}"))
+        Refusal::invalid(format!("{BOUND_ARN} {arn:?}: {why}{hint}"))
     })
 }

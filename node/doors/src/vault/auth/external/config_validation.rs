@@ -1,14 +1,14 @@
 //! Validates the configuration of a JWT, OIDC or Kubernetes mount, and completes it by OpenID Connect Discovery.
 
-use super::issuers::{FOUND, FOUND_ISSUER, is_here, keys};
+use super::issuers::{FOUND_ISSUER, FOUND_JWKS_URL, is_inline, key_source};
 use crate::vault::Vault;
 use crate::vault::call::Call;
-use crate::vault::identity::{are_own, own_keys};
+use crate::vault::identity::{is_own_jwks_url, own_jwks_url};
 use crate::vault::reply::Refusal;
 use node_domain::identity::OWN_KEYS;
 use node_services::authn::jwt_rules::ca_pem;
 use node_services::authn::kubernetes::REVIEWER_SET;
-use node_services::authn::oidc::{FOUND as FOUND_PLACES, places};
+use node_services::authn::oidc::{ENDPOINTS_KEY as FOUND_PLACES, parse_discovery};
 use proto::v1;
 use serde_json::{Map, Value};
 
@@ -17,89 +17,91 @@ const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or
 /// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
 pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
 /// Settings that are not kept with the others: secrets, and what this node finds out itself.
-const NOT_KEPT: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND, FOUND_ISSUER, FOUND_PLACES];
+const NOT_STORED: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND_JWKS_URL, FOUND_ISSUER, FOUND_PLACES];
 
 /// What was said of a mount, where all of it can be used.
-pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
-    let mut said: Map<String, Value> =
+pub(super) async fn validate(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
+    let mut config: Map<String, Value> =
         call.body.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), value.clone())).collect();
     let has_secret = call.nonempty_text(CLIENT_SECRET)?.is_some();
-    said.retain(|name, _| !NOT_KEPT.contains(&name.as_str()));
-    if kind == "kubernetes" && !super::kubernetes::reviewer(call)?.is_empty() {
-        said.insert(REVIEWER_SET.to_owned(), true.into());
+    config.retain(|name, _| !NOT_STORED.contains(&name.as_str()));
+    if kind == "kubernetes" && !super::kubernetes::reviewer_jwt(call)?.is_empty() {
+        config.insert(REVIEWER_SET.to_owned(), true.into());
     }
-    let call = &call.with_body(said.clone());
+    let call = &call.with_body(config.clone());
     if kind == "kubernetes" {
         call.is_on("disable_iss_validation")?;
-        call.nonempty_text("kubernetes_host")?.ok_or_else(|| Refusal::bad("no host provided"))?;
-        let has_authority = call.nonempty_text("kubernetes_ca_cert")?.is_some();
-        if call.is_on("disable_local_ca_jwt")? && !has_authority {
-            return Err(Refusal::bad("kubernetes_ca_cert must be given when disable_local_ca_jwt is true"));
+        call.nonempty_text("kubernetes_host")?.ok_or_else(|| Refusal::invalid("no host provided"))?;
+        let has_ca = call.nonempty_text("kubernetes_ca_cert")?.is_some();
+        if call.is_on("disable_local_ca_jwt")? && !has_ca {
+            return Err(Refusal::invalid("kubernetes_ca_cert must be given when disable_local_ca_jwt is true"));
         }
-        return keys(call).map(|_| said);
+        return key_source(call).map(|_| config);
     }
-    let is_client = is_client(call, has_secret)?;
+    let has_client = has_oidc_client(call, has_secret)?;
     if let Some(url) = call.nonempty_text("oidc_discovery_url")? {
-        let wrong = |why: String| Refusal::bad(format!("error checking oidc discovery URL: {why}"));
-        let (told, found) = configuration(vault, &url, ca_pem(&call.body)).await.map_err(wrong)?;
-        if is_client {
-            said.insert(FOUND_PLACES.to_owned(), places(&url, &told).map_err(wrong)?.into());
+        let invalid = |why: String| Refusal::invalid(format!("error checking oidc discovery URL: {why}"));
+        let (metadata, found) = discover(vault, &url, ca_pem(&call.body)).await.map_err(invalid)?;
+        if has_client {
+            config.insert(FOUND_PLACES.to_owned(), parse_discovery(&url, &metadata).map_err(invalid)?.into());
         }
         // Tokens have the name of the issuer as it writes that itself.
-        if let Some(named) = told.get("issuer").filter(|named| **named != url) {
-            said.insert(FOUND_ISSUER.to_owned(), named.clone());
+        if let Some(issuer) = metadata.get("issuer").filter(|issuer| **issuer != url) {
+            config.insert(FOUND_ISSUER.to_owned(), issuer.clone());
         }
-        let found = if are_own(vault, call, &found) { OWN_KEYS.to_owned() } else { found };
-        said.insert(FOUND.to_owned(), found.into());
-        return Ok(said);
+        let found = if is_own_jwks_url(vault, call, &found) { OWN_KEYS.to_owned() } else { found };
+        config.insert(FOUND_JWKS_URL.to_owned(), found.into());
+        return Ok(config);
     }
-    let keys = keys(call)?.ok_or_else(|| Refusal::bad(ONE_SOURCE))?;
-    if !is_here(&keys) && call.nonempty_text("bound_issuer")?.is_none() {
-        let found = publisher(vault, &call.text("jwks_url")?.unwrap_or_default(), ca_pem(&call.body)).await;
-        let missing = || Refusal::bad("bound_issuer is missing: Holdfast requires it to verify the issuer of a token");
-        said.insert(FOUND_ISSUER.to_owned(), found.ok_or_else(missing)?.into());
+    let keys = key_source(call)?.ok_or_else(|| Refusal::invalid(ONE_SOURCE))?;
+    if !is_inline(&keys) && call.nonempty_text("bound_issuer")?.is_none() {
+        let found = discover_issuer(vault, &call.text("jwks_url")?.unwrap_or_default(), ca_pem(&call.body)).await;
+        let missing = || Refusal::invalid("bound_issuer is missing: Holdfast requires it to verify the issuer of a token");
+        config.insert(FOUND_ISSUER.to_owned(), found.ok_or_else(missing)?.into());
     }
-    if matches!(&keys, v1::issuer::Keys::JwksUrl(url) if are_own(vault, call, url)) {
-        said.insert(FOUND.to_owned(), OWN_KEYS.into());
+    if matches!(&keys, v1::issuer::Keys::JwksUrl(url) if is_own_jwks_url(vault, call, url)) {
+        config.insert(FOUND_JWKS_URL.to_owned(), OWN_KEYS.into());
     }
-    Ok(said)
+    Ok(config)
 }
 
 /// Whether this cluster is a client of the issuer, so that people can log in in a browser.
-fn is_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
-    let has_name = call.nonempty_text("oidc_client_id")?.is_some();
-    if has_name != has_secret {
-        return Err(Refusal::bad("both 'oidc_client_id' and 'oidc_client_secret' must be set for OIDC"));
+fn has_oidc_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
+    let has_id = call.nonempty_text("oidc_client_id")?.is_some();
+    if has_id != has_secret {
+        return Err(Refusal::invalid("both 'oidc_client_id' and 'oidc_client_secret' must be set for OIDC"));
     }
-    if has_name && call.nonempty_text("oidc_discovery_url")?.is_none() {
-        return Err(Refusal::bad("'oidc_discovery_url' must be set for OIDC"));
+    if has_id && call.nonempty_text("oidc_discovery_url")?.is_none() {
+        return Err(Refusal::invalid("'oidc_discovery_url' must be set for OIDC"));
     }
-    if has_name && keys(call)?.is_some() {
-        return Err(Refusal::bad(ONE_SOURCE));
+    if has_id && key_source(call)?.is_some() {
+        return Err(Refusal::invalid(ONE_SOURCE));
     }
     if call.texts("oidc_response_types")?.is_some_and(|types| types.iter().any(|kind| kind != "code")) {
-        return Err(Refusal::bad("oidc_response_types has to be code: other types would expose a token in the browser's URL"));
+        return Err(Refusal::invalid(
+            "oidc_response_types has to be code: other types would expose a token in the browser's URL",
+        ));
     }
     // An issuer answers in the address, whatever is said here.
     match call.text("oidc_response_mode")?.as_deref() {
-        None | Some("" | "query" | "form_post") => Ok(has_name),
-        Some(mode) => Err(Refusal::bad(format!("invalid response_mode: {mode:?}"))),
+        None | Some("" | "query" | "form_post") => Ok(has_id),
+        Some(mode) => Err(Refusal::invalid(format!("invalid response_mode: {mode:?}"))),
     }
 }
 
 /// What an issuer says of itself, and where its key set is (OpenID Connect Discovery). This cluster takes no request to know that of itself, and
 /// people do not log in there.
-async fn configuration(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
-    match own_keys(vault, issuer) {
+async fn discover(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
+    match own_jwks_url(vault, issuer) {
         Some(own) => Ok((Map::new(), own)),
-        None => vault.door.authn.key_sets.configuration(issuer, ca_pem).await,
+        None => vault.services.authn.key_sets.discover(issuer, ca_pem).await,
     }
 }
 
 /// The issuer that says of itself that its key set is at this address (OpenID Connect Discovery).
-async fn publisher(vault: &Vault, jwks_url: &str, ca_pem: &str) -> Option<String> {
+async fn discover_issuer(vault: &Vault, jwks_url: &str, ca_pem: &str) -> Option<String> {
     let (issuer, _) = jwks_url.split_once("/.well-known/")?;
-    let (_, found) = configuration(vault, issuer, ca_pem).await.ok()?;
+    let (_, found) = discover(vault, issuer, ca_pem).await.ok()?;
     (found == jwks_url).then(|| issuer.to_owned())
 }
 
@@ -111,7 +113,7 @@ mod tests {
     #[tokio::test]
     async fn a_client_is_named_with_its_secret_and_with_its_issuer() {
         let url = "https://idp.example.org";
-        let found = async |said: Value, has_secret| is_client(&Call::writing(said).await, has_secret);
+        let found = async |said: Value, has_secret| has_oidc_client(&Call::test_write(said).await, has_secret);
         assert!(!found(json!({ "oidc_discovery_url": url }), false).await.unwrap());
         let whole = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", "oidc_response_mode": "form_post" });
         assert!(found(whole.clone(), true).await.unwrap());

@@ -5,17 +5,17 @@ use super::pem_keys::key_set;
 use crate::vault::auth::AWS;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
-use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
-use node_services::authn::claims::{any_of, as_patterns, bound};
-use node_services::authn::oidc::FOUND as FOUND_PLACES;
+use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OIDC_ONLY, OWN_KEYS, has_no_identity_claim};
+use node_services::authn::claims::{any_of, as_patterns, parse_bound};
+use node_services::authn::oidc::ENDPOINTS_KEY as FOUND_PLACES;
 use proto::v1;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Whose tokens service accounts have where nothing else is said.
-const KUBERNETES: &str = "https://kubernetes.default.svc.cluster.local";
+const KUBERNETES_ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 /// Where the key set of an issuer was found. It is kept with what was said of the mount, and shown: whoever has its key logs in as anybody.
-pub(super) const FOUND: &str = "found_jwks_url";
+pub(super) const FOUND_JWKS_URL: &str = "found_jwks_url";
 /// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
 pub(super) const FOUND_ISSUER: &str = "found_issuer";
 /// Why a role is refused for its audiences.
@@ -23,13 +23,13 @@ const NEEDS_AUDIENCE: &str =
     "bound_audiences has to name an audience: Holdfast rejects tokens that may be meant for another service";
 
 /// Whether a mount has the public keys themselves, and no address of them. Then whoever has one of the private keys is its issuer.
-pub(super) fn is_here(keys: &v1::issuer::Keys) -> bool {
+pub(super) fn is_inline(keys: &v1::issuer::Keys) -> bool {
     matches!(keys, v1::issuer::Keys::Jwks(_))
 }
 
 /// Where the keys of a mount's issuer are.
-pub(super) fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
-    let given = |name: &str| mount.nonempty_text(name);
+pub(super) fn key_source(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
+    let setting = |name: &str| mount.nonempty_text(name);
     for name in ["jwt_validation_pubkeys", "pem_keys"] {
         let pems: Vec<String> = match mount.body.get(name) {
             Some(Value::String(text)) if text.is_empty() => Vec::new(),
@@ -37,29 +37,29 @@ pub(super) fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
             _ => mount.texts(name)?.unwrap_or_default(),
         };
         if !pems.is_empty() {
-            return key_set(&pems).map(|set| Some(v1::issuer::Keys::Jwks(set))).map_err(Refusal::bad);
+            return key_set(&pems).map(|set| Some(v1::issuer::Keys::Jwks(set))).map_err(Refusal::invalid);
         }
     }
-    let at_host = given("kubernetes_host")?.map(|host| format!("{}/openid/v1/jwks", host.trim_end_matches('/')));
-    let (named, found) = (given("jwks_url")?, given(FOUND)?);
-    let address = if found.as_deref() == Some(OWN_KEYS) { found } else { named.or(found).or(at_host) };
-    Ok(address.map(v1::issuer::Keys::JwksUrl))
+    let kubernetes_url = setting("kubernetes_host")?.map(|host| format!("{}/openid/v1/jwks", host.trim_end_matches('/')));
+    let (configured, found) = (setting("jwks_url")?, setting(FOUND_JWKS_URL)?);
+    let url = if found.as_deref() == Some(OWN_KEYS) { found } else { configured.or(found).or(kubernetes_url) };
+    Ok(url.map(v1::issuer::Keys::JwksUrl))
 }
 
 /// Whether a role is for logins in a browser.
-pub(super) fn is_of_browser(kind: &str, role: &Call) -> Result<bool, Refusal> {
+pub(super) fn is_oidc(kind: &str, role: &Call) -> Result<bool, Refusal> {
     if kind == "kubernetes" {
         return Ok(false);
     }
     match role.text("role_type")?.as_deref() {
         Some("jwt") => Ok(false),
         None | Some("" | "oidc") => Ok(true),
-        Some(other) => Err(Refusal::bad(format!("invalid 'role_type': {other}"))),
+        Some(other) => Err(Refusal::invalid(format!("invalid 'role_type': {other}"))),
     }
 }
 
 /// The issuer that lets in whom the client means. `None` while nobody has said whose tokens the mount takes, or who knows this cluster as a client.
-pub(super) fn issuer(
+pub(super) fn build_issuer(
     kind: &str,
     name: String,
     mount: Option<&Call>,
@@ -67,27 +67,27 @@ pub(super) fn issuer(
     grants: v1::Grants,
 ) -> Result<Option<v1::Issuer>, Refusal> {
     if kind == AWS {
-        return aws::issuer(name, mount, role, grants);
+        return aws::build_issuer(name, mount, role, grants);
     }
-    if is_of_browser(kind, role)? {
-        return of_browser(name, mount, role, grants);
+    if is_oidc(kind, role)? {
+        return oidc_issuer(name, mount, role, grants);
     }
-    let keys = mount.map(keys).transpose()?.flatten();
-    let url = mount.map(named_issuer).transpose()?.flatten();
+    let keys = mount.map(key_source).transpose()?.flatten();
+    let url = mount.map(configured_issuer).transpose()?.flatten();
     let is_kubernetes = kind == "kubernetes";
-    let bound = if is_kubernetes { of_service_accounts(role)? } else { of_tokens(role)? };
+    let bindings = if is_kubernetes { kubernetes_bindings(role)? } else { jwt_bindings(role)? };
     if !is_kubernetes {
-        check_binding(keys.as_ref(), url.as_ref(), &bound)?;
+        check_binding(keys.as_ref(), url.as_ref(), &bindings)?;
     }
-    let (Some(keys), (audience, bound_claims)) = (keys, bound) else { return Ok(None) };
-    let url = url.unwrap_or_else(|| usual_issuer(kind));
+    let (Some(keys), (audience, bound_claims)) = (keys, bindings) else { return Ok(None) };
+    let url = url.unwrap_or_else(|| default_issuer(kind));
     Ok(Some(v1::Issuer {
         name,
         audience: audience.unwrap_or_else(|| if is_kubernetes { url.clone() } else { NO_AUDIENCE.to_owned() }),
         url,
         keys: Some(keys),
         // Where the client binds nothing it means everybody.
-        any_subject: say_nothing(&bound_claims),
+        any_subject: has_no_identity_claim(&bound_claims),
         bound_claims,
         grants: Some(grants),
         groups_claim: if is_kubernetes { String::new() } else { role.text("groups_claim")?.unwrap_or_default() },
@@ -98,23 +98,24 @@ pub(super) fn issuer(
 /// The issuer that lets in people who come from it with a browser. `None` while it does not know this cluster as a client.
 ///
 /// Everybody whom it lets use that client is meant, if the role says nothing else.
-fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grants) -> Result<Option<v1::Issuer>, Refusal> {
+fn oidc_issuer(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grants) -> Result<Option<v1::Issuer>, Refusal> {
     if role.texts("allowed_redirect_uris")?.is_none_or(|uris| uris.is_empty()) {
-        return Err(Refusal::bad("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."));
+        return Err(Refusal::invalid("'allowed_redirect_uris' must be set if 'role_type' is 'oidc' or unspecified."));
     }
     // An earlier release kept the name of a client without its secret, and found no places.
     let Some(mount) = mount.filter(|mount| mount.body.contains_key(FOUND_PLACES)) else { return Ok(None) };
-    let (Some(keys), Some(url), Some(audience)) = (keys(mount)?, named_issuer(mount)?, mount.nonempty_text("oidc_client_id")?)
+    let (Some(keys), Some(url), Some(audience)) =
+        (key_source(mount)?, configured_issuer(mount)?, mount.nonempty_text("oidc_client_id")?)
     else {
         return Ok(None);
     };
     if role.text("callback_mode")?.is_some_and(|mode| !["", "client"].contains(&mode.as_str())) {
-        return Err(Refusal::bad(
+        return Err(Refusal::invalid(
             "callback_mode has to be client: the browser must be redirected to the program that started the login",
         ));
     }
     if !role.texts("oauth2_metadata")?.unwrap_or_default().is_empty() {
-        return Err(Refusal::bad(
+        return Err(Refusal::invalid(
             "oauth2_metadata is not supported by Holdfast: the identity provider's tokens are never returned",
         ));
     }
@@ -123,7 +124,7 @@ fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grant
     if !audiences.is_empty() {
         bound_claims.insert("aud".to_owned(), any_of(&audiences));
     }
-    bound_claims.insert(NONCE.to_owned(), OF_BROWSER.to_owned());
+    bound_claims.insert(NONCE.to_owned(), OIDC_ONLY.to_owned());
     let groups_claim = role.text("groups_claim")?.unwrap_or_default();
     Ok(Some(v1::Issuer {
         name,
@@ -139,11 +140,11 @@ fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grant
 
 /// Whether an issuer is what a client has said of a role and of its mount. It may bind fewer claims: an earlier release did not understand those that
 /// came as a text.
-pub(super) fn is_said(kind: &str, mount: &Call, role: &Call, known: &Issuer) -> Result<bool, Refusal> {
-    let said = issuer(kind, String::new(), Some(mount), role, v1::Grants::default())?;
-    Ok(said.is_some_and(|said| {
-        let is_bound = |(claim, wanted): (&String, &String)| said.bound_claims.get(claim) == Some(wanted);
-        said.url == known.url && said.audience == known.audience && known.bound_claims.iter().all(is_bound)
+pub(super) fn matches_settings(kind: &str, mount: &Call, role: &Call, existing: &Issuer) -> Result<bool, Refusal> {
+    let expected = build_issuer(kind, String::new(), Some(mount), role, v1::Grants::default())?;
+    Ok(expected.is_some_and(|expected| {
+        let is_bound = |(claim, wanted): (&String, &String)| expected.bound_claims.get(claim) == Some(wanted);
+        expected.url == existing.url && expected.audience == existing.audience && existing.bound_claims.iter().all(is_bound)
     }))
 }
 
@@ -152,18 +153,18 @@ pub(super) fn source(kind: &str, mount: &Call) -> Result<Option<String>, Refusal
     if kind == AWS {
         return Ok(aws::source(mount));
     }
-    let url = named_issuer(mount)?.unwrap_or_else(|| usual_issuer(kind));
-    let keys = keys(mount)?.map(|(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys))| keys);
+    let url = configured_issuer(mount)?.unwrap_or_else(|| default_issuer(kind));
+    let keys = key_source(mount)?.map(|(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys))| keys);
     Ok(keys.map(|keys| Issuer::source_of(&url, &keys)))
 }
 
 /// Whose tokens a mount takes that does not say so.
-fn usual_issuer(kind: &str) -> String {
-    if kind == "kubernetes" { KUBERNETES.to_owned() } else { ANY_ISSUER.to_owned() }
+fn default_issuer(kind: &str) -> String {
+    if kind == "kubernetes" { KUBERNETES_ISSUER.to_owned() } else { ANY_ISSUER.to_owned() }
 }
 
 /// Whose tokens a mount takes, where it says so.
-fn named_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
+fn configured_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
     for name in ["bound_issuer", FOUND_ISSUER, "oidc_discovery_url", "issuer"] {
         if let Some(url) = mount.nonempty_text(name)? {
             return Ok(Some(url));
@@ -176,16 +177,16 @@ fn named_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
 ///
 /// Tokens may be for no audience where the keys themselves are written down: whoever has one was given it by who has the other half of the key. If
 /// the mount does not name him, the claim `iss` says who he is.
-fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bound) -> Result<(), Refusal> {
-    let is_here = keys.is_none_or(is_here);
-    if audience.is_none() && !is_here {
-        return Err(Refusal::bad(NEEDS_AUDIENCE));
+fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bindings) -> Result<(), Refusal> {
+    let has_inline_keys = keys.is_none_or(is_inline);
+    if audience.is_none() && !has_inline_keys {
+        return Err(Refusal::invalid(NEEDS_AUDIENCE));
     }
-    let says_who = !say_nothing(claims) || (is_here && issuer.is_none() && claims.contains_key("iss"));
-    if says_who || (audience.is_some() && claims.is_empty()) {
+    let identifies_caller = !has_no_identity_claim(claims) || (has_inline_keys && issuer.is_none() && claims.contains_key("iss"));
+    if identifies_caller || (audience.is_some() && claims.is_empty()) {
         return Ok(());
     }
-    Err(Refusal::bad(if claims.is_empty() {
+    Err(Refusal::invalid(if claims.is_empty() {
         "must have at least one bound constraint when creating/updating a role: without any, everybody with a token may log in by it"
     } else {
         "bound_claims contains no claim that identifies the caller: all tokens for this audience have these claims"
@@ -193,9 +194,9 @@ fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audi
 }
 
 /// An audience, and claims with what they have to be.
-type Bound = (Option<String>, BTreeMap<String, String>);
+type Bindings = (Option<String>, BTreeMap<String, String>);
 
-fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
+fn kubernetes_bindings(role: &Call) -> Result<Bindings, Refusal> {
     let mut claims = BTreeMap::new();
     for (name, claim) in [
         ("bound_service_account_names", "/kubernetes.io/serviceaccount/name"),
@@ -203,34 +204,36 @@ fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
     ] {
         let texts = role.texts(name)?.unwrap_or_default();
         if texts.is_empty() {
-            return Err(Refusal::bad(format!("{name:?} can not be empty")));
+            return Err(Refusal::invalid(format!("{name:?} can not be empty")));
         }
         if !texts.iter().any(|text| text == "*") {
             claims.insert(claim.to_owned(), as_patterns(&any_of(&texts)));
         }
     }
     if role.nonempty_text("bound_service_account_namespace_selector")?.is_some() {
-        return Err(Refusal::bad("bound_service_account_namespace_selector is not supported by Holdfast: name the namespaces"));
+        return Err(Refusal::invalid(
+            "bound_service_account_namespace_selector is not supported by Holdfast: name the namespaces",
+        ));
     }
     Ok((role.nonempty_text("audience")?, claims))
 }
 
-fn of_tokens(role: &Call) -> Result<Bound, Refusal> {
+fn jwt_bindings(role: &Call) -> Result<Bindings, Refusal> {
     let audiences = role.texts("bound_audiences")?.filter(|audiences| !audiences.is_empty());
     Ok((audiences.as_deref().map(any_of), bound_claims(role)?))
 }
 
 /// What a role says of the claims of those who log in.
 fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
-    let mut claims = bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::bad)?;
+    let mut claims = parse_bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::invalid)?;
     match role.text("bound_claims_type")?.as_deref() {
         None | Some("" | "string") => {}
         Some("glob") => claims.values_mut().for_each(|wanted| *wanted = as_patterns(wanted)),
-        Some(_) => return Err(Refusal::bad("bound_claims_type has to be string or glob")),
+        Some(_) => return Err(Refusal::invalid("bound_claims_type has to be string or glob")),
     }
     let subject = role.nonempty_text("bound_subject")?;
     if claims.contains_key("sub") && subject.is_some() {
-        return Err(Refusal::bad("bound_subject and the claim \"sub\" are the same in Holdfast: name one of them"));
+        return Err(Refusal::invalid("bound_subject and the claim \"sub\" are the same in Holdfast: name one of them"));
     }
     claims.extend(subject.map(|subject| ("sub".to_owned(), subject)));
     Ok(claims)
@@ -248,11 +251,11 @@ mod tests {
     async fn put_at(mount: Value, role: Value) -> Result<v1::Issuer, Refusal> {
         let mut whole = json!({ "role_type": "jwt", "bound_audiences": "holdfast" });
         whole.as_object_mut().unwrap().extend(role.as_object().unwrap().clone());
-        let found = issuer(
+        let found = build_issuer(
             "jwt",
             "deploy".into(),
-            Some(&Call::writing(mount).await),
-            &Call::writing(whole).await,
+            Some(&Call::test_write(mount).await),
+            &Call::test_write(whole).await,
             v1::Grants::default(),
         )?;
         Ok(found.unwrap())
@@ -304,11 +307,11 @@ mod tests {
         for mount in [by_address, by_key()] {
             let made = put_at(mount.clone(), json!({ "bound_subject": "ana" })).await.unwrap();
             let Some(v1::issuer::Keys::Jwks(keys) | v1::issuer::Keys::JwksUrl(keys)) = made.keys else { panic!("it has keys") };
-            let source = source("jwt", &Call::writing(mount).await).unwrap().unwrap();
+            let source = source("jwt", &Call::test_write(mount).await).unwrap().unwrap();
             assert_eq!(source, Issuer::source_of(&made.url, &keys));
             assert_ne!(source, Issuer::source_of(&made.url, "https://eve.example.org/keys"));
         }
-        assert_eq!(source("cert", &Call::writing(json!({})).await).unwrap(), None);
+        assert_eq!(source("cert", &Call::test_write(json!({})).await).unwrap(), None);
     }
 
     #[tokio::test]
@@ -326,19 +329,19 @@ mod tests {
     async fn put_for_browser(mount: &Value, more: Value) -> Result<Option<v1::Issuer>, Refusal> {
         let mut whole = json!({ "user_claim": "email", "allowed_redirect_uris": "http://localhost:8250/oidc/callback" });
         whole.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        let (mount, role) = (Call::writing(mount.clone()).await, Call::writing(whole).await);
-        issuer("oidc", "people".into(), Some(&mount), &role, v1::Grants::default())
+        let (mount, role) = (Call::test_write(mount.clone()).await, Call::test_write(whole).await);
+        build_issuer("oidc", "people".into(), Some(&mount), &role, v1::Grants::default())
     }
 
     #[tokio::test]
     async fn people_come_with_a_browser_once_their_issuer_knows_this_cluster() {
         let (url, keys) = ("https://idp.example.org", "https://idp.example.org/keys");
-        let mut mount = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", FOUND: keys });
+        let mut mount = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", FOUND_JWKS_URL: keys });
         assert!(put_for_browser(&mount, json!({})).await.unwrap().is_none(), "nobody has said the secret of the client");
         mount[FOUND_PLACES] = json!({});
         let everybody = put_for_browser(&mount, json!({})).await.unwrap().unwrap();
         assert_eq!((everybody.url.as_str(), everybody.audience.as_str(), everybody.any_subject), (url, "holdfast", false));
-        assert_eq!(everybody.bound_claims, BTreeMap::from([(NONCE.to_owned(), OF_BROWSER.to_owned())]));
+        assert_eq!(everybody.bound_claims, BTreeMap::from([(NONCE.to_owned(), OIDC_ONLY.to_owned())]));
         let some = json!({ "bound_claims": { "groups": "ops" }, "bound_audiences": "holdfast,shop" });
         let some = put_for_browser(&mount, some).await.unwrap().unwrap().bound_claims;
         assert_eq!((some["groups"].as_str(), some["aud"].as_str(), some.len()), ("ops", r#"["holdfast","shop"]"#, 3));

@@ -5,19 +5,19 @@ use crate::vault::Vault;
 use crate::vault::auth::Mount;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
-use node_domain::operation::DIRECTORIES_LEVEL;
+use node_domain::operation::LDAP_LEVEL;
 use node_services::authn::kubernetes::REVIEWER_SET;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use zeroize::Zeroizing;
 
 /// The token in a request; empty if there is none.
-pub(super) fn reviewer(call: &Call) -> Result<Zeroizing<String>, Refusal> {
+pub(super) fn reviewer_jwt(call: &Call) -> Result<Zeroizing<String>, Refusal> {
     let text = Zeroizing::new(call.text("token_reviewer_jwt")?.unwrap_or_default());
     // It usually comes from a file.
     let token = text.trim_start_matches('\u{feff}').trim();
     if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(Refusal::bad(
+        return Err(Refusal::invalid(
             "token_reviewer_jwt contains a space, a line break or a non-ASCII character; give the token alone",
         ));
     }
@@ -26,14 +26,14 @@ pub(super) fn reviewer(call: &Call) -> Result<Zeroizing<String>, Refusal> {
 
 /// Stores the token of a request together with its host. A request without one removes the stored token.
 pub(super) async fn store_reviewer(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    let token = reviewer(call)?;
-    if token.is_empty() && !credentials::is_there(vault, mount) {
+    let token = reviewer_jwt(call)?;
+    if token.is_empty() && !credentials::exists(vault, mount) {
         return Ok(());
     }
     // Nodes of an earlier release would show it to everybody who may read all secrets.
-    vault.check_level(DIRECTORIES_LEVEL, "token_reviewer_jwt can be stored")?;
-    vault.make_home(call).await?;
-    credentials::keep(call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
+    vault.check_level(LDAP_LEVEL, "token_reviewer_jwt can be stored")?;
+    vault.ensure_settings_env(call).await?;
+    credentials::store(call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
 }
 
 /// The warning for a role whose tokens cannot be reviewed under the settings of its mount.

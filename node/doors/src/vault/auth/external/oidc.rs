@@ -3,28 +3,28 @@
 use super::config_validation::CLIENT_SECRET;
 use super::{MOUNTS, ROLES, alias_names, credentials, login, role_names};
 use crate::vault::Vault;
-use crate::vault::auth::{Mount, not_logged_in};
+use crate::vault::auth::{Mount, login_error};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use node_core::status::Refused;
 use node_domain::identity::Issuer;
 use node_domain::ids::IdentityName;
 use node_domain::limits::QUOTE_BYTES_MAX;
-use node_domain::operation::{DIRECTORIES_LEVEL, Operation};
-use node_services::api::identity::{LoginService, ShownCode};
-use node_services::authn::oidc::{Begun, Code, FOUND, client, may_return, nonce};
+use node_domain::operation::{LDAP_LEVEL, Operation};
+use node_services::api::identity::{LoginService, OidcLogin};
+use node_services::authn::oidc::{AuthorizationCode, ENDPOINTS_KEY, PendingLogin, client_nonce_hash, is_allowed_redirect, nonce};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Status;
 use zeroize::Zeroizing;
 
 /// How the refusal of somebody begins who comes back. Clients look for these words.
-const FAILED: &str = "OpenBao login failed.";
+const LOGIN_FAILED: &str = "OpenBao login failed.";
 /// How the refusal of a code begins.
-const NOT_BY_CODE: &str = "OpenBao login failed. Error exchanging oidc code, or its claims are not those of the role.";
+const EXCHANGE_FAILED: &str = "OpenBao login failed. Error exchanging oidc code, or its claims are not those of the role.";
 /// What issuers say who let nobody in (RFC 6749).
-const ERRORS: [&str; 7] = [
+const OAUTH_ERRORS: [&str; 7] = [
     "access_denied",
     "invalid_request",
     "invalid_scope",
@@ -34,123 +34,128 @@ const ERRORS: [&str; 7] = [
     "unsupported_response_type",
 ];
 
-pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, part: &str) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, mount: &Mount<'_>, part: &str) -> Result<Reply, Refusal> {
     match (part, call.verb) {
-        ("auth_url", Verb::Write) => begin(vault, call, mount).await,
-        ("callback", Verb::Read) => end(vault, call, mount).await,
+        ("auth_url", Verb::Write) => auth_url(vault, call, mount).await,
+        ("callback", Verb::Read) => callback(vault, call, mount).await,
         ("auth_url" | "callback", _) => Err(Refusal::unsupported_operation()),
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
 /// Keeps the secret by which the issuer knows this cluster, or takes away the one of a client that there is no more.
-pub(super) async fn keep_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
+pub(super) async fn store_client_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     let secret = Zeroizing::new(call.text(CLIENT_SECRET)?.unwrap_or_default());
-    if secret.is_empty() && !credentials::is_there(vault, mount) {
+    if secret.is_empty() && !credentials::exists(vault, mount) {
         return Ok(());
     }
     // Nodes of an earlier release show it to whoever may read all secrets.
-    vault.check_level(DIRECTORIES_LEVEL, "OIDC browser login is available")?;
-    vault.make_home(call).await?;
-    credentials::keep(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
+    vault.check_level(LDAP_LEVEL, "OIDC browser login is available")?;
+    vault.ensure_settings_env(call).await?;
+    credentials::store(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }
 
 /// What was said of the mount or of one of its roles, for somebody who has no rights yet.
-async fn said_of(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<Option<Call>, Refusal> {
-    let said = vault.door.opened_words(&vault.door.view(), &format!("{kind}/{}", to_holdfast(name))).await;
-    Ok(said.map_err(Refused::from)?.map(|said| call.with_body(said)))
+async fn load_unchecked(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<Option<Call>, Refusal> {
+    let settings = vault.services.read_config(&vault.services.view(), &format!("{kind}/{}", to_holdfast(name))).await;
+    Ok(settings.map_err(Refused::from)?.map(|settings| call.with_body(settings)))
 }
 
 /// The address at which somebody logs in. It is empty where the role is for no browser, or not for one that comes back to this place: strangers do
 /// not learn which it is.
-async fn begin(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    let asked = vault.asked_by(call, "", v1::LoginJwtRequest::default());
-    vault.door.receive_login(asked, Operation::LoginJwt).0.admitted().map_err(Refused::from)?;
-    let about = said_of(vault, call, MOUNTS, mount.path).await?.ok_or_else(|| Refusal::bad("could not load configuration"))?;
-    let Some(Value::Object(places)) = about.body.get(FOUND) else {
-        return Err(Refusal::bad("OIDC login is not configured for this mount"));
+async fn auth_url(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
+    let request = vault.direct_call(call, "", v1::LoginJwtRequest::default());
+    vault.services.receive_login(request, Operation::LoginJwt).0.check_admitted().map_err(Refused::from)?;
+    let config =
+        load_unchecked(vault, call, MOUNTS, mount.path).await?.ok_or_else(|| Refusal::invalid("could not load configuration"))?;
+    let Some(Value::Object(endpoints)) = config.body.get(ENDPOINTS_KEY) else {
+        return Err(Refusal::invalid("OIDC login is not configured for this mount"));
     };
-    let role = call.nonempty_text("role")?.or_else(|| login::usual_role(vault, mount));
-    let role = role.ok_or_else(|| Refusal::bad("missing role"))?;
-    let stored = role_names::stored(vault, mount, &role);
-    let said = said_of(vault, call, ROLES, &format!("{}/{stored}", mount.path)).await?;
-    let said = said.ok_or_else(|| Refusal::bad(format!("role {role:?} could not be found")))?;
-    let redirect = call.nonempty_text("redirect_uri")?.ok_or_else(|| Refusal::bad("missing redirect_uri"))?;
-    let is_allowed = may_return(&redirect, &said.texts("allowed_redirect_uris")?.unwrap_or_default());
+    let role = call.nonempty_text("role")?.or_else(|| login::default_role(vault, mount));
+    let role = role.ok_or_else(|| Refusal::invalid("missing role"))?;
+    let stored = role_names::stored_name(vault, mount, &role);
+    let settings = load_unchecked(vault, call, ROLES, &format!("{}/{stored}", mount.path)).await?;
+    let settings = settings.ok_or_else(|| Refusal::invalid(format!("role {role:?} could not be found")))?;
+    let redirect = call.nonempty_text("redirect_uri")?.ok_or_else(|| Refusal::invalid("missing redirect_uri"))?;
+    let is_allowed = is_allowed_redirect(&redirect, &settings.texts("allowed_redirect_uris")?.unwrap_or_default());
     let is_in_force = IdentityName::parse(&mount.identity(&stored))
-        .is_ok_and(|name| vault.door.view().state.identity().issuer(&name).is_some_and(Issuer::is_of_browser));
+        .is_ok_and(|name| vault.services.view().state.identity().issuer(&name).is_some_and(Issuer::is_oidc_only));
     if !is_allowed || !is_in_force {
-        let to = quoted(&redirect);
+        let to = truncate(&redirect);
         tracing::warn!(mount = mount.path, ?role, ?to, is_allowed, is_in_force, "an OIDC browser login could not be started");
-        return Ok(Answer::data(json!({ "auth_url": "" })));
+        return Ok(Reply::data(json!({ "auth_url": "" })));
     }
-    let hash = |text: &str| vault.door.sealing.token_hash(text);
-    let begun = Begun {
+    let hash = |text: &str| vault.services.barrier.token_hash(text);
+    let pending = PendingLogin {
         mount: mount.path.to_owned(),
         role,
         redirect,
-        client: client(&call.text("client_nonce")?.unwrap_or_default(), &hash),
+        client: client_nonce_hash(&call.text("client_nonce")?.unwrap_or_default(), &hash),
         at: call.clock.as_ms() / 1000,
         id: uuid::Uuid::new_v4(),
     };
-    let (own_name, scopes) = (about.text("oidc_client_id")?.unwrap_or_default(), said.texts("oidc_scopes")?.unwrap_or_default());
-    let url = begun.address(places, &own_name, &scopes, seconds(&said, "max_age")?, &hash);
-    Ok(Answer::data(json!({ "auth_url": url })))
+    let (client_id, scopes) =
+        (config.text("oidc_client_id")?.unwrap_or_default(), settings.texts("oidc_scopes")?.unwrap_or_default());
+    let url = pending.auth_url(endpoints, &client_id, &scopes, seconds(&settings, "max_age")?, &hash);
+    Ok(Reply::data(json!({ "auth_url": url })))
 }
 
 /// What a stranger sends, as the log has it: he may send a lot.
-fn quoted(text: &str) -> &str {
+fn truncate(text: &str) -> &str {
     &text[..text.floor_char_boundary(QUOTE_BYTES_MAX)]
 }
 
 fn seconds(role: &Call, name: &str) -> Result<u64, Refusal> {
-    Ok(role.span_ms(name)?.unwrap_or(0) / 1000)
+    Ok(role.duration_ms(name)?.unwrap_or(0) / 1000)
 }
 
 /// Lets in whoever comes back with a code of his issuer.
-async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    let failed = |why: &str| Refusal::bad(format!("{FAILED} {why}"));
-    let hash = |text: &str| vault.door.sealing.token_hash(text);
+async fn callback(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply, Refusal> {
+    let failed = |why: &str| Refusal::invalid(format!("{LOGIN_FAILED} {why}"));
+    let hash = |text: &str| vault.services.barrier.token_hash(text);
     let state = call.text("state")?.unwrap_or_default();
-    let begun = Begun::read(&state, call.clock, &hash).filter(|begun| begun.mount == mount.path);
-    let begun = begun.ok_or_else(|| failed("Expired or missing OAuth state."))?;
-    let stored = role_names::stored(vault, mount, &begun.role);
-    let kept_at = format!("{}/{stored}", mount.path);
-    let role = said_of(vault, call, ROLES, &kept_at).await?.ok_or_else(|| failed("Role could not be found"))?;
+    let pending = PendingLogin::from_state(&state, call.clock, &hash).filter(|pending| pending.mount == mount.path);
+    let pending = pending.ok_or_else(|| failed("Expired or missing OAuth state."))?;
+    let stored = role_names::stored_name(vault, mount, &pending.role);
+    let role_key = format!("{}/{stored}", mount.path);
+    let role = load_unchecked(vault, call, ROLES, &role_key).await?.ok_or_else(|| failed("Role could not be found"))?;
     if let Some(error) = call.nonempty_text("error")? {
         let more = call.text("error_description")?.unwrap_or_default();
-        let (role, why, more) = (&begun.role, quoted(&error), quoted(&more));
+        let (role, why, more) = (&pending.role, truncate(&error), truncate(&more));
         tracing::warn!(mount = mount.path, ?role, ?why, ?more, "the identity provider rejected an OIDC browser login");
-        let known = ERRORS.into_iter().find(|known| error.trim().eq_ignore_ascii_case(known));
+        let known = OAUTH_ERRORS.into_iter().find(|known| error.trim().eq_ignore_ascii_case(known));
         return Err(failed(
             known.unwrap_or("An unknown error occurred during OIDC authentication. Check server logs for details"),
         ));
     }
     // Whoever has only seen the address with the code cannot use it. And a program ends no login that others have begun: a page could send a browser
     // to it with their code, and its user would go on as one of them.
-    if client(&call.text("client_nonce")?.unwrap_or_default(), &hash) != begun.client {
-        return Err(Refusal::bad("invalid client_nonce"));
+    if client_nonce_hash(&call.text("client_nonce")?.unwrap_or_default(), &hash) != pending.client {
+        return Err(Refusal::invalid("invalid client_nonce"));
     }
     let code = call.nonempty_text("code")?.ok_or_else(|| failed("No code or id_token received."))?;
     let wrong_name = |_| failed("Role could not be found");
     let max_age = seconds(&role, "max_age")?;
-    let shown = ShownCode {
+    let request = OidcLogin {
         role: IdentityName::parse(&mount.identity(&stored)).map_err(wrong_name)?,
         settings: format!("{MOUNTS}/{}", to_holdfast(mount.path)),
-        secret: credentials::path_of(mount),
-        code: Code::new(code, begun.redirect, &state, &hash),
+        secret: credentials::secret_path(mount),
+        code: AuthorizationCode::new(code, pending.redirect, &state, &hash),
         nonce: nonce(&state, &hash),
-        named_by: vault.shelved(ROLES, &kept_at).and_then(|mut about| about.remove(alias_names::NAMED_BY)).unwrap_or_default(),
-        since: (max_age > 0).then(|| begun.at.saturating_sub(max_age)),
+        user_claim: vault
+            .entry(ROLES, &role_key)
+            .and_then(|mut entry| entry.remove(alias_names::ALIAS_SOURCE))
+            .unwrap_or_default(),
+        auth_time_min: (max_age > 0).then(|| pending.at.saturating_sub(max_age)),
     };
-    let entered = LoginService(vault.door.clone()).browser(vault.asked_by(call, "", shown)).await;
-    let entered = entered.map_err(|refused| {
+    let result = LoginService(vault.services.clone()).oidc(vault.direct_call(call, "", request)).await;
+    let result = result.map_err(|refused| {
         let status = Status::from(refused);
-        let words = format!("{NOT_BY_CODE} Cause: {}.", status.message());
-        not_logged_in(status, &words)
+        let message = format!("{EXCHANGE_FAILED} Cause: {}.", status.message());
+        login_error(status, &message)
     })?;
-    call.asker().mark_logged_in();
-    login::let_in(vault, call, entered.login, &entered.claims, &begun.role).await
+    call.requester().mark_logged_in();
+    login::finish_login(vault, call, result.login, &result.claims, &pending.role).await
 }
 
 #[cfg(test)]
@@ -159,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_stranger_does_not_fill_the_log_with_where_he_wants_to_come_back_to() {
-        assert_eq!(quoted("http://localhost/oidc"), "http://localhost/oidc");
-        assert_eq!(quoted(&"ü".repeat(30_000)).len(), QUOTE_BYTES_MAX);
+        assert_eq!(truncate("http://localhost/oidc"), "http://localhost/oidc");
+        assert_eq!(truncate(&"ü".repeat(30_000)).len(), QUOTE_BYTES_MAX);
     }
 }

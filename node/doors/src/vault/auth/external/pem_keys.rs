@@ -14,26 +14,26 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 /// Which of them cannot be used, from 1.
 pub(super) fn key_set(pems: &[String]) -> Result<String, String> {
     let read = |(at, pem): (usize, &String)| {
-        one(pem.as_bytes())
+        pem_to_jwk(pem.as_bytes())
             .ok_or_else(|| format!("key {} is not a supported PEM public key: use RSA, Ed25519 or ECDSA P-256 or P-384", at + 1))
     };
     let keys = pems.iter().enumerate().map(read).collect::<Result<Vec<Value>, String>>()?;
     Ok(json!({ "keys": keys }).to_string())
 }
 
-fn one(pem: &[u8]) -> Option<Value> {
+fn pem_to_jwk(pem: &[u8]) -> Option<Value> {
     if let Ok(key) = SubjectPublicKeyInfoDer::from_pem_slice(pem) {
-        return described(&SubjectPublicKeyInfo::from_der(&key).ok()?.1);
+        return to_jwk(&SubjectPublicKeyInfo::from_der(&key).ok()?.1);
     }
     let certificate = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, certificate) = X509Certificate::from_der(&certificate).ok()?;
-    described(certificate.public_key())
+    to_jwk(certificate.public_key())
 }
 
 /// A key without an id: each key of the set is tried, whatever id a token names.
-fn described(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
+fn to_jwk(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
     // Logins take no signatures on other curves.
-    jwk::of_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256" || key["crv"] == "P-384")
+    jwk::from_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256" || key["crv"] == "P-384")
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use serde_json::{Map, Value, json};
 
 /// Turns settings that were written as one text with commas into lists, and trims the items.
-pub(super) fn as_lists(said: &mut Map<String, Value>, names: &[&str]) {
-    for (_, value) in said.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
+pub(super) fn as_lists(stored: &mut Map<String, Value>, names: &[&str]) {
+    for (_, value) in stored.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
         let items: Vec<&str> = match &*value {
             Value::String(text) => text.split(',').collect(),
             Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
@@ -17,14 +17,14 @@ pub(super) fn as_lists(said: &mut Map<String, Value>, names: &[&str]) {
 }
 
 /// What was said of a mount, as clients are shown it.
-pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
-    as_lists(&mut said, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
-    let usual: &[(&str, Value)] = &match kind {
+pub(super) fn config_to_json(kind: &str, mut stored: Map<String, Value>) -> Value {
+    as_lists(&mut stored, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
+    let defaults: &[(&str, Value)] = &match kind {
         "kubernetes" => vec![
             ("kubernetes_ca_cert", json!("")),
             ("pem_keys", json!([])),
             ("issuer", json!("")),
-            ("disable_iss_validation", json!(!checks_issuer(&said))),
+            ("disable_iss_validation", json!(!checks_issuer(&stored))),
             ("disable_local_ca_jwt", json!(false)),
             (REVIEWER_SET, json!(false)),
         ],
@@ -53,14 +53,14 @@ pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
             ("provider_config", json!({})),
         ],
     };
-    let mut shown: Map<String, Value> = usual.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-    shown.extend(said);
-    shown.into()
+    let mut data: Map<String, Value> = defaults.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
+    data.extend(stored);
+    data.into()
 }
 
 /// What was said of a role, and what holds where nothing was.
-pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String, Value> {
-    let usual: Vec<(&str, Value)> = match kind {
+pub(super) fn role_to_json(kind: &str, mut stored: Map<String, Value>) -> Map<String, Value> {
+    let defaults: Vec<(&str, Value)> = match kind {
         AWS => vec![("auth_type", json!("iam")), ("resolve_aws_unique_ids", json!(false))],
         "kubernetes" => {
             vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
@@ -95,9 +95,9 @@ pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String
         "allowed_redirect_uris",
         "oidc_scopes",
     ];
-    as_lists(&mut said, &lists);
-    let mut shown: Map<String, Value> = usual.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    for (name, value) in said
+    as_lists(&mut stored, &lists);
+    let mut data: Map<String, Value> = defaults.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    for (name, value) in stored
         .into_iter()
         .filter(|(name, _)| !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period"].contains(&name.as_str()))
     {
@@ -105,7 +105,7 @@ pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String
             Some(text) if ["bound_claims", "mfa_claims"].contains(&name.as_str()) => serde_json::from_str(text).unwrap_or(value),
             _ => value,
         };
-        shown.insert(name, value);
+        data.insert(name, value);
     }
-    shown
+    data
 }

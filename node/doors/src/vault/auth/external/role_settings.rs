@@ -1,7 +1,7 @@
 //! Merges the stored settings of a role with those of a request, and with the policies and networks that the role grants.
 
 use crate::vault::auth::DEFAULT;
-use crate::vault::auth::grants::named_networks;
+use crate::vault::auth::grants::parse_networks;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
 use node_domain::identity::Grants;
@@ -21,53 +21,61 @@ const POLICIES: [&str; 2] = ["token_policies", "policies"];
 const NETWORKS: [&str; 4] = ["token_bound_cidrs", "bound_cidrs", "secret_id_bound_cidrs", "bound_cidr_list"];
 
 /// What was written of a role, without the policies that it does not give. The policy `default` stays: everybody has it in Vault.
-pub(super) fn only_given(call: &Call, mut said: Map<String, Value>, given: &[PolicyName]) -> Result<Map<String, Value>, Refusal> {
-    let is_given = |name: &String| name == DEFAULT || given.iter().any(|policy| policy.as_str() == name);
+pub(super) fn retain_granted(
+    call: &Call,
+    mut settings: Map<String, Value>,
+    granted: &[PolicyName],
+) -> Result<Map<String, Value>, Refusal> {
+    let is_granted = |name: &String| name == DEFAULT || granted.iter().any(|policy| policy.as_str() == name);
     for field in POLICIES {
-        let named = call.with_body(said.clone()).texts(field)?.unwrap_or_default();
-        if !named.iter().all(is_given) {
-            said.insert(field.to_owned(), named.into_iter().filter(is_given).collect::<Vec<_>>().into());
+        let named = call.with_body(settings.clone()).texts(field)?.unwrap_or_default();
+        if !named.iter().all(is_granted) {
+            settings.insert(field.to_owned(), named.into_iter().filter(is_granted).collect::<Vec<_>>().into());
         }
     }
-    Ok(said)
+    Ok(settings)
 }
 
 /// What was written of a role, with the policies and networks that it gives.
-pub(super) fn as_given(call: &Call, said: Map<String, Value>, given: &Grants) -> Result<Map<String, Value>, Refusal> {
-    let mut said = only_given(call, said, &given.policies)?;
-    let whole = call.with_body(said.clone());
-    let field = POLICIES.into_iter().find(|field| whole.field(field).is_some()).unwrap_or(POLICIES[0]);
-    let mut named = whole.texts(field)?.unwrap_or_default();
-    let mut missing: Vec<String> = given.policies.iter().map(ToString::to_string).collect();
+pub(super) fn align_with_grants(
+    call: &Call,
+    settings: Map<String, Value>,
+    granted: &Grants,
+) -> Result<Map<String, Value>, Refusal> {
+    let mut settings = retain_granted(call, settings, &granted.policies)?;
+    let params = call.with_body(settings.clone());
+    let field = POLICIES.into_iter().find(|field| params.field(field).is_some()).unwrap_or(POLICIES[0]);
+    let mut named = params.texts(field)?.unwrap_or_default();
+    let mut missing: Vec<String> = granted.policies.iter().map(ToString::to_string).collect();
     missing.retain(|policy| !named.contains(policy));
     // A role for which no policy is named gives the policy `default`.
-    let is_usual = named.is_empty() && missing.iter().all(|policy| policy == DEFAULT);
-    if !missing.is_empty() && !is_usual {
+    let is_default = named.is_empty() && missing.iter().all(|policy| policy == DEFAULT);
+    if !missing.is_empty() && !is_default {
         named.extend(missing);
-        said.insert(field.to_owned(), named.into());
+        settings.insert(field.to_owned(), named.into());
     }
-    let networks = named_networks(&whole).ok().and_then(|named| convert::networks(&named.unwrap_or_default()).ok());
-    let in_force = given.networks.iter().copied().collect::<BTreeSet<_>>();
-    if networks.is_none_or(|networks| networks.into_iter().collect::<BTreeSet<_>>() != in_force) {
-        said.retain(|name, _| !NETWORKS.contains(&name.as_str()));
-        let networks: Vec<String> = given.networks.iter().map(ToString::to_string).collect();
-        said.insert(NETWORKS[0].to_owned(), networks.into());
+    let networks = parse_networks(&params).ok().and_then(|named| convert::networks(&named.unwrap_or_default()).ok());
+    let active = granted.networks.iter().copied().collect::<BTreeSet<_>>();
+    if networks.is_none_or(|networks| networks.into_iter().collect::<BTreeSet<_>>() != active) {
+        settings.retain(|name, _| !NETWORKS.contains(&name.as_str()));
+        let networks: Vec<String> = granted.networks.iter().map(ToString::to_string).collect();
+        settings.insert(NETWORKS[0].to_owned(), networks.into());
     }
-    Ok(said)
+    Ok(settings)
 }
 
 /// The settings `before`, with those that a request changes or adds. A request that has a setting by one of its names replaces it under both.
-pub(super) fn added(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> {
-    let mut said = before.unwrap_or_default();
+pub(super) fn merge_settings(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> {
+    let mut settings = before.unwrap_or_default();
     let is_new = |name: &str| call.body.get(name).is_some_and(|value| !value.is_null());
     for (old, name) in OLD_NAMES.into_iter().chain([("bound_cidrs", "token_bound_cidrs")]) {
         if is_new(old) || is_new(name) {
-            said.retain(|known, _| known != old && known != name);
+            settings.retain(|key, _| key != old && key != name);
         }
     }
-    let news = call.body.iter().filter(|(_, value)| !value.is_null());
-    said.extend(news.map(|(name, value)| (name.clone(), value.clone())));
-    said
+    let updates = call.body.iter().filter(|(_, value)| !value.is_null());
+    settings.extend(updates.map(|(name, value)| (name.clone(), value.clone())));
+    settings
 }
 
 #[cfg(test)]
@@ -77,20 +85,20 @@ mod tests {
 
     #[tokio::test]
     async fn policies_that_a_role_does_not_give_are_not_taken_for_said() {
-        let (call, app) = (Call::writing(json!({})).await, [PolicyName::parse("app").unwrap()]);
+        let (call, app) = (Call::test_write(json!({})).await, [PolicyName::parse("app").unwrap()]);
         for (said, left) in [
             (json!({ "token_policies": "app,default", "ttl": "1h" }), json!({ "token_policies": "app,default", "ttl": "1h" })),
             (json!({ "token_policies": ["app", "admin"] }), json!({ "token_policies": ["app"] })),
             (json!({ "policies": "root" }), json!({ "policies": [] })),
         ] {
             let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(only_given(&call, said, &app).unwrap()), left);
+            assert_eq!(Value::Object(retain_granted(&call, said, &app).unwrap()), left);
         }
     }
 
     #[tokio::test]
     async fn a_text_takes_no_policy_and_no_network_from_a_role() {
-        let call = Call::writing(json!({})).await;
+        let call = Call::test_write(json!({})).await;
         let policies = ["staff", "no-payroll"].map(|name| PolicyName::parse(name).unwrap()).to_vec();
         let given = Grants { policies, networks: vec!["10.0.0.0/8".parse().unwrap()], ..Default::default() };
         let whole = json!({ "token_policies": ["staff", "no-payroll"], "token_bound_cidrs": ["10.0.0.0/8"] });
@@ -101,14 +109,14 @@ mod tests {
             (older.clone(), older),
         ] {
             let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(as_given(&call, said, &given).unwrap()), left);
+            assert_eq!(Value::Object(align_with_grants(&call, said, &given).unwrap()), left);
         }
     }
 
     #[tokio::test]
     async fn a_setting_is_replaced_by_each_of_its_names() {
-        let call = Call::writing(json!({ "policies": "a", "token_max_ttl": null })).await;
+        let call = Call::test_write(json!({ "policies": "a", "token_max_ttl": null })).await;
         let before = json!({ "token_policies": "a,b", "max_ttl": "1h" }).as_object().cloned();
-        assert_eq!(Value::Object(added(&call, before)), json!({ "policies": "a", "max_ttl": "1h" }));
+        assert_eq!(Value::Object(merge_settings(&call, before)), json!({ "policies": "a", "max_ttl": "1h" }));
     }
 }

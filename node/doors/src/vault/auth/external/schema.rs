@@ -34,28 +34,28 @@ const JWT_MOUNT: &str = "bound_issuer default_role jwks_ca_pem jwks_url jwt_supp
     oidc_client_secret oidc_discovery_ca_pem oidc_discovery_url oidc_response_types";
 
 /// Settings that are stored and read back without any effect, and what applies instead.
-type Unused = [(&'static str, &'static str)];
+type IgnoredSettings = [(&'static str, &'static str)];
 
-const UNUSED_CERTIFICATE_ROLE: &Unused = &[
+const UNUSED_CERTIFICATE_ROLE: &IgnoredSettings = &[
     ("allowed_metadata_extensions", "extensions are not copied to metadata"),
     ("ocsp_ca_certificates ocsp_fail_open ocsp_query_all_servers ocsp_servers_override", "OCSP is not used"),
 ];
-const UNUSED_JWT_ROLE: &Unused = &[
+const UNUSED_JWT_ROLE: &IgnoredSettings = &[
     ("oidc_disable_confirmation poll_interval", "callback_mode is always client"),
     ("token_policies_template_claims", "policy names are not templates"),
     ("verbose_oidc_logging", "claims are never logged"),
 ];
-const UNUSED_CERTIFICATE_MOUNT: &Unused = &[
+const UNUSED_CERTIFICATE_MOUNT: &IgnoredSettings = &[
     ("disable_binding", "renewing a token needs no certificate"),
     ("enable_identity_alias_metadata", "aliases get no metadata from certificates"),
     ("ocsp_cache_size", "OCSP is not used"),
 ];
-const UNUSED_AWS_MOUNT: &Unused = &[
+const UNUSED_AWS_MOUNT: &IgnoredSettings = &[
     ("allowed_sts_header_values", "only the headers that AWS SDKs sign are sent to STS"),
     ("endpoint iam_endpoint max_retries", "EC2 and IAM are never called"),
     ("sts_region", "the region is that of each login's signature"),
 ];
-const UNUSED_JWT_MOUNT: &Unused = &[
+const UNUSED_JWT_MOUNT: &IgnoredSettings = &[
     ("override_allowed_server_names", "the provider's certificate must be valid for the host in its URL"),
     ("namespace_in_state oidc_response_mode", "the provider always responds in the query of the redirect URI"),
     ("provider_config", "all providers are treated alike"),
@@ -65,8 +65,8 @@ const UNUSED_JWT_MOUNT: &Unused = &[
 const LEEWAYS: [&str; 3] = ["clock_skew_leeway", "expiration_leeway", "not_before_leeway"];
 
 /// A request to write a role of this kind of mount, with only the fields that such a role has.
-pub(super) fn role(kind: &str, call: &Call) -> Result<Call, Refusal> {
-    let (used, unused): (&str, &Unused) = match kind {
+pub(super) fn filter_role(kind: &str, call: &Call) -> Result<Call, Refusal> {
+    let (used, unused): (&str, &IgnoredSettings) = match kind {
         "cert" => (CERTIFICATE_ROLE, UNUSED_CERTIFICATE_ROLE),
         AWS => {
             check_aws_role(call)?;
@@ -78,29 +78,29 @@ pub(super) fn role(kind: &str, call: &Call) -> Result<Call, Refusal> {
     call.refuse_any(&["cel_program"], "Restrict the role with bound_claims")?;
     call.refuse_any(&["num_uses"], "Use a short token_max_ttl instead")?;
     call.refuse_any(&["lease"], "Set token_ttl")?;
-    let mut known = known(call, &[TOKEN, DEPRECATED_TOKEN, used], unused);
+    let mut fields = known_fields(call, &[TOKEN, DEPRECATED_TOKEN, used], unused);
     for name in LEEWAYS.into_iter().filter(|_| used == JWT_ROLE) {
-        if let Some(ms) = call.duration_ms(name)? {
-            known.insert(name.to_owned(), ms.div_euclid(1000).into());
+        if let Some(ms) = call.signed_duration_ms(name)? {
+            fields.insert(name.to_owned(), ms.div_euclid(1000).into());
         }
     }
-    Ok(call.rewritten(known))
+    Ok(call.rewritten(fields))
 }
 
 /// Warns about those settings of a JWT role in `call` that do less than in Vault. `role` has all its settings.
-pub(super) fn warn_of_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> {
-    if !role.named_texts("claim_mappings")?.is_empty() && call.asks_for("claim_mappings") {
+pub(super) fn warn_about_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> {
+    if !role.text_map("claim_mappings")?.is_empty() && call.is_set("claim_mappings") {
         call.warn("claim_mappings fills the metadata in the login response only, not that of the token or the entity alias");
     }
-    let skew_ms = role.duration_ms(LEEWAYS[0])?.filter(|ms| *ms != 0).unwrap_or(LEEWAY_SECONDS.cast_signed() * 1000);
+    let skew_ms = role.signed_duration_ms(LEEWAYS[0])?.filter(|ms| *ms != 0).unwrap_or(LEEWAY_SECONDS.cast_signed() * 1000);
     for name in &LEEWAYS[1..] {
-        if call.duration_ms(name)?.is_some_and(|ms| ms > skew_ms.max(0)) {
+        if call.signed_duration_ms(name)?.is_some_and(|ms| ms > skew_ms.max(0)) {
             call.warn(format!("{name} is limited by clock_skew_leeway, which is {} seconds", skew_ms.max(0) / 1000));
         }
     }
     if role.text("role_type")?.is_some_and(|kind| kind == "jwt") {
-        let of_browsers = ["allowed_redirect_uris", "callback_mode", "oauth2_metadata", "oidc_scopes"];
-        for name in of_browsers.into_iter().filter(|name| call.asks_for(name)) {
+        let oidc_only = ["allowed_redirect_uris", "callback_mode", "oauth2_metadata", "oidc_scopes"];
+        for name in oidc_only.into_iter().filter(|name| call.is_set(name)) {
             call.warn(format!("{name} has no effect on a role with role_type=jwt"));
         }
         call.refuse_any(&["max_age"], "It applies only to roles with role_type=oidc")?;
@@ -109,14 +109,14 @@ pub(super) fn warn_of_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> 
 }
 
 /// A request to configure this kind of mount, with only the fields that such a mount has.
-pub(super) fn mount(kind: &str, call: &Call) -> Result<Call, Refusal> {
+pub(super) fn filter_config(kind: &str, call: &Call) -> Result<Call, Refusal> {
     Ok(call.rewritten(match kind {
-        "cert" => known(call, &[], UNUSED_CERTIFICATE_MOUNT),
-        AWS => known(call, &[AWS_MOUNT], UNUSED_AWS_MOUNT),
-        "kubernetes" => known(call, &[KUBERNETES_MOUNT], &[]),
+        "cert" => known_fields(call, &[], UNUSED_CERTIFICATE_MOUNT),
+        AWS => known_fields(call, &[AWS_MOUNT], UNUSED_AWS_MOUNT),
+        "kubernetes" => known_fields(call, &[KUBERNETES_MOUNT], &[]),
         _ => {
             check_jwt_mount(call)?;
-            known(call, &[JWT_MOUNT], UNUSED_JWT_MOUNT)
+            known_fields(call, &[JWT_MOUNT], UNUSED_JWT_MOUNT)
         }
     }))
 }
@@ -124,11 +124,13 @@ pub(super) fn mount(kind: &str, call: &Call) -> Result<Call, Refusal> {
 fn check_aws_role(call: &Call) -> Result<(), Refusal> {
     let advice = "Holdfast calls neither EC2 nor IAM: use auth_type=iam with bound_iam_principal_arn";
     if call.nonempty_text("auth_type")?.is_some_and(|kind| kind != "iam") {
-        return Err(Refusal::bad(format!("this auth_type is not supported. {advice}")));
+        return Err(Refusal::invalid(format!("this auth_type is not supported. {advice}")));
     }
     for name in ["allow_instance_migration", "disallow_reauthentication", "resolve_aws_unique_ids"] {
         if call.is_on(name)? {
-            return Err(Refusal::bad(format!("{name} is not supported. Holdfast calls neither EC2 nor IAM: set it to false")));
+            return Err(Refusal::invalid(format!(
+                "{name} is not supported. Holdfast calls neither EC2 nor IAM: set it to false"
+            )));
         }
     }
     call.refuse_any(&Vec::from_iter(EC2_BINDINGS.split(' ')), advice)
@@ -136,13 +138,13 @@ fn check_aws_role(call: &Call) -> Result<(), Refusal> {
 
 fn check_jwt_mount(call: &Call) -> Result<(), Refusal> {
     let sources = ["jwks_url", "jwt_validation_pubkeys", "oidc_discovery_url"];
-    if sources.into_iter().filter(|name| call.asks_for(name)).count() > 1 {
-        return Err(Refusal::bad("exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set"));
+    if sources.into_iter().filter(|name| call.is_set(name)).count() > 1 {
+        return Err(Refusal::invalid("exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set"));
     }
     check_ca(call, "jwks_ca_pem", "jwks_url")?;
     check_ca(call, "oidc_discovery_ca_pem", "oidc_discovery_url")?;
     match call.texts("jwt_supported_algs")?.unwrap_or_default().iter().find(|name| !is_supported(name)) {
-        Some(name) => Err(Refusal::bad(format!(
+        Some(name) => Err(Refusal::invalid(format!(
             "jwt_supported_algs: {name:?} is not supported. Use RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384 or EdDSA"
         ))),
         None => Ok(()),
@@ -155,18 +157,18 @@ fn check_ca(call: &Call, name: &str, url: &str) -> Result<(), Refusal> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let (usable, unusable) = RootCertStore::empty().add_parsable_certificates(certificates.unwrap_or_default());
     if usable == 0 || unusable > 0 {
-        return Err(Refusal::bad(format!("{name} is not valid: give one or more CA certificates as PEM")));
+        return Err(Refusal::invalid(format!("{name} is not valid: give one or more CA certificates as PEM")));
     }
-    if !call.asks_for(url) {
+    if !call.is_set(url) {
         call.warn(format!("{name} has no effect without {url}"));
     }
     Ok(())
 }
 
 /// The fields of the body that are in one of these lists of names.
-pub(super) fn known(call: &Call, used: &[&str], unused: &Unused) -> Map<String, Value> {
+pub(super) fn known_fields(call: &Call, used: &[&str], unused: &IgnoredSettings) -> Map<String, Value> {
     for (names, instead) in unused {
-        for name in names.split(' ').filter(|name| call.asks_for(name)) {
+        for name in names.split(' ').filter(|name| call.is_set(name)) {
             call.warn(format!("{name} is stored but has no effect: {instead}"));
         }
     }

@@ -1,11 +1,11 @@
 //! What services need that check tokens: who signs them, and by which keys.
 
 use super::settings::{self, ALGORITHMS, Settings};
-use super::{CONFIG, SHELF, issuer};
+use super::{CONFIG, KIND, issuer};
 use crate::vault::Vault;
 use crate::vault::call::Call;
 use crate::vault::jwk;
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use axum::http::StatusCode;
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::State;
@@ -21,56 +21,56 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 pub(super) const CONFIGURATION: &str = "openid-configuration";
 pub(super) const KEYS: &str = "keys";
 
-pub(super) fn configuration(vault: &Vault) -> Result<Answer, Refusal> {
+pub(super) fn configuration(vault: &Vault) -> Result<Reply, Refusal> {
     let issuer = issuer(vault)?;
-    let algorithms: Vec<&str> = ALGORITHMS.iter().map(|(word, ..)| *word).collect();
-    let told = json!({
+    let algorithms: Vec<&str> = ALGORITHMS.iter().map(|(name, ..)| *name).collect();
+    let document = json!({
         "jwks_uri": format!("{issuer}/.well-known/{KEYS}"),
         "issuer": issuer,
         "response_types_supported": ["id_token"],
         "subject_types_supported": ["public"],
         "id_token_signing_alg_values_supported": algorithms,
     });
-    Ok(Answer::Bare(StatusCode::OK, told))
+    Ok(Reply::Json(StatusCode::OK, document))
 }
 
 /// Where the keys of the issuer at this address are, if that is this cluster.
-pub(in crate::vault) fn own_keys(vault: &Vault, address: &str) -> Option<String> {
+pub(in crate::vault) fn own_jwks_url(vault: &Vault, address: &str) -> Option<String> {
     let own = issuer(vault).ok()?;
     (own == address.trim_end_matches('/')).then(|| format!("{own}/.well-known/{KEYS}"))
 }
 
 /// Whether these are the keys of this cluster, in the words of the caller himself or of root. Whoever else says where the cluster is could name the
 /// address of another issuer, and sign in its place.
-pub(in crate::vault) fn are_own(vault: &Vault, call: &Call, keys: &str) -> bool {
-    let is_here = issuer(vault).is_ok_and(|own| format!("{own}/.well-known/{KEYS}") == keys);
-    is_here && vault.others_in(call, SHELF, CONFIG).iter().all(|who| who == ROOT)
+pub(in crate::vault) fn is_own_jwks_url(vault: &Vault, call: &Call, url: &str) -> bool {
+    let is_match = issuer(vault).is_ok_and(|own| format!("{own}/.well-known/{KEYS}") == url);
+    is_match && vault.other_authors(call, KIND, CONFIG).iter().all(|author| author == ROOT)
 }
 
-pub(super) fn keys(vault: &Vault, call: &Call) -> Answer {
-    Answer::Bare(StatusCode::OK, json!({ "keys": believed(&vault.door.view().state, call.now) }))
+pub(super) fn keys(vault: &Vault, call: &Call) -> Reply {
+    Reply::Json(StatusCode::OK, json!({ "keys": trusted_jwks(&vault.services.view().state, call.now) }))
 }
 
 /// The same keys, for logins by tokens of this cluster.
 pub(in crate::vault) fn key_set(state: &State, now: Stamp) -> JwkSet {
-    JwkSet { keys: believed(state, now).into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect() }
+    JwkSet { keys: trusted_jwks(state, now).into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect() }
 }
 
 /// The keys of all roles, as far as they are believed.
-fn believed(state: &State, now: Stamp) -> Vec<Value> {
-    let of_one = |(settings, key): (Settings, Arc<TransitKey>)| {
+fn trusted_jwks(state: &State, now: Stamp) -> Vec<Value> {
+    let to_jwks = |(settings, key): (Settings, Arc<TransitKey>)| {
         let (kind, _) = settings.kind()?;
-        let versions = settings.believed(&key, now).into_iter();
-        Some(versions.filter_map(|version| shown(kind, &settings.algorithm, version)).collect::<Vec<_>>())
+        let versions = settings.trusted_versions(&key, now).into_iter();
+        Some(versions.filter_map(|version| to_jwk(kind, &settings.algorithm, version)).collect::<Vec<_>>())
     };
-    settings::signing(state).into_iter().filter_map(of_one).flatten().collect()
+    settings::keys_in_use(state).into_iter().filter_map(to_jwks).flatten().collect()
 }
 
 /// The public half of a version of a key, as a JSON Web Key.
-fn shown(kind: KeyKind, algorithm: &str, version: &KeyVersion) -> Option<Value> {
+fn to_jwk(kind: KeyKind, algorithm: &str, version: &KeyVersion) -> Option<Value> {
     let mut key = match kind {
-        KeyKind::Ed25519 => jwk::of_ed25519(&version.public),
-        _ => jwk::of_public_key(&SubjectPublicKeyInfo::from_der(&version.public).ok()?.1)?,
+        KeyKind::Ed25519 => jwk::from_ed25519(&version.public),
+        _ => jwk::from_public_key(&SubjectPublicKeyInfo::from_der(&version.public).ok()?.1)?,
     };
     key["use"] = "sig".into();
     key["alg"] = algorithm.into();
@@ -80,5 +80,5 @@ fn shown(kind: KeyKind, algorithm: &str, version: &KeyVersion) -> Option<Value> 
 
 /// What a token calls the key that signed it: a hash of its public half.
 pub(super) fn key_id(version: &KeyVersion) -> String {
-    jwk::text(Sha256::digest(&version.public))
+    jwk::base64url(Sha256::digest(&version.public))
 }

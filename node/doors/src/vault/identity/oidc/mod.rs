@@ -10,30 +10,30 @@ mod settings;
 pub(super) mod template;
 mod tokens;
 
-pub(in crate::vault) use discovery::{are_own, key_set, own_keys};
+pub(in crate::vault) use discovery::{is_own_jwks_url, key_set, own_jwks_url};
 
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::entry;
 use serde_json::json;
 
 /// Kind and name of the entry that keeps the address of this cluster.
-const SHELF: &str = "oidc";
+const KIND: &str = "oidc";
 const CONFIG: &str = "config";
 
 /// Whether anybody may ask for this: services that check tokens have none of ours.
-pub(in crate::vault) fn is_open(path: &str) -> bool {
+pub(in crate::vault) fn is_public(path: &str) -> bool {
     path.strip_prefix("oidc/.well-known/").is_some_and(|file| [discovery::CONFIGURATION, discovery::KEYS].contains(&file))
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<Answer, Refusal> {
+pub(super) async fn route(vault: &Vault, call: &Call, rest: &[&str]) -> Result<Reply, Refusal> {
     match (rest, call.verb) {
         ([".well-known", discovery::CONFIGURATION], Verb::Read) => discovery::configuration(vault),
         ([".well-known", discovery::KEYS], Verb::Read) => Ok(discovery::keys(vault, call)),
         (["config"], Verb::Read) => {
-            vault.recognize(call).await?;
-            Ok(Answer::data(json!({ "issuer": named_issuer(vault) })))
+            vault.authenticate(call).await?;
+            Ok(Reply::data(json!({ "issuer": configured_issuer(vault) })))
         }
         (["config"], Verb::Write) => configure(vault, call).await,
         (["key"], Verb::List) => keys::list(vault, call).await,
@@ -47,7 +47,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<
         (["role", name], Verb::Delete) => roles::delete(vault, call, name).await,
         (["token", role], Verb::Read) => tokens::sign(vault, call, role).await,
         (["introspect"], Verb::Write) => tokens::introspect(vault, call).await,
-        (["provider" | "client" | "scope" | "assignment", ..], _) => Err(Refusal::bad(
+        (["provider" | "client" | "scope" | "assignment", ..], _) => Err(Refusal::invalid(
             "Holdfast cannot act as an OIDC provider for browser logins: use identity/oidc/token to sign tokens",
         )),
         (["config" | "key" | "role" | "token" | "introspect", ..], _) => Err(Refusal::unsupported_operation()),
@@ -56,41 +56,41 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<
 }
 
 /// Where clients have said that this cluster is; empty where they have not.
-fn named_issuer(vault: &Vault) -> String {
-    vault.shelved(SHELF, CONFIG).and_then(|mut config| config.remove("issuer")).unwrap_or_default()
+fn configured_issuer(vault: &Vault) -> String {
+    vault.entry(KIND, CONFIG).and_then(|mut config| config.remove("issuer")).unwrap_or_default()
 }
 
 /// Who signs, as tokens say it. No node's own address would be right for tokens of all nodes, so somebody has to say one.
 fn issuer(vault: &Vault) -> Result<String, Refusal> {
-    let address = named_issuer(vault);
+    let address = configured_issuer(vault);
     if address.is_empty() {
         let why = "no issuer is set: set the URL at which services reach this cluster, as in `vault write identity/oidc/config \
              issuer=https://vault.example.org:8200`";
-        return Err(Refusal::bad(why).recorded());
+        return Err(Refusal::invalid(why).recorded());
     }
     Ok(format!("{address}/v1/identity/oidc"))
 }
 
-async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    let Some(issuer) = call.text("issuer")? else { return vault.recognize(call).await.map(|_| Answer::Nothing) };
-    let is_address = |text: &str| {
+async fn configure(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    let Some(issuer) = call.text("issuer")? else { return vault.authenticate(call).await.map(|_| Reply::NoContent) };
+    let is_origin = |text: &str| {
         let parsed = url::Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && url.has_host());
         // A scheme, a host and a port have nothing else of an address in them.
         parsed.is_some() && !text.contains(['?', '#', '@']) && text.matches('/').count() == 2
     };
-    if !issuer.is_empty() && !is_address(&issuer) {
+    if !issuer.is_empty() && !is_origin(&issuer) {
         let why = "invalid issuer, which must include only a scheme, host, and optional port (e.g. https://example.com:8200)";
-        return Err(Refusal::bad(why));
+        return Err(Refusal::invalid(why));
     }
-    let is_said = !issuer.is_empty();
+    let is_set = !issuer.is_empty();
     // Never empty, so that there is an entry.
-    vault.shelve(call, SHELF, CONFIG, entry([("kind", CONFIG.to_owned()), ("issuer", issuer)]), "").await?;
-    if !is_said {
-        return Ok(Answer::Nothing);
+    vault.put_entry(call, KIND, CONFIG, entry([("kind", CONFIG.to_owned()), ("issuer", issuer)]), "").await?;
+    if !is_set {
+        return Ok(Reply::NoContent);
     }
     let warning =
         "services that verify tokens must be able to reach the issuer at this URL; tokens signed earlier still name the old \
          issuer"
             .to_owned();
-    Ok(Answer::done(vec![warning]))
+    Ok(Reply::done(vec![warning]))
 }

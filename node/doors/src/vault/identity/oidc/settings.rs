@@ -4,7 +4,7 @@ use crate::vault::Vault;
 use crate::vault::call::Call;
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::Refusal;
-use crate::vault::settings_store::{Entry, HOME, SIGNED_FOR, all_of, one_of};
+use crate::vault::settings_store::{Entry, OIDC_ROLES, VAULT_ENV, read_entries, read_entry};
 use node_domain::State;
 use node_domain::areas::transit::{KeyKind, KeyVersion, TransitKey};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
@@ -41,9 +41,9 @@ pub(super) struct Settings {
     pub(super) clients: Vec<String>,
     /// A version, and the maximum verification time of this version and all before it, in seconds. A rotation can set it, because a lost
     /// key has to be believed for less time than others.
-    pub(super) hurried: Option<(u32, u64)>,
+    pub(super) ttl_override: Option<(u32, u64)>,
     /// The newest version when the period last changed, and when it begins to sign. A new period must not move that.
-    pub(super) pinned: Option<(u32, Stamp)>,
+    pub(super) pinned_start: Option<(u32, Stamp)>,
 }
 
 impl Settings {
@@ -53,37 +53,37 @@ impl Settings {
             rotation_seconds: DAY_SECONDS,
             verification_seconds: DAY_SECONDS,
             clients: Vec::new(),
-            hurried: None,
-            pinned: None,
+            ttl_override: None,
+            pinned_start: None,
         }
     }
 
-    fn read(entry: &Entry) -> Settings {
+    fn from_entry(entry: &Entry) -> Settings {
         let number = |name: &str| entry.get(name).and_then(|text| text.parse().ok());
         // One text would be too short for many clients.
         let clients: String =
             entry.iter().filter(|(name, _)| name.starts_with("clients")).map(|(_, part)| part.as_str()).collect();
         let pinned = entry.get("pinned").and_then(|text| text.split_once(' '));
-        let hurried = entry.get("hurried").and_then(|text| text.split_once(' '));
+        let ttl_override = entry.get("hurried").and_then(|text| text.split_once(' '));
         Settings {
             algorithm: entry.get("algorithm").cloned().unwrap_or_default(),
             rotation_seconds: number("rotation_seconds").unwrap_or(DAY_SECONDS),
             verification_seconds: number("verification_seconds").unwrap_or(DAY_SECONDS),
             clients: clients.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect(),
-            pinned: pinned.and_then(|(version, start)| Some((version.parse().ok()?, Stamp(start.parse().ok()?)))),
-            hurried: hurried.and_then(|(version, seconds)| Some((version.parse().ok()?, seconds.parse().ok()?))),
+            pinned_start: pinned.and_then(|(version, start)| Some((version.parse().ok()?, Stamp(start.parse().ok()?)))),
+            ttl_override: ttl_override.and_then(|(version, seconds)| Some((version.parse().ok()?, seconds.parse().ok()?))),
         }
     }
 
-    pub(super) fn written(&self) -> Entry {
+    pub(super) fn to_entry(&self) -> Entry {
         let mut entry: Entry = [
             ("algorithm".to_owned(), self.algorithm.clone()),
             ("rotation_seconds".to_owned(), self.rotation_seconds.to_string()),
             ("verification_seconds".to_owned(), self.verification_seconds.to_string()),
         ]
         .into();
-        entry.extend(self.hurried.map(|(version, seconds)| ("hurried".to_owned(), format!("{version} {seconds}"))));
-        entry.extend(self.pinned.map(|(version, start)| ("pinned".to_owned(), format!("{version} {}", start.0))));
+        entry.extend(self.ttl_override.map(|(version, seconds)| ("hurried".to_owned(), format!("{version} {seconds}"))));
+        entry.extend(self.pinned_start.map(|(version, start)| ("pinned".to_owned(), format!("{version} {}", start.0))));
         let (mut rest, mut number) = (self.clients.join(","), 0);
         while !rest.is_empty() {
             let more = rest.split_off(rest.floor_char_boundary(CUSTOM_VALUE_BYTES_MAX));
@@ -93,7 +93,7 @@ impl Settings {
         entry
     }
 
-    pub(super) fn lets_sign(&self, client: &str) -> bool {
+    pub(super) fn allows_client(&self, client: &str) -> bool {
         self.clients.iter().any(|id| id == "*" || id == client)
     }
 
@@ -102,72 +102,73 @@ impl Settings {
     }
 
     /// When each version begins to sign.
-    pub(super) fn starts(&self, key: &TransitKey) -> Vec<(u32, Stamp)> {
+    pub(super) fn start_times(&self, key: &TransitKey) -> Vec<(u32, Stamp)> {
         let (starts, _) = key.signing_schedule();
-        starts.into_iter().map(|start| self.pinned.filter(|pinned| pinned.0 == start.0).unwrap_or(start)).collect()
+        starts.into_iter().map(|start| self.pinned_start.filter(|pinned| pinned.0 == start.0).unwrap_or(start)).collect()
     }
 
     /// The version that signs: the newest, unless it is only published so far and the one before it was not withdrawn.
-    pub(super) fn signer(&self, key: &TransitKey, now: Stamp) -> u32 {
-        let is_withdrawn =
-            |number: u32| self.hurried.is_some_and(|(up_to, _)| number <= up_to) || key.to_protect(number, "signing").is_err();
-        let is_ahead =
+    pub(super) fn signing_version(&self, key: &TransitKey, now: Stamp) -> u32 {
+        let is_withdrawn = |number: u32| {
+            self.ttl_override.is_some_and(|(up_to, _)| number <= up_to) || key.encryption_version(number, "signing").is_err()
+        };
+        let is_pending =
             |number: u32, start: Stamp| key.versions.get(&number).is_some_and(|version| now.max(version.created) < start);
-        match self.starts(key)[..] {
-            [.., (before, _), (newest, start)] if is_ahead(newest, start) && !is_withdrawn(before) => before,
+        match self.start_times(key)[..] {
+            [.., (before, _), (newest, start)] if is_pending(newest, start) && !is_withdrawn(before) => before,
             _ => key.newest(),
         }
     }
 
     /// The versions by which signatures are checked: the one that signs, the next one, and each that signed a while ago.
-    pub(super) fn believed<'a>(&self, key: &'a TransitKey, now: Stamp) -> Vec<&'a Arc<KeyVersion>> {
-        let starts = self.starts(key);
-        let is_believed = |version: &Arc<KeyVersion>| {
+    pub(super) fn trusted_versions<'a>(&self, key: &'a TransitKey, now: Stamp) -> Vec<&'a Arc<KeyVersion>> {
+        let starts = self.start_times(key);
+        let is_trusted = |version: &Arc<KeyVersion>| {
             let later = starts.iter().filter(|(number, _)| *number > version.number);
             let Some(replaced) = later.map(|(_, start)| *start).min() else { return true };
-            let hurried = self.hurried.filter(|(up_to, _)| version.number <= *up_to);
-            let withdrawn = hurried.and_then(|(up_to, seconds)| {
+            let ttl_override = self.ttl_override.filter(|(up_to, _)| version.number <= *up_to);
+            let withdrawn = ttl_override.and_then(|(up_to, seconds)| {
                 Some(key.versions.get(&(up_to + 1))?.created.min(replaced).plus_ms(seconds.saturating_mul(1000)))
             });
             now < replaced.plus_ms(self.verification_seconds.saturating_mul(1000)) && withdrawn.is_none_or(|end| now < end)
         };
-        key.versions.values().filter(|version| is_believed(version)).collect()
+        key.versions.values().filter(|version| is_trusted(version)).collect()
     }
 }
 
 /// How rules and the shelf name the key of this name and algorithm.
-pub(super) fn at(name: &str, algorithm: &str) -> String {
+pub(super) fn key_path(name: &str, algorithm: &str) -> String {
     format!("identity/{}/{algorithm}", to_holdfast(name))
 }
 
 /// What is said of a key.
-pub(super) fn settings(vault: &Vault, name: &str) -> Option<Settings> {
-    vault.shelved(KEYS, name).map(|entry| Settings::read(&entry))
+pub(super) fn key_settings(vault: &Vault, name: &str) -> Option<Settings> {
+    vault.entry(KEYS, name).map(|entry| Settings::from_entry(&entry))
 }
 
 /// The key itself, with its secret half sealed.
-pub(super) fn found(vault: &Vault, name: &str, settings: &Settings) -> Option<Arc<TransitKey>> {
-    let path = SecretPath::parse(&at(name, &settings.algorithm)).ok()?;
-    vault.door.view().state.areas().transit.key(&EnvironmentName::parse(HOME).ok()?, &path).cloned()
+pub(super) fn transit_key(vault: &Vault, name: &str, settings: &Settings) -> Option<Arc<TransitKey>> {
+    let path = SecretPath::parse(&key_path(name, &settings.algorithm)).ok()?;
+    vault.services.view().state.areas().transit.key(&EnvironmentName::parse(VAULT_ENV).ok()?, &path).cloned()
 }
 
 /// The keys that sign for roles, each with its settings.
-pub(super) fn signing(state: &State) -> Vec<(Settings, Arc<TransitKey>)> {
-    let home = EnvironmentName::parse(HOME).ok().and_then(|name| state.environment(&name).ok());
-    let Some(home) = home else { return Vec::new() };
-    let names: BTreeSet<String> = all_of(home, SIGNED_FOR).iter().map(|(_, role)| Role::read(role).key).collect();
-    let of_one = |name: String| {
-        let settings = Settings::read(&one_of(home, KEYS, &name)?);
-        let path = SecretPath::parse(&at(&name, &settings.algorithm)).ok()?;
-        let key = state.areas().transit.key(&home.about.name, &path)?.clone();
+pub(super) fn keys_in_use(state: &State) -> Vec<(Settings, Arc<TransitKey>)> {
+    let env = EnvironmentName::parse(VAULT_ENV).ok().and_then(|name| state.environment(&name).ok());
+    let Some(env) = env else { return Vec::new() };
+    let names: BTreeSet<String> = read_entries(env, OIDC_ROLES).iter().map(|(_, role)| Role::from_entry(role).key).collect();
+    let load = |name: String| {
+        let settings = Settings::from_entry(&read_entry(env, KEYS, &name)?);
+        let path = SecretPath::parse(&key_path(&name, &settings.algorithm)).ok()?;
+        let key = state.areas().transit.key(&env.metadata.name, &path)?.clone();
         Some((settings, key))
     };
-    names.into_iter().filter_map(of_one).collect()
+    names.into_iter().filter_map(load).collect()
 }
 
 /// Refuses a caller who may not manage these keys and roles. That takes the capability `identities`.
-pub(super) async fn check(vault: &Vault, call: &Call) -> Result<(), Refusal> {
-    vault.check_may(call, "identities", "", "entity/oidc/").await
+pub(super) async fn authorize(vault: &Vault, call: &Call) -> Result<(), Refusal> {
+    vault.authorize(call, "identities", "", "entity/oidc/").await
 }
 
 /// One role; its template stands beside it, and may be long.
@@ -180,18 +181,18 @@ pub(super) struct Role {
 }
 
 impl Role {
-    fn read(entry: &Entry) -> Role {
+    fn from_entry(entry: &Entry) -> Role {
         let text = |name: &str| entry.get(name).cloned().unwrap_or_default();
         Role { key: text("key"), client_id: text("client_id"), ttl_seconds: text("ttl_seconds").parse().unwrap_or(0) }
     }
 }
 
 pub(super) fn role(vault: &Vault, name: &str) -> Option<Role> {
-    vault.shelved(SIGNED_FOR, name).map(|entry| Role::read(&entry))
+    vault.entry(OIDC_ROLES, name).map(|entry| Role::from_entry(&entry))
 }
 
 pub(super) fn roles(vault: &Vault) -> impl Iterator<Item = (String, Role)> + use<> {
-    vault.shelf(SIGNED_FOR).into_iter().map(|(name, entry)| (name, Role::read(&entry)))
+    vault.entries(OIDC_ROLES).into_iter().map(|(name, entry)| (name, Role::from_entry(&entry)))
 }
 
 /// The roles whose tokens a key signs.
@@ -215,29 +216,30 @@ mod tests {
     #[test]
     fn settings_come_back_as_they_were_written_however_many_clients_there_are() {
         let clients = (0..100).map(|number| format!("{number:026}")).collect();
-        let settings = Settings { clients, hurried: Some((3, 0)), pinned: Some((4, Stamp(5))), ..Settings::new() };
-        let written = settings.written();
+        let settings = Settings { clients, ttl_override: Some((3, 0)), pinned_start: Some((4, Stamp(5))), ..Settings::new() };
+        let written = settings.to_entry();
         assert!(written.values().all(|value| value.len() <= CUSTOM_VALUE_BYTES_MAX));
-        assert_eq!(Settings::read(&written), settings);
-        assert!(settings.lets_sign(&format!("{:026}", 99)) && !settings.lets_sign("other"));
+        assert_eq!(Settings::from_entry(&written), settings);
+        assert!(settings.allows_client(&format!("{:026}", 99)) && !settings.allows_client("other"));
     }
 
     #[test]
     fn a_scheduled_version_is_published_before_it_signs_and_a_manual_one_signs_at_once() {
         let hour = |hour: u64| Stamp(hour * 3_600_000_000);
         let mut key = TransitKey { versions: [version(1, 0), version(2, 12)].into_iter().collect(), ..Default::default() };
-        key.terms.rotate_every_ms = DAY_SECONDS * 1000;
+        key.settings.rotate_every_ms = DAY_SECONDS * 1000;
         let settings = Settings { verification_seconds: 3600, ..Settings::new() };
-        let seen =
-            |settings: &Settings, key: &TransitKey, at| (settings.signer(key, hour(at)), settings.believed(key, hour(at)).len());
+        let seen = |settings: &Settings, key: &TransitKey, at| {
+            (settings.signing_version(key, hour(at)), settings.trusted_versions(key, hour(at)).len())
+        };
         assert_eq!([12, 23, 24, 25].map(|at| seen(&settings, &key, at)), [(1, 2), (1, 2), (2, 2), (2, 1)]);
         assert_eq!(key.signing_schedule().1, Some(hour(36)));
-        assert_eq!(seen(&Settings { hurried: Some((1, 0)), ..settings.clone() }, &key, 13), (2, 1));
+        assert_eq!(seen(&Settings { ttl_override: Some((1, 0)), ..settings.clone() }, &key, 13), (2, 1));
 
-        let pinned = Settings { pinned: settings.starts(&key).pop(), ..settings.clone() };
-        key.terms.rotate_every_ms *= 7;
+        let pinned = Settings { pinned_start: settings.start_times(&key).pop(), ..settings.clone() };
+        key.settings.rotate_every_ms *= 7;
         assert_eq!(seen(&pinned, &key, 23), (1, 2), "a new period invalidates no token");
-        key.terms.rotate_every_ms /= 7;
+        key.settings.rotate_every_ms /= 7;
         key.versions.insert(3, version(3, 15).1);
         assert_eq!([15, 16].map(|at| seen(&settings, &key, at)), [(3, 3), (3, 1)]);
     }
@@ -248,13 +250,13 @@ mod tests {
             TransitKey { versions: [version(1, 1), version(2, 10), version(3, 20)].into_iter().collect(), ..Default::default() };
         let settings = Settings { verification_seconds: 15 * 3600, ..Settings::new() };
         let believed = |settings: &Settings, hour: u64| {
-            settings.believed(&key, Stamp(hour * 3_600_000_000)).iter().map(|version| version.number).collect::<Vec<_>>()
+            settings.trusted_versions(&key, Stamp(hour * 3_600_000_000)).iter().map(|version| version.number).collect::<Vec<_>>()
         };
         assert_eq!(
             (believed(&settings, 21), believed(&settings, 26), believed(&settings, 36)),
             (vec![1, 2, 3], vec![2, 3], vec![3])
         );
-        let hurried = Settings { hurried: Some((2, 0)), ..settings };
+        let hurried = Settings { ttl_override: Some((2, 0)), ..settings };
         assert_eq!(believed(&hurried, 21), [3], "nobody believes a key that was lost");
     }
 }

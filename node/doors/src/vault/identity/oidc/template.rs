@@ -1,6 +1,6 @@
 //! What a role has its tokens say besides: a JSON object with `{{identity.entity.name}}` and the like in it.
 
-use crate::vault::identity::context::shown;
+use crate::vault::identity::context::format_id;
 use crate::vault::times;
 use node_domain::areas::entities::{Entities, Entry};
 use serde_json::{Map, Value, json};
@@ -14,7 +14,7 @@ const RESERVED: [&str; 10] = ["iat", "aud", "exp", "iss", "sub", "namespace", "n
 /// # Errors
 /// Why no token could be signed by this template.
 pub fn check(template: &str) -> Result<(), String> {
-    let claims = filled(template, &Entities::default(), None, 0)?;
+    let claims = render(template, &Entities::default(), None, 0)?;
     match claims.keys().find(|name| RESERVED.contains(&name.as_str())) {
         Some(name) => Err(format!("top level key {name:?} not allowed. Restricted keys: {}", RESERVED.join(", "))),
         None => Ok(()),
@@ -25,19 +25,24 @@ pub fn check(template: &str) -> Result<(), String> {
 ///
 /// # Errors
 /// When the template is none, for whoever wrote it.
-pub(super) fn filled(template: &str, known: &Entities, entity: Option<&Entry>, now: u64) -> Result<Map<String, Value>, String> {
+pub(super) fn render(
+    template: &str,
+    entities: &Entities,
+    entity: Option<&Entry>,
+    now: u64,
+) -> Result<Map<String, Value>, String> {
     if template.is_empty() {
         return Ok(Map::new());
     }
     let unbalanced = || "error parsing template: unbalanced templating characters".to_owned();
-    let mut pieces = template.split("{{");
-    let mut text = pieces.next().unwrap_or_default().to_owned();
+    let mut parts = template.split("{{");
+    let mut text = parts.next().unwrap_or_default().to_owned();
     if text.contains("}}") {
         return Err(unbalanced());
     }
-    for piece in pieces {
-        let (name, rest) = piece.split_once("}}").filter(|(_, rest)| !rest.contains("}}")).ok_or_else(unbalanced)?;
-        let value = value(name.trim(), known, entity, now);
+    for part in parts {
+        let (name, rest) = part.split_once("}}").filter(|(_, rest)| !rest.contains("}}")).ok_or_else(unbalanced)?;
+        let value = resolve(name.trim(), entities, entity, now);
         text += &value.ok_or_else(|| format!("error parsing template: there is no {}", name.trim()))?.to_string();
         text += rest;
     }
@@ -48,60 +53,60 @@ pub(super) fn filled(template: &str, known: &Entities, entity: Option<&Entry>, n
 }
 
 /// What a name in a template stands for. `None` for a name that means nothing.
-fn value(name: &str, known: &Entities, entity: Option<&Entry>, now: u64) -> Option<Value> {
-    if let Some(change) = name.strip_prefix("time.now") {
-        return of_time(change, now);
+fn resolve(name: &str, entities: &Entities, entity: Option<&Entry>, now: u64) -> Option<Value> {
+    if let Some(offset) = name.strip_prefix("time.now") {
+        return resolve_time(offset, now);
     }
     let name = name.strip_prefix("identity.entity.")?;
     match name.strip_prefix("aliases.") {
-        Some(name) => of_alias(name, known, entity),
-        None => of_entity(name, known, entity),
+        Some(name) => resolve_alias(name, entities, entity),
+        None => resolve_entity(name, entities, entity),
     }
 }
 
 /// A time in seconds: `now`, or a while after or before it (`.plus.1h`, `.minus.1h`).
-fn of_time(change: &str, now: u64) -> Option<Value> {
-    let by = |span: &str| times::parse_ms(span).and_then(|ms| u64::try_from(ms / 1000).ok());
-    match (change, change.strip_prefix(".plus."), change.strip_prefix(".minus.")) {
+fn resolve_time(offset: &str, now: u64) -> Option<Value> {
+    let seconds = |span: &str| times::parse_ms(span).and_then(|ms| u64::try_from(ms / 1000).ok());
+    match (offset, offset.strip_prefix(".plus."), offset.strip_prefix(".minus.")) {
         ("", ..) => Some(now.into()),
-        (_, Some(span), _) => Some(now.saturating_add(by(span)?).into()),
-        (_, _, Some(span)) => Some(now.saturating_sub(by(span)?).into()),
+        (_, Some(span), _) => Some(now.saturating_add(seconds(span)?).into()),
+        (_, _, Some(span)) => Some(now.saturating_sub(seconds(span)?).into()),
         _ => None,
     }
 }
 
-fn of_entity(name: &str, known: &Entities, entity: Option<&Entry>) -> Option<Value> {
-    let groups = || entity.map(|entity| known.groups_above(entity.id)).unwrap_or_default();
+fn resolve_entity(name: &str, entities: &Entities, entity: Option<&Entry>) -> Option<Value> {
+    let groups = || entity.map(|entity| entities.ancestor_groups(entity.id)).unwrap_or_default();
     match name {
-        "id" => Some(entity.map(|entity| shown(entity.id)).unwrap_or_default().into()),
+        "id" => Some(entity.map(|entity| format_id(entity.id)).unwrap_or_default().into()),
         "name" => Some(entity.map_or("", |entity| entity.name()).into()),
-        "groups.ids" => Some(groups().into_iter().map(shown).collect::<Vec<_>>().into()),
-        "groups.names" => Some(json!(groups().iter().filter_map(|id| Some(known.entry(*id)?.name())).collect::<Vec<_>>())),
-        _ => of_metadata(name, "metadata", entity.and_then(|entry| entry.entity()).map(|entity| &entity.metadata)),
+        "groups.ids" => Some(groups().into_iter().map(format_id).collect::<Vec<_>>().into()),
+        "groups.names" => Some(json!(groups().iter().filter_map(|id| Some(entities.entry(*id)?.name())).collect::<Vec<_>>())),
+        _ => resolve_metadata(name, "metadata", entity.and_then(|entry| entry.entity()).map(|entity| &entity.metadata)),
     }
 }
 
 /// `ACCESSOR.name` and the like: what is known of the alias that the entity has at the mount with this accessor.
-fn of_alias(name: &str, known: &Entities, entity: Option<&Entry>) -> Option<Value> {
-    let (mount, what) = name.split_once('.')?;
-    let mut aliases = entity.into_iter().flat_map(|entity| known.aliases_of(entity.id));
+fn resolve_alias(name: &str, entities: &Entities, entity: Option<&Entry>) -> Option<Value> {
+    let (mount, field) = name.split_once('.')?;
+    let mut aliases = entity.into_iter().flat_map(|entity| entities.aliases_of(entity.id));
     let alias = aliases.find(|(_, alias)| alias.mount == mount);
-    match what {
-        "id" => Some(alias.map(|(entry, _)| shown(entry.id)).unwrap_or_default().into()),
+    match field {
+        "id" => Some(alias.map(|(entry, _)| format_id(entry.id)).unwrap_or_default().into()),
         "name" => Some(alias.map_or("", |(_, alias)| &alias.name).into()),
         // Aliases have no metadata but what clients set.
-        _ => of_metadata(what, "custom_metadata", alias.map(|(_, alias)| &alias.metadata))
-            .or_else(|| of_metadata(what, "metadata", None)),
+        _ => resolve_metadata(field, "custom_metadata", alias.map(|(_, alias)| &alias.metadata))
+            .or_else(|| resolve_metadata(field, "metadata", None)),
     }
 }
 
 /// All metadata, or one text of it, which is empty where there is none. `area` is what the name begins with.
-fn of_metadata(name: &str, area: &str, metadata: Option<&BTreeMap<String, String>>) -> Option<Value> {
-    match name.strip_prefix(area)? {
-        "" => Some(metadata.map_or(json!({}), |texts| json!(texts))),
+fn resolve_metadata(name: &str, prefix: &str, metadata: Option<&BTreeMap<String, String>>) -> Option<Value> {
+    match name.strip_prefix(prefix)? {
+        "" => Some(metadata.map_or(json!({}), |map| json!(map))),
         rest => {
             let key = rest.strip_prefix('.')?;
-            Some(metadata.and_then(|texts| texts.get(key)).map_or("", String::as_str).into())
+            Some(metadata.and_then(|map| map.get(key)).map_or("", String::as_str).into())
         }
     }
 }
@@ -109,15 +114,16 @@ fn of_metadata(name: &str, area: &str, metadata: Option<&BTreeMap<String, String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_domain::areas::entities::{About, Entity, EntityId};
+    use node_domain::areas::entities::{Entity, EntityId, EntryBody};
 
     #[test]
     fn a_template_says_what_is_known_of_the_entity() {
         let metadata = [("team".to_owned(), "shop \"1\"".to_owned())].into();
-        let entity = Entry::new(EntityId([7; 16]), About::Entity(Entity { name: "ana".into(), metadata, ..Entity::default() }));
+        let entity =
+            Entry::new(EntityId([7; 16]), EntryBody::Entity(Entity { name: "ana".into(), metadata, ..Entity::default() }));
         let template = r#"{"who": {{identity.entity.name}}, "team": {{ identity.entity.metadata.team }}, "city": {{identity.entity.metadata.city}},
                            "groups": {{identity.entity.groups.names}}, "nbf": {{time.now.minus.1m}}}"#;
-        let claims = filled(template, &Entities::default(), Some(&entity), 100).unwrap();
+        let claims = render(template, &Entities::default(), Some(&entity), 100).unwrap();
         assert_eq!(Value::Object(claims), json!({ "who": "ana", "team": "shop \"1\"", "city": "", "groups": [], "nbf": 40 }));
     }
 

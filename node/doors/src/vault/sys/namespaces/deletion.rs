@@ -3,13 +3,13 @@
 //! Each part is deleted as a client would delete it, in the caller's name. The namespace is marked as deleted afterwards, so a deletion that
 //! failed halfway can be repeated.
 
-use super::{NATIVE, Namespace};
+use super::{HAS_NATIVE_DATA, Namespace};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, Mount, PKI, SSH};
 use crate::vault::namespaces::DELETED;
 use crate::vault::paths::to_holdfast;
-use crate::vault::reply::{Answer, Refusal};
-use crate::vault::settings_store::{HOME, entry, mark};
+use crate::vault::reply::{Refusal, Reply};
+use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry};
 use crate::vault::{Vault, auth, client, database, kv, mounts, pki, quotas, ssh, transit};
 use futures::FutureExt as _;
 use node_domain::operation::{ACL_LEVEL, LIFECYCLE_LEVEL};
@@ -21,46 +21,48 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 /// Kinds of entries whose names begin with the environment of their namespace.
-const SETTINGS: [&str; 6] = [auth::TOKEN_ROLES, mounts::SHELF, "built-in-mounts", "config", "password-policies", "written"];
+const NAMESPACED_KINDS: [&str; 6] =
+    [auth::TOKEN_ROLES, mounts::MOUNT_KIND, "built-in-mounts", "config", "password-policies", "written"];
 
-pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Answer, Refusal> {
+pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Reply, Refusal> {
     let (vault, environment) = (namespace.vault, namespace.environment.as_str());
-    vault.check_may(call, "environments", "", environment).await?;
+    vault.authorize(call, "environments", "", environment).await?;
     check_deletable(namespace)?;
     vault.check_level(ACL_LEVEL, "namespaces can be deleted")?;
-    let outside = &call.within(None);
-    purge(vault, outside, environment).await?;
-    namespace.store(call, entry([(DELETED, mark(true))])).await?;
+    let root_call = &call.with_namespace(None);
+    purge(vault, root_call, environment).await?;
+    namespace.store(call, entry([(DELETED, encode_flag(true))])).await?;
     // Requests that were under way may have written more.
-    purge(vault, outside, environment).await?;
-    if vault.door.view().state.members().level() >= LIFECYCLE_LEVEL {
-        let asked = v1::DeleteEnvironmentRequest { name: environment.to_owned() };
+    purge(vault, root_call, environment).await?;
+    if vault.services.view().state.members().level() >= LIFECYCLE_LEVEL {
+        let request = v1::DeleteEnvironmentRequest { name: environment.to_owned() };
         // Native objects, such as pipelines, may still need the environment. The namespace is gone either way.
-        if let Err(status) = client!(outside.asker(), environments_client::EnvironmentsClient).delete(asked).await {
+        if let Err(status) = client!(root_call.requester(), environments_client::EnvironmentsClient).delete(request).await {
             call.warn(format!("its environment remains until `holdfast env delete {environment}`: {}", status.message()));
         }
     }
-    Ok(Answer::Nothing)
+    Ok(Reply::NoContent)
 }
 
 fn check_deletable(namespace: &Namespace<'_>) -> Result<(), Refusal> {
-    let (vault, name, view) = (namespace.vault, &namespace.environment, namespace.vault.door.view());
-    let refused = |why: &str| Err(Refusal::bad(format!("the namespace {:?} cannot be deleted: {why}", namespace.path)));
-    let own = vault.environment(name).filter(|own| own.namespace_path().is_some() && !namespace.entry().contains_key(NATIVE));
-    let Some(own) = own else {
+    let (vault, name, view) = (namespace.vault, &namespace.environment, namespace.vault.services.view());
+    let refused = |why: &str| Err(Refusal::invalid(format!("the namespace {:?} cannot be deleted: {why}", namespace.path)));
+    let env =
+        vault.environment(name).filter(|env| env.namespace_path().is_some() && !namespace.entry().contains_key(HAS_NATIVE_DATA));
+    let Some(env) = env else {
         return refused("it is an environment that was not created as a namespace. Use `holdfast env delete`");
     };
     if namespace.is_default() {
         return refused("its secrets are also those of secret/ without a namespace");
     }
-    let start = format!("{}/", namespace.path);
+    let prefix = format!("{}/", namespace.path);
     let mut children =
-        view.state.environments().filter(|other| other.namespace_path().is_some_and(|path| path.starts_with(&start)));
-    if children.any(|child| vault.has_namespace(child.about.name.as_str())) {
+        view.state.environments().filter(|other| other.namespace_path().is_some_and(|path| path.starts_with(&prefix)));
+    if children.any(|child| vault.has_namespace(child.metadata.name.as_str())) {
         return refused("it contains child namespaces. Delete them first");
     }
     // A deletion would spread to the other store, and a new namespace of this name would be synced with it.
-    if !view.state.areas().stores.of(&own.about.name).stores.is_empty() {
+    if !view.state.areas().stores.of(&env.metadata.name).stores.is_empty() {
         return refused(&format!("the environment {name} is connected to other secret stores. Remove them first"));
     }
     Ok(())
@@ -68,43 +70,43 @@ fn check_deletable(namespace: &Namespace<'_>) -> Result<(), Refusal> {
 
 /// Whether an environment has secrets, keys, CAs or connections.
 pub(super) fn has_contents(vault: &Vault, environment: &str) -> bool {
-    let (view, Some(own)) = (vault.door.view(), vault.environment(environment)) else { return false };
-    let (areas, name) = (view.state.areas(), &own.about.name);
-    let mut versions = own.secrets.values().flat_map(|secret| secret.versions.iter());
+    let (view, Some(env)) = (vault.services.view(), vault.environment(environment)) else { return false };
+    let (areas, name) = (view.state.areas(), &env.metadata.name);
+    let mut versions = env.secrets.values().flat_map(|secret| secret.versions.iter());
     versions.any(|version| version.state != VersionState::Destroyed)
         || areas.transit.keys(name).next().is_some()
         || areas.pki.authorities(name).next().is_some()
         || areas.ssh.authorities(name).next().is_some()
-        || !view.state.rotation().of(name).connections.is_empty()
+        || !view.state.rotation().environment(name).connections.is_empty()
 }
 
 /// `call` has no namespace. Logins go first, so that nobody gets a new token meanwhile.
 async fn purge(vault: &Vault, call: &Call, environment: &str) -> Result<(), Refusal> {
-    let start = format!("{environment}/");
-    remove_auth_methods(vault, call, &start).await?;
-    remove_identities(vault, call, &start).await?;
+    let prefix = format!("{environment}/");
+    remove_auth_methods(vault, call, &prefix).await?;
+    remove_identities(vault, call, &prefix).await?;
     remove_engines(vault, call, environment).await?;
-    let policies: Vec<String> = vault.door.view().state.policies().map(|policy| policy.name().to_string()).collect();
-    for policy in policies.iter().filter(|policy| policy.starts_with(&start)) {
+    let policies: Vec<String> = vault.services.view().state.policies().map(|policy| policy.name().to_string()).collect();
+    for policy in policies.iter().filter(|policy| policy.starts_with(&prefix)) {
         remove(vault, call, format!("sys/policies/acl/{policy}")).await?;
     }
-    for (name, _) in vault.quotas().all.iter().filter(|(_, quota)| quota.path.starts_with(&start)) {
-        vault.unshelve(call, quotas::SHELF, name).await?;
+    for (name, _) in vault.quotas().all.iter().filter(|(_, quota)| quota.path.starts_with(&prefix)) {
+        vault.delete_entry(call, quotas::QUOTA_KIND, name).await?;
     }
-    for kind in SETTINGS {
+    for kind in NAMESPACED_KINDS {
         let folder = format!("{kind}/{}", to_holdfast(environment));
-        for (name, _) in vault.shelf(&folder) {
-            vault.unshelve(call, &folder, &name).await?;
+        for (name, _) in vault.entries(&folder) {
+            vault.delete_entry(call, &folder, &name).await?;
         }
     }
     revoke_tokens(vault, call, environment).await
 }
 
-async fn remove_auth_methods(vault: &Vault, call: &Call, start: &str) -> Result<(), Refusal> {
-    for (path, about) in vault.logins().into_iter().filter(|(path, _)| path.starts_with(start)) {
+async fn remove_auth_methods(vault: &Vault, call: &Call, prefix: &str) -> Result<(), Refusal> {
+    for (path, settings) in vault.auth_mounts().into_iter().filter(|(path, _)| path.starts_with(prefix)) {
         // A new mount at this path has the same accessor, so its users would get the entities and groups of these aliases.
-        let accessor = mounts::accessor(about.get("type").map_or("", String::as_str), &format!("auth/{path}/"));
-        let view = vault.door.view();
+        let accessor = mounts::accessor(settings.get("type").map_or("", String::as_str), &format!("auth/{path}/"));
+        let view = vault.services.view();
         let aliases = view.state.areas().entities.entries().filter_map(|entry| {
             let kind = if entry.alias().filter(|alias| alias.mount == accessor)?.is_of_group { "group" } else { "entity" };
             Some(format!("identity/{kind}-alias/id/{}", Uuid::from_bytes(entry.id.0)))
@@ -118,9 +120,10 @@ async fn remove_auth_methods(vault: &Vault, call: &Call, start: &str) -> Result<
     Ok(())
 }
 
-async fn remove_identities(vault: &Vault, call: &Call, start: &str) -> Result<(), Refusal> {
+async fn remove_identities(vault: &Vault, call: &Call, prefix: &str) -> Result<(), Refusal> {
     for (kind, is_group) in [("group", true), ("entity", false)] {
-        let ids: Vec<_> = vault.door.view().state.areas().entities.by_name(is_group, start, "").map(|entry| entry.id).collect();
+        let ids: Vec<_> =
+            vault.services.view().state.areas().entities.by_name(is_group, prefix, "").map(|entry| entry.id).collect();
         for id in ids {
             remove(vault, call, format!("identity/{kind}/id/{}", Uuid::from_bytes(id.0))).await?;
         }
@@ -129,38 +132,38 @@ async fn remove_identities(vault: &Vault, call: &Call, start: &str) -> Result<()
 }
 
 async fn remove_engines(vault: &Vault, call: &Call, environment: &str) -> Result<(), Refusal> {
-    let start = format!("{environment}/");
-    for (path, _) in vault.mounts(call).into_iter().filter(|(path, mount)| mount.is_made() && path.starts_with(&start)) {
+    let prefix = format!("{environment}/");
+    for (path, _) in vault.mounts(call).into_iter().filter(|(path, mount)| mount.is_user_created() && path.starts_with(&prefix)) {
         remove(vault, call, format!("sys/mounts/{path}")).await?;
     }
-    let inside = &call.within(Some(environment.to_owned()));
+    let scoped = &call.with_namespace(Some(environment.to_owned()));
     // Secrets go last: the others need the passwords that are stored among them.
-    for mount in Mount::of_namespace(environment).iter().rev() {
+    for mount in Mount::for_namespace(environment).iter().rev() {
         match mount.engine() {
-            Some(DATABASE) => database::remove_all(vault, inside, mount).boxed().await.map(drop)?,
-            Some(SSH) => ssh::remove_all(vault, inside, mount).boxed().await?,
-            Some(PKI) => pki::remove_all(vault, inside, mount).boxed().await?,
-            Some(_) => transit::remove_all(vault, inside, mount).boxed().await?,
-            None => kv::remove_all(vault, inside, mount).boxed().await?,
+            Some(DATABASE) => database::remove_all(vault, scoped, mount).boxed().await.map(drop)?,
+            Some(SSH) => ssh::remove_all(vault, scoped, mount).boxed().await?,
+            Some(PKI) => pki::remove_all(vault, scoped, mount).boxed().await?,
+            Some(_) => transit::remove_all(vault, scoped, mount).boxed().await?,
+            None => kv::remove_all(vault, scoped, mount).boxed().await?,
         }
     }
     if has_contents(vault, environment) {
         let why =
             format!("the environment {environment} still has secrets, keys, CAs or connections: delete them with holdfast first");
-        return Err(Refusal::bad(why).recorded());
+        return Err(Refusal::invalid(why).recorded());
     }
     Ok(())
 }
 
 /// Revokes the tokens that were created in the namespace, or have one of its policies.
 async fn revoke_tokens(vault: &Vault, call: &Call, environment: &str) -> Result<(), Refusal> {
-    let start = format!("{environment}/");
+    let prefix = format!("{environment}/");
     let belongs = |token: &Token| {
-        let bound = token.terms.environments.iter().map(|name| name.as_str()).filter(|name| *name != HOME);
-        bound.eq([environment]) || token.policies.iter().any(|policy| policy.as_str().starts_with(&start))
+        let bound = token.terms.environments.iter().map(|name| name.as_str()).filter(|name| *name != VAULT_ENV);
+        bound.eq([environment]) || token.policies.iter().any(|policy| policy.as_str().starts_with(&prefix))
     };
     let accessors: BTreeSet<_> =
-        vault.door.view().state.tokens().filter(|token| belongs(token)).map(|token| token.accessor).collect();
+        vault.services.view().state.tokens().filter(|token| belongs(token)).map(|token| token.accessor).collect();
     for accessor in accessors {
         auth::revoke(call, accessor.to_string()).await?;
     }

@@ -1,6 +1,6 @@
 //! Parses a password policy, and generates passwords that satisfy it.
 
-use node_services::vault_policy::syntax::items;
+use node_services::vault_policy::syntax::parse_items;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -34,7 +34,7 @@ impl PasswordPolicy {
         let document = if text.trim_start().starts_with('{') {
             serde_json::from_str(text).map_err(|error| format!("line {}: invalid JSON", error.line()))?
         } else {
-            Value::from(items(text)?)
+            Value::from(parse_items(text)?)
         };
         let (mut length, mut rules) = (0, Vec::new());
         for (name, value) in fields(&document)? {
@@ -69,9 +69,9 @@ impl PasswordPolicy {
     pub(super) fn generate(&self, entropy: &dyn Entropy) -> Zeroizing<String> {
         let required = self.rules.iter().flat_map(|rule| std::iter::repeat_n(&rule.characters, rule.minimum));
         let sets = required.chain(std::iter::repeat(&self.characters)).take(self.length);
-        let mut picked = Zeroizing::new(sets.map(|set| set[below(set.len(), entropy)]).collect::<Vec<char>>());
+        let mut picked = Zeroizing::new(sets.map(|set| set[random_below(set.len(), entropy)]).collect::<Vec<char>>());
         for at in 1..picked.len() {
-            picked.swap(at, below(at + 1, entropy));
+            picked.swap(at, random_below(at + 1, entropy));
         }
         Zeroizing::new(picked.iter().collect())
     }
@@ -115,7 +115,7 @@ fn distinct(characters: impl Iterator<Item = char>) -> Vec<char> {
 }
 
 /// A random number below `end`, which is small: the bias is less than `end` in 2^64.
-fn below(end: usize, entropy: &dyn Entropy) -> usize {
+fn random_below(end: usize, entropy: &dyn Entropy) -> usize {
     usize::try_from(u64::from_le_bytes(random(entropy)) % end as u64).expect("it is less than a usize")
 }
 
@@ -128,8 +128,8 @@ mod tests {
     fn every_password_satisfies_its_policy() {
         let (entropy, sets) = (SeededEntropy::new(1), ["abc", "0123456789", "äß€", "!"]);
         for _ in 0..500 {
-            let minimums = sets.map(|_| below(4, &entropy));
-            let length = minimums.iter().sum::<usize>().max(4) + below(3, &entropy);
+            let minimums = sets.map(|_| random_below(4, &entropy));
+            let length = minimums.iter().sum::<usize>().max(4) + random_below(3, &entropy);
             let rule = |(set, minimum)| format!("rule \"charset\" {{ charset = \"{set}\"\n min-chars = {minimum} }}\n");
             let text = format!("length = {length}\n{}", sets.into_iter().zip(minimums).map(rule).collect::<String>());
             let password = PasswordPolicy::parse(&text).unwrap().generate(&entropy);

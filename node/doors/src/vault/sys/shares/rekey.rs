@@ -1,9 +1,9 @@
 //! `sys/rekey`: another seal. Where the client asks for it, the old one goes on counting until the new shares have been given back.
 
-use super::{Gathered, needed, shown};
-use crate::in_process::Asker;
+use super::{ShareCollector, parse_share, seal_threshold};
+use crate::in_process::Requester;
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Envelope, Refusal};
+use crate::vault::reply::{Envelope, Refusal, Reply};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use proto::v1;
@@ -11,51 +11,51 @@ use serde_json::{Value, json};
 use tonic::Code;
 
 /// How long the root token lasts that strangers change the seal with.
-const ROOT_MS: u64 = 60_000;
+const ROOT_TOKEN_TTL_MS: u64 = 60_000;
 
 /// Another seal that somebody asks for.
 pub(super) struct Attempt {
-    gathered: Gathered,
+    progress: ShareCollector,
     shares: u32,
     threshold: u32,
-    is_to_be_verified: bool,
+    must_verify: bool,
     /// The new seal, which waits for its shares.
     staged: Option<String>,
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, operation: &str, is_known: bool) -> Result<Answer, Refusal> {
-    vault.attempts.rekey.lock().take_if(|attempt| attempt.gathered.is_over());
+pub(super) async fn route(vault: &Vault, call: &Call, operation: &str, has_token: bool) -> Result<Reply, Refusal> {
+    vault.attempts.rekey.lock().take_if(|attempt| attempt.progress.is_expired());
     if operation == "backup" {
         return match call.verb {
-            Verb::Delete => Ok(Answer::Nothing),
-            _ => Err(Refusal::bad("no backed-up keys found").recorded()),
+            Verb::Delete => Ok(Reply::NoContent),
+            _ => Err(Refusal::invalid("no backed-up keys found").recorded()),
         };
     }
-    if is_known {
-        vault.check_may(call, "keys", "", "seal").await?;
+    if has_token {
+        vault.authorize(call, "keys", "", "seal").await?;
     }
-    check_leading(call).await?;
+    check_leader(call).await?;
     match (operation, call.verb) {
         ("init", Verb::Read) => {
-            let needed = needed(call).await?;
-            Ok(Answer::open(status(vault.attempts.rekey.lock().as_ref(), needed)))
+            let needed = seal_threshold(call).await?;
+            Ok(Reply::flattened(status(vault.attempts.rekey.lock().as_ref(), needed)))
         }
         ("init", Verb::Write) => begin(vault, call).await,
         ("init", Verb::Delete) => {
             *vault.attempts.rekey.lock() = None;
-            Ok(Answer::Nothing)
+            Ok(Reply::NoContent)
         }
-        ("update", Verb::Write) => add(vault, call, is_known).await,
-        ("verify", Verb::Read) => verification(vault, false),
-        ("verify", Verb::Delete) => verification(vault, true),
-        ("verify", Verb::Write) => verify(vault, call, is_known).await,
+        ("update", Verb::Write) => submit_share(vault, call, has_token).await,
+        ("verify", Verb::Read) => verification_status(vault, false),
+        ("verify", Verb::Delete) => verification_status(vault, true),
+        ("verify", Verb::Write) => verify(vault, call, has_token).await,
         _ => Err(Refusal::unsupported_path().recorded()),
     }
 }
 
 /// The node that leads changes the seal: shares that are gathered elsewhere would be given in vain.
-async fn check_leading(call: &Call) -> Result<(), Refusal> {
-    let health = client!(call.asker(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
+async fn check_leader(call: &Call) -> Result<(), Refusal> {
+    let health = client!(call.requester(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
     if health.role == "leader" {
         return Ok(());
     }
@@ -65,93 +65,93 @@ async fn check_leading(call: &Call) -> Result<(), Refusal> {
 
 fn status(attempt: Option<&Attempt>, needed: usize) -> Value {
     json!({
-        "nonce": attempt.map_or("", |attempt| &attempt.gathered.nonce),
+        "nonce": attempt.map_or("", |attempt| &attempt.progress.nonce),
         "started": attempt.is_some(),
         "t": attempt.map_or(0, |attempt| attempt.threshold),
         "n": attempt.map_or(0, |attempt| attempt.shares),
-        "progress": attempt.filter(|attempt| attempt.staged.is_none()).map_or(0, |attempt| attempt.gathered.given.len()),
+        "progress": attempt.filter(|attempt| attempt.staged.is_none()).map_or(0, |attempt| attempt.progress.shares.len()),
         "required": needed,
         "pgp_fingerprints": null,
         "backup": false,
-        "verification_required": attempt.is_some_and(|attempt| attempt.is_to_be_verified),
-        "verification_nonce": attempt.filter(|attempt| attempt.staged.is_some()).map_or("", |attempt| &attempt.gathered.nonce),
+        "verification_required": attempt.is_some_and(|attempt| attempt.must_verify),
+        "verification_nonce": attempt.filter(|attempt| attempt.staged.is_some()).map_or("", |attempt| &attempt.progress.nonce),
     })
 }
 
-async fn begin(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if call.field("pgp_keys").is_some() || call.is_on("backup")? {
-        return Err(Refusal::bad("pgp_keys and backup are not supported by Holdfast: use require_verification").recorded());
+        return Err(Refusal::invalid("pgp_keys and backup are not supported by Holdfast: use require_verification").recorded());
     }
     let shares = call.number_u32("secret_shares")?.unwrap_or(0);
     let threshold = call.number_u32("secret_threshold")?.unwrap_or(0);
     if threshold > shares {
-        return Err(Refusal::bad("secret_threshold cannot be larger than secret_shares").recorded());
+        return Err(Refusal::invalid("secret_threshold cannot be larger than secret_shares").recorded());
     }
-    let needed = needed(call).await?;
+    let needed = seal_threshold(call).await?;
     let mut attempt = vault.attempts.rekey.lock();
     if attempt.is_some() {
-        return Err(Refusal::bad("rekey already in progress").recorded());
+        return Err(Refusal::invalid("rekey already in progress").recorded());
     }
-    let is_to_be_verified = call.is_on("require_verification")?;
-    let begun = Attempt { gathered: Gathered::new(needed), shares, threshold, is_to_be_verified, staged: None };
-    Ok(Answer::open(status(Some(attempt.insert(begun)), needed)))
+    let must_verify = call.is_on("require_verification")?;
+    let active = Attempt { progress: ShareCollector::new(needed), shares, threshold, must_verify, staged: None };
+    Ok(Reply::flattened(status(Some(attempt.insert(active)), needed)))
 }
 
 /// In whose name the seal is changed: the caller's, or that of a root token, which whoever opens the seal can have.
-async fn asker(call: &Call, current: &[String], is_known: bool) -> Result<Asker, Refusal> {
-    if is_known {
-        return Ok(call.asker());
+async fn rekey_requester(call: &Call, current: &[String], has_token: bool) -> Result<Requester, Refusal> {
+    if has_token {
+        return Ok(call.requester());
     }
-    let asked = v1::RootTokenRequest { current: current.to_vec(), ttl_ms: ROOT_MS };
-    let made = client!(call.asker(), seal_client::SealClient).root_token(asked).await?.into_inner();
-    Ok(call.asker().with_token(&made.token)?.with_request_id(uuid::Uuid::new_v4()))
+    let request = v1::RootTokenRequest { current: current.to_vec(), ttl_ms: ROOT_TOKEN_TTL_MS };
+    let response = client!(call.requester(), seal_client::SealClient).root_token(request).await?.into_inner();
+    Ok(call.requester().with_token(&response.token)?.with_request_id(uuid::Uuid::new_v4()))
 }
 
-async fn add(vault: &Vault, call: &Call, is_known: bool) -> Result<Answer, Refusal> {
-    let (key, nonce) = shown(call)?;
-    let (current, wish) = {
+async fn submit_share(vault: &Vault, call: &Call, has_token: bool) -> Result<Reply, Refusal> {
+    let (key, nonce) = parse_share(call)?;
+    let (current, settings) = {
         let mut attempt = vault.attempts.rekey.lock();
-        let begun = attempt.as_mut().filter(|attempt| attempt.staged.is_none());
-        let begun = begun.ok_or_else(|| Refusal::bad("no rekey in progress").recorded())?;
-        match begun.gathered.add(key, &nonce)? {
-            None => return Ok(Answer::open(status(Some(begun), begun.gathered.needed))),
-            Some(current) => (current, (begun.shares, begun.threshold, begun.is_to_be_verified)),
+        let active = attempt.as_mut().filter(|attempt| attempt.staged.is_none());
+        let active = active.ok_or_else(|| Refusal::invalid("no rekey in progress").recorded())?;
+        match active.progress.add(key, &nonce)? {
+            None => return Ok(Reply::flattened(status(Some(active), active.progress.threshold))),
+            Some(current) => (current, (active.shares, active.threshold, active.must_verify)),
         }
     };
-    let (shares, threshold, is_to_be_verified) = wish;
-    let asker = asker(call, &current, is_known).await?;
+    let (shares, threshold, must_verify) = settings;
+    let requester = rekey_requester(call, &current, has_token).await?;
     // Vault's clients know only the shares, and must not remove the other seals unawares.
-    let seal = client!(call.asker(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?.into_inner();
+    let seal = client!(call.requester(), seal_client::SealClient).status(v1::SealStatusRequest {}).await?.into_inner();
     let keep_others = !seal.additional_kinds.is_empty();
-    let asked = v1::RekeyRequest { current, shares, threshold, keep_others, ..Default::default() };
-    let made = client!(asker, keys_client::KeysClient).rekey(asked).await?.into_inner();
-    let verification = Gathered::new(usize::try_from(threshold).unwrap_or(usize::MAX));
-    let mut done = json!({
+    let request = v1::RekeyRequest { current, shares, threshold, keep_others, ..Default::default() };
+    let response = client!(requester, keys_client::KeysClient).rekey(request).await?.into_inner();
+    let verification = ShareCollector::new(usize::try_from(threshold).unwrap_or(usize::MAX));
+    let mut data = json!({
         "complete": true,
-        "keys": made.shares,
-        "keys_base64": made.shares,
+        "keys": response.shares,
+        "keys_base64": response.shares,
         "nonce": nonce,
         "backup": false,
         "pgp_fingerprints": null,
-        "verification_required": is_to_be_verified,
+        "verification_required": must_verify,
         "verification_nonce": "",
     });
-    if is_to_be_verified {
-        done["verification_nonce"] = verification.nonce.as_str().into();
-        let staged = Some(made.id);
-        *vault.attempts.rekey.lock() = Some(Attempt { gathered: verification, shares, threshold, is_to_be_verified, staged });
-        return Ok(Answer::open(done));
+    if must_verify {
+        data["verification_nonce"] = verification.nonce.as_str().into();
+        let staged = Some(response.id);
+        *vault.attempts.rekey.lock() = Some(Attempt { progress: verification, shares, threshold, must_verify, staged });
+        return Ok(Reply::flattened(data));
     }
-    let asker = asker.clone().with_request_id(uuid::Uuid::new_v4());
-    let warnings = confirm(&asker, made.id, made.shares.into_iter().take(verification.needed).collect()).await?;
+    let requester = requester.clone().with_request_id(uuid::Uuid::new_v4());
+    let warnings = confirm(&requester, response.id, response.shares.into_iter().take(verification.threshold).collect()).await?;
     *vault.attempts.rekey.lock() = None;
-    Ok(Envelope { data: done, is_open: true, warnings, ..Envelope::default() }.into())
+    Ok(Envelope { data, is_flattened: true, warnings, ..Envelope::default() }.into())
 }
 
 /// Makes the new shares count, with what is still to be done for that. Once they count the caller has to be shown them, whatever fails then.
-async fn confirm(asker: &Asker, id: String, proof: Vec<String>) -> Result<Vec<String>, Refusal> {
-    let asked = v1::ConfirmRekeyRequest { id, proof, without_proof: false };
-    match client!(asker, keys_client::KeysClient).confirm_rekey(asked).await {
+async fn confirm(requester: &Requester, id: String, proof: Vec<String>) -> Result<Vec<String>, Refusal> {
+    let request = v1::ConfirmRekeyRequest { id, proof, without_proof: false };
+    match client!(requester, keys_client::KeysClient).confirm_rekey(request).await {
         Err(status) if status.code() == Code::Aborted => Ok(vec![status.message().to_owned()]),
         Err(status) => Err(status.into()),
         Ok(_) => Ok(Vec::new()),
@@ -159,41 +159,41 @@ async fn confirm(asker: &Asker, id: String, proof: Vec<String>) -> Result<Vec<St
 }
 
 /// How far the new shares have been given back; anew, where the client wants to begin again.
-fn verification(vault: &Vault, is_anew: bool) -> Result<Answer, Refusal> {
+fn verification_status(vault: &Vault, restart: bool) -> Result<Reply, Refusal> {
     let mut attempt = vault.attempts.rekey.lock();
     let staged = attempt.as_mut().filter(|attempt| attempt.staged.is_some());
-    let staged = staged.ok_or_else(|| Refusal::bad("no rekey verification in progress").recorded())?;
-    if is_anew {
-        staged.gathered = Gathered { since: staged.gathered.since, ..Gathered::new(staged.gathered.needed) };
+    let staged = staged.ok_or_else(|| Refusal::invalid("no rekey verification in progress").recorded())?;
+    if restart {
+        staged.progress = ShareCollector { started: staged.progress.started, ..ShareCollector::new(staged.progress.threshold) };
     }
-    Ok(Answer::open(json!({
-        "nonce": staged.gathered.nonce,
+    Ok(Reply::flattened(json!({
+        "nonce": staged.progress.nonce,
         "started": true,
         "t": staged.threshold,
         "n": staged.shares,
-        "progress": staged.gathered.given.len(),
+        "progress": staged.progress.shares.len(),
     })))
 }
 
-async fn verify(vault: &Vault, call: &Call, is_known: bool) -> Result<Answer, Refusal> {
-    let (key, nonce) = shown(call)?;
+async fn verify(vault: &Vault, call: &Call, has_token: bool) -> Result<Reply, Refusal> {
+    let (key, nonce) = parse_share(call)?;
     let (proof, id) = {
         let mut attempt = vault.attempts.rekey.lock();
         let found = attempt.as_mut().and_then(|attempt| Some((attempt.staged.clone()?, attempt)));
-        let (id, staged) = found.ok_or_else(|| Refusal::bad("no rekey verification in progress").recorded())?;
-        match staged.gathered.add(key, &nonce)? {
+        let (id, staged) = found.ok_or_else(|| Refusal::invalid("no rekey verification in progress").recorded())?;
+        match staged.progress.add(key, &nonce)? {
             None => {
                 drop(attempt);
-                return verification(vault, false);
+                return verification_status(vault, false);
             }
             Some(proof) => (proof, id),
         }
     };
-    if !is_known {
+    if !has_token {
         let why = "the new shares are not active yet: verify them with a token, or omit require_verification";
         return Err(Refusal::new(StatusCode::FORBIDDEN, vec![why.to_owned()]).recorded());
     }
-    let warnings = confirm(&call.asker(), id, proof).await?;
+    let warnings = confirm(&call.requester(), id, proof).await?;
     *vault.attempts.rekey.lock() = None;
-    Ok(Envelope { data: json!({ "nonce": nonce, "complete": true }), is_open: true, warnings, ..Envelope::default() }.into())
+    Ok(Envelope { data: json!({ "nonce": nonce, "complete": true }), is_flattened: true, warnings, ..Envelope::default() }.into())
 }

@@ -1,9 +1,9 @@
 //! `sys/generate-root`: a new root token. It comes encoded, for whoever has the one-time password that the attempt was begun with.
 
-use super::{Gathered, needed, shown};
+use super::{ShareCollector, parse_share, seal_threshold};
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
-use crate::vault::reply::{Answer, Refusal};
+use crate::vault::reply::{Refusal, Reply};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use node_core::engine::barrier::{TOKEN_PREFIX, new_token};
@@ -23,31 +23,31 @@ const _: () = assert!(LENGTH_MIN <= LENGTH);
 
 /// A root token that somebody asks for.
 pub(super) struct Attempt {
-    gathered: Gathered,
+    progress: ShareCollector,
     password: Zeroizing<String>,
     /// The token that was shown, where one was.
     begun_by: Option<TokenHash>,
 }
 
-pub(super) async fn answer(vault: &Vault, call: &Call, operation: &str) -> Result<Answer, Refusal> {
-    vault.attempts.root.lock().take_if(|attempt| attempt.gathered.is_over());
+pub(super) async fn route(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Refusal> {
+    vault.attempts.root.lock().take_if(|attempt| attempt.progress.is_expired());
     match (operation, call.verb) {
         ("attempt", Verb::Read) => {
-            let needed = needed(call).await?;
-            Ok(Answer::open(status(vault.attempts.root.lock().as_ref(), needed)))
+            let needed = seal_threshold(call).await?;
+            Ok(Reply::flattened(status(vault.attempts.root.lock().as_ref(), needed)))
         }
         ("attempt", Verb::Write) => begin(vault, call).await,
         ("attempt", Verb::Delete) => cancel(vault, call).await,
-        ("update", Verb::Write) => add(vault, call).await,
+        ("update", Verb::Write) => submit_share(vault, call).await,
         _ => Err(Refusal::unsupported_path().recorded()),
     }
 }
 
 fn status(attempt: Option<&Attempt>, needed: usize) -> Value {
     json!({
-        "nonce": attempt.map_or("", |attempt| &attempt.gathered.nonce),
+        "nonce": attempt.map_or("", |attempt| &attempt.progress.nonce),
         "started": attempt.is_some(),
-        "progress": attempt.map_or(0, |attempt| attempt.gathered.given.len()),
+        "progress": attempt.map_or(0, |attempt| attempt.progress.shares.len()),
         "required": needed,
         "complete": false,
         "encoded_token": "",
@@ -58,44 +58,44 @@ fn status(attempt: Option<&Attempt>, needed: usize) -> Value {
     })
 }
 
-async fn begin(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+async fn begin(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if call.nonempty_text("pgp_key")?.is_some() {
-        return Err(Refusal::bad("pgp_key is not supported by Holdfast: give a one-time password (otp)").recorded());
+        return Err(Refusal::invalid("pgp_key is not supported by Holdfast: give a one-time password (otp)").recorded());
     }
     let chosen = call.nonempty_text("otp")?.map(Zeroizing::new);
     if chosen.as_ref().is_some_and(|password| !(LENGTH_MIN..=LENGTH).contains(&password.len())) {
-        return Err(Refusal::bad(format!("otp string is wrong length: use {LENGTH_MIN} to {LENGTH} characters")).recorded());
+        return Err(Refusal::invalid(format!("otp string is wrong length: use {LENGTH_MIN} to {LENGTH} characters")).recorded());
     }
-    let needed = needed(call).await?;
-    let drawn = chosen.is_none();
-    let password = chosen.unwrap_or_else(|| digits(vault.door.sealing.entropy(), LENGTH));
-    let (begun_by, _) = call.introduction();
+    let needed = seal_threshold(call).await?;
+    let is_generated = chosen.is_none();
+    let password = chosen.unwrap_or_else(|| random_hex(vault.services.barrier.entropy(), LENGTH));
+    let (begun_by, _) = call.token_and_ip();
     let mut attempt = vault.attempts.root.lock();
     if attempt.is_some() {
-        return Err(Refusal::bad("root generation already in progress").recorded());
+        return Err(Refusal::invalid("root generation already in progress").recorded());
     }
-    let begun = attempt.insert(Attempt { gathered: Gathered::new(needed), password, begun_by });
-    let mut status = status(Some(begun), needed);
-    if drawn {
-        status["otp"] = begun.password.as_str().into();
+    let active = attempt.insert(Attempt { progress: ShareCollector::new(needed), password, begun_by });
+    let mut status = status(Some(active), needed);
+    if is_generated {
+        status["otp"] = active.password.as_str().into();
     }
-    Ok(Answer::open(status))
+    Ok(Reply::flattened(status))
 }
 
 /// Ends an attempt, for whoever has begun it or may change the seal: others would hold up people who bring their shares.
-async fn cancel(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    let (own, _) = call.introduction();
-    let known = vault.attempts.root.lock().as_ref().map(|attempt| (attempt.gathered.nonce.clone(), attempt.begun_by));
-    let Some((nonce, begun_by)) = known else { return Ok(Answer::Nothing) };
-    if begun_by != own {
-        vault.check_may(call, "keys", "", "seal").await?;
+async fn cancel(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    let (caller, _) = call.token_and_ip();
+    let current = vault.attempts.root.lock().as_ref().map(|attempt| (attempt.progress.nonce.clone(), attempt.begun_by));
+    let Some((nonce, begun_by)) = current else { return Ok(Reply::NoContent) };
+    if begun_by != caller {
+        vault.authorize(call, "keys", "", "seal").await?;
     }
-    vault.attempts.root.lock().take_if(|attempt| attempt.gathered.nonce == nonce);
-    Ok(Answer::Nothing)
+    vault.attempts.root.lock().take_if(|attempt| attempt.progress.nonce == nonce);
+    Ok(Reply::NoContent)
 }
 
 /// Random hexadecimal digits.
-fn digits(entropy: &dyn Entropy, count: usize) -> Zeroizing<String> {
+fn random_hex(entropy: &dyn Entropy, count: usize) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(count + 64));
     while text.len() < count {
         text.push_str(&Zeroizing::new(hex::encode(&random::<32>(entropy))));
@@ -104,43 +104,43 @@ fn digits(entropy: &dyn Entropy, count: usize) -> Zeroizing<String> {
     text
 }
 
-async fn add(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    let (key, nonce) = shown(call)?;
+async fn submit_share(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
+    let (key, nonce) = parse_share(call)?;
     let (current, password) = {
         let mut attempt = vault.attempts.root.lock();
-        let begun = attempt.as_mut().ok_or_else(|| Refusal::bad("no root generation in progress").recorded())?;
-        match begun.gathered.add(key, &nonce)? {
-            None => return Ok(Answer::open(status(Some(begun), begun.gathered.needed))),
-            Some(current) => (current, begun.password.clone()),
+        let active = attempt.as_mut().ok_or_else(|| Refusal::invalid("no root generation in progress").recorded())?;
+        match active.progress.add(key, &nonce)? {
+            None => return Ok(Reply::flattened(status(Some(active), active.progress.threshold))),
+            Some(current) => (current, active.password.clone()),
         }
     };
-    let entropy = vault.door.sealing.entropy();
+    let entropy = vault.services.barrier.entropy();
     let text = match password.len() {
         LENGTH => new_token(entropy),
         // A shorter token has no room for the scanners' mark and the checksum.
-        length => Zeroizing::new(format!("{TOKEN_PREFIX}{}", *digits(entropy, length - TOKEN_PREFIX.len()))),
+        length => Zeroizing::new(format!("{TOKEN_PREFIX}{}", *random_hex(entropy, length - TOKEN_PREFIX.len()))),
     };
     let needed = current.len();
-    let asked = vault.asked_by(call, "", v1::RootTokenRequest { current, ttl_ms: 0 });
-    vault.seal.mint_root(&vault.door, asked, text.clone()).await?;
-    vault.attempts.root.lock().take_if(|attempt| attempt.gathered.nonce == nonce);
-    let mut done = status(None, needed);
+    let request = vault.direct_call(call, "", v1::RootTokenRequest { current, ttl_ms: 0 });
+    vault.seal.generate_root(&vault.services, request, text.clone()).await?;
+    vault.attempts.root.lock().take_if(|attempt| attempt.progress.nonce == nonce);
+    let mut data = status(None, needed);
     for (name, value) in [
         ("nonce", json!(nonce)),
         ("started", json!(true)),
         ("complete", json!(true)),
         ("progress", json!(needed)),
-        ("encoded_token", json!(hidden(&text, &password))),
-        ("encoded_root_token", json!(hidden(&text, &password))),
+        ("encoded_token", json!(encode_token(&text, &password))),
+        ("encoded_root_token", json!(encode_token(&text, &password))),
     ] {
-        done[name] = value;
+        data[name] = value;
     }
-    Ok(Answer::open(done))
+    Ok(Reply::flattened(data))
 }
 
 /// The token, for whoever has the password: as Vault's command line decodes it.
-fn hidden(text: &str, password: &str) -> String {
-    let bytes: Vec<u8> = text.bytes().zip(password.bytes()).map(|(one, other)| one ^ other).collect();
+fn encode_token(token: &str, password: &str) -> String {
+    let bytes: Vec<u8> = token.bytes().zip(password.bytes()).map(|(byte, mask)| byte ^ mask).collect();
     STANDARD_NO_PAD.encode(bytes)
 }
 
@@ -153,11 +153,11 @@ mod tests {
     fn a_token_is_read_back_with_its_password_alone() {
         let (token, password) = ("hf_0123456789abcdef0123456", "ygs0vL8GIxu0AjRVEmJ5jLCVq8");
         assert_eq!((token.len(), password.len()), (LENGTH_MIN, LENGTH_MIN));
-        let bytes = STANDARD_NO_PAD.decode(hidden(token, password)).unwrap();
+        let bytes = STANDARD_NO_PAD.decode(encode_token(token, password)).unwrap();
         let read: Vec<u8> = bytes.iter().zip(password.bytes()).map(|(one, other)| one ^ other).collect();
         assert_eq!(read, token.as_bytes());
         let entropy = SeededEntropy::new(1);
-        assert!(digits(&entropy, LENGTH).len() == LENGTH && digits(&entropy, 9) != digits(&entropy, 9));
+        assert!(random_hex(&entropy, LENGTH).len() == LENGTH && random_hex(&entropy, 9) != random_hex(&entropy, 9));
         assert_eq!(new_token(&entropy).len(), LENGTH);
     }
 }

@@ -1,13 +1,13 @@
 //! Logins at an `aws` mount. Its roles are issuers, so the decision and the record are those of a JWT login.
 
-use super::checked_login::{Checked, is_reworded};
-use super::{LoginService, TRIES};
+use super::checked_login::{CheckedLogin, is_overridden};
+use super::{ATTEMPTS_MAX, LoginService};
 use crate::authn::aws_iam::{CallerIdentity, Failure, SignedRequest, Sts};
 use crate::authn::jwt::check_bound;
-use crate::authn::queue::{Busy, Unchecked};
-use crate::request::{Asked, Call, Caller, Reply};
+use crate::authn::queue::{AttemptError, Busy};
+use crate::request::{Call, Caller, Reply, RequestScope};
 use node_core::status::Refused;
-use node_domain::identity::{FailedBy, JwtLogin, LoginCommand};
+use node_domain::identity::{JwtLogin, LoginCommand, LoginFailure};
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
@@ -29,29 +29,33 @@ pub struct AwsIamLogin {
     pub request: SignedRequest,
 }
 
-impl Asked for AwsIamLogin {}
+impl RequestScope for AwsIamLogin {}
 
 /// Gives the name of the issuer that is the mount's role of a name.
-type IssuerOf<'a> = &'a (dyn Fn(&str) -> String + Sync);
+type IssuerNameFn<'a> = &'a (dyn Fn(&str) -> String + Sync);
 
 impl LoginService {
     /// Logs in the IAM role or user that signed the request.
-    pub async fn aws_iam(&self, call: Call<AwsIamLogin>, issuer_of: IssuerOf<'_>) -> Reply<(v1::LoginResponse, CallerIdentity)> {
+    pub async fn aws_iam(
+        &self,
+        call: Call<AwsIamLogin>,
+        issuer_name: IssuerNameFn<'_>,
+    ) -> Reply<(v1::LoginResponse, CallerIdentity)> {
         let (caller, login) = self.receive_queued(call, Operation::LoginJwt);
-        let drawn = self.draw();
-        let mut tries = TRIES;
+        let token = self.generate_token();
+        let mut tries = ATTEMPTS_MAX;
         loop {
             tries -= 1;
-            let (command, instead, identity) = match self.check_aws_iam(&login, issuer_of, &caller, drawn.hash).await {
-                Ok((Checked { command, instead, .. }, identity)) => (Ok(command), instead, identity),
+            let (command, client_error, identity) = match self.check_aws_iam(&login, issuer_name, &caller, token.hash).await {
+                Ok((CheckedLogin { command, client_error, .. }, identity)) => (Ok(command), client_error, identity),
                 Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
             // STS may have used up the call's deadline, so the record has its own.
-            match self.log_in(&caller.again(), &login, command, &drawn).await? {
+            match self.log_in(&caller.follow_up(), &login, command, &token).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(rejection) if is_reworded(&rejection, instead.as_ref()) => {
+                Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     let general = "the role does not exist, or does not allow this IAM principal; the audit log has the cause";
-                    return Err(instead.unwrap_or_else(|| Refused::unauthenticated(general)));
+                    return Err(client_error.unwrap_or_else(|| Refused::unauthenticated(general)));
                 }
                 outcome => return Ok((outcome?, identity.expect("only the login of an identified caller is accepted"))),
             }
@@ -61,22 +65,22 @@ impl LoginService {
     async fn check_aws_iam(
         &self,
         login: &AwsIamLogin,
-        issuer_of: IssuerOf<'_>,
+        issuer_name: IssuerNameFn<'_>,
         caller: &Caller,
         token: TokenHash,
-    ) -> Result<(Checked, Option<CallerIdentity>), Unchecked> {
-        caller.admitted()?;
+    ) -> Result<(CheckedLogin, Option<CallerIdentity>), AttemptError> {
+        caller.check_admitted()?;
         let view = self.0.view();
-        let named = IdentityName::parse(&issuer_of(login.role.as_deref().unwrap_or(UNNAMED_ROLE)))?;
-        let Some(sts) = self.0.opened_words(&view, &login.settings).await?.as_ref().and_then(Sts::of) else {
+        let requested = IdentityName::parse(&issuer_name(login.role.as_deref().unwrap_or(UNNAMED_ROLE)))?;
+        let Some(sts) = self.0.read_config(&view, &login.settings).await?.as_ref().and_then(Sts::from_settings) else {
             let why = "the mount is not configured: an administrator must set iam_server_id_header_value in config/client";
-            return Ok((unidentified(&view.state, named, Failure::Invalid(why))?, None));
+            return Ok((reject_unidentified(&view.state, requested, Failure::Invalid(why))?, None));
         };
         let identity = match sts.identify(&self.0.authn.key_sets, &login.request, caller.waiter()).await {
             Ok(identity) => identity,
-            Err(failure) => return Ok((unidentified(&view.state, named, failure)?, None)),
+            Err(failure) => return Ok((reject_unidentified(&view.state, requested, failure)?, None)),
         };
-        let name = if login.role.is_some() { named } else { IdentityName::parse(&issuer_of(&identity.principal.name))? };
+        let name = if login.role.is_some() { requested } else { IdentityName::parse(&issuer_name(&identity.principal.name))? };
         let subject = identity.principal.to_string();
         let claims = Map::from_iter([("sub".to_owned(), Value::from(subject.as_str()))]);
         // Settings count only once they are in the issuer, which needs the permission to grant its policies.
@@ -87,17 +91,17 @@ impl LoginService {
             Some(issuer) if check_bound(issuer, &claims).is_ok() => {
                 let (id, expires) = (identity.session.clone(), self.0.authn.clock.now().plus_ms(VALID_MS));
                 let accepted = JwtLogin { issuer: name, version: issuer.version, subject, id, expires, token };
-                return Ok((Checked::plain(LoginCommand::Jwt(accepted)), Some(identity)));
+                return Ok((CheckedLogin::plain(LoginCommand::Jwt(accepted)), Some(identity)));
             }
             Some(_) => format!("{subject} is not in the role's bound_iam_principal_arn"),
             None => format!("{subject} asked for a role that does not exist, or was changed outside its mount"),
         };
-        Ok((refused(&view.state, name, FailedBy::Claims, &why, None), None))
+        Ok((reject(&view.state, name, LoginFailure::Claims, &why, None), None))
     }
 }
 
 /// These causes say nothing about roles, so the caller is told.
-fn unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Result<Checked, Busy> {
+fn reject_unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Result<CheckedLogin, Busy> {
     let why = match failure {
         Failure::Busy(busy) => return Err(busy),
         Failure::Invalid(why) => why.to_owned(),
@@ -105,13 +109,13 @@ fn unidentified(state: &State, issuer: IdentityName, failure: Failure) -> Result
         Failure::Unavailable(cause) => {
             tracing::warn!(%issuer, cause, "AWS STS cannot verify a login");
             let why = "AWS STS cannot verify the login now; try again. The node's log has the cause";
-            return Ok(refused(state, issuer, FailedBy::Keys, why, Some(Refused::unavailable(why))));
+            return Ok(reject(state, issuer, LoginFailure::Keys, why, Some(Refused::unavailable(why))));
         }
     };
-    Ok(refused(state, issuer, FailedBy::Signature, &why, Some(Refused::unauthenticated(why.clone()))))
+    Ok(reject(state, issuer, LoginFailure::Signature, &why, Some(Refused::unauthenticated(why.clone()))))
 }
 
-fn refused(state: &State, issuer: IdentityName, cause: FailedBy, why: &str, instead: Option<Refused>) -> Checked {
-    let version = state.identity().issuer(&issuer).map_or(0, |known| known.version);
-    Checked::refused(state, LoginCommand::JwtRefused { issuer, version, cause }, why, instead)
+fn reject(state: &State, issuer: IdentityName, cause: LoginFailure, why: &str, client_error: Option<Refused>) -> CheckedLogin {
+    let version = state.identity().issuer(&issuer).map_or(0, |stored| stored.version);
+    CheckedLogin::refused(state, LoginCommand::JwtRefused { issuer, version, cause }, why, client_error)
 }

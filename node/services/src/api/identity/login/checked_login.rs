@@ -1,48 +1,48 @@
 //! The result of checking a login with an identity provider, in the form that all members can read.
 
 use node_core::status::{Code, Refused};
-use node_domain::identity::{LoginCommand, ProviderLogin, ProviderReport, Statement};
+use node_domain::identity::{LoginCommand, ProviderAssertion, ProviderLogin, ProviderReport};
 use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::{Rejection, State};
 
 /// A JWT, OIDC or LDAP login that this node has checked.
-pub(super) struct Checked {
+pub(super) struct CheckedLogin {
     pub(super) command: LoginCommand,
     /// What the provider stated, if the command could not carry it. It is applied after the decision.
-    pub(super) pending: Option<Statement>,
+    pub(super) pending: Option<ProviderAssertion>,
     /// What the caller is told instead of the general refusal.
-    pub(super) instead: Option<Refused>,
+    pub(super) client_error: Option<Refused>,
 }
 
-impl Checked {
-    pub(super) fn accepted(state: &State, login: LoginCommand, stated: Statement) -> Checked {
+impl CheckedLogin {
+    pub(super) fn accepted(state: &State, login: LoginCommand, statement: ProviderAssertion) -> CheckedLogin {
         if state.members().level() < PEOPLE_LEVEL {
-            return Checked { command: login, pending: Some(stated), instead: None };
+            return CheckedLogin { command: login, pending: Some(statement), client_error: None };
         }
-        Checked::plain(provided(login, ProviderReport::Stated(Box::new(stated))))
+        CheckedLogin::plain(with_report(login, ProviderReport::Stated(Box::new(statement))))
     }
 
     /// `cause` goes to the audit log, once all members can read it.
-    pub(super) fn refused(state: &State, login: LoginCommand, cause: &str, instead: Option<Refused>) -> Checked {
+    pub(super) fn refused(state: &State, login: LoginCommand, cause: &str, client_error: Option<Refused>) -> CheckedLogin {
         let is_readable = state.members().level() >= PEOPLE_LEVEL;
-        let command = if is_readable { provided(login, ProviderReport::Refused(cause.to_owned())) } else { login };
-        Checked { instead, ..Checked::plain(command) }
+        let command = if is_readable { with_report(login, ProviderReport::Refused(cause.to_owned())) } else { login };
+        CheckedLogin { client_error, ..CheckedLogin::plain(command) }
     }
 
-    pub(super) fn plain(command: LoginCommand) -> Checked {
-        Checked { command, pending: None, instead: None }
+    pub(super) fn plain(command: LoginCommand) -> CheckedLogin {
+        CheckedLogin { command, pending: None, client_error: None }
     }
 }
 
 /// Whether the caller is told `instead` in place of `rejection`. An outage stays retryable when refusals are no longer recorded.
-pub(super) fn is_reworded(rejection: &Rejection, instead: Option<&Refused>) -> bool {
+pub(super) fn is_overridden(rejection: &Rejection, client_error: Option<&Refused>) -> bool {
     match rejection {
         Rejection::NotLoggedIn(_) => true,
-        Rejection::Throttled { .. } => instead.is_some_and(|refused| refused.code() == Code::Unavailable),
+        Rejection::Throttled { .. } => client_error.is_some_and(|refused| refused.code() == Code::Unavailable),
         _ => false,
     }
 }
 
-fn provided(login: LoginCommand, report: ProviderReport) -> LoginCommand {
+fn with_report(login: LoginCommand, report: ProviderReport) -> LoginCommand {
     LoginCommand::Provider(Box::new(ProviderLogin { login, report }))
 }

@@ -1,12 +1,12 @@
 //! Reads a user's groups from their claims. Before `PEOPLE_LEVEL`, it also updates their external groups, after the login's own decision.
 
-use crate::authn::jwt::{Wrong, claim};
+use crate::authn::jwt::{JwtError, claim};
 use crate::request::ServiceContext;
 use node_core::status::Refused;
-use node_domain::areas::AreaUpkeep;
-use node_domain::areas::entities::{EntitiesUpkeep, EntityId, GroupSync};
-use node_domain::command::Upkeep;
-use node_domain::identity::{FailedBy, Issuer, Statement};
+use node_domain::areas::AreaSystemCommand;
+use node_domain::areas::entities::{EntitiesSystemCommand, EntityId, GroupSync};
+use node_domain::command::SystemCommand;
+use node_domain::identity::{Issuer, LoginFailure, ProviderAssertion};
 use node_domain::ids::{Accessor, PrincipalName};
 use node_domain::limits::{ENTITY_NAME_BYTES_MAX, LOGIN_GROUPS_MAX};
 use node_domain::operation::ACL_LEVEL;
@@ -23,12 +23,12 @@ const OVERAGE: &str = "was replaced by a link because the user is in too many gr
 
 /// The groups that a verified token lists. `None` if its issuer has no groups claim, or the claim is missing and `may_be_missing`: Keycloak and
 /// Entra ID leave it out for a user without groups.
-pub(super) fn reported(
+pub(super) fn from_claims(
     state: &State,
     issuer: &Issuer,
     claims: &Map<String, Value>,
     may_be_missing: bool,
-) -> Result<Option<Vec<String>>, Wrong> {
+) -> Result<Option<Vec<String>>, JwtError> {
     let Some(name) = state.identity().groups_claim(&issuer.name) else { return Ok(None) };
     let is_overage =
         claims.get("_claim_names").is_some_and(|names| names.get(name).is_some()) || claims.contains_key("hasgroups");
@@ -36,7 +36,7 @@ pub(super) fn reported(
     if found.is_none() && may_be_missing && !is_overage && state.may_omit_groups(issuer) {
         return Ok(None);
     }
-    let explain = |why| (FailedBy::Claims, format!("the groups claim {name} {}", if is_overage { OVERAGE } else { why }));
+    let explain = |why| (LoginFailure::Claims, format!("the groups claim {name} {}", if is_overage { OVERAGE } else { why }));
     let mut groups = parse(found).map_err(explain)?;
     // No alias has a longer name.
     groups.retain(|name| name.len() <= ENTITY_NAME_BYTES_MAX);
@@ -48,7 +48,7 @@ fn parse(value: Option<&Value>) -> Result<Vec<String>, &'static str> {
     let items = match value {
         None | Some(Value::Null) => return Err("is missing from the token"),
         Some(Value::Array(items)) => items.as_slice(),
-        Some(one) => std::slice::from_ref(one),
+        Some(single) => std::slice::from_ref(single),
     };
     if items.len() > LOGIN_GROUPS_MAX {
         return Err("lists too many groups");
@@ -58,9 +58,13 @@ fn parse(value: Option<&Value>) -> Result<Vec<String>, &'static str> {
 
 impl ServiceContext {
     /// Updates the external groups after a login whose command could not carry the provider's statement.
-    pub(super) async fn apply_pending(&self, login: &v1::LoginResponse, pending: Option<Statement>) -> Result<(), Refused> {
-        let (Some(token), Some(stated)) = (&login.details, pending) else { return Ok(()) };
-        self.sync_groups(token, stated.alias_name, stated.attributes.groups).await
+    pub(super) async fn apply_pending(
+        &self,
+        login: &v1::LoginResponse,
+        pending: Option<ProviderAssertion>,
+    ) -> Result<(), Refused> {
+        let (Some(token), Some(statement)) = (&login.details, pending) else { return Ok(()) };
+        self.sync_groups(token, statement.alias_name, statement.attributes.groups).await
     }
 
     /// Makes the user of a new token a member of exactly those external groups of their provider whose aliases are in `groups`.
@@ -94,8 +98,9 @@ impl ServiceContext {
         if view.state.plan_group_sync(&sync).is_ok_and(|changes| changes.is_empty()) {
             return Ok(());
         }
-        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(EntitiesUpkeep::SyncGroups(sync)))));
-        let (decided, _) = self.submit_own("login", command, TIMEOUT).await?;
+        let command =
+            Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::SyncGroups(sync)))));
+        let (decided, _) = self.submit_system("login", command, TIMEOUT).await?;
         Ok(decided.answer.map(drop)?)
     }
 }

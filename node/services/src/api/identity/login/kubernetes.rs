@@ -8,7 +8,7 @@ use node_domain::Rejection;
 use node_domain::identity::{Issuer, IssuerKeys};
 use node_domain::ids::EnvironmentName;
 use node_domain::mount_names::name_in_mount;
-use node_domain::policy::vault_settings::{DIRECTORIES, HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
+use node_domain::policy::vault_settings::{EXTERNAL_AUTH, EXTERNAL_ROLES, PROVIDER_SECRETS, VAULT_ENV};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ const KUBERNETES: &str = "kubernetes";
 impl ServiceContext {
     /// The cluster of a role of a `kubernetes` mount, or of an issuer that fetches its keys from an API server. `None` for other issuers.
     pub(super) async fn kubernetes_cluster(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Option<Cluster>, Rejection> {
-        let Some((mount, role)) = mount_and_role(view, issuer) else { return Ok(by_key_url(issuer)) };
-        let settings = self.opened_words(view, &format!("{LOGINS_ELSEWHERE}{mount}")).await?.unwrap_or_default();
+        let Some((mount, role)) = mount_and_role(view, issuer) else { return Ok(cluster_from_jwks_url(issuer)) };
+        let settings = self.read_config(view, &format!("{EXTERNAL_AUTH}{mount}")).await?.unwrap_or_default();
         let host = text(&settings, "kubernetes_host");
         let reviewer = if settings.get(REVIEWER_SET) == Some(&Value::Bool(true)) {
-            let stored = self.opened_setting(view, &format!("{DIRECTORIES}{mount}")).await?;
+            let stored = self.read_setting(view, &format!("{PROVIDER_SECRETS}{mount}")).await?;
             let mut fields = stored.map(|(_, fields)| fields).unwrap_or_default();
             // The token goes only to the host that it was given for. An empty one is rejected there, so that logins fail.
             let token = fields.remove("password").filter(|_| fields.get("username") == Some(&host));
@@ -33,7 +33,7 @@ impl ServiceContext {
         };
         // A role without an audience has the issuer's URL there, which a role may also name.
         let has_audience = issuer.audience != issuer.url
-            || self.opened_words(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
+            || self.read_config(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
         let (ca_pem, audience) = (text(&settings, "kubernetes_ca_cert"), has_audience.then(|| issuer.audience.clone()));
         Ok(Some(Cluster { host, ca_pem, reviewer, checks_issuer: checks_issuer(&settings), audience }))
     }
@@ -41,36 +41,36 @@ impl ServiceContext {
     /// Reports that the API server refuses the reviewer token of the issuer's mount, if that has one.
     pub(super) async fn report_reviewer(&self, view: &Arc<View>, issuer: &Issuer, why: &str) {
         if let Some((mount, _)) = mount_and_role(view, issuer) {
-            own_credentials::report_rejection(&self.engine, &view.state, &format!("{DIRECTORIES}{mount}"), why).await;
+            own_credentials::report_rejection(&self.engine, &view.state, &format!("{PROVIDER_SECRETS}{mount}"), why).await;
         }
     }
 }
 
 /// The path of the `kubernetes` mount that has this issuer as a role, and where the role is stored.
 fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
-    let home = view.state.environment(&EnvironmentName::parse(HOME).ok()?).ok()?;
+    let env = view.state.environment(&EnvironmentName::parse(VAULT_ENV).ok()?).ok()?;
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = &issuer.keys;
     let (source, name) = (Issuer::source_of(&issuer.url, keys), issuer.name.as_str());
     let paths: BTreeSet<&str> = view.state.configured_mounts_naming(name).chain([KUBERNETES]).collect();
     paths.into_iter().find_map(|path| {
-        let mount = home.secrets.get(format!("{LOGINS_ELSEWHERE}{path}").as_str());
+        let mount = env.secrets.get(format!("{EXTERNAL_AUTH}{path}").as_str());
         // `holdfast issuer` can put an issuer with other keys under the name of a role.
         mount
             .filter(|mount| mount.live().is_some() && mount.about.custom.get(Issuer::SOURCE).is_none_or(|own| *own == source))?;
         let name = if path == KUBERNETES { name } else { name_in_mount(path, name)? };
-        let stored_at = format!("{ROLES_ELSEWHERE}{path}/{name}");
-        let role = home.secrets.get(stored_at.as_str()).filter(|role| role.live().is_some())?;
+        let stored_at = format!("{EXTERNAL_ROLES}{path}/{name}");
+        let role = env.secrets.get(stored_at.as_str()).filter(|role| role.live().is_some())?;
         role.about.custom.get("kind").is_some_and(|kind| kind == KUBERNETES).then(|| (path.to_owned(), stored_at))
     })
 }
 
-fn by_key_url(issuer: &Issuer) -> Option<Cluster> {
+fn cluster_from_jwks_url(issuer: &Issuer) -> Option<Cluster> {
     let IssuerKeys::Url(url) = &issuer.keys else { return None };
     Some(Cluster {
         host: token_reviews::host_of(url)?.to_owned(),
         ca_pem: String::new(),
         reviewer: None,
-        checks_issuer: issuer.is_named(),
+        checks_issuer: issuer.requires_iss(),
         audience: Some(issuer.audience.clone()),
     })
 }

@@ -1,15 +1,15 @@
 //! What clients of Vault have said of a mount where people log in. It is kept as secrets, which this node opens for itself: nobody who logs in may
 //! read them.
 
-use crate::authn::jwt::Wrong;
+use crate::authn::jwt::JwtError;
 use crate::authn::jwt_rules::JwtRules;
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_domain::decide::Purpose;
-use node_domain::identity::{FailedBy, Issuer};
+use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::{DIRECTORIES, HOME};
+use node_domain::policy::vault_settings::{PROVIDER_SECRETS, VAULT_ENV};
 use node_domain::token::Login;
 use prost::Message as _;
 use proto::v1;
@@ -18,41 +18,42 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What is said of something that is kept, and the texts in it.
-type Kept = (BTreeMap<String, String>, BTreeMap<String, String>);
+type StoredSetting = (BTreeMap<String, String>, BTreeMap<String, String>);
 
 impl ServiceContext {
     /// What is kept at a path of the environment [`HOME`]: what is said of it, and its fields. `None` where nothing is.
-    pub(super) async fn opened_setting(&self, view: &Arc<View>, path: &str) -> Result<Option<Kept>, Rejection> {
-        let home = EnvironmentName::parse(HOME)?;
-        let found = view.state.environment(&home).ok().and_then(|home| home.secrets.get(path));
-        let Some((kept, version)) = found.and_then(|kept| Some((kept, kept.live()?))) else { return Ok(None) };
-        let (_, opened) = self.opened(view, &home, kept.id, version, Purpose::Setting.clearance(&version.seal)).await?;
+    pub(super) async fn read_setting(&self, view: &Arc<View>, path: &str) -> Result<Option<StoredSetting>, Rejection> {
+        let env = EnvironmentName::parse(VAULT_ENV)?;
+        let found = view.state.environment(&env).ok().and_then(|env| env.secrets.get(path));
+        let Some((secret, version)) = found.and_then(|secret| Some((secret, secret.live()?))) else { return Ok(None) };
+        let (_, plaintext) =
+            self.decrypt_version(view, &env, secret.id, version, Purpose::Setting.clearance(&version.seal)).await?;
         let fields =
-            v1::Fields::decode(opened.expose()).map_err(|_| Rejection::NodeFault(format!("{path} holds no settings")))?;
+            v1::Fields::decode(plaintext.expose()).map_err(|_| Rejection::NodeFault(format!("{path} holds no settings")))?;
         let text = |(name, json): (String, String)| Some((name, serde_json::from_str(&json).ok()?));
         let mut texts: BTreeMap<String, String> = fields.json.into_iter().filter_map(text).collect();
         // `holdfast put` keeps the line ending of a piped value, which no credential of a mount has.
-        if let Some(password) = texts.get_mut("password").filter(|_| path.starts_with(DIRECTORIES)) {
+        if let Some(password) = texts.get_mut("password").filter(|_| path.starts_with(PROVIDER_SECRETS)) {
             *password = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned();
         }
-        Ok(Some((kept.about.custom.clone(), texts)))
+        Ok(Some((secret.about.custom.clone(), texts)))
     }
 
     /// All that was said of the mount or role that is kept at a path. `None` where nothing was.
-    pub async fn opened_words(&self, view: &Arc<View>, path: &str) -> Result<Option<Map<String, Value>>, Rejection> {
-        let kept = self.opened_setting(view, path).await?;
-        Ok(kept.and_then(|(_, fields)| serde_json::from_str(fields.get("text")?).ok()))
+    pub async fn read_config(&self, view: &Arc<View>, path: &str) -> Result<Option<Map<String, Value>>, Rejection> {
+        let stored = self.read_setting(view, path).await?;
+        Ok(stored.and_then(|(_, fields)| serde_json::from_str(fields.get("text")?).ok()))
     }
 
     /// The algorithms and leeways of an issuer. One that is no role of a mount has the defaults.
-    pub(super) async fn jwt_rules(&self, issuer: &Issuer) -> Result<JwtRules, Wrong> {
+    pub(super) async fn jwt_rules(&self, issuer: &Issuer) -> Result<JwtRules, JwtError> {
         let view = self.view();
         let Some(mount) = view.state.auth_mount(Login::Jwt, issuer.name.as_str()) else { return Ok(JwtRules::default()) };
-        let unreadable = |why: Rejection| (FailedBy::Claims, format!("cannot read the settings of its role: {why}"));
-        let Some(role) = self.opened_words(&view, &mount.role_entry).await.map_err(unreadable)? else {
+        let unreadable = |why: Rejection| (LoginFailure::Claims, format!("cannot read the settings of its role: {why}"));
+        let Some(role) = self.read_config(&view, &mount.role_entry).await.map_err(unreadable)? else {
             return Ok(JwtRules::default());
         };
-        let config = self.opened_words(&view, &mount.config_entry()).await.map_err(unreadable)?;
-        Ok(JwtRules::of(&config.unwrap_or_default(), &role))
+        let config = self.read_config(&view, &mount.config_entry()).await.map_err(unreadable)?;
+        Ok(JwtRules::from_settings(&config.unwrap_or_default(), &role))
     }
 }

@@ -1,9 +1,9 @@
 //! Turns a provider's verified claims into the statement that travels with a login.
 
 use crate::authn::jwt_rules::JwtRules;
-use crate::authn::user_claim::{alias_name, is_of_journal};
+use crate::authn::user_claim::{alias_name, is_reserved_name};
 use node_domain::State;
-use node_domain::identity::{Attributes, Issuer, Statement};
+use node_domain::identity::{Attributes, Issuer, ProviderAssertion};
 use serde_json::{Map, Value};
 use uuid::Uuid;
 
@@ -11,15 +11,15 @@ use uuid::Uuid;
 const USERNAME_CLAIMS: [&str; 4] = ["preferred_username", "upn", "unique_name", "username"];
 
 /// What these claims say about a user of this issuer.
-pub(super) fn of_claims(
+pub(super) fn from_claims(
     state: &State,
     (issuer, rules): (&Issuer, &JwtRules),
     claims: &Map<String, Value>,
     groups: Option<Vec<String>>,
-) -> Statement {
-    let alias_name = state.user_claim(issuer).and_then(|claim| alias_name(claim, claims)).filter(|name| !is_of_journal(name));
+) -> ProviderAssertion {
+    let alias_name = state.user_claim(issuer).and_then(|claim| alias_name(claim, claims)).filter(|name| !is_reserved_name(name));
     let attributes = Attributes { groups, mfa: rules.proves_mfa(claims), ..attributes(claims) };
-    Statement { attributes, alias_name, ids: new_ids(), ..Statement::default() }
+    ProviderAssertion { attributes, alias_name, ids: new_ids(), ..ProviderAssertion::default() }
 }
 
 pub(super) fn new_ids() -> [[u8; 16]; 2] {

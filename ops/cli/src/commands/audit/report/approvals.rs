@@ -11,7 +11,7 @@ use std::{
 
 use proto_client::v1;
 
-use super::identities::check;
+use super::identities::build_check;
 pub(super) use records::{Record, fetch};
 
 pub(super) const CHECK: &str = "change-approvals";
@@ -58,7 +58,7 @@ impl Replay {
         } else {
             (self.rules.is_empty() && self.examined == 0).then(|| "No folder was protected.".to_owned())
         };
-        check(CHECK, self.examined, self.failures, gap.as_slice())
+        build_check(CHECK, self.examined, self.failures, gap.as_slice())
     }
 
     fn end_call(&mut self) {
@@ -66,12 +66,15 @@ impl Replay {
         // Removing the request means that its approvals count once.
         let applied =
             call.iter().filter(|record| record.secret == 0 && matches!(record.operation, "change.apply" | "promotion.apply"));
-        let approvals = applied.filter_map(|record| self.requests.remove(&record.request())).map(|(_, by)| by.len() as u64).max();
+        let approvals = applied
+            .filter_map(|record| self.requests.remove(&record.request_key()))
+            .map(|(_, approvers)| approvers.len() as u64)
+            .max();
         for record in &call {
             if self.period_ms.contains(&record.time_ms) {
                 self.examine(record, &call, approvals.unwrap_or(0));
             }
-            self.note(record);
+            self.apply(record);
         }
     }
 
@@ -81,18 +84,18 @@ impl Replay {
                 record.operation == "change.rule-remove"
                     || (record.operation == "change.rule-set" && (1..*old).contains(&record.version))
             };
-            Vec::from_iter(self.rules.get(&record.place()).copied().filter(is_weaker).map(|old| (&record.subject, old)))
+            Vec::from_iter(self.rules.get(&record.rule_key()).copied().filter(is_weaker).map(|old| (&record.subject, old)))
         } else {
             let paths = std::iter::once(&record.subject).chain(&record.moved_to);
-            paths.filter_map(|path| Some((path, self.required(&record.environment, path)?))).collect()
+            paths.filter_map(|path| Some((path, self.required_approvals(&record.environment, path)?))).collect()
         };
         self.examined += usize::from(!required.is_empty());
         // Only rotation and pulls write without a token, and a rule must name them before they can be set up.
         let is_excepted = |path: &str| {
-            let names = |other: &Record| {
+            let is_exception = |other: &Record| {
                 other.operation == "change.exception" && other.environment == record.environment && other.subject == path
             };
-            record.secret != 0 && (!record.has_token || call.iter().any(names))
+            record.secret != 0 && (!record.has_token || call.iter().any(is_exception))
         };
         if let Some((path, needed)) = required.into_iter().find(|(path, needed)| approvals < *needed && !is_excepted(path)) {
             let Record { seq, operation, environment, actor, .. } = record;
@@ -102,32 +105,35 @@ impl Replay {
         }
     }
 
-    fn required(&self, environment: &str, path: &str) -> Option<u64> {
+    fn required_approvals(&self, environment: &str, path: &str) -> Option<u64> {
         // Rules do not protect the settings of the Vault API.
         if path.starts_with('~') || (environment == "vault" && !path.starts_with("kv/")) {
             return None;
         }
-        let covering = self.rules.iter().filter(|((home, folder), _)| home == environment && path.starts_with(folder.as_str()));
+        let covering = self
+            .rules
+            .iter()
+            .filter(|((rule_environment, folder), _)| rule_environment == environment && path.starts_with(folder.as_str()));
         covering.map(|(_, approvals)| *approvals).max()
     }
 
-    fn note(&mut self, record: &Record) {
+    fn apply(&mut self, record: &Record) {
         match record.operation {
             // The record of a repeated call has no version.
             "change.rule-set" if record.version > 0 => {
-                self.rules.insert(record.place(), record.version);
+                self.rules.insert(record.rule_key(), record.version);
             }
             "change.rule-remove" => {
-                self.rules.remove(&record.place());
+                self.rules.remove(&record.rule_key());
             }
             "change.propose" | "promotion.plan" => {
-                self.requests.insert(record.request(), (record.actor.clone(), BTreeSet::new()));
+                self.requests.insert(record.request_key(), (record.actor.clone(), BTreeSet::new()));
             }
             "change.approve" | "promotion.approve" => {
-                if let Some((_, by)) =
-                    self.requests.get_mut(&record.request()).filter(|(requester, _)| *requester != record.actor)
+                if let Some((_, approvers)) =
+                    self.requests.get_mut(&record.request_key()).filter(|(requester, _)| *requester != record.actor)
                 {
-                    by.insert(record.actor.clone());
+                    approvers.insert(record.actor.clone());
                 }
             }
             _ => {}

@@ -42,7 +42,7 @@ impl Release {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+struct ControlsFile {
     questions: BTreeMap<String, Question>,
     frameworks: BTreeMap<String, Framework>,
     #[serde(default)]
@@ -114,33 +114,35 @@ impl Question {
     }
 
     pub(super) fn matches(&self, operation: &str, outcome: &str) -> bool {
-        let fits = |name: &String| name.strip_suffix('*').map_or(name == operation, |prefix| operation.starts_with(prefix));
-        self.operations.iter().any(fits) && self.outcomes.iter().any(|wanted| wanted == outcome)
+        let matches_name =
+            |name: &String| name.strip_suffix('*').map_or(name == operation, |prefix| operation.starts_with(prefix));
+        self.operations.iter().any(matches_name) && self.outcomes.iter().any(|wanted| wanted == outcome)
     }
 }
 
 impl Catalog {
     pub(super) fn parse(text: &str, id: &str) -> Result<Catalog, Failure> {
-        let wrong = |why: String| Failure::usage("cannot use controls.toml", why, "correct the file, or leave out --template");
-        let File { mut questions, mut frameworks, excluded } = toml::from_str(text).map_err(|error| wrong(error.to_string()))?;
-        let framework = frameworks.remove(id).ok_or_else(|| wrong(format!("it has no framework {id}")))?;
-        let asked: Vec<&String> = framework.controls.iter().flat_map(|control| &control.questions).collect();
-        if let Some(unknown) = asked.iter().find(|name| !questions.contains_key(**name)) {
-            return Err(wrong(format!("a control asks the question {unknown:?}, which is not defined")));
+        let invalid = |why: String| Failure::usage("cannot use controls.toml", why, "correct the file, or leave out --template");
+        let ControlsFile { mut questions, mut frameworks, excluded } =
+            toml::from_str(text).map_err(|error| invalid(error.to_string()))?;
+        let framework = frameworks.remove(id).ok_or_else(|| invalid(format!("it has no framework {id}")))?;
+        let used: Vec<&String> = framework.controls.iter().flat_map(|control| &control.questions).collect();
+        if let Some(unknown) = used.iter().find(|name| !questions.contains_key(**name)) {
+            return Err(invalid(format!("a control asks the question {unknown:?}, which is not defined")));
         }
         // A misspelt name would match nothing, and the report would say that nothing happened.
         for (name, question) in &questions {
             if let Some(check) = question.check.as_deref().filter(|check| !CHECKS.contains(check)) {
-                return Err(wrong(format!("question {name}: the check {check:?} is not one of {}", CHECKS.join(", "))));
+                return Err(invalid(format!("question {name}: the check {check:?} is not one of {}", CHECKS.join(", "))));
             }
             if let Some(outcome) = question.outcomes.iter().find(|outcome| !OUTCOMES.contains(&outcome.as_str())) {
-                return Err(wrong(format!("question {name}: {outcome:?} is not one of {}", OUTCOMES.join(", "))));
+                return Err(invalid(format!("question {name}: {outcome:?} is not one of {}", OUTCOMES.join(", "))));
             }
-            if let Some(operation) = question.operations.iter().find(|operation| !is_known(operation)) {
-                return Err(wrong(format!("question {name}: there is no operation {operation:?}")));
+            if let Some(operation) = question.operations.iter().find(|operation| !is_known_operation(operation)) {
+                return Err(invalid(format!("question {name}: there is no operation {operation:?}")));
             }
         }
-        questions.retain(|name, _| asked.contains(&name));
+        questions.retain(|name, _| used.contains(&name));
         Ok(Catalog { id: id.to_owned(), framework, questions, excluded })
     }
 
@@ -149,36 +151,36 @@ impl Catalog {
     }
 
     /// The controls that a report was made with. One of an earlier release has only filters.
-    pub(super) fn of_report(report: &Value) -> Option<Catalog> {
+    pub(super) fn from_report(report: &Value) -> Option<Catalog> {
         let (mut controls, mut questions) = (Vec::new(), BTreeMap::new());
         for control in report["controls"].as_array()? {
             let control = Control {
-                id: member(control, "id")?,
-                title: member(control, "title")?,
-                questions: member(control, "questions")?,
-                not_covered: member(control, "not_covered")?,
-                requirements: member(control, "requirements").unwrap_or_default(),
+                id: field(control, "id")?,
+                title: field(control, "title")?,
+                questions: field(control, "questions")?,
+                not_covered: field(control, "not_covered")?,
+                requirements: field(control, "requirements").unwrap_or_default(),
             };
             for id in &control.questions {
-                let stated = &report["questions"][id];
-                let (filter, test) = (&stated["filter"], &stated["test"]);
+                let entry = &report["questions"][id];
+                let (filter, test) = (&entry["filter"], &entry["test"]);
                 let question = Question {
-                    text: member(stated, "text")?,
-                    assertion: member(stated, "assertion"),
-                    operations: member(filter, "operations")?,
-                    outcomes: member(filter, "outcomes")?,
+                    text: field(entry, "text")?,
+                    assertion: field(entry, "assertion"),
+                    operations: field(filter, "operations")?,
+                    outcomes: field(filter, "outcomes")?,
                     exception: test["exception"] == true,
-                    if_none: member(test, "if_none"),
+                    if_none: field(test, "if_none"),
                     not_by_root: test["not_by_root"] == true,
-                    check: member(test, "check"),
+                    check: field(test, "check"),
                 };
                 questions.insert(id.clone(), question);
             }
             controls.push(control);
         }
-        let about = &report["framework"];
-        let framework = Framework { title: member(about, "title")?, scope: member(about, "scope")?, controls };
-        Some(Catalog { id: member(about, "id")?, framework, questions, excluded: member(report, "excluded").unwrap_or_default() })
+        let header = &report["framework"];
+        let framework = Framework { title: field(header, "title")?, scope: field(header, "scope")?, controls };
+        Some(Catalog { id: field(header, "id")?, framework, questions, excluded: field(report, "excluded").unwrap_or_default() })
     }
 
     /// Identifies the controls, and the `format` of the report that says how they are evaluated. `verify-audit.py` computes the same.
@@ -213,11 +215,11 @@ pub(super) fn is_built_in(digest: &str) -> bool {
     super::render::VERIFIER.contains(&format!("\"{digest}\","))
 }
 
-fn member<T: DeserializeOwned>(object: &Value, name: &str) -> Option<T> {
+fn field<T: DeserializeOwned>(object: &Value, name: &str) -> Option<T> {
     T::deserialize(&object[name]).ok()
 }
 
-fn is_known(name: &str) -> bool {
+fn is_known_operation(name: &str) -> bool {
     let prefix = name.strip_suffix('*').map_or_else(|| format!("{name}:"), str::to_owned);
     crate::commands::audit::evidence::OPERATIONS.lines().any(|line| line.starts_with(&prefix))
 }

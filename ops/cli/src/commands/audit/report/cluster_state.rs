@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto_client::v1;
 use serde_json::{Map, Value, json};
 
-use super::identities::{self, check};
+use super::identities::{self, build_check};
 use crate::{
     commands::audit::access,
     exit::{Exit, Failure},
@@ -16,7 +16,7 @@ use crate::{
 /// Keeps `report.json` well below the size that the verifier reads. The checks examine those beyond it too.
 const LISTED_MAX: usize = 20_000;
 /// The checks for which a server without a `checks_version` examines less than their assertions say.
-const WIDENED: [&str; 5] = ["break-glass-exposures", "leavers", "lockout", "rotation", "second-factors"];
+const PARTIAL_CHECKS: [&str; 5] = ["break-glass-exposures", "leavers", "lockout", "rotation", "second-factors"];
 
 /// The display names of people who log in through an identity provider, by principal.
 pub(super) type Names = BTreeMap<String, String>;
@@ -29,46 +29,47 @@ pub(super) async fn fetch(
     names: &mut Names,
 ) -> Result<Value, Failure> {
     // Without a filter, so that the kinds of a later release are noticed.
-    let (mut identities, mut lacking) = match access::fetch(session, v1::ListAccessRequest { at_ms, ..Default::default() }).await
-    {
-        Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref())),
-        // A cluster that is not fully upgraded has no inventory.
-        Err(failure) if failure.exit == Exit::Conflict => {
-            (Vec::new(), vec!["The cluster cannot list its users until all nodes are upgraded.".to_owned()])
-        }
-        Err(failure) => return Err(failure),
-    };
-    for one in identities.iter().filter(|one| !one.display_name.is_empty()) {
-        names.entry(one.name.clone()).or_insert_with(|| one.display_name.clone());
+    let (mut identities, mut omissions) =
+        match access::fetch(session, v1::ListAccessRequest { at_ms, ..Default::default() }).await {
+            Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref())),
+            // A cluster that is not fully upgraded has no inventory.
+            Err(failure) if failure.exit == Exit::Conflict => {
+                (Vec::new(), vec!["The cluster cannot list its users until all nodes are upgraded.".to_owned()])
+            }
+            Err(failure) => return Err(failure),
+        };
+    for entry in identities.iter().filter(|entry| !entry.display_name.is_empty()) {
+        names.entry(entry.name.clone()).or_insert_with(|| entry.display_name.clone());
     }
-    let mut checks = [summary.checks.clone(), identities::checks(&identities, &lacking)].concat();
-    checks.extend(summary.coverage.as_ref().map(|coverage| check("complete-log", 1, gaps(Some(coverage)), &[])));
-    for one in checks.iter_mut().filter(|one| summary.checks_version == 0 && WIDENED.contains(&one.name.as_str())) {
-        one.not_covered = format!("The server's release tests only a part of this. {}", one.not_covered).trim_end().to_owned();
+    let mut checks = [summary.checks.clone(), identities::run_checks(&identities, &omissions)].concat();
+    checks.extend(summary.coverage.as_ref().map(|coverage| build_check("complete-log", 1, gaps(Some(coverage)), &[])));
+    for entry in checks.iter_mut().filter(|entry| summary.checks_version == 0 && PARTIAL_CHECKS.contains(&entry.name.as_str())) {
+        entry.not_covered =
+            format!("The server's release tests only a part of this. {}", entry.not_covered).trim_end().to_owned();
     }
     identities.retain(identities::is_listed);
     if identities.len() > LISTED_MAX {
-        lacking.push(format!(
+        omissions.push(format!(
             "Only {LISTED_MAX} of {} identities are listed: `holdfast audit inventory` has all.",
             identities.len()
         ));
         identities.truncate(LISTED_MAX);
     }
-    let checks = checks.iter().map(|one| (one.name.clone(), check_document(one)));
-    let copies = summary.copies.iter().map(|one| {
-        json!({ "environment": one.environment, "store": one.store, "route": one.route, "state": one.state, "count": one.count })
+    let checks = checks.iter().map(|entry| (entry.name.clone(), check_json(entry)));
+    let copies = summary.copies.iter().map(|entry| {
+        json!({ "environment": entry.environment, "store": entry.store, "route": entry.route, "state": entry.state, "count": entry.count })
     });
     Ok(json!({
-        "coverage": coverage::document(summary.coverage.as_ref()),
+        "coverage": coverage::to_json(summary.coverage.as_ref()),
         "checks": checks.collect::<Map<_, _>>(),
-        "identities": identities.iter().map(identity).collect::<Vec<_>>(),
-        "identities_not_covered": lacking.join(" "),
+        "identities": identities.iter().map(identity_json).collect::<Vec<_>>(),
+        "identities_not_covered": omissions.join(" "),
         "permissions": permissions(&identities),
         "copies": copies.collect::<Vec<_>>(),
     }))
 }
 
-pub(super) fn check_document(check: &v1::ControlCheck) -> Value {
+pub(super) fn check_json(check: &v1::ControlCheck) -> Value {
     let mut document = json!({ "examined": check.examined, "failed": check.failed, "failures": check.failures, "not_covered": check.not_covered });
     if !check.caveat.is_empty() {
         document["caveat"] = check.caveat.as_str().into();
@@ -77,20 +78,20 @@ pub(super) fn check_document(check: &v1::ControlCheck) -> Value {
 }
 
 /// Those of `names` whose principals the report shows.
-pub(super) fn names_in(report: &Value, names: &Names) -> Value {
+pub(super) fn referenced_names(report: &Value, names: &Names) -> Value {
     let members = |name: &str| report[name].as_object().into_iter().flat_map(Map::values);
     let counted = members("questions").flat_map(|question| question["actors"].as_array().into_iter().flatten());
-    let actors = members("evidence").chain(counted).map(|one| &one["actor"]);
-    let creators = report["identities"].as_array().into_iter().flatten().map(|one| &one["created_by"]);
-    let shown = actors.chain(creators).filter_map(|principal| names.get_key_value(principal.as_str()?));
-    shown.map(|(principal, name)| (principal.clone(), Value::from(name.as_str()))).collect::<Map<_, _>>().into()
+    let actors = members("evidence").chain(counted).map(|entry| &entry["actor"]);
+    let creators = report["identities"].as_array().into_iter().flatten().map(|entry| &entry["created_by"]);
+    let referenced = actors.chain(creators).filter_map(|principal| names.get_key_value(principal.as_str()?));
+    referenced.map(|(principal, name)| (principal.clone(), Value::from(name.as_str()))).collect::<Map<_, _>>().into()
 }
 
 fn gaps(coverage: Option<&v1::Coverage>) -> Vec<String> {
     coverage.iter().flat_map(|coverage| &coverage.gaps).map(|gap| format!("Incomplete: {}.", gap.text)).collect()
 }
 
-fn identity(entry: &v1::AccessEntry) -> Value {
+fn identity_json(entry: &v1::AccessEntry) -> Value {
     json!({
         "kind": entry.kind,
         "name": entry.name,
@@ -116,7 +117,7 @@ fn identity(entry: &v1::AccessEntry) -> Value {
 /// The rules of each policy that one of the identities has.
 fn permissions(identities: &[v1::AccessEntry]) -> Vec<Value> {
     let mut policies = BTreeMap::<&str, BTreeSet<&str>>::new();
-    for rule in identities.iter().flat_map(|one| &one.rules) {
+    for rule in identities.iter().flat_map(|entry| &entry.rules) {
         policies.entry(&rule.policy).or_default().insert(&rule.text);
     }
     policies.into_iter().map(|(policy, rules)| json!({ "policy": policy, "rules": rules })).collect()

@@ -7,7 +7,7 @@ use proto_record::leaf::Leaf;
 
 use super::{catalog::Question, cluster_state::Names};
 use crate::{
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     settings::Session,
 };
 
@@ -56,19 +56,19 @@ impl Counts {
         names: &mut Names,
     ) -> Result<(Counts, v1::SummarizeResponse), Failure> {
         let (mut counts, bar) = (Counts::default(), session.out.progress(request.to_seq, "counting"));
-        let mut first = v1::SummarizeResponse::default();
+        let mut first_page = v1::SummarizeResponse::default();
         loop {
-            let mut page = client.proofs().summarize(request).await.doing(|| "count the records of the period".to_owned())?;
-            let named = page.groups.iter().flat_map(|group| &group.actors).filter(|one| !one.actor_name.is_empty());
-            names.extend(named.map(|one| (one.actor.clone(), one.actor_name.clone())));
+            let mut page = client.proofs().summarize(request).await.context(|| "count the records of the period".to_owned())?;
+            let named = page.groups.iter().flat_map(|group| &group.actors).filter(|entry| !entry.actor_name.is_empty());
+            names.extend(named.map(|entry| (entry.actor.clone(), entry.actor_name.clone())));
             page.groups.drain(..).for_each(|group| counts.add(group));
             let next_seq = page.next_seq;
             if request.from_seq == 0 {
-                (counts.oldest, first) = (page.oldest_seq, page);
+                (counts.oldest, first_page) = (page.oldest_seq, page);
             }
             if next_seq == 0 {
                 bar.finish_and_clear();
-                return Ok((counts, first));
+                return Ok((counts, first_page));
             }
             request.from_seq = next_seq;
             bar.set_position(next_seq);

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     commands::audit::{
-        evidence::{self, Checked, Proven, read_bytes, text_of},
+        evidence::{self, FileResult, VerifiedClaim, decode_text, read_bytes},
         history::History,
     },
     exit::Failure,
@@ -29,11 +29,11 @@ use crate::{
 pub(super) const CHECKPOINT: &str = "checkpoint.txt";
 pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
-pub(super) const SEAL: &str = "report.tlog-proof";
-pub(super) const LINK: &str = "report.consistency-proof";
+pub(super) const MANIFEST_PROOF: &str = "report.tlog-proof";
+pub(super) const CONSISTENCY_PROOF: &str = "report.consistency-proof";
 /// Begins the reason why a report is not verified, although nothing that this release can check is wrong. Its author may have lied about
 /// the release, so it must not pass.
-pub(crate) const NEWER: &str = "the report is newer than this verifier";
+pub(crate) const TOO_NEW: &str = "the report is newer than this verifier";
 const MANIFEST: &str = "SHA256SUMS";
 /// The number of the operation `audit.report`.
 const AUDIT_REPORT: u64 = 525;
@@ -53,9 +53,9 @@ impl Folder {
         let folder = Folder { path: path.to_owned(), files: BTreeMap::new() };
         match std::fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
             Ok(true) => Ok(folder),
-            Ok(false) => Err(folder.failed(&io::Error::new(ErrorKind::AlreadyExists, "the folder is not empty"))),
+            Ok(false) => Err(folder.write_error(&io::Error::new(ErrorKind::AlreadyExists, "the folder is not empty"))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(folder),
-            Err(error) => Err(folder.failed(&error)),
+            Err(error) => Err(folder.write_error(&error)),
         }
     }
 
@@ -74,14 +74,14 @@ impl Folder {
     }
 
     pub(super) fn write(&self) -> Result<(), Failure> {
-        std::fs::create_dir_all(self.path.join("evidence")).map_err(|error| self.failed(&error))?;
+        std::fs::create_dir_all(self.path.join("evidence")).map_err(|error| self.write_error(&error))?;
         self.files
             .iter()
             .try_for_each(|(name, text)| std::fs::write(self.path.join(name), text))
-            .map_err(|error| self.failed(&error))
+            .map_err(|error| self.write_error(&error))
     }
 
-    fn failed(&self, error: &io::Error) -> Failure {
+    fn write_error(&self, error: &io::Error) -> Failure {
         Failure::io(format!("cannot write the report to {}", self.path.display()), error)
     }
 }
@@ -102,7 +102,7 @@ pub(crate) fn verify(
     trusted: Option<&KeyFile>,
     controls: Option<&str>,
     history: &mut History,
-) -> Checked<(VerifiedReport, Proven)> {
+) -> FileResult<(VerifiedReport, VerifiedClaim)> {
     std::fs::read_dir(path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
     Ok(verify_files(path, trusted, controls, history))
 }
@@ -112,23 +112,23 @@ fn verify_files(
     trusted: Option<&KeyFile>,
     controls: Option<&str>,
     history: &mut History,
-) -> Result<(VerifiedReport, Proven), String> {
+) -> Result<(VerifiedReport, VerifiedClaim), String> {
     let read = |name: &str| read_file(path, name);
     let keys = match trusted {
         Some(keys) => keys.clone(),
-        None => KeyFile::parse(&text_of(&read(KEYS)?)?).map_err(|why| format!("{KEYS}: {why}"))?,
+        None => KeyFile::parse(&decode_text(&read(KEYS)?)?).map_err(|why| format!("{KEYS}: {why}"))?,
     };
     let mut verified = |name: &str| {
-        let proven = text_of(&read(name)?).and_then(|text| history.add_proof(&path.join(name), &text, Some(&keys)));
+        let proven = decode_text(&read(name)?).and_then(|text| history.add_proof(&path.join(name), &text, Some(&keys)));
         proven.map(|(head, proven)| (head, proven.document)).map_err(|why| format!("{name}: {why}"))
     };
-    let ((seal_head, sealed), manifest) = (verified(SEAL)?, read(MANIFEST)?);
-    let seal = sealed["record"].clone();
-    if seal["operation_number"] != AUDIT_REPORT
-        || seal["outcome"] != "done"
-        || seal["subject"] != format!("sha256:{}", sha256_hex(&manifest))
+    let ((receipt_head, receipt_proof), manifest) = (verified(MANIFEST_PROOF)?, read(MANIFEST)?);
+    let receipt = receipt_proof["record"].clone();
+    if receipt["operation_number"] != AUDIT_REPORT
+        || receipt["outcome"] != "done"
+        || receipt["subject"] != format!("sha256:{}", sha256_hex(&manifest))
     {
-        return Err(format!("{MANIFEST} is not the one that {SEAL} proves"));
+        return Err(format!("{MANIFEST} is not the one that {MANIFEST_PROOF} proves"));
     }
     let manifest = String::from_utf8_lossy(&manifest);
     let listed = verify_manifest(path, &manifest)?;
@@ -137,7 +137,7 @@ fn verify_files(
     let records = if newer_format.is_some() { Some(&no_records) } else { report["evidence"].as_object() };
     let records =
         records.filter(|_| listed.contains_key(REPORT)).ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
-    let checkpoint = text_of(&read(CHECKPOINT)?).and_then(|text| evidence::checkpoint(&text, &keys));
+    let checkpoint = decode_text(&read(CHECKPOINT)?).and_then(|text| evidence::verify_checkpoint(&text, &keys));
     let (head, checkpoint) = checkpoint.map_err(|why| format!("{CHECKPOINT}: {why}"))?;
     for (seq, record) in records {
         let name = record["proof"].as_str().filter(|name| listed.contains_key(name));
@@ -149,23 +149,23 @@ fn verify_files(
             return Err(format!("record {seq} in {REPORT} differs from its proof"));
         }
     }
-    let link = path.join(LINK).exists().then(|| verified(LINK)).transpose()?;
-    let unlinked = link.is_none().then_some(seal_head);
-    let is_other = link.is_some_and(|(new, proof)| new != seal_head || proof["old"] != checkpoint.document["checkpoint"]);
-    if is_other || seal["seq"].as_u64() <= Some(head.last()) {
-        return Err(format!("{SEAL} is not shown to continue the log of {CHECKPOINT}"));
+    let link = path.join(CONSISTENCY_PROOF).exists().then(|| verified(CONSISTENCY_PROOF)).transpose()?;
+    let unlinked = link.is_none().then_some(receipt_head);
+    let is_mismatch = link.is_some_and(|(new, proof)| new != receipt_head || proof["old"] != checkpoint.document["checkpoint"]);
+    if is_mismatch || receipt["seq"].as_u64() <= Some(head.last()) {
+        return Err(format!("{MANIFEST_PROOF} is not shown to continue the log of {CHECKPOINT}"));
     }
     history.add_checkpoint(path, &head);
     if let Some(format) = newer_format {
-        return Err(format!("{NEWER}: it has format {format}, and the newest known one is {FORMAT}"));
+        return Err(format!("{TOO_NEW}: it has format {format}, and the newest known one is {FORMAT}"));
     }
     if report["checkpoint"]["root"] != checkpoint.document["checkpoint"]["root"] {
         return Err(format!("{REPORT} is not for {CHECKPOINT}"));
     }
     let records = records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
-    let catalog = Catalog::of_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
+    let catalog = Catalog::from_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
     let verified = VerifiedReport { head, unlinked, content: report, catalog, records };
-    let proven = verify_presentation(&verified, controls, &listed, (&seal, &checkpoint))?;
+    let proven = verify_presentation(&verified, controls, &listed, (&receipt, &checkpoint))?;
     Ok((verified, proven))
 }
 
@@ -174,29 +174,29 @@ fn verify_presentation(
     VerifiedReport { content: report, catalog, records, .. }: &VerifiedReport,
     controls: Option<&str>,
     listed: &BTreeMap<&str, &str>,
-    (seal, checkpoint): (&Value, &Proven),
-) -> Result<Proven, String> {
+    (receipt, checkpoint): (&Value, &VerifiedClaim),
+) -> Result<VerifiedClaim, String> {
     let digest = catalog.digest(&report["format"]);
     verify_controls(&digest, controls, &report["generator"])?;
     let is_rendered = verify_layout(report, listed)?;
-    let claim = describe(seal, listed.len(), records.len(), is_rendered);
+    let claim = describe(receipt, listed.len(), records.len(), is_rendered);
     let document = json!({
         "kind": "report",
         "files": listed.len(),
         "proofs": records.len(),
-        "record": seal,
+        "record": receipt,
         "checkpoint": checkpoint.document["checkpoint"],
         "controls_digest": digest,
         "page_verified": is_rendered,
     });
-    Ok(Proven { claim, document })
+    Ok(VerifiedClaim { claim, document })
 }
 
-fn describe(seal: &Value, files: usize, records: usize, is_rendered: bool) -> String {
-    let (by, at) = (seal["actor"].as_str().unwrap_or_default(), seal["time"].as_str().unwrap_or_default());
-    let limit =
+fn describe(receipt: &Value, files: usize, records: usize, is_rendered: bool) -> String {
+    let (by, at) = (receipt["actor"].as_str().unwrap_or_default(), receipt["time"].as_str().unwrap_or_default());
+    let caveat =
         if is_rendered { "" } else { "; its page and tables come from a custom or earlier template, so rely on report.json" };
-    format!("{files} files are as {by} recorded them at {at}, and {records} records are proven{limit}")
+    format!("{files} files are as {by} recorded them at {at}, and {records} records are proven{caveat}")
 }
 
 /// Whether the record that is listed under `seq` is the proven one.
@@ -228,15 +228,15 @@ fn verify_manifest<'a>(folder: &Path, manifest: &'a str) -> Result<BTreeMap<&'a 
 
 /// An edited filter would hide records, so the auditor decides which controls are acceptable.
 fn verify_controls(digest: &str, expected: Option<&str>, generator: &Value) -> Result<(), String> {
-    let numbers =
+    let parse_version =
         |release: &str| release.split(['.', '-', '+']).take(3).map(|part| part.parse().ok()).collect::<Option<Vec<u64>>>();
     let release = generator.as_str().and_then(|text| text.strip_prefix("holdfast ")).unwrap_or_default();
     match expected {
         Some(expected) if expected != digest => {
             Err(format!("its controls have the digest {digest}, not the one given with --controls"))
         }
-        None if !catalog::is_built_in(digest) && numbers(release) > numbers(env!("CARGO_PKG_VERSION")) => {
-            Err(format!("{NEWER}: it says that holdfast {release} wrote it, and its controls are unknown"))
+        None if !catalog::is_built_in(digest) && parse_version(release) > parse_version(env!("CARGO_PKG_VERSION")) => {
+            Err(format!("{TOO_NEW}: it says that holdfast {release} wrote it, and its controls are unknown"))
         }
         None if !catalog::is_built_in(digest) => Err(format!(
             "its controls are not the built-in ones of this or an earlier release; if you have reviewed and accept its questions and \

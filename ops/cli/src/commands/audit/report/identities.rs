@@ -26,7 +26,7 @@ enum Class {
 }
 
 /// What a check finds in one entry.
-enum Judgement {
+enum CheckResult {
     Pass,
     Fail(String),
     Undecided,
@@ -34,23 +34,23 @@ enum Judgement {
 }
 
 /// `gaps` say what the inventory lacks.
-pub(super) fn checks(entries: &[v1::AccessEntry], gaps: &[String]) -> Vec<v1::ControlCheck> {
+pub(super) fn run_checks(entries: &[v1::AccessEntry], gaps: &[String]) -> Vec<v1::ControlCheck> {
     let unknown: BTreeSet<&str> =
-        entries.iter().filter(|one| class(one) == Class::Unknown).map(|one| one.kind.as_str()).collect();
+        entries.iter().filter(|entry| classify(entry) == Class::Unknown).map(|entry| entry.kind.as_str()).collect();
     let unknown = unknown.iter().map(|kind| format!("This program cannot judge identities of the kind {kind}: upgrade it."));
     let gaps: Vec<String> = gaps.iter().cloned().chain(unknown).collect();
     vec![
-        run("second-factors", entries, second_factor, "whether these logins use a second factor", gaps.clone()),
-        run("root-logins", entries, root, "what these may do", gaps),
+        run_check("second-factors", entries, check_second_factor, "whether these logins use a second factor", gaps.clone()),
+        run_check("root-logins", entries, check_root, "what these may do", gaps),
     ]
 }
 
 /// Whether it is a row of `users.csv`.
 pub(super) fn is_listed(entry: &v1::AccessEntry) -> bool {
-    class(entry) != Class::Derived
+    classify(entry) != Class::Derived
 }
 
-pub(super) fn check(name: &str, examined: usize, mut failures: Vec<String>, gaps: &[String]) -> v1::ControlCheck {
+pub(super) fn build_check(name: &str, examined: usize, mut failures: Vec<String>, gaps: &[String]) -> v1::ControlCheck {
     let failed = failures.len() as u64;
     failures.truncate(FAILURES_MAX);
     v1::ControlCheck {
@@ -63,7 +63,7 @@ pub(super) fn check(name: &str, examined: usize, mut failures: Vec<String>, gaps
     }
 }
 
-fn class(entry: &v1::AccessEntry) -> Class {
+fn classify(entry: &v1::AccessEntry) -> Class {
     match entry.kind.as_str() {
         "user" => Class::User,
         "issuer" | "entity" => Class::Provider,
@@ -73,21 +73,21 @@ fn class(entry: &v1::AccessEntry) -> Class {
     }
 }
 
-fn run(
+fn run_check(
     name: &str,
     entries: &[v1::AccessEntry],
-    judge: fn(&v1::AccessEntry) -> Judgement,
+    evaluate: fn(&v1::AccessEntry) -> CheckResult,
     question: &str,
     mut gaps: Vec<String>,
 ) -> v1::ControlCheck {
     let (mut passed, mut failures, mut undecided) = (0, Vec::new(), Vec::new());
     // A suspension or a pause ends without a new grant, so those are judged.
-    for entry in entries.iter().filter(|one| one.blocked != "disabled") {
-        match judge(entry) {
-            Judgement::Pass => passed += 1,
-            Judgement::Fail(why) => failures.push(why),
-            Judgement::Undecided => undecided.push(label(entry)),
-            Judgement::NotApplicable => {}
+    for entry in entries.iter().filter(|identity| identity.blocked != "disabled") {
+        match evaluate(entry) {
+            CheckResult::Pass => passed += 1,
+            CheckResult::Fail(why) => failures.push(why),
+            CheckResult::Undecided => undecided.push(label(entry)),
+            CheckResult::NotApplicable => {}
         }
     }
     if !undecided.is_empty() {
@@ -96,30 +96,30 @@ fn run(
         undecided.extend((more > 0).then(|| format!("and {more} more")));
         gaps.push(format!("It is unknown {question}: {}.", undecided.join(", ")));
     }
-    check(name, passed + failures.len(), failures, &gaps)
+    build_check(name, passed + failures.len(), failures, &gaps)
 }
 
-fn second_factor(entry: &v1::AccessEntry) -> Judgement {
-    match (class(entry), entry.second_factor.as_str()) {
-        (Class::Other | Class::Derived, _) => Judgement::NotApplicable,
-        (Class::Provider, "") if entry.display_name.is_empty() => Judgement::NotApplicable,
-        (Class::User, "active" | "required") | (Class::Provider, "active") => Judgement::Pass,
-        (Class::User, "none") => Judgement::Fail(format!("{} has no second factor.", entry.name)),
-        (Class::Provider, "none") => Judgement::Fail(format!("{} last logged in without a second factor.", label(entry))),
-        _ => Judgement::Undecided,
+fn check_second_factor(entry: &v1::AccessEntry) -> CheckResult {
+    match (classify(entry), entry.second_factor.as_str()) {
+        (Class::Other | Class::Derived, _) => CheckResult::NotApplicable,
+        (Class::Provider, "") if entry.display_name.is_empty() => CheckResult::NotApplicable,
+        (Class::User, "active" | "required") | (Class::Provider, "active") => CheckResult::Pass,
+        (Class::User, "none") => CheckResult::Fail(format!("{} has no second factor.", entry.name)),
+        (Class::Provider, "none") => CheckResult::Fail(format!("{} last logged in without a second factor.", label(entry))),
+        _ => CheckResult::Undecided,
     }
 }
 
-fn root(entry: &v1::AccessEntry) -> Judgement {
+fn check_root(entry: &v1::AccessEntry) -> CheckResult {
     if !entry.root {
-        return if class(entry) == Class::Unknown { Judgement::Undecided } else { Judgement::Pass };
+        return if classify(entry) == Class::Unknown { CheckResult::Undecided } else { CheckResult::Pass };
     }
     let lifetime = match time::utc(entry.expires_at_ms) {
         _ if entry.accessor.is_empty() => String::new(),
         Some(end) => format!(" until {end}"),
         None => ", and never expires".to_owned(),
     };
-    Judgement::Fail(format!("{} has the policy root{lifetime}.", label(entry)))
+    CheckResult::Fail(format!("{} has the policy root{lifetime}.", label(entry)))
 }
 
 fn label(entry: &v1::AccessEntry) -> String {
@@ -147,7 +147,7 @@ mod tests {
             (0, false) => "not-covered",
             (0, true) => "pass",
         };
-        checks(&[entry], gaps).iter().map(verdict).collect()
+        run_checks(&[entry], gaps).iter().map(verdict).collect()
     }
 
     #[test]

@@ -12,7 +12,7 @@ use super::{
     counts::{Counts, Group},
     verdict::{Assessment, Verdict},
 };
-use crate::{commands::audit::evidence::moment_ms, output::time};
+use crate::{commands::audit::evidence::parse_time_ms, output::time};
 
 /// Raise it when the same records lead to another report: `audit verify` recomputes all of a report only if it has this format.
 pub(super) const FORMAT: u64 = 2;
@@ -29,31 +29,31 @@ pub(super) struct Sources<'a> {
     /// The last record of the checkpoint.
     pub(super) last: u64,
     /// The members of the report that do not follow from the records.
-    pub(super) stated: &'a Value,
+    pub(super) claims: &'a Value,
 }
 
 impl Sources<'_> {
     /// The stated members, and all that follow from the records.
     pub(super) fn report(&self) -> Value {
-        let mut report = self.stated.as_object().cloned().unwrap_or_default();
-        report.extend(self.derived().as_object().cloned().unwrap_or_default());
+        let mut report = self.claims.as_object().cloned().unwrap_or_default();
+        report.extend(self.derived_fields().as_object().cloned().unwrap_or_default());
         report.into()
     }
 
     fn time_ms(&self, seq: u64) -> u64 {
-        self.records.get(&seq).and_then(|record| moment_ms(&record["time"])).unwrap_or_default()
+        self.records.get(&seq).and_then(|record| parse_time_ms(&record["time"])).unwrap_or_default()
     }
 
     fn lacks_beginning(&self) -> bool {
-        self.counts.oldest > 1 && requested(self.stated).start < self.time_ms(self.counts.oldest)
+        self.counts.oldest > 1 && requested_period(self.claims).start < self.time_ms(self.counts.oldest)
     }
 
     /// Why the absence of a record shows nothing.
     fn gap(&self) -> Option<&'static str> {
         let is_restore = |key: &(String, String)| matches!(key.0.as_str(), "cluster.restored" | "cluster.recovered");
-        if requested(self.stated).end <= self.time_ms(self.counts.oldest) {
+        if requested_period(self.claims).end <= self.time_ms(self.counts.oldest) {
             Some("The period ended before the oldest record.")
-        } else if self.stated["coverage"]["complete"] != true
+        } else if self.claims["coverage"]["complete"] != true
             || self.lacks_beginning()
             || self.counts.groups.keys().any(is_restore)
         {
@@ -64,24 +64,26 @@ impl Sources<'_> {
     }
 
     fn assess(&self, question: &Question) -> Assessment {
-        Assessment::of(question, self.counts, &self.stated["checks"], self.gap())
+        Assessment::new(question, self.counts, &self.claims["checks"], self.gap())
     }
 
-    fn derived(&self) -> Value {
-        let (period, oldest_ms) = (requested(self.stated), self.time_ms(self.counts.oldest));
+    fn derived_fields(&self) -> Value {
+        let (period, oldest_ms) = (requested_period(self.claims), self.time_ms(self.counts.oldest));
         // Unlike the time of signing, that of the last record is proven.
         let until_ms = period.end.min(self.time_ms(self.last) + 1);
         let since_ms = if period.start == 0 { oldest_ms.min(until_ms) } else { period.start };
         let bars = Bars::new(since_ms, until_ms);
         let questions: Map<_, _> =
-            self.catalog.questions.iter().map(|(id, one)| (id.clone(), self.question(one, &bars))).collect();
-        let of_outcome = |outcome: &'static str| {
+            self.catalog.questions.iter().map(|(id, question)| (id.clone(), self.question_json(question, &bars))).collect();
+        let outcome_entry = |outcome: &'static str| {
             let groups: Vec<_> = self.counts.groups.iter().filter(|(key, _)| key.1 == outcome).map(|(_, group)| group).collect();
             (outcome.to_owned(), json!({ "count": total(&groups), "series": bars.series(&groups) }))
         };
-        let outcomes: Map<_, _> = OUTCOMES.into_iter().map(of_outcome).collect();
+        let outcomes: Map<_, _> = OUTCOMES.into_iter().map(outcome_entry).collect();
         let (all, framework): (Vec<_>, _) = (self.counts.groups.values().collect(), &self.catalog.framework);
-        let with = |verdict: Verdict| self.catalog.questions.values().filter(|one| self.assess(one).verdict() == verdict).count();
+        let count = |verdict: Verdict| {
+            self.catalog.questions.values().filter(|question| self.assess(question).verdict() == verdict).count()
+        };
         json!({
             "schema": "holdfast/v1",
             "framework": { "id": self.catalog.id, "title": framework.title, "scope": framework.scope },
@@ -100,13 +102,13 @@ impl Sources<'_> {
             "totals": {
                 "records": total(&all),
                 "principals": all.iter().flat_map(|group| group.actors.keys()).collect::<BTreeSet<_>>().len(),
-                "exceptions": self.exceptions(self.catalog.questions.values().collect()),
+                "exceptions": self.count_exceptions(self.catalog.questions.values().collect()),
                 "proofs": self.records.len(),
             },
             "outcomes": outcomes,
-            "verdicts": { "pass": with(Verdict::Pass), "exception": with(Verdict::Exception), "not_covered": with(Verdict::NotCovered) },
+            "verdicts": { "pass": count(Verdict::Pass), "exception": count(Verdict::Exception), "not_covered": count(Verdict::NotCovered) },
             "operations": operations(self.counts.groups.iter().collect()),
-            "controls": framework.controls.iter().map(|control| self.control(control)).collect::<Vec<_>>(),
+            "controls": framework.controls.iter().map(|control| self.control_json(control)).collect::<Vec<_>>(),
             "questions": questions,
             "excluded": self.catalog.excluded,
             "untested": self.untested(),
@@ -116,26 +118,26 @@ impl Sources<'_> {
 
     /// The operations of the period that no question of this framework asks about, each with the reason.
     fn untested(&self) -> Vec<Value> {
-        let is_asked = |operation: &str| self.catalog.questions.values().any(|question| question.matches(operation, "done"));
-        let done = self.counts.groups.iter().filter(|((operation, outcome), _)| outcome == "done" && !is_asked(operation));
+        let is_covered = |operation: &str| self.catalog.questions.values().any(|question| question.matches(operation, "done"));
+        let done = self.counts.groups.iter().filter(|((operation, outcome), _)| outcome == "done" && !is_covered(operation));
         let row = |((operation, _), group): (&(String, String), &Group)| {
-            let exclusion = self.catalog.excluded.iter().find(|one| one.operations.contains(operation));
-            let reason = exclusion.map_or("Outside the controls of this report.", |one| one.reason.as_str());
+            let exclusion = self.catalog.excluded.iter().find(|entry| entry.operations.contains(operation));
+            let reason = exclusion.map_or("Outside the controls of this report.", |entry| entry.reason.as_str());
             json!({ "operation": operation, "count": group.count, "reason": reason })
         };
         done.map(row).collect()
     }
 
-    fn control(&self, control: &Control) -> Value {
+    fn control_json(&self, control: &Control) -> Value {
         let questions: Vec<&Question> = control.questions.iter().map(|id| &self.catalog.questions[id]).collect();
         let has_records = questions.iter().any(|question| !self.counts.matching(question).is_empty());
         let verdict = questions.iter().map(|question| self.assess(question).verdict()).max().unwrap_or(Verdict::NotCovered);
-        let exceptions = self.exceptions(questions);
+        let exceptions = self.count_exceptions(questions);
         json!({
             "id": control.id,
             "title": control.title,
             "verdict": verdict,
-            "result": result(exceptions, has_records),
+            "result": legacy_result(exceptions, has_records),
             "exceptions": exceptions,
             "questions": control.questions,
             "requirements": control.requirements,
@@ -143,7 +145,7 @@ impl Sources<'_> {
         })
     }
 
-    fn question(&self, question: &Question, bars: &Bars) -> Value {
+    fn question_json(&self, question: &Question, bars: &Bars) -> Value {
         let matching = self.counts.matching(question);
         let groups: Vec<&Group> = matching.iter().map(|(_, group)| *group).collect();
         let mut actors = BTreeMap::<&str, u64>::new();
@@ -171,7 +173,7 @@ impl Sources<'_> {
             "verdict": assessment.verdict(),
             "findings": assessment.findings,
             "not_covered": assessment.gaps,
-            "result": result(exceptions, !groups.is_empty()),
+            "result": legacy_result(exceptions, !groups.is_empty()),
             "count": total(&groups),
             "exceptions": exceptions,
             "note": (!note.is_empty()).then_some(note),
@@ -184,20 +186,21 @@ impl Sources<'_> {
     }
 
     /// A record counts once, even if it answers several questions.
-    fn exceptions(&self, questions: Vec<&Question>) -> u64 {
-        let is_exception = |key: &(String, String)| questions.iter().any(|one| one.exception && one.matches(&key.0, &key.1));
+    fn count_exceptions(&self, questions: Vec<&Question>) -> u64 {
+        let is_exception =
+            |key: &(String, String)| questions.iter().any(|question| question.exception && question.matches(&key.0, &key.1));
         let records: u64 = self.counts.groups.iter().filter(|(key, _)| is_exception(key)).map(|(_, group)| group.count).sum();
-        records + questions.iter().map(|one| self.assess(one).others).sum::<u64>()
+        records + questions.iter().map(|question| self.assess(question).others).sum::<u64>()
     }
 }
 
 /// The period that the author of a report asked for, in milliseconds.
-pub(super) fn requested(report: &Value) -> Range<u64> {
-    moment_ms(&report["requested"]["since"]).unwrap_or(0)..moment_ms(&report["requested"]["until"]).unwrap_or(u64::MAX)
+pub(super) fn requested_period(report: &Value) -> Range<u64> {
+    parse_time_ms(&report["requested"]["since"]).unwrap_or(0)..parse_time_ms(&report["requested"]["until"]).unwrap_or(u64::MAX)
 }
 
 /// The released summary of a question. `verdict` supersedes it.
-fn result(exceptions: u64, has_records: bool) -> &'static str {
+fn legacy_result(exceptions: u64, has_records: bool) -> &'static str {
     match (exceptions, has_records) {
         (1.., _) => "exceptions",
         (0, true) => "evidence",

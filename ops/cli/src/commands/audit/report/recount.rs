@@ -13,7 +13,7 @@ use super::{
     model::{self, FORMAT, Sources},
 };
 use crate::commands::audit::{
-    evidence::{self, Proven, moment_ms},
+    evidence::{self, VerifiedClaim, parse_time_ms},
     history::prefix,
     reader_list::RESTORES,
     signed_bundle::SignedBundle,
@@ -39,10 +39,10 @@ impl<'a> Recount<'a> {
     pub(crate) fn new(report: &'a VerifiedReport) -> Recount<'a> {
         let (content, period) = (&report.content, &report.content["period"]);
         let period_ms = if content["format"] == FORMAT {
-            model::requested(content)
+            model::requested_period(content)
         } else {
-            let until = moment_ms(&period["until"]).filter(|_| period["until"] != content["generated_at"]);
-            moment_ms(&period["since"]).unwrap_or(0)..until.unwrap_or(u64::MAX)
+            let until = parse_time_ms(&period["until"]).filter(|_| period["until"] != content["generated_at"]);
+            parse_time_ms(&period["since"]).unwrap_or(0)..until.unwrap_or(u64::MAX)
         };
         let oldest = period["oldest_record"].as_u64().unwrap_or(1);
         Recount { report, period_ms, oldest, groups: BTreeMap::new(), is_past: false, restore: None, approvals: None }
@@ -53,7 +53,7 @@ impl<'a> Recount<'a> {
             self.approvals = Some(Replay::new(self.period_ms.clone()));
         }
         if let Some(replay) = &mut self.approvals
-            && let Some(record) = Record::of_leaf(leaf).filter(|_| leaf.seq <= self.report.head.last())
+            && let Some(record) = Record::from_leaf(leaf).filter(|_| leaf.seq <= self.report.head.last())
         {
             replay.add(record);
         }
@@ -70,7 +70,7 @@ impl<'a> Recount<'a> {
         }
     }
 
-    pub(crate) fn finish(self, bundle: &SignedBundle) -> Result<Proven, String> {
+    pub(crate) fn finish(self, bundle: &SignedBundle) -> Result<VerifiedClaim, String> {
         let VerifiedReport { content, catalog, head, records, .. } = self.report;
         if !records.contains_key(&self.oldest) {
             return Err("it has no proof of its oldest record".to_owned());
@@ -84,7 +84,7 @@ impl<'a> Recount<'a> {
             (None, _) => "",
             (Some(_), None) => "; recomputing the approvals of changes needs an export without --since",
             (Some(claimed), Some(replay)) => {
-                if let Some(found) = difference(claimed, &cluster_state::check_document(&replay.finish(self.oldest)), &[]) {
+                if let Some(found) = difference(claimed, &cluster_state::check_json(&replay.finish(self.oldest)), &[]) {
                     return Err(format!("the export contradicts it: report.checks.{}{found}", approvals::CHECK));
                 }
                 "; the approvals of changes were recomputed"
@@ -93,14 +93,14 @@ impl<'a> Recount<'a> {
         let named = self
             .groups
             .into_iter()
-            .map(|((number, outcome), group)| ((evidence::operation(number), outcome.word().to_owned()), group));
+            .map(|((number, outcome), group)| ((evidence::operation_name(number), outcome.word().to_owned()), group));
         let counts = Counts { groups: named.collect(), oldest: self.oldest };
-        let expected = Sources { catalog, counts: &counts, records, last: head.last(), stated: content }.report();
+        let expected = Sources { catalog, counts: &counts, records, last: head.last(), claims: content }.report();
         let is_capped = counts.groups.values().any(|group| group.actors.len() > SERVER_ACTORS_MAX);
         let (compared, found) = if content["format"] == FORMAT {
             ("counts and verdicts", difference(content, &expected, if is_capped { &["principals", "actors"] } else { &[] }))
         } else {
-            ("counts", difference(&counts_of(content), &counts_of(&expected), &[]))
+            ("counts", difference(&extract_counts(content), &extract_counts(&expected), &[]))
         };
         if let Some(found) = found {
             return Err(format!("the export contradicts it: report{found}"));
@@ -109,15 +109,15 @@ impl<'a> Recount<'a> {
         let claim = format!(
             "its {compared} were recomputed from all {total} records of the period{approvals}; tests of the state are as the server stated them"
         );
-        Ok(Proven { claim, document: json!({ "kind": "recount", "records": total }) })
+        Ok(VerifiedClaim { claim, document: json!({ "kind": "recount", "records": total }) })
     }
 
     /// The export's own proofs could be of a rolled-back log. It must also lead to a record that the report proves after the period.
     fn require_same_history(&self, bundle: &SignedBundle) -> Result<(), String> {
         let VerifiedReport { head, records, .. } = self.report;
-        let after = records.iter().find(|(_, record)| moment_ms(&record["time"]) >= Some(self.period_ms.end));
+        let after = records.iter().find(|(_, record)| parse_time_ms(&record["time"]) >= Some(self.period_ms.end));
         let end = after.map_or(head.last(), |(seq, _)| *seq);
-        if bundle.leads_to((prefix(head).0, end), self.period_ms.start, self.oldest) {
+        if bundle.reaches((prefix(head).0, end), self.period_ms.start, self.oldest) {
             return Ok(());
         }
         Err(format!(
@@ -127,23 +127,23 @@ impl<'a> Recount<'a> {
 }
 
 /// What every format of a report has in common.
-fn counts_of(report: &Value) -> Value {
+fn extract_counts(report: &Value) -> Value {
     let questions = report["questions"].as_object().into_iter().flatten().map(|(id, question)| (id, &question["count"]));
     json!({ "records": report["totals"]["records"], "operations": report["operations"], "questions": questions.collect::<BTreeMap<_, _>>() })
 }
 
 /// The path of the first member that differs, and how.
-fn difference(stated: &Value, expected: &Value, ignored: &[&str]) -> Option<String> {
-    match (stated, expected) {
-        (Value::Object(one), Value::Object(other)) => {
-            let mut names = other
+fn difference(claimed: &Value, expected: &Value, ignored: &[&str]) -> Option<String> {
+    match (claimed, expected) {
+        (Value::Object(left), Value::Object(right)) => {
+            let mut names = right
                 .keys()
-                .chain(one.keys().filter(|name| !other.contains_key(*name)))
+                .chain(left.keys().filter(|name| !right.contains_key(*name)))
                 .filter(|name| !ignored.contains(&name.as_str()));
-            names.find_map(|name| Some(format!(".{name}{}", difference(&stated[name], &expected[name], ignored)?)))
+            names.find_map(|name| Some(format!(".{name}{}", difference(&claimed[name], &expected[name], ignored)?)))
         }
-        (Value::Array(one), Value::Array(other)) => (0..one.len().max(other.len()))
-            .find_map(|at| Some(format!("[{at}]{}", difference(&stated[at], &expected[at], ignored)?))),
-        _ => (stated != expected).then(|| format!(" is {stated}, but the records give {expected}")),
+        (Value::Array(left), Value::Array(right)) => (0..left.len().max(right.len()))
+            .find_map(|index| Some(format!("[{index}]{}", difference(&claimed[index], &expected[index], ignored)?))),
+        _ => (claimed != expected).then(|| format!(" is {claimed}, but the records give {expected}")),
     }
 }

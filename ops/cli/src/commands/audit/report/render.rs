@@ -6,7 +6,7 @@ use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
 use proto_proof::sha256_hex;
 
 use super::tables;
-use crate::{exit::Failure, input, output::mask::harmless_lines};
+use crate::{exit::Failure, input, output::mask::sanitize_lines};
 
 const CONTROLS: &str = "controls.toml";
 const PAGE: &str = "report.html";
@@ -23,13 +23,19 @@ pub(super) struct Templates {
 
 impl Templates {
     /// The built-in files, except those that `own` has.
-    pub(super) fn load(own: Option<&Path>) -> Result<Templates, Failure> {
-        if let Some(own) = own.filter(|own| ![CONTROLS, PAGE, INSTRUCTIONS].iter().any(|name| own.join(name).exists())) {
+    pub(super) fn load(custom: Option<&Path>) -> Result<Templates, Failure> {
+        if let Some(custom) =
+            custom.filter(|custom| ![CONTROLS, PAGE, INSTRUCTIONS].iter().any(|name| custom.join(name).exists()))
+        {
             let why = format!("it has none of {CONTROLS}, {PAGE} and {INSTRUCTIONS}");
-            return Err(Failure::usage(format!("cannot use {}", own.display()), why, "give a folder with at least one of them"));
+            return Err(Failure::usage(
+                format!("cannot use {}", custom.display()),
+                why,
+                "give a folder with at least one of them",
+            ));
         }
-        let load = |name: &str, built_in: &str| match own.map(|own| own.join(name)).filter(|path| path.exists()) {
-            Some(path) => input::text_of(&path).map(|text| text.to_string()),
+        let load = |name: &str, built_in: &str| match custom.map(|custom| custom.join(name)).filter(|path| path.exists()) {
+            Some(path) => input::read_text_file(&path).map(|text| text.to_string()),
             None => Ok(built_in.to_owned()),
         };
         Ok(Templates {
@@ -56,22 +62,24 @@ impl Templates {
             let failed = |error: minijinja::Error| {
                 Failure::usage(format!("cannot render {name}"), error.to_string(), "correct the template")
             };
-            files.push((name, environment.render_named_str(name, source, context(report)).map_err(failed)? + "\n"));
+            files.push((name, environment.render_named_str(name, source, to_template_value(report)).map_err(failed)? + "\n"));
         }
         Ok(files)
     }
 }
 
 /// Control characters and bidirectional marks are written out, so that a name cannot reorder the text around it.
-fn context(value: &serde_json::Value) -> Value {
+fn to_template_value(value: &serde_json::Value) -> Value {
     use serde_json::Value as Json;
     match value {
         Json::Null => Value::from(()),
-        Json::Bool(truth) => Value::from(*truth),
+        Json::Bool(flag) => Value::from(*flag),
         Json::Number(number) => Value::from(number.as_u64().unwrap_or_default()),
-        Json::String(text) => Value::from(harmless_lines(text)),
-        Json::Array(items) => items.iter().map(context).collect(),
-        Json::Object(members) => Value::from_pairs(members.iter().map(|(name, member)| (name.as_str(), context(member)))),
+        Json::String(text) => Value::from(sanitize_lines(text)),
+        Json::Array(items) => items.iter().map(to_template_value).collect(),
+        Json::Object(members) => {
+            Value::from_pairs(members.iter().map(|(name, member)| (name.as_str(), to_template_value(member))))
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::output::{mask::harmless, spreadsheet::text_cell};
+use crate::output::{mask::sanitize, spreadsheet::text_cell};
 
 /// Raise it when the same report leads to other tables, so that `audit verify` does not take earlier ones for edited.
 pub(super) const VERSION: u32 = 2;
@@ -42,43 +42,43 @@ const RECORD_COLUMNS: [&str; 11] =
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 pub(super) fn render(report: &Value) -> Vec<(&'static str, String)> {
-    let mut controls = vec![titles(&CONTROL_COLUMNS)];
-    let mut evidence = vec![titles(&[&["control", "question", "exception"][..], &RECORD_COLUMNS, &["actor_name"]].concat())];
+    let mut controls = vec![header(&CONTROL_COLUMNS)];
+    let mut evidence = vec![header(&[&["control", "question", "exception"][..], &RECORD_COLUMNS, &["actor_name"]].concat())];
     for control in items(&report["controls"]) {
         let not_covered: Vec<&str> = items(&control["not_covered"]).iter().filter_map(Value::as_str).collect();
         for id in items(&control["questions"]) {
             let id = id.as_str().unwrap_or_default();
             let question = &report["questions"][id];
-            let answer = cells(question, &["text", "result", "count", "exceptions", "note"]);
+            let result = cells(question, &["text", "result", "count", "exceptions", "note"]);
             let scope = vec![text_cell(&not_covered.join(" ")).into_owned(), cell(&control["requirements"][id])];
-            controls.push([cells(control, &["id", "title"]), answer, scope, cells(question, &["assertion", "verdict"])].concat());
-            let about = vec![cell(&control["id"]), cell(&question["text"]), cell(&question["test"]["exception"])];
+            controls.push([cells(control, &["id", "title"]), result, scope, cells(question, &["assertion", "verdict"])].concat());
+            let context = vec![cell(&control["id"]), cell(&question["text"]), cell(&question["test"]["exception"])];
             for seq in items(&question["evidence"]) {
                 let record = &report["evidence"][seq.to_string()];
                 let name = cell(&report["names"][record["actor"].as_str().unwrap_or_default()]);
-                evidence.push([about.clone(), cells(record, &RECORD_COLUMNS), vec![name]].concat());
+                evidence.push([context.clone(), cells(record, &RECORD_COLUMNS), vec![name]].concat());
             }
         }
     }
     vec![
-        ("controls.csv", text(&controls)),
-        ("evidence.csv", text(&evidence)),
-        ("operations.csv", listing(&report["operations"], &["operation", "outcome", "count"])),
-        ("copies.csv", listing(&report["copies"], &["environment", "store", "route", "state", "count"])),
-        ("users.csv", listing(&report["identities"], &IDENTITY_COLUMNS)),
-        ("permissions.csv", listing(&report["permissions"], &["policy", "rules"])),
+        ("controls.csv", to_csv(&controls)),
+        ("evidence.csv", to_csv(&evidence)),
+        ("operations.csv", list_to_csv(&report["operations"], &["operation", "outcome", "count"])),
+        ("copies.csv", list_to_csv(&report["copies"], &["environment", "store", "route", "state", "count"])),
+        ("users.csv", list_to_csv(&report["identities"], &IDENTITY_COLUMNS)),
+        ("permissions.csv", list_to_csv(&report["permissions"], &["policy", "rules"])),
     ]
 }
 
-fn listing(list: &Value, columns: &[&str]) -> String {
-    text(&std::iter::once(titles(columns)).chain(items(list).iter().map(|item| cells(item, columns))).collect::<Vec<_>>())
+fn list_to_csv(list: &Value, columns: &[&str]) -> String {
+    to_csv(&std::iter::once(header(columns)).chain(items(list).iter().map(|item| cells(item, columns))).collect::<Vec<_>>())
 }
 
 fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn titles(columns: &[&str]) -> Vec<String> {
+fn header(columns: &[&str]) -> Vec<String> {
     columns.iter().map(|title| (*title).to_owned()).collect()
 }
 
@@ -89,14 +89,14 @@ fn cells(item: &Value, columns: &[&str]) -> Vec<String> {
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => text_cell(&harmless(text)).into_owned(),
+        Value::String(text) => text_cell(&sanitize(text)).into_owned(),
         Value::Array(texts) => cell(&texts.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" | ").into()),
         other => other.to_string(),
     }
 }
 
 /// Every cell is quoted.
-fn text(rows: &[Vec<String>]) -> String {
+fn to_csv(rows: &[Vec<String>]) -> String {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(Vec::new());
     for row in rows {
         writer.write_record(row).expect("all rows have the same columns, and memory takes every byte");

@@ -33,7 +33,7 @@ pub(super) struct Assessment {
 
 impl Assessment {
     /// `checks` are the tests of the state, by name. `gap` says why records of the period may be missing.
-    pub(super) fn of(question: &Question, counts: &Counts, checks: &Value, gap: Option<&str>) -> Assessment {
+    pub(super) fn new(question: &Question, counts: &Counts, checks: &Value, gap: Option<&str>) -> Assessment {
         let (groups, mut result) = (counts.matching(question), Assessment::default());
         if question.exception {
             result.records = groups.iter().map(|(_, group)| group.count).sum();

@@ -10,12 +10,12 @@ use crate::{
 
 pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
     let kind = if request.kind == "drill" { "drill" } else { "incident" };
-    let mut facts = status::facts(request, utc);
+    let mut facts = status::details(request, format_utc);
     facts.extend([("cluster", report.cluster.clone()), ("audit tag", report.audit_tag.clone())]);
-    facts.push(("generated", format!("{}, at audit record {}", utc(report.generated_at_ms), report.index)));
+    facts.push(("generated", format!("{}, at audit record {}", format_utc(report.generated_at_ms), report.index)));
     facts.retain(|(_, fact)| !fact.is_empty());
     let mut blocks = vec![Block::Title(format!("Break-glass {kind} {}", request.id))];
-    blocks.extend([Block::Paragraph(overview(report, request)), Block::Facts(facts)]);
+    blocks.extend([Block::Paragraph(overview(report, request)), Block::KeyValues(facts)]);
     blocks.extend(exposures(&report.exposures));
     blocks.extend(changes(&report.changes));
     blocks.extend([Block::Heading("Other actions"), actions(&report.other_actions)]);
@@ -28,12 +28,12 @@ pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> 
 }
 
 /// To the second: a report is read by people, and record numbers give the exact order.
-fn utc(stamp_ms: u64) -> String {
+fn format_utc(stamp_ms: u64) -> String {
     time::utc(stamp_ms).and_then(|text| Some(format!("{} UTC", text.get(..19)?.replace('T', " ")))).unwrap_or_default()
 }
 
 fn overview(report: &BreakGlassReport, request: &BreakGlassRequest) -> String {
-    let outlook = match request.state.as_str() {
+    let review_status = match request.state.as_str() {
         _ if request.kind == "drill" || request.activated_at_ms == 0 => return "No access was granted.".to_owned(),
         "active" => "The grant is still active, so this report is incomplete.",
         "reviewed" => "The review is signed off.",
@@ -41,31 +41,34 @@ fn overview(report: &BreakGlassReport, request: &BreakGlassRequest) -> String {
         _ => "The review is not signed off yet.",
     };
     let (read, open, changes) = (report.exposures.len(), request.open_exposures, report.changes.len());
-    format!("Secret versions read: {read}. Not yet replaced: {open}. Changes made: {changes}. {outlook}")
+    format!("Secret versions read: {read}. Not yet replaced: {open}. Changes made: {changes}. {review_status}")
 }
 
 fn exposures(exposures: &[BreakGlassExposure]) -> Vec<Block> {
-    let row = |one: &BreakGlassExposure| {
-        let state = if one.detail.is_empty() { one.state.clone() } else { format!("{}: {}", one.state, one.detail) };
-        let secret = format!("{}:{}@v{}", one.environment, one.path, one.version);
-        vec![secret, utc(one.first_read_at_ms), one.record.to_string(), one.reads.to_string(), state]
+    let row = |entry: &BreakGlassExposure| {
+        let state = if entry.detail.is_empty() { entry.state.clone() } else { format!("{}: {}", entry.state, entry.detail) };
+        let secret = format!("{}:{}@v{}", entry.environment, entry.path, entry.version);
+        vec![secret, format_utc(entry.first_read_at_ms), entry.record.to_string(), entry.reads.to_string(), state]
     };
     let table = Block::Table(&["Secret", "First read", "Record", "Reads", "State"], exposures.iter().map(row).collect());
-    let mut commands: Vec<&str> = exposures.iter().map(|one| one.command.as_str()).collect();
+    let mut commands: Vec<&str> = exposures.iter().map(|entry| entry.command.as_str()).collect();
     commands.dedup();
-    [Block::Heading("Secrets that were read"), table].into_iter().chain(listing("To finish the clean-up:", &commands)).collect()
+    [Block::Heading("Secrets that were read"), table]
+        .into_iter()
+        .chain(command_blocks("To finish the clean-up:", &commands))
+        .collect()
 }
 
 fn changes(changes: &[BreakGlassAction]) -> Vec<Block> {
     let commands: Vec<&str> = changes.iter().rev().map(|change| change.undo_command.as_str()).collect();
-    let undo = listing("To undo them, the newest first:", &commands);
+    let undo = command_blocks("To undo them, the newest first:", &commands);
     let noted = changes.iter().filter(|change| !change.undo_note.is_empty());
     let notes =
         noted.map(|change| Block::Paragraph(format!("Record {} ({}): {}", change.record, change.operation, change.undo_note)));
     [Block::Heading("Changes"), actions(changes)].into_iter().chain(undo).chain(notes).collect()
 }
 
-fn listing(introduction: &str, commands: &[&str]) -> Vec<Block> {
+fn command_blocks(introduction: &str, commands: &[&str]) -> Vec<Block> {
     let commands: Vec<&str> = commands.iter().copied().filter(|command| !command.is_empty()).collect();
     if commands.is_empty() {
         Vec::new()
@@ -75,17 +78,24 @@ fn listing(introduction: &str, commands: &[&str]) -> Vec<Block> {
 }
 
 fn actions(actions: &[BreakGlassAction]) -> Block {
-    let row = |one: &BreakGlassAction| {
-        let place = if one.environment.is_empty() { String::new() } else { format!("{}:", one.environment) };
-        let version = if one.version == 0 { String::new() } else { format!("@v{}", one.version) };
-        let subject = format!("{place}{}{version}", one.subject);
-        vec![one.record.to_string(), utc(one.at_ms), one.operation.clone(), subject, one.outcome.clone(), one.count.to_string()]
+    let row = |entry: &BreakGlassAction| {
+        let prefix = if entry.environment.is_empty() { String::new() } else { format!("{}:", entry.environment) };
+        let version = if entry.version == 0 { String::new() } else { format!("@v{}", entry.version) };
+        let subject = format!("{prefix}{}{version}", entry.subject);
+        vec![
+            entry.record.to_string(),
+            format_utc(entry.at_ms),
+            entry.operation.clone(),
+            subject,
+            entry.outcome.clone(),
+            entry.count.to_string(),
+        ]
     };
     Block::Table(&["Record", "Time", "Operation", "Subject", "Outcome", "Count"], actions.iter().map(row).collect())
 }
 
 /// The signed approvals, each with the name of the file for its text. Names of approvers need not be valid file names.
-pub(super) fn signed(request: &BreakGlassRequest) -> Vec<(String, &BreakGlassApproval)> {
+pub(super) fn signed_approvals(request: &BreakGlassRequest) -> Vec<(String, &BreakGlassApproval)> {
     let signed = request.approvals.iter().filter(|approval| !approval.signature.is_empty());
     signed.zip(1..).map(|(approval, number): (_, u32)| (format!("approval-{number}.txt"), approval)).collect()
 }
@@ -96,11 +106,11 @@ pub(super) fn verify_commands(report: &BreakGlassReport, request: &BreakGlassReq
         let signer = proto_text::shell_word(&approval.approver);
         format!("ssh-keygen -Y verify -f allowed_signers -I {signer} -n {namespace} -s {file}.sig < {file}")
     };
-    signed(request).into_iter().map(command).collect()
+    signed_approvals(request).into_iter().map(command).collect()
 }
 
 fn signatures(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
-    let signed = signed(request);
+    let signed = signed_approvals(request);
     if signed.is_empty() {
         return Vec::new();
     }
@@ -116,37 +126,37 @@ fn signatures(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Blo
     blocks
 }
 
-pub(super) fn document(report: &BreakGlassReport, request: &BreakGlassRequest) -> Value {
-    let exposure = |one: &BreakGlassExposure| {
+pub(super) fn to_json(report: &BreakGlassReport, request: &BreakGlassRequest) -> Value {
+    let exposure = |entry: &BreakGlassExposure| {
         json!({
-            "environment": one.environment,
-            "path": one.path,
-            "version": one.version,
-            "current_version": one.current_version,
-            "first_read": time::utc(one.first_read_at_ms),
-            "reads": one.reads,
-            "record": one.record,
-            "state": one.state,
-            "detail": one.detail,
-            "command": one.command,
+            "environment": entry.environment,
+            "path": entry.path,
+            "version": entry.version,
+            "current_version": entry.current_version,
+            "first_read": time::utc(entry.first_read_at_ms),
+            "reads": entry.reads,
+            "record": entry.record,
+            "state": entry.state,
+            "detail": entry.detail,
+            "command": entry.command,
         })
     };
-    let action = |one: &BreakGlassAction| {
+    let action = |entry: &BreakGlassAction| {
         json!({
-            "record": one.record,
-            "time": time::utc(one.at_ms),
-            "operation": one.operation,
-            "environment": one.environment,
-            "subject": one.subject,
-            "version": one.version,
-            "outcome": one.outcome,
-            "count": one.count,
-            "undo_command": one.undo_command,
-            "undo_note": one.undo_note,
+            "record": entry.record,
+            "time": time::utc(entry.at_ms),
+            "operation": entry.operation,
+            "environment": entry.environment,
+            "subject": entry.subject,
+            "version": entry.version,
+            "outcome": entry.outcome,
+            "count": entry.count,
+            "undo_command": entry.undo_command,
+            "undo_note": entry.undo_note,
         })
     };
     json!({
-        "request": status::document(request),
+        "request": status::to_json(request),
         "cluster": report.cluster,
         "generated": time::utc(report.generated_at_ms),
         "exposures": report.exposures.iter().map(exposure).collect::<Vec<_>>(),

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::confirm,
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
     journal::hex,
     output::{table, time},
     settings::Session,
@@ -35,43 +35,43 @@ impl Branches {
         let client = session.client_for_long_calls().await?;
         if let Some(epoch) = self.close {
             confirm(session, &format!("Declare that no node of epoch {epoch} runs any more? Audit answers will rely on it."))?;
-            let closed = client.branches().close(v1::BranchRequest { epoch }).await.doing(|| "close the branch".to_owned())?;
-            return session.out.done(&summary(&closed), &format!("the branch of epoch {epoch} is closed"));
+            let closed = client.branches().close(v1::BranchRequest { epoch }).await.context(|| "close the branch".to_owned())?;
+            return session.out.done(&summary_json(&closed), &format!("the branch of epoch {epoch} is closed"));
         }
         let mut all = Vec::new();
         for branch in list(&client).await?.branches {
             all.push(verify(&client, branch.epoch).await?);
         }
-        session.out.show(&json!({ "branches": all.iter().map(document).collect::<Vec<_>>() }), |out| {
+        session.out.show(&json!({ "branches": all.iter().map(to_json).collect::<Vec<_>>() }), |out| {
             if all.is_empty() {
                 writeln!(out, "this cluster has had no forced promotion")?;
             }
-            all.iter().try_for_each(|verified| describe(out, verified))
+            all.iter().try_for_each(|verified| write_text(out, verified))
         })
     }
 }
 
 pub(super) async fn list(client: &Client) -> Result<v1::ListBranchesResponse, Failure> {
-    client.branches().list(v1::ListBranchesRequest {}).await.doing(|| "list the branches".to_owned())
+    client.branches().list(v1::ListBranchesRequest {}).await.context(|| "list the branches".to_owned())
 }
 
 pub(super) async fn verify(client: &Client, epoch: u32) -> Result<v1::VerifyBranchResponse, Failure> {
-    client.branches().verify(v1::BranchRequest { epoch }).await.doing(|| format!("verify the branch of epoch {epoch}"))
+    client.branches().verify(v1::BranchRequest { epoch }).await.context(|| format!("verify the branch of epoch {epoch}"))
 }
 
-pub(super) fn document(verified: &v1::VerifyBranchResponse) -> Value {
-    let change = |one: &v1::BranchChange| {
-        json!({ "operation": one.operation, "environment": one.environment, "subject": one.subject, "count": one.count,
-            "version": one.version, "seq": one.seq, "time": time::utc(one.stamp_ms) })
+pub(super) fn to_json(verified: &v1::VerifyBranchResponse) -> Value {
+    let change = |entry: &v1::BranchChange| {
+        json!({ "operation": entry.operation, "environment": entry.environment, "subject": entry.subject, "count": entry.count,
+            "version": entry.version, "seq": entry.seq, "time": time::utc(entry.stamp_ms) })
     };
-    let mut document = summary(&verified.branch.clone().unwrap_or_default());
+    let mut document = summary_json(&verified.branch.clone().unwrap_or_default());
     document["revocations"] = verified.revocations.iter().map(change).collect();
     document["writes"] = verified.writes.iter().map(change).collect();
     document["unlisted"] = verified.unlisted.into();
     document
 }
 
-pub(super) fn describe(out: &mut dyn Write, verified: &v1::VerifyBranchResponse) -> io::Result<()> {
+pub(super) fn write_text(out: &mut dyn Write, verified: &v1::VerifyBranchResponse) -> io::Result<()> {
     let v1::Branch { epoch, after, last, chain, stamp_ms, nodes, missing_nodes, complete, closed_at_ms, .. } =
         verified.branch.clone().unwrap_or_default();
     if nodes.is_empty() {
@@ -93,29 +93,29 @@ pub(super) fn describe(out: &mut dyn Write, verified: &v1::VerifyBranchResponse)
     if closed_at_ms > 0 {
         writeln!(out, "closed at {}", time::local(closed_at_ms))?;
     }
-    changes(out, "revocations and changes of access, to check and repeat", &verified.revocations)?;
-    changes(out, "other changes that this cluster lacks", &verified.writes)?;
+    write_changes(out, "revocations and changes of access, to check and repeat", &verified.revocations)?;
+    write_changes(out, "other changes that this cluster lacks", &verified.writes)?;
     if verified.unlisted > 0 {
         writeln!(out, "{} more are not listed: use `holdfast audit query --unrestored`", verified.unlisted)?;
     }
     Ok(())
 }
 
-fn summary(branch: &v1::Branch) -> Value {
+fn summary_json(branch: &v1::Branch) -> Value {
     json!({ "epoch": branch.epoch, "successor": branch.successor, "after": branch.after, "last": branch.last,
         "chain": hex(&branch.chain), "time": time::utc(branch.stamp_ms), "nodes": branch.nodes, "missing_nodes": branch.missing_nodes,
         "complete": branch.complete, "closed_at": time::utc(branch.closed_at_ms) })
 }
 
-fn changes(out: &mut dyn Write, title: &str, list: &[v1::BranchChange]) -> io::Result<()> {
+fn write_changes(out: &mut dyn Write, title: &str, list: &[v1::BranchChange]) -> io::Result<()> {
     if list.is_empty() {
         return Ok(());
     }
     writeln!(out, "\n{title}:")?;
-    let row = |one: &v1::BranchChange| {
+    let row = |entry: &v1::BranchChange| {
         let (subject, version) =
-            (one.subject.escape_debug().to_string(), if one.version > 0 { one.version.to_string() } else { String::new() });
-        [one.operation.clone(), one.environment.clone(), subject, version, one.count.to_string(), one.seq.to_string()]
+            (entry.subject.escape_debug().to_string(), if entry.version > 0 { entry.version.to_string() } else { String::new() });
+        [entry.operation.clone(), entry.environment.clone(), subject, version, entry.count.to_string(), entry.seq.to_string()]
     };
     table::rows(
         out,

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use super::branches;
 use crate::{
     commands::cluster::join::Join,
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     server,
     settings::Session,
 };
@@ -47,7 +47,7 @@ pub(crate) struct Failback {
 
 /// What `holdfastd export-branch` prints.
 #[derive(Deserialize)]
-struct Exported {
+struct ExportOutput {
     node: u64,
     epoch: u32,
 }
@@ -59,16 +59,16 @@ impl Failback {
         if listed.branches.is_empty() {
             let failure =
                 Failure::new(Exit::Conflict, "there is nothing to fail back", "the cluster that answers was never promoted");
-            return Err(failure.next("address the promoted nodes"));
+            return Err(failure.hint("address the promoted nodes"));
         }
         let node = LocalNode { config: self.server_config, server: self.server, unseal_stdin: self.unseal_stdin };
-        let verified = node.keep_branch(&client, &listed, true).await?.unwrap_or_default();
-        let mut document = branches::document(&verified);
+        let verified = node.upload_branch(&client, &listed, true).await?.unwrap_or_default();
+        let mut document = branches::to_json(&verified);
         if let Some((ticket, out)) = self.ticket.zip(self.out) {
             document["start"] = Join { ticket, out }.fetch(session).await?.into();
         }
         session.out.show(&document, |out| {
-            branches::describe(out, &verified)?;
+            branches::write_text(out, &verified)?;
             document["start"].as_str().map_or(Ok(()), |start| writeln!(out, "start the new standby: {start}"))
         })
     }
@@ -83,7 +83,7 @@ pub(super) struct LocalNode {
 
 impl LocalNode {
     /// Fences the node, and uploads its last records. Only a node that a promotion has replaced has a branch.
-    pub(super) async fn keep_branch(
+    pub(super) async fn upload_branch(
         &self,
         client: &Client,
         listed: &v1::ListBranchesResponse,
@@ -99,7 +99,7 @@ impl LocalNode {
         branches::verify(client, exported.epoch).await.map(Some)
     }
 
-    fn export(&self, listed: &v1::ListBranchesResponse, files: &Path, needs_branch: bool) -> Result<Exported, Failure> {
+    fn export(&self, listed: &v1::ListBranchesResponse, files: &Path, needs_branch: bool) -> Result<ExportOutput, Failure> {
         let succession = files.with_extension("succession");
         let written = fs::create_dir(files).and_then(|()| fs::write(&succession, &listed.succession));
         written.map_err(|error| Failure::io("cannot write a temporary file", &error))?;
@@ -109,9 +109,9 @@ impl LocalNode {
         command.args(self.unseal_stdin.then_some("--unseal-stdin"));
         command.args((!needs_branch).then_some("--or-fence"));
         command.stdin(if self.unseal_stdin { Stdio::inherit() } else { Stdio::null() });
-        let next = "nothing was uploaded; name the settings of a stopped or fenced node of the old primary";
-        let printed = server::run(&mut command, Exit::Conflict).map_err(|failure| failure.next(next))?;
-        serde_json::from_slice(&printed)
+        let hint = "nothing was uploaded; name the settings of a stopped or fenced node of the old primary";
+        let stdout = server::run(&mut command, Exit::Conflict).map_err(|failure| failure.hint(hint))?;
+        serde_json::from_slice(&stdout)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string()))
     }
 }
@@ -125,7 +125,7 @@ async fn upload(client: &Client, node_id: u64, directory: &Path) -> Result<(), F
     for file in names {
         let backup = fs::read(directory.join(&file)).map_err(unreadable)?.into();
         let uploaded = client.branches().upload(v1::UploadBranchRequest { node_id, file, backup }).await;
-        uploaded.doing(|| format!("upload the records of node {node_id}"))?;
+        uploaded.context(|| format!("upload the records of node {node_id}"))?;
     }
     Ok(())
 }

@@ -8,10 +8,10 @@ use serde::Deserialize;
 use serde_json::json;
 use tonic::Code;
 
-use super::{branches, failback::LocalNode, mark};
+use super::{branches, failback::LocalNode, mark_standby};
 use crate::{
-    commands::cluster::invite::is_there_now,
-    exit::{Doing, Exit, Failure},
+    commands::cluster::invite::learner_exists,
+    exit::{ErrorContext, Exit, Failure},
     server,
     settings::Session,
 };
@@ -55,42 +55,42 @@ impl Rejoin {
         let local = LocalNode { config: self.server_config, server: self.server, unseal_stdin: self.unseal_stdin };
         let (old, client) = (set_aside(&local, None)?, session.client_for_long_calls().await?);
         let listed = branches::list(&client).await?;
-        let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "list the members".to_owned())?;
+        let status = client.cluster().status(v1::StatusRequest {}).await.context(|| "list the members".to_owned())?;
         let (id, epoch) = (old.node, status.epoch);
-        let refused = |why: &str| Failure::new(Exit::Conflict, format!("node {id} cannot rejoin"), why.to_owned());
+        let conflict = |why: &str| Failure::new(Exit::Conflict, format!("node {id} cannot rejoin"), why.to_owned());
         if listed.succession.is_empty() {
-            return Err(refused("the cluster that answers has replaced no other").next("address the live cluster with --addr"));
+            return Err(conflict("the cluster that answers has replaced no other").hint("address the live cluster with --addr"));
         }
         let member = status.members.iter().find(|member| member.node_id == id);
         let (has_begun, mut is_standby) = (old.pinned_epoch == epoch, member.is_some_and(|member| member.standby));
         if has_begun && member.is_none() {
-            return Err(refused("it has rejoined before, and was removed").next("add the machine under a new node id"));
+            return Err(conflict("it has rejoined before, and was removed").hint("add the machine under a new node id"));
         }
         if !has_begun && member.is_some_and(|member| member.voter) {
             return Err(
-                refused("the cluster has a voter with this id").next("run this command on a machine that was left behind")
+                conflict("the cluster has a voter with this id").hint("run this command on a machine that was left behind")
             );
         }
         let mut branch = None;
         if !has_begun {
-            branch = local.keep_branch(&client, &listed, false).await?;
+            branch = local.upload_branch(&client, &listed, false).await?;
             is_standby = branch.is_some();
-            admit(&client, &old, is_standby).await?;
-        } else if let Some(kept) = listed.branches.iter().rfind(|kept| kept.nodes.contains(&id)) {
+            add_member(&client, &old, is_standby).await?;
+        } else if let Some(uploaded) = listed.branches.iter().rfind(|uploaded| uploaded.nodes.contains(&id)) {
             // The interrupted run may not have shown what was lost.
-            branch = Some(branches::verify(&client, kept.epoch).await?);
+            branch = Some(branches::verify(&client, uploaded.epoch).await?);
         }
         if !has_begun || old.is_fenced {
             set_aside(&local, Some(epoch))?;
         }
-        let aside = format!("{}/before-epoch-{epoch}", old.data);
-        let document = json!({ "node": id, "epoch": epoch, "standby": is_standby, "old_data": aside,
-            "branch": branch.as_ref().map(branches::document) });
+        let old_data = format!("{}/before-epoch-{epoch}", old.data);
+        let document = json!({ "node": id, "epoch": epoch, "standby": is_standby, "old_data": old_data,
+            "branch": branch.as_ref().map(branches::to_json) });
         session.out.show(&document, |out| {
             if let Some(branch) = &branch {
-                branches::describe(out, branch)?;
+                branches::write_text(out, branch)?;
             }
-            writeln!(out, "node {id} is a member again, and its old data is in {aside}")?;
+            writeln!(out, "node {id} is a member again, and its old data is in {old_data}")?;
             if member.is_some_and(|member| member.voter) {
                 return Ok(());
             }
@@ -100,7 +100,7 @@ impl Rejoin {
     }
 }
 
-async fn admit(client: &Client, old: &OldNode, is_standby: bool) -> Result<(), Failure> {
+async fn add_member(client: &Client, old: &OldNode, is_standby: bool) -> Result<(), Failure> {
     let learner = v1::AddLearnerRequest {
         node_id: old.node,
         zone: old.zone.clone(),
@@ -109,13 +109,13 @@ async fn admit(client: &Client, old: &OldNode, is_standby: bool) -> Result<(), F
         auto_promote: false,
     };
     if let Err(error) = client.cluster().add_learner(learner.clone()).await
-        && !(error.code == Code::AlreadyExists && is_there_now(client, &learner).await?)
+        && !(error.code == Code::AlreadyExists && learner_exists(client, &learner).await?)
     {
-        let next = "its data was not moved; if its id cannot be reused, see operate/members.md#replace-a-dead-node";
-        return Err(Failure::of_call(&format!("add node {}", old.node), &error).next(next));
+        let hint = "its data was not moved; if its id cannot be reused, see operate/members.md#replace-a-dead-node";
+        return Err(Failure::from_rpc(&format!("add node {}", old.node), &error).hint(hint));
     }
     if is_standby {
-        mark(client, old.node).await?;
+        mark_standby(client, old.node).await?;
     }
     Ok(())
 }

@@ -3,27 +3,27 @@
 use jiff::Timestamp;
 use proto_client::v1;
 
-use super::{Importer, Outcome, optional, version_map::Numbers};
+use super::{Importer, Outcome, optional, version_map::VersionMap};
 use crate::{
     commands::{
         archive::{Metadata, Secret, Version},
         bulk, expectation,
         import::{preflight, warn_of_empty},
     },
-    exit::{Doing, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     value::Plain,
 };
 
 impl Importer<'_> {
     /// Also describes changed version numbers, even if only some versions were written.
-    pub(super) async fn secret(&self, environment: &str, secret: &Secret) -> (Result<Outcome, Failure>, Option<String>) {
-        let mut numbers = Numbers::default();
-        let outcome = self.reconcile(environment, secret, &mut numbers).await;
-        (outcome, numbers.describe())
+    pub(super) async fn import_secret(&self, environment: &str, secret: &Secret) -> (Result<Outcome, Failure>, Option<String>) {
+        let mut mapping = VersionMap::default();
+        let outcome = self.reconcile(environment, secret, &mut mapping).await;
+        (outcome, mapping.describe())
     }
 
-    async fn reconcile(&self, environment: &str, secret: &Secret, numbers: &mut Numbers) -> Result<Outcome, Failure> {
-        if let Some(why) = preflight::flaw_of_path(&secret.path) {
+    async fn reconcile(&self, environment: &str, secret: &Secret, mapping: &mut VersionMap) -> Result<Outcome, Failure> {
+        if let Some(why) = preflight::path_error(&secret.path) {
             return Err(Failure::new(Exit::Usage, "cannot import it", why));
         }
         let now = Timestamp::now();
@@ -34,9 +34,9 @@ impl Importer<'_> {
         };
         let versions: Vec<&Version> = secret.versions.iter().filter(is_usable).collect();
         let request = v1::HistoryRequest { environment: environment.to_owned(), path: secret.path.clone() };
-        let history = optional(self.client.secrets().history(request).await).doing(|| format!("find {}", secret.path))?;
+        let history = optional(self.client.secrets().history(request).await).context(|| format!("find {}", secret.path))?;
         let Some(current) = history.and_then(|history| history.secret) else {
-            return self.write(environment, secret, &versions, None, numbers).await;
+            return self.write(environment, secret, &versions, None, mapping).await;
         };
         let value = self.current_value(environment, &current).await?;
         let is_current = |version: &Version| value.as_ref().zip(version.value.as_ref()).is_some_and(|(a, b)| a.is_equivalent(b));
@@ -50,14 +50,14 @@ impl Importer<'_> {
                 let why = "it has only the older versions of the file; an import without --skip-existing adds the others";
                 return Err(Failure::new(Exit::Conflict, "cannot import it", why));
             }
-            numbers.pairs.extend(imported_earlier);
-            return self.write(environment, secret, rest, Some(&current), numbers).await;
+            mapping.pairs.extend(imported_earlier);
+            return self.write(environment, secret, rest, Some(&current), mapping).await;
         }
         // An interrupted run has reported nothing, so this one reports what that one wrote.
         if is_current(newest) && current.newest_version == versions.len() as u64 {
-            numbers.pairs.extend(imported_earlier);
+            mapping.pairs.extend(imported_earlier);
         } else if is_current(newest) {
-            numbers.pairs.push((newest.version, current.newest_version));
+            mapping.pairs.push((newest.version, current.newest_version));
         }
         let (why, missing) = match (is_current(newest), has_same_metadata) {
             (true, true) => return Ok(Outcome::Unchanged),
@@ -65,14 +65,14 @@ impl Importer<'_> {
             _ if current.deleted => ("it exists, and is deleted", Some(newest)),
             _ => ("it exists with another value", Some(newest)),
         };
-        if let Some(kept) = self.keep_existing(why) {
-            return kept;
+        if let Some(result) = self.resolve_conflict(why) {
+            return result;
         }
         if newest.value.as_ref().is_some_and(Plain::is_empty) && value.as_ref().is_some_and(|value| !value.is_empty()) {
             warn_of_empty(self.session, &[secret.path.as_str()]);
         }
-        let outcome = self.write(environment, secret, missing.as_slice(), Some(&current), numbers).await?;
-        numbers.has_other_history = missing.is_some() && newest.version > 1;
+        let outcome = self.write(environment, secret, missing.as_slice(), Some(&current), mapping).await?;
+        mapping.has_other_history = missing.is_some() && newest.version > 1;
         Ok(outcome)
     }
 
@@ -80,9 +80,9 @@ impl Importer<'_> {
     async fn current_value(&self, environment: &str, current: &v1::SecretSummary) -> Result<Option<Plain>, Failure> {
         let request =
             v1::GetRequest { environment: environment.to_owned(), path: current.path.clone(), version: current.newest_version };
-        match self.client.secrets().get(request).await.doing(|| format!("read {}", current.path)) {
+        match self.client.secrets().get(request).await.context(|| format!("read {}", current.path)) {
             Err(failure) if failure.exit == Exit::Conflict => Ok(None),
-            answer => Ok(Some(Plain::from(answer?.value))),
+            response => Ok(Some(Plain::from(response?.value))),
         }
     }
 
@@ -92,7 +92,7 @@ impl Importer<'_> {
         secret: &Secret,
         versions: &[&Version],
         current: Option<&v1::SecretSummary>,
-        numbers: &mut Numbers,
+        mapping: &mut VersionMap,
     ) -> Result<Outcome, Failure> {
         let path = &secret.path;
         let (mut newest, mut expires_at_ms) = current.map_or((0, 0), |current| (current.newest_version, current.expires_at_ms));
@@ -101,12 +101,12 @@ impl Importer<'_> {
                 .iter()
                 .filter_map(|version| version.value.as_ref())
                 .try_for_each(|value| preflight::check_size(path, value))?;
-            numbers.pairs.extend(versions.iter().map(|version| version.version).zip(newest + 1..));
+            mapping.pairs.extend(versions.iter().map(|version| version.version).zip(newest + 1..));
             return Ok(Outcome::Written);
         }
         // Sending unchanged metadata could need the metadata permission.
-        let is_described = current.is_some_and(|current| Metadata::from(current.clone()) == secret.metadata);
-        let mut metadata = if is_described { v1::Metadata::default() } else { secret.metadata.clone().into() };
+        let has_same_metadata = current.is_some_and(|current| Metadata::from(current.clone()) == secret.metadata);
+        let mut metadata = if has_same_metadata { v1::Metadata::default() } else { secret.metadata.clone().into() };
         let mut refused = None;
         for version in versions {
             let ttl_ms = lifetime_ms(version, Timestamp::now()).or((expires_at_ms > 0).then_some(0));
@@ -117,11 +117,11 @@ impl Importer<'_> {
                 expect: expectation(Some(newest)),
                 metadata: Some(v1::Metadata { ttl_ms, ..metadata.clone() }),
             };
-            match self.client.secrets().put(request).await.doing(|| format!("write {path}")) {
-                Ok(answer) => {
-                    numbers.pairs.push((version.version, answer.version));
-                    answer.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
-                    (newest, expires_at_ms, metadata) = (answer.version, answer.expires_at_ms, v1::Metadata::default());
+            match self.client.secrets().put(request).await.context(|| format!("write {path}")) {
+                Ok(response) => {
+                    mapping.pairs.push((version.version, response.version));
+                    response.warning_text(path).iter().for_each(|warning| self.session.out.warn(warning));
+                    (newest, expires_at_ms, metadata) = (response.version, response.expires_at_ms, v1::Metadata::default());
                 }
                 Err(failure) if bulk::is_fatal(&failure) || failure.exit == Exit::Denied => return Err(failure),
                 // A value rule may refuse an old value and accept the current one.
@@ -137,7 +137,7 @@ impl Importer<'_> {
         if metadata != v1::Metadata::default() {
             let request =
                 v1::SetMetadataRequest { environment: environment.to_owned(), path: path.clone(), metadata: Some(metadata) };
-            self.client.secrets().set_metadata(request).await.doing(|| format!("set the metadata of {path}"))?;
+            self.client.secrets().set_metadata(request).await.context(|| format!("set the metadata of {path}"))?;
         }
         Ok(Outcome::Written)
     }

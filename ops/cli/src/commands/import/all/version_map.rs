@@ -1,17 +1,17 @@
 //! Version numbers that an import changes. The cluster numbers versions itself, so a pinned one may then mean another value.
 
 #[derive(Default)]
-pub(super) struct Numbers {
+pub(super) struct VersionMap {
     /// Each version's number in the file and in the cluster, ascending.
     pub(super) pairs: Vec<(u64, u64)>,
     /// The secret keeps the older versions that it had in the cluster, not those of the file.
     pub(super) has_other_history: bool,
 }
 
-impl Numbers {
+impl VersionMap {
     /// `None` if no number has changed its meaning.
     pub(super) fn describe(&self) -> Option<String> {
-        let runs = self.pairs.chunk_by(|one, next| (one.0 + 1, one.1 + 1) == *next);
+        let runs = self.pairs.chunk_by(|pair, next| (pair.0 + 1, pair.1 + 1) == *next);
         let mut parts: Vec<String> = runs
             .filter_map(|run| match run {
                 [(old, new)] if old != new => Some(format!("v{old} of the file is v{new} here")),
@@ -34,7 +34,7 @@ mod tests {
 
     #[test]
     fn only_changed_numbers_are_described() {
-        let describe = |pairs: &[(u64, u64)]| Numbers { pairs: pairs.to_vec(), has_other_history: false }.describe();
+        let describe = |pairs: &[(u64, u64)]| VersionMap { pairs: pairs.to_vec(), has_other_history: false }.describe();
         assert_eq!(describe(&[(1, 1), (2, 2)]), None);
         let expected = "v3-v4 of the file are v2-v3 here; v9 of the file is v4 here";
         assert_eq!(describe(&[(1, 1), (3, 2), (4, 3), (9, 4)]).unwrap(), expected);

@@ -15,28 +15,28 @@ const ATTEMPTS: u32 = 10;
 const RETRY: Backoff = Backoff::from_millis(50, 5000);
 
 /// What a path needs no code for.
-const CODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const PATH_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Why there is no answer to go on with.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum ApiError {
     /// The server refuses this request; others may go well.
     Refused(String),
     /// Nothing more will come of it now.
-    Over(Failure),
+    Fatal(Failure),
 }
 
 /// The name of something in Vault.
 #[derive(Clone, Debug)]
-pub(super) struct Name {
+pub(super) struct ListedKey {
     /// Below its mount. That of a folder ends in `/`, and that of the mount itself is empty.
-    pub(super) text: String,
+    pub(super) path: String,
     /// Whether Holdfast had something of that name when it was asked last.
-    pub(super) is_here: bool,
+    pub(super) in_target: bool,
 }
 
 /// An answer as it came.
-pub(super) struct Reply {
+pub(super) struct RawResponse {
     pub(super) code: u16,
     /// When it makes sense to ask again, where the server says so.
     pub(super) retry_after: Option<Duration>,
@@ -44,89 +44,89 @@ pub(super) struct Reply {
 }
 
 /// A server that speaks Vault's API.
-pub(super) trait Server {
+pub(super) trait VaultApi {
     /// As people know it.
     fn name(&self) -> &'static str;
 
     /// Asks once: for a change where there is a body, otherwise for what is there. The error says why nobody answered.
-    async fn send(&self, address: &str, body: Option<Bytes>) -> Result<Reply, String>;
+    async fn send(&self, uri: &str, body: Option<Bytes>) -> Result<RawResponse, String>;
 
     /// What a refusal with this status means for all that is still to be asked.
-    fn refused(&self, _: u16, why: String) -> Trouble {
-        Trouble::Refused(why)
+    fn classify_error(&self, _: u16, why: String) -> ApiError {
+        ApiError::Refused(why)
     }
 
     /// What stands at a path; none where there is nothing, or nothing any more.
-    async fn read(&self, path: &str) -> Result<Option<Value>, Trouble> {
-        self.ask(&address(path), None).await
+    async fn read(&self, path: &str) -> Result<Option<Value>, ApiError> {
+        self.request(&api_uri(path), None).await
     }
 
     /// As `read`, for one version of a secret.
-    async fn read_version(&self, path: &str, number: u64) -> Result<Option<Value>, Trouble> {
-        self.ask(&format!("{}?version={number}", address(path)), None).await
+    async fn read_version(&self, path: &str, number: u64) -> Result<Option<Value>, ApiError> {
+        self.request(&format!("{}?version={number}", api_uri(path)), None).await
     }
 
     /// The names below a path.
-    async fn list(&self, path: &str) -> Result<Vec<String>, Trouble> {
-        let told = self.ask(&format!("{}?list=true", address(path)), None).await?;
-        let keys = told.as_ref().and_then(|told| told["keys"].as_array()).into_iter().flatten();
+    async fn list(&self, path: &str) -> Result<Vec<String>, ApiError> {
+        let response = self.request(&format!("{}?list=true", api_uri(path)), None).await?;
+        let keys = response.as_ref().and_then(|response| response["keys"].as_array()).into_iter().flatten();
         Ok(keys.filter_map(Value::as_str).map(str::to_owned).collect())
     }
 
-    async fn write(&self, path: &str, body: &Value) -> Result<(), Trouble> {
-        let written = self.ask(&address(path), Some(body)).await?;
-        written.map(drop).ok_or_else(|| Trouble::Refused("the server has no handler for that path".to_owned()))
+    async fn write(&self, path: &str, body: &Value) -> Result<(), ApiError> {
+        let written = self.request(&api_uri(path), Some(body)).await?;
+        written.map(drop).ok_or_else(|| ApiError::Refused("the server has no handler for that path".to_owned()))
     }
 
     /// Asks until there is an answer that stays, or it has taken too long.
-    async fn ask(&self, address: &str, body: Option<&Value>) -> Result<Option<Value>, Trouble> {
+    async fn request(&self, uri: &str, body: Option<&Value>) -> Result<Option<Value>, ApiError> {
         let body = body.map(|body| Bytes::from(body.to_string()));
         let attempt = || async {
-            let (code, why, wait) = match self.send(address, body.clone()).await {
-                Ok(reply) if !passes(reply.code) => {
+            let (code, why, wait) = match self.send(uri, body.clone()).await {
+                Ok(reply) if !is_transient(reply.code) => {
                     let code = reply.code;
-                    return Attempt::Final(reply.read().map_err(|why| self.refused(code, why)));
+                    return Attempt::Final(reply.into_data().map_err(|why| self.classify_error(code, why)));
                 }
                 Ok(reply) => (reply.code, reply.errors(), reply.retry_after),
                 Err(why) => (0, why, None),
             };
             // One request that fails each time holds up no others.
-            let trouble = if code == 500 { Trouble::Refused(why) } else { Trouble::Over(self.silent(why)) };
-            Attempt::Transient(Err(trouble), wait)
+            let error = if code == 500 { ApiError::Refused(why) } else { ApiError::Fatal(self.unavailable(why)) };
+            Attempt::Transient(Err(error), wait)
         };
         with_retries(ATTEMPTS, RETRY, attempt).await
     }
 
-    fn silent(&self, why: String) -> Failure {
+    fn unavailable(&self, why: String) -> Failure {
         let failure = Failure::new(Exit::Unavailable, format!("{} does not answer", self.name()), why);
-        failure.next("import again when it is reachable: what is already imported is not written again")
+        failure.hint("import again when it is reachable: what is already imported is not written again")
     }
 }
 
 /// Whether the same request may be answered otherwise a moment later.
-fn passes(code: u16) -> bool {
+fn is_transient(code: u16) -> bool {
     matches!(code, 412 | 429 | 500 | 502 | 503 | 504)
 }
 
-fn address(path: &str) -> String {
-    format!("/v1/{}", utf8_percent_encode(path, CODED))
+fn api_uri(path: &str) -> String {
+    format!("/v1/{}", utf8_percent_encode(path, PATH_ESCAPES))
 }
 
 /// The innermost cause: those around it say that a request failed.
-pub(super) fn cause(error: &dyn Error) -> String {
-    error.source().map_or_else(|| error.to_string(), cause)
+pub(super) fn root_cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }
 
-impl Reply {
-    fn read(self) -> Result<Option<Value>, String> {
+impl RawResponse {
+    fn into_data(self) -> Result<Option<Value>, String> {
         if self.code == 204 {
             return Ok(Some(Value::Null));
         }
         let errors = self.errors();
         match (self.code, serde_json::from_slice::<Value>(&self.body)) {
-            (200..300, Ok(mut told)) => {
-                let data = told.get_mut("data").map(Value::take).filter(|data| !data.is_null());
-                Ok(Some(data.unwrap_or(told)))
+            (200..300, Ok(mut response)) => {
+                let data = response.get_mut("data").map(Value::take).filter(|data| !data.is_null());
+                Ok(Some(data.unwrap_or(response)))
             }
             // A mount that is not there has nothing either.
             (404, Ok(_)) if errors.is_empty() || errors.starts_with("no handler for route") => Ok(None),
@@ -137,8 +137,8 @@ impl Reply {
 
     /// What the server says is wrong, on one line.
     fn errors(&self) -> String {
-        let told: Value = serde_json::from_slice(&self.body).unwrap_or_default();
-        let errors: Vec<&str> = told["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let response: Value = serde_json::from_slice(&self.body).unwrap_or_default();
+        let errors: Vec<&str> = response["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         let words: Vec<&str> = errors.iter().flat_map(|error| error.split_whitespace()).collect();
         match words.is_empty() && self.code != 404 {
             true => format!("status {}", self.code),
@@ -158,15 +158,15 @@ mod tests {
     /// Answers what it was told to, and notes what it was asked.
     struct Told(RefCell<Vec<(u16, &'static str)>>, RefCell<Vec<String>>);
 
-    impl Server for Told {
+    impl VaultApi for Told {
         fn name(&self) -> &'static str {
             "Vault"
         }
 
-        async fn send(&self, address: &str, _: Option<Bytes>) -> Result<Reply, String> {
+        async fn send(&self, address: &str, _: Option<Bytes>) -> Result<RawResponse, String> {
             self.1.borrow_mut().push(address.to_owned());
             let (code, body) = self.0.borrow_mut().pop().ok_or("nobody is there")?;
-            Ok(Reply { code, retry_after: None, body: body.into() })
+            Ok(RawResponse { code, retry_after: None, body: body.into() })
         }
     }
 
@@ -183,12 +183,12 @@ mod tests {
         assert_eq!(server.1.borrow()[0], "/v1/secret/metadata/%C3%A9%20/?list=true");
         assert!(server.read("secret/data/none").await.unwrap().is_none());
         let nowhere = told(vec![(404, r#"{"errors": ["no handler for route \"a\""]}"#)]).write("a", &json!({})).await;
-        assert!(matches!(nowhere, Err(Trouble::Refused(_))), "what nobody takes is not written");
+        assert!(matches!(nowhere, Err(ApiError::Refused(_))), "what nobody takes is not written");
         let refused = told(vec![(400, r#"{"errors": ["1 error occurred:\n\t* no"]}"#)]).write("a", &json!({})).await.unwrap_err();
-        assert!(matches!(refused, Trouble::Refused(why) if why == "1 error occurred: * no"));
+        assert!(matches!(refused, ApiError::Refused(why) if why == "1 error occurred: * no"));
         let silent = told(Vec::new()).read("a").await.unwrap_err();
-        assert!(matches!(silent, Trouble::Over(failure) if failure.exit == Exit::Unavailable));
+        assert!(matches!(silent, ApiError::Fatal(failure) if failure.exit == Exit::Unavailable));
         let broken = told(vec![(500, "{}"); ATTEMPTS as usize]).read("a").await.unwrap_err();
-        assert!(matches!(broken, Trouble::Refused(why) if why == "status 500"));
+        assert!(matches!(broken, ApiError::Refused(why) if why == "status 500"));
     }
 }

@@ -32,7 +32,7 @@ const ALWAYS_PRESENT: usize = 5;
 
 /// Whether the policy `default` has no added, changed or removed rules.
 pub(super) fn is_stock_default(text: &str) -> bool {
-    let rules = rules(text);
+    let rules = scan_rules(text);
     let is_stock = |path: &str, words: &BTreeSet<&str>| {
         STOCK_RULES.iter().any(|(stock, capabilities)| *stock == path && *words == capabilities.split(' ').collect())
     };
@@ -41,10 +41,11 @@ pub(super) fn is_stock_default(text: &str) -> bool {
 }
 
 /// The words in the block of each path, in HCL or JSON. This only has to tell a stock rule from any other.
-fn rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
+fn scan_rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
     let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.starts_with('#') && !line.starts_with("//"));
-    let words = lines.flat_map(|line| line.split(|sign: char| sign.is_whitespace() || "\"=[],:".contains(sign)));
-    let is_syntax = |word: &str| word.chars().all(|sign| "{}".contains(sign)) || word.trim_matches('{') == "capabilities";
+    let words = lines.flat_map(|line| line.split(|character: char| character.is_whitespace() || "\"=[],:".contains(character)));
+    let is_syntax =
+        |word: &str| word.chars().all(|character| "{}".contains(character)) || word.trim_matches('{') == "capabilities";
     let (mut rules, mut current, mut expects_path) = (BTreeMap::<&str, BTreeSet<&str>>::new(), "", false);
     for word in words.filter(|word| !is_syntax(word)) {
         if word == "path" {
@@ -60,11 +61,11 @@ fn rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
 }
 
 /// The limits of an auth mount in Vault that the mount here lacks. `ours` is null for one that the import creates with them.
-pub(super) fn of_auth_mount(path: &str, theirs: &Value, ours: &Value) -> Option<String> {
+pub(super) fn compare_auth_mount(path: &str, source: &Value, target: &Value) -> Option<String> {
     let differs = |name: &&str| {
-        let value = &theirs["config"][*name];
+        let value = &source["config"][*name];
         let is_set = !value.is_null() && *value != 0 && *value != "default-service";
-        is_set && *value != ours["config"][*name] && (!ours.is_null() || *name == "user_lockout_config")
+        is_set && *value != target["config"][*name] && (!target.is_null() || *name == "user_lockout_config")
     };
     let names: Vec<&str> =
         ["default_lease_ttl", "max_lease_ttl", "token_type", "user_lockout_config"].into_iter().filter(differs).collect();
@@ -72,10 +73,10 @@ pub(super) fn of_auth_mount(path: &str, theirs: &Value, ours: &Value) -> Option<
 }
 
 /// The settings of a KV secret or mount that Holdfast cannot have.
-pub(super) fn of_kv_settings(theirs: &Value, versions_max: u64) -> Vec<String> {
-    let too_many = theirs["max_versions"].as_u64().filter(|count| *count > versions_max);
+pub(super) fn unsupported_kv_settings(source: &Value, versions_max: u64) -> Vec<String> {
+    let too_many = source["max_versions"].as_u64().filter(|count| *count > versions_max);
     let too_many = too_many.map(|count| format!("max_versions is {count}, and Holdfast keeps {versions_max} versions at most"));
-    let needs_cas = (theirs["metadata_cas_required"] == true).then(|| "metadata_cas_required is not supported".to_owned());
+    let needs_cas = (source["metadata_cas_required"] == true).then(|| "metadata_cas_required is not supported".to_owned());
     too_many.into_iter().chain(needs_cas).collect()
 }
 
@@ -108,9 +109,9 @@ mod tests {
     #[test]
     fn a_limit_of_an_auth_mount_is_reported_unless_it_applies_here() {
         let (limited, plain) = (json!({ "config": { "max_lease_ttl": 60 } }), json!({ "config": { "max_lease_ttl": 0 } }));
-        assert!(of_auth_mount("approle/", &limited, &plain).is_some_and(|report| report.contains("max_lease_ttl")));
+        assert!(compare_auth_mount("approle/", &limited, &plain).is_some_and(|report| report.contains("max_lease_ttl")));
         for (theirs, ours) in [(&limited, &limited), (&limited, &Value::Null), (&plain, &limited)] {
-            assert_eq!(of_auth_mount("approle/", theirs, ours), None);
+            assert_eq!(compare_auth_mount("approle/", theirs, ours), None);
         }
     }
 }

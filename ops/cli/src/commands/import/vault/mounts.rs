@@ -3,66 +3,66 @@
 use serde_json::{Value, json};
 
 use super::{
-    api::{Server, Trouble},
+    api::{ApiError, VaultApi},
     auth_objects::Kind,
     differences,
-    metadata::{KEPT_MAX, about},
+    metadata::{VERSIONS_MAX, kv_settings},
     source::Source,
     target::Target,
 };
 use crate::{
     exit::{Exit, Failure},
-    transfer::several,
+    transfer::join_truncated,
 };
 
 /// What one mount has, or the policies, which have none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
     /// Secrets with versions.
-    Versioned,
+    KvV2,
     /// Secrets without.
-    Plain,
-    Documents(Kind),
+    KvV1,
+    Auth(Kind),
 }
 
 /// Things of one kind that are imported one after the other.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Area {
+pub(super) struct Section {
     pub(super) content: Content,
     /// Where they stand on both sides: `secret/`, `auth/approle/role/`.
-    pub(super) at: String,
+    pub(super) path: String,
     /// The mount, where there is none here yet.
     missing: Option<String>,
 }
 
-impl Area {
+impl Section {
     /// Whether its mount was here before this import.
-    pub(super) fn is_here(&self) -> bool {
+    pub(super) fn in_target(&self) -> bool {
         self.missing.is_none()
     }
 
     pub(super) fn name(&self) -> String {
         match self.content {
-            Content::Documents(Kind::Policies) => "policies".to_owned(),
-            Content::Documents(Kind::Roles) => format!("roles of {}", self.at.strip_suffix("role/").unwrap_or(&self.at)),
-            Content::Documents(Kind::Users) => format!("users of {}", self.at.strip_suffix("users/").unwrap_or(&self.at)),
-            Content::Versioned | Content::Plain => self.at.clone(),
+            Content::Auth(Kind::Policies) => "policies".to_owned(),
+            Content::Auth(Kind::Roles) => format!("roles of {}", self.path.strip_suffix("role/").unwrap_or(&self.path)),
+            Content::Auth(Kind::Users) => format!("users of {}", self.path.strip_suffix("users/").unwrap_or(&self.path)),
+            Content::KvV2 | Content::KvV1 => self.path.clone(),
         }
     }
 }
 
 /// What Vault has.
-pub(super) struct Found {
+pub(super) struct ImportPlan {
     /// In the order in which one may need the other.
-    pub(super) areas: Vec<Area>,
+    pub(super) sections: Vec<Section>,
     /// What is not taken, and why.
-    pub(super) lacking: Vec<(String, String)>,
+    pub(super) omissions: Vec<(String, String)>,
     /// The environment that `secret/` is, where it is not the one for clients that name none.
     pub(super) environment: Option<String>,
 }
 
 /// What else Vault may have: where it is listed, what it is, and what to do about it.
-const OTHERS: [(&str, &str, &str); 5] = [
+const NOT_IMPORTED: [(&str, &str, &str); 5] = [
     ("sys/namespaces", "namespaces", "import each one separately: --vault-namespace NAME -e ENVIRONMENT"),
     ("auth/token/roles", "token roles", "write them again: vault write auth/token/roles/NAME"),
     ("identity/entity/name", "entities", "write them again, with their aliases: vault write identity/entity/name/NAME"),
@@ -71,72 +71,79 @@ const OTHERS: [(&str, &str, &str); 5] = [
 ];
 
 /// Finds all that can be brought, and all that cannot.
-pub(super) async fn find(source: &Source, target: &Target, environment: Option<String>) -> Result<Found, Failure> {
-    let theirs = mounts(source, "set VAULT_TOKEN, or log in there with `vault login`").await?;
-    let ours = mounts(target, "`holdfast login` gets a token; or set HOLDFAST_TOKEN").await?;
-    let environment = environment.map(|name| elsewhere(&name, &ours).map(|is_so| is_so.then_some(name))).transpose()?.flatten();
-    let mut found = Found { areas: Vec::new(), lacking: Vec::new(), environment };
-    match &found.environment {
+pub(super) async fn discover(source: &Source, target: &Target, environment: Option<String>) -> Result<ImportPlan, Failure> {
+    let vault = list_mounts(source, "set VAULT_TOKEN, or log in there with `vault login`").await?;
+    let holdfast = list_mounts(target, "`holdfast login` gets a token; or set HOLDFAST_TOKEN").await?;
+    let environment =
+        environment.map(|name| is_non_default(&name, &holdfast).map(|differs| differs.then_some(name))).transpose()?.flatten();
+    let mut plan = ImportPlan { sections: Vec::new(), omissions: Vec::new(), environment };
+    match &plan.environment {
         None => {
-            found.areas.push(Area { content: Content::Documents(Kind::Policies), at: "sys/policies/acl/".into(), missing: None });
-            for (path, mount) in theirs["auth"].as_object().into_iter().flatten() {
-                found.place(path, login(path, mount, &ours["auth"]));
-                found.report(&format!("auth/{path}"), differences::of_auth_mount(path, mount, &ours["auth"][path]));
+            plan.sections.push(Section {
+                content: Content::Auth(Kind::Policies),
+                path: "sys/policies/acl/".into(),
+                missing: None,
+            });
+            for (path, mount) in vault["auth"].as_object().into_iter().flatten() {
+                plan.add_section(path, auth_section(path, mount, &holdfast["auth"]));
+                plan.omit(&format!("auth/{path}"), differences::compare_auth_mount(path, mount, &holdfast["auth"][path]));
             }
         }
         Some(name) => {
             let why = format!("they apply to all environments, and `secret/` in them does not mean {name}: import without -e");
-            found.lacking.push(("policies, roles and users".into(), why));
+            plan.omissions.push(("policies, roles and users".into(), why));
         }
     }
-    for (path, mount) in theirs["secret"].as_object().into_iter().flatten() {
-        let placed = match &found.environment {
+    for (path, mount) in vault["secret"].as_object().into_iter().flatten() {
+        let mapped = match &plan.environment {
             Some(name) if path != "secret/" => Err(format!("only secret/ goes into the environment {name}: import without -e")),
-            _ => secrets(path, mount, &ours["secret"]),
+            _ => kv_section(path, mount, &holdfast["secret"]),
         };
-        if let Ok(Some(area @ Area { content: Content::Versioned, .. })) = &placed {
-            let reports = config_differences(source, &target.within(found.environment.as_deref()), area).await;
-            found.report(&format!("{path}config"), reports);
+        if let Ok(Some(section @ Section { content: Content::KvV2, .. })) = &mapped {
+            let reports = config_differences(source, &target.with_environment(plan.environment.as_deref()), section).await;
+            plan.omit(&format!("{path}config"), reports);
         }
-        found.place(path, placed);
+        plan.add_section(path, mapped);
     }
-    for (at, what, why) in OTHERS {
+    for (api_path, what, why) in NOT_IMPORTED {
         // What may not be seen, or is not there in this release, says nothing.
-        let names = source.list(at).await.unwrap_or_default();
+        let names = source.list(api_path).await.unwrap_or_default();
         if !names.is_empty() {
-            found.lacking.push((format!("{what} {}", several(&names)), why.to_owned()));
+            plan.omissions.push((format!("{what} {}", join_truncated(&names)), why.to_owned()));
         }
     }
-    Ok(found)
+    Ok(plan)
 }
 
 /// The settings of a KV mount that [`make`] will not copy.
-async fn config_differences(source: &Source, target: &Target, area: &Area) -> Vec<String> {
-    let at = format!("{}config", area.at);
-    let Ok(Some(theirs)) = source.read(&at).await else {
+async fn config_differences(source: &Source, target: &Target, section: &Section) -> Vec<String> {
+    let api_path = format!("{}config", section.path);
+    let Ok(Some(vault)) = source.read(&api_path).await else {
         return vec!["it cannot be read, so its max_versions, cas_required and delete_version_after are unknown".to_owned()];
     };
-    let ours = if area.is_here() { target.read(&at).await.ok().flatten().unwrap_or_default() } else { Value::Null };
-    let is_kept = about(&ours) != about(&theirs) && about(&ours) != about(&Value::Null);
-    let kept = is_kept.then(|| format!("the mount has other settings here, and keeps them. Compare with `vault read {at}`"));
-    differences::of_kv_settings(&theirs, KEPT_MAX).into_iter().chain(kept).collect()
+    let holdfast =
+        if section.in_target() { target.read(&api_path).await.ok().flatten().unwrap_or_default() } else { Value::Null };
+    let conflicts = kv_settings(&holdfast) != kv_settings(&vault) && kv_settings(&holdfast) != kv_settings(&Value::Null);
+    let conflict =
+        conflicts.then(|| format!("the mount has other settings here, and keeps them. Compare with `vault read {api_path}`"));
+    differences::unsupported_kv_settings(&vault, VERSIONS_MAX).into_iter().chain(conflict).collect()
 }
 
-impl Found {
-    fn report(&mut self, what: &str, reasons: impl IntoIterator<Item = String>) {
-        self.lacking.extend(reasons.into_iter().map(|why| (what.to_owned(), why)));
+impl ImportPlan {
+    fn omit(&mut self, what: &str, reasons: impl IntoIterator<Item = String>) {
+        self.omissions.extend(reasons.into_iter().map(|why| (what.to_owned(), why)));
     }
 
-    fn place(&mut self, path: &str, placed: Result<Option<Area>, String>) {
-        match placed {
-            Ok(area) => self.areas.extend(area),
-            Err(why) => self.lacking.push((path.to_owned(), why)),
+    fn add_section(&mut self, path: &str, mapped: Result<Option<Section>, String>) {
+        match mapped {
+            Ok(section) => self.sections.extend(section),
+            Err(why) => self.omissions.push((path.to_owned(), why)),
         }
     }
 }
 
-async fn mounts(server: &impl Server, next: &str) -> Result<Value, Failure> {
-    let strange = || {
+async fn list_mounts(server: &impl VaultApi, hint: &str) -> Result<Value, Failure> {
+    let not_found = || {
         Failure::usage(
             format!("{} is not there", server.name()),
             "the server at that address is not Holdfast",
@@ -144,26 +151,26 @@ async fn mounts(server: &impl Server, next: &str) -> Result<Value, Failure> {
         )
     };
     match server.read("sys/internal/ui/mounts").await {
-        Ok(mounts) => mounts.ok_or_else(strange),
-        Err(Trouble::Over(failure)) => Err(failure),
-        Err(Trouble::Refused(why)) => {
-            Err(Failure::new(Exit::NotAuthenticated, format!("{} does not list its mounts", server.name()), why).next(next))
+        Ok(mounts) => mounts.ok_or_else(not_found),
+        Err(ApiError::Fatal(failure)) => Err(failure),
+        Err(ApiError::Refused(why)) => {
+            Err(Failure::new(Exit::NotAuthenticated, format!("{} does not list its mounts", server.name()), why).hint(hint))
         }
     }
 }
 
 /// Whether this environment is another than `secret/` is for clients that name none.
-fn elsewhere(name: &str, ours: &Value) -> Result<bool, Failure> {
-    let shown = |path: &str| environment_of(&ours["secret"][path]);
-    match shown(&format!("{name}/")) {
+fn is_non_default(name: &str, holdfast: &Value) -> Result<bool, Failure> {
+    let environment_at = |path: &str| environment_of(&holdfast["secret"][path]);
+    match environment_at(&format!("{name}/")) {
         None => {
-            let next = format!(
+            let hint = format!(
                 "create it with `holdfast env create {name}`; without -e, the environment that Vault clients see is used"
             );
             Err(Failure::new(Exit::NotFound, format!("there is no environment {name}"), "the cluster does not have it")
-                .next(next))
+                .hint(hint))
         }
-        own => Ok(own != shown("secret/")),
+        environment => Ok(environment != environment_at("secret/")),
     }
 }
 
@@ -172,40 +179,42 @@ fn environment_of(mount: &Value) -> Option<&str> {
     mount["environment"].as_str().or(mount["description"].as_str())
 }
 
-fn version(mount: &Value) -> Content {
-    if mount["options"]["version"] == "2" { Content::Versioned } else { Content::Plain }
+fn kv_version(mount: &Value) -> Content {
+    if mount["options"]["version"] == "2" { Content::KvV2 } else { Content::KvV1 }
 }
 
 /// Where the secrets of a mount belong; none where it holds nothing to bring.
-fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String> {
+fn kv_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Section>, String> {
     match mount["type"].as_str().unwrap_or_default() {
         "kv" | "generic" => {}
         "system" | "identity" | "cubbyhole" | "ns_system" | "ns_identity" | "ns_cubbyhole" => return Ok(None),
         kind => return Err(format!("the import copies only kv mounts, and this is a {kind} mount")),
     }
-    let (content, here) = (version(mount), &ours[path]);
-    match here {
+    let (content, existing) = (kv_version(mount), &holdfast[path]);
+    match existing {
         Value::Null if path == "secret/" => {
             Err("it maps to no environment: name one with -e, or create `production` (holdfast env create)".to_owned())
         }
-        here if path != "secret/"
-            && environment_of(here).is_some_and(|name| !name.is_empty() && environment_of(&ours["secret/"]) == Some(name)) =>
+        existing
+            if path != "secret/"
+                && environment_of(existing)
+                    .is_some_and(|name| !name.is_empty() && environment_of(&holdfast["secret/"]) == Some(name)) =>
         {
             Err(format!(
                 "here it is another name for secret/, so the two would merge. Run `vault secrets disable {path}` on Holdfast, and import again"
             ))
         }
-        here if !here.is_null() && version(here) != content => {
-            let next = if content == Content::Plain { ": `vault kv enable-versioning` upgrades it in Vault too" } else { "" };
-            let number = |content| if content == Content::Versioned { 2 } else { 1 };
-            Err(format!("it is version {} of KV in Vault, and {} here{next}", number(content), number(version(here))))
+        existing if !existing.is_null() && kv_version(existing) != content => {
+            let hint = if content == Content::KvV1 { ": `vault kv enable-versioning` upgrades it in Vault too" } else { "" };
+            let number = |content| if content == Content::KvV2 { 2 } else { 1 };
+            Err(format!("it is version {} of KV in Vault, and {} here{hint}", number(content), number(kv_version(existing))))
         }
-        here => Ok(Some(Area { content, at: path.to_owned(), missing: here.is_null().then(|| path.to_owned()) })),
+        existing => Ok(Some(Section { content, path: path.to_owned(), missing: existing.is_null().then(|| path.to_owned()) })),
     }
 }
 
 /// Where the roles or users of a way to log in belong.
-fn login(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String> {
+fn auth_section(path: &str, mount: &Value, holdfast: &Value) -> Result<Option<Section>, String> {
     let (kind, part) = match mount["type"].as_str().unwrap_or_default() {
         "approle" => (Kind::Roles, "role/"),
         "userpass" => (Kind::Users, "users/"),
@@ -214,41 +223,41 @@ fn login(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String
         "cert" => return Err("write its roles again, as they were written in Vault".to_owned()),
         kind => return Err(format!("the import copies only approle and userpass, and this is a {kind} auth method")),
     };
-    let missing = ours[path].is_null().then(|| format!("auth/{path}"));
-    Ok(Some(Area { content: Content::Documents(kind), at: format!("auth/{path}{part}"), missing }))
+    let missing = holdfast[path].is_null().then(|| format!("auth/{path}"));
+    Ok(Some(Section { content: Content::Auth(kind), path: format!("auth/{path}{part}"), missing }))
 }
 
 /// Makes the mount of an area where it is missing, with the settings that Vault's has.
-pub(super) async fn make(source: &Source, target: &Target, area: &Area) -> Result<(), Trouble> {
-    if let Some(path) = &area.missing {
-        let told = source.read(&format!("sys/internal/ui/mounts/{path}")).await?.unwrap_or_default();
-        let (kind, at) = match area.content {
-            Content::Documents(Kind::Roles) => ("approle", format!("sys/{path}")),
-            Content::Documents(_) => ("userpass", format!("sys/{path}")),
-            Content::Versioned | Content::Plain => ("kv", format!("sys/mounts/{path}")),
+pub(super) async fn ensure_mount(source: &Source, target: &Target, section: &Section) -> Result<(), ApiError> {
+    if let Some(path) = &section.missing {
+        let mount = source.read(&format!("sys/internal/ui/mounts/{path}")).await?.unwrap_or_default();
+        let (kind, api_path) = match section.content {
+            Content::Auth(Kind::Roles) => ("approle", format!("sys/{path}")),
+            Content::Auth(_) => ("userpass", format!("sys/{path}")),
+            Content::KvV2 | Content::KvV1 => ("kv", format!("sys/mounts/{path}")),
         };
         let mut settings = json!({
-            "type": kind, "description": told["description"], "options": told["options"],
-            "config": { "default_lease_ttl": told["config"]["default_lease_ttl"], "max_lease_ttl": told["config"]["max_lease_ttl"] },
+            "type": kind, "description": mount["description"], "options": mount["options"],
+            "config": { "default_lease_ttl": mount["config"]["default_lease_ttl"], "max_lease_ttl": mount["config"]["max_lease_ttl"] },
         });
         if kind != "kv" {
-            settings["config"]["token_type"] = told["config"]["token_type"].clone();
+            settings["config"]["token_type"] = mount["config"]["token_type"].clone();
         }
-        match target.write(at.trim_end_matches('/'), &settings).await {
+        match target.write(api_path.trim_end_matches('/'), &settings).await {
             // The answer to the request before was lost.
-            Err(Trouble::Refused(why)) if why == format!("path is already in use at {}", path.trim_start_matches("auth/")) => {}
-            made => made?,
+            Err(ApiError::Refused(why)) if why == format!("path is already in use at {}", path.trim_start_matches("auth/")) => {}
+            result => result?,
         }
     }
-    if area.content != Content::Versioned {
+    if section.content != Content::KvV2 {
         return Ok(());
     }
-    let at = format!("{}config", area.at);
+    let api_path = format!("{}config", section.path);
     // Who may read secrets may not always read this; then what is said here holds.
-    let Ok(Some(theirs)) = source.read(&at).await else { return Ok(()) };
-    let ours = target.read(&at).await?.unwrap_or_default();
-    if about(&theirs) != about(&ours) && about(&ours) == about(&Value::Null) {
-        target.write(&at, &about(&theirs)).await?;
+    let Ok(Some(vault)) = source.read(&api_path).await else { return Ok(()) };
+    let holdfast = target.read(&api_path).await?.unwrap_or_default();
+    if kv_settings(&vault) != kv_settings(&holdfast) && kv_settings(&holdfast) == kv_settings(&Value::Null) {
+        target.write(&api_path, &kv_settings(&vault)).await?;
     }
     Ok(())
 }
@@ -265,28 +274,28 @@ mod tests {
     fn a_mount_goes_to_the_one_of_its_name_and_one_that_is_missing_is_made() {
         let ours = json!({ "secret/": kv("2", "production") });
         let area = |content, at: &str, missing: Option<&str>| {
-            Ok(Some(Area { content, at: at.to_owned(), missing: missing.map(str::to_owned) }))
+            Ok(Some(Section { content, path: at.to_owned(), missing: missing.map(str::to_owned) }))
         };
-        assert_eq!(secrets("secret/", &kv("2", ""), &ours), area(Content::Versioned, "secret/", None));
-        assert_eq!(secrets("old/", &json!({ "type": "kv" }), &ours), area(Content::Plain, "old/", Some("old/")));
-        assert_eq!(secrets("identity/", &json!({ "type": "identity" }), &ours), Ok(None));
-        let refused = |path, mount, ours| secrets(path, &mount, ours).unwrap_err();
+        assert_eq!(kv_section("secret/", &kv("2", ""), &ours), area(Content::KvV2, "secret/", None));
+        assert_eq!(kv_section("old/", &json!({ "type": "kv" }), &ours), area(Content::KvV1, "old/", Some("old/")));
+        assert_eq!(kv_section("identity/", &json!({ "type": "identity" }), &ours), Ok(None));
+        let refused = |path, mount, ours| kv_section(path, &mount, ours).unwrap_err();
         assert!(refused("secret/", kv("1", ""), &ours).contains("enable-versioning"));
         assert!(refused("pki/", json!({ "type": "pki" }), &ours).contains("this is a pki mount"));
         assert!(refused("secret/", kv("2", ""), &json!({})).contains("name one with -e"));
-        let roles = login("ci/", &json!({ "type": "approle" }), &json!({ "approle/": {} }));
-        assert_eq!(roles, area(Content::Documents(Kind::Roles), "auth/ci/role/", Some("auth/ci/")));
+        let roles = auth_section("ci/", &json!({ "type": "approle" }), &json!({ "approle/": {} }));
+        assert_eq!(roles, area(Content::Auth(Kind::Roles), "auth/ci/role/", Some("auth/ci/")));
         assert_eq!(
-            login("approle/", &json!({ "type": "approle" }), &json!({})).unwrap().unwrap().name(),
+            auth_section("approle/", &json!({ "type": "approle" }), &json!({})).unwrap().unwrap().name(),
             "roles of auth/approle/"
         );
-        assert!(login("k8s/", &json!({ "type": "kubernetes" }), &json!({})).unwrap_err().contains("again"));
+        assert!(auth_section("k8s/", &json!({ "type": "kubernetes" }), &json!({})).unwrap_err().contains("again"));
     }
 
     #[test]
     fn an_environment_is_named_only_where_it_is_another() {
         let ours = json!({ "secret": { "secret/": kv("2", "of a"), "a/": kv("2", "of a"), "b/": kv("2", "of b") } });
-        assert_eq!([elsewhere("a", &ours).unwrap(), elsewhere("b", &ours).unwrap()], [false, true]);
-        assert_eq!(elsewhere("c", &ours).unwrap_err().exit, Exit::NotFound);
+        assert_eq!([is_non_default("a", &ours).unwrap(), is_non_default("b", &ours).unwrap()], [false, true]);
+        assert_eq!(is_non_default("c", &ours).unwrap_err().exit, Exit::NotFound);
     }
 }

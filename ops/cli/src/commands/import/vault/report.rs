@@ -10,123 +10,123 @@ use serde_json::json;
 
 use crate::{
     exit::Failure,
-    output::{Output, mask::harmless, table},
+    output::{Output, mask::sanitize, table},
 };
 
 /// What becomes of one secret, policy, role or user; before anything is written, what would.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Outcome {
     /// It was not there.
     New,
     /// It was there, and has changed in Vault.
-    Newer,
+    Updated,
     /// It is there already.
-    There,
+    Unchanged,
     /// It is not taken, or not all of it, and why.
-    Left(String),
+    Skipped(String),
 }
 
 #[derive(Default)]
-struct Tally {
-    what: String,
+struct Counts {
+    name: String,
     new: u64,
-    newer: u64,
-    there: u64,
-    left: u64,
+    updated: u64,
+    unchanged: u64,
+    skipped: u64,
 }
 
-impl Tally {
-    fn all(&self) -> u64 {
-        self.new + self.newer + self.there + self.left
+impl Counts {
+    fn total(&self) -> u64 {
+        self.new + self.updated + self.unchanged + self.skipped
     }
 }
 
 /// The counts of one look over everything, or of one import.
-pub(super) struct Ledger<'a> {
+pub(super) struct Report<'a> {
     out: &'a Output,
     bar: ProgressBar,
-    tallies: RefCell<Vec<Tally>>,
-    differences: Cell<u64>,
+    sections: RefCell<Vec<Counts>>,
+    omissions: Cell<u64>,
 }
 
-impl<'a> Ledger<'a> {
-    pub(super) fn new(out: &'a Output, bar: ProgressBar) -> Ledger<'a> {
-        Ledger { out, bar, tallies: RefCell::default(), differences: Cell::default() }
+impl<'a> Report<'a> {
+    pub(super) fn new(out: &'a Output, bar: ProgressBar) -> Report<'a> {
+        Report { out, bar, sections: RefCell::default(), omissions: Cell::default() }
     }
 
     /// What follows is about this.
-    pub(super) fn begin(&self, what: String) {
-        self.tallies.borrow_mut().push(Tally { what, ..Tally::default() });
+    pub(super) fn begin(&self, name: String) {
+        self.sections.borrow_mut().push(Counts { name, ..Counts::default() });
     }
 
     /// So many more are to come.
-    pub(super) fn expect(&self, count: usize) {
+    pub(super) fn add_pending(&self, count: usize) {
         self.bar.inc_length(count as u64);
     }
 
-    pub(super) fn note(&self, name: &str, fate: Fate) -> Result<(), Failure> {
+    pub(super) fn record(&self, name: &str, outcome: Outcome) -> Result<(), Failure> {
         self.bar.inc(1);
-        let mut tallies = self.tallies.borrow_mut();
-        let Some(tally) = tallies.last_mut() else { return Ok(()) };
-        match fate {
-            Fate::New => tally.new += 1,
-            Fate::Newer => tally.newer += 1,
-            Fate::There => tally.there += 1,
-            Fate::Left(why) => {
-                tally.left += 1;
+        let mut sections = self.sections.borrow_mut();
+        let Some(section) = sections.last_mut() else { return Ok(()) };
+        match outcome {
+            Outcome::New => section.new += 1,
+            Outcome::Updated => section.updated += 1,
+            Outcome::Unchanged => section.unchanged += 1,
+            Outcome::Skipped(why) => {
+                section.skipped += 1;
                 // Secrets have their mount before their path.
-                let between = if tally.what.ends_with('/') { "" } else { ": " };
-                let named = format!("{}{between}{name}", tally.what);
-                drop(tallies);
-                self.report(&named, &why)?;
+                let separator = if section.name.ends_with('/') { "" } else { ": " };
+                let label = format!("{}{separator}{name}", section.name);
+                drop(sections);
+                self.print_skipped(&label, &why)?;
             }
         }
         Ok(())
     }
 
     /// Tells of something that is not taken and is in no tally.
-    pub(super) fn lacks(&self, what: &str, why: &str) -> Result<(), Failure> {
-        self.differences.set(self.differences.get() + 1);
-        self.report(what, why)
+    pub(super) fn omit(&self, what: &str, why: &str) -> Result<(), Failure> {
+        self.omissions.set(self.omissions.get() + 1);
+        self.print_skipped(what, why)
     }
 
     /// How many things [`Ledger::lacks`] has reported.
-    pub(super) fn differences(&self) -> u64 {
-        self.differences.get()
+    pub(super) fn omissions(&self) -> u64 {
+        self.omissions.get()
     }
 
-    fn report(&self, what: &str, why: &str) -> Result<(), Failure> {
-        let line = format!("not taken: {}: {}", harmless(what), harmless(why));
+    fn print_skipped(&self, what: &str, why: &str) -> Result<(), Failure> {
+        let line = format!("not taken: {}: {}", sanitize(what), sanitize(why));
         self.bar.suspend(|| self.out.show_item(&json!({ "not_taken": what, "why": why }), &line))
     }
 
     /// How many there are.
-    pub(super) fn all(&self) -> u64 {
-        self.tallies.borrow().iter().map(Tally::all).sum()
+    pub(super) fn total(&self) -> u64 {
+        self.sections.borrow().iter().map(Counts::total).sum()
     }
 
     /// How many are written.
     pub(super) fn written(&self) -> u64 {
-        self.tallies.borrow().iter().map(|tally| tally.new + tally.newer).sum()
+        self.sections.borrow().iter().map(|section| section.new + section.updated).sum()
     }
 
     /// How many are not taken.
-    pub(super) fn left(&self) -> u64 {
-        self.tallies.borrow().iter().map(|tally| tally.left).sum()
+    pub(super) fn skipped(&self) -> u64 {
+        self.sections.borrow().iter().map(|section| section.skipped).sum()
     }
 
     /// Shows the counts; `step` names them for programs.
     pub(super) fn show(&self, step: &str) -> Result<(), Failure> {
         self.bar.finish_and_clear();
-        let tallies = self.tallies.borrow();
-        let document = |Tally { what, new, newer, there, left }: &Tally| json!({ "what": what, "new": new, "newer": newer, "there": there, "not_taken": left });
-        let documents: Vec<_> = tallies.iter().map(document).collect();
+        let sections = self.sections.borrow();
+        let document = |Counts { name, new, updated, unchanged, skipped }: &Counts| json!({ "what": name, "new": new, "newer": updated, "there": unchanged, "not_taken": skipped });
+        let documents: Vec<_> = sections.iter().map(document).collect();
         self.out.show(&json!({ step: documents }), |out: &mut dyn Write| {
-            let row = |tally: &Tally| {
-                let counts = [tally.new, tally.newer, tally.there, tally.left].map(|count| count.to_string());
-                std::iter::once(tally.what.clone()).chain(counts).collect::<Vec<_>>()
+            let row = |section: &Counts| {
+                let counts = [section.new, section.updated, section.unchanged, section.skipped].map(|count| count.to_string());
+                std::iter::once(section.name.clone()).chain(counts).collect::<Vec<_>>()
             };
-            table::rows(out, &["KIND", "NEW", "NEWER", "EXISTING", "NOT IMPORTED"], tallies.iter().map(row))
+            table::rows(out, &["KIND", "NEW", "NEWER", "EXISTING", "NOT IMPORTED"], sections.iter().map(row))
         })
     }
 }

@@ -11,8 +11,8 @@ use reqwest::{
 };
 use zeroize::Zeroizing;
 
-use super::api::{Reply, Server, cause};
-use crate::{exit::Failure, input, settings::Variables};
+use super::api::{RawResponse, VaultApi, root_cause};
+use crate::{exit::Failure, input, settings::EnvLookup};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:8200";
 /// How long one answer may take: a folder with very many names takes a while.
@@ -24,7 +24,7 @@ const REDIRECTS_MAX: usize = 3;
 
 /// Where it is and who asks.
 #[derive(Args, Debug, Default)]
-pub(super) struct Origin {
+pub(super) struct SourceArgs {
     /// Address of Vault or OpenBao (default: BAO_ADDR, VAULT_ADDR, or https://127.0.0.1:8200).
     #[arg(long, value_name = "URL")]
     vault_addr: Option<String>,
@@ -44,104 +44,105 @@ pub(super) struct Source {
     http: Client,
     pub(super) address: String,
     /// Whether others on the way can read what it sends.
-    pub(super) is_open: bool,
+    pub(super) is_insecure: bool,
 }
 
-impl Origin {
-    pub(super) fn open(self, variables: Variables<'_>) -> Result<Source, Failure> {
+impl SourceArgs {
+    pub(super) fn into_source(self, variables: EnvLookup<'_>) -> Result<Source, Failure> {
         let variable = |name: &str| {
             let set = ["BAO", "VAULT"].into_iter().filter_map(|tool| variables(&format!("{tool}_{name}")));
             set.map(|text| text.trim().to_owned()).find(|text| !text.is_empty())
         };
         let address = self.vault_addr.or_else(|| variable("ADDR")).unwrap_or_else(|| ADDRESS_DEFAULT.to_owned());
         let address = address.trim_end_matches('/').to_owned();
-        let wrong = |why: &str| Failure::usage(format!("cannot use the address {address}"), why, "write https://HOST:PORT");
-        let url = Url::parse(&address).map_err(|error| wrong(&error.to_string()))?;
+        let invalid = |why: &str| Failure::usage(format!("cannot use the address {address}"), why, "write https://HOST:PORT");
+        let url = Url::parse(&address).map_err(|error| invalid(&error.to_string()))?;
         if !["http", "https"].contains(&url.scheme()) || url.host_str().is_none() {
-            return Err(wrong("it is not a valid server URL"));
+            return Err(invalid("it is not a valid server URL"));
         }
         let token = match self.vault_token_file {
-            Some(file) => input::text_of(&file)?,
+            Some(file) => input::read_text_file(&file)?,
             None => match variable("TOKEN") {
                 Some(text) => Zeroizing::new(text),
-                None => kept_token(variables)?,
+                None => read_saved_token(variables)?,
             },
         };
         let namespace = self.vault_namespace.or_else(|| variable("NAMESPACE"));
-        let mut builder = crate::http_client::builder(TIMEOUT).redirect(redirects()).default_headers(headers(&token, namespace)?);
-        let is_here = url.host_str().is_some_and(|host| {
+        let mut builder =
+            crate::http_client::builder(TIMEOUT).redirect(redirect_policy()).default_headers(headers(&token, namespace)?);
+        let is_loopback = url.host_str().is_some_and(|host| {
             host == "localhost" || host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok_and(|host| host.is_loopback())
         });
-        if is_here {
+        if is_loopback {
             builder = builder.no_proxy();
         }
         if let Some(file) = self.vault_ca_file.or_else(|| variable("CACERT").map(PathBuf::from)) {
-            let pem = input::text_of(&file)?;
+            let pem = input::read_text_file(&file)?;
             let unusable = |why: String| {
                 Failure::usage(format!("cannot use {}", file.display()), why, "name a file with certificates in PEM")
             };
-            let authorities = Certificate::from_pem_bundle(pem.as_bytes()).map_err(|error| unusable(cause(&error)))?;
-            builder = builder.tls_certs_merge(authorities);
+            let ca_certs = Certificate::from_pem_bundle(pem.as_bytes()).map_err(|error| unusable(root_cause(&error)))?;
+            builder = builder.tls_certs_merge(ca_certs);
         }
-        let http = builder.build().map_err(|error| wrong(&cause(&error)))?;
-        Ok(Source { http, is_open: url.scheme() == "http" && !is_here, address })
+        let http = builder.build().map_err(|error| invalid(&root_cause(&error)))?;
+        Ok(Source { http, is_insecure: url.scheme() == "http" && !is_loopback, address })
     }
 }
 
-fn kept_token(variables: Variables<'_>) -> Result<Zeroizing<String>, Failure> {
+fn read_saved_token(variables: EnvLookup<'_>) -> Result<Zeroizing<String>, Failure> {
     let file = variables("HOME").map(|home| PathBuf::from(home).join(TOKEN_FILE)).filter(|file| file.is_file());
     let missing = || {
-        let next = "set VAULT_TOKEN, or give --vault-token-file";
-        Failure::usage("there is no token for Vault", "no token was found in a variable or from the last `vault login`", next)
+        let hint = "set VAULT_TOKEN, or give --vault-token-file";
+        Failure::usage("there is no token for Vault", "no token was found in a variable or from the last `vault login`", hint)
     };
-    input::text_of(&file.ok_or_else(missing)?)
+    input::read_text_file(&file.ok_or_else(missing)?)
 }
 
 fn headers(token: &str, namespace: Option<String>) -> Result<HeaderMap, Failure> {
-    let wrong = |what: &str| {
+    let invalid = |what: &str| {
         Failure::usage(
             format!("cannot use the {what} for Vault"),
             "it contains characters that are not allowed in an HTTP header",
             "check it for typos and stray characters",
         )
     };
-    let mut token = HeaderValue::try_from(token.trim()).map_err(|_| wrong("token"))?;
+    let mut token = HeaderValue::try_from(token.trim()).map_err(|_| invalid("token"))?;
     token.set_sensitive(true);
     let mut headers = HeaderMap::from_iter([
         ("x-vault-token".parse().expect("it is a name"), token),
         ("x-vault-request".parse().expect("it is a name"), HeaderValue::from_static("true")),
     ]);
     if let Some(name) = namespace {
-        headers.insert("x-vault-namespace", HeaderValue::try_from(name).map_err(|_| wrong("namespace"))?);
+        headers.insert("x-vault-namespace", HeaderValue::try_from(name).map_err(|_| invalid("namespace"))?);
     }
     Ok(headers)
 }
 
 /// As Vault's own clients do it: the token goes along, but never from a protected way to an open one.
-fn redirects() -> Policy {
+fn redirect_policy() -> Policy {
     Policy::custom(|attempt| {
-        let was_protected = attempt.previous().last().is_some_and(|before| before.scheme() == "https");
-        let is_downgrade = was_protected && attempt.url().scheme() != "https";
+        let was_https = attempt.previous().last().is_some_and(|before| before.scheme() == "https");
+        let is_downgrade = was_https && attempt.url().scheme() != "https";
         if is_downgrade || attempt.previous().len() > REDIRECTS_MAX { attempt.stop() } else { attempt.follow() }
     })
 }
 
-impl Server for Source {
+impl VaultApi for Source {
     fn name(&self) -> &'static str {
         "Vault"
     }
 
-    async fn send(&self, address: &str, body: Option<Bytes>) -> Result<Reply, String> {
-        let url = format!("{}{address}", self.address);
+    async fn send(&self, uri: &str, body: Option<Bytes>) -> Result<RawResponse, String> {
+        let url = format!("{}{uri}", self.address);
         let request = match body {
             None => self.http.get(url),
             Some(body) => self.http.post(url).header(CONTENT_TYPE, "application/json").body(body),
         };
-        let answer = request.send().await.map_err(|error| cause(&error))?;
-        let code = answer.status().as_u16();
-        let seconds = answer.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-        let body = answer.bytes().await.map_err(|error| cause(&error))?;
-        Ok(Reply { code, retry_after: seconds.map(Duration::from_secs), body })
+        let response = request.send().await.map_err(|error| root_cause(&error))?;
+        let code = response.status().as_u16();
+        let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+        let body = response.bytes().await.map_err(|error| root_cause(&error))?;
+        Ok(RawResponse { code, retry_after: seconds.map(Duration::from_secs), body })
     }
 }
 
@@ -150,20 +151,20 @@ mod tests {
     use super::*;
     use crate::exit::Exit;
 
-    fn open(origin: Origin, variables: &[(&str, &str)]) -> Result<Source, Failure> {
+    fn open(origin: SourceArgs, variables: &[(&str, &str)]) -> Result<Source, Failure> {
         let known = |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
-        origin.open(&known)
+        origin.into_source(&known)
     }
 
     #[test]
     fn a_flag_counts_before_the_variables_of_openbao_and_these_before_those_of_vault() {
         let variables = [("VAULT_ADDR", "http://10.0.0.1:8200/"), ("VAULT_TOKEN", "s.a")];
-        let of_vault = open(Origin::default(), &variables).unwrap();
-        assert_eq!((of_vault.address.as_str(), of_vault.is_open), ("http://10.0.0.1:8200", true));
+        let of_vault = open(SourceArgs::default(), &variables).unwrap();
+        assert_eq!((of_vault.address.as_str(), of_vault.is_insecure), ("http://10.0.0.1:8200", true));
         let both = [&variables[..], &[("BAO_ADDR", "http://127.0.0.1:8200")]].concat();
-        let of_bao = open(Origin::default(), &both).unwrap();
-        assert_eq!((of_bao.address.as_str(), of_bao.is_open), ("http://127.0.0.1:8200", false));
-        let named = Origin { vault_addr: Some("https://vault.example.org".into()), ..Origin::default() };
+        let of_bao = open(SourceArgs::default(), &both).unwrap();
+        assert_eq!((of_bao.address.as_str(), of_bao.is_insecure), ("http://127.0.0.1:8200", false));
+        let named = SourceArgs { vault_addr: Some("https://vault.example.org".into()), ..SourceArgs::default() };
         assert_eq!(open(named, &both).unwrap().address, "https://vault.example.org");
     }
 
@@ -171,11 +172,11 @@ mod tests {
     fn what_is_missing_or_wrong_is_said_before_anybody_is_asked() {
         let folder = tempfile::tempdir().unwrap();
         let home = ("HOME", folder.path().to_str().unwrap());
-        let refused = |variables: &[(&str, &str)]| open(Origin::default(), variables).err().unwrap();
+        let refused = |variables: &[(&str, &str)]| open(SourceArgs::default(), variables).err().unwrap();
         assert!(refused(&[home]).to_string().contains("--vault-token-file"));
         assert!(refused(&[home, ("VAULT_TOKEN", "a\u{1}b")]).to_string().contains("the token"));
         assert_eq!(refused(&[("VAULT_TOKEN", "a"), ("VAULT_ADDR", "vault:8200")]).exit, Exit::Usage);
         std::fs::write(folder.path().join(TOKEN_FILE), "s.kept\n").unwrap();
-        assert_eq!(open(Origin::default(), &[home]).unwrap().address, ADDRESS_DEFAULT);
+        assert_eq!(open(SourceArgs::default(), &[home]).unwrap().address, ADDRESS_DEFAULT);
     }
 }

@@ -46,8 +46,8 @@ impl IndexDetector {
     fn look_up(&self, text: &[u8], at: usize, hits: &mut Vec<Hit>) {
         let Some(window) = text[at..].first_chunk() else { return };
         let tag = u128::from_be_bytes(self.key.window_tag(window));
-        let first = self.entries.partition_point(|(known, _)| *known < tag);
-        for (number, (_, entry)) in (first..).zip(&self.entries[first..]).take_while(|(_, (known, _))| *known == tag) {
+        let first = self.entries.partition_point(|(entry_tag, _)| *entry_tag < tag);
+        for (number, (_, entry)) in (first..).zip(&self.entries[first..]).take_while(|(_, (entry_tag, _))| *entry_tag == tag) {
             let Some(start) = at.checked_sub(entry.offset as usize) else { continue };
             let range = start..start + entry.length as usize;
             let Some(value) = text.get(range.clone()) else { continue };

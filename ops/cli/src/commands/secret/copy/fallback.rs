@@ -4,10 +4,10 @@ use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 
 use crate::{
-    commands::{bulk, expectation, location::Location, permissions::may_each, secret::partial},
-    exit::{Cause, Doing, Exit, Failure},
+    commands::{bulk, expectation, location::Location, permissions::test_permissions, secret::batch_result},
+    exit::{Cause, ErrorContext, Exit, Failure},
     settings::Session,
-    transfer::several,
+    transfer::join_truncated,
 };
 
 const IN_FLIGHT: usize = 16;
@@ -34,20 +34,20 @@ pub(super) async fn transfer(
         response.awaiting_approval = promote(session, client, request, &items).await?;
     } else if !is_dry_run {
         let calls: Vec<_> = items.iter().map(|(_, item)| send(client, request, item)).collect();
-        let (mut answers, mut done, mut failed) = (stream::iter(calls).buffered(IN_FLIGHT), 0, Vec::new());
+        let (mut results, mut done, mut failed) = (stream::iter(calls).buffered(IN_FLIGHT), 0, Vec::new());
         while !failed.last().is_some_and(bulk::is_fatal)
-            && let Some(answer) = answers.next().await
+            && let Some(result) = results.next().await
         {
-            match answer {
-                Ok(answer) => {
-                    answer.warning_text(&items[done + failed.len()].1.to).iter().for_each(|warning| session.out.warn(warning));
+            match result {
+                Ok(result) => {
+                    result.warning_text(&items[done + failed.len()].1.to).iter().for_each(|warning| session.out.warn(warning));
                     done += 1;
                 }
                 Err(failure) => failed.push(failure),
             }
         }
         failed.iter().skip(1).for_each(|failure| session.out.warn(&format!("{failure:#}")));
-        partial(if request.is_move { "moved" } else { "copied" }, done, items.len(), failed)?;
+        batch_result(if request.is_move { "moved" } else { "copied" }, done, items.len(), failed)?;
     }
     Ok(v1::TransferResponse { items: items.into_iter().map(|(_, item)| item).collect(), unchanged, ..response })
 }
@@ -63,7 +63,7 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
             refusal(Exit::NotFound, format!("there is no secret at {from}")).caused_by(Cause::Missing("secret".to_owned()))
         );
     }
-    let (mut items, mut taken) = (Vec::<Item>::new(), Vec::<Item>::new());
+    let (mut items, mut conflicts) = (Vec::<Item>::new(), Vec::<Item>::new());
     for (name, source) in &sources {
         let to_version = targets.get(name).map_or(0, |target| target.newest_version);
         let item = v1::TransferItem { from: source.path.clone(), to: to.join(name), to_version };
@@ -73,22 +73,22 @@ async fn select(session: &Session, client: &Client, request: &v1::TransferReques
         if targets.get(name).is_none_or(|target| target.deleted && !request.is_move) {
             items.push((bulk::listed_version(source), item));
         } else if !request.skip_existing {
-            taken.push((bulk::listed_version(source), item));
+            conflicts.push((bulk::listed_version(source), item));
         }
     }
     if !request.is_move {
-        let new = taken.iter().map(|(source, _)| source.clone()).collect();
-        let old = taken.iter().map(|(_, item)| v1::GetManyItem { path: item.to.clone(), version: item.to_version }).collect();
+        let new = conflicts.iter().map(|(source, _)| source.clone()).collect();
+        let old = conflicts.iter().map(|(_, item)| v1::GetManyItem { path: item.to.clone(), version: item.to_version }).collect();
         let new = bulk::read_permitted(session, client, &from.environment, new).await?;
         let mut values = new.into_iter().zip(bulk::read_permitted(session, client, &to.environment, old).await?);
-        taken.retain(|_| !matches!(values.next(), Some((Ok(new), Ok(old))) if new.is_equivalent(&old)));
+        conflicts.retain(|_| !matches!(values.next(), Some((Ok(new), Ok(old))) if new.is_equivalent(&old)));
     }
-    if let Some((_, item)) = taken.first().filter(|_| !request.overwrite) {
+    if let Some((_, item)) = conflicts.first().filter(|_| !request.overwrite) {
         let failure = refusal(Exit::Conflict, format!("the target already has {}", item.to));
         return Err(failure.caused_by(Cause::Existing("secret".to_owned())));
     }
-    items.extend(taken);
-    items.sort_by(|one, other| one.1.to.cmp(&other.1.to));
+    items.extend(conflicts);
+    items.sort_by(|left, right| left.1.to.cmp(&right.1.to));
     let unchanged = (sources.len() - items.len()) as u64;
     Ok((items, unchanged))
 }
@@ -108,33 +108,34 @@ async fn check_permissions(client: &Client, request: &v1::TransferRequest, items
         }
     }
     let mut missing = Vec::new();
-    for (environment, questions) in [(&request.environment, at_source), (&request.to_environment, at_target)] {
-        let answers = may_each(client, environment, questions.clone()).await?;
-        let denied = questions.into_iter().zip(answers).filter(|(_, is_allowed)| !is_allowed);
+    for (environment, checks) in [(&request.environment, at_source), (&request.to_environment, at_target)] {
+        let results = test_permissions(client, environment, checks.clone()).await?;
+        let denied = checks.into_iter().zip(results).filter(|(_, is_allowed)| !is_allowed);
         missing.extend(denied.map(|((path, capability), _)| format!("{environment}:{path}:{capability}")));
     }
     if missing.is_empty() {
         return Ok(());
     }
-    let why = format!("your policies do not allow {}", several(&missing));
-    Err(Failure::new(Exit::Denied, "nothing was changed", why).next("ask an administrator for these permissions"))
+    let why = format!("your policies do not allow {}", join_truncated(&missing));
+    Err(Failure::new(Exit::Denied, "nothing was changed", why).hint("ask an administrator for these permissions"))
 }
 
 async fn send(client: &Client, request: &v1::TransferRequest, item: &v1::TransferItem) -> Result<v1::PutResponse, Failure> {
     let expect = expectation((item.to_version > 0).then_some(item.to_version)).or(request.expect);
-    let one = v1::CopyRequest { environment: request.environment.clone(), from: item.from.clone(), to: item.to.clone(), expect };
+    let single =
+        v1::CopyRequest { environment: request.environment.clone(), from: item.from.clone(), to: item.to.clone(), expect };
     if request.is_move {
-        client.secrets().r#move(one).await.doing(|| format!("move {} to {}", item.from, item.to))
+        client.secrets().r#move(single).await.context(|| format!("move {} to {}", item.from, item.to))
     } else {
-        client.secrets().copy(one).await.doing(|| format!("copy {} to {}", item.from, item.to))
+        client.secrets().copy(single).await.context(|| format!("copy {} to {}", item.from, item.to))
     }
 }
 
 /// Returns the promotions that still need approval.
 async fn promote(session: &Session, client: &Client, request: &v1::TransferRequest, items: &[Item]) -> Result<Vec<u64>, Failure> {
     let (from, to) = (&request.environment, &request.to_environment);
-    let what = || format!("copy from {from} to {to}");
-    let open = client.promotions().list(v1::ListPromotionsRequest { open_only: true }).await.doing(what)?.promotions;
+    let action = || format!("copy from {from} to {to}");
+    let open = client.promotions().list(v1::ListPromotionsRequest { open_only: true }).await.context(action)?.promotions;
     let (mut approved, mut waiting) = (Vec::new(), Vec::new());
     for batch in items.chunks(PROMOTION_ITEMS_MAX) {
         let promotion = match open.iter().find(|open| (&open.from, &open.to) == (from, to) && covers(open, batch)) {
@@ -143,13 +144,13 @@ async fn promote(session: &Session, client: &Client, request: &v1::TransferReque
                 let items =
                     batch.iter().map(|(_, item)| v1::PromotionItem { from: item.from.clone(), to: item.to.clone() }).collect();
                 let plan = v1::PlanPromotionRequest { from: from.clone(), to: to.clone(), items, prefixes: Vec::new() };
-                client.promotions().plan(plan).await.doing(what)?
+                client.promotions().plan(plan).await.context(action)?
             }
         };
         if !covers(&promotion, batch) {
-            client.promotions().cancel(v1::PromotionRequest { id: promotion.id, reason: String::new() }).await.doing(what)?;
+            client.promotions().cancel(v1::PromotionRequest { id: promotion.id, reason: String::new() }).await.context(action)?;
             let why = "a secret has just changed, or the target has one that you may not list";
-            return Err(Failure::new(Exit::Conflict, format!("cannot {}", what()), why));
+            return Err(Failure::new(Exit::Conflict, format!("cannot {}", action()), why));
         }
         match promotion.approvals_needed as usize {
             // A person can have only a few open promotions.
@@ -168,7 +169,7 @@ async fn promote(session: &Session, client: &Client, request: &v1::TransferReque
 
 async fn apply(session: &Session, client: &Client, id: u64) -> Result<(), Failure> {
     let applied = client.promotions().apply(v1::PromotionRequest { id, reason: String::new() }).await;
-    let applied = applied.doing(|| format!("apply the promotion {id}"))?;
+    let applied = applied.context(|| format!("apply the promotion {id}"))?;
     applied.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
     Ok(())
 }

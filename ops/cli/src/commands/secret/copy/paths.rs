@@ -4,7 +4,7 @@ use clap::Args;
 use proto_client::Client;
 
 use crate::{
-    commands::{located, location::Location, with_environment},
+    commands::{location::Location, resolve_existing, split_environment},
     exit::{Exit, Failure},
     resolver,
     settings::Session,
@@ -36,7 +36,7 @@ impl Paths {
         let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
             Location::parse(session, client, &self.from).await?.to_folder()
         } else {
-            let (environment, path) = located(session, client, &self.from).await?;
+            let (environment, path) = resolve_existing(session, client, &self.from).await?;
             Location { environment, path }
         };
         if from.path.is_empty() && !self.recursive {
@@ -48,7 +48,7 @@ impl Paths {
         }
         let environment = self.to_env.as_ref().unwrap_or(&from.environment);
         let mut to = match &self.to {
-            Some(text) => self.target(session, client, &from, environment, text, is_move).await?,
+            Some(text) => self.resolve_target(session, client, &from, environment, text, is_move).await?,
             None => Location { environment: environment.clone(), path: String::new() },
         };
         if self.to_env.is_some() && to.environment != *environment {
@@ -66,18 +66,18 @@ impl Paths {
     }
 
     /// For one secret, a bare name is a path, as in earlier releases. Asked last, because a token may have only one use.
-    pub(super) async fn warn_of_environment(&self, session: &Session, client: &Client, from: &Location) {
+    pub(super) async fn warn_if_environment(&self, session: &Session, client: &Client, from: &Location) {
         let Some(to) = self.to.as_ref().filter(|to| self.to_env.is_none() && !to.contains(['/', ':'])) else { return };
         let known = resolver::environments(client).await.unwrap_or_default();
         let exists = |name: &str| known.iter().any(|environment| environment.name == name);
-        let meant = if exists(to) { Some(to.as_str()) } else { resolver::near_miss(to, &known) };
-        if let Some(meant) = meant.filter(|_| !exists(&from.path)) {
+        let intended = if exists(to) { Some(to.as_str()) } else { resolver::suggest_environment(to, &known) };
+        if let Some(intended) = intended.filter(|_| !exists(&from.path)) {
             let Location { environment, path } = from;
-            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {meant}:{path}"));
+            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {intended}:{path}"));
         }
     }
 
-    async fn target(
+    async fn resolve_target(
         &self,
         session: &Session,
         client: &Client,
@@ -87,13 +87,13 @@ impl Paths {
         is_move: bool,
     ) -> Result<Location, Failure> {
         if (from.is_folder() || text.is_empty())
-            && let Some(whole) = Location::of_environment(client, text).await?
+            && let Some(whole) = Location::find_environment(client, text).await?
         {
             return Ok(whole);
         }
-        let (environment, path) = resolver::target(session, client, environment, text).await?;
+        let (environment, path) = resolver::resolve_target(session, client, environment, text).await?;
         let to = Location { environment, path };
-        if self.to_env.is_some() || with_environment(client, text).await?.is_some() {
+        if self.to_env.is_some() || split_environment(client, text).await?.is_some() {
             return Ok(to);
         }
         // A move never leaves its environment.
@@ -104,15 +104,15 @@ impl Paths {
         let not_found = |why: String| Failure::new(Exit::NotFound, "cannot find the target", why);
         if from.is_folder() && text.split('/').next().is_some_and(|first| first.contains(':')) {
             let why = format!("{text} does not start with the name of an environment");
-            return Err(not_found(why).next("`holdfast env list` shows them"));
+            return Err(not_found(why).hint("`holdfast env list` shows them"));
         }
         if from.is_folder() && !text.contains('/') {
             let known = resolver::environments(client).await?;
-            if let Some(meant) = resolver::near_miss(text, &known)
+            if let Some(intended) = resolver::suggest_environment(text, &known)
                 && to.to_folder().list(client, true).await?.is_empty()
             {
-                let next = format!("copy with --to {meant} for the environment, or write {}/ for a new folder", to.path);
-                return Err(not_found(format!("{text} is neither an environment nor a folder")).next(next));
+                let next = format!("copy with --to {intended} for the environment, or write {}/ for a new folder", to.path);
+                return Err(not_found(format!("{text} is neither an environment nor a folder")).hint(next));
             }
         }
         Ok(to)

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     commands::location::Location,
-    documents::{Flaw, node::Node, text, yaml_writer},
+    documents::{ParseError, node::Node, text, yaml_writer},
     exit::Failure,
     transfer::{Contents, edited},
     value::Plain,
@@ -49,9 +49,9 @@ impl Draft {
         };
         let (layout, text) = match values.get("") {
             _ if location.is_folder() => {
-                (Layout::Folder, as_yaml(values.iter().map(|(name, value)| (name.clone(), value.node())).collect()))
+                (Layout::Folder, as_yaml(values.iter().map(|(name, value)| (name.clone(), value.to_node())).collect()))
             }
-            Some(fields @ Plain::Fields(_)) => (Layout::Fields, as_yaml(fields.node())),
+            Some(fields @ Plain::Fields(_)) => (Layout::Fields, as_yaml(fields.to_node())),
             Some(Plain::Bytes(bytes)) if bytes.contains(&0) || str::from_utf8(bytes).is_err() => {
                 return Err(refuse("its value is not text".to_owned()));
             }
@@ -59,7 +59,7 @@ impl Draft {
             Some(Plain::Bytes(bytes)) => (Layout::Text { is_padded: true }, [bytes.as_slice(), b"\n"].concat()),
             None => (Layout::Text { is_padded: true }, Vec::new()),
         };
-        let original = Values::from_iter(layout.parse(&text, &values).map_err(|flaw| refuse(flaw.to_string()))?.entries);
+        let original = Values::from_iter(layout.parse(&text, &values).map_err(|error| refuse(error.to_string()))?.entries);
         Ok(Draft { text: Zeroizing::new(text), location: location.clone(), layout, original })
     }
 
@@ -68,8 +68,9 @@ impl Draft {
     }
 
     pub(super) fn changes(&self) -> Result<Changes, Failure> {
-        let unreadable = |flaw: Flaw| Failure::usage("cannot read the edited text", flaw.to_string(), "correct that line");
-        let Contents { entries, remarks: mut notes } = self.layout.parse(&self.text, &self.original).map_err(unreadable)?;
+        let unreadable =
+            |error: ParseError| Failure::usage("cannot read the edited text", error.to_string(), "correct that line");
+        let Contents { entries, warnings: mut notes } = self.layout.parse(&self.text, &self.original).map_err(unreadable)?;
         if entries.is_empty() {
             return Ok(Changes::default());
         }
@@ -88,23 +89,23 @@ impl Draft {
 }
 
 impl Layout {
-    fn parse(self, bytes: &[u8], stored: &Values) -> Result<Contents, Flaw> {
+    fn parse(self, bytes: &[u8], stored: &Values) -> Result<Contents, ParseError> {
         let text = text::decode(bytes)?;
         let value = match self {
-            Layout::Folder => return edited::folder(&text, stored),
+            Layout::Folder => return edited::parse_folder(&text, stored),
             Layout::Fields => {
-                let members = edited::members(&text)?;
+                let members = edited::parse_members(&text)?;
                 (!members.is_empty()).then(|| Plain::fields(&members))
             }
             Layout::Text { is_padded } => {
                 // A byte order mark comes from the editor, unless the stored value has one.
-                let keeps_mark = stored.get("").is_some_and(|value| proto_text::has_mark(&value.raw()));
-                let bytes = if keeps_mark && str::from_utf8(bytes).is_ok() { bytes } else { text.as_bytes() };
+                let keeps_bom = stored.get("").is_some_and(|value| proto_text::has_bom(&value.raw()));
+                let bytes = if keeps_bom && str::from_utf8(bytes).is_ok() { bytes } else { text.as_bytes() };
                 let unpadded = bytes.strip_suffix(b"\r\n").or_else(|| bytes.strip_suffix(b"\n")).unwrap_or(bytes);
                 (!unpadded.is_empty()).then(|| Plain::bytes(if is_padded { unpadded } else { bytes }))
             }
         };
-        Ok(Contents { entries: Vec::from_iter(value.map(|value| (String::new(), value))), remarks: Vec::new() })
+        Ok(Contents { entries: Vec::from_iter(value.map(|value| (String::new(), value))), warnings: Vec::new() })
     }
 }
 

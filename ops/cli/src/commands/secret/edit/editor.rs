@@ -64,7 +64,7 @@ impl Editor {
         let status = loop {
             tokio::select! {
                 biased;
-                signal = self.signals.next() => if Intent::of(signal) == Intent::MaybeStop {
+                signal = self.signals.next() => if Intent::from_signal(signal) == Intent::MaybeStop {
                     child.forward(signal);
                 } else {
                     let _ = child.stop(STOP_TIMEOUT).await;

@@ -8,10 +8,10 @@ use crate::{
     commands::{
         bulk,
         location::Location,
-        permissions::{may, may_each},
+        permissions::{has_permission, test_permissions},
     },
-    exit::{Doing, Exit, Failure},
-    numbers::with_version,
+    exit::{ErrorContext, Exit, Failure},
+    numbers::split_version,
     settings::Session,
     value::Plain,
 };
@@ -66,7 +66,7 @@ pub(super) async fn load(
 
 /// `get` would return a new secret named `KEY@v1` instead of version 1 of `KEY`.
 async fn check_not_a_version(client: &Client, location: &Location) -> Result<(), Failure> {
-    let Some((path, version)) = with_version(&location.path) else { return Ok(()) };
+    let Some((path, version)) = split_version(&location.path) else { return Ok(()) };
     let secret = Location { environment: location.environment.clone(), path: path.to_owned() };
     let current = current_versions(client, &secret).await.unwrap_or_default();
     if current.get("").is_none_or(|newest| *newest < version) {
@@ -79,7 +79,7 @@ async fn check_not_a_version(client: &Client, location: &Location) -> Result<(),
 
 /// The secrets that are not deleted. A value is read only if the caller may not list it.
 pub(super) async fn current_versions(client: &Client, location: &Location) -> Result<Versions, Failure> {
-    if location.is_folder() || may(client, &location.environment, &location.path, "list").await? {
+    if location.is_folder() || has_permission(client, &location.environment, &location.path, "list").await? {
         let listing = location.list(client, false).await?;
         return Ok(listing.into_iter().map(|(name, secret)| (name, secret.newest_version)).collect());
     }
@@ -100,25 +100,25 @@ pub(super) async fn is_writable(
 ) -> Result<bool, Failure> {
     let paths: Vec<String> = versions.keys().map(|name| location.join(name)).collect();
     let new = location.join(if location.is_folder() { "NAME" } else { "" });
-    let mut questions: Vec<(&str, &str)> = paths.iter().map(|path| (path.as_str(), "update")).collect();
+    let mut checks: Vec<(&str, &str)> = paths.iter().map(|path| (path.as_str(), "update")).collect();
     if location.is_folder() || paths.is_empty() {
-        questions.push((new.as_str(), "create"));
+        checks.push((new.as_str(), "create"));
     }
     for (capability, applies) in [("delete", location.is_folder()), ("promote", proposes)] {
         if applies {
-            questions.push((paths.first().unwrap_or(&new).as_str(), capability));
+            checks.push((paths.first().unwrap_or(&new).as_str(), capability));
         }
     }
     // The first question usually settles it, and each one is recorded in the audit log.
-    let (path, capability) = questions.remove(0);
-    Ok(may(client, &location.environment, path, capability).await?
-        || may_each(client, &location.environment, questions).await?.contains(&true))
+    let (path, capability) = checks.remove(0);
+    Ok(has_permission(client, &location.environment, path, capability).await?
+        || test_permissions(client, &location.environment, checks).await?.contains(&true))
 }
 
 async fn read(client: &Client, location: &Location) -> Result<(u64, Plain), Failure> {
     let request = v1::GetRequest { environment: location.environment.clone(), path: location.path.clone(), version: 0 };
-    let answer = client.secrets().get(request).await.doing(|| format!("read {location}"))?;
-    Ok((answer.version.unwrap_or_default().version, Plain::from(answer.value)))
+    let response = client.secrets().get(request).await.context(|| format!("read {location}"))?;
+    Ok((response.version.unwrap_or_default().version, Plain::from(response.value)))
 }
 
 /// From the refusal "PATH v3 expired at …", which needs no list permission.

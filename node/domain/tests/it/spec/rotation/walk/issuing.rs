@@ -6,8 +6,8 @@
 use super::{LATE, account, explore, sealed};
 use node_domain::ids::{SecretId, Stamp};
 use node_domain::rotation::{
-    Action, Beginning, Facts, KeyAction, KeyFacts, KeyLedger, KeyValue, KeysSeen, ListedKey, Listing, Phase, Run, RunStep, Seen,
-    Tested, next,
+    Action, KeyAction, KeyFacts, KeyLedger, KeyList, KeyTestResult, KeyValue, ListedKey, ObservedKeys, Phase, Run, RunStart,
+    RunStep, SecretFacts, TargetObservations, next_action,
 };
 use node_domain::testing;
 use std::cell::Cell;
@@ -41,7 +41,7 @@ struct Log {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Leader {
     known: Log,
-    seen: Seen,
+    seen: TargetObservations,
     /// The key that it has received and not stored yet.
     received: Option<String>,
 }
@@ -71,15 +71,15 @@ impl Log {
     fn run(&self) -> Option<Run> {
         let (phase, is_given_up, version) = self.run?;
         let (account, candidate) = (Some(account(false)), self.candidate.as_ref().map(|_| sealed()));
-        let beginning = Beginning { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 1), account, candidate };
-        Some(Run { phase, is_given_up, version, ..testing::begin(1, SecretId(1), beginning, Stamp(0)) })
+        let beginning = RunStart { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 1), account, candidate };
+        Some(Run { phase, is_given_up, version, ..testing::start_run(1, SecretId(1), beginning, Stamp(0)) })
     }
 
     fn follow(&mut self, step: &RunStep) {
         let mut run = self.run().expect("a step is of a run");
         assert!(run.allows(step), "{step:?} in {self:?}");
-        self.run = testing::follow(&mut run, step, Stamp(0)).then_some((run.phase, run.is_given_up, run.version));
-        if let Some(ledger) = KeyLedger::after(Some(&self.ledger), step) {
+        self.run = testing::apply_step(&mut run, step, Stamp(0)).then_some((run.phase, run.is_given_up, run.version));
+        if let Some(ledger) = KeyLedger::after_step(Some(&self.ledger), step) {
             self.ledger = ledger;
         }
         self.candidate = run.beginning.candidate.and(self.ledger.issued.clone());
@@ -88,12 +88,17 @@ impl Log {
 
 impl Leader {
     fn new(log: &Log, is_quiet: bool) -> Leader {
-        Leader { known: log.clone(), seen: Seen { is_quiet, ..Seen::default() }, received: None }
+        Leader { known: log.clone(), seen: TargetObservations { is_quiet, ..TargetObservations::default() }, received: None }
     }
 
     fn next(&self) -> Option<Action> {
-        let keys = Some(KeyFacts { ledger: self.known.ledger.clone(), spread_ms: 1 });
-        Some(next(&self.known.run()?, &Facts { newest: self.known.current.1, keys, ..Facts::default() }, &self.seen, LATE))
+        let keys = Some(KeyFacts { ledger: self.known.ledger.clone(), propagation_ms: 1 });
+        Some(next_action(
+            &self.known.run()?,
+            &SecretFacts { newest: self.known.current.1, keys, ..SecretFacts::default() },
+            &self.seen,
+            LATE,
+        ))
     }
 
     fn effect(&self, action: &KeyAction) -> Option<Effect> {
@@ -143,7 +148,7 @@ impl World {
                 let listed =
                     |(id, label): (&String, &String)| ListedKey { id: id.clone(), label: (!self.is_iam).then(|| label.clone()) };
                 leader.seen.keys.listing =
-                    Some(Listing { keys: self.keys.iter().map(listed).collect(), limit: self.is_iam.then_some(2) });
+                    Some(KeyList { keys: self.keys.iter().map(listed).collect(), limit: self.is_iam.then_some(2) });
             }
             KeyAction::Test(value) => {
                 let id = match value {
@@ -151,10 +156,14 @@ impl World {
                     KeyValue::Current => leader.known.current.0.clone(),
                     KeyValue::Replaced => FIRST.to_owned(),
                 };
-                leader.seen.keys.tested.push((*value, if self.works(&id) { Tested::Works(id) } else { Tested::Fails }));
+                leader
+                    .seen
+                    .keys
+                    .tested
+                    .push((*value, if self.works(&id) { KeyTestResult::Works(id) } else { KeyTestResult::Fails }));
             }
             KeyAction::Issue if is_done => leader.received = Some(format!("new{}", leader.known.ledger.attempt)),
-            KeyAction::Issue => leader.seen.trouble = Some(("no room".into(), true)),
+            KeyAction::Issue => leader.seen.failure = Some(("no room".into(), true)),
             KeyAction::Revoke(id) => (leader.seen.keys.revoked, leader.seen.keys.listing) = (Some(id.clone()), None),
         }
         leader.seen.keys.may_issue = false;
@@ -169,7 +178,7 @@ impl World {
             return vec![done];
         }
         let mut refused = World { faults: self.faults - 1, ..self.clone() };
-        (refused.leader.seen.trouble, refused.leader.seen.keys.may_issue) = (Some(("trouble".into(), true)), false);
+        (refused.leader.seen.failure, refused.leader.seen.keys.may_issue) = (Some(("trouble".into(), true)), false);
         let lost = self.leader.effect(action).map(|effect| {
             let mut lost = refused.clone();
             lost.in_flight.push(effect);
@@ -199,7 +208,8 @@ impl World {
             _ => {}
         }
         after = after.look();
-        after.leader.seen.keys = KeysSeen { may_issue: matches!(step, RunStep::KeyRequested { .. }), ..KeysSeen::default() };
+        after.leader.seen.keys =
+            ObservedKeys { may_issue: matches!(step, RunStep::KeyRequested { .. }), ..ObservedKeys::default() };
         after
     }
 
@@ -221,7 +231,7 @@ impl World {
         if self.log == self.leader.known {
             let current = (self.log.candidate.clone().expect("there is a new value"), 2);
             after.log =
-                Log { run: Some((Phase::Grace, false, 2)), ledger: self.log.ledger.published(2), candidate: None, current };
+                Log { run: Some((Phase::Grace, false, 2)), ledger: self.log.ledger.after_publish(2), candidate: None, current };
         }
         after.look()
     }
@@ -233,8 +243,8 @@ impl World {
         vec![match self.leader.next() {
             Some(Action::Key(action)) => return self.ask(&action),
             Some(Action::Record(step)) => self.record(&step),
-            Some(Action::Finish) => self.finish(),
-            Some(Action::Rest) | None => self.clone().look(),
+            Some(Action::Publish) => self.finish(),
+            Some(Action::Wait) | None => self.clone().look(),
             Some(other) => panic!("{other:?} is for passwords"),
         }]
     }

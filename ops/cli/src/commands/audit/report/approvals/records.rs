@@ -12,14 +12,14 @@ use proto_record::{
 use super::Replay;
 use crate::{
     commands::audit::{evidence, export},
-    exit::{Doing, Failure},
+    exit::{ErrorContext, Failure},
 };
 
 const PAGE_RECORDS: u32 = 1_000;
 const RULE_SET: &str = "change.rule-set";
 const MOVE: &str = "secret.move";
 /// These are needed from before the period too.
-const STEPS: [&str; 7] = [
+const APPROVAL_STEPS: [&str; 7] = [
     "change.rule-remove",
     "change.propose",
     "change.approve",
@@ -45,7 +45,7 @@ const WRITES: [&str; 12] = [
 
 static BY_NUMBER: LazyLock<BTreeMap<u16, &'static str>> = LazyLock::new(|| {
     let all = evidence::OPERATIONS.lines().filter_map(|line| line.split_once(": "));
-    let needed = all.filter(|(name, _)| *name == RULE_SET || STEPS.contains(name) || WRITES.contains(name));
+    let needed = all.filter(|(name, _)| *name == RULE_SET || APPROVAL_STEPS.contains(name) || WRITES.contains(name));
     needed.filter_map(|(name, number)| Some((number.parse().ok()?, name))).collect()
 });
 
@@ -69,7 +69,7 @@ pub(crate) struct Record {
 
 impl Record {
     /// `None` if the check does not need it.
-    pub(crate) fn of_leaf(leaf: &Leaf<'_>) -> Option<Record> {
+    pub(crate) fn from_leaf(leaf: &Leaf<'_>) -> Option<Record> {
         let operation = *BY_NUMBER.get(&leaf.operation).filter(|_| leaf.outcome == Outcome::Done)?;
         Some(Record {
             seq: leaf.seq,
@@ -86,12 +86,12 @@ impl Record {
         })
     }
 
-    pub(super) fn place(&self) -> (String, String) {
+    pub(super) fn rule_key(&self) -> (String, String) {
         (self.environment.clone(), self.subject.clone())
     }
 
     /// The change request or promotion that it is a step of.
-    pub(super) fn request(&self) -> String {
+    pub(super) fn request_key(&self) -> String {
         if self.operation.starts_with("promotion.") { format!("promotion-{}", self.version) } else { self.subject.clone() }
     }
 }
@@ -115,7 +115,7 @@ pub(crate) async fn fetch(
     }
     for (environment, from_seq) in protected_since {
         let steps = v1::QueryRequest { environment, ..all.clone() };
-        for operation in STEPS {
+        for operation in APPROVAL_STEPS {
             records.extend(query(client, operation, steps.clone()).await?);
         }
         for operation in WRITES {
@@ -128,8 +128,8 @@ pub(crate) async fn fetch(
     let mut replay = Replay::new(period_ms);
     for mut record in records {
         if record.operation == MOVE {
-            let mut exported = export::export(client, record.seq, record.seq).await?;
-            let moved = exported.next().await.transpose().doing(doing)?;
+            let mut exported = export::stream_records(client, record.seq, record.seq).await?;
+            let moved = exported.next().await.transpose().context(error_context)?;
             record.moved_to = moved.and_then(|moved| destination(&Leaf::decode(&moved.leaf).ok()?));
         }
         replay.add(record);
@@ -147,8 +147,8 @@ async fn query(client: &Client, operation: &'static str, filter: v1::QueryReques
     };
     let mut records = Vec::new();
     loop {
-        let (mut page, before) = (client.audit().query(request.clone()).await.doing(doing)?, records.len());
-        while let Some(found) = page.next().await.transpose().doing(doing)? {
+        let (mut page, before) = (client.audit().query(request.clone()).await.context(error_context)?, records.len());
+        while let Some(found) = page.next().await.transpose().context(error_context)? {
             request.from_seq = found.seq + 1;
             records.push(Record {
                 seq: found.seq,
@@ -170,6 +170,6 @@ async fn query(client: &Client, operation: &'static str, filter: v1::QueryReques
     }
 }
 
-fn doing() -> String {
+fn error_context() -> String {
     "read the changes of protected secrets".to_owned()
 }
